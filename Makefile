@@ -15,7 +15,7 @@ race := ./message ./relay ./node ./filter ./archive ./archive/sqlite ./archive/s
 # Those that make check tests so: what they share is mostly the database's.
 slowrace := ./archive/postgres ./delivery/...
 # Packages with tests that only the production build has, or that the race detector skips.
-production := ./message ./verdict/report ./crashlab/page ./internal/commits ./internal/selftest ./internal/uncounted
+production := ./message ./verdict/report ./crashlab/page ./internal/tool/commits ./internal/tool/selftest ./internal/tool/uncounted
 
 .PHONY: help
 help: ## list what can be made
@@ -80,7 +80,7 @@ vet: build ## look for work on messages that no counter covers
 
 .PHONY: prove-zero
 prove-zero: build ## prove that production builds carry no counters, and that the proof can fail
-	go test ./internal/provezero
+	go test ./internal/tool/provezero
 	bin/msgpath prove-zero --sites internal/lint/sites.txt
 
 .PHONY: selftest
@@ -89,7 +89,7 @@ selftest: build ## show that the judges can fail: mutants of the relay, and like
 
 .PHONY: witness
 witness: need-go ## hold the counts of msgpath.lock to a trace, which knows nothing of the counters
-	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./internal/trace
+	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./internal/tool/trace
 
 .PHONY: crash
 crash: build ## kill real processes in every combination of the crash lab, and compare what is left with its model

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/archive"
-	"github.com/msgpath/msgpath/internal/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 )

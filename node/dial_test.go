@@ -13,7 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 
-	"github.com/msgpath/msgpath/internal/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
 // key returns a new identity and its peer id.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
 // get asks n's handler for path.

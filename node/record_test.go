@@ -13,7 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/verdict"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
 

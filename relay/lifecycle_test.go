@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
 

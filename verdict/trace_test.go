@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/golden"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
 // TestLedger shows traces as people see them. relay.trace is written by hand and has each kind

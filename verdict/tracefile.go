@@ -13,7 +13,7 @@ import (
 )
 
 // traceHead begins the files that a program writes which msgpath trace has built. Package
-// internal/trace has the recorder.
+// internal/tool/trace has the recorder.
 const traceHead = "msgpath trace "
 
 // traceFile is a trace as it was written, before messages are found in it.

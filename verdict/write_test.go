@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/jsonschema-go/jsonschema"
 
-	"github.com/msgpath/msgpath/internal/golden"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
 // The program before there was a Record wrote bench.csv (here without its later columns)

@@ -19,7 +19,7 @@ import (
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
 	"github.com/msgpath/msgpath/internal/crashpoint"
-	"github.com/msgpath/msgpath/internal/powerloss"
+	"github.com/msgpath/msgpath/internal/testutil/powerloss"
 	"github.com/msgpath/msgpath/message"
 )
 

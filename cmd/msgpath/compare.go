@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/msgpath/msgpath/bench"
-	"github.com/msgpath/msgpath/internal/commits"
+	"github.com/msgpath/msgpath/internal/tool/commits"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )

@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/msgpath/msgpath/internal/selftest"
+	"github.com/msgpath/msgpath/internal/tool/selftest"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/gate"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/msgpath/msgpath/internal/provezero"
+	"github.com/msgpath/msgpath/internal/tool/provezero"
 )
 
 type proveZeroCommand struct {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/msgpath/msgpath/internal/golden"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
 // shown is a command in a document, its exit code, and what it prints:

@@ -13,7 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/msgpath/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/internal/tool/trace"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"
 )

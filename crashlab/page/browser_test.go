@@ -21,8 +21,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/msgpath/msgpath/crashlab"
-	"github.com/msgpath/msgpath/internal/browsertest"
-	"github.com/msgpath/msgpath/internal/golden"
+	"github.com/msgpath/msgpath/internal/testutil/browsertest"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
 // start serves the page and starts a browser. The test fails if the page asks for anything

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/golden"
-	"github.com/msgpath/msgpath/internal/provezero"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
+	"github.com/msgpath/msgpath/internal/tool/provezero"
 )
 
 const (

@@ -159,4 +159,4 @@ func TestProductionPackages(t *testing.T) {
 }
 
 // notInNode are packages that no node may link.
-var notInNode = []string{"testing", "bench", "verdict", "counters/counterstest", "internal/provezero"}
+var notInNode = []string{"testing", "bench", "verdict", "counters/counterstest", "internal/tool/provezero"}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/golden"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
 // Whole sessions as text: each frame, its ranges by their ends, and what was

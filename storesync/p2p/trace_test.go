@@ -11,8 +11,8 @@ import (
 
 	"github.com/multiformats/go-varint"
 
-	"github.com/msgpath/msgpath/internal/golden"
-	"github.com/msgpath/msgpath/internal/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/msgpath/msgpath/internal/golden"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 	"github.com/msgpath/msgpath/verdict"
 )
 

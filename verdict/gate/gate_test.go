@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/msgpath/msgpath"
-	"github.com/msgpath/msgpath/internal/golden"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/msgpath/msgpath/internal/golden"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
 func written[Run Baseline | Sustained](t *testing.T, runs ...Run) []byte {

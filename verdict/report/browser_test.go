@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/browsertest"
+	"github.com/msgpath/msgpath/internal/testutil/browsertest"
 )
 
 // look opens a file in a window and returns what is wrong with it.

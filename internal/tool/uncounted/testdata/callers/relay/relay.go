@@ -3,7 +3,7 @@ package relay
 
 import (
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/uncounted/testdata/callers/codec"
+	"github.com/msgpath/msgpath/internal/tool/uncounted/testdata/callers/codec"
 )
 
 var site = counters.NewSite("relay.site")

@@ -20,16 +20,16 @@ import (
 var oneArch = []string{"amd64"}
 
 const (
-	testNode = "./internal/provezero/testdata/node"
-	traffic  = "./internal/provezero/testdata/traffic"
-	early    = "./internal/provezero/testdata/early"
-	ourSites = "internal/provezero/testdata/sites.txt"
+	testNode = "./internal/tool/provezero/testdata/node"
+	traffic  = "./internal/tool/provezero/testdata/traffic"
+	early    = "./internal/tool/provezero/testdata/early"
+	ourSites = "internal/tool/provezero/testdata/sites.txt"
 )
 
 // runProve proves a node of testdata, with options changed by change.
 func runProve(t *testing.T, change func(*Options)) (code int, stdout, stderr string) {
 	t.Helper()
-	o := Options{Dir: "../..", Node: testNode, Sites: ourSites}
+	o := Options{Dir: "../../..", Node: testNode, Sites: ourSites}
 	change(&o)
 	var out bytes.Buffer
 	err := Prove(t.Context(), o, &out)
@@ -48,7 +48,7 @@ func TestProof(t *testing.T) {
 		t.Errorf("exit %d, want 0", code)
 	}
 	for _, want := range []string{
-		"amd64", "arm64", "code of counters", "code of internal/provezero/testdata/node", "code of internal/provezero/testdata/traffic",
+		"amd64", "arm64", "code of counters", "code of internal/tool/provezero/testdata/node", "code of internal/tool/provezero/testdata/traffic",
 		"counting: code", "counting: counters symbols", "counting: names of sites",
 	} {
 		if !strings.Contains(out, want) {
@@ -87,14 +87,14 @@ func TestProofRefuses(t *testing.T) {
 		code   int
 		want   string
 	}{
-		{"no package that counts", func(o *Options) { o.CodeOnly, o.Packages = true, []string{"./internal/commits"} }, 4, "none of"},
+		{"no package that counts", func(o *Options) { o.CodeOnly, o.Packages = true, []string{"./internal/tool/commits"} }, 4, "none of"},
 		{"a choice of packages", func(o *Options) { o.Packages = []string{traffic} }, 2, "needs --code"},
 		{"a summary of code alone", func(o *Options) { o.CodeOnly, o.Summary = true, "none.txt" }, 2, "no proof"},
 		{"architecture", func(o *Options) { o.Arches = []string{"mips"} }, 2, `"mips"`},
 		{"no node", func(o *Options) { o.Node = "" }, 2, "no main package"},
 		{"no such node", func(o *Options) { o.Node = "./cmd/none" }, 2, "cmd/none"},
-		{"no site", func(o *Options) { o.Node = "./internal/commits" }, 4, "links no site"},
-		{"site not in the list", func(o *Options) { o.Sites = "internal/provezero/testdata/few.txt" }, 1, "site traffic.send is not in"},
+		{"no site", func(o *Options) { o.Node = "./internal/tool/commits" }, 4, "links no site"},
+		{"site not in the list", func(o *Options) { o.Sites = "internal/tool/provezero/testdata/few.txt" }, 1, "site traffic.send is not in"},
 		{"no list", func(o *Options) { o.Sites = "none.txt" }, 2, "none.txt"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestProofRefuses(t *testing.T) {
 
 // TestProofStripped: a program without symbols proves nothing.
 func TestProofStripped(t *testing.T) {
-	p := proof{Options: Options{Node: testNode, LDFlags: "-s -w"}, tool: goTool{dir: "../..", tmp: t.TempDir()}}
+	p := proof{Options: Options{Node: testNode, LDFlags: "-s -w"}, tool: goTool{dir: "../../..", tmp: t.TempDir()}}
 	if err := p.probeBinaries(t.Context()); !errors.Is(err, errStripped) || ExitCode(err) != 1 || len(p.rows) > 0 {
 		t.Errorf("rows %v, error %v, want %v", p.rows, err, errStripped)
 	}
@@ -118,7 +118,7 @@ func TestProofStripped(t *testing.T) {
 func TestProofEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := Prove(ctx, Options{Dir: "../..", Node: testNode}, io.Discard); !errors.Is(err, context.Canceled) {
+	if err := Prove(ctx, Options{Dir: "../../..", Node: testNode}, io.Discard); !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v, want %v", err, context.Canceled)
 	}
 }
@@ -126,7 +126,7 @@ func TestProofEnds(t *testing.T) {
 // TestSiteNames: the names of functions and types are not those of sites.
 func TestSiteNames(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "node")
-	if _, err := (goTool{dir: "../.."}).compile(t.Context(), build{}, []string{"build", "-o", path}, testNode); err != nil {
+	if _, err := (goTool{dir: "../../.."}).compile(t.Context(), build{}, []string{"build", "-o", path}, testNode); err != nil {
 		t.Fatal(err)
 	}
 	x, err := openExecutable(path)

@@ -70,7 +70,7 @@ func writeFile(t *testing.T, name string, data []byte) {
 func adopter(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	names := strings.NewReplacer("github.com/msgpath/msgpath/internal/provezero/testdata", "example.org/adopter")
+	names := strings.NewReplacer("github.com/msgpath/msgpath/internal/tool/provezero/testdata", "example.org/adopter")
 	for _, name := range []string{"node/main.go", "traffic/traffic.go"} {
 		data, err := os.ReadFile(filepath.Join("testdata", name))
 		if err != nil {
@@ -87,7 +87,7 @@ func adopter(t *testing.T) string {
 // dependency in the module cache, where no overlay may replace a file. It has no
 // list of sites.
 func TestProofOfAdopter(t *testing.T) {
-	t.Setenv("GOPROXY", proxyOf(t, "../../counters"))
+	t.Setenv("GOPROXY", proxyOf(t, "../../../counters"))
 	t.Setenv("GONOSUMDB", "*")
 	t.Setenv("GOFLAGS", "-modcacherw")
 	t.Setenv("GOMODCACHE", t.TempDir())

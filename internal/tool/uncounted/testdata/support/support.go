@@ -3,7 +3,7 @@ package support
 import (
 	"crypto/sha256"
 
-	"github.com/msgpath/msgpath/internal/uncounted/testdata/support/codec"
+	"github.com/msgpath/msgpath/internal/tool/uncounted/testdata/support/codec"
 )
 
 // Sum is excepted with its package.

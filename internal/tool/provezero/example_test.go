@@ -3,7 +3,7 @@ package provezero_test
 import (
 	"fmt"
 
-	"github.com/msgpath/msgpath/internal/provezero"
+	"github.com/msgpath/msgpath/internal/tool/provezero"
 )
 
 func ExampleOptions_Validate() {

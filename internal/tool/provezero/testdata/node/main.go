@@ -9,7 +9,7 @@ import (
 	"reflect"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/provezero/testdata/traffic"
+	"github.com/msgpath/msgpath/internal/tool/provezero/testdata/traffic"
 )
 
 func main() {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/msgpath/msgpath/internal/golden"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 )
 
 func TestMain(m *testing.M) {
@@ -87,7 +87,7 @@ func TestPrograms(t *testing.T) {
 			env.Setenv("GOFLAGS", "")
 			env.Setenv("GOPROXY", "off")
 			env.Setenv("MSGPATH_SLOW_TESTS", os.Getenv("MSGPATH_SLOW_TESTS"))
-			root, err := filepath.Abs("../..")
+			root, err := filepath.Abs("../../..")
 			env.Setenv("ROOT", root)
 			return err
 		},

@@ -19,7 +19,7 @@ const testCounters = "example.org/counters"
 // as a package with this import path.
 func stripped(t *testing.T, path, src string) (string, error) {
 	t.Helper()
-	off, err := os.ReadFile("../../counters/off.go")
+	off, err := os.ReadFile("../../../counters/off.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ func TestWitness(t *testing.T) {
 	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
 		t.Skip("make witness and make check run this: it compiles everything once more")
 	}
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}

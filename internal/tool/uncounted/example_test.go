@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/msgpath/msgpath/internal/uncounted"
+	"github.com/msgpath/msgpath/internal/tool/uncounted"
 )
 
 // A module that does not count yet.

@@ -15,7 +15,7 @@ import (
 func TestCrashPointsLeaveNoCode(t *testing.T) {
 	t.Parallel()
 	const module = "github.com/msgpath/msgpath/"
-	g := goTool{dir: "../..", tmp: t.TempDir()}
+	g := goTool{dir: "../../..", tmp: t.TempDir()}
 	if err := g.findPrograms(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/msgpath/msgpath/delivery/sqlite"
-	"github.com/msgpath/msgpath/internal/powerloss"
+	"github.com/msgpath/msgpath/internal/testutil/powerloss"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // unharmed makes the unharmed runs once for all tests.
 var unharmed = sync.OnceValues(func() (*selftest, error) {
-	s := &selftest{options: Options{Dir: "../.."}}
+	s := &selftest{options: Options{Dir: "../../.."}}
 	return s, s.begin(context.Background())
 })
 
@@ -164,7 +164,7 @@ func TestCompareLike(t *testing.T) {
 // The source has the lines that the mutants change.
 func TestSourceMutantsApply(t *testing.T) {
 	for _, m := range sourceMutants {
-		source, err := os.ReadFile(filepath.Join("../..", m.file))
+		source, err := os.ReadFile(filepath.Join("../../..", m.file))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -174,7 +174,7 @@ func TestSourceMutantsApply(t *testing.T) {
 	}
 	m := sourceMutants[0]
 	m.old = "not in the source"
-	if _, err := m.compile(t.Context(), "../..", t.TempDir()); err == nil || !strings.Contains(err.Error(), "0 times") {
+	if _, err := m.compile(t.Context(), "../../..", t.TempDir()); err == nil || !strings.Contains(err.Error(), "0 times") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-const testdata = "github.com/msgpath/msgpath/internal/uncounted/testdata/"
+const testdata = "github.com/msgpath/msgpath/internal/tool/uncounted/testdata/"
 
 // TestPrograms compares the findings in each folder of testdata with the
 // comments that say what to find.

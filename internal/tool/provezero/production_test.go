@@ -18,7 +18,7 @@ func otherModule(t *testing.T, edits map[string][2]string) string {
 	const path = "example.org/other"
 	names := strings.NewReplacer(
 		"github.com/msgpath/msgpath/counters", path+"/counters",
-		"github.com/msgpath/msgpath/internal/provezero/testdata", path)
+		"github.com/msgpath/msgpath/internal/tool/provezero/testdata", path)
 	write := func(name string, data []byte) {
 		if e, ok := edits[name]; ok {
 			if bytes.Count(data, []byte(e[0])) != 1 {
@@ -35,12 +35,12 @@ func otherModule(t *testing.T, edits map[string][2]string) string {
 		}
 	}
 	write("go.mod", []byte("module "+path+"\n\ngo 1.26\n"))
-	for _, from := range []string{"../../counters/counters.go", "../../counters/off.go", "../../counters/on.go", "../../counters/lines.go", "testdata/node/main.go", "testdata/traffic/traffic.go", "testdata/sites.txt"} {
+	for _, from := range []string{"../../../counters/counters.go", "../../../counters/off.go", "../../../counters/on.go", "../../../counters/lines.go", "testdata/node/main.go", "testdata/traffic/traffic.go", "testdata/sites.txt"} {
 		data, err := os.ReadFile(from)
 		if err != nil {
 			t.Fatal(err)
 		}
-		write(strings.TrimPrefix(strings.TrimPrefix(from, "../../"), "testdata/"), data)
+		write(strings.TrimPrefix(strings.TrimPrefix(from, "../../../"), "testdata/"), data)
 	}
 	return dir
 }

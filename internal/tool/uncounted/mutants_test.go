@@ -66,8 +66,8 @@ var mutants = []mutant{
 func TestMutants(t *testing.T) {
 	t.Parallel()
 	overlay, want := mutate(t)
-	o := Options{Dir: "../..", Overlay: overlay}
-	summaries, err := o.summaries(t.Context(), []string{"./message", "./relay", "./archive"}, absolute(t, "../.."))
+	o := Options{Dir: "../../..", Overlay: overlay}
+	summaries, err := o.summaries(t.Context(), []string{"./message", "./relay", "./archive"}, absolute(t, "../../.."))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func mutate(t *testing.T) (overlay map[string][]byte, want []mutant) {
 	t.Helper()
 	overlay = make(map[string][]byte)
 	for _, m := range mutants {
-		name, err := filepath.Abs(filepath.Join("../..", m.file))
+		name, err := filepath.Abs(filepath.Join("../../..", m.file))
 		if err != nil {
 			t.Fatal(err)
 		}
