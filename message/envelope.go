@@ -160,6 +160,15 @@ func (e *Envelope) Message(site counters.Site) (*pb.WakuMessage, error) {
 	return e.msg, e.err
 }
 
+// Decoded returns the message if e has been decoded successfully, and nil otherwise. It
+// never decodes, so diagnostics can call it without changing a count.
+func (e *Envelope) Decoded() *pb.WakuMessage {
+	if !e.knows(decoded) {
+		return nil
+	}
+	return e.msg
+}
+
 // decode decodes e and checks its limits, once. The caller holds e.mu.
 func (e *Envelope) decode(site counters.Site) {
 	if e.knows(decoded) {

@@ -26,7 +26,8 @@ type Options struct {
 	// Relay has Counts, Path, Topics, Stages and others. Accepted, Store, Restore and Application
 	// are the node's own. The Stages are the application's. They see each message once it is
 	// stored, one at a time. If they are too slow they miss messages, which Relay().Stats()
-	// counts as relay.DropApplication.
+	// counts as relay.DropApplication. CheckSharing covers the node's own consumers too; its
+	// result is Relay().SharingError().
 	Relay relay.Options
 
 	Identity crypto.PrivKey // nil: a new Ed25519 key, forgotten at the end

@@ -81,6 +81,9 @@ func (t *topic) store(ctx context.Context, env *message.Envelope, from peer.ID, 
 // that it is not stored. The topic may have been left meanwhile. Stored also takes
 // messages that the application itself gave to the store, on any topic.
 func (r *Relay) Stored(ctx context.Context, env *message.Envelope, err error) {
+	if r.sharing != nil {
+		r.sharing.takeBack(env, "the store")
+	}
 	r.deliver(ctx, r.tally(env.Topic()), env, "", err)
 }
 

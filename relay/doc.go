@@ -12,6 +12,13 @@
 // How far one message.Envelope is carried along that way is one value, [Path]. This
 // package alone reads it; no consumer knows which it is.
 //
+// # Shared messages are read-only
+//
+// A write to a message corrupts what later consumers see and what gossipsub forwards. Set
+// Options.CheckSharing in tests to find the writer. The check sees every write made during a
+// call. It sees a later write through a retained reference only if the same Envelope is
+// handed to another callback afterwards.
+//
 // # Run and Close
 //
 // [New] starts nothing. [Relay.Run] starts gossipsub on the host, joins the

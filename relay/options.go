@@ -85,6 +85,12 @@ type Options struct {
 	// Subscription says, others are dropped and counted as DropApplication.
 	Application []Stage
 
+	// CheckSharing detects a validator, observer, store or stage that writes to a message's
+	// wire bytes or decoded fields. The first write is logged and returned by
+	// [Relay.SharingError]; the message still goes on. The check computes checksums around
+	// every call, so it is meant for tests and debugging. It changes no count.
+	CheckSharing bool
+
 	// AllowNoPeers lets Publish succeed with no peer subscribed to the topic.
 	AllowNoPeers bool
 

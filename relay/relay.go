@@ -44,6 +44,8 @@ type Relay struct {
 
 	application chan staged // messages for Options.Application; nil: it is empty
 
+	sharing *sharingCheck // nil: Options.CheckSharing is off
+
 	warnings [causes]lifecycle.Warning // of messages that were not delivered
 
 	// Set by Run before it is ready.
@@ -71,6 +73,9 @@ func New(h host.Host, o Options) (*Relay, error) {
 		topics:    make(map[string]*topic),
 		tallies:   make(map[string]*tallies),
 		farewells: newFarewells(),
+	}
+	if o.CheckSharing {
+		r.sharing = newSharingCheck(&r.opts)
 	}
 	if len(o.Application) > 0 {
 		r.application = make(chan staged, o.Subscription)

@@ -53,6 +53,9 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 		name: name, relay: r, cancel: cancel, mesh: newMesh(), intake: newIntake(), left: make(chan struct{}),
 		validators: slices.Concat(r.opts.Validators, validators),
 	}
+	if r.sharing != nil {
+		t.validators = wrapEach(t.validators, r.sharing.validator)
+	}
 
 	// One validator for gossipsub asks all of the application's. gossipsub would run
 	// several at once, and they would race to write the message's ValidatorData. It

@@ -1,0 +1,168 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+	"reflect"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"weak"
+
+	"github.com/msgpath/msgpath/message"
+)
+
+// ErrModified is wrapped by the error of [Relay.SharingError].
+var ErrModified = errors.New("shared message was modified")
+
+// SharingError returns the first write to a shared message that Options.CheckSharing has
+// detected. The error names the validator, observer or consumer and what it changed. It is
+// nil if there was no such write or the check is off.
+func (r *Relay) SharingError() error {
+	if r.sharing == nil {
+		return nil
+	}
+	if err := r.sharing.first.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// sharingCheck implements Options.CheckSharing. It wraps the callbacks once, when they are
+// registered, so a relay without the check calls them directly.
+type sharingCheck struct {
+	logger *slog.Logger
+	first  atomic.Pointer[error] // later violations may only be consequences of the first
+
+	mu sync.Mutex
+	// The keys are weak because no single step ends a message's life: it may be refused,
+	// dropped by a queue, or kept by the store.
+	last map[weak.Pointer[message.Envelope]]checkpoint
+}
+
+// checkpoint is the state of a message when it last changed hands.
+type checkpoint struct {
+	fingerprint
+	suspect string // responsible for any change since, as "by validator main.check"
+}
+
+// newSharingCheck replaces the callbacks of o with checked ones. Validators are wrapped
+// when a topic is joined.
+func newSharingCheck(o *Options) *sharingCheck {
+	c := &sharingCheck{logger: o.Logger, last: make(map[weak.Pointer[message.Envelope]]checkpoint)}
+	o.Observers = wrapEach(o.Observers, c.observer)
+	o.Stages, o.Application = wrapEach(o.Stages, c.stage), wrapEach(o.Application, c.stage)
+	o.Store, o.Restore = c.store(o.Store), c.store(o.Restore)
+	if accepted := o.Accepted; accepted != nil {
+		name := "consumer " + callbackName(accepted)
+		o.Accepted = func(env *message.Envelope) {
+			c.lend(env, name)
+			defer c.takeBack(env, name)
+			accepted(env)
+		}
+	}
+	return c
+}
+
+func wrapEach[F Validator | Observer | Stage](callbacks []F, wrap func(F) F) (wrapped []F) {
+	for _, f := range callbacks {
+		wrapped = append(wrapped, wrap(f))
+	}
+	return wrapped
+}
+
+func (c *sharingCheck) validator(v Validator) Validator {
+	return Validator(c.around("validator "+callbackName(v), Stage(v)))
+}
+
+func (c *sharingCheck) stage(s Stage) Stage { return c.around("consumer "+callbackName(s), s) }
+
+func (c *sharingCheck) around(name string, call Stage) Stage {
+	return func(ctx context.Context, env *message.Envelope) error {
+		c.lend(env, name)
+		defer c.takeBack(env, name)
+		return call(ctx, env)
+	}
+}
+
+// store wraps a store, which holds a message until it refuses it or calls Relay.Stored.
+func (c *sharingCheck) store(store Stage) Stage {
+	if store == nil {
+		return nil
+	}
+	name := "store " + callbackName(store)
+	return func(ctx context.Context, env *message.Envelope) error {
+		c.lend(env, name)
+		err := store(ctx, env)
+		if err != nil {
+			c.takeBack(env, name)
+		}
+		return err
+	}
+}
+
+// observer checks the decoded fields only. An observer cannot reach the wire bytes, and
+// would be blamed for a consumer that writes to them concurrently.
+func (c *sharingCheck) observer(observer Observer) Observer {
+	name := callbackName(observer)
+	return func(o Observation) {
+		before := fingerprintOf(nil, o.Message)
+		observer(o)
+		if changed := before.changes(fingerprintOf(nil, o.Message)); changed != nil {
+			c.report(o.Topic, fmt.Sprintf("by %v observer %s", o.Event, name), changed)
+		}
+	}
+}
+
+func (c *sharingCheck) lend(env *message.Envelope, to string) { c.verify(env, "by "+to) }
+
+func (c *sharingCheck) takeBack(env *message.Envelope, from string) {
+	c.verify(env, "through a retained reference, after "+from+" had returned")
+}
+
+// verify compares a message with its last checkpoint and sets a new one.
+func (c *sharingCheck) verify(env *message.Envelope, nextSuspect string) {
+	m := env.Decoded()
+	if m == nil { // decoding env itself would take the count from its first consumer
+		m, _ = message.Aliasing.Decode(env.Bytes()) //msgpath:uncounted the sharing check is not part of the message path
+	}
+	key, now := weak.Make(env), fingerprintOf(env.Bytes(), m)
+	c.mu.Lock()
+	before, known := c.last[key]
+	c.last[key] = checkpoint{now, nextSuspect}
+	c.mu.Unlock()
+	if !known {
+		runtime.AddCleanup(env, c.forget, key)
+	} else if changed := before.changes(now); changed != nil {
+		c.report(env.Topic(), before.suspect, changed)
+	}
+}
+
+func (c *sharingCheck) forget(key weak.Pointer[message.Envelope]) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.last, key)
+}
+
+func (c *sharingCheck) report(topic, suspect string, changed []string) {
+	err := fmt.Errorf("relay: %w %s: %s changed on topic %q; copy a message before writing to it",
+		ErrModified, suspect, strings.Join(changed, ", "), topic)
+	if c.first.CompareAndSwap(nil, &err) {
+		c.logger.Error("sharing check failed", "error", err)
+	}
+}
+
+// callbackName returns a function's name and position, as "main.run.func1 (main.go:12)".
+func callbackName[F Validator | Observer | Stage | func(*message.Envelope)](callback F) string {
+	f := runtime.FuncForPC(reflect.ValueOf(callback).Pointer())
+	name, method := strings.CutSuffix(path.Base(f.Name()), "-fm")
+	if method { // a method value is a generated wrapper without a position
+		return name
+	}
+	file, line := f.FileLine(f.Entry())
+	return fmt.Sprintf("%s (%s:%d)", name, path.Base(file), line)
+}
