@@ -367,7 +367,7 @@ func (l *ledger) writeSeries(path string) {
 func (r *Record) cellOf(path, metric string) string {
 	for _, s := range r.Series() {
 		if s.Path == path {
-			return r.cell(s, metric, Where{})
+			return r.Index().cell(s, metric, Where{})
 		}
 	}
 	return notAvailable
@@ -380,19 +380,20 @@ func (r *Record) Headline(path string) string {
 	if i < 0 {
 		return ""
 	}
+	x := r.Index()
 	series, what := r.Runs[i].Series, "messages"
 	if path != Messages {
 		what = "other buffers"
 	}
 	if r.Runs[i].Messages > 0 {
-		what = fmt.Sprintf("%s %s of %s", r.cell(series, MessageCount, Where{}), what, r.cell(series, MessageSize, Where{}))
+		what = fmt.Sprintf("%s %s of %s", x.cell(series, MessageCount, Where{}), what, x.cell(series, MessageSize, Where{}))
 	}
 	if path != Messages {
 		what += " at " + path
 	}
 	var done []string
 	for i, event := range Events {
-		count := r.cell(series, ExactMetrics()[i], Where{})
+		count := x.cell(series, ExactMetrics()[i], Where{})
 		switch count {
 		case notAvailable, "0":
 			continue

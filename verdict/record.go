@@ -15,7 +15,8 @@ const (
 	SchemaVersion = 3
 )
 
-// Record is everything known of one state of the code.
+// Record is everything known of one state of the code. Its lookups scan it: in a loop over
+// series or sites, use [Record.Index].
 type Record struct {
 	Kind          string            `json:"kind" jsonschema:"marks the document: msgpath-bench"`
 	SchemaVersion int               `json:"schemaVersion" jsonschema:"version of this schema"`
@@ -208,7 +209,9 @@ func IsExact(metric string) bool {
 }
 
 // ExactMetrics returns the names of all sums of facts, counts first, as tables show them.
-func ExactMetrics() (names []string) {
+func ExactMetrics() (names []string) { return slices.Clone(exactMetrics) }
+
+var exactMetrics = func() (names []string) {
 	for _, bytes := range []bool{false, true} {
 		for _, event := range Events {
 			for name, m := range eventMetrics {
@@ -219,7 +222,7 @@ func ExactMetrics() (names []string) {
 		}
 	}
 	return names
-}
+}()
 
 // Where narrows a sum of facts to nodes and a call site. Its zero value is everything.
 type Where struct {
@@ -231,8 +234,12 @@ type Where struct {
 // metric of samples, a sum of facts, Rate or Unexplained; "latency p99" is a percentile. Runs
 // that lack the metric are left out: RunsOf has more elements then.
 func (r *Record) Values(of Series, metric string, where Where) (values []float64) {
+	return valuesIn(r, of, metric, where)
+}
+
+func valuesIn(r lookup, of Series, metric string, where Where) (values []float64) {
 	for _, run := range r.RunsOf(of) {
-		if v := r.value(run, metric, where); !math.IsNaN(v) {
+		if v := valueIn(r, run, metric, where); !math.IsNaN(v) {
 			values = append(values, v)
 		}
 	}
@@ -242,6 +249,10 @@ func (r *Record) Values(of Series, metric string, where Where) (values []float64
 // FactsBehind returns the facts that a metric adds up in one run, and false where the
 // sum is n/a.
 func (r *Record) FactsBehind(run Run, metric string, where Where) (facts []Fact, known bool) {
+	return selectFacts(r.Facts, run, metric, where)
+}
+
+func selectFacts(candidates []Fact, run Run, metric string, where Where) (facts []Fact, known bool) {
 	event := eventMetrics[metric].event
 	var nodes []string
 	for _, n := range run.Nodes {
@@ -252,7 +263,7 @@ func (r *Record) FactsBehind(run Run, metric string, where Where) (facts []Fact,
 	if len(nodes) == 0 || !slices.Contains(run.Counted, event) {
 		return nil, false
 	}
-	for _, f := range r.Facts {
+	for _, f := range candidates {
 		if f.Series != run.Series || f.Run != run.Number || f.Event != event || !slices.Contains(nodes, f.Node) {
 			continue
 		}
@@ -268,6 +279,10 @@ func (r *Record) FactsBehind(run Run, metric string, where Where) (facts []Fact,
 
 // value returns a metric of one run, NaN where it is n/a.
 func (r *Record) value(run Run, metric string, where Where) float64 {
+	return valueIn(r, run, metric, where)
+}
+
+func valueIn(r lookup, run Run, metric string, where Where) float64 {
 	everywhere := where.Site == "" && (where.Node == "" || where.Node == RoleAll)
 	if name, at := cutPercentile(metric); everywhere && !math.IsNaN(r.Sample(run, name, at)) {
 		return r.Sample(run, name, at) // also bytes of events, in a CSV or in the output of go test
@@ -294,9 +309,9 @@ func (r *Record) value(run Run, metric string, where Where) float64 {
 	case metric == MessageCount && run.Messages > 0:
 		return float64(run.Messages)
 	case metric == Rate:
-		return 1 / r.value(run, WallTime, where)
+		return 1 / valueIn(r, run, WallTime, where)
 	case metric == Unexplained:
-		return r.value(run, Allocated, where) - r.value(run, "copied bytes/msg", where) - r.value(run, "encoded bytes/msg", where)
+		return valueIn(r, run, Allocated, where) - valueIn(r, run, "copied bytes/msg", where) - valueIn(r, run, "encoded bytes/msg", where)
 	}
 	return math.NaN()
 }
@@ -335,8 +350,10 @@ func (r *Record) RunsOf(of Series) (runs []Run) {
 // Series returns every scenario and path of the record in the order in which they first
 // ran, usable or not.
 func (r *Record) Series() (all []Series) {
+	seen := make(map[Series]bool)
 	for _, run := range r.Runs {
-		if !slices.Contains(all, run.Series) {
+		if !seen[run.Series] {
+			seen[run.Series] = true
 			all = append(all, run.Series)
 		}
 	}
@@ -356,18 +373,30 @@ func (r *Record) SeriesFor(other *Record) []Series {
 // Groups returns the series that are shown side by side: the paths of one scenario, and all
 // benchmarks without a path. A group without a usable run is left out.
 func (r *Record) Groups() (all [][]Series) {
+	group := func(s Series) string {
+		if s.Path == "" {
+			return ""
+		}
+		return s.Scenario
+	}
+	usable, position := make(map[string]bool), make(map[string]int)
+	for _, run := range r.Runs {
+		if run.Unusable == "" {
+			usable[group(run.Series)] = true
+		}
+	}
 	for _, s := range r.Series() {
-		i := slices.IndexFunc(all, func(g []Series) bool {
-			return s.Path == "" && g[0].Path == "" || s.Path != "" && g[0].Path != "" && g[0].Scenario == s.Scenario
-		})
-		if i < 0 {
+		if !usable[group(s)] {
+			continue
+		}
+		i, known := position[group(s)]
+		if !known {
 			i, all = len(all), append(all, nil)
+			position[group(s)] = i
 		}
 		all[i] = append(all[i], s)
 	}
-	return slices.DeleteFunc(all, func(g []Series) bool {
-		return !slices.ContainsFunc(g, func(s Series) bool { return len(r.RunsOf(s)) > 0 })
-	})
+	return all
 }
 
 // IsTrace reports whether msgpath trace made the record.
@@ -418,12 +447,13 @@ func (r *Record) Only(keep func(of Series, run int) bool) Record {
 // KeepFastest returns the record with the samples of one run of each series alone, the
 // fastest. A single run scatters by 12 to 22 %, the fastest of several by 6 %.
 func (r *Record) KeepFastest() Record {
+	index := r.Index()
 	fastest := make(map[Series]Run)
 	for _, s := range r.Series() {
 		for _, metric := range Primary {
 			least := math.Inf(1)
-			for _, run := range r.RunsOf(s) {
-				if v := r.value(run, metric, Where{}); v < least {
+			for _, run := range index.RunsOf(s) {
+				if v := index.value(run, metric, Where{}); v < least {
 					least, fastest[s] = v, run
 				}
 			}
@@ -469,8 +499,13 @@ func (r *Record) Append(more Record) {
 		c.Run += last[c.Series]
 		r.Chains = append(r.Chains, c)
 	}
+	located := make(map[Place]bool, len(r.Lines))
+	for _, l := range r.Lines {
+		located[l.Place] = true
+	}
 	for _, l := range more.Lines {
-		if r.LinesAt(l.Place) == nil {
+		if !located[l.Place] {
+			located[l.Place] = true
 			r.Lines = append(r.Lines, l)
 		}
 	}

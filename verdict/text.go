@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -13,6 +14,8 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"golang.org/x/perf/benchmath"
 	"golang.org/x/perf/benchunit"
+
+	"github.com/msgpath/msgpath/internal/escape"
 )
 
 // notAvailable stands for what was not measured.
@@ -71,24 +74,32 @@ func FormatRange(metric string, values []float64) string {
 }
 
 // Wrap breaks a text between words so that it fits a terminal of 100 columns. The first
-// line begins with first, all others with rest.
+// line begins with first, all others with rest. Control characters in words are escaped.
 func Wrap(first, rest, words string) string {
-	lines := strings.Split(text.WrapSoft(words, 100-len(rest)), "\n")
+	lines := strings.Split(text.WrapSoft(escape.Text(words), 100-len(rest)), "\n")
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
 	}
 	return first + strings.Join(lines, "\n"+rest) + "\n"
 }
 
-var markup = strings.NewReplacer("&", "&amp;", "<", "&lt;", "`", "\\`", "*", "\\*", "[", "\\[")
-
 // EscapeMarkdown keeps names and reasons, which come from files, from being read as HTML or
-// as markup.
-func EscapeMarkdown(s string) string { return markup.Replace(s) }
+// as inline markup. It keeps newlines.
+func EscapeMarkdown(s string) string {
+	lines := strings.Split(s, "\n")
+	for i := range lines {
+		lines[i] = escape.Markdown(lines[i])
+	}
+	return strings.Join(lines, "\n")
+}
 
 // Table renders rows under a head for a terminal, or as Markdown. The first columns are
-// words and aligned left, the others numbers.
+// words and aligned left, the others numbers. Cells are plain text, which Table escapes.
 func Table(rows [][]string, words int, markdown bool) string {
+	asText := escape.Line
+	if markdown {
+		asText = escape.Markdown
+	}
 	t := table.NewWriter()
 	style := table.StyleDefault
 	style.Options = table.OptionsNoBordersAndSeparators
@@ -100,7 +111,7 @@ func Table(rows [][]string, words int, markdown bool) string {
 	for i, cells := range rows {
 		row := make(table.Row, len(cells))
 		for j, cell := range cells {
-			row[j] = cell
+			row[j] = asText(cell)
 		}
 		if i > 0 {
 			t.AppendRow(row)
@@ -139,8 +150,8 @@ func ExplainPaths(r Record) string {
 
 // cell prints a metric of all runs of a series: the median of a sample, and of a count
 // both ends where runs disagree.
-func (r *Record) cell(of Series, metric string, where Where) string {
-	values := r.Values(of, metric, where)
+func (x *Index) cell(of Series, metric string, where Where) string {
+	values := x.Values(of, metric, where)
 	if both := FormatRange(metric, values); IsExact(metric) && both != "" {
 		return both
 	}
@@ -176,9 +187,12 @@ var summaries = []struct {
 // WriteSummary writes what a reader wants to know first of a benchmark run: how often each
 // path decodes, hashes and copies a message, and at what cost.
 func WriteSummary(w io.Writer, r Record, markdown bool) error {
+	x := r.Index()
 	var out strings.Builder
 	paragraph := func(s string) {
-		if !markdown {
+		if markdown {
+			s = escape.Markdown(s)
+		} else {
 			s = strings.TrimSuffix(Wrap("", "", s), "\n")
 		}
 		out.WriteString(s + "\n\n")
@@ -186,7 +200,7 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 	var runs, messages []float64 // how many runs a series has, and how many messages a run
 	counted, sum := false, ""
 	for _, s := range r.Series() {
-		usable := r.RunsOf(s)
+		usable := x.RunsOf(s)
 		runs = append(runs, float64(len(usable)))
 		for _, run := range usable {
 			if run.Messages > 0 {
@@ -221,15 +235,15 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 				}
 			}
 			for _, column := range summary.columns {
-				if !slices.ContainsFunc(series, func(s Series) bool { return len(r.Values(s, column[1], Where{})) > 0 }) {
+				if !slices.ContainsFunc(series, func(s Series) bool { return len(x.Values(s, column[1], Where{})) > 0 }) {
 					continue
 				}
 				rows[0] = append(rows[0], column[0])
 				for i, s := range series {
-					cell, usable := r.cell(s, column[1], Where{}), r.RunsOf(s)
+					cell, usable := x.cell(s, column[1], Where{}), x.RunsOf(s)
 					if IsExact(column[1]) && cell != notAvailable && len(usable[0].Nodes) == 2 {
 						first, second := usable[0].Nodes[0].Name, usable[0].Nodes[1].Name
-						cell += " = " + r.cell(s, column[1], Where{Node: first}) + " + " + r.cell(s, column[1], Where{Node: second})
+						cell += " = " + x.cell(s, column[1], Where{Node: first}) + " + " + x.cell(s, column[1], Where{Node: second})
 					}
 					rows[i+1] = append(rows[i+1], cell)
 				}
@@ -256,25 +270,26 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 
 // Counts returns a table of how often each event happened at each site of each node, for
 // each message, with the series side by side. Its first row is the head.
-func (r *Record) Counts(series []Series) [][]string {
+func (r *Record) Counts(series []Series) [][]string { return r.Index().Counts(series) }
+
+// Counts is [Record.Counts].
+func (x *Index) Counts(series []Series) [][]string {
 	rows := [][]string{{"node", "site", "event"}}
-	var places []Place // of all series together
+	places := make(map[Place]bool) // of all series together
 	for _, s := range series {
 		rows[0] = append(rows[0], s.Label())
-		for _, run := range r.RunsOf(s) {
-			for _, f := range r.Facts {
-				place := Place{Node: f.Node, Site: f.Site, Event: f.Event}
-				if f.Series == s && f.Run == run.Number && !slices.Contains(places, place) {
-					places = append(places, place)
+		for _, run := range x.RunsOf(s) {
+			for _, event := range Events {
+				for _, f := range x.facts[siteKey{s, run.Number, event, ""}] {
+					places[Place{Node: f.Node, Site: f.Site, Event: event}] = true
 				}
 			}
 		}
 	}
-	slices.SortFunc(places, ComparePlaces)
-	for _, p := range places {
+	for _, p := range slices.SortedFunc(maps.Keys(places), ComparePlaces) {
 		row := []string{p.Node, p.Site, p.Event}
 		for _, s := range series {
-			row = append(row, r.cell(s, ExactMetrics()[slices.Index(Events, p.Event)], Where{Node: p.Node, Site: p.Site}))
+			row = append(row, x.cell(s, exactMetrics[slices.Index(Events, p.Event)], Where{Node: p.Node, Site: p.Site}))
 		}
 		rows = append(rows, row)
 	}
@@ -283,10 +298,11 @@ func (r *Record) Counts(series []Series) [][]string {
 
 // WriteCounts writes the counts of all series, a table for each scenario.
 func WriteCounts(w io.Writer, r Record, markdown bool) error {
+	x := r.Index()
 	var out strings.Builder
 	for _, all := range r.Groups() {
 		for series := range slices.Chunk(all, 4) { // more columns are too wide for a terminal
-			rows := r.Counts(series)
+			rows := x.Counts(series)
 			for i := len(rows) - 1; i > 0; i-- { // upwards, since a row is compared with the one above it
 				for j, cell := range rows[i] {
 					if cell == "0" {
@@ -299,7 +315,10 @@ func WriteCounts(w io.Writer, r Record, markdown bool) error {
 			}
 			in := ""
 			if series[0].Path != "" {
-				in = " in " + series[0].Scenario
+				in = " in " + escape.Line(series[0].Scenario)
+			}
+			if markdown {
+				in = escape.Markdown(in)
 			}
 			if len(rows) > 1 {
 				fmt.Fprintf(&out, "Events for each message%s:\n\n%s\n", in, Table(rows, 3, markdown))
@@ -313,6 +332,7 @@ func WriteCounts(w io.Writer, r Record, markdown bool) error {
 // Noise says in a sentence how other work on the machine disturbed the measurement, "" for
 // not visibly.
 func Noise(r Record) string {
+	x := r.Index()
 	var signs []string
 	load, _ := strconv.ParseFloat(r.Environment["load"], 64)
 	cores, _ := strconv.ParseFloat(r.Environment["cores"], 64)
@@ -322,7 +342,7 @@ func Noise(r Record) string {
 	widest, widestRange, scattered := 1.5, "", 0 // runs on an idle machine stay within a quarter
 	for _, s := range r.Series() {
 		for _, metric := range Primary {
-			values := r.Values(s, metric, Where{})
+			values := x.Values(s, metric, Where{})
 			if len(values) == 0 {
 				continue
 			}
@@ -334,7 +354,7 @@ func Noise(r Record) string {
 				widest = most / least
 				widestRange = fmt.Sprintf("runs of %s took from %s to %s of %s", s.Name(), FormatValue(metric, least), FormatValue(metric, most), metric)
 			}
-			less := r.Values(Series{s.Scenario, "zerocopy"}, metric, Where{})
+			less := x.Values(Series{s.Scenario, "zerocopy"}, metric, Where{})
 			if s.Path == "raw" && len(less) > 0 && Median(values) > Median(less) {
 				signs = append(signs, fmt.Sprintf("in %s, raw was slower than zerocopy, which does more", s.Scenario))
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -33,7 +34,7 @@ func WriteMarkdown(w io.Writer, r Result) error {
 		fmt.Fprintf(&out, "- **%s**: %s\n", line[0], verdict.EscapeMarkdown(strings.Join(strings.Fields(line[1]), " ")))
 	}
 	if tables := r.tables(true); len(tables) > 0 {
-		fmt.Fprintf(&out, "\n<details><summary>Times</summary>\n\n%s\n</details>\n", verdict.EscapeMarkdown(strings.Join(tables, "\n")))
+		fmt.Fprintf(&out, "\n<details><summary>Times</summary>\n\n%s\n</details>\n", strings.Join(tables, "\n"))
 	}
 	return write(w, out.String())
 }
@@ -60,7 +61,7 @@ func WriteCSV(w io.Writer, r Result) error {
 	for _, t := range slices.Concat(r.Times, r.Others) {
 		rows = append(rows, []string{t.Answer, t.Scenario, t.Path, "", "", t.Metric, number(t.Before), number(t.After), t.Reason})
 	}
-	if err := lines.WriteAll(rows); err != nil {
+	if err := lines.WriteAll(escape.Cells(rows)); err != nil {
 		return fmt.Errorf("diff: write result: %w", err)
 	}
 	return write(w, out.String())
@@ -131,9 +132,6 @@ func (r Result) tables(markdown bool) []string {
 	}
 	for _, t := range r.Times {
 		name := t.Name()
-		if !markdown {
-			name = text.WrapHard(name, 32)
-		}
 		row := make([]string, len(shown[0]))
 		row[0] = name
 		for _, other := range r.Others {
@@ -147,9 +145,24 @@ func (r Result) tables(markdown bool) []string {
 		}
 		judged = append(judged, []string{name, t.Answer + ": " + t.Reason, verdict.FormatValue(t.Metric, t.Before), verdict.FormatValue(t.Metric, t.After), t.Change()})
 	}
-	tables := []string{verdict.Table(judged, 2, markdown)}
+	tables := []string{table(judged, 2, markdown)}
 	if len(r.Others) > 0 {
-		tables = append(tables, verdict.Table(shown, 1, markdown))
+		tables = append(tables, table(shown, 1, markdown))
 	}
 	return tables
+}
+
+// table is verdict.Table, with long names continued on further lines in a terminal.
+func table(rows [][]string, words int, markdown bool) string {
+	if markdown {
+		return verdict.Table(rows, words, true)
+	}
+	wrapped := rows[:1:1]
+	for _, row := range rows[1:] {
+		for part := range strings.SplitSeq(text.WrapHard(escape.Line(row[0]), 32), "\n") {
+			wrapped = append(wrapped, append([]string{part}, row[1:]...))
+			row = make([]string, len(row))
+		}
+	}
+	return verdict.Table(wrapped, words, false)
 }

@@ -47,7 +47,7 @@ func WriteMarkdown(w io.Writer, r Report) error {
 		}
 		rows = append(rows, []string{string(x.Status), x.Limit, x.Figure(), verdict.FormatValue(x.Metric, value), x.Allowed})
 	}
-	fmt.Fprintf(&b, "\n<details><summary>Every limit</summary>\n\n%s\n</details>\n", verdict.EscapeMarkdown(verdict.Table(rows, 5, true)))
+	fmt.Fprintf(&b, "\n<details><summary>Every limit</summary>\n\n%s\n</details>\n", verdict.Table(rows, 5, true))
 	_, err := io.WriteString(w, b.String())
 	return err
 }

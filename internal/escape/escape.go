@@ -1,0 +1,108 @@
+package escape
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Line returns s as one line for a terminal. Control characters, line breaks, bidirectional
+// overrides and invalid UTF-8 become Go escapes such as \x1b. Line is idempotent.
+func Line(s string) string {
+	if utf8.ValidString(s) && !strings.ContainsFunc(s, isControl) {
+		return s
+	}
+	var out strings.Builder
+	for len(s) > 0 {
+		c, size := utf8.DecodeRuneInString(s)
+		switch {
+		case c == utf8.RuneError && size == 1:
+			fmt.Fprintf(&out, `\x%02x`, s[0])
+		case isControl(c):
+			out.WriteString(strings.Trim(strconv.QuoteRuneToASCII(c), "'"))
+		default:
+			out.WriteRune(c)
+		}
+		s = s[size:]
+	}
+	return out.String()
+}
+
+func isControl(c rune) bool { return !unicode.IsGraphic(c) }
+
+// Text is [Line] for text with a layout of its own: it keeps newlines and tabs.
+func Text(s string) string {
+	var out strings.Builder
+	for {
+		i := strings.IndexAny(s, "\n\t")
+		if i < 0 {
+			return out.String() + Line(s)
+		}
+		out.WriteString(Line(s[:i]) + s[i:i+1])
+		s = s[i+1:]
+	}
+}
+
+// Markdown returns s as one line without inline markup: no HTML, links, code, emphasis or
+// math. Pipes are left to the table writer. Markdown is not idempotent.
+func Markdown(s string) string {
+	var out strings.Builder
+	text := []rune(Line(s))
+	inWord := func(i int) bool {
+		return i >= 0 && i < len(text) && (unicode.IsLetter(text[i]) || unicode.IsDigit(text[i]))
+	}
+	for i, c := range text {
+		switch {
+		case c == '&':
+			out.WriteString("&amp;")
+		case c == '<':
+			out.WriteString("&lt;")
+		case c == '_' && inWord(i-1) && inWord(i+1): // id_hash is not emphasis
+			out.WriteRune(c)
+		case strings.ContainsRune("\\`*_~[$", c):
+			out.WriteString(`\` + string(c))
+		default:
+			out.WriteRune(c)
+		}
+	}
+	return out.String()
+}
+
+// inert matches cells that start like a formula but are none: signed numbers, and the dash
+// that stands for an unknown node or site.
+var inert = regexp.MustCompile(`^(-|[-+]\d+(\.\d+)?([eE][-+]?\d+)?)$`)
+
+// Cell returns s for a CSV cell. Text that a spreadsheet would evaluate as a formula gets a
+// leading apostrophe; numbers stay numbers. Quoting is left to encoding/csv.
+func Cell(s string) string {
+	if s = Text(s); isFormula(s) {
+		return "'" + s
+	}
+	return s
+}
+
+// TrimCell removes the apostrophe that [Cell] added.
+func TrimCell(s string) string {
+	if rest, ok := strings.CutPrefix(s, "'"); ok && isFormula(rest) {
+		return rest
+	}
+	return s
+}
+
+func isFormula(s string) bool {
+	s = strings.TrimSpace(s)
+	return s != "" && strings.Contains("=+-@", s[:1]) && !inert.MatchString(s)
+}
+
+// Cells applies [Cell] to every cell in place and returns rows.
+func Cells(rows [][]string) [][]string {
+	for _, row := range rows {
+		for i := range row {
+			row[i] = Cell(row[i])
+		}
+	}
+	return rows
+}
