@@ -31,6 +31,7 @@ type Record struct {
 	Samples       []Sample          `json:"samples" jsonschema:"noisy measurements"`
 	Findings      []Finding         `json:"findings,omitempty" jsonschema:"of a trace: work that the program could spare, the worst first"`
 	Chains        []Chain           `json:"chains,omitempty" jsonschema:"of a trace: the calls that led to each event"`
+	Acceptance    []Criterion       `json:"acceptance,omitempty" jsonschema:"outcomes of the checks of bench all --accept"`
 }
 
 // Series is one scenario on one path. All its runs did the same work. No name has a
@@ -509,6 +510,7 @@ func (r *Record) Append(more Record) {
 			r.Lines = append(r.Lines, l)
 		}
 	}
+	r.Acceptance = append(r.Acceptance, more.Acceptance...)
 	r.Sites = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Sites, more.Sites))))
 	for _, text := range more.Limitations {
 		if !slices.Contains(r.Limitations, text) {
