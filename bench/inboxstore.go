@@ -25,7 +25,7 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/postgres"
 	"github.com/msgpath/msgpath/delivery/sqlite"
-	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/pgserver"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
@@ -327,7 +327,7 @@ type postgresServer struct {
 // startPostgres starts a private server, or returns the one at a URL.
 func startPostgres(ctx context.Context, place string) (postgresServer, error) {
 	server := postgresServer{url: place, storage: "server of --database", limits: "not known", close: func() error { return nil }}
-	options := postgrestest.Options{Sync: true}
+	options := pgserver.Options{Sync: true}
 	switch place {
 	case PostgresDisk:
 		server.storage = "folder on disk, reached by a Unix socket"

@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/crashlab"
 	"github.com/msgpath/msgpath/crashlab/page"
 	"github.com/msgpath/msgpath/crashlab/proof"
-	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/pgserver"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -44,7 +44,7 @@ func (p *crashlabProveCommand) Run(ctx context.Context, out *output) error {
 	}
 	database := ""
 	if p.Database == "postgres:private" {
-		server, err := postgrestest.Options{}.Launch(ctx)
+		server, err := pgserver.Options{}.Launch(ctx)
 		if err != nil {
 			return err
 		}

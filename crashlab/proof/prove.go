@@ -21,6 +21,7 @@ import (
 	"github.com/msgpath/msgpath/crashlab"
 	"github.com/msgpath/msgpath/crashlab/actor"
 	"github.com/msgpath/msgpath/internal/crashpoint"
+	"github.com/msgpath/msgpath/internal/procgroup"
 )
 
 // Options say what is proved.
@@ -44,6 +45,9 @@ type prover struct {
 // with an inbox, and then of some orders that are acknowledged early. Between nodes it does so with an
 // inbox and without extra deliveries. A mismatch is no error.
 func Prove(ctx context.Context, o Options) (r crashlab.Report, err error) {
+	if runtime.GOOS == "windows" {
+		return r, errors.New("proof: the crash proof needs SIGKILL and is not supported on Windows: run it on Linux, macOS or WSL")
+	}
 	p := prover{Options: o}
 	defer func() { err = errors.Join(err, os.RemoveAll(p.dir)) }()
 	if err := p.prepare(ctx); err != nil {
@@ -229,7 +233,7 @@ func (p *prover) start(ctx context.Context, job actor.Job, dies string) error {
 	limited, cancel := context.WithTimeout(ctx, actor.Limit)
 	defer cancel()
 	cmd := exec.CommandContext(limited, p.program, string(text))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C reaches this process alone, which then kills the others
+	procgroup.Isolate(cmd) // Ctrl-C reaches this process alone, which then kills the others
 	if dies != "" {
 		cmd.Env = append(os.Environ(), crashpoint.Variable+"="+dies+":1")
 	}

@@ -7,6 +7,14 @@ import (
 	"os"
 	"sync"
 	"testing"
+
+	"github.com/msgpath/msgpath/internal/pgserver"
+)
+
+// Aliases, so that a test needs only this import.
+type (
+	Server  = pgserver.Server
+	Options = pgserver.Options
 )
 
 // shared is the server of the test binary.
@@ -20,7 +28,7 @@ var shared struct {
 // [Main] stops.
 func Database(t testing.TB) string {
 	t.Helper()
-	requireInstalled(t)
+	Require(t)
 	shared.Lock()
 	if shared.server == nil && shared.err == nil {
 		shared.server, shared.err = Options{}.Launch(context.Background())
@@ -40,7 +48,7 @@ func Database(t testing.TB) string {
 // Start returns a server of the test's own, which ends with it.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	requireInstalled(t)
+	Require(t)
 	s, err := Options{}.Launch(context.Background())
 	if err != nil {
 		t.Fatal(err)
@@ -53,15 +61,19 @@ func Start(t testing.TB) *Server {
 	return s
 }
 
-// requireInstalled skips t without PostgreSQL, or fails it with MSGPATH_REQUIRE_POSTGRES=1.
-func requireInstalled(t testing.TB) {
+// Require skips t without PostgreSQL, or fails it with MSGPATH_REQUIRE_POSTGRES=1.
+func Require(t testing.TB) {
 	t.Helper()
-	_, err := binaries()
-	switch {
-	case err == nil:
-	case os.Getenv("MSGPATH_REQUIRE_POSTGRES") == "1":
+	if _, err := pgserver.Find(); err != nil {
+		missing(t, err)
+	}
+}
+
+func missing(t testing.TB, err error) {
+	t.Helper()
+	if os.Getenv("MSGPATH_REQUIRE_POSTGRES") == "1" {
 		t.Fatalf("PostgreSQL is required: %v", err)
-	default:
+	} else {
 		t.Skipf("NOT CHECKED ON POSTGRESQL: %v", err)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/mattn/go-isatty"
+
+	"github.com/msgpath/msgpath/internal/procgroup"
 )
 
 // Options of a traced go command.
@@ -120,10 +122,12 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 	// An interrupted program ends and writes its trace. A terminal signals everybody in the
 	// group; elsewhere the programs have a group of their own, and Cancel does it.
 	group := !isatty.IsTerminal(os.Stdin.Fd())
-	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: group}
+	if group {
+		procgroup.Isolate(command)
+	}
 	command.Cancel = func() error {
 		if group {
-			return syscall.Kill(-command.Process.Pid, syscall.SIGINT)
+			return procgroup.Signal(command.Process, syscall.SIGINT)
 		}
 		return nil
 	}

@@ -1,23 +1,26 @@
-package postgrestest
+package pgserver_test
 
 import (
 	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/msgpath/msgpath/internal/pgserver"
+	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
 // A server runs in the folder and on the processors that it was given.
 func TestOptions(t *testing.T) {
-	requireInstalled(t)
+	postgrestest.Require(t)
 	folder := shareable(t)
-	s, err := Options{Folder: folder, CPUs: 1}.Launch(t.Context())
+	s, err := pgserver.Options{Folder: folder, CPUs: 1}.Launch(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if filepath.Dir(s.dir) != folder {
-		t.Errorf("it runs in %s, want a folder in %s", s.dir, folder)
+	if dir := connect(t, s.URL()).Config().Host; filepath.Dir(dir) != folder {
+		t.Errorf("it runs in %s, want a folder in %s", dir, folder)
 	}
 	var backend int
 	if err := connect(t, s.URL()).QueryRow(t.Context(), "SELECT pg_backend_pid()").Scan(&backend); err != nil {

@@ -1,4 +1,4 @@
-package postgrestest
+package pgserver
 
 import (
 	"errors"
@@ -7,15 +7,18 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"runtime"
 	"strconv"
-	"syscall"
 )
 
 // installed matches the servers that Debian installs.
-var installed = "/usr/lib/postgresql/*/bin/initdb"
+const installed = "/usr/lib/postgresql/*/bin/initdb"
 
-// binaries returns the folder with the programs of the newest installed server.
-func binaries() (string, error) {
+// Find returns the folder with the programs of the newest installed server.
+func Find() (string, error) {
+	if runtime.GOOS == "windows" {
+		return "", errors.New("a private PostgreSQL server is not supported on Windows: choose another --database, or use WSL")
+	}
 	found, _ := filepath.Glob(installed) // its error is of the pattern
 	newest, at := -1, ""
 	for _, f := range found {
@@ -33,8 +36,11 @@ func binaries() (string, error) {
 	return "", errors.New("PostgreSQL is not installed: no /usr/lib/postgresql/*/bin/initdb, and none in PATH")
 }
 
+// account identifies the user that a server runs as.
+type account struct{ uid, gid uint32 }
+
 // owner returns the user for a server: nil for that of this process, unless that is root.
-func owner() (*syscall.Credential, error) {
+func owner() (*account, error) {
 	if os.Geteuid() != 0 {
 		return nil, nil
 	}
@@ -48,15 +54,9 @@ func owner() (*syscall.Credential, error) {
 		if err := errors.Join(errUID, errGID); err != nil {
 			return nil, fmt.Errorf("user %s: %w", name, err)
 		}
-		return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, nil
+		return &account{uid: uint32(uid), gid: uint32(gid)}, nil
 	}
 	return nil, errors.New("PostgreSQL refuses to run as root, and there is no user postgres or nobody")
-}
-
-// attributes returns the settings of a server's process: a group of its own, so that Ctrl-C in
-// a terminal reaches this process alone, which then stops the server. Linux adds one.
-var attributes = func(owner *syscall.Credential) *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Credential: owner, Setpgid: true}
 }
 
 // limitCPUs keeps a process on n of the processors that this process may use, or all of them if

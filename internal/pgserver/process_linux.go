@@ -1,4 +1,4 @@
-package postgrestest
+package pgserver
 
 import (
 	"syscall"
@@ -8,7 +8,7 @@ import (
 
 func init() {
 	all := attributes
-	attributes = func(owner *syscall.Credential) *syscall.SysProcAttr {
+	attributes = func(owner *account) *syscall.SysProcAttr {
 		a := all(owner)
 		a.Pdeathsig = syscall.SIGQUIT // when the thread that started it dies, which is with the process
 		return a

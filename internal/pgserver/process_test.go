@@ -1,4 +1,4 @@
-package postgrestest
+package pgserver_test
 
 import (
 	"bufio"
@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
 // launcher makes the test binary launch a server, say where, and wait.
@@ -20,7 +22,7 @@ func TestLauncher(t *testing.T) {
 	if os.Getenv(launcher) == "" {
 		t.Skip("is run by TestServerDiesWithProcess")
 	}
-	fmt.Println("url", Start(t).URL())
+	fmt.Println("url", postgrestest.Start(t).URL())
 	select {}
 }
 
@@ -29,7 +31,7 @@ func TestServerDiesWithProcess(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux tells a process that its parent died")
 	}
-	requireInstalled(t)
+	postgrestest.Require(t)
 	binary := exec.Command(os.Args[0], "-test.run=^TestLauncher$")
 	binary.Env = append(os.Environ(), launcher+"=1", "TMPDIR="+shareable(t))
 	out, err := binary.StdoutPipe()
@@ -52,7 +54,7 @@ func TestServerDiesWithProcess(t *testing.T) {
 	go func() { _, err := conn.WaitForNotification(t.Context()); done <- err }()
 	select {
 	case <-done: // the connection ended, as nobody else can end it
-	case <-time.After(startTimeout):
+	case <-time.After(time.Minute):
 		t.Fatal("the server runs on")
 	}
 	if conn, err := pgx.Connect(t.Context(), url); err == nil {
@@ -72,29 +74,4 @@ func shareable(t *testing.T) string {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // processes that are ending may still write
 	return dir
-}
-
-// fake is a testing.TB that tells what it was asked to end with.
-type fake struct {
-	testing.TB
-	ended string
-}
-
-func (f *fake) Helper()                        {}
-func (f *fake) Skipf(format string, a ...any)  { f.ended = "skip: " + fmt.Sprintf(format, a...) }
-func (f *fake) Fatalf(format string, a ...any) { f.ended = "fatal: " + fmt.Sprintf(format, a...) }
-
-// Without PostgreSQL a test says loudly that it did not run, or fails.
-func TestNeed(t *testing.T) {
-	t.Setenv("PATH", "")
-	was := installed
-	installed = "/none/*/bin/initdb"
-	defer func() { installed = was }()
-	for required, want := range map[string]string{"": "skip: NOT CHECKED", "1": "fatal: PostgreSQL is required"} {
-		t.Setenv("MSGPATH_REQUIRE_POSTGRES", required)
-		var f fake
-		if requireInstalled(&f); !strings.HasPrefix(f.ended, want) {
-			t.Errorf("MSGPATH_REQUIRE_POSTGRES=%q: %q, want %q", required, f.ended, want)
-		}
-	}
 }

@@ -1,4 +1,4 @@
-package postgrestest
+package pgserver_test
 
 import (
 	"context"
@@ -6,9 +6,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/goleak"
+
+	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(Main(m)) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(postgrestest.Main(m)) }
 
 // connect returns a connection that ends with the test.
 func connect(t *testing.T, url string) *pgx.Conn {
@@ -30,14 +32,14 @@ func keep(t *testing.T, url string) {
 }
 
 func TestDatabasesAreApart(t *testing.T) {
-	a, b := Database(t), Database(t)
+	a, b := postgrestest.Database(t), postgrestest.Database(t)
 	keep(t, a)
 	keep(t, b)
 }
 
 // What was committed is there after each way of ending.
 func TestRestart(t *testing.T) {
-	s := Start(t)
+	s := postgrestest.Start(t)
 	keep(t, s.URL())
 	for name, end := range map[string]func() error{"stop": s.Stop, "kill": s.Kill} {
 		if err := end(); err != nil {

@@ -1,4 +1,4 @@
-package postgrestest
+package pgserver
 
 import (
 	"bytes"
@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/msgpath/msgpath/internal/procgroup"
 )
 
 // Options say how a server runs. The zero value holds the defaults.
@@ -33,9 +35,9 @@ const startTimeout = time.Minute
 // Server is one PostgreSQL server. Only URL and Create are safe for concurrent use.
 type Server struct {
 	options  Options
-	binaries string              // folder
-	dir      string              // data, socket, log
-	owner    *syscall.Credential // user of the server; nil: that of this process
+	binaries string   // folder
+	dir      string   // data, socket, log
+	owner    *account // user of the server; nil: that of this process
 	password string
 
 	process *os.Process
@@ -49,7 +51,7 @@ func (o Options) Launch(ctx context.Context) (*Server, error) {
 		err = s.Start(ctx)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("postgrestest: launch: %w", err), s.Close())
+		return nil, errors.Join(fmt.Errorf("pgserver: launch: %w", err), s.Close())
 	}
 	return s, nil
 }
@@ -58,7 +60,7 @@ func (o Options) Launch(ctx context.Context) (*Server, error) {
 func (o Options) prepare(ctx context.Context) (*Server, error) {
 	s := &Server{options: o, password: rand.Text()}
 	var err error
-	if s.binaries, err = binaries(); err != nil {
+	if s.binaries, err = Find(); err != nil {
 		return s, err
 	}
 	if s.owner, err = owner(); err != nil {
@@ -73,7 +75,7 @@ func (o Options) prepare(ctx context.Context) (*Server, error) {
 	}
 	if s.owner != nil {
 		for _, name := range []string{s.dir, secret} {
-			if err := os.Chown(name, int(s.owner.Uid), int(s.owner.Gid)); err != nil {
+			if err := os.Chown(name, int(s.owner.uid), int(s.owner.gid)); err != nil {
 				return s, err
 			}
 		}
@@ -95,7 +97,8 @@ func (s *Server) command(ctx context.Context, name string, args ...string) *exec
 	cmd.Dir = s.dir
 	cmd.Env = []string{"LC_ALL=C", "PATH=" + os.Getenv("PATH"), "TZ=UTC"}
 	cmd.SysProcAttr = attributes(s.owner)
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // and what it has started
+	procgroup.Isolate(cmd)                                                              // Ctrl-C reaches this process alone, which then stops the server
+	cmd.Cancel = func() error { return procgroup.Signal(cmd.Process, syscall.SIGKILL) } // and what it has started
 	return cmd
 }
 
@@ -181,12 +184,12 @@ func (s *Server) url(database string) string {
 func (s *Server) Create(ctx context.Context) (string, error) {
 	conn, err := pgx.Connect(ctx, s.URL())
 	if err != nil {
-		return "", fmt.Errorf("postgrestest: create database: %w", err)
+		return "", fmt.Errorf("pgserver: create database: %w", err)
 	}
 	name := "test_" + rand.Text()
 	_, err = conn.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize())
 	if err = errors.Join(err, conn.Close(ctx)); err != nil {
-		return "", fmt.Errorf("postgrestest: create database: %w", err)
+		return "", fmt.Errorf("pgserver: create database: %w", err)
 	}
 	return s.url(name), nil
 }
@@ -203,14 +206,14 @@ func (s *Server) end(how os.Signal) error {
 		return nil
 	}
 	if err := s.process.Signal(how); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return fmt.Errorf("postgrestest: stop: %w", err)
+		return fmt.Errorf("pgserver: stop: %w", err)
 	}
 	select {
 	case <-s.ended:
 		s.ended = nil
 		return nil
 	case <-time.After(startTimeout):
-		return fmt.Errorf("postgrestest: stop: the server runs on after %v:\n%s", startTimeout, s.tail())
+		return fmt.Errorf("pgserver: stop: the server runs on after %v:\n%s", startTimeout, s.tail())
 	}
 }
 
