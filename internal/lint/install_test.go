@@ -1,8 +1,8 @@
 package lint
 
 import (
-	"bytes"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,13 +12,13 @@ import (
 
 	"golang.org/x/mod/modfile"
 	modules "golang.org/x/mod/module"
-	modzip "golang.org/x/mod/zip"
+	"golang.org/x/mod/sumdb/dirhash"
 )
 
-// readModule reads the go.mod in a folder of the tree.
-func readModule(t *testing.T, dir string) (*modfile.File, []byte) {
+// readModule reads the root go.mod.
+func readModule(t *testing.T) *modfile.File {
 	t.Helper()
-	name := filepath.Join(root, dir, "go.mod")
+	name := filepath.Join(root, "go.mod")
 	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -27,82 +27,80 @@ func readModule(t *testing.T, dir string) (*modfile.File, []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return mod, text
+	return mod
 }
 
 // TestNoReplace: go install refuses a command whose go.mod replaces or excludes a module.
 func TestNoReplace(t *testing.T) {
-	if mod, _ := readModule(t, "."); len(mod.Replace)+len(mod.Exclude) > 0 {
+	if mod := readModule(t); len(mod.Replace)+len(mod.Exclude) > 0 {
 		t.Error("go.mod replaces or excludes a module, so go install refuses cmd/msgpath: write the replace into go.work")
 	}
 }
 
-// TestInstall installs msgpath as people will once both modules are published. A module proxy
-// in a folder offers this tree as their newest versions. The other modules come from the
-// module cache.
-func TestInstall(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to compile what go install compiles")
-	}
-	mod, _ := readModule(t, ".")
+const movePin = "commit the change to counters or LICENSE on main, run make pin, and commit go.mod, go.sum and go.work"
+
+// pin returns the version of counters that go.mod requires.
+func pin(t *testing.T) string {
+	t.Helper()
+	mod := readModule(t)
 	i := slices.IndexFunc(mod.Require, func(r *modfile.Require) bool { return r.Mod.Path == countersPath })
 	if i < 0 {
 		t.Fatalf("go.mod does not require %s", countersPath)
 	}
-	version := mod.Require[i].Mod.Version
-	proxy, bin := t.TempDir(), t.TempDir()
-	publish(t, proxy, ".", version)
-	publish(t, proxy, "counters", version)
+	return mod.Require[i].Mod.Version
+}
 
-	cache, err := exec.Command("go", "env", "GOMODCACHE").Output()
+// A checkout builds with ./counters and go install with the pinned version, so the two must
+// have the same content. Comparing with the hash in go.sum needs no git history.
+func TestPinIsCurrent(t *testing.T) {
+	version := pin(t)
+	prefix := countersPath + "@" + version + "/"
+	files := map[string]string{prefix + "LICENSE": "LICENSE"} // go adds it to every module of the repository
+	for _, name := range tracked(t) {
+		if below, ok := strings.CutPrefix(name, "counters/"); ok {
+			files[prefix+below] = name
+		}
+	}
+	sum, err := dirhash.Hash1(slices.Collect(maps.Keys(files)), func(name string) (io.ReadCloser, error) {
+		return os.Open(filepath.Join(root, files[name]))
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	install := exec.CommandContext(t.Context(), "go", "install", module+"/cmd/msgpath@latest")
-	install.Dir = t.TempDir()
-	install.Env = append(os.Environ(), "GOBIN="+bin, "GOMODCACHE="+t.TempDir(), "GOSUMDB=off",
-		"GOFLAGS=-modcacherw -trimpath", // removable, and compiled once for all module caches
-		"GOPROXY=file://"+proxy+",file://"+strings.TrimSpace(string(cache))+"/cache/download")
-	if out, err := install.CombinedOutput(); err != nil {
-		t.Fatalf("go install: %v\n%s", err, out)
-	}
-	out, err := exec.CommandContext(t.Context(), filepath.Join(bin, "msgpath"), "--version").CombinedOutput()
-	if err != nil || !strings.HasPrefix(string(out), "msgpath "+version+",") {
-		t.Errorf("msgpath --version: %v, %q, want version %s", err, out, version)
-	}
-}
-
-// publish writes the module in a folder of the tree to a module proxy.
-func publish(t *testing.T, proxy, dir, version string) {
-	t.Helper()
-	var files []modzip.File
-	for _, name := range tracked(t) {
-		if below, err := filepath.Rel(dir, name); err == nil && filepath.IsLocal(below) {
-			files = append(files, moduleFile{filepath.ToSlash(below), filepath.Join(root, name)})
-		}
-	}
-	mod, text := readModule(t, dir)
-	var archive bytes.Buffer
-	if err := modzip.Create(&archive, modules.Version{Path: mod.Module.Mod.Path, Version: version}, files); err != nil {
-		t.Fatal(err)
-	}
-	to := filepath.Join(proxy, filepath.FromSlash(mod.Module.Mod.Path), "@v")
-	if err := os.MkdirAll(to, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for name, data := range map[string][]byte{
-		"list": []byte(version + "\n"), version + ".info": []byte(`{"Version":"` + version + `"}`),
-		version + ".mod": text, version + ".zip": archive.Bytes(),
-	} {
-		if err := os.WriteFile(filepath.Join(to, name), data, 0o644); err != nil {
+	for name, want := range map[string]string{"go.sum": sum, "go.work": "=> ./counters"} {
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
 			t.Fatal(err)
 		}
+		if line := countersPath + " " + version + " " + want; !strings.Contains(string(text), line) {
+			t.Errorf("the pin of counters is stale: %s lacks %q\n%s", name, line, movePin)
+		}
 	}
 }
 
-// A moduleFile is a file for the archive of a module.
-type moduleFile struct{ name, path string } // in the module, on disk
+// A pinned commit that was rebased or squashed cannot be downloaded.
+func TestPinIsInHistory(t *testing.T) {
+	git := func(args ...string) ([]byte, error) {
+		return exec.Command("git", append([]string{"--git-dir=" + filepath.Join(root, ".git")}, args...)...).CombinedOutput()
+	}
+	if out, _ := git("rev-parse", "--is-shallow-repository"); string(out) != "false\n" {
+		t.Skip("needs the full git history")
+	}
+	commit, err := modules.PseudoVersionRev(pin(t))
+	if err != nil {
+		t.Fatalf("%v\n%s", err, movePin)
+	}
+	if out, err := git("merge-base", "--is-ancestor", commit, "HEAD"); err != nil {
+		t.Errorf("counters is pinned to %s, which is not an ancestor of HEAD: %v %s\n%s", commit, err, out, movePin)
+	}
+}
 
-func (f moduleFile) Path() string                 { return f.name }
-func (f moduleFile) Lstat() (os.FileInfo, error)  { return os.Lstat(f.path) }
-func (f moduleFile) Open() (io.ReadCloser, error) { return os.Open(f.path) }
+func TestCommandsDoNotLinkTesting(t *testing.T) {
+	for _, tags := range []string{"", "msgpathcounters"} {
+		for _, p := range list(t, root, tags, "-deps", "./cmd/...") {
+			if slices.Contains(p.Imports, "testing") {
+				t.Errorf("tags %q: a command links package testing through %s", tags, p.ImportPath)
+			}
+		}
+	}
+}
