@@ -1,4 +1,4 @@
-# msgpath: what people make. "make help" lists it.
+# "make help" lists the targets.
 
 .DEFAULT_GOAL := help
 SHELL := bash
@@ -18,33 +18,33 @@ slowrace := ./archive/postgres ./delivery/...
 production := ./message ./verdict/report ./crashlab/page ./internal/tool/commits ./internal/tool/selftest ./internal/tool/uncounted
 
 .PHONY: help
-help: ## list what can be made
+help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## / { printf "%-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: bench-msgpath
-bench-msgpath: build ## run the benchmark on all paths, judge it, write out/report.html
+bench-msgpath: build ## benchmark all paths, check the lock file and budgets, write out/report.html
 	bin/msgpath bench all
 
 .PHONY: bench-msgpath-diff
-bench-msgpath-diff: build ## run this commit and BASE=<commit, branch or tag> by turns; show what differs
+bench-msgpath-diff: build ## benchmark HEAD against BASE=<commit, branch or tag>, interleaved
 	bin/msgpath bench-diff $(BASE)
 
 .PHONY: counts
-counts: build ## count only, in seconds, and show the difference to msgpath.lock
+counts: build ## compare event counts with msgpath.lock; takes seconds
 	@bin/msgpath bench all --counts --out out/counts
 
 .PHONY: lock
-lock: build ## write msgpath.lock anew: what a change of counts commits
+lock: build ## regenerate msgpath.lock
 	@bin/msgpath lock -o msgpath.lock
 
 .PHONY: build
-build: need-go ## build bin/msgpath, which counts, and bin/relaynode, which does not
+build: need-go ## build bin/msgpath (instrumented) and bin/relaynode (production)
 	@test -x bin/msgpath || echo "compiling libp2p, about two minutes"
 	@go build -buildvcs=auto -tags=$(tag) -o bin/ ./cmd/msgpath
 	@go build -buildvcs=auto -o bin/ ./cmd/relaynode
 
 .PHONY: test
-test: need-go need-gcc ## run every test, and those of concurrent packages with the race detector too
+test: need-go need-gcc ## run the tests, with the race detector for concurrent packages
 	@mkdir -p out; $(call tool,gotestsum) --format=pkgname --hide-summary=skipped --raw-command -- $(MAKE) -s test-json | tee out/tests.txt
 
 # The race detector makes code several times as slow, and nothing shares what SQLite has inside of a
@@ -64,18 +64,20 @@ test-json:
 	cd counters; for tags in "" $(tag); do $$test -race -tags=$$tags ./... || status=1; done; \
 	exit $$status
 
+checks := test static vet prove-zero fuzz counts selftest crash
+
 .PHONY: check
 check: export MSGPATH_SLOW_TESTS := 1
-check: need-go ## run the tests and every longer proof: all that CI runs before the benchmark
-	@status=0; for goal in test static vet prove-zero fuzz counts selftest; do echo "== make $$goal"; $(MAKE) $$goal || status=1; done; exit $$status
+check: need-go ## run all that CI runs before the benchmark, slow tests included
+	@status=0; for goal in $(checks); do echo "== make $$goal"; $(MAKE) $$goal || status=1; done; exit $$status
 
 .PHONY: static
-static: need-go ## check every build with vet and staticcheck, and the format
+static: need-go ## run go vet, staticcheck and gofumpt on every build
 	@for m in $(modules); do cd $(CURDIR)/$$m; for tags in "" $(tag) crashpoints; do go vet -tags=$$tags ./...; $(call tool,staticcheck) -tags=$$tags ./...; done; done
 	@unformatted="$$($(call tool,gofumpt) -l .)"; test -z "$$unformatted" || { echo "not formatted (make fmt): $$unformatted"; exit 1; }
 
 .PHONY: vet
-vet: build ## look for work on messages that no counter covers
+vet: build ## find message operations that no counter covers
 	bin/msgpath vet ./...
 
 .PHONY: prove-zero
@@ -84,32 +86,53 @@ prove-zero: build ## prove that production builds carry no counters, and that th
 	bin/msgpath prove-zero --sites internal/lint/sites.txt
 
 .PHONY: selftest
-selftest: build ## show that the judges can fail: mutants of the relay, and like runs compared
+selftest: build ## mutation-test the gate and run A/A comparisons
 	bin/msgpath gate --selftest
 
 .PHONY: witness
-witness: need-go ## hold the counts of msgpath.lock to a trace, which knows nothing of the counters
+witness: need-go ## cross-check msgpath.lock against an independent trace
 	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./internal/tool/trace
 
 .PHONY: crash
-crash: build ## kill real processes in every combination of the crash lab, and compare what is left with its model
+crash: build ## run every crash lab scenario with real processes and compare with the model
 	bin/msgpath crashlab prove
 
 .PHONY: soak
-soak: need-go ## kill a shop, a relay and a billing at random under load for MINUTES=5, and count orders and invoices
+soak: need-go ## run the orders example under load and random kills for MINUTES=5
 	go run ./examples/orders -every=0 -open=$(or $(MINUTES),5)m -seed=$(or $(SEED),0)
 
 .PHONY: fuzz
-fuzz: need-go ## fuzz each fuzz test for a few seconds
+fuzz: need-go ## run each fuzz test for a few seconds
 	@.ci/fuzz
 
 .PHONY: documents
-documents: build ## run the benchmark, and write docs/baseline.md, the pictures and the README's output from it
+documents: build ## run the benchmark and regenerate docs/baseline.md, its charts and the README's output
 	.ci/documents
 
 .PHONY: benchmarks
-benchmarks: build ## measure the inbox on both databases for 25 minutes, and write docs/benchmarks
+benchmarks: build ## benchmark the inbox on both databases and regenerate docs/benchmarks; 25 minutes
 	.ci/benchmarks
+
+.PHONY: vuln
+vuln: need-go ## check for known vulnerabilities; VULNDB=<URL> selects another database
+	@.ci/vuln
+
+.PHONY: dist
+dist: need-go ## build release archives and checksums in dist/; TARGETS="linux/amd64 ..." selects platforms
+	go run ./internal/tool/dist -o dist $(TARGETS)
+
+.PHONY: test-install
+test-install: need-go ## test go install, go get, the release archives and the example GitHub workflow
+	$(call tool,actionlint) examples/github-actions/msgpath.yml
+	MSGPATH_INSTALL_TESTS=1 go test -count=1 -vet=off -timeout=30m -v ./internal/installtest
+
+.PHONY: tidy
+tidy: need-go ## run go mod tidy, with the pinned counters module from this checkout's history
+	.ci/tidy
+
+.PHONY: pin
+pin: need-go ## pin counters in go.mod to the last commit that changed it
+	.ci/tidy --pin
 
 .PHONY: fmt
 fmt: need-go ## format the source
@@ -121,11 +144,13 @@ generate: need-go ## generate code from message/pb/*.proto; needs protoc
 	protoc --plugin=protoc-gen-go=bin/protoc-gen-go --go_out=. --go_opt=paths=source_relative message/pb/*.proto
 
 .PHONY: clean
-clean: ## remove what was built and measured
-	rm -rf bin out
+clean: ## remove build output and results
+	rm -rf bin dist out
 
 .PHONY: need-go need-gcc
 need-go:
 	@command -v go >/dev/null || { echo "make: Go is missing: install Go 1.26 or later (https://go.dev/dl)" >&2; exit 1; }
 need-gcc:
 	@echo '#include <stdlib.h>' | $$(go env CC) -E - >/dev/null 2>&1 || { echo "make: the race detector needs a C compiler: install gcc and libc6-dev" >&2; exit 1; }
+
+include deprecated.mk
