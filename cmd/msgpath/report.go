@@ -28,7 +28,7 @@ type reportCommand struct {
 // Run shows a run, and ends with the exit code of the worst verdict on it, if there is one.
 func (r *reportCommand) Run(out *output) error {
 	write, known := map[string]func(io.Writer, report.Page) error{
-		"": writePage, ".html": report.WriteHTML, ".md": report.WriteMarkdown,
+		"": writeText, ".html": report.WriteHTML, ".md": report.WriteMarkdown,
 	}[filepath.Ext(r.Out)]
 	if !known {
 		return fmt.Errorf("--output %s: want a name that ends in .html or .md", r.Out)
@@ -117,6 +117,14 @@ func readDelivery(names []string) (*inbox.Results, error) {
 	return &all, nil
 }
 
+// writeText prints a page for a terminal, ending with the acceptance verdict if it has one.
+func writeText(w io.Writer, page report.Page) error {
+	if err := writePage(w, page); err != nil {
+		return err
+	}
+	return report.WriteAcceptance(w, page)
+}
+
 // writePage prints a run for a terminal, and then what it was compared with and judged by,
 // failures first.
 func writePage(w io.Writer, page report.Page) error {
@@ -140,7 +148,7 @@ func writePage(w io.Writer, page report.Page) error {
 		return nil
 	}
 	limits := *page.Gate
-	if page.Diff != nil {
+	if page.Diff != nil && page.Diff.Exit == verdict.ExitUnusable {
 		limits.Unusable = nil // the comparison has listed runs that prove nothing
 	}
 	return gate.WriteText(w, limits)

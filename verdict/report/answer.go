@@ -26,7 +26,6 @@ type answer struct {
 type finding struct {
 	Text  string
 	Lines []string
-	at    []string // source lines of a cause
 }
 
 // ExitCode returns the exit code of the worst verdict on the page, and verdict.ExitOK where nothing
@@ -42,6 +41,9 @@ func (p Page) ExitCode() int {
 	for _, run := range p.Run.Runs {
 		codes[verdict.ExitUnusable] = codes[verdict.ExitUnusable] || run.Unusable != ""
 	}
+	for _, c := range p.Run.Acceptance {
+		codes[c.ExitCode()] = true
+	}
 	if p.Diff != nil {
 		codes[p.Diff.Exit] = true
 	}
@@ -53,7 +55,7 @@ func (p Page) ExitCode() int {
 		return verdict.ExitUnusable
 	case codes[verdict.ExitFailed]:
 		return verdict.ExitFailed
-	case codes[verdict.ExitUnexamined] && !codes[verdict.ExitOK]:
+	case codes[verdict.ExitUnexamined]:
 		return verdict.ExitUnexamined
 	}
 	return verdict.ExitOK
@@ -64,9 +66,10 @@ func (p Page) ExitCode() int {
 func newAnswer(p Page) (a answer) {
 	var better []finding
 	var passed []string
+	causeAt := make(map[string]int) // index in a.Causes by source line
 	for _, run := range p.Run.Runs {
 		if run.Unusable != "" && p.Diff == nil && p.Gate == nil {
-			a.Failures = append(a.Failures, finding{Text: fmt.Sprintf("Run %d of %s proves nothing: %s", run.Number, run.Name(), run.Unusable)})
+			a.Failures = append(a.Failures, finding{Text: fmt.Sprintf("Run %d of %s is invalid: %s", run.Number, run.Name(), run.Unusable)})
 		}
 	}
 	if p.Diff != nil {
@@ -74,14 +77,20 @@ func newAnswer(p Page) (a answer) {
 			if c.Better {
 				better = append(better, finding{Text: c.Sentence})
 			} else {
-				a.Causes = append(a.Causes, finding{Text: c.Sentence, at: c.Lines})
+				for _, line := range c.Lines {
+					if _, taken := causeAt[line]; !taken {
+						causeAt[line] = len(a.Causes)
+					}
+				}
+				a.Causes = append(a.Causes, finding{Text: c.Sentence})
 			}
 		}
 		for _, problem := range p.Diff.Problems {
 			a.Failures = append(a.Failures, finding{Text: problem.Sentence})
 		}
+		paths := verdict.ExplainPaths(p.Run)
 		for _, note := range p.Diff.Notes {
-			if first, _, _ := strings.Cut(note, "; "); !strings.Contains(verdict.ExplainPaths(p.Run), first) { // the page explains all paths
+			if first, _, _ := strings.Cut(note, "; "); !strings.Contains(paths, first) { // the page explains all paths
 				a.Notes = append(a.Notes, finding{Text: note})
 			}
 		}
@@ -90,19 +99,18 @@ func newAnswer(p Page) (a answer) {
 		}
 	}
 	if p.Gate != nil {
-		for _, e := range p.Gate.Entries() {
+		shown := *p.Gate
+		if p.Diff != nil && p.Diff.Exit == verdict.ExitUnusable {
+			shown.Unusable = nil // the comparison has listed the invalid runs
+		}
+		for _, e := range shown.Entries() {
 			if e.Status == gate.Warning || e.Status == gate.Unexamined {
 				a.Notes = append(a.Notes, finding{Text: e.Title, Lines: e.Lines})
 				continue
 			}
-			if p.Diff != nil && e.Status != gate.Failed && e.Status != gate.NotKnown {
-				continue // the comparison has listed runs that prove nothing
-			}
 			words := strings.FieldsFunc(strings.Join(e.Lines, " "), func(r rune) bool { return strings.ContainsRune(" ,()", r) })
-			cause := slices.IndexFunc(a.Causes, func(c finding) bool {
-				return slices.ContainsFunc(c.at, func(line string) bool { return slices.Contains(words, line) })
-			})
-			if cause >= 0 {
+			if i := slices.IndexFunc(words, func(word string) bool { _, ok := causeAt[word]; return ok }); i >= 0 {
+				cause := causeAt[words[i]]
 				a.Causes[cause].Lines = append(a.Causes[cause].Lines, "This breaks a limit: "+e.Title)
 			} else {
 				a.Failures = append(a.Failures, finding{Text: e.Title, Lines: e.Lines})
@@ -120,6 +128,14 @@ func newAnswer(p Page) (a answer) {
 			passed = append(passed, plural(len(limits), "limit holds", "limits hold"))
 		}
 	}
+	for _, c := range p.Run.Acceptance {
+		f := finding{Text: c.Outcome + ": " + c.Name, Lines: []string{c.Evidence}}
+		if c.Outcome == verdict.CriterionFail {
+			a.Failures = append(a.Failures, f)
+		} else if c.Outcome != verdict.CriterionPass {
+			a.Notes = append(a.Notes, f)
+		}
+	}
 	if len(a.Causes)+len(a.Failures) == 0 {
 		a.Causes = better
 	} else {
@@ -133,8 +149,12 @@ func newAnswer(p Page) (a answer) {
 		a.Class, a.Sign, a.Word = "fail", "✕", "No verdict"
 	case p.Diff != nil && p.Diff.Exit == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "Worse than before"
-	case exit == verdict.ExitFailed:
+	case p.Gate != nil && p.Gate.ExitCode() == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "A limit failed"
+	case exit == verdict.ExitFailed:
+		a.Class, a.Sign, a.Word = "fail", "✕", "An acceptance criterion failed"
+	case exit == verdict.ExitUnexamined && (a.Passed != "" || len(p.Run.Acceptance) > 0):
+		a.Class, a.Sign, a.Word = "open", "?", "Not everything was examined"
 	case exit == verdict.ExitUnexamined:
 		a.Class, a.Sign, a.Word = "open", "?", "Nothing was examined"
 	case len(better) > 0:
@@ -145,7 +165,7 @@ func newAnswer(p Page) (a answer) {
 		a.Class, a.Sign, a.Word = "pass", "✓", "All limits hold"
 	}
 	if len(a.Causes)+len(a.Failures) == 0 {
-		a.Lead = lead(&p.Run)
+		a.Lead = lead(p.Run.Index())
 	}
 	a.Work = work(&p.Run)
 	return a
@@ -153,10 +173,12 @@ func newAnswer(p Page) (a answer) {
 
 // work lists what a traced program could spare, by reason.
 func work(run *verdict.Record) (all []finding) {
+	byReason := make(map[string]int)
 	for _, f := range run.Findings {
-		i := slices.IndexFunc(all, func(old finding) bool { return old.Text == f.Reason() })
-		if i < 0 {
+		i, ok := byReason[f.Reason()]
+		if !ok {
 			i, all = len(all), append(all, finding{Text: f.Reason()})
+			byReason[f.Reason()] = i
 		}
 		line := fmt.Sprintf("%s: %s and %s for each message", f.At, verdict.FormatValue("bytes", f.Bytes), verdict.FormatValue(verdict.CPUTime, f.Seconds))
 		if often := f.Often(); often != "" {
@@ -169,7 +191,7 @@ func work(run *verdict.Record) (all []finding) {
 
 // lead says what a message costs on the path that does most and on the path that does
 // least, "" where nothing was counted.
-func lead(run *verdict.Record) string {
+func lead(run *verdict.Index) string {
 	if run.IsTrace() {
 		return run.Headline(verdict.Messages)
 	}

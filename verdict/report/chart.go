@@ -25,6 +25,9 @@ type stack struct {
 	Segments []segment
 }
 
+// PathParts splits the path where a narrow stack may break its name.
+func (s stack) PathParts() []string { return strings.SplitAfter(s.Path, "+") }
+
 type segment struct {
 	Node, Site string
 	Number     int // of the node in its run, from 0
@@ -58,14 +61,13 @@ func (s segment) Label() string {
 }
 
 // newChart compares each path with the same path of before, if that is not nil.
-func newChart(run, before *verdict.Record, all []verdict.Series, title string) chart {
+func newChart(run, before *verdict.Index, all []verdict.Series, title string) chart {
 	metric := strings.ToLower(title) + "/msg"
 	c := chart{Title: title, Most: 1}
 	for _, series := range all {
-		path := strings.ReplaceAll(series.Label(), "+", "+\u200b") // a narrow stack may break its name there
-		s := stack{Path: path, Total: notAvailable}
-		is, nodes, known := countsOf(run, series, metric)
-		was, _, compared := countsOf(before, series, metric)
+		s := stack{Path: series.Label(), Total: notAvailable}
+		is, nodes, known := countsOf(run, series, metric, verdict.Where{})
+		was, _, compared := countsOf(before, series, metric, verdict.Where{})
 		if !known || !compared {
 			was = is
 		}
@@ -99,13 +101,13 @@ func newChart(run, before *verdict.Record, all []verdict.Series, title string) c
 // countsOf returns the summands of a count, as decodes/msg, by place, and the nodes. They come
 // from the run with the highest count, so that a single run that does more is seen. countsOf
 // returns false if no usable run counted such events.
-func countsOf(r *verdict.Record, series verdict.Series, metric string) (worst map[verdict.Place]float64, nodes []string, known bool) {
+func countsOf(r *verdict.Index, series verdict.Series, metric string, where verdict.Where) (worst map[verdict.Place]float64, nodes []string, known bool) {
 	if r == nil {
 		return nil, nil, false
 	}
 	most := -1.0
 	for _, run := range r.RunsOf(series) {
-		facts, known := r.FactsBehind(run, metric, verdict.Where{})
+		facts, known := r.FactsBehind(run, metric, where)
 		if !known {
 			continue
 		}

@@ -33,20 +33,27 @@ type bar struct {
 var costMetrics = []string{verdict.CPUTime, verdict.Rate, verdict.Allocated, verdict.PeakHeap}
 
 // newCosts returns the bars of some series. Below the bar of the run is the bar of before.
-func newCosts(run, before *verdict.Record, all []verdict.Series) (costs []cost) {
-	metrics := slices.Clone(costMetrics)
-	for _, s := range run.Samples {
-		if slices.Contains(all, s.Series) && s.At == 0 && strings.HasSuffix(s.Metric, "/op") && !slices.Contains(metrics, s.Metric) {
-			metrics = append(metrics, s.Metric)
+func newCosts(run, before *verdict.Index, all []verdict.Series) (costs []cost) {
+	var metrics []string
+	having := make(map[string][]verdict.Series)
+	for _, series := range all {
+		own := slices.Clone(costMetrics)
+		for _, s := range run.Of(series).Samples {
+			if s.At == 0 && strings.HasSuffix(s.Metric, "/op") {
+				own = append(own, s.Metric)
+			}
+		}
+		for _, metric := range distinct(own) {
+			metrics, having[metric] = append(metrics, metric), append(having[metric], series)
 		}
 	}
-	for _, metric := range metrics {
+	for _, metric := range distinct(metrics) {
 		c := cost{Metric: metric, Hint: "less is better"}
 		if verdict.HigherIsBetter(metric) {
 			c.Hint = "more is better"
 		}
-		for _, series := range all {
-			for _, side := range []*verdict.Record{run, before} {
+		for _, series := range having[metric] {
+			for _, side := range []*verdict.Index{run, before} {
 				if side == nil {
 					continue
 				}
@@ -115,55 +122,86 @@ func (l curveLine) Color() int { return l.Number % 4 }
 
 // newCurves draws each metric that was measured at three positions or more: of all runs
 // together where the record has that, else the median of the runs.
-func newCurves(run *verdict.Record, all []verdict.Series) (curves []curve) {
-	together, metrics := make(map[string]bool), make(map[string]bool)
-	for _, s := range run.Samples {
-		metrics[s.Metric] = true
-		together[s.Metric] = together[s.Metric] || s.Run == 0
+func newCurves(run *verdict.Index, all []verdict.Series) (curves []curve) {
+	medians := make(map[string][]positions) // by metric
+	for i, series := range all {
+		for metric, at := range mediansByPosition(run.Of(series)) {
+			medians[metric] = append(medians[metric], positions{series.Label(), i, at})
+		}
 	}
-	for _, metric := range slices.Sorted(maps.Keys(metrics)) {
-		type point struct {
-			verdict.Series
-			at float64
+	for _, metric := range slices.Sorted(maps.Keys(medians)) {
+		if c, ok := newCurve(metric, medians[metric]); ok {
+			curves = append(curves, c)
 		}
-		values := make(map[point][]float64)
-		var at []float64
-		for _, s := range run.Samples {
-			usable := s.Run == 0 || slices.ContainsFunc(run.RunsOf(s.Series), func(r verdict.Run) bool { return r.Number == s.Run })
-			if s.Metric == metric && together[metric] == (s.Run == 0) && slices.Contains(all, s.Series) && usable {
-				p := point{s.Series, s.At}
-				values[p], at = append(values[p], s.Value), append(at, s.At)
-			}
-		}
-		slices.Sort(at)
-		at = slices.Compact(at)
-		if len(at) < 3 {
-			continue
-		}
-		first, last := at[0], at[len(at)-1]
-		c := curve{Title: metric + " over delivered messages", First: number(first), Last: number(last)}
-		across := func(at float64) float64 { return at }
-		if metric != verdict.HeapBytes {
-			c.Title, c.First, c.Last = metric+" by percentile", "p"+c.First, "p"+c.Last
-			across = func(at float64) float64 { return -math.Log10(1 - min(at, 99.999)/100) } // 90, 99 and 99.9 are equally far apart
-		}
-		top := 0.0
-		for _, v := range values {
-			top = max(top, verdict.Median(v))
-		}
-		c.Top = verdict.FormatValue(metric, top)
-		for i, series := range all {
-			l := curveLine{Name: series.Label(), Number: i, End: verdict.FormatValue(metric, verdict.Median(values[point{series, last}]))}
-			for _, x := range at {
-				if v := values[point{series, x}]; top > 0 && v != nil {
-					l.Points = append(l.Points, plotter.XY{X: 100 * (across(x) - across(first)) / (across(last) - across(first)), Y: 100 * verdict.Median(v) / top})
-				}
-			}
-			if l.Points != nil {
-				c.Lines = append(c.Lines, l)
-			}
-		}
-		curves = append(curves, c)
 	}
 	return curves
+}
+
+// positions has one metric of one series at each position.
+type positions struct {
+	name   string
+	number int // of the series in its scenario
+	at     map[float64]float64
+}
+
+// mediansByPosition returns the values of a record with one series, by metric and position.
+func mediansByPosition(series *verdict.Record) map[string]map[float64]float64 {
+	valid, together := map[int]bool{0: true}, make(map[string]bool)
+	for _, run := range series.Runs {
+		valid[run.Number] = run.Unusable == ""
+	}
+	for _, s := range series.Samples {
+		together[s.Metric] = together[s.Metric] || s.Run == 0
+	}
+	type point struct {
+		metric string
+		at     float64
+	}
+	values := make(map[point][]float64)
+	for _, s := range series.Samples {
+		if p := (point{s.Metric, s.At}); valid[s.Run] && together[s.Metric] == (s.Run == 0) {
+			values[p] = append(values[p], s.Value)
+		}
+	}
+	medians := make(map[string]map[float64]float64)
+	for p, v := range values {
+		if medians[p.metric] == nil {
+			medians[p.metric] = make(map[float64]float64)
+		}
+		medians[p.metric][p.at] = verdict.Median(v)
+	}
+	return medians
+}
+
+// newCurve returns false for fewer than three positions, or no value above 0.
+func newCurve(metric string, all []positions) (curve, bool) {
+	var at []float64
+	top := 0.0
+	for _, series := range all {
+		for x, v := range series.at {
+			at, top = append(at, x), max(top, v)
+		}
+	}
+	slices.Sort(at)
+	if at = slices.Compact(at); len(at) < 3 || top == 0 {
+		return curve{}, false
+	}
+	first, last := at[0], at[len(at)-1]
+	c := curve{Title: metric + " over delivered messages", First: number(first), Last: number(last), Top: verdict.FormatValue(metric, top)}
+	across := func(at float64) float64 { return at }
+	if metric != verdict.HeapBytes {
+		c.Title, c.First, c.Last = metric+" by percentile", "p"+c.First, "p"+c.Last
+		across = func(at float64) float64 { return -math.Log10(1 - min(at, 99.999)/100) } // 90, 99 and 99.9 are equally far apart
+	}
+	for _, series := range all {
+		l := curveLine{Name: series.name, Number: series.number, End: notAvailable}
+		if v, ok := series.at[last]; ok {
+			l.End = verdict.FormatValue(metric, v)
+		}
+		for _, x := range slices.Sorted(maps.Keys(series.at)) {
+			l.Points = append(l.Points, plotter.XY{X: 100 * (across(x) - across(first)) / (across(last) - across(first)), Y: 100 * series.at[x] / top})
+		}
+		c.Lines = append(c.Lines, l)
+	}
+	return c, true
 }

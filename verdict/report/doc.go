@@ -5,6 +5,12 @@
 // printed, and follows its reader's preference for light or dark. Verdicts come from
 // packages diff and gate: this package judges nothing and only puts what matters first.
 //
+// A session of this project's own benchmark is also compared with the published baseline of
+// logos-delivery, and its Markdown has every run as CSV: that document is docs/baseline.md.
+// Acceptance criteria are shown as the record has them; they are not checked again.
+//
+// Markdown and HTML take time linear in rows and call sites. Names from input are escaped.
+//
 // What is not known is "n/a", never 0. An unusable run is listed with its reason and
 // appears in no figure.
 //

@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -15,66 +16,93 @@ import (
 
 // WriteMarkdown writes the page's content as a document of tables.
 func WriteMarkdown(w io.Writer, p Page) error {
+	v, d := newView(p), new(document)
+	d.block("# " + plain(v.Title))
 	if p.IsDelivery() {
-		return finish(w, deliveryMarkdown(p))
+		d.delivery(v, p.Pictures)
+	} else {
+		d.verdicts(v, p)
+		d.measurements(v, p.Run)
 	}
-	v := newView(p)
-	var judged, results, counts strings.Builder
-	var errs []error
-	if p.Diff != nil {
-		judged.WriteString("\n## Before and after\n\n")
-		errs = append(errs, diff.WriteMarkdown(&judged, *p.Diff))
-	}
-	if p.Gate != nil {
-		judged.WriteString("\n## Limits\n\n")
-		errs = append(errs, gate.WriteMarkdown(&judged, *p.Gate))
-	}
-	errs = append(errs, verdict.WriteSummary(&results, p.Run, true), verdict.WriteCounts(&counts, p.Run, true))
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("report: write Markdown: %w", err)
-	}
-
-	text := func(format string, args ...any) string { return verdict.EscapeMarkdown(fmt.Sprintf(format, args...)) }
-	table := func(g grid, words int) string {
-		return text("%s:\n\n%s\n", g.Caption, verdict.Table(append([][]string{g.Head}, g.Rows...), words, true))
-	}
-	var out strings.Builder
-	out.WriteString("# Message-path report\n\n")
-	if intro := strings.TrimSpace(v.Lead + " " + v.Noise); intro != "" {
-		out.WriteString(text("%s\n", intro))
-	}
-	if v.Work != nil {
-		out.WriteString("\n## Work to spare\n\n")
-	}
-	for _, f := range v.Work {
-		out.WriteString(text("- %s\n  - %s\n", f.Text, strings.Join(f.Lines, "\n  - ")))
-	}
-	if p.Before != nil {
-		out.WriteString(text("\nCompared: %s.\n", strings.Join(v.Names, " and then ")))
-	}
-	out.WriteString(judged.String() + "\n## Results\n\n" + text("%s", results.String()))
-	for _, s := range v.Scenarios {
-		out.WriteString("\n" + table(s.Figures, 1))
-	}
-	out.WriteString("## By node and call site\n\n" + text("%s", counts.String()) + "\n## How it was measured\n\n")
-	if v.Measured != "" {
-		out.WriteString("The first run began at " + v.Measured + ".\n\n")
-	}
-	for _, g := range v.Conditions {
-		out.WriteString(table(g, 2))
-	}
-	for _, limitation := range v.Limitations {
-		out.WriteString(text("- %s\n", limitation))
-	}
-	return finish(w, out.String())
+	return d.writeTo(w)
 }
 
-// finish writes a document that ends with one line break.
-func finish(w io.Writer, document string) error {
-	if _, err := io.WriteString(w, strings.TrimRight(document, "\n")+"\n"); err != nil {
-		return fmt.Errorf("report: write Markdown: %w", err)
+// verdicts adds the outcome of a message-path report and its causes.
+func (d *document) verdicts(v view, p Page) {
+	if v.Sign != "" {
+		d.block("**" + v.Word + ".**")
 	}
-	return nil
+	d.paragraphs(v.Lead + " " + v.Noise)
+	if a := v.Acceptance; a != nil {
+		d.heading("Acceptance criteria")
+		d.tables(len(a.Criteria.Head), a.Criteria)
+		d.block("**" + a.Verdict + "**")
+	}
+	if v.Work != nil {
+		d.heading("Redundant work")
+		d.findings(v.Work)
+	}
+	if p.Diff != nil {
+		d.heading("Before and after")
+		if p.Before != nil {
+			d.paragraphs("Compared: " + strings.Join(v.Names, " and then ") + ".")
+		}
+		d.include(func(w io.Writer) error { return diff.WriteMarkdown(w, *p.Diff) })
+	}
+	if p.Gate != nil {
+		d.heading("Limits")
+		d.include(func(w io.Writer) error { return gate.WriteMarkdown(w, *p.Gate) })
+	}
+}
+
+// measurements adds the figures of a message-path report and how they were obtained.
+func (d *document) measurements(v view, run verdict.Record) {
+	d.heading("Results")
+	d.include(func(w io.Writer) error { return verdict.WriteSummary(w, run, true) })
+	var counts []grid
+	for _, s := range v.Scenarios {
+		d.block("### " + plain(s.Name))
+		d.paragraphs(s.Meaning)
+		d.tables(1, s.Figures...)
+		counts = append(counts, s.Counts...)
+	}
+	if counts != nil {
+		d.heading("By node and call site")
+		d.paragraphs(v.Copies)
+		d.tables(3, counts...)
+	}
+	if b := v.Baseline; b != nil {
+		d.runs(run)
+		d.heading("Comparison with the published baseline")
+		d.paragraphs(b.Text...)
+		d.tables(1, b.Figures)
+		d.tables(len(b.Nodes.Head), b.Nodes)
+	}
+	if v.Limitations != nil {
+		d.heading("Caveats")
+		d.list(v.Limitations)
+	}
+	if v.Measured != "" || v.Conditions != nil {
+		d.heading("How it was measured")
+	}
+	if v.Measured != "" {
+		d.paragraphs("The first run began at " + v.Measured + ".")
+	}
+	d.tables(2, v.Conditions...)
+}
+
+// runs adds the runs as CSV. The acceptance check reads the last block back.
+func (d *document) runs(run verdict.Record) {
+	d.heading("CSV")
+	var first, all strings.Builder
+	if verdict.WriteSeedCSV(&first, run, microBaseline.Path) == nil { // it needs two valid micro runs
+		d.paragraphs("The first runs of the baseline path, in the published format:")
+		d.csv(first.String())
+	}
+	d.err = errors.Join(d.err, verdict.WriteCSV(&all, run))
+	d.block("<details><summary>Every valid run, by path and role</summary>")
+	d.csv(all.String())
+	d.block("</details>")
 }
 
 // WriteDelivery writes the answer and the tables of a delivery report for a terminal, without
@@ -88,10 +116,10 @@ func WriteDelivery(w io.Writer, p Page) error {
 	}
 	for _, s := range v.Sections {
 		if s.Tables != nil {
-			fmt.Fprintf(&out, "\n%s\n", strings.ToUpper(s.Title))
+			fmt.Fprintf(&out, "\n%s\n", escape.Line(strings.ToUpper(s.Title)))
 		}
 		for _, g := range s.Tables {
-			fmt.Fprintf(&out, "\n%s:\n%s", g.Caption, verdict.Table(append([][]string{g.Head}, g.Rows...), 1, false))
+			fmt.Fprintf(&out, "\n%s:\n%s", escape.Line(g.Caption), verdict.Table(append([][]string{g.Head}, g.Rows...), 1, false))
 		}
 	}
 	if _, err := io.WriteString(w, out.String()); err != nil {
@@ -100,41 +128,25 @@ func WriteDelivery(w io.Writer, p Page) error {
 	return nil
 }
 
-// deliveryMarkdown returns a delivery report as a document, with its pictures.
-func deliveryMarkdown(p Page) string {
-	v := newView(p)
-	text := func(format string, args ...any) string { return verdict.EscapeMarkdown(fmt.Sprintf(format, args...)) }
-	var out strings.Builder
-	table := func(g grid, words int) {
-		out.WriteString(text("%s:\n\n%s\n", g.Caption, verdict.Table(append([][]string{g.Head}, g.Rows...), words, true)))
-	}
-	out.WriteString(text("# %s\n\n%s. %s\n", v.Title, v.Word, v.Lead))
-	for _, f := range v.Failures {
-		out.WriteString(text("\n- %s\n", f.Text))
-	}
+// delivery adds a delivery report, with links to its pictures if they have a directory.
+func (d *document) delivery(v view, pictures string) {
+	d.paragraphs(v.Word + ". " + v.Lead)
+	d.findings(v.Failures)
 	for _, f := range v.Notes {
-		out.WriteString(text("\n%s\n", f.Text))
+		d.paragraphs(f.Text)
 	}
-	out.WriteString("\n")
 	for _, s := range v.Sections {
-		out.WriteString(text("## %s\n\n", s.Title))
-		for _, paragraph := range s.Text {
-			out.WriteString(text("%s\n\n", paragraph))
+		d.heading(s.Title)
+		d.paragraphs(s.Text...)
+		if pictures != "" && len(s.Curves)+len(s.Costs) > 0 {
+			d.block("![" + plain(s.Title) + "](" + path.Join(pictures, s.Picture+".svg") + ")")
 		}
-		if p.Pictures != "" && len(s.Curves)+len(s.Costs) > 0 {
-			out.WriteString("![" + text("%s", s.Title) + "](" + path.Join(p.Pictures, s.Picture+".svg") + ")\n\n")
-		}
-		for _, g := range s.Tables {
-			table(g, 1)
-		}
+		d.tables(1, s.Tables...)
 	}
-	out.WriteString(text("## How it was measured\n\nThe first run ended at %s. Version: %s.\n\n", v.Measured, v.Names[0]))
-	for _, limitation := range v.Limitations {
-		out.WriteString(text("- %s\n", limitation))
-	}
-	out.WriteString("\n")
+	d.heading("How it was measured")
+	d.paragraphs(fmt.Sprintf("The first run ended at %s. Version: %s.", v.Measured, v.Names[0]))
+	d.list(v.Limitations)
 	for _, g := range v.Conditions {
-		table(g, len(g.Head))
+		d.tables(len(g.Head), g)
 	}
-	return out.String()
 }

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"html/template"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -49,7 +49,8 @@ func WriteHTML(w io.Writer, p Page) error {
 	if err := pageTemplate.Execute(&out, newView(p)); err != nil {
 		return fmt.Errorf("report: write HTML: %w", err)
 	}
-	if _, err := out.WriteTo(w); err != nil {
+	// html/template escapes markup, but not control characters or bidirectional overrides.
+	if _, err := io.WriteString(w, escape.Text(strings.ReplaceAll(out.String(), "\r\n", "\n"))); err != nil {
 		return fmt.Errorf("report: write HTML: %w", err)
 	}
 	return nil
@@ -64,8 +65,11 @@ type view struct {
 	Noise       string
 	Paths       []struct{ Path, Note string }
 	Sections    []section // of a delivery report
+	Acceptance  *acceptance
+	Copies      string // what the counts of copies leave out
 	Scenarios   []scenario
 	Times       grid // what the comparison says of times
+	Baseline    *baseline
 	Conditions  []grid
 	Limitations []string
 }
@@ -77,8 +81,8 @@ type scenario struct {
 	Charts        []chart
 	Costs         []cost
 	Curves        []curve
-	Counts        grid // by node and call site
-	Figures       grid // everything measured
+	Counts        []grid // by node and call site
+	Figures       []grid // everything measured
 	series        []verdict.Series
 }
 
@@ -92,13 +96,18 @@ func newView(p Page) view {
 	if p.IsDelivery() {
 		return newDeliveryView(p.Delivery, inbox.Published())
 	}
-	run := &p.Run
+	run, traced := p.Run.Index(), p.Run.IsTrace()
+	var before *verdict.Index
 	v := view{
-		Title: "Message-path report", answer: newAnswer(p), Noise: verdict.Noise(*run), Limitations: run.Limitations, Conditions: conditions(run),
+		Title: "Message-path report", answer: newAnswer(p), Noise: verdict.Noise(p.Run), Limitations: run.Limitations, Conditions: conditions(&p.Run),
+		Acceptance: newAcceptance(p), Copies: copiesNote(&p.Run), Baseline: newBaseline(run),
+	}
+	if v.Baseline != nil {
+		v.Limitations = slices.Concat(v.Baseline.Caveats, v.Limitations)
 	}
 	name := fmt.Sprintf("%.12s", run.Environment["commit"])
 	if p.Before != nil {
-		name = cmp.Or(name, "this run")
+		before, name = p.Before.Index(), cmp.Or(name, "this run")
 		v.Names = []string{cmp.Or(p.BeforeName, fmt.Sprintf("%.12s", p.Before.Environment["commit"]), "before")}
 	}
 	if name != "" {
@@ -107,7 +116,7 @@ func newView(p Page) view {
 	if !run.MeasuredAt.IsZero() {
 		v.Measured = run.MeasuredAt.UTC().Format(time.DateTime) + " UTC"
 	}
-	for sentence := range strings.SplitSeq(verdict.ExplainPaths(*run), "; ") {
+	for sentence := range strings.SplitSeq(verdict.ExplainPaths(p.Run), "; ") {
 		if path, note, ok := strings.Cut(sentence, ": "); ok {
 			v.Paths = append(v.Paths, struct{ Path, Note string }{path, note})
 		}
@@ -120,11 +129,16 @@ func newView(p Page) view {
 		if nodes := run.RunsOf(all[0]); len(nodes) > 0 && len(nodes[0].Nodes) > 1 {
 			s.Nodes = nodes[0].Nodes
 		}
-		for _, title := range chartTitles(run, all) {
-			s.Charts = append(s.Charts, newChart(run, p.Before, all, title))
+		for _, title := range chartTitles(run, all, traced) {
+			s.Charts = append(s.Charts, newChart(run, before, all, title))
 		}
-		s.Costs, s.Curves = newCosts(run, p.Before, all), newCurves(run, all)
-		s.Counts, s.Figures = newCounts(run, all), newFigures(run, all)
+		s.Costs, s.Curves = newCosts(run, before, all), newCurves(run, all)
+		for columns := range slices.Chunk(all, maxColumns) {
+			if counts := newCounts(run, s.Name, columns); len(counts.Rows) > 0 {
+				s.Counts = append(s.Counts, counts)
+			}
+			s.Figures = append(s.Figures, newFigures(run, s.Name, columns))
+		}
 		v.Scenarios = append(v.Scenarios, s)
 	}
 	slices.SortStableFunc(v.Scenarios, func(a, b scenario) int { return len(b.Nodes) - len(a.Nodes) }) // the whole way of a message first
@@ -140,9 +154,20 @@ func newView(p Page) view {
 	return v
 }
 
+// copiesNote qualifies the counts of copies, and is "" for a record without any.
+func copiesNote(r *verdict.Record) string {
+	switch {
+	case !slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return slices.Contains(run.Counted, "copy") }):
+		return ""
+	case r.IsTrace():
+		return "A trace counts copies only in traced functions, such as bytes.Clone. A count of 0 excludes copy and append, and libp2p's copies made with them."
+	}
+	return "Copies are counted only at instrumented call sites. A count of 0 excludes libp2p's copies and those of the database and the kernel."
+}
+
 // chartTitles returns the events that have a chart: of a trace all that happened.
-func chartTitles(run *verdict.Record, all []verdict.Series) (titles []string) {
-	if !run.IsTrace() {
+func chartTitles(run *verdict.Index, all []verdict.Series, traced bool) (titles []string) {
+	if !traced {
 		return []string{"Decodes", "Hashes", "Copies"}
 	}
 	for _, metric := range verdict.ExactMetrics() {
@@ -152,79 +177,4 @@ func chartTitles(run *verdict.Record, all []verdict.Series) (titles []string) {
 		}
 	}
 	return titles
-}
-
-// grid is a table with a name in the first column of each row.
-type grid struct {
-	Caption string
-	Head    []string
-	Rows    [][]string
-}
-
-// conditions lists the environment and the settings, without what is empty.
-func conditions(run *verdict.Record) (grids []grid) {
-	for _, of := range []struct {
-		caption string
-		values  map[string]string
-	}{{"Environment", run.Environment}, {"Settings", run.Settings}} {
-		g := grid{Caption: of.caption, Head: []string{"name", "value"}}
-		for _, name := range slices.Sorted(maps.Keys(of.values)) {
-			if value := of.values[name]; value != "" {
-				g.Rows = append(g.Rows, []string{name, value})
-			}
-		}
-		if len(g.Rows) > 0 {
-			grids = append(grids, g)
-		}
-	}
-	return grids
-}
-
-// newCounts lists each event at each call site, with the paths side by side and the source
-// lines of all of them.
-func newCounts(run *verdict.Record, all []verdict.Series) grid {
-	rows := run.Counts(all)
-	for i, row := range rows[1:] {
-		var lines []string
-		for _, series := range all {
-			lines = append(lines, run.LinesAt(verdict.Place{Series: series, Node: row[0], Site: row[1], Event: row[2]})...)
-		}
-		slices.Sort(lines)
-		rows[i+1] = append(row, strings.Join(slices.Compact(lines), ", "))
-	}
-	return grid{Caption: "Events per message by node and call site", Head: append(rows[0], "source"), Rows: rows[1:]}
-}
-
-// newFigures lists each metric, with the paths side by side: the median, and in brackets
-// the range of all runs.
-func newFigures(run *verdict.Record, all []verdict.Series) grid {
-	g := grid{Caption: "Medians, with the range of all runs", Head: []string{""}}
-	metrics := append(verdict.ExactMetrics(), verdict.Rate, verdict.Unexplained)
-	for _, s := range run.Samples {
-		name := s.Metric
-		if s.At != 0 {
-			name += " p" + number(s.At)
-		}
-		if s.Run != 0 && slices.Contains(all, s.Series) && s.Metric != verdict.HeapBytes && !slices.Contains(metrics, name) {
-			metrics = append(metrics, name)
-		}
-	}
-	for _, series := range all {
-		g.Head = append(g.Head, series.Label())
-	}
-	for _, metric := range metrics {
-		row, known := []string{metric}, false
-		for _, series := range all {
-			values := run.Values(series, metric, verdict.Where{})
-			cell := verdict.FormatValue(metric, verdict.Median(values))
-			if both := verdict.FormatRange(metric, values); both != "" {
-				cell += " (" + both + ")"
-			}
-			row, known = append(row, cell), known || len(values) > 0
-		}
-		if known {
-			g.Rows = append(g.Rows, row)
-		}
-	}
-	return g
 }

@@ -55,7 +55,7 @@ func WritePictures(dir string, p Page) error {
 		}
 		return errors.Join(errs...)
 	}
-	r := p.Run
+	r := p.Run.Index()
 	var counts, throughput []*plot.Plot
 	for _, s := range newView(p).Scenarios {
 		for _, c := range s.Charts[:min(2, len(s.Charts))] { // of the first scenario that was counted
@@ -63,7 +63,7 @@ func WritePictures(dir string, p Page) error {
 				counts = append(counts, drawChart(c, s.Name))
 			}
 		}
-		if p := drawRates(&r, s); p != nil {
+		if p := drawRates(r, s); p != nil {
 			throughput = append(throughput, p)
 		}
 	}
@@ -120,7 +120,7 @@ func drawChart(c chart, scenario string) *plot.Plot {
 
 // drawRates draws the median of messages/s of each path, with the range of all runs. It
 // returns nil if the scenario has none.
-func drawRates(r *verdict.Record, s scenario) *plot.Plot {
+func drawRates(r *verdict.Index, s scenario) *plot.Plot {
 	var paths []string
 	bars := &plotter.BarChart{Color: nodeColor[0]}
 	ranges := &plotter.YErrorBars{LineStyle: draw.LineStyle{Color: ink, Width: 1.25}, CapWidth: 5}

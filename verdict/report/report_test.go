@@ -108,6 +108,7 @@ func pages(t *testing.T) map[string]Page {
 		"lock":             {Run: lock},
 		"trace":            {Run: trace},
 		"unusable":         {Run: unusable},
+		"baseline":         session(t, "PASS", "WARN", "FAIL", "NOT RUN"),
 		"empty":            {},
 		"hostile":          hostile(regression()),
 		"delivery":         delivery(t),
@@ -206,17 +207,17 @@ func TestHeading(t *testing.T) {
 		return Page{Diff: &diff.Result{Exit: exit, Causes: causes}}
 	}
 	for want, p := range map[string]Page{
-		"What a message costs": {Run: record(false)},
-		"No verdict":           pages(t)["unusable"],
-		"Worse than before":    result(verdict.ExitFailed),
-		"Nothing was examined": result(verdict.ExitUnexamined),
-		"Better than before":   result(verdict.ExitOK, diff.Cause{Better: true}),
-		"As good as before":    result(verdict.ExitOK),
-		"As good as before, ":  {Diff: &diff.Result{}, Gate: &gate.Report{Results: []gate.Result{{Status: gate.Unexamined, Cause: "the run has no raw"}}}},
-		"A limit failed":       {Gate: regression().Gate},
-		"All limits hold":      {Gate: &gate.Report{Results: regression().Gate.Results[1:]}},
+		"What a message costs":        {Run: record(false)},
+		"No verdict":                  pages(t)["unusable"],
+		"Worse than before":           result(verdict.ExitFailed),
+		"Nothing was examined":        result(verdict.ExitUnexamined),
+		"Better than before":          result(verdict.ExitOK, diff.Cause{Better: true}),
+		"As good as before":           result(verdict.ExitOK),
+		"Not everything was examined": {Diff: &diff.Result{Equal: 1}, Gate: &gate.Report{Results: []gate.Result{{Status: gate.Unexamined, Cause: "the run has no raw"}}}},
+		"A limit failed":              {Gate: regression().Gate},
+		"All limits hold":             {Gate: &gate.Report{Results: regression().Gate.Results[1:]}},
 	} {
-		if got := newAnswer(p).Word; got != strings.TrimSuffix(want, ", ") {
+		if got := newAnswer(p).Word; got != want {
 			t.Errorf("heading %q, want %q", got, want)
 		}
 	}
@@ -228,7 +229,7 @@ func TestUnknownIsNoZero(t *testing.T) {
 	for i := range r.Runs {
 		r.Runs[i].Counted = nil
 	}
-	for _, s := range newChart(&r, nil, r.Series(), "Decodes").Stacks {
+	for _, s := range newChart(r.Index(), nil, r.Series(), "Decodes").Stacks {
 		if s.Total != notAvailable || len(s.Segments) > 0 {
 			t.Errorf("%s has %s decodes in %d segments", s.Path, s.Total, len(s.Segments))
 		}
@@ -236,13 +237,13 @@ func TestUnknownIsNoZero(t *testing.T) {
 }
 
 func TestSegmentsThatChanged(t *testing.T) {
-	more, less := record(true), record(false)
+	more, less := new(record(true)).Index(), new(record(false)).Index()
 	for _, test := range []struct {
-		run, before *verdict.Record
+		run, before *verdict.Index
 		total       string
 		change      string
 		status      string
-	}{{&more, &less, "3", "+1", added}, {&less, &more, "2", "-1", removed}, {&less, &less, "2", "", ""}, {&more, nil, "3", "", ""}} {
+	}{{more, less, "3", "+1", added}, {less, more, "2", "-1", removed}, {less, less, "2", "", ""}, {more, nil, "3", "", ""}} {
 		s := newChart(test.run, test.before, test.run.Series(), "Hashes").Stacks[1]
 		var status string
 		for _, part := range s.Segments {

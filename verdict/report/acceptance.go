@@ -1,0 +1,79 @@
+package report
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// acceptance shows the criteria that were checked when a run was measured.
+type acceptance struct {
+	Criteria grid
+	Verdict  string
+}
+
+// newAcceptance returns nil for a run without criteria. The verdict is that of the whole
+// page, so that output never ends with PASS when the exit code is not 0.
+func newAcceptance(p Page) *acceptance {
+	if len(p.Run.Acceptance) == 0 {
+		return nil
+	}
+	a := &acceptance{Criteria: grid{Caption: "Checked right after the measurement", Head: []string{"#", "verdict", "criterion", "evidence"}}}
+	exit := p.ExitCode()
+	met, explained := 0, exit == verdict.ExitOK
+	var rest strings.Builder
+	for i, c := range p.Run.Acceptance {
+		a.Criteria.Rows = append(a.Criteria.Rows, []string{strconv.Itoa(i + 1), c.Outcome, c.Name, c.Evidence})
+		explained = explained || c.ExitCode() == exit
+		switch c.Outcome {
+		case verdict.CriterionPass:
+			met++
+		case verdict.CriterionWarn:
+			fmt.Fprintf(&rest, "; criterion %d missed, which only warns", i+1)
+		case verdict.CriterionFail:
+			fmt.Fprintf(&rest, "; criterion %d failed", i+1)
+		default:
+			fmt.Fprintf(&rest, "; criterion %d not run", i+1)
+		}
+	}
+	word, otherCause := "PASS", ""
+	switch {
+	case exit == verdict.ExitUnusable:
+		word, otherCause = "INVALID", "; a run is invalid"
+	case exit == verdict.ExitFailed:
+		word, otherCause = "FAIL", "; the comparison or a limit failed"
+	case exit == verdict.ExitUnexamined:
+		word, otherCause = "INCOMPLETE", "; the comparison or the limits examined nothing"
+	case met < len(p.Run.Acceptance):
+		word = "PASS WITH A WARNING"
+	}
+	if !explained {
+		rest.WriteString(otherCause)
+	}
+	a.Verdict = fmt.Sprintf("Acceptance: %s (%d of %d criteria met%s)", word, met, len(p.Run.Acceptance), &rest)
+	return a
+}
+
+// WriteAcceptance writes the acceptance criteria of the run for a terminal, ending with the
+// verdict. It writes nothing for a run without criteria.
+func WriteAcceptance(w io.Writer, p Page) error {
+	a := newAcceptance(p)
+	if a == nil {
+		return nil
+	}
+	const indent = "            "
+	var out strings.Builder
+	out.WriteString("\n#  verdict  criterion and evidence\n")
+	for i, c := range p.Run.Acceptance {
+		out.WriteString(verdict.Wrap(fmt.Sprintf("%-2d %-8s ", i+1, escape.Line(c.Outcome)), indent, escape.Line(c.Name)))
+		out.WriteString(verdict.Wrap(indent+"  ", indent+"  ", escape.Line(c.Evidence)))
+	}
+	if _, err := fmt.Fprintf(w, "%s\n%s\n", &out, a.Verdict); err != nil {
+		return fmt.Errorf("report: write text: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+var (
+	microBaseline = verdict.Series{Scenario: "micro", Path: "baseline"}
+	macroBaseline = verdict.Series{Scenario: "macro", Path: "baseline"}
+)
+
+// baseline is what a report adds for a session of this project's own benchmark.
+type baseline struct {
+	Text           []string // paragraphs of the comparison with the published figures
+	Figures, Nodes grid
+	Caveats        []string
+}
+
+// newBaseline returns nil unless msgpath bench measured and counted both scenarios on the
+// baseline path.
+func newBaseline(run *verdict.Index) *baseline {
+	for _, series := range []verdict.Series{microBaseline, macroBaseline} {
+		for _, metric := range []string{"decodes/msg", verdict.WallTime} {
+			if run.Environment["command"] == "" || run.Values(series, metric, verdict.Where{}) == nil {
+				return nil
+			}
+		}
+	}
+	return &baseline{
+		Text: []string{
+			publishedSource,
+			agreement(run) + " The baseline path is built to repeat that relay's work, so equal counts check the " +
+				"reproduction and are no independent confirmation. Times and memory come from different machines, " +
+				"runtimes and harnesses, and do not rank the two relays.",
+			"Micro injects messages at the validator of one node, so no observer runs. Macro adds the receiver's " +
+				"observers and the publishing node. The source has one counter for both nodes and attributes 5 of its " +
+				"6 decodes. Here each node has its own counters, and the publisher's handler also receives what it publishes.",
+		},
+		Figures: compareFigures(run), Nodes: compareNodes(run), Caveats: caveats(run),
+	}
+}
+
+// agreement says whether every run has the published numbers of decodes and hashes.
+func agreement(run *verdict.Index) string {
+	var differences []string
+	check := func(series verdict.Series, metric string, published float64) {
+		values := run.Values(series, metric, verdict.Where{})
+		if values == nil || slices.Min(values) != published || slices.Max(values) != published {
+			got := cmp.Or(verdict.FormatRange(metric, values), number(verdict.Median(values)))
+			differences = append(differences, fmt.Sprintf("%s has %s %s instead of %s", series.Scenario, got, metric, number(published)))
+		}
+	}
+	for _, f := range publishedFigures {
+		if f.metric == "decodes/msg" || f.metric == "hashes/msg" {
+			check(microBaseline, f.metric, f.micro1)
+			check(macroBaseline, f.metric, f.macro)
+		}
+	}
+	if differences != nil {
+		return "The counts differ from the published ones: " + strings.Join(differences, ", ") + "."
+	}
+	return "Decodes and hashes per message equal the published totals in every valid run."
+}
+
+func compareFigures(run *verdict.Index) grid {
+	g := grid{
+		Caption: "Published runs and the medians of the baseline path",
+		Head:    []string{"metric", "micro, published 1", "micro, published 2", "micro, measured", "macro, published", "macro, measured"},
+	}
+	for _, f := range publishedFigures {
+		median := func(s verdict.Series) float64 { return verdict.Median(run.Values(s, f.metric, verdict.Where{})) }
+		row := []string{f.metric}
+		for _, v := range []float64{f.micro1, f.micro2, median(microBaseline), f.macro, median(macroBaseline)} {
+			row = append(row, verdict.FormatValue(f.metric, v))
+		}
+		g.Rows = append(g.Rows, row)
+	}
+	return g
+}
+
+func compareNodes(run *verdict.Index) grid {
+	g := grid{Caption: "Where each node decodes and hashes on the baseline path", Head: []string{"node", "metric", "published", "measured"}}
+	for _, p := range publishedBreakdown {
+		counts, _, known := countsOf(run, p.series, p.metric, verdict.Where{Node: p.role})
+		var sites []string
+		sum := 0.0
+		for _, place := range slices.SortedFunc(maps.Keys(counts), verdict.ComparePlaces) {
+			site := place.Site
+			if lines := run.LinesAt(place); len(lines) > 0 {
+				site += " (" + strings.Join(lines, ", ") + ")"
+			}
+			sites, sum = append(sites, site), sum+counts[place]
+		}
+		measured := notAvailable
+		if known {
+			measured = strings.TrimSuffix(number(sum)+": "+strings.Join(sites, ", "), ": ")
+		}
+		node := strings.TrimSuffix(p.series.Scenario+" "+p.role, " "+verdict.RoleAll)
+		g.Rows = append(g.Rows, []string{node, p.metric, p.steps, measured})
+	}
+	return g
+}
+
+func caveats(run *verdict.Index) []string {
+	return []string{
+		messageTime(run),
+		fmt.Sprintf("The log level was %s. It affects times but not counts, because no log statement on the path decodes or hashes. "+
+			"The published counts hold for level ERROR, at which that relay skips hashes that it needs only for logging.",
+			cmp.Or(run.Environment["log level"], "not recorded")),
+		"The receiver runs an archive and store sync but, as in the published run, no filter. " +
+			"With --light-peers it runs one, which hashes again on the baseline path; msgpath.lock has those counts as baseline+light.",
+		"Live heap bytes (occupied_mem_delta_MB) is the growth of the Go heap of the whole process over a run. It includes " +
+			"caches, excludes memory that SQLite allocates, and shows only the order of magnitude. Decoded and hashed bytes are exact.",
+		"Hashes do not include the gossip ID, which is listed separately as id hashes.",
+	}
+}
+
+// messageTime defines the percentile columns of the CSV.
+func messageTime(run *verdict.Index) string {
+	// Delivery follows the commit, so only a file with the older definition can have it sooner.
+	p50 := func(metric string) float64 {
+		return verdict.Median(run.Values(macroBaseline, metric+" p50", verdict.Where{}))
+	}
+	if p50(verdict.MessageTime) < p50(verdict.Latency) {
+		return "In this file, macro message time (ns_per_msg_p50 and ns_per_msg_p99) is the gap between two arrivals, as older " +
+			"versions of msgpath recorded it. Use latency instead, or measure again."
+	}
+	inFlight := "up to " + run.Settings["window"] + " (--window)"
+	if rate := run.Settings["rate"]; rate != "" {
+		inFlight = "as many as --rate " + rate + " produces"
+	}
+	return "Message time (ns_per_msg_p50 and ns_per_msg_p99) runs from the call of Publish to the delivery of that message to the " +
+		"receiver's application. Micro has one message in flight. Macro has " + inFlight +
+		", so its message time includes queueing and is not the inverse of its throughput."
+}

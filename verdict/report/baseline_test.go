@@ -1,0 +1,89 @@
+package report
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// session returns a real result of msgpath bench all, with criteria that have these outcomes.
+func session(t *testing.T, outcomes ...string) Page {
+	t.Helper()
+	run, err := verdict.ReadFiles("../../docs/examples/before.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	run.Acceptance = nil
+	for _, outcome := range outcomes {
+		run.Acceptance = append(run.Acceptance, verdict.Criterion{Name: "A requirement", Outcome: outcome, Evidence: "what was found"})
+	}
+	return Page{Run: run}
+}
+
+// shows looks for texts in both the HTML and the Markdown of a page.
+func shows(t *testing.T, p Page, texts ...string) {
+	t.Helper()
+	for format, out := range map[string][]byte{"HTML": written(t, WriteHTML, p), "Markdown": written(t, WriteMarkdown, p)} {
+		for _, text := range texts {
+			if !strings.Contains(string(out), text) {
+				t.Errorf("the %s lacks %q", format, text)
+			}
+		}
+	}
+}
+
+func TestBaselineDocument(t *testing.T) {
+	p := session(t)
+	shows(t, p, "logos-messaging/logos-delivery at commit 2a4da679f2", "equal the published totals", "Medians in macro", "Medians in micro",
+		"4: relay.handler (relay/dispatch.go:", "The log level was error", "excludes libp2p")
+	if text := string(written(t, WriteMarkdown, p)); strings.Count(text, "```csv\nscenario,msgs,") != 2 || strings.Contains(text, "Acceptance") {
+		t.Errorf("want two CSV blocks and no verdict on unchecked criteria:\n%s", text)
+	}
+	i := slices.IndexFunc(p.Run.Facts, func(f verdict.Fact) bool { return f.Series == macroBaseline && f.Event == "hash" })
+	p.Run.Facts[i].Count++
+	shows(t, p, "macro has 5 to 6 hashes/msg instead of 5")
+
+	if newView(pages(t)["lock"]).Baseline != nil {
+		t.Error("a lock file is presented as a measured session")
+	}
+}
+
+func TestMessageTimeDefinition(t *testing.T) {
+	p := session(t)
+	for seconds, want := range map[float64]string{1: "Macro has up to 32 (--window)", 832e-9: "the gap between two arrivals"} {
+		for i, s := range p.Run.Samples {
+			if s.Metric == verdict.MessageTime {
+				p.Run.Samples[i].Value = seconds
+			}
+		}
+		shows(t, p, want)
+	}
+}
+
+func TestAcceptanceVerdict(t *testing.T) {
+	worse, invalid := session(t, "PASS"), session(t, "PASS")
+	worse.Diff = &diff.Result{Exit: verdict.ExitFailed}
+	invalid.Run.Runs[0].Unusable = "a message was lost"
+	for _, tt := range []struct {
+		page Page
+		exit int
+		want string
+	}{
+		{session(t, "PASS", "PASS"), 0, "PASS (2 of 2 criteria met)"},
+		{session(t, "PASS", "WARN"), 0, "PASS WITH A WARNING (1 of 2 criteria met; criterion 2 missed, which only warns)"},
+		{session(t, "NOT RUN", "FAIL"), 1, "FAIL (0 of 2 criteria met; criterion 1 not run; criterion 2 failed)"},
+		{session(t, "PASS", "NOT RUN"), 4, "INCOMPLETE (1 of 2 criteria met; criterion 2 not run)"},
+		{session(t, "unknown"), 4, "INCOMPLETE (0 of 1 criteria met; criterion 1 not run)"},
+		{worse, 1, "FAIL (1 of 1 criteria met; the comparison or a limit failed)"},
+		{invalid, 3, "INVALID (1 of 1 criteria met; a run is invalid)"},
+	} {
+		text := string(written(t, WriteAcceptance, tt.page))
+		if exit := tt.page.ExitCode(); exit != tt.exit || !strings.HasSuffix(text, "\nAcceptance: "+tt.want+"\n") {
+			t.Errorf("exit code %d after%swant %d after %s", exit, text, tt.exit, tt.want)
+		}
+		shows(t, tt.page, tt.want, "what was found")
+	}
+}

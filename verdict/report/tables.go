@@ -1,0 +1,98 @@
+package report
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// maxColumns is how many series a table shows side by side. Without a bound, series with
+// sites or metrics of their own would make a table of quadratic size.
+const maxColumns = 8
+
+// grid is a table with a name in the first column of each row.
+type grid struct {
+	Caption string
+	Head    []string
+	Rows    [][]string
+}
+
+// conditions lists the environment and the settings, without what is empty.
+func conditions(run *verdict.Record) (grids []grid) {
+	for _, of := range []struct {
+		caption string
+		values  map[string]string
+	}{{"Environment", run.Environment}, {"Settings", run.Settings}} {
+		g := grid{Caption: of.caption, Head: []string{"name", "value"}}
+		for _, name := range slices.Sorted(maps.Keys(of.values)) {
+			if value := of.values[name]; value != "" {
+				g.Rows = append(g.Rows, []string{name, value})
+			}
+		}
+		if len(g.Rows) > 0 {
+			grids = append(grids, g)
+		}
+	}
+	return grids
+}
+
+// newCounts lists each event at each call site, with the paths side by side and the source
+// lines of all of them.
+func newCounts(run *verdict.Index, scenario string, all []verdict.Series) grid {
+	rows := run.Counts(all)
+	for i, row := range rows[1:] {
+		var lines []string
+		for _, series := range all {
+			lines = append(lines, run.LinesAt(verdict.Place{Series: series, Node: row[0], Site: row[1], Event: row[2]})...)
+		}
+		slices.Sort(lines)
+		rows[i+1] = append(row, strings.Join(slices.Compact(lines), ", "))
+	}
+	return grid{Caption: "Events per message in " + scenario + ", by node and call site", Head: append(rows[0], "source"), Rows: rows[1:]}
+}
+
+// newFigures lists each metric, with the paths side by side: the median, and in brackets
+// the range of all runs.
+func newFigures(run *verdict.Index, scenario string, all []verdict.Series) grid {
+	g := grid{Caption: "Medians in " + scenario + ", with the range of all runs", Head: []string{"metric"}}
+	metrics := append(verdict.ExactMetrics(), verdict.Rate, verdict.Unexplained)
+	for _, series := range all {
+		g.Head = append(g.Head, series.Label())
+		for _, s := range run.Of(series).Samples {
+			switch {
+			case s.Run == 0 || s.Metric == verdict.HeapBytes: // drawn as curves
+			case s.At != 0:
+				metrics = append(metrics, s.Metric+" p"+number(s.At))
+			default:
+				metrics = append(metrics, s.Metric)
+			}
+		}
+	}
+	for _, metric := range distinct(metrics) {
+		row, known := []string{metric}, false
+		for _, series := range all {
+			values := run.Values(series, metric, verdict.Where{})
+			cell := verdict.FormatValue(metric, verdict.Median(values))
+			if both := verdict.FormatRange(metric, values); both != "" {
+				cell += " (" + both + ")"
+			}
+			row, known = append(row, cell), known || len(values) > 0
+		}
+		if known {
+			g.Rows = append(g.Rows, row)
+		}
+	}
+	return g
+}
+
+// distinct removes repeated names in place and keeps the order.
+func distinct(names []string) []string {
+	seen := make(map[string]bool)
+	return slices.DeleteFunc(names, func(name string) bool {
+		repeated := seen[name]
+		seen[name] = true
+		return repeated
+	})
+}
