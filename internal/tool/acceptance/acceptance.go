@@ -1,0 +1,44 @@
+package acceptance
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Check returns the outcome of each criterion for a run and the source tree in dir. The only
+// error is the context's.
+func Check(ctx context.Context, dir string, run verdict.Record) ([]verdict.Criterion, error) {
+	source := checkout(dir)
+	criteria := []verdict.Criterion{
+		source.runTests(ctx, representativeTests).of("Representative tests pass"),
+		source.inspectProduction(ctx).of("The production binary builds and contains no counters"),
+		repeatability(&run).of(fmt.Sprintf("Two consecutive micro runs differ by less than %d %% in msg/s", maxDifference)),
+		macroCounts(&run).of(fmt.Sprintf("Macro baseline has at least %d decodes and %d to %d hashes per message", minDecodes, minHashes, maxHashes)),
+		source.compareDocument(ctx, &run).of("The baseline document is committed and has the measured counts"),
+	}
+	if err := ctx.Err(); err != nil { // an interrupted check has not failed
+		return nil, fmt.Errorf("acceptance: %w", err)
+	}
+	return criteria, nil
+}
+
+// result is what one check found.
+type result struct{ outcome, evidence string }
+
+func (r result) of(criterion string) verdict.Criterion {
+	return verdict.Criterion{Name: criterion, Outcome: r.outcome, Evidence: r.evidence}
+}
+
+func pass(format string, args ...any) result {
+	return result{verdict.CriterionPass, fmt.Sprintf(format, args...)}
+}
+
+func fail(format string, args ...any) result {
+	return result{verdict.CriterionFail, fmt.Sprintf(format, args...)}
+}
+
+func notRun(format string, args ...any) result {
+	return result{verdict.CriterionNotRun, fmt.Sprintf(format, args...)}
+}
