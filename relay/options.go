@@ -119,9 +119,13 @@ type Options struct {
 	MaxRPCSize   int           // bytes; 0: 1 MiB
 	RouterLogger *slog.Logger  // of gossipsub itself; nil: discarded
 	Logger       *slog.Logger  // nil: discarded
+
+	// Deprecated: Use Path.
+	Reach Path
 }
 
 func (o Options) withDefaults() Options {
+	o.Path = cmp.Or(o.Path, o.Reach)
 	set := func(v *int, d int) {
 		if *v == 0 {
 			*v = d
@@ -157,8 +161,10 @@ const rpcOverhead = 1024
 func (o Options) Validate() error {
 	errs := []error{message.Format{Hash: o.Hash, Limits: o.Limits}.Validate()}
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("relay: options: "+format, args...)) }
-	if o.Path > PathZerocopy {
-		bad("Path %d is unknown", uint8(o.Path))
+	if path := cmp.Or(o.Path, o.Reach); path > PathZerocopy {
+		bad("Path %d is unknown", uint8(path))
+	} else if o.Reach != 0 && o.Reach != path {
+		bad("Path is %v and the deprecated Reach is %v: set only Path", path, o.Reach)
 	}
 	if o.SeenTTL < 0 {
 		bad("SeenTTL %v is negative", o.SeenTTL)
