@@ -23,7 +23,7 @@ import (
 type crashlabCommand struct {
 	Model  crashlabModelCommand  `cmd:"" help:"Print what becomes of one order when producer and consumer die, step by step. What no flag says is as in the example that the page begins with."`
 	Prove  crashlabProveCommand  `cmd:"" help:"Kill real processes in 768 combinations, and compare what is left with the model."`
-	Proofs crashlabProofsCommand `cmd:"" help:"Print what the proofs of this version have found."`
+	Proofs crashlabProofsCommand `cmd:"" help:"Print the stored results of earlier proofs."`
 	Serve  crashlabServeCommand  `cmd:"" help:"Show the same as a page, with all combinations."`
 	Export crashlabExportCommand `cmd:"" help:"Write the page for a web host, or to open it from disk."`
 }
@@ -31,7 +31,7 @@ type crashlabCommand struct {
 type crashlabProveCommand struct {
 	Database  string `enum:"sqlite,postgres:private" default:"sqlite" help:"Where the processes keep their state: sqlite (default), or postgres:private, a PostgreSQL server that ends with the proof."`
 	Transport string `enum:"file,gossipsub" default:"file" help:"How messages travel: file (default), which delivers at least once, or gossipsub between two relay nodes, for 96 combinations."`
-	Dir       string `short:"C" default:"." type:"existingdir" help:"Folder with msgpath's source, of which the processes are compiled."`
+	Dir       string `short:"C" placeholder:"DIR" type:"existingdir" help:"Checkout of msgpath to compile the processes from. Default: the current directory if it is one, otherwise the source of this binary."`
 	JSON      string `name:"json" placeholder:"FILE" help:"File for the results."`
 }
 
@@ -53,7 +53,7 @@ func (p *crashlabProveCommand) Run(ctx context.Context, out *output) error {
 	}
 	var progress *bench.Progress
 	report, err := proof.Prove(ctx, proof.Options{
-		Source: p.Dir, Postgres: database, Nodes: p.Transport == "gossipsub",
+		Source: p.Dir, Postgres: database, Nodes: p.Transport == "gossipsub", Log: out.stderr,
 		Progress: func(done, total int) {
 			if progress == nil {
 				progress = bench.NewProgress(out.stderr, total)

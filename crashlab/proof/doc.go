@@ -2,8 +2,8 @@
 // combination it starts the processes of one order, which die by SIGKILL where the combination
 // says, and then compares the databases with the model.
 //
-// [Prove] compiles the processes, which are the programs below crashlab/actor, so it needs this
-// module's source and the go command. Everything it writes is in one temporary folder, which it
+// [Prove] compiles the processes, which are the programs below crashlab/actor, so it needs the
+// go command. It does not support Windows. Everything it writes is in one temporary folder, which it
 // removes. When its context ends, it kills all processes first.
 //
 // Processes die, and the system lives on. Loss of power and failing disks are not examined here.

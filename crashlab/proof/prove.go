@@ -1,11 +1,12 @@
 package proof
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,14 +23,32 @@ import (
 	"github.com/msgpath/msgpath/crashlab/actor"
 	"github.com/msgpath/msgpath/internal/crashpoint"
 	"github.com/msgpath/msgpath/internal/procgroup"
+	"github.com/msgpath/msgpath/internal/selfbuild"
 )
 
 // Options say what is proved.
 type Options struct {
-	Source   string                // folder of this module
+	Source   string                // checkout of msgpath; "": the current directory if it is one, else the running binary's source
 	Postgres string                // URL of an empty PostgreSQL database; "": SQLite files, two for each order
 	Nodes    bool                  // messages travel between two relay nodes, and not in a file
 	Progress func(done, total int) // called after each order; nil: not called
+	Log      io.Writer             // told which source is compiled; nil: silent
+}
+
+// source returns what the processes are compiled from.
+func (o Options) source() (selfbuild.Source, error) {
+	if dir := cmp.Or(o.Source, "."); selfbuild.IsCheckout(dir) {
+		dir, err := filepath.Abs(dir)
+		return selfbuild.Source{Dir: dir}, err
+	}
+	if o.Source != "" {
+		return selfbuild.Source{}, fmt.Errorf("%s is not a checkout of msgpath", o.Source)
+	}
+	source, err := selfbuild.Own()
+	if err != nil {
+		err = fmt.Errorf("%w: run the proof in a checkout of msgpath", err)
+	}
+	return source, err
 }
 
 // prover runs orders.
@@ -62,19 +81,21 @@ func (p *prover) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	p.program = filepath.Join(p.dir, "process")
-	source := "./crashlab/actor/files"
+	pkg := "crashlab/actor/files"
 	if p.Nodes {
-		source = "./crashlab/actor/nodes"
+		pkg = "crashlab/actor/nodes"
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", "-tags=crashpoints", "-o", p.program, source)
-	build.Dir = p.Source
-	if out, err := build.CombinedOutput(); err != nil {
-		return errors.Join(ctx.Err(), fmt.Errorf("compile the processes in %s, which must be msgpath's source: %w\n%s", p.Source, err, bytes.TrimSpace(out)))
+	source, err := p.source()
+	if err != nil {
+		return err
 	}
-	describe := exec.CommandContext(ctx, "git", "describe", "--always", "--abbrev=12", "--exclude=*", "--dirty=+dirty")
-	describe.Dir = p.Source
-	commit, _ := describe.Output() // the source may be in no repository
-	p.commit = strings.TrimSpace(string(commit))
+	if p.Log != nil {
+		fmt.Fprintf(p.Log, "compiling the crash lab's processes from %s\n", source)
+	}
+	if err := source.Build(ctx, pkg, "crashpoints", p.program); err != nil {
+		return err
+	}
+	p.commit = source.Revision(ctx)
 
 	if p.Postgres != "" {
 		return create(ctx, p.Postgres, actor.OpenPostgres)

@@ -1,0 +1,95 @@
+package selfbuild
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+const pseudo = "v0.0.0-20200101000000-0123456789ab"
+
+func TestLocate(t *testing.T) {
+	checkout, built := t.TempDir(), time.Now().Add(time.Hour)
+	if err := os.WriteFile(filepath.Join(checkout, "go.mod"), []byte("module "+modulePath), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		name, version, sum, dir string
+		built                   time.Time // zero: before the checkout's last change
+		want                    string    // the source, or the end of the error
+	}{
+		{"go install", pseudo, "h1:x", checkout, built, modulePath + "@" + pseudo},
+		{"release archive", "v1.2.3", "", modulePath, built, modulePath + "@v1.2.3"},
+		{"checkout", pseudo, "", checkout, built, checkout},
+		{"checkout without a version", "(devel)", "", checkout, built, checkout},
+		{"changed checkout", pseudo, "", checkout, time.Time{}, modulePath + "@" + pseudo},
+		{"changed dirty checkout", pseudo + "+dirty", "", checkout, time.Time{}, "go.mod has changed since it was built"},
+		{"deleted checkout", "(devel)", "", t.TempDir(), built, "its checkout cannot be found"},
+	} {
+		source, err := locate(&debug.BuildInfo{Main: debug.Module{Path: modulePath, Version: tt.version, Sum: tt.sum}}, tt.dir, tt.built)
+		got := source.String()
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.HasSuffix(got, tt.want) {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestInherited(t *testing.T) {
+	flags, env := Source{settings: []debug.BuildSetting{
+		{Key: "-tags", Value: "other"}, {Key: "-trimpath", Value: "true"}, {Key: "CGO_ENABLED", Value: "0"}, {Key: "GOAMD64", Value: "v3"},
+	}}.inherited()
+	if got, want := append(flags, env...), []string{"-trimpath=true", "-buildvcs=false", "CGO_ENABLED=0", "GOAMD64=v3"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestBuildWithoutSource(t *testing.T) {
+	t.Setenv("GOPROXY", "off")
+	t.Setenv("GONOPROXY", "none")
+	err := Source{version: pseudo}.Build(t.Context(), "cmd/msgpath", "", filepath.Join(t.TempDir(), "msgpath"))
+	for _, want := range []string{"cannot download " + modulePath + "@" + pseudo, "GOPROXY=off"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestCache(t *testing.T) {
+	cache := t.TempDir()
+	builds := func(key int, failure error) (built bool) {
+		t.Helper()
+		_, err := cached(cache, strconv.Itoa(key), func(output string) error {
+			built = true
+			return errors.Join(os.WriteFile(output, nil, 0o600), failure)
+		})
+		if !errors.Is(err, failure) {
+			t.Fatalf("got %v, want %v", err, failure)
+		}
+		return built
+	}
+	builds(0, errors.New("interrupted"))
+	for key := range keptCopies {
+		if !builds(key, nil) {
+			t.Errorf("copy %d was used before a build succeeded", key)
+		}
+		if err := os.Chtimes(filepath.Join(cache, strconv.Itoa(key)), time.Time{}, time.Unix(int64(key), 0)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if builds(0, nil) {
+		t.Error("a cached copy was rebuilt")
+	}
+	builds(keptCopies, nil)
+	if builds(0, nil) || !builds(1, nil) {
+		t.Error("a full cache did not evict the least recently used copy")
+	}
+}

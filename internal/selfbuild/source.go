@@ -1,0 +1,116 @@
+package selfbuild
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"golang.org/x/mod/modfile"
+	"golang.org/x/mod/module"
+	"golang.org/x/mod/semver"
+)
+
+const modulePath = "github.com/msgpath/msgpath"
+
+// Source is a checkout of msgpath or a version of the module.
+type Source struct {
+	Dir string // the checkout; "" for a module version
+
+	version    string
+	downloaded bool                 // the running binary was built from the module cache
+	verified   []*debug.Module      // modules whose checksums the running binary records
+	settings   []debug.BuildSetting // of the running binary
+}
+
+// Own returns the source that the running binary was built from.
+func Own() (Source, error) {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return Source{}, errors.New("this binary has no build information")
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return Source{}, err
+	}
+	stat, err := os.Stat(self)
+	if err != nil {
+		return Source{}, err
+	}
+	_, file, _, _ := runtime.Caller(0)
+	return locate(info, filepath.Join(filepath.Dir(file), "..", ".."), stat.ModTime())
+}
+
+// locate finds the source of a binary that was compiled in dir, which -trimpath makes relative.
+func locate(info *debug.BuildInfo, dir string, built time.Time) (Source, error) {
+	s := Source{settings: info.Settings}
+	for _, m := range append([]*debug.Module{&info.Main}, info.Deps...) {
+		if m.Sum != "" {
+			s.verified = append(s.verified, m)
+		}
+		if m.Path == modulePath && m.Replace == nil && semver.IsValid(m.Version) && semver.Build(m.Version) == "" { // not +dirty
+			s.version, s.downloaded = m.Version, m.Sum != ""
+		}
+	}
+	if s.downloaded {
+		return s, nil
+	}
+	switch err := unchanged(dir, built); {
+	case err == nil:
+		s.Dir = dir
+	case s.version == "":
+		return s, fmt.Errorf("this binary records no version that can be downloaded, and %w", err)
+	}
+	return s, nil
+}
+
+// IsCheckout reports whether dir is the root of msgpath's source.
+func IsCheckout(dir string) bool {
+	text, err := os.ReadFile(filepath.Join(dir, "go.mod"))
+	return err == nil && modfile.ModulePath(text) == modulePath
+}
+
+// unchanged returns an error unless dir is a checkout whose Go source is no newer than built.
+func unchanged(dir string, built time.Time) error {
+	if !filepath.IsAbs(dir) || !IsCheckout(dir) {
+		return errors.New("its checkout cannot be found")
+	}
+	return fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && (name == ".git" || name == "out"):
+			return fs.SkipDir
+		case name != "go.mod" && !strings.HasSuffix(name, ".go"), strings.HasSuffix(name, "_test.go"):
+			return nil
+		}
+		stat, err := entry.Info()
+		if err == nil && stat.ModTime().After(built) {
+			err = fmt.Errorf("%s has changed since it was built", filepath.Join(dir, name))
+		}
+		return err
+	})
+}
+
+// String returns the checkout's directory, or module@version.
+func (s Source) String() string { return cmp.Or(s.Dir, modulePath+"@"+s.version) }
+
+// Revision returns the abbreviated commit or the release of the source, or "" if it is unknown.
+func (s Source) Revision(ctx context.Context) string {
+	if s.Dir == "" {
+		commit, _ := module.PseudoVersionRev(s.version) // a release has none
+		return cmp.Or(commit, s.version)
+	}
+	describe := exec.CommandContext(ctx, "git", "describe", "--always", "--abbrev=12", "--exclude=*", "--dirty=+dirty")
+	describe.Dir = s.Dir
+	commit, _ := describe.Output() // the source may be in no repository
+	return strings.TrimSpace(string(commit))
+}
