@@ -1,0 +1,136 @@
+// Command dist builds the release archives and their checksums. Run it in the root of the checkout:
+//
+//	dist [-o DIR] [OS/ARCH ...]
+package main
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"debug/buildinfo"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+var platforms = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64", "windows/amd64", "windows/arm64"}
+
+// commands are the programs of an archive. msgpath has counters, so it measures without Go.
+var commands = []struct{ name, tags string }{{"msgpath", "msgpathcounters"}, {"relaynode", ""}}
+
+var documents = []string{"CHANGELOG.md", "LICENSE", "README.md"}
+
+func main() {
+	log.SetFlags(0)
+	log.SetPrefix("dist: ")
+	out := flag.String("o", "dist", "output `directory`")
+	flag.Parse()
+	if err := run(*out, flag.Args()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(out string, targets []string) error {
+	if len(targets) == 0 {
+		targets = platforms
+	}
+	for _, target := range targets {
+		if !slices.Contains(platforms, target) {
+			return fmt.Errorf("unknown target %q: want one or more of %s", target, strings.Join(platforms, " "))
+		}
+	}
+	if err := os.MkdirAll(out, 0o755); err != nil {
+		return err
+	}
+	for _, target := range targets {
+		log.Print("building ", target)
+		goos, goarch, _ := strings.Cut(target, "/")
+		r, err := build(goos, goarch)
+		if err != nil {
+			return fmt.Errorf("%s: %w", target, err)
+		}
+		name, write := r.name+".tar.gz", r.writeTar
+		if goos == "windows" {
+			name, write = r.name+".zip", r.writeZip
+		}
+		var archive bytes.Buffer
+		if err := write(&archive); err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(out, name), archive.Bytes(), 0o644); err != nil {
+			return err
+		}
+		fmt.Println(filepath.Join(out, name))
+	}
+	return writeChecksums(out)
+}
+
+// build compiles the commands for one platform.
+func build(goos, goarch string) (release, error) {
+	var r release
+	bin, err := os.MkdirTemp("", "msgpath-dist-")
+	if err != nil {
+		return r, err
+	}
+	defer os.RemoveAll(bin)
+	for _, command := range commands {
+		program := filepath.Join(bin, command.name)
+		if goos == "windows" {
+			program += ".exe"
+		}
+		// prove-zero also compiles with -trimpath and without cgo, so both share the build cache.
+		cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-w", "-tags="+command.tags, "-o", program, "./cmd/"+command.name)
+		cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
+		cmd.Stderr = os.Stderr
+		if err := cmd.Run(); err != nil {
+			return r, fmt.Errorf("build %s: %w", command.name, err)
+		}
+		if err := r.add(program, 0o755); err != nil {
+			return r, err
+		}
+	}
+	for _, name := range documents {
+		if err := r.add(name, 0o644); err != nil {
+			return r, err
+		}
+	}
+
+	info, err := buildinfo.Read(bytes.NewReader(r.files[0].content))
+	if err != nil {
+		return r, err
+	}
+	r.name = fmt.Sprintf("msgpath_%s_%s_%s", strings.Trim(info.Main.Version, "()"), goos, goarch)
+	r.time = time.Now()
+	for _, setting := range info.Settings {
+		if setting.Key == "vcs.time" {
+			r.time, err = time.Parse(time.RFC3339, setting.Value)
+		}
+	}
+	return r, err
+}
+
+// writeChecksums lists every archive in dir in the format of sha256sum, so targets can be built
+// in separate runs.
+func writeChecksums(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	var sums []byte
+	for _, entry := range entries {
+		if ext := filepath.Ext(entry.Name()); ext != ".gz" && ext != ".zip" {
+			continue
+		}
+		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		if err != nil {
+			return err
+		}
+		sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(content), entry.Name()) //msgpath:uncounted of a release archive
+	}
+	return os.WriteFile(filepath.Join(dir, "SHA256SUMS"), sums, 0o644)
+}
