@@ -119,15 +119,15 @@ func measureBaseline[Tx any](ctx context.Context, o BaselineOptions, open openSt
 			Metadata: inbox.BaselineMetadata{
 				ConnectionMax: baselineConnections, FixtureAdminConnectionMax: observers,
 				AcceptConcurrency: baselineAccepting, WorkerConcurrency: baselineWorkers,
-				IterationsPerScenario: o.Iterations, PayloadBytes: baselinePayload, RetainedPayloads: "purged tombstones",
-				Warmup:       "SELECT 1 at accept concurrency before each scenario; no warmup inbox writes",
-				WorkerEffect: "One INSERT through the same transaction as inbox completion",
+				IterationsPerScenario: o.Iterations, PayloadBytes: baselinePayload, RetainedPayloads: "nothing: the payloads are deleted",
+				Warmup:       "each accepting goroutine runs SELECT 1; the inbox is left untouched",
+				WorkerEffect: "a single row, committed together with the message's completion",
 			},
 			Limitations: []string{
-				"One local sample on a disposable database; no SLA or production capacity claim.",
-				"Scenarios run in a fixed order; later scenarios may benefit from cache warmup.",
-				"No sustained load, network faults, broker traffic, cold-cache runs, or fairness measurement.",
-				"Receipt seed and schema preparation are excluded from measurements.",
+				"The figures describe one machine and a temporary database. Do not size a deployment from them.",
+				"The scenarios are not shuffled, so caches are coldest for the first.",
+				"Each scenario is a short burst of direct calls to a healthy, cached database. For long runs and tenant fairness, see bench sustained.",
+				"Timing starts once the tables exist and the retained receipts are loaded.",
 			},
 		}
 		for _, s := range scenarios {

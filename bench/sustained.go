@@ -106,12 +106,12 @@ func measureSustained[Tx any](ctx context.Context, o SustainedOptions, open open
 			PayloadBytes: sustainedPayload, Payloads: sustainedPayloads, PurgeBatch: purgeBatch,
 		},
 		Limitations: []string{
-			"One local run of some minutes; no soak test, SLA or production capacity claim.",
-			"Disk caches remain; this is not a cold-cache or physical disk I/O benchmark.",
-			"The handler's pause and the retries make the backlog visible; the rate is that of this handler, not the most that the inbox can do.",
-			"The schedule is offered with bounded concurrency; messages that could not be sent in time are reported as unsent.",
-			"Tenants are measured with this 95/5 mix; no fairness SLA is claimed.",
-			"No broker traffic, outbox writes, network faults or failover.",
+			"A run takes minutes on one machine, which is too short to reveal slow degradation or to size a deployment.",
+			"The page cache is never dropped, so reads may not reach the disk.",
+			"Throughput is capped by a handler that sleeps and sometimes fails on purpose. For peak rates, see bench inbox.",
+			"The load generator has a fixed number of senders. What they cannot send in time counts as unsent.",
+			"One tenant sends 19 of every 20 messages. Other splits may give other latencies.",
+			"Only the inbox is exercised, by direct calls, and the database stays reachable throughout.",
 		},
 	}
 

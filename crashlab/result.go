@@ -22,8 +22,8 @@ const (
 // Headline is the verdict as a sentence.
 func (v Verdict) Headline() string {
 	return map[Verdict]string{
-		OneEffect:  "One effect under the selected transaction and provider contracts",
-		Duplicate:  "More than one effect: the selected contracts let a repeat through",
+		OneEffect:  "Exactly one effect: nothing was lost or applied twice",
+		Duplicate:  "More than one effect: this setup lets a repeat through",
 		LostIntent: "No effect: the order was accepted, and its message never left",
 		LostEffect: "No effect: the message arrived, and nothing came of it",
 	}[v]

@@ -35,7 +35,7 @@ func TestWithoutScripts(t *testing.T) {
 		stored := s.Stored()
 		want = append(want, s.Actor+" "+s.Event+" "+strings.Join(stored[:], " "))
 	}
-	for _, w := range append(want, "An outbox closes a local gap, not every effect boundary") {
+	for _, w := range append(want, "Limits of the outbox and the inbox") {
 		_, after, found := strings.Cut(text, w)
 		if !found {
 			t.Fatalf("the page lacks %q after what comes before it", w)
