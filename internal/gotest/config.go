@@ -1,0 +1,76 @@
+package gotest
+
+import (
+	"regexp"
+	"strings"
+)
+
+// header is what a test binary prints before its first benchmark, in this order. The last two
+// may be missing.
+type header struct{ goos, goarch, pkg, cpu string }
+
+var (
+	goosLine   = regexp.MustCompile(`goos: \w+$`)
+	configLine = regexp.MustCompile(`^(\p{Ll}[^\s\p{Lu}:]*):\s+`)
+	goVersion  = regexp.MustCompile(`^(?:go|go version go|devel \D*)?\d`)
+	commitHash = regexp.MustCompile(`^[0-9a-f]{7,64}\b`)
+)
+
+// scanConfig consumes a line of the form "key: value".
+func (s *scanner) scanConfig(line string) {
+	if goos := goosLine.FindString(line); goos != "" {
+		line = goos // without an unterminated log before it
+	}
+	m := configLine.FindStringSubmatch(line)
+	if m == nil {
+		return
+	}
+	key, value := m[1], strings.TrimPrefix(line, m[0])
+	b, h := &s.binary, &s.header
+	switch {
+	case key == "go" && !goVersion.MatchString(value): // a message of the go command
+		return
+	case key == "goos":
+		*h = header{goos: value}
+	case key == "goarch" && h.goos != "":
+		if h.goarch = value; b.header == (header{}) {
+			b.header = *h
+		}
+	case key == "pkg" && h.goarch != "" && h.pkg == "":
+		h.pkg = value
+		s.acceptHeader()
+	case key == "cpu" && h.goarch != "" && h.cpu == "":
+		h.cpu = value
+		s.acceptHeader()
+	}
+	if b.config == nil {
+		b.config = make(map[string]string)
+	}
+	b.config[key] = value
+}
+
+// acceptHeader applies the header read so far. After benchmarks, it starts the next binary.
+func (s *scanner) acceptHeader() {
+	b := &s.binary
+	if b.started && b.header.goarch != "" && (b.pending.padded || b.measured) {
+		s.close()
+	}
+	b.header = s.header
+	b.started = b.started || s.header.pkg != ""
+}
+
+// copyConfig stores the configuration of b. In a file of bare results every "key: value" is
+// configuration. In the output of go test it is a log, unless its place or value proves otherwise.
+func (b *binary) copyConfig(to map[string]string, bare bool) {
+	for key, value := range b.config {
+		machine := b.header.goarch == "" && (key == "goos" || key == "goarch" || key == "cpu")
+		if key != "pkg" && (bare || machine || key == "go" || key == "commit" && commitHash.MatchString(value)) {
+			to[key] = value
+		}
+	}
+	for key, value := range map[string]string{"goos": b.header.goos, "goarch": b.header.goarch, "cpu": b.header.cpu} {
+		if value != "" {
+			to[key] = value
+		}
+	}
+}

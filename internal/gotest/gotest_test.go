@@ -1,0 +1,136 @@
+package gotest
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"strings"
+	"testing"
+)
+
+const (
+	head  = "goos: linux\ngoarch: amd64\npkg: x/a\ncpu: Z80\n"
+	name  = "BenchmarkNote-2   \t"
+	value = "     200\t     51000 ns/op\t         3.000 decodes/op\n"
+	note  = name + value
+	end   = "PASS\nok  \tx/a\t1.2s\n"
+)
+
+// expect checks the valid results, given as package.name=decodes, and why anything is invalid.
+func expect(t *testing.T, text, want, invalid string) Output {
+	t.Helper()
+	out, err := Parse(text)
+	var valid []string
+	reasons := ""
+	for _, r := range out.Results {
+		if reasons += r.Invalid; r.Invalid == "" {
+			valid = append(valid, fmt.Sprintf("%s.%s=%v", strings.Trim(path.Base(r.Package), "."), r.Name, r.Values[min(1, len(r.Values)-1)].Number))
+		}
+	}
+	for _, f := range out.Failures {
+		reasons += f.Reason
+	}
+	if got := strings.Join(valid, " "); err != nil || got != want || !strings.Contains(reasons, invalid) || invalid == "" && reasons != "" {
+		t.Fatalf("got %q, invalid %q, %v; want %q, invalid %q:\n%s", got, reasons, err, want, invalid, text)
+	}
+	return out
+}
+
+// decorate returns text as it is and as various log collectors store it.
+func decorate(text string) (all []string) {
+	for _, format := range []string{
+		"%s", "    %s", "\x1b[1;32m%s\x1b[0m", "\x1b_bk;t=1767607200000\x07%s",
+		"2026-01-05T10:00:00.1234567Z %s", "bench (linux)\tRun go test\t2026-01-05T10:00:00.1234567Z %s",
+		"2026-01-05T10:00:00.123456Z 01O %s", "2026-01-05T10:00:00.1+01:00 stdout F %s", "Mon, 05 Jan 2026 10:00:00 GMT %s",
+		"10:00:00  %s", "[2026-01-05T10:00:00.123Z] %s", "[10:00:00] :\t [Step 1/2] %s", "[10:00:00]W:\t [Step 1/2] %s",
+		"Jan 05 10:00:00 %s", "2026-01-05T10:00:00Z #12 1.234 %s", "bench-1  | %s", "[CI/bench]   | %s", `Step #1 - "bench": %s`,
+	} {
+		var out strings.Builder
+		for line := range strings.Lines(text) {
+			fmt.Fprintf(&out, format+"\n", strings.TrimSuffix(line, "\n"))
+		}
+		all = append(all, out.String())
+	}
+	return all
+}
+
+func TestLogsAnywhere(t *testing.T) {
+	writes := []string{"", head, name, value, "BenchmarkBatch-2  \t", value, "PASS\n", "ok  \tx/a\t1.2s\n"}
+	for _, log := range []string{
+		"ready\n", "no newline", "7", "cpu: 93%\n", "pkg: loaded\n", "rate: 5\n", "goos: plan9\ngoarch: mips\n",
+		"go: downloading x/y v1.0.0\n", "Benchmarking\n", "Benchmark 1 of 2\n", "BenchmarkNote\tstarts\n", "BenchmarkNote\n",
+		"BenchmarkNote 3 4 peers\n", "BenchmarkNote took 5 ns/op\n", "INFO\tBenchmarkNote\tstarts\n", "5\t3 msgs/s\n",
+		"PASS\n", "FAIL\n", "ok\n", "panic: recovered\n", "signal: strong\n", `{"Action":"fail"}` + "\n", "# x\n",
+		"[a] b\n", "\rprogress 50%\r", "10:00:00 ", "2026-01-05T10:00:00.000Z\tINFO\tready\n",
+	} {
+		for i := 1; i < len(writes); i++ {
+			out := expect(t, strings.Join(writes[:i], "")+log+strings.Join(writes[i:], ""), "a.Note-2=3 a.Batch-2=3", "")
+			if want := map[string]string{"goos": "linux", "goarch": "amd64", "cpu": "Z80"}; !maps.Equal(out.Config, want) {
+				t.Errorf("%q before %q: configuration is %v", log, writes[i], out.Config)
+			}
+		}
+	}
+}
+
+func TestHowBinariesEnd(t *testing.T) {
+	other := strings.ReplaceAll(head+note+end, "x/a", "x/b")
+	for _, tt := range []struct{ text, want, invalid string }{
+		{note, ".Note-2=3", ""},
+		{"BenchmarkA 1 5 widgets\n", ".A=5", ""},
+		{head + note + "PASS\n", "a.Note-2=3", ""},
+		{strings.ReplaceAll(head+name+"log\n"+value+end, "\t", "    "), "a.Note-2=3", ""},
+		{head + note + "panic: x\n", "", "panicked"},
+		{note + "fatal error: out of memory\n", "", "crashed"},
+		{head + note + "PASS\npanic: x\n", "", "panicked"},
+		{head + note + "PASS\nexit status 1\nFAIL\tx/a\t1s\nFAIL\n", "", failed},
+		{head + note + name + "signal: killed\nFAIL\tx/a\t1s\n" + other + "FAIL\n", "b.Note-2=3", "killed"},
+		{head + note + name + "--- FAIL: BenchmarkNote-2\n" + end, "", "BenchmarkNote-2 failed"},
+		{head + "PASS\n" + note, "", cutOff},
+		{head + note + other, "b.Note-2=3", cutOff},
+		{"goos: linux\ngoarch: amd64\n" + note, "", cutOff},
+		{other + head, "b.Note-2=3", cutOff},
+		{other + "FAIL\n", "b.Note-2=3", failed},
+		{"FAIL\tx/a [build failed]\n" + other, "b.Note-2=3", "the build failed"},
+	} {
+		for _, text := range decorate(tt.text) {
+			expect(t, text, tt.want, tt.invalid)
+		}
+	}
+}
+
+func TestTruncation(t *testing.T) {
+	for i := 1; i < len(note)-1; i++ {
+		expect(t, head+note+note[:i], "", truncated)
+		expect(t, note+note[:i], "", truncated)
+	}
+	expect(t, strings.TrimSpace(note), ".Note-2=3", "")
+}
+
+func TestCorruptResultsAreNotSkipped(t *testing.T) {
+	for _, line := range []string{name + "\n", name + "200\t 51,000 ns/op\t 3 decodes/op\n", "BenchmarkA\t2\t5 ns/op\t3\n"} {
+		if _, err := Parse(head + line + note + end); err == nil || !strings.HasPrefix(err.Error(), "line 5: ") {
+			t.Errorf("%q: got %v", line, err)
+		}
+	}
+}
+
+func TestInterleavedEvents(t *testing.T) {
+	a := head + note + end
+	b := strings.NewReplacer("x/a", "x/b", "3.000", "5.000").Replace(a)
+	text := "go: downloading x/y v1.0.0\n"
+	for i := range len(a) {
+		const event = `{"Action":"output","Package":%q,"Output":%q}` + "\n"
+		text += fmt.Sprintf(event+event, "x/a", a[i:i+1], "x/b", b[i:i+1])
+		if i == len(head+note) {
+			expect(t, text, "", cutOff)
+		}
+	}
+	const both = "a.Note-2=3 b.Note-2=5"
+	expect(t, text, both, "")
+	expect(t, text+`{"Action":"start","Package":"x/c"}`, both, cutOff)
+	expect(t, text+`{"Action":"fail","Package":"x/c"}`, both, failed)
+	expect(t, text+`{"Time":"20`, both, truncated)
+	if _, err := Parse(text + `{"Action":"out` + "\n"); err == nil {
+		t.Error("a corrupt event was skipped")
+	}
+}
