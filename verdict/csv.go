@@ -1,9 +1,7 @@
 package verdict
 
 import (
-	"bytes"
 	"encoding/csv"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -11,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/escape"
 )
 
 // publishedColumns is how many columns the published baseline has.
@@ -43,86 +43,19 @@ var columns = []struct {
 	{name: "run"},
 }
 
-// readCSV reads the columns above, and ignores later ones. Bytes are rounded there: they
-// become samples.
-func readCSV(text []byte) (r Record, err error) {
-	in := csv.NewReader(bytes.NewReader(text))
-	header, err := in.Read()
-	if err != nil {
-		return r, err
+// columnNames returns the names of the first n columns.
+func columnNames(n int) []string {
+	names := make([]string, n)
+	for i := range names {
+		names[i] = columns[i].name
 	}
-	for i, c := range columns {
-		if i < len(header) && header[i] != c.name || i >= len(header) && i < publishedColumns {
-			return r, fmt.Errorf("line 1: column %d is not %s, as in the published baseline", i+1, c.name)
-		}
-	}
-	var rows []row
-	for {
-		cells, err := in.Read()
-		if errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			return r, err
-		}
-		number, _ := in.FieldPos(0)
-		messages, err := strconv.Atoi(cells[1])
-		if err != nil || messages < 1 {
-			return r, fmt.Errorf("line %d: column msgs: %q is not a number of messages", number, cells[1])
-		}
-		line := row{messages: messages, role: RoleAll}
-		line.Series, line.run = seriesOf(cells[0], "")
-		if len(cells) >= len(columns) {
-			line.Series, line.run = seriesOf(cells[0], cells[13])
-			line.role = cells[14]
-		}
-		for i, c := range columns {
-			if c.metric == "" || c.metric == Rate || cells[i] == notAvailable {
-				continue
-			}
-			v, err := strconv.ParseFloat(cells[i], 64)
-			if err == nil {
-				err = checkNumber(c.metric, v)
-			}
-			if err != nil {
-				return r, fmt.Errorf("line %d: column %s: %w", number, c.name, err)
-			}
-			v /= c.factor
-			if c.total {
-				v /= float64(messages)
-			}
-			if m := eventMetrics[c.metric]; IsExact(c.metric) && !m.bytes {
-				line.count(m.event, v)
-			} else if line.role == RoleAll {
-				name, at := cutPercentile(c.metric)
-				line.samples = append(line.samples, Sample{Metric: name, At: at, Value: v})
-			}
-		}
-		rows = append(rows, line)
-		r.Settings = map[string]string{"messages": cells[1], "profile": cells[2]}
-	}
-	r.addRows(rows)
-	return r, nil
-}
-
-// seriesOf takes the number of the run out of a name of the published baseline, as
-// "micro_run2", and the light peers out of a name of schema 2, as "macro_filter5".
-func seriesOf(scenario, path string) (Series, int) {
-	name, number, _ := strings.Cut(scenario, "_run")
-	run, err := strconv.Atoi(number)
-	if err != nil {
-		run = 1
-	}
-	name, _, light := strings.Cut(name, "_filter")
-	if light {
-		path += LightSuffix
-	}
-	return Series{name, path}, run
+	return names
 }
 
 // runName returns what the published baseline calls a run: micro_run1, micro_run2; macro,
 // macro_run2.
 func runName(run Run) string {
-	if run.Number == 1 && run.Scenario != "micro" {
+	if run.Number == 1 && run.Scenario != "micro" && runSuffixes.FindStringSubmatch(run.Scenario)[3] == "" {
 		return run.Scenario
 	}
 	return fmt.Sprintf("%s_run%d", run.Scenario, run.Number)
@@ -142,7 +75,7 @@ func rolesOf(run Run) []string {
 
 // csvRow returns the cells of a run and role. Memory is known of the whole process, and n/a
 // for one role.
-func (r *Record) csvRow(run Run, role string) []string {
+func csvRow(r *Index, run Run, role string) []string {
 	cells := make([]string, len(columns))
 	for i, c := range columns {
 		where := Where{Node: role}
@@ -173,10 +106,11 @@ func (r *Record) csvRow(run Run, role string) []string {
 // each usable run and role.
 func WriteCSV(w io.Writer, r Record) error {
 	var rows [][]string
+	index := r.Index()
 	for _, run := range r.Runs {
 		for _, role := range rolesOf(run) {
 			if run.Unusable == "" {
-				rows = append(rows, r.csvRow(run, role))
+				rows = append(rows, csvRow(index, run, role))
 			}
 		}
 	}
@@ -187,6 +121,7 @@ func WriteCSV(w io.Writer, r Record) error {
 // micro and one of macro, on one path.
 func WriteSeedCSV(w io.Writer, r Record, path string) error {
 	var rows [][]string
+	index := r.Index()
 	for _, want := range []runKey{{Series{"micro", path}, 1}, {Series{"micro", path}, 2}, {Series{"macro", path}, 1}} {
 		i := slices.IndexFunc(r.Runs, func(run Run) bool { return run.Series == want.Series && run.Number == want.run })
 		if i < 0 {
@@ -195,17 +130,13 @@ func WriteSeedCSV(w io.Writer, r Record, path string) error {
 		if reason := r.Runs[i].Unusable; reason != "" {
 			return fmt.Errorf("verdict: write published CSV: run %d of %s proves nothing: %s", want.run, want.Name(), reason)
 		}
-		rows = append(rows, r.csvRow(r.Runs[i], RoleAll)[:publishedColumns])
+		rows = append(rows, csvRow(index, r.Runs[i], RoleAll)[:publishedColumns])
 	}
 	return writeCSV(w, publishedColumns, rows)
 }
 
 func writeCSV(w io.Writer, width int, rows [][]string) error {
-	header := make([]string, width)
-	for i := range header {
-		header[i] = columns[i].name
-	}
-	if err := csv.NewWriter(w).WriteAll(slices.Insert(rows, 0, header)); err != nil {
+	if err := csv.NewWriter(w).WriteAll(slices.Insert(escape.Cells(rows), 0, columnNames(width))); err != nil {
 		return fmt.Errorf("verdict: write CSV: %w", err)
 	}
 	return nil
@@ -218,6 +149,11 @@ func WriteSites(w io.Writer, r Record) error {
 		"scenario", "path", "node", "site", "decodes", "decoded_bytes", "hashes", "hashed_bytes",
 		"id_hashes", "id_hashed_bytes", "encodes", "encoded_bytes", "copies", "copied_bytes",
 	}}
+	facts := make(map[nodeKey][]Fact)
+	for _, f := range r.Facts {
+		key := nodeKey{runKey{f.Series, f.Run}, f.Node}
+		facts[key] = append(facts[key], f)
+	}
 	for _, run := range r.Runs {
 		if run.Unusable != "" {
 			continue
@@ -234,9 +170,9 @@ func WriteSites(w io.Writer, r Record) error {
 			if len(run.Counted) == 0 {
 				sites[notAvailable] = nothing
 			}
-			for _, f := range r.Facts {
+			for _, f := range facts[nodeKey{runKey{run.Series, run.Number}, node.Name}] {
 				column := 2 * slices.Index(CounterEvents, f.Event)
-				if f.Series != run.Series || f.Run != run.Number || f.Node != node.Name || column < 0 {
+				if column < 0 {
 					continue
 				}
 				if sites[f.Site] == nil {
@@ -252,7 +188,7 @@ func WriteSites(w io.Writer, r Record) error {
 			}
 		}
 	}
-	if err := csv.NewWriter(w).WriteAll(rows); err != nil {
+	if err := csv.NewWriter(w).WriteAll(escape.Cells(rows)); err != nil {
 		return fmt.Errorf("verdict: write sites: %w", err)
 	}
 	return nil

@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,9 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/perf/benchfmt"
+	"golang.org/x/perf/benchunit"
+
+	"github.com/msgpath/msgpath/internal/gotest"
 )
 
 // Keys of Environment and Settings that benchmark lines name.
@@ -27,10 +31,30 @@ var benchMetrics = []string{
 	Missed, IntendedTime, IntendedCommit, SentTime, SentCommit,
 }
 
-// goTestUnits are what go test prints, after benchfmt has made seconds of ns.
+// goTestUnits are what go test prints, after benchunit has made seconds of ns.
 var goTestUnits = map[string]string{
 	"sec/op": "time/op", "B/op": "allocated bytes/op", "allocs/op": "allocations/op", "B/s": "bytes/s",
 }
+
+// retiredUnits are those of the bench.txt that came with schema 2, with their metrics.
+var retiredUnits = map[string]string{
+	"sec/msg": WallTime, "msg/s": Rate, "cpu-sec/msg": CPUTime, "B/msg": Allocated, "allocs/msg": Allocations,
+	"p50-sec/msg": MessageTime + " p50", "p99-sec/msg": MessageTime + " p99",
+	"latency-p50-sec": Latency + " p50", "latency-p99-sec": Latency + " p99",
+	"peak-heap-B": PeakHeap, "live-heap-B": LiveHeap, "unexplained-B/msg": Unexplained,
+	"decoded-B/msg": "decoded bytes/msg", "hashed-B/msg": "hashed bytes/msg", "id-hashed-B/msg": "id-hashed bytes/msg",
+	"encoded-B/msg": "encoded bytes/msg", "copied-B/msg": "copied bytes/msg",
+}
+
+var opToMessage = strings.NewReplacer("-B/op", "-bytes/msg", "es/op", "es/msg")
+
+var metricsByUnit = func() map[string]string {
+	metrics := make(map[string]string)
+	for _, metric := range slices.Concat(ExactMetrics(), benchMetrics) {
+		metrics[benchUnit(metric)] = metric
+	}
+	return metrics
+}()
 
 // benchUnit returns the unit of a metric in a benchmark line, which has no space.
 func benchUnit(metric string) string { return strings.ReplaceAll(metric, " ", "-") }
@@ -41,16 +65,14 @@ func metricOfUnit(unit string) (metric string, at float64) {
 	if name := goTestUnits[unit]; name != "" {
 		return name, 0
 	}
-	whole := strings.NewReplacer("-B/op", "-bytes/msg", "es/op", "es/msg").Replace(unit)
+	whole := opToMessage.Replace(unit)
 	name, percentile, _ := strings.Cut(whole, "-p")
 	at, err := strconv.ParseFloat(percentile, 64)
 	if err != nil {
 		name, at = whole, 0
 	}
-	for _, metric := range slices.Concat(ExactMetrics(), benchMetrics) {
-		if benchUnit(metric) == name {
-			return metric, at
-		}
+	if metric := metricsByUnit[name]; metric != "" && 0 <= at && at <= 100 {
+		return metric, at
 	}
 	return unit, 0
 }
@@ -61,129 +83,129 @@ func withFirst(change func(rune) rune, name string) string {
 	return string(change(first)) + name[size:]
 }
 
+var errNoBenchmarks = errors.New("no benchmark results")
+
 // readBench reads the output of go test -bench, and our own lines, of which there is one
 // for each role.
 func readBench(text []byte) (r Record, err error) {
-	in := benchfmt.NewReader(bytes.NewReader(text), "")
-	var results []*benchfmt.Result
-	suffixes, packages := make(map[string]bool), make(map[string]bool)
-	for in.Scan() {
-		switch line := in.Result().(type) {
-		case *benchfmt.SyntaxError:
-			return r, fmt.Errorf("line %d: %s", line.Line, line.Msg)
-		case *benchfmt.Result:
-			results = append(results, line.Clone())
-			_, parts := line.Name.Parts()
-			last := ""
-			if len(parts) > 0 {
-				last = string(parts[len(parts)-1])
-			}
-			suffixes[last], packages[line.GetConfig("pkg")] = true, true
-		}
-	}
-	if err := in.Err(); err != nil {
+	out, err := gotest.Parse(string(text))
+	if err != nil {
 		return r, err
 	}
+	if len(out.Results)+len(out.Failures) == 0 {
+		return r, errNoBenchmarks
+	}
+	names := benchNamesOf(out.Results)
 	r.Environment, r.Settings = make(map[string]string), make(map[string]string)
-
-	// All names end with the number of cores, or else "-8" is part of a name, as in size-8.
-	cores := ""
-	for last := range suffixes {
-		if len(suffixes) == 1 && strings.HasPrefix(last, "-") {
-			cores, r.Environment["gomaxprocs"] = last, last[1:]
+	if names.cores != "" {
+		r.Environment["gomaxprocs"] = names.cores[1:]
+	}
+	for key, value := range out.Config {
+		if slices.Contains(benchSettings, key) {
+			r.Settings[key] = value
+		} else {
+			r.Environment[key] = value
 		}
 	}
-	parseName := func(name string) (series Series, role string) {
-		var scenario []string
-		for part := range strings.SplitSeq(strings.TrimSuffix(name, cores), "/") {
-			if path, ok := strings.CutPrefix(part, "path="); ok {
-				series.Path = path
-			} else if cut, ok := strings.CutPrefix(part, "role="); ok {
-				role = cut
-			} else {
-				scenario = append(scenario, part)
-			}
-		}
-		series.Scenario = strings.Join(scenario, "/")
-		if role != "" {
-			series.Scenario = withFirst(unicode.ToLower, series.Scenario)
-		}
-		return series, role
-	}
 
-	var rows []row
-	runs := make(map[string]int)
-	for _, result := range results {
-		_, number := result.Pos()
-		series, role := parseName(result.Name.String())
-		line := row{runKey: runKey{Series: series}, role: role, messages: result.Iters}
-		if role == "" { // go test chose the number of iterations
-			line.role, line.messages = RoleAll, 0
-			if len(packages) > 1 {
-				line.Scenario = result.GetConfig("pkg") + "." + line.Scenario
-			}
+	rows, runs, last := make([]row, len(out.Results)), make(map[string]int), make(map[Series]int)
+	for i, result := range out.Results {
+		line := &rows[i]
+		if *line, err = names.row(result); err != nil {
+			return r, fmt.Errorf("line %d: %w", result.Line, err)
 		}
 		name := line.Name() + " " + line.role
 		runs[name]++
-		line.run = runs[name]
-		bytesOf := make(map[string]float64)
-		for _, v := range result.Values {
-			if _, err := strconv.ParseFloat(v.Unit, 64); err == nil {
-				return r, fmt.Errorf("line %d: %v has no unit", number, v.Value)
-			}
-			metric, percentile := metricOfUnit(v.Unit)
-			if err := checkNumber(metric, v.Value); err != nil {
-				return r, fmt.Errorf("line %d: %s: %w", number, v.Unit, err)
-			}
-			sum := eventMetrics[metric]
-			switch {
-			case IsExact(metric) && !sum.bytes:
-				line.count(sum.event, v.Value)
-			case IsExact(metric) && role != "":
-				bytesOf[sum.event] = v.Value
-			default: // go test divides bytes by another number of iterations each time
-				line.samples = append(line.samples, Sample{Metric: metric, At: percentile, Value: v.Value})
-			}
-		}
-		for i, f := range line.facts {
-			line.facts[i].Bytes = bytesOf[f.Event]
-		}
-		rows = append(rows, line)
-		for _, c := range result.Config {
-			if slices.Contains(benchSettings, c.Key) {
-				r.Settings[c.Key] = string(c.Value)
-			} else if c.Key != "pkg" {
-				r.Environment[c.Key] = string(c.Value)
-			}
-		}
+		line.run, last[line.Series] = runs[name], max(last[line.Series], runs[name])
 	}
 	r.addRows(rows)
-
-	// Of a benchmark that failed, go test may have printed figures before.
-	for line := range strings.Lines(string(text)) {
-		name, failed := strings.CutPrefix(strings.TrimLeft(line, " "), "--- FAIL: Benchmark")
-		if !failed {
-			continue
+	for _, failure := range out.Failures {
+		series := Series{Scenario: cmp.Or(failure.Package, "go-test")}
+		if failure.Name != "" {
+			series, _ = names.parse(failure.Package, failure.Name)
 		}
-		series, _ := parseName(strings.Fields(name + " ?")[0])
-		known := false
-		for i, run := range r.Runs {
-			if run.Path == series.Path && (run.Scenario == series.Scenario || strings.HasSuffix(run.Scenario, "."+series.Scenario)) {
-				r.Runs[i].Unusable, known = "the benchmark failed", true
-			}
-		}
-		if !known {
-			r.Runs = append(r.Runs, Run{Series: series, Number: 1, Unusable: "the benchmark failed"})
-		}
-	}
-	if len(bytes.TrimSpace(text)) == 0 {
-		return r, errors.New("the file is empty")
-	}
-	if len(r.Runs) == 0 {
-		first, _, _ := strings.Cut(string(text), "\n")
-		return r, fmt.Errorf("line 1: %.60q begins neither a result in JSON, nor a CSV of msgpath, a lock file or Go benchmark output", first)
+		last[series]++
+		r.Runs = append(r.Runs, Run{Series: series, Number: last[series], Unusable: failure.Reason})
 	}
 	return r, nil
+}
+
+// benchNames maps the benchmark names of one file to series.
+type benchNames struct {
+	cores     string // such as "-8" if all names end with it; otherwise it is part of a name, as in size-8
+	qualified bool   // by their packages, of which there are several
+}
+
+func benchNamesOf(results []gotest.Result) (names benchNames) {
+	for i, result := range results {
+		cores := ""
+		if _, parts := benchfmt.Name(result.Name).Parts(); len(parts) > 0 && parts[len(parts)-1][0] == '-' {
+			cores = string(parts[len(parts)-1])
+		}
+		if i > 0 && cores != names.cores {
+			cores = ""
+		}
+		names = benchNames{cores, names.qualified || result.Package != results[0].Package}
+	}
+	return names
+}
+
+func (n benchNames) parse(pkg, name string) (series Series, role string) {
+	var scenario []string
+	for part := range strings.SplitSeq(strings.TrimSuffix(name, n.cores), "/") {
+		if path, ok := strings.CutPrefix(part, "path="); ok {
+			series.Path = path
+		} else if cut, ok := strings.CutPrefix(part, "role="); ok {
+			role = cut
+		} else {
+			scenario = append(scenario, part)
+		}
+	}
+	series.Scenario = cmp.Or(strings.Join(scenario, "/"), "Benchmark")
+	if role != "" {
+		series.Scenario = withFirst(unicode.ToLower, series.Scenario)
+	} else if n.qualified && pkg != "" {
+		series.Scenario = pkg + "." + series.Scenario
+	}
+	return series, role
+}
+
+// row converts a result, except for the number of its run.
+func (n benchNames) row(result gotest.Result) (row, error) {
+	line := row{messages: result.Iterations, unusable: result.Invalid}
+	line.Series, line.role = n.parse(result.Package, result.Name)
+	ours := line.role != ""
+	if !ours { // go test chose the number of iterations
+		line.role, line.messages = RoleAll, 0
+	}
+	for _, v := range result.Values {
+		value, unit := benchunit.Tidy(v.Number, v.Unit)
+		metric, percentile := metricOfUnit(unit)
+		if ours && retiredUnits[unit] != "" {
+			metric, percentile = cutPercentile(retiredUnits[unit])
+		}
+		if err := checkNumber(metric, value); err != nil {
+			return line, fmt.Errorf("%s: %w", v.Unit, err)
+		}
+		if sum := eventMetrics[metric]; IsExact(metric) && !sum.bytes {
+			line.count(sum.event, value)
+		} else {
+			line.samples = append(line.samples, Sample{Metric: metric, At: percentile, Value: value})
+		}
+	}
+	if ours { // go test divides bytes by another number of iterations each time
+		line.samples = slices.DeleteFunc(line.samples, line.takeBytes)
+	}
+	return line, nil
+}
+
+// takeBytes reports whether a sample has the bytes of a counted event, and adds them to its fact.
+func (line *row) takeBytes(s Sample) bool {
+	event := eventMetrics[s.Metric].event
+	if i := slices.IndexFunc(line.facts, func(f Fact) bool { return f.Event == event }); i >= 0 {
+		line.facts[i].Bytes = s.Value
+	}
+	return slices.Contains(line.counted, event)
 }
 
 // WriteBench writes a Go benchmark line for each usable run and role, which
@@ -200,7 +222,13 @@ func WriteBench(w io.Writer, r Record) error {
 		}
 	}
 	var results []*benchfmt.Result
-	var units []string // with what benchstat should know
+	var units []string                            // with what benchstat should know
+	lastWith := make(map[string]*benchfmt.Result) // by unit
+	index, samples := r.Index(), make(map[runKey][]Sample)
+	for _, s := range r.Samples {
+		key := runKey{s.Series, s.Run}
+		samples[key] = append(samples[key], s)
+	}
 	for _, run := range r.Runs {
 		if run.Unusable != "" {
 			continue
@@ -216,7 +244,7 @@ func WriteBench(w io.Writer, r Record) error {
 				if at != 0 {
 					unit += fmt.Sprintf("-p%g", at)
 				}
-				if slices.ContainsFunc(result.Values, func(v benchfmt.Value) bool { return v.Unit == unit }) {
+				if lastWith[unit] == result {
 					return
 				}
 				result.Values = append(result.Values, benchfmt.Value{Value: value, Unit: unit})
@@ -227,21 +255,22 @@ func WriteBench(w io.Writer, r Record) error {
 				if IsExact(metric) {
 					about += " assume=exact"
 				}
-				if !slices.Contains(units, about) {
+				if lastWith[unit] == nil {
 					units = append(units, about)
 				}
+				lastWith[unit] = result
 			}
 			if role == RoleAll {
-				for _, s := range r.Samples {
-					if s.Series == run.Series && s.Run == run.Number && s.Metric != HeapBytes {
+				for _, s := range samples[runKey{run.Series, run.Number}] {
+					if s.Metric != HeapBytes {
 						add(s.Metric, s.At, s.Value)
 					}
 				}
-				add(Rate, 0, r.value(run, Rate, Where{}))
-				add(Unexplained, 0, r.value(run, Unexplained, Where{}))
+				add(Rate, 0, index.value(run, Rate, Where{}))
+				add(Unexplained, 0, index.value(run, Unexplained, Where{}))
 			}
 			for _, metric := range ExactMetrics() {
-				add(metric, 0, r.value(run, metric, Where{Node: role}))
+				add(metric, 0, index.value(run, metric, Where{Node: role}))
 			}
 			if len(result.Values) > 0 {
 				results = append(results, result)

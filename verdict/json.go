@@ -24,6 +24,9 @@ func readJSON(text []byte) (r Record, err error) {
 		return r, fmt.Errorf("kind is %q, not %q: give a file that msgpath bench wrote", head.Kind, Kind)
 	case head.SchemaVersion == 2:
 		r, err = readSchema2(text)
+	case head.SchemaVersion > SchemaVersion:
+		return r, fmt.Errorf("schemaVersion is %d, but this msgpath reads 2 and %d: a newer msgpath wrote the file, so upgrade this one",
+			head.SchemaVersion, SchemaVersion)
 	case head.SchemaVersion != SchemaVersion:
 		return r, fmt.Errorf("schemaVersion is %d, but this msgpath reads 2 and %d: use the msgpath that wrote the file, or measure again",
 			head.SchemaVersion, SchemaVersion)

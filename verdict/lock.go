@@ -33,7 +33,11 @@ func WriteLock(w io.Writer, r Record) error {
 			return fmt.Errorf("verdict: write lock: run %d of %s proves nothing: %s", run.Number, run.Name(), run.Unusable)
 		}
 	}
-	facts, runs := make(map[Place]Fact), make(map[Place][]int)
+	type placeInRun struct {
+		Place
+		run int
+	}
+	facts, happened := make(map[Place]Fact), make(map[placeInRun]bool)
 	disagree := func(place Place, run, other int) error {
 		return fmt.Errorf("verdict: write lock: runs %d and %d of %s disagree: node %s, site %s, event %s",
 			run, other, place.Name(), place.Node, place.Site, place.Event)
@@ -50,43 +54,46 @@ func WriteLock(w io.Writer, r Record) error {
 		if !known {
 			facts[f.Place] = f
 		}
-		runs[f.Place] = append(runs[f.Place], f.Run)
+		happened[placeInRun{f.Place, f.Run}] = true
 	}
 	if len(facts) == 0 {
 		return errors.New("verdict: write lock: no run counted anything: build with -tags msgpathcounters")
 	}
 
-	text := lockHead
+	var text strings.Builder
+	text.WriteString(lockHead)
 	if workload := r.Settings["workload"]; workload != "" {
-		text += workloadHead + workload + "\n"
+		text.WriteString(workloadHead + workload + "\n")
 	}
 	if traced {
-		text += tracedHead + "\n"
+		text.WriteString(tracedHead + "\n")
 	}
-	reached := make(map[string]bool)
+	index, reached := r.Index(), make(map[string]bool)
 	for _, place := range slices.SortedFunc(maps.Keys(facts), ComparePlaces) {
 		f := facts[place]
-		for _, run := range r.RunsOf(place.Series) {
-			if !slices.Contains(runs[place], run.Number) && f.Count > tolerance {
+		for _, run := range index.RunsOf(place.Series) {
+			if !happened[placeInRun{place, run.Number}] && f.Count > tolerance {
 				return disagree(place, f.Run, run.Number)
 			}
 		}
-		if f.Count = r.RoundCount(f.Count); traced && f.Count == 0 {
-			continue
+		if traced {
+			if f.Count = index.Of(place.Series).RoundCount(f.Count); f.Count == 0 {
+				continue
+			}
 		}
 		bytes := exactly(f.Bytes)
 		if f.Bytes == 0 {
 			bytes = notAvailable
 		}
-		text += strings.Join([]string{f.Scenario, cmp.Or(f.Path, "-"), f.Node, f.Site, f.Event, exactly(f.Count), bytes}, " ") + "\n"
+		text.WriteString(strings.Join([]string{f.Scenario, cmp.Or(f.Path, "-"), f.Node, f.Site, f.Event, exactly(f.Count), bytes}, " ") + "\n")
 		reached[place.Site] = true
 	}
 	for _, site := range r.Sites {
 		if !reached[site] {
-			text += unreached + site + "\n"
+			text.WriteString(unreached + site + "\n")
 		}
 	}
-	if _, err := io.WriteString(w, text); err != nil {
+	if _, err := io.WriteString(w, text.String()); err != nil {
 		return fmt.Errorf("verdict: write lock: %w", err)
 	}
 	return nil
@@ -104,10 +111,11 @@ func exactly(v float64) string {
 // readLock reads what WriteLock wrote, as one run of each scenario and path.
 func readLock(text []byte) (r Record, err error) {
 	r.Settings = make(map[string]string)
-	runs := make(map[Series]int)
+	runs, nodes := make(map[Series]int), make(map[nodeKey]bool)
 	number, traced, counted := 0, false, CounterEvents
 	for line := range strings.Lines(string(text)) {
 		number++
+		terminated := strings.HasSuffix(line, "\n")
 		line = strings.TrimSpace(line)
 		if workload, ok := strings.CutPrefix(line, workloadHead); ok {
 			r.Settings["workload"] = workload
@@ -125,6 +133,9 @@ func readLock(text []byte) (r Record, err error) {
 		words := strings.Fields(line)
 		if len(words) != 7 {
 			return r, fmt.Errorf("line %d: has %d words, not scenario, path, node, site, event, count and bytes", number, len(words))
+		}
+		if _, decimals, _ := strings.Cut(words[6], "."); !terminated && len(decimals) < 3 && words[6] != notAvailable {
+			return r, fmt.Errorf("line %d: the file ends within a number: regenerate it with msgpath lock", number)
 		}
 		f := Fact{Place: Place{Series{words[0], strings.TrimPrefix(words[1], "-")}, words[2], words[3], words[4]}, Run: 1}
 		for i, value := range []*float64{&f.Count, &f.Bytes} {
@@ -145,8 +156,9 @@ func readLock(text []byte) (r Record, err error) {
 			runs[f.Series] = i
 			r.Runs = append(r.Runs, Run{Series: f.Series, Number: 1, Counted: counted, Traced: traced})
 		}
-		if node := (Node{Name: f.Node}); !slices.Contains(r.Runs[i].Nodes, node) {
-			r.Runs[i].Nodes = append(r.Runs[i].Nodes, node)
+		if key := (nodeKey{runKey{f.Series, 1}, f.Node}); !nodes[key] {
+			nodes[key] = true
+			r.Runs[i].Nodes = append(r.Runs[i].Nodes, Node{Name: f.Node})
 		}
 	}
 	slices.Sort(r.Sites)

@@ -83,6 +83,7 @@ func readSchema2(text []byte) (r Record, err error) {
 		r.Settings["light peers"] = strconv.Itoa(set.FilterPeers)
 	}
 
+	hasLines := make(map[Place]bool)
 	for _, old := range doc.Runs {
 		series, number := seriesOf(old.Scenario, old.Path)
 		run := Run{Series: series, Number: number, Messages: old.Messages, SharedRead: old.ViewsChecked}
@@ -113,7 +114,8 @@ func readSchema2(text []byte) (r Record, err error) {
 				}
 			}
 			for _, l := range n.Lines {
-				if place := (Place{series, n.Name, l.Site, l.Event}); r.LinesAt(place) == nil {
+				if place := (Place{series, n.Name, l.Site, l.Event}); !hasLines[place] {
+					hasLines[place] = true
 					r.Lines = append(r.Lines, Line{place, l.At})
 				}
 			}

@@ -6,19 +6,58 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// readRuns reads files about one state of the code. A folder stands for its bench.json.
+// readRuns reads files about one state of the code.
 func readRuns(names []string) (verdict.Record, error) {
+	return verdict.ReadFiles(inputFiles(names)...)
+}
+
+// readResults is readRuns, but returns results of bench inbox and bench sustained in full
+// instead of as a record. It opens each file once, because it may be a pipe.
+func readResults(names []string) (verdict.Record, *inbox.Results, error) {
+	files, contents := inputFiles(names), make(map[string][]byte)
+	var delivery *inbox.Results
+	for i, file := range files {
+		data, err := textfile.Read(file)
+		if err != nil {
+			return verdict.Record{}, nil, err
+		}
+		contents[file] = data
+		text, err := textfile.Decode(data)
+		if i == 0 && inbox.IsResult(text) {
+			delivery = new(inbox.Results)
+		}
+		if err == nil && delivery != nil {
+			var more inbox.Results
+			more, err = inbox.Read(text)
+			delivery.Baseline = append(delivery.Baseline, more.Baseline...)
+			delivery.Sustained = append(delivery.Sustained, more.Sustained...)
+		}
+		if err != nil {
+			return verdict.Record{}, nil, fmt.Errorf("%s: %w", textfile.Name(file), err)
+		}
+	}
+	if delivery != nil {
+		return verdict.Record{}, delivery, nil
+	}
+	run, err := verdict.ReadFilesFunc(func(file string) ([]byte, error) { return contents[file], nil }, files...)
+	return run, nil, err
+}
+
+// inputFiles replaces each directory with the bench.json in it.
+func inputFiles(names []string) []string {
 	files := make([]string, len(names))
 	for i, name := range names {
 		files[i] = name
-		if info, err := os.Stat(name); err == nil && info.IsDir() {
+		if info, err := os.Stat(name); err == nil && info.IsDir() && name != textfile.Stdin {
 			files[i] = filepath.Join(name, "bench.json")
 		}
 	}
-	return verdict.ReadFiles(files...)
+	return files
 }
 
 // claimFile makes the folder of a file and sees that the file can be written, before

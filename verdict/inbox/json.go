@@ -31,7 +31,12 @@ func kindOf(text []byte) string {
 	if found := firstKind.FindSubmatch(text); found != nil {
 		return string(found[1])
 	}
-	return ""
+	// Tools such as jq -S reorder keys.
+	var runs [1]struct{ Kind string }
+	if json.Unmarshal(text, &runs[0]) != nil && json.Unmarshal(text, &runs) != nil {
+		return ""
+	}
+	return runs[0].Kind
 }
 
 // Read reads what Write has written: one run, or a list of runs of one kind. It reads the
@@ -92,7 +97,7 @@ func readRuns[Run Baseline | Sustained](text []byte) (runs []Run, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("inbox: resolve JSON Schema: %w", err)
 	}
-	if text = bytes.TrimSpace(text); !bytes.HasPrefix(text, []byte("[")) {
+	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
 		text = append(append([]byte("["), text...), ']')
 	}
 	var documents []any
@@ -106,7 +111,11 @@ func readRuns[Run Baseline | Sustained](text []byte) (runs []Run, err error) {
 		if err := resolved.Validate(document); err != nil {
 			// "validating root: validating /properties/scenarios: …" names each step of the way.
 			steps := strings.Split(err.Error(), "validating ")
-			return nil, fmt.Errorf("run %d: %s", i+1, strings.TrimPrefix(schemaSteps.Replace(steps[len(steps)-1]), "."))
+			problem := strings.TrimPrefix(schemaSteps.Replace(steps[len(steps)-1]), ".")
+			if strings.Contains(problem, "additional properties") {
+				problem += ": if a newer msgpath wrote the file, upgrade this one"
+			}
+			return nil, fmt.Errorf("run %d: %s", i+1, problem)
 		}
 	}
 	err = json.Unmarshal(text, &runs)

@@ -1,0 +1,170 @@
+package verdict
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/sheet"
+)
+
+// retiredColumns followed ours in the CSV that came with schema 2. They are skipped there,
+// or every comparison with a newer file would fail for the metrics that vanished.
+var retiredColumns = strings.Fields(`cpu_ns_per_msg id_hashes_per_msg id_hashed_MB encodes_per_msg copied_MB alloc_MB
+	allocs_per_msg peak_heap_MB latency_p50_ns latency_p99_ns published delivered rejected duplicates dropped verified`)
+
+// csvReader turns the rows of a table into runs.
+type csvReader struct {
+	*sheet.Table
+	notation sheet.Notation
+	known    map[string]int // indexes of columns by our names
+	unknown  []int
+}
+
+// readCSV finds columns by name. Bytes are rounded in a CSV, so they become samples, as do the
+// numbers in unknown columns.
+func readCSV(text []byte) (r Record, err error) {
+	in, err := newCSVReader(string(text))
+	if err != nil {
+		return r, err
+	}
+	rows := make([]row, len(in.Rows))
+	for i, source := range in.Rows {
+		if rows[i], err = in.identify(source); err == nil {
+			err = in.measurements(source, &rows[i])
+		}
+		if err != nil {
+			return r, fmt.Errorf("line %d: %w", source.Line, err)
+		}
+		r.Settings = map[string]string{"messages": strconv.Itoa(rows[i].messages), "profile": in.cell(source, "payload_profile")}
+	}
+	r.addRows(rows)
+	return r, nil
+}
+
+func newCSVReader(text string) (*csvReader, error) {
+	table, err := sheet.Read(text, columnNames(publishedColumns))
+	if err != nil {
+		return nil, err
+	}
+	in := &csvReader{Table: table, known: make(map[string]int)}
+	names := columnNames(len(columns))
+	if !slices.ContainsFunc(retiredColumns, func(name string) bool { return table.Column(name) < 0 }) {
+		names = append(names, retiredColumns...)
+	}
+	taken := make(map[int]bool)
+	for _, name := range names {
+		if i := table.Column(name); i >= 0 {
+			in.known[name], taken[i] = i, true
+		}
+	}
+	for i, name := range table.Header.Cells {
+		if !taken[i] && name != "" {
+			in.unknown = append(in.unknown, i)
+		}
+	}
+	numeric := []int{in.known["msgs"]}
+	for _, c := range columns {
+		if c.metric != "" {
+			numeric = append(numeric, in.known[c.name])
+		}
+	}
+	in.notation, err = table.Notation(numeric)
+	return in, err
+}
+
+// cell returns the text in a known column, "" if the table lacks it.
+func (in *csvReader) cell(source sheet.Row, column string) string {
+	if i, ok := in.known[column]; ok {
+		return escape.TrimCell(source.Cells[i])
+	}
+	return ""
+}
+
+func (in *csvReader) positiveInteger(source sheet.Row, column string) (int, error) {
+	v, err := in.notation.Parse(in.cell(source, column))
+	if err == nil && (v < 1 || v > math.MaxInt32 || v != math.Trunc(v)) {
+		err = fmt.Errorf("%q is not a positive integer", in.cell(source, column))
+	}
+	if err != nil {
+		return 0, fmt.Errorf("column %s: %w", column, err)
+	}
+	return int(v), nil
+}
+
+// identify reads which run and role a row is about.
+func (in *csvReader) identify(source sheet.Row) (line row, err error) {
+	scenario := in.cell(source, "scenario")
+	line.Series, line.run = seriesOf(scenario, in.cell(source, "path"))
+	line.role = cmp.Or(strings.ToLower(in.cell(source, "role")), RoleAll)
+	if line.Scenario == "" || noWord(line.Scenario+line.Path+line.role) {
+		return line, fmt.Errorf("scenario %q, path %q, role %q: want a scenario, and names without a space", scenario, line.Path, line.role)
+	}
+	if strings.EqualFold(in.cell(source, "verified"), "false") {
+		line.unusable = "its messages were not verified"
+	}
+	if scenario == line.Scenario && in.cell(source, "run") != "" {
+		if line.run, err = in.positiveInteger(source, "run"); err != nil {
+			return line, err
+		}
+	}
+	line.messages, err = in.positiveInteger(source, "msgs")
+	return line, err
+}
+
+// measurements adds the counts and samples of a row.
+func (in *csvReader) measurements(source sheet.Row, line *row) error {
+	for _, c := range columns {
+		cell := in.cell(source, c.name)
+		if c.metric == "" || c.metric == Rate || sheet.IsMissing(cell) {
+			continue
+		}
+		v, err := in.notation.Parse(cell)
+		if err = cmp.Or(err, checkNumber(c.metric, v)); err != nil {
+			return fmt.Errorf("column %s: %w", c.name, err)
+		}
+		v /= c.factor
+		if c.total {
+			v /= float64(line.messages)
+		}
+		if m := eventMetrics[c.metric]; IsExact(c.metric) && !m.bytes {
+			line.count(m.event, v)
+		} else if line.role == RoleAll {
+			name, at := cutPercentile(c.metric)
+			line.samples = append(line.samples, Sample{Metric: name, At: at, Value: v})
+		}
+	}
+	for _, i := range in.unknown {
+		metric := strings.Join(strings.Fields(strings.ToLower(escape.TrimCell(in.Header.Cells[i]))), "_")
+		v, err := in.notation.Parse(source.Cells[i])
+		if errors.Is(err, sheet.ErrNotNumber) || checkNumber(metric, v) != nil || line.role != RoleAll {
+			continue // a remark or an identifier; and samples are of the whole process
+		} else if err != nil {
+			return fmt.Errorf("column %q: %w", metric, err)
+		}
+		line.samples = append(line.samples, Sample{Metric: metric, Value: v})
+	}
+	return nil
+}
+
+var runSuffixes = regexp.MustCompile(`(?s)^(.*?)(_filter\d+)?(?:_run(\d+))?$`)
+
+// seriesOf takes the number of the run out of a name of the published baseline, as
+// "micro_run2", and the light peers out of a name of schema 2, as "macro_filter5".
+func seriesOf(scenario, path string) (Series, int) {
+	m := runSuffixes.FindStringSubmatch(scenario)
+	run, err := strconv.Atoi(m[3])
+	if err != nil {
+		run = 1
+	}
+	if m[2] != "" {
+		path += LightSuffix
+	}
+	return Series{m[1], path}, run
+}

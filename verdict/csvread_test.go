@@ -1,0 +1,123 @@
+package verdict
+
+import (
+	"io"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const (
+	sheetHeader = "scenario,msgs,payload_profile,wall_ms,msg_per_s,ns_per_msg_p50,ns_per_msg_p99,decodes_per_msg,hashes_per_msg,hashed_MB,decoded_MB,occupied_mem_delta_MB,gc_collections"
+	sheetRow    = "macro,1000,10kB,4367.314,229.0,3510750,10701375,6.000,5.000,325.00,390.33,-1.58,10"
+	plainSheet  = sheetHeader + "\n" + sheetRow + "\n"
+)
+
+func respell(text string, pairs ...string) string { return strings.NewReplacer(pairs...).Replace(text) }
+
+func TestCSVFromSpreadsheets(t *testing.T) {
+	want := must(Read([]byte(plainSheet)))
+	reversed := func(line string) string {
+		cells := strings.Split(line, ",")
+		slices.Reverse(cells)
+		return strings.Join(cells, ",") + "\n"
+	}
+	german := respell(plainSheet, ",", ";", ".", ",")
+	for name, text := range map[string]string{
+		"quoted":            `"` + respell(strings.TrimSpace(plainSheet), ",", `","`, "\n", "\"\r\n\"") + `"`,
+		"tabs":              respell(plainSheet, ",", "\t"),
+		"spaces":            respell(plainSheet, ",", " , "),
+		"decimal commas":    "sep=;\n" + german,
+		"grouped by points": respell(german, "1000", "1.000", "4367", "4.367", "3510750", "3.510.750"),
+		"grouped by spaces": respell(german, "1000", "1\u202f000", "-", "\u2212"),
+		"grouped by commas": respell(plainSheet, "1000", `"1,000"`, "4367.314", `"4,367.314"`),
+		"scientific":        respell(plainSheet, "3510750", "3.51075E+06"),
+		"reordered":         reversed(sheetHeader) + reversed(sheetRow),
+		"letter case":       strings.ToUpper(respell(sheetHeader, "_", " ")) + "\n" + sheetRow,
+		"title, empty rows": "Benchmark results,,\n\n" + respell(plainSheet, "\n", ",,\n,,,\n\n"),
+		"remarks":           sheetHeader + ",note\n" + sheetRow + ",\"two\nlines\"\n",
+		"in a document":     "# Results\n```\n" + plainSheet + "```\nMore text.\n",
+	} {
+		if got, err := Read([]byte(text)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, %v", name, got, err)
+		}
+	}
+}
+
+func TestAmbiguousCSV(t *testing.T) {
+	semicolons := respell(sheetHeader, ",", ";")
+	for want, text := range map[string]string{
+		`line 2: column decodes_per_msg: "2.000" is ambiguous (2 or 2000)`: semicolons + "\nm;1;p;1;1;1;1;2.000;1;1;1;1;1\n",
+
+		"different decimal marks":        semicolons + "\nm;1;p;1,5;1;1;1;2.5;1;1;1;1;1\n",
+		"line 3: 20 cells":               "Title\n" + respell(plainSheet, ".", ","),
+		`column "MSGS" appears twice`:    sheetHeader + ",MSGS\n",
+		"line 1: a row above the header": sheetRow + "\n" + plainSheet,
+		`"#DIV/0!" is not a number`:      respell(plainSheet, "6.000", "#DIV/0!"),
+		"several tables":                 plainSheet + "```\n" + plainSheet,
+	} {
+		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+func TestUnknownColumnsAndUnitsAreKept(t *testing.T) {
+	for metric, text := range map[string]string{
+		"parses_per_msg": sheetHeader + ",Parses per msg\n" + sheetRow + ",9.5\n",
+		"parses/op":      "BenchmarkA 1 9.5 parses/op\n",
+	} {
+		r := must(Read([]byte(text)))
+		if got := r.Values(r.Runs[0].Series, metric, Where{}); !slices.Equal(got, []float64{9.5}) {
+			t.Errorf("%s is %v", metric, got)
+		}
+	}
+}
+
+func TestRoleWithoutCountsIsInvalid(t *testing.T) {
+	text := written(t, WriteCSV, small())
+	last := strings.LastIndex(text, "macro_run2")
+	for want, edited := range map[string]string{
+		"receiver is missing":          text[:last],
+		"receiver has no decode count": text[:last] + respell(text[last:], ",1.000,", ",,"),
+	} {
+		if runs := must(Read([]byte(edited))).Runs; runs[0].Unusable != "" || !strings.Contains(runs[1].Unusable, want) {
+			t.Errorf("got %+v, want %q", runs, want)
+		}
+	}
+}
+
+func TestCSVKeepsNamesAsText(t *testing.T) {
+	for _, name := range []string{"=1+2", "+x", "-x", "@SUM(A1)", "long_running", "a_filtered", "a_run7", "a,b"} {
+		r := must(Read([]byte(respell(written(t, WriteJSON, small()), "macro", name, "zerocopy", "=p", "10kB", "=q", "relay.", "=s"))))
+		for _, write := range []func(io.Writer, Record) error{WriteCSV, WriteSites} {
+			if text := written(t, write, r); respell(text, ",=", "", "\n=", "", "\n+", "", "\n-", "", "\n@", "") != text {
+				t.Errorf("a cell is a formula:\n%s", text)
+			}
+		}
+		got := must(Read([]byte(written(t, WriteCSV, r))))
+		if !slices.Equal(got.Series(), r.Series()) || got.Settings["profile"] != "=q" {
+			t.Errorf("%s came back as %v, %v", name, got.Series(), got.Settings)
+		}
+	}
+}
+
+// The files are of one run of the release that wrote schema 2.
+func TestFilesOfSchema2(t *testing.T) {
+	for _, name := range []string{"schema2.txt", "schema2.csv"} {
+		r := read(t, name)
+		if got := r.Values(Series{"macro", "baseline"}, "hashed bytes/msg", Where{}); len(got) != 1 || int(got[0]+0.5) != 290000 {
+			t.Errorf("%s: hashed bytes are %v", name, got)
+		}
+		for _, s := range r.Samples {
+			if metricsByUnit[benchUnit(s.Metric)] == "" {
+				t.Errorf("%s: %q is not a metric of newer files", name, s.Metric)
+			}
+		}
+	}
+	if r := must(Read([]byte(respell(string(must(os.ReadFile("testdata/schema2.csv"))), "true", "FALSE")))); r.Runs[0].Unusable == "" {
+		t.Error("an unverified run is valid")
+	}
+}

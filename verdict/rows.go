@@ -1,0 +1,100 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// row is one line of a CSV or of benchmark output: sums over all nodes of a role in a run.
+type row struct {
+	runKey
+	messages int
+	role     string
+	unusable string
+	counted  []string
+	facts    []Fact // only Event, Count and Bytes
+	samples  []Sample
+}
+
+// count adds what a row says about an event.
+func (line *row) count(event string, count float64) {
+	line.counted = append(line.counted, event)
+	if count != 0 {
+		line.facts = append(line.facts, Fact{Place: Place{Event: event}, Count: count})
+	}
+}
+
+// addRows adds runs whose facts are sums over nodes. Sums over all nodes are left out
+// where a run has sums by role.
+func (r *Record) addRows(rows []row) {
+	hasRoles, runs := make(map[runKey]bool), make(map[runKey]int)
+	seen := make(map[nodeKey]bool)
+	for _, line := range rows {
+		hasRoles[line.runKey] = hasRoles[line.runKey] || line.role != RoleAll
+	}
+	for _, line := range rows {
+		i, known := runs[line.runKey]
+		if !known {
+			i = len(r.Runs)
+			runs[line.runKey] = i
+			r.Runs = append(r.Runs, Run{Series: line.Series, Number: line.run, Messages: line.messages, Counted: line.counted})
+		}
+		run := &r.Runs[i]
+		if seen[nodeKey{line.runKey, line.role}] {
+			run.Unusable = fmt.Sprintf("run %d is there twice", run.Number)
+			continue
+		}
+		seen[nodeKey{line.runKey, line.role}] = true
+		run.Unusable = cmp.Or(run.Unusable, line.unusable)
+		for _, event := range run.Counted {
+			if !slices.Contains(line.counted, event) { // it would pass for a count of 0
+				run.Unusable = fmt.Sprintf("role %s has no %s count", line.role, event)
+			}
+		}
+		for _, s := range line.samples {
+			s.Series, s.Run = line.Series, line.run
+			r.Samples = append(r.Samples, s)
+		}
+		if line.role == RoleAll && hasRoles[line.runKey] {
+			continue
+		}
+		node := Node{Name: line.role, Role: line.role, Delivered: line.messages} // a run that lost a message has no row
+		if line.role == RoleAll {
+			node.Name = "-"
+		}
+		run.Nodes = append(run.Nodes, node)
+		for _, f := range line.facts {
+			f.Place, f.Run = Place{line.Series, node.Name, "-", f.Event}, line.run
+			r.Facts = append(r.Facts, f)
+		}
+	}
+	for key := range incompleteRuns(rows) {
+		run := &r.Runs[runs[key]]
+		run.Unusable = cmp.Or(run.Unusable, "the row of its publisher or receiver is missing")
+	}
+}
+
+// incompleteRuns finds runs with a single role that counted less than their total. Facts come
+// from the roles, so a lost row would look like an improvement.
+func incompleteRuns(rows []row) map[runKey]bool {
+	const rounding = 0.01
+	roles, missing := make(map[runKey]int), make(map[runKey]float64)
+	for _, line := range rows {
+		sign := 1.0
+		if line.role != RoleAll {
+			sign = -1
+			roles[line.runKey]++
+		}
+		for _, f := range line.facts {
+			missing[line.runKey] += sign * f.Count
+		}
+	}
+	incomplete := make(map[runKey]bool)
+	for key, n := range roles {
+		if n == 1 && missing[key] > rounding {
+			incomplete[key] = true
+		}
+	}
+	return incomplete
+}

@@ -1,0 +1,141 @@
+package verdict
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// positive are the metrics and events that cannot be negative, as a difference or a unit
+// of somebody's own can.
+var positive = slices.DeleteFunc(
+	slices.Concat(Events, ExactMetrics(), benchMetrics, slices.Collect(maps.Values(goTestUnits))),
+	func(metric string) bool { return metric == LiveHeap || metric == Unexplained })
+
+// checkNumber refuses a value that nobody can have measured.
+func checkNumber(metric string, v float64) error {
+	if math.IsNaN(v) || math.Abs(v) > 1e18 || v < 0 && slices.Contains(positive, metric) {
+		return fmt.Errorf("nobody can have measured a value of %v", v)
+	}
+	return nil
+}
+
+// runKey identifies a run of a record.
+type runKey struct {
+	Series
+	run int
+}
+
+// nodeKey identifies a node of a run.
+type nodeKey struct {
+	runKey
+	node string
+}
+
+// noWord reports whether a name cannot stand in a record, where a space separates names.
+func noWord(name string) bool {
+	return strings.ContainsFunc(name, func(c rune) bool { return c == ' ' || !unicode.IsPrint(c) })
+}
+
+// check returns an error for a record that contradicts itself or has values that nobody
+// can have measured. It marks runs that prove nothing.
+func (r *Record) check() error {
+	runs, counted := make(map[runKey]*Run), make(map[runKey]bool)
+	nodes := make(map[nodeKey]bool)
+	for i := range r.Runs {
+		run := &r.Runs[i]
+		names := []string{run.Scenario, run.Path}
+		for _, n := range run.Nodes {
+			names = append(names, n.Name)
+			nodes[nodeKey{runKey{run.Series, run.Number}, n.Name}] = true
+			if run.Unusable == "" && run.Messages > 0 && n.Role != RolePublisher && n.Delivered != run.Messages {
+				run.Unusable = fmt.Sprintf("node %s delivered %d of %d messages", n.Name, n.Delivered, run.Messages)
+			}
+		}
+		if run.Scenario == "" || slices.ContainsFunc(names, noWord) {
+			return fmt.Errorf("runs[%d]: the names %q must be words without a space", i, names)
+		}
+		if run.Number < 1 || run.Number > 1e6 || run.Messages < 0 {
+			return fmt.Errorf("runs[%d]: has number %d and %d messages", i, run.Number, run.Messages)
+		}
+		key := runKey{run.Series, run.Number}
+		if first := runs[key]; first != nil {
+			run.Unusable = fmt.Sprintf("run %d is there twice", run.Number)
+			first.Unusable = run.Unusable
+			continue
+		}
+		runs[key] = run
+	}
+
+	type factKey struct {
+		Place
+		run int
+	}
+	facts := make(map[factKey]bool)
+	for i, f := range r.Facts {
+		where := fmt.Sprintf("facts[%d] (run %d of %s, node %s, site %s, event %s)", i, f.Run, f.Name(), f.Node, f.Site, f.Event)
+		run, key := runs[runKey{f.Series, f.Run}], factKey{f.Place, f.Run}
+		switch {
+		case run == nil || !nodes[nodeKey{runKey{f.Series, f.Run}, f.Node}]:
+			return fmt.Errorf("%s: there is no such run or node", where)
+		case !slices.Contains(Events, f.Event) || !slices.Contains(run.Counted, f.Event):
+			return fmt.Errorf("%s: the run does not count such events", where)
+		case facts[key] && run.Unusable == "" || f.Site == "" || noWord(f.Site):
+			return fmt.Errorf("%s: is there twice, or the site is not a word", where)
+		}
+		if err := errors.Join(checkNumber(f.Event, f.Count), checkNumber(f.Event, f.Bytes)); err != nil {
+			return fmt.Errorf("%s: %w", where, err)
+		}
+		facts[key], counted[runKey{f.Series, f.Run}] = true, true
+	}
+	for i, s := range r.Samples {
+		err := checkNumber(s.Metric, s.Value)
+		if s.Run != 0 && runs[runKey{s.Series, s.Run}] == nil {
+			err = errors.New("there is no such run")
+		}
+		if err != nil {
+			return fmt.Errorf("samples[%d] (run %d of %s, %s): %w", i, s.Run, s.Name(), s.Metric, err)
+		}
+	}
+	// What a trace shows beside its facts must be about a run, and fit a line.
+	traced := func(at string, of runKey, event, names string, values ...float64) error {
+		at = fmt.Sprintf("%s (run %d of %s)", at, of.run, of.Name())
+		switch {
+		case runs[of] == nil:
+			return fmt.Errorf("%s: there is no such run", at)
+		case !slices.Contains(Events, event):
+			return fmt.Errorf("%s: there is no event %q", at, event)
+		case strings.ContainsFunc(names, func(c rune) bool { return !unicode.IsPrint(c) }):
+			return fmt.Errorf("%s: the name %q cannot be printed", at, names)
+		}
+		for _, v := range values {
+			if err := checkNumber(CPUTime, v); err != nil {
+				return fmt.Errorf("%s: %w", at, err)
+			}
+		}
+		return nil
+	}
+	for i, f := range r.Findings {
+		names := f.Codec + f.At.Function + f.At.Line + f.Other.Function + f.Other.Line + f.Field
+		if err := traced(fmt.Sprintf("findings[%d]", i), runKey{f.Series, f.Run}, f.Event, names, f.Count, f.Bytes, f.Seconds); err != nil {
+			return err
+		}
+	}
+	for i, c := range r.Chains {
+		names := c.Codec + c.Site + c.Line + strings.Join(c.Frames, "")
+		if err := traced(fmt.Sprintf("chains[%d]", i), runKey{c.Series, c.Run}, c.Event, names, c.Count, c.Bytes, c.Seconds); err != nil {
+			return err
+		}
+	}
+	for key, run := range runs {
+		// A benchmark of somebody else, whose messages are not known, may well count nothing.
+		if run.Unusable == "" && run.Messages > 0 && len(run.Counted) >= len(CounterEvents) && !counted[key] {
+			run.Unusable = "no node counted anything, although the build counts"
+		}
+	}
+	return nil
+}
