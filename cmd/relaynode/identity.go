@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 )
@@ -108,6 +109,9 @@ func writeNew(name string, data []byte) (err error) {
 	}
 	if err := os.Link(f.Name(), name); err != nil {
 		return err
+	}
+	if runtime.GOOS == "windows" {
+		return nil // directories cannot be fsynced
 	}
 	d, err := os.Open(dir)
 	if err != nil {
