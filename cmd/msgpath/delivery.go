@@ -28,6 +28,7 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/postgres"
 	"github.com/msgpath/msgpath/delivery/sqlite"
+	"github.com/msgpath/msgpath/internal/redact"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/node"
 	"github.com/msgpath/msgpath/verdict"
@@ -117,14 +118,11 @@ func (d deliveryDatabase) connect(ctx context.Context) (*queues, error) {
 	return &queues{Operator: postgres.New(pool), close: pool.Close}, nil
 }
 
-var (
-	hasPassword = regexp.MustCompile(`^[^/]*//[^/]*:.*@|password`)
-	needsQuotes = regexp.MustCompile(`[^\w:/.,@%+=-]`)
-)
+var needsQuotes = regexp.MustCompile(`[^\w:/.,@%+=-]`)
 
 // shown returns the database as a word for a shell, or DATABASE if it may have a password.
 func (d deliveryDatabase) shown() string {
-	if !strings.HasPrefix(d.Database, "sqlite:") && hasPassword.MatchString(d.Database) {
+	if redact.HasPassword(d.Database) {
 		return "DATABASE"
 	}
 	if needsQuotes.MatchString(d.Database) {

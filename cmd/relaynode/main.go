@@ -25,6 +25,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/redact"
 	"github.com/msgpath/msgpath/node"
 )
 
@@ -61,6 +62,7 @@ func run(ctx context.Context, args []string, _ io.Reader, stdout, stderr io.Writ
 			panic(v)
 		}
 	}()
+	stdout, stderr = redact.Writer(stdout, args), redact.Writer(stderr, args)
 	if isArchiveCommand(args) {
 		return runArchiveCommand(ctx, args, stdout, stderr)
 	}
