@@ -1,0 +1,145 @@
+package interleave
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+var offered = []verdict.Series{{Scenario: "a"}}
+
+func TestMain(m *testing.M) {
+	if len(os.Args) == 5 && os.Args[1] == "worker" {
+		os.Exit(fakeWorker(os.Args[2], os.Args[3], os.Args[4]))
+	}
+	goleak.VerifyTestMain(m)
+}
+
+// fakeWorker appends its scenario to a log in each slice, "<" when it is set up and ">" when it
+// verifies.
+func fakeWorker(log, count, fault string) (code int) {
+	f, err := os.OpenFile(log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil || fault == "old" {
+		return 2
+	}
+	if fault == "newer" {
+		fmt.Println(`{"protocol":2}`)
+		return 0
+	}
+	err = Serve(os.Stdin, os.Stdout, offered, func(s verdict.Series, pause Pause) (verdict.Record, error) {
+		fmt.Fprint(f, "<")
+		for left, _ := strconv.Atoi(count); left > 0; left-- {
+			if err := pause(left); err != nil {
+				return verdict.Record{}, err
+			}
+			fmt.Fprint(f, s.Scenario)
+			switch fault {
+			case "panic":
+				panic("out of luck")
+			case "lost":
+				return verdict.Record{Runs: []verdict.Run{{Series: s, Number: 1, Unusable: "lost a message"}}}, nil
+			case "empty":
+				return verdict.Record{}, nil
+			case "logs":
+				fmt.Fprintln(os.Stderr, "slice")
+			}
+		}
+		err := pause(0)
+		fmt.Fprint(f, ">")
+		return verdict.Record{Runs: []verdict.Run{{Series: s, Number: 1}}}, err
+	})
+	if err != nil || fault == "exit" {
+		return 7
+	}
+	return 0
+}
+
+func job(log, name string, count int, fault string) Job {
+	return Job{[]string{os.Args[0], "worker", log, strconv.Itoa(count), fault}, verdict.Series{Scenario: name}}
+}
+
+// order runs workers a and b and returns their slices in order.
+func order(t *testing.T, a, b int) string {
+	t.Helper()
+	log := filepath.Join(t.TempDir(), "log")
+	records, err := Run(t.Context(), []Job{job(log, "a", a, ""), job(log, "b", b, "")}, nil)
+	if err != nil || records[0].Runs[0].Scenario != "a" || records[0].Runs[0].Unusable+records[1].Runs[0].Unusable != "" {
+		t.Fatalf("%+v, %v", records, err)
+	}
+	text, _ := os.ReadFile(log)
+	if len(text) != a+b+4 || !bytes.HasPrefix(text, []byte("<<")) || !bytes.HasSuffix(text, []byte(">>")) {
+		t.Fatalf("want both set-ups, %d slices, both verifications: %s", a+b, text)
+	}
+	return strings.Trim(string(text), "<>")
+}
+
+func TestSlicesAlternateInRandomBalancedOrder(t *testing.T) {
+	blocks := make(map[string]bool)
+	for block := range slices.Chunk([]byte(order(t, 80, 80)), 4) {
+		blocks[string(block)] = true
+	}
+	if len(blocks) != 2 || !blocks["abba"] || !blocks["baab"] {
+		t.Errorf("blocks %v, want abba and baab", blocks)
+	}
+}
+
+func TestShortRunSpansLongRun(t *testing.T) {
+	got := order(t, 3, 12)
+	for block := range slices.Chunk([]byte(got), 5) {
+		if bytes.Count(block, []byte("a")) != 1 {
+			t.Fatalf("order %s, want one a for every four b", got)
+		}
+	}
+}
+
+func TestFailedWorkerIsAnInvalidRun(t *testing.T) {
+	for fault, want := range map[string]string{
+		"old": "exit status 2", "newer": "protocol 2, want 1", "panic": "exit status 2",
+		"lost": "lost a message", "empty": "not one run of a", "exit": "exit status 7",
+	} {
+		var stderr bytes.Buffer
+		log := filepath.Join(t.TempDir(), "log")
+		records, err := Run(t.Context(), []Job{job(log, "a", 3, fault), job(log, "b", 3, "")}, &stderr)
+		if err != nil || !strings.Contains(records[0].Runs[0].Unusable, want) || records[1].Runs[0].Unusable != "" {
+			t.Errorf("%s: %+v, %v, want only a invalid, with %q", fault, records, err, want)
+		}
+		if fault == "panic" && !strings.Contains(stderr.String(), "out of luck") {
+			t.Errorf("the panic is not in the log: %s", &stderr)
+		}
+	}
+}
+
+func TestOffered(t *testing.T) {
+	log := filepath.Join(t.TempDir(), "log")
+	if got, err := Offered(t.Context(), job(log, "", 1, "").Command); err != nil || !slices.Equal(got, offered) {
+		t.Errorf("got %v, %v", got, err)
+	}
+	for _, command := range [][]string{job(log, "", 1, "old").Command, job(log, "", 1, "newer").Command, {log + ".missing"}} {
+		if _, err := Offered(t.Context(), command); err == nil {
+			t.Errorf("%v is taken for a worker", command)
+		}
+	}
+}
+
+type cancelOnWrite func()
+
+func (c cancelOnWrite) Write(p []byte) (int, error) { c(); return len(p), nil }
+
+func TestRunEndsWithItsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	log := filepath.Join(t.TempDir(), "log")
+	if _, err := Run(ctx, []Job{job(log, "a", 1e6, "logs"), job(log, "b", 1e6, "")}, cancelOnWrite(cancel)); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the context's error", err)
+	}
+}

@@ -1,0 +1,92 @@
+package interleave
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Run starts a worker for each job, alternates their slices, and returns a record of one run
+// for each job, in order. A worker that fails yields an invalid run and does not stop the
+// others. Their stderr goes to log, which may be nil. The only error is the end of ctx; no
+// process is left running.
+func Run(ctx context.Context, jobs []Job, log io.Writer) ([]verdict.Record, error) {
+	if log != nil {
+		log = &lockedWriter{w: log}
+	}
+	workers := make([]*worker, len(jobs))
+	for i, job := range jobs {
+		workers[i] = &worker{job: job}
+	}
+	order := slices.Clone(workers)
+	shuffle(order) // the process that starts first gets different memory
+	concurrently(order, func(w *worker) { w.start(ctx, log) })
+	alternate(order)
+	concurrently(order, func(w *worker) {
+		for w.record == nil {
+			w.resume()
+		}
+	})
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	records := make([]verdict.Record, len(workers))
+	for i, w := range workers {
+		records[i] = *w.record
+	}
+	return records, nil
+}
+
+// alternate runs all slices, one at a time. A turn in random order is followed by one in the
+// reverse order, which cancels linear drift. A worker with fewer slices than others skips
+// turns evenly, so that all runs span the same time.
+func alternate(workers []*worker) {
+	turns := 0
+	for _, w := range workers {
+		turns = max(turns, w.slices)
+	}
+	for turn := range turns {
+		if turn%2 == 0 {
+			shuffle(workers)
+		} else {
+			slices.Reverse(workers)
+		}
+		for _, w := range workers {
+			if due := (turn + 1) * w.slices / turns; w.slices-w.left < due {
+				w.resume()
+			}
+		}
+	}
+}
+
+func shuffle(workers []*worker) {
+	rand.Shuffle(len(workers), func(i, j int) { workers[i], workers[j] = workers[j], workers[i] })
+}
+
+// concurrently is for the phases that are not timed.
+func concurrently(workers []*worker, do func(*worker)) {
+	var group errgroup.Group
+	group.SetLimit(2 * runtime.NumCPU()) // a starting node spends half its time waiting for its mesh
+	for _, w := range workers {
+		group.Go(func() error { do(w); return nil })
+	}
+	_ = group.Wait() // nothing returns an error
+}
+
+type lockedWriter struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (l *lockedWriter) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(p)
+}

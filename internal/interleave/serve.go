@@ -1,0 +1,58 @@
+package interleave
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+const protocol = 1
+
+// A reply is one line from a worker.
+type reply struct {
+	Protocol int              `json:"protocol,omitempty"`
+	Series   []verdict.Series `json:"series,omitempty"`
+	Left     int              `json:"left,omitempty"`
+	Record   *verdict.Record  `json:"record,omitempty"`
+}
+
+// Pause blocks a run until its next turn. A run calls it before each slice with the number
+// of slices left, and with 0 after the last, so that its verification does not overlap
+// another worker's slice. An error means that the coordinator is gone.
+type Pause func(left int) error
+
+// Serve offers series to a coordinator and makes one run of the series that it asks for.
+func Serve(in io.Reader, out io.Writer, series []verdict.Series, run func(verdict.Series, Pause) (verdict.Record, error)) error {
+	requests, replies := bufio.NewReader(in), json.NewEncoder(out)
+	ask := func(r reply) ([]byte, error) {
+		if err := replies.Encode(r); err != nil {
+			return nil, err
+		}
+		return requests.ReadSlice('\n')
+	}
+	request, err := ask(reply{Protocol: protocol, Series: series})
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	var wanted verdict.Series
+	if err == nil {
+		err = json.Unmarshal(request, &wanted)
+	}
+	if err != nil {
+		return fmt.Errorf("interleave: read request: %w", err)
+	}
+	record, err := run(wanted, func(left int) error {
+		if _, err := ask(reply{Left: left}); err != nil {
+			return fmt.Errorf("interleave: wait for the next turn: %w", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return replies.Encode(reply{Record: &record})
+}

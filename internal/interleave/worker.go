@@ -1,0 +1,120 @@
+package interleave
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// A Job is one run of a series in a worker process.
+type Job struct {
+	Command []string // a program that calls Serve, and its arguments
+	Series  verdict.Series
+}
+
+// Offered returns the series that a worker command can run. It fails for a program that does
+// not speak this version of the protocol.
+func Offered(ctx context.Context, command []string) ([]verdict.Series, error) {
+	w := worker{job: Job{Command: command}}
+	series, err := w.launch(ctx, nil)
+	if err := errors.Join(err, w.exit()); err != nil {
+		return nil, fmt.Errorf("interleave: start worker: %w", err)
+	}
+	return series, nil
+}
+
+// worker is the coordinator's side of one job.
+type worker struct {
+	job      Job
+	process  *exec.Cmd // nil unless running
+	requests io.WriteCloser
+	replies  *json.Decoder
+
+	slices, left int
+	record       *verdict.Record // nil until the run has ended
+}
+
+// launch starts the process and reads its greeting.
+func (w *worker) launch(ctx context.Context, log io.Writer) ([]verdict.Series, error) {
+	cmd := exec.CommandContext(ctx, w.job.Command[0], w.job.Command[1:]...)
+	cmd.Stderr = log
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if w.requests, err = cmd.StdinPipe(); err != nil {
+		return nil, err
+	}
+	cmd.Cancel = func() error { // let it remove its files
+		_ = cmd.Process.Signal(os.Interrupt) // unsupported on Windows, where the closed input ends it
+		return w.requests.Close()
+	}
+	cmd.WaitDelay = 10 * time.Second
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	w.process, w.replies = cmd, json.NewDecoder(stdout)
+	var hello reply
+	if err := w.replies.Decode(&hello); err != nil {
+		return nil, err
+	}
+	if hello.Protocol != protocol {
+		return nil, fmt.Errorf("protocol %d, want %d", hello.Protocol, protocol)
+	}
+	return hello.Series, nil
+}
+
+// start returns when the worker is ready for its first slice, or has failed.
+func (w *worker) start(ctx context.Context, log io.Writer) {
+	_, err := w.launch(ctx, log)
+	if err == nil {
+		err = json.NewEncoder(w.requests).Encode(w.job.Series)
+	}
+	w.await(err)
+	w.slices = w.left
+}
+
+// resume lets the worker continue until its next pause.
+func (w *worker) resume() {
+	_, err := io.WriteString(w.requests, "\n")
+	w.await(err)
+}
+
+// await reads the reply to a request that was sent with the result err. If the process has
+// failed, its run is invalid, whatever it replied.
+func (w *worker) await(err error) {
+	var r reply
+	if err == nil {
+		err = w.replies.Decode(&r)
+	}
+	if w.left = r.Left; err == nil && r.Record == nil {
+		return
+	}
+	if err == nil && (len(r.Record.Runs) != 1 || r.Record.Runs[0].Series != w.job.Series) {
+		err = fmt.Errorf("its result is not one run of %s", w.job.Series.Name())
+	}
+	if exited := w.exit(); exited != nil {
+		err = exited // says more than a closed pipe
+	}
+	if w.left, w.record = 0, r.Record; err != nil {
+		w.record = &verdict.Record{Runs: []verdict.Run{{Series: w.job.Series, Number: 1, Unusable: "worker process: " + err.Error()}}}
+	}
+}
+
+// exit waits for the end of the process.
+func (w *worker) exit() error {
+	if w.process == nil {
+		return nil
+	}
+	cmd := w.process
+	w.process = nil
+	_ = w.requests.Close() // a cancelled context has closed it already
+	return cmd.Wait()
+}
