@@ -26,8 +26,8 @@ func (o Options) claimArchive() (name string, clean func() error, err error) {
 		folder, err := os.MkdirTemp("", "msgpath-bench-*")
 		return "sqlite:" + folder + "/archive.db", func() error { return os.RemoveAll(folder) }, err
 	}
-	file := strings.TrimPrefix(o.Archive, "sqlite:")
-	if file == o.Archive || file == sqlite.Memory {
+	file, named := o.archiveFile()
+	if !named {
 		return o.Archive, func() error { return nil }, nil
 	}
 	files := []string{file, file + "-wal", file + "-shm", file + "-journal", file + ".lock", sqlite.PayloadDir(file)}
@@ -42,6 +42,12 @@ func (o Options) claimArchive() (name string, clean func() error, err error) {
 		}
 		return err
 	}, nil
+}
+
+// archiveFile returns the FILE of an archive "sqlite:FILE".
+func (o Options) archiveFile() (file string, named bool) {
+	file, named = strings.CutPrefix(o.Archive, "sqlite:")
+	return file, named && file != sqlite.Memory
 }
 
 // Discard names an archive that keeps the key of each message and forgets the message.

@@ -21,6 +21,9 @@ type Arm struct {
 
 	// Process changes settings of the Go runtime for a run. Nil: they stay.
 	Process func() (undo func())
+
+	group string // arms of one scenario and group are compared, and so interleaved
+	peers int    // relay peers behind the receiver
 }
 
 // options returns the session's options with the arm's own in their place.
@@ -43,7 +46,11 @@ func (a Arm) warmup(o Options) int {
 
 // nodeArm returns this project's node on a path. set may change its options.
 func nodeArm(scenario, name string, path relay.Path, set func(*NodeOptions)) Arm {
-	return Arm{Series: verdict.Series{Scenario: scenario, Path: name}, Target: func(o NodeOptions) Target {
+	var own NodeOptions
+	if set != nil {
+		set(&own)
+	}
+	return Arm{Series: verdict.Series{Scenario: scenario, Path: name}, peers: own.Peers, Target: func(o NodeOptions) Target {
 		o.Path = path
 		if set != nil {
 			set(&o)
@@ -62,6 +69,7 @@ func (o Options) arms() (arms []Arm) {
 	}
 	for _, scenario := range o.Scenarios {
 		for _, name := range o.Paths {
+			first := len(arms)
 			if path, err := relay.ParsePath(name); err == nil {
 				if o.LightPeers == 0 || o.WithoutLight {
 					arms = append(arms, nodeArm(scenario, name, path, nil))
@@ -71,6 +79,13 @@ func (o Options) arms() (arms []Arm) {
 				}
 			} else if scenario == Macro && name == PathRaw {
 				arms = append(arms, Arm{Series: verdict.Series{Scenario: scenario, Path: name}, Target: NewRaw})
+			}
+			// The caches of four pairs of nodes take over 1 GB. Paths of similar cost, which
+			// drift could confuse, are interleaved two at a time.
+			if scenario == Macro && (name == PathRaw || name == relay.PathZerocopy.String()) {
+				for i := first; i < len(arms); i++ {
+					arms[i].group = "without copies"
+				}
 			}
 		}
 	}

@@ -36,7 +36,7 @@ import (
 type byHand struct {
 	gossipPair
 	options NodeOptions
-	numbers *Numbers
+	sent    map[[sha256.Size]byte]bool // hashes of the encoded messages
 	db      *sql.DB
 	insert  *sql.Stmt
 	failed  atomic.Pointer[error] // the first
@@ -44,8 +44,25 @@ type byHand struct {
 
 func newByHand(o NodeOptions) Target { return &byHand{options: o} }
 
-//msgpath:uncounted a relay written by hand counts nothing
 func (t *byHand) Start(ctx context.Context, messages []*pb.WakuMessage) error {
+	return startWhole(ctx, t, messages)
+}
+
+//msgpath:uncounted for Verify, outside the measurement
+func (t *byHand) load(b *batch) (err error) {
+	var wire []byte
+	for _, m := range b.messages {
+		if wire, err = deterministic.MarshalAppend(wire[:0], m); err != nil {
+			return fmt.Errorf("bench: encode message: %w", err)
+		}
+		t.sent[sha256.Sum256(wire)] = true
+	}
+	t.batch.Store(b)
+	return nil
+}
+
+//msgpath:uncounted the reference relay counts nothing
+func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 	file, err := node.ArchiveFile(t.options.Archive)
 	if err != nil {
 		return err
@@ -56,7 +73,7 @@ func (t *byHand) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 		source = (&url.URL{Scheme: "file", Opaque: url.PathEscape(file), RawQuery: pragmas.Encode()}).String()
 	}
 	if t.db, err = sql.Open("sqlite", source); err != nil {
-		return fmt.Errorf("bench: open database by hand: %w", err)
+		return fmt.Errorf("bench: open database of the reference relay: %w", err)
 	}
 	t.db.SetMaxOpenConns(1) // SQLite has one writer, and a database in memory one connection
 	if _, err = t.db.ExecContext(ctx, `CREATE TABLE messages (
@@ -66,9 +83,9 @@ func (t *byHand) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 			(id, topic, content_topic, version, timestamp, meta, payload) VALUES (?, ?, ?, ?, ?, ?, ?)`)
 	}
 	if err != nil {
-		return fmt.Errorf("bench: prepare database by hand: %w", err)
+		return fmt.Errorf("bench: prepare database of the reference relay: %w", err)
 	}
-	t.numbers = NewNumbers(messages)
+	t.sent = make(map[[sha256.Size]byte]bool, messages)
 	const queue = 1024
 	return t.start(ctx, messages, gossipOptions{
 		host: func() []libp2p.Option {
@@ -98,20 +115,20 @@ func (t *byHand) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 
 // handle is the body of the read loop.
 //
-//msgpath:uncounted a relay written by hand counts nothing
+//msgpath:uncounted the reference relay counts nothing
 func (t *byHand) handle(ctx context.Context, received *pubsub.Message) error {
 	m := new(pb.WakuMessage)
 	if err := proto.Unmarshal(received.Data, m); err != nil {
-		return fmt.Errorf("bench: decode message by hand: %w", err)
+		return fmt.Errorf("bench: decode message of the reference relay: %w", err)
 	}
 	hash := sha256.Sum256(received.Data)
 	t.options.Logger.Info("message received", "hash", hex.EncodeToString(hash[:]), "from", received.ReceivedFrom, "size", len(received.Data))
 	_, err := t.insert.ExecContext(ctx, hash[:], received.GetTopic(), m.GetContentTopic(), m.Version, m.Timestamp, m.GetMeta(), m.GetPayload())
 	if err != nil {
-		return fmt.Errorf("bench: insert message by hand: %w", err)
+		return fmt.Errorf("bench: insert message of the reference relay: %w", err)
 	}
 	now := time.Now()
-	number, ok := t.numbers.Of(m)
+	number, ok := t.batch.Load().number(m)
 	if !ok {
 		return errors.New("bench: a message that is none of the run's")
 	}
@@ -119,11 +136,11 @@ func (t *byHand) handle(ctx context.Context, received *pubsub.Message) error {
 	return nil
 }
 
-//msgpath:uncounted a relay written by hand counts nothing
+//msgpath:uncounted the reference relay counts nothing
 func (t *byHand) Publish(ctx context.Context, i int) error {
-	data, err := proto.Marshal(t.messages[i])
+	data, err := proto.Marshal(t.batch.Load().message(i))
 	if err != nil {
-		return fmt.Errorf("bench: encode message by hand: %w", err)
+		return fmt.Errorf("bench: encode message of the reference relay: %w", err)
 	}
 	return t.publish(ctx, data)
 }
@@ -143,32 +160,32 @@ func (t *byHand) Losses() []string {
 func (t *byHand) Verify(ctx context.Context) (_ int, err error) {
 	rows, err := t.db.QueryContext(ctx, `SELECT id, topic, content_topic, version, timestamp, meta, payload FROM messages`)
 	if err != nil {
-		return 0, fmt.Errorf("bench: read database by hand: %w", err)
+		return 0, fmt.Errorf("bench: read database of the reference relay: %w", err)
 	}
 	defer func() { err = errors.Join(err, rows.Close()) }()
-	seen := make(map[int]bool, len(t.messages))
+	seen := make(map[[sha256.Size]byte]bool, len(t.sent))
 	for rows.Next() {
 		var id []byte
 		var topic string
 		var m pb.WakuMessage
 		if err := rows.Scan(&id, &topic, &m.ContentTopic, &m.Version, &m.Timestamp, &m.Meta, &m.Payload); err != nil {
-			return 0, fmt.Errorf("bench: read database by hand: %w", err)
-		}
-		number, ok := t.numbers.Of(&m)
-		if !ok || topic != PubsubTopic || !proto.Equal(&m, t.messages[number]) {
-			return 0, fmt.Errorf("database: a row is of no message of the run: altered")
+			return 0, fmt.Errorf("bench: read database of the reference relay: %w", err)
 		}
 		data, err := proto.Marshal(&m)
 		if err != nil {
 			return 0, err
 		}
-		if sum := sha256.Sum256(data); seen[number] || !bytes.Equal(id, sum[:]) {
-			return 0, fmt.Errorf("database: message %d is there twice or under another hash", number)
+		sum := sha256.Sum256(data)
+		if !t.sent[sum] || topic != PubsubTopic {
+			return 0, fmt.Errorf("database: a row is of no message of the run: altered")
 		}
-		seen[number] = true
+		if seen[sum] || !bytes.Equal(id, sum[:]) {
+			return 0, fmt.Errorf("database: message %x is there twice or under another hash", sum)
+		}
+		seen[sum] = true
 	}
-	if rows.Err() == nil && len(seen) != len(t.messages) {
-		return 0, fmt.Errorf("database: %d of %d messages are missing", len(t.messages)-len(seen), len(t.messages))
+	if rows.Err() == nil && len(seen) != len(t.sent) {
+		return 0, fmt.Errorf("database: %d of %d messages are missing", len(t.sent)-len(seen), len(t.sent))
 	}
 	return 0, rows.Err()
 }
@@ -185,22 +202,32 @@ func (t *byHand) Close() error {
 // faster.
 type hashAlone struct {
 	*gathering
-	options  NodeOptions
-	messages []*pb.WakuMessage
+	options NodeOptions
+	batch   *batch
 }
 
 func newHashAlone(o NodeOptions) Target { return &hashAlone{options: o} }
 
-func (h *hashAlone) Start(_ context.Context, messages []*pb.WakuMessage) error {
-	h.messages, h.gathering = messages, newGathering(len(messages), 0)
+func (h *hashAlone) Start(ctx context.Context, messages []*pb.WakuMessage) error {
+	return startWhole(ctx, h, messages)
+}
+
+func (h *hashAlone) open(_ context.Context, messages int, _ []string) error {
+	h.gathering = newGathering(messages, 0)
+	return nil
+}
+
+func (h *hashAlone) load(b *batch) error {
+	h.batch = b
 	return nil
 }
 
 func (h *hashAlone) Publish(_ context.Context, i int) error {
-	_ = h.options.Hash.Sum(PubsubTopic, h.messages[i]) //msgpath:uncounted of a target that has no node
+	_ = h.options.Hash.Sum(PubsubTopic, h.batch.message(i)) //msgpath:uncounted of a target that has no node
 	return h.arrive(0, Delivery{Index: i, At: time.Now()})
 }
 
+func (*hashAlone) keepsMessages() bool                      { return false }
 func (*hashAlone) Flush(context.Context) error              { return nil }
 func (*hashAlone) Nodes(context.Context) ([]Account, error) { return nil, nil }
 func (*hashAlone) Losses() []string                         { return nil }

@@ -85,20 +85,27 @@ func (c *Corpus) Len() int { return len(c.messages) }
 // when there are no more, from the first on again. A message that was taken before
 // has a timestamp some ns later, as few as make it another.
 func (c *Corpus) Messages(n int) []*pb.WakuMessage {
-	all, taken := make([]*pb.WakuMessage, n), make(map[message.Key]bool, n)
-	for i := range all {
+	return workload{message: c.replay(n)}.messages(0, n)
+}
+
+// replay defines the messages of [Corpus.Messages] without copying them yet.
+func (c *Corpus) replay(n int) source {
+	timestamps, taken := make([]int64, n), make(map[message.Key]bool, n)
+	for i := range timestamps {
 		at, lap := i%len(c.messages), int64(i/len(c.messages))
-		m := proto.CloneOf(c.messages[at])
-		key := message.Key{Timestamp: m.GetTimestamp() + lap, Hash: c.contents[at]}
+		key := message.Key{Timestamp: c.messages[at].GetTimestamp() + lap, Hash: c.contents[at]}
 		for taken[key] {
 			key.Timestamp++
 		}
-		if taken[key] = true; key.Timestamp != m.GetTimestamp() {
-			m.Timestamp = proto.Int64(key.Timestamp)
-		}
-		all[i] = m
+		taken[key], timestamps[i] = true, key.Timestamp
 	}
-	return all
+	return func(number int, _ []byte) *pb.WakuMessage {
+		m := proto.CloneOf(c.messages[number%len(c.messages)])
+		if timestamps[number] != m.GetTimestamp() {
+			m.Timestamp = proto.Int64(timestamps[number])
+		}
+		return m
+	}
 }
 
 // payloads yields the size of each payload of n messages.

@@ -7,13 +7,14 @@
 // syncs and delivers. Both run the nodes of package node, put together as in production;
 // nothing of a message's path is written here again. The path "raw" is bare gossipsub with
 // the same options, a ceiling for macro in the same session. Anything else that can be
-// driven is a [Target]. A [Plan] is a list of other things to run by turns, and what their
+// driven is a [Target]. A [Plan] is a list of other things to compare, and what their
 // ratios should be: add an entry to [Plans] to measure something new.
 //
 // Messages are generated, or come from a [Corpus] that a node has recorded.
 //
 // Counts are exact and may be compared anywhere. Times may be compared within one session:
-// its runs take turns, and each starts from the same state of memory.
+// with Options.Worker its runs are processes that alternate in slices of milliseconds. Messages
+// are generated between slices, so memory grows only by what the nodes retain.
 //
 // A run in which a message was lost, doubled or altered proves nothing. It is on record with
 // the reason, and has neither counts nor times.

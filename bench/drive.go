@@ -16,11 +16,10 @@ type driver struct {
 	window    int
 	rate      float64 // messages a second; 0: a closed loop
 	stall     time.Duration
-	delivered func(n int) // called after each delivery
+	delivered func(n int) // called after each delivery, with the total so far
 
 	first   int       // number of the first message driven
 	start   time.Time // when it was to be sent
-	last    time.Time // last arrival, or the start
 	sent    []atomic.Int64
 	begun   atomic.Int64 // messages sent, of which settled are no longer in flight
 	settled int
@@ -29,7 +28,6 @@ type driver struct {
 	failure chan error
 	timer   *time.Timer
 
-	between           *latencies // two arrivals
 	toApp, toCommit   *latencies // from the call of publish; toCommit is empty where there is no archive
 	dueApp, dueCommit *latencies // from the time at which an open loop was to publish
 }
@@ -39,7 +37,7 @@ func newDriver(t Target, messages, window int) *driver {
 	d := &driver{
 		target: t, window: window, stall: stall, delivered: func(int) {},
 		sent: make([]atomic.Int64, messages), arrived: make([]bool, messages), timer: time.NewTimer(stall),
-		between: newLatencies(), toApp: newLatencies(), toCommit: newLatencies(), dueApp: newLatencies(), dueCommit: newLatencies(),
+		toApp: newLatencies(), toCommit: newLatencies(), dueApp: newLatencies(), dueCommit: newLatencies(),
 	}
 	d.timer.Stop()
 	return d
@@ -49,7 +47,6 @@ func newDriver(t Target, messages, window int) *driver {
 // delivered. The error of an unusable run says what the target lost.
 func (d *driver) drive(ctx context.Context, first, end int) error {
 	d.first, d.start = first, time.Now()
-	d.last = d.start
 	done, loop := 0, d.closedLoop
 	if d.rate > 0 {
 		loop = d.openLoop
@@ -58,7 +55,7 @@ func (d *driver) drive(ctx context.Context, first, end int) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	err = fmt.Errorf("after %d of %d deliveries: %w", done, end-first, err)
+	err = fmt.Errorf("after %d deliveries: %w", d.settled, err)
 	if lost := d.target.Losses(); len(lost) > 0 {
 		err = fmt.Errorf("%w; %s", err, strings.Join(lost, "; "))
 	}
@@ -157,8 +154,6 @@ func (d *driver) settle(ctx context.Context, done *int) error {
 	}
 	d.arrived[a.Index] = true
 	d.settled++
-	d.between.Record(a.At.Sub(d.last))
-	d.last = a.At
 	d.toApp.Record(a.At.Sub(d.sentAt(a.Index)))
 	if !a.Committed.IsZero() {
 		d.toCommit.Record(a.Committed.Sub(d.sentAt(a.Index)))
@@ -170,7 +165,7 @@ func (d *driver) settle(ctx context.Context, done *int) error {
 		}
 	}
 	*done++
-	d.delivered(*done)
+	d.delivered(d.settled)
 	return nil
 }
 

@@ -92,8 +92,8 @@ func TestDriveDeliversEverythingWithinTheWindow(t *testing.T) {
 		if len(told) != 20 || told[19] != 20 || s.most > 4 {
 			t.Errorf("deliveries %v, %d in flight, window 4", told, s.most)
 		}
-		if d.toApp.Count() != 20 || d.between.Count() != 20 || d.toCommit.Count() != 20 || d.toApp.At(50) < 3*time.Millisecond {
-			t.Errorf("%d, %d, %d times, want 20; median %v, want 4 ms", d.toApp.Count(), d.between.Count(), d.toCommit.Count(), d.toApp.At(50))
+		if d.toApp.Count() != 20 || d.toCommit.Count() != 20 || d.toApp.At(50) < 3*time.Millisecond {
+			t.Errorf("%d and %d times, want 20; median %v, want 4 ms", d.toApp.Count(), d.toCommit.Count(), d.toApp.At(50))
 		}
 	})
 }
@@ -104,7 +104,7 @@ func TestDriveRefusesWhatIsNotOnceAndUnaltered(t *testing.T) {
 		lost  []string
 		want  string
 	}{
-		"lost":           {nil, nil, "after 3 of 8 deliveries"},
+		"lost":           {nil, nil, "after 3 deliveries"},
 		"lost, and why":  {nil, []string{"node B: 1 lost, cause store"}, "first missing: 3; node B: 1 lost, cause store"},
 		"twice":          {[]int{3, 3}, nil, "message 3 was delivered twice"},
 		"not asked for":  {[]int{77}, nil, "message 77 was delivered and not published"},

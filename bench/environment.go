@@ -1,8 +1,10 @@
 package bench
 
 import (
+	"context"
 	"fmt"
 	"math"
+	"os/exec"
 	"path"
 	"runtime"
 	"runtime/debug"
@@ -64,6 +66,18 @@ func readEnvironment(o Options) map[string]string {
 		}
 	}
 	return e
+}
+
+// describeBranch adds the git branch, if the working directory is a checkout of the commit
+// that was built.
+func describeBranch(ctx context.Context, e map[string]string) {
+	if e["commit"] == "" {
+		return
+	}
+	out, err := exec.CommandContext(ctx, "git", "rev-parse", "HEAD", "--abbrev-ref", "HEAD").Output()
+	if head := strings.Fields(string(out)); err == nil && len(head) == 2 && strings.HasPrefix(e["commit"], head[0]) && head[1] != "HEAD" {
+		e["branch"] = head[1]
+	}
 }
 
 // describeBuild adds versions, tags and, for a build in a checkout, the commit.

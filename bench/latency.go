@@ -117,3 +117,13 @@ func (s *session) recordMerged() {
 		s.print(one)
 	}
 }
+
+// percentiles returns samples of a latency, none if nothing was recorded.
+func percentiles(metric string, l *latencies, at ...float64) (samples []verdict.Sample) {
+	for _, percentile := range at {
+		if l.Count() > 0 {
+			samples = append(samples, verdict.Sample{Metric: metric, At: percentile, Value: l.At(percentile).Seconds()})
+		}
+	}
+	return samples
+}

@@ -43,7 +43,7 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 	l.client, err = filter.NewClient(l.host, filter.ClientOptions{
 		Format: message.Format{Decoder: message.Aliasing, Limits: base.Relay.Limits},
 		Handle: func(_ peer.ID, env *message.Envelope) {
-			number, err := t.unaltered(env)
+			number, err := t.batch.Load().unaltered(env)
 			if err == nil {
 				err = t.arrive(place, Delivery{Index: number, At: time.Now()})
 			}
@@ -63,14 +63,9 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 	})
 	<-l.client.Ready()
 
-	var topics []string
-	for _, m := range t.messages {
-		topics = append(topics, m.GetContentTopic())
-	}
-	slices.Sort(topics)
 	at := t.receiver.AddrInfo()
 	err = l.host.Connect(ctx, at)
-	for some := range slices.Chunk(slices.Compact(topics), filter.MaxContentTopics) {
+	for some := range slices.Chunk(t.contentTopics, filter.MaxContentTopics) {
 		if err == nil {
 			err = l.client.Subscribe(ctx, at.ID, PubsubTopic, some...)
 		}
@@ -84,8 +79,8 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 // unaltered returns the number of a message, and an error where anything that the message
 // hash covers differs from what was published. A comparison takes less time than a hash,
 // which would be charged to what is measured.
-func (t *nodesTarget) unaltered(env *message.Envelope) (int, error) {
-	number, err := t.number(env)
+func (b *batch) unaltered(env *message.Envelope) (int, error) {
+	number, err := b.identify(env)
 	if err != nil {
 		return 0, err
 	}
@@ -93,7 +88,7 @@ func (t *nodesTarget) unaltered(env *message.Envelope) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	want := t.messages[number]
+	want := b.message(number)
 	if env.Topic() != PubsubTopic || !bytes.Equal(m.GetPayload(), want.GetPayload()) || m.GetContentTopic() != want.GetContentTopic() ||
 		m.GetTimestamp() != want.GetTimestamp() || !bytes.Equal(m.GetMeta(), want.GetMeta()) {
 		return 0, fmt.Errorf("bench: message %d was altered on its way to a light peer", number)

@@ -4,18 +4,16 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"sync"
-	"syscall"
-	"time"
 
 	"modernc.org/libc"
 	sqlite3 "modernc.org/sqlite/lib"
 
-	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/archive/sqlite"
 )
 
 // The first touch of a page of memory costs a fault, and on a virtual machine a fault costs
@@ -30,6 +28,34 @@ import (
 func warm(n int) {
 	touchHeap(n)
 	collect()
+}
+
+// ballastBytes of Go heap stay allocated and untouched during sliced runs. They stand for the
+// state of a node that has been running for a while: with an empty heap, the garbage collector
+// would run for every few messages. Heap figures exclude them. Tests use less.
+var ballastBytes = 32 << 20
+
+// heapState is the Go heap after a collection.
+type heapState struct{ live, allocated int64 }
+
+func readHeap() heapState {
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return heapState{int64(m.HeapAlloc), int64(m.TotalAlloc)}
+}
+
+// heapGrowth predicts how far n messages grow the heap, from its states around the warm-up:
+// by all that they allocate, but no further than the collector lets it. Garbage peaks at
+// the size of what was live in the previous cycle, about half of what the nodes retain in
+// the end.
+func heapGrowth(before, after heapState, warmup, n int, retained int64) int {
+	if warmup == 0 {
+		return int(after.live + retained*3/2)
+	}
+	extrapolate := func(bytes int64) int64 { return max(0, bytes) / int64(warmup) * int64(n) }
+	retained = min(retained, extrapolate(after.live-before.live))
+	return int(min(after.live+retained*3/2, extrapolate(after.allocated-before.allocated)))
 }
 
 // cold returns all free memory of the Go heap to the kernel.
@@ -117,70 +143,16 @@ func reservePages(pageSize, n int) error {
 	return nil
 }
 
-// A meter measures what the process spends between start and stop, whoever does the work.
-// All that stops the world happens outside the measured time, and the meter itself
-// allocates nothing within it as long as there are no more samples than it was made for.
-type meter struct {
-	began  time.Time
-	cpu    time.Duration    // of the process at start
-	before runtime.MemStats // after the collection at start
-	after  runtime.MemStats
-	probe  []metrics.Sample
-	heap   []verdict.Sample // verdict.HeapBytes, with dead objects that are not yet swept
-}
-
-// newMeter returns a meter with room for so many samples of the heap.
-func newMeter(samples int) *meter {
-	m := &meter{probe: []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}, heap: make([]verdict.Sample, 0, samples+1)}
-	metrics.Read(m.probe) // the first reading sets up the runtime's own tables
-	return m
-}
-
-func (m *meter) start() {
-	m.heap = m.heap[:0]
-	collect()
-	runtime.ReadMemStats(&m.before)
-	m.sample(0)
-	m.cpu = processCPU()
-	m.began = time.Now()
-}
-
-// sample records the heap. It takes a few microseconds and does not stop the world.
-func (m *meter) sample(delivered int) {
-	metrics.Read(m.probe)
-	m.heap = append(m.heap, verdict.Sample{Metric: verdict.HeapBytes, At: float64(delivered), Value: float64(m.probe[0].Value.Uint64())})
-}
-
-// stop ends the measured time and returns what was spent, for each of so many messages
-// where the metric is one for each message.
-func (m *meter) stop(messages int) []verdict.Sample {
-	wall, cpu := time.Since(m.began), processCPU()-m.cpu
-	runtime.ReadMemStats(&m.after)
-	allocated, allocations := m.after.TotalAlloc-m.before.TotalAlloc, m.after.Mallocs-m.before.Mallocs
-	collections := m.after.NumGC - m.before.NumGC
-	collect()
-	runtime.ReadMemStats(&m.after)
-	n, peak := float64(messages), 0.0
-	for _, h := range m.heap {
-		peak = max(peak, h.Value)
+// archivePages returns how many pages of an archive in memory have messages with such
+// payloads. Large payloads lie beside the pages.
+func archivePages(payloads iter.Seq2[int, int]) int {
+	const fixed, row = 256, 1024 // pages, and bytes of a row beside its payload
+	bytes := 0
+	for size, messages := range payloads {
+		bytes += row * messages
+		if size < sqlite.InlineBytes {
+			bytes += messages * size * 11 / 10
+		}
 	}
-	return append([]verdict.Sample{
-		{Metric: verdict.CPUTime, Value: cpu.Seconds() / n},
-		{Metric: verdict.WallTime, Value: wall.Seconds() / n},
-		{Metric: verdict.Allocated, Value: float64(allocated) / n},
-		{Metric: verdict.Allocations, Value: float64(allocations) / n},
-		{Metric: verdict.PeakHeap, Value: peak},
-		{Metric: verdict.LiveHeap, Value: float64(m.after.HeapAlloc) - float64(m.before.HeapAlloc)},
-		{Metric: verdict.Collections, Value: float64(collections)},
-	}, m.heap...)
-}
-
-// processCPU returns the user and system time of the process so far. The kernel counts in
-// microseconds.
-func processCPU() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(fmt.Sprintf("bench: read process times: %v", err)) // only a wrong argument makes the call fail
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	return bytes/sqlite.MemoryPageBytes + fixed
 }

@@ -28,7 +28,8 @@ func TestMeter(t *testing.T) {
 	const n, size, kept = 2000, 4096, 500
 	defer func() { sink = nil }()
 	sink = make([][]byte, 0, n)
-	m, began := newMeter(2), time.Now()
+	m, began := newMeter(2, 0), time.Now()
+	m.settle()
 	m.start()
 	for range n {
 		sink = append(sink, make([]byte, size))
@@ -39,10 +40,14 @@ func TestMeter(t *testing.T) {
 	for range 3 {
 		runtime.GC()
 	}
-	for work := time.Now(); time.Since(work) < 50*time.Millisecond; {
-		runtime.KeepAlive(rand.Uint64())
-	}
-	samples := m.stop(n)
+	_ = m.time(func() error {
+		for work := time.Now(); time.Since(work) < 50*time.Millisecond; {
+			runtime.KeepAlive(rand.Uint64())
+		}
+		return nil
+	})
+	m.stop()
+	samples := m.samples(n)
 	outer := time.Since(began).Seconds()
 	for metric, bounds := range map[string][2]float64{ // the runtime and other goroutines allocate a little as well
 		verdict.Allocations: {1, 1.1},
@@ -66,7 +71,7 @@ func TestMeter(t *testing.T) {
 // TestMeterSampleAllocatesNothing guards what is measured against the measuring.
 func TestMeterSampleAllocatesNothing(t *testing.T) {
 	const samples = 20
-	m := newMeter(samples + 1)
+	m := newMeter(samples+1, 0)
 	m.start()
 	if n := testing.AllocsPerRun(samples, func() { m.sample(1) }); n != 0 {
 		t.Errorf("a sample makes %v allocations", n)

@@ -63,17 +63,17 @@ type nodesTarget struct {
 	options   NodeOptions
 	micro     bool
 	topics    []string
-	received  []*pubsub.Message // in micro, by number
+	received  []*pubsub.Message // in micro, the batch as encoded
 	publisher *running          // in macro
 	receiver  *running
 	nodes     []*running // all, the publisher first
 	lights    []*light
 
-	messages []*pb.WakuMessage // by number
-	numbers  *Numbers
-	want     map[message.Key]bool // that the receiver must have in the end
-	commits  commits
-	shared   []*message.Envelope // the first messages, kept to be hashed again; used by the archive's goroutine alone
+	contentTopics []string
+	batch         atomic.Pointer[batch]
+	want          map[message.Key]bool // that the receiver must have in the end
+	commits       commits
+	shared        []*message.Envelope // the first messages, kept to be hashed again; used by the archive's goroutine alone
 }
 
 // keptMessages is how many of the first messages are hashed again after the run: few,
@@ -87,26 +87,38 @@ func NewMicro(o NodeOptions) Target { return &nodesTarget{options: o, micro: tru
 // NewMacro returns the target of the scenario "macro".
 func NewMacro(o NodeOptions) Target { return &nodesTarget{options: o} }
 
-func (t *nodesTarget) Start(ctx context.Context, messages []*pb.WakuMessage) (err error) {
-	t.topics = []string{PubsubTopic}
-	for i := 1; i < t.options.Topics; i++ {
-		t.topics = append(t.topics, fmt.Sprintf("/waku/2/rs/0/%d", i))
-	}
-	t.messages, t.numbers, t.want = messages, NewNumbers(messages), make(map[message.Key]bool, len(messages))
-	t.gathering, t.settling = newGathering(len(messages), t.options.Peers+t.options.LightPeers), newSettling(len(messages))
-	for i, m := range messages { // before anything could alter them
-		sum := t.options.Hash.Sum(t.topics[i%len(t.topics)], m) //msgpath:uncounted of what is published, before the run
+func (t *nodesTarget) Start(ctx context.Context, messages []*pb.WakuMessage) error {
+	return startWhole(ctx, t, messages)
+}
+
+func (t *nodesTarget) keepsMessages() bool { return !t.micro } // Publish takes them over
+
+func (t *nodesTarget) load(b *batch) error {
+	t.received = nil
+	for i, m := range b.messages { // before anything could alter them
+		sum := t.options.Hash.Sum(t.topics[(b.first+i)%len(t.topics)], m) //msgpath:uncounted of what is published, outside the measurement
 		t.want[message.Key{Timestamp: m.GetTimestamp(), Hash: sum}] = true
-	}
-	o := t.options.node(t.topics)
-	if t.micro {
-		for _, m := range messages {
-			wire, err := encode(m) //msgpath:uncounted by the sender that micro stands in for, before the run
+		if t.micro {
+			wire, err := encode(m) //msgpath:uncounted by the sender that micro stands in for, outside the measurement
 			if err != nil {
 				return err
 			}
 			t.received = append(t.received, &pubsub.Message{Message: &pubsubpb.Message{Topic: &t.topics[0], Data: wire}})
 		}
+	}
+	t.batch.Store(b)
+	return nil
+}
+
+func (t *nodesTarget) open(ctx context.Context, messages int, contentTopics []string) (err error) {
+	t.topics = []string{PubsubTopic}
+	for i := 1; i < t.options.Topics; i++ {
+		t.topics = append(t.topics, fmt.Sprintf("/waku/2/rs/0/%d", i))
+	}
+	t.contentTopics, t.want = contentTopics, make(map[message.Key]bool, messages)
+	t.gathering, t.settling = newGathering(messages, t.options.Peers+t.options.LightPeers), newSettling(messages)
+	o := t.options.node(t.topics)
+	if t.micro {
 		if t.options.LightPeers == 0 {
 			o.Listen = nil
 		}
@@ -133,7 +145,7 @@ func (t *nodesTarget) Start(ctx context.Context, messages []*pb.WakuMessage) (er
 		o := t.options.node(t.topics)
 		o.Listen = nil
 		p, err := t.start(ctx, fmt.Sprintf("P%d", i+1), verdict.RoleReceiver, o, nil, func(_ context.Context, env *message.Envelope) error {
-			number, err := t.number(env)
+			number, err := t.batch.Load().identify(env)
 			if err != nil {
 				return err
 			}
@@ -202,7 +214,7 @@ func widenMesh(o *node.Options, peers int) (restore func()) {
 
 // deliver is the application of the receiver.
 func (t *nodesTarget) deliver(_ context.Context, env *message.Envelope) error {
-	number, err := t.number(env)
+	number, err := t.batch.Load().identify(env)
 	if err != nil {
 		return err
 	}
@@ -244,23 +256,25 @@ func (c *commits) next() (at time.Time) {
 	return at
 }
 
-func (t *nodesTarget) number(env *message.Envelope) (int, error) {
+// identify returns the number of a message that a node has delivered.
+func (b *batch) identify(env *message.Envelope) (int, error) {
 	m, err := env.Message(siteApp)
 	if err != nil {
 		return 0, err
 	}
-	number, ok := t.numbers.Of(m)
+	number, ok := b.number(m)
 	if !ok {
-		return 0, fmt.Errorf("bench: a message with a payload of %d bytes is none of the run's", len(m.GetPayload()))
+		return 0, fmt.Errorf("bench: a message with a payload of %d bytes is not in flight", len(m.GetPayload()))
 	}
 	return number, nil
 }
 
 func (t *nodesTarget) Publish(ctx context.Context, i int) error {
+	b := t.batch.Load()
 	if t.micro {
-		return t.receiver.Relay().Inject(ctx, t.received[i])
+		return t.receiver.Relay().Inject(ctx, t.received[i-b.first])
 	}
-	_, err := t.publisher.Relay().Publish(ctx, t.topics[i%len(t.topics)], t.messages[i])
+	_, err := t.publisher.Relay().Publish(ctx, t.topics[i%len(t.topics)], b.message(i))
 	if err == nil {
 		t.published++
 	}
@@ -309,7 +323,7 @@ func (t *nodesTarget) Verify(ctx context.Context) (sharedRead int, err error) {
 		return 0, err
 	}
 	for _, l := range t.lights {
-		if err := l.verify(len(t.messages)); err != nil {
+		if err := l.verify(len(t.want)); err != nil {
 			return 0, err
 		}
 	}
@@ -335,6 +349,16 @@ func (t *nodesTarget) Close() error {
 		errs = append(errs, l.stop())
 	}
 	return errors.Join(errs...)
+}
+
+// sharingError returns the first write to a shared message that a node has detected.
+func (t *nodesTarget) sharingError() error {
+	for _, r := range t.nodes {
+		if err := r.Relay().SharingError(); err != nil {
+			return fmt.Errorf("node %s: %w", r.name, err)
+		}
+	}
+	return nil
 }
 
 // running is one node of a target.

@@ -218,7 +218,7 @@ func TestLostPushIsTold(t *testing.T) {
 // What reaches a light peer is compared with what was published.
 func TestAlteredPushIsFound(t *testing.T) {
 	sent := newWorkload(1, DefaultProfile(), 2, time.Unix(1, 0), 0)
-	target := nodesTarget{messages: sent, numbers: NewNumbers(sent)}
+	target := newBatch(0, sent)
 	wrap := func(topic string, alter func(*pb.WakuMessage)) *message.Envelope {
 		m := proto.CloneOf(sent[1])
 		alter(m)

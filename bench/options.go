@@ -80,6 +80,27 @@ type Options struct {
 	// application: for a test of what notices it. Nil: none.
 	Extra Work
 
+	// CheckSharing turns on relay.Options.CheckSharing in every node: a stage that writes to a
+	// shared message makes the run invalid. Counts stay the same; times and memory do not.
+	CheckSharing bool
+
+	// Worker is a command that calls [Serve] with these options. Each run is then a process of
+	// its own, and the runs that are compared are interleaved in slices of milliseconds. Nil,
+	// or with WholeRuns, Rate or CPUProfile: all runs are made in this process.
+	Worker []string
+
+	// OneCPU runs the workers of macro on one CPU, as those of micro always are. CPU time is
+	// then less noisy, but leaves out parallelism and contention.
+	OneCPU bool
+
+	// WholeRuns makes all messages of a run before it starts and sends them without a pause,
+	// for comparison with builds that cannot slice. Memory then grows with the messages.
+	WholeRuns bool
+
+	// CPUProfile receives a pprof CPU profile of the measured part of all runs, without
+	// set-up, warm-up, message generation and verification. Nil: none is taken.
+	CPUProfile io.Writer
+
 	CommandLine []string   // told in the record
 	LogLevel    slog.Level // of the nodes
 	LogTo       io.Writer  // their log; nil: discarded
@@ -101,6 +122,7 @@ func DefaultOptions() Options {
 func CountsOptions() Options {
 	o := DefaultOptions()
 	o.Messages, o.Runs, o.LightPeers, o.WithoutLight = 100, 1, 1, true
+	o.CheckSharing = true
 	return o
 }
 
@@ -149,6 +171,13 @@ func (o Options) Validate() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// unsliced reports whether a run is one slice. An open loop cannot pause.
+func (o Options) unsliced() bool { return o.WholeRuns || o.Rate > 0 }
+
+func (o Options) interleaved() bool {
+	return len(o.Worker) > 0 && !o.unsliced() && o.CPUProfile == nil
 }
 
 // longest is how long the messages of one run may be scheduled for.
@@ -218,6 +247,12 @@ func (o Options) settings() map[string]string {
 	if !exact { // with another number of messages, the mean size differs
 		workload += fmt.Sprintf(", %d messages", o.Messages)
 	}
+	switch {
+	case o.interleaved():
+		s[verdict.Timing] = o.workerTiming()
+	case !o.unsliced():
+		s[verdict.Timing] = "consecutive slices"
+	}
 	s["workload"] = fmt.Sprintf("%s, hash %v, archive %s", workload, o.Hash, o.Archive)
 	for key, value := range map[string]string{"rate": fmt.Sprint(o.Rate), "light peers": fmt.Sprint(o.LightPeers)} {
 		if value != "0" {
@@ -244,6 +279,9 @@ func (o Options) limitations(counting bool) []string {
 	}
 	if o.Corpus != nil {
 		all = append(all, o.Corpus.Limitations(o.Messages)...)
+	}
+	if o.CheckSharing {
+		all = append(all, "Shared messages were checked for writes: times and memory include the cost of that check.")
 	}
 	if o.Cold {
 		all = append(all, "Memory was not warmed: times contain the first touch of every page.")

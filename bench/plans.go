@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A Plan is a list of arms that run by turns in one session, with the ratios that say what
+// A Plan is a list of arms that are interleaved in one session, with the ratios that say what
 // the session shows. [Run] takes the options, verdict.JudgeRatios the ratios.
 type Plan struct {
 	Name    string
@@ -23,11 +23,11 @@ type Plan struct {
 // Plans returns all plans. A further plan is a further entry.
 func Plans() []Plan {
 	return []Plan{
-		newPlan("limits", "Measure how near the message path comes to bare gossipsub, hashing alone and the disk.", limits),
+		newPlan("limits", "Compare the message path with bare gossipsub and with hashing alone.", limits),
 		newPlan("scale", "Measure how the cost of a message grows with messages, sizes, window, topics, peers and processors.", scale),
-		newPlan("transport", "Measure options of transport, gossipsub and garbage collector beside their defaults.", transport),
+		newPlan("transport", "Compare transport, gossipsub and garbage collector options with their defaults.", transport),
 		newPlan("light", "Measure what light peers cost the node that pushes messages to them.", lightPeers),
-		newPlan("peers", "Measure a relay written by hand on go-libp2p-pubsub and SQLite beside this project's node.", byHandPeers),
+		newPlan("peers", "Compare this project's node with a plain reference relay on go-libp2p-pubsub and SQLite.", byHandPeers),
 	}
 }
 
@@ -103,6 +103,7 @@ func scale() (arms []Arm, ratios []verdict.Ratio) {
 		for _, x := range varied.values {
 			a := nodeArm(Macro, fmt.Sprintf("%s=%d", varied.name, x), relay.PathZerocopy, func(n *NodeOptions) { varied.set(new(Arm), n, x) })
 			varied.set(&a, new(NodeOptions), x)
+			a.group = varied.name
 			arms = append(arms, a)
 		}
 		ratios = append(ratios, against(arms[first], arms[first+1:], verdict.CPUTime, verdict.Allocated)...)

@@ -31,13 +31,13 @@ var siteRaw = counters.NewSite("bench.raw")
 type gossipPair struct {
 	settling
 	publisher, receiver *gossipNode
-	messages            []*pb.WakuMessage // by number
+	batch               atomic.Pointer[batch]
 	delivered           chan Delivery
 }
 
 // start starts and connects both nodes. receive is called for each message at B.
-func (p *gossipPair) start(ctx context.Context, messages []*pb.WakuMessage, o gossipOptions, receive func(context.Context, *pubsub.Message)) (err error) {
-	p.messages, p.settling, p.delivered = messages, newSettling(len(messages)), make(chan Delivery, len(messages))
+func (p *gossipPair) start(ctx context.Context, messages int, o gossipOptions, receive func(context.Context, *pubsub.Message)) (err error) {
+	p.settling, p.delivered = newSettling(messages), make(chan Delivery, messages)
 	own := func(context.Context, *pubsub.Message) { p.handled <- struct{}{} }
 	if p.publisher, err = startGossip(ctx, "A", verdict.RolePublisher, o, own); err != nil {
 		return err
@@ -66,6 +66,9 @@ func (p *gossipPair) publish(ctx context.Context, data []byte) error {
 	}
 	return err
 }
+
+// keepsMessages is true so that bare gossipsub collects the same garbage as a node does.
+func (*gossipPair) keepsMessages() bool { return true }
 
 func (p *gossipPair) Delivered() <-chan Delivery { return p.delivered }
 
@@ -98,7 +101,8 @@ type gossipOnly struct {
 	gossipPair
 	options NodeOptions
 	cheapID bool
-	numbers map[string]int // by gossip id
+	numbers atomic.Pointer[map[string]int] // of the batch, by gossip id
+	scratch []byte                         // for load, which must leave no more garbage than the other targets do
 	unknown atomic.Int64
 }
 
@@ -113,18 +117,28 @@ func cheapID(data []byte) string {
 }
 
 func (t *gossipOnly) Start(ctx context.Context, messages []*pb.WakuMessage) error {
-	t.numbers = make(map[string]int, len(messages))
-	for i, m := range messages {
-		wire, err := encode(m) //msgpath:uncounted for the table of ids, before the run
-		if err != nil {
-			return err
+	return startWhole(ctx, t, messages)
+}
+
+//msgpath:uncounted for the table of ids, outside the measurement
+func (t *gossipOnly) load(b *batch) (err error) {
+	numbers := make(map[string]int, len(b.messages))
+	for i, m := range b.messages {
+		if t.scratch, err = deterministic.MarshalAppend(t.scratch[:0], m); err != nil {
+			return fmt.Errorf("bench: encode message: %w", err)
 		}
 		if t.cheapID {
-			t.numbers[cheapID(wire)] = i
+			numbers[cheapID(t.scratch)] = b.first + i
 		} else {
-			t.numbers[relay.GossipID(PubsubTopic, wire)] = i //msgpath:uncounted for the table of ids, before the run
+			numbers[relay.GossipID(PubsubTopic, t.scratch)] = b.first + i
 		}
 	}
+	t.numbers.Store(&numbers)
+	t.batch.Store(b)
+	return nil
+}
+
+func (t *gossipOnly) open(ctx context.Context, messages int, _ []string) error {
 	base := t.options.node(nil)
 	return t.start(ctx, messages, gossipOptions{
 		host:         func() []libp2p.Option { return node.HostOptions(base) },
@@ -137,7 +151,7 @@ func (t *gossipOnly) Start(ctx context.Context, messages []*pb.WakuMessage) erro
 			return options
 		},
 	}, func(_ context.Context, m *pubsub.Message) {
-		if i, ok := t.numbers[m.ID]; ok {
+		if i, ok := (*t.numbers.Load())[m.ID]; ok {
 			t.delivered <- Delivery{Index: i, At: time.Now()}
 		} else {
 			t.unknown.Add(1)
@@ -149,7 +163,7 @@ func (t *gossipOnly) Publish(ctx context.Context, i int) error {
 	if counters.Enabled {
 		defer counters.Label(t.publisher.counts, siteRaw).End()
 	}
-	data, err := encode(t.messages[i])
+	data, err := encode(t.batch.Load().message(i))
 	if err != nil {
 		return err
 	}
@@ -167,8 +181,10 @@ func (t *gossipOnly) Verify(context.Context) (int, error) {
 	return 0, nil
 }
 
+var deterministic = proto.MarshalOptions{Deterministic: true}
+
 func encode(m *pb.WakuMessage) ([]byte, error) {
-	wire, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	wire, err := deterministic.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("bench: encode message: %w", err)
 	}

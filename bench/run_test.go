@@ -26,7 +26,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	fixedHeap = 1 << 20
+	if len(os.Args) == 3 && os.Args[1] == "worker" {
+		if err := serveTest(os.Args[2]); err != nil {
+			panic(err)
+		}
+		return
+	}
+	ballastBytes = 1 << 20
 	os.Exit(postgrestest.Main(m).Run())
 }
 

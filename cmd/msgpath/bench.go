@@ -35,7 +35,7 @@ type pathCommand struct {
 
 	Messages   *int     `placeholder:"N" help:"Measured messages a run. Default: ${messages}, or those of the corpus."`
 	Warmup     *int     `placeholder:"N" help:"Messages before them, not counted. Default: ${warmup_micro} in micro, ${warmup_macro} in macro."`
-	Runs       *int     `placeholder:"N" help:"Runs of each scenario on each path, by turns. Default: ${runs}."`
+	Runs       *int     `placeholder:"N" help:"Runs of each scenario on each path; paths are interleaved. Default: ${runs}."`
 	Path       []string `help:"Paths, comma separated; * stands for any characters. Default: baseline,envelope,zerocopy,raw (raw in macro only)."`
 	Seed       uint64   `default:"${seed}" help:"Seed of the messages."`
 	Profile    string   `placeholder:"SIZES@MIX" help:"Payload sizes and their mix in percent. Default: ${profile}."`
@@ -52,6 +52,10 @@ type pathCommand struct {
 	CSV        string   `name:"csv" placeholder:"-|seed" help:"-: print only the CSV on stdout; seed: only the 13 columns and three rows of the published baseline, of one path."`
 	JSON       string   `name:"json" placeholder:"-" help:"-: print only the JSON on stdout."`
 	Markdown   bool     `help:"Print tables as Markdown."`
+	Strict     bool     `help:"Exit with 1 also if a goal of a benchmark suite is undecided."`
+	WholeRuns  bool     `help:"Time whole runs, one after another in this process, instead of interleaved slices. Noisier, and memory grows with the messages."`
+	OneCPU     bool     `name:"one-cpu" help:"Run macro on one CPU, like micro. Less noise, but no parallelism or contention."`
+	Worker     bool     `hidden:"" help:"Make one run for a coordinator on stdin and stdout."`
 
 	profileFlags
 }
@@ -92,6 +96,12 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 	if err := errors.Join(err, b.profileFlags.validate(b.Out)); err != nil {
 		return err
 	}
+	if b.Worker {
+		return bench.Serve(ctx, plan.Options, os.Stdin, out.stdout)
+	}
+	if plan.Options.Worker, err = b.workerCommand(); err != nil {
+		return err
+	}
 	if err := b.claim(); err != nil {
 		return err
 	}
@@ -100,7 +110,7 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 			fmt.Fprintln(out.stderr, "msgpath:", text)
 		}
 	}
-	stopProfiles, err := b.start()
+	stopProfiles, err := b.start(&plan.Options)
 	if err != nil {
 		return err
 	}
@@ -125,6 +135,9 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 	case plan.Ratios != nil:
 		ratios := verdict.JudgeRatios(run, plan.Ratios)
 		out.code = verdict.RatioExitCode(run, ratios)
+		if b.Strict && out.code == verdict.ExitOK && slices.ContainsFunc(ratios, func(r verdict.JudgedRatio) bool { return r.Outcome == verdict.RatioInconclusive }) {
+			out.code = verdict.ExitFailed
+		}
 		err = verdict.WriteRatios(&text, ratios, b.Markdown)
 		if noise := verdict.Noise(run); noise != "" {
 			fmt.Fprintln(&text, "\n"+noise)
@@ -180,12 +193,18 @@ func (b *pathCommand) plan(out *output) (bench.Plan, error) {
 			*flag.option = *flag.value
 		}
 	}
-	o.Seed, o.Cold, o.Rate, o.Archive = b.Seed, b.Cold, b.Rate, b.Archive
+	o.Seed, o.Cold, o.Rate, o.Archive, o.WholeRuns = b.Seed, b.Cold, b.Rate, b.Archive, b.WholeRuns
+	if o.OneCPU = b.OneCPU; b.OneCPU && b.inProcess() {
+		bad("--one-cpu needs worker processes: it excludes --whole-runs, --rate, --counts, profiles and a corpus from a pipe")
+	}
 	if b.LightPeers != 0 {
 		o.LightPeers, o.WithoutLight = b.LightPeers, false
 	}
 	if b.Rate != 0 {
 		o.Histograms = make(map[string][]byte)
+	}
+	if b.Strict && !slices.ContainsFunc(plan.Ratios, func(r verdict.Ratio) bool { return r.AtLeast != 0 || r.AtMost != 0 }) {
+		bad("--strict: bench %s has no performance goals; bench limits has", b.What)
 	}
 	var err error
 	switch {

@@ -9,12 +9,12 @@ import (
 	"runtime/pprof"
 	"runtime/trace"
 
-	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/bench"
 )
 
-// profileFlags name the files for profiles of all runs, with their set-up and warm-up.
+// profileFlags name the files for profiles of all runs. Only the CPU profile excludes set-up.
 type profileFlags struct {
-	CPU   string `name:"cpuprofile" placeholder:"FILE" help:"Write a CPU profile of all runs, whose samples have the labels site and node."`
+	CPU   string `name:"cpuprofile" placeholder:"FILE" help:"Write a CPU profile of the measured path, without set-up; samples have the labels site and node. With any profile, all runs share one process."`
 	Mem   string `name:"memprofile" placeholder:"FILE" help:"Write a profile of allocations."`
 	Mutex string `name:"mutexprofile" placeholder:"FILE" help:"Write a profile of contention for mutexes."`
 	Block string `name:"blockprofile" placeholder:"FILE" help:"Write a profile of blocking."`
@@ -24,43 +24,38 @@ type profileFlags struct {
 // A profile begins when its file is made. end writes what was taken.
 type profile struct {
 	flag, file string
-	begin      func(*os.File) (end func() error, err error)
+	begin      func(*os.File, *bench.Options) (end func() error, err error)
 }
 
-// wanted returns the profiles that were asked for. That of the CPU begins last, so that it
-// has least of the others in it.
+// wanted returns the profiles that were asked for.
 func (f profileFlags) wanted() (all []profile) {
 	for _, p := range []profile{
-		{"memprofile", f.Mem, func(file *os.File) (func() error, error) {
+		{"memprofile", f.Mem, func(file *os.File, _ *bench.Options) (func() error, error) {
 			return func() error {
 				runtime.GC() // the profile is as of the last collection
 				return pprof.Lookup("allocs").WriteTo(file, 0)
 			}, nil
 		}},
-		{"mutexprofile", f.Mutex, func(file *os.File) (func() error, error) {
+		{"mutexprofile", f.Mutex, func(file *os.File, _ *bench.Options) (func() error, error) {
 			before := runtime.SetMutexProfileFraction(1)
 			return func() error {
 				defer runtime.SetMutexProfileFraction(before)
 				return pprof.Lookup("mutex").WriteTo(file, 0)
 			}, nil
 		}},
-		{"blockprofile", f.Block, func(file *os.File) (func() error, error) {
+		{"blockprofile", f.Block, func(file *os.File, _ *bench.Options) (func() error, error) {
 			runtime.SetBlockProfileRate(1)
 			return func() error {
 				defer runtime.SetBlockProfileRate(0)
 				return pprof.Lookup("block").WriteTo(file, 0)
 			}, nil
 		}},
-		{"trace", f.Trace, func(file *os.File) (func() error, error) {
+		{"trace", f.Trace, func(file *os.File, _ *bench.Options) (func() error, error) {
 			return func() error { trace.Stop(); return nil }, trace.Start(file)
 		}},
-		{"cpuprofile", f.CPU, func(file *os.File) (func() error, error) {
-			counters.Labelling(true)
-			return func() error {
-				counters.Labelling(false)
-				pprof.StopCPUProfile()
-				return nil
-			}, pprof.StartCPUProfile(file)
+		{"cpuprofile", f.CPU, func(file *os.File, o *bench.Options) (func() error, error) {
+			o.CPUProfile = file
+			return func() error { return nil }, nil
 		}},
 	} {
 		if p.file != "" {
@@ -97,7 +92,7 @@ func (f profileFlags) validate(folder string) error {
 }
 
 // start begins all profiles. stop ends them and writes their files.
-func (f profileFlags) start() (stop func() error, err error) {
+func (f profileFlags) start(o *bench.Options) (stop func() error, err error) {
 	var ends []func() error
 	stop = func() error {
 		var errs []error
@@ -114,7 +109,7 @@ func (f profileFlags) start() (stop func() error, err error) {
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("--%s: %w", p.flag, err), stop())
 		}
-		end, err := p.begin(file)
+		end, err := p.begin(file, o)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("--%s: %w", p.flag, err), file.Close(), stop())
 		}

@@ -49,7 +49,7 @@ func TestWitness(t *testing.T) {
 func witness(ctx context.Context, t *testing.T, program, path string) (counted, traced verdict.Record) {
 	dir := t.TempDir()
 	run := exec.CommandContext(ctx, program, "bench", "macro", "--path", path, "--runs", "1", "--messages", "200", "--warmup", "20",
-		"--hash", "waku-sha256", "--out", dir, "--json", "-")
+		"--whole-runs", "--hash", "waku-sha256", "--out", dir, "--json", "-")
 	run.Env = append(os.Environ(), "MSGPATH_TRACE="+dir)
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

@@ -1,0 +1,87 @@
+package bench
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// since returns what happened between two accounts of the same nodes.
+func since(before, after []Account) []Account {
+	measured := slices.Clone(after)
+	for i, b := range before {
+		n := &measured[i]
+		if n.Sites != nil {
+			n.Sites = append([]counters.SiteCounts{}, counters.Since(b.Sites, n.Sites)...)
+		}
+		n.Delivered -= b.Delivered
+		n.Rejected -= b.Rejected
+		n.Duplicates -= b.Duplicates
+		n.Dropped -= b.Dropped
+	}
+	return measured
+}
+
+// checkNodes refuses a run in which a queue or a validator took a message away, even if the
+// message came through another way, and one in which a node that counts has counted nothing.
+func checkNodes(nodes []Account, messages int) error {
+	for _, n := range nodes {
+		switch {
+		case n.Dropped > 0:
+			return fmt.Errorf("node %s dropped %d messages or copies", n.Name, n.Dropped)
+		case n.Rejected > 0:
+			return fmt.Errorf("node %s rejected %d messages", n.Name, n.Rejected)
+		case n.Delivered != messages:
+			return fmt.Errorf("node %s delivered %d of %d messages", n.Name, n.Delivered, messages)
+		case n.Sites != nil && len(n.Sites) == 0:
+			return fmt.Errorf("node %s counted nothing, and this build counts", n.Name)
+		}
+	}
+	return nil
+}
+
+// count puts the nodes of a run on record, with their counts and the source lines behind
+// these. Lines of this module are without the module's path.
+func (s *session) count(run *verdict.Run, nodes []Account) {
+	if len(nodes) == 0 { // the target has none: what the driver saw
+		run.Nodes = []verdict.Node{{Name: run.Path, Role: verdict.RoleAll, Delivered: run.Messages}}
+		return
+	}
+	if !slices.ContainsFunc(nodes, func(n Account) bool { return n.Sites == nil }) {
+		run.Counted = verdict.CounterEvents
+	}
+	for _, n := range nodes {
+		run.Nodes = append(run.Nodes, n.Node)
+		for _, at := range n.Sites {
+			for _, e := range []struct {
+				event        string
+				count, bytes uint64
+			}{
+				{"decode", at.Decodes, at.DecodedBytes},
+				{"hash", at.Hashes, at.HashedBytes},
+				{"id_hash", at.IDHashes, at.IDHashedBytes},
+				{"encode", at.Encodes, at.EncodedBytes},
+				{"copy", at.Copies, at.CopiedBytes},
+			} {
+				if e.count > 0 {
+					s.record.Facts = append(s.record.Facts, verdict.Fact{
+						Place: verdict.Place{Series: run.Series, Node: n.Name, Site: at.Site, Event: e.event}, Run: run.Number,
+						Count: float64(e.count) / float64(run.Messages), Bytes: float64(e.bytes) / float64(run.Messages),
+					})
+				}
+			}
+		}
+		for _, l := range n.Lines {
+			line := verdict.Line{Place: verdict.Place{Series: run.Series, Node: n.Name, Site: l.Site, Event: l.Event}}
+			for _, at := range l.At {
+				line.At = append(line.At, strings.TrimPrefix(at, "github.com/msgpath/msgpath/"))
+			}
+			if s.record.LinesAt(line.Place) == nil {
+				s.record.Lines = append(s.record.Lines, line)
+			}
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package bench
+
+import (
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/shirou/gopsutil/v4/mem"
+)
+
+// Parts of the estimate of a run's memory, in bytes.
+const (
+	processBytes = 96 << 20 // the program, its nodes and the garbage that the ballast allows
+	keyBytes     = 400      // per message: its key in the archive, the sync set and the verification
+	cacheBytes   = 2 << 30  // per node: what loopback carries while gossipsub caches a message, 5 s
+)
+
+// payloadTotal returns the payload bytes of a run, with its warm-up. It extrapolates, so that
+// an absurd number of messages takes no time and cannot overflow.
+func (a Arm) payloadTotal(o Options) float64 {
+	sample := min(o.Messages, 1<<20)
+	return float64(payloadBytes(o.payloads(sample))) / float64(sample) * (float64(o.Messages) + float64(a.warmup(o)))
+}
+
+// retained estimates the bytes that the nodes hold at the end of a run.
+func (a Arm) retained(o Options) float64 {
+	payloads, bytes := a.payloadTotal(o), keyBytes*(float64(o.Messages)+float64(a.warmup(o)))
+	if o.Archive == DefaultArchive || o.Archive == "memory" {
+		bytes += payloads
+	}
+	if a.Scenario == Macro {
+		bytes += float64(2+a.peers) * min(payloads, cacheBytes)
+	}
+	return bytes
+}
+
+// footprint estimates the peak memory of a process that runs the arm. The garbage collector
+// lets the heap grow to twice what is live.
+func (a Arm) footprint(o Options) float64 {
+	live := a.retained(o)
+	if o.unsliced() {
+		live += a.payloadTotal(o)
+		if a.Scenario == Micro {
+			live += a.payloadTotal(o) // encoded
+		}
+	}
+	if o.Corpus != nil {
+		live += float64(payloadBytes(o.payloads(o.Corpus.Len())))
+	}
+	return processBytes + 2*live
+}
+
+// fits refuses a run that would exhaust memory.
+func (a Arm) fits(o Options, available float64) error {
+	if need := a.footprint(o); need > available {
+		return fmt.Errorf("bench: %d messages of %s need about %.1f GB of memory, and %.1f GB are available: use fewer --messages, a smaller --profile, or --archive %s",
+			o.Messages, a.Name(), need/1e9, available/1e9, Disk)
+	}
+	return nil
+}
+
+// availableMemory returns the bytes that the machine and this process's container can give.
+func availableMemory() float64 {
+	available := cgroupLimit(os.DirFS("/"))
+	if machine, err := mem.VirtualMemory(); err == nil {
+		available = min(available, float64(machine.Available))
+	}
+	return available
+}
+
+// cgroupLimit returns the tightest memory limit of this process's control group and its
+// parents, or infinity.
+func cgroupLimit(root fs.FS) float64 {
+	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"} // of a container: v2, v1
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup")                                          // only Linux has it
+	for line := range strings.Lines(string(groups)) {
+		group, v2 := strings.CutPrefix(strings.TrimSpace(line), "0::")
+		for ; v2 && len(group) > 1; group = path.Dir(group) {
+			files = append(files, path.Join("sys/fs/cgroup", group, "memory.max"))
+		}
+	}
+	limit := math.Inf(1)
+	for _, file := range files {
+		text, _ := fs.ReadFile(root, file) // missing or "max": no limit
+		if bytes, err := strconv.ParseFloat(strings.TrimSpace(string(text)), 64); err == nil {
+			limit = min(limit, bytes)
+		}
+	}
+	return limit
+}

@@ -1,0 +1,60 @@
+package bench
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+func TestRunThatCannotFitIsRefused(t *testing.T) {
+	for _, messages := range []int{1e9, math.MaxInt} {
+		o := DefaultOptions()
+		o.Messages = messages
+		if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "use fewer --messages") {
+			t.Errorf("%d messages: got %v", messages, err)
+		}
+	}
+	o := DefaultOptions()
+	o.Messages = 100_000
+	for archive, fits := range map[string]bool{DefaultArchive: false, "memory": false, Disk: true, Discard: true} {
+		o.Archive = archive
+		if err := o.arms()[0].fits(o, 1e9); (err == nil) != fits {
+			t.Errorf("6.5 GB of payloads in 1 GB with archive %s: %v", archive, err)
+		}
+	}
+}
+
+// The heap holds the payloads of a whole run only if it is asked to.
+func TestHarnessKeepsNoPayloads(t *testing.T) {
+	o := DefaultOptions()
+	o.Scenarios, o.Paths, o.Archive, o.Runs, o.Cold, o.WarmupMicro = []string{Micro}, []string{"zerocopy"}, Discard, 1, true, minSlice
+	held := func(messages int) float64 {
+		o.Messages = messages
+		r := mustRun(t, o)
+		if allocated := r.Sample(r.Runs[0], verdict.Allocated, 0); !(allocated < 10_000) {
+			t.Errorf("%v bytes allocated per message: the harness is charged to the node", allocated)
+		}
+		return r.Sample(r.Runs[0], verdict.HeapBytes, 0) + r.Sample(r.Runs[0], verdict.LiveHeap, 0)
+	}
+	for _, o.WholeRuns = range []bool{false, true} {
+		if each := (held(600) - held(200)) / 400; each > 6500 != o.WholeRuns {
+			t.Errorf("whole runs %t: %.0f bytes held for each further message of 65 kB", o.WholeRuns, each)
+		}
+	}
+}
+
+func TestCgroupLimit(t *testing.T) {
+	root := fstest.MapFS{}
+	if got := cgroupLimit(root); !math.IsInf(got, 1) {
+		t.Errorf("without cgroups: %v", got)
+	}
+	root["proc/self/cgroup"] = &fstest.MapFile{Data: []byte("1:cpu:/\n0::/ci/job\n")}
+	root["sys/fs/cgroup/ci/job/memory.max"] = &fstest.MapFile{Data: []byte("max\n")}
+	root["sys/fs/cgroup/ci/memory.max"] = &fstest.MapFile{Data: []byte("2000\n")}
+	if got := cgroupLimit(root); got != 2000 {
+		t.Errorf("got %v, want the parent's 2000", got)
+	}
+}

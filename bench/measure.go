@@ -1,0 +1,214 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/interleave"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+const (
+	heapEvery = 50 // deliveries between two samples of the heap
+	minSlice  = 32 // messages; a few milliseconds with the default payloads
+)
+
+// A measurement is one run of an arm in this process.
+type measurement struct {
+	options  Options // with the arm's own
+	target   Target
+	window   int
+	retained int64                      // estimated bytes that the nodes hold at the end
+	slice    int                        // messages driven without a pause
+	load     func(first, end int) error // makes the messages of a slice
+}
+
+// measure makes one run of an arm: it starts the target, warms it up, drives and times it in
+// slices, and verifies it. An error says why the run is invalid.
+func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause interleave.Pause) (err error) {
+	o := arm.options(s.options)
+	if _, named := o.archiveFile(); named {
+		o.Archive += s.archiveSuffix
+	}
+	archive, clean, err := o.claimArchive()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, clean()) }()
+	if arm.Process != nil {
+		defer arm.Process()()
+	}
+	nodes := NodeOptions{Hash: o.Hash, Archive: archive, Logger: s.logger, Extra: o.Extra}
+	nodes.Base.Relay.CheckSharing = o.CheckSharing
+	m := measurement{options: o, window: o.Window, retained: int64(arm.retained(o)), target: arm.Target(nodes)}
+	defer func() {
+		err = errors.Join(err, m.target.Close())
+		if ours, ok := m.target.(*nodesTarget); ok {
+			err = cmp.Or(ours.sharingError(), err) // it names the cause of whatever else failed
+		}
+	}()
+	if arm.Scenario == Micro {
+		m.window = 1 // the time of a message covers its whole path and nothing else
+	}
+
+	if err := m.start(ctx, arm.warmup(o)); err != nil {
+		return fmt.Errorf("start: %w", err)
+	}
+	before, err := m.warmUp(ctx, arm.warmup(o))
+	if err != nil {
+		return fmt.Errorf("warm-up: %w", err)
+	}
+	d, meter := newDriver(m.target, o.Messages, m.window), newMeter(o.Messages/heapEvery+2, len(s.ballast))
+	d.rate = o.Rate
+	d.delivered = func(delivered int) {
+		if delivered%heapEvery == 0 || delivered == o.Messages {
+			meter.sample(delivered)
+		}
+	}
+	meter.settle()
+	if err := s.profile.during(func() error { return m.timeSlices(ctx, d, meter, pause) }); err != nil {
+		return err
+	}
+	if err := m.load(0, 0); err != nil { // the last slice is not part of the live heap
+		return err
+	}
+	samples := meter.samples(o.Messages)
+	measured, err := verifyRun(ctx, m.target, run, before)
+	if err != nil {
+		return err
+	}
+
+	s.latest = d.distributions(run.Series)
+	for _, one := range s.latest {
+		samples = append(samples, percentiles(one.metric, one.times, 50, 90, 99, 99.9, 100)...)
+	}
+	if o.Rate > 0 {
+		samples = append(samples, verdict.Sample{Metric: verdict.Missed, Value: float64(d.late)})
+	}
+	samples = slices.Concat(samples, percentiles(verdict.MessageTime, d.toApp, 50, 99), percentiles(verdict.Latency, d.toCommit, 50, 99))
+	for _, sample := range samples {
+		sample.Series, sample.Run = run.Series, run.Number
+		s.record.Samples = append(s.record.Samples, sample)
+	}
+	s.count(run, measured)
+	return nil
+}
+
+// start starts the target and decides how it gets its messages. A slice is at least two
+// windows long, so that the window is full for most of it.
+func (m *measurement) start(ctx context.Context, warmup int) error {
+	total, w := m.options.Messages+warmup, m.options.workload(m.options.Messages, warmup)
+	m.slice = max(minSlice, 2*m.window)
+	if m.options.unsliced() {
+		m.slice = total
+	}
+	stream, streams := m.target.(streamer)
+	start := func(ctx context.Context) error { return stream.open(ctx, total, w.contentTopics) }
+	m.load = func(first, end int) error { return stream.load(newBatch(first, w.messages(first, end))) }
+	if !streams || m.options.unsliced() {
+		all := w.messages(0, total)
+		start = func(ctx context.Context) error { return m.target.Start(ctx, all) }
+		m.load = func(int, int) error { return nil }
+	} else if !stream.keepsMessages() {
+		w = w.recycling(m.slice)
+	}
+	ctx, cancel := context.WithTimeout(ctx, stall)
+	defer cancel()
+	return start(ctx)
+}
+
+// warmUp drives the warm-up messages, brings memory to its starting state, and returns what
+// the nodes have done so far.
+func (m *measurement) warmUp(ctx context.Context, warmup int) ([]Account, error) {
+	n := m.options.Messages
+	d, empty := newDriver(m.target, n+warmup, m.window), readHeap()
+	for first := n; first < n+warmup; first += m.slice {
+		end := min(first+m.slice, n+warmup)
+		if err := m.load(first, end); err != nil {
+			return nil, err
+		}
+		if err := d.drive(ctx, first, end); err != nil {
+			return nil, err
+		}
+	}
+	accounts, err := m.target.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(m.target.Flush(ctx), m.load(0, 0)); err != nil {
+		return nil, err
+	}
+	if m.options.Cold {
+		cold()
+	} else {
+		warm(heapGrowth(empty, readHeap(), warmup, n, m.retained))
+	}
+	return accounts, nil
+}
+
+// timeSlices drives the measured messages. A slice ends when its last message has been
+// committed and delivered; the last slice includes the work that the archive has deferred.
+func (m *measurement) timeSlices(ctx context.Context, d *driver, meter *meter, pause interleave.Pause) error {
+	n := m.options.Messages
+	for first := 0; first < n; first += m.slice {
+		if err := pause((n - first + m.slice - 1) / m.slice); err != nil {
+			return err
+		}
+		if first == 0 {
+			meter.start()
+		}
+		end := min(first+m.slice, n)
+		if err := meter.exclude(func() error { return m.load(first, end) }); err != nil {
+			return err
+		}
+		err := meter.time(func() error {
+			if err := d.drive(ctx, first, end); err != nil || end < n {
+				return err
+			}
+			return m.target.Flush(ctx)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	meter.stop()
+	return pause(0)
+}
+
+// verifyRun checks what the nodes did and what they hold, stops them, and checks that nothing
+// happened after the end. It returns their accounts of the measured messages.
+func verifyRun(ctx context.Context, target Target, run *verdict.Run, before []Account) ([]Account, error) {
+	after, err := target.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	measured := since(before, after)
+	if err := checkNodes(measured, run.Messages); err != nil {
+		return nil, err
+	}
+	if run.SharedRead, err = target.Verify(ctx); err != nil {
+		return nil, err
+	}
+	if err := target.Close(); err != nil {
+		return nil, err
+	}
+	select {
+	case a := <-target.Delivered():
+		return nil, fmt.Errorf("message %d was delivered again after the run", a.Index)
+	default:
+	}
+	end, err := target.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i := range end {
+		if !reflect.DeepEqual(end[i], after[i]) {
+			return nil, fmt.Errorf("node %s went on after the run: %+v, at its end %+v", end[i].Name, end[i], after[i])
+		}
+	}
+	return measured, nil
+}

@@ -1,0 +1,86 @@
+package bench
+
+import (
+	"bytes"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/pprof/profile"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// burn uses CPU time, however busy the machine is.
+func burn(d time.Duration) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	for end := threadCPU() + d; threadCPU() < end; {
+		newPayload(0, 0, 100)
+	}
+}
+
+func TestMeterChargesBackgroundWorkAndNotTheHarness(t *testing.T) {
+	m := newMeter(1, 0)
+	m.start()
+	_ = m.exclude(func() error {
+		done := make(chan struct{})
+		go func() { burn(20 * time.Millisecond); close(done) }()
+		<-done
+		burn(300 * time.Millisecond)
+		return nil
+	})
+	burn(20 * time.Millisecond) // between slices
+	m.stop()
+	if cpu := m.ended.cpu - m.began.cpu; cpu < 35*time.Millisecond || cpu > 300*time.Millisecond || m.wall != 0 {
+		t.Errorf("CPU time %v, wall time %v, want about 40 ms and none", cpu, m.wall)
+	}
+}
+
+func TestCPUProfileShowsTheMeasuredPath(t *testing.T) {
+	var data bytes.Buffer
+	o := DefaultOptions()
+	o.Scenarios, o.Paths, o.Runs, o.Cold, o.CPUProfile = []string{Micro}, []string{"baseline"}, 2, true, &data
+	mustRun(t, o)
+	p, err := profile.Parse(&data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path, harness, _, _ := p.FilterSamplesByName(regexp.MustCompile(`msgpath/(relay|archive)\.`), regexp.MustCompile(`bench\.(fillPayload|verifyRun|.*\.load|.*\.warmUp)`), nil, nil)
+	if !path || harness {
+		t.Errorf("the profile has the message path: %t; the harness: %t", path, harness)
+	}
+}
+
+// A message's time ends at the application, which is after its commit.
+func TestMessageTimeIsPerMessage(t *testing.T) {
+	o := small(Macro)
+	o.Paths = []string{"zerocopy"}
+	r := mustRun(t, o)
+	if message, commit := r.Sample(r.Runs[0], verdict.MessageTime, 50), r.Sample(r.Runs[0], verdict.Latency, 50); !(message >= commit) {
+		t.Errorf("median message time %v s, median time to the commit %v s", message, commit)
+	}
+}
+
+func TestCountingRunNamesAWriter(t *testing.T) {
+	o := tiny(Micro, "zerocopy")
+	o.CheckSharing = CountsOptions().CheckSharing
+	o.Extra = func(_ string, _ counters.Set, wire []byte) { wire[len(wire)/2] ^= 1 }
+	r, err := Run(t.Context(), o)
+	if err != nil || !strings.Contains(r.Runs[0].Unusable, "modified by consumer bench.") {
+		t.Errorf("%v, %+v", err, r.Runs)
+	}
+}
+
+func TestRecycledWorkloadIsTheSame(t *testing.T) {
+	w := DefaultOptions().workload(20, 4)
+	recycled := w.recycling(4)
+	for first := 0; first < 24; first += 4 {
+		if digest(recycled.messages(first, first+4)) != digest(w.messages(first, first+4)) {
+			t.Errorf("messages from %d on differ", first)
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/interleave"
+	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Serve is the body of the command in Options.Worker: it makes one run of one of o's arms, a
+// slice at a time, as [Run] directs it on in and out. The process must do nothing else, and
+// must exit when Serve returns.
+func Serve(ctx context.Context, o Options, in io.Reader, out io.Writer) error {
+	if err := o.Validate(); err != nil {
+		return err
+	}
+	arms := o.arms()
+	var series []verdict.Series
+	for _, arm := range arms {
+		series = append(series, arm.Series)
+	}
+	return interleave.Serve(in, out, series, func(wanted verdict.Series, pause interleave.Pause) (verdict.Record, error) {
+		i := slices.Index(series, wanted)
+		if i < 0 {
+			return verdict.Record{}, fmt.Errorf("bench: this worker cannot run %s", wanted.Name())
+		}
+		s := newSession(o)
+		s.record.Settings[verdict.Timing] = o.workerTiming()
+		s.archiveSuffix = fmt.Sprintf(".%d", os.Getpid())
+		s.prepareMemory(arms[i : i+1])
+		if o.OneCPU || wanted.Scenario == Micro {
+			pause = s.onOneCPU(pause)
+		}
+		err := s.run(ctx, arms[i], 1, pause)
+		return s.record, err
+	})
+}
+
+// workerTiming returns the setting verdict.Timing of runs in workers.
+func (o Options) workerTiming() string {
+	if o.OneCPU {
+		return "interleaved slices on one CPU"
+	}
+	return "interleaved slices, micro on one CPU"
+}
+
+// runInWorkers makes all runs of micro, so that they follow each other directly, and then
+// all of macro.
+func (s *session) runInWorkers(ctx context.Context, arms []Arm) error {
+	groups := s.groups(arms, availableMemory())
+	progress := NewProgress(s.options.Progress, len(groups)*s.options.Runs)
+	defer progress.Done()
+	for _, scenario := range []string{Micro, Macro} {
+		ours := slices.DeleteFunc(slices.Clone(groups), func(group []Arm) bool { return group[0].Scenario != scenario })
+		for number := 1; number <= s.options.Runs; number++ {
+			for _, group := range ours {
+				progress.Step(fmt.Sprintf("run %d of %s", number, scenario))
+				if err := s.interleave(ctx, group); err != nil {
+					return fmt.Errorf("bench: run %d of %s: %w", number, scenario, err)
+				}
+			}
+			slices.Reverse(ours)
+		}
+	}
+	return nil
+}
+
+// twinned is the series that runs twice at the same time, as an A/A comparison.
+var twinned = verdict.Series{Scenario: Micro, Path: relay.PathBaseline.String()}
+
+// groups returns the arms whose workers are alive together: those that are compared with each
+// other, as far as memory allows. The twinned arm is in its group twice.
+func (s *session) groups(arms []Arm, available float64) (groups [][]Arm) {
+	var used []float64
+	for _, arm := range arms {
+		members, need := []Arm{arm}, arm.footprint(arm.options(s.options))
+		if arm.Series == twinned && 2*need <= available {
+			members, need = append(members, arm), 2*need
+		}
+		at := len(groups)
+		for i, group := range groups {
+			if group[0].Scenario != arm.Scenario || group[0].group != arm.group {
+				continue
+			}
+			if used[i]+need <= available {
+				at = i
+				break
+			}
+			s.limit("Not all variants fit in memory together, so some were not interleaved with each other: ratios between them include drift in machine load.")
+		}
+		if at == len(groups) {
+			groups, used = append(groups, nil), append(used, 0)
+		}
+		groups[at], used[at] = append(groups[at], members...), used[at]+need
+	}
+	return groups
+}
+
+// interleave records one run of each arm of a group.
+func (s *session) interleave(ctx context.Context, group []Arm) error {
+	var jobs []interleave.Job
+	for _, arm := range group {
+		jobs = append(jobs, interleave.Job{Command: s.options.Worker, Series: arm.Series})
+	}
+	records, err := interleave.Run(ctx, jobs, s.options.LogTo)
+	if err != nil {
+		return err
+	}
+	for i := 0; i < len(records); i++ {
+		record := records[i]
+		if record.Settings != nil && !maps.Equal(record.Settings, s.record.Settings) {
+			return fmt.Errorf("the worker ran with the settings %v, want %v", record.Settings, s.record.Settings)
+		}
+		if i+1 < len(group) && group[i+1].Series == group[i].Series {
+			i++
+			record = withTwin(record, records[i])
+		}
+		s.record.Append(record)
+	}
+	return nil
+}
+
+// withTwin adds the time of an identical run to a record. The run is valid only if both are.
+func withTwin(record, twin verdict.Record) verdict.Record {
+	switch run := twin.Runs[0]; {
+	case run.Unusable != "":
+		return twin
+	case record.Runs[0].Unusable == "":
+		record.Samples = append(record.Samples, verdict.Sample{Series: run.Series, Run: run.Number, Metric: verdict.TwinTime, Value: twin.Sample(run, verdict.WallTime, 0)})
+	}
+	return record
+}

@@ -1,0 +1,107 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// inWorkers returns options whose workers are this test binary: see TestMain.
+func inWorkers(archive string) Options {
+	o := small(Micro, Macro)
+	o.Paths, o.Messages, o.Runs, o.Cold, o.Archive = []string{"baseline"}, 100, 2, true, archive
+	o.Worker = []string{os.Args[0], "worker", archive}
+	return o
+}
+
+// serveTest is a worker that logs where the last message of micro was handled.
+func serveTest(archive string) error {
+	o, handled := inWorkers(archive), 0
+	o.Extra = func(node string, _ counters.Set, _ []byte) {
+		if node != "node" {
+			return
+		}
+		if handled++; handled == o.WarmupMicro+o.Messages {
+			status, _ := os.ReadFile("/proc/thread-self/status") // Linux only
+			_, cpus, _ := strings.Cut(string(status), "Cpus_allowed_list:\t")
+			cpus, _, _ = strings.Cut(cpus, "\n")
+			fmt.Fprintf(os.Stderr, "%d@%s\n", runtime.GOMAXPROCS(0), cpus)
+		}
+	}
+	return Serve(context.Background(), o, os.Stdin, os.Stdout)
+}
+
+func TestWorkers(t *testing.T) {
+	var log strings.Builder
+	dir := t.TempDir()
+	o := inWorkers("sqlite:" + filepath.Join(dir, "shared.db"))
+	o.LogTo = &log
+	r := mustRun(t, o)
+	checkCounts(t, r)
+	var got []string
+	for _, run := range r.Runs {
+		got = append(got, fmt.Sprint(run.Scenario, run.Number, r.Sample(run, verdict.CPUTime, 0) > 0, r.Sample(run, verdict.TwinTime, 0) > 0))
+	}
+	if diff := cmp.Diff([]string{"micro1 true true", "micro2 true true", "macro1 true false", "macro2 true false"}, got); diff != "" {
+		t.Errorf("runs, with CPU time and A/A time:\n%s", diff)
+	}
+	where, _, _ := strings.Cut(log.String(), "\n")
+	if log.String() != strings.Repeat(where+"\n", 4) || !strings.HasPrefix(where, "1@") || strings.ContainsAny(where, ",-") {
+		t.Errorf("GOMAXPROCS@CPUs of micro's workers, want the same single CPU four times:\n%s", &log)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+func TestWorkerWithOtherSettingsIsRefused(t *testing.T) {
+	o := inWorkers(Discard)
+	o.Seed++
+	if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "the worker ran with the settings") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestInvalidTwinInvalidatesTheRun(t *testing.T) {
+	valid, invalid := verdict.Record{Runs: []verdict.Run{{}}}, verdict.Record{Runs: []verdict.Run{{Unusable: "lost"}}}
+	for _, got := range []verdict.Record{withTwin(valid, invalid), withTwin(invalid, valid)} {
+		if got.Runs[0].Unusable != "lost" || len(got.Samples) > 0 {
+			t.Errorf("got %+v", got)
+		}
+	}
+}
+
+func TestEveryRatioIsInterleaved(t *testing.T) {
+	for _, p := range Plans() {
+		s, group := &session{options: p.Options}, make(map[verdict.Series]int)
+		for i, arms := range s.groups(p.Options.Arms, math.Inf(1)) {
+			for _, a := range arms {
+				group[a.Series] = i + 1
+			}
+		}
+		for _, r := range p.Ratios {
+			if group[r.Of] == 0 || group[r.Of] != group[r.By] {
+				t.Errorf("%s: the arms of %s are not alive together", p.Name, r.Name)
+			}
+		}
+	}
+}
+
+func TestGroupsAreSplitToFitMemory(t *testing.T) {
+	s := &session{options: DefaultOptions()}
+	arms, _ := lightPeers()
+	groups := s.groups(arms, 2.5*arms[0].footprint(s.options))
+	if len(groups) != 2 || len(groups[0]) != 2 || len(groups[1]) != 2 || len(s.record.Limitations) != 1 {
+		t.Errorf("groups %v, limitations %q", groups, s.record.Limitations)
+	}
+}

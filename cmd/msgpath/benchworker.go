@@ -1,0 +1,45 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+// inProcess reports whether the runs belong in this process: an open loop cannot pause, counts
+// need no timing, a profile covers one process, and a pipe or descriptor can be read only once.
+func (b *pathCommand) inProcess() bool {
+	return b.WholeRuns || b.Rate != 0 || b.Counts || len(b.wanted()) > 0 || isDevice(b.Corpus) || strings.HasPrefix(b.Corpus, "/dev/")
+}
+
+// workerCommand returns the command that makes one run with the flags of b, or nil.
+func (b *pathCommand) workerCommand() ([]string, error) {
+	if b.inProcess() {
+		return nil, nil
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return nil, fmt.Errorf("find this program to start workers (--whole-runs needs none): %w", err)
+	}
+	command := []string{
+		self, "bench", b.What, "--worker", "--hash=" + b.Hash, "--archive=" + b.Archive, "--log-level=" + b.LogLevel,
+		fmt.Sprintf("--seed=%d", b.Seed), fmt.Sprintf("--light-peers=%d", b.LightPeers), fmt.Sprintf("--cold=%t", b.Cold), fmt.Sprintf("--one-cpu=%t", b.OneCPU),
+	}
+	for name, value := range map[string]*int{"messages": b.Messages, "warmup": b.Warmup, "runs": b.Runs, "window": b.Window} {
+		if value != nil {
+			command = append(command, fmt.Sprintf("--%s=%d", name, *value))
+		}
+	}
+	for _, pattern := range b.Path {
+		command = append(command, "--path="+kong.JoinEscaped([]string{pattern}, ','))
+	}
+	if b.Profile != "" {
+		command = append(command, "--profile="+b.Profile)
+	}
+	if b.Corpus != "" {
+		command = append(command, "--corpus="+b.Corpus)
+	}
+	return command, nil
+}
