@@ -21,33 +21,35 @@ const (
 	NotJudged = "not judged"
 )
 
-// Time compares one metric of a series. The best run of each side says how large a change
-// is: one run scatters by 12 to 22 %, the fastest of ten by 6 %. Whether there is a change
-// at all, a test on all runs says.
+// Time compares one metric of a series over all its runs.
 type Time struct {
 	verdict.Series
 	Metric     string  `json:"metric"`
-	Before     float64 `json:"before"` // best run
-	After      float64 `json:"after"`  // best run
+	Before     float64 `json:"before"` // median
+	After      float64 `json:"after"`  // median
 	RunsBefore int     `json:"runsBefore"`
 	RunsAfter  int     `json:"runsAfter"`
 	Answer     string  `json:"answer,omitempty"` // absent for a metric that is never judged
 	Reason     string  `json:"reason,omitempty"`
-	P          float64 `json:"p,omitempty"` // of the U test: how often like sides differ as much
+	P          float64 `json:"p,omitempty"`     // how often identical builds differ as much
+	Ratio      float64 `json:"ratio,omitempty"` // of interleaved runs: after / before, averaged over the pairs
 
 	values sides
+	paired *pairedTest // nil: the runs are independent
 }
 
-// Change returns the relative difference of the best runs, as "+40.0 %".
+// Change returns the relative difference between the sides, as "+40.0 %".
 func (t Time) Change() string {
-	if t.Before == t.After { // also 0 and 0
+	if t.Before == t.After && t.Ratio == 0 { // also 0 and 0
 		return "+0.0 %"
 	}
 	if t.Before <= 0 {
 		return "n/a"
 	}
-	return strings.Replace(fmt.Sprintf("%+.1f %%", 100*(t.After/t.Before-1)), "-0.0", "+0.0", 1)
+	return strings.Replace(fmt.Sprintf("%+.1f %%", 100*(t.ratio()-1)), "-0.0", "+0.0", 1)
 }
+
+func (t Time) ratio() float64 { return cmp.Or(t.Ratio, t.After/t.Before) }
 
 // alpha is the chance that any series of a comparison is called slower or faster though
 // nothing changed.
@@ -60,21 +62,24 @@ var others = []string{verdict.Rate, verdict.Allocated, verdict.PeakHeap, "alloca
 // compareTimes judges the first metric of verdict.Primary that a series has, and compares
 // others without a judgement.
 func compareTimes(before, after *verdict.Record, pairs []*pair) (judged, shown []Time) {
+	was, is := before.Index(), after.Index()
 	for _, p := range pairs {
+		paired := interleaved(before, after) && slices.EqualFunc(was.RunsOf(p.Series), is.RunsOf(p.Series), func(a, b verdict.Run) bool { return a.Number == b.Number })
 		for _, metric := range slices.Concat(verdict.Primary, others) {
 			primary := slices.Contains(verdict.Primary, metric)
 			if primary && len(judged) > 0 && judged[len(judged)-1].Series == p.Series {
 				continue
 			}
-			b, a := before.Values(p.Series, metric, verdict.Where{}), after.Values(p.Series, metric, verdict.Where{})
+			b, a := was.Values(p.Series, metric, verdict.Where{}), is.Values(p.Series, metric, verdict.Where{})
 			if len(b) == 0 || len(a) == 0 {
 				continue
 			}
-			best := slices.Min[[]float64]
-			if verdict.HigherIsBetter(metric) {
-				best = slices.Max[[]float64]
+			t := Time{Series: p.Series, Metric: metric, Before: verdict.Median(b), After: verdict.Median(a), RunsBefore: len(b), RunsAfter: len(a), values: sides{b, a}}
+			if paired {
+				if t.paired = newPairedTest(t.values); t.paired != nil {
+					t.Ratio = math.Exp(t.paired.mean)
+				}
 			}
-			t := Time{Series: p.Series, Metric: metric, Before: best(b), After: best(a), RunsBefore: len(b), RunsAfter: len(a), values: sides{b, a}}
 			if primary {
 				judged = append(judged, t)
 			} else {
@@ -82,50 +87,67 @@ func compareTimes(before, after *verdict.Record, pairs []*pair) (judged, shown [
 			}
 		}
 	}
-	if name := verdict.OtherCondition(before, after); name != "" {
-		reason := name + " differs"
-		if name != "rate" && (before.Condition(name) == "" || after.Condition(name) == "") { // no rate is a closed loop
-			reason = name + " is not known"
-		}
+	if reason := incomparable(before, after); reason != "" {
 		for i := range judged {
 			judged[i].Answer, judged[i].Reason = NotJudged, reason
 		}
-		return judged, shown
+	} else {
+		decide(judged)
 	}
+	return judged, shown
+}
 
-	// All series share alpha (Holm 1979): the smallest p is held against alpha / n, the next
-	// against alpha / (n-1), and so on until one is too large.
+// incomparable returns why the times of two records cannot be compared, or "".
+func incomparable(before, after *verdict.Record) string {
+	name := verdict.OtherCondition(before, after)
+	switch {
+	case name == "" && before.Condition(verdict.Timing) != after.Condition(verdict.Timing):
+		return "timing method differs"
+	case name == "":
+		return ""
+	case name != "rate" && (before.Condition(name) == "" || after.Condition(name) == ""): // no rate is a closed loop
+		return name + " is not known"
+	}
+	return name + " differs"
+}
+
+// decide answers for all series, which share alpha (Holm 1979): the smallest p is compared with
+// alpha / n, the next with alpha / (n-1), and so on until one is too large.
+func decide(judged []Time) {
 	order := make([]*Time, len(judged))
 	for i := range judged {
 		order[i] = &judged[i]
-		order[i].P = uTest(judged[i].values[0], judged[i].values[1])
+		if t := order[i]; t.paired != nil {
+			t.P = t.paired.p()
+		} else {
+			t.P = uTest(t.values[0], t.values[1])
+		}
 	}
 	slices.SortStableFunc(order, func(a, b *Time) int { return cmp.Compare(a.P, b.P) })
 	first := alpha / float64(len(judged))
 	shows := true
 	for i, t := range order {
 		shows = shows && t.P < alpha/float64(len(order)-i)
-		rises := verdict.Median(t.values[1]) > verdict.Median(t.values[0])
 		switch {
-		case shows && rises && t.After > 1.01*t.Before:
+		case shows && t.ratio() > 1.01:
 			t.Answer, t.Reason = Slower, fmt.Sprintf("p = %.4f", t.P)
-		case shows && !rises && t.After < 0.99*t.Before:
+		case shows && t.ratio() < 0.99:
 			t.Answer, t.Reason = Faster, fmt.Sprintf("p = %.4f", t.P)
 		case shows: // such a difference says more of how it was measured than of the code
 			t.Answer, t.Reason = NoChange, "under 1 %"
+		case t.paired != nil:
+			t.Answer, t.Reason = NoChange, fmt.Sprintf("detects +%d %%", t.paired.visibleRise(first))
 		case leastP(t.RunsBefore, t.RunsAfter) >= first:
 			needed := sort.Search(100, func(n int) bool { return leastP(n, n) < first })
 			t.Answer, t.Reason = NotJudged, fmt.Sprintf("needs %d runs a side", needed)
 		default:
-			t.Answer, t.Reason = NoChange, fmt.Sprintf("+%d %% would be", visibleRise(t.values, first))
+			t.Answer, t.Reason = NoChange, fmt.Sprintf("detects +%d %%", visibleRise(t.values, first))
 		}
 	}
-	return judged, shown
 }
 
 // uTest returns how often two sides of the same code differ as much as these or more, by
-// the Mann-Whitney U test. It stays for sides that ran by turns, too: a test on the signed
-// ranks of 8 pairs cannot go below 0.008, which is too much for 7 series.
+// the Mann-Whitney U test.
 func uTest(before, after []float64) float64 {
 	sample := func(values []float64) *benchmath.Sample {
 		return benchmath.NewSample(slices.Clone(values), &benchmath.DefaultThresholds)

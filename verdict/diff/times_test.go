@@ -117,8 +117,8 @@ func TestTimeAnswers(t *testing.T) {
 	}{
 		{"twice as slow", lines(8, 100, 0.01), lines(8, 200, 0.01), Slower, "p = 0.0002", 1},
 		{"twice as fast", lines(8, 200, 0.01), lines(8, 100, 0.01), Faster, "p = 0.0002", 0},
-		{"the same", lines(8, 100, 0.01), lines(8, 100, 0.01), NoChange, "+4 % would be", 0},
-		{"wide scatter", lines(8, 100, 0.2), lines(8, 120, 0.2), NoChange, "+", 0},
+		{"the same", lines(8, 100, 0.01), lines(8, 100, 0.01), NoChange, "detects +4 %", 0},
+		{"wide scatter", lines(8, 100, 0.2), lines(8, 120, 0.2), NoChange, "detects +", 0},
 		{"certain and tiny", lines(8, 100, 0), lines(8, 100.5, 0), NoChange, "under 1 %", 0},
 		{"four runs", lines(4, 100, 0.01), lines(4, 900, 0.01), NotJudged, "needs 5 runs a side", 0},
 		{"many runs against few", lines(12, 100, 0.01), lines(4, 900, 0.01), Slower, "p = ", 1},
