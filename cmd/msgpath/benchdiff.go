@@ -2,52 +2,48 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 
-	"github.com/msgpath/msgpath/bench"
-	"github.com/msgpath/msgpath/internal/tool/commits"
-	"github.com/msgpath/msgpath/verdict"
+	"github.com/alecthomas/kong"
+
+	"github.com/msgpath/msgpath/internal/tool/benchdiff"
 )
 
 type benchDiffCommand struct {
-	Before      string `arg:"" help:"Commit, branch or tag to compare with."`
-	After       string `arg:"" default:"HEAD" help:"Commit, branch or tag that is compared; uncommitted changes are not measured."`
-	Rounds      int    `default:"8" help:"Rounds of each commit, by turns. With fewer than 7, no time can be judged."`
-	Messages    int    `default:"1000" help:"Measured messages a run."`
-	StrictTimes bool   `help:"Exit with 1 also if a scenario and path became slower."`
-	Format      string `enum:"text,markdown,csv,json" default:"text" help:"text, markdown, csv or json."`
-	Out         string `default:"out/diff" help:"Folder for the results of all runs."`
+	Before      string   `arg:"" help:"Commit, branch or tag to compare with."`
+	After       string   `arg:"" default:"HEAD" help:"Commit, branch or tag that is compared; uncommitted changes are not measured."`
+	Scenario    string   `enum:"micro,macro,all" default:"all" help:"micro, macro or all."`
+	Path        []string `help:"Paths, comma separated. Default: all."`
+	Rounds      *int     `placeholder:"N" help:"Pairs of runs for each scenario and path; more detect smaller changes. Default: ${diff_rounds}."`
+	Messages    int      `default:"${diff_messages}" help:"Measured messages per run."`
+	AllCPUs     bool     `name:"all-cpus" help:"Time macro on all CPUs instead of one. Noisier, but includes lock contention."`
+	StrictTimes bool     `help:"Exit with 1 also if a scenario and path became slower."`
+	Format      string   `enum:"text,markdown,csv,json" default:"text" help:"text, markdown, csv or json."`
+	Out         string   `default:"out/diff" help:"Directory for before/bench.json and after/bench.json."`
 }
 
-// Run builds two commits, runs them by turns, and prints what differs. Of the five runs that
-// a round has of each scenario and path, the times of the fastest are compared.
+func benchDiffVars() kong.Vars {
+	return kong.Vars{
+		"diff_messages": strconv.Itoa(benchdiff.DefaultMessages),
+		"diff_rounds":   fmt.Sprintf("%d in micro, %d in macro", benchdiff.DefaultRoundsMicro, benchdiff.DefaultRoundsMacro),
+	}
+}
+
+// Run builds two commits, measures them, and prints what differs.
 func (b *benchDiffCommand) Run(ctx context.Context, out *output) error {
-	o := commits.Options{
-		Before: b.Before, After: b.After, Rounds: b.Rounds, Out: b.Out,
-		Package: "./cmd/msgpath", Flags: []string{"-buildvcs=auto", "-tags=msgpathcounters"}, Expect: "bench.json",
-		Args: func(folder string) []string {
-			return []string{"bench", "all", "--runs=5", "--messages=" + strconv.Itoa(b.Messages), "--out=" + folder}
-		},
+	o := benchdiff.Options{Scenario: b.Scenario, Paths: b.Path, Messages: b.Messages, AllCPUs: b.AllCPUs, Out: b.Out, Log: out.stderr}
+	if b.Rounds != nil {
+		if o.Rounds = *b.Rounds; o.Rounds < 1 {
+			return fmt.Errorf("--rounds must be at least 1, got %d", o.Rounds)
+		}
 	}
-	if err := o.Validate(); err != nil {
-		return err
+	if o.Messages < 1 {
+		return fmt.Errorf("--messages must be at least 1, got %d", o.Messages)
 	}
-	progress := bench.NewProgress(out.stderr, o.Steps())
-	o.Step = progress.Step
-	before, after, err := commits.Run(ctx, o)
-	progress.Done()
+	results, err := benchdiff.Run(ctx, [2]string{b.Before, b.After}, o)
 	if err != nil {
 		return err
 	}
-	var sides [2]verdict.Record
-	for i, side := range []commits.Side{before, after} {
-		for _, file := range side.Files {
-			round, err := verdict.ReadFiles(file)
-			if err != nil {
-				return err
-			}
-			sides[i].Append(round.KeepFastest())
-		}
-	}
-	return out.compare(sides[0], sides[1], b.StrictTimes, b.Format)
+	return out.compare(results[0], results[1], b.StrictTimes, b.Format)
 }

@@ -43,7 +43,7 @@ func main() {
 type commands struct {
 	Trace     traceCommand     `cmd:"" help:"Show how often any Go program decodes, hashes, encodes and copies each message."`
 	Bench     benchCommand     `cmd:"" help:"Measure, judge, and write the results."`
-	BenchDiff benchDiffCommand `cmd:"" help:"Build two commits, run their benchmarks by turns, and compare."`
+	BenchDiff benchDiffCommand `cmd:"" help:"Build two commits and benchmark them against each other, interleaved."`
 	Diff      diffCommand      `cmd:"" help:"Compare what was measured before a change with what was measured after it."`
 	Gate      gateCommand      `cmd:"" help:"Judge a run by budgets; write or tighten a budget."`
 	Report    reportCommand    `cmd:"" help:"Show a run as an HTML page, a Markdown document or text."`
@@ -65,7 +65,7 @@ type output struct {
 }
 
 // ownPackage is how errors of this module begin, which a user need not know.
-var ownPackage = regexp.MustCompile(`(?m)^(bench|commits|crashlab|diff|gate|inbox|proof|provezero|report|selftest|uncounted|verdict): (options: )?`)
+var ownPackage = regexp.MustCompile(`(?m)^(bench|benchdiff|crashlab|diff|gate|inbox|proof|provezero|report|selftest|uncounted|verdict): (options: )?`)
 
 // exit is how kong asks to end the process.
 type exit int
@@ -92,7 +92,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 		kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.Bind(out, &c),
-		benchVars(), proveZeroVars(),
+		benchVars(), benchDiffVars(), proveZeroVars(),
 		kong.Vars{"version": version()},
 	)
 	if err != nil {

@@ -21,25 +21,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// program appends its version to a log and to its result, and may fail.
 const program = `package main
 
 import "os"
 
-const version = "VERSION"
-
-func main() {
-	log, _ := os.OpenFile(os.Args[1], os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
-	log.WriteString(version + " ")
-	log.Close()
-	if version != "silent" {
-		os.WriteFile(os.Args[2]+"/result", []byte(version), 0o644)
-	}
-	if version != "good" {
-		println("it is " + version)
-		os.Exit(1)
-	}
-}
+func main() { os.Stdout.WriteString("VERSION") }
 `
 
 // repository has one commit for each version, tagged with its name, in a module
@@ -80,72 +66,50 @@ func write(t *testing.T, name, text string) {
 	}
 }
 
-func options(t *testing.T, dir, before, after string) (Options, string) {
-	log := filepath.Join(t.TempDir(), "log")
-	return Options{
-		Dir: dir, Before: before, After: after, Package: "./cmd/m", Rounds: 3, Out: t.TempDir(), Expect: "result",
-		Args: func(out string) []string { return []string{log, out} },
-	}, log
+func build(t *testing.T, dir, commit string) Build {
+	tmp := t.TempDir()
+	return Build{Dir: dir, Commit: commit, Package: "./cmd/m", Tree: filepath.Join(tmp, "tree"), Program: filepath.Join(tmp, "m")}
 }
 
-// Both run by turns, one of them failing, and nothing of the repository changes.
-func TestRunAlternates(t *testing.T) {
-	dir := repository(t, "good", "bad")
-	write(t, filepath.Join(dir, "uncommitted"), "mine")
-	state := git(t, dir, "status", "--porcelain", "--ignored") + git(t, dir, "worktree", "list") + git(t, dir, "rev-parse", "HEAD")
-	o, log := options(t, dir, "good", "bad")
-	var steps []string
-	o.Step = func(what string) { steps = append(steps, what) }
-	before, after, err := Run(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
+// Commits are built in one tree, one after another, and the repository does not change.
+func TestBuild(t *testing.T) {
+	dir := repository(t, "one", "two")
+	write(t, filepath.Join(dir, "cmd", "m", "broken.go"), "package main\n\nvar _ = undeclared\n")
+	git(t, dir, "add", "-A")
+	git(t, dir, "commit", "--quiet", "-m", "broken")
+	clean := !Dirty(t.Context(), dir)
+	write(t, filepath.Join(dir, "cmd", "m", "main.go"), "uncommitted")
+	if !clean || !Dirty(t.Context(), dir) {
+		t.Error("Dirty does not follow the working tree")
 	}
-	ran, _ := os.ReadFile(log)
-	if got, want := strings.TrimSpace(string(ran)), "good bad good bad good bad"; got != want {
-		t.Errorf("ran %q, want %q", got, want)
+	state := func() string {
+		return git(t, dir, "status", "--porcelain", "--ignored") + git(t, dir, "worktree", "list") + git(t, dir, "rev-parse", "HEAD")
 	}
-	for i, s := range []Side{before, after} {
-		want := []string{"good", "bad"}[i]
-		if len(s.Files) != 3 || s.Commit != git(t, dir, "rev-parse", want) {
-			t.Errorf("%s: %+v", want, s)
+	before, b := state(), build(t, dir, "HEAD")
+	if err := b.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "undeclared") {
+		t.Errorf("got %v, want the compiler's error", err)
+	}
+	for _, b.Commit = range []string{"one", "two"} {
+		if err := b.Run(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-		for _, name := range s.Files {
-			if data, err := os.ReadFile(name); err != nil || string(data) != want {
-				t.Errorf("%s holds %q, %v", name, data, err)
-			}
+		if got, err := Command(t.Context(), "", nil, b.Program); got != b.Commit {
+			t.Errorf("the build of %s prints %q, %v", b.Commit, got, err)
 		}
 	}
-	if len(steps) != o.Steps() {
-		t.Errorf("%d steps, want %d: %q", len(steps), o.Steps(), steps)
-	}
-	now := git(t, dir, "status", "--porcelain", "--ignored") + git(t, dir, "worktree", "list") + git(t, dir, "rev-parse", "HEAD")
-	if now != state {
-		t.Errorf("the repository was\n%s\nand is\n%s", state, now)
+	if after := state(); after != before {
+		t.Errorf("the repository was\n%s\nand is\n%s", before, after)
 	}
 }
 
-func TestRunRefuses(t *testing.T) {
-	dir := repository(t, "good", "silent")
-	write(t, filepath.Join(dir, "cmd", "m", "main.go"), "package main\n\nfunc main() { undeclared() }\n")
-	git(t, dir, "commit", "--quiet", "-am", "broken")
-	git(t, dir, "tag", "broken")
-	for _, tt := range []struct{ before, after, want string }{
-		{"good", "none", `find after: "none" is not a commit`},
-		{"--help", "good", `find before: "--help" is not a commit`},
-		{"good", "broken", "build after broken"},
-		{"silent", "good", "run before silent: it left no result"},
-	} {
-		o, _ := options(t, dir, tt.before, tt.after)
-		_, _, err := Run(t.Context(), o)
-		if err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s, %s: error %v, want one with %q", tt.before, tt.after, err, tt.want)
-		}
-		wantNoWorktrees(t, dir)
+func TestResolve(t *testing.T) {
+	dir := repository(t, "one", "two")
+	if hash, err := Resolve(t.Context(), dir, "one"); hash != git(t, dir, "rev-parse", "HEAD~") {
+		t.Errorf("got %q, %v", hash, err)
 	}
-	_, _, err := Run(t.Context(), Options{})
-	for _, want := range []string{"no Out", "0 rounds"} {
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("error %v lacks %q", err, want)
+	for _, ref := range []string{"none", "--help"} {
+		if _, err := Resolve(t.Context(), dir, ref); err == nil || !strings.Contains(err.Error(), "is not a commit") {
+			t.Errorf("%s: got %v", ref, err)
 		}
 	}
 }
@@ -201,19 +165,9 @@ func (b breakpoint) passed(do func()) <-chan error {
 func TestRunInterrupted(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		pause func(t *testing.T, o *Options, cancel func()) (passed <-chan error)
+		pause func(t *testing.T, o *Build, cancel func()) (passed <-chan error)
 	}{
-		{"between runs", func(_ *testing.T, o *Options, cancel func()) <-chan error {
-			done := make(chan error, 1)
-			o.Step = func(what string) {
-				if strings.HasPrefix(what, "run 2") && len(done) == 0 {
-					cancel()
-					done <- nil
-				}
-			}
-			return done
-		}},
-		{"while git checks out", func(t *testing.T, o *Options, cancel func()) <-chan error {
+		{"while git checks out", func(t *testing.T, o *Build, cancel func()) <-chan error {
 			b := newBreakpoint(t, "cat")
 			script := filepath.Join(t.TempDir(), "filter")
 			write(t, script, b.script)
@@ -221,7 +175,7 @@ func TestRunInterrupted(t *testing.T) {
 			write(t, filepath.Join(git(t, o.Dir, "rev-parse", "--absolute-git-dir"), "info", "attributes"), "*.go filter=wait\n")
 			return b.passed(cancel)
 		}},
-		{"while go builds", func(t *testing.T, o *Options, cancel func()) <-chan error {
+		{"while go builds", func(t *testing.T, o *Build, cancel func()) <-chan error {
 			b := newBreakpoint(t, `exec "$@"`)
 			script := filepath.Join(t.TempDir(), "tool")
 			write(t, script, b.script)
@@ -231,11 +185,11 @@ func TestRunInterrupted(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := repository(t, "good")
-			o, _ := options(t, dir, "good", "good")
+			o := build(t, dir, "good")
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			passed := tt.pause(t, &o, cancel)
-			if _, _, err := Run(ctx, o); !errors.Is(err, context.Canceled) {
+			if err := o.Run(ctx); !errors.Is(err, context.Canceled) {
 				t.Fatalf("error %v, want %v", err, context.Canceled)
 			}
 			if err := <-passed; err != nil {
