@@ -101,7 +101,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int
 	}
 	command, err := parser.Parse(args)
 	if err == nil {
-		err = command.Run()
+		err = runCommand(ctx, command, out)
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
