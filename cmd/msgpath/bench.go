@@ -57,6 +57,7 @@ type pathCommand struct {
 	OneCPU     bool     `name:"one-cpu" help:"Run macro on one CPU, like micro. Less noise, but no parallelism or contention."`
 	Worker     bool     `hidden:"" help:"Make one run for a coordinator on stdin and stdout."`
 
+	acceptFlags
 	profileFlags
 }
 
@@ -122,6 +123,9 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 		run.Limitations = append(run.Limitations, "Profiles were taken of all runs: times, memory and CPU contain what that costs.")
 	}
 
+	if err := b.accept(ctx, &run, out.stderr); err != nil {
+		return err
+	}
 	page, err := judged(run)
 	if err != nil {
 		return err
@@ -160,6 +164,9 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 		return errors.Join(written, b.printData(out.stdout, run))
 	case !b.Markdown && written == nil:
 		fmt.Fprintf(&text, "\nReport: %s\n", filepath.Join(b.Out, "report.html"))
+	}
+	if !b.Markdown { // last, so that the output ends with the verdict
+		written = errors.Join(written, report.WriteAcceptance(&text, page))
 	}
 	_, err = text.WriteTo(out.stdout)
 	return errors.Join(written, err)
@@ -223,7 +230,7 @@ func (b *pathCommand) plan(out *output) (bench.Plan, error) {
 		}
 	}
 	o.Hash, err = message.ParseAlgorithm(b.Hash)
-	errs = append(errs, err, o.LogLevel.UnmarshalText([]byte(b.LogLevel)), b.choosePaths(&plan), b.checkPrinted())
+	errs = append(errs, err, o.LogLevel.UnmarshalText([]byte(b.LogLevel)), b.choosePaths(&plan), b.checkPrinted(), b.validateAccept())
 	o.CommandLine = append([]string{"msgpath"}, out.args...)
 	o.LogTo, o.Progress = out.stderr, out.stderr
 	return plan, errors.Join(append(errs, o.Validate())...)

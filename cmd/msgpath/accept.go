@@ -1,0 +1,32 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/msgpath/msgpath/internal/tool/acceptance"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+type acceptFlags struct {
+	Accept bool `help:"With all, in a checkout of msgpath: also check the five acceptance criteria and end with their verdict. Exit code 1 if one fails, 4 if one could not be checked."`
+}
+
+// validateAccept refuses --accept for a session that leaves out what the criteria are about.
+func (b *pathCommand) validateAccept() error {
+	if b.Accept && (b.What != "all" || len(b.Path) > 0 || b.LightPeers > 0 || b.Counts || b.CSV == "seed") {
+		return errors.New("--accept needs every scenario and path: use bench all without --path, --light-peers, --counts and --csv=seed")
+	}
+	return nil
+}
+
+// accept adds the outcomes of the acceptance criteria to a finished run, if they were asked for.
+func (a acceptFlags) accept(ctx context.Context, run *verdict.Record, progress io.Writer) (err error) {
+	if a.Accept {
+		fmt.Fprintln(progress, "checking the acceptance criteria: running tests and building the production binary")
+		run.Acceptance, err = acceptance.Check(ctx, ".", *run)
+	}
+	return err
+}
