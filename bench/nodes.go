@@ -41,6 +41,11 @@ type NodeOptions struct {
 	Topics     int // that messages are published on by turns; 0: 1
 	Peers      int // of the receiver in macro beside the publisher, all in its mesh
 	LightPeers int // to which the receiver pushes each message
+
+	// Deprecated: Use Path.
+	Reach relay.Path
+	// Deprecated: Use LightPeers.
+	FilterPeers int
 }
 
 // node returns the options that all nodes share.
@@ -82,10 +87,10 @@ const keptMessages = 16
 
 // NewMicro returns the target of the scenario "micro". It has a network only for light
 // peers.
-func NewMicro(o NodeOptions) Target { return &nodesTarget{options: o, micro: true} }
+func NewMicro(o NodeOptions) Target { return &nodesTarget{options: o.withDeprecated(), micro: true} }
 
 // NewMacro returns the target of the scenario "macro".
-func NewMacro(o NodeOptions) Target { return &nodesTarget{options: o} }
+func NewMacro(o NodeOptions) Target { return &nodesTarget{options: o.withDeprecated()} }
 
 func (t *nodesTarget) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 	return startWhole(ctx, t, messages)

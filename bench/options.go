@@ -63,6 +63,8 @@ type Options struct {
 	// message. A message counts as delivered when each light peer has it too. Paths are
 	// then named "baseline+light". 0: none.
 	LightPeers int
+	// Deprecated: Use LightPeers.
+	FilterPeers int
 
 	// WithoutLight runs each path without light peers too.
 	WithoutLight bool
@@ -128,6 +130,7 @@ func CountsOptions() Options {
 
 // Validate reports everything wrong with o.
 func (o Options) Validate() error {
+	o = o.withDeprecated()
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("bench: options: "+format, args...)) }
 	if o.Arms == nil {

@@ -47,6 +47,7 @@ func newSession(o Options) *session {
 // not stop the others. The error is for invalid options, for a run that cannot fit in memory,
 // and for the end of ctx.
 func Run(ctx context.Context, o Options) (verdict.Record, error) {
+	o = o.withDeprecated()
 	if err := o.Validate(); err != nil {
 		return verdict.Record{}, err
 	}

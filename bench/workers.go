@@ -17,6 +17,7 @@ import (
 // slice at a time, as [Run] directs it on in and out. The process must do nothing else, and
 // must exit when Serve returns.
 func Serve(ctx context.Context, o Options, in io.Reader, out io.Writer) error {
+	o = o.withDeprecated()
 	if err := o.Validate(); err != nil {
 		return err
 	}
