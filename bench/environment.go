@@ -17,6 +17,7 @@ import (
 	"github.com/shirou/gopsutil/v4/host"
 	"github.com/shirou/gopsutil/v4/load"
 	"github.com/shirou/gopsutil/v4/mem"
+	"golang.org/x/mod/module"
 
 	"github.com/msgpath/msgpath/counters"
 )
@@ -95,6 +96,9 @@ func describeBuild(e map[string]string, info *debug.BuildInfo) {
 		settings[s.Key] = s.Value
 	}
 	e["tags"], e["commit"] = settings["-tags"], settings["vcs.revision"]
+	if revision, err := module.PseudoVersionRev(info.Main.Version); e["commit"] == "" && err == nil {
+		e["commit"] = revision // from go install
+	}
 	if settings["vcs.modified"] == "true" {
 		e["commit"] += "+dirty"
 	}
