@@ -130,9 +130,9 @@ func decide(judged []Time) {
 		shows = shows && t.P < alpha/float64(len(order)-i)
 		switch {
 		case shows && t.ratio() > 1.01:
-			t.Answer, t.Reason = Slower, fmt.Sprintf("p = %.4f", t.P)
+			t.Answer, t.Reason = Slower, formatP(t.P)
 		case shows && t.ratio() < 0.99:
-			t.Answer, t.Reason = Faster, fmt.Sprintf("p = %.4f", t.P)
+			t.Answer, t.Reason = Faster, formatP(t.P)
 		case shows: // such a difference says more of how it was measured than of the code
 			t.Answer, t.Reason = NoChange, "under 1 %"
 		case t.paired != nil:
@@ -144,6 +144,13 @@ func decide(judged []Time) {
 			t.Answer, t.Reason = NoChange, fmt.Sprintf("detects +%d %%", visibleRise(t.values, first))
 		}
 	}
+}
+
+func formatP(p float64) string {
+	if p < 0.0001 {
+		return "p < 0.0001"
+	}
+	return fmt.Sprintf("p = %.4f", p)
 }
 
 // uTest returns how often two sides of the same code differ as much as these or more, by
