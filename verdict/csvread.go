@@ -103,8 +103,13 @@ func (in *csvReader) identify(source sheet.Row) (line row, err error) {
 	scenario := in.cell(source, "scenario")
 	line.Series, line.run = seriesOf(scenario, in.cell(source, "path"))
 	line.role = cmp.Or(strings.ToLower(in.cell(source, "role")), RoleAll)
-	if line.Scenario == "" || noWord(line.Scenario+line.Path+line.role) {
-		return line, fmt.Errorf("scenario %q, path %q, role %q: want a scenario, and names without a space", scenario, line.Path, line.role)
+	switch {
+	case line.Scenario == "" || noWord(line.Scenario+line.Path):
+		return line, fmt.Errorf("scenario %q, path %q: want a scenario, and names without spaces or control characters", scenario, line.Path)
+	case line.role != RoleAll && line.role != RolePublisher && line.role != RoleReceiver:
+		return line, fmt.Errorf("column role: %q: want all, publisher or receiver", line.role)
+	case in.cell(source, "payload_profile") == "" && in.cell(in.Rows[0], "payload_profile") != "":
+		return line, fmt.Errorf("%q has no payload_profile: if the row is a total or an average, delete it", scenario)
 	}
 	if strings.EqualFold(in.cell(source, "verified"), "false") {
 		line.unusable = "its messages were not verified"

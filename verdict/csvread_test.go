@@ -56,6 +56,8 @@ func TestAmbiguousCSV(t *testing.T) {
 		`column "MSGS" appears twice`:    sheetHeader + ",MSGS\n",
 		"line 1: a row above the header": sheetRow + "\n" + plainSheet,
 		`"#DIV/0!" is not a number`:      respell(plainSheet, "6.000", "#DIV/0!"),
+		"a total or an average":          plainSheet + respell(sheetRow, "macro", "Total", "10kB", ""),
+		"column role":                    sheetHeader + ",role\n" + sheetRow + ",al",
 		"several tables":                 plainSheet + "```\n" + plainSheet,
 	} {
 		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {

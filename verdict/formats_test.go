@@ -18,7 +18,7 @@ func TestEveryFormatInEveryEncoding(t *testing.T) {
 		"../../docs/benchmarks/inbox-sqlite.json",
 	} {
 		want := read(t, name)
-		windows := []byte("\ufeff" + respell(string(must(os.ReadFile("testdata/"+name))), "\n", "\r\n"))
+		windows := []byte("\ufeff" + respell(string(must(os.ReadFile("testdata/"+name))), "\n", " \r\n"))
 		for _, data := range [][]byte{windows, must(unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder().Bytes(windows))} {
 			if got, err := Read(data); err != nil || !reflect.DeepEqual(got, want) {
 				t.Errorf("%s beginning %q: another record, or %v", name, data[:3], err)

@@ -31,7 +31,9 @@ func readJSON(text []byte) (r Record, err error) {
 		return r, fmt.Errorf("schemaVersion is %d, but this msgpath reads 2 and %d: use the msgpath that wrote the file, or measure again",
 			head.SchemaVersion, SchemaVersion)
 	default:
-		err = json.Unmarshal(text, &r)
+		if err = json.Unmarshal(text, &r); err == nil {
+			err = requireNumbers(text)
+		}
 	}
 	offset := int64(-1)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
@@ -43,6 +45,28 @@ func readJSON(text []byte) (r Record, err error) {
 		err = fmt.Errorf("line %d: %w", 1+bytes.Count(text[:offset], []byte("\n")), err)
 	}
 	return r, err
+}
+
+// requireNumbers refuses a count or value that is null or missing, which would be read as 0.
+func requireNumbers(text []byte) error {
+	var doc struct {
+		Facts   []struct{ Count *float64 }
+		Samples []struct{ Value *float64 }
+	}
+	if err := json.Unmarshal(text, &doc); err != nil {
+		return err
+	}
+	for i, f := range doc.Facts {
+		if f.Count == nil {
+			return fmt.Errorf("facts[%d]: count is null or missing", i)
+		}
+	}
+	for i, s := range doc.Samples {
+		if s.Value == nil {
+			return fmt.Errorf("samples[%d]: value is null or missing", i)
+		}
+	}
+	return nil
 }
 
 // Line breaks of indented JSON within one element of a list of the Record.

@@ -139,7 +139,7 @@ func readLock(text []byte) (r Record, err error) {
 		}
 		f := Fact{Place: Place{Series{words[0], strings.TrimPrefix(words[1], "-")}, words[2], words[3], words[4]}, Run: 1}
 		for i, value := range []*float64{&f.Count, &f.Bytes} {
-			if words[5+i] == notAvailable {
+			if value == &f.Bytes && words[5+i] == notAvailable {
 				continue
 			}
 			if *value, err = strconv.ParseFloat(words[5+i], 64); err == nil {

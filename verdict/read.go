@@ -81,6 +81,8 @@ var readers = map[format]func(text []byte) (Record, error){
 	formatLock: readLock, formatTrace: readTrace, formatBench: readBench,
 }
 
+var trailingSpaces = regexp.MustCompile(`(?m) +$`)
+
 func readFormat(data []byte) (Record, format, error) {
 	text, err := textfile.Decode(data)
 	if err != nil {
@@ -92,7 +94,7 @@ func readFormat(data []byte) (Record, format, error) {
 	}
 	f := evidentFormat(trimmed)
 	if f == formatTrace {
-		text = text[bytes.Index(text, []byte(traceHead)):]
+		text = trailingSpaces.ReplaceAll(text[bytes.Index(text, []byte(traceHead)):], nil)
 	}
 	r, err := readers[f](text)
 	if errors.Is(err, errNoBenchmarks) {

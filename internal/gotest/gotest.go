@@ -45,7 +45,7 @@ func Parse(text string) (Output, error) {
 	out := Output{Config: make(map[string]string)}
 	plain, events := scanner{out: &out}, demux{out: &out}
 	number := 0
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(strings.ReplaceAll(text, "\u00a0", " ")) { // as copied from a web page
 		number++
 		line = trimPrefix(trimColour(line))
 		if !events.scan(number, line) {

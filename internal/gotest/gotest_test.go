@@ -86,6 +86,8 @@ func TestHowBinariesEnd(t *testing.T) {
 		{head + note + name + "signal: killed\nFAIL\tx/a\t1s\n" + other + "FAIL\n", "b.Note-2=3", "killed"},
 		{head + note + name + "--- FAIL: BenchmarkNote-2\n" + end, "", "BenchmarkNote-2 failed"},
 		{head + "PASS\n" + note, "", cutOff},
+		{head + name + "0\t NaN ns/op\n" + end, "", aborted},
+		{strings.ReplaceAll(head+note+end, " ", "\u00a0"), "a.Note-2=3", ""},
 		{head + note + other, "b.Note-2=3", cutOff},
 		{"goos: linux\ngoarch: amd64\n" + note, "", cutOff},
 		{other + head, "b.Note-2=3", cutOff},

@@ -29,7 +29,7 @@ func TestGoTool(t *testing.T) {
 		{"logs", "./a", both, ""},
 		{"logs", "./a ./b ./none", both + " b.Note-2=5", ""},
 		{"logs", "-count=2 -benchmem ./a", "a.Note-2=3 " + both + " a.Batch/size-8-2=2", ""},
-		{"skip", "./a", "a.Note-2=3", ""},
+		{"skip", "./a", "a.Note-2=3", aborted},
 		{"fatal", "./a", "", "BenchmarkBatch/size-8"},
 		{"panic", "./a", "", "panicked"},
 		{"exit", "./a", "", failed},
@@ -48,7 +48,7 @@ func TestGoTool(t *testing.T) {
 				cmd := exec.CommandContext(t.Context(), "go", strings.Fields("test -vet=off -bench=. -benchtime=2x -cpu=2 "+form+" "+tt.args)...)
 				cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off", "GOFLAGS=", "MODE="+tt.mode)
 				text, err := cmd.CombinedOutput()
-				if (err != nil) != (tt.invalid != "") {
+				if (err != nil) != (tt.want == "") {
 					t.Fatalf("go test: %v\n%s", err, text)
 				}
 				for _, decorated := range decorate(string(text)) {

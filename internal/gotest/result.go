@@ -100,9 +100,13 @@ func (s *scanner) add(number int, name string, r Result) {
 	if !r.doubtful {
 		b.pending, b.passed, b.measured, s.header = pending{}, false, true, header{}
 	}
-	if r.Iterations > 0 || !math.IsNaN(r.Values[0].Number) { // a benchmark that skips after its first round prints "0 NaN ns/op"
-		b.results = append(b.results, r)
+	// "0 NaN ns/op" is a late b.Skip, or a panic: the binary can print PASS and exit with 0
+	// before the runtime reports it.
+	if r.Iterations == 0 && math.IsNaN(r.Values[0].Number) {
+		s.out.Failures = append(s.out.Failures, Failure{r.Package, name, aborted})
+		return
 	}
+	b.results = append(b.results, r)
 }
 
 func hasUsualUnit(text string) bool {

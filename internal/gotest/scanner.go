@@ -11,6 +11,7 @@ import (
 const (
 	failed          = "the test binary failed"
 	benchmarkFailed = "the benchmark failed"
+	aborted         = "the benchmark stopped without a result (a panic, or b.Skip after its first round)"
 	cutOff          = "the output of go test ends without PASS or ok (killed, truncated or filtered)"
 	truncated       = "the last line is truncated"
 )
