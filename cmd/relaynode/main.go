@@ -20,6 +20,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/debug"
 	"syscall"
 
 	"github.com/alecthomas/kong"
@@ -117,6 +118,17 @@ var (
 
 // versionText returns the version, the toolchain and whether this build counts.
 func versionText() string {
+	version, commit := version, commit
+	if info, ok := debug.ReadBuildInfo(); ok { // go install sets no linker flags
+		if version == "unknown" && info.Main.Version != "" && info.Main.Version != "(devel)" {
+			version = info.Main.Version
+		}
+		for _, s := range info.Settings {
+			if commit == "unknown" && s.Key == "vcs.revision" {
+				commit = s.Value
+			}
+		}
+	}
 	counting := "does not count (built without the tag msgpathcounters)"
 	if counters.Enabled {
 		counting = "counts (built with the tag msgpathcounters)"
