@@ -57,8 +57,8 @@ func (a Arm) footprint(o Options) float64 {
 // fits refuses a run that would exhaust memory.
 func (a Arm) fits(o Options, available float64) error {
 	if need := a.footprint(o); need > available {
-		return fmt.Errorf("bench: %d messages of %s need about %.1f GB of memory, and %.1f GB are available: use fewer --messages, a smaller --profile, or --archive %s",
-			o.Messages, a.Name(), need/1e9, available/1e9, Disk)
+		return fmt.Errorf("bench: %d messages of %s need about %.1f GB of memory, and %.1f GB are available: use fewer --messages or a smaller --profile",
+			o.Messages, a.Name(), need/1e9, available/1e9)
 	}
 	return nil
 }

@@ -76,7 +76,10 @@ func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause 
 	if err := m.load(0, 0); err != nil { // the last slice is not part of the live heap
 		return err
 	}
-	samples := meter.samples(o.Messages)
+	samples := meter.samples(o.Messages) // at once: gossipsub's cache expires during a pause
+	if err := pause(0); err != nil {
+		return err
+	}
 	measured, err := verifyRun(ctx, m.target, run, before)
 	if err != nil {
 		return err
@@ -176,7 +179,7 @@ func (m *measurement) timeSlices(ctx context.Context, d *driver, meter *meter, p
 		}
 	}
 	meter.stop()
-	return pause(0)
+	return nil
 }
 
 // verifyRun checks what the nodes did and what they hold, stops them, and checks that nothing

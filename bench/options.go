@@ -168,6 +168,9 @@ func (o Options) Validate() error {
 			bad("arm %q has another scenario than micro and macro, no name, a space in its name, no target, or is there twice", a.Name())
 		}
 		seen[a.Series] = true
+		if o.OneCPU && a.group == processors {
+			bad("%s varies the number of CPUs: leave it out, or --one-cpu", a.Name())
+		}
 		if err := a.options(o).validateRun(a); err != nil && !told[err.Error()] {
 			told[err.Error()] = true
 			bad("%w", err)

@@ -77,6 +77,9 @@ func limits() ([]Arm, []verdict.Ratio) {
 	}
 }
 
+// processors is the group of arms that differ in GOMAXPROCS.
+const processors = "processors"
+
 // scale varies one thing at a time over macro zerocopy, and compares each value with the
 // first.
 func scale() (arms []Arm, ratios []verdict.Ratio) {
@@ -92,7 +95,7 @@ func scale() (arms []Arm, ratios []verdict.Ratio) {
 		{"window", []int{1, 8, 32, 128}, func(a *Arm, _ *NodeOptions, x int) { a.Window = x }},
 		{"topics", []int{1, 8, 64}, func(_ *Arm, n *NodeOptions, x int) { n.Topics = x }},
 		{"peers", []int{1, 4, 16}, func(_ *Arm, n *NodeOptions, x int) { n.Peers = x }},
-		{"processors", []int{1, 2}, func(a *Arm, _ *NodeOptions, x int) {
+		{processors, []int{1, 2}, func(a *Arm, _ *NodeOptions, x int) {
 			a.Process = func() func() {
 				before := runtime.GOMAXPROCS(x)
 				return func() { runtime.GOMAXPROCS(before) }

@@ -238,6 +238,7 @@ func TestOptionsAreRefused(t *testing.T) {
 		"given twice":                     func(o *Options) { o.Paths = []string{"baseline", "baseline"} },
 		"nothing to run":                  func(o *Options) { o.Scenarios, o.Paths = []string{Micro}, []string{PathRaw} },
 		"messages 0":                      func(o *Options) { o.Messages = 0 },
+		"varies the number of CPUs":       func(o *Options) { o.Arms, _ = scale(); o.OneCPU = true },
 		"0 runs":                          func(o *Options) { o.Runs = 0 },
 		"warm-up -1":                      func(o *Options) { o.WarmupMicro = -1 },
 		"window 5000":                     func(o *Options) { o.Window = 5000 },

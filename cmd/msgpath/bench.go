@@ -98,7 +98,7 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 		return err
 	}
 	if b.Worker {
-		return bench.Serve(ctx, plan.Options, os.Stdin, out.stdout)
+		return bench.Serve(context.WithoutCancel(ctx), plan.Options, os.Stdin, out.stdout) // the coordinator handles Ctrl-C
 	}
 	if plan.Options.Worker, err = b.workerCommand(); err != nil {
 		return err

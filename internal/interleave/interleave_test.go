@@ -30,7 +30,11 @@ func TestMain(m *testing.M) {
 // verifies.
 func fakeWorker(log, count, fault string) (code int) {
 	f, err := os.OpenFile(log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil || fault == "old" {
+	if fault == "old" {
+		err = errors.New("unknown flag --worker")
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 2
 	}
 	if fault == "newer" {
@@ -46,6 +50,7 @@ func fakeWorker(log, count, fault string) (code int) {
 			fmt.Fprint(f, s.Scenario)
 			switch fault {
 			case "panic":
+				_, _ = os.MkdirTemp("", "archive")
 				panic("out of luck")
 			case "lost":
 				return verdict.Record{Runs: []verdict.Run{{Series: s, Number: 1, Unusable: "lost a message"}}}, nil
@@ -109,10 +114,15 @@ func TestFailedWorkerIsAnInvalidRun(t *testing.T) {
 		"lost": "lost a message", "empty": "not one run of a", "exit": "exit status 7",
 	} {
 		var stderr bytes.Buffer
+		tmp := t.TempDir()
+		t.Setenv("TMPDIR", tmp)
 		log := filepath.Join(t.TempDir(), "log")
 		records, err := Run(t.Context(), []Job{job(log, "a", 3, fault), job(log, "b", 3, "")}, &stderr)
 		if err != nil || !strings.Contains(records[0].Runs[0].Unusable, want) || records[1].Runs[0].Unusable != "" {
 			t.Errorf("%s: %+v, %v, want only a invalid, with %q", fault, records, err, want)
+		}
+		if left, _ := os.ReadDir(tmp); len(left) > 0 {
+			t.Errorf("%s: left behind: %v", fault, left)
 		}
 		if fault == "panic" && !strings.Contains(stderr.String(), "out of luck") {
 			t.Errorf("the panic is not in the log: %s", &stderr)
@@ -125,10 +135,13 @@ func TestOffered(t *testing.T) {
 	if got, err := Offered(t.Context(), job(log, "", 1, "").Command); err != nil || !slices.Equal(got, offered) {
 		t.Errorf("got %v, %v", got, err)
 	}
-	for _, command := range [][]string{job(log, "", 1, "old").Command, job(log, "", 1, "newer").Command, {log + ".missing"}} {
-		if _, err := Offered(t.Context(), command); err == nil {
-			t.Errorf("%v is taken for a worker", command)
+	for _, command := range [][]string{job(log, "", 1, "old").Command, job(log, "", 1, "newer").Command} {
+		if _, err := Offered(t.Context(), command); !errors.Is(err, ErrUnsupported) {
+			t.Errorf("%v: got %v, want ErrUnsupported", command, err)
 		}
+	}
+	if _, err := Offered(t.Context(), job(log+"/broken", "", 1, "").Command); err == nil || errors.Is(err, ErrUnsupported) || !strings.Contains(err.Error(), "broken") {
+		t.Errorf("got %v, want the worker's own error", err)
 	}
 }
 

@@ -2,8 +2,10 @@ package interleave
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"runtime"
 	"slices"
 	"sync"
@@ -15,15 +17,20 @@ import (
 
 // Run starts a worker for each job, alternates their slices, and returns a record of one run
 // for each job, in order. A worker that fails yields an invalid run and does not stop the
-// others. Their stderr goes to log, which may be nil. The only error is the end of ctx; no
-// process is left running.
+// others. Their stderr goes to log, which may be nil. No process is left running, and no
+// temporary file, even of a worker that was killed.
 func Run(ctx context.Context, jobs []Job, log io.Writer) ([]verdict.Record, error) {
 	if log != nil {
 		log = &lockedWriter{w: log}
 	}
+	tmp, err := os.MkdirTemp("", "msgpath-workers-*")
+	if err != nil {
+		return nil, fmt.Errorf("interleave: %w", err)
+	}
+	defer os.RemoveAll(tmp)
 	workers := make([]*worker, len(jobs))
 	for i, job := range jobs {
-		workers[i] = &worker{job: job}
+		workers[i] = &worker{job: job, tmp: tmp}
 	}
 	order := slices.Clone(workers)
 	shuffle(order) // the process that starts first gets different memory

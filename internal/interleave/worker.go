@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"time"
 
 	"github.com/msgpath/msgpath/verdict"
@@ -19,20 +20,30 @@ type Job struct {
 	Series  verdict.Series
 }
 
-// Offered returns the series that a worker command can run. It fails for a program that does
-// not speak this version of the protocol.
+// ErrUnsupported says that a program has no worker mode, or another version of the protocol.
+var ErrUnsupported = errors.New("unsupported worker protocol")
+
+// Offered returns the series that a worker command can run.
 func Offered(ctx context.Context, command []string) ([]verdict.Series, error) {
+	var stderr strings.Builder
 	w := worker{job: Job{Command: command}}
-	series, err := w.launch(ctx, nil)
-	if err := errors.Join(err, w.exit()); err != nil {
-		return nil, fmt.Errorf("interleave: start worker: %w", err)
+	series, err := w.launch(ctx, &stderr)
+	switch err := errors.Join(err, w.exit()); {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err == nil:
+		return series, nil
+	case strings.Contains(stderr.String(), "unknown flag"):
+		return nil, ErrUnsupported
+	default:
+		return nil, fmt.Errorf("interleave: start worker: %w\n%s", err, strings.TrimSpace(stderr.String()))
 	}
-	return series, nil
 }
 
 // worker is the coordinator's side of one job.
 type worker struct {
 	job      Job
+	tmp      string    // for the temporary files of the process; "": the usual directory
 	process  *exec.Cmd // nil unless running
 	requests io.WriteCloser
 	replies  *json.Decoder
@@ -45,6 +56,9 @@ type worker struct {
 func (w *worker) launch(ctx context.Context, log io.Writer) ([]verdict.Series, error) {
 	cmd := exec.CommandContext(ctx, w.job.Command[0], w.job.Command[1:]...)
 	cmd.Stderr = log
+	if w.tmp != "" {
+		cmd.Env = append(os.Environ(), "TMPDIR="+w.tmp, "TMP="+w.tmp)
+	}
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
@@ -52,10 +66,9 @@ func (w *worker) launch(ctx context.Context, log io.Writer) ([]verdict.Series, e
 	if w.requests, err = cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
-	cmd.Cancel = func() error { // let it remove its files
-		_ = cmd.Process.Signal(os.Interrupt) // unsupported on Windows, where the closed input ends it
-		return w.requests.Close()
-	}
+	// End of input stops a worker at its next pause. A signal would be its second after Ctrl-C,
+	// and would kill it before it has removed its files.
+	cmd.Cancel = w.requests.Close
 	cmd.WaitDelay = 10 * time.Second
 	if err := cmd.Start(); err != nil {
 		return nil, err
@@ -66,7 +79,7 @@ func (w *worker) launch(ctx context.Context, log io.Writer) ([]verdict.Series, e
 		return nil, err
 	}
 	if hello.Protocol != protocol {
-		return nil, fmt.Errorf("protocol %d, want %d", hello.Protocol, protocol)
+		return nil, fmt.Errorf("%w %d, want %d", ErrUnsupported, hello.Protocol, protocol)
 	}
 	return hello.Series, nil
 }

@@ -125,11 +125,11 @@ func (o Options) time(ctx context.Context, programs [2]string) (Results, error) 
 		workers[side] = o.command(program, messages, "--worker", "--one-cpu="+strconv.FormatBool(!o.AllCPUs))
 		whole[side] = o.command(program, messages, "--whole-runs")
 		var err error
-		if offered[side], err = interleave.Offered(ctx, workers[side]); ctx.Err() != nil {
-			return Results{}, ctx.Err()
-		} else if err != nil {
+		if offered[side], err = interleave.Offered(ctx, workers[side]); errors.Is(err, interleave.ErrUnsupported) {
 			fmt.Fprintf(o.Log, "msgpath: the build %s the change has no worker mode: timing whole runs, which is slower and detects only large changes\n", sideNames[side])
 			whole[side], sliced = o.command(program, messages), false
+		} else if err != nil {
+			return Results{}, fmt.Errorf("benchdiff: the build %s the change: %w", sideNames[side], err)
 		}
 	}
 	if !sliced {
