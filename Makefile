@@ -11,7 +11,7 @@ modules := . counters
 tool = "$$(GOWORK=off go tool -modfile=$(CURDIR)/tools/go.mod -n $(1))"
 # Packages whose goroutines share memory. Only the production build is tested with the
 # race detector: the atomics of the counters would hide races.
-race := ./message ./relay ./node ./filter ./archive ./archive/sqlite ./archive/segments ./storesync ./storesync/p2p ./corpus ./cmd/relaynode ./internal/lifecycle
+race := ./message ./relay ./node ./filter ./archive ./archive/sqlite ./archive/segments ./storesync ./storesync/p2p ./corpus ./cmd/relaynode ./internal/lifecycle ./internal/interleave
 # Those that make check tests so: what they share is mostly the database's.
 slowrace := ./archive/postgres ./delivery/...
 # Packages with tests that only the production build has, or that the race detector skips.
@@ -21,9 +21,10 @@ production := ./message ./verdict/report ./crashlab/page ./internal/tool/commits
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## / { printf "%-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+# Without git the acceptance verdict is INCOMPLETE (exit code 4), which does not fail the benchmark.
 .PHONY: bench-msgpath
-bench-msgpath: build ## benchmark all paths, check the lock file and budgets, write out/report.html
-	bin/msgpath bench all
+bench-msgpath: build ## run the benchmark, write out/report.html and check the acceptance criteria
+	@bin/msgpath bench all --accept || { test $$? = 4 && ! git rev-parse HEAD >/dev/null 2>&1; }
 
 .PHONY: bench-msgpath-diff
 bench-msgpath-diff: build ## benchmark HEAD against BASE=<commit, branch or tag>, interleaved
@@ -88,6 +89,10 @@ prove-zero: build ## prove that production builds carry no counters, and that th
 .PHONY: selftest
 selftest: build ## mutation-test the gate and run A/A comparisons
 	bin/msgpath gate --selftest
+
+.PHONY: timing-power
+timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; 30 minutes
+	go run -tags=$(tag) ./internal/tool/benchdiff/power
 
 .PHONY: witness
 witness: need-go ## cross-check msgpath.lock against an independent trace
