@@ -84,7 +84,7 @@ func TestHowBinariesEnd(t *testing.T) {
 		{head + note + "PASS\npanic: x\n", "", "panicked"},
 		{head + note + "PASS\nexit status 1\nFAIL\tx/a\t1s\nFAIL\n", "", failed},
 		{head + note + name + "signal: killed\nFAIL\tx/a\t1s\n" + other + "FAIL\n", "b.Note-2=3", "killed"},
-		{head + note + name + "--- FAIL: BenchmarkNote-2\n" + end, "", "BenchmarkNote-2 failed"},
+		{head + note + name + "--- FAIL: BenchmarkNote-2\n" + end, "", benchmarkFailed},
 		{head + "PASS\n" + note, "", cutOff},
 		{head + name + "0\t NaN ns/op\n" + end, "", aborted},
 		{strings.ReplaceAll(head+note+end, " ", "\u00a0"), "a.Note-2=3", ""},

@@ -183,9 +183,12 @@ func (s *scanner) finish(pkg, reason string) {
 	}
 	s.reported = s.reported || reason != ""
 
-	named := make(map[string]bool)
+	named, reasons := make(map[string]bool), make(map[string]string)
+	for _, name := range b.benchmarks {
+		reasons[name] = benchmarkFailed
+	}
 	for _, r := range b.results {
-		r.Invalid, named[r.Name] = reason, true
+		r.Invalid, named[r.Name] = cmp.Or(reasons[r.Name], reason), true
 		s.out.Results = append(s.out.Results, r)
 	}
 	for _, name := range b.benchmarks {
