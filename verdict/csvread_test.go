@@ -82,7 +82,8 @@ func TestRoleWithoutCountsIsInvalid(t *testing.T) {
 	text := written(t, WriteCSV, small())
 	last := strings.LastIndex(text, "macro_run2")
 	for want, edited := range map[string]string{
-		"receiver is missing":          text[:last],
+		"a row is missing":             text[:last],
+		"or was edited":                text[:last] + respell(text[last:], ",1.000,", ",0.500,"),
 		"receiver has no decode count": text[:last] + respell(text[last:], ",1.000,", ",,"),
 	} {
 		if runs := must(Read([]byte(edited))).Runs; runs[0].Unusable != "" || !strings.Contains(runs[1].Unusable, want) {

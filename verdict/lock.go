@@ -17,6 +17,7 @@ const (
 	lockHead     = "# Counts and bytes per message by scenario, path, node, site and event. Written by: msgpath lock\n"
 	workloadHead = "# workload: "
 	tracedHead   = "# Traced: counts are right to a quarter."
+	countedHead  = "# counted: "
 	unreached    = "unreached "
 )
 
@@ -69,6 +70,9 @@ func WriteLock(w io.Writer, r Record) error {
 		text.WriteString(tracedHead + "\n")
 	}
 	index, reached := r.Index(), make(map[string]bool)
+	if !traced {
+		text.WriteString(countedLines(index))
+	}
 	for _, place := range slices.SortedFunc(maps.Keys(facts), ComparePlaces) {
 		f := facts[place]
 		for _, run := range index.RunsOf(place.Series) {
@@ -99,6 +103,23 @@ func WriteLock(w io.Writer, r Record) error {
 	return nil
 }
 
+// countedLines describes the series that facts alone do not: those that count other events than
+// CounterEvents, and those whose counts are all 0. To older versions these lines are comments.
+func countedLines(index *Index) string {
+	var lines []string
+	for _, s := range index.Series() {
+		of := index.Of(s)
+		events := slices.DeleteFunc(slices.Clone(Events), func(event string) bool {
+			return !slices.ContainsFunc(of.Runs, func(run Run) bool { return slices.Contains(run.Counted, event) })
+		})
+		if len(events) > 0 && (len(of.Facts) == 0 || !slices.Equal(events, CounterEvents)) {
+			lines = append(lines, fmt.Sprintf("%s%s %s %s\n", countedHead, s.Scenario, cmp.Or(s.Path, "-"), strings.Join(events, " ")))
+		}
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "")
+}
+
 // exactly prints a number with three decimals, and with more where it has more.
 func exactly(v float64) string {
 	text := strconv.FormatFloat(v, 'f', 3, 64)
@@ -113,6 +134,13 @@ func readLock(text []byte) (r Record, err error) {
 	r.Settings = make(map[string]string)
 	runs, nodes := make(map[Series]int), make(map[nodeKey]bool)
 	number, traced, counted := 0, false, CounterEvents
+	runOf := func(s Series) *Run {
+		if _, known := runs[s]; !known {
+			runs[s] = len(r.Runs)
+			r.Runs = append(r.Runs, Run{Series: s, Number: 1, Counted: counted, Traced: traced})
+		}
+		return &r.Runs[runs[s]]
+	}
 	for line := range strings.Lines(string(text)) {
 		number++
 		terminated := strings.HasSuffix(line, "\n")
@@ -122,6 +150,13 @@ func readLock(text []byte) (r Record, err error) {
 		}
 		if line == tracedHead {
 			traced, counted = true, TraceEvents
+		}
+		if rest, ok := strings.CutPrefix(line, countedHead); ok {
+			words := strings.Fields(rest)
+			if len(words) < 3 || slices.ContainsFunc(words[2:], func(event string) bool { return !slices.Contains(Events, event) }) {
+				return r, fmt.Errorf("line %d: want a scenario, a path and events after %q", number, countedHead)
+			}
+			runOf(Series{words[0], strings.TrimPrefix(words[1], "-")}).Counted = words[2:]
 		}
 		if site, ok := strings.CutPrefix(line, unreached); ok {
 			r.Sites = append(r.Sites, site)
@@ -150,15 +185,15 @@ func readLock(text []byte) (r Record, err error) {
 			}
 		}
 		r.Facts, r.Sites = append(r.Facts, f), append(r.Sites, f.Site)
-		i, known := runs[f.Series]
-		if !known {
-			i = len(r.Runs)
-			runs[f.Series] = i
-			r.Runs = append(r.Runs, Run{Series: f.Series, Number: 1, Counted: counted, Traced: traced})
-		}
+		run := runOf(f.Series)
 		if key := (nodeKey{runKey{f.Series, 1}, f.Node}); !nodes[key] {
 			nodes[key] = true
-			r.Runs[i].Nodes = append(r.Runs[i].Nodes, Node{Name: f.Node})
+			run.Nodes = append(run.Nodes, Node{Name: f.Node})
+		}
+	}
+	for i, run := range r.Runs {
+		if len(run.Nodes) == 0 { // all its counts are 0
+			r.Runs[i].Nodes = []Node{{Name: "-"}}
 		}
 	}
 	slices.Sort(r.Sites)

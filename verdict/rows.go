@@ -70,30 +70,33 @@ func (r *Record) addRows(rows []row) {
 		}
 	}
 	for key := range incompleteRuns(rows) {
-		run := &r.Runs[runs[key]]
-		run.Unusable = cmp.Or(run.Unusable, "the row of its publisher or receiver is missing")
+		if run := &r.Runs[runs[key]]; hasRoles[key] {
+			run.Unusable = cmp.Or(run.Unusable, "role all counts more than publisher and receiver together: a row is missing or was edited")
+		}
 	}
 }
 
-// incompleteRuns finds runs with a single role that counted less than their total. Facts come
-// from the roles, so a lost row would look like an improvement.
+// incompleteRuns finds runs whose roles counted less than their total. Facts come from the
+// roles, so the difference would go unseen.
 func incompleteRuns(rows []row) map[runKey]bool {
-	const rounding = 0.01
-	roles, missing := make(map[runKey]int), make(map[runKey]float64)
+	const rounding = 0.002 // of three figures with three decimals
+	type eventKey struct {
+		runKey
+		event string
+	}
+	excess := make(map[eventKey]float64)
 	for _, line := range rows {
-		sign := 1.0
-		if line.role != RoleAll {
-			sign = -1
-			roles[line.runKey]++
-		}
 		for _, f := range line.facts {
-			missing[line.runKey] += sign * f.Count
+			if line.role != RoleAll {
+				f.Count = -f.Count
+			}
+			excess[eventKey{line.runKey, f.Event}] += f.Count
 		}
 	}
 	incomplete := make(map[runKey]bool)
-	for key, n := range roles {
-		if n == 1 && missing[key] > rounding {
-			incomplete[key] = true
+	for key, count := range excess {
+		if count > rounding {
+			incomplete[key.runKey] = true
 		}
 	}
 	return incomplete
