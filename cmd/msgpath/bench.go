@@ -17,6 +17,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/internal/redact"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"
@@ -231,7 +232,7 @@ func (b *pathCommand) plan(out *output) (bench.Plan, error) {
 	}
 	o.Hash, err = message.ParseAlgorithm(b.Hash)
 	errs = append(errs, err, o.LogLevel.UnmarshalText([]byte(b.LogLevel)), b.choosePaths(&plan), b.checkPrinted(), b.validateAccept())
-	o.CommandLine = append([]string{"msgpath"}, out.args...)
+	o.CommandLine = append([]string{"msgpath"}, redact.Args(out.args)...)
 	o.LogTo, o.Progress = out.stderr, out.stderr
 	return plan, errors.Join(append(errs, o.Validate())...)
 }
