@@ -320,12 +320,15 @@ func valueIn(r lookup, run Run, metric string, where Where) float64 {
 // cutPercentile returns "latency" and 99 for "latency p99", and 0 for a metric without a
 // percentile.
 func cutPercentile(metric string) (name string, at float64) {
-	name, percentile, _ := strings.Cut(metric, " p")
-	at, err := strconv.ParseFloat(percentile, 64)
+	i := strings.LastIndex(metric, " p")
+	if i < 0 {
+		return metric, 0
+	}
+	at, err := strconv.ParseFloat(metric[i+2:], 64)
 	if err != nil {
 		return metric, 0
 	}
-	return name, at
+	return metric[:i], at
 }
 
 // Sample returns one sample of a run, NaN where it was not measured.

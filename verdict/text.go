@@ -132,20 +132,33 @@ func Table(rows [][]string, words int, markdown bool) string {
 // ExplainPaths says what the paths of r mean that the project's own relay has. It belongs
 // where a reader first meets them.
 func ExplainPaths(r Record) string {
+	parts := make(map[string]bool)
+	for _, run := range r.Runs {
+		for part := range strings.SplitSeq(run.Path, "+") {
+			parts[part] = true
+		}
+	}
 	var notes []string
 	for _, note := range []string{
 		"baseline: every consumer decodes and hashes for itself",
 		"envelope: the handler and all behind it share one decoded message",
-		"zerocopy: the whole node shares one, whose payload is never copied",
+		"zerocopy: the whole node shares one, whose payload it never copies (this excludes libp2p's copies)",
 		"raw: gossipsub alone",
 		"light: the node pushes each message to light peers too",
 	} {
 		path, _, _ := strings.Cut(note, ":")
-		if slices.ContainsFunc(r.Series(), func(s Series) bool { return slices.Contains(strings.Split(s.Path, "+"), path) }) {
+		if parts[path] {
 			notes = append(notes, note)
 		}
 	}
 	return strings.Join(notes, "; ")
+}
+
+const copiesNote = "The count of copies excludes libp2p's copies, and those of the kernel and the database driver."
+
+// countsCopies reports whether r has copy counts of this project's node.
+func countsCopies(r Record) bool {
+	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Path != "" && !run.Traced && slices.Contains(run.Counted, "copy") })
 }
 
 // cell prints a metric of all runs of a series: the median of a sample, and of a count
@@ -253,6 +266,9 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 			}
 		}
 	}
+	if countsCopies(r) {
+		paragraph(copiesNote)
+	}
 	if !counted && slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unusable == "" }) {
 		paragraph("This build does not count decodes, hashes and copies: build with -tags msgpathcounters.")
 	}
@@ -324,6 +340,9 @@ func WriteCounts(w io.Writer, r Record, markdown bool) error {
 				fmt.Fprintf(&out, "Events for each message%s:\n\n%s\n", in, Table(rows, 3, markdown))
 			}
 		}
+	}
+	if countsCopies(r) {
+		out.WriteString(copiesNote + "\n\n")
 	}
 	_, err := io.WriteString(w, strings.TrimSuffix(out.String(), "\n"))
 	return err

@@ -1,25 +1,22 @@
-# What this project promises about the path of a message, for "msgpath gate". Limits are
-# written by hand here, so that "make lock" cannot bless the loss of a claim. Every other
-# count stands in msgpath.lock. "go doc github.com/msgpath/msgpath/verdict/gate" explains
-# each field.
+# What this project promises about the path of a message, for "msgpath gate". These limits
+# are not generated, so "make lock" cannot bless the loss of a claim. Every other count is in
+# msgpath.lock. docs/gating.md explains each field.
 #
 # The first group is the acceptance gate of the published benchmark of the Nim system
-# (logos-messaging/logos-delivery, phase 1). The path that it describes may get better:
-# then these limits warn, because that path no longer shows what was measured there.
+# (logos-messaging/logos-delivery, phase 1). The lower bounds fail too: a baseline path that
+# does less no longer reproduces what was measured there.
 limits:
   - name: a relayed message is decoded at least 4 times on the old path
     scenario: macro
     path: baseline
     metric: decodes/msg
     min: 4
-    warn: true
     reason: the claim that the published benchmark was built to confirm; it measured 6
   - name: a relayed message is hashed at least 4 times on the old path
     scenario: macro
     path: baseline
     metric: hashes/msg
     min: 4
-    warn: true
     reason: the claim that the published benchmark was built to confirm; it measured 5
 
   - name: a relayed message is decoded at most 6 times on the old path
@@ -69,7 +66,7 @@ limits:
     metric: decodes/msg
     equal: 1
     reason: the receiver's validator decodes, and everything after it shares the result
-  - name: no payload is copied on the zero-copy path
+  - name: no payload is copied on the zero-copy path (excludes libp2p's copies)
     path: zerocopy
     metric: copies/msg
     max: 0

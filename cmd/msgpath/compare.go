@@ -9,13 +9,16 @@ import (
 	"path/filepath"
 
 	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/tool/annotate"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
 // diffWriters are the forms of a comparison.
 var diffWriters = map[string]func(io.Writer, diff.Result) error{
-	"text": diff.WriteText, "markdown": diff.WriteMarkdown, "csv": diff.WriteCSV, "json": diff.WriteJSON,
+	"text": diff.WriteText, "markdown": diff.WriteMarkdown, "csv": diff.WriteCSV, "json": diff.WriteJSON, "github": annotate.WriteDiff,
 }
 
 type diffCommand struct {
@@ -24,8 +27,8 @@ type diffCommand struct {
 
 	MoreBefore  []string `name:"before" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
 	MoreAfter   []string `name:"after" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
-	Format      string   `enum:"text,markdown,csv,json" default:"text" help:"text, markdown, csv or json."`
-	StrictTimes bool     `help:"Exit with 1 also if a scenario and path became slower."`
+	Format      string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for GitHub Actions annotations."`
+	StrictTimes bool     `help:"Exit with 1 also if a scenario and path became slower, and with 4 if its time cannot be judged."`
 }
 
 // Run compares two sides.
@@ -64,6 +67,13 @@ func checkLock(w io.Writer, run verdict.Record, whole bool) (code int, err error
 	return compared.Exit, err
 }
 
+// refuse ends a command that cannot use its run with the exit code of an invalid run.
+func (out *output) refuse(why error) error {
+	out.code = verdict.ExitUnusable
+	_, err := fmt.Fprintln(out.stderr, "msgpath:", escape.Line(why.Error()))
+	return err
+}
+
 type lockCommand struct {
 	Runs []string `arg:"" optional:"" name:"run" help:"Results to take the counts from. Default: msgpath counts this project's paths itself."`
 	Out  string   `name:"output" short:"o" default:"-" placeholder:"FILE" help:"Where the lock is written; - is stdout."`
@@ -84,10 +94,8 @@ func (l *lockCommand) Run(ctx context.Context, out *output) error {
 		return err
 	}
 	var text bytes.Buffer
-	if err := verdict.WriteLock(&text, run); err != nil {
-		fmt.Fprintln(out.stderr, "msgpath:", err)
-		out.code = verdict.ExitUnusable
-		return nil
+	if err := verdict.WriteLock(&text, evidence.Check(run)); err != nil {
+		return out.refuse(err)
 	}
 	if l.Out == "-" {
 		_, err = text.WriteTo(out.stdout)

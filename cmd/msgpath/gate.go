@@ -1,13 +1,16 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/tool/annotate"
 	"github.com/msgpath/msgpath/internal/tool/selftest"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -15,7 +18,7 @@ import (
 
 // gateWriters are the forms of a judgement.
 var gateWriters = map[string]func(io.Writer, gate.Report) error{
-	"text": gate.WriteText, "markdown": gate.WriteMarkdown, "json": gate.WriteJSON,
+	"text": gate.WriteText, "markdown": gate.WriteMarkdown, "json": gate.WriteJSON, "github": annotate.WriteGate,
 }
 
 type gateCommand struct {
@@ -28,10 +31,10 @@ type gateCheck struct {
 	Runs   []string `arg:"" optional:"" name:"run" help:"Results: a bench.json or its folder, a bench.csv, Go benchmark lines, or a trace."`
 	Budget []string `placeholder:"FILE" help:"Budgets; acceptance and memory are built in, and the default."`
 	Base   []string `placeholder:"RUN" help:"Results that limits of a change are relative to."`
-	Format string   `default:"text" enum:"text,markdown,json" help:"text, markdown or json."`
+	Format string   `default:"text" enum:"text,markdown,json,github" help:"text, markdown, json, or github for GitHub Actions annotations."`
 
 	Selftest    bool `help:"In a checkout of msgpath: run it with something wrong in it, one thing at a time, and show that each judge notices. Takes minutes and no RUN."`
-	Comparisons int  `default:"100" help:"With --selftest, how often runs of the same code are compared with each other."`
+	Comparisons int  `default:"100" help:"With --selftest, the minimum number of A/A comparisons. More follow while the false-alarm rate is undecided."`
 }
 
 // Run judges and prints.
@@ -61,9 +64,19 @@ func (g *gateCheck) Run(ctx context.Context, out *output) error {
 	if err := errors.Join(budgetErr, runErr, baseErr); err != nil {
 		return err
 	}
+	if len(g.Budget) == 0 {
+		lock, err := readLock(run, true)
+		if err != nil {
+			return err
+		}
+		if evidence.IsSelection(run, lock) {
+			makeOptional(budgets)
+		}
+	}
 	report := gate.Judge(budgets, run, base)
 	out.code = report.ExitCode()
-	if len(g.Budget) == 0 && out.code == verdict.ExitUnexamined {
+	matched := slices.ContainsFunc(report.Results, func(r gate.Result) bool { return r.Scenario != "" })
+	if len(g.Budget) == 0 && out.code == verdict.ExitUnexamined && !matched {
 		fmt.Fprintln(out.stderr, "msgpath: the built-in budgets are for msgpath's own paths: give --budget FILE (msgpath gate init writes a first one)")
 		return nil
 	}
@@ -81,10 +94,14 @@ func (g *gateInit) Run(out *output) error {
 		return err
 	}
 	budget, err := gate.Init(run)
+	if errors.Is(err, evidence.ErrInvalid) {
+		return out.refuse(err)
+	}
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(run.Runs, func(r verdict.Run) bool { return len(r.Counted) > 0 }) {
+	// The delivery benchmarks have no nodes, and nothing to count.
+	if !slices.ContainsFunc(run.Runs, func(r verdict.Run) bool { return len(r.Counted) > 0 || len(r.Nodes) == 0 }) {
 		fmt.Fprintln(out.stderr, "msgpath: the budget limits no counts: the run has none; build with -tags=msgpathcounters")
 	}
 	_, err = out.stdout.Write(budget)
@@ -99,7 +116,10 @@ type gateRatchet struct {
 
 // Run rewrites the budget in its place.
 func (g *gateRatchet) Run(out *output) error {
-	text, err := os.ReadFile(g.Budget)
+	if g.Budget == "-" {
+		return errors.New("--budget -: ratchet rewrites the budget, so give a file")
+	}
+	text, err := readText(g.Budget)
 	if err != nil {
 		return err
 	}
@@ -107,11 +127,11 @@ func (g *gateRatchet) Run(out *output) error {
 	if err != nil {
 		return err
 	}
-	budgets, err := readBudgets([]string{g.Budget})
+	budget, err := gate.Parse(g.Budget, text)
 	if err != nil {
 		return err
 	}
-	report := gate.Judge(budgets, run, &run) // compared with itself, a run holds each limit of a change
+	report := gate.Judge([]gate.Budget{budget}, run, &run) // compared with itself, a run holds each limit of a change
 	if out.code = report.ExitCode(); out.code != verdict.ExitOK {
 		fmt.Fprintln(out.stdout, "Nothing is tightened: the run does not hold the budget.")
 		return gate.WriteText(out.stdout, report)
@@ -128,6 +148,9 @@ func (g *gateRatchet) Run(out *output) error {
 	}
 	if g.DryRun || len(changes) == 0 {
 		return nil
+	}
+	if old, err := textfile.Read(g.Budget); err == nil && bytes.Contains(old, []byte("\r\n")) {
+		tightened = bytes.ReplaceAll(tightened, []byte("\n"), []byte("\r\n"))
 	}
 	return replaceFile(g.Budget, tightened)
 }

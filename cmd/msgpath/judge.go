@@ -2,10 +2,11 @@ package main
 
 import (
 	"errors"
-	"os"
+	"fmt"
 	"slices"
 
 	"github.com/msgpath/msgpath"
+	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -25,15 +26,23 @@ func judged(run verdict.Record) (report.Page, error) {
 	if err != nil {
 		return page, err
 	}
+	makeOptional(budgets) // the flags chose what to run
 	compared, limits := diff.Compare(lock, run, diff.Options{}), gate.Judge(budgets, run, nil)
 	page.Before, page.BeforeName, page.Diff = &lock, "msgpath.lock", &compared
-	limits.Results = slices.DeleteFunc(limits.Results, func(r gate.Result) bool {
-		return r.Series == verdict.Series{} // a limit of what was not to be run
-	})
-	if len(limits.Results) > 0 {
+	if limits.ExitCode() == verdict.ExitUnexamined {
+		compared.Notes = append(compared.Notes, "all limits of the built-in budgets were skipped: they are for other paths or settings")
+	} else {
 		page.Gate = &limits
 	}
 	return page, nil
+}
+
+func makeOptional(budgets []gate.Budget) {
+	for _, b := range budgets {
+		for i := range b.Limits {
+			b.Limits[i].Optional = true
+		}
+	}
 }
 
 // readLock returns msgpath.lock, whole or the part about the scenarios and paths of a run.
@@ -57,7 +66,7 @@ func readBudgets(names []string) ([]gate.Budget, error) {
 	for _, name := range names {
 		text, err := msgpath.Budget(name)
 		if err != nil {
-			text, err = os.ReadFile(name)
+			text, err = readText(name)
 		}
 		if err != nil {
 			errs = append(errs, err)
@@ -67,4 +76,16 @@ func readBudgets(names []string) ([]gate.Budget, error) {
 		budgets, errs = append(budgets, budget), append(errs, err)
 	}
 	return budgets, errors.Join(errs...)
+}
+
+// readText reads a file, or standard input for "-", as UTF-8.
+func readText(name string) ([]byte, error) {
+	data, err := textfile.Read(name)
+	if err != nil {
+		return nil, err
+	}
+	if data, err = textfile.Decode(data); err != nil {
+		return nil, fmt.Errorf("%s: %w", textfile.Name(name), err)
+	}
+	return data, nil
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -44,6 +45,22 @@ func Text(s string) string {
 		out.WriteString(Line(s[:i]) + s[i:i+1])
 		s = s[i+1:]
 	}
+}
+
+// JSON returns a JSON document with the control characters escaped that encoding/json leaves
+// in strings, such as bidirectional overrides. The document decodes to the same values.
+func JSON(document string) string {
+	var out strings.Builder
+	for _, c := range document {
+		if c < ' ' || !isControl(c) {
+			out.WriteRune(c)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, c) {
+			fmt.Fprintf(&out, `\u%04x`, unit)
+		}
+	}
+	return out.String()
 }
 
 // Markdown returns s as one line without inline markup: no HTML, links, code, emphasis or

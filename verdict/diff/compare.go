@@ -1,11 +1,11 @@
 package diff
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -19,6 +19,8 @@ type Result struct {
 	Equal    int       `json:"equal"`              // counts that did not change
 	Times    []Time    `json:"times,omitempty"`    // the judged metric of each series
 	Others   []Time    `json:"others,omitempty"`   // metrics that are shown and never judged
+
+	Effects int `json:"effects,omitempty"` // how many of Equal are verdict.Effects
 }
 
 // Problem is a reason to fail other than a changed count.
@@ -32,7 +34,8 @@ type Problem struct {
 // Options change how a comparison ends. By default counts alone decide the exit code.
 type Options struct {
 	// StrictTimes fails the comparison for a series that became slower. It is for sides that
-	// ran by turns: a machine that was busier for one side looks like slower code.
+	// ran by turns: a machine that was busier for one side looks like slower code. A time
+	// that cannot be judged fails too.
 	StrictTimes bool
 
 	// EveryChange fails the comparison for a change for the better too. It is for a lock file:
@@ -40,126 +43,146 @@ type Options struct {
 	EveryChange bool
 }
 
+// comparison is the state of one call of Compare.
+type comparison struct {
+	evidence.Comparison
+	pairs     []*pair
+	goneSites map[string]bool
+	remarks   []Problem      // those with verdict.ExitOK become notes
+	position  map[string]int // in remarks, by exit code and sentence
+}
+
+// report records a problem or a note. Those with the same sentence are joined.
+func (c *comparison) report(exit int, sentence, about string) {
+	key := fmt.Sprint(exit, sentence)
+	i, known := c.position[key]
+	if !known {
+		i, c.remarks = len(c.remarks), append(c.remarks, Problem{Exit: exit, Sentence: sentence})
+		c.position[key] = i
+	}
+	if about != "" {
+		c.remarks[i].about = append(c.remarks[i].about, about)
+	}
+}
+
+func (c *comparison) failed() bool {
+	return slices.ContainsFunc(c.remarks, func(p Problem) bool { return p.Exit != verdict.ExitOK })
+}
+
 // Compare compares two states of the code.
 func Compare(before, after verdict.Record, o Options) Result {
 	before.AlignSites(&after)
 	after.AlignSites(&before)
-	var r Result
-	fail := func(exit int, sentence, about string) {
-		r.Exit = max(r.Exit, exit) // a run that proves nothing (3) outweighs a rise (1)
-		i := slices.IndexFunc(r.Problems, func(p Problem) bool { return p.Sentence == sentence })
-		if i < 0 {
-			i, r.Problems = len(r.Problems), append(r.Problems, Problem{Exit: exit, Sentence: sentence})
-		}
-		r.Problems[i].about = append(r.Problems[i].about, about)
+	c := comparison{Comparison: evidence.Match(before, after), goneSites: make(map[string]bool), position: make(map[string]int)}
+	tolerance := after.Tolerance()
+	for _, p := range c.Pairs {
+		c.pairs = append(c.pairs, newPair(p, tolerance))
 	}
+	c.reportEvidence()
 
-	// 1. A run that is not usable proves nothing, whatever else the records hold.
-	for i, run := range slices.Concat(before.Runs, after.Runs) {
-		side := "before"
-		if i >= len(before.Runs) {
-			side = "after"
-		}
-		if run.Unusable != "" {
-			fail(verdict.ExitUnusable, fmt.Sprintf("a run %s the change proves nothing, %s", side, run.Unusable), fmt.Sprintf("%s run %d", run.Name(), run.Number))
-		}
-	}
-
-	// 2. Whatever ran, took part and was counted before must do so after the change.
-	var pairs []*pair
-	is := after.Series()
-	for _, series := range before.SeriesFor(&after) {
-		if !slices.Contains(is, series) && after.IsTrace() && series.Path != verdict.Messages {
-			r.Notes = append(r.Notes, "the program hardly worked on other buffers after the change: "+series.Name())
-			continue
-		}
-		if !slices.Contains(is, series) {
-			fail(verdict.ExitFailed, "no longer measured", series.Name())
-			continue
-		}
-		p := newPair(series, before.RunsOf(series), after.RunsOf(series))
-		p.traced, p.rounding = after.IsTrace(), max(p.rounding, after.Tolerance())
-		if len(p.before) == 0 || len(p.after) == 0 {
-			continue // reported as unusable
-		}
-		pairs = append(pairs, p)
-		for _, node := range p.gone {
-			fail(verdict.ExitFailed, "node "+node+" no longer takes part", series.Name())
-		}
-		if p.uncounted != "" {
-			fail(verdict.ExitUnusable, p.uncounted, series.Name())
-		}
-		checked := func(run verdict.Run) bool { return run.SharedRead > 0 }
-		if !p.totals && slices.ContainsFunc(p.before, checked) && !slices.ContainsFunc(p.after, checked) {
-			fail(verdict.ExitFailed, "it is no longer checked that consumers leave shared messages unaltered", series.Name())
-		}
-	}
-	if len(pairs) == 0 && r.Exit != verdict.ExitUnusable {
-		r.Exit, r.Problems = verdict.ExitUnexamined, nil // nothing vanished from files that have nothing in common
-		fail(r.Exit, "no scenario and path ran both before and after the change", "")
-	}
-	var gone []string // call sites
-	if len(pairs) > 0 && after.Sites != nil {
-		gone = without(before.Sites, after.Sites)
-	}
-	for _, site := range gone {
-		fail(verdict.ExitFailed, "no longer a declared call site", site)
-	}
-	if added := without(names(is), names(before.Series())); len(pairs) > 0 && len(added) > 0 {
-		r.Notes = append(r.Notes, "measured only after the change: "+list(added))
-	}
-
-	// 3. Facts. Bytes for each message depend on which messages were sent.
-	was, now := before.Settings["workload"], after.Settings["workload"]
-	sameMessages := was != "" && was == now
-	if was != now && slices.ContainsFunc(pairs, func(p *pair) bool { return !p.totals && p.before[0].Messages > 0 }) {
-		r.Notes = append(r.Notes, fmt.Sprintf("bytes are not compared: the workload was %s, and is %s", cmp.Or(was, "unknown"), cmp.Or(now, "unknown")))
-	}
-	var changes []Change
-	changes, r.Equal = compareFacts(&before, &after, pairs, gone, sameMessages)
-	r.Causes = causesOf(changes)
-	if len(r.Causes) > 0 && (o.EveryChange || !r.Causes[0].Better) {
-		r.Exit = max(r.Exit, verdict.ExitFailed)
-	}
+	changes, equal := c.compareFacts()
+	r := Result{Causes: causesOf(changes), Effects: c.compareEffects()}
+	r.Equal = equal + r.Effects
 	var named verdict.Record // paths that a reader meets
-	for _, c := range changes {
-		named.Runs = append(named.Runs, verdict.Run{Series: c.Series})
+	for _, change := range changes {
+		named.Runs = append(named.Runs, verdict.Run{Series: change.Series})
 	}
 	if explained := verdict.ExplainPaths(named); explained != "" {
-		r.Notes = append(r.Notes, explained)
+		c.report(verdict.ExitOK, explained, "")
 	}
 
-	// 4. Samples.
-	r.Times, r.Others = compareTimes(&before, &after, pairs)
-	var slower []string
-	for _, t := range r.Times {
-		if t.Answer == Slower {
-			slower = append(slower, fmt.Sprintf("%s (%s %s)", t.Name(), t.Change(), t.Metric))
-		}
-	}
-	if len(slower) > 0 && o.StrictTimes {
-		fail(verdict.ExitFailed, "slower", list(slower))
-	} else if len(slower) > 0 {
-		r.Notes = append(r.Notes, "slower, which does not fail the comparison: "+list(slower))
-	}
-	if r.Exit == verdict.ExitOK && r.Equal+len(r.Causes) == 0 {
-		switch {
-		case slices.ContainsFunc(pairs, func(p *pair) bool { return p.before[0].Messages > 0 }): // no benchmark of others
-			fail(verdict.ExitUnusable, "neither side counted, build with -tags=msgpathcounters", "")
-		case !slices.ContainsFunc(r.Times, func(t Time) bool { return t.Answer != NotJudged }):
-			fail(verdict.ExitUnexamined, "no count is known, and no time could be judged", "")
-		}
+	r.Times, r.Others = compareTimes(c.Before.Record, c.After.Record, c.pairs)
+	c.reportTimes(r.Times, o)
+	if len(r.Causes) > 0 && (o.EveryChange || !r.Causes[0].Better) {
+		r.Exit = verdict.ExitFailed
+	} else if !c.failed() {
+		c.requireVerdict(r, o)
 	}
 
-	slices.SortStableFunc(r.Problems, func(a, b Problem) int { return b.Exit - a.Exit })
-	for i, p := range r.Problems {
-		r.Problems[i].Sentence = strings.TrimSuffix(p.Sentence+": "+list(p.about), ": ")
+	slices.SortStableFunc(c.remarks, func(a, b Problem) int { return b.Exit - a.Exit })
+	for _, p := range c.remarks {
+		r.Exit = max(r.Exit, p.Exit) // an invalid run (3) outweighs a rise (1)
+		p.Sentence = strings.TrimSuffix(p.Sentence+": "+list(p.about), ": ")
+		if p.Exit == verdict.ExitOK {
+			r.Notes = append(r.Notes, p.Sentence)
+		} else {
+			r.Problems = append(r.Problems, p)
+		}
 	}
 	r.Verdict = verdictOf(r.Exit)
 	if len(r.Problems) == 0 && len(r.Causes) > 0 && r.Causes[0].Better {
 		r.Verdict = "BETTER"
 	}
 	return r
+}
+
+// reportEvidence reports invalid runs, and whatever only one side has.
+func (c *comparison) reportEvidence() {
+	for i, run := range slices.Concat(c.Before.Runs, c.After.Runs) {
+		side := "before"
+		if i >= len(c.Before.Runs) {
+			side = "after"
+		}
+		if run.Unusable != "" {
+			c.report(verdict.ExitUnusable, fmt.Sprintf("a run %s the change proves nothing, %s", side, run.Unusable), fmt.Sprintf("%s run %d", run.Name(), run.Number))
+		}
+	}
+	if len(c.pairs) == 0 && !c.failed() { // nothing vanished from files that have nothing in common
+		c.report(verdict.ExitUnexamined, "no scenario and path ran both before and after the change", "")
+		c.report(verdict.ExitOK, "measured only before the change", list(abridge(names(c.Before.Series()))))
+	} else {
+		for _, gap := range c.Gaps {
+			c.report(gap.Exit, gap.What, gap.Name())
+		}
+	}
+	if len(c.pairs) > 0 && c.After.Sites != nil {
+		for _, site := range without(c.Before.Sites, c.After.Sites) {
+			c.goneSites[site] = true
+			c.report(verdict.ExitFailed, "no longer a declared call site", site)
+		}
+	}
+	for _, name := range names(slices.DeleteFunc(c.After.Series(), c.Before.Has)) {
+		c.report(verdict.ExitOK, "measured only after the change", name)
+	}
+}
+
+// reportTimes reports what became slower, and which metrics have no verdict.
+func (c *comparison) reportTimes(times []Time, o Options) {
+	exit, sentence := verdict.ExitOK, "slower, which does not fail the comparison"
+	if o.StrictTimes {
+		exit, sentence = verdict.ExitFailed, "slower"
+	}
+	for _, t := range times {
+		if t.Answer == Slower {
+			c.report(exit, sentence, fmt.Sprintf("%s (%s %s)", t.Name(), t.Change(), t.Metric))
+		}
+	}
+	for _, metric := range c.unjudged(times) {
+		c.report(verdict.ExitOK, "not judged, but a budget can limit them", metric)
+	}
+}
+
+// requireVerdict fails a comparison that would pass only because nothing was decided.
+func (c *comparison) requireVerdict(r Result, o Options) {
+	judged := make(map[verdict.Series]bool)
+	for _, t := range r.Times {
+		if t.Answer != NotJudged {
+			judged[t.Series] = true
+		}
+	}
+	switch counted := r.Equal+len(r.Causes) > 0; {
+	case !counted && slices.ContainsFunc(c.pairs, func(p *pair) bool { return p.Before[0].Messages > 0 }): // no benchmark of others
+		c.report(verdict.ExitUnusable, "neither side counted, build with -tags=msgpathcounters", "")
+	case !counted && len(judged) == 0:
+		c.report(verdict.ExitUnexamined, "no count is known, and no time could be judged", "")
+	case o.StrictTimes:
+		for _, p := range c.pairs {
+			timed := slices.ContainsFunc(verdict.Primary, func(metric string) bool { return len(c.values(p, metric)[0]) > 0 })
+			if !judged[p.Series] && (timed || len(r.Times) == 0) {
+				c.report(verdict.ExitUnexamined, "--strict-times is set, and the time could not be judged", p.Name())
+			}
+		}
+	}
 }
 
 // verdictOf is one word for an exit code.
@@ -171,54 +194,17 @@ func verdictOf(exit int) string {
 
 // pair is a series that ran on both sides.
 type pair struct {
-	verdict.Series
-	before, after []verdict.Run // usable ones
-	events        []string      // counted in every run
-	uncounted     string        // why events cannot be compared that should be
-	gone          []string      // nodes of every run before the change that a run after it lacks
-	totals        bool          // only one side has counts by node and site, so that totals are compared
-	rounding      float64       // difference of counts that rounding explains
-	traced        bool
+	evidence.Pair
+	rounding float64 // difference of counts that rounding explains
+	traced   bool
 }
 
-func newPair(series verdict.Series, before, after []verdict.Run) *pair {
-	p := &pair{Series: series, before: before, after: after}
-	if len(before) == 0 || len(after) == 0 {
-		return p
-	}
-	// CSV and benchmark lines have sums, rounded to three decimals.
-	summed := func(r verdict.Run) bool {
-		return slices.ContainsFunc(r.Nodes, func(n verdict.Node) bool { return n.Name == "-" || n.Name == n.Role })
-	}
-	p.totals = summed(before[0]) != summed(after[0])
-	if summed(before[0]) || summed(after[0]) {
-		p.rounding = 0.0009
-	}
-
-	was, is := inAll(before, events), inAll(after, events)
-	lost := without(was, is)
-	p.events = without(was, lost)
-	switch {
-	case len(was) == 0 && len(is) > 0:
-		p.uncounted = "nothing was counted before the change, build with -tags=msgpathcounters"
-	case len(was) > 0 && len(is) == 0:
-		p.uncounted = "nothing was counted after the change, build with -tags=msgpathcounters"
-	case len(lost) > 0 && (!p.totals || len(p.events) == 0): // totals may be of fewer events
-		p.uncounted = fmt.Sprintf("not counted after the change (%s)", list(lost))
-	}
-	if !p.totals {
-		p.gone = without(inAll(before, nodes), inAll(after, nodes))
+func newPair(matched evidence.Pair, tolerance float64) *pair {
+	p := &pair{Pair: matched, rounding: tolerance, traced: matched.After[0].Traced}
+	if p.Totals || evidence.DetailOf(p.After[0]) != evidence.ByNode {
+		p.rounding = max(tolerance, 0.0009) // CSV and benchmark lines have three decimals
 	}
 	return p
-}
-
-func events(r verdict.Run) []string { return r.Counted }
-
-func nodes(r verdict.Run) (names []string) {
-	for _, n := range r.Nodes {
-		names = append(names, n.Name)
-	}
-	return names
 }
 
 func names(all []verdict.Series) (names []string) {
@@ -228,18 +214,33 @@ func names(all []verdict.Series) (names []string) {
 	return names
 }
 
-// inAll returns the names that every run has.
-func inAll(runs []verdict.Run, names func(verdict.Run) []string) []string {
-	all := names(runs[0])
-	for _, run := range runs[1:] {
-		all = without(all, without(all, names(run)))
+// without returns the words that are not among others.
+func without(words, others []string) []string {
+	excluded := make(map[string]bool, len(others))
+	for _, word := range others {
+		excluded[word] = true
+	}
+	return slices.DeleteFunc(slices.Clone(words), func(word string) bool { return excluded[word] })
+}
+
+// unique returns the first occurrence of each word.
+func unique(words []string) (all []string) {
+	seen := make(map[string]bool)
+	for _, word := range words {
+		if !seen[word] {
+			seen[word], all = true, append(all, word)
+		}
 	}
 	return all
 }
 
-// without returns the words that are not among others.
-func without(words, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(words), func(word string) bool { return slices.Contains(others, word) })
+// abridge replaces the end of a long list with its length.
+func abridge(words []string) []string {
+	const shown = 20
+	if len(words) <= shown+1 {
+		return words
+	}
+	return append(words[:shown:shown], fmt.Sprintf("%d more", len(words)-shown))
 }
 
 // list joins words as a sentence does: "a, b and c".

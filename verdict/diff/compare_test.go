@@ -264,7 +264,7 @@ func TestNeitherSideCounted(t *testing.T) {
 func TestLock(t *testing.T) {
 	whole := file(t, "../testdata/light.lock")
 	lock := whole.Only(func(s verdict.Series, _ int) bool { return !strings.HasSuffix(s.Path, "+light") })
-	if r := Compare(whole, bench(t), Options{}); r.Exit != verdict.ExitOK || r.Equal != len(lock.Facts) || len(r.Notes) > 0 {
+	if r := Compare(whole, bench(t), Options{}); r.Exit != verdict.ExitOK || r.Equal != len(lock.Facts) || len(r.Notes) != 1 {
 		t.Errorf("%q: light peers are asked of a run without them", r.lines())
 	}
 	if r := Compare(lock, bench(t), Options{}); r.Exit != verdict.ExitOK || r.Equal != len(lock.Facts) || len(r.Times) > 0 || len(r.Notes) > 0 {

@@ -5,8 +5,8 @@
 // [WriteJSON] print and that verdict/report shows. Counts are exact and decide the exit code:
 //
 //   - 0: nothing is worse
-//   - 1: a count rose, or a scenario, path, node or declared call site vanished
-//   - 3: a run proves nothing, or one side did not count
+//   - 1: a count or its bytes rose, or a scenario, path, run, node, metric or declared call site vanished
+//   - 3: a run is invalid, all its counts fell to 0, or one side did not count
 //   - 4: nothing was compared
 //
 // Times only inform, unless [Options] say otherwise. One metric of each series is judged by

@@ -2,10 +2,8 @@ package diff
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -51,47 +49,26 @@ func (c Change) like(other Change) bool {
 
 // compareFacts compares the facts of series that ran on both sides. It returns those that
 // changed, in the order of their places, and the number of all others.
-func compareFacts(before, after *verdict.Record, pairs []*pair, goneSites []string, sameMessages bool) (changes []Change, equal int) {
-	for _, p := range pairs {
-		type amounts struct{ count, bytes sides }
-		amountsAt := make(map[verdict.Place]amounts)
-		for side, facts := range [][]verdict.Fact{before.Facts, after.Facts} {
-			runs := [][]verdict.Run{p.before, p.after}[side]
-			for _, f := range facts {
-				i := slices.IndexFunc(runs, func(r verdict.Run) bool { return r.Series == f.Series && r.Number == f.Run })
-				if i < 0 || !slices.Contains(p.events, f.Event) {
-					continue
-				}
-				if p.totals {
-					f.Node, f.Site = "-", "-"
-				}
-				at, known := amountsAt[f.Place]
-				if !known { // a run without the fact has it 0 times
-					zeros := func() sides { return sides{make([]float64, len(p.before)), make([]float64, len(p.after))} }
-					at = amounts{zeros(), zeros()}
-					amountsAt[f.Place] = at
-				}
-				at.count[side][i] += f.Count
-				at.bytes[side][i] += f.Bytes
-			}
-		}
+func (c *comparison) compareFacts() (changes []Change, equal int) {
+	for _, p := range c.pairs {
 		var changed []Change
-		for place, at := range amountsAt {
-			c := Change{Place: place, Of: len(p.after)}
-			c.Before, c.After, c.Runs = at.count.compare(p.rounding)
-			if sameMessages && !p.totals {
+		exactBytes := c.exactBytes(p)
+		for place, at := range c.amountsOf(p) {
+			change := Change{Place: place, Of: len(p.After)}
+			change.Before, change.After, change.Runs = at.count.compare(p.rounding)
+			if exactBytes {
 				var runs int
-				c.BytesBefore, c.BytesAfter, runs = at.bytes.compare(p.rounding)
-				c.Runs = cmp.Or(c.Runs, runs)
+				change.BytesBefore, change.BytesAfter, runs = at.bytes.compare(p.rounding)
+				change.Runs = cmp.Or(change.Runs, runs)
 			}
-			delta, _ := c.delta()
-			gone := slices.Contains(p.gone, place.Node) || slices.Contains(goneSites, place.Site)
+			delta, _ := change.delta()
+			gone := slices.Contains(p.GoneNodes, place.Node) || c.goneSites[place.Site]
 			switch {
 			case delta == 0:
 				equal++
 			case delta > 0 || !gone: // what is gone has not improved: its work may go on uncounted
-				c.lines = changedLines(before.LinesAt(place), after.LinesAt(place), delta)
-				changed = append(changed, c)
+				change.lines = changedLines(c.Before.LinesAt(place), c.After.LinesAt(place), delta)
+				changed = append(changed, change)
 			}
 		}
 		if p.traced {
@@ -99,10 +76,44 @@ func compareFacts(before, after *verdict.Record, pairs []*pair, goneSites []stri
 			equal += max(0, len(changed)-len(settled))
 			changed = settled
 		}
+		if !exactBytes {
+			changed = append(changed, c.compareByteTotals(p, changed)...)
+		}
 		changes = append(changes, changed...)
 	}
 	slices.SortFunc(changes, func(a, b Change) int { return verdict.ComparePlaces(a.Place, b.Place) })
 	return changes, equal
+}
+
+type amounts struct{ count, bytes sides }
+
+// amountsOf returns the facts of a pair by place. A run without a fact has it 0 times.
+func (c *comparison) amountsOf(p *pair) map[verdict.Place]amounts {
+	all := make(map[verdict.Place]amounts)
+	zeros := func() sides { return sides{make([]float64, len(p.Before)), make([]float64, len(p.After))} }
+	for side, record := range []*verdict.Index{c.Before, c.After} {
+		position := make(map[int]int) // by number of the run
+		for i, run := range record.RunsOf(p.Series) {
+			position[run.Number] = i
+		}
+		for _, f := range record.Of(p.Series).Facts {
+			i, valid := position[f.Run]
+			if !valid || !slices.Contains(p.Events, f.Event) {
+				continue
+			}
+			if p.Totals {
+				f.Node, f.Site = "-", "-"
+			}
+			at, known := all[f.Place]
+			if !known {
+				at = amounts{zeros(), zeros()}
+				all[f.Place] = at
+			}
+			at.count[side][i] += f.Count
+			at.bytes[side][i] += f.Bytes
+		}
+	}
+	return all
 }
 
 // withoutMoves joins what rose and fell of the same event. The call sites of a trace are
@@ -132,9 +143,10 @@ func withoutMoves(changes []Change, rounding float64) (settled []Change) {
 			about = falls
 		}
 		for _, c := range about {
-			sum.lines = append(sum.lines, without(c.lines, sum.lines)...)
+			sum.lines = append(sum.lines, c.lines...)
 		}
 		slices.Sort(sum.lines)
+		sum.lines = slices.Compact(sum.lines)
 		if math.Abs(sum.After-sum.Before) > rounding {
 			settled = append(settled, sum)
 		}
@@ -144,6 +156,8 @@ func withoutMoves(changes []Change, rounding float64) (settled []Change) {
 
 // sides are values of each run before and after the change.
 type sides [2][]float64
+
+func (s sides) known() bool { return len(s[0]) > 0 && len(s[1]) > 0 }
 
 // compare returns the value that changed most, and the number of runs that show it. The
 // two values are equal if nothing changed. A value that varied before the change already
@@ -182,122 +196,4 @@ func changedLines(before, after []string, delta float64) []string {
 		return added
 	}
 	return after
-}
-
-// causesOf joins changes into causes, those for the worse first. One cause is the same
-// change at one source line, or at one call site where no line is known, wherever it shows.
-// Messages that only became larger are one cause at all sites.
-func causesOf(changes []Change) (causes []Cause) {
-	for _, c := range changes {
-		delta, ofBytes := c.delta()
-		shared := func(old Cause) []string { return without(c.lines, without(c.lines, old.Lines)) }
-		i := slices.IndexFunc(causes, func(old Cause) bool {
-			return old.Places[0].like(c) && (ofBytes || old.Sites[0] == c.Site && (len(shared(old)) > 0 || len(c.lines)+len(old.Lines) == 0))
-		})
-		if i < 0 {
-			causes = append(causes, Cause{Better: delta < 0, Sites: []string{c.Site}, Lines: c.lines, Places: []Change{c}})
-			continue
-		}
-		old := &causes[i]
-		old.Places = append(old.Places, c)
-		if ofBytes {
-			old.Lines = slices.Concat(old.Lines, without(c.lines, old.Lines))
-		} else {
-			old.Lines = shared(*old)
-		}
-		if !slices.Contains(old.Sites, c.Site) {
-			old.Sites = append(old.Sites, c.Site)
-		}
-	}
-	for i := range causes {
-		causes[i].Sentence = causes[i].sentence()
-	}
-	slices.SortStableFunc(causes, func(a, b Cause) int {
-		if a.Better != b.Better {
-			return map[bool]int{false: -1, true: 1}[a.Better]
-		}
-		return len(b.Places) - len(a.Places)
-	})
-	return causes
-}
-
-// sentence says what changed, as "archive/archive.go:164 hashes every message once more,
-// on envelope and zerocopy (macro B, micro node)".
-func (c Cause) sentence() string {
-	delta, ofBytes := c.Places[0].delta()
-	subject, lines := list(c.Sites), list(c.Lines)
-	if n := len(c.Lines); n > 3 {
-		lines = fmt.Sprintf("%s and %d more lines", strings.Join(c.Lines[:3], ", "), n-3)
-	}
-	switch {
-	case subject == "-" && lines != "":
-		subject = "the code at " + lines
-	case subject == "-":
-		subject = "the code"
-	case len(c.Lines) == 1 || ofBytes && lines != "":
-		subject = lines
-	case lines != "":
-		subject += " (" + lines + ")"
-	}
-	size := verdict.FormatValue("hashes/msg", math.Abs(delta))
-	change := size + " more times"
-	if size == "1" {
-		change = "once more"
-	} else if strings.Contains(size, ".") {
-		change += " on average"
-	}
-	if c.Better {
-		change = strings.NewReplacer("once more", "once less", "more", "fewer").Replace(change)
-	}
-
-	var text string
-	if ofBytes {
-		text = fmt.Sprintf("%s %s of every message is processed at %s, %s",
-			verdict.FormatValue("hashed bytes/msg", math.Abs(delta)), map[bool]string{true: "less", false: "more"}[c.Better], subject, where(c.Places))
-	} else {
-		// Events that changed at the same places share a clause.
-		var at []string
-		does := make(map[string][]string)
-		for _, event := range verdict.Events {
-			places := slices.DeleteFunc(slices.Clone(c.Places), func(p Change) bool { return p.Event != event })
-			if w := where(places); w != "" {
-				if does[w] == nil {
-					at = append(at, w)
-				}
-				does[w] = append(does[w], verdict.Verbs[event][0])
-			}
-		}
-		text = fmt.Sprintf("%s %s every message %s, %s", subject, list(does[at[0]]), change, at[0])
-		for _, w := range at[1:] {
-			text += fmt.Sprintf(", and %s it, %s", list(does[w]), w)
-		}
-	}
-	if p := c.Places[0]; p.Runs < p.Of {
-		text += fmt.Sprintf(", in %d of %d runs", p.Runs, p.Of)
-	}
-	return text
-}
-
-// where names places by path: "on envelope and zerocopy (macro B, micro node)".
-func where(places []Change) string {
-	var paths, groups []string
-	at := make(map[string][]string) // scenarios and nodes of each path
-	for _, p := range places {
-		if !slices.Contains(paths, p.Path) {
-			paths = append(paths, p.Path)
-		}
-		if node := strings.TrimSuffix(p.Scenario+" "+p.Node, " -"); !slices.Contains(at[p.Path], node) {
-			at[p.Path] = append(at[p.Path], node)
-		}
-	}
-	for i, path := range paths {
-		alike := slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return !slices.Equal(at[p], at[path]) })
-		switch {
-		case path == "":
-			groups = append(groups, "in "+list(at[path]))
-		case !slices.Contains(paths[:i], alike[0]):
-			groups = append(groups, fmt.Sprintf("on %s (%s)", list(alike), strings.Join(at[path], ", ")))
-		}
-	}
-	return strings.Join(groups, " and ")
 }

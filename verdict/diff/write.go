@@ -73,7 +73,7 @@ func WriteJSON(w io.Writer, r Result) error {
 	if err != nil {
 		return fmt.Errorf("diff: write result: %w", err)
 	}
-	return write(w, string(document)+"\n")
+	return write(w, escape.JSON(string(document))+"\n")
 }
 
 func write(w io.Writer, document string) error {
@@ -97,6 +97,9 @@ func (r Result) lines() (all [][2]string) {
 	same := "nothing was counted, and times do not fail the comparison"
 	if r.Equal > 0 {
 		same = fmt.Sprintf("all counts of decodes, hashes, encodes and copies (%d)", r.Equal)
+	}
+	if r.Equal > 0 && r.Equal == r.Effects {
+		same = fmt.Sprintf("all counts of effects per message (%d)", r.Equal)
 	}
 	if len(r.Causes) > 0 {
 		same = strings.Replace(same, "all", "all other", 1)
@@ -130,14 +133,16 @@ func (r Result) tables(markdown bool) []string {
 			shown[0] = append(shown[0], metric)
 		}
 	}
+	othersOf := make(map[verdict.Series][]Time)
+	for _, t := range r.Others {
+		othersOf[t.Series] = append(othersOf[t.Series], t)
+	}
 	for _, t := range r.Times {
 		name := t.Name()
 		row := make([]string, len(shown[0]))
 		row[0] = name
-		for _, other := range r.Others {
-			if other.Series == t.Series {
-				row[slices.Index(shown[0], other.Metric)] = verdict.FormatValue(other.Metric, other.After) + " (" + other.Change() + ")"
-			}
+		for _, other := range othersOf[t.Series] {
+			row[slices.Index(shown[0], other.Metric)] = verdict.FormatValue(other.Metric, other.After) + " (" + other.Change() + ")"
 		}
 		shown = append(shown, row)
 		if t.Metric != metric {

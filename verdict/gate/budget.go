@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -37,6 +38,7 @@ type Limit struct {
 	Change   *Number // the most by which the figure may be worse than in the base
 	Warn     bool    // a figure outside is a warning and no failure
 	Reason   string
+	Optional bool // the limit is skipped, and does not fail, where it matches nothing
 }
 
 // Names are the names that a limit is for, one or a list. In each of them * stands for
@@ -68,7 +70,7 @@ func Parse(file string, text []byte) (Budget, error) {
 	}
 	var errs []error
 	for _, e := range wrong {
-		errs = append(errs, fmt.Errorf("%s:%d: %s", file, max(e.Mark.Line, 1), inWords(e)))
+		errs = append(errs, fmt.Errorf("%s:%d: %s", file, max(e.Mark.Line, 1), escape.Line(inWords(e))))
 	}
 	return b, errors.Join(errs...)
 }
@@ -189,37 +191,4 @@ func (q *Number) UnmarshalYAML(n *yaml.Node) error {
 	}
 	*q = Number{Value: value * unit.scale, Percent: m[2] == "%", Text: n.Value, unit: m[2], line: n.Line, column: n.Column}
 	return nil
-}
-
-// match reports whether a pattern matches the name, or there is no pattern.
-func (names Names) match(name string) bool {
-	return len(names) == 0 || slices.ContainsFunc(names, func(pattern string) bool {
-		return regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$").MatchString(name)
-	})
-}
-
-// among returns the names, and in place of a name with * every name of all that the pattern
-// matches, if there is one. It returns "" for absent names.
-func (names Names) among(all []string) (found []string) {
-	for _, name := range names {
-		before := len(found)
-		for _, other := range all {
-			if strings.Contains(name, "*") && (Names{name}).match(other) {
-				found = append(found, other)
-			}
-		}
-		if len(found) == before {
-			found = append(found, name)
-		}
-	}
-	if len(names) == 0 {
-		return []string{""}
-	}
-	slices.Sort(found)
-	return slices.Compact(found)
-}
-
-// series names the scenarios and paths of a limit, "" for all.
-func (l *Limit) series() string {
-	return strings.TrimSpace(strings.Join(l.Scenario, ", ") + " " + strings.Join(l.Path, ", "))
 }

@@ -14,6 +14,7 @@
 //	    max: 1                   # or min, or both, or equal
 //	    change: 2%               # how much worse than in the base, also as a number
 //	    warn: true               # say so and do not fail
+//	    optional: true           # skip the limit where it matches nothing
 //	    reason: the validator decodes, and everything after it shares the result
 //
 // All of scenario to metric can be lists, and all but metric can have * for any characters.
@@ -29,8 +30,8 @@
 // Numbers take B, kB, MB, GB (powers of 1000), ns, µs, ms and s.
 //
 // A count must hold in every single run, because it is exact; memory and times in the
-// median. A figure that was not counted or measured never passes. A limit of scenarios or
-// paths that are not in the run is not examined.
+// median. A figure that was not counted or measured never passes. A limit that matches
+// nothing in the run, or is for other settings, fails unless it is optional.
 //
 // Everything is a function of its arguments. There is nothing to run and nothing to close.
 package gate

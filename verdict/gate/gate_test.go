@@ -55,7 +55,7 @@ func relayed() verdict.Record {
 }
 
 func TestParseReportsEverythingAtOnce(t *testing.T) {
-	const all = "name, scenario, path, node, site, metric, min, max, equal, change, warn, reason"
+	const all = "name, scenario, path, node, site, metric, min, max, equal, change, warn, reason, optional"
 	for name, test := range map[string]struct {
 		text string
 		want []string
@@ -150,10 +150,10 @@ func TestJudge(t *testing.T) {
 		"counts of any setting":   {limit: "metric: decodes/msg, max: 2", change: func(r *verdict.Record) { r.Settings["messages"] = "10" }, status: Holds},
 
 		"other path":        {limit: "metric: decodes/msg, path: raw, max: 0", status: Unexamined, code: 4, cause: "the run has no raw"},
-		"not counted":       {limit: "metric: copies/msg, max: 9", status: NotKnown, code: 3, cause: "macro zerocopy: copies/msg is missing in 2 of 2 runs"},
-		"misspelt metric":   {limit: "metric: decode/msg, max: 9", status: NotKnown, code: 3, cause: "macro zerocopy: decode/msg is missing in 2 of 2 runs"},
-		"misspelt node":     {limit: "metric: decodes/msg, node: reciever, max: 9", status: NotKnown, code: 3, cause: "macro zerocopy, reciever: decodes/msg is missing in 2 of 2 runs"},
-		"misspelt site":     {limit: "metric: decodes/msg, site: relay.validatr, max: 9", status: NotKnown, code: 3, cause: "the code has no site relay.validatr"},
+		"not counted":       {limit: "metric: copies/msg, max: 9", status: NotKnown, code: 3, cause: "macro zerocopy: copies/msg was not measured"},
+		"misspelt metric":   {limit: "metric: decode/msg, max: 9", status: NotKnown, code: 3, cause: "macro zerocopy: decode/msg was not measured"},
+		"misspelt node":     {limit: "metric: decodes/msg, node: reciever, max: 9", status: NotKnown, code: 3, cause: "macro zerocopy has no node reciever"},
+		"misspelt site":     {limit: "metric: decodes/msg, site: relay.validatr, max: 9", status: NotKnown, code: 3, cause: "the run has no site relay.validatr"},
 		"only totals":       {limit: "metric: decodes/msg, site: relay.handler, max: 9", change: func(r *verdict.Record) { r.Facts[2].Site = "-" }, status: NotKnown, code: 3, cause: "macro zerocopy, relay.handler: decodes/msg is missing in 1 of 2 runs"},
 		"one run uncounted": {limit: "metric: decodes/msg, max: 9", change: func(r *verdict.Record) { r.Runs[1].Counted = nil }, status: NotKnown, code: 3, cause: "macro zerocopy: decodes/msg is missing in 1 of 2 runs"},
 		"untagged build":    {limit: "metric: [decodes/msg, hashes/msg], site: '*', max: 9", change: func(r *verdict.Record) { r.Runs[0].Counted, r.Runs[1].Counted, r.Facts = nil, nil, nil }, status: NotKnown, code: 3, cause: "nothing was counted: build with -tags=msgpathcounters"},
@@ -287,6 +287,9 @@ func TestOwnBudget(t *testing.T) {
 				}
 				run.Samples = append(run.Samples, verdict.Sample{Series: s, Run: n, Metric: verdict.Allocated, Value: rapid.Float64Range(0, 1e9).Draw(t, "allocated")})
 			}
+		}
+		if len(run.Facts) == 0 {
+			t.Skip("a record whose counts are all 0 is invalid")
 		}
 		text, err := Init(run)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -30,12 +31,16 @@ const firstLines = `# A budget for "msgpath gate --budget THIS-FILE RUN", writte
 var allocations = []string{verdict.Allocated, verdict.Allocations, "allocated bytes/op", "allocations/op"}
 
 // Init writes a first budget: what the run counted and allocated is the most that is
-// allowed. It is an error if the run has neither.
+// allowed. It is an error if the run has neither, or is invalid. For a delivery benchmark it
+// limits effects and throughput.
 func Init(run verdict.Record) ([]byte, error) {
+	if err := evidence.Require(run); err != nil {
+		return nil, err
+	}
 	var b strings.Builder
 	b.WriteString(firstLines)
-	if len(run.Settings) > 0 {
-		b.WriteString("\nsettings: # allocations are judged only in runs with these\n")
+	if slices.ContainsFunc(verdict.Conditions, func(name string) bool { _, set := run.Settings[name]; return set }) {
+		b.WriteString("\nsettings: # limits other than counts need a run with these\n")
 	}
 	for _, name := range verdict.Conditions {
 		if value, set := run.Settings[name]; set {
@@ -44,29 +49,45 @@ func Init(run verdict.Record) ([]byte, error) {
 	}
 	b.WriteString("\nlimits:\n")
 	head := b.Len()
+	x, hasPaths := run.Index(), make(map[string]bool)
+	for _, r := range run.Runs {
+		hasPaths[r.Scenario] = hasPaths[r.Scenario] || r.Path != ""
+	}
+	metrics := slices.Concat(verdict.ExactMetrics()[:len(verdict.Events)], allocations)
+	if slices.ContainsFunc(run.Samples, func(s verdict.Sample) bool { return s.Metric == verdict.Effects }) {
+		metrics = append(metrics, verdict.Effects, verdict.Rate)
+	}
 	for _, series := range run.Series() {
-		hasPaths := slices.ContainsFunc(run.Series(), func(s verdict.Series) bool { return s.Scenario == series.Scenario && s.Path != "" })
-		for _, metric := range slices.Concat(verdict.ExactMetrics(), allocations) {
-			values := run.Values(series, metric, verdict.Where{})
-			exact := verdict.IsExact(metric)
-			if len(values) == 0 || len(values) < len(run.RunsOf(series)) || exact && strings.Contains(metric, "bytes") {
+		for _, metric := range metrics {
+			values := x.Values(series, metric, verdict.Where{})
+			if len(values) == 0 || len(values) < len(x.RunsOf(series)) {
 				continue
 			}
-			most := run.RoundCount(slices.Max(values))
-			if !exact {
-				most = math.Ceil(1.1 * most)
-			}
 			fmt.Fprintf(&b, "  - scenario: %s\n", scalar(series.Scenario))
-			if hasPaths {
+			if hasPaths[series.Scenario] {
 				fmt.Fprintf(&b, "    path: %s\n", scalar(series.Path))
 			}
-			fmt.Fprintf(&b, "    metric: %s\n    max: %s\n", metric, strconv.FormatFloat(most, 'f', -1, 64))
+			fmt.Fprintf(&b, "    metric: %s\n    %s\n", metric, firstBound(x.Of(series), metric, values))
 		}
 	}
 	if b.Len() == head {
 		return nil, errors.New("the run has no counts and no allocations to limit: measure with counterstest.PerOp or go test -benchmem")
 	}
 	return []byte(b.String()), nil
+}
+
+// firstBound returns the line of a limit that bounds the values of a metric.
+func firstBound(run *verdict.Record, metric string, values []float64) string {
+	text := func(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+	switch {
+	case metric == verdict.Effects:
+		return "equal: 1"
+	case metric == verdict.Rate:
+		return "min: " + text(math.Floor(50*slices.Min(values))/100) + " # half the slowest run; depends on the machine"
+	case verdict.IsExact(metric):
+		return "max: " + text(run.RoundCount(slices.Max(values)))
+	}
+	return "max: " + text(math.Ceil(1.1*slices.Max(values)))
 }
 
 // scalar returns a text as YAML, in quotes where it needs them.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -19,7 +20,8 @@ const (
 	Failed     Status = "failed"
 	NotKnown   Status = "n/a"          // the figure is needed and was not counted or measured
 	Warning    Status = "warning"      // outside a limit that only warns
-	Unexamined Status = "not examined" // the run is about something else
+	Unexamined Status = "not examined" // the limit matches nothing, or is for other settings; fails the gate
+	Skipped    Status = "skipped"      // not examined, which the budget allows
 	Holds      Status = "holds"
 )
 
@@ -27,6 +29,7 @@ const (
 type Report struct {
 	Unusable []string `json:"unusable"` // why runs prove nothing
 	Results  []Result `json:"results"`  // in the order of the budgets
+	Notes    []string `json:"notes,omitempty"`
 }
 
 // Result is what came of one limit for one figure.
@@ -48,35 +51,72 @@ type Result struct {
 	Outside int      `json:"outside,omitempty"` // runs that do not hold a limit of counts
 	At      []string `json:"at,omitempty"`      // sites and source lines behind a count that failed
 	Cause   string   `json:"cause,omitempty"`   // why there is no value, or none that can be judged
+	Nearest string   `json:"nearest,omitempty"` // names in the run that resemble one that matches nothing
+	Sources []string `json:"sources,omitempty"` // the source lines in At
 }
 
 // Judge compares a run with budgets. Limits of a change need the base that the run is
 // compared with. Counts must hold in every single run, other figures in the median.
 func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
-	report := Report{Unusable: append([]string{}, unusable("", run)...), Results: []Result{}}
+	s := newSubject(run, base)
+	report := Report{Unusable: append([]string{}, unusable("", *s.run.Record)...), Results: []Result{}, Notes: s.notes}
 	if base != nil {
-		report.Unusable = append(report.Unusable, unusable("base: ", *base)...)
+		report.Unusable = append(report.Unusable, unusable("base: ", *s.base.Record)...)
 	}
 	for _, b := range budgets {
 		for _, l := range b.Limits {
-			for _, r := range b.figures(l, run) {
-				r.judge(b, l, run, base)
-				report.Results = append(report.Results, r)
-			}
-			if l.Change == nil || base == nil {
-				continue
-			}
-			for _, series := range base.SeriesFor(&run) { // what is gone has not improved
-				if l.Scenario.match(series.Scenario) && l.Path.match(series.Path) && !slices.Contains(run.Series(), series) {
-					report.Results = append(report.Results, Result{
-						Status: Failed, File: b.File, Line: l.Line, Limit: l.Name, Reason: l.Reason, Series: series,
-						Cause: "the base has " + series.Name() + ", and the run has not",
-					})
-				}
-			}
+			report.Results = append(report.Results, s.results(b, l)...)
 		}
 	}
 	return report
+}
+
+// results judges one limit. There is at least one result.
+func (s *subject) results(b Budget, l Limit) []Result {
+	all := s.figures(b, l)
+	for i := range all {
+		all[i].judge(b, l, s)
+	}
+	lostCounters := s.lostCounters(l)
+	compared := slices.ContainsFunc(all, func(r Result) bool { return r.Base != nil })
+	for i, r := range all {
+		// A new benchmark cannot have changed. One that was renamed is missing under its old name.
+		added := compared && s.run.Has(r.Series) && !s.base.Has(r.Series)
+		switch {
+		case r.Status == Unexamined && (l.Optional || added):
+			all[i].Status = Skipped
+		case r.Status == Holds && lostCounters:
+			all[i].Status, all[i].Cause = NotKnown, r.Name()+": "+evidence.LostCounters
+		}
+	}
+	incomplete, _ := s.incomplete.find(l)
+	for _, series := range incomplete { // what is gone has not improved
+		r := b.result(l)
+		r.Status, r.Series, r.Cause = Failed, series, s.lost[series]
+		if l.Optional {
+			r.Status = Skipped
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// lostCounters reports whether a limit expects events, and nothing that it selects counted any.
+func (s *subject) lostCounters(l Limit) bool {
+	if l.Max == nil || l.Max.Value <= 0 || !slices.ContainsFunc(l.Metric, verdict.IsExact) {
+		return false
+	}
+	selected, _ := s.series.find(l)
+	for _, series := range selected {
+		if s.counting[series] {
+			return false
+		}
+	}
+	return true
+}
+
+func (b Budget) result(l Limit) Result {
+	return Result{File: b.File, Line: l.Line, Limit: l.Name, Reason: l.Reason}
 }
 
 // unusable says which runs prove nothing, and why.
@@ -89,58 +129,22 @@ func unusable(of string, record verdict.Record) (why []string) {
 	return why
 }
 
-// figures returns every figure that a limit bounds, not judged yet. Where the run has none
-// of the limit's scenarios and paths, one result says so.
-func (b *Budget) figures(l Limit, run verdict.Record) (all []Result) {
-	blank := Result{File: b.File, Line: l.Line, Limit: l.Name, Reason: l.Reason}
-	for _, series := range run.Series() {
-		if !l.Scenario.match(series.Scenario) || !l.Path.match(series.Path) {
-			continue
-		}
-		var nodes []string
-		for _, r := range run.RunsOf(series) {
-			for _, n := range r.Nodes {
-				nodes = append(nodes, n.Name)
-			}
-		}
-		sites := slices.Clone(run.Sites)
-		for _, f := range run.Facts {
-			if f.Series == series {
-				sites = append(sites, f.Site)
-			}
-		}
-		for _, metric := range l.Metric {
-			for _, node := range l.Node.among(nodes) {
-				for _, site := range l.Site.among(sites) {
-					r := blank
-					r.Series, r.Node, r.Site, r.Metric = series, node, site, metric
-					if site != "" && len(run.Sites) > 0 && !slices.Contains(sites, site) {
-						r.Status, r.Cause = NotKnown, "the code has no site "+site
-					}
-					all = append(all, r)
-				}
-			}
-		}
-	}
-	if len(all) == 0 {
-		blank.Status, blank.Cause = Unexamined, "the run has no "+cmp.Or(l.series(), "runs")
-		all = []Result{blank}
-	}
-	return all
-}
-
 // judge compares a figure with its limit.
-func (r *Result) judge(b Budget, l Limit, run verdict.Record, base *verdict.Record) {
+func (r *Result) judge(b Budget, l Limit, s *subject) {
+	run, base := s.run, s.base
 	if r.Cause != "" {
 		return
 	}
-	if !verdict.IsExact(r.Metric) || strings.Contains(r.Metric, "bytes") {
+	if !isExact(r.Metric) || strings.Contains(r.Metric, "bytes") {
 		for _, name := range slices.Sorted(maps.Keys(b.Settings)) {
 			if want, got := b.Settings[name], run.Settings[name]; got != want {
 				r.Status, r.Cause = Unexamined, fmt.Sprintf("%s is for runs with %s = %s, and this one has %s", b.File, name, cmp.Or(want, "not set"), cmp.Or(got, "none"))
 				return
 			}
 		}
+	}
+	if s.checkNames(r, l); r.Cause != "" {
+		return
 	}
 	values, cause := r.values(run)
 	if cause != "" {
@@ -184,7 +188,7 @@ func (r *Result) judge(b Budget, l Limit, run verdict.Record, base *verdict.Reco
 	r.Runs = len(values)
 	tolerance := 0.0
 	if verdict.IsExact(r.Metric) && !strings.Contains(r.Metric, "bytes") {
-		tolerance = run.Tolerance()
+		tolerance = s.tolerance
 	}
 	farthest := math.Inf(-1)
 	for _, v := range values {
@@ -208,15 +212,18 @@ func (r *Result) judge(b Budget, l Limit, run verdict.Record, base *verdict.Reco
 	default:
 		r.Status = Failed
 	}
-	r.At = r.behind(run, base)
+	r.At, r.Sources = r.behind(run, base)
 }
+
+// isExact reports whether a limit on a metric must hold in every run.
+func isExact(metric string) bool { return verdict.IsExact(metric) || metric == verdict.Effects }
 
 // rounding is how much sums of the same fractions may differ, relative to them.
 const rounding = 1e-9
 
 // values returns the figure of each run where it is a count, else the median alone, or
 // why it is n/a.
-func (r *Result) values(record verdict.Record) (values []float64, cause string) {
+func (r *Result) values(record *verdict.Index) (values []float64, cause string) {
 	runs := record.RunsOf(r.Series)
 	values = record.Values(r.Series, r.Metric, verdict.Where{Node: r.Node, Site: r.Site})
 	switch {
@@ -226,7 +233,7 @@ func (r *Result) values(record verdict.Record) (values []float64, cause string) 
 		return nil, "nothing was counted: build with -tags=msgpathcounters"
 	case len(values) < len(runs):
 		return nil, fmt.Sprintf("%s is missing in %d of %d runs", r.Figure(), len(runs)-len(values), len(runs))
-	case verdict.IsExact(r.Metric):
+	case isExact(r.Metric):
 		return values, ""
 	}
 	return []float64{verdict.Median(values)}, ""
@@ -234,23 +241,23 @@ func (r *Result) values(record verdict.Record) (values []float64, cause string) 
 
 // before sets Base: of a count the worst run, so that a record always holds against
 // itself, else the median. It returns a cause where there is nothing to compare with.
-func (r *Result) before(run verdict.Record, base *verdict.Record) (Status, string) {
+func (r *Result) before(run, base *verdict.Index) (Status, string) {
 	if base == nil {
 		return NotKnown, "the limit is for a change: give the run before as --base"
 	}
-	if !slices.Contains(base.Series(), r.Series) {
+	if !base.Has(r.Series) {
 		return Unexamined, "the base has no " + r.Name()
 	}
 	other := "" // a count may be compared with any run
-	if !verdict.IsExact(r.Metric) {
-		other = verdict.OtherCondition(&run, base)
+	if !isExact(r.Metric) {
+		other = verdict.OtherCondition(run.Record, base.Record)
 	} else if strings.Contains(r.Metric, "bytes") && run.Settings["workload"] != base.Settings["workload"] {
 		other = "workload"
 	}
 	if other != "" {
 		return Unexamined, fmt.Sprintf("%s is %s in the run, and %s in the base", other, cmp.Or(run.Condition(other), "not set"), cmp.Or(base.Condition(other), "not set"))
 	}
-	values, cause := r.values(*base)
+	values, cause := r.values(base)
 	if cause != "" {
 		return NotKnown, "base: " + cause
 	}
@@ -261,34 +268,41 @@ func (r *Result) before(run verdict.Record, base *verdict.Record) (Status, strin
 
 // behind returns the sites of a count, with source lines where they are known. With a base
 // these are only the sites that count more than before.
-func (r *Result) behind(run verdict.Record, base *verdict.Record) (at []string) {
+func (r *Result) behind(run, base *verdict.Index) (at, sources []string) {
 	amount := func(f verdict.Fact) float64 {
 		if strings.Contains(r.Metric, "bytes") {
 			return f.Bytes
 		}
 		return f.Count
 	}
-	for _, x := range run.RunsOf(r.Series) {
-		facts, _ := run.FactsBehind(x, r.Metric, verdict.Where{Node: r.Node, Site: r.Site})
-		for _, f := range facts {
-			rose := base == nil || !slices.ContainsFunc(base.Facts, func(old verdict.Fact) bool {
-				return old.Place == f.Place && amount(old) >= amount(f)
-			})
-			text := f.Site
-			if lines := run.LinesAt(f.Place); lines != nil {
-				text += " (" + strings.Join(lines, ", ") + ")"
-			}
-			if rose && f.Site != "-" && !slices.Contains(at, text) {
-				at = append(at, text)
-			}
+	facts := func(x *verdict.Index) (all []verdict.Fact) {
+		for _, run := range x.RunsOf(r.Series) {
+			found, _ := x.FactsBehind(run, r.Metric, verdict.Where{Node: r.Node, Site: r.Site})
+			all = append(all, found...)
+		}
+		return all
+	}
+	before, seen := make(map[verdict.Place]float64), make(map[string]bool)
+	if base != nil {
+		for _, f := range facts(base) {
+			before[f.Place] = max(before[f.Place], amount(f))
 		}
 	}
-	return at
+	for _, f := range facts(run) {
+		text, lines := f.Site, run.LinesAt(f.Place)
+		if lines != nil {
+			text += " (" + strings.Join(lines, ", ") + ")"
+		}
+		if amount(f) > before[f.Place] && f.Site != "-" && !seen[text] {
+			seen[text], at, sources = true, append(at, text), append(sources, lines...)
+		}
+	}
+	return at, sortedSet(sources)
 }
 
-// ExitCode returns verdict.ExitUnusable if a run proves nothing or a needed figure is n/a,
-// else verdict.ExitFailed if a limit failed, else verdict.ExitUnexamined if no limit was
-// about anything in the run.
+// ExitCode returns verdict.ExitUnusable if a run is invalid or a needed figure is n/a, else
+// verdict.ExitFailed if a limit failed, else verdict.ExitUnexamined if a limit that is not
+// optional was not examined, or none was.
 func (r Report) ExitCode() int {
 	count := make(map[Status]int)
 	for _, result := range r.Results {
@@ -299,7 +313,7 @@ func (r Report) ExitCode() int {
 		return verdict.ExitUnusable
 	case count[Failed] > 0:
 		return verdict.ExitFailed
-	case count[Holds]+count[Warning] == 0:
+	case count[Unexamined] > 0 || count[Holds]+count[Warning] == 0:
 		return verdict.ExitUnexamined
 	}
 	return verdict.ExitOK

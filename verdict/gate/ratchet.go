@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -19,7 +20,7 @@ type Change struct {
 
 // String returns the change as a line of text.
 func (c Change) String() string {
-	return fmt.Sprintf("line %d: %s: %s instead of %s", c.Line, c.Limit, c.New, c.Old)
+	return fmt.Sprintf("line %d: %s: %s instead of %s", c.Line, oneLine(c.Limit), c.New, c.Old)
 }
 
 // Ratchet lowers max and equal of counts to what a run measured, and returns the text with
@@ -31,35 +32,42 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := evidence.Require(run); err != nil {
+		return nil, nil, err
+	}
+	s := newSubject(run, nil)
 	type edit struct {
 		*Number
 		limit string
 		to    float64
 	}
 	var edits []edit
+	positions := make(map[[2]int]int) // in edits, by line and column
 	for _, l := range b.Limits {
 		bound := cmp.Or(l.Equal, l.Max)
 		if bound == nil {
 			continue
 		}
 		var counts []float64
+		var series verdict.Series
 		known := true
-		for _, r := range b.figures(l, run) {
-			r.judge(b, Limit{Max: bound}, run, nil)
-			values, _ := r.values(run)
-			counts = append(counts, values...)
+		l.Change = nil
+		for _, r := range s.results(b, l) {
+			values, _ := r.values(s.run)
+			series, counts = r.Series, append(counts, values...)
 			known = known && r.Cause == "" && verdict.IsExact(r.Metric)
 		}
 		to := bound.Value
 		if known && (l.Equal == nil || slices.Min(counts) == slices.Max(counts)) {
-			to = min(to, run.RoundCount(slices.Max(counts)))
+			to = min(to, s.run.Of(series).RoundCount(slices.Max(counts)))
 		}
 		if l.Min != nil {
 			to = max(to, l.Min.Value)
 		}
 		// A number with a YAML anchor serves several limits: the loosest of them decides.
-		shared := slices.IndexFunc(edits, func(e edit) bool { return e.line == bound.line && e.column == bound.column })
-		if shared < 0 {
+		at := [2]int{bound.line, bound.column}
+		if shared, seen := positions[at]; !seen {
+			positions[at] = len(edits)
 			edits = append(edits, edit{bound, l.Name, to})
 		} else {
 			edits[shared].to = max(edits[shared].to, to)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -23,6 +24,9 @@ func WriteText(w io.Writer, r Report) error {
 			b.WriteString(verdict.Wrap("  ", "    ", line))
 		}
 	}
+	for _, note := range r.Notes {
+		b.WriteString(verdict.Wrap("note: ", "  ", note))
+	}
 	b.WriteString(r.summary() + "\n")
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -34,10 +38,13 @@ func WriteMarkdown(w io.Writer, r Report) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "**%s**\n\n", r.summary())
 	for _, e := range r.Entries() {
-		fmt.Fprintf(&b, "- %s: %s\n", e.Status, verdict.EscapeMarkdown(e.Title))
+		fmt.Fprintf(&b, "- %s: %s\n", e.Status, escape.Markdown(e.Title))
 		for _, line := range e.Lines {
-			fmt.Fprintf(&b, "  - %s\n", verdict.EscapeMarkdown(line))
+			fmt.Fprintf(&b, "  - %s\n", escape.Markdown(line))
 		}
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintf(&b, "- note: %s\n", escape.Markdown(note))
 	}
 	rows := [][]string{{"", "limit", "figure", "value", "allowed"}}
 	for _, x := range r.Results {
@@ -54,15 +61,20 @@ func WriteMarkdown(w io.Writer, r Report) error {
 
 // WriteJSON writes the report for a program, with its exit code.
 func WriteJSON(w io.Writer, r Report) error {
-	out := json.NewEncoder(w)
+	var document strings.Builder
+	out := json.NewEncoder(&document)
 	out.SetEscapeHTML(false)
 	out.SetIndent("", "  ")
-	return out.Encode(struct {
+	err := out.Encode(struct {
 		Kind     string `json:"kind"`
 		Version  int    `json:"schemaVersion"`
 		ExitCode int    `json:"exitCode"`
 		Report
 	}{"msgpath-gate", 2, r.ExitCode(), r})
+	if err == nil {
+		_, err = io.WriteString(w, escape.JSON(document.String()))
+	}
+	return err
 }
 
 // Entry is a paragraph about one failed limit, or about one cause for which limits could
@@ -70,19 +82,20 @@ func WriteJSON(w io.Writer, r Report) error {
 type Entry struct {
 	Status Status
 	Title  string
-	Lines  []string
+	Lines  []string // no line breaks or control characters, here and in Title
 }
 
 // Entries returns what a reader must know, the worst first.
 func (r Report) Entries() (all []Entry) {
 	for _, why := range r.Unusable {
-		all = append(all, Entry{Status: "proves nothing", Title: why})
+		all = append(all, Entry{Status: "proves nothing", Title: oneLine(why)})
 	}
-	for _, status := range []Status{Failed, NotKnown, Warning, Unexamined} {
+	for _, status := range []Status{Failed, NotKnown, Unexamined, Warning, Skipped} {
 		var keys []string
 		about := make(map[string][]Result)
 		for _, x := range r.Results {
-			if key := cmp.Or(x.Cause, x.id()); x.Status == status {
+			if x.Status == status {
+				key := cmp.Or(x.Cause, x.id())
 				if about[key] == nil {
 					keys = append(keys, key)
 				}
@@ -90,44 +103,66 @@ func (r Report) Entries() (all []Entry) {
 			}
 		}
 		for _, key := range keys {
-			first := about[key][0]
-			e := Entry{Status: status, Title: cmp.Or(first.Cause, first.Limit)}
-			for _, x := range about[key] {
-				line := "limit: " + x.Limit
-				if x.Cause == "" {
-					value := verdict.FormatValue(x.Metric, *x.Value)
-					if strings.Contains(x.Allowed+" ", " "+value+" ") { // outside by less than is printed
-						value = strconv.FormatFloat(*x.Value, 'f', -1, 64)
-					}
-					line = fmt.Sprintf("%s is %s, allowed is %s", x.Figure(), value, x.Allowed)
-					if x.Outside < x.Runs {
-						line += fmt.Sprintf(", in %d of %d runs", x.Outside, x.Runs)
-					}
-				}
-				if !slices.Contains(e.Lines, line) {
-					e.Lines = append(e.Lines, line)
-				}
-				if len(x.At) > 0 {
-					e.Lines = append(e.Lines, "at "+strings.Join(x.At, ", "))
-				}
-			}
-			if first.Cause == "" && first.Reason != "" {
-				e.Lines = append(e.Lines, "reason: "+first.Reason)
-			}
-			if more := len(e.Lines) - 3; first.Cause != "" && more > 1 {
-				e.Lines = append(e.Lines[:3], fmt.Sprintf("and %d more limits", more))
-			}
-			all = append(all, e)
+			all = append(all, entryOf(about[key]))
 		}
 	}
 	return all
 }
 
+// entryOf describes the results of one limit, or those with one cause.
+func entryOf(results []Result) Entry {
+	first := results[0]
+	e := Entry{Status: first.Status, Title: oneLine(cmp.Or(first.Cause, first.Limit))}
+	add := func(line string) { e.Lines = append(e.Lines, oneLine(line)) }
+	seen := make(map[string]bool)
+	for _, x := range results {
+		if line := x.describe(); !seen[line] {
+			seen[line] = true
+			add(line)
+		}
+		if len(x.At) > 0 {
+			add("at " + strings.Join(x.At, ", "))
+		}
+	}
+	if first.Cause == "" && first.Reason != "" {
+		add("reason: " + first.Reason)
+	}
+	if more := len(e.Lines) - 3; first.Cause != "" && more > 1 {
+		e.Lines = append(e.Lines[:3], fmt.Sprintf("and %d more limits", more))
+	}
+	if first.Nearest != "" {
+		add("nearest in the run: " + first.Nearest)
+	}
+	if first.Status == Unexamined || first.Nearest != "" {
+		add(fmt.Sprintf("correct the run or the limit at %s:%d, or mark the limit optional: true", first.File, first.Line))
+	}
+	return e
+}
+
+// describe says how a figure misses its limit, or names the limit if it was not judged.
+func (x Result) describe() string {
+	if x.Cause != "" {
+		return "limit: " + x.Limit
+	}
+	value := verdict.FormatValue(x.Metric, *x.Value)
+	if strings.Contains(x.Allowed+" ", " "+value+" ") { // outside by less than is printed
+		value = strconv.FormatFloat(*x.Value, 'f', -1, 64)
+	}
+	line := fmt.Sprintf("%s is %s, allowed is %s", x.Figure(), value, x.Allowed)
+	if x.Outside < x.Runs {
+		line += fmt.Sprintf(", in %d of %d runs", x.Outside, x.Runs)
+	}
+	return line
+}
+
+func oneLine(s string) string { return escape.Line(strings.Join(strings.Fields(s), " ")) }
+
 // summary counts the limits by what came of them.
 func (r Report) summary() string {
 	limits, count := make(map[string]Status), make(map[Status]int)
+	severity := []Status{Skipped, Holds, Warning, Unexamined, NotKnown, Failed}
 	for _, x := range r.Results {
-		if was := limits[x.id()]; was == "" || was == Holds || x.Status == Failed {
+		if slices.Index(severity, x.Status) > slices.Index(severity, limits[x.id()]) {
 			limits[x.id()] = x.Status
 		}
 	}
@@ -135,7 +170,7 @@ func (r Report) summary() string {
 		count[status]++
 	}
 	var parts []string
-	for _, status := range []Status{Failed, NotKnown, Warning, Unexamined} {
+	for _, status := range []Status{Failed, NotKnown, Unexamined, Warning, Skipped} {
 		if count[status] > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", count[status], status))
 		}
@@ -144,11 +179,14 @@ func (r Report) summary() string {
 	if count[Holds] == 1 {
 		held = "1 limit holds"
 	}
+	if len(r.Unusable) > 0 {
+		parts = slices.Insert(parts, 0, "invalid run")
+	}
 	return strings.Join(append(parts, held), ", ")
 }
 
 // id tells limits apart.
-func (x Result) id() string { return fmt.Sprintf("%s:%d", x.File, x.Line) }
+func (x Result) id() string { return fmt.Sprintf("%s:%d:%s", x.File, x.Line, x.Limit) }
 
 // Figure names what was judged, as "macro zerocopy, node B: decodes/msg".
 func (x Result) Figure() string {

@@ -1,0 +1,76 @@
+package evidence
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// ErrInvalid is wrapped by the errors of [Require].
+var ErrInvalid = errors.New("invalid run")
+
+// LostCounters is why a [Silent] run is invalid where counts were expected.
+const LostCounters = "every count is 0, so the counters are no longer connected"
+
+// Check returns r with every run marked as unusable that has lost a row or its counters. One
+// benchmark among others may count nothing; a whole record, or one run of several, may not.
+func Check(r verdict.Record) verdict.Record {
+	x := r.Index()
+	active := make(map[verdict.Series]bool)
+	for _, f := range r.Facts {
+		if f.Count > 0 {
+			active[f.Series] = true
+		}
+	}
+	return mark(r, func(run verdict.Run) string {
+		if len(run.Nodes) == 1 && DetailOf(run) == ByRole {
+			return "only the " + run.Nodes[0].Role + " has a row, so the totals are incomplete"
+		}
+		// A benchmark that reports a single event may exist to show that it stays at 0.
+		if Silent(x, run) && (active[run.Series] || len(active) == 0 && len(run.Counted) > 1) {
+			return LostCounters
+		}
+		return ""
+	})
+}
+
+// Require returns an error if r has an invalid run. It guards whatever makes r the standard
+// for later runs.
+func Require(r verdict.Record) error {
+	for _, run := range Check(r).Runs {
+		if run.Unusable != "" {
+			return fmt.Errorf("%w: %s, run %d: %s", ErrInvalid, run.Name(), run.Number, run.Unusable)
+		}
+	}
+	return nil
+}
+
+// Silent reports whether a run has counts and all of them are 0.
+func Silent(x *verdict.Index, run verdict.Run) bool {
+	if run.Path == "raw" && !slices.Contains(run.Counted, "id_hash") {
+		return false // bare gossipsub does none of the work that a CSV has columns for
+	}
+	return len(run.Counted) > 0 && !happened(x, run, run.Counted)
+}
+
+// happened reports whether any of the events has a count above 0 in a run.
+func happened(x *verdict.Index, run verdict.Run, events []string) bool {
+	return slices.ContainsFunc(events, func(event string) bool {
+		count, _ := MetricsOf(event)
+		facts, _ := x.FactsBehind(run, count, verdict.Where{})
+		return slices.ContainsFunc(facts, func(f verdict.Fact) bool { return f.Count > 0 })
+	})
+}
+
+// mark returns a copy of r in which each valid run for which why has a reason is unusable.
+func mark(r verdict.Record, why func(verdict.Run) string) verdict.Record {
+	r.Runs = slices.Clone(r.Runs)
+	for i, run := range r.Runs {
+		if run.Unusable == "" {
+			r.Runs[i].Unusable = why(run)
+		}
+	}
+	return r
+}

@@ -1,0 +1,89 @@
+package evidence
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Detail is how finely the counts of a run are broken down.
+type Detail int
+
+// Values of a Detail.
+const (
+	ByNode Detail = iota
+	ByRole
+	Total
+)
+
+// DetailOf returns the detail of a run.
+func DetailOf(run verdict.Run) Detail {
+	for _, n := range run.Nodes {
+		switch n.Name {
+		case "-":
+			return Total
+		case verdict.RolePublisher, verdict.RoleReceiver:
+			return ByRole
+		}
+	}
+	return ByNode
+}
+
+// Format says which metrics a run can have, and how precise they are.
+type Format int
+
+// Values of a Format.
+const (
+	Full    Format = iota // bench.json and the delivery benchmarks
+	Lock                  // no samples
+	Trace                 // approximate counts
+	CSV                   // decodes and hashes only, bytes rounded to 0.01 MB per run
+	GoBench               // benchmark lines
+)
+
+// FormatOf infers the format from the shape of a run, since a record need not come from a file.
+func FormatOf(x *verdict.Index, run verdict.Run) Format {
+	switch {
+	case run.Messages == 0 && len(run.Nodes) > 0 && run.Nodes[0].Role == "":
+		return Lock
+	case run.Traced:
+		return Trace
+	case DetailOf(run) == ByNode:
+		return Full
+	case run.Messages > 0 && len(x.Environment) == 0:
+		return CSV
+	}
+	return GoBench
+}
+
+// counts reports whether the format has room for an event.
+func (f Format) counts(event string) bool { return f != CSV || event == "decode" || event == "hash" }
+
+var exactMetrics = verdict.ExactMetrics()
+
+// MetricsOf returns the metrics of an event, such as "hashes/msg" and "hashed bytes/msg".
+func MetricsOf(event string) (count, bytes string) {
+	i := slices.Index(verdict.Events, event)
+	if i < 0 {
+		return "", ""
+	}
+	return exactMetrics[i], exactMetrics[len(verdict.Events)+i]
+}
+
+// Sampled returns the sorted names of the noisy metrics of a series, as a budget writes them.
+// It leaves out the heap curve and what only describes the measurement itself.
+func Sampled(x *verdict.Index, of verdict.Series) (metrics []string) {
+	omitted := []string{verdict.HeapBytes, verdict.TwinTime, verdict.TraceTime, verdict.MessageSize, verdict.Effects}
+	for _, s := range x.Of(of).Samples {
+		switch {
+		case s.Run == 0 || verdict.IsExact(s.Metric) || slices.Contains(omitted, s.Metric):
+		case s.At != 0:
+			metrics = append(metrics, fmt.Sprintf("%s p%g", s.Metric, s.At))
+		default:
+			metrics = append(metrics, s.Metric)
+		}
+	}
+	slices.Sort(metrics)
+	return slices.Compact(metrics)
+}

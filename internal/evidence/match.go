@@ -1,0 +1,205 @@
+package evidence
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Comparison is a record matched with its baseline.
+type Comparison struct {
+	Before, After *verdict.Index // with invalid runs marked and paths aligned
+	Pairs         []Pair
+	Gaps          []Gap
+}
+
+// Pair is a series with valid runs on both sides.
+type Pair struct {
+	verdict.Series
+	Before, After []verdict.Run
+	Formats       [2]Format // before and after
+	Events        []string  // counted in every run
+	GoneNodes     []string  // in every run before, and missing in a run after
+	Totals        bool      // the sides differ in Detail, so only totals can be compared
+	Foreign       bool      // one side has no path: it is from another implementation
+}
+
+// Gap is something of the baseline that cannot be compared as it stands.
+type Gap struct {
+	verdict.Series
+	Exit int    // verdict.ExitOK if it only needs mentioning
+	What string // a clause that the names of series can follow
+	Rows bool   // the series, a run or a node is missing, which affects every metric
+}
+
+// Match checks both records, pairs their series and finds the gaps.
+func Match(before, after verdict.Record) Comparison {
+	before, foreign := alignPaths(Check(before), after)
+	after = Check(after)
+	was, is := before.Index(), after.Index()
+	checked := mark(after, func(run verdict.Run) string {
+		counted := func(old verdict.Run) bool { return happened(was, old, run.Counted) }
+		if Silent(is, run) && slices.ContainsFunc(was.Of(run.Series).Runs, counted) {
+			return LostCounters
+		}
+		return ""
+	})
+	c := Comparison{Before: was, After: checked.Index()}
+
+	traced, light := after.IsTrace(), slices.ContainsFunc(after.Series(), verdict.Series.HasLightPeers)
+	for _, s := range before.Series() {
+		p := Pair{Series: s, Before: c.Before.RunsOf(s), After: c.After.RunsOf(s), Foreign: foreign[s]}
+		switch {
+		case len(p.Before) > 0 && len(p.After) > 0:
+			c.add(p)
+		case c.After.Has(s): // an invalid run fails by itself
+		case traced && s.Path != verdict.Messages:
+			c.gap(s, verdict.ExitOK, "the program hardly worked on other buffers after the change")
+		case s.HasLightPeers() && !light && len(was.Of(s).Samples) == 0:
+			c.gap(s, verdict.ExitOK, "not compared, because the run has no light clients")
+		default:
+			c.missingRows(s, "no longer measured")
+		}
+	}
+	if !traced {
+		c.checkRepetitions()
+	}
+	return c
+}
+
+func (c *Comparison) gap(s verdict.Series, exit int, what string) {
+	c.Gaps = append(c.Gaps, Gap{Series: s, Exit: exit, What: what})
+}
+
+func (c *Comparison) missingRows(s verdict.Series, what string) {
+	c.Gaps = append(c.Gaps, Gap{Series: s, Exit: verdict.ExitFailed, What: what, Rows: true})
+}
+
+// add completes a pair and records what its second side lacks.
+func (c *Comparison) add(p Pair) {
+	p.Formats = [2]Format{FormatOf(c.Before, p.Before[0]), FormatOf(c.After, p.After[0])}
+	p.Totals = DetailOf(p.Before[0]) != DetailOf(p.After[0])
+	if p.Foreign {
+		c.gap(p.Series, verdict.ExitOK, PathsAligned)
+	}
+	if !p.Totals {
+		_, p.GoneNodes = split(inAll(p.Before, nodeNames), inAll(p.After, nodeNames))
+	}
+	for _, node := range p.GoneNodes {
+		c.missingRows(p.Series, "node "+node+" no longer takes part")
+	}
+	p.Events = c.checkEvents(p)
+	c.checkMetrics(p)
+	verified := func(run verdict.Run) bool { return run.SharedRead > 0 }
+	if !p.Totals && slices.ContainsFunc(p.Before, verified) && !slices.ContainsFunc(p.After, verified) {
+		c.gap(p.Series, verdict.ExitFailed, "it is no longer checked that consumers leave shared messages unaltered")
+	}
+	c.Pairs = append(c.Pairs, p)
+}
+
+// checkEvents returns the events that both sides count, and records the others.
+func (c *Comparison) checkEvents(p Pair) []string {
+	counted := func(run verdict.Run) []string { return run.Counted }
+	was, is := inAll(p.Before, counted), inAll(p.After, counted)
+	both, lost := split(was, is)
+	switch {
+	case len(was) == 0 && len(is) > 0:
+		c.gap(p.Series, verdict.ExitUnusable, "nothing was counted before the change, build with -tags=msgpathcounters")
+	case len(was) > 0 && len(is) == 0:
+		c.gap(p.Series, verdict.ExitUnusable, "nothing was counted after the change, build with -tags=msgpathcounters")
+	case len(lost) == 0:
+	case p.Formats[0] == p.Formats[1] || len(both) == 0 || slices.ContainsFunc(lost, p.Formats[1].counts):
+		c.gap(p.Series, verdict.ExitUnusable, naming("not counted after the change", lost))
+	default:
+		c.gap(p.Series, verdict.ExitOK, naming("not compared, because a CSV has no such column", lost))
+	}
+	if _, added := split(is, was); len(was) > 0 && len(added) > 0 {
+		c.gap(p.Series, verdict.ExitOK, naming("not judged, because the baseline has no such count", added))
+	}
+	return both
+}
+
+// checkMetrics records the metrics other than counts that vanished.
+func (c *Comparison) checkMetrics(p Pair) {
+	required := []string{verdict.Effects}
+	for _, event := range verdict.Events {
+		count, bytes := MetricsOf(event)
+		// A lost count has been reported, and a lock has bytes only where they are exact.
+		if !c.vanished(p, count) && p.Formats[1] != Lock {
+			required = append(required, bytes)
+		}
+	}
+	// Which samples exist depends on the format, and on flags such as --rate and --archive.
+	differs := func(setting string) bool { return c.Before.Settings[setting] != c.After.Settings[setting] }
+	if p.Formats[0] == p.Formats[1] && !differs("rate") && !differs("workload") {
+		required = append(required, Sampled(c.Before, p.Series)...)
+	}
+	if lost := slices.DeleteFunc(required, func(metric string) bool { return !c.vanished(p, metric) }); len(lost) > 0 {
+		c.gap(p.Series, verdict.ExitFailed, naming("no longer reported", lost))
+	}
+}
+
+// vanished reports whether a metric of the baseline is gone, or was in every run and no longer is.
+func (c *Comparison) vanished(p Pair, metric string) bool {
+	was := c.Before.Values(p.Series, metric, verdict.Where{})
+	if len(was) == 0 || verdict.IsExact(metric) && strings.Contains(metric, "bytes") && slices.Max(was) == 0 {
+		return false // 0 bytes follow from 0 events, whether or not bytes are reported
+	}
+	is := c.After.Values(p.Series, metric, verdict.Where{})
+	return len(is) == 0 || len(was) == len(p.Before) && len(is) < len(p.After)
+}
+
+// checkRepetitions records runs that vanished. Fewer runs of everything are a shorter session,
+// except in a CSV, whose rows have names. Fewer runs of only some series are lost rows.
+func (c *Comparison) checkRepetitions() {
+	most, kept := 0, false
+	for _, p := range c.Pairs {
+		most, kept = max(most, len(p.After)), kept || len(p.After) >= len(p.Before)
+	}
+	for _, p := range c.Pairs {
+		was, is := len(p.Before), len(c.After.Of(p.Series).Runs)
+		if is >= was || p.Formats[1] == Lock {
+			continue
+		}
+		what := fmt.Sprintf("only %d of the baseline's %d runs", is, was)
+		if !p.Foreign && (kept && is < most || p.Formats == [2]Format{CSV, CSV}) {
+			c.missingRows(p.Series, what)
+		} else {
+			c.gap(p.Series, verdict.ExitOK, what)
+		}
+	}
+}
+
+func naming(clause string, names []string) string {
+	return clause + " (" + strings.Join(names, ", ") + ")"
+}
+
+func nodeNames(run verdict.Run) (names []string) {
+	for _, n := range run.Nodes {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// inAll returns the names that every run has.
+func inAll(runs []verdict.Run, names func(verdict.Run) []string) []string {
+	all := names(runs[0])
+	for _, run := range runs[1:] {
+		all, _ = split(all, names(run))
+	}
+	return all
+}
+
+// split divides names into those that are among others and the rest.
+func split(names, others []string) (among, rest []string) {
+	for _, name := range names {
+		if slices.Contains(others, name) {
+			among = append(among, name)
+		} else {
+			rest = append(rest, name)
+		}
+	}
+	return among, rest
+}

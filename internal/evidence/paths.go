@@ -1,0 +1,64 @@
+package evidence
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// baselinePath reproduces the relay of the published CSV, which has no path column.
+const baselinePath = "baseline"
+
+// PathsAligned is the note for a comparison with a foreign [Pair].
+const PathsAligned = "rows without a path are compared with path " + baselinePath
+
+// alignPaths renames the series of before so that rows without a path on one side meet the
+// baseline path on the other. It returns the new names.
+func alignPaths(before, after verdict.Record) (verdict.Record, map[verdict.Series]bool) {
+	was, is := setOf(before.Series()), setOf(after.Series())
+	names, renamed := make(map[verdict.Series]verdict.Series), make(map[verdict.Series]bool)
+	counterpart := map[string]string{"": baselinePath, baselinePath: ""}
+	for s := range was {
+		path, ok := counterpart[s.Path]
+		if to := (verdict.Series{Scenario: s.Scenario, Path: path}); ok && !is[s] && is[to] && !was[to] {
+			names[s], renamed[to] = to, true
+		}
+	}
+	if len(names) > 0 {
+		before.Runs = rename(before.Runs, names, func(r *verdict.Run) *verdict.Series { return &r.Series })
+		before.Facts = rename(before.Facts, names, func(f *verdict.Fact) *verdict.Series { return &f.Series })
+		before.Samples = rename(before.Samples, names, func(s *verdict.Sample) *verdict.Series { return &s.Series })
+	}
+	return before, renamed
+}
+
+func rename[T any](rows []T, names map[verdict.Series]verdict.Series, series func(*T) *verdict.Series) []T {
+	rows = slices.Clone(rows)
+	for i := range rows {
+		if to, ok := names[*series(&rows[i])]; ok {
+			*series(&rows[i]) = to
+		}
+	}
+	return rows
+}
+
+// IsSelection reports whether part is what remains of whole after choosing some scenarios and
+// some paths. It is not if a series was renamed, or one of the chosen combinations is missing.
+func IsSelection(part, whole verdict.Record) bool {
+	ran := setOf(part.Series())
+	scenarios, paths := make(map[string]bool), make(map[string]bool)
+	for s := range ran {
+		scenarios[s.Scenario], paths[s.Path] = true, true
+	}
+	chosen := slices.DeleteFunc(whole.Series(), func(s verdict.Series) bool { return !scenarios[s.Scenario] || !paths[s.Path] })
+	return maps.Equal(ran, setOf(chosen))
+}
+
+func setOf(all []verdict.Series) map[verdict.Series]bool {
+	set := make(map[verdict.Series]bool, len(all))
+	for _, s := range all {
+		set[s] = true
+	}
+	return set
+}

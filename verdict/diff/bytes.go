@@ -1,0 +1,104 @@
+package diff
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Tolerances for bytes that are not exact.
+const (
+	csvRounding      = 5000  // bytes per run: the MB columns have two decimals
+	foreignTolerance = 0.001 // another implementation encodes a message with a few bytes more or less
+	goTestTolerance  = 0.02  // go test averages over a different number of iterations each time
+	mixTolerance     = 3     // messages of mean size by which a run can miss the mix of its profile
+)
+
+// otherWorkload says why the bytes of a pair cannot be compared, or returns "".
+func (c *comparison) otherWorkload(p *pair) string {
+	was, is := c.Before.Settings, c.After.Settings
+	differs := func(name string) bool { return was[name] != "" && is[name] != "" && was[name] != is[name] }
+	// A lock names its profile only as a part of the workload.
+	lacks := func(a, b map[string]string) bool {
+		return a["workload"] != "" && a["profile"] == "" && b["workload"] == "" && !strings.Contains(a["workload"], b["profile"])
+	}
+	if differs("workload") || differs("profile") || lacks(was, is) || lacks(is, was) {
+		return fmt.Sprintf("the workload was %s, and is %s", cmp.Or(was["workload"], was["profile"]), cmp.Or(is["workload"], is["profile"]))
+	}
+	if size := c.values(p, verdict.MessageSize); size.known() && math.Abs(verdict.Median(size[1])/verdict.Median(size[0])-1) > 0.01 {
+		return "the traced messages differ in size"
+	}
+	return ""
+}
+
+// exactBytes reports whether both sides have the bytes of the same messages at each place.
+func (c *comparison) exactBytes(p *pair) bool {
+	lacksBytes := func(f verdict.Fact) bool { return f.Count > 0 && f.Bytes == 0 }
+	sampled := func(s verdict.Sample) bool { return verdict.IsExact(s.Metric) }
+	for _, side := range []*verdict.Record{c.Before.Of(p.Series), c.After.Of(p.Series)} {
+		if slices.ContainsFunc(side.Facts, lacksBytes) || slices.ContainsFunc(side.Samples, sampled) {
+			return false
+		}
+	}
+	return !p.Totals && !p.traced && c.Before.Settings["workload"] == c.After.Settings["workload"]
+}
+
+// compareByteTotals compares the bytes of each event where they are not exact. It leaves out
+// a change that one of counts, the changed counts of the pair, already explains.
+func (c *comparison) compareByteTotals(p *pair, counts []Change) (changes []Change) {
+	if why := c.otherWorkload(p); why != "" {
+		c.report(verdict.ExitOK, "bytes are not compared: "+why, "")
+		return nil
+	}
+	for _, event := range verdict.Events {
+		count, metric := evidence.MetricsOf(event)
+		bytes := c.values(p, metric)
+		if !bytes.known() {
+			if len(bytes[1]) > 0 && slices.Max(bytes[1]) > 0 && slices.Contains(p.Events, event) {
+				c.report(verdict.ExitOK, "bytes are not compared where the baseline has none", "")
+			}
+			continue
+		}
+		change := Change{Place: verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: event}, Of: len(p.After)}
+		change.BytesBefore, change.BytesAfter, change.Runs = bytes.compare(c.byteTolerance(p, slices.Max(bytes[0])))
+		rose := change.BytesAfter > change.BytesBefore
+		explains := func(other Change) bool { return other.Event == event && (other.After > other.Before) == rose }
+		if change.Runs == 0 || slices.ContainsFunc(counts, explains) || !rose && len(p.GoneNodes) > 0 {
+			continue
+		}
+		if n := c.values(p, count); n.known() {
+			change.Before, change.After = slices.Max(n[1]), slices.Max(n[1])
+		}
+		changes = append(changes, change)
+	}
+	return changes
+}
+
+// byteTolerance returns by how much bytes per message may differ without a change of the code.
+func (c *comparison) byteTolerance(p *pair, bytes float64) (tolerance float64) {
+	if p.traced {
+		return p.rounding * slices.Max(append(c.values(p, verdict.MessageSize)[0], bytes))
+	}
+	if p.Foreign {
+		tolerance = foreignTolerance * bytes
+	}
+	messages := [2]float64{float64(p.Before[0].Messages), float64(p.After[0].Messages)}
+	for side, n := range messages {
+		if p.Formats[side] == evidence.GoBench && n == 0 {
+			return goTestTolerance * bytes
+		}
+		if p.Formats[side] == evidence.CSV {
+			tolerance += csvRounding / n
+		}
+		// Profiles are in whole percent, so a multiple of 100 messages has the exact mix.
+		if messages[0] != messages[1] && math.Mod(n, 100) != 0 {
+			tolerance += mixTolerance * bytes / n
+		}
+	}
+	return tolerance + p.rounding
+}

@@ -1,0 +1,97 @@
+package gate
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// matches reports whether name fits a pattern in which * stands for any characters.
+func matches(pattern, name string) bool {
+	prefix, pattern, wild := strings.Cut(pattern, "*")
+	name, ok := strings.CutPrefix(name, prefix)
+	if !ok || !wild {
+		return ok && name == ""
+	}
+	for {
+		var part string
+		if part, pattern, wild = strings.Cut(pattern, "*"); !wild {
+			return strings.HasSuffix(name, part)
+		}
+		if _, name, ok = strings.Cut(name, part); !ok {
+			return false
+		}
+	}
+}
+
+// matching returns the sorted names that fit a pattern.
+func matching(pattern string, sorted []string) (found []string) {
+	prefix, _, wild := strings.Cut(pattern, "*")
+	first, _ := slices.BinarySearch(sorted, prefix)
+	for _, name := range sorted[first:] {
+		if !strings.HasPrefix(name, prefix) || !wild && name != prefix {
+			break
+		}
+		if matches(pattern, name) {
+			found = append(found, name)
+		}
+	}
+	return found
+}
+
+// or returns the names, or fallback if there are none.
+func (names Names) or(fallback string) Names {
+	if len(names) == 0 {
+		return Names{fallback}
+	}
+	return names
+}
+
+// among replaces each pattern with the sorted names that it matches, if there are any. It
+// returns "" for absent names.
+func (names Names) among(sorted []string) (found []string) {
+	for _, pattern := range names.or("") {
+		found = append(found, Names(matching(pattern, sorted)).or(pattern)...)
+	}
+	return sortedSet(found)
+}
+
+func sortedSet(names []string) []string {
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// nearest returns up to three of the names, those most similar to a pattern first.
+func nearest(pattern string, names []string) []string {
+	names = slices.DeleteFunc(sortedSet(slices.Clone(names)), func(name string) bool { return name == "" || name == "-" })
+	distances := make(map[string]int, len(names))
+	for _, name := range names {
+		distances[name] = distance(strings.ToLower(pattern), strings.ToLower(name))
+	}
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(distances[a], distances[b]) })
+	return slices.DeleteFunc(slices.Clone(names[:min(3, len(names))]), func(name string) bool { return distances[name] > distances[names[0]]+1 })
+}
+
+// distance is the Levenshtein distance of the first 200 bytes, where * in the pattern matches
+// anything at no cost.
+func distance(pattern, name string) int {
+	pattern, name = pattern[:min(200, len(pattern))], name[:min(200, len(name))]
+	row := make([]int, len(name)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(pattern) {
+		cost, diagonal := 1, row[0]
+		if pattern[i] == '*' {
+			cost = 0
+		}
+		row[0] += cost
+		for j := range len(name) {
+			if pattern[i] != name[j] {
+				diagonal += cost
+			}
+			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+cost, row[j+1]+cost)
+		}
+	}
+	return row[len(name)]
+}
