@@ -35,6 +35,8 @@ type gateCheck struct {
 
 	Selftest    bool `help:"In a checkout of msgpath: run it with something wrong in it, one thing at a time, and show that each judge notices. Takes minutes and no RUN."`
 	Comparisons int  `default:"100" help:"With --selftest, the minimum number of A/A comparisons. More follow while the false-alarm rate is undecided."`
+
+	strict bool // the deprecated --strict
 }
 
 // Run judges and prints.
@@ -74,6 +76,7 @@ func (g *gateCheck) Run(ctx context.Context, out *output) error {
 		}
 	}
 	report := gate.Judge(budgets, run, base)
+	report.Strict = g.strict
 	out.code = report.ExitCode()
 	matched := slices.ContainsFunc(report.Results, func(r gate.Result) bool { return r.Scenario != "" })
 	if len(g.Budget) == 0 && out.code == verdict.ExitUnexamined && !matched {

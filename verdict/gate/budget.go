@@ -39,6 +39,8 @@ type Limit struct {
 	Warn     bool    // a figure outside is a warning and no failure
 	Reason   string
 	Optional bool // the limit is skipped, and does not fail, where it matches nothing
+
+	v1 *v1Rule `yaml:"-"` // set in a budget with "version: 1"
 }
 
 // Names are the names that a limit is for, one or a list. In each of them * stands for
@@ -57,6 +59,9 @@ type Number struct {
 // Parse reads a budget. The error joins everything that is wrong with the file, each with
 // its line.
 func Parse(file string, text []byte) (Budget, error) {
+	if b, versioned, err := parseVersioned(file, text); versioned {
+		return b, err
+	}
 	b := Budget{File: file}
 	err := yaml.Load(text, &b, yaml.WithKnownFields())
 	if err == nil && len(b.Limits) == 0 {

@@ -101,7 +101,6 @@ limits:
 		"no list":       {"limits: 3", []string{"1: want a list of limits, not 3"}},
 		"star":          {"limits:\n  - node: *\n    max: 1", []string{`2: a name that begins with * needs quotes, as "*"`}},
 		"no YAML":       {"limits:\n\t- max: 1", []string{"2: found character that cannot start any token"}},
-		"old budget":    {"version: 1\nlimits: [{metric: x, max: 1}]", []string{`1: unknown field "version"; there are settings, limits`}},
 		"two documents": {"limits: [{metric: x, max: 1}]\n---\nlimits: []", []string{"1: expected single document, found multiple"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -30,6 +30,7 @@ type Report struct {
 	Unusable []string `json:"unusable"` // why runs prove nothing
 	Results  []Result `json:"results"`  // in the order of the budgets
 	Notes    []string `json:"notes,omitempty"`
+	Strict   bool     `json:"strict,omitempty"` // set by the caller: warnings and skipped limits fail too
 }
 
 // Result is what came of one limit for one figure.
@@ -73,6 +74,9 @@ func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
 
 // results judges one limit. There is at least one result.
 func (s *subject) results(b Budget, l Limit) []Result {
+	if l.v1 != nil {
+		return s.v1Results(b, l)
+	}
 	all := s.figures(b, l)
 	for i := range all {
 		all[i].judge(b, l, s)
@@ -311,7 +315,7 @@ func (r Report) ExitCode() int {
 	switch {
 	case len(r.Unusable) > 0 || count[NotKnown] > 0:
 		return verdict.ExitUnusable
-	case count[Failed] > 0:
+	case count[Failed] > 0, r.Strict && count[Warning]+count[Skipped] > 0:
 		return verdict.ExitFailed
 	case count[Unexamined] > 0 || count[Holds]+count[Warning] == 0:
 		return verdict.ExitUnexamined
