@@ -6,7 +6,8 @@
 // not stand in a command line. In a URL, an @ or / in the password is written %40 or %2F.
 // Errors and log lines never show a password. The tables are created in the first schema of
 // the search path (?search_path=…). Open refuses a table messages of another program, and
-// the tables of another version.
+// the tables of a newer release. It migrates those of an earlier release in one transaction,
+// which locks them and needs space for a second copy. There is no downgrade.
 //
 // # When the server is away
 //

@@ -106,9 +106,9 @@ func TestTableOfAnother(t *testing.T) {
 	}
 }
 
-// The tables of an earlier or a later version are refused.
+// The tables of an unreleased or a later version are refused.
 func TestOpenRefusesOtherVersions(t *testing.T) {
-	for _, version := range []string{"2", "99"} {
+	for _, version := range []string{"1", "99"} {
 		url := postgrestest.Database(t)
 		open(t, url)
 		exec(t, connect(t, url), "UPDATE messages_version SET version_id = "+version+" WHERE version_id > 0")

@@ -39,7 +39,7 @@ type Options struct {
 	// ReadOnly opens tables that exist, and changes nothing: Insert and Delete fail.
 	ReadOnly bool
 
-	Logger *slog.Logger // logs the begin and the end of an outage; nil: slog.Default()
+	Logger *slog.Logger // logs migrations and outages; nil: slog.Default()
 }
 
 // Validate reports everything wrong with o.

@@ -3,7 +3,6 @@ package sqlite
 import (
 	"context"
 	"database/sql"
-	"embed"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,7 +12,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/pressly/goose/v3"
 	"modernc.org/sqlite"
 
 	"github.com/msgpath/msgpath/archive"
@@ -25,9 +23,6 @@ const Memory = ":memory:"
 
 // readers bounds the connections that read a file at one time.
 const readers = 4
-
-//go:embed migrations/*.sql
-var migrations embed.FS
 
 // Database is an archive backend in one SQLite database. Large payloads are not in rows
 // but in segments: for a file these lie beside it, see package segments.
@@ -85,7 +80,8 @@ func Open(ctx context.Context, name string) (*Database, error) { return Options{
 // relative path is resolved now. Several processes may have one file open, but only one
 // of them with Options.Exclusive. After a loss
 // of power, Open deletes rows without a payload, see [Database.Lost]. It refuses a file
-// that was moved without its payloads, and one with the tables of another version.
+// that was moved without its payloads, and one written by a newer release. A file of an
+// earlier release is migrated, or refused with Options.ReadOnly.
 func (o Options) Open(ctx context.Context, name string) (*Database, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -99,6 +95,9 @@ func (o Options) Open(ctx context.Context, name string) (*Database, error) {
 			_, err = os.Stat(d.file)
 		} else if o.Exclusive {
 			d.lock, err = lockFile(d.file + ".lock")
+		}
+		if err == nil {
+			err = probeVersion(ctx, d.file, o.ReadOnly)
 		}
 	}
 	if err == nil {
@@ -117,7 +116,7 @@ func (d *Database) open(ctx context.Context) error {
 		return err
 	}
 	d.connections = c
-	if err = migrate(ctx, d.writer, d.options.ReadOnly); err == nil && d.dir != nil && !d.options.ReadOnly {
+	if err = d.migrate(ctx); err == nil && d.dir != nil && !d.options.ReadOnly {
 		if err = d.recover(ctx); err != nil {
 			err = fmt.Errorf("recover: %w", err)
 		}
@@ -239,36 +238,6 @@ func pool(dsn string, n int, setup url.Values) (*sql.DB, error) {
 	db.SetConnMaxLifetime(0)
 	db.SetConnMaxIdleTime(0)
 	return db, nil
-}
-
-// migrate creates the tables of a new database and refuses those of another version. If it may only
-// read, a database without tables is an error.
-func migrate(ctx context.Context, db *sql.DB, readOnly bool) error {
-	files, err := fs.Sub(migrations, "migrations")
-	if err != nil {
-		return err
-	}
-	p, err := goose.NewProvider(goose.DialectSQLite3, db, files,
-		goose.WithDisableGlobalRegistry(true), goose.WithLogger(goose.NopLogger()))
-	if err != nil {
-		return err
-	}
-	for range 5 { // a step fails if another process has just done it
-		var version, want int64
-		if version, want, err = p.GetVersions(ctx); err == nil && version != 0 && version != want {
-			return fmt.Errorf("its tables have version %d, this program has version %d: move the file away, or use the program that made it", version, want)
-		}
-		if err == nil && !readOnly {
-			_, err = p.Up(ctx)
-		}
-		if err == nil || ctx.Err() != nil {
-			break
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("create tables: %w", err)
-	}
-	return nil
 }
 
 // Close waits for the calls at work, flushes everything and closes the connections.

@@ -14,7 +14,7 @@
 // FILE has the rows and the payloads under 4 KiB. Larger payloads are appended to segments
 // of 256 MiB in the folder FILE.payloads (package segments), so that each is written once,
 // and not into the log and then into the file. Copy or move both together: a file without
-// its folder is refused. A file with the tables of another version is refused too. FILE.lock
+// its folder is refused. A file written by a newer release is refused too. FILE.lock
 // names the process that has the file for itself, and may be left behind.
 //
 // Nothing shrinks FILE. Later inserts use the pages of deleted rows again. To get the space
@@ -28,6 +28,9 @@
 //
 // Beside a long reader, as [Backup] and [Database.Check] are, this bound does not hold: the log FILE-wal grows
 // with every insert and delete until the reader ends. Later inserts cut the log off again.
+//
+// Open migrates a file of an earlier release in one transaction, which reads every message and
+// needs free space of up to 1.5 times the size of FILE. There is no downgrade.
 //
 // # Durability
 //

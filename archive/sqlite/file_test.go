@@ -230,7 +230,7 @@ func TestOpenRefuses(t *testing.T) {
 
 // A file with the tables of an earlier or a later version is refused, and says so.
 func TestOpenRefusesOtherVersions(t *testing.T) {
-	for _, version := range []int{4, 99} {
+	for _, version := range []int{3, 99} {
 		name := filepath.Join(t.TempDir(), "archive.db")
 		d, err := sqlite.Open(t.Context(), name)
 		if err != nil {

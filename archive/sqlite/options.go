@@ -85,7 +85,7 @@ type Options struct {
 	// the file meanwhile. If none does, an empty log stays beside the file.
 	ReadOnly bool
 
-	Logger *slog.Logger // logs when the disk fails, and when it works again; nil: slog.Default()
+	Logger *slog.Logger // logs migrations, when the disk fails, and when it works again; nil: slog.Default()
 
 	// Reopened is called after the file was opened again because an fsync had failed: rows that were
 	// not on the disk are gone. It runs in the call that needed the file, before that goes on.

@@ -1,0 +1,95 @@
+package postgres
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
+	"github.com/pressly/goose/v3"
+	"github.com/pressly/goose/v3/lock"
+)
+
+// minVersion is the first version of PostgreSQL that has what an insert asks for.
+const minVersion = 13
+
+// The schema versions that Open accepts.
+const (
+	oldestSchema = 2
+	latestSchema = 3
+)
+
+//go:embed migrations/*.sql
+var migrations embed.FS
+
+// migrate creates the tables of a new database, under an advisory lock, and upgrades those
+// of an earlier release. With ReadOnly, both cases are errors.
+func (o Options) migrate(ctx context.Context, c *pgxpool.Config) (err error) {
+	c.ConnConfig.RuntimeParams["statement_timeout"] = "0" // a migration may have much to do
+	db := stdlib.OpenDB(*c.ConnConfig)
+	defer func() { err = errors.Join(err, db.Close()) }()
+	var server int
+	if err := db.QueryRowContext(ctx, "SELECT current_setting('server_version_num')::int / 10000").Scan(&server); err != nil {
+		return err
+	}
+	if server < minVersion {
+		return fmt.Errorf("server is PostgreSQL %d: want %d or later", server, minVersion)
+	}
+	if o.ReadOnly { // goose would create its table
+		var found bool
+		err := db.QueryRowContext(ctx, `SELECT EXISTS (SELECT FROM pg_tables
+			WHERE schemaname = current_schema() AND tablename = 'messages_version')`).Scan(&found)
+		if err == nil && !found {
+			err = errors.New("there are no tables of an archive")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	files, err := fs.Sub(migrations, "migrations")
+	if err != nil {
+		return err
+	}
+	locker, err := lock.NewPostgresSessionLocker(lock.WithLockTimeout(1, 300), lock.WithUnlockTimeout(1, 60)) // s, times
+	if err != nil {
+		return err
+	}
+	p, err := goose.NewProvider(goose.DialectPostgres, db, files, goose.WithSessionLocker(locker),
+		goose.WithTableName("messages_version"), goose.WithDisableGlobalRegistry(true), goose.WithLogger(goose.NopLogger()))
+	if err != nil {
+		return err
+	}
+	version, _, err := p.GetVersions(ctx)
+	if err != nil {
+		return err
+	}
+	if err := checkVersion(version, o.ReadOnly); err != nil || o.ReadOnly {
+		return err
+	}
+	if version == 2 {
+		if err := migrateV2(ctx, c.ConnConfig, o.Logger); err != nil {
+			return fmt.Errorf("from version 2: %w", err)
+		}
+	}
+	_, err = p.Up(ctx)
+	return err
+}
+
+// checkVersion refuses a schema that this program cannot use. Version 0 is a new database.
+func checkVersion(version int64, readOnly bool) error {
+	var remedy string
+	switch {
+	case version > latestSchema:
+		remedy = "use the newer release that wrote them"
+	case version != 0 && version < oldestSchema:
+		remedy = "use another database or schema, or the program that made them"
+	case version != latestSchema && readOnly:
+		remedy = "start a node on the database once to migrate it"
+	default:
+		return nil
+	}
+	return fmt.Errorf("the tables have version %d, this program has version %d: %s", version, latestSchema, remedy)
+}
