@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 
@@ -85,6 +86,9 @@ func Open(ctx context.Context, name string) (*Database, error) { return Options{
 func (o Options) Open(ctx context.Context, name string) (*Database, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
+	}
+	if runtime.GOOS == "windows" && name != Memory { // it has neither flock nor fsync of a directory
+		return nil, errors.New("sqlite: file archives are not supported on Windows: use PostgreSQL or an in-memory archive")
 	}
 	d := &Database{name: name, file: name, options: o.withDefaults()}
 	err := CheckName(name)
