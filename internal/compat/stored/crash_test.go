@@ -1,0 +1,162 @@
+package stored
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil/powerloss"
+)
+
+// The environment of a test binary that opens an archive and is killed.
+const victimArchive, victimStep = "MSGPATH_VICTIM_ARCHIVE", "MSGPATH_VICTIM_STEP"
+
+// killer kills the process at the n-th use of the context. A migration uses it for every SQLite row
+// and every PostgreSQL statement.
+type killer struct {
+	context.Context
+	steps atomic.Int64
+	n     int64
+}
+
+func (k *killer) Done() <-chan struct{} { k.step(); return nil }
+func (k *killer) Err() error            { k.step(); return nil }
+
+func (k *killer) step() {
+	if k.steps.Add(1) == k.n {
+		self, _ := os.FindProcess(os.Getpid())
+		panic(self.Kill())
+	}
+}
+
+func openUntilKilled(name string) {
+	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stdout, nil)))
+	n, err := strconv.ParseInt(os.Getenv(victimStep), 10, 64)
+	if err == nil {
+		err = database(name).openAndClose(&killer{Context: context.Background(), n: n}, false)
+	}
+	if err != nil {
+		panic(err)
+	}
+}
+
+func TestKilledMigration(t *testing.T) {
+	stride := 13
+	if slow {
+		stride = 1
+	}
+	eachDatabase(t, oldArchives, func(t *testing.T, fixture string, d database) {
+		version := "SELECT max(version_id) FROM " + d.versionTable()
+		oldVersion, oldDump := d.query(t, version), d.dump(t)
+		kills, interrupted := 0, 0
+		for step := stride; ; step += stride {
+			cmd := exec.CommandContext(t.Context(), os.Args[0])
+			cmd.Env = append(os.Environ(), victimArchive+"="+string(d), fmt.Sprint(victimStep, "=", step))
+			out, err := cmd.CombinedOutput()
+			if err == nil {
+				break
+			}
+			if cmd.ProcessState == nil || cmd.ProcessState.Exited() {
+				t.Fatalf("step %d: %v\n%s", step, err, out)
+			}
+			kills++
+			if d.query(t, version) != oldVersion {
+				must(t, checkAnswers(t.Context(), fixture, d))
+				d = restore(t, fixture)
+			} else if d.dump(t) != oldDump {
+				t.Fatalf("killed at step %d: the migration was not rolled back", step)
+			} else if strings.Contains(string(out), "migrating archive") {
+				interrupted++
+			}
+		}
+		must(t, checkAnswers(t.Context(), fixture, d))
+		t.Logf("%d kills, %d inside the migration's transaction", kills, interrupted)
+		if interrupted == 0 {
+			t.Error("no kill interrupted the migration")
+		}
+	})
+}
+
+func archiveOn(disk *powerloss.Disk) database { return database(filepath.Join(disk.Dir, "copy.db")) }
+
+// diskWithOldArchive returns a disk on which the SQLite 4 fixture is durable.
+func diskWithOldArchive(t *testing.T) *powerloss.Disk {
+	t.Helper()
+	disk := powerloss.New(t)
+	must(t, os.CopyFS(disk.Dir, os.DirFS(filepath.Dir(string(restore(t, sqlite4))))))
+	must(t, filepath.WalkDir(disk.Dir, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || name == disk.Dir {
+			return err
+		}
+		if entry.IsDir() {
+			must(t, powerloss.File(powerloss.Mkdir, name, 0, nil))
+		} else {
+			must(t, powerloss.File(powerloss.Create, name, 0, nil))
+			must(t, powerloss.File(powerloss.Write, name, 0, readFile(t, name)))
+			must(t, powerloss.File(powerloss.Sync, name, 0, nil))
+		}
+		return powerloss.File(powerloss.Sync, filepath.Dir(name), 0, nil)
+	}))
+	return disk
+}
+
+func TestPowerFailureDuringMigration(t *testing.T) {
+	repeats := 1
+	if slow {
+		repeats = 10
+	}
+	disk, random := diskWithOldArchive(t), rand.New(rand.NewPCG(1, 1))
+	first := disk.Len()
+	must(t, archiveOn(disk).openAndClose(t.Context(), false))
+	migrated := make(map[bool]int)
+	for operations := first; operations <= disk.Len(); operations++ {
+		for range repeats {
+			left := disk.Lose(t, random, operations)
+			migrated[archiveOn(left).openAndClose(t.Context(), true) == nil]++
+			if err := checkAnswers(t.Context(), sqlite4, archiveOn(left)); err != nil {
+				t.Fatalf("power failure after %d operations: %v", operations-first, err)
+			}
+			left.Close()
+		}
+	}
+	t.Logf("%d rolled back, %d committed", migrated[false], migrated[true])
+	if len(migrated) != 2 {
+		t.Error("want power failures both before and after the commit")
+	}
+}
+
+// An I/O error must not be mistaken for a corrupt row.
+func TestDiskErrorDuringMigration(t *testing.T) {
+	stride := 7
+	if slow {
+		stride = 1
+	}
+	for _, fault := range powerloss.Faults {
+		for n := 1; ; n += stride {
+			disk := diskWithOldArchive(t)
+			disk.Fail(fault, n)
+			err := archiveOn(disk).openAndClose(t.Context(), false)
+			if !disk.Failed() {
+				if n == 1 || err != nil {
+					t.Fatalf("%s at operation %d was not injected: %v", fault.Name, n, err)
+				}
+				break
+			}
+			disk.Fail(fault, math.MaxInt32) // the disk works again
+			if err := checkAnswers(t.Context(), sqlite4, archiveOn(disk)); err != nil {
+				t.Fatalf("after %s at operation %d: %v", fault.Name, n, err)
+			}
+			disk.Close()
+		}
+	}
+}

@@ -1,0 +1,246 @@
+package stored
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/msgpath/msgpath/corpus"
+	"github.com/msgpath/msgpath/crashlab"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/gate"
+	"github.com/msgpath/msgpath/verdict/inbox"
+)
+
+// files are the fixtures that are not databases. Replacing old with new must make the check fail.
+var files = []struct {
+	name     string
+	check    check
+	old, new string
+}{
+	{"c9d9362/recording-1.corpus", checkCorpus, "rs/0/2", "rs/0/3"},
+	{"c9d9362/bench-2.json", all(checkFacts, checkTotals), `"relay.handler"`, `"relay.other"`},
+	{"c9d9362/msgpath.lock", checkFacts, "65046.750", "65046.000"},
+	{"c9d9362/bench.csv", checkTotals, ",41.857,", ",41.000,"},
+	{"c9d9362/budget.yaml", checkBudget("c9d9362/bench-2.json"), "equal: 4", "equal: 5"},
+	{"a993f02/budget.yaml", checkBudget("a993f02/bench-3.json"), "max: 2\n", "max: 1\n"},
+	{"a993f02/bench-3.json", survives(rewriteRecord), `"limitations"`, `"unknown"`},
+	{"a993f02/gate-2.json", survives(rejudge), `"allowed"`, `"unknown"`},
+	{"a993f02/inbox.json", survives(rewriteInbox), `"cpuModel"`, `"unknown"`},
+	{"a993f02/sustained.json", survives(rewriteInbox), `"measuredAt"`, `"unknown"`},
+	{"a993f02/crash-proof.json", survives(rewriteProof), `"effects"`, `"unknown"`},
+	{"a993f02/program-1.trace", checkTrace, "main.main", "main.other"},
+}
+
+func TestFiles(t *testing.T) {
+	for _, f := range files {
+		t.Run(f.name, func(t *testing.T) {
+			data := readFile(t, "testdata", f.name)
+			must(t, f.check(t, data))
+			if f.check(t, bytes.ReplaceAll(data, []byte(f.old), []byte(f.new))) == nil {
+				t.Errorf("the check still passes with %q for %q", f.new, f.old)
+			}
+		})
+	}
+}
+
+type check = func(t *testing.T, data []byte) error
+
+func all(checks ...check) check {
+	return func(t *testing.T, data []byte) (err error) {
+		for _, c := range checks {
+			err = errors.Join(err, c(t, data))
+		}
+		return err
+	}
+}
+
+func same[T any](got, want T) error {
+	if !reflect.DeepEqual(got, want) {
+		return fmt.Errorf("got %v, want %v", got, want)
+	}
+	return nil
+}
+
+func checkCorpus(_ *testing.T, data []byte) error {
+	var got, want []corpus.Record
+	for r, err := range corpus.Read(bytes.NewReader(data), "fixture") {
+		if err != nil {
+			return err
+		}
+		got = append(got, r)
+	}
+	for i := range 3 {
+		want = append(want, corpus.Record{At: time.Unix(1_700_000_000, int64(i)), Topic: fmt.Sprint("/waku/2/rs/0/", i), Message: bytes.Repeat([]byte{byte(i)}, 100*i)})
+	}
+	return same(got, want)
+}
+
+func TestNewerCorpusIsRefused(t *testing.T) {
+	newer := bytes.Replace(readFile(t, "testdata/c9d9362/recording-1.corpus"), []byte("corpus 1"), []byte("corpus 2"), 1)
+	newer = newer[:len(newer)-1] // a writer would repair this in a file of its own version
+	name := filepath.Join(t.TempDir(), "newer.corpus")
+	must(t, os.WriteFile(name, newer, 0o600))
+	_, createErr := corpus.Create(corpus.Options{Path: name})
+	for _, err := range []error{createErr, checkCorpus(t, newer)} {
+		if err == nil || !strings.Contains(err.Error(), `version "2"`) {
+			t.Errorf("error %v, want one that names the version", err)
+		}
+	}
+	must(t, same(readFile(t, name), newer))
+}
+
+func factLines(r verdict.Record) (lines []string) {
+	for _, f := range r.Facts {
+		lines = append(lines, fmt.Sprintf("%s %s %s %s %.3f %.3f\n", f.Name(), f.Node, f.Site, f.Event, f.Count, f.Bytes))
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// checkFacts compares every fact with the text of the lock file that c9d9362 wrote for the same run.
+func checkFacts(t *testing.T, data []byte) error {
+	want := slices.Sorted(strings.Lines(string(readFile(t, "testdata/c9d9362/msgpath.lock"))))
+	want = slices.DeleteFunc(want, func(line string) bool { return line[0] == '#' })
+	r, err := verdict.Read(data)
+	return errors.Join(err, same(factLines(r), want))
+}
+
+// checkTotals compares decodes and hashes per message, and the microseconds that all 20 messages
+// took, with what c9d9362 reported.
+func checkTotals(_ *testing.T, data []byte) error {
+	r, err := verdict.Read(data)
+	got := make(map[string][]float64)
+	for _, s := range r.Series() {
+		got[s.Name()] = slices.Concat(r.Values(s, "decodes/msg", verdict.Where{}), r.Values(s, "hashes/msg", verdict.Where{}))
+		for _, seconds := range r.Values(s, verdict.WallTime, verdict.Where{}) {
+			got[s.Name()] = append(got[s.Name()], math.Round(seconds*20*1e6))
+		}
+	}
+	return errors.Join(err, same(got, map[string][]float64{
+		"micro baseline": {2, 2, 41857}, "micro envelope": {2, 1, 44620}, "micro zerocopy": {1, 1, 20588},
+		"macro baseline": {6, 5, 133004}, "macro envelope": {3, 3, 99758}, "macro zerocopy": {1, 2, 74254},
+		"macro raw": {0, 0, 58157},
+	}))
+}
+
+func checkTrace(_ *testing.T, data []byte) error {
+	r, err := verdict.Read(data)
+	return errors.Join(err, same(factLines(r), []string{
+		"traced messages - main.main copy 1.000 2048.000\n",
+		"traced messages - main.main hash 2.000 4096.000\n",
+	}))
+}
+
+func judge(t *testing.T, budget []byte, result string) (gate.Report, error) {
+	run, err := verdict.Read(readFile(t, "testdata", result))
+	must(t, err)
+	b, err := gate.Parse("budget.yaml", budget)
+	if err != nil {
+		return gate.Report{}, err
+	}
+	return gate.Judge([]gate.Budget{b}, run, nil), nil
+}
+
+// checkBudget requires that every limit is examined and passes, as it did in the release.
+func checkBudget(result string) check {
+	return func(t *testing.T, data []byte) error {
+		report, err := judge(t, data, result)
+		examined := make(map[string]bool)
+		for _, r := range report.Results {
+			examined[r.Limit] = true
+			err = errors.Join(err, same(r.Status, gate.Holds))
+		}
+		return errors.Join(err, same(len(examined), bytes.Count(data, []byte("\n    metric:"))))
+	}
+}
+
+// survives requires that every value of a JSON document is in what today's code writes for it.
+func survives(rewrite func(t *testing.T, w io.Writer, data []byte) error) check {
+	return func(t *testing.T, data []byte) error {
+		var written bytes.Buffer
+		if err := rewrite(t, &written, data); err != nil {
+			return err
+		}
+		var got, want any
+		must(t, errors.Join(json.Unmarshal(written.Bytes(), &got), json.Unmarshal(data, &want)))
+		return containsJSON(got, want)
+	}
+}
+
+// containsJSON compares decoded JSON. Objects in got may have additional keys.
+func containsJSON(got, want any) error {
+	switch want := want.(type) {
+	case map[string]any:
+		got, _ := got.(map[string]any)
+		for key := range want {
+			if err := containsJSON(got[key], want[key]); err != nil {
+				return fmt.Errorf("%s: %w", key, err)
+			}
+		}
+	case []any:
+		got, _ := got.([]any)
+		if len(got) != len(want) {
+			return fmt.Errorf("%d elements, want %d", len(got), len(want))
+		}
+		for i := range want {
+			if err := containsJSON(got[i], want[i]); err != nil {
+				return fmt.Errorf("%d: %w", i, err)
+			}
+		}
+	default:
+		return same(got, want)
+	}
+	return nil
+}
+
+func rewriteRecord(_ *testing.T, w io.Writer, data []byte) error {
+	r, err := verdict.Read(data)
+	if err != nil {
+		return err
+	}
+	return verdict.WriteJSON(w, r)
+}
+
+// rejudge writes gate JSON from the fixture's inputs, because only users' programs read that format.
+func rejudge(t *testing.T, w io.Writer, _ []byte) error {
+	report, err := judge(t, readFile(t, "testdata/a993f02/budget.yaml"), "a993f02/bench-3.json")
+	if err != nil {
+		return err
+	}
+	return gate.WriteJSON(w, report)
+}
+
+func rewriteInbox(_ *testing.T, w io.Writer, data []byte) error {
+	r, err := inbox.Read(data)
+	if err != nil {
+		return err
+	}
+	if len(r.Sustained) > 0 {
+		return inbox.Write(w, r.Sustained...)
+	}
+	return inbox.Write(w, r.Baseline...)
+}
+
+func rewriteProof(_ *testing.T, w io.Writer, data []byte) error {
+	reports, err := crashlab.ReadReports(fstest.MapFS{"proof.json": {Data: data}}, "proof.json")
+	if err != nil {
+		return err
+	}
+	text, err := reports[0].JSON()
+	if err == nil {
+		_, err = w.Write(text)
+	}
+	return err
+}
