@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +12,6 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
-	"github.com/msgpath/msgpath/verdict/inbox"
 	"github.com/msgpath/msgpath/verdict/report"
 )
 
@@ -66,15 +64,14 @@ func (r *reportCommand) Run(out *output) error {
 
 // page reads and judges the run.
 func (r *reportCommand) page() (report.Page, error) {
-	if delivery, err := readDelivery(r.Runs); err != nil || delivery != nil {
-		if err == nil && len(r.Base)+len(r.Budget) > 0 {
-			err = fmt.Errorf("%s: --base and --budget are for results of the message path", r.Runs[0])
-		}
-		return report.Page{Delivery: *cmp.Or(delivery, &inbox.Results{})}, err
-	}
-	run, err := readRuns(r.Runs)
-	if err != nil {
+	run, delivery, err := readResults(r.Runs)
+	switch {
+	case err != nil:
 		return report.Page{}, err
+	case delivery != nil && len(r.Base)+len(r.Budget) > 0:
+		return report.Page{}, fmt.Errorf("%s: --base and --budget are for results of the message path: use msgpath diff or msgpath gate", r.Runs[0])
+	case delivery != nil:
+		return report.Page{Delivery: *delivery}, nil
 	}
 	page := report.Page{Run: run}
 	if len(r.Base) > 0 {
@@ -94,27 +91,6 @@ func (r *reportCommand) page() (report.Page, error) {
 		page.Gate = &limits
 	}
 	return page, nil
-}
-
-// readDelivery reads results of the delivery benchmarks. It returns nil if the first file is
-// something else.
-func readDelivery(names []string) (*inbox.Results, error) {
-	var all inbox.Results
-	for i, name := range names {
-		text, err := os.ReadFile(name)
-		if i == 0 && (err != nil || !inbox.IsResult(text)) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		file, err := inbox.Read(text)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		all.Baseline, all.Sustained = append(all.Baseline, file.Baseline...), append(all.Sustained, file.Sustained...)
-	}
-	return &all, nil
 }
 
 // writeText prints a page for a terminal, ending with the acceptance verdict if it has one.
