@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -73,7 +74,7 @@ func (r *reportCommand) page() (report.Page, error) {
 	case delivery != nil:
 		return report.Page{Delivery: *delivery}, nil
 	}
-	page := report.Page{Run: run}
+	page := report.Page{Run: evidence.Check(run)}
 	if len(r.Base) > 0 {
 		base, err := readRuns(r.Base)
 		if err != nil {

@@ -47,7 +47,7 @@ func newAcceptance(p Page) *acceptance {
 	case exit == verdict.ExitFailed:
 		word, otherCause = "FAIL", "; the comparison or a limit failed"
 	case exit == verdict.ExitUnexamined:
-		word, otherCause = "INCOMPLETE", "; the comparison or the limits examined nothing"
+		word, otherCause = "INCOMPLETE", "; the comparison or a limit had nothing to examine"
 	case met < len(p.Run.Acceptance):
 		word = "PASS WITH A WARNING"
 	}

@@ -104,8 +104,8 @@ func newAnswer(p Page) (a answer) {
 			shown.Unusable = nil // the comparison has listed the invalid runs
 		}
 		for _, e := range shown.Entries() {
-			if e.Status == gate.Warning || e.Status == gate.Unexamined {
-				a.Notes = append(a.Notes, finding{Text: e.Title, Lines: e.Lines})
+			if e.Status == gate.Warning || e.Status == gate.Skipped {
+				a.Notes = append(a.Notes, finding{Text: string(e.Status) + ": " + e.Title, Lines: e.Lines})
 				continue
 			}
 			words := strings.FieldsFunc(strings.Join(e.Lines, " "), func(r rune) bool { return strings.ContainsRune(" ,()", r) })
@@ -115,6 +115,9 @@ func newAnswer(p Page) (a answer) {
 			} else {
 				a.Failures = append(a.Failures, finding{Text: e.Title, Lines: e.Lines})
 			}
+		}
+		for _, note := range p.Gate.Notes {
+			a.Notes = append(a.Notes, finding{Text: note})
 		}
 		a.Limits = grid{Caption: "Limits that hold", Head: []string{"limit", "figure", "value", "allowed"}}
 		limits := make(map[string]bool)

@@ -110,6 +110,8 @@ func compareNodes(run *verdict.Index) grid {
 func caveats(run *verdict.Index) []string {
 	return []string{
 		messageTime(run),
+		"Runs were timed as " + cmp.Or(run.Settings[verdict.Timing], "whole runs") + ". Times taken by different methods cannot be compared; " +
+			"docs/measuring.md describes the methods, CPU pinning and the heap ballast.",
 		fmt.Sprintf("The log level was %s. It affects times but not counts, because no log statement on the path decodes or hashes. "+
 			"The published counts hold for level ERROR, at which that relay skips hashes that it needs only for logging.",
 			cmp.Or(run.Environment["log level"], "not recorded")),
@@ -136,6 +138,6 @@ func messageTime(run *verdict.Index) string {
 		inFlight = "as many as --rate " + rate + " produces"
 	}
 	return "Message time (ns_per_msg_p50 and ns_per_msg_p99) runs from the call of Publish to the delivery of that message to the " +
-		"receiver's application. Micro has one message in flight. Macro has " + inFlight +
+		"receiver's application. Micro starts at the injection and has one message in flight. Macro has " + inFlight +
 		", so its message time includes queueing and is not the inverse of its throughput."
 }

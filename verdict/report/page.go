@@ -143,7 +143,7 @@ func newView(p Page) view {
 	}
 	slices.SortStableFunc(v.Scenarios, func(a, b scenario) int { return len(b.Nodes) - len(a.Nodes) }) // the whole way of a message first
 	if p.Diff != nil && len(p.Diff.Times) > 0 {
-		v.Times = grid{Caption: "Fastest run before and after the change", Head: []string{"", "metric", "before", "after", "change", "answer"}}
+		v.Times = grid{Caption: "Medians before and after the change", Head: []string{"", "metric", "before", "after", "change", "answer"}}
 		for _, t := range p.Diff.Times {
 			v.Times.Rows = append(v.Times.Rows, []string{
 				t.Name(), t.Metric, verdict.FormatValue(t.Metric, t.Before),
