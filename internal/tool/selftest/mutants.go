@@ -20,9 +20,10 @@ const (
 
 // A mutant is a run with one thing wrong, and the exit code that each judge must give it.
 type mutant struct {
-	name string
-	run  func(context.Context) (verdict.Record, error)
-	want map[string]int
+	name   string
+	run    func(context.Context) (verdict.Record, error)
+	want   map[string]int
+	reason string // part of the reason for which a run must be invalid; "" for any
 }
 
 // A group is the mutants of one kind.
@@ -33,7 +34,9 @@ type group struct {
 
 // groups lists everything that is tried.
 func (s *selftest) groups() []group {
-	return []group{{"work", s.work()}, {"outcome", s.outcomes()}, {"source", s.sources()}, {harmless, s.harmlessChanges()}}
+	return []group{
+		{"work", s.work()}, {"limit", s.brokenLimits()}, {"outcome", s.outcomes()}, {"source", s.sources()}, {harmless, s.harmlessChanges()},
+	}
 }
 
 // work returns a mutant for each kind of event at each call site on each node. The paths
@@ -60,13 +63,49 @@ func (s *selftest) work() (all []mutant) {
 	return all
 }
 
+// brokenLimits returns mutants whose receiver does just enough extra work to exceed a limit
+// of the acceptance budget.
+func (s *selftest) brokenLimits() (all []mutant) {
+	for _, m := range []struct {
+		scenario, path, event string
+		times                 int
+	}{
+		{bench.Micro, "baseline", "decode", 1},
+		{bench.Micro, "baseline", "hash", 1},
+		{bench.Micro, "envelope", "hash", 1},
+		{bench.Micro, "zerocopy", "copy", 1},
+		{bench.Macro, "baseline", "decode", 1},
+		{bench.Macro, "baseline", "hash", 2}, // 5 are measured and 6 allowed
+		{bench.Macro, "envelope", "decode", 1},
+		{bench.Macro, "envelope", "hash", 1},
+		{bench.Macro, "zerocopy", "decode", 1},
+		{bench.Macro, "zerocopy", "copy", 1},
+	} {
+		site, _ := counters.Find("bench.app")
+		event := extraWork[slices.IndexFunc(extraWork, func(w work) bool { return w.name == m.event })]
+		all = append(all, mutant{
+			name: fmt.Sprintf("%s %s exceeds its %s limit", m.scenario, m.path, m.event),
+			want: map[string]int{byClaims: failed},
+			run: s.with(m.scenario, m.path, func(node string, counts counters.Set, wire []byte) {
+				if node == "A" {
+					return
+				}
+				for range m.times {
+					event.do(counts, site, wire)
+				}
+			}),
+		})
+	}
+	return all
+}
+
 // harmlessChanges returns runs of each path with a call where the mutants have work.
 func (s *selftest) harmlessChanges() (all []mutant) {
 	for _, scenario := range []string{bench.Micro, bench.Macro} {
 		for _, path := range pathsOf(scenario) {
 			all = append(all, mutant{
 				name: scenario + " " + path,
-				want: map[string]int{byDiff: ok, byLock: ok, byChange: ok},
+				want: map[string]int{byDiff: ok, byLock: ok, byChange: ok, byClaims: ok},
 				run:  s.with(scenario, path, func(string, counters.Set, []byte) {}),
 			})
 		}
@@ -87,10 +126,11 @@ func (s *selftest) with(scenario, path string, extra bench.Work) func(context.Co
 	}
 }
 
-// besides adds the unharmed runs of all other paths to a harmed run.
+// besides adds one unharmed run of each other path to a harmed run. With more, the harmed
+// path would fail for its missing runs, whatever the mutant did.
 func (s *selftest) besides(r verdict.Record, err error) (verdict.Record, error) {
 	ran := r.Series()
-	r.Append(s.clean.Only(func(x verdict.Series, _ int) bool { return !slices.Contains(ran, x) }))
+	r.Append(s.clean.Only(func(x verdict.Series, run int) bool { return run == 1 && !slices.Contains(ran, x) }))
 	return r, err
 }
 
@@ -103,6 +143,15 @@ func (s *selftest) outcomes() []mutant {
 		o.Arms = []bench.Arm{{Series: verdict.Series{Scenario: bench.Macro, Path: "zerocopy"}, Target: newLossy}}
 		return s.besides(bench.Run(ctx, o))
 	}}}
+	all = append(all, mutant{
+		name: "the application writes to the wire bytes", want: proveNothing, reason: "shared message was modified by consumer bench.",
+		run: func(ctx context.Context) (verdict.Record, error) {
+			o := small()
+			o.Scenarios, o.Paths, o.CheckSharing = []string{bench.Micro}, []string{"zerocopy"}, true
+			o.Extra = func(_ string, _ counters.Set, wire []byte) { wire[len(wire)/2]++ }
+			return s.besides(bench.Run(ctx, o))
+		},
+	})
 	harm := func(name string, want map[string]int, change func(*verdict.Record)) {
 		all = append(all, mutant{name: name, want: want, run: func(context.Context) (verdict.Record, error) {
 			r := s.clean
@@ -119,6 +168,11 @@ func (s *selftest) outcomes() []mutant {
 		*r = r.Only(func(x verdict.Series, _ int) bool { return x.Path != "envelope" })
 	})
 	harm("no node counted anything", proveNothing, func(r *verdict.Record) { r.Facts = nil })
+	harm("every counter reads zero", proveNothing, func(r *verdict.Record) {
+		for i := range r.Facts {
+			r.Facts[i].Count, r.Facts[i].Bytes = 0, 0
+		}
+	})
 	harm("a run proves nothing", proveNothing, func(r *verdict.Record) { r.Runs[0].Unusable = "it was not verified" })
 	harm("the build does not count", proveNothing, func(r *verdict.Record) {
 		r.Facts = nil

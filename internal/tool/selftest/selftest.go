@@ -7,24 +7,18 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
-
-	"gonum.org/v1/gonum/stat/distuv"
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/verdict"
-	"github.com/msgpath/msgpath/verdict/diff"
 )
-
-// maxAlarms is the share of comparisons of like with like in which a time may be called
-// worse.
-const maxAlarms = 0.01
 
 // Options say how much is tried.
 type Options struct {
 	Dir         string    // directory of this module's source
-	Comparisons int       // of like with like, at least 1
+	Comparisons int       // A/A comparisons, at least 1; more follow while the false-alarm rate is undecided
 	Progress    io.Writer // nil: not shown
 }
 
@@ -40,9 +34,6 @@ type result struct {
 	tried    int
 	survived []string // with the judges that were wrong
 }
-
-// alarms is what came of comparing like with like.
-type alarms struct{ compared, counts, times int }
 
 type selftest struct {
 	options Options
@@ -83,6 +74,13 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 		progress.Step("comparing like with like")
 		if err := report.alarms.compareLike(ctx); err != nil {
 			return report, err
+		}
+	}
+	for report.alarms.exitCode() == verdict.ExitUnexamined {
+		for range batch {
+			if err := report.alarms.compareLike(ctx); err != nil {
+				return report, err
+			}
 		}
 	}
 	return report, nil
@@ -134,6 +132,9 @@ func (s *selftest) try(ctx context.Context, g group, progress *bench.Progress) (
 				wrong = append(wrong, fmt.Sprintf("%s gives exit code %d, want %d", j.name, exit, want))
 			}
 		}
+		if m.reason != "" && !slices.ContainsFunc(run.Runs, func(r verdict.Run) bool { return strings.Contains(r.Unusable, m.reason) }) {
+			wrong = append(wrong, fmt.Sprintf("no run is invalid with the reason %q", m.reason))
+		}
 		if len(wrong) > 0 {
 			r.survived = append(r.survived, m.name+": "+strings.Join(wrong, ", "))
 		}
@@ -150,48 +151,9 @@ func reread(run verdict.Record) (verdict.Record, error) {
 	return verdict.Read(text.Bytes())
 }
 
-// compareLike runs the same code six times for each of two sides, by turns, and compares
-// the sides.
-func (a *alarms) compareLike(ctx context.Context) error {
-	o := small()
-	o.Scenarios, o.Paths, o.Archive, o.Runs = []string{bench.Micro}, []string{"zerocopy"}, "memory", 12
-	all, err := bench.Run(ctx, o)
-	if err != nil {
-		return err
-	}
-	for _, run := range all.Runs {
-		if run.Unusable != "" {
-			return fmt.Errorf("selftest: compare like with like: %s", run.Unusable)
-		}
-	}
-	even := all.Only(func(_ verdict.Series, run int) bool { return run%2 == 0 })
-	odd := all.Only(func(_ verdict.Series, run int) bool { return run%2 == 1 })
-	a.compared++
-	switch {
-	case diff.Compare(even, odd, diff.Options{}).Exit != verdict.ExitOK:
-		a.counts++
-	case diff.Compare(even, odd, diff.Options{StrictTimes: true}).Exit != verdict.ExitOK:
-		a.times++
-	}
-	return nil
-}
-
-// interval returns the exact (Clopper-Pearson) 95 % interval of the share of comparisons
-// in which a time was called worse.
-func (a alarms) interval() (low, high float64) {
-	k, n := float64(a.times), float64(a.compared)
-	high = 1
-	if k > 0 {
-		low = distuv.Beta{Alpha: k, Beta: n - k + 1}.Quantile(0.025)
-	}
-	if k < n {
-		high = distuv.Beta{Alpha: k + 1, Beta: n - k}.Quantile(0.975)
-	}
-	return low, high
-}
-
 // ExitCode returns 0 if every judge noticed every mutant and like was not called worse than
-// like more often than allowed, 1 if not, and 4 if nothing was tried.
+// like more often than allowed, 1 if not, and 4 if nothing was tried or the false-alarm rate
+// is undecided.
 func (r Report) ExitCode() int {
 	tried := 0
 	for _, g := range r.groups {
@@ -200,21 +162,17 @@ func (r Report) ExitCode() int {
 			return verdict.ExitFailed
 		}
 	}
-	low, _ := r.alarms.interval()
-	switch {
-	case tried == 0 || r.alarms.compared == 0:
+	if tried == 0 {
 		return verdict.ExitUnexamined
-	case r.alarms.counts > 0 || low > maxAlarms:
-		return verdict.ExitFailed
 	}
-	return verdict.ExitOK
+	return r.alarms.exitCode()
 }
 
 // WriteText writes what every judge noticed, and what it did not.
 func (r Report) WriteText(w io.Writer) error {
 	var b strings.Builder
 	for _, g := range r.groups {
-		noticed := "noticed by every judge"
+		noticed := "got the expected verdict from each check that applies"
 		if g.name == harmless {
 			noticed = "accepted by every judge"
 		}
@@ -231,6 +189,9 @@ func (r Report) WriteText(w io.Writer) error {
 		low, high := a.interval()
 		fmt.Fprintf(&b, "like with like: %d compared, counts called worse in %d, times in %d (95 %% interval %.1f to %.1f %%)\n",
 			a.compared, a.counts, a.times, 100*low, 100*high)
+		if a.exitCode() != verdict.ExitOK {
+			fmt.Fprintf(&b, "  MISSED: no count may differ, and the interval must start at or below %g %% and end at or below %g %%\n", 100*nominalAlarms, 100*maxAlarms)
+		}
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -51,6 +51,7 @@ func TestJudgesNotice(t *testing.T) {
 		least int
 	}{
 		{group{"outcome", s.outcomes()}, 40},
+		{group{"limit", s.brokenLimits()[:5]}, 5},
 		{kinds, len(extraWork)},
 		{group{harmless, s.harmlessChanges()}, 7},
 	} {
@@ -94,7 +95,7 @@ func TestWorkCoversEverything(t *testing.T) {
 func TestMissedMutant(t *testing.T) {
 	s := begun(t)
 	blind := mutant{
-		name: "nothing is wrong", want: map[string]int{byDiff: failed, byLock: failed, byChange: failed},
+		name: "nothing is wrong", want: map[string]int{byDiff: failed, byLock: failed, byChange: failed}, reason: "lost",
 		run: func(context.Context) (verdict.Record, error) { return s.clean, nil },
 	}
 	tried, err := s.try(t.Context(), group{"work", []mutant{blind}}, bench.NewProgress(nil, 0))
@@ -106,8 +107,8 @@ func TestMissedMutant(t *testing.T) {
 	if err := r.WriteText(&text); err != nil || r.ExitCode() != verdict.ExitFailed {
 		t.Errorf("exit code %d, %v", r.ExitCode(), err)
 	}
-	want := `work: 1 tried, 0 noticed by every judge
-  MISSED nothing is wrong: diff gives exit code 0, want 1, lock gives exit code 0, want 1, gate, no rise gives exit code 0, want 1
+	want := `work: 1 tried, 0 got the expected verdict from each check that applies
+  MISSED nothing is wrong: diff gives exit code 0, want 1, lock gives exit code 0, want 1, gate, no rise gives exit code 0, want 1, no run is invalid with the reason "lost"
 `
 	if !strings.HasPrefix(text.String(), want) {
 		t.Errorf("report is\n%s\nwant it to begin with\n%s", &text, want)
@@ -125,6 +126,9 @@ func TestExitCode(t *testing.T) {
 		{"nothing tried", Report{}, verdict.ExitUnexamined},
 		{"nothing compared", Report{groups: noticed}, verdict.ExitUnexamined},
 		{"too many alarms", Report{noticed, alarms{compared: 1000, times: 20}}, verdict.ExitFailed},
+		{"no alarm in 100", Report{noticed, alarms{compared: 100}}, verdict.ExitOK},
+		{"3 alarms in 100", Report{noticed, alarms{compared: 100, times: 3}}, verdict.ExitUnexamined},
+		{"too few to bound the rate", Report{noticed, alarms{compared: 10}}, verdict.ExitUnexamined},
 		{"a count differs", Report{noticed, alarms{compared: 1000, counts: 1}}, verdict.ExitFailed},
 	} {
 		if got := tt.r.ExitCode(); got != tt.want {
@@ -150,6 +154,20 @@ func TestInterval(t *testing.T) {
 		if math.Abs(low-tt.low) > 1e-6 || math.Abs(high-tt.high) > 1e-6 {
 			t.Errorf("%d of %d: %v to %v, want %v to %v", tt.times, tt.compared, low, high, tt.low, tt.high)
 		}
+	}
+}
+
+func TestFourBatchesAlwaysDecide(t *testing.T) {
+	for times := range 4*batch + 1 {
+		if a := (alarms{compared: 4 * batch, times: times}); a.exitCode() == verdict.ExitUnexamined {
+			t.Errorf("%+v is undecided", a)
+		}
+	}
+}
+
+func TestTwoRunsDetectNoSlowdown(t *testing.T) {
+	if s := begun(t); detectsSlowdown(s.clean, s.clean) {
+		t.Error("the control passes with too few runs for a timing verdict")
 	}
 }
 

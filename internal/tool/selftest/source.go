@@ -21,31 +21,40 @@ import (
 type sourceMutant struct {
 	name     string
 	file     string
-	old, new string // old is there once
-	judges   []string
+	old, new string   // old is there once
+	flags    []string // of msgpath bench all
+	want     map[string]int
+	reason   string // as in mutant
 }
 
 var sourceMutants = []sourceMutant{
 	{
-		"the archive hashes for itself", "archive/archive.go",
-		"env.Key(siteArchive)", "env.Fresh().Key(siteArchive)",
-		[]string{byDiff, byLock, byChange},
+		name: "the archive hashes for itself", file: "archive/archive.go",
+		old: "env.Key(siteArchive)", new: "env.Fresh().Key(siteArchive)",
+		flags: smallFlags, want: map[string]int{byDiff: failed, byLock: failed, byChange: failed, byClaims: failed},
 	},
 	{
-		"the handler forgets the Envelope that came along", "relay/dispatch.go",
-		"if env == nil {", "if true {",
-		[]string{byDiff, byLock, byChange},
+		name: "the handler forgets the Envelope that came along", file: "relay/dispatch.go",
+		old: "if env == nil {", new: "if true {",
+		flags: smallFlags, want: map[string]int{byDiff: failed, byLock: failed, byChange: failed, byClaims: failed},
 	},
 	{
-		"a decode is not counted", "message/envelope.go",
-		"counters.Decode(e.counts, site, len(e.data))", "",
-		[]string{byLock},
+		name: "a decode is not counted", file: "message/envelope.go",
+		old: "counters.Decode(e.counts, site, len(e.data))", new: "",
+		flags: smallFlags, want: map[string]int{byLock: failed, byClaims: failed},
 	},
 	{
-		"the validator copies every message and nobody counts it", "relay/validate.go",
-		"if _, err := env.Message(siteValidator); err != nil {",
-		"if len(append([]byte(nil), env.Bytes()...)) == 0 {\n\t\treturn 0, nil\n\t}\n\tif _, err := env.Message(siteValidator); err != nil {",
-		[]string{byMemory},
+		name: "the validator copies every message and nobody counts it", file: "relay/validate.go",
+		old:  "if _, err := env.Message(siteValidator); err != nil {",
+		new:  "if len(append([]byte(nil), env.Bytes()...)) == 0 {\n\t\treturn 0, nil\n\t}\n\tif _, err := env.Message(siteValidator); err != nil {",
+		want: map[string]int{byMemory: failed}, // the budget is for the default workload
+	},
+	{
+		// No hash covers this field, so only the sharing check can notice.
+		name: "the sync set writes to the shared message", file: "storesync/set.go",
+		old: "if m.GetEphemeral() {", new: "if m.RateLimitProof = []byte{1}; m.GetEphemeral() {",
+		flags: []string{"--counts"}, want: map[string]int{byLock: unusable, byClaims: unusable},
+		reason: "shared message was modified by consumer storesync.(*Set).Add: rate_limit_proof changed",
 	},
 }
 
@@ -81,15 +90,8 @@ func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program str
 // sources returns the mutants that are compiled and run.
 func (s *selftest) sources() (all []mutant) {
 	for _, m := range sourceMutants {
-		want := make(map[string]int)
-		for _, name := range m.judges {
-			want[name] = failed
-		}
-		arguments := []string{"bench", "all", "--runs=1", "--out=" + filepath.Join(s.tmp, "out")}
-		if !slices.Contains(m.judges, byMemory) { // the budget is for the default messages
-			arguments = append(arguments, smallFlags...)
-		}
-		all = append(all, mutant{name: m.name, want: want, run: func(ctx context.Context) (verdict.Record, error) {
+		arguments := slices.Concat([]string{"bench", "all", "--runs=1", "--out=" + filepath.Join(s.tmp, "out")}, m.flags)
+		all = append(all, mutant{name: m.name, want: m.want, reason: m.reason, run: func(ctx context.Context) (verdict.Record, error) {
 			program, err := m.compile(ctx, s.options.Dir, s.tmp)
 			if err != nil {
 				return verdict.Record{}, err

@@ -1,0 +1,93 @@
+package selftest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"gonum.org/v1/gonum/stat/distuv"
+
+	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// The rate at which A/A comparisons report a slowdown has two bounds. To show that it is
+// below diff's nominal rate would take thousands of comparisons, so that one can only be refuted.
+const (
+	nominalAlarms = 0.01 // fails if the whole interval is above it
+	maxAlarms     = 0.05 // passes only if the whole interval is below it
+)
+
+// While neither bound decides, comparisons go on in batches. After 400 the interval is too
+// narrow to contain both.
+const batch = 100
+
+// alarms counts A/A comparisons, and those in which a count or a time was called worse.
+type alarms struct{ compared, counts, times int }
+
+func (a alarms) exitCode() int {
+	switch low, high := a.interval(); {
+	case a.counts > 0 || low > nominalAlarms:
+		return verdict.ExitFailed
+	case high > maxAlarms:
+		return verdict.ExitUnexamined
+	}
+	return verdict.ExitOK
+}
+
+// compareLike runs the same code six times for each of two sides, alternating, and compares
+// the sides.
+func (a *alarms) compareLike(ctx context.Context) error {
+	o := small()
+	o.Scenarios, o.Paths, o.Archive, o.Runs = []string{bench.Micro}, []string{"zerocopy"}, "memory", 12
+	all, err := bench.Run(ctx, o)
+	if err != nil {
+		return err
+	}
+	for _, run := range all.Runs {
+		if run.Unusable != "" {
+			return fmt.Errorf("selftest: A/A comparison: %s", run.Unusable)
+		}
+	}
+	even := all.Only(func(_ verdict.Series, run int) bool { return run%2 == 0 })
+	odd := all.Only(func(_ verdict.Series, run int) bool { return run%2 == 1 })
+	if !detectsSlowdown(even, odd) {
+		return errors.New("selftest: diff missed a slowdown planted in the runs of an A/A comparison")
+	}
+	a.compared++
+	switch {
+	case diff.Compare(even, odd, diff.Options{}).Exit != verdict.ExitOK:
+		a.counts++
+	case diff.Compare(even, odd, diff.Options{StrictTimes: true}).Exit != verdict.ExitOK:
+		a.times++
+	}
+	return nil
+}
+
+// interval returns the exact (Clopper-Pearson) 95 % interval of the share of comparisons
+// in which a time was called worse.
+func (a alarms) interval() (low, high float64) {
+	k, n := float64(a.times), float64(a.compared)
+	high = 1
+	if k > 0 {
+		low = distuv.Beta{Alpha: k, Beta: n - k + 1}.Quantile(0.025)
+	}
+	if k < n {
+		high = distuv.Beta{Alpha: k + 1, Beta: n - k}.Quantile(0.975)
+	}
+	return low, high
+}
+
+// detectsSlowdown is the control of an A/A comparison: if the same runs could not show a
+// thousandfold slowdown, the absence of alarms would mean nothing.
+func detectsSlowdown(before, after verdict.Record) bool {
+	after.Samples = slices.Clone(after.Samples)
+	for i, s := range after.Samples {
+		if slices.Contains(verdict.Primary, s.Metric) {
+			after.Samples[i].Value *= 1000
+		}
+	}
+	return diff.Compare(before, after, diff.Options{StrictTimes: true}).Exit == verdict.ExitFailed
+}
