@@ -29,11 +29,15 @@ func TestReadOnlyDoesNotMigrate(t *testing.T) {
 
 func TestConcurrentMigrations(t *testing.T) {
 	eachDatabase(t, oldArchives, func(t *testing.T, fixture string, d database) {
+		next := d.query(t, "SELECT max(id) + 1 FROM "+d.versionTable())
 		var nodes errgroup.Group
 		for range 4 {
 			nodes.Go(func() error { return checkAnswers(t.Context(), fixture, d) })
 		}
 		must(t, nodes.Wait())
+		if d.query(t, "SELECT max(id) FROM "+d.versionTable()) != next {
+			t.Error("the archive was migrated more than once")
+		}
 	})
 }
 
