@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/inbox"
@@ -13,7 +14,8 @@ import (
 
 // readRuns reads files about one state of the code.
 func readRuns(names []string) (verdict.Record, error) {
-	return verdict.ReadFiles(inputFiles(names)...)
+	run, err := verdict.ReadFiles(inputFiles(names)...)
+	return evidence.Check(run), err
 }
 
 // readResults is readRuns, but returns results of bench inbox and bench sustained in full
@@ -45,7 +47,7 @@ func readResults(names []string) (verdict.Record, *inbox.Results, error) {
 		return verdict.Record{}, delivery, nil
 	}
 	run, err := verdict.ReadFilesFunc(func(file string) ([]byte, error) { return contents[file], nil }, files...)
-	return run, nil, err
+	return evidence.Check(run), nil, err
 }
 
 // inputFiles replaces each directory with the bench.json in it.
