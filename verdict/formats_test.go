@@ -36,6 +36,14 @@ func TestFirstLogLineDoesNotDecideTheFormat(t *testing.T) {
 	}
 }
 
+// Bytes are compared only between equal workloads, so schema 2 must spell them as bench does.
+func TestWorkloadOfSchema2(t *testing.T) {
+	r := must(Read([]byte(respell(string(must(os.ReadFile("testdata/schema2.json"))), `"messages": 100`, `"messages": 10`))))
+	if got := r.Settings["workload"]; got != "seed 42, profile 10/50/150kB@25/50/25, 10 messages, hash blake3, archive sqlite::memory:" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestTruncatedLock(t *testing.T) {
 	if _, err := Read([]byte(lockHead + "macro zerocopy B relay.handler decode 1.000 65")); err == nil || !strings.Contains(err.Error(), "line 2") {
 		t.Errorf("got %v", err)

@@ -28,7 +28,7 @@ var (
 // benchMetrics are the metrics of benchmark lines that are no sums of facts.
 var benchMetrics = []string{
 	CPUTime, WallTime, Rate, MessageTime, Latency, Allocated, Allocations, Unexplained, PeakHeap, LiveHeap, Collections,
-	Missed, IntendedTime, IntendedCommit, SentTime, SentCommit,
+	Missed, IntendedTime, IntendedCommit, SentTime, SentCommit, TwinTime,
 }
 
 // goTestUnits are what go test prints, after benchunit has made seconds of ns.

@@ -77,7 +77,7 @@ func readSchema2(text []byte) (r Record, err error) {
 		},
 	}
 	if set.Messages%100 != 0 { // with another number of messages, the mix of sizes differs
-		r.Settings["workload"] += fmt.Sprintf(", %d messages", set.Messages)
+		r.Settings["workload"] = strings.Replace(r.Settings["workload"], ", hash ", fmt.Sprintf(", %d messages, hash ", set.Messages), 1)
 	}
 	if set.FilterPeers > 0 {
 		r.Settings["light peers"] = strconv.Itoa(set.FilterPeers)
