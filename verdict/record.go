@@ -153,7 +153,7 @@ const (
 	CPUTime        = "CPU time/msg"          // user and system time of the process
 	WallTime       = "time/msg"              // from the first publish to the last delivery
 	Rate           = "messages/s"            // computed from WallTime, in no file
-	MessageTime    = "message time"          // At a percentile: in micro from injection to the application, in macro between two arrivals
+	MessageTime    = "message time"          // At a percentile: from publish (in micro: injection) to the receiver's application
 	Latency        = "latency"               // At a percentile: from publish to the archive's commit
 	Allocated      = "allocated bytes/msg"   // of the process
 	Allocations    = "allocations/msg"       // of the process
@@ -450,6 +450,8 @@ func (r *Record) Only(keep func(of Series, run int) bool) Record {
 
 // KeepFastest returns the record with the samples of one run of each series alone, the
 // fastest. A single run scatters by 12 to 22 %, the fastest of several by 6 %.
+//
+// Deprecated: Package diff compares all runs; pass it the whole record.
 func (r *Record) KeepFastest() Record {
 	index := r.Index()
 	fastest := make(map[Series]Run)

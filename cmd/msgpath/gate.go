@@ -66,16 +66,16 @@ func (g *gateCheck) Run(ctx context.Context, out *output) error {
 	if err := errors.Join(budgetErr, runErr, baseErr); err != nil {
 		return err
 	}
+	report := gate.Judge(budgets, run, base)
 	if len(g.Budget) == 0 {
 		lock, err := readLock(run, true)
 		if err != nil {
 			return err
 		}
 		if evidence.IsSelection(run, lock) {
-			makeOptional(budgets)
+			skipUnselected(&report)
 		}
 	}
-	report := gate.Judge(budgets, run, base)
 	report.Strict = g.strict
 	out.code = report.ExitCode()
 	matched := slices.ContainsFunc(report.Results, func(r gate.Result) bool { return r.Scenario != "" })

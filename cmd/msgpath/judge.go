@@ -26,9 +26,9 @@ func judged(run verdict.Record) (report.Page, error) {
 	if err != nil {
 		return page, err
 	}
-	makeOptional(budgets) // the flags chose what to run
 	compared, limits := diff.Compare(lock, run, diff.Options{}), gate.Judge(budgets, run, nil)
 	page.Before, page.BeforeName, page.Diff = &lock, "msgpath.lock", &compared
+	skipUnselected(&limits)
 	if limits.ExitCode() == verdict.ExitUnexamined {
 		compared.Notes = append(compared.Notes, "all limits of the built-in budgets were skipped: they are for other paths or settings")
 	} else {
@@ -37,10 +37,12 @@ func judged(run verdict.Record) (report.Page, error) {
 	return page, nil
 }
 
-func makeOptional(budgets []gate.Budget) {
-	for _, b := range budgets {
-		for i := range b.Limits {
-			b.Limits[i].Optional = true
+// skipUnselected excuses the built-in limits for scenarios, paths and settings that the flags
+// of bench left out. A figure that is missing from what did run still fails.
+func skipUnselected(limits *gate.Report) {
+	for i := range limits.Results {
+		if r := &limits.Results[i]; r.Status == gate.Unexamined {
+			r.Status, r.Nearest = gate.Skipped, ""
 		}
 	}
 }

@@ -3,6 +3,7 @@ package evidence
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -74,7 +75,8 @@ func MetricsOf(event string) (count, bytes string) {
 // Sampled returns the sorted names of the noisy metrics of a series, as a budget writes them.
 // It leaves out the heap curve and what only describes the measurement itself.
 func Sampled(x *verdict.Index, of verdict.Series) (metrics []string) {
-	omitted := []string{verdict.HeapBytes, verdict.TwinTime, verdict.TraceTime, verdict.MessageSize, verdict.Effects}
+	twinUnit := strings.ReplaceAll(verdict.TwinTime, " ", "-") // in benchmark lines
+	omitted := []string{twinUnit, verdict.HeapBytes, verdict.TwinTime, verdict.TraceTime, verdict.MessageSize, verdict.Effects}
 	for _, s := range x.Of(of).Samples {
 		switch {
 		case s.Run == 0 || verdict.IsExact(s.Metric) || slices.Contains(omitted, s.Metric):

@@ -57,7 +57,7 @@ func Match(before, after verdict.Record) Comparison {
 		case c.After.Has(s): // an invalid run fails by itself
 		case traced && s.Path != verdict.Messages:
 			c.gap(s, verdict.ExitOK, "the program hardly worked on other buffers after the change")
-		case s.HasLightPeers() && !light && len(was.Of(s).Samples) == 0:
+		case s.HasLightPeers() && !light && len(was.Of(s).Samples) == 0 && was.Of(s).Runs[0].Messages == 0: // in a lock
 			c.gap(s, verdict.ExitOK, "not compared, because the run has no light clients")
 		default:
 			c.missingRows(s, "no longer measured")

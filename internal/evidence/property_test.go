@@ -50,12 +50,12 @@ func (t table) benchLines() (text string) {
 }
 
 func (t table) csv() string {
-	text := "scenario,msgs," + strings.Join(t.columns, ",")
+	text := "scenario,msgs,payload_profile,wall_ms,msg_per_s,ns_per_msg_p50,ns_per_msg_p99,occupied_mem_delta_MB,gc_collections," + strings.Join(t.columns, ",")
 	if len(t.rows) > 0 && t.rows[0].role != "" {
 		text += ",path,role,run"
 	}
 	for _, r := range t.rows {
-		text += fmt.Sprintf("\n%s_run%d,1000", r.name, r.run)
+		text += fmt.Sprintf("\n%s_run%d,1000,1kB@100,800,1250,640,1900,1.5,7", r.name, r.run)
 		for _, v := range r.cells {
 			text += strings.Replace(fmt.Sprint(",", v), "-1", "n/a", 1)
 		}

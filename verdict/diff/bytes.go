@@ -52,7 +52,10 @@ func (c *comparison) exactBytes(p *pair) bool {
 // a change that one of counts, the changed counts of the pair, already explains.
 func (c *comparison) compareByteTotals(p *pair, counts []Change) (changes []Change) {
 	if why := c.otherWorkload(p); why != "" {
-		c.report(verdict.ExitOK, "bytes are not compared: "+why, "")
+		if len(p.Events) > 0 {
+			why = "bytes are not compared: " + why
+		}
+		c.report(verdict.ExitOK, why, "")
 		return nil
 	}
 	for _, event := range verdict.Events {

@@ -53,11 +53,23 @@ func TestPublishedRowsMeetBaseline(t *testing.T) {
 }
 
 func TestOnlyTheTwinMayVanish(t *testing.T) {
-	for metric, want := range map[string]int{verdict.TwinTime: verdict.ExitOK, verdict.Missed: verdict.ExitFailed} {
+	for metric, want := range map[string]int{"A/A-time/msg": verdict.ExitOK, verdict.TwinTime: verdict.ExitOK, verdict.Missed: verdict.ExitFailed} {
 		before := bench(t)
 		before.Samples = append(before.Samples, verdict.Sample{Series: before.Runs[0].Series, Run: 1, Metric: metric, Value: 1})
 		if r := Compare(before, bench(t), Options{}); r.Exit != want {
 			t.Errorf("%s: %q, want exit code %d", metric, r.lines(), want)
+		}
+	}
+}
+
+func TestEffectsAreExact(t *testing.T) {
+	with := func(effects float64) verdict.Record {
+		s := verdict.Series{Scenario: "burst", Path: "worker"}
+		return verdict.Record{Runs: []verdict.Run{{Series: s, Number: 1}}, Samples: []verdict.Sample{{Series: s, Run: 1, Metric: verdict.Effects, Value: effects}}}
+	}
+	for effects, want := range map[float64]string{1: "SAME", 0.9999: "WORSE", 1.0001: "WORSE"} {
+		if r := Compare(with(1), with(effects), Options{}); r.Verdict != want {
+			t.Errorf("%v effects: %q, want %s", effects, r.lines(), want)
 		}
 	}
 }

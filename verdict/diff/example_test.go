@@ -26,7 +26,7 @@ func Example() {
 	// Output:
 	// WORSE: the code decodes every message once more, in Relay
 	//
-	// time/op, fastest run  is there a change?                before    after   change
-	// Relay                 not judged: needs 5 runs a side  52.0 µs  61.0 µs  +17.3 %
+	// time/op, median  is there a change?                before    after   change
+	// Relay            not judged: needs 5 runs a side  52.0 µs  61.0 µs  +17.3 %
 	// exit code 1
 }

@@ -127,7 +127,7 @@ func (r Result) tables(markdown bool) []string {
 		return nil
 	}
 	metric := r.Times[0].Metric
-	judged, shown := [][]string{{metric + ", fastest run", "is there a change?", "before", "after", "change"}}, [][]string{{"after the change"}}
+	judged, shown := [][]string{{metric + ", median", "is there a change?", "before", "after", "change"}}, [][]string{{"after the change"}}
 	for _, metric := range others {
 		if slices.ContainsFunc(r.Others, func(t Time) bool { return t.Metric == metric }) {
 			shown[0] = append(shown[0], metric)

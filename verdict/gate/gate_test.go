@@ -258,7 +258,7 @@ const noRise = `limits:
 // rise since itself. One event more for each message, anywhere, breaks both.
 func TestOwnBudget(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		run := verdict.Record{Settings: map[string]string{"workload": "a: b"}}
+		run := verdict.Record{Settings: map[string]string{"workload": "a: b", "window": strings.Repeat("too long for a line ", 9) + "\u202e", "rate": strings.Repeat("a b", 99)}}
 		series := rapid.SliceOfNDistinct(rapid.Custom(func(t *rapid.T) verdict.Series {
 			return verdict.Series{
 				Scenario: rapid.SampledFrom([]string{"micro", "BenchmarkRelay/size=8", "true", "3"}).Draw(t, "scenario"),

@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -90,8 +91,11 @@ func firstBound(run *verdict.Record, metric string, values []float64) string {
 	return "max: " + text(math.Ceil(1.1*slices.Max(values)))
 }
 
-// scalar returns a text as YAML, in quotes where it needs them.
+// scalar returns a text as one line of YAML, in quotes where it needs them.
 func scalar(s string) string {
 	text, _ := yaml.Dump(s) // every string can be written
-	return strings.TrimSpace(string(text))
+	if line := strings.TrimSpace(string(text)); line == escape.Line(line) {
+		return line
+	}
+	return strconv.Quote(s)
 }
