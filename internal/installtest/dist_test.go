@@ -9,15 +9,15 @@ import (
 )
 
 // dist runs make dist in a fresh clone, and returns a shell in its output directory.
-func dist(t *testing.T, user shell, targets string) shell {
+func dist(t *testing.T, user shell, goflags, targets string) shell {
 	t.Helper()
 	user = clone(t, user)
-	user.with("GOFLAGS=-modcacherw", "CGO_ENABLED=").run(t, "make dist TARGETS='"+targets+"'")
+	user.with("GOFLAGS=-modcacherw "+goflags, "CGO_ENABLED=").run(t, "make dist TARGETS='"+targets+"'")
 	return user.in(filepath.Join(user.dir, "dist"))
 }
 
 func testArchive(t *testing.T, user shell) {
-	user = dist(t, user, "linux/"+runtime.GOARCH)
+	user = dist(t, user, "", "linux/"+runtime.GOARCH)
 	user.run(t, documented(t, "Release archives"), `^msgpath_v.*\.tar\.gz: OK$`, "built with -tags msgpathcounters")
 	withoutGo := user.with("PATH="+user.dir, "XDG_CACHE_HOME="+t.TempDir())
 	benchmark(t, withoutGo)
@@ -27,7 +27,8 @@ func testArchive(t *testing.T, user shell) {
 
 // testCrossCompile builds one architecture per system, since each recompiles all dependencies.
 func testCrossCompile(t *testing.T, user shell) {
-	user = dist(t, user, "darwin/arm64 windows/amd64")
+	const unoptimized = "'-gcflags=all=-N -l -dwarf=false'" // compiles faster, and these binaries are not run
+	user = dist(t, user, unoptimized, "darwin/arm64 windows/amd64")
 	user.run(t, "sha256sum --check SHA256SUMS", `darwin_arm64\.tar\.gz: OK$`, `windows_amd64\.zip: OK$`)
 	user.run(t, "tar -xzf *.tar.gz")
 	archive, err := zip.OpenReader(filepath.Join(user.dir, user.run(t, "echo *.zip")))
@@ -44,7 +45,7 @@ func testCrossCompile(t *testing.T, user shell) {
 	}
 
 	// Packages that neither command links. Test support may be specific to Unix.
-	user.run(t, `cd ..
+	user.with("GOFLAGS=-modcacherw -trimpath "+unoptimized).run(t, `cd ..
 		packages=$(go list ./... ./counters/... | grep -v /internal/)
 		GOOS=darwin GOARCH=arm64 go build $packages
 		GOOS=windows GOARCH=amd64 go build $packages`)
