@@ -105,6 +105,21 @@ func TestVersion1Tables(t *testing.T) {
 	}
 }
 
+func TestVersion1MissingFigures(t *testing.T) {
+	base := sixRuns(t, "x", 1000, 2)
+	for limit, want := range map[string]int{
+		"metric: latency-p99-ns, hard: {max: 1 s}": verdict.ExitUnexamined, // two runs are inconclusive
+		"metric: latency-p50-ns, hard: {max: 1 s}": verdict.ExitUnusable,
+		"metric: copies/msg, hard: {max: 1}":       verdict.ExitUnusable,
+		"metric: B/op, change: {max: 0}":           verdict.ExitFailed, // only the base has it
+		"metric: allocs/op, change: {max: 0}":      verdict.ExitUnexamined,
+	} {
+		if got := Judge(parseV1(t, "limits: [{"+limit+"}]"), relayed(), &base).ExitCode(); got != want {
+			t.Errorf("%s: exit code %d, want %d", limit, got, want)
+		}
+	}
+}
+
 func TestVersion1BuiltInCounts(t *testing.T) {
 	text, err := msgpath.Budget("counts")
 	if err != nil {

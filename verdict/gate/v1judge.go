@@ -32,8 +32,9 @@ func (s *subject) v1Results(b Budget, l Limit) (all []Result) {
 		}
 	}
 	if rule.relative && s.base != nil {
+		before := rule.figures(s.base, blank)
 		for _, series := range s.incomplete.all {
-			if rule.selects(s.base, series) {
+			if slices.ContainsFunc(before, func(f v1Figure) bool { return f.Series == series }) {
 				lost := blank
 				lost.Status, lost.Series, lost.Cause = l.v1Failure(), series, s.lost[series]
 				all = append(all, lost)
@@ -62,8 +63,8 @@ func (l Limit) v1Failure() Status {
 	return Failed
 }
 
-// figures returns what a rule selects: the figures that were measured, and the counts of
-// msgpath's own runs even where they are n/a.
+// figures returns what a rule selects: the figures that were measured, and the counts and
+// latencies of msgpath's own runs even where they are n/a.
 func (rule *v1Rule) figures(x *verdict.Index, blank Result) (all []v1Figure) {
 	sites := []string{""}
 	if rule.site != "" {
@@ -80,13 +81,15 @@ func (rule *v1Rule) figures(x *verdict.Index, blank Result) (all []v1Figure) {
 			}
 		}
 		nodes = v1Select(rule.node, sortedSet(nodes))
+		own := !isGoTest(x, series)
 		for _, old := range v1MetricsOf(x, series, rule.metric) {
 			metric, _ := v1Metric(old)
-			required := verdict.IsExact(metric) && !isGoTest(x, series)
+			count, latency := verdict.IsExact(metric), strings.HasPrefix(old, "latency-")
 			for _, node := range nodes {
 				for _, site := range sites {
 					f := v1Figure{blank, old}
 					f.Series, f.Node, f.Site, f.Metric = series, node, site, metric
+					required := own && (count || latency && node == verdict.RoleAll && site == "")
 					if required || len(f.samples(x)) > 0 {
 						all = append(all, f)
 					}
