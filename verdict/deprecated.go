@@ -118,17 +118,24 @@ func (r Record) Invalid() (all []Invalid) {
 // Deprecated: Use [ComparePlaces].
 func (p Place) Compare(q Place) int { return ComparePlaces(p, q) }
 
+// workloadSize is the part of a workload's name that older lock files lack. Where it matters,
+// their byte counts differ too.
+var workloadSize = regexp.MustCompile(`, [0-9]+ messages`)
+
 // CompareLock returns the lines that only one of two lock files has, sorted: those of
-// locked after "-", those of measured after "+". It ignores blank lines, and comments other
-// than the one that names the workload.
+// locked after "-", those of measured after "+". It ignores blank lines, comments other than
+// the one that names the workload, and the list of unreached sites, which older locks lack.
 //
 // Deprecated: Use [Read], and diff.Compare with Options.EveryChange.
 func CompareLock(locked, measured string) (lines []string) {
 	content := func(text string) map[string]bool {
 		set := make(map[string]bool)
 		for line := range strings.Lines(text) {
-			if line = strings.TrimSpace(line); line != "" && (line[0] != '#' || strings.HasPrefix(line, "# workload:")) {
-				set[line] = true
+			line = strings.TrimSpace(line)
+			words := strings.Fields(line)
+			ignored := line == "" || line[0] == '#' || len(words) == 2 && words[0] == "unreached"
+			if !ignored || strings.HasPrefix(line, "# workload:") {
+				set[workloadSize.ReplaceAllString(line, "")] = true
 			}
 		}
 		return set

@@ -52,7 +52,7 @@ func TestDeprecatedInvalid(t *testing.T) {
 }
 
 func TestDeprecatedComparisons(t *testing.T) {
-	got := CompareLock("# one\n# workload: a\nx 1\ny 2\n", "# other\n# workload: b\n\nx 1\r\ny 1\n")
+	got := CompareLock("# one\n# workload: a\nx 1\ny 2\n", "# other\n# workload: b\n\nx 1\r\ny 1\nunreached a.b\n")
 	if want := []string{"-# workload: a", "+# workload: b", "+y 1", "-y 2"}; !slices.Equal(got, want) {
 		t.Errorf("CompareLock = %q, want %q", got, want)
 	}
