@@ -65,7 +65,7 @@ test-json:
 	cd counters; for tags in "" $(tag); do $$test -race -tags=$$tags ./... || status=1; done; \
 	exit $$status
 
-checks := test static vet prove-zero fuzz counts selftest crash
+checks := test static compat vet prove-zero fuzz counts selftest crash
 
 .PHONY: check
 check: export MSGPATH_SLOW_TESTS := 1
@@ -76,6 +76,19 @@ check: need-go ## run all that CI runs before the benchmark, slow tests included
 static: need-go ## run go vet, staticcheck and gofumpt on every build
 	@for m in $(modules); do cd $(CURDIR)/$$m; for tags in "" $(tag) crashpoints; do go vet -tags=$$tags ./...; $(call tool,staticcheck) -tags=$$tags ./...; done; done
 	@unformatted="$$($(call tool,gofumpt) -l .)"; test -z "$$unformatted" || { echo "not formatted (make fmt): $$unformatted"; exit 1; }
+
+released := go test -count=1 -vet=off -tags=$(tag) -run=TestReleasedCommandLines ./cmd/...
+
+.PHONY: compat
+compat: need-go ## check the Go API, command lines, make targets and stored data of earlier releases
+	MSGPATH_COMPAT_TESTS=1 go test -count=1 -vet=off -tags=$(tag) ./internal/compat/...
+	$(released)
+
+.PHONY: record-release
+record-release: need-go ## add HEAD to the releases that make compat checks
+	@changes="$$(git status --porcelain)"; test -z "$$changes" || { echo "make: a release is a commit: commit or stash your changes" >&2; exit 1; }
+	git rev-parse --short HEAD >> internal/compat/releases.txt
+	MSGPATH_RECORD_RELEASE=$$(git rev-parse --short HEAD) $(released)
 
 .PHONY: vet
 vet: build ## find message operations that no counter covers

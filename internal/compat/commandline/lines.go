@@ -1,0 +1,107 @@
+package commandline
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+)
+
+// lines returns command lines that together use all that is visible in a grammar. Each begins
+// with the given words.
+func lines(n *kong.Node, words ...string) (all []string) {
+	for _, child := range n.Children {
+		if child.Hidden {
+			continue
+		}
+		for _, name := range append([]string{child.Name}, child.Aliases...) {
+			all = append(all, lines(child, append(slices.Clone(words), name)...)...)
+		}
+		if child == n.DefaultCmd && child.Tag.Default == "withargs" {
+			all = append(all, lines(child, words...)...)
+		}
+	}
+	if len(n.Children) > 0 {
+		return all
+	}
+
+	flags := slices.Concat(n.AllFlags(true)...)
+	var required, args []string
+	for _, flag := range flags {
+		if flag.Required {
+			required = append(required, spellings(flag)[0])
+		}
+	}
+	for _, arg := range n.Positional {
+		args = append(args, samples(arg)[0])
+	}
+	add := func(args []string, flag ...string) {
+		all = append(all, strings.Join(slices.Concat(words, args, required, flag), " "))
+	}
+	add(args)
+	for i, arg := range n.Positional {
+		if !arg.Required {
+			add(args[:i])
+		}
+		for _, value := range samples(arg)[1:] {
+			add(slices.Concat(args[:i], []string{value}, args[i+1:]))
+		}
+	}
+	for _, flag := range flags {
+		for _, spelling := range spellings(flag) {
+			switch {
+			case flag.Name == "help" || slices.Contains(required, spelling):
+			case slices.ContainsFunc(n.Positional, func(arg *kong.Value) bool { return arg.Passthrough }):
+				add(append([]string{spelling}, args...)) // it would be an argument after them
+			default:
+				add(args, spelling)
+			}
+		}
+	}
+	return all
+}
+
+func spellings(flag *kong.Flag) (all []string) {
+	names := []string{"--" + flag.Name + "="}
+	for _, alias := range flag.Aliases {
+		names = append(names, "--"+alias+"=")
+	}
+	if flag.Short != 0 {
+		names = append(names, "-"+string(flag.Short)+" ")
+	}
+	for _, name := range names {
+		if flag.IsBool() {
+			all = append(all, name[:len(name)-1])
+			continue
+		}
+		for _, value := range samples(flag.Value) {
+			all = append(all, name+value)
+		}
+	}
+	return all
+}
+
+// samples returns every value of an enumeration, and one valid value of anything else.
+func samples(v *kong.Value) []string {
+	if v.Enum != "" {
+		return slices.DeleteFunc(v.EnumSlice(), func(value string) bool { return value == "" })
+	}
+	if len(strings.Fields(v.Default)) == 1 {
+		return []string{v.Default}
+	}
+	t := v.Target.Type()
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		t = t.Elem()
+	}
+	switch {
+	case t == reflect.TypeFor[time.Duration]():
+		return []string{"1s"}
+	case t.Kind() == reflect.String:
+		return []string{"."} // also an existing directory
+	case t.Kind() == reflect.Float64:
+		return []string{"1.5"}
+	}
+	return []string{"1"}
+}
