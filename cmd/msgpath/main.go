@@ -56,6 +56,8 @@ type commands struct {
 	Schema    schemaCommand    `cmd:"" help:"Write the JSON Schema of results to stdout."`
 
 	Version kong.VersionFlag `help:"Print the version and the commit."`
+
+	deprecated deprecated
 }
 
 // output is where a command writes and what it was called with.
@@ -83,24 +85,15 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int
 	}()
 	var c commands
 	out := &output{stdout: stdout, stderr: stderr, args: args}
-	parser, err := kong.New(&c,
-		kong.Name("msgpath"),
-		kong.Description("Accounts for the message path of a p2p relay.\n\n"+
-			"Exit codes: 0 ok; 1 a verdict failed; 2 wrong usage, or a file that cannot be read or written; "+
-			"3 a run proves nothing, because it lost a message or did not count; 4 nothing was examined; 130 interrupted."),
-		kong.Writers(stdout, stderr),
-		kong.Exit(func(code int) { panic(exit(code)) }),
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
-		kong.BindTo(ctx, (*context.Context)(nil)),
-		kong.Bind(out, &c),
-		benchVars(), benchDiffVars(), proveZeroVars(),
-		kong.Vars{"version": version()},
-	)
+	parser, err := newParser(ctx, &c, out)
 	if err != nil {
 		fmt.Fprintln(stderr, "msgpath:", err)
 		return exitUsage
 	}
-	command, err := parser.Parse(args)
+	command, err := parser.Parse(c.deprecated.rewrite(args, stderr))
+	if err == nil {
+		err = c.deprecated.apply(command, &c, stderr)
+	}
 	if err == nil {
 		err = runCommand(ctx, command, out)
 	}
@@ -120,6 +113,23 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int
 		return exitUsage
 	}
 	return out.code
+}
+
+func newParser(ctx context.Context, c *commands, out *output) (*kong.Kong, error) {
+	return kong.New(c,
+		kong.Name("msgpath"),
+		kong.Description("Accounts for the message path of a p2p relay.\n\n"+
+			"Exit codes: 0 ok; 1 a verdict failed; 2 wrong usage, or a file that cannot be read or written; "+
+			"3 a run proves nothing, because it lost a message or did not count; 4 nothing was examined; 130 interrupted."),
+		kong.Writers(out.stdout, out.stderr),
+		kong.Exit(func(code int) { panic(exit(code)) }),
+		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
+		kong.BindTo(ctx, (*context.Context)(nil)),
+		kong.Bind(out, c),
+		benchVars(), benchDiffVars(), proveZeroVars(),
+		kong.Vars{"version": version()},
+		c.deprecated.option(),
+	)
 }
 
 // version returns the module's version, its commit, and whether this build counts.
