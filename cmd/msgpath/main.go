@@ -18,6 +18,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/redact"
 	"github.com/msgpath/msgpath/internal/tool/trace"
 	"github.com/msgpath/msgpath/verdict"
@@ -102,7 +103,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int
 		fmt.Fprintln(stderr, "msgpath: interrupted; no result was written")
 		return exitInterrupted
 	case err != nil:
-		fmt.Fprintln(stderr, "msgpath:", ownPackage.ReplaceAllString(redact.Text(err.Error(), args), ""))
+		fmt.Fprintln(stderr, "msgpath:", escape.Text(ownPackage.ReplaceAllString(redact.Text(err.Error(), args), "")))
 		if usage, ok := errors.AsType[*kong.ParseError](err); ok {
 			about := "msgpath"
 			if command := usage.Context.Selected(); command != nil {
