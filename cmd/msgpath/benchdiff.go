@@ -19,7 +19,7 @@ type benchDiffCommand struct {
 	Messages    int      `default:"${diff_messages}" help:"Measured messages per run."`
 	AllCPUs     bool     `name:"all-cpus" help:"Time macro on all CPUs instead of one. Noisier, but includes lock contention."`
 	StrictTimes bool     `help:"Exit with 1 also if a scenario and path became slower."`
-	Format      string   `enum:"text,markdown,csv,json" default:"text" help:"text, markdown, csv or json."`
+	Format      string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for annotations in GitHub Actions."`
 	Out         string   `default:"out/diff" help:"Directory for before/bench.json and after/bench.json."`
 }
 
