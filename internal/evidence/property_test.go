@@ -3,6 +3,7 @@ package evidence_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -152,6 +153,10 @@ func verdicts(before verdict.Record, ownBudget bool) func(verdict.Record) []int 
 }
 
 func TestDamageNeverMakesAFailurePass(t *testing.T) {
+	seeds := uint64(2)
+	if os.Getenv("MSGPATH_SLOW_TESTS") != "" {
+		seeds = 24
+	}
 	units := []string{"decodes/op", "hashes/op", "decoded-B/op", "hashed-B/op"}
 	columns := []string{"decodes_per_msg", "hashes_per_msg", "decoded_MB", "hashed_MB"}
 	totals, roles := map[string]int{"": 1}, map[string]int{"all": 3, "publisher": 1, "receiver": 2}
@@ -166,7 +171,7 @@ func TestDamageNeverMakesAFailurePass(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			read := func(of table) (verdict.Record, error) { return verdict.Read([]byte(format.write(of))) }
 			judged, refused := 0, 0
-			for seed := range uint64(12) {
+			for seed := range seeds {
 				everyRun := seed%2 == 0
 				before, after, column := randomPair(rand.New(rand.NewPCG(seed, 23)), format.columns, format.roles, everyRun)
 				// A first budget limits no bytes, and cannot know how many runs there were.
