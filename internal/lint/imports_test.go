@@ -47,11 +47,12 @@ var rules = map[string]rule{
 
 	"relay": {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
 
-	"archive":             {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: noLibp2p},
-	"archive/segments":    {may: []string{"internal/crashpoint"}, never: slices.Concat(noLibp2p, noSQL)},
-	"archive/sqlite":      {may: []string{"archive", "archive/segments", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{pgx})},
-	"archive/postgres":    {may: []string{"archive", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{sqlite})},
-	"archive/archivetest": {may: []string{"archive", "counters", "message", "message/pb", "internal/crashpoint"}, never: noLibp2p},
+	"archive":                    {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: noLibp2p},
+	"archive/segments":           {may: []string{"internal/crashpoint"}, never: slices.Concat(noLibp2p, noSQL)},
+	"archive/internal/migration": {may: []string{"archive", "message"}, never: slices.Concat(noLibp2p, []string{sqlite, pgx})},
+	"archive/sqlite":             {may: []string{"archive", "archive/internal/migration", "archive/segments", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{pgx})},
+	"archive/postgres":           {may: []string{"archive", "archive/internal/migration", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{sqlite})},
+	"archive/archivetest":        {may: []string{"archive", "counters", "message", "message/pb", "internal/crashpoint"}, never: noLibp2p},
 
 	"storesync":            {may: []string{"counters", "message", "message/pb", "storesync/negentropy"}, never: slices.Concat(noLibp2p, noSQL)},
 	"storesync/negentropy": {may: []string{"message"}, never: slices.Concat(noLibp2p, noSQL)},
@@ -72,47 +73,68 @@ var rules = map[string]rule{
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
-		"delivery", "delivery/sqlite", "delivery/postgres", "internal/postgrestest",
+		"delivery", "delivery/sqlite", "delivery/postgres", "internal/interleave", "internal/pgserver",
 	}},
-	"verdict":        {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/diff":   {may: []string{"counters", "verdict"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/gate":   {may: []string{"counters", "verdict"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/inbox":  {may: []string{"verdict"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/report": {may: []string{"verdict", "verdict/diff", "verdict/gate", "verdict/inbox"}, never: slices.Concat(noLibp2p, noSQL)},
+	"bench/budgets":  {may: []string{""}},
+	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "internal/gotest", "internal/sheet", "internal/textfile"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/diff":   {may: []string{"counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/gate":   {may: []string{"counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/inbox":  {never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/report": {may: []string{"verdict", "verdict/diff", "verdict/gate", "verdict/inbox", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
 	"crashlab":       {never: slices.Concat(noLibp2p, noSQL, noIO)},
 	"crashlab/actor": {may: []string{
 		"counters", "crashlab", "delivery", "delivery/sqlite", "delivery/postgres", "internal/crashpoint", "message", "message/pb",
 	}, never: noLibp2p},
 	"crashlab/actor/files": {may: []string{"counters", "crashlab", "crashlab/actor", "delivery", "internal/crashpoint", "message"}, never: noLibp2p},
 	"crashlab/actor/nodes": {may: []string{"counters", "crashlab", "crashlab/actor", "delivery", "message", "node", "relay"}, never: noRoot},
-	"crashlab/proof":       {may: []string{"crashlab", "crashlab/actor", "internal/crashpoint"}, never: noLibp2p},
+	"crashlab/proof":       {may: []string{"crashlab", "crashlab/actor", "internal/crashpoint", "internal/procgroup", "internal/selfbuild"}, never: noLibp2p},
 	"crashlab/page":        {may: []string{"", "crashlab"}, never: slices.Concat(noLibp2p, noSQL)},
 
 	"": {}, // embeds msgpath.lock, the budgets and the results of the crash lab
 	"cmd/msgpath": {may: []string{
 		"", "bench", "verdict/...", "counters", "message", "crashlab/...", "node", "delivery/...",
-		"internal/tool/commits", "internal/postgrestest",
-		"internal/tool/provezero", "internal/tool/selftest", "internal/tool/trace", "internal/tool/uncounted",
+		"internal/escape", "internal/evidence", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/tool/...",
 	}},
-	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters"}},
+	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "internal/redact"}},
 
 	"examples/orders": {may: public},
 
-	"internal/address":              {never: slices.Concat(noRoot, noSQL)},
-	"internal/testutil/browsertest": {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/address":    {never: slices.Concat(noRoot, noSQL)},
+	"internal/crashpoint": {},
+	"internal/escape":     {},
+	"internal/evidence":   {may: []string{"verdict"}},
+	"internal/gotest":     {},
+	"internal/interleave": {may: []string{"verdict"}},
+	"internal/lifecycle":  {never: slices.Concat(noLibp2p, noSQL)},
+	"internal/migrations": {never: noLibp2p},
+	"internal/pgserver":   {may: []string{"internal/procgroup"}, never: noLibp2p},
+	"internal/procgroup":  {},
+	"internal/redact":     {},
+	"internal/selfbuild":  {},
+	"internal/sheet":      {},
+	"internal/textfile":   {},
+
+	"internal/tool/acceptance":      {may: []string{"counters", "verdict"}},
+	"internal/tool/annotate":        {may: []string{"verdict/...", "internal/escape"}},
+	"internal/tool/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "internal/tool/commits"}},
+	"internal/tool/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "internal/tool/benchdiff"}},
 	"internal/tool/commits":         {},
-	"internal/crashpoint":           {},
-	"internal/testutil/golden":      {},
-	"internal/lifecycle":            {never: slices.Concat(noLibp2p, noSQL)},
-	"internal/lint":                 {},
-	"internal/migrations":           {never: noLibp2p},
-	"internal/testutil/p2ptest":     {never: noSQL},
-	"internal/postgrestest":         {never: noLibp2p},
-	"internal/testutil/powerloss":   {never: noLibp2p},
+	"internal/tool/dist":            {},
 	"internal/tool/provezero":       {may: []string{"counters"}, never: noSQL},
 	"internal/tool/selftest":        {may: []string{"", "bench", "counters", "message", "message/pb", "relay", "verdict/..."}},
-	"internal/tool/trace":           {never: slices.Concat(noLibp2p, noSQL)},
+	"internal/tool/trace":           {may: []string{"internal/procgroup"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/tool/uncounted":       {},
+
+	"internal/compat":               {},
+	"internal/compat/commandline":   {may: []string{"internal/compat"}},
+	"internal/compat/stored":        {},
+	"internal/installtest":          {},
+	"internal/lint":                 {},
+	"internal/postgrestest":         {may: []string{"internal/pgserver"}, never: noLibp2p},
+	"internal/testutil/browsertest": {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/testutil/golden":      {},
+	"internal/testutil/p2ptest":     {never: noSQL},
+	"internal/testutil/powerloss":   {never: noLibp2p},
 }
 
 // pkg is what go list tells of a package.
@@ -172,7 +194,7 @@ func check(p pkg) (errs []error) {
 	name, _ := own(p.ImportPath)
 	r, ok := rules[name]
 	if !ok {
-		return []error{fmt.Errorf("%s is not in the map of imports: add it, and a page to docs/decisions", name)}
+		return []error{fmt.Errorf("%s is not in the map of imports: add it here and to docs/ARCHITECTURE.md", name)}
 	}
 	for _, path := range p.Imports {
 		ours, isOurs := own(path)
