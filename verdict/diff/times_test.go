@@ -120,12 +120,12 @@ func TestTimeAnswers(t *testing.T) {
 		{"the same", lines(8, 100, 0.01), lines(8, 100, 0.01), NoChange, "detects +4 %", 0},
 		{"wide scatter", lines(8, 100, 0.2), lines(8, 120, 0.2), NoChange, "detects +", 0},
 		{"certain and tiny", lines(8, 100, 0), lines(8, 100.5, 0), NoChange, "under 1 %", 0},
-		{"four runs", lines(4, 100, 0.01), lines(4, 900, 0.01), NotJudged, "needs 5 runs a side", 0},
+		{"four runs", lines(4, 100, 0.01), lines(4, 900, 0.01), NotJudged, "needs 5 runs a side", 4},
 		{"many runs against few", lines(12, 100, 0.01), lines(4, 900, 0.01), Slower, "p = ", 1},
-		{"another CPU", lines(8, 100, 0.01), strings.Replace(lines(8, 200, 0.01), "AMD EPYC", "Apple M4", 1), NotJudged, "cpu differs", 0},
-		{"an unnamed CPU", lines(8, 100, 0.01), strings.Replace(lines(8, 200, 0.01), "cpu: AMD EPYC\n", "", 1), NotJudged, "cpu is not known", 0},
-		{"an open loop", lines(8, 100, 0.01), strings.Replace(lines(8, 200, 0.01), "cpu:", "rate: 500\ncpu:", 1), NotJudged, "rate differs", 0},
-		{"other cores", lines(8, 100, 0.01), strings.ReplaceAll(lines(8, 200, 0.01), "Relay-8", "Relay-2"), NotJudged, "gomaxprocs differs", 0},
+		{"another CPU", lines(8, 100, 0.01), strings.Replace(lines(8, 200, 0.01), "AMD EPYC", "Apple M4", 1), NotJudged, "cpu differs", 4},
+		{"an unnamed CPU", lines(8, 100, 0.01), strings.Replace(lines(8, 200, 0.01), "cpu: AMD EPYC\n", "", 1), NotJudged, "cpu is not known", 4},
+		{"an open loop", lines(8, 100, 0.01), strings.Replace(lines(8, 200, 0.01), "cpu:", "rate: 500\ncpu:", 1), NotJudged, "rate differs", 4},
+		{"other cores", lines(8, 100, 0.01), strings.ReplaceAll(lines(8, 200, 0.01), "Relay-8", "Relay-2"), NotJudged, "gomaxprocs differs", 4},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			before, after := parse(t, tt.before), parse(t, tt.after)
