@@ -21,17 +21,22 @@ import (
 //	```
 var shown = regexp.MustCompile("(?s)<!-- msgpath ([^\n]*): ([0-9]+) -->\n```\n(.*?)```\n")
 
-// What the README shows is what the commands print. They run at the top of the
+// What the README and the manual show is what the commands print. They run at the top of the
 // repository.
 func TestReadmeShowsWhatCommandsPrint(t *testing.T) {
 	t.Chdir("../..")
-	readme, err := os.ReadFile("README.md")
+	for _, page := range []string{"README.md", "docs/measuring.md", "docs/crash-safety.md"} {
+		t.Run(page, func(t *testing.T) { checkShown(t, page) })
+	}
+}
+
+func checkShown(t *testing.T, page string) {
+	readme, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := shown.FindAllSubmatch(readme, -1)
-	if len(blocks) < 2 {
-		t.Fatalf("%d commands are shown, want at least a report and a diff", len(blocks))
+	if !shown.Match(readme) {
+		t.Fatal("no command is shown")
 	}
 	fixed := shown.ReplaceAllFunc(readme, func(block []byte) []byte {
 		parts := shown.FindSubmatch(block)
@@ -42,12 +47,12 @@ func TestReadmeShowsWhatCommandsPrint(t *testing.T) {
 			t.Errorf("msgpath %s: exit code %d, want %d: %s", command, code, want, stderr.Bytes())
 		}
 		if diff := cmp.Diff(string(parts[3]), stdout.String()); diff != "" && !*golden.Update {
-			t.Errorf("msgpath %s prints something else (-README +now); to rewrite: go test ./cmd/msgpath -run Readme -update\n%s", command, diff)
+			t.Errorf("msgpath %s prints something else (-page +now); to rewrite: go test ./cmd/msgpath -run Readme -update\n%s", command, diff)
 		}
 		return []byte("<!-- msgpath " + command + ": " + string(parts[2]) + " -->\n```\n" + stdout.String() + "```\n")
 	})
 	if *golden.Update {
-		if err := os.WriteFile("README.md", fixed, 0o644); err != nil {
+		if err := os.WriteFile(page, fixed, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
