@@ -1,5 +1,3 @@
-// Package textfile reads the text files that users pass to commands: from a file, a pipe or
-// standard input, up to [MaxSize], in the encodings that shells and spreadsheets write.
 package textfile
 
 import (
