@@ -152,6 +152,10 @@ func (d *deprecated) apply(parsed *kong.Context, c *commands, stderr io.Writer) 
 	if d.Lock.Check != "" {
 		parsed.Selected().Target = reflect.ValueOf(&d.Lock).Elem() // runs in place of lockCommand
 	}
+	if c.Report.Out == "-" {
+		fmt.Fprintln(stderr, "msgpath: --output - is deprecated: use --output FILE.html")
+		parsed.Selected().Target = reflect.ValueOf(new(reportToStdout)).Elem()
+	}
 	return nil
 }
 
@@ -166,6 +170,21 @@ func (d *deprecated) applyToGate(g *gateCheck) {
 		}
 	}
 	g.Runs, g.strict = runs, d.Gate.Check.Strict
+}
+
+type reportToStdout struct{}
+
+// Run prints the HTML page.
+func (reportToStdout) Run(c *commands, out *output) error {
+	page, err := c.Report.page()
+	if dir := c.Report.Pictures; err == nil && dir != "" {
+		err = errors.Join(os.MkdirAll(dir, 0o755), report.WritePictures(dir, page))
+	}
+	if err != nil {
+		return err
+	}
+	out.code = page.ExitCode()
+	return report.WriteHTML(out.stdout, page)
 }
 
 type lockCheck struct {
