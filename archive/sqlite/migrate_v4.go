@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"modernc.org/sqlite"
 	sqlite3 "modernc.org/sqlite/lib"
@@ -55,11 +54,11 @@ func (d *Database) migrateV4(ctx context.Context) error {
 	if version != 4 { // another process was faster
 		return checkVersion(version, false)
 	}
-	if err := d.requireSegments(ctx); err != nil {
+	if err := requireNoAdditions(tx); err != nil {
 		return err
 	}
 
-	c := v4Copy{Database: d, audit: migration.Start(d.options.Logger, 4, 5)}
+	c := v4Copy{Database: d, tx: tx, audit: migration.Start(d.options.Logger, 4, 5)}
 	if _, err := tx.Exec(dropV4SQL + string(schema)); err != nil {
 		return err
 	}
@@ -80,25 +79,10 @@ func (d *Database) migrateV4(ctx context.Context) error {
 	return err
 }
 
-// requireSegments refuses an archive that lacks payload files which no power failure can have taken.
-// Their rows would stay marked as corrupt even after the files were put back.
-func (d *Database) requireSegments(ctx context.Context) error {
-	required, err := integers(ctx, d.reader, `SELECT DISTINCT iif((number, 0) < (segment, "offset"), number, 0)
-		FROM segments, synced WHERE number > 0 AND messages > 0`) // for an unsynced segment 0, the directory
-	for _, n := range required {
-		if err == nil {
-			err = d.dir.Check(n)
-		}
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("payloads are missing: %w: put them back, or create that path empty to give up its messages", err)
-	}
-	return err
-}
-
 // v4Copy copies rows one at a time. It keeps their rowids, whose order recovery relies on.
 type v4Copy struct {
 	*Database
+	tx     *sql.Tx
 	audit  *migration.Audit
 	insert *sql.Stmt
 	last   int64 // rowid
@@ -189,7 +173,7 @@ func (c *v4Copy) verifyRow(rows *sql.Rows) (sum int64, place segments.Place, err
 	if place.Segment > 0 {
 		row.Message.Payload, err = c.dir.Read(place)
 		if errors.Is(err, segments.ErrDamaged) {
-			return c.audit.Unreadable(), place, nil
+			return c.audit.Unreadable(), place, c.requireWholeSegment(place)
 		}
 		if err != nil {
 			return 0, place, err

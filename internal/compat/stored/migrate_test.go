@@ -120,10 +120,21 @@ func TestMigrateSegments(t *testing.T) {
 	})
 	t.Run("missing", func(t *testing.T) {
 		d := restore(t, sqlite4)
+		size := len(readFile(t, segment(d, "00000002")))
 		must(t, os.Remove(segment(d, "00000002")))
 		d.requireNotMigrated(t, "payloads are missing")
-		must(t, os.WriteFile(segment(d, "00000002"), nil, 0o600)) // as the error advises
+		must(t, os.WriteFile(segment(d, "00000002"), make([]byte, size), 0o600)) // as the error advises
 		d.requireCorrupt(t, 2)
+	})
+	t.Run("unfinished copy", func(t *testing.T) {
+		d := restore(t, sqlite4)
+		whole := readFile(t, segment(d, "00000002"))
+		for _, size := range []int64{100, 0} {
+			must(t, os.Truncate(segment(d, "00000002"), size))
+			d.requireNotMigrated(t, "payloads are missing")
+		}
+		must(t, os.WriteFile(segment(d, "00000002"), whole, 0o600))
+		must(t, checkAnswers(t.Context(), sqlite4, d))
 	})
 	t.Run("unsynced and lost", func(t *testing.T) {
 		d := restore(t, sqlite4)
@@ -164,4 +175,18 @@ func TestMigrationKeepsOperatorChanges(t *testing.T) {
 			t.Errorf("privileges:\n%s\nwant:\n%s", got, want)
 		}
 	})
+}
+
+func TestSQLiteMigrationRefusesOperatorAdditions(t *testing.T) {
+	d := restore(t, sqlite4)
+	for object, definition := range map[string]string{
+		"index mine":   "ON messages (topic)",
+		"trigger mine": "AFTER DELETE ON messages BEGIN SELECT 1; END",
+		"view mine":    "AS SELECT topic FROM messages",
+	} {
+		d.exec(t, "CREATE "+object+" "+definition)
+		d.requireNotMigrated(t, "would lose "+object)
+		d.exec(t, "DROP "+object)
+	}
+	must(t, checkAnswers(t.Context(), sqlite4, d))
 }
