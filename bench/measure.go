@@ -128,7 +128,11 @@ func (m *measurement) start(ctx context.Context, warmup int) error {
 // the nodes have done so far.
 func (m *measurement) warmUp(ctx context.Context, warmup int) ([]Account, error) {
 	n := m.options.Messages
-	d, empty := newDriver(m.target, n+warmup, m.window), readHeap()
+	d, prepare := newDriver(m.target, n+warmup, m.window), cold
+	if !m.options.Cold {
+		empty := readHeap()
+		prepare = func() { warm(heapGrowth(empty, readHeap(), warmup, n, m.retained)) }
+	}
 	for first := n; first < n+warmup; first += m.slice {
 		end := min(first+m.slice, n+warmup)
 		if err := m.load(first, end); err != nil {
@@ -145,11 +149,7 @@ func (m *measurement) warmUp(ctx context.Context, warmup int) ([]Account, error)
 	if err := errors.Join(m.target.Flush(ctx), m.load(0, 0)); err != nil {
 		return nil, err
 	}
-	if m.options.Cold {
-		cold()
-	} else {
-		warm(heapGrowth(empty, readHeap(), warmup, n, m.retained))
-	}
+	prepare()
 	return accounts, nil
 }
 
