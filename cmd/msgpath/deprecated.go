@@ -260,10 +260,13 @@ type limitsAlias struct {
 	Dir      string `gone:"run TMPDIR=DIR msgpath bench limits"`
 	Micro    int    `gone:"run msgpath bench limits --messages N, which applies to micro and macro"`
 	Alone    int    `gone:"run msgpath bench limits, which does not measure a receiver alone"`
-	Module   string `gone:"run msgpath bench limits, which does not measure the cost of counting"`
+	Module   string
 }
 
 func (a *limitsAlias) Run(ctx context.Context, parsed *kong.Context, out *output) error {
+	if a.Module != "" && a.Module != "none" {
+		return errors.New("--module was removed: run msgpath bench limits, which does not measure the cost of counting")
+	}
 	return a.measure(ctx, parsed, out, filepath.Join(a.Out, "limits.json"), "limits")
 }
 
@@ -282,7 +285,7 @@ func (a *scaleAlias) Run(ctx context.Context, parsed *kong.Context, out *output)
 		"topics": "topics=*", "peers": "peers=*", "gomaxprocs": "processors=*",
 	})
 	if err != nil {
-		return err
+		return fmt.Errorf("%w; for archives run msgpath bench micro --archive NAME, for small messages msgpath bench scale --profile 1kB@100", err)
 	}
 	if a.Quick {
 		args = append(args, fmt.Sprint("--messages=", bench.DefaultMessages/10))
@@ -335,6 +338,9 @@ func (a *filterAlias) Run(ctx context.Context, parsed *kong.Context, out *output
 	args, err := pathFlags("--peers", a.Peers, map[string]string{
 		"0": "light-peers=0", "1": "light-peers=1", "5": "light-peers=5", "20": "light-peers=20",
 	})
+	if slices.Equal(a.Peers, []string{"0"}) {
+		err = errors.New("--peers 0 compares nothing: add 1, 5 or 20")
+	}
 	if err != nil {
 		return fmt.Errorf("%w, or run msgpath bench all --light-peers N", err)
 	}
