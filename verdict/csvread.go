@@ -44,6 +44,10 @@ func readCSV(text []byte) (r Record, err error) {
 		}
 		r.Settings = map[string]string{"messages": strconv.Itoa(rows[i].messages), "profile": in.cell(source, "payload_profile")}
 	}
+	// One row's profile must not exempt the bytes of all other rows from comparison.
+	if slices.ContainsFunc(in.Rows, func(source sheet.Row) bool { return in.cell(source, "payload_profile") != r.Settings["profile"] }) {
+		delete(r.Settings, "profile")
+	}
 	r.addRows(rows)
 	return r, nil
 }

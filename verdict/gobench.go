@@ -184,6 +184,9 @@ func (n benchNames) row(result gotest.Result) (row, error) {
 		if ours && retiredUnits[unit] != "" {
 			metric, percentile = cutPercentile(retiredUnits[unit])
 		}
+		if (math.IsNaN(value) || math.IsInf(value, 0)) && !slices.Contains(positive, metric) {
+			continue // a benchmark's own ratio with a divisor of 0 is n/a
+		}
 		if err := checkNumber(metric, value); err != nil {
 			return line, fmt.Errorf("%s: %w", v.Unit, err)
 		}

@@ -12,10 +12,33 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 )
 
+// jsonRecord is a Record as it is stored.
+type jsonRecord struct {
+	Record
+	RowCounts rowCounts `json:"rowCounts,omitzero" jsonschema:"lengths of the lists when the file was written; a file with fewer rows is refused"`
+}
+
+// rowCounts reveal deleted rows. Otherwise a missing fact would read as a count of 0, and a
+// missing run as one that was never asked for.
+type rowCounts struct {
+	Runs    int `json:"runs"`
+	Facts   int `json:"facts"`
+	Samples int `json:"samples"`
+}
+
+func (want rowCounts) check(r Record) error {
+	if len(r.Runs) >= want.Runs && len(r.Facts) >= want.Facts && len(r.Samples) >= want.Samples {
+		return nil
+	}
+	return fmt.Errorf("rows were deleted, leaving %d of %d runs, %d of %d facts and %d of %d samples: give the original file, or remove rowCounts to judge an excerpt",
+		len(r.Runs), want.Runs, len(r.Facts), want.Facts, len(r.Samples), want.Samples)
+}
+
 func readJSON(text []byte) (r Record, err error) {
 	var head struct {
 		Kind          string
 		SchemaVersion int
+		RowCounts     rowCounts
 	}
 	err = json.Unmarshal(text, &head)
 	switch {
@@ -32,7 +55,7 @@ func readJSON(text []byte) (r Record, err error) {
 			head.SchemaVersion, SchemaVersion)
 	default:
 		if err = json.Unmarshal(text, &r); err == nil {
-			err = requireNumbers(text)
+			err = errors.Join(requireNumbers(text), head.RowCounts.check(r))
 		}
 	}
 	offset := int64(-1)
@@ -84,7 +107,7 @@ func WriteJSON(w io.Writer, r Record) error {
 	out := json.NewEncoder(&text)
 	out.SetEscapeHTML(false)
 	out.SetIndent("", "  ")
-	if err := out.Encode(r); err != nil {
+	if err := out.Encode(jsonRecord{r, rowCounts{len(r.Runs), len(r.Facts), len(r.Samples)}}); err != nil {
 		return fmt.Errorf("verdict: write JSON: %w", err)
 	}
 	short := memberBreak.ReplaceAll(text.Bytes(), []byte(", "))
@@ -96,7 +119,7 @@ func WriteJSON(w io.Writer, r Record) error {
 
 // Schema returns the JSON Schema of what WriteJSON writes.
 func Schema() ([]byte, error) {
-	schema, err := jsonschema.For[Record](nil)
+	schema, err := jsonschema.For[jsonRecord](nil)
 	if err != nil {
 		return nil, fmt.Errorf("verdict: make JSON Schema: %w", err)
 	}

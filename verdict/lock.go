@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/escape"
 )
 
 // Lines of a lock file that are no facts.
@@ -64,7 +66,7 @@ func WriteLock(w io.Writer, r Record) error {
 	var text strings.Builder
 	text.WriteString(lockHead)
 	if workload := r.Settings["workload"]; workload != "" {
-		text.WriteString(workloadHead + workload + "\n")
+		text.WriteString(workloadHead + escape.Line(workload) + "\n")
 	}
 	if traced {
 		text.WriteString(tracedHead + "\n")
@@ -94,7 +96,7 @@ func WriteLock(w io.Writer, r Record) error {
 	}
 	for _, site := range r.Sites {
 		if !reached[site] {
-			text.WriteString(unreached + site + "\n")
+			text.WriteString(unreached + escape.Line(site) + "\n")
 		}
 	}
 	if _, err := io.WriteString(w, text.String()); err != nil {

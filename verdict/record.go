@@ -255,17 +255,17 @@ func (r *Record) FactsBehind(run Run, metric string, where Where) (facts []Fact,
 
 func selectFacts(candidates []Fact, run Run, metric string, where Where) (facts []Fact, known bool) {
 	event := eventMetrics[metric].event
-	var nodes []string
+	nodes := make(map[string]bool)
 	for _, n := range run.Nodes {
 		if where.Node == "" || where.Node == RoleAll || n.Name == where.Node || n.Role == where.Node {
-			nodes = append(nodes, n.Name)
+			nodes[n.Name] = true
 		}
 	}
 	if len(nodes) == 0 || !slices.Contains(run.Counted, event) {
 		return nil, false
 	}
 	for _, f := range candidates {
-		if f.Series != run.Series || f.Run != run.Number || f.Event != event || !slices.Contains(nodes, f.Node) {
+		if f.Series != run.Series || f.Run != run.Number || f.Event != event || !nodes[f.Node] {
 			continue
 		}
 		if where.Site != "" && f.Site == "-" && where.Site != f.Site {

@@ -52,12 +52,7 @@ func Silent(x *verdict.Index, run verdict.Run) bool {
 	if run.Path == "raw" && !slices.Contains(run.Counted, "id_hash") {
 		return false // bare gossipsub does none of the work that a CSV has columns for
 	}
-	return len(run.Counted) > 0 && !happened(x, run, run.Counted)
-}
-
-// happened reports whether any of the events has a count above 0 in a run.
-func happened(x *verdict.Index, run verdict.Run, events []string) bool {
-	return slices.ContainsFunc(events, func(event string) bool {
+	return len(run.Counted) > 0 && !slices.ContainsFunc(run.Counted, func(event string) bool {
 		count, _ := MetricsOf(event)
 		facts, _ := x.FactsBehind(run, count, verdict.Where{})
 		return slices.ContainsFunc(facts, func(f verdict.Fact) bool { return f.Count > 0 })

@@ -39,9 +39,15 @@ func Match(before, after verdict.Record) Comparison {
 	before, foreign := alignPaths(Check(before), after)
 	after = Check(after)
 	was, is := before.Index(), after.Index()
+	expected := make(map[verdict.Series][]string) // events that happened in the baseline
+	for _, f := range before.Facts {
+		if f.Count > 0 && !slices.Contains(expected[f.Series], f.Event) {
+			expected[f.Series] = append(expected[f.Series], f.Event)
+		}
+	}
 	checked := mark(after, func(run verdict.Run) string {
-		counted := func(old verdict.Run) bool { return happened(was, old, run.Counted) }
-		if Silent(is, run) && slices.ContainsFunc(was.Of(run.Series).Runs, counted) {
+		counted := func(event string) bool { return slices.Contains(run.Counted, event) }
+		if Silent(is, run) && slices.ContainsFunc(expected[run.Series], counted) {
 			return LostCounters
 		}
 		return ""
@@ -92,6 +98,9 @@ func (c *Comparison) add(p Pair) {
 	}
 	p.Events = c.checkEvents(p)
 	c.checkMetrics(p)
+	if p.Formats[0] == CSV && DetailOf(p.Before[0]) == ByRole && len(c.Before.Of(p.Series).Samples) == 0 {
+		c.gap(p.Series, verdict.ExitUnusable, "the baseline lacks the rows of role all, from which bytes and times are read")
+	}
 	verified := func(run verdict.Run) bool { return run.SharedRead > 0 }
 	if !p.Totals && slices.ContainsFunc(p.Before, verified) && !slices.ContainsFunc(p.After, verified) {
 		c.gap(p.Series, verdict.ExitFailed, "it is no longer checked that consumers leave shared messages unaltered")
@@ -112,6 +121,9 @@ func (c *Comparison) checkEvents(p Pair) []string {
 	case len(lost) == 0:
 	case p.Formats[0] == p.Formats[1] || len(both) == 0 || slices.ContainsFunc(lost, p.Formats[1].counts):
 		c.gap(p.Series, verdict.ExitUnusable, naming("not counted after the change", lost))
+		if p.Formats[0] == Lock && DetailOf(p.Before[0]) != ByNode && slices.Equal(was, verdict.CounterEvents) {
+			c.gap(p.Series, verdict.ExitOK, "a lock from an older msgpath expects all five events, so regenerate it if these were never reported")
+		}
 	default:
 		c.gap(p.Series, verdict.ExitOK, naming("not compared, because a CSV has no such column", lost))
 	}
@@ -124,10 +136,11 @@ func (c *Comparison) checkEvents(p Pair) []string {
 // checkMetrics records the metrics other than counts that vanished.
 func (c *Comparison) checkMetrics(p Pair) {
 	required := []string{verdict.Effects}
+	// The lock of a trace, a CSV or go test output has no bytes.
+	hasBytes := p.Formats[1] != Lock || DetailOf(p.After[0]) == ByNode && !p.After[0].Traced || p.Formats[0] == Lock && !p.Totals
 	for _, event := range verdict.Events {
 		count, bytes := MetricsOf(event)
-		// A lost count has been reported, and a lock has bytes only where they are exact.
-		if !c.vanished(p, count) && p.Formats[1] != Lock {
+		if hasBytes && !c.vanished(p, count) { // a lost count has been reported
 			required = append(required, bytes)
 		}
 	}
@@ -194,8 +207,9 @@ func inAll(runs []verdict.Run, names func(verdict.Run) []string) []string {
 
 // split divides names into those that are among others and the rest.
 func split(names, others []string) (among, rest []string) {
+	known := setOf(others)
 	for _, name := range names {
-		if slices.Contains(others, name) {
+		if known[name] {
 			among = append(among, name)
 		} else {
 			rest = append(rest, name)

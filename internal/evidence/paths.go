@@ -55,8 +55,8 @@ func IsSelection(part, whole verdict.Record) bool {
 	return maps.Equal(ran, setOf(chosen))
 }
 
-func setOf(all []verdict.Series) map[verdict.Series]bool {
-	set := make(map[verdict.Series]bool, len(all))
+func setOf[T comparable](all []T) map[T]bool {
+	set := make(map[T]bool, len(all))
 	for _, s := range all {
 		set[s] = true
 	}

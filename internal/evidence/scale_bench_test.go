@@ -58,3 +58,25 @@ func BenchmarkScale(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkScaleOneSeries has the same goal for rows that all belong to one series.
+func BenchmarkScaleOneSeries(b *testing.B) {
+	for name, line := range map[string]string{
+		"runs":   "BenchmarkA 1 %d ns/op 1 decodes/op\n",
+		"silent": "BenchmarkA 1 %d ns/op 0 decodes/op\n",
+		"nodes":  "macro zerocopy n%d relay.in decode 1.000 5.000\n",
+	} {
+		for _, rows := range []int{400, 4000} {
+			text := []byte("#\n")
+			for i := range rows {
+				text = fmt.Appendf(text, line, 1+i)
+			}
+			r := must(verdict.Read(text))
+			b.Run(fmt.Sprintf("%s=%d", name, rows), func(b *testing.B) {
+				for b.Loop() {
+					diff.Compare(r, r, diff.Options{})
+				}
+			})
+		}
+	}
+}

@@ -22,10 +22,11 @@ const (
 // otherWorkload says why the bytes of a pair cannot be compared, or returns "".
 func (c *comparison) otherWorkload(p *pair) string {
 	was, is := c.Before.Settings, c.After.Settings
-	differs := func(name string) bool { return was[name] != "" && is[name] != "" && was[name] != is[name] }
+	fold := func(text string) string { return strings.ToLower(strings.ReplaceAll(text, " ", "")) }
+	differs := func(name string) bool { return was[name] != "" && is[name] != "" && fold(was[name]) != fold(is[name]) }
 	// A lock names its profile only as a part of the workload.
 	lacks := func(a, b map[string]string) bool {
-		return a["workload"] != "" && a["profile"] == "" && b["workload"] == "" && !strings.Contains(a["workload"], b["profile"])
+		return a["workload"] != "" && a["profile"] == "" && b["workload"] == "" && !strings.Contains(fold(a["workload"]), fold(b["profile"]))
 	}
 	if differs("workload") || differs("profile") || lacks(was, is) || lacks(is, was) {
 		return fmt.Sprintf("the workload was %s, and is %s", cmp.Or(was["workload"], was["profile"]), cmp.Or(is["workload"], is["profile"]))
