@@ -175,8 +175,9 @@ func leastP(n, m int) float64 {
 // sides are scaled to the same median, and one is raised until the test tells them apart.
 func visibleRise(values sides, limit float64) int {
 	scaled := func(side []float64, factor float64) (out []float64) {
+		median := verdict.Median(side)
 		for _, v := range side {
-			out = append(out, v*factor/verdict.Median(side))
+			out = append(out, v*factor/median)
 		}
 		return out
 	}
