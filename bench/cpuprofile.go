@@ -46,8 +46,13 @@ func (p *cpuProfile) during(measure func() error) error {
 
 // write merges the profiles of all runs.
 func (p *cpuProfile) write() error {
-	if len(p.parts) == 0 {
+	if p.to == nil {
 		return nil
+	}
+	if len(p.parts) == 0 { // no run got that far: pprof still reads a profile without samples
+		if err := p.during(func() error { return nil }); err != nil {
+			return err
+		}
 	}
 	merged, err := profile.Merge(p.parts)
 	if err == nil {
