@@ -104,7 +104,7 @@ selftest: build ## mutation-test the gate and run A/A comparisons
 	bin/msgpath gate --selftest
 
 .PHONY: timing-power
-timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; 30 minutes
+timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; 40 minutes
 	go run -tags=$(tag) ./internal/tool/benchdiff/power
 
 .PHONY: witness
