@@ -3,30 +3,54 @@ package bench
 import (
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 
 	"github.com/msgpath/msgpath/internal/interleave"
 )
 
-// pin moves this process to one CPU, the same for all workers of a coordinator. Linux has it.
-var pin = func() (unpin func() error, err error) { return nil, errors.ErrUnsupported }
+// A pinner sets the CPU affinity of this process.
+type pinner struct {
+	pin   func(n int) error // to the nth allowed CPU, modulo their number
+	unpin func() error
+}
 
-// onOneCPU makes a worker's slices run on one CPU. The CPUs of a shared host differ in speed
-// for seconds at a time and the kernel keeps a process where it is, so interleaving alone
-// would compare CPUs. Set-up and verification stay free to run in parallel with other workers.
+// newPinner works on Linux.
+var newPinner = func() (pinner, error) { return pinner{}, errors.ErrUnsupported }
+
+// slicesPerCPU is how long workers stay on a CPU before they all move to the next.
+const slicesPerCPU = 4
+
+// onOneCPU makes all workers of a coordinator run their slices on the same CPU. The CPUs of a
+// shared host differ in speed for seconds at a time and the kernel keeps a process where it is,
+// so interleaving alone would compare CPUs. Unless Options.OneCPU is set, they visit the CPUs in
+// rotation, which averages that difference out of consecutive runs too. Set-up and verification
+// stay free to run in parallel.
 func (s *session) onOneCPU(pause interleave.Pause) interleave.Pause {
 	runtime.GOMAXPROCS(1)
-	var unpin func() error
-	return func(left int) (err error) {
-		if unpin == nil {
-			if unpin, err = pin(); err != nil {
-				s.limit(fmt.Sprintf("Workers were not pinned to a CPU (%v): times include differences between CPUs.", err))
-				unpin = func() error { return nil }
+	p, err := newPinner()
+	if err == nil {
+		err = p.unpin() // fails where a sandbox forbids pinning
+	}
+	if err != nil {
+		s.limit(fmt.Sprintf("Workers were not pinned to a CPU (%v): times include differences between CPUs.", err))
+		return pause
+	}
+	first, current := os.Getppid(), -1 // concurrent sessions start on different CPUs
+	return func(left int) error {
+		if left == 0 {
+			return errors.Join(pause(0), p.unpin())
+		}
+		cpu := first
+		if !s.options.OneCPU {
+			cpu += (left - 1) / slicesPerCPU
+		}
+		if cpu != current {
+			if err := p.pin(cpu); err != nil {
+				return fmt.Errorf("bench: pin to a CPU: %w", err)
 			}
+			current = cpu
 		}
-		if err := pause(left); err != nil || left > 0 {
-			return err
-		}
-		return unpin()
+		return pause(left)
 	}
 }

@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func init() { pin = pinThreads }
+func init() { newPinner = newLinuxPinner }
 
-func pinThreads() (unpin func() error, err error) {
-	var allowed, one unix.CPUSet
+func newLinuxPinner() (pinner, error) {
+	var allowed unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &allowed); err != nil {
-		return nil, err
+		return pinner{}, err
 	}
 	var cpus []int
 	for cpu := 0; len(cpus) < allowed.Count(); cpu++ {
@@ -21,8 +21,14 @@ func pinThreads() (unpin func() error, err error) {
 			cpus = append(cpus, cpu)
 		}
 	}
-	one.Set(cpus[os.Getppid()%len(cpus)])
-	return func() error { return setAffinity(&allowed) }, setAffinity(&one)
+	return pinner{
+		pin: func(n int) error {
+			var one unix.CPUSet
+			one.Set(cpus[n%len(cpus)])
+			return setAffinity(&one)
+		},
+		unpin: func() error { return setAffinity(&allowed) },
+	}, nil
 }
 
 // setAffinity covers threads that start meanwhile; later ones inherit it.
