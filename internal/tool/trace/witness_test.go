@@ -90,7 +90,7 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 			continue
 		}
 		// What no counter counts: libraries, and the benchmark's own checks.
-		if own := strings.Contains(strings.Join(chain.Frames, " "), "/msgpath/bench."); !chain.Library && !own {
+		if own := strings.HasPrefix(chain.Line, "bench/"); !chain.Library && !own {
 			t.Errorf("nothing counts that %s at %s happens %.2f times for each message", chain.Event, chain.Line, chain.Count)
 		}
 	}
