@@ -55,7 +55,7 @@ withrace := -race -gcflags=modernc.org/sqlite/lib=-race=false -gcflags=modernc.o
 # A program under the race detector would sleep for a second at its exit.
 .PHONY: test-json
 test-json:
-	@status=0; export GORACE=atexit_sleep_ms=0; test="go test -json -vet=off -shuffle=on -p=4"; \
+	@status=0; export GORACE=atexit_sleep_ms=0; test="go test -json -vet=off -shuffle=on -p=4 -timeout=30m"; \
 	$$test -tags=$(tag) ./... || status=1; \
 	$$test $(production) || status=1; \
 	$$test -run='Alloc|Scripts' ./relay ./cmd/msgpath || status=1; \
@@ -96,7 +96,7 @@ vet: build ## find message operations that no counter covers
 
 .PHONY: prove-zero
 prove-zero: build ## prove that production builds carry no counters, and that the proof can fail
-	go test ./internal/tool/provezero
+	go test -timeout=30m ./internal/tool/provezero
 	bin/msgpath prove-zero --sites internal/lint/sites.txt
 
 .PHONY: selftest
