@@ -99,7 +99,7 @@ func withVersions(t *testing.T, root, dir, text string) string {
 	}
 	for _, r := range from.Require {
 		switch line := "require " + r.Mod.Path + " "; {
-		case strings.HasPrefix(r.Mod.Path, "github.com/msgpath/") && !strings.Contains(text, line): // counted later
+		case strings.HasPrefix(r.Mod.Path, "github.com/msgpath/"): // the page replaces it with the checkout
 		case !strings.Contains(text, line):
 			text += line + r.Mod.Version + " // indirect\n"
 		case !strings.Contains(text, line+r.Mod.Version+"\n"):
