@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 	"weak"
 
 	"github.com/msgpath/msgpath/message"
@@ -41,7 +42,7 @@ type sharingCheck struct {
 	mu sync.Mutex
 	// The keys are weak because no single step ends a message's life: it may be refused,
 	// dropped by a queue, or kept by the store.
-	last map[weak.Pointer[message.Envelope]]checkpoint
+	last map[weak.Pointer[byte]]checkpoint
 }
 
 // checkpoint is the state of a message when it last changed hands.
@@ -53,7 +54,7 @@ type checkpoint struct {
 // newSharingCheck replaces the callbacks of o with checked ones. Validators are wrapped
 // when a topic is joined.
 func newSharingCheck(o *Options) *sharingCheck {
-	c := &sharingCheck{logger: o.Logger, last: make(map[weak.Pointer[message.Envelope]]checkpoint)}
+	c := &sharingCheck{logger: o.Logger, last: make(map[weak.Pointer[byte]]checkpoint)}
 	o.Observers = wrapEach(o.Observers, c.observer)
 	o.Stages, o.Application = wrapEach(o.Stages, c.stage), wrapEach(o.Application, c.stage)
 	o.Store, o.Restore = c.store(o.Store), c.store(o.Restore)
@@ -130,19 +131,19 @@ func (c *sharingCheck) verify(env *message.Envelope, nextSuspect string) {
 	if m == nil { // decoding env itself would take the count from its first consumer
 		m, _ = message.Aliasing.Decode(env.Bytes()) //msgpath:uncounted the sharing check is not part of the message path
 	}
-	key, now := weak.Make(env), fingerprintOf(env.Bytes(), m)
+	key, now := weak.Make(addressOf(env)), fingerprintOf(env.Bytes(), m)
 	c.mu.Lock()
 	before, known := c.last[key]
 	c.last[key] = checkpoint{now, nextSuspect}
 	c.mu.Unlock()
 	if !known {
-		runtime.AddCleanup(env, c.forget, key)
+		runtime.AddCleanup(addressOf(env), c.forget, key)
 	} else if changed := before.changes(now); changed != nil {
 		c.report(env.Topic(), before.suspect, changed)
 	}
 }
 
-func (c *sharingCheck) forget(key weak.Pointer[message.Envelope]) {
+func (c *sharingCheck) forget(key weak.Pointer[byte]) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.last, key)
@@ -166,3 +167,8 @@ func callbackName[F Validator | Observer | Stage | func(*message.Envelope)](call
 	file, line := f.FileLine(f.Entry())
 	return fmt.Sprintf("%s (%s:%d)", name, path.Base(file), line)
 }
+
+// addressOf identifies an Envelope and is never dereferenced. A generic instantiated with the
+// Envelope itself is named after its fields, the counters among them, so the production build
+// would differ from one without counters.
+func addressOf(env *message.Envelope) *byte { return (*byte)(unsafe.Pointer(env)) }
