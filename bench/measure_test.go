@@ -84,3 +84,16 @@ func TestRecycledWorkloadIsTheSame(t *testing.T) {
 		}
 	}
 }
+
+// On the baseline path nothing but the sharing check notices a write to the wire bytes.
+func TestWrappedTargetReportsAWriter(t *testing.T) {
+	o := tiny(Micro, "baseline")
+	o.CheckSharing = true
+	o.Extra = func(_ string, _ counters.Set, wire []byte) { wire[len(wire)/2] ^= 1 }
+	arm := o.arms()[0]
+	o.Arms = []Arm{{Series: arm.Series, Target: func(n NodeOptions) Target { return struct{ Target }{arm.Target(n)} }}}
+	r, err := Run(t.Context(), o)
+	if err != nil || !strings.Contains(r.Runs[0].Unusable, "modified by consumer bench.") {
+		t.Errorf("%v, %+v", err, r.Runs)
+	}
+}

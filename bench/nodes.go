@@ -321,6 +321,9 @@ func (t *nodesTarget) Losses() (lines []string) {
 // with them long ago and shared their payloads with the received bytes, so that a consumer
 // that wrote to one, or a buffer that was used again, shows.
 func (t *nodesTarget) Verify(ctx context.Context) (sharedRead int, err error) {
+	if err := t.sharingError(); err != nil { // the runner cannot ask a target that is wrapped
+		return 0, err
+	}
 	if err := verifyArchive(ctx, t.receiver.Archive(), t.options, t.want); err != nil {
 		return 0, err
 	}
