@@ -76,7 +76,7 @@ var rules = map[string]rule{
 		"delivery", "delivery/sqlite", "delivery/postgres", "internal/interleave", "internal/pgserver",
 	}},
 	"bench/budgets":  {may: []string{""}},
-	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "internal/gotest", "internal/sheet", "internal/textfile"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "internal/gotest", "internal/sheet", "internal/textfile", "internal/tool/trace/analysis"}, never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/diff":   {may: []string{"counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/gate":   {may: []string{"counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/inbox":  {never: slices.Concat(noLibp2p, noSQL)},
@@ -122,8 +122,13 @@ var rules = map[string]rule{
 	"internal/tool/dist":            {},
 	"internal/tool/provezero":       {may: []string{"counters"}, never: noSQL},
 	"internal/tool/selftest":        {may: []string{"", "bench", "counters", "message", "message/pb", "relay", "verdict/..."}},
-	"internal/tool/trace":           {may: []string{"internal/procgroup"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/tool/uncounted":       {},
+
+	"internal/tool/trace":                    {may: []string{"verdict", "internal/escape", "internal/procgroup", "internal/textfile", "internal/tool/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/tool/trace/analysis":           {may: []string{"internal/tool/trace/recorder"}},
+	"internal/tool/trace/instrument":         {may: []string{"internal/tool/trace/recorder/..."}},
+	"internal/tool/trace/recorder":           {},
+	"internal/tool/trace/recorder/tracefile": {may: []string{"internal/tool/trace/recorder"}},
 
 	"internal/compat":               {},
 	"internal/compat/commandline":   {may: []string{"internal/compat"}},

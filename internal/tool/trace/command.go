@@ -17,20 +17,16 @@ import (
 	"github.com/mattn/go-isatty"
 
 	"github.com/msgpath/msgpath/internal/procgroup"
+	"github.com/msgpath/msgpath/internal/tool/trace/instrument"
 )
 
 // Options of a traced go command.
 type Options struct {
-	Events   []string // more events, in the form of [Events]
-	MinBytes int      // least size of a recorded buffer
-	Folder   string   // for the traces of programs that the command runs; "" is for none
-	Stdout   io.Writer
-	Stderr   io.Writer
+	Settings
+	Folder string // for the traces of programs that the command runs; "" is for none
+	Stdout io.Writer
+	Stderr io.Writer
 }
-
-// oldest is the first release of Go whose hash functions and runtime are as the recorder
-// needs them.
-const oldest = "go1.24"
 
 // traced are the go commands that compile.
 var traced = []string{"build", "install", "run", "test"}
@@ -38,7 +34,7 @@ var traced = []string{"build", "install", "run", "test"}
 // RunsPrograms reports whether a go command runs what it builds.
 func RunsPrograms(args []string) bool {
 	at := commandIn(args)
-	return at >= 0 && (args[at] == "run" || args[at] == "test")
+	return at >= 0 && (args[at] == "run" || args[at] == "test" && !slices.Contains(args, "-c"))
 }
 
 // commandIn returns where the command's name stands in the arguments of go, behind -C DIR.
@@ -53,14 +49,8 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 	if at < 0 {
 		return 0, fmt.Errorf("go %s: want go build, go install, go run or go test", strings.Join(args, " "))
 	}
-	if o.MinBytes < 0 {
-		return 0, fmt.Errorf("--min-bytes %d: want a positive number", o.MinBytes)
-	}
-	_, err = parseEvents(o.Events)
-	if err == nil && slices.ContainsFunc(o.Events, func(e string) bool { return strings.ContainsAny(e, " \t\n") }) {
-		err = errors.New("an event has no spaces")
-	}
-	if err != nil {
+	config := o.config()
+	if err := config.Validate(); err != nil {
 		return 0, err
 	}
 	setup, err := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOFLAGS").Output()
@@ -68,8 +58,8 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 		return 0, fmt.Errorf("go env: %w", err)
 	}
 	release, flags, _ := strings.Cut(string(setup), "\n")
-	if version.Compare(release, oldest) < 0 {
-		return 0, fmt.Errorf("this is %s: tracing needs %s or later", release, oldest)
+	if version.Compare(release, instrument.Oldest) < 0 {
+		return 0, fmt.Errorf("this is %s: tracing needs %s or later", release, instrument.Oldest)
 	}
 	for _, arg := range append(strings.Fields(flags), args...) {
 		if name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "="); name == "toolexec" && strings.HasPrefix(arg, "-") {
@@ -101,17 +91,15 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 			flag += 2
 		}
 	}
-	added := []string{fmt.Sprintf("-toolexec='%s' %s", self, ToolCommand)}
+	added := []string{fmt.Sprintf("-toolexec='%s' %s", self, instrument.ToolCommand)}
 	if args[at] == "test" {
 		added = append(added, "-count=1") // a result from the cache has no trace; a -count of the user's wins
 	}
 	args = slices.Insert(slices.Clone(args), min(flag, len(args)), added...)
 	command := exec.CommandContext(ctx, "go", args...)
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, o.Stdout, o.Stderr
-	command.Env = append(os.Environ(), envEvents+"="+strings.Join(o.Events, "\n"), envCompiled+"="+compiled.Name())
-	if o.MinBytes > 0 {
-		command.Env = append(command.Env, fmt.Sprintf("%s=%d", envMinBytes, o.MinBytes))
-	}
+	config.Progress = compiled.Name()
+	command.Env = append(os.Environ(), config.Environment())
 	if o.Folder != "" {
 		folder, err := filepath.Abs(o.Folder) // the program may run elsewhere, as tests do
 		if err != nil {
@@ -119,7 +107,7 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 		}
 		command.Env = append(command.Env, "MSGPATH_TRACE="+folder)
 	}
-	// An interrupted program ends and writes its trace. A terminal signals everybody in the
+	// An interrupt must reach the traced program too. A terminal signals everybody in the
 	// group; elsewhere the programs have a group of their own, and Cancel does it.
 	group := !isatty.IsTerminal(os.Stdin.Fd())
 	if group {
@@ -163,7 +151,7 @@ func reportProgress(done <-chan struct{}, compiled *os.File, w io.Writer) {
 				continue
 			}
 			if last == 0 {
-				fmt.Fprintln(w, "msgpath: what was not traced before is compiled once more, at first the standard library too: some minutes")
+				fmt.Fprintln(w, "msgpath: the first traced build with these settings recompiles every package, which takes minutes")
 			}
 			last = info.Size()
 			fmt.Fprintf(w, "msgpath: %d packages compiled\n", last)
@@ -172,7 +160,12 @@ func reportProgress(done <-chan struct{}, compiled *os.File, w io.Writer) {
 }
 
 // Traces returns the traces in a folder.
-func Traces(folder string) []string {
-	names, _ := filepath.Glob(filepath.Join(folder, "*.trace")) // the pattern is valid
+func Traces(folder string) (names []string) {
+	entries, _ := os.ReadDir(folder) // a missing folder has none
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) == ".trace" {
+			names = append(names, filepath.Join(folder, entry.Name()))
+		}
+	}
 	return names
 }

@@ -1,4 +1,4 @@
-package trace
+package instrument
 
 import (
 	"fmt"
@@ -13,7 +13,13 @@ import (
 // onlyField notes each decode into a local variable of which the function then reads one
 // field and nothing else: reading that field would do. It sees a decode by the name of its
 // function, and asks for no types; a variable that is passed on counts as read whole.
-func (r *rewriting) onlyField(set *token.FileSet, decodes []string) {
+func (r *rewriting) onlyField(events []event) {
+	var decodes []string
+	for _, e := range events {
+		if e.kind == "decode" && !e.isMeasured() { // a stream's method is not called on the message
+			decodes = append(decodes, e.name)
+		}
+	}
 	narrow := make(map[string]bool) // types with one field, of which nothing could be spared
 	for _, s := range r.files {
 		ast.Inspect(s.file, func(n ast.Node) bool {
@@ -27,8 +33,8 @@ func (r *rewriting) onlyField(set *token.FileSet, decodes []string) {
 	r.functions(func(s *source, f *ast.FuncDecl) {
 		for name, call := range decodedInto(f.Body, decodes, narrow) {
 			if field := fieldRead(f.Body, name, call); field != "" {
-				at := set.Position(call.Pos())
-				r.notes = append(r.notes, fmt.Sprintf("only\t%s:%d\t%s", path.Join(r.pkg, filepath.Base(at.Filename)), at.Line, field))
+				at := r.set.Position(call.Pos())
+				r.note("only", fmt.Sprintf("%s:%d", path.Join(r.pkg, filepath.Base(at.Filename)), at.Line), field)
 			}
 		}
 	})

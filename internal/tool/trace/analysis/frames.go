@@ -1,0 +1,142 @@
+package analysis
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// Location is a source line and its function.
+type Location struct {
+	Function string // as relay.(*Topic).validate; a function literal has the name of the function around it
+	Line     string // as relay/validate.go:86, without the path of the main module
+}
+
+// Frame is one call of a stack.
+type Frame struct {
+	Location
+	Symbol string // the function with its package's path, as the linker names it
+	File   string // as the compiler saw it
+	Number int    // of the line
+	Own    bool   // in an own module
+
+	pkg     string // import path
+	source  string // as example.org/relay/validate.go:86
+	literal bool   // in a function literal
+}
+
+// standard reports whether the frame is in the standard library.
+func (f Frame) standard() bool {
+	first, _, _ := strings.Cut(f.pkg, "/")
+	return !f.Own && !strings.Contains(first, ".")
+}
+
+// build is the build information that each Go program carries.
+type build struct {
+	settings map[string]string // of the go command, as GOOS
+	modules  map[string]bool   // by path: whether it is the user's own
+	main     string            // path of the main module
+	command  string            // import path of the main package
+	replaced string            // the module that a line => is about
+}
+
+func newBuild() build {
+	return build{settings: make(map[string]string), modules: make(map[string]bool)}
+}
+
+// parseLine reads the fields of one line. Own modules are the main module and those that stand
+// in a directory beside it.
+func (b *build) parseLine(fields []string) {
+	get := func(i int) string { return slices.Concat(fields, []string{"", "", ""})[i] }
+	switch fields[0] {
+	case "path":
+		b.command = get(1)
+	case "mod":
+		b.main, b.modules[get(1)] = get(1), true
+	case "dep":
+		b.modules[get(1)] = get(2) == "(devel)" || get(2) == ""
+		b.replaced = get(1) // by the next line, if it begins with =>
+	case "=>":
+		b.modules[b.replaced] = get(2) == "(devel)" || get(2) == ""
+	case "build":
+		name, value, _ := strings.Cut(get(1), "=")
+		b.settings[name] = value
+	}
+}
+
+var (
+	functionLiteral = regexp.MustCompile(`(\.(func|gowrap|deferwrap)?\d+|-range\d+|-fm)+$`)
+	typeArguments   = regexp.MustCompile(`\[.*\]`)
+	escaped         = regexp.MustCompile(`%[0-9a-f]{2}`)
+)
+
+// unescape returns a name as it stands in the source: the linker writes the dot of the
+// package gopkg.in/yaml.v3 as %2e.
+func unescape(name string) string {
+	return escaped.ReplaceAllStringFunc(name, func(code string) string {
+		c, _ := strconv.ParseUint(code[1:], 16, 8) // the pattern has two digits
+		return string([]byte{byte(c)})
+	})
+}
+
+// printable replaces what a terminal would not show as itself.
+func printable(text string) string {
+	return strings.Map(func(c rune) rune {
+		if !unicode.IsPrint(c) {
+			return '?'
+		}
+		return c
+	}, text)
+}
+
+// word returns a name without spaces, as all names in a record are.
+func word(name string) string {
+	if name = printable(strings.Join(strings.Fields(name), "-")); name == "" {
+		return "?"
+	}
+	return name
+}
+
+// frame describes a call in the function with a symbol.
+func (b *build) frame(symbol, file string, line int) Frame {
+	symbol = typeArguments.ReplaceAllString(symbol, "[...]")
+	last := strings.LastIndexByte(symbol, '/') + 1
+	pkg, _, _ := strings.Cut(symbol[last:], ".")
+	function := functionLiteral.ReplaceAllString(symbol[last:], "")
+	f := Frame{
+		Symbol: symbol, File: file, Number: line, pkg: strings.TrimSuffix(unescape(symbol[:last]+pkg), "_test"),
+		literal: function != symbol[last:] && !strings.Contains(symbol[last+len(function):], "-range"),
+	}
+	if i := strings.LastIndex(function, ".(*"); i > len(pkg) { // a literal of the last method, which was inlined into the first
+		function = pkg + function[i:]
+	}
+	f.Function = word(unescape(strings.Replace(function, ".msgpath_", ".", 1))) // the wrapper of a function in assembly
+	if f.pkg == "main" || f.pkg == "command-line-arguments" {
+		f.Own, f.pkg = true, b.command
+	}
+	module := f.pkg // or a parent directory
+	for _, known := b.modules[module]; !known && module != ""; _, known = b.modules[module] {
+		module = module[:max(0, strings.LastIndexByte(module, '/'))]
+	}
+	if module != "" {
+		f.Own = b.modules[module]
+	}
+	f.source = printable(path.Join(f.pkg, file[strings.LastIndexAny(file, `/\`)+1:])) + ":" + strconv.Itoa(line)
+	f.Line = strings.TrimPrefix(f.source, "command-line-arguments/") // of go run FILE
+	if module != "" && module == b.main {
+		f.Line = strings.TrimPrefix(strings.TrimPrefix(f.source, module), "/")
+	}
+	return f
+}
+
+// named replaces a major version in the function's name, as in v4.(*Reader).Read, with the name of
+// the package. Format 1 keeps the version, which its locks have.
+func (f Frame) named() Frame {
+	if name, rest, _ := strings.Cut(f.Function, "."); name == path.Base(f.pkg) {
+		f.Function = word(shortName(f.pkg)) + "." + rest
+	}
+	return f
+}

@@ -1,0 +1,116 @@
+package analysis
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// notes are what the build and the instrumented packages say about a program.
+type notes struct {
+	build
+	program, per    string
+	start           int64 // Unix nanoseconds
+	minBytes        float64
+	roles           map[[2]string]string // of functions, by event and symbol: codec, wrapper or stream
+	generated       map[string]bool      // files, as example.org/relay/x.pb.go
+	fields          onlyFields
+	added, untraced []string // events
+
+	imported, called map[string]bool        // by own code: packages, and names of functions
+	candidates       map[string][]candidate // by package
+}
+
+// candidate is a function that looks like a codec's and is not covered.
+type candidate struct{ name, event string }
+
+func newNotes() notes {
+	return notes{
+		build: newBuild(), roles: make(map[[2]string]string), generated: make(map[string]bool), fields: make(onlyFields),
+		imported: make(map[string]bool), called: make(map[string]bool), candidates: make(map[string][]candidate),
+	}
+}
+
+// parse reads the lines of one note, and skips those that it does not know.
+func (n *notes) parse(text string) {
+	text, buildInfo := strings.CutPrefix(text, "buildinfo\t")
+	for line := range strings.Lines(text) {
+		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		for i := range fields {
+			fields[i] = printable(fields[i])
+		}
+		if buildInfo {
+			n.parseLine(fields)
+			continue
+		}
+		switch fields = append(fields, "", "", ""); fields[0] {
+		case "program":
+			n.program = word(fields[1])
+		case "per":
+			n.per = fields[1]
+		case "start":
+			n.start, _ = strconv.ParseInt(fields[1], 10, 64) // only shown
+		case "min":
+			size, _ := strconv.Atoi(fields[1]) // only shown
+			n.minBytes = float64(size)
+		case "event":
+			n.roles[[2]string{fields[1], fields[2]}] = fields[3]
+		case "generated":
+			n.generated[fields[1]] = true
+		case "only":
+			n.fields[fields[1]] = fields[2]
+		case "added":
+			n.added = append(n.added, word(fields[1]))
+		case "untraced":
+			n.untraced = append(n.untraced, fields[1]+" "+fields[2])
+		case "imports":
+			n.imported[fields[1]] = true
+		case "calls":
+			n.called[fields[1]] = true
+		case "codec":
+			n.candidates[fields[1]] = append(n.candidates[fields[1]], candidate{fields[2], fields[3]})
+		}
+	}
+}
+
+// gaps says what the trace does not cover. Of the packages that look like codecs it names those
+// that own code imports, and those that were seen at work on messages.
+func (n *notes) gaps(working map[string]bool) (sentences []string) {
+	for _, what := range n.untraced {
+		sentences = append(sentences, "Not traced: "+what+".")
+	}
+	for _, pkg := range slices.Sorted(maps.Keys(n.candidates)) {
+		if !n.imported[pkg] && !working[pkg] {
+			continue
+		}
+		// Of each kind, the functions that own code calls by name, or else the first.
+		var flags []string
+		for _, kind := range Events {
+			all := slices.DeleteFunc(slices.Clone(n.candidates[pkg]), func(c candidate) bool { return !strings.HasPrefix(c.event, kind+"=") })
+			chosen := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !n.called[c.name] && c.name != "Write" })
+			if len(chosen) == 0 {
+				chosen = all[:min(1, len(all))]
+			}
+			for _, c := range chosen[:min(3, len(chosen))] {
+				flags = append(flags, "--event '"+c.event+"'")
+			}
+		}
+		sentences = append(sentences, fmt.Sprintf("Not traced: %s looks like a codec. To count it, add %s", pkg, strings.Join(flags, " ")))
+	}
+	return sentences
+}
+
+// onlyFields has, by source line, the only field that is read of what the line decodes.
+type onlyFields map[string]string
+
+// of returns that field for a decode, "" if it is not known.
+func (fields onlyFields) of(frames []Frame) string {
+	for _, f := range frames {
+		if field := fields[f.source]; field != "" {
+			return field
+		}
+	}
+	return ""
+}

@@ -1,0 +1,109 @@
+package analysis
+
+import (
+	"cmp"
+	"slices"
+)
+
+// v1Finding is a finding about the buffers of one family.
+type v1Finding struct {
+	Finding
+	family *family
+}
+
+// tellPair returns the lines to name for two sites that worked on the same bytes. Two lines of
+// one function tell more than the lines that call it.
+func tellPair(a, b *v1Site) (Location, Location) {
+	for i, j := a.caller, b.caller; i < len(a.frames) && j < len(b.frames); i, j = i+1, j+1 {
+		f, g := a.frames[i], b.frames[j]
+		if f.source == g.source {
+			continue
+		}
+		if f.Function == g.Function && f.pkg == g.pkg && f.Own {
+			return f.Location, g.Location
+		}
+		break
+	}
+	return a.call(), b.call()
+}
+
+// findings returns the work that the program could spare, the most expensive first, and
+// last what happens within libraries.
+func (t *v1File) findings() (all []v1Finding) {
+	index := make(map[v1Finding]int)
+	// add joins findings about the same two lines, whichever of them came first.
+	add := func(kind string, at, other *v1Site, times, sameGoroutine float64) {
+		if at.family == nil || at.count == 0 {
+			return
+		}
+		f := v1Finding{Finding{Kind: kind, Event: at.event, Codec: at.codec, At: at.call(), Library: at.library}, at.family}
+		if other != nil {
+			f.Did, f.Library = other.event, at.library && other.library
+			f.At, f.Other = tellPair(at, other)
+		}
+		if kind == OneField {
+			f.Field = t.fields.of(at.frames)
+		}
+		turned := f
+		turned.At, turned.Other = f.Other, f.At
+		i, known := index[f]
+		if !known && kind == Repeated {
+			i, known = index[turned]
+		}
+		if !known {
+			i = len(all)
+			index[f], all = i, append(all, f)
+		}
+		share := times / at.family.buffers
+		all[i].Count += share
+		all[i].Bytes += share * at.bytes / at.count
+		all[i].Seconds += share * at.time / at.count / 1e9
+		all[i].SameGoroutine += sameGoroutine / at.family.buffers
+	}
+	slices.SortStableFunc(t.repeats, func(a, b v1Repeat) int { return cmp.Compare(b.times, a.times) })
+	first := make(map[*v1Site]*v1Site) // who mostly did the work before: which goroutine is faster is chance
+	for _, r := range t.repeats {
+		if first[r.later] == nil {
+			first[r.later] = r.earlier
+		}
+		if r.later.event == "encode" {
+			add(Reencoded, r.later, first[r.later], r.times, r.sameRoutine)
+		} else {
+			add(Repeated, r.later, first[r.later], r.times, r.sameRoutine)
+		}
+	}
+	for _, c := range t.classes {
+		encodes, other := 0.0, (*v1Site)(nil)
+		var encode *v1Site
+		for i, s := range c.sites {
+			switch s.event {
+			case "encode":
+				encodes, encode = encodes+c.times[i], s
+			case "hash", "sign", "verify":
+				other = s
+			default:
+				encodes = 2 // something else was done with the bytes
+			}
+		}
+		if encodes == 1 && other != nil {
+			add(ForHash, encode, other, c.buffers, 0)
+		}
+	}
+	for _, s := range t.sites {
+		if s.event == "decode" && t.fields.of(s.frames) != "" {
+			add(OneField, s, nil, s.count, 0)
+		}
+	}
+
+	// What happens to few messages is no finding, and one needless encode is one finding.
+	reencoded := make(map[Location]bool)
+	for _, f := range all {
+		reencoded[f.At] = reencoded[f.At] || f.Kind == Reencoded
+	}
+	all = slices.DeleteFunc(all, func(f v1Finding) bool { return f.Count < rare || f.Kind == ForHash && reencoded[f.At] })
+	for i, f := range all {
+		all[i].SameGoroutine = f.SameGoroutine / f.Count
+	}
+	slices.SortStableFunc(all, func(a, b v1Finding) int { return compareFindings(a.Finding, b.Finding) })
+	return all
+}

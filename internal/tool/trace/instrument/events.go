@@ -1,0 +1,137 @@
+package instrument
+
+import (
+	_ "embed" // the list of events
+	"errors"
+	"fmt"
+	"go/ast"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Events lists what is counted, and explains how to add to it.
+//
+//go:embed events.txt
+var Events string
+
+// formatOneEnds is the comment in Events behind the last event that format 1 had.
+const formatOneEnds = "# Traces of format 1 lack the rest"
+
+// kinds are the events that a trace may have.
+var kinds = []string{"decode", "encode", "hash", "copy", "sign", "verify", "compress", "decompress"}
+
+// meter is the kind of a line that adds to $metered and is no event itself.
+const meter = "meter"
+
+// function names functions or methods.
+type function struct {
+	pkg  string // import path, "*" for any
+	recv string // type of a method without its star, "*" for any, "" for a function
+	name string
+}
+
+// event names functions that do one kind of work on bytes.
+type event struct {
+	function
+	kind     string
+	data     string // expression for the bytes, "" for the default
+	optional bool   // only some versions of the package have it
+	user     bool   // from --event
+	recent   bool   // format 1 lacked it
+}
+
+var eventForm = regexp.MustCompile(`^(\??)(\w+)=(\*|[^\s:()=]+)\.(?:\((\*?\w*|\*)\)\.)?(\w+)(?::(.+))?$`)
+
+// parseEvent reads "decode=example.org/x.(*Block).UnmarshalSSZ".
+func parseEvent(text string) (event, error) {
+	m := eventForm.FindStringSubmatch(text)
+	if m == nil {
+		return event{}, fmt.Errorf("event %q: want EVENT=PACKAGE.FUNCTION or EVENT=PACKAGE.(*TYPE).METHOD, as decode=example.org/x.(*Block).UnmarshalSSZ", text)
+	}
+	e := event{optional: m[1] != "", kind: m[2], function: function{m[3], strings.TrimPrefix(m[4], "*"), m[5]}, data: m[6]}
+	if m[4] == "*" {
+		e.recv = "*"
+	}
+	switch {
+	case e.kind == meter && !strings.HasPrefix(e.data, "#"):
+		return event{}, fmt.Errorf("event %q: a meter needs a number of bytes, as :#len(b)", text)
+	case e.kind != meter && !slices.Contains(kinds, e.kind):
+		return event{}, fmt.Errorf("event %q: want one of %s before the =", text, strings.Join(kinds, ", "))
+	}
+	return e, nil
+}
+
+// parseEvents reads a user's additions, which come first, and the built-in list.
+func parseEvents(added []string) (all []event, err error) {
+	var errs []error
+	recent := false
+	for i, text := range slices.Concat(added, strings.Split(Events, "\n")) {
+		user := i < len(added)
+		if !user && (text == "" || strings.HasPrefix(text, "#")) {
+			recent = recent || strings.HasPrefix(text, formatOneEnds)
+			continue
+		}
+		e, err := parseEvent(text)
+		e.user, e.recent = user, recent
+		all, errs = append(all, e), append(errs, err)
+	}
+	return all, errors.Join(errs...)
+}
+
+// inPieces reports whether the method is fed a piece at a time.
+func (e event) inPieces() bool {
+	return e.recv != "" && e.data == "" && (e.name == "Write" || e.name == "Read") && e.kind != "decode" && e.kind != "encode"
+}
+
+// isMeasured reports whether only the number of the event's bytes is known.
+func (e event) isMeasured() bool {
+	return strings.HasPrefix(e.data, "#") || strings.HasPrefix(e.data, "+")
+}
+
+var untelling = regexp.MustCompile(`^(v\d+|go)$`)
+
+// shortName returns the last telling element of a package's path: sha256, proto, json.
+func shortName(pkg string) string {
+	if pkg == "command-line-arguments" { // of go run FILE
+		return "main"
+	}
+	if base := path.Base(pkg); !untelling.MatchString(base) {
+		return base
+	}
+	return path.Base(path.Dir(pkg))
+}
+
+// Go keeps frozen copies of its cryptography, with the version in the path.
+var fipsSnapshot = regexp.MustCompile(`^crypto/internal/fips140/v[^/]+/`)
+
+// mayBeIn reports whether e is for a package with this path and name.
+func (e event) mayBeIn(pkg, name string) bool {
+	return e.pkg == "*" || e.pkg == "main" && name == "main" || e.pkg == fipsSnapshot.ReplaceAllString(pkg, "crypto/internal/fips140/")
+}
+
+// matches reports whether f is the function of e. A function of any package must end with
+// an error, and decode bytes or encode to them, as generated ones do.
+func (e event) matches(f *ast.FuncDecl) bool {
+	if e.name != f.Name.Name || e.recv != receiver(f) && (e.recv != "*" || f.Recv == nil) {
+		return false
+	}
+	if e.pkg != "*" {
+		return true
+	}
+	results := f.Type.Results
+	if f.Body == nil || results.NumFields() == 0 || !isIdent(results.List[len(results.List)-1].Type, "error") {
+		return false
+	}
+	return e.data != "" && (!strings.Contains(e.data, "dAtA") || bytesIn(f) == "dAtA") ||
+		e.kind == "encode" && returnsBytes(f) || e.kind == "decode" && f.Type.Params.NumFields() == 1 && bytesIn(f) != ""
+}
+
+// String returns e as it stands in the list, without its expression.
+func (e event) String() string {
+	if e.recv != "" {
+		return e.kind + "=" + e.pkg + ".(" + e.recv + ")." + e.name
+	}
+	return e.kind + "=" + e.pkg + "." + e.name
+}

@@ -1,0 +1,66 @@
+package instrument
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// link runs the linker with the recorder's settings.
+func (c *invocation) link() error {
+	packages, err := os.ReadFile(c.flag("-importcfg")) // lists the program's packages
+	if err != nil {
+		return err
+	}
+	has := func(pkg string) bool {
+		return pkg == c.pkg || bytes.Contains(packages, []byte("\npackagefile "+pkg+"="))
+	}
+	if !has("os") {
+		fmt.Fprintln(os.Stderr, "msgpath trace: this program writes no trace, because it does not have package os")
+	}
+	notes := ""
+	if c.Per != "" {
+		notes = "per\t" + c.Per + "\n"
+	}
+	events, _ := parseEvents(c.Events) // validated
+	for _, e := range events[:len(c.Events)] {
+		notes += "added\t" + e.String() + "\n"
+		if !e.optional && e.pkg != "*" && e.pkg != "main" && !has(e.pkg) {
+			notes += "untraced\t" + e.String() + "\tis in no package of this program\n"
+		}
+	}
+	settings := []string{"-X=os." + prefix + "LinkNotes=" + notes}
+	if c.MinBytes > 0 {
+		settings = append(settings, fmt.Sprint("-X=os."+prefix+"MinBytes=", c.MinBytes))
+	}
+	if err := c.run(append(settings, c.args...)); err != nil || c.Per == "" {
+		return err
+	}
+	return c.checkPer()
+}
+
+var perNote = regexp.MustCompile(perMark + `\t([\w./~()*+-]+)\n`)
+
+// checkPer fails the build unless --per names one function of the program. A test binary may
+// lack it, because its benchmarks declare their own messages.
+func (c *invocation) checkPer() error {
+	program, err := os.ReadFile(c.flag("-o"))
+	if err != nil {
+		return err
+	}
+	var found []string
+	for _, m := range perNote.FindAllSubmatch(program, -1) {
+		found = append(found, string(m[1]))
+	}
+	slices.Sort(found)
+	switch found = slices.Compact(found); {
+	case len(found) > 1:
+		return fmt.Errorf("--per %s is ambiguous: write one of %s", c.Per, strings.Join(found, ", "))
+	case len(found) == 0 && !strings.HasSuffix(c.pkg, ".test"):
+		return fmt.Errorf("--per %s: %s has no such function: write it as main.handle or relay.(*Topic).validate; a function literal cannot be named", c.Per, c.pkg)
+	}
+	return nil
+}

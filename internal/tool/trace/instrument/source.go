@@ -1,0 +1,192 @@
+package instrument
+
+import (
+	"fmt"
+	"go/ast"
+	"go/token"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// source is one file and the texts that are inserted into it.
+type source struct {
+	name  string
+	text  []byte
+	file  *ast.File
+	edits []edit
+}
+
+type edit struct {
+	at   int
+	text string
+}
+
+func (s *source) offset(at token.Pos) int { return int(at - s.file.FileStart) }
+
+func (s *source) put(at token.Pos, text string) { s.edits = append(s.edits, edit{s.offset(at), text}) }
+
+// prepend inserts statements at the start of a block.
+func (s *source) prepend(body *ast.BlockStmt, statements string) {
+	s.put(body.Lbrace+1, " "+statements+";")
+}
+
+// addField appends a field to a struct.
+func (s *source) addField(t *ast.StructType, field string) {
+	if n := len(t.Fields.List); n > 0 {
+		s.put(t.Fields.List[n-1].End(), "; "+field)
+	} else {
+		s.put(t.Fields.Closing, field)
+	}
+}
+
+// structNamed returns the declaration of a struct type in the file, or nil.
+func (s *source) structNamed(name string) *ast.StructType {
+	for _, d := range s.file.Decls {
+		if d, ok := d.(*ast.GenDecl); ok && d.Tok == token.TYPE {
+			for _, spec := range d.Specs {
+				if spec := spec.(*ast.TypeSpec); spec.Name.Name == name {
+					t, _ := spec.Type.(*ast.StructType)
+					return t
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// nameResults returns code with the names of f's results in place of $0 and $1. It names the
+// results that have no name, so call it at most once for a function.
+func (s *source) nameResults(f *ast.FuncDecl, code string) string {
+	results := f.Type.Results
+	if results == nil || !strings.Contains(code, "$") {
+		return code
+	}
+	var names []string
+	for _, field := range results.List {
+		if len(field.Names) == 0 {
+			name := fmt.Sprint("msgpathResult", len(names))
+			if names = append(names, name); results.Opening.IsValid() {
+				s.put(field.Type.Pos(), name+" ")
+			} else {
+				s.put(field.Type.Pos(), "("+name+" ")
+				s.put(field.Type.End(), ")")
+			}
+		}
+		for _, id := range field.Names {
+			name := id.Name
+			if name == "_" {
+				name = fmt.Sprint("msgpathResult", len(names), "_")
+				s.put(id.Pos(), strings.TrimSuffix(name, "_"))
+			}
+			names = append(names, name)
+		}
+	}
+	for i, name := range names {
+		code = strings.ReplaceAll(code, "$"+strconv.Itoa(i), name)
+	}
+	return code
+}
+
+// apply returns the text with all edits in it.
+func (s *source) apply() []byte {
+	slices.SortStableFunc(s.edits, func(a, b edit) int { return a.at - b.at })
+	var out []byte
+	done := 0
+	for _, e := range s.edits {
+		out = append(append(out, s.text[done:e.at]...), e.text...)
+		done = e.at
+	}
+	return append(out, s.text[done:]...)
+}
+
+// receiver returns the type of a method without its star, "" for a function.
+func receiver(f *ast.FuncDecl) string {
+	if f.Recv.NumFields() == 0 {
+		return ""
+	}
+	t := f.Recv.List[0].Type
+	if star, ok := t.(*ast.StarExpr); ok {
+		t = star.X
+	}
+	switch generic := t.(type) {
+	case *ast.IndexExpr:
+		t = generic.X
+	case *ast.IndexListExpr:
+		t = generic.X
+	}
+	if name, ok := t.(*ast.Ident); ok {
+		return name.Name
+	}
+	return "?"
+}
+
+func hasPointerReceiver(f *ast.FuncDecl) bool {
+	if f.Recv.NumFields() == 0 {
+		return false
+	}
+	_, pointer := f.Recv.List[0].Type.(*ast.StarExpr)
+	return pointer
+}
+
+// localName returns "F", "T.M" or "(*T).M".
+func localName(f *ast.FuncDecl) string {
+	switch {
+	case hasPointerReceiver(f):
+		return "(*" + receiver(f) + ")." + f.Name.Name
+	case f.Recv != nil:
+		return receiver(f) + "." + f.Name.Name
+	}
+	return f.Name.Name
+}
+
+func isIdent(t ast.Expr, name string) bool {
+	id, ok := t.(*ast.Ident)
+	return ok && id.Name == name
+}
+
+func isBytes(t ast.Expr) bool {
+	array, ok := t.(*ast.ArrayType)
+	return ok && array.Len == nil && isIdent(array.Elt, "byte")
+}
+
+func returnsBytes(f *ast.FuncDecl) bool {
+	return f.Type.Results.NumFields() > 0 && isBytes(f.Type.Results.List[0].Type)
+}
+
+// namesIn returns the usable names of those fields whose type is wanted.
+func namesIn(fields *ast.FieldList, wanted func(ast.Expr) bool) (names []string) {
+	if fields == nil {
+		return nil
+	}
+	for _, field := range fields.List {
+		for _, id := range field.Names {
+			if id.Name != "_" && wanted(field.Type) {
+				names = append(names, id.Name)
+			}
+		}
+	}
+	return names
+}
+
+func anyType(ast.Expr) bool { return true }
+
+func isString(t ast.Expr) bool { return isIdent(t, "string") }
+
+func first(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return names[0]
+}
+
+// bytesIn returns the name of the first parameter of type []byte, "" for none.
+func bytesIn(f *ast.FuncDecl) string { return first(namesIn(f.Type.Params, isBytes)) }
+
+// inputOf returns an expression for the first parameter of type []byte or else string, "" for none.
+func inputOf(f *ast.FuncDecl) string {
+	if text := first(namesIn(f.Type.Params, isString)); text != "" && bytesIn(f) == "" {
+		return "msgpath_bytes(" + text + ")"
+	}
+	return bytesIn(f)
+}

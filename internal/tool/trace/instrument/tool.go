@@ -1,0 +1,143 @@
+package instrument
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// ToolCommand is the first argument with which the go command calls this program for every
+// tool of a traced build. The next are the tool and its arguments.
+const ToolCommand = "trace-toolexec"
+
+// Tool runs one tool of a traced build and returns its exit code.
+func Tool(args []string) int {
+	err := runTool(args)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return exit.ExitCode()
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "msgpath trace:", err)
+		return 2
+	}
+	return 0
+}
+
+// invocation is one call of the compiler, the assembler or the linker.
+type invocation struct {
+	Config
+	tool string
+	args []string
+	pkg  string // import path
+	dir  string // for altered files
+}
+
+func runTool(args []string) error {
+	if len(args) == 0 {
+		return errors.New("the go command calls this; you want: msgpath trace go build")
+	}
+	c := invocation{tool: args[0], args: args[1:]}
+	c.pkg, _, _ = strings.Cut(os.Getenv("TOOLEXEC_IMPORTPATH"), " ") // "x [x.test]" is package x compiled for its test
+	name := strings.TrimSuffix(filepath.Base(c.tool), ".exe")
+	if name != "compile" && name != "link" && (name != "asm" || c.pkg != "runtime") {
+		return c.run(c.args)
+	}
+	var err error
+	if c.Config, err = readConfig(); err != nil {
+		return err
+	}
+	if slices.Contains(c.args, "-V=full") {
+		return c.answerVersion(name)
+	}
+	if c.args, err = expand(c.args); err != nil {
+		return err
+	}
+	if c.dir, err = os.MkdirTemp("", "msgpath-trace-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(c.dir)
+	return map[string]func() error{"compile": c.compile, "asm": c.assemble, "link": c.link}[name]()
+}
+
+func (c *invocation) run(args []string) error {
+	command := exec.Command(c.tool, args...)
+	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
+	return command.Run()
+}
+
+// flag returns the value of a flag that is written as two arguments, "" if it is absent.
+func (c *invocation) flag(name string) string {
+	if at := slices.Index(c.args, name); at >= 0 && at+1 < len(c.args) {
+		return c.args[at+1]
+	}
+	return ""
+}
+
+// answerVersion appends our digest to the tool's version, which is part of every key of the
+// build cache.
+func (c *invocation) answerVersion(name string) error {
+	out, err := exec.Command(c.tool, c.args...).Output()
+	if err != nil {
+		return err
+	}
+	digest, err := c.digest(name)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Printf("%s msgpath-trace=%x\n", bytes.TrimSpace(out), digest)
+	return err
+}
+
+// memmoveFile is the runtime's file with memmove.
+func memmoveFile() string { return "memmove_" + os.Getenv("GOARCH") + ".s" }
+
+// memmove returns the replacement of the memmoveFile in the runtime's directory, or nil. The
+// compiler and the assembler must come to the same answer.
+func (c *invocation) memmove(dir string) []byte {
+	out, _ := exec.Command(c.tool, "-V").Output() // "asm version go1.26.8"; a failure shows when the tool runs
+	words := strings.Fields(string(out))
+	if len(words) < 3 || os.Getenv("GOOS") == "plan9" {
+		return nil
+	}
+	return countingMemmove(words[2], os.Getenv("GOARCH"), filepath.Join(dir, memmoveFile()))
+}
+
+// assemble runs the assembler on package runtime, with a memmove that counts.
+func (c *invocation) assemble() error {
+	at := slices.IndexFunc(c.args, func(arg string) bool { return filepath.Base(arg) == memmoveFile() })
+	if at < 0 {
+		return c.run(c.args)
+	}
+	if text := c.memmove(filepath.Dir(c.args[at])); text != nil {
+		c.args[at] = filepath.Join(c.dir, memmoveFile())
+		if err := os.WriteFile(c.args[at], text, 0o600); err != nil {
+			return err
+		}
+	}
+	return c.run(c.args)
+}
+
+// expand replaces @FILE by the arguments in that file, which the go command writes where a
+// line would be too long.
+func expand(args []string) (all []string, err error) {
+	for _, arg := range args {
+		name, inFile := strings.CutPrefix(arg, "@")
+		if !inFile {
+			all = append(all, arg)
+			continue
+		}
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		for line := range strings.Lines(string(text)) {
+			all = append(all, strings.NewReplacer(`\\`, `\`, `\n`, "\n").Replace(strings.TrimSuffix(line, "\n")))
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,107 @@
+package recorder
+
+import "unsafe"
+
+// growth is the step in which the file grows, in bytes.
+const growth = 32 << 10
+
+var (
+	words      []uint64 // the mapping; nil before Start
+	backed     uint64   // words that the file has
+	descriptor uintptr
+	locked     uint64
+	zeros      [growth]byte
+	earlyNotes []string // of packages that are initialized before Start
+)
+
+// Start begins to record into memory, which must be zero and aligned. The first size bytes are
+// usable, and writing to fd makes more of them usable. Events below minBytes are ignored. cpu
+// returns the CPU time of the process in nanoseconds, and exit is called when it exits.
+func Start(memory []byte, size int, fd uintptr, minBytes int, cpu func() int64, exit func()) {
+	copy(memory, Magic)
+	words = unsafe.Slice((*uint64)(unsafe.Pointer(&memory[0])), len(memory)/8)
+	backed, descriptor, minimum, cpuTime = uint64(size/8), fd, minBytes, cpu
+	words[HeaderOrder] = 1
+	store(&words[HeaderUsed], HeaderWords)
+	for _, text := range earlyNotes {
+		Note(text)
+	}
+	earlyNotes = nil
+	open(ProcessWindow, "")
+	if movesAreCounted() {
+		words[HeaderCopies] = 1
+	}
+	resume()
+	onExit(exit)
+	onExit(chargeCPU) // runs first
+}
+
+// Used returns how many bytes of the memory hold the trace.
+func Used() int { return 8 * int(load(&words[HeaderUsed])) }
+
+// Note adds a line of text to the trace.
+func Note(text string) {
+	if words == nil {
+		earlyNotes = append(earlyNotes, text)
+		return
+	}
+	write(NoteRecord, nil, text)
+}
+
+// write appends a record from a goroutine's stack, and returns its index or 0.
+func write(kind uint64, numbers []uint64, text string) (at uint64) {
+	systemstack(func() {
+		acquire()
+		at = appendRecord(kind, numbers, text, "")
+		release()
+	})
+	if at == 0 {
+		add(&words[HeaderLost], 1)
+	}
+	return at
+}
+
+// acquire takes the lock for appending. Its holder is on the system stack and is never
+// preempted, so waiting for it is short.
+func acquire() {
+	for !swapIf(&locked, 0, 1) {
+		yield()
+	}
+}
+
+func release() { store(&locked, 0) }
+
+// appendRecord returns the index of a new record, or 0 if there is no room. It needs the lock.
+func appendRecord(kind uint64, numbers []uint64, first, second string) uint64 {
+	first, second = first[:min(len(first), MaxText)], second[:min(len(second), MaxText)]
+	at := words[HeaderUsed]
+	texts := at + 1 + uint64(len(numbers))
+	end := texts + uint64(len(first)+len(second)+7)/8
+	if !reserve(end) {
+		return 0
+	}
+	words[at] = kind | uint64(len(numbers))<<NumbersShift | uint64(len(first))<<FirstShift | uint64(len(second))<<SecondShift
+	copy(words[at+1:], numbers)
+	if end > texts {
+		text := unsafe.Slice((*byte)(unsafe.Pointer(&words[texts])), len(first)+len(second))
+		copy(text[copy(text, first):], second)
+	}
+	store(&words[HeaderUsed], end) // a reader sees whole records only
+	return at
+}
+
+// reserve makes the words below end usable. It writes zeros instead of truncating: on a full
+// disk, touching a hole of the mapping would kill the program.
+func reserve(end uint64) bool {
+	if end > uint64(len(words)) {
+		return false
+	}
+	for backed < end {
+		n := writeTo(descriptor, zeros[:])
+		if n <= 0 {
+			return false
+		}
+		backed += uint64(n) / 8
+	}
+	return true
+}

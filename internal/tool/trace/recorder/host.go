@@ -1,0 +1,104 @@
+package recorder
+
+import (
+	"bytes"
+	"hash/maphash"
+	"reflect"
+	"runtime"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+	"unsafe"
+)
+
+// This file is what the recorder needs from its host, written with the standard library so
+// that the recorder can be vetted and tested. A traced program has instrument/inject instead.
+
+func load(p *uint64) uint64                { return atomic.LoadUint64(p) }
+func store(p *uint64, v uint64)            { atomic.StoreUint64(p, v) }
+func add(p *uint64, n uint64) uint64       { return atomic.AddUint64(p, n) }
+func swapIf(p *uint64, old, v uint64) bool { return atomic.CompareAndSwapUint64(p, old, v) }
+
+// yield lets another thread run, and reschedule another goroutine.
+func yield()      { runtime.Gosched() }
+func reschedule() { runtime.Gosched() }
+
+// systemstack runs f where it is not preempted, and where its own copies are not counted.
+// It has the runtime's name because the compiler wants that called directly.
+func systemstack(f func()) { f() }
+
+var epoch = time.Now().Add(-time.Second)
+
+// clock returns monotonic nanoseconds, above 1.
+func clock() int64 { return int64(time.Since(epoch)) }
+
+// exitHooks run in reverse order when the process exits.
+var exitHooks []func()
+
+func onExit(f func()) { exitHooks = append(exitHooks, f) }
+
+// movesAreCounted reports whether memmove calls [Move].
+func movesAreCounted() bool { return true }
+
+// callStack fills pcs with the goroutine's return addresses, and returns their number.
+func callStack(pcs *[maxDepth]uint64) int {
+	var native [maxDepth]uintptr
+	n := runtime.Callers(1, native[:])
+	for i, pc := range native[:n] {
+		pcs[i] = uint64(pc)
+	}
+	return n
+}
+
+// frameAt returns the i-th call at a return address, from the innermost, or no function.
+func frameAt(pc uintptr, i int) (function, file string, line int) {
+	if i > 0 { // runtime.Callers has an address for each inlined call
+		return "", "", 0
+	}
+	frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
+	return frame.Function, frame.File, frame.Line
+}
+
+var locals sync.Map // by goroutine id
+
+// goroutine returns the state of the current goroutine.
+func goroutine() *local {
+	var head [64]byte
+	id, _ := strconv.ParseUint(string(bytes.Fields(head[:runtime.Stack(head[:], false)])[1]), 10, 64) // "goroutine 7 [running]"
+	g, _ := locals.LoadOrStore(id, &local{id: id})
+	return g.(*local)
+}
+
+var seed = maphash.MakeSeed()
+
+// fingerprint adds all of data to a key.
+func fingerprint(key uint64, data []byte) uint64 { return mix(key, maphash.Bytes(seed, data)) } //msgpath:uncounted the recorder's own work
+
+// fingerprintValue implements [Key].
+func fingerprintValue(key uint64, value any) uint64 {
+	switch v := reflect.ValueOf(value); {
+	case !v.IsValid():
+		return key
+	case v.Kind() == reflect.String:
+		return fingerprint(key, []byte(v.String()))
+	case v.Kind() == reflect.Slice && v.Type().Elem().Size() == 1:
+		return fingerprint(key, v.Bytes())
+	default:
+		p := reflect.New(v.Type())
+		p.Elem().Set(v)
+		return fingerprint(key, unsafe.Slice((*byte)(p.UnsafePointer()), v.Type().Size()))
+	}
+}
+
+func typeName(value any) string { return reflect.TypeOf(value).String() }
+
+// writeTo returns how many bytes it wrote.
+func writeTo(fd uintptr, data []byte) int { return callWrite(syscall.Write, fd, data) }
+
+// callWrite converts fd to the type that the operating system wants.
+func callWrite[FD ~int | ~uintptr](write func(FD, []byte) (int, error), fd uintptr, data []byte) int {
+	n, _ := write(FD(fd), data) // n is below 1 after an error
+	return n
+}

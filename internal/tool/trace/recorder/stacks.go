@@ -1,0 +1,193 @@
+package recorder
+
+const (
+	maxDepth  = 96      // physical frames of a stack
+	slotCount = 1 << 17 // for stacks, program counters and pairs of repeats
+	maxProbes = 64
+)
+
+// slot maps a key to the counter that was last used for it.
+type slot struct{ key, counter uint64 }
+
+var (
+	slots     [slotCount]slot
+	slotsUsed int // guarded by the lock
+)
+
+// Move counts a copy of n bytes by the current goroutine. It runs on the system stack.
+func Move(n int) {
+	if counter := counterOfStack(CopyLabel); counter != 0 {
+		count(counter, 1, n)
+	}
+}
+
+// counterHere is counterOfStack for callers on a goroutine's stack.
+func counterHere(label string) (counter uint64) {
+	systemstack(func() { counter = counterOfStack(label) })
+	return counter
+}
+
+// counterOfStack returns the counter of the goroutine's call stack in the current window, or 0
+// if nothing is recorded now or there is no room. A stack implies its label.
+func counterOfStack(label string) uint64 {
+	window := load(&recording)
+	if window == 0 {
+		return 0
+	}
+	var buffer [maxDepth]uint64
+	pcs := buffer[:callStack(&buffer)]
+	key := keyOf(pcs)
+	if counter := cached(key, window); counter != 0 {
+		return counter
+	}
+	acquire()
+	if slotsUsed > slotCount/4 { // a recursive descent has a stack for each path through its tree
+		pcs = withoutRecursion(pcs)
+		key = keyOf(pcs)
+	}
+	counter := uint64(0)
+	if s := slotFor(key); s != nil {
+		stack := uint64(0)
+		if s.key == key {
+			stack = words[s.counter+CounterStack]
+		} else if describe(pcs) {
+			stack = appendRecord(StackRecord, pcs, label, "")
+		}
+		counter = renew(key, stack, window, 0)
+	}
+	release()
+	if counter == 0 {
+		add(&words[HeaderLost], 1)
+	}
+	return counter
+}
+
+// cached returns the counter of a key in a window, or 0 if it has none yet.
+func cached(key, window uint64) uint64 {
+	if s := slotFor(key); s != nil && load(&s.key) == key {
+		if counter := load(&s.counter); load(&words[counter+CounterWindow]) == window {
+			return counter
+		}
+	}
+	return 0
+}
+
+// renew is cached, but appends a missing counter. It needs the lock.
+func renew(key, stack, window, earlier uint64) uint64 {
+	if counter := cached(key, window); counter != 0 {
+		return counter
+	}
+	s := slotFor(key)
+	if s == nil || stack == 0 {
+		return 0
+	}
+	now := load(&words[HeaderClock])
+	numbers := []uint64{stack, window, earlier, 0, 0, 0, now, now}
+	// Each run of a benchmark repeats its set-up, which may have thousands of stacks.
+	if old := s.counter; s.key == key && load(&words[words[old+CounterWindow]+WindowDiscarded]) != 0 {
+		for i := CounterEvents; i <= CounterLast; i++ {
+			store(&words[old+uint64(i)], numbers[i-1])
+		}
+		store(&words[old+CounterWindow], window)
+		return old
+	}
+	counter := appendRecord(CounterRecord, numbers, "", "")
+	if counter != 0 {
+		store(&s.counter, counter)
+		s.claim(key)
+	}
+	return counter
+}
+
+// describe appends the frames of program counters that are new to the trace. Names are
+// resolved now because the executable may be gone when the trace is read. It needs the lock.
+func describe(pcs []uint64) bool {
+	for _, pc := range pcs {
+		key := mix(mix(0, ^pc), pc) | 1
+		s := slotFor(key)
+		if s == nil {
+			return false
+		}
+		if s.key == key {
+			continue
+		}
+		for i := 0; ; i++ {
+			function, file, line := frameAt(uintptr(pc), i)
+			if function == "" {
+				break
+			}
+			if appendRecord(FrameRecord, []uint64{pc, uint64(line)}, function, file) == 0 {
+				return false
+			}
+		}
+		s.claim(key)
+	}
+	return true
+}
+
+// slotFor returns the slot that has a key or is free for it, or nil if the table is too full.
+func slotFor(key uint64) *slot {
+	for i := range uint64(maxProbes) {
+		s := &slots[(key>>32+i)%slotCount]
+		if k := load(&s.key); k == key || k == 0 {
+			return s
+		}
+	}
+	return nil
+}
+
+func (s *slot) claim(key uint64) {
+	if s.key == 0 {
+		slotsUsed++
+		store(&s.key, key)
+	}
+}
+
+// withoutRecursion keeps the innermost occurrence of each program counter.
+func withoutRecursion(pcs []uint64) []uint64 {
+	kept := 0
+next:
+	for _, pc := range pcs {
+		for _, seen := range pcs[:kept] {
+			if seen == pc {
+				continue next
+			}
+		}
+		pcs[kept] = pc
+		kept++
+	}
+	return pcs[:kept]
+}
+
+// keyOf is never 0, which marks a free slot.
+func keyOf(pcs []uint64) (key uint64) {
+	for _, pc := range pcs {
+		key = mix(key, pc)
+	}
+	return key | 1
+}
+
+func mix(sum, word uint64) uint64 {
+	sum = (sum ^ word) * 0xff51afd7ed558ccd
+	return sum ^ sum>>32
+}
+
+// count adds events and their bytes to a counter.
+func count(counter uint64, events, bytes int) {
+	add(&words[counter+CounterEvents], uint64(events))
+	add(&words[counter+CounterBytes], uint64(bytes))
+	if now := load(&words[HeaderClock]); now != load(&words[counter+CounterLast]) {
+		store(&words[counter+CounterLast], now)
+	}
+}
+
+// charge adds the time of work on some bytes to a counter. Work that takes more than 8 times as
+// long as usual has mostly waited, and is capped.
+func charge(counter uint64, bytes int, nanos int64) {
+	events, before := load(&words[counter+CounterEvents]), float64(load(&words[counter+CounterNanos]))
+	if events > 16 && before > 0 {
+		usual := max(before/float64(events), before/float64(load(&words[counter+CounterBytes]))*float64(bytes))
+		nanos = min(nanos, int64(8*usual))
+	}
+	add(&words[counter+CounterNanos], uint64(nanos))
+}

@@ -1,0 +1,30 @@
+//go:build unix
+
+package tracefile
+
+import (
+	"os"
+	"syscall"
+)
+
+// mapFile maps size bytes of an empty file, and returns how many of them the file has. The
+// recorder appends to it as needed. memory is nil if the file cannot be mapped.
+func mapFile(f *os.File, size int) (memory []byte, backed int) {
+	backed, err := f.Write(make([]byte, 4096))
+	if err == nil {
+		memory, err = syscall.Mmap(int(f.Fd()), 0, size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+	}
+	if err != nil {
+		return nil, 0
+	}
+	return memory, backed
+}
+
+// processCPU returns the user and system time of the process, in nanoseconds.
+func processCPU() int64 {
+	var usage syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {
+		return 0
+	}
+	return usage.Utime.Nano() + usage.Stime.Nano()
+}
