@@ -79,7 +79,7 @@ func (r *Record) Index() *Index {
 // header returns r without anything that belongs to a series.
 func (r *Record) header() *Record {
 	h := *r
-	h.Runs, h.Facts, h.Samples, h.Lines, h.Findings, h.Chains = nil, nil, nil, nil, nil, nil
+	h.Runs, h.Facts, h.Samples, h.Lines, h.Findings, h.Chains, h.Startup = nil, nil, nil, nil, nil, nil, nil
 	return &h
 }
 

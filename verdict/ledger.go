@@ -6,9 +6,12 @@ import (
 	"io"
 	"math"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/msgpath/msgpath/internal/escape"
 )
 
 // Verbs say what a call site does to a message, and what was done to it, by event.
@@ -18,13 +21,22 @@ var Verbs = map[string][2]string{
 	"compress": {"compresses", "compressed"}, "decompress": {"decompresses", "decompressed"},
 }
 
-// ShortLine returns a source line with the last folder alone, as relay/validate.go:86.
-func ShortLine(line string) string { return path.Join(path.Base(path.Dir(line)), path.Base(line)) }
+// ShortLine returns a source line with the last folder alone, as relay/validate.go:86. It skips
+// a folder that is a major version.
+func ShortLine(line string) string {
+	dir := path.Dir(line)
+	if majorVersion.MatchString(dir) {
+		dir = path.Dir(dir)
+	}
+	return path.Join(path.Base(dir), path.Base(line))
+}
+
+var majorVersion = regexp.MustCompile(`/v\d+$`)
 
 // String returns the function and its line, as "relay.(*Topic).validate (relay/validate.go:86)".
 func (c Call) String() string { return fmt.Sprintf("%s (%s)", c.Function, ShortLine(c.Line)) }
 
-// Reason says in plain words why the work could be spared. Findings with the same reason are
+// Reason says in plain words why the work is redundant. Findings with the same reason are
 // one paragraph, which lists where the work is done.
 func (f Finding) Reason() string {
 	done, did := Verbs[f.Event][1], Verbs[f.Did][1]
@@ -53,8 +65,8 @@ type ledger struct {
 	out    strings.Builder
 }
 
-// WriteLedger writes traces for a terminal: work that could be spared, then what happens to
-// each message and where, then what the traces lack. Several traces stand side by side under
+// WriteLedger writes traces for a terminal: redundant work, then what happens to each message
+// and where, then what the traces lack. Several traces stand side by side under
 // their names. With all, nothing is left out, and the calls that led to each event follow.
 func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 	l := ledger{names: names, traces: slices.Clone(traces), all: all}
@@ -69,7 +81,7 @@ func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 	for i, r := range traces {
 		for _, run := range r.Runs {
 			if run.Unusable != "" {
-				l.out.WriteString(Wrap("", "  ", fmt.Sprintf("%s proves nothing: %s.", cmp.Or(names[i], run.Scenario), run.Unusable)) + "\n")
+				l.out.WriteString(Wrap("", "  ", fmt.Sprintf("Invalid run, %s: %s.", strings.TrimPrefix(names[i]+", "+run.Name(), ", "), run.Unusable)) + "\n")
 			} else if !slices.Contains(paths, run.Path) {
 				paths = append(paths, run.Path)
 			}
@@ -81,13 +93,21 @@ func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 			hidden++
 			continue
 		}
-		if len(traces) == 1 {
-			l.out.WriteString(Wrap("", "  ", traces[0].Headline(path)) + "\n")
+		for j, r := range traces {
+			if headline := r.Headline(path); len(traces) == 1 {
+				l.out.WriteString(Wrap("", "  ", headline) + "\n")
+			} else if headline != "" {
+				l.out.WriteString(Wrap("", "  ", "["+names[j]+"] "+headline))
+			}
 		}
-		if i == 0 {
-			l.writeFindings()
+		if len(traces) > 1 {
+			l.out.WriteString("\n")
 		}
+		l.writeFindings(path)
 		l.writeSeries(path)
+		if len(traces) == 1 {
+			l.writeStartup(path)
+		}
 	}
 	if hidden > 0 {
 		fmt.Fprintf(&l.out, "Other kinds of buffers on which no work is repeated: %d. --chains shows them.\n\n", hidden)
@@ -97,25 +117,38 @@ func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 	return err
 }
 
-// tells reports whether anything was found about a series.
+// tells reports whether a series is worth showing. The other buffers of format 1 need a finding.
 func (l *ledger) tells(path string) bool {
 	return slices.ContainsFunc(l.traces, func(r Record) bool {
-		return slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Path == path })
+		return r.HasUnits() || slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Path == path })
 	})
 }
 
-// shownFindings and shownLibraries are how many lines fit a screen with the rest.
-const shownFindings, shownLibraries = 12, 5
+// shownFindings and shownMinor are how many lines fit a screen with the rest: of findings, and
+// each of own copies and of events in libraries.
+const shownFindings, shownMinor = 12, 10
 
-// writeFindings writes what could be spared, the most expensive first.
-func (l *ledger) writeFindings() {
+// rare is the number of events per message below which a call site is hidden.
+const rare = 0.1
+
+// writeFindings writes the redundant work of a series, the most expensive first.
+func (l *ledger) writeFindings(path string) {
 	type row struct {
 		Finding
 		bytes, seconds []float64 // of each trace
 	}
 	var found []row
+	accepted := make(map[string]bool)
 	for i, r := range l.traces {
+		runs := r.runsWith(path)
 		for _, f := range r.Findings {
+			if f.Path != path || len(runs) == 0 || f.Run != runs[0].Number { // other runs have the same
+				continue
+			}
+			if f.Accepted && !l.all {
+				accepted[f.ID] = true
+				continue
+			}
 			at := slices.IndexFunc(found, func(old row) bool { return f.like(old.Finding) && old.bytes[i] == 0 })
 			if at < 0 {
 				at, found = len(found), append(found, row{f, make([]float64, len(l.traces)), make([]float64, len(l.traces))})
@@ -123,23 +156,23 @@ func (l *ledger) writeFindings() {
 			found[at].bytes[i], found[at].seconds[i] = f.Bytes, f.Seconds
 		}
 	}
-	if len(found) == 0 {
-		return
-	}
 	more := 0
 	if !l.all {
 		more = max(0, len(found)-shownFindings)
 		found = found[:len(found)-more]
 	}
 
-	t := groupedTable{head: append([]string{"work to spare", "", ""}, l.names...), words: 3}
+	t := groupedTable{head: append([]string{"redundant work", "", ""}, l.names...), words: 3}
 	if len(l.traces) == 1 {
-		t.head = []string{"work to spare", "", "", "bytes/msg", "time/msg"}
+		t.head = []string{"redundant work, " + l.unit(path), "", "", "bytes", "time"}
 	}
-	var reasons []string
+	var reasons, ids []string
 	for _, f := range found {
 		if !slices.Contains(reasons, f.Reason()) {
 			reasons = append(reasons, f.Reason())
+		}
+		if !slices.Contains(ids, f.ID) && !f.Accepted && f.ID != "" {
+			ids = append(ids, f.ID)
 		}
 	}
 	for _, reason := range reasons {
@@ -157,11 +190,24 @@ func (l *ledger) writeFindings() {
 			t.add(reason, row)
 		}
 	}
-	l.out.WriteString(t.String())
+	if len(found) > 0 {
+		l.out.WriteString(t.String())
+	}
 	if more > 0 {
 		fmt.Fprintf(&l.out, "  and %d more: --chains shows all\n", more)
 	}
-	l.out.WriteString("\n")
+	if len(ids) > 0 {
+		l.out.WriteString("If that is intended, list it under accept in msgpath-trace.yaml:\n")
+	}
+	for _, id := range ids {
+		fmt.Fprintf(&l.out, "  - finding: %s\n", escape.Line(id))
+	}
+	if len(accepted) > 0 {
+		fmt.Fprintf(&l.out, "Accepted findings: %d. --chains shows them.\n", len(accepted))
+	}
+	if len(found)+len(accepted) > 0 {
+		l.out.WriteString("\n")
+	}
 }
 
 // groupedTable is a table for a terminal with a line above each group of rows.
@@ -176,17 +222,25 @@ func (t *groupedTable) add(group string, row []string) {
 	t.rows, t.groups = append(t.rows, row), append(t.groups, group)
 }
 
-// String shortens the names of functions until the table fits 100 columns.
+// String shortens the lines and the names of functions until the table fits 100 columns.
 func (t *groupedTable) String() string {
 	var lines []string
-	for longest := 60; longest >= 20; longest -= 4 {
-		rows := [][]string{t.head}
+	for step := range 16 {
+		longest, rows := 60-4*(step%8), [][]string{t.head}
+		if step >= 8 {
+			longest -= 12
+		}
 		for _, row := range t.rows {
 			row = slices.Clone(row)
+			if _, local, ok := strings.Cut(row[0], "."); ok && utf8.RuneCountInString(row[0]) > longest {
+				row[0] = "…" + local // without its package
+			}
 			if name := []rune(row[0]); len(name) > longest {
 				row[0] = "…" + string(name[len(name)-longest+1:])
 			}
-			row[0] = "  " + row[0]
+			if row[0] = "  " + row[0]; step >= 8 && row[1] != "" {
+				row[1] = path.Base(row[1])
+			}
 			rows = append(rows, row)
 		}
 		lines = strings.SplitAfter(strings.TrimSuffix(Table(rows, t.words, false), "\n"), "\n")
@@ -222,207 +276,159 @@ func (f Finding) Often() string {
 	if f.Library {
 		notes = append(notes, "in libraries")
 	}
+	if f.Accepted {
+		notes = append(notes, "accepted")
+	}
 	return strings.Join(notes, ", ")
 }
 
-// callRow is what happens to each message at one source line.
-type callRow struct {
-	event, codec   string
-	library        bool
-	call           Call
-	count, seconds []float64
-	chains         []Chain
-}
-
-// calls returns the rows of a series, with the numbers of each trace. The same call in two
-// versions of the code is one row, though its line may have moved.
-func (l *ledger) calls(path string) (rows []callRow) {
-	type place struct {
-		event, codec string
-		library      bool
-		call         Call
-	}
-	for i, r := range l.traces {
-		runs := 0.0
-		for _, run := range r.Runs {
-			if run.Path == path && run.Unusable == "" {
-				runs++
-			}
-		}
-		at := make(map[place]*callRow)
-		var here []*callRow
-		for _, c := range r.Chains {
-			if c.Path != path {
-				continue
-			}
-			key := place{c.Event, c.Codec, c.Library, Call{c.Site, c.Line}}
-			if at[key] == nil {
-				at[key] = &callRow{event: c.Event, codec: c.Codec, library: c.Library, call: key.call, count: make([]float64, len(l.traces)), seconds: make([]float64, len(l.traces))}
-				here = append(here, at[key])
-			}
-			at[key].count[i] += c.Count / runs
-			at[key].seconds[i] += c.Seconds / runs
-			at[key].chains = append(at[key].chains, c)
-		}
-		slices.SortStableFunc(here, func(a, b *callRow) int { return compareLines(a.call.Line, b.call.Line) })
-		for _, row := range here {
-			same := func(other callRow) bool {
-				return other.event == row.event && other.codec == row.codec && other.library == row.library && other.call.Function == row.call.Function
-			}
-			old := slices.IndexFunc(rows, func(other callRow) bool { return same(other) && other.count[i] == 0 })
-			if old < 0 {
-				rows = append(rows, *row)
-				continue
-			}
-			rows[old].count[i], rows[old].seconds[i], rows[old].call.Line = row.count[i], row.seconds[i], row.call.Line
-			rows[old].chains = row.chains
-		}
-	}
-	slices.SortStableFunc(rows, func(a, b callRow) int {
-		if a.library != b.library {
-			return map[bool]int{false: -1, true: 1}[a.library]
-		}
-		return cmp.Or(cmp.Compare(slices.Index(Events, a.event), slices.Index(Events, b.event)), cmp.Compare(a.codec, b.codec),
-			cmp.Compare(math.Round(slices.Max(b.count)), math.Round(slices.Max(a.count))), cmp.Compare(slices.Max(b.seconds), slices.Max(a.seconds)))
-	})
-	return rows
-}
-
-// compareLines orders source lines as they stand in a file.
-func compareLines(a, b string) int {
-	fileA, lineA, _ := strings.Cut(a, ":")
-	fileB, lineB, _ := strings.Cut(b, ":")
-	return cmp.Or(cmp.Compare(fileA, fileB), cmp.Compare(len(lineA), len(lineB)), cmp.Compare(lineA, lineB))
-}
-
 // writeSeries writes what happens to the messages, or to other buffers, and where.
-func (l *ledger) writeSeries(path string) {
-	t := groupedTable{head: append([]string{"what happens where", ""}, l.names...), words: 2}
+func (l *ledger) writeSeries(series string) {
+	t := groupedTable{head: append([]string{"call site, " + l.unit(series), "", ""}, l.names...), words: 3}
 	if len(l.traces) == 1 {
-		t.head = []string{"what happens where", "", "events/msg", "time/msg"}
+		t.head = []string{"call site, " + l.unit(series), "", "", "events", "bytes", "time"}
 	} else {
-		about := "in all"
-		if path != Messages {
-			about = "other buffers, at " + path
-		}
-		for _, metric := range slices.Concat([]string{MessageCount, MessageSize}, ExactMetrics()[:len(Events)]) {
-			row, happened := []string{metric, ""}, false
-			for _, r := range l.traces {
-				cell := r.cellOf(path, metric)
-				row, happened = append(row, cell), happened || cell != notAvailable && cell != "0"
-			}
-			if happened {
-				t.add(about, row)
-			}
-		}
+		l.addTotals(&t, series)
 	}
-	calls, libraries, more := l.calls(path), 0, 0
-	for _, c := range calls {
-		if slices.Max(c.count) < rare && !l.all {
-			continue
+	sites, hidden := l.shownSites(series)
+	for _, c := range sites {
+		group, note := strings.TrimSpace(c.Event+" "+c.Codec), ""
+		if c.Event == "copy" {
+			group, note = c.Event, c.Codec
 		}
-		group := strings.TrimSpace(c.event + " " + c.codec)
-		if c.library {
-			libraries++
+		if c.Library {
 			group += ", in libraries"
 		}
-		if libraries > shownLibraries && !l.all {
-			more++
-			continue
+		if c.Caller.Line != "" {
+			note = strings.TrimSpace(note + " from " + path.Base(c.Caller.Line))
 		}
-		row := []string{c.call.Function, ShortLine(c.call.Line)}
+		row := []string{c.Function, ShortLine(c.Line), note}
 		for i := range l.traces {
-			cell := "·"
-			if c.count[i] > 0 {
-				cell = FormatValue("decodes/msg", math.Round(100*c.count[i])/100)
+			count, bytes := FormatValue("decodes/msg", math.Round(100*c.Count[i])/100), FormatValue("bytes", c.Bytes[i])
+			switch {
+			case len(l.traces) == 1 && c.Seconds[0] == 0:
+				row = append(row, count, bytes, "")
+			case len(l.traces) == 1:
+				row = append(row, count, bytes, FormatValue(CPUTime, c.Seconds[0]))
+			case c.Count[i] == 0:
+				row = append(row, "·")
+			default:
+				row = append(row, count+" ("+bytes+")")
 			}
-			row = append(row, cell)
-		}
-		if len(l.traces) == 1 {
-			row = append(row, FormatValue(CPUTime, c.seconds[0]))
 		}
 		t.add(group, row)
 	}
-	l.out.WriteString(t.String())
-	if more > 0 {
-		fmt.Fprintf(&l.out, "  and %d more: --chains shows all\n", more)
+	if len(t.rows) > 0 {
+		l.out.WriteString(t.String())
+	}
+	if hidden > 0 {
+		fmt.Fprintf(&l.out, "  and %d more: --chains shows all\n", hidden)
 	}
 	l.out.WriteString("\n")
-	if !l.all {
-		return
+	if l.all {
+		for _, c := range sites {
+			l.writeChains(c.Chains, 1, "")
+		}
+		l.out.WriteString("\n")
 	}
-	for _, c := range calls {
-		for _, chain := range c.chains {
-			fmt.Fprintf(&l.out, "%s, %s times:\n", strings.TrimSpace(chain.Event+" "+chain.Codec), FormatValue("decodes/msg", math.Round(100*chain.Count)/100))
-			for _, frame := range chain.Frames {
-				function, line, _ := strings.Cut(frame, " ")
-				fmt.Fprintf(&l.out, "    %s  %s\n", function, line)
+}
+
+// unit says what the figures of a series are.
+func (l *ledger) unit(path string) string {
+	if runs := l.traces[0].runsWith(path); len(runs) > 0 && runs[0].Unit == UnitEstimate {
+		return "in total"
+	}
+	return "per message"
+}
+
+// addTotals adds the sums over all call sites of each trace.
+func (l *ledger) addTotals(t *groupedTable, path string) {
+	for i, event := range Events {
+		row, happened := []string{exactMetrics[i], "", ""}, false
+		for _, r := range l.traces {
+			cell := notAvailable
+			if runs := r.runsWith(path); len(runs) > 0 && slices.Contains(runs[0].Counted, event) && (runs[0].Unit != UnitEstimate || runs[0].Estimated > 0) {
+				count, bytes := Median(r.Values(runs[0].Series, exactMetrics[i], Where{})), Median(r.Values(runs[0].Series, exactMetrics[len(Events)+i], Where{}))
+				cell, happened = FormatValue("decodes/msg", math.Round(100*count)/100)+" ("+FormatValue("bytes", bytes)+")", happened || count >= 0.005
+				if runs[0].Unit == UnitEstimate {
+					cell = "estimate: " + cell
+				}
+			}
+			row = append(row, cell)
+		}
+		if happened {
+			t.add("in all", row)
+		}
+	}
+}
+
+// shownSites returns the call sites that fit a screen, by event, and the number of the others.
+func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
+	sites = CallSites(l.traces, path)
+	if !l.all {
+		least, shown := rare, make(map[bool]int) // by whether in libraries
+		if runs := l.traces[0].runsWith(path); len(runs) > 0 {
+			least *= float64(max(runs[0].Estimated, 1))
+		}
+		all := sites
+		sites = nil
+		for _, c := range all {
+			small := slices.Max(c.Count) < least && slices.Max(c.Bytes) < slices.Max(all[0].Bytes)/100
+			if small || (c.Library || c.Event == "copy") && shown[c.Library] >= shownMinor {
+				hidden++
+				continue
+			}
+			if sites = append(sites, c); c.Library || c.Event == "copy" {
+				shown[c.Library]++
 			}
 		}
 	}
+	order := func(c CallSite) string {
+		if c.Event == "copy" {
+			c.Codec = ""
+		}
+		return fmt.Sprint(c.Library, slices.Index(Events, c.Event), c.Codec)
+	}
+	slices.SortStableFunc(sites, func(a, b CallSite) int { return cmp.Compare(order(a), order(b)) })
+	return sites, hidden
+}
+
+// writeChains writes call stacks with their counts times a factor.
+func (l *ledger) writeChains(chains []Chain, factor float64, when string) {
+	for _, c := range chains {
+		fmt.Fprintf(&l.out, "%s, %s times, %s%s:\n", strings.TrimSpace(c.Event+" "+c.Codec), FormatValue("decodes/msg", math.Round(1000*factor*c.Count)/1000), FormatValue("bytes", factor*c.Bytes), when)
+		for _, frame := range c.Frames {
+			function, line, _ := strings.Cut(frame, " ")
+			fmt.Fprintf(&l.out, "    %s  %s\n", function, line)
+		}
+	}
+}
+
+// writeStartup says how much work of a single trace is in no figure per message.
+func (l *ledger) writeStartup(path string) {
+	run := l.traces[0].runsWith(path)[0]
+	chains := slices.DeleteFunc(slices.Clone(l.traces[0].Startup), func(c Chain) bool { return c.Series != run.Series || c.Run != run.Number })
+	count, bytes, messages := 0.0, 0.0, float64(run.Messages)
+	for _, c := range chains {
+		count, bytes = count+c.Count*messages, bytes+c.Bytes*messages
+	}
+	if count == 0 {
+		return
+	}
+	fmt.Fprintf(&l.out, "Start-up work, not counted above: %s of %s in total.\n", counted(math.Round(count), "event", "events"), FormatValue("bytes", bytes))
+	if l.all {
+		l.writeChains(chains, messages, " at start-up")
+	}
 	l.out.WriteString("\n")
 }
 
-// cellOf prints a metric of the series with a path.
-func (r *Record) cellOf(path, metric string) string {
-	for _, s := range r.Series() {
-		if s.Path == path {
-			return r.Index().cell(s, metric, Where{})
-		}
-	}
-	return notAvailable
-}
-
-// Headline says what happens to each message of a series: "relay: 2,050 messages of 65.0 kB,
-// each decoded 6 times, hashed 5 times and encoded once." It is "" if no run is usable.
-func (r *Record) Headline(path string) string {
-	i := slices.IndexFunc(r.Runs, func(run Run) bool { return run.Path == path && run.Unusable == "" })
-	if i < 0 {
-		return ""
-	}
-	x := r.Index()
-	series, what := r.Runs[i].Series, "messages"
-	if path != Messages {
-		what = "other buffers"
-	}
-	if r.Runs[i].Messages > 0 {
-		what = fmt.Sprintf("%s %s of %s", x.cell(series, MessageCount, Where{}), what, x.cell(series, MessageSize, Where{}))
-	}
-	if path != Messages {
-		what += " at " + path
-	}
-	var done []string
-	for i, event := range Events {
-		count := x.cell(series, ExactMetrics()[i], Where{})
-		switch count {
-		case notAvailable, "0":
-			continue
-		case "1":
-			count = "once"
-		case "2":
-			count = "twice"
-		default:
-			count += " times"
-		}
-		done = append(done, Verbs[event][1]+" "+count)
-	}
-	text := series.Scenario + ": " + what
-	if n := len(done); n > 1 {
-		done = []string{strings.Join(done[:n-1], ", ") + " and " + done[n-1]}
-	}
-	if len(done) > 0 {
-		text += ", each " + done[0]
-	}
-	return text + "."
-}
-
-// writeLimits writes what recording cost, and what the traces lack.
+// writeLimits writes what the traces lack, and what recording cost where that is known.
 func (l *ledger) writeLimits() {
 	var notes []string
 	for i, r := range l.traces {
 		for _, run := range r.Runs {
-			if time := r.Sample(run, CPUTime, 0); time > 0 {
-				note := fmt.Sprintf("A message took %s of CPU time, %.1f %% of it for recording.", FormatValue(CPUTime, time), 100*r.Sample(run, TraceTime, 0)/time)
+			if time, recording := r.Sample(run, CPUTime, 0), r.Sample(run, TraceTime, 0); time > 0 && recording > 0 {
+				note := fmt.Sprintf("A message took %s of CPU time, %.1f %% of it for recording.", FormatValue(CPUTime, time), 100*recording/time)
 				if len(l.traces) > 1 {
 					note = l.names[i] + ": " + note
 				}
@@ -435,5 +441,14 @@ func (l *ledger) writeLimits() {
 			}
 		}
 	}
-	l.out.WriteString(Wrap("", "", strings.Join(notes, " ")))
+	for _, note := range notes {
+		// A flag to copy stays on one line.
+		text, flags, _ := strings.Cut(note, " --event ")
+		l.out.WriteString(Wrap("", "  ", text))
+		for flag := range strings.SplitSeq(flags, " --event ") {
+			if flag != "" {
+				l.out.WriteString("  --event " + escape.Line(flag) + "\n")
+			}
+		}
+	}
 }

@@ -36,6 +36,9 @@ func WriteLock(w io.Writer, r Record) error {
 			return fmt.Errorf("verdict: write lock: run %d of %s proves nothing: %s", run.Number, run.Name(), run.Unusable)
 		}
 	}
+	if r.HasUnits() {
+		return writeTraceLock(w, r)
+	}
 	type placeInRun struct {
 		Place
 		run int
@@ -133,6 +136,9 @@ func exactly(v float64) string {
 
 // readLock reads what WriteLock wrote, as one run of each scenario and path.
 func readLock(text []byte) (r Record, err error) {
+	if strings.Contains(string(text), "\n"+traceRunHead) {
+		return readTraceLock(text)
+	}
 	r.Settings = make(map[string]string)
 	runs, nodes := make(map[Series]int), make(map[nodeKey]bool)
 	number, traced, counted := 0, false, CounterEvents

@@ -109,7 +109,7 @@ func readSchema2(text []byte) (r Record, err error) {
 				} {
 					if count[0] != 0 && run.Counted != nil {
 						place := Place{series, n.Name, s.Site, Events[i]}
-						r.Facts = append(r.Facts, Fact{place, number, count[0] / messages, count[1] / messages})
+						r.Facts = append(r.Facts, Fact{Place: place, Run: number, Count: count[0] / messages, Bytes: count[1] / messages})
 					}
 				}
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/sheet"
 	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/tool/trace/analysis"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
@@ -21,6 +22,7 @@ func ReadFiles(names ...string) (Record, error) { return ReadFilesFunc(textfile.
 // ReadFilesFunc is [ReadFiles] with a function that returns the contents of a file.
 func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) (Record, error) {
 	var all Record
+	var records []Record
 	var first format
 	files := make(map[string]string) // names, by what a copy has in common with the file
 	for _, name := range names {
@@ -47,9 +49,15 @@ func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) 
 			return Record{}, fmt.Errorf("%s is %s and %s is %s: give files of one format, or runs may count twice", textfile.Name(names[0]), first, name, format)
 		}
 		first = format
-		if other := OtherCondition(&all, &record); other != "" && len(all.Runs) > 0 {
-			return Record{}, fmt.Errorf("%s has %s %s and %s has %s: give files of runs under the same conditions", textfile.Name(names[0]), other, all.Condition(other), name, record.Condition(other))
+		records = append(records, record)
+		if other := OtherCondition(&records[0], &record); other != "" {
+			return Record{}, fmt.Errorf("%s has %s %s and %s has %s: give files of runs under the same conditions", textfile.Name(names[0]), other, records[0].Condition(other), name, record.Condition(other))
 		}
+		if record.HasUnits() != records[0].HasUnits() {
+			return Record{}, fmt.Errorf("only one of %s and %s comes from a trace of format 2: give files of one format", textfile.Name(names[0]), name)
+		}
+	}
+	for _, record := range withoutIdle(records) {
 		all.Append(record)
 	}
 	return all, nil
@@ -84,6 +92,13 @@ var readers = map[format]func(text []byte) (Record, error){
 var trailingSpaces = regexp.MustCompile(`(?m) +$`)
 
 func readFormat(data []byte) (Record, format, error) {
+	if analysis.IsBinary(data) {
+		r, err := readTrace(data)
+		if err == nil {
+			err = r.check()
+		}
+		return r, formatTrace, err
+	}
 	text, err := textfile.Decode(data)
 	if err != nil {
 		return Record{}, "", err
@@ -94,7 +109,7 @@ func readFormat(data []byte) (Record, format, error) {
 	}
 	f := evidentFormat(trimmed)
 	if f == formatTrace {
-		text = trailingSpaces.ReplaceAll(text[bytes.Index(text, []byte(traceHead)):], nil)
+		text = trailingSpaces.ReplaceAll(text[bytes.Index(text, []byte(analysis.Head)):], nil)
 	}
 	r, err := readers[f](text)
 	if errors.Is(err, errNoBenchmarks) {
@@ -115,7 +130,7 @@ func readFormat(data []byte) (Record, format, error) {
 func evidentFormat(text []byte) format {
 	const titleAndHeader = 1024 // bytes
 	switch {
-	case bytes.HasPrefix(text, []byte(traceHead)):
+	case bytes.HasPrefix(text, []byte(analysis.Head)):
 		return formatTrace
 	case bytes.HasPrefix(text, []byte(lockHead)):
 		return formatLock

@@ -29,8 +29,9 @@ type Record struct {
 	Runs          []Run             `json:"runs" jsonschema:"what was run, in order"`
 	Facts         []Fact            `json:"facts" jsonschema:"exact counts"`
 	Samples       []Sample          `json:"samples" jsonschema:"noisy measurements"`
-	Findings      []Finding         `json:"findings,omitempty" jsonschema:"of a trace: work that the program could spare, the worst first"`
+	Findings      []Finding         `json:"findings,omitempty" jsonschema:"of a trace: redundant work, the worst first"`
 	Chains        []Chain           `json:"chains,omitempty" jsonschema:"of a trace: the calls that led to each event"`
+	Startup       []Chain           `json:"startup,omitempty" jsonschema:"of a trace: chains that do not recur with the messages, and are in no fact"`
 	Acceptance    []Criterion       `json:"acceptance,omitempty" jsonschema:"outcomes of the checks of bench all --accept"`
 }
 
@@ -48,8 +49,8 @@ func (s Series) Name() string { return strings.TrimSuffix(s.Scenario+" "+s.Path,
 // Label names a series in a table of its group, see [Record.Groups].
 func (s Series) Label() string { return cmp.Or(s.Path, s.Scenario) }
 
-// Messages is the path of the series that has the messages of a traced program. Its other
-// series are about other buffers.
+// Messages is the path of a traced program that is no benchmark. In format 1 every trace has it,
+// and its other series are about other buffers.
 const Messages = "messages"
 
 // LightSuffix ends the path of a series in which each message is pushed to light peers too.
@@ -75,6 +76,8 @@ type Fact struct {
 	Run   int     `json:"run" jsonschema:"number of the run, from 1"`
 	Count float64 `json:"count" jsonschema:"events for each message"`
 	Bytes float64 `json:"bytes" jsonschema:"bytes for each message"`
+
+	Steady float64 `json:"steady,omitempty" jsonschema:"of a trace: count without its dependence on sizes, buffer growth and scheduling"`
 }
 
 // Line names the source lines that caused the events of a place.
@@ -101,7 +104,9 @@ type Run struct {
 	Counted    []string `json:"counted,omitempty" jsonschema:"events that would have been counted; any other is n/a"`
 	Unusable   string   `json:"unusable,omitempty" jsonschema:"why the run proves nothing, as a lost message"`
 	SharedRead int      `json:"sharedRead,omitempty" jsonschema:"shared messages that were hashed again after the run and were unaltered"`
-	Traced     bool     `json:"traced,omitempty" jsonschema:"msgpath trace found the messages by their bytes, so that counts may be off by the first and the last of them"`
+	Traced     bool     `json:"traced,omitempty" jsonschema:"msgpath trace counted, so work that was under way at the start or the end may be missing"`
+	Unit       string   `json:"unit,omitempty" jsonschema:"of a trace: what a message is: iteration, call, or estimate if none is declared; absent in format 1"`
+	Estimated  int      `json:"estimatedMessages,omitempty" jsonschema:"with the unit estimate: the number of messages by which facts are divided"`
 }
 
 // Node is one node of a run.
@@ -408,23 +413,25 @@ func (r *Record) IsTrace() bool {
 	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Traced })
 }
 
-// tracedSteps is how finely the counts of a trace tell two versions of the code apart. A site
-// that sees a part of the messages sees another part in each run.
-const tracedSteps = 4
-
-// Tolerance returns by how much a count for each message may differ between two runs of the
-// same code: 0 where the code counts, a quarter in a trace.
+// Tolerance returns by how much a count per message may differ between two runs of the same
+// code: 0 where the code counts, a tenth in a trace, and a quarter in one of format 1.
 func (r *Record) Tolerance() float64 {
-	if r.IsTrace() {
-		return 1.0 / tracedSteps
+	switch {
+	case r.HasUnits():
+		return 0.1
+	case r.IsTrace():
+		return 0.25
 	}
 	return 0
 }
 
 // RoundCount returns a count as it is kept for later comparisons.
 func (r *Record) RoundCount(count float64) float64 {
-	if r.IsTrace() {
-		return math.Round(tracedSteps*count) / tracedSteps
+	switch {
+	case r.HasUnits():
+		return math.Round(20*count) / 20
+	case r.IsTrace():
+		return math.Round(4*count) / 4
 	}
 	return count
 }
@@ -504,6 +511,10 @@ func (r *Record) Append(more Record) {
 	for _, c := range more.Chains {
 		c.Run += last[c.Series]
 		r.Chains = append(r.Chains, c)
+	}
+	for _, c := range more.Startup {
+		c.Run += last[c.Series]
+		r.Startup = append(r.Startup, c)
 	}
 	located := make(map[Place]bool, len(r.Lines))
 	for _, l := range r.Lines {

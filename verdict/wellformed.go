@@ -87,7 +87,7 @@ func (r *Record) check() error {
 		case facts[key] && run.Unusable == "" || f.Site == "" || noWord(f.Site):
 			return fmt.Errorf("%s: is there twice, or the site is not a word", where)
 		}
-		if err := errors.Join(checkNumber(f.Event, f.Count), checkNumber(f.Event, f.Bytes)); err != nil {
+		if err := errors.Join(checkNumber(f.Event, f.Count), checkNumber(f.Event, f.Bytes), checkNumber(f.Event, f.Steady)); err != nil {
 			return fmt.Errorf("%s: %w", where, err)
 		}
 		facts[key], counted[runKey{f.Series, f.Run}] = true, true
@@ -125,15 +125,16 @@ func (r *Record) check() error {
 			return err
 		}
 	}
-	for i, c := range r.Chains {
-		names := c.Codec + c.Site + c.Line + strings.Join(c.Frames, "")
+	for i, c := range slices.Concat(r.Chains, r.Startup) {
+		names := c.Codec + c.Site + c.Line + c.Caller.Function + c.Caller.Line + strings.Join(c.Frames, "")
 		if err := traced(fmt.Sprintf("chains[%d]", i), runKey{c.Series, c.Run}, c.Event, names, c.Count, c.Bytes, c.Seconds); err != nil {
 			return err
 		}
 	}
 	for key, run := range runs {
 		// A benchmark of somebody else, whose messages are not known, may well count nothing.
-		if run.Unusable == "" && run.Messages > 0 && len(run.Counted) >= len(CounterEvents) && !counted[key] {
+		// So may a trace: a recorder that has seen messages is connected.
+		if run.Unusable == "" && run.Unit == "" && run.Messages > 0 && len(run.Counted) >= len(CounterEvents) && !counted[key] {
 			run.Unusable = "no node counted anything, although the build counts"
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/tool/trace/analysis"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
@@ -39,7 +40,7 @@ func readResults(names []string) (verdict.Record, *inbox.Results, error) {
 			delivery.Baseline = append(delivery.Baseline, more.Baseline...)
 			delivery.Sustained = append(delivery.Sustained, more.Sustained...)
 		}
-		if err != nil {
+		if err != nil && (delivery != nil || !analysis.IsBinary(data)) {
 			return verdict.Record{}, nil, fmt.Errorf("%s: %w", textfile.Name(file), err)
 		}
 	}

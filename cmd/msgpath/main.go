@@ -20,7 +20,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/redact"
-	"github.com/msgpath/msgpath/internal/tool/trace"
+	"github.com/msgpath/msgpath/internal/tool/trace/instrument"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
@@ -32,8 +32,8 @@ const (
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == trace.ToolCommand {
-		os.Exit(trace.Tool(os.Args[2:]))
+	if len(os.Args) > 1 && os.Args[1] == instrument.ToolCommand {
+		os.Exit(instrument.Tool(os.Args[2:]))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

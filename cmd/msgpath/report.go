@@ -74,6 +74,13 @@ func (r *reportCommand) page() (report.Page, error) {
 	case delivery != nil:
 		return report.Page{Delivery: *delivery}, nil
 	}
+	if len(run.Findings) > 0 {
+		settings, err := new(traceCommand).settings()
+		if err != nil {
+			return report.Page{}, err
+		}
+		settings.MarkAccepted(run.Findings)
+	}
 	page := report.Page{Run: evidence.Check(run)}
 	if len(r.Base) > 0 {
 		base, err := readRuns(r.Base)
@@ -108,7 +115,7 @@ func writePage(w io.Writer, page report.Page) error {
 	if page.IsDelivery() {
 		return report.WriteDelivery(w, page)
 	}
-	if len(page.Run.Chains) > 0 {
+	if len(page.Run.Chains) > 0 || page.Run.HasUnits() {
 		if err := verdict.WriteLedger(w, []string{""}, []verdict.Record{page.Run}, false); err != nil {
 			return err
 		}

@@ -28,6 +28,9 @@ func Check(r verdict.Record) verdict.Record {
 		if len(run.Nodes) == 1 && DetailOf(run) == ByRole {
 			return "only the " + run.Nodes[0].Role + " has a row, so the totals are incomplete"
 		}
+		if run.Unit == verdict.UnitEstimate && run.Estimated == 0 && FormatOf(x, run) != Lock {
+			return "no message is declared, and no work recurs: trace a benchmark, or rebuild with --per FUNCTION"
+		}
 		// A benchmark that reports a single event may exist to show that it stays at 0.
 		if Silent(x, run) && (active[run.Series] || len(active) == 0 && len(run.Counted) > 1) {
 			return LostCounters
@@ -47,10 +50,26 @@ func Require(r verdict.Record) error {
 	return nil
 }
 
+// Caveats returns what a verdict on the traces of r does not establish.
+func Caveats(r verdict.Record) (notes []string) {
+	for _, run := range r.Runs {
+		if run.Unit == verdict.UnitEstimate && run.Unusable == "" {
+			notes = append(notes, run.Scenario+" declares no message, so its counts per message are estimates: trace a benchmark, or rebuild with --per FUNCTION")
+		}
+		if run.Unit != "" && !slices.Contains(run.Counted, "copy") {
+			notes = append(notes, "copies are n/a on the platform or release of Go of "+run.Scenario)
+		}
+	}
+	return slices.Compact(notes)
+}
+
 // Silent reports whether a run has counts and all of them are 0.
 func Silent(x *verdict.Index, run verdict.Run) bool {
 	if run.Path == "raw" && !slices.Contains(run.Counted, "id_hash") {
 		return false // bare gossipsub does none of the work that a CSV has columns for
+	}
+	if run.Unit != "" {
+		return false // a recorder that has seen the messages is connected
 	}
 	return len(run.Counted) > 0 && !slices.ContainsFunc(run.Counted, func(event string) bool {
 		count, _ := MetricsOf(event)

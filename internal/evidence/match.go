@@ -36,6 +36,7 @@ type Gap struct {
 
 // Match checks both records, pairs their series and finds the gaps.
 func Match(before, after verdict.Record) Comparison {
+	before, after, formatOne := AlignFormats(before, after)
 	before, foreign := alignPaths(Check(before), after)
 	after = Check(after)
 	was, is := before.Index(), after.Index()
@@ -54,6 +55,9 @@ func Match(before, after verdict.Record) Comparison {
 	})
 	c := Comparison{Before: was, After: checked.Index()}
 
+	if formatOne {
+		c.gap(verdict.Series{}, verdict.ExitOK, FormatOneHint)
+	}
 	traced, light := after.IsTrace(), slices.ContainsFunc(after.Series(), verdict.Series.HasLightPeers)
 	for _, s := range before.Series() {
 		p := Pair{Series: s, Before: c.Before.RunsOf(s), After: c.After.RunsOf(s), Foreign: foreign[s]}
@@ -61,7 +65,7 @@ func Match(before, after verdict.Record) Comparison {
 		case len(p.Before) > 0 && len(p.After) > 0:
 			c.add(p)
 		case c.After.Has(s): // an invalid run fails by itself
-		case traced && s.Path != verdict.Messages:
+		case traced && !after.HasUnits() && s.Path != verdict.Messages:
 			c.gap(s, verdict.ExitOK, "the program hardly worked on other buffers after the change")
 		case s.HasLightPeers() && !light && len(was.Of(s).Samples) == 0 && was.Of(s).Runs[0].Messages == 0: // in a lock
 			c.gap(s, verdict.ExitOK, "not compared, because the run has no light clients")
@@ -97,7 +101,11 @@ func (c *Comparison) add(p Pair) {
 		c.missingRows(p.Series, "node "+node+" no longer takes part")
 	}
 	p.Events = c.checkEvents(p)
-	c.checkMetrics(p)
+	if p.Before[0].Unit != "" && p.After[0].Unit != "" {
+		c.checkTraceSettings(p)
+	} else {
+		c.checkMetrics(p)
+	}
 	if p.Formats[0] == CSV && DetailOf(p.Before[0]) == ByRole && len(c.Before.Of(p.Series).Samples) == 0 {
 		c.gap(p.Series, verdict.ExitUnusable, "the baseline lacks the rows of role all, from which bytes and times are read")
 	}
@@ -133,6 +141,17 @@ func (c *Comparison) checkEvents(p Pair) []string {
 	return both
 }
 
+// checkTraceSettings records settings with which the second trace sees other events than the first.
+func (c *Comparison) checkTraceSettings(p Pair) {
+	was, is := c.Before.Settings, c.After.Settings
+	if name := "smallest buffer"; was[name] != is[name] {
+		c.gap(p.Series, verdict.ExitUnusable, fmt.Sprintf("--min-bytes was %s and is %s, so trace both sides with the same", was[name], is[name]))
+	}
+	if name := "added events"; len(strings.Fields(is[name])) < len(strings.Fields(was[name])) {
+		c.gap(p.Series, verdict.ExitUnusable, "an --event of the baseline is no longer traced ("+was[name]+")")
+	}
+}
+
 // checkMetrics records the metrics other than counts that vanished.
 func (c *Comparison) checkMetrics(p Pair) {
 	required := []string{verdict.Effects}
@@ -146,7 +165,7 @@ func (c *Comparison) checkMetrics(p Pair) {
 	}
 	// Which samples exist depends on the format, and on flags such as --rate and --archive.
 	differs := func(setting string) bool { return c.Before.Settings[setting] != c.After.Settings[setting] }
-	if p.Formats[0] == p.Formats[1] && !differs("rate") && !differs("workload") {
+	if p.Formats[0] == p.Formats[1] && !p.After[0].Traced && !differs("rate") && !differs("workload") {
 		required = append(required, Sampled(c.Before, p.Series)...)
 	}
 	if lost := slices.DeleteFunc(required, func(metric string) bool { return !c.vanished(p, metric) }); len(lost) > 0 {

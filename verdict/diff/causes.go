@@ -113,7 +113,7 @@ func (c Cause) sentence() string {
 			for _, p := range c.Places {
 				verbs = append(verbs, verdict.Verbs[p.Event][1])
 			}
-			done = list(unique(verbs))
+			done = strings.TrimSuffix(list(unique(verbs))+" at "+lines, " at ")
 		}
 		text = fmt.Sprintf("%s %s of every message is %s, %s",
 			verdict.FormatValue("hashed bytes/msg", math.Abs(delta)), map[bool]string{true: "less", false: "more"}[c.Better], done, where(c.Places))

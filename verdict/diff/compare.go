@@ -74,11 +74,14 @@ func Compare(before, after verdict.Record, o Options) Result {
 	before.AlignSites(&after)
 	after.AlignSites(&before)
 	c := comparison{Comparison: evidence.Match(before, after), goneSites: make(map[string]bool), position: make(map[string]int)}
-	tolerance := after.Tolerance()
+	tolerance := c.After.Tolerance()
 	for _, p := range c.Pairs {
 		c.pairs = append(c.pairs, newPair(p, tolerance))
 	}
 	c.reportEvidence()
+	for _, note := range unique(slices.Concat(evidence.Caveats(before), evidence.Caveats(after))) {
+		c.report(verdict.ExitOK, note, "")
+	}
 
 	changes, equal := c.compareFacts()
 	r := Result{Causes: causesOf(changes), Effects: c.compareEffects()}

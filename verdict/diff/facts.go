@@ -51,6 +51,11 @@ func (c Change) like(other Change) bool {
 // changed, in the order of their places, and the number of all others.
 func (c *comparison) compareFacts() (changes []Change, equal int) {
 	for _, p := range c.pairs {
+		if p.Before[0].Unit != "" && p.After[0].Unit != "" {
+			changed, same := c.compareWork(p)
+			changes, equal = append(changes, changed...), equal+same
+			continue
+		}
 		var changed []Change
 		exactBytes := c.exactBytes(p)
 		for place, at := range c.amountsOf(p) {

@@ -21,6 +21,8 @@ type Budget struct {
 	File     string            `yaml:"-"`
 	Settings map[string]string // all but counts are limited for runs with these settings only
 	Limits   []Limit
+
+	generated bool `yaml:"-"`
 }
 
 // Limit bounds one figure, or each figure that its patterns match.
@@ -36,6 +38,7 @@ type Limit struct {
 	Max      *Number
 	Equal    *Number
 	Change   *Number // the most by which the figure may be worse than in the base
+	Traced   *Traced // in place of these: no more work than an earlier trace had
 	Warn     bool    // a figure outside is a warning and no failure
 	Reason   string
 	Optional bool // the limit is skipped, and does not fail, where it matches nothing
@@ -62,7 +65,7 @@ func Parse(file string, text []byte) (Budget, error) {
 	if b, versioned, err := parseVersioned(file, text); versioned {
 		return b, err
 	}
-	b := Budget{File: file}
+	b := Budget{File: file, generated: isGenerated(text)}
 	err := yaml.Load(text, &b, yaml.WithKnownFields())
 	if err == nil && len(b.Limits) == 0 {
 		return b, fmt.Errorf("%s:1: there is no limit", file)
@@ -91,6 +94,8 @@ func inWords(e *yaml.LoadError) string {
 		of := reflect.TypeFor[Limit]()
 		if m[2] == "Budget" {
 			of = reflect.TypeFor[Budget]()
+		} else if m[2] == "Traced" {
+			of = reflect.TypeFor[Traced]()
 		}
 		var known []string
 		for _, f := range reflect.VisibleFields(of) {
@@ -128,7 +133,11 @@ func (l *Limit) UnmarshalYAML(n *yaml.Node) error {
 	if len(l.Metric) == 0 {
 		failf("the limit has no metric, as decodes/msg")
 	}
-	if l.Min == nil && l.Max == nil && l.Equal == nil && l.Change == nil {
+	if l.Traced != nil {
+		if fault := l.checkTraced(); fault != "" {
+			failf("%s", fault)
+		}
+	} else if l.Min == nil && l.Max == nil && l.Equal == nil && l.Change == nil {
 		failf("the limit has none of min, max, equal, change")
 	}
 	if l.Equal != nil && (l.Min != nil || l.Max != nil) {

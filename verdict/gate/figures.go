@@ -28,7 +28,15 @@ type subject struct {
 }
 
 func newSubject(run verdict.Record, base *verdict.Record) *subject {
+	notes := evidence.Caveats(run)
+	if base != nil {
+		before, after, aligned := evidence.AlignFormats(*base, run)
+		if base, run = &before, after; aligned {
+			notes = append(notes, evidence.FormatOneHint)
+		}
+	}
 	s := &subject{
+		notes:     notes,
 		tolerance: run.Tolerance(), series: newCatalog(run.Series()), sites: siteNames(&run),
 		sitesOf: make(map[verdict.Series][]string), lost: make(map[verdict.Series]string), suggestions: make(map[string]string),
 	}
@@ -59,7 +67,21 @@ func (s *subject) setComparison(c evidence.Comparison) {
 	}
 	s.incomplete = newCatalog(incomplete)
 	if slices.ContainsFunc(c.Pairs, func(p evidence.Pair) bool { return p.Foreign }) {
-		s.notes = []string{evidence.PathsAligned}
+		s.note(evidence.PathsAligned)
+	}
+}
+
+// newFormatOneSubject is newSubject for a budget that was written for a trace of format 1.
+func newFormatOneSubject(run verdict.Record, base *verdict.Record) *subject {
+	if base == nil {
+		return newSubject(evidence.AsFormatOne(run, verdict.Record{}), nil)
+	}
+	return newSubject(evidence.AsFormatOne(run, *base), base)
+}
+
+func (s *subject) note(text string) {
+	if !slices.Contains(s.notes, text) {
+		s.notes = append(s.notes, text)
 	}
 }
 

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -28,6 +29,14 @@ const firstLines = `# A budget for "msgpath gate --budget THIS-FILE RUN", writte
 #    change: 0%
 `
 
+const firstTraceLines = `# A budget for "msgpath gate --budget THIS-FILE TRACE", written by "msgpath gate init".
+#
+# max fails when a count per message exceeds it by more than 0.1. traced is for counts that depend
+# on buffer growth or scheduling: it fails when the steady count or the bytes rise, and allows for
+# messages of another size. When the code gets better, "msgpath gate ratchet" lowers both.
+# Give a limit a name and a reason: both are printed when it fails.
+`
+
 // allocations are samples that scatter little enough for a first budget.
 var allocations = []string{verdict.Allocated, verdict.Allocations, "allocated bytes/op", "allocations/op"}
 
@@ -39,7 +48,15 @@ func Init(run verdict.Record) ([]byte, error) {
 		return nil, err
 	}
 	var b strings.Builder
-	b.WriteString(firstLines)
+	if run.HasUnits() {
+		b.WriteString(firstTraceLines)
+		for _, note := range evidence.Caveats(run) {
+			b.WriteString("#\n" + verdict.Wrap("# ", "# ", "Note: "+note+"."))
+		}
+		fmt.Fprintf(&b, "\nsettings:\n  smallest buffer: %s\n", scalar(run.Settings["smallest buffer"]))
+	} else {
+		b.WriteString(firstLines)
+	}
 	if slices.ContainsFunc(verdict.Conditions, func(name string) bool { _, set := run.Settings[name]; return set }) {
 		b.WriteString("\nsettings: # limits other than counts need a run with these\n")
 	}
@@ -68,7 +85,7 @@ func Init(run verdict.Record) ([]byte, error) {
 			if hasPaths[series.Scenario] {
 				fmt.Fprintf(&b, "    path: %s\n", scalar(series.Path))
 			}
-			fmt.Fprintf(&b, "    metric: %s\n    %s\n", metric, firstBound(x.Of(series), metric, values))
+			fmt.Fprintf(&b, "    metric: %s\n    %s\n", metric, cmp.Or(firstTracedBound(x, series, metric), firstBound(x.Of(series), metric, values)))
 		}
 	}
 	if b.Len() == head {

@@ -60,15 +60,21 @@ type Result struct {
 // compared with. Counts must hold in every single run, other figures in the median.
 func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
 	s := newSubject(run, base)
-	report := Report{Unusable: append([]string{}, unusable("", *s.run.Record)...), Results: []Result{}, Notes: s.notes}
+	report := Report{Unusable: append([]string{}, unusable("", *s.run.Record)...), Results: []Result{}}
 	if base != nil {
 		report.Unusable = append(report.Unusable, unusable("base: ", *s.base.Record)...)
 	}
 	for _, b := range budgets {
+		of := s
+		if b.isForFormatOne(run) {
+			of = newFormatOneSubject(run, base)
+			s.note(b.File + ": " + evidence.FormatOneHint)
+		}
 		for _, l := range b.Limits {
-			report.Results = append(report.Results, s.results(b, l)...)
+			report.Results = append(report.Results, of.results(b, l)...)
 		}
 	}
+	report.Notes = s.notes
 	return report
 }
 
@@ -139,7 +145,7 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 	if r.Cause != "" {
 		return
 	}
-	if !isExact(r.Metric) || strings.Contains(r.Metric, "bytes") {
+	if !isExact(r.Metric) || strings.Contains(r.Metric, "bytes") || l.Traced != nil {
 		for _, name := range slices.Sorted(maps.Keys(b.Settings)) {
 			if want, got := b.Settings[name], run.Settings[name]; got != want {
 				r.Status, r.Cause = Unexamined, fmt.Sprintf("%s is for runs with %s = %s, and this one has %s", b.File, name, cmp.Or(want, "not set"), cmp.Or(got, "none"))
@@ -153,6 +159,10 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 	values, cause := r.values(run)
 	if cause != "" {
 		r.Status, r.Cause = NotKnown, cause
+		return
+	}
+	if l.Traced != nil {
+		r.judgeTraced(l, s)
 		return
 	}
 

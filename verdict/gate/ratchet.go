@@ -26,6 +26,7 @@ func (c Change) String() string {
 // Ratchet lowers max and equal of counts to what a run measured, and returns the text with
 // these numbers changed and nothing else. It never raises a number, and leaves alone min
 // (a claim, not a cost), change, and limits of memory and times, because these scatter.
+// The numbers of traced are replaced together, if the run does less work.
 // Judge the run first: the counts of a run that fails a limit are no new standard.
 func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, error) {
 	b, err := Parse(file, text)
@@ -36,14 +37,23 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 		return nil, nil, err
 	}
 	s := newSubject(run, nil)
+	if b.isForFormatOne(run) {
+		s = newFormatOneSubject(run, nil)
+	}
 	type edit struct {
 		*Number
 		limit string
 		to    float64
+		free  bool // may rise, as the size beside lower numbers of traced
 	}
 	var edits []edit
 	positions := make(map[[2]int]int) // in edits, by line and column
 	for _, l := range b.Limits {
+		if l.Traced != nil {
+			for i, to := range s.tightened(b, l) {
+				edits = append(edits, edit{l.Traced.numbers()[i], l.Name, to, true})
+			}
+		}
 		bound := cmp.Or(l.Equal, l.Max)
 		if bound == nil {
 			continue
@@ -68,7 +78,7 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 		at := [2]int{bound.line, bound.column}
 		if shared, seen := positions[at]; !seen {
 			positions[at] = len(edits)
-			edits = append(edits, edit{bound, l.Name, to})
+			edits = append(edits, edit{bound, l.Name, to, false})
 		} else {
 			edits[shared].to = max(edits[shared].to, to)
 		}
@@ -78,7 +88,7 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 	lines := strings.SplitAfter(string(text), "\n")
 	var changes []Change
 	for _, e := range edits { // from the end, so that columns stay as they were
-		if e.to >= e.Value*(1-rounding) {
+		if e.to >= e.Value*(1-rounding) && (!e.free || e.to == e.Value) {
 			continue
 		}
 		digits := strings.TrimRight(strings.TrimSuffix(e.Text, e.unit), " ")

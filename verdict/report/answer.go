@@ -14,7 +14,7 @@ import (
 type answer struct {
 	Class, Sign, Word string    // Class is pass, fail or open
 	Lead              string    // a sentence where nothing changed or failed
-	Work              []finding // of a trace: what could be spared
+	Work              []finding // of a trace: redundant work
 	Causes            []finding // changes for the worse or, where nothing failed, for the better
 	Failures          []finding
 	Notes             []finding
@@ -174,7 +174,7 @@ func newAnswer(p Page) (a answer) {
 	return a
 }
 
-// work lists what a traced program could spare, by reason.
+// work lists the redundant work of a trace, by reason.
 func work(run *verdict.Record) (all []finding) {
 	byReason := make(map[string]int)
 	for _, f := range run.Findings {
@@ -196,7 +196,13 @@ func work(run *verdict.Record) (all []finding) {
 // least, "" where nothing was counted.
 func lead(run *verdict.Index) string {
 	if run.IsTrace() {
-		return run.Headline(verdict.Messages)
+		var headlines []string
+		for _, s := range run.Series() {
+			if run.HasUnits() || s.Path == verdict.Messages {
+				headlines = append(headlines, run.Headline(s.Path))
+			}
+		}
+		return strings.Join(slices.Compact(headlines), " ")
 	}
 	type work struct {
 		verdict.Series

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -27,6 +28,16 @@ type Page struct {
 	Gate       *gate.Report    // of Run
 	Delivery   inbox.Results   // of the delivery benchmarks
 	Pictures   string          // path from the document to the folder of WritePictures, "" for none
+
+	// Traces are shown side by side in place of Before and Run. Of two, the first is before a change.
+	Traces []Trace
+}
+
+// Trace is one trace of a page.
+type Trace struct {
+	Name   string
+	Record verdict.Record
+	Source map[string]string // text of the source lines that findings name; may be nil
 }
 
 // IsDelivery reports whether the page is about the delivery benchmarks.
@@ -38,15 +49,21 @@ var style string
 //go:embed page.html.tmpl
 var pageText string
 
+//go:embed trace.css
+var traceStyle string
+
+//go:embed trace.html.tmpl
+var traceText string
+
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-	"style": func() template.CSS { return template.CSS(style) }, // a constant of this package
+	"style": func() template.CSS { return template.CSS(style + traceStyle) }, // constants of this package
 	"color": func(node int) int { return segment{Number: node}.Color() },
-}).Parse(pageText))
+}).Parse(traceText + pageText))
 
 // WriteHTML writes the page as one file that loads nothing and needs no script.
 func WriteHTML(w io.Writer, p Page) error {
 	var out bytes.Buffer // written whole or not at all
-	if err := pageTemplate.Execute(&out, newView(p)); err != nil {
+	if err := pageTemplate.Execute(&out, newView(p).withTraces(p)); err != nil {
 		return fmt.Errorf("report: write HTML: %w", err)
 	}
 	// html/template escapes markup, but not control characters or bidirectional overrides.
@@ -68,7 +85,8 @@ type view struct {
 	Acceptance  *acceptance
 	Copies      string // what the counts of copies leave out
 	Scenarios   []scenario
-	Times       grid // what the comparison says of times
+	Traced      []tracedSeries // in place of Scenarios
+	Times       grid           // what the comparison says of times
 	Baseline    *baseline
 	Conditions  []grid
 	Limitations []string
@@ -154,13 +172,37 @@ func newView(p Page) view {
 	return v
 }
 
+// withTraces replaces the charts of a page about traces with their call sites.
+func (v view) withTraces(p Page) view {
+	traces := p.traces()
+	if len(traces) == 0 {
+		return v
+	}
+	v.Traced, v.Scenarios, v.Lead, v.Work, v.Noise, v.Times = newTracedSeries(traces), nil, "", nil, "", grid{}
+	v.Limitations, v.Copies = slices.DeleteFunc(append(slices.Clone(v.Limitations), v.Copies), func(text string) bool { return text == "" }), ""
+	if len(p.Traces) > 0 {
+		v.Names = nil
+		for _, t := range traces {
+			v.Names = append(v.Names, t.Name)
+		}
+	}
+	if p.Diff == nil && p.Gate == nil { // they say it themselves
+		for _, note := range evidence.Caveats(p.Run) {
+			v.Notes = append(v.Notes, finding{Text: note})
+		}
+	}
+	return v
+}
+
 // copiesNote qualifies the counts of copies, and is "" for a record without any.
 func copiesNote(r *verdict.Record) string {
 	switch {
 	case !slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return slices.Contains(run.Counted, "copy") }):
 		return ""
+	case r.HasUnits():
+		return "Copies are the calls of memmove, in all packages. Loops, assignments of arrays, C code and the kernel copy without it."
 	case r.IsTrace():
-		return "A trace counts copies only in traced functions, such as bytes.Clone. A count of 0 excludes copy and append, and libp2p's copies made with them."
+		return "A trace of format 1 counts copies only in traced functions, such as bytes.Clone. A count of 0 excludes copy and append, and libp2p's copies made with them."
 	}
 	return "Copies are counted only at instrumented call sites. A count of 0 excludes libp2p's copies and those of the database and the kernel."
 }

@@ -1,0 +1,139 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/tool/trace"
+	"github.com/msgpath/msgpath/internal/tool/trace/analysis"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/report"
+)
+
+// noTrace says why a traced program may have written none.
+const noTrace = "a traced program writes NAME.PID.trace when it starts, into the directory MSGPATH_TRACE or else its working directory"
+
+// tracedFile is a trace, read once because its program may still be writing it.
+type tracedFile struct {
+	name   string // without directory and extension
+	data   []byte
+	record verdict.Record
+}
+
+func readTraces(files []string, settings trace.Settings) (all []tracedFile, err error) {
+	for _, file := range files {
+		t := tracedFile{name: strings.TrimSuffix(filepath.Base(file), ".trace")}
+		if t.data, err = textfile.Read(file); errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("%w: %s", err, noTrace)
+		} else if err != nil {
+			return nil, err
+		}
+		if t.record, err = verdict.ReadFilesFunc(func(string) ([]byte, error) { return t.data, nil }, file); err != nil {
+			return nil, err
+		}
+		if !t.record.IsTrace() {
+			return nil, fmt.Errorf("%s is no trace: msgpath report shows it", file)
+		}
+		settings.MarkAccepted(t.record.Findings)
+		all = append(all, t)
+	}
+	return all, nil
+}
+
+// analyze returns the call stacks with their files, which a record does not have.
+func (t tracedFile) analyze() (*analysis.Trace, error) {
+	data := t.data
+	if text, err := textfile.Decode(data); err == nil && !analysis.IsBinary(data) {
+		data = text
+	}
+	return analysis.Read(data)
+}
+
+// traceReport shows what traced programs did to their messages.
+type traceReport struct {
+	Traces []string `arg:"" name:"trace" help:"Files that traced programs wrote, or are still writing. Several stand side by side: nodes, or before and after a change."`
+	Chains bool     `help:"Print the call stacks too, and leave nothing out."`
+	JSON   bool     `xor:"format" help:"Print the result in JSON, as msgpath schema describes it."`
+	Bench  bool     `xor:"format" help:"Print Go benchmark lines, for benchstat."`
+	HTML   string   `placeholder:"FILE" help:"Write a page too."`
+	Pprof  string   `placeholder:"FILE" help:"Write counts and bytes by call stack too, for go tool pprof."`
+}
+
+// Run prints the report of some traces, or writes them in another form.
+func (t *traceReport) Run(all *commands, out *output) error {
+	if all.Trace.Per != "" || len(all.Trace.Event) > 0 || all.Trace.MinBytes != 0 {
+		defer fmt.Fprintln(out.stderr, "msgpath: --per, --event and --min-bytes do not change a report: give them to msgpath trace before go build")
+	}
+	settings, err := all.Trace.settings()
+	if err != nil {
+		return err
+	}
+	traces, err := readTraces(t.Traces, settings)
+	if err != nil {
+		return err
+	}
+	var page report.Page // its Run has the runs of all traces
+	var names []string
+	var records []verdict.Record
+	for _, t := range traces {
+		page.Run.Append(t.record)
+		names, records = append(names, t.name), append(records, t.record)
+	}
+	out.code = page.ExitCode()
+	err = errors.Join(
+		writeIfNamed(t.HTML, func(w io.Writer) error { return writeTracePage(w, page, traces) }),
+		writeIfNamed(t.Pprof, func(w io.Writer) error { return writeTraceProfile(w, traces) }))
+	switch {
+	case err != nil:
+		return err
+	case t.JSON:
+		return verdict.WriteJSON(out.stdout, page.Run)
+	case t.Bench:
+		for _, r := range records {
+			err = errors.Join(err, trace.WriteBenchmarks(out.stdout, r))
+		}
+		return err
+	}
+	return verdict.WriteLedger(out.stdout, names, records, t.Chains)
+}
+
+// writeIfNamed replaces a file with what write produces, unless its name is "".
+func writeIfNamed(name string, write func(io.Writer) error) error {
+	if name == "" {
+		return nil
+	}
+	var text bytes.Buffer
+	if err := write(&text); err != nil {
+		return err
+	}
+	return replaceFile(name, text.Bytes())
+}
+
+func writeTracePage(w io.Writer, page report.Page, traces []tracedFile) error {
+	for _, t := range traces {
+		shown := report.Trace{Name: t.name, Record: t.record}
+		if stacks, err := t.analyze(); err == nil { // JSON has no file names
+			shown.Source = trace.SourceLines(stacks)
+		}
+		page.Traces = append(page.Traces, shown)
+	}
+	return report.WriteHTML(w, page)
+}
+
+func writeTraceProfile(w io.Writer, traces []tracedFile) error {
+	var all []*analysis.Trace
+	for _, t := range traces {
+		stacks, err := t.analyze()
+		if err != nil {
+			return fmt.Errorf("--pprof: %s is not the file that the program wrote: give that one", t.name)
+		}
+		all = append(all, stacks)
+	}
+	return analysis.WriteProfile(w, all)
+}

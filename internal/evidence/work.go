@@ -1,0 +1,101 @@
+package evidence
+
+import (
+	"math"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Work is what a trace of format 2 says about one event, per message and over all call sites,
+// so that renamed or moved work is the same work.
+type Work struct {
+	Count, Steady, Bytes float64
+	Size                 float64 // of a message
+}
+
+// WorkOf returns the work of a run at the places that where selects.
+func WorkOf(x *verdict.Index, run verdict.Run, event string, where verdict.Where) Work {
+	var w Work
+	if size := x.Sample(run, verdict.MessageSize, 0); size > 0 {
+		w.Size = size
+	}
+	count, _ := MetricsOf(event)
+	facts, _ := x.FactsBehind(run, count, where)
+	for _, f := range facts {
+		w.Count, w.Steady, w.Bytes = w.Count+f.Count, w.Steady+f.Steady, w.Bytes+f.Bytes
+	}
+	return w
+}
+
+// Tolerances of [Work.Since]. docs/trace.md states them.
+const (
+	CountTolerance = 0.1  // events per message: half of one on every fifth
+	sizeTolerance  = 0.1  // of the size of a message
+	bytesTolerance = 0.01 // of the bytes before
+	smallestEvent  = 64   // bytes
+	growthFactor   = 2    // a buffer's growth moves between one and two, or two and four, times its size
+)
+
+// IsPlain reports whether the count alone describes the work: it has no pieces, batches or moves
+// of libraries.
+func (w Work) IsPlain(event string) bool {
+	return event != "copy" && math.Abs(w.Count-w.Steady) < CountTolerance/2
+}
+
+// SameSize reports whether two runs had messages of about the same size. A run without any
+// work has no size, and is like every other.
+func (w Work) SameSize(other Work) bool {
+	return w.Size == 0 || other.Size == 0 || math.Abs(other.Size/w.Size-1) <= sizeTolerance
+}
+
+// ByteRange returns the bytes per message that the same code may have in another run. Some of
+// its bytes grow with the message and some do not, so the range covers both.
+func (w Work) ByteRange(other Work) (low, high float64) {
+	ratio := 1.0
+	if w.Size > 0 && other.Size > 0 {
+		ratio = other.Size / w.Size
+	}
+	low, high = w.Bytes*min(ratio, 1), w.Bytes*max(ratio, 1)
+	if !w.SameSize(other) {
+		low, high = low/growthFactor, high*growthFactor
+	}
+	slack := sizeTolerance*max(w.Size, other.Size) + bytesTolerance*w.Bytes + smallestEvent
+	return low - slack, high + slack
+}
+
+// Measure is the figure of a [Work] that shows a change.
+type Measure int
+
+// Values of a Measure.
+const (
+	Unchanged Measure = iota
+	BySteady
+	ByCount
+	ByBytes
+)
+
+// Of returns the figure.
+func (m Measure) Of(w Work) float64 {
+	return map[Measure]float64{Unchanged: w.Count, BySteady: w.Steady, ByCount: w.Count, ByBytes: w.Bytes}[m]
+}
+
+// Since returns the measure by which there is more work than before, or Unchanged. It is the one
+// rule behind diff and gate, and with the sides swapped it finds improvements.
+func (w Work) Since(before Work, event string) Measure {
+	low, high := before.ByteRange(w)
+	events, bytes := w.Count-before.Count, w.Bytes-before.Bytes
+	if steady := w.Steady - before.Steady; steady > CountTolerance {
+		// The same events can become steady: own code takes a copy over from a library.
+		same := math.Abs(events) <= CountTolerance && math.Abs(bytes) < smallestEvent/2*steady
+		if replaces := event == "copy" && w.Bytes < low; !same && !replaces {
+			return BySteady
+		}
+	}
+	switch whole := math.Abs(before.Count-math.Round(before.Count)) < CountTolerance/2; {
+	case event != "copy" && whole && before.SameSize(w) && events > CountTolerance && bytes > smallestEvent/2*events:
+		return ByCount // more turns of a loop, not the same bytes in more pieces
+	case w.Bytes > high && !(w.IsPlain(event) && before.IsPlain(event)):
+		return ByBytes
+	}
+	return Unchanged
+}

@@ -1,0 +1,111 @@
+package verdict
+
+import (
+	"fmt"
+	"math"
+	"strings"
+)
+
+// Headline says what happens to each message of a traced series: "relay: 2,050 messages of
+// 65.0 kB, each decoded 6 times, hashed 5 times and encoded once." It is "" if no run is usable.
+func (r *Record) Headline(path string) string {
+	runs := r.runsWith(path)
+	if len(runs) == 0 {
+		return ""
+	}
+	x, run := r.Index(), runs[0]
+	name, what := run.Scenario, "messages"
+	switch {
+	case run.Unit == UnitIteration:
+		name, what = run.Name(), "iterations"
+	case run.Unit == UnitEstimate && run.Estimated == 0 && len(r.Chains)+len(r.Facts) == 0:
+		return name + ": no event was recorded."
+	case path != Messages:
+		what = "other buffers"
+	}
+	if run.Messages+run.Estimated > 0 {
+		what = FormatValue("", float64(run.Messages+run.Estimated)) + " " + what
+	}
+	if size := x.Values(run.Series, MessageSize, Where{}); len(size) > 0 {
+		what += " of " + FormatValue(MessageSize, Median(size))
+	}
+	switch {
+	case run.Unit == UnitCall && r.Settings["per"] != "":
+		what += " (calls of " + r.Settings["per"] + ")"
+	case run.Unit == "" && path != Messages:
+		what += " at " + path
+	}
+	if run.Unit != UnitEstimate || len(r.Chains) == 0 {
+		return name + ": " + what + x.workOnEach(run) + "."
+	}
+	text := name + ": in total " + r.totals(run) + "."
+	if run.Estimated > 0 {
+		text += " Estimate: " + what + x.workOnEach(run) + "."
+	}
+	return text
+}
+
+// workOnEach returns ", each decoded twice and hashed once".
+func (x *Index) workOnEach(run Run) string {
+	var done []string
+	copies := ""
+	for i, event := range Events {
+		count := math.Round(100*Median(x.Values(run.Series, exactMetrics[i], Where{}))) / 100
+		switch {
+		case !(count > 0):
+		case event == "copy" && run.Unit != "": // most moves are of a part of a message
+			bytes := Median(x.Values(run.Series, "copied bytes/msg", Where{}))
+			copies = fmt.Sprintf(" with %s copied in %s", FormatValue("bytes", bytes), counted(count, "move", "moves"))
+		case count == 1:
+			done = append(done, Verbs[event][1]+" once")
+		case count == 2:
+			done = append(done, Verbs[event][1]+" twice")
+		default:
+			done = append(done, Verbs[event][1]+" "+FormatValue(exactMetrics[i], count)+" times")
+		}
+	}
+	switch {
+	case len(done) > 0 && copies != "":
+		return ", each " + sentenceList(done) + "," + copies
+	case len(done) > 0:
+		return ", each " + sentenceList(done)
+	case copies != "":
+		return ", each" + copies
+	case run.Unit != "":
+		return ", with no event"
+	}
+	return ""
+}
+
+// totals returns "500 decodes of 1.00 MB and 2 copies of 300 B" for a run without messages.
+func (r *Record) totals(run Run) string {
+	count, bytes := make(map[string]float64), make(map[string]float64)
+	for _, c := range r.Chains {
+		if c.Series == run.Series && c.Run == run.Number {
+			count[c.Event] += c.Count
+			bytes[c.Event] += c.Bytes
+		}
+	}
+	var parts []string
+	for _, event := range Events {
+		if count[event] > 0 {
+			parts = append(parts, fmt.Sprintf("%s %s (%s)", FormatValue("bytes", bytes[event]), Verbs[event][1], counted(count[event], "event", "events")))
+		}
+	}
+	return sentenceList(parts)
+}
+
+func counted(n float64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return FormatValue("copies/msg", n) + " " + many
+}
+
+// sentenceList returns "a, b and c".
+func sentenceList(words []string) string {
+	if n := len(words); n > 1 {
+		return strings.Join(words[:n-1], ", ") + " and " + words[n-1]
+	}
+	return strings.Join(words, "")
+}

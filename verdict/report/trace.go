@@ -1,0 +1,238 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// shownSites is the number of call sites with a bar. The others go into a table.
+const shownSites = 20
+
+// tracedSeries is one benchmark, or the messages of a service, in each trace of a page.
+type tracedSeries struct {
+	Headlines []string
+	Title     string // of the call sites
+	Totals    []eventTotal
+	Sites     []siteRow
+	Rest      grid
+	Findings  []findingCard
+}
+
+// eventTotal is all work of one kind.
+type eventTotal struct {
+	Event string
+	Bars  []siteBar
+	shift
+}
+
+// siteRow is one source line, with a bar for each trace.
+type siteRow struct {
+	Event, Codec string
+	verdict.Call
+	Caller  string
+	Library bool
+	Bars    []siteBar
+	Stacks  []siteStack
+	shift
+}
+
+// siteBar is the work of one trace. Width is in percent of the most.
+type siteBar struct {
+	Trace, Bytes, Count, Width string
+	Earlier                    bool
+}
+
+// shift is the change of bytes from the first of two traces to the second.
+type shift struct{ Change, Class string }
+
+type siteStack struct {
+	Share  string
+	Frames []verdict.Call
+}
+
+// findingCard is a finding with its source lines.
+type findingCard struct {
+	Title, Cost, State, ID string
+	Settled                bool // accepted, or gone in the last trace
+	Lines                  []sourceLine
+}
+
+type sourceLine struct {
+	Role string
+	verdict.Call
+	Text string
+}
+
+// traces returns the traces that a page shows. A lock has no call stacks to show.
+func (p Page) traces() []Trace {
+	switch {
+	case len(p.Traces) > 0:
+		return p.Traces
+	case !p.Run.IsTrace() || len(p.Run.Chains) == 0 && len(p.Run.Facts) > 0:
+		return nil
+	case p.Before != nil && len(p.Before.Chains) > 0:
+		return []Trace{{Name: "before", Record: *p.Before}, {Name: "after", Record: p.Run}}
+	}
+	return []Trace{{Record: p.Run}}
+}
+
+func newTracedSeries(traces []Trace) (all []tracedSeries) {
+	var records []verdict.Record
+	var paths []string
+	for _, t := range traces {
+		records = append(records, t.Record)
+	}
+	for _, r := range records {
+		for _, run := range r.Runs {
+			if run.Unusable == "" && !slices.Contains(paths, run.Path) {
+				paths, all = append(paths, run.Path), append(all, newTraced(traces, run, verdict.CallSites(records, run.Path)))
+			}
+		}
+	}
+	return all
+}
+
+func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) tracedSeries {
+	s := tracedSeries{Title: "Bytes processed per message, by call site", Findings: newFindingCards(traces, run)}
+	if run.Unit == verdict.UnitEstimate {
+		s.Title = "Bytes processed in total, by call site"
+	}
+	for _, t := range traces {
+		if headline := t.Record.Headline(run.Path); len(traces) == 1 {
+			s.Headlines = []string{headline}
+		} else if headline != "" {
+			s.Headlines = append(s.Headlines, "["+t.Name+"] "+headline)
+		}
+	}
+	bars := func(count, bytes []float64, most float64, event string) (all []siteBar) {
+		for i, t := range traces {
+			bar := siteBar{Bytes: verdict.FormatValue("bytes", bytes[i]), Count: events(count[i]), Width: fmt.Sprintf("%.1f", 100*bytes[i]/max(most, 1)), Earlier: i < len(traces)-1}
+			if !slices.ContainsFunc(t.Record.Runs, func(r verdict.Run) bool {
+				return r.Path == run.Path && r.Unusable == "" && slices.Contains(r.Counted, event)
+			}) {
+				bar.Bytes, bar.Count = notAvailable, ""
+			}
+			if len(traces) > 1 {
+				bar.Trace = t.Name
+			}
+			all = append(all, bar)
+		}
+		return all
+	}
+	for _, event := range verdict.TraceEvents {
+		count, bytes := make([]float64, len(traces)), make([]float64, len(traces))
+		for _, site := range sites {
+			for i := range traces {
+				if site.Event == event {
+					count[i], bytes[i] = count[i]+site.Count[i], bytes[i]+site.Bytes[i]
+				}
+			}
+		}
+		if total := (eventTotal{Event: event, Bars: bars(count, bytes, 0, event)}); slices.Max(bytes) > 0 || event == "copy" {
+			total.shift = shiftOf(bytes, total.Bars)
+			s.Totals = append(s.Totals, total)
+		}
+	}
+	s.Rest = grid{Caption: "Smaller call sites", Head: []string{"function", "line", "event"}}
+	for _, t := range traces {
+		s.Rest.Head = append(s.Rest.Head, strings.TrimSpace(t.Name+" bytes"), strings.TrimSpace(t.Name+" count"))
+	}
+	for i, site := range sites {
+		most := slices.Max(sites[0].Bytes)
+		row := siteRow{Event: site.Event, Codec: site.Codec, Call: site.Call, Library: site.Library, Bars: bars(site.Count, site.Bytes, most, site.Event)}
+		if i < shownSites && slices.Max(site.Bytes) >= most/1000 {
+			if site.Caller.Line != "" {
+				row.Caller = site.Caller.String()
+			}
+			row.Line, row.Stacks, row.shift = verdict.ShortLine(row.Line), stacksOf(site.Chains), shiftOf(site.Bytes, row.Bars)
+			s.Sites = append(s.Sites, row)
+			continue
+		}
+		cells := []string{site.Function, verdict.ShortLine(site.Line), strings.TrimSpace(site.Event + " " + site.Codec)}
+		for _, bar := range row.Bars {
+			cells = append(cells, bar.Bytes, bar.Count)
+		}
+		s.Rest.Rows = append(s.Rest.Rows, cells)
+	}
+	return s
+}
+
+func events(count float64) string {
+	if text := number(math.Round(100*count) / 100); text != "1" {
+		return text + " events"
+	}
+	return "1 event"
+}
+
+// shiftOf describes the change between two traces, unless it is below a tenth. It is no verdict.
+func shiftOf(bytes []float64, bars []siteBar) shift {
+	switch {
+	case len(bytes) != 2 || bars[0].Count == "" || bars[1].Count == "" || math.Abs(bytes[1]-bytes[0]) <= max(bytes[0], bytes[1])/10:
+		return shift{}
+	case bytes[0] == 0:
+		return shift{"new", "more"}
+	case bytes[1] == 0:
+		return shift{"gone", "less"}
+	case bytes[1] > bytes[0]:
+		return shift{"+" + verdict.FormatValue("bytes", bytes[1]-bytes[0]), "more"}
+	}
+	return shift{"−" + verdict.FormatValue("bytes", bytes[0]-bytes[1]), "less"}
+}
+
+// stacksOf returns the three call stacks with most bytes.
+func stacksOf(chains []verdict.Chain) (stacks []siteStack) {
+	chains = slices.SortedStableFunc(slices.Values(chains), func(a, b verdict.Chain) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	sum := 0.0
+	for _, c := range chains {
+		sum += c.Bytes
+	}
+	for _, c := range chains[:min(3, len(chains))] {
+		stack := siteStack{Share: fmt.Sprintf("%.0f %% of these bytes", 100*c.Bytes/max(sum, 1e-9))}
+		for _, frame := range c.Frames {
+			function, line, _ := strings.Cut(frame, " ")
+			stack.Frames = append(stack.Frames, verdict.Call{Function: function, Line: verdict.ShortLine(line)})
+		}
+		stacks = append(stacks, stack)
+	}
+	return stacks
+}
+
+// newFindingCards returns the findings of the last trace, then those that only earlier ones have.
+func newFindingCards(traces []Trace, of verdict.Run) (cards []findingCard) {
+	in := func(t Trace) []verdict.Finding {
+		return slices.DeleteFunc(slices.Clone(t.Record.Findings), func(f verdict.Finding) bool { return f.Path != of.Path || f.Run != of.Number })
+	}
+	has := func(t Trace, id string) bool {
+		return slices.ContainsFunc(in(t), func(f verdict.Finding) bool { return f.ID == id })
+	}
+	for i, t := range slices.Backward(traces) {
+		for _, f := range in(t) {
+			if slices.ContainsFunc(traces[i+1:], func(later Trace) bool { return has(later, f.ID) }) {
+				continue
+			}
+			card := findingCard{Title: f.Reason(), ID: f.ID, Settled: f.Accepted, Lines: []sourceLine{{"here", f.At, t.Source[f.At.Line]}}}
+			if f.Other.Line != "" && f.Other != f.At {
+				card.Lines = []sourceLine{{"first", f.Other, t.Source[f.Other.Line]}, {"again", f.At, t.Source[f.At.Line]}}
+			}
+			card.Cost = verdict.FormatValue("bytes", f.Bytes) + " and " + verdict.FormatValue(verdict.CPUTime, f.Seconds)
+			if of.Unit != verdict.UnitEstimate {
+				card.Cost += " per message"
+			}
+			card.Cost = strings.TrimSuffix(card.Cost+", "+f.Often(), ", ")
+			switch {
+			case f.Accepted:
+				card.State = strings.TrimSuffix("Accepted: "+f.Why, ": ")
+			case len(traces) > 1 && !slices.ContainsFunc(slices.Concat(traces[:i], traces[i+1:]), func(other Trace) bool { return has(other, f.ID) }):
+				card.State, card.Settled = "Only in "+t.Name, len(traces) == 2 && i == 0
+			}
+			cards = append(cards, card)
+		}
+	}
+	slices.SortStableFunc(cards, func(a, b findingCard) int { return map[bool]int{true: 1}[a.Settled] - map[bool]int{true: 1}[b.Settled] })
+	return cards
+}

@@ -1,0 +1,222 @@
+package verdict
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/tool/trace/analysis"
+)
+
+// Units of a traced run say what one of its messages is. Format 1 has none.
+const (
+	UnitIteration = analysis.Iteration // of a benchmark
+	UnitCall      = analysis.Call      // of the function named by --per
+	UnitEstimate  = analysis.Estimate  // nothing was declared: chains are totals, and facts are estimates
+)
+
+// Call is a line of a traced program that works on messages.
+type Call struct {
+	Function string `json:"function" jsonschema:"as relay.(*Topic).validate"`
+	Line     string `json:"line" jsonschema:"as import/path/file.go:12"`
+}
+
+// Chain is one call stack by which a traced program came to an event. Its numbers times the
+// Messages of its run, or 1 if that has none, are exact totals.
+type Chain struct {
+	Place
+	Run     int      `json:"run" jsonschema:"number of the run, from 1"`
+	Codec   string   `json:"codec,omitempty" jsonschema:"as proto or sha256; of a copy what the call site calls, as string, growth or io"`
+	Library bool     `json:"library,omitempty" jsonschema:"no function of the program's own modules is in the chain, as where a network library decodes its frames"`
+	Line    string   `json:"line" jsonschema:"source line of the call site"`
+	Count   float64  `json:"count"`
+	Bytes   float64  `json:"bytes"`
+	Seconds float64  `json:"seconds" jsonschema:"time spent in the event; copies are not timed"`
+	Frames  []string `json:"frames" jsonschema:"function and source line, from the event outwards"`
+
+	Caller    Call `json:"caller,omitzero" jsonschema:"the next function of the program's own modules that leads to the call site"`
+	InFormat1 bool `json:"inFormat1,omitempty" jsonschema:"traces of format 1 had such events too, so it is compared with their locks"`
+}
+
+// Kinds of findings.
+const (
+	Repeated  = analysis.Repeated  // the same work was done on the same bytes before
+	Reencoded = analysis.Reencoded // the program encodes, and had the very bytes
+	ForHash   = analysis.ForHash   // in format 1: what is encoded is only hashed, signed or verified
+	OneField  = analysis.OneField  // the code reads one field of what it decodes
+)
+
+// Finding is redundant work of a traced program. It is advice, and enters no count. Its numbers
+// are per message, as those of a [Chain].
+type Finding struct {
+	Series
+	Run           int     `json:"run" jsonschema:"number of the run, from 1"`
+	Kind          string  `json:"kind" jsonschema:"repeated, encoded again, for a hash, or one field"`
+	Event         string  `json:"event" jsonschema:"the redundant event"`
+	Codec         string  `json:"codec,omitempty" jsonschema:"as proto or sha256"`
+	At            Call    `json:"at" jsonschema:"where it happens"`
+	Other         Call    `json:"other,omitzero" jsonschema:"where the same was done before or, for a hash, where the hash is made"`
+	Did           string  `json:"did,omitempty" jsonschema:"the event there"`
+	Field         string  `json:"field,omitempty" jsonschema:"the only field that is read"`
+	Library       bool    `json:"library,omitempty" jsonschema:"both lines are in libraries"`
+	Count         float64 `json:"count"`
+	Bytes         float64 `json:"bytes"`
+	Seconds       float64 `json:"seconds"`
+	SameGoroutine float64 `json:"sameGoroutine,omitempty" jsonschema:"share of them that happened in the goroutine that had done the work before"`
+
+	ID       string `json:"id,omitempty" jsonschema:"names the finding in msgpath-trace.yaml; it survives edits that move lines"`
+	Accepted bool   `json:"accepted,omitempty" jsonschema:"the user has marked it as intended"`
+	Why      string `json:"why,omitempty" jsonschema:"the user's reason for that"`
+}
+
+// Settings of a trace that decide what it counts.
+const (
+	smallestSetting = "smallest buffer"
+	eventsSetting   = "added events"
+)
+
+func readTrace(data []byte) (Record, error) {
+	t, err := analysis.Read(data)
+	if err != nil {
+		return Record{}, err
+	}
+	r := Record{
+		MeasuredAt: t.Start, Limitations: t.Limitations,
+		Environment: map[string]string{"goos": t.Build["GOOS"], "goarch": t.Build["GOARCH"], "tags": t.Build["-tags"], "commit": t.Build["vcs.revision"]},
+		Settings: map[string]string{
+			"program": t.Command, "executable": t.Executable, "per": t.Per,
+			smallestSetting: FormatValue("bytes", t.MinBytes), eventsSetting: strings.Join(t.Added, " "),
+		},
+	}
+	for _, settings := range []map[string]string{r.Environment, r.Settings} {
+		maps.DeleteFunc(settings, func(_, value string) bool { return value == "" })
+	}
+	numbers, facts := make(map[Series]int), newFactSums()
+	for _, run := range t.Runs {
+		series := Series{run.Scenario, run.Path}
+		numbers[series]++
+		r.addTracedRun(Run{
+			Series: series, Number: numbers[series], Messages: run.Messages, Unusable: run.Invalid, Traced: true, Unit: run.Unit, Estimated: run.Estimated,
+			Counted: t.Counted, Nodes: []Node{{Name: "-", Role: RoleAll, Delivered: run.Messages}},
+		}, run, facts)
+	}
+	for _, chains := range [][]Chain{r.Chains, r.Startup} {
+		slices.SortStableFunc(chains, func(a, b Chain) int { return ComparePlaces(a.Place, b.Place) })
+	}
+	if r.Facts, r.Lines = facts.result(); !r.HasUnits() {
+		r.countChains()
+	}
+	return r, nil
+}
+
+// addTracedRun adds everything about one run of a trace, and its facts to the sums.
+func (r *Record) addTracedRun(run Run, of analysis.Run, facts *factSums) {
+	if r.Runs = append(r.Runs, run); run.Unusable != "" {
+		return
+	}
+	divisor, messages := float64(max(run.Messages, 1)), float64(cmp.Or(run.Messages, run.Estimated))
+	for _, s := range []Sample{{Metric: CPUTime, Value: of.CPU / messages}, {Metric: TraceTime, Value: of.Recording / messages}, {Metric: MessageSize, Value: of.Size}} {
+		if s.Series, s.Run = run.Series, run.Number; messages > 0 && s.Value > 0 {
+			r.Samples = append(r.Samples, s)
+		}
+	}
+	for _, c := range of.Chains {
+		site := c.Frames[c.Site]
+		chain := Chain{
+			Place: Place{run.Series, "-", site.Function, c.Event}, Run: run.Number, Codec: c.Codec, Library: c.Library, Line: site.Line,
+			Count: c.Count / divisor, Bytes: c.Bytes / divisor, Seconds: c.Seconds / divisor, Caller: Call(c.Caller), InFormat1: c.InFormatOne,
+		}
+		for _, frame := range c.Frames {
+			chain.Frames = append(chain.Frames, frame.Function+" "+frame.Line)
+		}
+		if c.Startup && run.Unit != UnitEstimate {
+			r.Startup = append(r.Startup, chain)
+		} else {
+			r.Chains = append(r.Chains, chain)
+		}
+		if !c.Startup && messages > 0 {
+			facts.add(Fact{Place: chain.Place, Run: run.Number, Count: c.Count, Bytes: c.Bytes, Steady: c.Steady}, messages, chain)
+		}
+	}
+	for _, f := range of.Findings {
+		r.Findings = append(r.Findings, Finding{
+			Series: run.Series, Run: run.Number, Kind: f.Kind, Event: f.Event, Codec: f.Codec, At: Call(f.At), Other: Call(f.Other), Did: f.Did, Field: f.Field,
+			Library: f.Library, Count: f.Count, Bytes: f.Bytes, Seconds: f.Seconds, SameGoroutine: f.SameGoroutine, ID: f.ID(),
+		})
+	}
+}
+
+// factSums adds up totals by place, and divides them last, so that whole counts stay whole.
+type factSums struct {
+	totals   map[Fact]Fact // by place and run
+	messages map[runKey]float64
+	callers  map[Place]map[string][]string // lines of the callers, by line of the call site
+}
+
+func newFactSums() *factSums {
+	return &factSums{make(map[Fact]Fact), make(map[runKey]float64), make(map[Place]map[string][]string)}
+}
+
+func (s *factSums) add(total Fact, messages float64, c Chain) {
+	key := Fact{Place: total.Place, Run: total.Run}
+	sum := s.totals[key]
+	s.totals[key] = Fact{total.Place, total.Run, sum.Count + total.Count, sum.Bytes + total.Bytes, sum.Steady + total.Steady}
+	s.messages[runKey{total.Series, total.Run}] = messages
+	if s.callers[c.Place] == nil {
+		s.callers[c.Place] = make(map[string][]string)
+	}
+	s.callers[c.Place][c.Line] = append(s.callers[c.Place][c.Line], c.Caller.Line)
+}
+
+// result returns the facts and their lines. A line with several callers is a shared helper's,
+// so their lines are named too.
+func (s *factSums) result() (facts []Fact, lines []Line) {
+	for _, f := range s.totals {
+		n := s.messages[runKey{f.Series, f.Run}]
+		facts = append(facts, Fact{f.Place, f.Run, f.Count / n, f.Bytes / n, f.Steady / n})
+	}
+	slices.SortFunc(facts, func(a, b Fact) int { return cmp.Or(ComparePlaces(a.Place, b.Place), cmp.Compare(a.Run, b.Run)) })
+	distinct := func(all []string) []string {
+		return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(all))), func(line string) bool { return line == "" })
+	}
+	for _, place := range slices.SortedFunc(maps.Keys(s.callers), ComparePlaces) {
+		var at []string
+		for line, callers := range s.callers[place] {
+			if at, callers = append(at, line), distinct(callers); len(callers) > 1 {
+				at = append(at, callers...)
+			}
+		}
+		lines = append(lines, Line{place, distinct(at)})
+	}
+	return facts, lines
+}
+
+// HasUnits reports whether r is a trace of format 2 or later, or the lock of one.
+func (r *Record) HasUnits() bool {
+	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unit != "" })
+}
+
+// withoutIdle leaves out the processes that only accompany those with messages, as the test
+// binaries of packages without benchmarks do.
+func withoutIdle(traces []Record) []Record {
+	rank := func(r Record) int {
+		switch {
+		case len(r.Runs) != 1 || r.Runs[0].Unit != UnitEstimate || r.Runs[0].Unusable != "":
+			return 2
+		case r.Runs[0].Estimated > 0:
+			return 1
+		}
+		return 0
+	}
+	best := 0
+	for _, r := range traces {
+		best = max(best, rank(r))
+	}
+	for i, r := range traces {
+		if rank(r) < best {
+			traces[i] = Record{Limitations: []string{"Left out, because it declares no message: " + r.Runs[0].Scenario + "."}}
+		}
+	}
+	return traces
+}

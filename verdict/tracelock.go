@@ -1,0 +1,124 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/escape"
+)
+
+// Lines of the lock of a trace that are no facts.
+const (
+	traceLockHead    = "# Of a trace: the third number is the steady count, which is compared to a tenth.\n"
+	traceSettingHead = "# setting: "
+	traceRunHead     = "# run: "
+)
+
+// writeTraceLock is WriteLock for traces of format 2. Each series has a line with its unit, the
+// size of its messages and the counted events, so that one without events is locked too:
+//
+//	# run: orders Order iteration 4120 decode hash encode copy
+//	orders Order - orders.handle copy 1.000 4120.000 1.000
+func writeTraceLock(w io.Writer, r Record) error {
+	var text strings.Builder
+	text.WriteString(lockHead + traceLockHead)
+	for _, name := range []string{smallestSetting, eventsSetting} {
+		if value := r.Settings[name]; value != "" {
+			text.WriteString(traceSettingHead + name + ": " + escape.Line(value) + "\n")
+		}
+	}
+	index, all := r.Index(), r.Series()
+	slices.SortFunc(all, func(a, b Series) int { return ComparePlaces(Place{Series: a}, Place{Series: b}) })
+	for _, series := range all {
+		facts, err := heaviestFacts(index, series)
+		if err != nil {
+			return fmt.Errorf("verdict: write lock: %w", err)
+		}
+		run, size := index.RunsOf(series)[0], slices.Max(append(index.Values(series, MessageSize, Where{}), 0))
+		fmt.Fprintf(&text, "%s%s %s %s %.0f %s\n", traceRunHead, series.Scenario, series.Path, run.Unit, size, strings.Join(run.Counted, " "))
+		for _, f := range facts {
+			if f.Bytes >= 0.5 || f.Count >= 0.005 { // the rest would change with every run
+				fmt.Fprintf(&text, "%s %s - %s %s %.3f %.3f %.3f\n", f.Scenario, f.Path, f.Site, f.Event, f.Count, f.Bytes, f.Steady)
+			}
+		}
+	}
+	if _, err := io.WriteString(w, text.String()); err != nil {
+		return fmt.Errorf("verdict: write lock: %w", err)
+	}
+	return nil
+}
+
+// heaviestFacts returns, for each event, the facts of the run with most bytes. Runs whose steady
+// counts differ are not of the same code.
+func heaviestFacts(x *Index, series Series) (all []Fact, err error) {
+	runs := x.RunsOf(series)
+	for i, event := range Events {
+		var heaviest []Fact
+		most, steady := 0.0, make([]float64, len(runs))
+		for j, run := range runs {
+			facts, _ := x.FactsBehind(run, exactMetrics[i], Where{})
+			bytes := 0.0
+			for _, f := range facts {
+				bytes, steady[j] = bytes+f.Bytes, steady[j]+f.Steady
+			}
+			if math.Abs(steady[j]-steady[0]) > x.Tolerance() {
+				return nil, fmt.Errorf("runs %d and %d of %s disagree: %.2f and %.2f events %s per message: give traces of the same code", runs[0].Number, run.Number, series.Name(), steady[0], steady[j], event)
+			}
+			if bytes > most {
+				heaviest, most = facts, bytes
+			}
+		}
+		all = append(all, heaviest...)
+	}
+	slices.SortFunc(all, func(a, b Fact) int { return ComparePlaces(a.Place, b.Place) })
+	return all, nil
+}
+
+// readTraceLock reads what writeTraceLock wrote.
+func readTraceLock(text []byte) (r Record, err error) {
+	r.Settings = make(map[string]string)
+	number := 0
+	for line := range strings.Lines(string(text)) {
+		number++
+		if err := r.readTraceLockLine(strings.TrimSpace(line), strings.HasSuffix(line, "\n")); err != nil {
+			return r, fmt.Errorf("line %d: %w: regenerate the file with msgpath lock", number, err)
+		}
+	}
+	return r, nil
+}
+
+func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
+	number := func(word string) float64 {
+		v, parseErr := strconv.ParseFloat(word, 64)
+		if parseErr != nil || checkNumber(CPUTime, v) != nil {
+			err = cmp.Or(err, fmt.Errorf("want a count or bytes, not %.40q", word))
+		}
+		return v
+	}
+	words := strings.Fields(strings.TrimPrefix(line, traceRunHead))
+	switch setting, isSetting := strings.CutPrefix(line, traceSettingHead); {
+	case isSetting:
+		name, value, _ := strings.Cut(setting, ": ")
+		r.Settings[name] = value
+	case strings.HasPrefix(line, traceRunHead):
+		if len(words) < 5 || !slices.Contains([]string{UnitIteration, UnitCall, UnitEstimate}, words[2]) ||
+			slices.ContainsFunc(words[4:], func(event string) bool { return !slices.Contains(Events, event) }) {
+			return fmt.Errorf("want a scenario, a path, a unit, a size and events after %q", traceRunHead)
+		}
+		run := Run{Series: Series{words[0], words[1]}, Number: 1, Traced: true, Unit: words[2], Counted: words[4:], Nodes: []Node{{Name: "-"}}}
+		r.Runs, r.Samples = append(r.Runs, run), append(r.Samples, Sample{Series: run.Series, Metric: MessageSize, Run: 1, Value: number(words[3])})
+	case line == "" || strings.HasPrefix(line, "#"):
+	case len(words) != 8:
+		return fmt.Errorf("has %d words, not scenario, path, node, site, event, count, bytes and steady count", len(words))
+	case !terminated && !strings.Contains(words[7][:max(0, len(words[7])-3)], "."):
+		return fmt.Errorf("the file ends within the number %.40q", words[7])
+	default:
+		r.Facts = append(r.Facts, Fact{Place{Series{words[0], words[1]}, words[2], words[3], words[4]}, 1, number(words[5]), number(words[6]), number(words[7])})
+	}
+	return err
+}
