@@ -9,7 +9,7 @@ import (
 
 // CallSite is what happens at one source line, in each of some traces.
 type CallSite struct {
-	Call
+	Call         // in the last trace that has it
 	Event, Codec string
 	Library      bool
 	Caller       Call // set where the line is a helper's that several callers share
@@ -17,7 +17,7 @@ type CallSite struct {
 	// By trace: means over its runs, per message, or totals where it declares none.
 	Count, Bytes, Seconds []float64
 
-	Chains []Chain // of the last trace that has it
+	Chains [][]Chain // by trace
 }
 
 // CallSites returns the call sites of the series with a path, those with most bytes first. The
@@ -52,15 +52,15 @@ func CallSites(traces []Record, path string) []CallSite {
 					site = known[key.work][free]
 				} else {
 					n := len(traces)
-					site = &CallSite{Event: c.Event, Codec: c.Codec, Library: c.Library, Count: make([]float64, n), Bytes: make([]float64, n), Seconds: make([]float64, n)}
+					site = &CallSite{Event: c.Event, Codec: c.Codec, Library: c.Library, Count: make([]float64, n), Bytes: make([]float64, n), Seconds: make([]float64, n), Chains: make([][]Chain, n)}
 					all, known[key.work] = append(all, site), append(known[key.work], site)
 				}
-				at[key], site.Call, site.Caller, site.Chains = site, Call{c.Site, c.Line}, c.Caller, nil
+				at[key], site.Call, site.Caller = site, Call{c.Site, c.Line}, c.Caller
 			}
 			site.Count[i] += c.Count / runs
 			site.Bytes[i] += c.Bytes / runs
 			site.Seconds[i] += c.Seconds / runs
-			site.Chains = append(site.Chains, c)
+			site.Chains[i] = append(site.Chains[i], c)
 		}
 	}
 	sites := make([]CallSite, len(all))

@@ -26,7 +26,7 @@ func (r *Record) Headline(path string) string {
 	if run.Messages+run.Estimated > 0 {
 		what = FormatValue("", float64(run.Messages+run.Estimated)) + " " + what
 	}
-	if size := x.Values(run.Series, MessageSize, Where{}); len(size) > 0 {
+	if size := x.Values(run.Series, MessageSize, Where{}); len(size) > 0 && !run.SizeFromCopies {
 		what += " of " + FormatValue(MessageSize, Median(size))
 	}
 	switch {
@@ -53,9 +53,9 @@ func (x *Index) workOnEach(run Run) string {
 		count := math.Round(100*Median(x.Values(run.Series, exactMetrics[i], Where{}))) / 100
 		switch {
 		case !(count > 0):
-		case event == "copy" && run.Unit != "": // most moves are of a part of a message
+		case event == "copy" && run.Unit != "": // most copies are of a part of a message
 			bytes := Median(x.Values(run.Series, "copied bytes/msg", Where{}))
-			copies = fmt.Sprintf(" with %s copied in %s", FormatValue("bytes", bytes), counted(count, "move", "moves"))
+			copies = fmt.Sprintf(" with %s in %s", FormatValue("bytes", bytes), counted(count, "copy", "copies"))
 		case count == 1:
 			done = append(done, Verbs[event][1]+" once")
 		case count == 2:

@@ -162,7 +162,7 @@ func (l *ledger) writeFindings(path string) {
 		found = found[:len(found)-more]
 	}
 
-	t := groupedTable{head: append([]string{"redundant work", "", ""}, l.names...), words: 3}
+	t := groupedTable{head: append([]string{"redundant work, " + l.unit(path), "", ""}, l.names...), words: 3}
 	if len(l.traces) == 1 {
 		t.head = []string{"redundant work, " + l.unit(path), "", "", "bytes", "time"}
 	}
@@ -171,7 +171,7 @@ func (l *ledger) writeFindings(path string) {
 		if !slices.Contains(reasons, f.Reason()) {
 			reasons = append(reasons, f.Reason())
 		}
-		if !slices.Contains(ids, f.ID) && !f.Accepted && f.ID != "" {
+		if !slices.Contains(ids, f.ID) && !f.Accepted && f.ID != "" && f.bytes[len(l.traces)-1] > 0 {
 			ids = append(ids, f.ID)
 		}
 	}
@@ -284,9 +284,9 @@ func (f Finding) Often() string {
 
 // writeSeries writes what happens to the messages, or to other buffers, and where.
 func (l *ledger) writeSeries(series string) {
-	t := groupedTable{head: append([]string{"call site, " + l.unit(series), "", ""}, l.names...), words: 3}
+	t := groupedTable{head: append([]string{"call site, " + l.unit(series), "", "via"}, l.names...), words: 3}
 	if len(l.traces) == 1 {
-		t.head = []string{"call site, " + l.unit(series), "", "", "events", "bytes", "time"}
+		t.head = []string{"call site, " + l.unit(series), "", "via", "events", "bytes", "time"}
 	} else {
 		l.addTotals(&t, series)
 	}
@@ -300,7 +300,7 @@ func (l *ledger) writeSeries(series string) {
 			group += ", in libraries"
 		}
 		if c.Caller.Line != "" {
-			note = strings.TrimSpace(note + " from " + path.Base(c.Caller.Line))
+			note = strings.TrimPrefix(note+", "+path.Base(c.Caller.Line), ", ")
 		}
 		row := []string{c.Function, ShortLine(c.Line), note}
 		for i := range l.traces {
@@ -327,7 +327,9 @@ func (l *ledger) writeSeries(series string) {
 	l.out.WriteString("\n")
 	if l.all {
 		for _, c := range sites {
-			l.writeChains(c.Chains, 1, "")
+			for i, chains := range c.Chains {
+				l.writeChains(chains, 1, map[bool]string{true: " in " + l.names[i]}[len(l.traces) > 1])
+			}
 		}
 		l.out.WriteString("\n")
 	}
@@ -396,7 +398,7 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 // writeChains writes call stacks with their counts times a factor.
 func (l *ledger) writeChains(chains []Chain, factor float64, when string) {
 	for _, c := range chains {
-		fmt.Fprintf(&l.out, "%s, %s times, %s%s:\n", strings.TrimSpace(c.Event+" "+c.Codec), FormatValue("decodes/msg", math.Round(1000*factor*c.Count)/1000), FormatValue("bytes", factor*c.Bytes), when)
+		fmt.Fprintf(&l.out, "%s, %s, %s%s:\n", strings.TrimSpace(c.Event+" "+c.Codec), counted(math.Round(1000*factor*c.Count)/1000, "event", "events"), FormatValue("bytes", factor*c.Bytes), when)
 		for _, frame := range c.Frames {
 			function, line, _ := strings.Cut(frame, " ")
 			fmt.Fprintf(&l.out, "    %s  %s\n", function, line)

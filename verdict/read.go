@@ -99,6 +99,9 @@ func readFormat(data []byte) (Record, format, error) {
 		}
 		return r, formatTrace, err
 	}
+	if bytes.HasPrefix(bytes.TrimPrefix(data, []byte("\ufeff")), []byte(analysis.Head+"2\r")) {
+		return Record{}, "", errors.New("line 1: this trace is binary and was converted as text: copy the original unchanged")
+	}
 	text, err := textfile.Decode(data)
 	if err != nil {
 		return Record{}, "", err

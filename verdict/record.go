@@ -107,6 +107,9 @@ type Run struct {
 	Traced     bool     `json:"traced,omitempty" jsonschema:"msgpath trace counted, so work that was under way at the start or the end may be missing"`
 	Unit       string   `json:"unit,omitempty" jsonschema:"of a trace: what a message is: iteration, call, or estimate if none is declared; absent in format 1"`
 	Estimated  int      `json:"estimatedMessages,omitempty" jsonschema:"with the unit estimate: the number of messages by which facts are divided"`
+
+	SizeFromCopies bool    `json:"sizeFromCopies,omitempty" jsonschema:"of a trace: only copies show the size of a message, so it may change with them"`
+	CopyStacks     float64 `json:"copyStacks,omitempty" jsonschema:"of a trace: call stacks that copy, per message and each at most once"`
 }
 
 // Node is one node of a run.

@@ -98,6 +98,7 @@ func readTrace(data []byte) (Record, error) {
 		numbers[series]++
 		r.addTracedRun(Run{
 			Series: series, Number: numbers[series], Messages: run.Messages, Unusable: run.Invalid, Traced: true, Unit: run.Unit, Estimated: run.Estimated,
+			SizeFromCopies: run.SizeFromCopies, CopyStacks: run.CopyStacks,
 			Counted: t.Counted, Nodes: []Node{{Name: "-", Role: RoleAll, Delivered: run.Messages}},
 		}, run, facts)
 	}

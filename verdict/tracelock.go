@@ -20,9 +20,10 @@ const (
 )
 
 // writeTraceLock is WriteLock for traces of format 2. Each series has a line with its unit, the
-// size of its messages and the counted events, so that one without events is locked too:
+// size of its messages (after ~ if only copies show it), its copying stacks and the counted events,
+// so that one without events is locked too:
 //
-//	# run: orders Order iteration 4120 decode hash encode copy
+//	# run: orders Order iteration 4120 1.00 decode hash encode copy
 //	orders Order - orders.handle copy 1.000 4120.000 1.000
 func writeTraceLock(w io.Writer, r Record) error {
 	var text strings.Builder
@@ -40,7 +41,8 @@ func writeTraceLock(w io.Writer, r Record) error {
 			return fmt.Errorf("verdict: write lock: %w", err)
 		}
 		run, size := index.RunsOf(series)[0], slices.Max(append(index.Values(series, MessageSize, Where{}), 0))
-		fmt.Fprintf(&text, "%s%s %s %s %.0f %s\n", traceRunHead, series.Scenario, series.Path, run.Unit, size, strings.Join(run.Counted, " "))
+		fmt.Fprintf(&text, "%s%s %s %s %s%.0f %.2f %s\n", traceRunHead, series.Scenario, series.Path, run.Unit,
+			map[bool]string{true: "~"}[run.SizeFromCopies], size, run.CopyStacks, strings.Join(run.Counted, " "))
 		for _, f := range facts {
 			if f.Bytes >= 0.5 || f.Count >= 0.005 { // the rest would change with every run
 				fmt.Fprintf(&text, "%s %s - %s %s %.3f %.3f %.3f\n", f.Scenario, f.Path, f.Site, f.Event, f.Count, f.Bytes, f.Steady)
@@ -106,12 +108,16 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 		name, value, _ := strings.Cut(setting, ": ")
 		r.Settings[name] = value
 	case strings.HasPrefix(line, traceRunHead):
-		if len(words) < 5 || !slices.Contains([]string{UnitIteration, UnitCall, UnitEstimate}, words[2]) ||
-			slices.ContainsFunc(words[4:], func(event string) bool { return !slices.Contains(Events, event) }) {
-			return fmt.Errorf("want a scenario, a path, a unit, a size and events after %q", traceRunHead)
+		if len(words) < 6 || !slices.Contains([]string{UnitIteration, UnitCall, UnitEstimate}, words[2]) ||
+			slices.ContainsFunc(words[5:], func(event string) bool { return !slices.Contains(Events, event) }) {
+			return fmt.Errorf("want a scenario, a path, a unit, a size, a number of stacks and events after %q", traceRunHead)
 		}
-		run := Run{Series: Series{words[0], words[1]}, Number: 1, Traced: true, Unit: words[2], Counted: words[4:], Nodes: []Node{{Name: "-"}}}
-		r.Runs, r.Samples = append(r.Runs, run), append(r.Samples, Sample{Series: run.Series, Metric: MessageSize, Run: 1, Value: number(words[3])})
+		size, fromCopies := strings.CutPrefix(words[3], "~")
+		run := Run{
+			Series: Series{words[0], words[1]}, Number: 1, Traced: true, Unit: words[2], Counted: words[5:], Nodes: []Node{{Name: "-"}},
+			SizeFromCopies: fromCopies, CopyStacks: number(words[4]),
+		}
+		r.Runs, r.Samples = append(r.Runs, run), append(r.Samples, Sample{Series: run.Series, Metric: MessageSize, Run: 1, Value: number(size)})
 	case line == "" || strings.HasPrefix(line, "#"):
 	case len(words) != 8:
 		return fmt.Errorf("has %d words, not scenario, path, node, site, event, count, bytes and steady count", len(words))

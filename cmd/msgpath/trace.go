@@ -90,14 +90,16 @@ func (g *traceGo) Run(ctx context.Context, all *commands, out *output) error {
 }
 
 // showTraces prints the report of each trace. Beside traces with declared messages it omits the
-// others, such as those of packages without benchmarks.
+// others. Those that only copy are of packages without benchmarks, and are removed.
 func showTraces(out *output, files []string, settings trace.Settings) error {
 	traces, err := readTraces(files, settings)
 	declares := func(t tracedFile) bool { return t.record.Runs[0].Unit != verdict.UnitEstimate }
-	for _, t := range traces {
+	for i, t := range traces {
 		if declares(t) || !slices.ContainsFunc(traces, declares) {
 			fmt.Fprintln(out.stdout)
 			err = errors.Join(err, verdict.WriteLedger(out.stdout, []string{t.name}, []verdict.Record{t.record}, false))
+		} else if !slices.ContainsFunc(t.record.Chains, func(c verdict.Chain) bool { return c.Event != "copy" }) {
+			err = errors.Join(err, os.Remove(files[i]))
 		}
 	}
 	return err

@@ -11,11 +11,15 @@ import (
 type Work struct {
 	Count, Steady, Bytes float64
 	Size                 float64 // of a message
+
+	// As in [verdict.Run].
+	SizeFromCopies bool
+	CopyStacks     float64
 }
 
 // WorkOf returns the work of a run at the places that where selects.
 func WorkOf(x *verdict.Index, run verdict.Run, event string, where verdict.Where) Work {
-	var w Work
+	w := Work{SizeFromCopies: run.SizeFromCopies, CopyStacks: run.CopyStacks}
 	if size := x.Sample(run, verdict.MessageSize, 0); size > 0 {
 		w.Size = size
 	}
@@ -45,16 +49,41 @@ func (w Work) IsPlain(event string) bool {
 // SameSize reports whether two runs had messages of about the same size. A run without any
 // work has no size, and is like every other.
 func (w Work) SameSize(other Work) bool {
-	return w.Size == 0 || other.Size == 0 || math.Abs(other.Size/w.Size-1) <= sizeTolerance
+	return math.Abs(w.sizeRatio(other)-1) <= sizeTolerance
+}
+
+// SizeIsDoubtful reports whether only copies show that the messages of one run are larger, and that
+// run also copies in more places. A new copy of the payload looks like that, and is assumed.
+func (w Work) SizeIsDoubtful(other Work) bool {
+	larger, smaller := w, other
+	if w.Size < other.Size {
+		larger, smaller = other, w
+	}
+	return larger.SizeFromCopies && smaller.Size > 0 && larger.Size > (1+sizeTolerance)*smaller.Size && larger.CopyStacks > smaller.CopyStacks+CountTolerance
+}
+
+// SizeNote returns what a verdict on two runs with messages of different size assumes, or "".
+func (w Work) SizeNote(other Work) string {
+	switch {
+	case w.SizeIsDoubtful(other):
+		return "only copies show the size of a message, so it is taken to be unchanged; if it differs, declare it with b.SetBytes"
+	case !w.SameSize(other):
+		return "the messages have another size, so bytes are compared only within a factor of 2"
+	}
+	return ""
+}
+
+func (w Work) sizeRatio(other Work) float64 {
+	if w.Size == 0 || other.Size == 0 || w.SizeIsDoubtful(other) {
+		return 1
+	}
+	return other.Size / w.Size
 }
 
 // ByteRange returns the bytes per message that the same code may have in another run. Some of
 // its bytes grow with the message and some do not, so the range covers both.
 func (w Work) ByteRange(other Work) (low, high float64) {
-	ratio := 1.0
-	if w.Size > 0 && other.Size > 0 {
-		ratio = other.Size / w.Size
-	}
+	ratio := w.sizeRatio(other)
 	low, high = w.Bytes*min(ratio, 1), w.Bytes*max(ratio, 1)
 	if !w.SameSize(other) {
 		low, high = low/growthFactor, high*growthFactor

@@ -66,7 +66,7 @@ func testWorkflow(t *testing.T, user shell) {
 	}{
 		{"lines move", `sed -i '1a // A comment.' notes/notes.go`, 0, "BenchmarkHandle", "SAME"},
 		{"second decode", `sed -i 's/return note, nil/return note, json.Unmarshal(data, note)/' notes/notes.go`, 1, `^::error file=notes/notes\.go,line=13,`, "WORSE"},
-		{"benchmark renamed away", `sed -i s/BenchmarkHandle/handle/ relay_test.go`, 1, "^::error::Expected one trace of the head commit", `\A\z`},
+		{"benchmark renamed away", `sed -i s/BenchmarkHandle/handle/ relay_test.go`, 3, "^::error.*no message is declared", "UNUSABLE"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			origin := user.in(t.TempDir())

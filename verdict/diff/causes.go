@@ -81,7 +81,7 @@ func causesOf(changes []Change) (causes []Cause) {
 func (c Cause) sentence() string {
 	delta, ofBytes := c.Places[0].delta()
 	subject, lines := list(abridge(c.Sites)), list(c.Lines)
-	if n := len(c.Lines); n > 3 {
+	if n := len(c.Lines); n > 4 {
 		lines = fmt.Sprintf("%s and %d more lines", strings.Join(c.Lines[:3], ", "), n-3)
 	}
 	switch {

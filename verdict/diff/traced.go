@@ -29,11 +29,8 @@ func tracedRuns(x *verdict.Index, runs []verdict.Run, event string) (all []trace
 func (c *comparison) compareWork(p *pair) (changes []Change, equal int) {
 	for _, event := range p.Events {
 		before, after := tracedRuns(c.Before, p.Before, event), tracedRuns(c.After, p.After, event)
-		if was, is := before[0].Work, after[0].Work; !was.SameSize(is) {
-			sizes := fmt.Sprintf("%s (%s, was %s)", p.Name(), verdict.FormatValue("bytes", is.Size), verdict.FormatValue("bytes", was.Size))
-			if event == p.Events[0] {
-				c.report(verdict.ExitOK, "the messages have another size, so bytes are compared only within a factor of 2", sizes)
-			}
+		if was, is := before[0].Work, after[0].Work; event == p.Events[0] && was.SizeNote(is) != "" {
+			c.report(verdict.ExitOK, was.SizeNote(is), fmt.Sprintf("%s (%s, was %s)", p.Name(), verdict.FormatValue("bytes", is.Size), verdict.FormatValue("bytes", was.Size)))
 		}
 		// A run is worse if it exceeds every run before, and the change is better if every run before exceeds all.
 		exceeding := func(runs, others []tracedRun) []tracedRun {
@@ -87,6 +84,9 @@ func (c *comparison) explain(total Change, before, after tracedRun, by evidence.
 	}
 	if by != evidence.ByBytes && math.Abs(explained-1) < 0.1 {
 		return parts
+	}
+	if explained > 1.1 {
+		c.report(verdict.ExitOK, "work has also moved between call sites, which msgpath trace report shows for two traces", "")
 	}
 	total.lines = unique(total.lines)
 	return []Change{fill(total, before.Work, after.Work)}

@@ -32,8 +32,8 @@ const firstLines = `# A budget for "msgpath gate --budget THIS-FILE RUN", writte
 const firstTraceLines = `# A budget for "msgpath gate --budget THIS-FILE TRACE", written by "msgpath gate init".
 #
 # max fails when a count per message exceeds it by more than 0.1. traced is for counts that depend
-# on buffer growth or scheduling: it fails when the steady count or the bytes rise, and allows for
-# messages of another size. When the code gets better, "msgpath gate ratchet" lowers both.
+# on buffer growth or scheduling: it fails when the steady count or the bytes rise. size lets both
+# allow for larger messages. When the code gets better, "msgpath gate ratchet" lowers the limits.
 # Give a limit a name and a reason: both are printed when it fails.
 `
 

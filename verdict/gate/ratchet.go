@@ -50,8 +50,8 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 	positions := make(map[[2]int]int) // in edits, by line and column
 	for _, l := range b.Limits {
 		if l.Traced != nil {
-			for i, to := range s.tightened(b, l) {
-				edits = append(edits, edit{l.Traced.numbers()[i], l.Name, to, true})
+			for number, to := range s.tightened(b, l) {
+				edits = append(edits, edit{number, l.Name, to, true})
 			}
 		}
 		bound := cmp.Or(l.Equal, l.Max)

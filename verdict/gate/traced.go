@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -17,12 +18,11 @@ type Traced struct {
 	Steady *Number // the count without that dependence
 	Bytes  *Number
 	Size   *Number // of a message
+	Stacks *Number // that copy, per message; optional
 }
 
-func (t *Traced) numbers() []*Number { return []*Number{t.Count, t.Steady, t.Bytes, t.Size} }
-
 func (t *Traced) work() evidence.Work {
-	return evidence.Work{Count: t.Count.Value, Steady: t.Steady.Value, Bytes: t.Bytes.Value, Size: t.Size.Value}
+	return evidence.Work{Count: t.Count.Value, Steady: t.Steady.Value, Bytes: t.Bytes.Value, Size: t.Size.Value, CopyStacks: cmp.Or(t.Stacks, &Number{}).Value}
 }
 
 // eventOf returns the event that a metric counts, "" if it is no count.
@@ -36,7 +36,7 @@ func eventOf(metric string) string {
 // checkTraced says what is wrong with a limit that has traced.
 func (l *Limit) checkTraced() string {
 	switch {
-	case slices.ContainsFunc(l.Traced.numbers(), func(n *Number) bool { return n == nil || n.Value < 0 || n.Percent }):
+	case slices.ContainsFunc([]*Number{l.Traced.Count, l.Traced.Steady, l.Traced.Bytes, l.Traced.Size}, func(n *Number) bool { return n == nil || n.Value < 0 || n.Percent }):
 		return "traced needs the numbers count, steady, bytes and size"
 	case l.Min != nil || l.Max != nil || l.Equal != nil || l.Change != nil:
 		return "traced stands beside min, max, equal or change: write two limits"
@@ -54,6 +54,20 @@ func (r *Result) works(x *verdict.Index) (all []evidence.Work) {
 	return all
 }
 
+// withoutPieces replaces the count of each run whose messages are larger than size with its
+// steady count.
+func (r *Result) withoutPieces(counts []float64, size float64, x *verdict.Index) []float64 {
+	if eventOf(r.Metric) == "" || eventOf(r.Metric) == "copy" || !x.HasUnits() {
+		return counts
+	}
+	for i, w := range r.works(x) {
+		if w.Size > size && !w.SameSize(evidence.Work{Size: size}) {
+			counts[i] = min(counts[i], w.Steady)
+		}
+	}
+	return counts
+}
+
 // judgeTraced compares a figure with a limit that has traced.
 func (r *Result) judgeTraced(l Limit, s *subject) {
 	if !s.run.HasUnits() {
@@ -68,8 +82,8 @@ func (r *Result) judgeTraced(l Limit, s *subject) {
 			r.Outside++
 		}
 	}
-	if !before.SameSize(worst) {
-		s.note("the messages have another size than the budget's, so bytes are compared only within a factor of 2")
+	if note := before.SizeNote(worst); note != "" {
+		s.note(note)
 	}
 	count := func(v float64) string { return verdict.FormatValue(r.Metric, math.Round(100*v)/100) }
 	_, high := before.ByteRange(worst)
@@ -93,30 +107,38 @@ func (r *Result) judgeTraced(l Limit, s *subject) {
 	}
 }
 
-// heaviest returns the most of each figure in some runs.
+// heaviest returns the most of each figure in some runs, rounded for a budget.
 func heaviest(works []evidence.Work) (most evidence.Work) {
+	raise := func(figure *float64, to, steps float64) { *figure = max(*figure, math.Round(steps*to)/steps) }
 	for _, w := range works {
-		most = evidence.Work{Count: max(most.Count, w.Count), Steady: max(most.Steady, w.Steady), Bytes: max(most.Bytes, w.Bytes), Size: max(most.Size, w.Size)}
+		raise(&most.Count, w.Count, 100)
+		raise(&most.Steady, w.Steady, 100)
+		raise(&most.CopyStacks, w.CopyStacks, 100)
+		raise(&most.Bytes, w.Bytes, 1)
+		raise(&most.Size, w.Size, 1)
 	}
-	return evidence.Work{Count: math.Round(100*most.Count) / 100, Steady: math.Round(100*most.Steady) / 100, Bytes: math.Round(most.Bytes), Size: math.Round(most.Size)}
+	return most
 }
 
-// firstTracedBound returns the line of a limit for a count that max cannot bound, or "".
+// firstTracedBound returns the lines that bound a count of a trace, or "" if max alone does.
 func firstTracedBound(x *verdict.Index, series verdict.Series, metric string) string {
 	event := eventOf(metric)
 	if event == "" || !x.HasUnits() {
 		return ""
 	}
 	works := (&Result{Series: series, Metric: metric}).works(x)
-	if !slices.ContainsFunc(works, func(w evidence.Work) bool { return !w.IsPlain(event) }) {
-		return ""
-	}
 	w := heaviest(works)
-	return fmt.Sprintf("traced: {count: %v, steady: %v, bytes: %.0f, size: %.0f}", w.Count, w.Steady, w.Bytes, w.Size)
+	switch {
+	case slices.ContainsFunc(works, func(w evidence.Work) bool { return !w.IsPlain(event) }):
+		return fmt.Sprintf("traced: {count: %v, steady: %v, bytes: %.0f, size: %.0f, stacks: %v}", w.Count, w.Steady, w.Bytes, w.Size, w.CopyStacks)
+	case x.RoundCount(w.Count) > 0:
+		return fmt.Sprintf("max: %v\n    size: %.0f", x.RoundCount(w.Count), w.Size)
+	}
+	return ""
 }
 
 // tightened returns the numbers for a limit with traced if the run does less, else nil.
-func (s *subject) tightened(b Budget, l Limit) []float64 {
+func (s *subject) tightened(b Budget, l Limit) map[*Number]float64 {
 	var works []evidence.Work
 	for _, r := range s.results(b, l) {
 		if r.Status != Holds {
@@ -125,10 +147,14 @@ func (s *subject) tightened(b Budget, l Limit) []float64 {
 		works = append(works, r.works(s.run)...)
 	}
 	w := heaviest(works)
-	if l.Traced.work().Since(w, eventOf(l.Metric[0])) == evidence.Unchanged {
+	before := l.Traced.work()
+	before.SizeFromCopies = works[0].SizeFromCopies || w.Size == 0 // a budget does not say
+	if before.Since(w, eventOf(l.Metric[0])) == evidence.Unchanged {
 		return nil
 	}
-	return []float64{w.Count, w.Steady, w.Bytes, w.Size}
+	numbers := map[*Number]float64{l.Traced.Count: w.Count, l.Traced.Steady: w.Steady, l.Traced.Bytes: w.Bytes, l.Traced.Size: w.Size, l.Traced.Stacks: w.CopyStacks}
+	delete(numbers, nil)
+	return numbers
 }
 
 // isForFormatOne reports whether a budget was written for a trace of format 1, and the run has

@@ -58,7 +58,7 @@ var traceText string
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"style": func() template.CSS { return template.CSS(style + traceStyle) }, // constants of this package
 	"color": func(node int) int { return segment{Number: node}.Color() },
-}).Parse(traceText + pageText))
+}).Parse(strings.TrimSpace(traceText) + pageText))
 
 // WriteHTML writes the page as one file that loads nothing and needs no script.
 func WriteHTML(w io.Writer, p Page) error {

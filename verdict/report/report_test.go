@@ -107,6 +107,8 @@ func pages(t *testing.T) map[string]Page {
 		"plain":            {Run: record(false)},
 		"lock":             {Run: lock},
 		"trace":            {Run: trace},
+		"two traces":       twoTraces(t),
+		"hostile traces":   hostileTraces(t),
 		"unusable":         {Run: unusable},
 		"baseline":         session(t, "PASS", "WARN", "FAIL", "NOT RUN"),
 		"empty":            {},
@@ -118,39 +120,39 @@ func pages(t *testing.T) map[string]Page {
 
 const attack = `</style><script>alert(1)</script><img src=x onerror=alert(1)>"'&|[a](javascript:b)` + "\x00\u2028`"
 
-// hostile returns a page with an attack in each string but those that programs compare: names
-// of events and metrics.
-func hostile(p Page) Page {
-	var poison func(v reflect.Value)
-	poison = func(v reflect.Value) {
-		switch v.Kind() {
-		case reflect.String:
-			if s := v.String(); s != "" && v.CanSet() && v.Type() == reflect.TypeFor[string]() && !slices.Contains(verdict.Events, s) && !strings.Contains(s, "/msg") && !strings.Contains(s, "heap") && !strings.Contains(s, "intended") {
-				v.SetString(s + attack)
+func poison(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.String:
+		if s := v.String(); s != "" && v.CanSet() && v.Type() == reflect.TypeFor[string]() && !slices.Contains(verdict.Events, s) && !strings.Contains(s, "/msg") && !strings.Contains(s, "heap") && !strings.Contains(s, "intended") {
+			v.SetString(s + attack)
+		}
+	case reflect.Pointer:
+		if !v.IsNil() {
+			poison(v.Elem())
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			poison(v.Index(i))
+		}
+	case reflect.Map:
+		for _, key := range v.MapKeys() {
+			if v.Type().Elem().Kind() != reflect.String {
+				break
 			}
-		case reflect.Pointer:
-			if !v.IsNil() {
-				poison(v.Elem())
-			}
-		case reflect.Slice:
-			for i := range v.Len() {
-				poison(v.Index(i))
-			}
-		case reflect.Map:
-			for _, key := range v.MapKeys() {
-				if v.Type().Elem().Kind() != reflect.String {
-					break
-				}
-				v.SetMapIndex(reflect.ValueOf(key.String()+attack), reflect.ValueOf(attack))
-			}
-		case reflect.Struct:
-			if v.Type() != reflect.TypeFor[time.Time]() {
-				for i := range v.NumField() {
-					poison(v.Field(i))
-				}
+			v.SetMapIndex(reflect.ValueOf(key.String()+attack), reflect.ValueOf(attack))
+		}
+	case reflect.Struct:
+		if v.Type() != reflect.TypeFor[time.Time]() {
+			for i := range v.NumField() {
+				poison(v.Field(i))
 			}
 		}
 	}
+}
+
+// hostile returns a page with an attack in each string but those that programs compare: names
+// of events and metrics.
+func hostile(p Page) Page {
 	for i := range p.Run.Runs {
 		p.Run.Runs[i].Counted = slices.Clone(verdict.CounterEvents)
 		p.Before.Runs[i].Counted = slices.Clone(verdict.CounterEvents)
@@ -261,7 +263,7 @@ func TestSegmentsThatChanged(t *testing.T) {
 // loads nothing, whatever names are in it.
 func TestPages(t *testing.T) {
 	template := make(map[string]bool)
-	for _, tag := range regexp.MustCompile(`<([a-z0-9]+)`).FindAllStringSubmatch(pageText, -1) {
+	for _, tag := range regexp.MustCompile(`<([a-z0-9]+)`).FindAllStringSubmatch(traceText+pageText, -1) {
 		template[tag[1]] = true
 	}
 	for name, p := range pages(t) {
@@ -311,7 +313,7 @@ func TestPictures(t *testing.T) {
 			t.Fatal(err)
 		}
 		files, _ := filepath.Glob(first + "/*.svg")
-		if want := map[string]int{"lock": 1, "trace": 1, "delivery": 5, "hostile delivery": 4}[name]; len(files) != cmp.Or(want, 2) {
+		if want := map[string]int{"lock": 1, "trace": 1, "two traces": 1, "hostile traces": 1, "delivery": 5, "hostile delivery": 4}[name]; len(files) != cmp.Or(want, 2) {
 			t.Errorf("%s has the pictures %v", name, files)
 		}
 		for _, file := range files {

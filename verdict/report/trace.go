@@ -149,7 +149,7 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 			if site.Caller.Line != "" {
 				row.Caller = site.Caller.String()
 			}
-			row.Line, row.Stacks, row.shift = verdict.ShortLine(row.Line), stacksOf(site.Chains), shiftOf(site.Bytes, row.Bars)
+			row.Line, row.Stacks, row.shift = verdict.ShortLine(row.Line), stacksOf(traces, site.Chains), shiftOf(site.Bytes, row.Bars)
 			s.Sites = append(s.Sites, row)
 			continue
 		}
@@ -184,20 +184,25 @@ func shiftOf(bytes []float64, bars []siteBar) shift {
 	return shift{"−" + verdict.FormatValue("bytes", bytes[0]-bytes[1]), "less"}
 }
 
-// stacksOf returns the three call stacks with most bytes.
-func stacksOf(chains []verdict.Chain) (stacks []siteStack) {
-	chains = slices.SortedStableFunc(slices.Values(chains), func(a, b verdict.Chain) int { return cmp.Compare(b.Bytes, a.Bytes) })
-	sum := 0.0
-	for _, c := range chains {
-		sum += c.Bytes
-	}
-	for _, c := range chains[:min(3, len(chains))] {
-		stack := siteStack{Share: fmt.Sprintf("%.0f %% of these bytes", 100*c.Bytes/max(sum, 1e-9))}
-		for _, frame := range c.Frames {
-			function, line, _ := strings.Cut(frame, " ")
-			stack.Frames = append(stack.Frames, verdict.Call{Function: function, Line: verdict.ShortLine(line)})
+// stacksOf returns the three call stacks with most bytes in each trace, the last trace first.
+// It shows a stack that several traces have once.
+func stacksOf(traces []Trace, byTrace [][]verdict.Chain) (stacks []siteStack) {
+	shown := make(map[string]bool) // by functions: lines move
+	for i, chains := range slices.Backward(byTrace) {
+		chains = slices.SortedStableFunc(slices.Values(chains), func(a, b verdict.Chain) int { return cmp.Compare(b.Bytes, a.Bytes) })
+		for _, c := range chains[:min(3, len(chains))] {
+			stack, key := siteStack{Share: verdict.FormatValue("bytes", c.Bytes) + " in " + events(c.Count)}, ""
+			for _, frame := range c.Frames {
+				function, line, _ := strings.Cut(frame, " ")
+				stack.Frames, key = append(stack.Frames, verdict.Call{Function: function, Line: verdict.ShortLine(line)}), key+" "+function
+			}
+			if len(traces) > 1 {
+				stack.Share += ", in " + traces[i].Name
+			}
+			if !shown[key] || i == len(traces)-1 {
+				shown[key], stacks = true, append(stacks, stack)
+			}
 		}
-		stacks = append(stacks, stack)
 	}
 	return stacks
 }

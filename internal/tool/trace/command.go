@@ -151,7 +151,7 @@ func reportProgress(done <-chan struct{}, compiled *os.File, w io.Writer) {
 				continue
 			}
 			if last == 0 {
-				fmt.Fprintln(w, "msgpath: the first traced build with these settings recompiles every package, which takes minutes")
+				fmt.Fprintln(w, "msgpath: packages that were never traced with these settings are recompiled, which can take minutes")
 			}
 			last = info.Size()
 			fmt.Fprintf(w, "msgpath: %d packages compiled\n", last)

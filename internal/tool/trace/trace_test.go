@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,21 +14,34 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/msgpath/msgpath/internal/testutil/golden"
+	"github.com/msgpath/msgpath/internal/tool/trace/analysis"
+	"github.com/msgpath/msgpath/internal/tool/trace/instrument"
+	"github.com/msgpath/msgpath/verdict"
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == ToolCommand { // the go command calls what called it
-		os.Exit(Tool(os.Args[2:]))
+	if len(os.Args) > 1 && os.Args[1] == instrument.ToolCommand { // the go command calls what called it
+		os.Exit(instrument.Tool(os.Args[2:]))
 	}
 	testscript.Main(m, map[string]func(){"trace": traceMain, "ledger": ledgerMain})
 }
 
-// traceMain is msgpath trace, without its other flags: trace [--event E]... go build …
+// custom are the only settings besides the default with which scripts build: each further one
+// would compile the standard library again.
+var custom = Settings{Per: "handle", Events: []string{
+	"decode=example.org/other.Parse", "?copy=example.org/other.Loop:from", "?compress=example.org/other.(*Writer).Write",
+	"?decode=main.decode", "?encode=main.encode", "?verify=main.check",
+}}
+
+// traceMain is msgpath trace, without its flags: trace [custom] go build …
 func traceMain() {
 	args := os.Args[1:]
 	o := Options{Stdout: os.Stdout, Stderr: os.Stderr, Folder: os.Getenv("MSGPATH_TRACE")}
-	for args[0] == "--event" {
-		o.Events, args = append(o.Events, args[1]), args[2:]
+	switch args[0] {
+	case "custom":
+		o.Settings, args = custom, args[1:]
+	case "small":
+		o.MinBytes, args = 16, args[1:]
 	}
 	code, err := Go(context.Background(), args[1:], o)
 	if err != nil {
@@ -39,36 +51,63 @@ func traceMain() {
 	os.Exit(code)
 }
 
-// ledgerMain prints the traces in a folder for people, and removes them: each event with its
-// count and bytes, and the functions of the program itself that led to it.
+// ledgerMain prints the traces in the working directory, and removes them unless its first
+// argument is "keep". It prints each event with its totals and the program's own functions that
+// led to it. Further arguments select copies, which are otherwise left out: those in which own
+// code is a caller and whose line has one of the arguments.
 func ledgerMain() {
 	var lines []string
-	for _, name := range Traces(os.Args[1]) {
-		text, err := os.ReadFile(name)
+	keep := len(os.Args) > 1 && os.Args[1] == "keep"
+	for _, name := range Traces(".") {
+		data, err := os.ReadFile(name)
 		if err != nil {
 			panic(err)
 		}
-		for line := range strings.Lines(string(text)) {
-			fields := strings.Split(strings.TrimSpace(line), "\t")
-			switch fields[0] {
-			case "site":
-				var own []string
-				for _, frame := range fields[6:] {
-					if f, _, _ := strings.Cut(frame, " "); strings.HasPrefix(f, "main.") || strings.HasPrefix(f, "example.org/") {
-						own = append(own, path.Base(f))
-					}
-				}
-				lines = append(lines, fmt.Sprintf("%s: %s times, %s bytes, by %s", fields[2], fields[3], fields[4], strings.Join(own, " < ")))
-			case "only", "untraced":
-				lines = append(lines, strings.Join(fields, " "))
-			}
+		t, err := analysis.Read(data)
+		if err != nil {
+			panic(err)
 		}
-		if err := os.Remove(name); err != nil {
+		for _, run := range t.Runs {
+			lines = append(lines, describe(run, os.Args[1:])...)
+		}
+		for _, text := range t.Limitations {
+			fmt.Fprintln(os.Stderr, text)
+		}
+		if !keep {
+			err = os.Remove(name)
+		}
+		if err != nil {
 			panic(err)
 		}
 	}
 	slices.Sort(lines)
 	fmt.Println(strings.Join(lines, "\n"))
+}
+
+func describe(run analysis.Run, copies []string) (lines []string) {
+	fmt.Fprintf(os.Stderr, "run %s %s: %d of unit %s, estimated %d %s\n", run.Scenario, run.Path, run.Messages, run.Unit, run.Estimated, run.Invalid)
+	for _, c := range run.Chains {
+		var own []string
+		for _, f := range c.Frames {
+			if f.Own {
+				own = append(own, f.Function)
+			}
+		}
+		line := fmt.Sprintf("%s: %.0f times, %.0f bytes, by %s", strings.TrimSpace(c.Event+" "+c.Codec), c.Count, c.Bytes, strings.Join(own, " < "))
+		if c.Startup && run.Unit != analysis.Estimate {
+			line += ", at start-up"
+		}
+		if c.Event != "copy" || slices.ContainsFunc(copies, func(word string) bool { return strings.Contains(line, word) }) {
+			lines = append(lines, line)
+		}
+		if c.Event != "copy" {
+			fmt.Fprintf(os.Stderr, "time %s: %.0f ms\n", c.Event, 1000*c.Seconds)
+		}
+	}
+	for _, f := range run.Findings {
+		lines = append(lines, fmt.Sprintf("finding %s: %s", f.Kind, f.ID()))
+	}
+	return lines
 }
 
 // TestPrograms traces the small programs in testdata. The first time, each build compiles
@@ -87,9 +126,8 @@ func TestPrograms(t *testing.T) {
 			env.Setenv("GOFLAGS", "")
 			env.Setenv("GOPROXY", "off")
 			env.Setenv("MSGPATH_SLOW_TESTS", os.Getenv("MSGPATH_SLOW_TESTS"))
-			root, err := filepath.Abs("../../..")
-			env.Setenv("ROOT", root)
-			return err
+			env.Setenv("GOWORK", "")
+			return nil
 		},
 		RequireExplicitExec: true,
 		UpdateScripts:       *golden.Update,
@@ -143,9 +181,9 @@ func main() {
 	if len(names) != 1 {
 		t.Fatalf("want one trace, have %v", names)
 	}
-	text, err := os.ReadFile(names[0])
-	if err != nil || !strings.Contains(string(text), "copy bytes\t1\t5000") || !strings.HasSuffix(string(text), "lost\t0\n") {
-		t.Errorf("the trace lacks the copy, or its end: %v\n%s", err, text)
+	cloned := func(c verdict.Chain) bool { return c.Site == "main.main" && c.Count == 1 && c.Bytes == 5000 }
+	if r, err := verdict.ReadFiles(names[0]); err != nil || !slices.ContainsFunc(r.Chains, cloned) {
+		t.Errorf("the trace lacks the copy: %v\n%+v", err, r.Chains)
 	}
 }
 

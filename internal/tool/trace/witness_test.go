@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,21 +36,27 @@ func TestWitness(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{"baseline", "envelope", "zerocopy"} {
-		t.Run(path, func(t *testing.T) {
-			counted, traced := witness(t.Context(), t, program, path)
+	for _, flags := range []string{"--path=baseline", "--path=envelope", "--path=zerocopy", "--path=zerocopy --archive=disk"} {
+		t.Run(flags, func(t *testing.T) {
+			counted, traced := witness(t.Context(), t, program, flags)
 			compareWitness(t, lock, counted, traced)
+			checkPayloadCopies(t, lock, counted.Series()[0], traced)
 		})
 	}
 }
 
+// witnessed is the number of messages, with those of the warm-up. The program declares none, so
+// its chains are totals.
+const witnessed = 220
+
 // witness runs the benchmark's macro on one path. It returns what the counters saw and what
 // the trace saw. With BLAKE3, the message hash of a zerocopy node would reuse the digest of
 // the gossip id, and no second pass over the payload would be there to see.
-func witness(ctx context.Context, t *testing.T, program, path string) (counted, traced verdict.Record) {
+func witness(ctx context.Context, t *testing.T, program, flags string) (counted, traced verdict.Record) {
 	dir := t.TempDir()
-	run := exec.CommandContext(ctx, program, "bench", "macro", "--path", path, "--runs", "1", "--messages", "200", "--warmup", "20",
+	run := exec.CommandContext(ctx, program, "bench", "macro", "--runs", "1", "--messages", "200", "--warmup", "20",
 		"--whole-runs", "--hash", "waku-sha256", "--out", dir, "--json", "-")
+	run.Args = append(run.Args, strings.Fields(flags)...)
 	run.Env = append(os.Environ(), "MSGPATH_TRACE="+dir)
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -78,6 +85,13 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 		}
 	}
 	for _, chain := range traced.Chains {
+		if chain.Event == "copy" || chain.Bytes < 1000*chain.Count { // the counters are about payloads
+			continue
+		}
+		if chain.Codec == "crc32" && chain.Site == "segments.Checksum" { // of a file archive, and no message hash
+			continue
+		}
+		chain.Count /= witnessed
 		at := slices.IndexFunc(chain.Frames, func(frame string) bool {
 			return slices.ContainsFunc(slices.Collect(maps.Keys(want)), func(p place) bool { return p.event == chain.Event && counts(p.lines, frame) })
 		})
@@ -90,7 +104,7 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 			continue
 		}
 		// What no counter counts: libraries, and the benchmark's own checks.
-		if own := strings.HasPrefix(chain.Line, "bench/"); !chain.Library && !own {
+		if !chain.Library && !byHarness(chain) && chain.Count >= 0.1 {
 			t.Errorf("nothing counts that %s at %s happens %.2f times for each message", chain.Event, chain.Line, chain.Count)
 		}
 	}
@@ -100,6 +114,47 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 			t.Errorf("%s at %s: msgpath.lock says %v times, and the trace %v times", p.event, p.lines, n, have[p])
 		}
 	}
+}
+
+// checkPayloadCopies compares the copies of the lock with the payloads that the trace saw copied
+// below the node's functions, and logs who copies payloads. An encode writes the payload into the
+// wire message, which the lock has as an encode.
+func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series, traced verdict.Record) {
+	size := lock.Values(series, "encoded bytes/msg", verdict.Where{Site: "relay.publish"})
+	if len(size) != 1 || size[0] == 0 {
+		t.Fatalf("msgpath.lock has no encode at relay.publish: %v", size)
+	}
+	inEncode := func(c verdict.Chain) bool {
+		return slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.HasPrefix(frame, "proto.MarshalOptions.marshal ") })
+	}
+	own := 0.0
+	for _, site := range verdict.CallSites([]verdict.Record{traced}, verdict.Messages) {
+		payloads := site.Bytes[0] / witnessed / size[0]
+		if site.Event != "copy" || byHarness(site.Chains[0][0]) || payloads < 0.05 {
+			continue
+		}
+		t.Logf("%.2f payloads are copied at %s", payloads, site.Call)
+		switch {
+		case site.Library || inEncode(site.Chains[0][0]):
+		case site.Codec == "sqlite": // its pages, whose size does not depend on the payload
+		case site.Function == "segments.(*Dir).writeDirect" && payloads <= 1: // in place of the kernel's copy into the page cache
+		default:
+			own += payloads
+		}
+	}
+	if want := lock.Values(series, "copies/msg", verdict.Where{})[0]; math.Abs(own-want) > 0.05 {
+		t.Errorf("msgpath.lock says that the payload is copied %v times, and the trace %.2f times", want, own)
+	}
+}
+
+// byHarness reports whether the command or the benchmark did the work, itself or by package message.
+func byHarness(c verdict.Chain) bool {
+	for _, frame := range c.Frames[slices.Index(c.Frames, c.Site+" "+c.Line):] {
+		if _, line, _ := strings.Cut(frame, " "); !strings.HasPrefix(line, "message/") {
+			return strings.HasPrefix(line, "bench/") || strings.HasPrefix(line, "cmd/")
+		}
+	}
+	return false
 }
 
 // counts reports whether a counter at one of some lines counts the call of a frame. It may

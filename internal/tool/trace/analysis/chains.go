@@ -35,7 +35,7 @@ func (f *file) resolve(s *stack) *Chain {
 		c.Frames = c.Frames[:at] // the first run of a benchmark has other callers than the last
 	}
 	nested := false
-	if s.part, nested = f.isPart(c, slices.Contains(s.label[3:], "stream")); s.part || moved && slices.ContainsFunc(c.Frames, isRecorder) {
+	if s.part, nested = f.isPart(c, slices.Contains(s.label[3:], "stream")); s.part || moved && isBookkeeping(c.Frames) {
 		s.part = true
 		return nil
 	}
@@ -48,8 +48,14 @@ func (f *file) resolve(s *stack) *Chain {
 // maxFrames bounds the work on a corrupt file. The recorder's stacks are shorter.
 const maxFrames = 1000
 
+// isBookkeeping reports whether a copy is the recorder's own, or the runtime's in its goroutines or timers.
+func isBookkeeping(frames []Frame) bool {
+	return !slices.ContainsFunc(frames, func(f Frame) bool { return f.pkg != "runtime" }) ||
+		slices.ContainsFunc(frames, func(f Frame) bool { return isRecorder(f) || strings.HasPrefix(f.Symbol, "runtime.(*timers)") })
+}
+
 func isRecorder(f Frame) bool {
-	return strings.HasPrefix(f.Symbol, "runtime.msgpath_") || strings.HasPrefix(f.Symbol, "os.msgpath_") || strings.HasSuffix(f.pkg, "/trace/recorder")
+	return strings.HasPrefix(f.Symbol, "runtime.msgpath_") || strings.HasPrefix(f.Symbol, "os.msgpath_")
 }
 
 func plainSymbol(f Frame) string { return strings.Replace(f.Symbol, "[...]", "", 1) }

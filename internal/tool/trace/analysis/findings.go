@@ -37,8 +37,12 @@ func (f *file) findingsOf(r *Run, numbered *window) []Finding {
 		}
 	}
 	if numbered != nil {
+		recurs := make(map[string]bool)
+		for _, c := range r.Chains {
+			recurs[c.key()] = recurs[c.key()] || !c.Startup
+		}
 		repeats := slices.DeleteFunc(slices.Clone(numbered.counters), func(c counter) bool {
-			return c.earlier == nil || f.resolve(c.stack) == nil || f.resolve(c.earlier) == nil
+			return c.earlier == nil || f.resolve(c.stack) == nil || f.resolve(c.earlier) == nil || !recurs[c.stack.chain.key()]
 		})
 		slices.SortStableFunc(repeats, func(a, b counter) int { return cmp.Compare(b.events, a.events) }) // the usual order names the pair
 		for _, c := range repeats {

@@ -31,7 +31,7 @@ func loopsOf(chains []Chain) (all []loop) {
 // messageSize returns the most bytes that one event takes of one message. It does not follow
 // the copies unless they are far larger than all other events, so that adding or removing a
 // copy leaves it as it is.
-func messageSize(loops []loop, messages float64) float64 {
+func messageSize(loops []loop, messages float64) (size float64, fromCopies bool) {
 	var copied, other float64
 	for _, l := range loops {
 		if size := l.bytes / max(l.count, messages); l.isCopy() {
@@ -41,9 +41,9 @@ func messageSize(loops []loop, messages float64) float64 {
 		}
 	}
 	if copied > 4*other {
-		return copied
+		return copied, true
 	}
-	return other
+	return other, false
 }
 
 // setSteady sets the size of a run's messages, at least declaredSize, and each chain's steady count.
@@ -54,8 +54,12 @@ func messageSize(loops []loop, messages float64) float64 {
 // a batch of ten counts ten times, and a loop that handles the whole message twice counts twice.
 func (r *Run) setSteady(messages, declaredSize float64) {
 	loops := loopsOf(r.Chains)
-	r.Size = max(messageSize(loops, messages), declaredSize)
+	size, fromCopies := messageSize(loops, messages)
+	r.Size, r.SizeFromCopies = max(size, declaredSize), fromCopies && declaredSize < size/2
 	for _, l := range loops {
+		if l.isCopy() {
+			r.CopyStacks += min(1, l.count/messages)
+		}
 		if l.isCopy() && !l.chains[0].isDirect() {
 			continue
 		}

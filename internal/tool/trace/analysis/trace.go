@@ -48,11 +48,13 @@ type Run struct {
 	Estimated      int // messages where none are declared; 0 if there is no estimate
 	Invalid        string
 
-	Size      float64 // of a message in bytes; 0 if no work recurs
-	CPU       float64 // seconds; 0 if unknown
-	Recording float64 // seconds of CPU that format 1 took for itself
-	Chains    []Chain
-	Findings  []Finding
+	Size           float64 // of a message in bytes; 0 if no work recurs
+	SizeFromCopies bool    // nothing else shows it, so it may change with the copies
+	CopyStacks     float64 // call stacks that copy, per message and each at most once
+	CPU            float64 // seconds; 0 if unknown
+	Recording      float64 // seconds of CPU that format 1 took for itself
+	Chains         []Chain
+	Findings       []Finding
 }
 
 // Chain is one call stack that led to an event. Its numbers are totals of the run.

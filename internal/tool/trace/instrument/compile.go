@@ -106,17 +106,17 @@ func (c *invocation) compileEvents(r *rewriting) error {
 func (c *invocation) compileWith(files map[string][]byte) error {
 	args := slices.Clone(c.args)
 	for i, name := range slices.Sorted(maps.Keys(files)) {
-		copied := filepath.Join(c.dir, fmt.Sprintf("%d_%s", i, filepath.Base(name)))
+		copied, text := filepath.Join(c.dir, fmt.Sprintf("%d_%s", i, filepath.Base(name))), files[name]
+		if at := slices.Index(args, name); at >= 0 {
+			args[at] = copied
+		} else { // seems to stand beside the package's files, so that -trimpath covers it
+			args, name = append(args, copied), filepath.Join(filepath.Dir(c.args[len(c.args)-1]), name)
+		}
 		original, err := filepath.Abs(name)
 		if err != nil {
 			return err
 		}
-		if at := slices.Index(args, name); at >= 0 {
-			args[at] = copied
-		} else {
-			args = append(args, copied)
-		}
-		if err := os.WriteFile(copied, append([]byte("//line "+original+":1\n"), files[name]...), 0o600); err != nil {
+		if err := os.WriteFile(copied, append([]byte("//line "+original+":1\n"), text...), 0o600); err != nil {
 			return err
 		}
 	}

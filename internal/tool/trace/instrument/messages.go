@@ -38,7 +38,7 @@ func (r *rewriting) declares(per function, f *ast.FuncDecl) bool {
 	} else if per.recv != recv && (per.recv != "" || pkg != "") {
 		return false
 	}
-	return pkg == "" && r.own || pkg == r.pkg || pkg == r.name || pkg != "" && strings.HasSuffix(r.pkg, "/"+pkg)
+	return pkg == "" && r.own || pkg == r.pkg || pkg == r.name || pkg == shortName(r.pkg) || pkg != "" && strings.HasSuffix(r.pkg, "/"+pkg)
 }
 
 // perMark begins the note for each function that --per matched. The linker's output is

@@ -1,0 +1,299 @@
+package recorder
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"unsafe"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// start resets the recorder and lets it record into size bytes of memory.
+func start(t *testing.T, size int) {
+	t.Helper()
+	startWith(t, size, size, ^uintptr(0))
+}
+
+func startWith(t *testing.T, size, usable int, fd uintptr) {
+	t.Helper()
+	words, current, recording, phase, candidate, callsOpen, slotsUsed, exitHooks = nil, 0, 0, 0, 0, 0, 0, nil
+	clear(slots[:])
+	clear(recent[:])
+	locals.Clear()
+	memory := make([]uint64, size/8)
+	Start(unsafe.Slice((*byte)(unsafe.Pointer(&memory[0])), size), usable, fd, 64, clock, func() {})
+}
+
+// records calls do with the index of each record of a type, and its first text.
+func records(kind uint64, do func(at uint64, text string)) {
+	for at := uint64(HeaderWords); at < words[HeaderUsed]; {
+		head := words[at]
+		texts, first := at+1+head>>NumbersShift&0xffff, head>>FirstShift&MaxText
+		if head&0xff == kind {
+			do(at, unsafe.String((*byte)(unsafe.Pointer(&words[texts])), first))
+		}
+		at = texts + (first+head>>SecondShift+7)/8
+	}
+}
+
+// totals returns events and bytes by label, of the windows that are not discarded. The label of
+// a repeat begins with "again" in the same goroutine, and otherwise with "elsewhere".
+func totals() map[string][2]uint64 {
+	labels, sums := make(map[uint64]string), make(map[string][2]uint64)
+	records(StackRecord, func(at uint64, label string) { labels[at] = label })
+	records(CounterRecord, func(at uint64, _ string) {
+		label := labels[words[at+CounterStack]]
+		if earlier := words[at+CounterEarlier]; earlier != 0 {
+			label = []string{"elsewhere ", "again "}[earlier&1] + label
+		}
+		if words[words[at+CounterWindow]+WindowDiscarded] == 0 {
+			sums[label] = [2]uint64{sums[label][0] + words[at+CounterEvents], sums[label][1] + words[at+CounterBytes]}
+		}
+	})
+	return sums
+}
+
+func expect(t *testing.T, want map[string][2]uint64) {
+	t.Helper()
+	if diff := cmp.Diff(want, totals()); diff != "" {
+		t.Errorf("events and bytes (-want +got):\n%s", diff)
+	}
+}
+
+func event(label string, flags int, data []byte, key uint64) {
+	End(Begin(flags), label, flags, len(data), data, key)
+}
+
+func elsewhere(work func()) {
+	var done sync.WaitGroup
+	done.Go(work)
+	done.Wait()
+}
+
+func TestMinimumSize(t *testing.T) {
+	start(t, 1<<20)
+	event("decode", Decode, make([]byte, 63), 0)
+	event("decode", Decode, make([]byte, 64), 0)
+	event("verify", AnySize, make([]byte, 32), 0)
+	expect(t, map[string][2]uint64{"decode": {1, 64}, "verify": {1, 32}})
+}
+
+func TestConcurrentCountsAreExact(t *testing.T) {
+	start(t, 1<<20)
+	var all sync.WaitGroup
+	for range 8 {
+		all.Go(func() {
+			for range 500 {
+				outer := Call()
+				Move(100)
+				Return(outer)
+			}
+		})
+	}
+	all.Wait()
+	expect(t, map[string][2]uint64{CopyLabel: {4000, 400_000}})
+	if words[HeaderCalls] != 4000 {
+		t.Errorf("%d calls, want 4000", words[HeaderCalls])
+	}
+	records(CounterRecord, func(at uint64, _ string) {
+		if kind := words[words[at+CounterWindow]+WindowKind]; kind != CallsWindow {
+			t.Errorf("a call's copy is in a window of kind %d", kind)
+		}
+	})
+}
+
+func TestRepeats(t *testing.T) {
+	wire := bytes.Repeat([]byte("0123456789"), 100)
+	middle := slices.Clone(wire)
+	middle[333]++
+	decode := func(data []byte) { event("decode", Decode, data, 0) }
+	for name, test := range map[string]struct {
+		then func()
+		want string
+	}{
+		"same bytes":              {func() { decode(wire) }, "again decode"},
+		"a copy, same goroutine":  {func() { decode(slices.Clone(wire)) }, "again decode"},
+		"same memory, elsewhere":  {func() { elsewhere(func() { decode(wire) }) }, "elsewhere decode"},
+		"a copy, elsewhere":       {func() { elsewhere(func() { decode(slices.Clone(wire)) }) }, ""},
+		"one byte differs":        {func() { decode(middle) }, ""},
+		"the next message":        {func() { Call(); decode(wire) }, ""},
+		"encoded to what it was":  {func() { event("encode", Encode, slices.Clone(wire), 0) }, "again encode"},
+		"another kind of work":    {func() { event("hash", 0, wire, 0) }, ""},
+		"inside of another codec": {func() { Begin(Decode); decode(wire) }, ""},
+		"same key":                {func() { event("mac", 0, wire, Key(0, "k")); event("mac", 0, wire, Key(0, []byte("k"))) }, "again mac"},
+		"other key":               {func() { event("mac", 0, wire, Key(0, "k")); event("mac", 0, wire, Key(0, "l")) }, ""},
+		"other seed":              {func() { event("crc", 0, wire, Key(0, 1)); event("crc", 0, wire, Key(0, 2)) }, ""},
+		"verified after signing":  {func() { event("sign", 0, wire, 0); event("verify", 0, wire, 0) }, ""},
+		"equal messages in a worker": {func() {
+			elsewhere(func() {
+				for range 2 {
+					decode(middle)
+				}
+			})
+		}, ""},
+	} {
+		start(t, 1<<20)
+		Call()
+		decode(wire)
+		test.then()
+		got := ""
+		for label := range totals() {
+			if strings.Contains(label, " ") {
+				got += label
+			}
+		}
+		if got != test.want {
+			t.Errorf("%s: repeats %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestNoRepeatWithoutMessages(t *testing.T) {
+	start(t, 1<<20)
+	wire := make([]byte, 100)
+	event("decode", Decode, wire, 0)
+	event("decode", Decode, wire, 0)
+	expect(t, map[string][2]uint64{"decode": {2, 200}})
+}
+
+// Work that has fallen out of the table is no repeat, and takes no more memory.
+func TestEviction(t *testing.T) {
+	start(t, 1<<20)
+	Call()
+	wire, used := make([]byte, 64), 0
+	for i := range 4 * len(recent) {
+		wire[0], wire[1], wire[2] = byte(i), byte(i>>8), byte(i>>16)
+		if event("decode", Decode, wire, 0); i == 0 {
+			used = Used()
+		}
+	}
+	expect(t, map[string][2]uint64{"decode": {uint64(4 * len(recent)), uint64(4 * 64 * len(recent))}})
+	if Used() != used {
+		t.Errorf("the trace grew from %d to %d bytes", used, Used())
+	}
+}
+
+func TestWrapperCountsUnlessItDelegates(t *testing.T) {
+	start(t, 1<<20)
+	wire := make([]byte, 1000)
+	for _, inner := range []int{1000, 100} {
+		call := Begin(Decode | Wrapper)
+		event("json", Decode, wire[:inner], 0)
+		End(call, "wrapper", Decode|Wrapper, len(wire), wire, 0)
+	}
+	expect(t, map[string][2]uint64{"json": {2, 1100}, "wrapper": {1, 1000}})
+}
+
+func TestPieces(t *testing.T) {
+	start(t, 1<<20)
+	Call()
+	var whole [WholeWords]uint64
+	write := func(label string, n int) { EndPiece(&whole, BeginPiece(&whole, n), label, make([]byte, n), false) }
+	sum := func(digest uint64) {
+		start := BeginPiece(&whole, 64)
+		write("padding", 64)
+		Finish(&whole, start, digest)
+	}
+	for range 50 {
+		write("small pieces", 4)
+	}
+	sum(1)
+	write("too short", 63)
+	sum(2)
+	write("reset", 40)
+	Reset(&whole)
+	write("reset", 40)
+	sum(3)
+	write("same digest", 200)
+	sum(1)
+	write("never closed", 100)
+	write("never closed", 100)
+	expect(t, map[string][2]uint64{"small pieces": {1, 200}, "same digest": {1, 200}, "again same digest": {1, 200}, "never closed": {1, 200}})
+}
+
+// Only what the timer covers is kept, and the set-up of many runs takes the room of one.
+func TestBenchmarkWindows(t *testing.T) {
+	start(t, 1<<20)
+	const name = "BenchmarkX"
+	counters := 0
+	for run := range 10 {
+		ResetTimer(name, true)
+		Move(1000) // set-up
+		ResetTimer(name, true)
+		Move(100)
+		SetTimer(name, false)
+		Move(10_000)
+		SetTimer(name, true)
+		EndRun(name, 2+run, 0, false, false)
+		Move(100_000)
+	}
+	Result(name)
+	ResetTimer("BenchmarkNext", true)
+	expect(t, map[string][2]uint64{CopyLabel: {1, 100}})
+	if records(CounterRecord, func(uint64, string) { counters++ }); counters != 2 {
+		t.Errorf("%d counters for 2 stacks", counters)
+	}
+}
+
+// tree copies at each of its 2^depth leaves, by another path each.
+func tree(depth int) {
+	if depth == 0 {
+		Move(64)
+		return
+	}
+	tree(depth - 1)
+	tree(depth - 1)
+}
+
+func TestRecursionDoesNotFillTheTable(t *testing.T) {
+	start(t, MaxSize)
+	tree(17)
+	expect(t, map[string][2]uint64{CopyLabel: {slotCount, 64 * slotCount}})
+	if lost := words[HeaderLost]; lost != 0 {
+		t.Errorf("%d events are lost", lost)
+	}
+}
+
+func TestNoRoom(t *testing.T) {
+	for name, fd := range map[string]uintptr{"the memory is full": 0, "the disk is full": ^uintptr(0)} {
+		if fd == 0 {
+			start(t, 16<<10)
+		} else {
+			startWith(t, MaxSize, 16<<10, fd)
+		}
+		tree(10)
+		if counted, lost := totals()[CopyLabel][0], words[HeaderLost]; counted == 0 || lost == 0 || counted+lost != 1<<10 {
+			t.Errorf("%s: %d events counted and %d lost, want some of each and 1024 in all", name, counted, lost)
+		}
+	}
+}
+
+func TestFileGrowsBeforeItIsTouched(t *testing.T) {
+	f, err := os.Create(filepath.Join(t.TempDir(), "trace"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	startWith(t, MaxSize, 8*HeaderWords, f.Fd())
+	tree(10)
+	info, err := f.Stat()
+	if grown := int(info.Size()) + 8*HeaderWords; err != nil || grown < Used() || grown > Used()+growth {
+		t.Errorf("the file has %d bytes for a trace of %d: %v", grown, Used(), err)
+	}
+}
+
+func TestUnread(t *testing.T) {
+	reader := bytes.NewReader([]byte("abcdef"))
+	if _, err := reader.Read(make([]byte, 2)); err != nil {
+		t.Fatal(err)
+	}
+	got := []string{string(Unread(reader)), string(Unread(bytes.NewBufferString("gh"))), string(Unread([]byte("i"))), string(Unread(strings.NewReader("j"))), string(Unread(nil))}
+	if want := []string{"cdef", "gh", "i", "", ""}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,50 @@
+package trace
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestParseSettings(t *testing.T) {
+	got, err := parseSettings([]byte("per: relay.(*Topic).validate\nmin-bytes: 32\nevents:\n  - decode=example.org/x.Parse\naccept:\n  - finding: hash a.f\n    reason: two owners\n"))
+	want := Settings{Per: "relay.(*Topic).validate", MinBytes: 32, Events: []string{"decode=example.org/x.Parse"}, Accept: []Acceptance{{"hash a.f", "two owners"}}}
+	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+	for text, want := range map[string]string{
+		"# nothing yet\n":           "",
+		"pre: main.handle":          `unknown field "pre"`,
+		"per: main.handle()":        `per "main.handle()": want a function or method`,
+		"min-bytes: -1":             "min-bytes -1: want a number from 1",
+		"events: [parse=x.Y]":       "want one of decode, encode",
+		"events: [meter=x.Y]":       "a meter needs a number of bytes",
+		"events: decode=x.Y":        "a list of events",
+		"accept:\n  - reason: none": "entry 1 has no finding",
+	} {
+		if _, err := parseSettings([]byte(text)); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestFindSettings(t *testing.T) {
+	outer := t.TempDir()
+	repository := filepath.Join(outer, "repository")
+	for _, dir := range []string{".git", "cmd/relay"} {
+		if err := os.MkdirAll(filepath.Join(repository, dir), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, step := range []struct{ create, want string }{{outer, ""}, {repository, filepath.Join(repository, SettingsFile)}} {
+		if err := os.WriteFile(filepath.Join(step.create, SettingsFile), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if got := FindSettings(filepath.Join(repository, "cmd/relay")); got != step.want {
+			t.Errorf("with a file in %s: got %q, want %q", step.create, got, step.want)
+		}
+	}
+}

@@ -1,0 +1,3 @@
+module example.org/verdicts
+
+go 1.26

@@ -1,0 +1,193 @@
+package trace
+
+import (
+	"bytes"
+	"cmp"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+	"github.com/msgpath/msgpath/verdict/gate"
+)
+
+// buildBenchmark returns the traced test binary of a package in a module below testdata.
+func buildBenchmark(t testing.TB, module, pkg string) string {
+	t.Helper()
+	t.Setenv("GOWORK", "off")
+	program := filepath.Join(t.TempDir(), "benchmark.test")
+	args := []string{"test", "-C", filepath.Join("testdata", module), "-c", "-vet=off", "-o", program, pkg}
+	if code, err := Go(t.Context(), args, Options{Stdout: t.Output(), Stderr: t.Output()}); err != nil || code != 0 {
+		t.Fatalf("go %s: exit code %d, %v", args, code, err)
+	}
+	return program
+}
+
+// traceBenchmarks runs all benchmarks of a program with some variables, of which N is the number
+// of iterations.
+func traceBenchmarks(t testing.TB, program string, variables ...string) verdict.Record {
+	t.Helper()
+	dir, iterations := t.TempDir(), "100"
+	for _, v := range variables {
+		if n, ok := strings.CutPrefix(v, "N="); ok {
+			iterations = n
+		}
+	}
+	run := exec.CommandContext(t.Context(), program, "-test.run=NONE", "-test.bench=.", "-test.benchtime="+iterations+"x")
+	run.Env = slices.Concat(os.Environ(), variables, []string{"MSGPATH_TRACE=" + dir})
+	if out, err := run.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	r, err := verdict.ReadFiles(Traces(dir)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// checkVerdicts requires an exit code for each benchmark: of diff against the earlier trace and
+// against its lock, and of gate with the budget made from it.
+func checkVerdicts(t *testing.T, before, after verdict.Record, want int) {
+	t.Helper()
+	for _, series := range before.Series() {
+		only := func(s verdict.Series, _ int) bool { return s == series }
+		before, after := before.Only(only), after.Only(only)
+		var text bytes.Buffer
+		if err := verdict.WriteLock(&text, before); err != nil {
+			t.Fatal(err)
+		}
+		lock, err := verdict.Read(text.Bytes())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for name, baseline := range map[string]verdict.Record{"trace": before, "lock": lock} {
+			if result := diff.Compare(baseline, after, diff.Options{}); result.Exit != want {
+				t.Errorf("%s: diff with the %s: exit code %d, want %d: %+v %+v", series.Name(), name, result.Exit, want, result.Causes, result.Problems)
+			}
+		}
+		first, err := gate.Init(before)
+		if err != nil {
+			t.Fatal(err)
+		}
+		budget, err := gate.Parse("budget.yaml", first)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if report := gate.Judge([]gate.Budget{budget}, after, nil); report.ExitCode() != want {
+			t.Errorf("%s: gate: exit code %d, want %d: %+v", series.Name(), report.ExitCode(), want, report.Entries())
+		}
+	}
+}
+
+// TestVerdicts traces changes whose truth is known. A side is a list of WORK and other variables.
+func TestVerdicts(t *testing.T) {
+	program := buildBenchmark(t, "verdicts", ".")
+	traces := make(map[string]verdict.Record)
+	traceOf := func(t *testing.T, side string) verdict.Record {
+		if _, known := traces[side]; !known {
+			variables := slices.DeleteFunc(strings.Fields(side), func(word string) bool { return !strings.Contains(word, "=") })
+			traces[side] = traceBenchmarks(t, program, append(variables, "WORK="+side)...)
+		}
+		return traces[side]
+	}
+	check := func(before, after string, want int) {
+		t.Run(before+" to "+after, func(t *testing.T) { checkVerdicts(t, traceOf(t, before), traceOf(t, after), want) })
+	}
+
+	for _, added := range strings.Fields("decode encode hash small-hash gzip clone copy small-copy append string buffer readall printf grow chunks far-copy far-hash") {
+		check("", added, verdict.ExitFailed)
+		check("", added+"/5", verdict.ExitFailed)
+		check(added, "", verdict.ExitOK)
+		for _, other := range []string{"BYTES=300", "BYTES=40000", "N=400"} {
+			check(added, added+" "+other, verdict.ExitOK)
+			check(added+" "+other, added, verdict.ExitOK)
+		}
+	}
+	for _, change := range [][2]string{
+		{"", "nested"}, {"BYTES=100", "BYTES=100 decode"}, {"equal", "equal decode"}, {"", "BYTES=9000 clone"}, {"", "BYTES=500 hash N=30"},
+		{"clone", "clone clone"}, {"small-hash", "small-hash small-hash"}, {"readall", "readall small-copy"}, {"clone", "readall"}, {"set-up", "hash/5"},
+		{"proxy", "proxy printf"}, {"proxy", "proxy printf/5"}, {"proxy", "proxy readall"}, {"proxy printf", "proxy printf readall"},
+	} {
+		check(change[0], change[1], verdict.ExitFailed)
+	}
+	for _, change := range [][2]string{
+		{"", "renamed"}, {"", "equal"}, {"", "set-up"}, {"", "lazy"}, {"set-up lazy N=400", "set-up lazy N=20"}, {"hash/5", "hash/5 N=25"},
+		{"clone", "far-copy"}, {"append", "string"}, {"readall", "clone"}, {"printf", "copy"}, {"hash", "far-hash"},
+		{"proxy printf", "proxy"}, {"proxy printf", "proxy printf BYTES=40000"}, {"proxy readall", "proxy readall BYTES=40000"}, {"proxy grow sized", "proxy grow sized BYTES=40000"},
+	} {
+		check(change[0], change[1], verdict.ExitOK)
+	}
+
+	t.Run("format 1", func(t *testing.T) {
+		lock, err := verdict.ReadFiles("testdata/verdicts/format1.lock")
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile("testdata/verdicts/format1.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		budget, err := gate.Parse("format1.yaml", text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// Both are of WORK=clone. What format 1 could not see passes, and what it saw still fails.
+		for side, want := range map[string]int{
+			"clone": 0, "": 0, "clone renamed": 0, "clone N=400": 0, "clone copy readall small-hash chunks": 0, "clone nested": 0,
+			"clone clone": 1, "clone decode": 1, "clone far-hash": 1, "clone gzip": 1,
+		} {
+			result, report := diff.Compare(lock, traceOf(t, side), diff.Options{}), gate.Judge([]gate.Budget{budget}, traceOf(t, side), nil)
+			if result.Exit != want || report.ExitCode() != want {
+				t.Errorf("%s: diff %d and gate %d, want %d: %+v %+v", side, result.Exit, report.ExitCode(), want, result, report.Entries())
+			}
+			for _, notes := range [][]string{result.Notes, report.Notes} {
+				if !strings.Contains(strings.Join(notes, " "), "Regenerate it") {
+					t.Errorf("%s: no hint in %q", side, notes)
+				}
+			}
+		}
+	})
+
+	t.Run("ratchet", func(t *testing.T) {
+		text, err := gate.Init(traceOf(t, "readall hash"))
+		if err == nil {
+			text, _, err = gate.Ratchet("budget.yaml", text, traceOf(t, "clone"))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		budget, err := gate.Parse("budget.yaml", text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for side, want := range map[string]int{"clone": 0, "readall": 1, "clone hash": 1} {
+			if code := gate.Judge([]gate.Budget{budget}, traceOf(t, side), nil).ExitCode(); code != want {
+				t.Errorf("%s: exit code %d, want %d, with\n%s", side, code, want, text)
+			}
+		}
+	})
+
+	t.Run("findings", func(t *testing.T) {
+		for side, want := range map[string]string{
+			"": "", "equal": "", "renamed equal": "", "nested": "", "two-macs": "", "peer": "", "sign-check": "", "check-two-keys": "",
+			"decode": "decode", "hash": "hash", "far-hash": "hash", "hash/5": "hash", "same-mac": "hash", "check-twice": "verify",
+		} {
+			r := traceOf(t, side)
+			for _, series := range r.Series() {
+				got := ""
+				for _, f := range r.Findings {
+					if f.Series == series {
+						got += f.Event
+					}
+				}
+				if got != want {
+					t.Errorf("%s, %s: findings %q, want %q", cmp.Or(side, "unchanged"), series.Name(), got, want)
+				}
+			}
+		}
+	})
+}

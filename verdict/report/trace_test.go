@@ -1,0 +1,62 @@
+package report
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/msgpath/msgpath/internal/testutil/browsertest"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// twoTraces is a change that drops a second decode and replaces io.ReadAll with bytes.Clone.
+func twoTraces(t *testing.T) (p Page) {
+	for _, name := range []string{"before", "after"} {
+		r, err := verdict.ReadFiles("../../docs/examples/" + name + ".trace")
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.Run.Append(r)
+		p.Traces = append(p.Traces, Trace{name, r, map[string]string{"inbox_test.go:21": "parse(wire)", "inbox_test.go:24": "parse(wire) // again"}})
+	}
+	return p
+}
+
+func hostileTraces(t *testing.T) Page {
+	p := twoTraces(t)
+	p.Traces = twoTraces(t).Traces // they share memory with Run
+	poison(reflect.ValueOf(&p.Traces).Elem())
+	return p
+}
+
+// TestTracePage reads the page in the browser: call sites by bytes with bars to scale, then findings.
+func TestTracePage(t *testing.T) {
+	ctx := browsertest.Start(t)
+	file := filepath.Join(t.TempDir(), "page.html")
+	if err := os.WriteFile(file, written(t, WriteHTML, twoTraces(t)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	browsertest.Open(t, ctx, "file://"+file, 1280, "light")
+	got, err := chromedp.Run(ctx, chromedp.Evaluate[[]string](`(() => {
+		const all = (s, within = document) => [...within.querySelectorAll(s)];
+		const top = e => e.getBoundingClientRect().top;
+		const share = bar => Math.round(10 * bar.offsetWidth / bar.parentElement.offsetWidth) / 10;
+		return [
+			...all(".traced h2, .traced h3").sort((a, b) => top(a) - top(b)).map(e => e.innerText),
+			...all(".sites summary").slice(0, 4).map(row => [all("b", row)[0].innerText, ...all(".shift", row).map(e => e.innerText), ...all(".lane i", row).map(share)].join(" ")),
+			...all(".cards pre").map(e => e.innerText),
+		];
+	})()`))
+	want := []string{
+		"Bytes processed per message, by call site", "Redundant work",
+		"copy gone 1 0", "decode 0.5 0.5", "decode gone 0.5 0", "hash 0.5 0.5",
+		"parse(wire)", "parse(wire) // again",
+	}
+	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+}
