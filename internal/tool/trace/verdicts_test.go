@@ -117,7 +117,7 @@ func TestVerdicts(t *testing.T) {
 	for _, change := range [][2]string{
 		{"", "renamed"}, {"", "equal"}, {"", "set-up"}, {"", "lazy"}, {"set-up lazy N=400", "set-up lazy N=20"}, {"hash/5", "hash/5 N=25"},
 		{"clone", "far-copy"}, {"append", "string"}, {"readall", "clone"}, {"printf", "copy"}, {"hash", "far-hash"},
-		{"proxy printf", "proxy"}, {"proxy printf", "proxy printf BYTES=40000"}, {"proxy readall", "proxy readall BYTES=40000"}, {"proxy grow sized", "proxy grow sized BYTES=40000"},
+		{"proxy printf", "proxy"}, {"proxy printf", "proxy printf BYTES=40000"}, {"proxy readall sized", "proxy readall sized BYTES=40000"}, {"proxy grow sized", "proxy grow sized BYTES=40000"},
 	} {
 		check(change[0], change[1], verdict.ExitOK)
 	}

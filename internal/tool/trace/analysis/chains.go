@@ -16,8 +16,8 @@ func (f *file) resolve(s *stack) *Chain {
 	c := &Chain{Event: s.label[0], Codec: printable(s.label[1])}
 	for _, pc := range s.pcs {
 		for _, call := range f.calls[pc] {
-			if len(c.Frames) < maxFrames && call.symbol != "runtime.goexit" {
-				c.Frames = append(c.Frames, f.notes.frame(call.symbol, call.file, call.line).named())
+			if len(c.Frames) < maxFrames && call.frame.Symbol != "runtime.goexit" {
+				c.Frames = append(c.Frames, call.frame)
 			}
 		}
 	}

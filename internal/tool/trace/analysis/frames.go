@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"path"
 	"regexp"
 	"slices"
@@ -139,4 +140,30 @@ func (f Frame) named() Frame {
 		f.Function = word(shortName(f.pkg)) + "." + rest
 	}
 	return f
+}
+
+// describeCalls makes a frame of each call. When a function with a literal is inlined, as
+// sync.OnceFunc or an iterator, the literal is named after the caller. Its file tells whose it is.
+func (f *file) describeCalls() {
+	packages, dirs := make(map[string]string), make(map[string]string) // by each other
+	for _, calls := range f.calls {
+		for i, c := range calls {
+			frame := f.notes.frame(c.symbol, c.file, c.line).named()
+			if calls[i].frame = frame; !frame.literal && !strings.Contains(frame.Symbol, "-range") {
+				dir := path.Dir(c.file)
+				packages[dir], dirs[frame.pkg] = max(packages[dir], frame.pkg), max(dirs[frame.pkg], dir) // whatever the order
+			}
+		}
+	}
+	for _, calls := range f.calls {
+		for i, c := range calls {
+			dir := path.Dir(c.file)
+			if known := dirs[c.frame.pkg]; known == "" || packages[dir] == c.frame.pkg || !c.frame.literal && !strings.Contains(c.symbol, "-range") {
+				continue
+			}
+			pkg := cmp.Or(packages[dir], path.Base(dir))
+			name := c.frame.Function[strings.LastIndexByte(strings.TrimSuffix(c.frame.Function, "[...]"), '.')+1:]
+			calls[i].frame = f.notes.frame(path.Join(path.Dir(pkg), strings.ReplaceAll(path.Base(pkg), ".", "%2e"))+"."+name+".func1", c.file, c.line).named()
+		}
+	}
 }

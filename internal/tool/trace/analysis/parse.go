@@ -22,10 +22,11 @@ type file struct {
 	counters []counter
 }
 
-// call is a frame before the build information is known.
+// call is a frame as it was recorded.
 type call struct {
 	symbol, file string
 	line         int
+	frame        Frame // set by describeCalls
 }
 
 type stack struct {
@@ -138,7 +139,7 @@ func (f *file) add(kind, at uint64, r record) error {
 	case recorder.NoteRecord:
 		f.notes.parse(r.first)
 	case recorder.FrameRecord:
-		f.calls[n[1]] = append(f.calls[n[1]], call{r.first, r.second, int(int32(n[2]))})
+		f.calls[n[1]] = append(f.calls[n[1]], call{symbol: r.first, file: r.second, line: int(int32(n[2]))})
 	case recorder.StackRecord:
 		label := append(strings.Split(r.first, "\t"), "", "")
 		if !slices.Contains(Events, label[0]) {

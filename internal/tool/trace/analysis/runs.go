@@ -17,6 +17,7 @@ import (
 const fewMessages = 20
 
 func (f *file) analyze() *Trace {
+	f.describeCalls()
 	n := &f.notes
 	t := &Trace{
 		Executable: n.program, Command: n.command, Start: time.Unix(0, n.start).UTC(), Build: n.settings, MinBytes: n.minBytes, Per: n.per, Added: n.added, Counted: Events,

@@ -58,7 +58,8 @@ func (e event) pieceCode(f *ast.FuncDecl, whole, label string) string {
 	name, data := f.Name.Name, inputOf(f)
 	switch {
 	case name == e.name && name == "Read": // what is read is the work, and an error its end
-		return fmt.Sprintf("defer func(msgpathStart int64, msgpathBytes []byte) { msgpath_EndPiece(%[1]s, msgpathStart, %[2]s, msgpath_first(msgpathBytes, $0), $1 != nil) }(msgpath_BeginPiece(%[1]s, len(%[3]s)), %[3]s)", whole, label, data)
+		return atExit(fmt.Sprintf("msgpathStart, msgpathBytes := msgpath_BeginPiece(%s, len(%[2]s)), %[2]s", whole, data),
+			fmt.Sprintf("msgpath_EndPiece(%s, msgpathStart, %s, msgpath_first(msgpathBytes, $0), $1 != nil)", whole, label))
 	case data != "" && (name == e.name || name == e.name+"String"):
 		return fmt.Sprintf("defer msgpath_EndPiece(%[1]s, msgpath_BeginPiece(%[1]s, len(%[3]s)), %[2]s, %[3]s, false)", whole, label, data)
 	case name == "Reset":
@@ -66,13 +67,13 @@ func (e event) pieceCode(f *ast.FuncDecl, whole, label string) string {
 	case !slices.Contains(finishers, name):
 		return ""
 	}
-	digest, prefix := "0", "nil"
+	begin, digest := "msgpathStart := msgpath_BeginPiece("+whole+", 1<<30)", "0"
 	switch {
 	case e.kind != "hash" || f.Type.Results.NumFields() != 1:
 	case name == "Sum" && returnsBytes(f) && bytesIn(f) != "":
-		digest, prefix = "msgpath_Key(0, msgpathAppended(msgpathPrefix, $0))", bytesIn(f)
+		begin, digest = begin+"; msgpathPrefix := "+bytesIn(f), "msgpath_Key(0, msgpathAppended(msgpathPrefix, $0))"
 	case name == "Sum32" || name == "Sum64":
 		digest = "msgpath_Key(0, $0)"
 	}
-	return fmt.Sprintf("defer func(msgpathStart int64, msgpathPrefix []byte) { msgpath_Finish(%[1]s, msgpathStart, %[2]s) }(msgpath_BeginPiece(%[1]s, 1<<30), %[3]s)", whole, digest, prefix)
+	return atExit(begin, fmt.Sprintf("msgpath_Finish(%s, msgpathStart, %s)", whole, digest))
 }

@@ -173,14 +173,14 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 	var code string
 	switch expr := strings.ReplaceAll(data[1:], "$metered", "msgpath_Metered()"); {
 	case data[0] == '+':
-		code = fmt.Sprintf("defer func(msgpathCall [2]int64, msgpathBefore int64) { %s }(%s, int64(%s))", end("msgpathCall", "int(int64("+expr+")-msgpathBefore)", "nil", "0"), begin, expr)
+		code = atExit("msgpathCall, msgpathBefore := "+begin+", int64("+expr+")", end("msgpathCall", "int(int64("+expr+")-msgpathBefore)", "nil", "0"))
 		if strings.Contains(data, "$metered") {
 			s.meterWrites(f.Body)
 		}
 	case data[0] == '#':
-		code = fmt.Sprintf("defer func(msgpathCall [2]int64) { %s }(%s)", end("msgpathCall", "int("+expr+")", "nil", "0"), begin)
+		code = atExit("msgpathCall := "+begin, end("msgpathCall", "int("+expr+")", "nil", "0"))
 	case e.kind == "encode" || strings.Contains(data, "$"):
-		code = fmt.Sprintf("defer func(msgpathCall [2]int64, msgpathKey uint64) { msgpathBytes := %s; %s }(%s, %s)", data, end("msgpathCall", "len(msgpathBytes)", "msgpathBytes", "msgpathKey"), begin, e.keyOf(f, data))
+		code = atExit("msgpathCall, msgpathKey := "+begin+", uint64("+e.keyOf(f, data)+")", "msgpathBytes := "+data+"; "+end("msgpathCall", "len(msgpathBytes)", "msgpathBytes", "msgpathKey"))
 	default:
 		wanted := "msgpath_Wanted(len(msgpathBytes))"
 		if flags&recorder.AnySize != 0 {
@@ -195,6 +195,10 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 	}
 	return true
 }
+
+// atExit returns code that runs now, and defers more. The deferred function has no parameters,
+// on which the linker of Go 1.24 and 1.25 crashes in the packages of the FIPS module.
+func atExit(now, later string) string { return "{ " + now + "; defer func() { " + later + " }() }" }
 
 // bytesOf returns the expression for the event's bytes in f, "" if there is none.
 func (e event) bytesOf(f *ast.FuncDecl) string {
