@@ -111,6 +111,14 @@ timing-power: need-go ## measure how often bench-diff detects planted slowdowns 
 witness: need-go ## cross-check msgpath.lock against an independent trace
 	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./internal/tool/trace
 
+.PHONY: trace-stability
+trace-stability: need-go ## trace unchanged gRPC and gossipsub benchmarks REPEATS=50 times and require no false failure
+	MSGPATH_SLOW_TESTS=1 MSGPATH_TRACE_REPEATS=$(or $(REPEATS),50) go test -count=1 -timeout=30m -run=TestStability -v ./internal/tool/trace
+
+.PHONY: trace-overhead
+trace-overhead: need-go ## measure the CPU time that tracing adds to a gossipsub message, in 60 interleaved pairs
+	go test -timeout=30m -run=NONE -bench=Overhead -benchtime=60x ./internal/tool/trace
+
 .PHONY: crash
 crash: build ## run every crash lab scenario with real processes and compare with the model
 	bin/msgpath crashlab prove

@@ -18,16 +18,25 @@ var (
 	fileName = regexp.MustCompile(`^[^\n]* // ([\w.]+)\n`)
 )
 
-// TestAdoptingPage does what docs/adopting.md says, in an empty folder: it writes the
+func TestAdoptingPage(t *testing.T) { followPage(t, "docs/adopting.md") }
+
+func TestTracePage(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("make check runs this: its --per compiles the standard library")
+	}
+	followPage(t, "docs/trace.md")
+}
+
+// followPage does what a page says, in an empty folder: it writes the
 // files, runs the commands, and looks for each line that the page shows of their output.
 // Blocks marked "download" need a network. The test puts this checkout and the versions of
 // its go.mod in their place. Blocks marked "slow" run if MSGPATH_SLOW_TESTS is set.
-func TestAdoptingPage(t *testing.T) {
+func followPage(t *testing.T, name string) {
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/adopting.md")
+	page, err := os.ReadFile(filepath.Join(root, name))
 	if err != nil {
 		t.Fatal(err)
 	}

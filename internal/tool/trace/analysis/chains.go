@@ -48,10 +48,13 @@ func (f *file) resolve(s *stack) *Chain {
 // maxFrames bounds the work on a corrupt file. The recorder's stacks are shorter.
 const maxFrames = 1000
 
-// isBookkeeping reports whether a copy is the recorder's own, or the runtime's in its goroutines or timers.
+// isBookkeeping reports whether a copy is the recorder's own, or the runtime's: in its
+// goroutines, its timers or its allocator, which samples stacks for the heap profile.
 func isBookkeeping(frames []Frame) bool {
 	return !slices.ContainsFunc(frames, func(f Frame) bool { return f.pkg != "runtime" }) ||
-		slices.ContainsFunc(frames, func(f Frame) bool { return isRecorder(f) || strings.HasPrefix(f.Symbol, "runtime.(*timers)") })
+		slices.ContainsFunc(frames, func(f Frame) bool {
+			return isRecorder(f) || strings.HasPrefix(f.Symbol, "runtime.(*timers)") || strings.HasPrefix(f.Symbol, "runtime.mallocgc")
+		})
 }
 
 func isRecorder(f Frame) bool {

@@ -31,6 +31,9 @@ func (r *rewriting) onlyField(events []event) {
 		})
 	}
 	r.functions(func(s *source, f *ast.FuncDecl) {
+		if f.Body == nil {
+			return
+		}
 		for name, call := range decodedInto(f.Body, decodes, narrow) {
 			if field := fieldRead(f.Body, name, call); field != "" {
 				at := r.set.Position(call.Pos())

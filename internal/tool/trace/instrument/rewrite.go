@@ -143,7 +143,7 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 	data := e.bytesOf(f)
 	wrapper := e.pkg == "*" && !ast.IsGenerated(s.file) && (e.kind == "decode" || e.kind == "encode")
 	switch {
-	case data == "" || f.Body == nil && (f.Recv != nil || e.kind == "encode" || strings.Contains(data, "$")):
+	case data == "" || f.Body == nil && (f.Recv != nil || e.kind == "encode" || e.kind == meter || strings.Contains(data, "$")):
 		return false
 	case e.kind == meter:
 		s.prepend(f.Body, "msgpath_Meter(int("+data[1:]+"))")
