@@ -41,6 +41,9 @@ var files = []struct {
 	{"a993f02/sustained.json", survives(rewriteInbox), `"measuredAt"`, `"unknown"`},
 	{"a993f02/crash-proof.json", survives(rewriteProof), `"effects"`, `"unknown"`},
 	{"a993f02/program-1.trace", checkTrace, "main.main", "main.other"},
+	{"trace-2/benchmark-2.trace", checkTrace2, "inbox.parse", "inbox.other"},
+	{"trace-2/msgpath.lock", checkTrace2, "4042.000", "4041.000"},
+	{"trace-2/budget.yaml", checkBudget("trace-2/benchmark-2.trace"), "bytes: 8", "bytes: 4"},
 }
 
 func TestFiles(t *testing.T) {
@@ -140,6 +143,16 @@ func checkTrace(_ *testing.T, data []byte) error {
 	return errors.Join(err, same(factLines(r), []string{
 		"traced messages - main.main copy 1.000 2048.000\n",
 		"traced messages - main.main hash 2.000 4096.000\n",
+	}))
+}
+
+func checkTrace2(_ *testing.T, data []byte) error {
+	r, err := verdict.Read(data)
+	return errors.Join(err, same(factLines(r), []string{
+		"inbox Receive - inbox.parse copy 2.000 4000.000\n",
+		"inbox Receive - inbox.parse decode 2.000 4042.000\n",
+		"inbox Receive - inbox.receive copy 10.000 4042.000\n",
+		"inbox Receive - inbox.receive hash 1.000 2021.000\n",
 	}))
 }
 

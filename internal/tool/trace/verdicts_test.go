@@ -108,16 +108,39 @@ func TestVerdicts(t *testing.T) {
 		}
 	}
 	for _, change := range [][2]string{
-		{"", "nested"}, {"BYTES=100", "BYTES=100 decode"}, {"equal", "equal decode"}, {"", "BYTES=9000 clone"}, {"", "BYTES=500 hash N=30"},
-		{"clone", "clone clone"}, {"small-hash", "small-hash small-hash"}, {"readall", "readall small-copy"}, {"clone", "readall"}, {"set-up", "hash/5"},
-		{"proxy", "proxy printf"}, {"proxy", "proxy printf/5"}, {"proxy", "proxy readall"}, {"proxy printf", "proxy printf readall"},
+		{"", "nested"},
+		{"BYTES=100", "BYTES=100 decode"},
+		{"equal", "equal decode"},
+		{"", "BYTES=9000 clone"},
+		{"", "BYTES=500 hash N=30"},
+		{"clone", "clone clone"},
+		{"small-hash", "small-hash small-hash"},
+		{"readall", "readall small-copy"},
+		{"clone", "readall"},
+		{"set-up", "hash/5"},
+		{"proxy", "proxy printf"},
+		{"proxy", "proxy printf/5"},
+		{"proxy", "proxy readall"},
+		{"proxy printf", "proxy printf readall"},
 	} {
 		check(change[0], change[1], verdict.ExitFailed)
 	}
 	for _, change := range [][2]string{
-		{"", "renamed"}, {"", "equal"}, {"", "set-up"}, {"", "lazy"}, {"set-up lazy N=400", "set-up lazy N=20"}, {"hash/5", "hash/5 N=25"},
-		{"clone", "far-copy"}, {"append", "string"}, {"readall", "clone"}, {"printf", "copy"}, {"hash", "far-hash"},
-		{"proxy printf", "proxy"}, {"proxy printf", "proxy printf BYTES=40000"}, {"proxy readall sized", "proxy readall sized BYTES=40000"}, {"proxy grow sized", "proxy grow sized BYTES=40000"},
+		{"", "renamed"},
+		{"", "equal"},
+		{"", "set-up"},
+		{"", "lazy"},
+		{"set-up lazy N=400", "set-up lazy N=20"},
+		{"hash/5", "hash/5 N=25"},
+		{"clone", "far-copy"},
+		{"append", "string"},
+		{"readall", "clone"},
+		{"printf", "copy"},
+		{"hash", "far-hash"},
+		{"proxy printf", "proxy"},
+		{"proxy printf", "proxy printf BYTES=40000"},
+		{"proxy readall sized", "proxy readall sized BYTES=40000"},
+		{"proxy grow sized", "proxy grow sized BYTES=40000"},
 	} {
 		check(change[0], change[1], verdict.ExitOK)
 	}

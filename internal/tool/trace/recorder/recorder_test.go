@@ -228,7 +228,10 @@ func TestBenchmarkWindows(t *testing.T) {
 		Move(100)
 		SetTimer(name, false)
 		Move(10_000)
-		SetTimer(name, true)
+		paused := minimumMove
+		if SetTimer(name, true); paused != never || minimumMove != 64 {
+			t.Fatalf("memmove counts from %d bytes while the timer is stopped, and from %d after", paused, minimumMove)
+		}
 		EndRun(name, 2+run, 0, false, false)
 		Move(100_000)
 	}
