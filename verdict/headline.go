@@ -26,7 +26,7 @@ func (r *Record) Headline(path string) string {
 	if run.Messages+run.Estimated > 0 {
 		what = FormatValue("", float64(run.Messages+run.Estimated)) + " " + what
 	}
-	if size := x.Values(run.Series, MessageSize, Where{}); len(size) > 0 && !run.SizeFromCopies {
+	if size := x.Values(run.Series, MessageSize, Where{}); len(size) > 0 && run.SizeFrom != SizeFromCopies {
 		what += " of " + FormatValue(MessageSize, Median(size))
 	}
 	switch {

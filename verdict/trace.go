@@ -16,6 +16,12 @@ const (
 	UnitEstimate  = analysis.Estimate  // nothing was declared: chains are totals, and facts are estimates
 )
 
+// Values of [Run.SizeFrom].
+const (
+	SizeDeclared   = analysis.Declared
+	SizeFromCopies = analysis.FromCopies
+)
+
 // Call is a line of a traced program that works on messages.
 type Call struct {
 	Function string `json:"function" jsonschema:"as relay.(*Topic).validate"`
@@ -98,7 +104,7 @@ func readTrace(data []byte) (Record, error) {
 		numbers[series]++
 		r.addTracedRun(Run{
 			Series: series, Number: numbers[series], Messages: run.Messages, Unusable: run.Invalid, Traced: true, Unit: run.Unit, Estimated: run.Estimated,
-			SizeFromCopies: run.SizeFromCopies, CopyStacks: run.CopyStacks,
+			SizeFrom: run.SizeFrom, CopyStacks: run.CopyStacks,
 			Counted: t.Counted, Nodes: []Node{{Name: "-", Role: RoleAll, Delivered: run.Messages}},
 		}, run, facts)
 	}
@@ -203,7 +209,7 @@ func (r *Record) HasUnits() bool {
 func withoutIdle(traces []Record) []Record {
 	rank := func(r Record) int {
 		switch {
-		case len(r.Runs) != 1 || r.Runs[0].Unit != UnitEstimate || r.Runs[0].Unusable != "":
+		case !r.HasUnits() || r.Runs[0].Unit == UnitIteration || r.Runs[0].Messages > 0:
 			return 2
 		case r.Runs[0].Estimated > 0:
 			return 1

@@ -19,8 +19,10 @@ const (
 	traceRunHead     = "# run: "
 )
 
+var sizeMarks = map[string]string{SizeDeclared: "=", SizeFromCopies: "~"}
+
 // writeTraceLock is WriteLock for traces of format 2. Each series has a line with its unit, the
-// size of its messages (after ~ if only copies show it), its copying stacks and the counted events,
+// size of its messages (after = if declared, ~ if only copies show it), its copying stacks and the counted events,
 // so that one without events is locked too:
 //
 //	# run: orders Order iteration 4120 1.00 decode hash encode copy
@@ -28,7 +30,7 @@ const (
 func writeTraceLock(w io.Writer, r Record) error {
 	var text strings.Builder
 	text.WriteString(lockHead + traceLockHead)
-	for _, name := range []string{smallestSetting, eventsSetting} {
+	for _, name := range []string{smallestSetting, eventsSetting, "per"} {
 		if value := r.Settings[name]; value != "" {
 			text.WriteString(traceSettingHead + name + ": " + escape.Line(value) + "\n")
 		}
@@ -42,7 +44,7 @@ func writeTraceLock(w io.Writer, r Record) error {
 		}
 		run, size := index.RunsOf(series)[0], slices.Max(append(index.Values(series, MessageSize, Where{}), 0))
 		fmt.Fprintf(&text, "%s%s %s %s %s%.0f %.2f %s\n", traceRunHead, series.Scenario, series.Path, run.Unit,
-			map[bool]string{true: "~"}[run.SizeFromCopies], size, run.CopyStacks, strings.Join(run.Counted, " "))
+			sizeMarks[run.SizeFrom], size, run.CopyStacks, strings.Join(run.Counted, " "))
 		for _, f := range facts {
 			if f.Bytes >= 0.5 || f.Count >= 0.005 { // the rest would change with every run
 				fmt.Fprintf(&text, "%s %s - %s %s %.3f %.3f %.3f\n", f.Scenario, f.Path, f.Site, f.Event, f.Count, f.Bytes, f.Steady)
@@ -112,10 +114,15 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 			slices.ContainsFunc(words[5:], func(event string) bool { return !slices.Contains(Events, event) }) {
 			return fmt.Errorf("want a scenario, a path, a unit, a size, a number of stacks and events after %q", traceRunHead)
 		}
-		size, fromCopies := strings.CutPrefix(words[3], "~")
+		size, from := words[3], ""
+		for source, mark := range sizeMarks {
+			if rest, ok := strings.CutPrefix(words[3], mark); ok {
+				size, from = rest, source
+			}
+		}
 		run := Run{
 			Series: Series{words[0], words[1]}, Number: 1, Traced: true, Unit: words[2], Counted: words[5:], Nodes: []Node{{Name: "-"}},
-			SizeFromCopies: fromCopies, CopyStacks: number(words[4]),
+			SizeFrom: from, CopyStacks: number(words[4]),
 		}
 		r.Runs, r.Samples = append(r.Runs, run), append(r.Samples, Sample{Series: run.Series, Metric: MessageSize, Run: 1, Value: number(size)})
 	case line == "" || strings.HasPrefix(line, "#"):

@@ -13,6 +13,7 @@ import (
 	"github.com/msgpath/msgpath/internal/tool/trace"
 	"github.com/msgpath/msgpath/internal/tool/trace/instrument"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/report"
 )
 
 // traceCommand shows the message path of any Go program.
@@ -93,9 +94,12 @@ func (g *traceGo) Run(ctx context.Context, all *commands, out *output) error {
 // others. Those that only copy are of packages without benchmarks, and are removed.
 func showTraces(out *output, files []string, settings trace.Settings) error {
 	traces, err := readTraces(files, settings)
-	declares := func(t tracedFile) bool { return t.record.Runs[0].Unit != verdict.UnitEstimate }
+	declares := func(t tracedFile) bool {
+		return t.record.Runs[0].Unit == verdict.UnitIteration || t.record.Runs[0].Messages > 0
+	}
 	for i, t := range traces {
 		if declares(t) || !slices.ContainsFunc(traces, declares) {
+			out.code = cmp.Or(out.code, report.Page{Run: t.record}.ExitCode())
 			fmt.Fprintln(out.stdout)
 			err = errors.Join(err, verdict.WriteLedger(out.stdout, []string{t.name}, []verdict.Record{t.record}, false))
 		} else if !slices.ContainsFunc(t.record.Chains, func(c verdict.Chain) bool { return c.Event != "copy" }) {

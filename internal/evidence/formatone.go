@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -47,13 +48,11 @@ func AsFormatOne(r, old verdict.Record) verdict.Record {
 			series.Scenario = cmp.Or(r.Settings["executable"], scenario)
 		}
 		run := verdict.Run{Series: series, Number: 1, Traced: true, Counted: verdict.TraceEvents}
-		totals, size := make(map[runKey]float64), 0.0 // what a run's chains are multiplied by
-		for _, part := range r.Runs {
-			if part.Scenario == scenario {
-				run.Unusable, run.Messages = cmp.Or(run.Unusable, part.Unusable), run.Messages+cmp.Or(part.Messages, part.Estimated)
-				totals[runKey{part.Series, part.Number}] = float64(max(part.Messages, 1))
-				size = max(size, slices.Max(append(r.Values(part.Series, verdict.MessageSize, verdict.Where{}), 0)))
-			}
+		size := 0.0
+		parts := slices.DeleteFunc(slices.Clone(r.Runs), func(part verdict.Run) bool { return part.Scenario != scenario })
+		for _, part := range parts {
+			run.Unusable, run.Messages = cmp.Or(run.Unusable, part.Unusable), max(run.Messages, part.Messages+part.Estimated)
+			size = max(size, slices.Max(append(r.Values(part.Series, verdict.MessageSize, verdict.Where{}), 0)))
 		}
 		if run.Messages == 0 {
 			run.Unusable = cmp.Or(run.Unusable, "a lock of format 2 cannot be compared with format 1: give the trace itself")
@@ -61,25 +60,37 @@ func AsFormatOne(r, old verdict.Record) verdict.Record {
 		run.Nodes = []verdict.Node{{Name: "-", Role: verdict.RoleAll, Delivered: run.Messages}}
 		view.Runs = append(view.Runs, run)
 		chains := slices.DeleteFunc(slices.Clone(r.Chains), func(c verdict.Chain) bool { return c.Scenario != scenario || run.Unusable != "" })
-		for _, c := range formatOneChains(chains, size, old) {
-			share := totals[runKey{c.Series, c.Run}] / float64(run.Messages)
-			place := verdict.Place{Series: series, Node: "-", Site: c.Site, Event: c.Event}
-			at := slices.IndexFunc(view.Facts, func(f verdict.Fact) bool { return f.Place == place })
-			if at < 0 {
-				at, view.Facts, view.Lines = len(view.Facts), append(view.Facts, verdict.Fact{Place: place, Run: 1}), append(view.Lines, verdict.Line{Place: place})
-			}
-			view.Facts[at].Count += share * c.Count
-			view.Facts[at].Bytes += share * c.Bytes
-			view.Lines[at].At = slices.Compact(slices.Sorted(slices.Values(append(view.Lines[at].At, c.Line))))
-		}
+		facts, lines := formatOneFacts(series, parts, formatOneChains(chains, size, old))
+		view.Facts, view.Lines = append(view.Facts, facts...), append(view.Lines, lines...)
 		view.Samples = append(view.Samples, verdict.Sample{Series: series, Metric: verdict.MessageSize, Run: 1, Value: size})
 	}
 	return view
 }
 
-type runKey struct {
-	verdict.Series
-	number int
+// formatOneFacts adds up chains as format 1 did. It took benchmarks with equally many messages
+// for one set of messages, so their counts add up, and kept others apart.
+func formatOneFacts(series verdict.Series, runs []verdict.Run, chains []verdict.Chain) (facts []verdict.Fact, lines []verdict.Line) {
+	type key struct {
+		verdict.Place
+		messages int
+	}
+	sums, at := make(map[key]verdict.Fact), make(map[verdict.Place][]string)
+	for _, c := range chains {
+		same := slices.DeleteFunc(slices.Clone(runs), func(run verdict.Run) bool { return run.Series != c.Series })
+		k := key{verdict.Place{Series: series, Node: "-", Site: c.Site, Event: c.Event}, same[0].Messages}
+		divisor := float64(len(same) * max(1, same[0].Estimated))
+		sums[k], at[k.Place] = verdict.Fact{Place: k.Place, Run: 1, Count: sums[k].Count + c.Count/divisor, Bytes: sums[k].Bytes + c.Bytes/divisor}, append(at[k.Place], c.Line)
+	}
+	most := make(map[verdict.Place]verdict.Fact)
+	for _, f := range sums {
+		if f.Count > most[f.Place].Count {
+			most[f.Place] = f
+		}
+	}
+	for _, place := range slices.SortedFunc(maps.Keys(most), verdict.ComparePlaces) {
+		facts, lines = append(facts, most[place]), append(lines, verdict.Line{Place: place, At: slices.Compact(slices.Sorted(slices.Values(at[place])))})
+	}
+	return facts, lines
 }
 
 // formatOneChains returns the chains that were facts about messages in format 1.

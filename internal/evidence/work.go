@@ -13,13 +13,13 @@ type Work struct {
 	Size                 float64 // of a message
 
 	// As in [verdict.Run].
-	SizeFromCopies bool
-	CopyStacks     float64
+	SizeFrom   string
+	CopyStacks float64
 }
 
 // WorkOf returns the work of a run at the places that where selects.
 func WorkOf(x *verdict.Index, run verdict.Run, event string, where verdict.Where) Work {
-	w := Work{SizeFromCopies: run.SizeFromCopies, CopyStacks: run.CopyStacks}
+	w := Work{SizeFrom: run.SizeFrom, CopyStacks: run.CopyStacks}
 	if size := x.Sample(run, verdict.MessageSize, 0); size > 0 {
 		w.Size = size
 	}
@@ -38,11 +38,13 @@ const (
 	bytesTolerance = 0.01 // of the bytes before
 	smallestEvent  = 64   // bytes
 	growthFactor   = 2    // a buffer's growth moves between one and two, or two and four, times its size
+	morePasses     = 2    // over a message that outgrows a buffer: into pieces, and to join them
+	headerRatio    = 20   // a copy that is so much smaller was probably of a header
 )
 
-// IsPlain reports whether the count alone describes the work: it has no pieces, batches or moves
+// isPlain reports whether the count alone describes the work: it has no pieces, batches or moves
 // of libraries.
-func (w Work) IsPlain(event string) bool {
+func (w Work) isPlain(event string) bool {
 	return event != "copy" && math.Abs(w.Count-w.Steady) < CountTolerance/2
 }
 
@@ -52,29 +54,31 @@ func (w Work) SameSize(other Work) bool {
 	return math.Abs(w.sizeRatio(other)-1) <= sizeTolerance
 }
 
-// SizeIsDoubtful reports whether only copies show that the messages of one run are larger, and that
-// run also copies in more places. A new copy of the payload looks like that, and is assumed.
-func (w Work) SizeIsDoubtful(other Work) bool {
+// sizeIsDoubtful reports whether only copies show that the messages of one run are larger, and
+// that run copies in more places, or the other's size is far smaller or from elsewhere. A new copy
+// of the payload looks like that, and is assumed.
+func (w Work) sizeIsDoubtful(other Work) bool {
 	larger, smaller := w, other
 	if w.Size < other.Size {
 		larger, smaller = other, w
 	}
-	return larger.SizeFromCopies && smaller.Size > 0 && larger.Size > (1+sizeTolerance)*smaller.Size && larger.CopyStacks > smaller.CopyStacks+CountTolerance
+	return larger.SizeFrom == verdict.SizeFromCopies && smaller.Size > 0 && larger.Size > (1+sizeTolerance)*smaller.Size &&
+		(larger.CopyStacks > smaller.CopyStacks+CountTolerance || smaller.SizeFrom != verdict.SizeFromCopies || larger.Size > headerRatio*smaller.Size)
 }
 
 // SizeNote returns what a verdict on two runs with messages of different size assumes, or "".
 func (w Work) SizeNote(other Work) string {
 	switch {
-	case w.SizeIsDoubtful(other):
+	case w.sizeIsDoubtful(other):
 		return "only copies show the size of a message, so it is taken to be unchanged; if it differs, declare it with b.SetBytes"
 	case !w.SameSize(other):
-		return "the messages have another size, so bytes are compared only within a factor of 2"
+		return "the messages have another size, so bytes are compared only roughly"
 	}
 	return ""
 }
 
 func (w Work) sizeRatio(other Work) float64 {
-	if w.Size == 0 || other.Size == 0 || w.SizeIsDoubtful(other) {
+	if w.Size == 0 || other.Size == 0 || w.sizeIsDoubtful(other) {
 		return 1
 	}
 	return other.Size / w.Size
@@ -86,7 +90,7 @@ func (w Work) ByteRange(other Work) (low, high float64) {
 	ratio := w.sizeRatio(other)
 	low, high = w.Bytes*min(ratio, 1), w.Bytes*max(ratio, 1)
 	if !w.SameSize(other) {
-		low, high = low/growthFactor, high*growthFactor
+		low, high = low/growthFactor-morePasses*other.Size, high*growthFactor+morePasses*other.Size
 	}
 	slack := sizeTolerance*max(w.Size, other.Size) + bytesTolerance*w.Bytes + smallestEvent
 	return low - slack, high + slack
@@ -123,7 +127,9 @@ func (w Work) Since(before Work, event string) Measure {
 	switch whole := math.Abs(before.Count-math.Round(before.Count)) < CountTolerance/2; {
 	case event != "copy" && whole && before.SameSize(w) && events > CountTolerance && bytes > smallestEvent/2*events:
 		return ByCount // more turns of a loop, not the same bytes in more pieces
-	case w.Bytes > high && !(w.IsPlain(event) && before.IsPlain(event)):
+	case w.Bytes <= high:
+	// Of plain events, bytes tell only with the same size. Those of a decompression depend on the content.
+	case !w.isPlain(event) || !before.isPlain(event), before.SameSize(w) && event != "decompress":
 		return ByBytes
 	}
 	return Unchanged

@@ -39,7 +39,6 @@ type Limit struct {
 	Equal    *Number
 	Change   *Number // the most by which the figure may be worse than in the base
 	Traced   *Traced // in place of these: no more work than an earlier trace had
-	Size     *Number // of the traced messages that Max is for; larger ones may be handled in more pieces
 	Warn     bool    // a figure outside is a warning and no failure
 	Reason   string
 	Optional bool // the limit is skipped, and does not fail, where it matches nothing

@@ -14,7 +14,6 @@
 //	    max: 1                   # or min, or both, or equal
 //	    change: 2%               # how much worse than in the base, also as a number
 //	    traced: {count: 4, steady: 1, bytes: 9 kB, size: 4 kB}  # in place of these, see [Traced]
-//	    size: 4 kB               # of the traced messages that max is for
 //	    warn: true               # say so and do not fail
 //	    optional: true           # skip the limit where it matches nothing
 //	    reason: the validator decodes, and everything after it shares the result

@@ -31,9 +31,9 @@ const firstLines = `# A budget for "msgpath gate --budget THIS-FILE RUN", writte
 
 const firstTraceLines = `# A budget for "msgpath gate --budget THIS-FILE TRACE", written by "msgpath gate init".
 #
-# max fails when a count per message exceeds it by more than 0.1. traced is for counts that depend
-# on buffer growth or scheduling: it fails when the steady count or the bytes rise. size lets both
-# allow for larger messages. When the code gets better, "msgpath gate ratchet" lowers the limits.
+# traced holds the work per message as it is now, and fails when its steady count or its bytes
+# rise. To allow more, raise count, steady and bytes, or replace it with max: a count that may be
+# exceeded by 0.1. When the code gets better, "msgpath gate ratchet" lowers the limits.
 # Give a limit a name and a reason: both are printed when it fails.
 `
 

@@ -166,10 +166,6 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 		return
 	}
 
-	if l.Size != nil {
-		values = r.withoutPieces(values, l.Size.Value, run)
-	}
-
 	low, high := math.Inf(-1), math.Inf(1)
 	var allowed []string
 	if l.Equal != nil {

@@ -12,17 +12,18 @@ import (
 )
 
 // Traced is the work of an earlier trace, per message. A limit with it fails where a comparison
-// with that trace would: for counts that depend on buffer growth or scheduling.
+// with that trace would.
 type Traced struct {
 	Count  *Number
-	Steady *Number // the count without that dependence
+	Steady *Number // the count without its dependence on sizes, buffer growth and scheduling
 	Bytes  *Number
 	Size   *Number // of a message
 	Stacks *Number // that copy, per message; optional
+	From   string  // of Size: "declared", "copies", or absent
 }
 
 func (t *Traced) work() evidence.Work {
-	return evidence.Work{Count: t.Count.Value, Steady: t.Steady.Value, Bytes: t.Bytes.Value, Size: t.Size.Value, CopyStacks: cmp.Or(t.Stacks, &Number{}).Value}
+	return evidence.Work{Count: t.Count.Value, Steady: t.Steady.Value, Bytes: t.Bytes.Value, Size: t.Size.Value, SizeFrom: t.From, CopyStacks: cmp.Or(t.Stacks, &Number{}).Value}
 }
 
 // eventOf returns the event that a metric counts, "" if it is no count.
@@ -38,6 +39,8 @@ func (l *Limit) checkTraced() string {
 	switch {
 	case slices.ContainsFunc([]*Number{l.Traced.Count, l.Traced.Steady, l.Traced.Bytes, l.Traced.Size}, func(n *Number) bool { return n == nil || n.Value < 0 || n.Percent }):
 		return "traced needs the numbers count, steady, bytes and size"
+	case l.Traced.From != "" && l.Traced.From != verdict.SizeDeclared && l.Traced.From != verdict.SizeFromCopies:
+		return "from is declared or copies"
 	case l.Min != nil || l.Max != nil || l.Equal != nil || l.Change != nil:
 		return "traced stands beside min, max, equal or change: write two limits"
 	case len(l.Metric) > 1 || len(l.Metric) == 1 && eventOf(l.Metric[0]) == "":
@@ -52,20 +55,6 @@ func (r *Result) works(x *verdict.Index) (all []evidence.Work) {
 		all = append(all, evidence.WorkOf(x, run, eventOf(r.Metric), verdict.Where{Node: r.Node, Site: r.Site}))
 	}
 	return all
-}
-
-// withoutPieces replaces the count of each run whose messages are larger than size with its
-// steady count.
-func (r *Result) withoutPieces(counts []float64, size float64, x *verdict.Index) []float64 {
-	if eventOf(r.Metric) == "" || eventOf(r.Metric) == "copy" || !x.HasUnits() {
-		return counts
-	}
-	for i, w := range r.works(x) {
-		if w.Size > size && !w.SameSize(evidence.Work{Size: size}) {
-			counts[i] = min(counts[i], w.Steady)
-		}
-	}
-	return counts
 }
 
 // judgeTraced compares a figure with a limit that has traced.
@@ -99,7 +88,7 @@ func (r *Result) judgeTraced(l Limit, s *subject) {
 		r.Allowed = "at most " + count(by.Of(before))
 	}
 	r.At, r.Sources = r.behind(s.run, s.base)
-	if by == evidence.BySteady {
+	if by == evidence.BySteady && math.Abs(worst.Count-worst.Steady) > 0.01 {
 		r.Metric = "steady " + r.Metric
 	}
 	if r.Status = Failed; l.Warn {
@@ -120,7 +109,7 @@ func heaviest(works []evidence.Work) (most evidence.Work) {
 	return most
 }
 
-// firstTracedBound returns the lines that bound a count of a trace, or "" if max alone does.
+// firstTracedBound returns the line that bounds a count of a trace, or "" where max does.
 func firstTracedBound(x *verdict.Index, series verdict.Series, metric string) string {
 	event := eventOf(metric)
 	if event == "" || !x.HasUnits() {
@@ -128,13 +117,17 @@ func firstTracedBound(x *verdict.Index, series verdict.Series, metric string) st
 	}
 	works := (&Result{Series: series, Metric: metric}).works(x)
 	w := heaviest(works)
-	switch {
-	case slices.ContainsFunc(works, func(w evidence.Work) bool { return !w.IsPlain(event) }):
-		return fmt.Sprintf("traced: {count: %v, steady: %v, bytes: %.0f, size: %.0f, stacks: %v}", w.Count, w.Steady, w.Bytes, w.Size, w.CopyStacks)
-	case x.RoundCount(w.Count) > 0:
-		return fmt.Sprintf("max: %v\n    size: %.0f", x.RoundCount(w.Count), w.Size)
+	if w.Count < 0.01 && w.Steady < 0.01 && event != "copy" {
+		return ""
 	}
-	return ""
+	text := fmt.Sprintf("count: %v, steady: %v, bytes: %.0f, size: %.0f", w.Count, w.Steady, w.Bytes, w.Size)
+	if works[0].SizeFrom != "" {
+		text += ", from: " + works[0].SizeFrom
+	}
+	if event == "copy" || works[0].SizeFrom == verdict.SizeFromCopies {
+		text += fmt.Sprint(", stacks: ", w.CopyStacks)
+	}
+	return "traced: {" + text + "}"
 }
 
 // tightened returns the numbers for a limit with traced if the run does less, else nil.
@@ -147,9 +140,7 @@ func (s *subject) tightened(b Budget, l Limit) map[*Number]float64 {
 		works = append(works, r.works(s.run)...)
 	}
 	w := heaviest(works)
-	before := l.Traced.work()
-	before.SizeFromCopies = works[0].SizeFromCopies || w.Size == 0 // a budget does not say
-	if before.Since(w, eventOf(l.Metric[0])) == evidence.Unchanged {
+	if w.SizeFrom = works[0].SizeFrom; l.Traced.work().Since(w, eventOf(l.Metric[0])) == evidence.Unchanged {
 		return nil
 	}
 	numbers := map[*Number]float64{l.Traced.Count: w.Count, l.Traced.Steady: w.Steady, l.Traced.Bytes: w.Bytes, l.Traced.Size: w.Size, l.Traced.Stacks: w.CopyStacks}

@@ -39,7 +39,8 @@ func (f *file) resolve(s *stack) *Chain {
 		s.part = true
 		return nil
 	}
-	c.attribute(moved, f.libraryCaller(c))
+	c.moved = moved
+	c.attribute(f.libraryCaller(c))
 	c.InFormatOne = !nested && !slices.Contains(s.label[3:], "recent") && (!moved || c.Frames[0].Symbol == "bytes.Clone")
 	s.chain = c
 	return c
@@ -114,9 +115,9 @@ func (f *file) libraryCaller(c *Chain) int {
 }
 
 // attribute finds the call site: the nearest function of an own module, or else inLibrary.
-func (c *Chain) attribute(moved bool, inLibrary int) {
+func (c *Chain) attribute(inLibrary int) {
 	from := 1 // behind the function of the event
-	if moved {
+	if c.moved {
 		from = 0
 	}
 	c.Site, c.Library, c.inLibrary = inLibrary, true, inLibrary
@@ -126,7 +127,7 @@ func (c *Chain) attribute(moved bool, inLibrary int) {
 	if at := slices.IndexFunc(c.Frames[c.Site:], func(f Frame) bool { return f.Own && f.Function != c.Frames[c.Site].Function }); at >= 0 {
 		c.Caller = c.Frames[c.Site+at].Location
 	}
-	if moved {
+	if c.moved {
 		c.Codec = c.mechanism()
 	}
 }
@@ -152,7 +153,12 @@ func (c *Chain) mechanism() string {
 // or a helper of package bytes, strings or slices. Other copies depend on buffer growth, on
 // scheduling or on the content of the message.
 func (c *Chain) isDirect() bool {
-	return !c.Library && (c.Frames[0].Own || c.InFormatOne || !slices.ContainsFunc(c.Frames[:c.Site], func(f Frame) bool { return !isPlainMove(f) }))
+	return !c.Library && (c.Frames[0].Own || !c.moved || !slices.ContainsFunc(c.Frames[:c.Site], func(f Frame) bool { return !isPlainMove(f) }))
+}
+
+// isGrowth reports whether the copy moves the content of a buffer that grows.
+func (c *Chain) isGrowth() bool {
+	return c.moved && strings.Contains(strings.ToLower(strings.TrimPrefix(c.Frames[0].Symbol, c.Frames[0].pkg)), "grow")
 }
 
 func isPlainMove(f Frame) bool {

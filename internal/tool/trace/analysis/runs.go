@@ -95,49 +95,68 @@ func (f *file) benchmark(result result) Run {
 	}
 	run, probe := result.runs[last], result.runs[0]
 	r.Messages, r.CPU, r.Chains = int(min(run.iterations, math.MaxInt32)), run.window.cpu, f.chainsOf(run.window)
-	if last > 0 && probe.window != nil {
-		r.markConstant(f.chainsOf(probe.window))
-	} else {
-		r.markEarly(run.window.clock)
-	}
-	r.setSteady(float64(r.Messages), float64(run.size))
+	turns := run.clock - run.window.clock // of the loop over b.N; 0 if that is elsewhere
 	numbered := run.window
-	if run.clock-run.window.clock+1 < run.iterations { // its loop over b.N is elsewhere
+	if turns+1 < run.iterations {
 		numbered = nil
 	}
+	switch {
+	case last == 0 || probe.window == nil: // b.Loop
+		r.markEarly(run.window.clock, math.Inf(1))
+	case numbered != nil:
+		r.separateConstant(f.chainsOf(probe.window), run.window.clock+turns*3/4)
+		r.markEarly(run.window.clock, float64(r.Messages))
+	case turns == 0:
+		r.separateConstant(f.chainsOf(probe.window), 0)
+	} // else each turn is a batch, and b.N = 1 has done a whole one
+	r.setSteady(float64(r.Messages), float64(run.size))
 	r.Findings = f.findingsOf(&r, numbered)
 	return r
 }
 
-// markConstant marks the chains that hardly ran more often than with b.N = 1, which go test
-// always tries first. They are set-up and clean-up inside of the benchmark's timer.
-func (r *Run) markConstant(probe []Chain) {
+// separateConstant takes out the work that does not grow with b.N: set-up and clean-up inside of
+// the benchmark's timer. probe is the run with b.N = 1, which go test always begins with. Set-up
+// that each worker repeats, such as a handshake, has ended when the clock is at late.
+func (r *Run) separateConstant(probe []Chain, late uint64) {
 	once := make(map[string]Chain)
 	for _, c := range probe {
 		once[c.key()] = c
 	}
-	slack := 1.0
-	if r.Messages >= fewMessages {
-		slack = 2
-	}
-	for i, c := range r.Chains {
-		// A stream that is never closed is one event in any run, but its bytes grow.
-		r.Chains[i].Startup = c.Count <= slack*once[c.key()].Count && c.Bytes <= 2*slack*once[c.key()].Bytes
+	n := float64(r.Messages)
+	for i := range len(r.Chains) {
+		c := &r.Chains[i]
+		first := once[c.key()]
+		constant := math.Round(first.Count - (c.Count-first.Count)/(n-1))
+		switch {
+		// Set-up varies a little. A stream that is never closed is one event in any run, but its bytes grow.
+		case c.Count <= first.Count+math.Floor(n/fewMessages) && c.Bytes <= max(4, n/fewMessages)*first.Bytes:
+			c.Startup = true
+		case c.last < late && c.Count <= first.Count*n/4:
+			c.Startup = true
+		case constant > max(1, n/fewMessages) && constant < c.Count: // a warm-up through the same stack
+			setUp, share := *c, constant/c.Count
+			setUp.Count, setUp.Bytes, setUp.Seconds, setUp.Startup = constant, math.Round(share*c.Bytes), share*c.Seconds, true
+			c.Count, c.Bytes, c.Seconds = c.Count-constant, c.Bytes-setUp.Bytes, c.Seconds-setUp.Seconds
+			r.Chains = append(r.Chains, setUp)
+		}
 	}
 }
 
-// markEarly marks the chains that did not run after the first tenth of the messages: lazy
-// initialization, and caches and buffers that fill. first is the clock during the first message.
-func (r *Run) markEarly(first uint64) {
+// markEarly marks the chains that did not run after the first quarter of the messages: lazy
+// initialization, connections, and caches that fill. first is the clock when they began. A chain
+// that ended before any message and ran scaled times or more may have run once for each.
+func (r *Run) markEarly(first uint64, scaled float64) {
 	for i, c := range r.Chains {
-		r.Chains[i].Startup = r.Messages > 1 && c.last < first+uint64(max(1, r.Messages/10))
+		if r.Messages > 1 && c.last < first+uint64(max(1, r.Messages/4)) && (c.last > first || c.Count < scaled) {
+			r.Chains[i].Startup = true
+		}
 	}
 }
 
 // service returns the run whose messages are the calls of a function.
 func (f *file) service(before, calls *window) Run {
 	r := Run{Path: Messages, Unit: Call, Messages: int(min(max(f.header[recorder.HeaderCalls], 1), math.MaxInt32)), CPU: calls.cpu, Chains: f.chainsOf(calls)}
-	r.markEarly(calls.clock)
+	r.markEarly(calls.clock, math.Inf(1))
 	for _, c := range f.chainsOf(before) {
 		c.Startup = true
 		r.Chains = append(r.Chains, c)

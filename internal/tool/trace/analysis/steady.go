@@ -1,6 +1,10 @@
 package analysis
 
-import "slices"
+import (
+	"maps"
+	"math"
+	"slices"
+)
 
 // loop is the chains that differ only by recursion, with their sums.
 type loop struct {
@@ -28,25 +32,39 @@ func loopsOf(chains []Chain) (all []loop) {
 	return all
 }
 
-// messageSize returns the most bytes that one event takes of one message. It does not follow
-// the copies unless they are far larger than all other events, so that adding or removing a
-// copy leaves it as it is.
-func messageSize(loops []loop, messages float64) (size float64, fromCopies bool) {
-	var copied, other float64
+// messageSize returns the size of a message, where it comes from, and the most bytes that one
+// event takes of one message.
+//
+// The size must not follow a change of the code. So it is not taken from copies unless they are far
+// larger than all other events, and of two kinds of events on about the whole message it is the smaller.
+func messageSize(loops []loop, messages float64) (size float64, from string, most float64) {
+	byEvent := make(map[string]float64)
 	for _, l := range loops {
-		if size := l.bytes / max(l.count, messages); l.isCopy() {
-			copied = max(copied, size)
-		} else {
-			other = max(other, size)
+		if event := l.chains[0].Event; !l.chains[0].isGrowth() {
+			byEvent[event] = max(byEvent[event], l.bytes/max(l.count, messages))
 		}
 	}
-	if copied > 4*other {
-		return copied, true
+	copied := byEvent["copy"]
+	delete(byEvent, "copy")
+	sizes := append([]float64{0, 0}, slices.Sorted(maps.Values(byEvent))...)
+	second, most := sizes[len(sizes)-2], sizes[len(sizes)-1]
+	switch {
+	case copied > 4*most:
+		return copied, FromCopies, copied
+	case second > most/3:
+		return second, "", most
 	}
-	return other, false
+	return most, "", most
 }
 
-// setSteady sets the size of a run's messages, at least declaredSize, and each chain's steady count.
+// accumulates reports whether the loop is the growth of one buffer that keeps all messages. Its
+// moves are few and large, and their bytes per message depend on where the run ends.
+func (l loop) accumulates(messages, size float64) bool {
+	const slowestGrowth = 1.25 // of append
+	return l.chains[0].isGrowth() && l.count < messages && l.bytes > 2*size*l.count && l.count <= 1+math.Log(l.bytes/max(size, 64))/math.Log(slowestGrowth)
+}
+
+// setSteady sets the size of a run's messages, unless it is declared, and each chain's steady count.
 //
 // A stack may handle a message in several pieces, or several messages in one batch, and how many
 // depends on sizes and scheduling. Its bytes do not. So the steady count per message is the
@@ -54,19 +72,28 @@ func messageSize(loops []loop, messages float64) (size float64, fromCopies bool)
 // a batch of ten counts ten times, and a loop that handles the whole message twice counts twice.
 func (r *Run) setSteady(messages, declaredSize float64) {
 	loops := loopsOf(r.Chains)
-	size, fromCopies := messageSize(loops, messages)
-	r.Size, r.SizeFromCopies = max(size, declaredSize), fromCopies && declaredSize < size/2
+	size, from, most := messageSize(loops, messages)
+	if r.Size, r.SizeFrom = size, from; declaredSize >= 64 { // SetBytes(1) is a way to print messages per second
+		r.Size, r.SizeFrom, most = declaredSize, Declared, max(most, declaredSize)
+	}
 	for _, l := range loops {
+		steady := 0.0
+		switch first := l.chains[0]; {
+		case l.accumulates(messages, most):
+			for _, c := range l.chains {
+				c.Startup = true
+			}
+			continue
+		case first.Event == "sign" || first.Event == "verify": // never in pieces
+			steady = l.count
+		case !l.isCopy() || first.isDirect():
+			steady = slices.Sorted(slices.Values([]float64{l.count, messages, l.bytes / max(most, 1)}))[1]
+		}
 		if l.isCopy() {
 			r.CopyStacks += min(1, l.count/messages)
 		}
-		if l.isCopy() && !l.chains[0].isDirect() {
-			continue
-		}
-		three := []float64{l.count, messages, l.bytes / max(r.Size, 1)}
-		slices.Sort(three)
 		for _, c := range l.chains {
-			c.Steady = three[1] * c.Count / l.count
+			c.Steady = steady * c.Count / l.count
 		}
 	}
 }

@@ -26,6 +26,12 @@ const (
 	Inferred  = ""          // format 1
 )
 
+// Sources of the size of a message.
+const (
+	Declared   = "declared" // by b.SetBytes
+	FromCopies = "copies"   // nothing else shows it, so it may change with the copies
+)
+
 // Trace is what one process recorded.
 type Trace struct {
 	Executable  string // name of its file
@@ -48,13 +54,13 @@ type Run struct {
 	Estimated      int // messages where none are declared; 0 if there is no estimate
 	Invalid        string
 
-	Size           float64 // of a message in bytes; 0 if no work recurs
-	SizeFromCopies bool    // nothing else shows it, so it may change with the copies
-	CopyStacks     float64 // call stacks that copy, per message and each at most once
-	CPU            float64 // seconds; 0 if unknown
-	Recording      float64 // seconds of CPU that format 1 took for itself
-	Chains         []Chain
-	Findings       []Finding
+	Size       float64 // of a message in bytes; 0 if no work recurs
+	SizeFrom   string  // Declared, FromCopies, or "" for other events
+	CopyStacks float64 // call stacks that copy, per message and each at most once
+	CPU        float64 // seconds; 0 if unknown
+	Recording  float64 // seconds of CPU that format 1 took for itself
+	Chains     []Chain
+	Findings   []Finding
 }
 
 // Chain is one call stack that led to an event. Its numbers are totals of the run.
@@ -71,6 +77,7 @@ type Chain struct {
 	// Steady is Count without its dependence on sizes, buffer growth and scheduling.
 	Steady float64
 
+	moved       bool   // a call of memmove, not a function that --event names
 	inLibrary   int    // the call site if own code is disregarded
 	first, last uint64 // the recorder's clock
 }

@@ -37,12 +37,12 @@ func (c Config) Validate() error {
 
 // Environment returns the variable that passes c to [Tool].
 func (c Config) Environment() string {
-	text, _ := json.Marshal(c) //msgpath:uncounted this tool's settings, which always encode
+	text, _ := json.Marshal(c) // strings and a number always encode
 	return configVariable + "=" + string(text)
 }
 
 func readConfig() (c Config, err error) {
-	if err := json.Unmarshal([]byte(os.Getenv(configVariable)), &c); err != nil { //msgpath:uncounted this tool's settings
+	if err := json.Unmarshal([]byte(os.Getenv(configVariable)), &c); err != nil {
 		return c, errors.New("the go command calls this; you want: msgpath trace go build")
 	}
 	return c, c.Validate()
@@ -53,7 +53,7 @@ var ownSource embed.FS
 
 // digest changes with whatever changes the output of a tool.
 func (c Config) digest(tool string) ([]byte, error) {
-	sum := sha256.New() //msgpath:uncounted this tool's own files
+	sum := sha256.New()
 	fmt.Fprintf(sum, "%q %q %q", Events, c.Events, c.Per)
 	if tool == "link" {
 		fmt.Fprint(sum, c.MinBytes)
@@ -71,5 +71,5 @@ func (c Config) digest(tool string) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return sum.Sum(nil)[:16], nil
+	return sum.Sum(nil)[:16], nil //msgpath:uncounted this tool's own files
 }

@@ -124,8 +124,8 @@ func (e event) matches(f *ast.FuncDecl) bool {
 	if f.Body == nil || results.NumFields() == 0 || !isIdent(results.List[len(results.List)-1].Type, "error") {
 		return false
 	}
-	return e.data != "" && (!strings.Contains(e.data, "dAtA") || bytesIn(f) == "dAtA") ||
-		e.kind == "encode" && returnsBytes(f) || e.kind == "decode" && f.Type.Params.NumFields() == 1 && bytesIn(f) != ""
+	fits := e.data != "" && (!strings.Contains(e.data, "dAtA") || bytesIn(f) == "dAtA") && (!strings.Contains(e.data, "($in, $0)") || returnsBytes(f))
+	return fits || e.kind == "encode" && returnsBytes(f) || e.kind == "decode" && f.Type.Params.NumFields() == 1 && bytesIn(f) != ""
 }
 
 // String returns e as it stands in the list, without its expression.

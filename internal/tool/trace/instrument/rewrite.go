@@ -170,7 +170,10 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 	end := func(call, n, bytes, key string) string {
 		return fmt.Sprintf("msgpath_End(%s, %s, %d, %s, %s, %s)", call, label, flags, n, bytes, key)
 	}
-	var code string
+	var code, capture string
+	if strings.Contains(data, "$in") { // the function may assign to it
+		data, capture = strings.ReplaceAll(data, "$in", "msgpathIn"), "msgpathIn := "+firstParameter(f)+"; "
+	}
 	switch expr := strings.ReplaceAll(data[1:], "$metered", "msgpath_Metered()"); {
 	case data[0] == '+':
 		code = atExit("msgpathCall, msgpathBefore := "+begin+", int64("+expr+")", end("msgpathCall", "int(int64("+expr+")-msgpathBefore)", "nil", "0"))
@@ -188,7 +191,7 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		}
 		code = fmt.Sprintf("if msgpathBytes := %s; %s { defer %s }", data, wanted, end(begin, "len(msgpathBytes)", "msgpathBytes", e.keyOf(f, data)))
 	}
-	if f.Body == nil {
+	if code = capture + code; f.Body == nil {
 		r.wrapAssembly(s, f, code)
 	} else {
 		s.prepend(f.Body, s.nameResults(f, code))
@@ -203,12 +206,11 @@ func atExit(now, later string) string { return "{ " + now + "; defer func() { " 
 // bytesOf returns the expression for the event's bytes in f, "" if there is none.
 func (e event) bytesOf(f *ast.FuncDecl) string {
 	data := e.data
-	if strings.Contains(data, "$in") {
+	if in := firstParameter(f); strings.Contains(data, "$in") && in == "" || strings.Contains(data, "$stream") && (in == "" || in == bytesIn(f)) ||
+		strings.Contains(data, "($in, $0)") && (in != bytesIn(f) || !returnsBytes(f)) { // another library's method of the same name
 		data = ""
-		if p := f.Type.Params.List; len(p) > 0 && len(p[0].Names) > 0 && p[0].Names[0].Name != "_" { // some return bytes in place of taking a stream
-			data = strings.ReplaceAll(e.data, "$in", p[0].Names[0].Name)
-		}
 	}
+	data = strings.ReplaceAll(data, "$stream", "$in")
 	switch {
 	case data != "":
 		return data

@@ -180,6 +180,14 @@ func first(names []string) string {
 	return names[0]
 }
 
+// firstParameter returns the name of the first parameter, "" if it has none.
+func firstParameter(f *ast.FuncDecl) string {
+	if p := f.Type.Params.List; len(p) > 0 && len(p[0].Names) > 0 && p[0].Names[0].Name != "_" {
+		return p[0].Names[0].Name
+	}
+	return ""
+}
+
 // bytesIn returns the name of the first parameter of type []byte, "" for none.
 func bytesIn(f *ast.FuncDecl) string { return first(namesIn(f.Type.Params, isBytes)) }
 

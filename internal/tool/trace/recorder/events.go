@@ -97,18 +97,17 @@ func Meter(n int) { goroutine().metered += int64(n) }
 func Metered() int64 { return goroutine().metered }
 
 // Unread returns what a reader or buffer of package bytes still holds, a byte slice as it is,
-// and nil for any other stream.
+// and nil for any other stream, whose methods might change it.
 func Unread(stream any) []byte {
 	switch s := stream.(type) {
-	case interface{ Bytes() []byte }:
-		return s.Bytes()
 	case []byte:
 		return s
 	case interface{ Len() int }:
-		if typeName(stream) == "*bytes.Reader" {
-			reader := (*[2]unsafe.Pointer)(unsafe.Pointer(&stream))[1]
-			data := *(*[]byte)(reader) // its first field
-			return data[len(data)-s.Len():]
+		if name := typeName(stream); name == "*bytes.Reader" || name == "*bytes.Buffer" {
+			if pointer := (*[2]unsafe.Pointer)(unsafe.Pointer(&stream))[1]; pointer != nil {
+				data := *(*[]byte)(pointer) // the first field of both
+				return data[len(data)-s.Len():]
+			}
 		}
 	}
 	return nil

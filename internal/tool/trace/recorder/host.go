@@ -74,7 +74,7 @@ func goroutine() *local {
 var seed = maphash.MakeSeed()
 
 // fingerprint adds all of data to a key.
-func fingerprint(key uint64, data []byte) uint64 { return mix(key, maphash.Bytes(seed, data)) } //msgpath:uncounted the recorder's own work
+func fingerprint(key uint64, data []byte) uint64 { return mix(key, maphash.Bytes(seed, data)) }
 
 // fingerprintValue implements [Key].
 func fingerprintValue(key uint64, value any) uint64 {

@@ -295,8 +295,8 @@ func TestUnread(t *testing.T) {
 	if _, err := reader.Read(make([]byte, 2)); err != nil {
 		t.Fatal(err)
 	}
-	got := []string{string(Unread(reader)), string(Unread(bytes.NewBufferString("gh"))), string(Unread([]byte("i"))), string(Unread(strings.NewReader("j"))), string(Unread(nil))}
-	if want := []string{"cdef", "gh", "i", "", ""}; !slices.Equal(got, want) {
+	got := []string{string(Unread(reader)), string(Unread(bytes.NewBufferString("gh"))), string(Unread([]byte("i"))), string(Unread(strings.NewReader("j"))), string(Unread(nil)), string(Unread(struct{ *bytes.Buffer }{bytes.NewBufferString("k")}))}
+	if want := []string{"cdef", "gh", "i", "", "", ""}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

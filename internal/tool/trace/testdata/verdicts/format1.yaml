@@ -14,11 +14,11 @@ limits:
   - scenario: benchmark
     path: messages
     metric: decodes/msg
-    max: 1
+    max: 2
   - scenario: benchmark
     path: messages
     metric: hashes/msg
-    max: 1
+    max: 2
   - scenario: benchmark
     path: messages
     metric: encodes/msg
@@ -26,7 +26,7 @@ limits:
   - scenario: benchmark
     path: messages
     metric: copies/msg
-    max: 1
+    max: 2
   - scenario: benchmark
     path: messages
     metric: signatures/msg

@@ -3,6 +3,7 @@
 package verdicts
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"compress/gzip"
@@ -39,6 +40,21 @@ var (
 	compressor = gzip.NewWriter(nil)
 )
 
+var (
+	journal       []byte
+	journalBuffer bytes.Buffer
+	jobs          = make(chan []byte) // to the worker, and back
+)
+
+func init() {
+	go func() {
+		for wire := range jobs {
+			parse(wire, new(parcel))
+			jobs <- wire
+		}
+	}()
+}
+
 type parcel struct{ Serial, Body string }
 
 type probing parcel
@@ -74,6 +90,12 @@ func verify(wire, signature []byte) {
 	ecdsa.VerifyASN1(&ecKey.PublicKey, digest[:], signature)
 }
 
+func checkDigest(wire []byte, times int) {
+	for range times {
+		ecdsa.VerifyASN1(&ecKey.PublicKey, wire[:32], nil)
+	}
+}
+
 var extras = map[string]func(wire []byte){
 	"decode":     func(wire []byte) { parse(wire, new(parcel)) },
 	"encode":     func(wire []byte) { kept, _ = json.Marshal(wire) },
@@ -101,16 +123,27 @@ var extras = map[string]func(wire []byte){
 			crc32.ChecksumIEEE(piece)
 		}
 	},
-	"two-macs":   func(wire []byte) { mac(0, wire); mac(1, wire) },
-	"same-mac":   func(wire []byte) { mac(0, wire); mac(0, wire) },
-	"peer":       func(wire []byte) { inGoroutine(func() { parse(bytes.Clone(wire), new(parcel)) }) },
-	"sign-check": func(wire []byte) { verify(wire, sign(wire)) },
+	"hash-head":    func(wire []byte) { crc32.ChecksumIEEE(wire[:100]) },
+	"hash-all":     func(wire []byte) { crc32.ChecksumIEEE(wire) },
+	"copy-head":    func(wire []byte) { kept = bytes.Clone(wire[:100]) },
+	"hash-doubled": func(wire []byte) { h := sha256.New(); h.Write(wire); h.Write(wire); h.Sum(nil) },
+	"hash-once":    func(wire []byte) { h := sha256.New(); h.Write(wire); h.Sum(nil) },
+	"log":          func(wire []byte) { journal = append(journal, wire...) },
+	"log-buffer":   func(wire []byte) { journalBuffer.Write(wire) },
+	"lines":        func(wire []byte) { bufio.NewReader(bytes.NewReader(wire)).ReadBytes('\n') },
+	"worker":       func(wire []byte) { jobs <- wire; <-jobs },
+	"two-macs":     func(wire []byte) { mac(0, wire); mac(1, wire) },
+	"same-mac":     func(wire []byte) { mac(0, wire); mac(0, wire) },
+	"peer":         func(wire []byte) { inGoroutine(func() { parse(bytes.Clone(wire), new(parcel)) }) },
+	"sign-check":   func(wire []byte) { verify(wire, sign(wire)) },
 	"check-twice": func(wire []byte) {
 		signature := ed25519.Sign(edKey, wire)
 		for range 2 {
 			ed25519.Verify(edKey.Public().(ed25519.PublicKey), wire, signature)
 		}
 	},
+	"check-digest":  func(wire []byte) { checkDigest(wire, 1) },
+	"check-digests": func(wire []byte) { checkDigest(wire, 10) },
 	"check-two-keys": func(wire []byte) {
 		signature := ed25519.Sign(edKey, wire)
 		for _, key := range []ed25519.PublicKey{edKey.Public().(ed25519.PublicKey), ed25519.PublicKey(wire[:32])} {
@@ -162,11 +195,15 @@ func messages(b *testing.B) func(i int) {
 			extras["clone"](wire)
 		}
 	}
+	journal, journalBuffer = nil, bytes.Buffer{}
+	for i := 0; i < 300 && slices.Contains(work, "warm-up"); i++ {
+		extras["worker"](wire)
+	}
 	if slices.Contains(work, "set-up") {
 		setUp()
 	}
 	return func(i int) {
-		if i == 0 && slices.Contains(work, "lazy") {
+		if i == 0 && slices.Contains(work, "lazy") || i == 12 && slices.Contains(work, "late") {
 			setUp()
 		}
 		strconv.AppendInt(wire[:len(`{"Serial":"`)], int64(100_000+i%distinct), 10)
