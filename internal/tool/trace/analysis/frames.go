@@ -1,7 +1,6 @@
 package analysis
 
 import (
-	"cmp"
 	"path"
 	"regexp"
 	"slices"
@@ -142,28 +141,44 @@ func (f Frame) named() Frame {
 	return f
 }
 
-// describeCalls makes a frame of each call. When a function with a literal is inlined, as
-// sync.OnceFunc or an iterator, the literal is named after the caller. Its file tells whose it is.
+// describeCalls makes a frame of each call. When a library's function with a literal is inlined,
+// as sync.OnceFunc or an iterator, the literal is named after the caller. Its file tells whose it is.
 func (f *file) describeCalls() {
-	packages, dirs := make(map[string]string), make(map[string]string) // by each other
+	standard, mine := "", make(map[string]bool) // the directory above runtime; directories of own functions
 	for _, calls := range f.calls {
 		for i, c := range calls {
-			frame := f.notes.frame(c.symbol, c.file, c.line).named()
-			if calls[i].frame = frame; !frame.literal && !strings.Contains(frame.Symbol, "-range") {
-				dir := path.Dir(c.file)
-				packages[dir], dirs[frame.pkg] = max(packages[dir], frame.pkg), max(dirs[frame.pkg], dir) // whatever the order
+			calls[i].frame = f.notes.frame(c.symbol, c.file, c.line).named()
+			if c.symbol == "runtime.goexit" || c.symbol == "runtime.main" {
+				standard = strings.TrimSuffix(path.Dir(c.file), "runtime")
 			}
+			mine[path.Dir(c.file)] = mine[path.Dir(c.file)] || calls[i].frame.Own && !calls[i].frame.literal
 		}
 	}
 	for _, calls := range f.calls {
 		for i, c := range calls {
-			dir := path.Dir(c.file)
-			if known := dirs[c.frame.pkg]; known == "" || packages[dir] == c.frame.pkg || !c.frame.literal && !strings.Contains(c.symbol, "-range") {
+			if !c.frame.Own || !c.frame.literal || mine[path.Dir(c.file)] {
 				continue
 			}
-			pkg := cmp.Or(packages[dir], path.Base(dir))
-			name := c.frame.Function[strings.LastIndexByte(strings.TrimSuffix(c.frame.Function, "[...]"), '.')+1:]
-			calls[i].frame = f.notes.frame(path.Join(path.Dir(pkg), strings.ReplaceAll(path.Base(pkg), ".", "%2e"))+"."+name+".func1", c.file, c.line).named()
+			if pkg := f.notes.libraryIn(path.Dir(c.file), standard); pkg != "" {
+				name := c.frame.Function[strings.LastIndexByte(strings.TrimSuffix(c.frame.Function, "[...]"), '.')+1:]
+				symbol := path.Join(path.Dir(pkg), strings.ReplaceAll(path.Base(pkg), ".", "%2e")) + "." + name + ".func1"
+				calls[i].frame = f.notes.frame(symbol, c.file, c.line).named()
+			}
 		}
 	}
+}
+
+var moduleDirectory = regexp.MustCompile(`^(?:.*/pkg/mod/)?(.*)@v[^/]*(.*)$`)
+
+// libraryIn returns the package in a directory of the standard library or the module cache, and ""
+// for any other. With -trimpath, standard is "" and directories are import paths.
+func (b *build) libraryIn(dir, standard string) string {
+	if m := moduleDirectory.FindStringSubmatch(dir); m != nil {
+		return m[1] + m[2]
+	}
+	pkg, ok := strings.CutPrefix(dir, standard)
+	if first, _, _ := strings.Cut(pkg, "/"); !ok || first == "" || strings.Contains(first, ".") || strings.HasPrefix(pkg+"/", b.main+"/") {
+		return ""
+	}
+	return pkg
 }

@@ -39,3 +39,21 @@ func TestTraceFrames(t *testing.T) {
 		}
 	}
 }
+
+func TestLibraryIn(t *testing.T) {
+	b := build{main: "relay"}
+	for _, test := range [][3]string{ // directory, standard library, package
+		{"/go/src/sync", "/go/src/", "sync"},
+		{"/cache/pkg/mod/example.org/x@v1.2.0/iter", "/go/src/", "example.org/x/iter"},
+		{"/src/relay", "/go/src/", ""},
+		{"sync", "", "sync"},
+		{"example.org/x@v1.2.0", "", "example.org/x"},
+		{"example.org/relay", "", ""},
+		{"relay/topic", "", ""},
+		{"/src/relay", "", ""},
+	} {
+		if got := b.libraryIn(test[0], test[1]); got != test[2] {
+			t.Errorf("%q: got %q", test, got)
+		}
+	}
+}
