@@ -61,7 +61,8 @@ type benchmarkRun struct {
 type result struct {
 	name     string
 	runs     []benchmarkRun
-	reported bool // else it failed, was skipped or is still running
+	resets   uint64 // of the timer, in all runs
+	reported bool   // else it failed, was skipped or is still running
 }
 
 // record is one record of the file. numbers[0] is its first word, so that the recorder's
@@ -150,7 +151,7 @@ func (f *file) add(kind, at uint64, r record) error {
 		w := &window{kind: n[recorder.WindowKind], clock: n[recorder.WindowClock], cpu: float64(n[recorder.WindowCPU]) / 1e9, name: r.first}
 		f.windows[at], f.opened = w, append(f.opened, w)
 		if w.kind == recorder.BenchmarkWindow {
-			f.resultOf(w.name)
+			f.resultOf(w.name).resets++
 		}
 	case recorder.CounterRecord:
 		earlier := n[recorder.CounterEarlier]

@@ -94,6 +94,10 @@ func (f *file) benchmark(result result) Run {
 		return r
 	}
 	run, probe := result.runs[last], result.runs[0]
+	if run.iterations >= fewMessages && result.resets >= run.iterations {
+		r.Invalid = "the benchmark resets its timer in every iteration, which discards the earlier ones: use StopTimer and StartTimer"
+		return r
+	}
 	r.Messages, r.CPU, r.Chains = int(min(run.iterations, math.MaxInt32)), run.window.cpu, f.chainsOf(run.window)
 	turns := run.clock - run.window.clock // of the loop over b.N; 0 if that is elsewhere
 	numbered := run.window
