@@ -60,6 +60,7 @@ func start(b *testing.B) *node {
 func relay(b *testing.B, window int) {
 	sender, receiver := start(b), start(b)
 	must(0, sender.host.Connect(b.Context(), *host.InfoFromHost(receiver.host)))
+	// A peer event comes before the outbound queue exists, so the first message could be lost.
 	for len(sender.topic.ListPeers()) == 0 {
 		time.Sleep(time.Millisecond)
 	}
