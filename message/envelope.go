@@ -45,6 +45,8 @@ type Envelope struct {
 	topic  string
 	data   []byte
 
+	arrival Arrival
+
 	mu         sync.Mutex    // held while decoding or hashing
 	digestSite counters.Site // where the payload digest was computed
 	hasDigest  bool          // sum is the payload digest until the message is hashed
@@ -52,6 +54,12 @@ type Envelope struct {
 	msg        *pb.WakuMessage
 	err        error
 	sum        Hash
+}
+
+// An Arrival says when and from where a message reached this node.
+type Arrival struct {
+	At   int64  // Unix time in nanoseconds; 0: unknown
+	From string // the id of the peer that sent it; "": this node, or unknown
 }
 
 // Bits of Envelope.known.
@@ -117,6 +125,12 @@ func (e *Envelope) Topic() string { return e.topic }
 // Bytes returns the encoded message. The caller must not change it.
 func (e *Envelope) Bytes() []byte { return e.data }
 
+// Arrival returns what SetArrival has set, or the zero Arrival.
+func (e *Envelope) Arrival() Arrival { return e.arrival }
+
+// SetArrival records the message's arrival. Call it before e is shared.
+func (e *Envelope) SetArrival(a Arrival) { e.arrival = a }
+
 // Counts returns the counters of the node that e belongs to. Consumers charge their own
 // work to them.
 func (e *Envelope) Counts() counters.Set { return e.counts }
@@ -137,6 +151,7 @@ func (e *Envelope) ReusePayloadDigest(digest PayloadDigest, site counters.Site) 
 // e is decoded, and it is not hashed and has no payload digest.
 func (e *Envelope) Fresh() *Envelope {
 	f := Wrap(e.counts, e.format, e.topic, e.data)
+	f.arrival = e.arrival
 	if e.knows(decoded) {
 		f.msg, f.err = e.msg, e.err
 		f.known.Store(decoded)

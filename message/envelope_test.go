@@ -62,11 +62,11 @@ func expectCounts(t testing.TB, counts counters.Set, want map[string]counters.Co
 	}
 }
 
-// Envelopes are the price of a message in a node: a size class of 144 bytes, in
+// Envelopes are the price of a message in a node: a size class of 160 bytes, in
 // both builds.
 func TestEnvelopeSize(t *testing.T) {
-	if got := unsafe.Sizeof(message.Envelope{}); got > 144 {
-		t.Errorf("an Envelope is %d bytes, want at most 144", got)
+	if got := unsafe.Sizeof(message.Envelope{}); got > 160 {
+		t.Errorf("an Envelope is %d bytes, want at most 160", got)
 	}
 }
 

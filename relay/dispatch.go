@@ -25,14 +25,17 @@ func (t *topic) handle(ctx context.Context, m *pubsub.Message) {
 	// 1. Take the validator's Envelope out of m, which gossipsub keeps for seconds. On
 	// other paths than PathZerocopy the handler decodes for itself.
 	var env *message.Envelope
+	var arrival message.Arrival
 	store := r.opts.Store
 	switch data := m.ValidatorData.(type) {
 	case *message.Envelope:
 		if r.opts.Path >= PathZerocopy {
 			env = data
 		}
+	case message.Arrival:
+		arrival = data
 	case *published:
-		env = data.env
+		env, arrival = data.env, data.arrival
 		if data.encoded {
 			store = r.opts.Restore
 		}
@@ -42,6 +45,7 @@ func (t *topic) handle(ctx context.Context, m *pubsub.Message) {
 	}
 	if env == nil {
 		env = r.wrap(t.name, m.GetData())
+		env.SetArrival(arrival)
 	}
 
 	// 2. Decode, and hash once for all consumers that share the Envelope.

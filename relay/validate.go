@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 
@@ -15,9 +16,10 @@ import (
 // gossipsub to the validator and the handler.
 type published struct {
 	env      *message.Envelope // sealed; the validator removes it where the handler decodes for itself
-	encoded  bool              // published by PublishBytes
-	accepted bool              // the validator has accepted the message
-	refusal  error             // why the validator has refused it
+	arrival  message.Arrival
+	encoded  bool  // published by PublishBytes
+	accepted bool  // the validator has accepted the message
+	refusal  error // why the validator has refused it
 }
 
 // Why a message is refused though it is valid.
@@ -36,7 +38,9 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 	}
 
 	// 1. Take the Envelope that Publish has sealed, or make one for a peer's bytes.
+	arrival := arrivalOf(m, own)
 	env := t.envelope(m, own)
+	env.SetArrival(arrival)
 
 	// 2. Decode the message and ask the application's validators.
 	if cause, err := t.check(ctx, env); err != nil {
@@ -55,14 +59,26 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 		return t.refuse(m, own, RejectIgnored, errKnown)
 	}
 
-	// 5. Hand the Envelope to the handler.
+	// 5. Hand the Envelope to the handler, or only its arrival where the handler decodes for itself.
 	switch {
 	case own != nil:
-		own.accepted = true
+		own.accepted, own.arrival = true, arrival
 	case t.relay.opts.Path >= PathZerocopy:
 		m.ValidatorData = env
+	default:
+		m.ValidatorData = arrival
 	}
 	return pubsub.ValidationAccept
+}
+
+// arrivalOf returns the arrival of a message that is being validated. The message may wait
+// for long afterwards, behind a store that is away.
+func arrivalOf(m *pubsub.Message, own *published) message.Arrival {
+	a := message.Arrival{At: time.Now().UnixNano()}
+	if own == nil {
+		a.From = string(m.ReceivedFrom)
+	}
+	return a
 }
 
 // envelope returns the Envelope of a message. On path zerocopy gossipsub's id has cost a
