@@ -41,10 +41,10 @@ type Options struct {
 	// spent in the backend and the backend's error, on Run's goroutine.
 	Observe func(messages int, took time.Duration, err error)
 
-	// Window is how far the timestamp of a message given to Store may lie from now, in the
-	// past or the future. Store refuses other messages, and those without a timestamp:
-	// otherwise a sender could choose a time far ahead and be the latest for ever. 0: any
-	// timestamp is stored.
+	// Window is how far the timestamp of a message given to Store may lie from its arrival
+	// ([message.Envelope.Arrival], or now if that is unknown), in the past or the future. Store
+	// refuses other messages, and those without a timestamp: otherwise a sender could choose a
+	// time far ahead and be the latest for ever. 0: any timestamp is stored.
 	Window time.Duration
 
 	Retention Retention // what is deleted again; the zero Retention keeps everything
@@ -57,8 +57,11 @@ type Options struct {
 	// deleted it. Another archive may have it. It must not call Store, Prune or Close.
 	Damaged func(message.Key)
 
-	Now    func() time.Time // for Window and Retention; nil: time.Now
-	Logger *slog.Logger     // nil: slog.Default()
+	// Now is the clock of Window and Retention. Arrivals are read from the system's clock, and
+	// are moved by the difference between the two. Nil: time.Now.
+	Now func() time.Time
+
+	Logger *slog.Logger // nil: slog.Default()
 }
 
 // Validate reports everything wrong with o.
@@ -104,6 +107,8 @@ func (o Options) withDefaults() Options {
 type Archive struct {
 	backend Backend
 	options Options
+
+	systemClock bool // Options.Now was nil
 
 	// A message holds a slot from its acceptance until it is reported. So a send to items
 	// never blocks, and the batch that is being committed counts against the bound too.
@@ -153,6 +158,7 @@ func New(b Backend, o Options) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
+	systemClock := o.Now == nil
 	o = o.withDefaults()
 	missing, err := lru.New[message.Hash, struct{}](missingLength)
 	if err != nil {
@@ -169,6 +175,8 @@ func New(b Backend, o Options) (*Archive, error) {
 		life:    lifecycle.New(),
 		floor:   lowestKey,
 		aged:    time.Now(),
+
+		systemClock: systemClock,
 	}, nil
 }
 
@@ -190,7 +198,7 @@ func (a *Archive) Restore(ctx context.Context, env *message.Envelope) error {
 func (a *Archive) store(ctx context.Context, env *message.Envelope, restored bool) error {
 	it, err := newItem(env)
 	if err == nil && !it.ephemeral() {
-		err = a.checkTimestamp(it.row, restored)
+		err = a.checkTimestamp(it.row, env.Arrival(), restored)
 	}
 	if err == nil {
 		err = ctx.Err()
@@ -239,25 +247,6 @@ func newItem(env *message.Envelope) (item, error) {
 	}
 	row := Row{counts: env.Counts(), wire: len(env.Bytes()), Key: key, Topic: env.Topic(), Message: m}
 	return item{row: row, env: env}, nil
-}
-
-func (a *Archive) checkTimestamp(r Row, restored bool) error {
-	if window := a.options.Window; window > 0 {
-		ahead := time.Unix(0, r.Key.Timestamp).Sub(a.options.Now()) // the nearest Duration
-		switch {
-		case !restored && r.Message.Timestamp == nil:
-			return fmt.Errorf("%w: the message has none", ErrTimestamp)
-		case ahead > window, !restored && ahead < -window:
-			return fmt.Errorf("%w: %v from now, want at most %v", ErrTimestamp, ahead, window)
-		}
-	}
-	if !restored {
-		return nil
-	}
-	if oldest := a.Oldest(); r.Key.Compare(oldest) < 0 {
-		return fmt.Errorf("%w: retention keeps what is from %d or later", ErrTimestamp, oldest.Timestamp)
-	}
-	return nil
 }
 
 // refuse makes Store return why from now on. The first reason stays.

@@ -24,7 +24,8 @@
 //
 // # Time
 //
-// With Options.Window, Store accepts only messages from about now. [Archive.Restore] is for
+// With Options.Window, Store accepts only messages from about the time of their arrival, however
+// long they have waited since. [Archive.Restore] is for
 // messages from other archives and accepts old ones too. Both refuse with [ErrTimestamp].
 // Options.Retention deletes the oldest messages by age, number and size, in batches beside
 // the inserts, and reports them to Options.Pruned. No message is reported as pruned before it

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -53,6 +54,34 @@ func TestWindow(t *testing.T) {
 		ephemeral := seal(t, &pb.WakuMessage{Timestamp: c.timestamp, Ephemeral: proto.Bool(true)})
 		requireTaken(t, name+", ephemeral", a.Store(t.Context(), ephemeral), true) // it never gets old there
 		closeArchive(t, a)
+	}
+}
+
+// A message that has waited neither leaves the window nor enters it.
+func TestWindowCountsFromArrival(t *testing.T) {
+	const window = 20 * time.Second
+	for name, now := range map[string]func() time.Time{
+		"system clock": nil,
+		"Options.Now":  func() time.Time { return time.Now().Add(-time.Hour) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := newArchive(t, archive.NewMemory(), archive.Options{Window: window, Now: now})
+				defer closeArchive(t, a)
+				arrival, arrived := message.Arrival{At: time.Now().UnixNano()}, time.Now()
+				if now != nil {
+					arrived = now()
+				}
+				time.Sleep(time.Minute)
+				for ahead, want := range map[time.Duration]bool{
+					-window - 1: false, -window: true, 0: true, window: true, window + 1: false, time.Minute: false,
+				} {
+					env := seal(t, &pb.WakuMessage{Timestamp: at(arrived, ahead)})
+					env.SetArrival(arrival)
+					requireTaken(t, ahead.String(), a.Store(t.Context(), env), want)
+				}
+			})
+		})
 	}
 }
 

@@ -59,8 +59,8 @@ type Options struct {
 	ArchiveBatch int // messages a transaction; 0: the archive's default
 
 	// ArchiveWindow is how far the timestamp of a message that arrives or is published
-	// may lie from now. Other messages, and messages without a timestamp, are relayed
-	// and then dropped. 0: any timestamp is stored.
+	// may lie from that moment, however long it then waits for the archive. Other messages,
+	// and messages without a timestamp, are relayed and then dropped. 0: any timestamp is stored.
 	ArchiveWindow time.Duration
 	Retention     archive.Retention // which messages are deleted from the archive and the sync set
 
