@@ -13,7 +13,6 @@ import (
 	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/message"
-	"github.com/msgpath/msgpath/storesync"
 )
 
 // An opener opens the backend that an archive's name stands for.
@@ -89,6 +88,9 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 			return errors.Join(err, backend.Close())
 		}
 	}
+	if n.options.Sync {
+		n.keeper = newSetKeeper(n, backend)
+	}
 	if n.options.Relay.Hash == message.WakuSHA256 {
 		n.collided, err = lru.New[message.Hash, struct{}](handledLength)
 		if err != nil {
@@ -149,40 +151,5 @@ func (n *Node) giveUp(work context.Context, server archive.Backend) {
 	if err := n.archive.Ready(); err != nil {
 		n.logger.Error("node stops without its archive", "error", err)
 		_ = server.Close() // and again by the archive
-	}
-}
-
-// fillSet makes the sync set from the messages in the archive.
-func (n *Node) fillSet(ctx context.Context) error {
-	n.set = new(storesync.Set)
-	for key, err := range n.archive.Keys(ctx) {
-		if err != nil {
-			return fmt.Errorf("node: fill sync set: %w", err)
-		}
-		n.set.Insert(key)
-	}
-	return nil
-}
-
-// forgetLost takes the messages out of the sync set that a failing disk has taken from the archive.
-// The next comparison with a peer fetches them again. The application does not get them twice.
-func (n *Node) forgetLost() {
-	if n.set == nil {
-		return
-	}
-	lost := make(map[message.Key]bool)
-	for key := range n.set.Keys() {
-		lost[key] = true
-	}
-	for key, err := range n.archive.Keys(context.Background()) {
-		if err != nil {
-			n.logger.Error("archive cannot be compared with the sync set", "error", err)
-			return
-		}
-		delete(lost, key)
-	}
-	for key := range lost {
-		n.set.Delete(key)
-		n.archive.Lost(key.Hash)
 	}
 }

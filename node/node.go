@@ -40,6 +40,7 @@ type Node struct {
 	handled   *lru.Cache[message.Hash, struct{}] // messages delivered lately; nil: the archive knows them, since no other node writes to it
 	collided  *lru.Cache[message.Hash, struct{}] // fingerprints of messages that are delivered and not stored, see collides; nil: the hash has no collisions
 	set       *storesync.Set
+	keeper    *setKeeper // of set
 	filter    *filter.Server
 	inbox     *inbox // nil: no Delivery
 	syncer    *p2p.Syncer

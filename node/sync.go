@@ -4,6 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/message"
@@ -20,6 +24,11 @@ func (n *Node) newSyncer() (*p2p.Syncer, error) {
 	store := p2p.Store{
 		Snapshot: func(from, to int64) (negentropy.Set, error) { return n.set.Snapshot(from, to), nil },
 		Load:     n.load, Has: n.archive.Has, Accept: n.restore, Oldest: n.archive.Oldest,
+
+		Topics: n.relay.Topics, Shown: n.shown, Refresh: n.keeper.refresh,
+		SnapshotOf: func(topics []string, from, to int64) (negentropy.Set, error) {
+			return n.set.SnapshotOf(topics, from, to), nil
+		},
 	}
 	if n.inbox != nil {
 		store.Compared = n.confirm
@@ -35,12 +44,33 @@ func (n *Node) runSyncer(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
+	var keeping sync.WaitGroup
+	defer keeping.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	keeping.Go(func() { n.keeper.run(ctx) })
 	return n.syncer.Run(ctx)
 }
 
-// Join joins another topic than the configured ones. Store-sync has refused the topic's
-// messages so far, and now fetches them too. After Relay().Join it would ask for them
-// only when SyncOptions.RefusalTTL is over, and for old ones never.
+// shown returns the topics to compare with a peer of an earlier release, which names none. It would
+// fetch and refuse the messages of a topic that gossip says it has not joined, and stall on them.
+// Topics that this node has not joined are shown: the peer's archive may hold them too.
+func (n *Node) shown(p peer.ID) []string {
+	joined, lacks := n.relay.Topics(), make(map[string]bool)
+	for _, topic := range joined {
+		if !slices.Contains(n.relay.Peers(topic), p) {
+			lacks[topic] = true
+		}
+	}
+	if len(lacks) == len(joined) { // its subscriptions may not have arrived yet
+		return n.set.Topics()
+	}
+	return slices.DeleteFunc(n.set.Topics(), func(topic string) bool { return lacks[topic] })
+}
+
+// Join joins another topic than the configured ones. Store-sync fetches the topic's messages from
+// then on, also old ones. After Relay().Join it would not ask peers of an earlier release for
+// those that it has refused, until SyncOptions.RefusalTTL is over.
 func (n *Node) Join(topic string, validators ...relay.Validator) error {
 	err := n.relay.Join(topic, validators...)
 	if err == nil && n.syncer != nil {
@@ -61,10 +91,11 @@ func (n *Node) load(ctx context.Context, h message.Hash) (topic string, m *pb.Wa
 }
 
 // restore hands a message from a peer's archive to the relay. ErrRefused keeps the
-// Syncer from fetching a message again that the relay would refuse again.
+// Syncer from fetching a message again that the relay would refuse again. A topic that was left
+// during the session may be joined again before the next.
 func (n *Node) restore(ctx context.Context, env *message.Envelope) error {
 	err := n.relay.Receive(ctx, env)
-	if errors.Is(err, relay.ErrRejected) || errors.Is(err, relay.ErrNotJoined) || errors.Is(err, archive.ErrTimestamp) {
+	if errors.Is(err, relay.ErrRejected) || errors.Is(err, archive.ErrTimestamp) {
 		return fmt.Errorf("%w: %w", p2p.ErrRefused, err)
 	}
 	return err

@@ -85,7 +85,7 @@ func syncAfterAbsence(t *testing.T, path relay.Path, hash message.Algorithm) {
 	}
 }
 
-// Messages of a topic that is not joined are refused; once it is joined, all of them
+// Messages of a topic that is not joined are not compared; once it is joined, all of them
 // come, however old they are.
 func TestSyncJoinsLater(t *testing.T) {
 	const messages = 5
@@ -104,7 +104,7 @@ func TestSyncJoinsLater(t *testing.T) {
 	if err := c.Connect(p2ptest.Deadline(t), a.AddrInfo()); err != nil {
 		t.Fatal(err)
 	}
-	for round, want := range []p2p.Report{{Received: 2 * messages, Refused: messages}, {}, {Received: messages}, {}} {
+	for round, want := range []p2p.Report{{Received: messages}, {}, {Received: messages}, {}} {
 		if round == 2 {
 			if err := c.Join(shard1); err != nil {
 				t.Fatal(err)

@@ -32,8 +32,8 @@ func check(t rapid.TB, s *Set, model map[message.Key]bool) {
 	if len(keys) != len(model) || s.Len() != len(model) {
 		t.Fatalf("%d keys and Len %d, want %d", len(keys), s.Len(), len(model))
 	}
-	checkTree(t, &s.tree)
-	if len(s.tree.trees) == 1 {
+	checkTree(t, &s.part("").tree)
+	if len(s.part("").tree.trees) == 1 {
 		t.Fatal("the root has one child")
 	}
 }
@@ -247,7 +247,7 @@ func TestLeavesAreUsed(t *testing.T) {
 		model[key(int64(i), 0)] = true
 	}
 	check(t, &s, model)
-	if got := leaves(&s.tree); got != 2*maxTrees {
+	if got := leaves(&s.part("").tree); got != 2*maxTrees {
 		t.Errorf("%d leaves for %d full ones", got, 2*maxTrees)
 	}
 	for i := range n {
@@ -257,14 +257,14 @@ func TestLeavesAreUsed(t *testing.T) {
 		}
 	}
 	check(t, &s, model)
-	if got := leaves(&s.tree); got > len(model)/(maxKeys*3/8)+1 {
+	if got := leaves(&s.part("").tree); got > len(model)/(maxKeys*3/8)+1 {
 		t.Errorf("%d leaves for %d keys", got, s.Len())
 	}
 	for i := range n {
 		s.Delete(key(int64(i), 0))
 	}
 	check(t, &s, nil)
-	if s.tree.trees != nil {
+	if s.part("").tree.trees != nil {
 		t.Error("an empty set is a branch")
 	}
 }
@@ -285,7 +285,7 @@ func TestDescendingBehindAFullLeaf(t *testing.T) {
 		insert(key(3*maxKeys-1, n))
 	}
 	check(t, &s, model)
-	if got := leaves(&s.tree); got > 10+2*5000/maxKeys+2 {
+	if got := leaves(&s.part("").tree); got > 10+2*5000/maxKeys+2 {
 		t.Errorf("%d leaves for %d keys", got, s.Len())
 	}
 }
@@ -309,13 +309,13 @@ func TestJoinedBranches(t *testing.T) {
 	again := key(maxTrees*maxKeys+5, 0)
 	s.Insert(again)
 	model[again] = true
-	if second := s.tree.trees[1]; !less(&again, &second.trees[0].low) {
+	if second := s.part("").tree.trees[1]; !less(&again, &second.trees[0].low) {
 		t.Fatalf("the second branch begins with a low of %v", second.trees[0].low)
 	}
 	remove(5, maxTrees)
 	remove(maxTrees+5, 2*maxTrees)
 	check(t, &s, model)
-	if s.tree.trees[0].trees != nil {
+	if s.part("").tree.trees[0].trees != nil {
 		t.Error("the branches were not joined")
 	}
 }

@@ -51,7 +51,7 @@ func TestSnapshotsBesideChange(t *testing.T) {
 	readers.Wait()
 	close(done)
 	writers.Wait()
-	checkTree(t, &s.tree)
+	checkTree(t, &s.part("").tree)
 }
 
 // checkState fails unless all that a snapshot says is of one state, twice: each of

@@ -21,6 +21,7 @@ var (
 var (
 	errTime     = errors.New("session took too long")
 	errReplaced = errors.New("another peer got the place")
+	errForeign  = fmt.Errorf("%w: its topic is not compared", ErrRefused)
 	errUnasked  = fmt.Errorf("%w: unasked message", ErrFault)
 	errOther    = fmt.Errorf("%w: another message than was asked for", ErrFault)
 )

@@ -22,11 +22,12 @@ const (
 	kindAbsent                    // why there is no message: an absence
 	kindOffer                     // ids of messages that the sender has
 	kindDone                      // nothing, or one byte: something is left for another session
+	kindScope                     // the topics to compare, and a mark
 )
 
 var kindNames = [...]string{
 	kindHello: "hello", kindDecline: "decline", kindReconcile: "reconcile", kindWant: "want",
-	kindMessage: "message", kindAbsent: "absent", kindOffer: "offer", kindDone: "done",
+	kindMessage: "message", kindAbsent: "absent", kindOffer: "offer", kindDone: "done", kindScope: "scope",
 }
 
 func (k kind) String() string {

@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
-// Store is the node's store as a Syncer uses it. Oldest and Compared may be nil. All
+// Store is the node's store as a Syncer uses it. It needs Snapshot, Load, Has and Accept. All
 // functions are called from several goroutines at once.
 type Store struct {
 	// Snapshot returns the keys of the stored messages with from <= timestamp < to, in Unix
@@ -46,6 +46,20 @@ type Store struct {
 	// began. Messages that the peer fetches are compared again in the next session. nil:
 	// nothing is called.
 	Compared func(ctx context.Context, held func(message.Key) bool)
+
+	// Topics returns the pubsub topics on which the store takes messages now, and SnapshotOf is Snapshot
+	// for some topics. With both, the Syncer speaks [TopicsID] too, and compares only the topics that
+	// the peer has as well. nil: it compares all messages.
+	Topics     func() []string
+	SnapshotOf func(topics []string, from, to int64) (negentropy.Set, error)
+
+	// Shown returns the topics for SnapshotOf in a session with a peer that does not name its own. It
+	// needs Topics. nil: such a peer is shown all messages.
+	Shown func(peer.ID) []string
+
+	// Refresh is called before the snapshots of each session, for a store whose keys can be out of
+	// date. It may block, for less than the peer's StepTime. nil: nothing is called.
+	Refresh func(context.Context)
 }
 
 // MinFrameBytes is the least FrameBytes: the smallest limit of Negentropy, and a frame's kind.
@@ -61,7 +75,7 @@ type Options struct {
 
 	Interval time.Duration // between two sessions that Run begins; 0: it begins none
 	Jitter   time.Duration // most by which an Interval is longer or shorter; 0: a fifth of it
-	Range    time.Duration // overlap of a session with the last complete one with the same peer; 0: 1 h
+	Range    time.Duration // overlap of a session with the last complete one, if that left differences and nothing older has changed; 0: 1 h
 	CatchUp  time.Duration // oldest messages that are synchronised, by age; 0: all
 	Settle   time.Duration // youngest messages that are synchronised: gossip may still bring younger ones; 0: 20 s
 

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -21,7 +22,7 @@ type roster struct {
 	mu       sync.Mutex
 	sessions map[sessionKey]*session // running; nil: it has no place, for which Options.Sessions is the bound
 	peers    *simplelru.LRU[peer.ID, *knownPeer]
-	resets   uint64 // calls of resetSynced
+	voided   uint64 // see epoch
 }
 
 type sessionKey struct {
@@ -32,7 +33,7 @@ type sessionKey struct {
 type knownPeer struct {
 	rate         *rate.Limiter
 	shunnedUntil time.Time
-	syncedUpTo   int64 // both sides have the same messages below this timestamp; 0: not known
+	settlement   settlement
 }
 
 func newRoster(o Options) *roster {
@@ -40,7 +41,7 @@ func newRoster(o Options) *roster {
 	if err != nil { // only for a size below 1
 		panic(err)
 	}
-	return &roster{opts: o, sessions: make(map[sessionKey]*session), peers: peers}
+	return &roster{opts: o, sessions: make(map[sessionKey]*session), peers: peers, voided: rand.Uint64()}
 }
 
 // known returns the entry of p, which it adds if need be. The caller holds r.mu.
@@ -151,38 +152,32 @@ func (r *roster) shunned(p peer.ID) bool {
 	return ok && r.opts.Now().Before(k.shunnedUntil)
 }
 
-func (r *roster) syncedUpTo(p peer.ID) int64 {
+func (r *roster) settlement(p peer.ID) settlement {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if k, ok := r.peers.Peek(p); ok {
-		return k.syncedUpTo
+		return k.settlement
 	}
-	return 0
+	return settlement{}
 }
 
-func (r *roster) resetCount() uint64 {
+func (r *roster) setSettlement(p peer.ID, s settlement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.resets
+	r.known(p).settlement = s
 }
 
-// setSyncedUpTo notes that this side and p have the same messages below a timestamp, unless
-// resetSynced was called since resetCount returned resets.
-func (r *roster) setSyncedUpTo(p peer.ID, upTo int64, resets uint64) {
+// epoch returns a number that is part of each mark. It is another one after a restart, which may
+// have changed what the store refuses, and after voidMarks.
+func (r *roster) epoch() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.resets == resets {
-		r.known(p).syncedUpTo = upTo
-	}
+	return r.voided
 }
 
-// resetSynced makes the next session with every peer go over everything: a message that was
-// fetched is not stored after all, and nobody knows how old it is.
-func (r *roster) resetSynced() {
+// voidMarks makes the next session with every peer go over everything, whoever begins it.
+func (r *roster) voidMarks() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.resets++
-	for _, k := range r.peers.Values() {
-		k.syncedUpTo = 0
-	}
+	r.voided++
 }

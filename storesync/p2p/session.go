@@ -3,7 +3,6 @@ package p2p
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -20,6 +19,11 @@ type session struct {
 	evict   context.CancelCauseFunc // ends the session
 	report  Report
 
+	connection string   // id of the stream's
+	scoped     bool     // the stream is of TopicsID
+	taken      []string // Store.Topics when the session began, sorted
+	view       view
+
 	// Agreed in the hellos.
 	from, to int64 // timestamps: from <= timestamp < to
 	largest  int   // bytes of an encoded message that the peer takes
@@ -33,16 +37,8 @@ type session struct {
 	held func(message.Key) bool // for Store.Compared; nil: the comparison was not whole
 
 	fetched    bool // no more messages are fetched in this session
+	refusing   bool // something that only the peer has is refused
 	incomplete bool // something that only the peer has is left for another session
-}
-
-// agree stores the lesser limits of both sides, and the range.
-func (s *session) agree(theirs terms, from, to int64) {
-	s.from, s.to, s.servedFrom = from, to, to
-	s.largest = theirs.message
-	s.frame = min(s.opts.FrameBytes, theirs.frame)
-	s.batch = min(s.opts.Batch, theirs.batch, (s.frame-kindSize)/idSize)
-	s.rounds = min(s.opts.Rounds, theirs.rounds)
 }
 
 // limits returns the limits for Negentropy. The ids in need have room for one more frame than
@@ -55,50 +51,15 @@ func (s *session) limits() negentropy.Limits {
 	}
 }
 
-// bounds returns the part of a range that this node synchronises: no message from before
-// CatchUp, none that its store would refuse as too old, and none that gossip may still
-// bring.
-func (s *Syncer) bounds(from, to int64) (int64, int64) {
-	now := s.opts.Now()
-	to = max(0, min(to, now.Add(-s.opts.Settle).UnixNano()))
-	if s.opts.CatchUp > 0 {
-		from = max(from, now.Add(-s.opts.CatchUp).UnixNano())
-	}
-	if s.store.Oldest != nil {
-		oldest := s.store.Oldest()
-		if oldest.Hash != (message.Hash{}) {
-			oldest.Timestamp++
-		}
-		from = max(from, oldest.Timestamp)
-	}
-	return min(max(from, 0), to), to
-}
-
 // lead is the side that opened the stream.
 func (s *session) lead(ctx context.Context) error {
-	// 1. Agree on terms. The peer answers with a part of the range that it is asked for.
-	resets := s.roster.resetCount() // before syncedUpTo: a reset from here on counts for the next session
-	from, to := s.bounds(0, s.opts.Now().UnixNano())
-	if upTo := s.roster.syncedUpTo(s.peer); upTo > 0 {
-		from = min(max(from, upTo-int64(s.opts.Range)), to)
-	}
-	if err := s.write(kindHello, s.opts.terms(from, to).encode()); err != nil {
-		return err
-	}
-	body, err := s.expect(kindHello, maxHello)
+	// 1. Agree on terms.
+	s.viewStore(ctx)
+	last := s.roster.settlement(s.peer)
+	next, narrowed, err := s.propose(last)
 	if err != nil {
 		return err
 	}
-	theirs, err := parseTerms(body)
-	switch {
-	case err != nil:
-		return fmt.Errorf("hello: %w", err)
-	case theirs.version != version || theirs.hash != s.opts.Format.Hash.String():
-		return faultf("hello: version %d and hash %q in answer to %d and %q", theirs.version, theirs.hash, version, s.opts.Format.Hash)
-	case theirs.from < from || theirs.to > to:
-		return faultf("hello: range from %d to %d in answer to %d to %d", theirs.from, theirs.to, from, to)
-	}
-	s.agree(theirs, theirs.from, theirs.to)
 
 	// 2. Find the ids that only one side has.
 	need, have, err := s.reconcile()
@@ -124,7 +85,7 @@ func (s *session) lead(ctx context.Context) error {
 	}
 	s.report.More = s.report.More || s.incomplete || len(left) > 0
 	if !s.report.More && s.report.Failed == 0 {
-		s.roster.setSyncedUpTo(s.peer, s.servedFrom, resets) // the next session shows whether the peer has stored them
+		s.settle(last, next, narrowed)
 	}
 	if s.held != nil {
 		s.store.Compared(ctx, s.held)
@@ -135,9 +96,9 @@ func (s *session) lead(ctx context.Context) error {
 // reconcile returns the ids that only the peer has, of those that this side may ask for,
 // and the ids that only this side has. It ends early when there is enough to ask for.
 func (s *session) reconcile() (need, have []message.Hash, err error) {
-	set, err := s.store.Snapshot(s.from, s.to)
+	set, err := s.snapshot(s.from, s.to)
 	if err != nil {
-		return nil, nil, fmt.Errorf("take snapshot: %w", err)
+		return nil, nil, err
 	}
 	initiator, err := negentropy.NewInitiator(set, s.limits())
 	if err != nil {
@@ -171,6 +132,8 @@ func (s *session) reconcile() (need, have []message.Hash, err error) {
 			switch s.ledger.status(peerCopy{s.peer, id}) {
 			case wanted:
 				need = append(need, id)
+			case refused:
+				s.refusing = true
 			case pending, failing: // another peer was asked for it, and may never send it
 				s.incomplete = true
 			}
@@ -218,37 +181,15 @@ func negentropyFault(err error) error {
 // follow is the side that the stream was opened to. It leaves the last frame in the buffer.
 func (s *session) follow(ctx context.Context) error {
 	// 1. Agree on terms, or decline.
-	s.step = min(s.opts.StepTime, patience)
-	body, err := s.expect(kindHello, maxHello)
-	s.step = s.opts.StepTime
-	if err != nil {
+	if err := s.consider(ctx); err != nil {
 		return err
 	}
-	theirs, err := parseTerms(body)
-	switch {
-	case err != nil:
-		return fmt.Errorf("hello: %w", err)
-	case theirs.version != version:
-		return declined{fmt.Sprintf("version %d is not %d", theirs.version, version)}
-	case theirs.hash != s.opts.Format.Hash.String():
-		return declined{fmt.Sprintf("hash %q is not %q", theirs.hash, s.opts.Format.Hash)}
-	}
-	if err := s.roster.takePlace(s); err != nil {
-		return err
-	}
-	from, to := s.bounds(theirs.from, theirs.to)
-	from = min(max(from, theirs.from), theirs.to)
-	to = max(from, to)
-	s.agree(theirs, from, to)
-	set, err := s.store.Snapshot(from, to)
+	set, err := s.snapshot(s.from, s.to)
 	if err != nil {
-		return fmt.Errorf("take snapshot: %w", err)
+		return err
 	}
 	responder, err := negentropy.NewResponder(set, s.limits())
 	if err != nil {
-		return err
-	}
-	if err := s.write(kindHello, s.opts.terms(from, to).encode()); err != nil {
 		return err
 	}
 

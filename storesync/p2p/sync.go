@@ -17,8 +17,11 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// ID is the protocol's id.
-const ID protocol.ID = "/msgpath/storesync/1.0.0"
+// Ids of the protocol's versions.
+const (
+	ID       protocol.ID = "/msgpath/storesync/1.0.0" // compares all messages
+	TopicsID protocol.ID = "/msgpath/storesync/2.0.0" // compares the topics that both sides name
+)
 
 // Syncer synchronises the store of its node with those of its peers. All its methods are safe
 // for concurrent use.
@@ -53,6 +56,9 @@ func New(h host.Host, store Store, o Options) (*Syncer, error) {
 	if store.Snapshot == nil || store.Load == nil || store.Has == nil || store.Accept == nil {
 		err = errors.Join(err, errors.New("p2p: new: Store needs Snapshot, Load, Has and Accept"))
 	}
+	if (store.Topics == nil) != (store.SnapshotOf == nil) || store.Shown != nil && store.Topics == nil {
+		err = errors.Join(err, errors.New("p2p: new: Store needs Topics and SnapshotOf together, and both for Shown"))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -77,11 +83,21 @@ func (s *Syncer) Run(ctx context.Context) error {
 	}
 	defer end()
 	defer s.endSessions()
-	s.host.SetStreamHandler(ID, func(stream network.Stream) { s.handle(ctx, stream) })
-	defer s.host.RemoveStreamHandler(ID)
+	for _, id := range s.protocols() {
+		s.host.SetStreamHandler(id, func(stream network.Stream) { s.handle(ctx, stream) })
+		defer s.host.RemoveStreamHandler(id)
+	}
 	s.life.SetReady()
 	s.loop(ctx, s.syncAny)
 	return nil
+}
+
+// protocols returns the versions that this side speaks, the preferred one first.
+func (s *Syncer) protocols() []protocol.ID {
+	if s.store.Topics == nil {
+		return []protocol.ID{ID}
+	}
+	return []protocol.ID{TopicsID, ID}
 }
 
 // Close ends Run and all sessions, and waits for them. It returns nil. It must not
@@ -130,7 +146,11 @@ func (s *Syncer) Sync(ctx context.Context, p peer.ID) (Report, error) {
 	}
 	defer s.roster.endSession(p, Began)
 	report, err := s.runSession(ctx, p, Began, func(ctx context.Context) (network.Stream, error) {
-		return s.host.NewStream(network.WithNoDial(ctx, "store-sync"), p, ID)
+		ids := s.protocols()
+		if s.store.Topics != nil && len(s.store.Topics()) > maxTopics {
+			ids = []protocol.ID{ID}
+		}
+		return s.host.NewStream(network.WithNoDial(ctx, "store-sync"), p, ids...)
 	})
 	if err != nil {
 		return report, fmt.Errorf("p2p: sync with %v: %w", p, err)
@@ -163,7 +183,7 @@ func (s *Syncer) runSession(ctx context.Context, p peer.ID, by Side, open func(c
 	defer s.leave(se)
 	stream, err := open(ctx)
 	if err == nil {
-		se.address = address.Of(stream.Conn())
+		se.address, se.connection, se.scoped = address.Of(stream.Conn()), stream.Conn().ID(), stream.Protocol() == TopicsID
 		stop := context.AfterFunc(ctx, func() { _ = stream.Reset() })
 		defer stop()
 		if err = se.talk(ctx, stream, by); err != nil && ctx.Err() != nil {
@@ -287,7 +307,7 @@ func (s *Syncer) notStored(c *claim, h message.Hash, err error) {
 		return
 	}
 	s.tallies.failed.Add(1)
-	s.roster.resetSynced()
+	s.roster.voidMarks()
 	if messages := s.unstored.Due(); messages > 0 {
 		s.opts.Logger.Warn("synced message not stored", "hash", h, "peer", c.from, "error", err, "messages", messages)
 	}
@@ -298,5 +318,5 @@ func (s *Syncer) notStored(c *claim, h message.Hash, err error) {
 // example after joining a topic.
 func (s *Syncer) Reconsider() {
 	s.ledger.clearRefusals()
-	s.roster.resetSynced()
+	s.roster.voidMarks()
 }

@@ -188,13 +188,13 @@ func TestFailureRewinds(t *testing.T) {
 		t.Errorf("%+v, want 10 received", r)
 	}
 	b.put(numbered(11))
-	if r := a.sync(t, b); r.Need != 0 {
-		t.Errorf("%+v: a message of 1970 is out of the range once all was synced", r)
+	if r := a.sync(t, b); r.Received != 1 {
+		t.Errorf("%+v, want the message of 1970 that the peer got after all was synced", r)
 	}
 }
 
 // A session tells which messages both sides held. Those that the peer fetched are compared
-// again, however old they are, and then no more.
+// again, however old they are.
 func TestCompared(t *testing.T) {
 	now := time.Now()
 	o := Options{Range: time.Second, Now: func() time.Time { return now }}
@@ -209,7 +209,7 @@ func TestCompared(t *testing.T) {
 		}
 	}
 	a, b := start(t, sa, o), start(t, shelfOf(5, 15), o) // of 1970
-	for round, want := range [][]int64{{5, 6, 7, 8, 9}, {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14}, nil} {
+	for round, want := range [][]int64{{5, 6, 7, 8, 9}, {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14}} {
 		if a.sync(t, b); !slices.Equal(both, want) {
 			t.Errorf("session %d: both held %v, want %v", round, both, want)
 		}

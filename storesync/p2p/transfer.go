@@ -99,6 +99,9 @@ func (s *session) receive(ctx context.Context, id message.Hash, body []byte) err
 	s.report.Received++
 	s.tallies.received.Add(1)
 	s.ledger.markAccepted(id)
+	if err == nil && !s.takes(topic) {
+		err = errForeign
+	}
 	if err == nil {
 		err = s.store.Accept(ctx, env)
 	}
@@ -107,6 +110,7 @@ func (s *session) receive(ctx context.Context, id message.Hash, body []byte) err
 	}
 	if errors.Is(err, ErrRefused) {
 		s.report.Refused++
+		s.refusing = true
 	} else {
 		s.report.Failed++
 	}
@@ -152,6 +156,7 @@ func (s *session) receiveAbsence(id message.Hash, body []byte) error {
 		s.incomplete = true
 	case absentLarge:
 		s.ledger.refuse(peerCopy{s.peer, id}, true)
+		s.refusing = true
 	case absentLater:
 		s.fetched, s.incomplete = true, true
 	}
