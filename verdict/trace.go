@@ -204,8 +204,8 @@ func (r *Record) HasUnits() bool {
 	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unit != "" })
 }
 
-// withoutIdle leaves out the processes that only accompany those with messages, as the test
-// binaries of packages without benchmarks do.
+// withoutIdle leaves out the test binaries that only accompany traces with messages: go test runs
+// those of packages without benchmarks too. Any other program is there to be judged.
 func withoutIdle(traces []Record) []Record {
 	rank := func(r Record) int {
 		switch {
@@ -221,7 +221,7 @@ func withoutIdle(traces []Record) []Record {
 		best = max(best, rank(r))
 	}
 	for i, r := range traces {
-		if rank(r) < best {
+		if rank(r) < best && strings.HasSuffix(r.Settings["program"], ".test") {
 			traces[i] = Record{Limitations: []string{"Left out, because it declares no message: " + r.Runs[0].Scenario + "."}}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/alecthomas/kong"
 
@@ -91,14 +92,15 @@ func (g *traceGo) Run(ctx context.Context, all *commands, out *output) error {
 }
 
 // showTraces prints the report of each trace. Beside traces with declared messages it omits the
-// others. Those that only copy are of packages without benchmarks, and are removed.
+// test binaries without any. Those that only copy are of packages without benchmarks, and are removed.
 func showTraces(out *output, files []string, settings trace.Settings) error {
 	traces, err := readTraces(files, settings)
 	declares := func(t tracedFile) bool {
 		return t.record.Runs[0].Unit == verdict.UnitIteration || t.record.Runs[0].Messages > 0
 	}
 	for i, t := range traces {
-		if declares(t) || !slices.ContainsFunc(traces, declares) {
+		isTest := strings.HasSuffix(t.record.Settings["program"], ".test")
+		if declares(t) || !isTest || !slices.ContainsFunc(traces, declares) {
 			out.code = cmp.Or(out.code, report.Page{Run: t.record}.ExitCode())
 			fmt.Fprintln(out.stdout)
 			err = errors.Join(err, verdict.WriteLedger(out.stdout, []string{t.name}, []verdict.Record{t.record}, false))

@@ -75,6 +75,15 @@ func (n *notes) parse(text string) {
 	}
 }
 
+// mainPackage returns the program's import path. The build information of a command's test binary
+// is that of the command, but only the main package that go test generates imports testdeps.
+func (n *notes) mainPackage() string {
+	if n.imported["testing/internal/testdeps"] && !strings.HasSuffix(n.command, ".test") {
+		return n.command + ".test"
+	}
+	return n.command
+}
+
 // gaps says what the trace does not cover. Of the packages that look like codecs it names those
 // that own code imports, and those that were seen at work on messages.
 func (n *notes) gaps(working map[string]bool) (sentences []string) {

@@ -20,7 +20,7 @@ func (f *file) analyze() *Trace {
 	f.describeCalls()
 	n := &f.notes
 	t := &Trace{
-		Executable: n.program, Command: n.command, Start: time.Unix(0, n.start).UTC(), Build: n.settings, MinBytes: n.minBytes, Per: n.per, Added: n.added, Counted: Events,
+		Executable: n.program, Command: n.mainPackage(), Start: time.Unix(0, n.start).UTC(), Build: n.settings, MinBytes: n.minBytes, Per: n.per, Added: n.added, Counted: Events,
 	}
 	if !f.countsCopies() {
 		t.Counted = slices.DeleteFunc(slices.Clone(Events), func(event string) bool { return event == "copy" })

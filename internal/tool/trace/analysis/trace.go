@@ -35,7 +35,7 @@ const (
 // Trace is what one process recorded.
 type Trace struct {
 	Executable  string // name of its file
-	Command     string // import path of its main package
+	Command     string // import path of its main package; that of a test binary ends in .test
 	Start       time.Time
 	Build       map[string]string // settings of the go command, as GOOS
 	MinBytes    float64

@@ -65,6 +65,13 @@ func TestCopiesThatAreNotCountedAreNotZero(t *testing.T) {
 	}
 }
 
+func TestTestBinaryOfACommand(t *testing.T) {
+	data := bytes.ReplaceAll(example(t), []byte("path\texample.org/inbox.test"), []byte("path\texample.org/cmd/server"))
+	if trace, err := Read(data); err != nil || trace.Command != "example.org/cmd/server.test" || trace.Runs[0].Scenario != "server" {
+		t.Errorf("got %+v, %v", trace, err)
+	}
+}
+
 func TestProfile(t *testing.T) {
 	trace, err := Read(example(t))
 	if err != nil {

@@ -1,0 +1,96 @@
+package trace
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/gate"
+)
+
+// service decodes each line of its input.
+const service = `package main
+
+import (
+	"bufio"
+	"os"
+)
+
+func decode(line []byte) byte { return line[0] }
+
+func handle(line []byte) { decode(line) }
+
+func main() {
+	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+		handle(in.Bytes())
+	}
+}
+`
+
+// buildServices builds commands from their sources, by name, and returns the directory that has them.
+func buildServices(t *testing.T, sources map[string]string) string {
+	t.Helper()
+	t.Setenv("GOWORK", "off")
+	dir, bin := t.TempDir(), t.TempDir()
+	write := func(name, text string) {
+		name = filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("go.mod", "module example.org/shop\n\ngo 1.26\n")
+	for name, text := range sources {
+		write(name+"/main.go", text)
+	}
+	args := []string{"build", "-C", dir, "-ldflags=-w", "-o", bin, "./..."}
+	if code, err := Go(t.Context(), args, Options{Settings: custom, Stdout: t.Output(), Stderr: t.Output()}); err != nil || code != 0 {
+		t.Fatalf("go %s: exit code %d, %v", args, code, err)
+	}
+	return bin
+}
+
+// serve gives a service some messages, and returns the name of its trace.
+func serve(t *testing.T, bin, name string, messages int) string {
+	t.Helper()
+	dir := t.TempDir()
+	run := exec.CommandContext(t.Context(), filepath.Join(bin, name))
+	run.Env, run.Stdin = append(os.Environ(), "MSGPATH_TRACE="+dir), strings.NewReader(strings.Repeat(strings.Repeat("m", 500)+"\n", messages))
+	if out, err := run.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return Traces(dir)[0]
+}
+
+func readAll(t *testing.T, names ...string) verdict.Record {
+	t.Helper()
+	r, err := verdict.ReadFiles(names...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestIdleServiceFailsTheGate(t *testing.T) {
+	bin := buildServices(t, map[string]string{"orders": service})
+	busy, idle := serve(t, bin, "orders", 100), serve(t, bin, "orders", 0)
+	text, err := gate.Init(readAll(t, busy))
+	if err != nil {
+		t.Fatal(err)
+	}
+	budget, err := gate.Parse("budget.yaml", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, names := range [][]string{{busy, idle}, {idle, busy}} {
+		report := gate.Judge([]gate.Budget{budget}, readAll(t, names...), nil)
+		if report.ExitCode() != verdict.ExitUnusable || !strings.Contains(strings.Join(report.Unusable, " "), "was never called") {
+			t.Errorf("exit code %d: %+v", report.ExitCode(), report.Entries())
+		}
+	}
+}
