@@ -205,11 +205,12 @@ func (r *Record) HasUnits() bool {
 }
 
 // withoutIdle leaves out the test binaries that only accompany traces with messages: go test runs
-// those of packages without benchmarks too. Any other program is there to be judged.
+// those of packages without benchmarks too. Any other program is there to be judged, and so is a
+// lock, which names no program, or a file that joins several runs.
 func withoutIdle(traces []Record) []Record {
 	rank := func(r Record) int {
 		switch {
-		case !r.HasUnits() || r.Runs[0].Unit == UnitIteration || r.Runs[0].Messages > 0:
+		case len(r.Runs) != 1 || !r.HasUnits() || r.Runs[0].Unit == UnitIteration || r.Runs[0].Messages > 0:
 			return 2
 		case r.Runs[0].Estimated > 0:
 			return 1
