@@ -76,10 +76,10 @@ type Finding struct {
 	Why      string `json:"why,omitempty" jsonschema:"the user's reason for that"`
 }
 
-// Settings of a trace that decide what it counts.
+// Names in [Record.Settings] that decide what a trace counts.
 const (
-	smallestSetting = "smallest buffer"
-	eventsSetting   = "added events"
+	SettingMinBytes = "smallest buffer" // from --min-bytes
+	SettingEvents   = "added events"    // from --event, separated by spaces
 )
 
 func readTrace(data []byte) (Record, error) {
@@ -92,7 +92,7 @@ func readTrace(data []byte) (Record, error) {
 		Environment: map[string]string{"goos": t.Build["GOOS"], "goarch": t.Build["GOARCH"], "tags": t.Build["-tags"], "commit": t.Build["vcs.revision"]},
 		Settings: map[string]string{
 			"program": t.Command, "executable": t.Executable, "per": t.Per,
-			smallestSetting: FormatValue("bytes", t.MinBytes), eventsSetting: strings.Join(t.Added, " "),
+			SettingMinBytes: FormatValue("bytes", t.MinBytes), SettingEvents: strings.Join(t.Added, " "),
 		},
 	}
 	for _, settings := range []map[string]string{r.Environment, r.Settings} {

@@ -30,7 +30,7 @@ var sizeMarks = map[string]string{SizeDeclared: "=", SizeFromCopies: "~"}
 func writeTraceLock(w io.Writer, r Record) error {
 	var text strings.Builder
 	text.WriteString(lockHead + traceLockHead)
-	for _, name := range []string{smallestSetting, eventsSetting, "per"} {
+	for _, name := range []string{SettingMinBytes, SettingEvents, "per"} {
 		if value := r.Settings[name]; value != "" {
 			text.WriteString(traceSettingHead + name + ": " + escape.Line(value) + "\n")
 		}

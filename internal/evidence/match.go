@@ -144,14 +144,11 @@ func (c *Comparison) checkEvents(p Pair) []string {
 // checkTraceSettings records settings with which the second trace sees other events than the first.
 func (c *Comparison) checkTraceSettings(p Pair) {
 	was, is := c.Before.Settings, c.After.Settings
-	if name := "smallest buffer"; was[name] != is[name] {
-		c.gap(p.Series, verdict.ExitUnusable, fmt.Sprintf("--min-bytes was %s and is %s, so trace both sides with the same", was[name], is[name]))
+	for _, change := range TraceChanges(was, is) {
+		c.gap(p.Series, verdict.ExitUnusable, change)
 	}
 	if p.After[0].Unit == verdict.UnitCall && was["per"] != "" && was["per"] != is["per"] {
 		c.gap(p.Series, verdict.ExitOK, fmt.Sprintf("a message was a call of %s and is one of %s, which must run as often", was["per"], is["per"]))
-	}
-	if name := "added events"; len(strings.Fields(is[name])) < len(strings.Fields(was[name])) {
-		c.gap(p.Series, verdict.ExitUnusable, "an --event of the baseline is no longer traced ("+was[name]+")")
 	}
 }
 

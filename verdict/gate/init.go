@@ -53,7 +53,10 @@ func Init(run verdict.Record) ([]byte, error) {
 		for _, note := range evidence.Caveats(run) {
 			b.WriteString("#\n" + verdict.Wrap("# ", "# ", "Note: "+note+"."))
 		}
-		fmt.Fprintf(&b, "\nsettings:\n  smallest buffer: %s\n", scalar(run.Settings["smallest buffer"]))
+		fmt.Fprintf(&b, "\nsettings:\n  %s: %s\n", verdict.SettingMinBytes, scalar(run.Settings[verdict.SettingMinBytes]))
+		if events := run.Settings[verdict.SettingEvents]; events != "" {
+			fmt.Fprintf(&b, "  %s: %s\n", verdict.SettingEvents, scalar(events))
+		}
 	} else {
 		b.WriteString(firstLines)
 	}

@@ -145,9 +145,13 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 	if r.Cause != "" {
 		return
 	}
+	if dropped := evidence.DroppedEvents(b.Settings, run.Settings); len(dropped) > 0 && run.IsTrace() {
+		r.Status, r.Cause = NotKnown, fmt.Sprintf("an --event of %s is no longer traced (%s): trace it under its present name, or remove it from the budget's settings", b.File, strings.Join(dropped, ", "))
+		return
+	}
 	if !isExact(r.Metric) || strings.Contains(r.Metric, "bytes") || l.Traced != nil {
 		for _, name := range slices.Sorted(maps.Keys(b.Settings)) {
-			if want, got := b.Settings[name], run.Settings[name]; got != want {
+			if want, got := b.Settings[name], run.Settings[name]; got != want && name != verdict.SettingEvents {
 				r.Status, r.Cause = Unexamined, fmt.Sprintf("%s is for runs with %s = %s, and this one has %s", b.File, name, cmp.Or(want, "not set"), cmp.Or(got, "none"))
 				return
 			}
@@ -261,6 +265,9 @@ func (r *Result) before(run, base *verdict.Index) (Status, string) {
 	}
 	if !base.Has(r.Series) {
 		return Unexamined, "the base has no " + r.Name()
+	}
+	if changes := evidence.TraceChanges(base.Settings, run.Settings); len(changes) > 0 && base.HasUnits() && run.HasUnits() {
+		return NotKnown, strings.Join(changes, "; ")
 	}
 	other := "" // a count may be compared with any run
 	if !isExact(r.Metric) {
