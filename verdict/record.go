@@ -483,11 +483,14 @@ func (r *Record) KeepFastest() Record {
 	return out
 }
 
-// Append adds the runs of another file about the same code, numbered on.
+// Append adds the runs of another file about the same code, numbered on. Settings are those of
+// the first file, but the added events of traces are joined.
 func (r *Record) Append(more Record) {
 	if r.Environment == nil && r.Settings == nil {
 		r.Kind, r.SchemaVersion, r.MeasuredAt = more.Kind, more.SchemaVersion, more.MeasuredAt
 		r.Environment, r.Settings = more.Environment, more.Settings
+	} else if more.HasUnits() {
+		r.Settings = joinEvents(r.Settings, more.Settings)
 	}
 	last := make(map[Series]int)
 	for _, run := range r.Runs {

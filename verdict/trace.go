@@ -78,8 +78,9 @@ type Finding struct {
 
 // Names in [Record.Settings] that decide what a trace counts.
 const (
-	SettingMinBytes = "smallest buffer" // from --min-bytes
-	SettingEvents   = "added events"    // from --event, separated by spaces
+	SettingMinBytes  = "smallest buffer"  // from --min-bytes
+	SettingEvents    = "added events"     // from --event, separated by spaces
+	SettingUnmatched = "unmatched events" // likewise, but they name no function and count nothing
 )
 
 func readTrace(data []byte) (Record, error) {
@@ -92,7 +93,7 @@ func readTrace(data []byte) (Record, error) {
 		Environment: map[string]string{"goos": t.Build["GOOS"], "goarch": t.Build["GOARCH"], "tags": t.Build["-tags"], "commit": t.Build["vcs.revision"]},
 		Settings: map[string]string{
 			"program": t.Command, "executable": t.Executable, "per": t.Per,
-			SettingMinBytes: FormatValue("bytes", t.MinBytes), SettingEvents: strings.Join(t.Added, " "),
+			SettingMinBytes: FormatValue("bytes", t.MinBytes), SettingEvents: strings.Join(t.Added, " "), SettingUnmatched: strings.Join(t.Unmatched, " "),
 		},
 	}
 	for _, settings := range []map[string]string{r.Environment, r.Settings} {
@@ -202,6 +203,28 @@ func (s *factSums) result() (facts []Fact, lines []Line) {
 // HasUnits reports whether r is a trace of format 2 or later, or the lock of one.
 func (r *Record) HasUnits() bool {
 	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unit != "" })
+}
+
+// joinEvents returns the settings of one trace with the events of another. An event may be in
+// only some of the programs, so it is unmatched only if it is in none.
+func joinEvents(settings, more map[string]string) map[string]string {
+	added := strings.Fields(settings[SettingEvents])
+	for event := range strings.FieldsSeq(more[SettingEvents]) {
+		if !slices.Contains(added, event) {
+			added = append(added, event)
+		}
+	}
+	unmatched := slices.DeleteFunc(strings.Fields(settings[SettingUnmatched]), func(event string) bool {
+		return !slices.Contains(strings.Fields(more[SettingUnmatched]), event)
+	})
+	joined := make(map[string]string)
+	maps.Copy(joined, settings) // which belong to the first trace
+	for name, events := range map[string][]string{SettingEvents: added, SettingUnmatched: unmatched} {
+		if joined[name] = strings.Join(events, " "); len(events) == 0 {
+			delete(joined, name)
+		}
+	}
+	return joined
 }
 
 // withoutIdle leaves out the test binaries that only accompany traces with messages: go test runs

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -59,6 +60,9 @@ func Caveats(r verdict.Record) (notes []string) {
 		if run.Unit != "" && !slices.Contains(run.Counted, "copy") {
 			notes = append(notes, "copies are n/a on the platform or release of Go of "+run.Scenario)
 		}
+	}
+	for event := range strings.FieldsSeq(r.Settings[verdict.SettingUnmatched]) {
+		notes = append(notes, "--event "+event+" names no function of the traced programs, so it counts nothing")
 	}
 	return slices.Compact(notes)
 }

@@ -4,10 +4,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
@@ -92,5 +94,34 @@ func TestIdleServiceFailsTheGate(t *testing.T) {
 		if report.ExitCode() != verdict.ExitUnusable || !strings.Contains(strings.Join(report.Unusable, " "), "was never called") {
 			t.Errorf("exit code %d: %+v", report.ExitCode(), report.Entries())
 		}
+	}
+}
+
+func TestRenamedEventFails(t *testing.T) {
+	bin := buildServices(t, map[string]string{"orders": service, "bills": service})
+	orders, bills := serve(t, bin, "orders", 100), serve(t, bin, "bills", 100)
+	bin = buildServices(t, map[string]string{"bills": strings.ReplaceAll(service, "decode(", "parse(")})
+	renamed := serve(t, bin, "bills", 100)
+
+	for name, test := range map[string]struct {
+		before, after []string
+		want          int
+	}{
+		"renamed":              {[]string{bills}, []string{renamed}, verdict.ExitUnusable},
+		"renamed in one":       {[]string{orders, bills}, []string{orders, renamed}, verdict.ExitUnusable},
+		"never in one of them": {[]string{orders, renamed}, []string{renamed, orders}, verdict.ExitOK},
+	} {
+		t.Run(name, func(t *testing.T) { checkVerdicts(t, readAll(t, test.before...), readAll(t, test.after...), test.want) })
+	}
+
+	alone, beside := readAll(t, renamed), readAll(t, renamed, orders)
+	if !slices.Contains(alone.Limitations, "Not traced: decode=main.decode is in no package of this program.") {
+		t.Errorf("limitations are %q", alone.Limitations)
+	}
+	noted := func(r verdict.Record) bool {
+		return strings.Contains(strings.Join(diff.Compare(r, r, diff.Options{}).Notes, " "), "decode=main.decode names no function")
+	}
+	if !noted(alone) || noted(beside) {
+		t.Errorf("want a note only where no program has the function: %v, %v", alone.Settings, beside.Settings)
 	}
 }

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 // would compile the standard library again.
 var custom = Settings{Per: "handle", Events: []string{
 	"decode=example.org/other.Parse", "?copy=example.org/other.Loop:from", "?compress=example.org/other.(*Writer).Write",
-	"?decode=main.decode", "?encode=main.encode", "?verify=main.check",
+	"decode=main.decode", "?encode=main.encode", "?verify=main.check",
 }}
 
 // traceMain is msgpath trace, without its flags: trace [custom] go build …

@@ -17,7 +17,9 @@ type notes struct {
 	roles           map[[2]string]string // of functions, by event and symbol: codec, wrapper or stream
 	generated       map[string]bool      // files, as example.org/relay/x.pb.go
 	fields          onlyFields
-	added, untraced []string // events
+	added, untraced []string          // events
+	wanted          []string          // added events that count only if they matched a function
+	matched         map[string]string // those that did, with their package's path in place of main
 
 	imported, called map[string]bool        // by own code: packages, and names of functions
 	candidates       map[string][]candidate // by package
@@ -29,7 +31,7 @@ type candidate struct{ name, event string }
 func newNotes() notes {
 	return notes{
 		build: newBuild(), roles: make(map[[2]string]string), generated: make(map[string]bool), fields: make(onlyFields),
-		imported: make(map[string]bool), called: make(map[string]bool), candidates: make(map[string][]candidate),
+		matched: make(map[string]string), imported: make(map[string]bool), called: make(map[string]bool), candidates: make(map[string][]candidate),
 	}
 }
 
@@ -63,6 +65,10 @@ func (n *notes) parse(text string) {
 			n.fields[fields[1]] = fields[2]
 		case "added":
 			n.added = append(n.added, word(fields[1]))
+		case "wanted":
+			n.wanted = append(n.wanted, word(fields[1]))
+		case "matched":
+			n.matched[word(fields[1])] = word(fields[2])
 		case "untraced":
 			n.untraced = append(n.untraced, fields[1]+" "+fields[2])
 		case "imports":
@@ -84,9 +90,27 @@ func (n *notes) mainPackage() string {
 	return n.command
 }
 
+// addedEvents divides the events from --event into those that are counted and those whose
+// function the program lacks.
+func (n *notes) addedEvents() (added, unmatched []string) {
+	added = slices.Clone(n.added)
+	for _, event := range n.wanted {
+		if name, ok := n.matched[event]; ok {
+			added = append(added, name)
+		} else if !slices.Contains(unmatched, event) {
+			unmatched = append(unmatched, event)
+		}
+	}
+	return added, unmatched
+}
+
 // gaps says what the trace does not cover. Of the packages that look like codecs it names those
 // that own code imports, and those that were seen at work on messages.
 func (n *notes) gaps(working map[string]bool) (sentences []string) {
+	_, unmatched := n.addedEvents()
+	for _, event := range unmatched {
+		sentences = append(sentences, "Not traced: "+event+" is in no package of this program.")
+	}
 	for _, what := range n.untraced {
 		sentences = append(sentences, "Not traced: "+what+".")
 	}

@@ -20,8 +20,9 @@ func (f *file) analyze() *Trace {
 	f.describeCalls()
 	n := &f.notes
 	t := &Trace{
-		Executable: n.program, Command: n.mainPackage(), Start: time.Unix(0, n.start).UTC(), Build: n.settings, MinBytes: n.minBytes, Per: n.per, Added: n.added, Counted: Events,
+		Executable: n.program, Command: n.mainPackage(), Start: time.Unix(0, n.start).UTC(), Build: n.settings, MinBytes: n.minBytes, Per: n.per, Counted: Events,
 	}
+	t.Added, t.Unmatched = n.addedEvents()
 	if !f.countsCopies() {
 		t.Counted = slices.DeleteFunc(slices.Clone(Events), func(event string) bool { return event == "copy" })
 		t.Limitations = append(t.Limitations, "Copies are n/a: they are counted on amd64 and arm64, with the releases of Go that this msgpath supports.")

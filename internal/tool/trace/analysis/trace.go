@@ -40,7 +40,8 @@ type Trace struct {
 	Build       map[string]string // settings of the go command, as GOOS
 	MinBytes    float64
 	Per         string   // as given to --per
-	Added       []string // as given to --event
+	Added       []string // from --event, without Unmatched
+	Unmatched   []string // from --event, and naming no function of the program
 	Counted     []string // events; any other is n/a
 	Limitations []string
 	Runs        []Run

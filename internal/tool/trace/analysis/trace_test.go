@@ -72,6 +72,16 @@ func TestTestBinaryOfACommand(t *testing.T) {
 	}
 }
 
+// Earlier builds noted every event as added, and only the linker said that one was missing.
+func TestEventsOfEarlierBuilds(t *testing.T) {
+	n := newNotes()
+	n.parse("added\tdecode=main.F\nadded\tdecode=x.G\nuntraced\tdecode=x.G\tis in no package of this program\n")
+	added, unmatched := n.addedEvents()
+	if gaps := n.gaps(nil); !slices.Equal(added, []string{"decode=main.F", "decode=x.G"}) || len(unmatched) > 0 || len(gaps) != 1 {
+		t.Errorf("added %q, unmatched %q, gaps %q", added, unmatched, gaps)
+	}
+}
+
 func TestProfile(t *testing.T) {
 	trace, err := Read(example(t))
 	if err != nil {

@@ -80,6 +80,18 @@ func parseEvents(added []string) (all []event, err error) {
 	return all, errors.Join(errs...)
 }
 
+// isRequired reports whether the user expects one particular function.
+func (e event) isRequired() bool { return e.user && !e.optional && e.pkg != "*" }
+
+// in returns e with the path of the package that it matched, which tells the main packages of
+// two programs apart.
+func (e event) in(pkg string) event {
+	if pkg != "command-line-arguments" { // of go run FILE
+		e.pkg = pkg
+	}
+	return e
+}
+
 // inPieces reports whether the method is fed a piece at a time.
 func (e event) inPieces() bool {
 	return e.recv != "" && e.data == "" && (e.name == "Write" || e.name == "Read") && e.kind != "decode" && e.kind != "encode"

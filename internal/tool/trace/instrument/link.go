@@ -15,10 +15,7 @@ func (c *invocation) link() error {
 	if err != nil {
 		return err
 	}
-	has := func(pkg string) bool {
-		return pkg == c.pkg || bytes.Contains(packages, []byte("\npackagefile "+pkg+"="))
-	}
-	if !has("os") {
+	if !bytes.Contains(packages, []byte("\npackagefile os=")) {
 		fmt.Fprintln(os.Stderr, "msgpath trace: this program writes no trace, because it does not have package os")
 	}
 	notes := ""
@@ -27,9 +24,10 @@ func (c *invocation) link() error {
 	}
 	events, _ := parseEvents(c.Events) // validated
 	for _, e := range events[:len(c.Events)] {
-		notes += "added\t" + e.String() + "\n"
-		if !e.optional && e.pkg != "*" && e.pkg != "main" && !has(e.pkg) {
-			notes += "untraced\t" + e.String() + "\tis in no package of this program\n"
+		if e.isRequired() { // the package that has it notes "matched"
+			notes += "wanted\t" + e.String() + "\n"
+		} else {
+			notes += "added\t" + e.String() + "\n"
 		}
 	}
 	settings := []string{"-X=os." + prefix + "LinkNotes=" + notes}

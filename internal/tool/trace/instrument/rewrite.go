@@ -81,8 +81,10 @@ func (r *rewriting) instrument(events, broken []event, per function) error {
 		}
 	})
 	for _, e := range here {
-		switch {
-		case e.pkg == "*" || e.optional || slices.Contains(r.found, e):
+		switch found := slices.Contains(r.found, e); {
+		case found && e.isRequired():
+			r.note("matched", e.String(), e.in(r.pkg).String())
+		case found || e.pkg == "*" || e.optional:
 		case e.user && e.pkg != "main": // its count would fall to 0, which a gate takes for an improvement
 			errs = append(errs, fmt.Sprintf("--event %s: package %s has no such function: correct the name, or put ? before the event", e, r.pkg))
 		case !e.user:
