@@ -113,7 +113,7 @@ func (g *gateInit) Run(out *output) error {
 
 type gateRatchet struct {
 	Runs   []string `arg:"" name:"run" help:"Results of one state of the code."`
-	Budget string   `required:"" placeholder:"FILE" help:"The budget to rewrite. Only numbers change."`
+	Budget string   `required:"" placeholder:"FILE" help:"The budget to rewrite. Only the values of its limits change."`
 	DryRun bool     `help:"Print what would change, and write nothing."`
 }
 

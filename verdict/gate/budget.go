@@ -94,7 +94,7 @@ func inWords(e *yaml.LoadError) string {
 		of := reflect.TypeFor[Limit]()
 		if m[2] == "Budget" {
 			of = reflect.TypeFor[Budget]()
-		} else if m[2] == "Traced" {
+		} else if m[2] == "tracedFields" {
 			of = reflect.TypeFor[Traced]()
 		}
 		var known []string

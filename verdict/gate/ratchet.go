@@ -2,16 +2,19 @@ package gate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"go.yaml.in/yaml/v4"
+
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Change is a number of a budget that Ratchet lowered.
+// Change is a value of a budget that Ratchet replaced or added.
 type Change struct {
 	Line     int
 	Limit    string
@@ -26,7 +29,7 @@ func (c Change) String() string {
 // Ratchet lowers max and equal of counts to what a run measured, and returns the text with
 // these numbers changed and nothing else. It never raises a number, and leaves alone min
 // (a claim, not a cost), change, and limits of memory and times, because these scatter.
-// The numbers of traced are replaced together, if the run does less work.
+// The fields of traced are replaced together, if the run does less work.
 // Judge the run first: the counts of a run that fails a limit are no new standard.
 func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, error) {
 	b, err := Parse(file, text)
@@ -40,19 +43,21 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 	if b.isForFormatOne(run) {
 		s = newFormatOneSubject(run, nil)
 	}
-	type edit struct {
+	type lowered struct {
 		*Number
 		limit string
 		to    float64
-		free  bool // may rise, as the size beside lower numbers of traced
 	}
+	var bounds []lowered
 	var edits []edit
-	positions := make(map[[2]int]int) // in edits, by line and column
+	positions := make(map[[2]int]int) // in bounds, by line and column
 	for _, l := range b.Limits {
-		if l.Traced != nil {
-			for number, to := range s.tightened(b, l) {
-				edits = append(edits, edit{number, l.Name, to, true})
+		if w, less := s.tightened(b, l); less {
+			more, err := l.tracedEdits(w)
+			if err != nil {
+				return nil, nil, fmt.Errorf("%s:%d: %w", file, l.Line, err)
 			}
+			edits = append(edits, more...)
 		}
 		bound := cmp.Or(l.Equal, l.Max)
 		if bound == nil {
@@ -77,30 +82,134 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 		// A number with a YAML anchor serves several limits: the loosest of them decides.
 		at := [2]int{bound.line, bound.column}
 		if shared, seen := positions[at]; !seen {
-			positions[at] = len(edits)
-			edits = append(edits, edit{bound, l.Name, to, false})
+			positions[at] = len(bounds)
+			bounds = append(bounds, lowered{bound, l.Name, to})
 		} else {
-			edits[shared].to = max(edits[shared].to, to)
+			bounds[shared].to = max(bounds[shared].to, to)
 		}
 	}
+	for _, bound := range bounds {
+		if bound.to < bound.Value*(1-rounding) {
+			edits = append(edits, bound.edit(bound.limit, bound.to))
+		}
+	}
+	return rewrite(file, text, edits)
+}
 
-	slices.SortFunc(edits, func(a, b edit) int { return cmp.Or(b.line-a.line, b.column-a.column) })
+// edit replaces the first occurrence of old in a line, from a column on.
+type edit struct {
+	Change
+	column  int
+	old, by string
+}
+
+// edit gives a number another value in the same unit.
+func (q *Number) edit(limit string, to float64) edit {
+	digits := strings.TrimRight(strings.TrimSuffix(q.Text, q.unit), " ")
+	by := strconv.FormatFloat(to/cmp.Or(units[q.unit].scale, 1), 'g', 12, 64)
+	return edit{Change{q.line, limit, q.Text, by + strings.TrimPrefix(q.Text, digits)}, q.column, digits, by}
+}
+
+// rewrite applies edits to a budget, and returns their changes in the order of the text.
+func rewrite(file string, text []byte, edits []edit) ([]byte, []Change, error) {
+	slices.SortStableFunc(edits, func(a, b edit) int { return cmp.Or(a.Line-b.Line, a.column-b.column) })
 	lines := strings.SplitAfter(string(text), "\n")
 	var changes []Change
-	for _, e := range edits { // from the end, so that columns stay as they were
-		if e.to >= e.Value*(1-rounding) && (!e.free || e.to == e.Value) {
-			continue
-		}
-		digits := strings.TrimRight(strings.TrimSuffix(e.Text, e.unit), " ")
-		to := strconv.FormatFloat(e.to/cmp.Or(units[e.unit].scale, 1), 'g', 12, 64)
-		line := []rune(lines[e.line-1])
+	for _, e := range slices.Backward(edits) { // so that columns stay as they were
+		line := []rune(lines[e.Line-1])
 		before, after := string(line[:e.column-1]), string(line[e.column-1:])
-		if !strings.Contains(after, digits) {
-			return nil, nil, fmt.Errorf("%s:%d: cannot rewrite the number %s: write it on one line", file, e.line, e.Text)
+		if !strings.Contains(after, e.old) {
+			return nil, nil, fmt.Errorf("%s:%d: cannot rewrite the value %s: write it on one line", file, e.Line, e.Old)
 		}
-		lines[e.line-1] = before + strings.Replace(after, digits, to, 1)
-		changes = append(changes, Change{e.line, e.limit, e.Text, to + strings.TrimPrefix(e.Text, digits)})
+		lines[e.Line-1] = before + strings.Replace(after, e.old, e.by, 1)
+		changes = append(changes, e.Change)
 	}
 	slices.Reverse(changes)
 	return []byte(strings.Join(lines, "")), changes, nil
+}
+
+// tightened returns the work of the run for a limit with traced, and whether that is less.
+func (s *subject) tightened(b Budget, l Limit) (w evidence.Work, less bool) {
+	if l.Traced == nil || b.shares(l.Traced) {
+		return w, false
+	}
+	var works []evidence.Work
+	for _, r := range s.results(b, l) {
+		if r.Status != Holds {
+			return w, false
+		}
+		works = append(works, r.works(s.run)...)
+	}
+	w = heaviest(works)
+	w.SizeFrom = works[0].SizeFrom
+	return w, l.Traced.work().Since(w, eventOf(l.Metric[0])) != evidence.Unchanged
+}
+
+// shares reports whether a number of t serves another field too, through a YAML anchor. The run
+// may be lower in only one of them.
+func (b Budget) shares(t *Traced) bool {
+	uses := make(map[[2]int]int) // by line and column
+	for _, l := range b.Limits {
+		for _, number := range append(l.Traced.numbers(), l.Min, l.Max, l.Equal, l.Change) {
+			if number != nil {
+				uses[[2]int{number.line, number.column}]++
+			}
+		}
+	}
+	return slices.ContainsFunc(t.numbers(), func(q *Number) bool { return q != nil && uses[[2]int{q.line, q.column}] > 1 })
+}
+
+func (t *Traced) numbers() []*Number {
+	if t == nil {
+		return nil
+	}
+	return []*Number{t.Count, t.Steady, t.Bytes, t.Size, t.Stacks}
+}
+
+// tracedEdits makes traced describe other work. The source of the size changes with the numbers,
+// because it decides whether more copied bytes pass for a larger message.
+func (l Limit) tracedEdits(w evidence.Work) (edits []edit, err error) {
+	t := l.Traced
+	for number, to := range map[*Number]float64{t.Count: w.Count, t.Steady: w.Steady, t.Bytes: w.Bytes, t.Size: w.Size, t.Stacks: w.CopyStacks} {
+		if number != nil && number.Value != to {
+			edits = append(edits, number.edit(l.Name, to))
+		}
+	}
+	var added []string
+	switch _, from := t.field("from"); {
+	case t.From == w.SizeFrom:
+	case from == nil:
+		added = append(added, "from: "+w.SizeFrom)
+	case from.Kind != yaml.ScalarNode || from.Anchor != "" || from.ShortTag() != "!!str":
+		return nil, errors.New("cannot rewrite from: write it as a plain word")
+	default:
+		quote := map[yaml.Style]string{yaml.SingleQuotedStyle: "'", yaml.DoubleQuotedStyle: `"`}[from.Style]
+		old, by := quote+from.Value+quote, cmp.Or(w.SizeFrom, `""`)
+		edits = append(edits, edit{Change{from.Line, l.Name, "from: " + old, "from: " + by}, from.Column, old, by})
+	}
+	if t.Stacks == nil && w.SizeFrom == verdict.SizeFromCopies {
+		added = append(added, fmt.Sprint("stacks: ", w.CopyStacks))
+	}
+	for _, field := range added {
+		size, _ := t.field("size")
+		if size == nil {
+			return nil, fmt.Errorf("cannot add %s: write size in traced itself", field)
+		}
+		separator := ", "
+		if t.node.Style&yaml.FlowStyle == 0 {
+			separator = "\n" + strings.Repeat(" ", size.Column-1)
+		}
+		edits = append(edits, edit{Change{size.Line, l.Name, "nothing", field}, size.Column, "", field + separator})
+	}
+	return edits, nil
+}
+
+// field returns the key and the value of a field as they are written, nil if it is absent.
+func (t *Traced) field(name string) (key, value *yaml.Node) {
+	for pair := range slices.Chunk(t.node.Content, 2) {
+		if pair[0].Value == name {
+			return pair[0], pair[1]
+		}
+	}
+	return nil, nil
 }

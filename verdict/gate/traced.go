@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v4"
+
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -20,6 +22,15 @@ type Traced struct {
 	Size   *Number // of a message
 	Stacks *Number // that copy, per message; optional
 	From   string  // of Size: "declared", "copies", or absent
+
+	node *yaml.Node `yaml:"-"` // for Ratchet
+}
+
+// UnmarshalYAML reads the figures and keeps their positions.
+func (t *Traced) UnmarshalYAML(n *yaml.Node) error {
+	type tracedFields Traced // without this method
+	t.node = n
+	return n.Load((*tracedFields)(t), yaml.WithKnownFields())
 }
 
 func (t *Traced) work() evidence.Work {
@@ -128,24 +139,6 @@ func firstTracedBound(x *verdict.Index, series verdict.Series, metric string) st
 		text += fmt.Sprint(", stacks: ", w.CopyStacks)
 	}
 	return "traced: {" + text + "}"
-}
-
-// tightened returns the numbers for a limit with traced if the run does less, else nil.
-func (s *subject) tightened(b Budget, l Limit) map[*Number]float64 {
-	var works []evidence.Work
-	for _, r := range s.results(b, l) {
-		if r.Status != Holds {
-			return nil
-		}
-		works = append(works, r.works(s.run)...)
-	}
-	w := heaviest(works)
-	if w.SizeFrom = works[0].SizeFrom; l.Traced.work().Since(w, eventOf(l.Metric[0])) == evidence.Unchanged {
-		return nil
-	}
-	numbers := map[*Number]float64{l.Traced.Count: w.Count, l.Traced.Steady: w.Steady, l.Traced.Bytes: w.Bytes, l.Traced.Size: w.Size, l.Traced.Stacks: w.CopyStacks}
-	delete(numbers, nil)
-	return numbers
 }
 
 // isForFormatOne reports whether a budget was written for a trace of format 1, and the run has

@@ -69,3 +69,71 @@ func TestDroppedEvents(t *testing.T) {
 		}
 	}
 }
+
+// A tightened limit must judge as one that gate init writes for the same run, also where the size
+// of a message has another source than before.
+func TestRatchetKeepsTheSourceOfTheSize(t *testing.T) {
+	for _, test := range []struct{ traced, from, want string }{
+		{"{count: 2, steady: 2, bytes: 4000, size: 2000}", "", "{count: 1, steady: 1, bytes: 2000, size: 2000}"},
+		{"{count: 2, steady: 2, bytes: 4000, size: 2000}", "declared", "{count: 1, steady: 1, bytes: 2000, from: declared, size: 2000}"},
+		{"{count: 2, steady: 2, bytes: 4000, size: 1990}", "copies", "{count: 1, steady: 1, bytes: 2000, from: copies, stacks: 3, size: 2000}"},
+		{"{count: 2, steady: 2, bytes: 4000, size: 2000, from: copies, stacks: 4}", "", `{count: 1, steady: 1, bytes: 2000, size: 2000, from: "", stacks: 3}`},
+		{`{count: 2, steady: 2, bytes: 4000, size: 2000, from: 'copies'}`, "declared", `{count: 1, steady: 1, bytes: 2000, size: 2000, from: declared}`},
+		{`{count: 2, steady: 2, bytes: 4000, size: 2000, from: ""}`, "declared", `{count: 1, steady: 1, bytes: 2000, size: 2000, from: declared}`},
+		{
+			"\n      count: 2\n      steady: 2\n      bytes: 4 kB\n      size: 2000 # why", "copies",
+			"\n      count: 1\n      steady: 1\n      bytes: 2 kB\n      from: copies\n      stacks: 3\n      size: 2000 # why",
+		},
+		{"{count: 1, steady: 1, bytes: 2000, size: 2000}", "declared", "{count: 1, steady: 1, bytes: 2000, size: 2000}"},
+	} {
+		const head = "limits:\n  - metric: decodes/msg\n    traced: "
+		run := traceWith("")
+		run.Runs[0].SizeFrom, run.Runs[0].CopyStacks = test.from, 3
+		text, _, err := Ratchet("budget.yaml", []byte(head+test.traced), run)
+		if err != nil || string(text) != head+test.want {
+			t.Fatalf("%s with a size from %q: %v\n%s", test.traced, test.from, err, text)
+		}
+		if report := Judge(parsed(t, text), run, nil); report.ExitCode() != verdict.ExitOK {
+			t.Errorf("%s: %+v", text, report.Entries())
+		}
+	}
+}
+
+// Only copies showed the size at first, and then a decode does. A copy that grows tenfold must
+// not pass for a larger message.
+func TestRatchetedLimitNoticesALargerCopy(t *testing.T) {
+	copying := func(bytes float64, from string) verdict.Record {
+		r := traceWith("")
+		r.Facts[0].Event, r.Facts[0].Bytes, r.Samples[0].Value = "copy", bytes, bytes
+		r.Runs[0].SizeFrom, r.Runs[0].CopyStacks = from, 1
+		return r
+	}
+	const first = "limits: [{metric: copies/msg, traced: {count: 2, steady: 2, bytes: 4000, size: 2000, from: copies, stacks: 2}}]"
+	text, _, err := Ratchet("budget.yaml", []byte(first), copying(200, ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if report := Judge(parsed(t, text), copying(2000, verdict.SizeFromCopies), nil); report.ExitCode() != verdict.ExitFailed {
+		t.Errorf("exit code %d with %s", report.ExitCode(), text)
+	}
+}
+
+func TestRatchetLeavesASharedTracedAlone(t *testing.T) {
+	for _, limits := range []string{
+		"{metric: decodes/msg, traced: &t {count: 2, steady: 2, bytes: 4000, size: 2000}}, {metric: copies/msg, traced: *t}",
+		"&l {metric: decodes/msg, traced: {count: 2, steady: 2, bytes: 4000, size: 2000}}, {<<: *l, metric: copies/msg}",
+		"{metric: decodes/msg, traced: {count: &n 2, steady: *n, bytes: 4000, size: 2000}}",
+	} {
+		shared := "limits: [" + limits + "]"
+		if text, _, err := Ratchet("budget.yaml", []byte(shared), traceWith("")); err != nil || string(text) != shared {
+			t.Errorf("%s: %v\n%s", shared, err, text)
+		}
+	}
+}
+
+func TestUnknownFieldOfTraced(t *testing.T) {
+	_, err := Parse("budget.yaml", []byte("limits:\n  - metric: decodes/msg\n    traced: {cuont: 1}"))
+	if want := `budget.yaml:3: unknown field "cuont"; there are count, steady, bytes, size, stacks, from`; err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
