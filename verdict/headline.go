@@ -77,7 +77,7 @@ func (x *Index) workOnEach(run Run) string {
 	return ""
 }
 
-// totals returns "500 decodes of 1.00 MB and 2 copies of 300 B" for a run without messages.
+// totals returns "1.00 MB decoded (500 events) and 300 B copied (2 events)" for a run without messages.
 func (r *Record) totals(run Run) string {
 	count, bytes := make(map[string]float64), make(map[string]float64)
 	for _, c := range r.Chains {

@@ -48,11 +48,14 @@ func readTraces(files []string, settings trace.Settings) (all []tracedFile, err 
 
 // analyze returns the call stacks with their files, which a record does not have.
 func (t tracedFile) analyze() (*analysis.Trace, error) {
-	data := t.data
-	if text, err := textfile.Decode(data); err == nil && !analysis.IsBinary(data) {
-		data = text
+	if analysis.IsBinary(t.data) {
+		return analysis.Read(t.data)
 	}
-	return analysis.Read(data)
+	text, err := textfile.Decode(t.data)
+	if err != nil {
+		return nil, err
+	}
+	return analysis.Read(text)
 }
 
 // traceReport shows what traced programs did to their messages.

@@ -33,7 +33,7 @@ func WorkOf(x *verdict.Index, run verdict.Run, event string, where verdict.Where
 
 // Tolerances of [Work.Since]. docs/trace.md states them.
 const (
-	CountTolerance = 0.1  // events per message: half of one on every fifth
+	countTolerance = 0.1  // events per message: half of one on every fifth
 	sizeTolerance  = 0.1  // of the size of a message
 	bytesTolerance = 0.01 // of the bytes before
 	smallestEvent  = 64   // bytes
@@ -45,12 +45,12 @@ const (
 // isPlain reports whether the count alone describes the work: it has no pieces, batches or moves
 // of libraries.
 func (w Work) isPlain(event string) bool {
-	return event != "copy" && math.Abs(w.Count-w.Steady) < CountTolerance/2
+	return event != "copy" && math.Abs(w.Count-w.Steady) < countTolerance/2
 }
 
-// SameSize reports whether two runs had messages of about the same size. A run without any
+// sameSize reports whether two runs had messages of about the same size. A run without any
 // work has no size, and is like every other.
-func (w Work) SameSize(other Work) bool {
+func (w Work) sameSize(other Work) bool {
 	return math.Abs(w.sizeRatio(other)-1) <= sizeTolerance
 }
 
@@ -63,7 +63,7 @@ func (w Work) sizeIsDoubtful(other Work) bool {
 		larger, smaller = other, w
 	}
 	return larger.SizeFrom == verdict.SizeFromCopies && smaller.Size > 0 && larger.Size > (1+sizeTolerance)*smaller.Size &&
-		(larger.CopyStacks > smaller.CopyStacks+CountTolerance || smaller.SizeFrom != verdict.SizeFromCopies || larger.Size > headerRatio*smaller.Size)
+		(larger.CopyStacks > smaller.CopyStacks+countTolerance || smaller.SizeFrom != verdict.SizeFromCopies || larger.Size > headerRatio*smaller.Size)
 }
 
 // SizeNote returns what a verdict on two runs with messages of different size assumes, or "".
@@ -71,7 +71,7 @@ func (w Work) SizeNote(other Work) string {
 	switch {
 	case w.sizeIsDoubtful(other):
 		return "only copies show the size of a message, so it is taken to be unchanged; if it differs, declare it with b.SetBytes"
-	case !w.SameSize(other):
+	case !w.sameSize(other):
 		return "the messages have another size, so bytes are compared only roughly"
 	}
 	return ""
@@ -89,7 +89,7 @@ func (w Work) sizeRatio(other Work) float64 {
 func (w Work) ByteRange(other Work) (low, high float64) {
 	ratio := w.sizeRatio(other)
 	low, high = w.Bytes*min(ratio, 1), w.Bytes*max(ratio, 1)
-	if !w.SameSize(other) {
+	if !w.sameSize(other) {
 		low, high = low/growthFactor-morePasses*other.Size, high*growthFactor+morePasses*other.Size
 	}
 	slack := sizeTolerance*max(w.Size, other.Size) + bytesTolerance*w.Bytes + smallestEvent
@@ -117,19 +117,19 @@ func (m Measure) Of(w Work) float64 {
 func (w Work) Since(before Work, event string) Measure {
 	low, high := before.ByteRange(w)
 	events, bytes := w.Count-before.Count, w.Bytes-before.Bytes
-	if steady := w.Steady - before.Steady; steady > CountTolerance {
+	if steady := w.Steady - before.Steady; steady > countTolerance {
 		// The same events can become steady: own code takes a copy over from a library.
-		same := math.Abs(events) <= CountTolerance && math.Abs(bytes) < smallestEvent/2*steady
+		same := math.Abs(events) <= countTolerance && math.Abs(bytes) < smallestEvent/2*steady
 		if replaces := event == "copy" && w.Bytes < low; !same && !replaces {
 			return BySteady
 		}
 	}
-	switch whole := math.Abs(before.Count-math.Round(before.Count)) < CountTolerance/2; {
-	case event != "copy" && whole && before.SameSize(w) && events > CountTolerance && bytes > smallestEvent/2*events:
+	switch whole := math.Abs(before.Count-math.Round(before.Count)) < countTolerance/2; {
+	case event != "copy" && whole && before.sameSize(w) && events > countTolerance && bytes > smallestEvent/2*events:
 		return ByCount // more turns of a loop, not the same bytes in more pieces
 	case w.Bytes <= high:
 	// Of plain events, bytes tell only with the same size. Those of a decompression depend on the content.
-	case !w.isPlain(event) || !before.isPlain(event), before.SameSize(w) && event != "decompress":
+	case !w.isPlain(event) || !before.isPlain(event), before.sameSize(w) && event != "decompress":
 		return ByBytes
 	}
 	return Unchanged

@@ -141,7 +141,6 @@ func (s *subject) tightened(b Budget, l Limit) (w evidence.Work, less bool) {
 		works = append(works, r.works(s.run)...)
 	}
 	w = heaviest(works)
-	w.SizeFrom = works[0].SizeFrom
 	return w, l.Traced.work().Since(w, eventOf(l.Metric[0])) != evidence.Unchanged
 }
 

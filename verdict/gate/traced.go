@@ -60,12 +60,17 @@ func (l *Limit) checkTraced() string {
 	return ""
 }
 
-// works returns the work behind a figure in each run.
-func (r *Result) works(x *verdict.Index) (all []evidence.Work) {
-	for _, run := range x.RunsOf(r.Series) {
-		all = append(all, evidence.WorkOf(x, run, eventOf(r.Metric), verdict.Where{Node: r.Node, Site: r.Site}))
+// worksOf returns the work for an event in each run of a series.
+func worksOf(x *verdict.Index, series verdict.Series, event string, where verdict.Where) (all []evidence.Work) {
+	for _, run := range x.RunsOf(series) {
+		all = append(all, evidence.WorkOf(x, run, event, where))
 	}
 	return all
+}
+
+// works returns the work behind a figure in each run.
+func (r *Result) works(x *verdict.Index) []evidence.Work {
+	return worksOf(x, r.Series, eventOf(r.Metric), verdict.Where{Node: r.Node, Site: r.Site})
 }
 
 // judgeTraced compares a figure with a limit that has traced.
@@ -107,8 +112,10 @@ func (r *Result) judgeTraced(l Limit, s *subject) {
 	}
 }
 
-// heaviest returns the most of each figure in some runs, rounded for a budget.
-func heaviest(works []evidence.Work) (most evidence.Work) {
+// heaviest returns the most of each figure in some runs, rounded for a budget. The source of the
+// size is that of the first run.
+func heaviest(works []evidence.Work) evidence.Work {
+	most := evidence.Work{SizeFrom: works[0].SizeFrom}
 	raise := func(figure *float64, to, steps float64) { *figure = max(*figure, math.Round(steps*to)/steps) }
 	for _, w := range works {
 		raise(&most.Count, w.Count, 100)
@@ -126,16 +133,15 @@ func firstTracedBound(x *verdict.Index, series verdict.Series, metric string) st
 	if event == "" || !x.HasUnits() {
 		return ""
 	}
-	works := (&Result{Series: series, Metric: metric}).works(x)
-	w := heaviest(works)
+	w := heaviest(worksOf(x, series, event, verdict.Where{}))
 	if w.Count < 0.01 && w.Steady < 0.01 && event != "copy" {
 		return ""
 	}
 	text := fmt.Sprintf("count: %v, steady: %v, bytes: %.0f, size: %.0f", w.Count, w.Steady, w.Bytes, w.Size)
-	if works[0].SizeFrom != "" {
-		text += ", from: " + works[0].SizeFrom
+	if w.SizeFrom != "" {
+		text += ", from: " + w.SizeFrom
 	}
-	if event == "copy" || works[0].SizeFrom == verdict.SizeFromCopies {
+	if event == "copy" || w.SizeFrom == verdict.SizeFromCopies {
 		text += fmt.Sprint(", stacks: ", w.CopyStacks)
 	}
 	return "traced: {" + text + "}"

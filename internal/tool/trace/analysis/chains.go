@@ -21,9 +21,9 @@ func (f *file) resolve(s *stack) *Chain {
 			}
 		}
 	}
-	moved := s.label[0] == recorder.CopyLabel && s.label[2] == ""
+	c.moved = s.label[0] == recorder.CopyLabel && s.label[2] == ""
 	begins := slices.IndexFunc(c.Frames, func(frame Frame) bool {
-		if moved {
+		if c.moved {
 			return !isRecorder(frame) && !strings.HasPrefix(frame.Symbol, "runtime.systemstack")
 		}
 		return plainSymbol(frame) == s.label[2] // behind the closures that run at its end
@@ -35,13 +35,12 @@ func (f *file) resolve(s *stack) *Chain {
 		c.Frames = c.Frames[:at] // the first run of a benchmark has other callers than the last
 	}
 	nested := false
-	if s.part, nested = f.isPart(c, slices.Contains(s.label[3:], "stream")); s.part || moved && isBookkeeping(c.Frames) {
+	if s.part, nested = f.isPart(c, slices.Contains(s.label[3:], "stream")); s.part || c.moved && isBookkeeping(c.Frames) {
 		s.part = true
 		return nil
 	}
-	c.moved = moved
 	c.attribute(f.libraryCaller(c))
-	c.InFormatOne = !nested && !slices.Contains(s.label[3:], "recent") && (!moved || c.Frames[0].Symbol == "bytes.Clone")
+	c.InFormatOne = !nested && !slices.Contains(s.label[3:], "recent") && (!c.moved || c.Frames[0].Symbol == "bytes.Clone")
 	s.chain = c
 	return c
 }
@@ -77,7 +76,7 @@ func (f *file) isPart(c *Chain, stream bool) (part, nested bool) {
 		}
 		compresses := c.Event == "compress" || c.Event == "decompress"
 		switch {
-		case i == 0 && (c.Event != "copy" || c.Codec != ""): // the event's own function
+		case i == 0 && !c.moved: // the event's own function
 			continue
 		case role == "" || role == "wrapper" && !wrapper: // the recorder drops a wrapper that delegates
 		case compresses && stream && frame.pkg != c.Frames[0].pkg: // one stream feeds another
@@ -198,10 +197,11 @@ func (f *file) chainsOf(w *window) (all []Chain) {
 		if c == nil || counter.earlier != nil || counter.events == 0 || c.Event == "copy" && !f.countsCopies() {
 			continue
 		}
-		i, known := index[c.key()]
+		key := c.key()
+		i, known := index[key]
 		if !known {
 			i, all = len(all), append(all, *c)
-			index[c.key()], all[i].first = i, counter.first
+			index[key], all[i].first = i, counter.first
 		}
 		sum := &all[i]
 		sum.Count, sum.Bytes, sum.Seconds = sum.Count+counter.events, sum.Bytes+counter.bytes, sum.Seconds+counter.nanos/1e9

@@ -32,14 +32,19 @@ func (all *findings) add(f Finding, count, bytes, seconds, sameGoroutine float64
 func (f *file) findingsOf(r *Run, numbered *window) []Finding {
 	found := findings{index: make(map[Finding]int)}
 	for _, c := range r.Chains {
-		if field := f.notes.fields.of(c.Frames); c.Event == "decode" && field != "" && !c.Startup {
+		if c.Event != "decode" || c.Startup {
+			continue
+		}
+		if field := f.notes.fields.of(c.Frames); field != "" {
 			found.add(Finding{Kind: OneField, Event: c.Event, Codec: c.Codec, At: c.Frames[c.Site].Location, Field: field}, c.Count, c.Bytes, c.Seconds, 0)
 		}
 	}
 	if numbered != nil {
 		recurs := make(map[string]bool)
 		for _, c := range r.Chains {
-			recurs[c.key()] = recurs[c.key()] || !c.Startup
+			if !c.Startup {
+				recurs[c.key()] = true
+			}
 		}
 		repeats := slices.DeleteFunc(slices.Clone(numbered.counters), func(c counter) bool {
 			return c.earlier == nil || f.resolve(c.stack) == nil || f.resolve(c.earlier) == nil || !recurs[c.stack.chain.key()]

@@ -22,10 +22,11 @@ func loopsOf(chains []Chain) (all []loop) {
 		if c.Startup {
 			continue
 		}
-		at, known := index[c.loopKey()]
+		key := c.loopKey()
+		at, known := index[key]
 		if !known {
 			at, all = len(all), append(all, loop{})
-			index[c.loopKey()] = at
+			index[key] = at
 		}
 		all[at] = loop{append(all[at].chains, c), all[at].count + c.Count, all[at].bytes + c.Bytes}
 	}

@@ -30,13 +30,12 @@ func tellPair(a, b *v1Site) (Location, Location) {
 // findings returns the work that the program could spare, the most expensive first, and
 // last what happens within libraries.
 func (t *v1File) findings() (all []v1Finding) {
-	index := make(map[v1Finding]int)
-	// add joins findings about the same two lines, whichever of them came first.
+	byFamily := make(map[*family]*findings)
 	add := func(kind string, at, other *v1Site, times, sameGoroutine float64) {
 		if at.family == nil || at.count == 0 {
 			return
 		}
-		f := v1Finding{Finding{Kind: kind, Event: at.event, Codec: at.codec, At: at.call(), Library: at.library}, at.family}
+		f := Finding{Kind: kind, Event: at.event, Codec: at.codec, At: at.call(), Library: at.library}
 		if other != nil {
 			f.Did, f.Library = other.event, at.library && other.library
 			f.At, f.Other = tellPair(at, other)
@@ -44,21 +43,11 @@ func (t *v1File) findings() (all []v1Finding) {
 		if kind == OneField {
 			f.Field = t.fields.of(at.frames)
 		}
-		turned := f
-		turned.At, turned.Other = f.Other, f.At
-		i, known := index[f]
-		if !known && kind == Repeated {
-			i, known = index[turned]
-		}
-		if !known {
-			i = len(all)
-			index[f], all = i, append(all, f)
+		if byFamily[at.family] == nil {
+			byFamily[at.family] = &findings{index: make(map[Finding]int)}
 		}
 		share := times / at.family.buffers
-		all[i].Count += share
-		all[i].Bytes += share * at.bytes / at.count
-		all[i].Seconds += share * at.time / at.count / 1e9
-		all[i].SameGoroutine += sameGoroutine / at.family.buffers
+		byFamily[at.family].add(f, share, share*at.bytes/at.count, share*at.time/at.count/1e9, sameGoroutine/at.family.buffers)
 	}
 	slices.SortStableFunc(t.repeats, func(a, b v1Repeat) int { return cmp.Compare(b.times, a.times) })
 	first := make(map[*v1Site]*v1Site) // who mostly did the work before: which goroutine is faster is chance
@@ -92,6 +81,12 @@ func (t *v1File) findings() (all []v1Finding) {
 	for _, s := range t.sites {
 		if s.event == "decode" && t.fields.of(s.frames) != "" {
 			add(OneField, s, nil, s.count, 0)
+		}
+	}
+
+	for family, found := range byFamily { // in any order, because each becomes a run
+		for _, f := range found.all {
+			all = append(all, v1Finding{f, family})
 		}
 	}
 
