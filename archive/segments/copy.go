@@ -36,11 +36,31 @@ func (d *Dir) Copy(ctx context.Context, to *Dir, segment, end int64, copied func
 			err = ctx.Err()
 		}
 	}
-	if err == nil || errors.Is(err, io.EOF) { // a payload that is not there is damaged in the copy too
+	if errors.Is(err, io.EOF) { // a payload that is not there is damaged in the copy too
+		err = truncate(out.Name(), end)
+	}
+	if err == nil {
 		err = fsync(out)
 	}
 	if err = errors.Join(err, out.Close()); err != nil {
 		return true, fmt.Errorf("segments: copy: %w", err)
 	}
 	return true, nil
+}
+
+// Sizes returns the length of each segment in bytes, by its number.
+func (d *Dir) Sizes() (map[int64]int64, error) {
+	numbers, err := d.Segments()
+	if err != nil {
+		return nil, err
+	}
+	sizes := make(map[int64]int64, len(numbers))
+	for _, n := range numbers {
+		info, err := os.Stat(d.name(n))
+		if err != nil {
+			return nil, fmt.Errorf("segments: list sizes: %w", err)
+		}
+		sizes[n] = info.Size()
+	}
+	return sizes, nil
 }

@@ -47,6 +47,10 @@ func Backup(ctx context.Context, from, to string, progress func(done, total int6
 		return err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
+	source, err := os.Stat(d.file)
+	if err != nil {
+		return err
+	}
 
 	// 1. The new folder keeps a second backup out. The file gets its name when all is there.
 	part := to + ".part"
@@ -83,12 +87,15 @@ func Backup(ctx context.Context, from, to string, progress func(done, total int6
 		return err
 	}
 
-	// 4. Copy the file, and delete the rows whose payloads were deleted meanwhile.
+	// 4. Copy the file, delete the rows whose payloads were deleted meanwhile, and mark it.
 	if err := c.pages(ctx, conn, part); err != nil {
 		return err
 	}
-	if err := deleteMissing(ctx, part, d.file); err != nil {
+	if err := finishCopy(ctx, part, d.file); err != nil {
 		return err
+	}
+	if now, err := os.Stat(d.file); err != nil || !os.SameFile(source, now) || exists(restoringDir(d.file)) {
+		return errors.New("the archive was replaced meanwhile: back it up again")
 	}
 
 	// 5. Name the file when everything is on the disk.
@@ -118,7 +125,7 @@ func (c *copying) add(n int64) {
 // segments copies what the database had in each segment when conn began to read it, without what the
 // node has deleted since.
 func (c *copying) segments(ctx context.Context, d *Database, conn *sql.Conn, to *segments.Dir) error {
-	numbers, err := integers(ctx, conn, "SELECT number FROM segments WHERE messages > 0 AND number > 0 ORDER BY number")
+	numbers, err := integers(ctx, conn, usedSegmentsSQL+" ORDER BY number")
 	if err != nil {
 		return err
 	}
@@ -172,9 +179,9 @@ func (c *copying) pages(ctx context.Context, conn *sql.Conn, to string) error {
 	})
 }
 
-// deleteMissing deletes rows of a copy whose payloads the node has deleted since: the copy may lack these
-// payloads. Nobody else may use the copy.
-func deleteMissing(ctx context.Context, file, original string) (err error) {
+// finishCopy deletes rows of a copy whose payloads the node has deleted since: the copy may lack these
+// payloads. Then it marks the copy as a backup. Nobody else may use the copy.
+func finishCopy(ctx context.Context, file, original string) (err error) {
 	db, err := pool(fileURI(file), 1, Options{}.connection(file))
 	if err != nil {
 		return err
@@ -188,5 +195,56 @@ func deleteMissing(ctx context.Context, file, original string) (err error) {
 	if err == nil {
 		_, err = db.ExecContext(ctx, recountSQL)
 	}
+	var ends mark
+	if err == nil {
+		err = db.QueryRowContext(ctx, endsSQL).Scan(&ends)
+	}
+	if err == nil {
+		_, err = db.ExecContext(ctx, setMarkSQL(ends, newBackupMark()))
+	}
+	if err == nil { // Close would not report that the log stays
+		_, err = db.ExecContext(ctx, "PRAGMA main.wal_checkpoint(TRUNCATE)")
+	}
 	return err
+}
+
+// endsSQL sums up where the segments end. A backup keeps the sum in place of a previous mark. It shows
+// whether an earlier release, which leaves marks alone, has added payloads since.
+const endsSQL = `SELECT ifnull(sum("end"), 0) % 2147483648 FROM main.segments`
+
+// checkBackupPayloads refuses a backup beside a folder that Backup did not write for it. A node would cut
+// off the segments there, and delete the rows whose payloads it does not find. Other files pass.
+func checkBackupPayloads(ctx context.Context, db querier, folder string) error {
+	if m, err := readMark(ctx, db); err != nil || !m.isBackup() {
+		return err
+	}
+	var unused bool
+	err := db.QueryRowContext(ctx, "SELECT application_id = ("+endsSQL+") FROM pragma_application_id").Scan(&unused)
+	if err != nil || !unused {
+		return err
+	}
+	sizes, err := segments.New(folder).Sizes()
+	if err != nil {
+		return err
+	}
+	rows, err := db.QueryContext(ctx, `SELECT number, messages, "end" FROM segments WHERE number > 0`)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = rows.Close() }() // read-only
+	fits := true
+	for rows.Next() {
+		var number, messages, end int64
+		if err := rows.Scan(&number, &messages, &end); err != nil {
+			return err
+		}
+		size, found := sizes[number]
+		fits = fits && (size == end || !found && messages == 0)
+		delete(sizes, number)
+	}
+	if err := rows.Err(); err != nil || fits && len(sizes) == 0 {
+		return err
+	}
+	return fmt.Errorf("the file is a backup, and %s is incomplete or has the payloads of another archive: "+
+		"nothing was changed; put the backup's own folder there", folder)
 }

@@ -78,6 +78,8 @@ func TestOpenReadsTheLogFromTheDisk(t *testing.T) {
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	reader := beginReader(t, d) // or Open would empty the log, and write its beginning anew
+	defer func() { _ = reader.Rollback() }()
 	for i := range 2 { // the second has the latest of all pages that Open reads
 		var rows []archive.Row
 		for j := range 1000 {

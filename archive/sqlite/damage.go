@@ -29,6 +29,12 @@ func isCorrupt(err error) bool {
 	return errors.As(err, &refusal) && refusal.Code()&0xff == sqlite3.SQLITE_CORRUPT
 }
 
+// isFull reports whether SQLite found no room on the disk.
+func isFull(err error) bool {
+	refusal, ok := errors.AsType[*sqlite.Error](err)
+	return ok && refusal.Code()&0xff == sqlite3.SQLITE_FULL
+}
+
 // eachLength is how many keys queryEachRow reads at once.
 const eachLength = 512
 

@@ -81,28 +81,19 @@ func Open(ctx context.Context, name string) (*Database, error) { return Options{
 // relative path is resolved now. Several processes may have one file open, but only one
 // of them with Options.Exclusive. After a loss
 // of power, Open deletes rows without a payload, see [Database.Lost]. It refuses a file
-// that was moved without its payloads, and one written by a newer release. A file of an
-// earlier release is migrated, or refused with Options.ReadOnly.
+// that was moved without its payloads or lies beside the log of another file, and one written
+// by a newer release. A file of an earlier release is migrated, or refused with Options.ReadOnly.
 func (o Options) Open(ctx context.Context, name string) (*Database, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	if runtime.GOOS == "windows" && name != Memory { // it has neither flock nor fsync of a directory
-		return nil, errors.New("sqlite: file archives are not supported on Windows: use PostgreSQL or an in-memory archive")
+	if err := checkSystem(); err != nil && name != Memory {
+		return nil, fmt.Errorf("sqlite: %w", err)
 	}
 	d := &Database{name: name, file: name, options: o.withDefaults()}
 	err := CheckName(name)
 	if err == nil && name != Memory {
-		if d.file, err = resolve(name); err != nil {
-			err = fmt.Errorf("unable to open database file: %w", err)
-		} else if o.ReadOnly {
-			_, err = os.Stat(d.file)
-		} else if o.Exclusive {
-			d.lock, err = lockFile(d.file + ".lock")
-		}
-		if err == nil {
-			err = probeVersion(ctx, d.file, o.ReadOnly)
-		}
+		err = d.admit(ctx)
 	}
 	if err == nil {
 		err = d.open(ctx)
@@ -113,6 +104,36 @@ func (o Options) Open(ctx context.Context, name string) (*Database, error) {
 	return d, nil
 }
 
+// checkSystem refuses file archives on Windows, which has neither flock nor fsync of a directory.
+func checkSystem() error {
+	if runtime.GOOS == "windows" {
+		return errors.New("file archives are not supported on Windows: use PostgreSQL or an in-memory archive")
+	}
+	return nil
+}
+
+// admit finds and locks the file, and refuses one that no connection may write to.
+func (d *Database) admit(ctx context.Context) (err error) {
+	if d.file, err = resolve(d.name); err != nil {
+		return fmt.Errorf("unable to open database file: %w", err)
+	}
+	if d.options.Exclusive && !d.options.ReadOnly {
+		if d.lock, err = lockFile(d.file + ".lock"); err != nil {
+			return err
+		}
+	}
+	if err := checkNotRestoring(d.file); err != nil {
+		return err
+	}
+	if _, err := os.Stat(d.file); err != nil && d.options.ReadOnly {
+		return err
+	}
+	if err := checkLog(ctx, d.file, d.options.Logger); err != nil {
+		return err
+	}
+	return probeVersion(ctx, d.file, d.options.ReadOnly)
+}
+
 // open connects to the database, creates its tables, and makes rows and payloads agree.
 func (d *Database) open(ctx context.Context) error {
 	c, err := connect(d.file, d.options)
@@ -121,15 +142,27 @@ func (d *Database) open(ctx context.Context) error {
 	}
 	d.connections = c
 	if err = d.migrate(ctx); err == nil && d.dir != nil && !d.options.ReadOnly {
-		if err = d.recover(ctx); err != nil {
-			err = fmt.Errorf("recover: %w", err)
-		}
+		err = d.takeOver(ctx)
 	}
 	if err == nil { // also opens a reader, see release
 		err = d.reader.QueryRowContext(ctx, latestPartitionSQL, d.options.partition).Scan(&d.partitionRows)
 	}
 	if err = d.flusher.note(err); err != nil {
 		return errors.Join(err, d.release(!errors.Is(err, segments.ErrUnsynced)))
+	}
+	return nil
+}
+
+// takeOver prepares a file for writing. A file that it refuses stays as it was.
+func (d *Database) takeOver(ctx context.Context) error {
+	if err := d.checkPayloads(ctx); err != nil {
+		return err
+	}
+	if err := d.renewMark(ctx); err != nil {
+		return fmt.Errorf("mark the file: %w", err)
+	}
+	if err := d.recover(ctx); err != nil {
+		return fmt.Errorf("recover: %w", err)
 	}
 	return nil
 }

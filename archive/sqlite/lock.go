@@ -3,13 +3,52 @@ package sqlite
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 	"syscall"
 )
 
-// flock locks a file, or returns EWOULDBLOCK; nil: the system cannot.
-var flock func(*os.File) error
+// System calls that are nil where the system lacks them.
+var (
+	flock     func(f *os.File, shared bool) error       // locks f, or returns EWOULDBLOCK
+	chownLike func(name string, like fs.FileInfo) error // gives a file the owner of another
+)
+
+// inUseError says which process holds the lock of an archive.
+type inUseError struct{ process string }
+
+func (e inUseError) Error() string {
+	return fmt.Sprintf("process %s uses it: a file is the archive of one node, a PostgreSQL database can be shared", e.process)
+}
+
+// tryLock locks f, or returns an inUseError.
+func tryLock(f *os.File, shared bool) error {
+	if flock == nil {
+		return nil
+	}
+	err := flock(f, shared)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		holder, _ := os.ReadFile(f.Name())
+		return inUseError{strings.TrimSpace(string(holder))}
+	}
+	return err
+}
+
+// lockShared makes lockFile fail until unlock is called, if the file exists. It writes nothing.
+func lockShared(name string) (unlock func(), err error) {
+	f, err := os.Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return func() {}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := tryLock(f, true); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return func() { _ = f.Close() }, nil
+}
 
 // lockFile locks a file, which it creates if need be, until the returned one is closed or the
 // process ends. The file names the process for others. (SQLite's own file would not do: when a
@@ -19,14 +58,7 @@ func lockFile(name string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if flock != nil {
-		err = flock(f)
-	}
-	if errors.Is(err, syscall.EWOULDBLOCK) {
-		holder, _ := os.ReadFile(name)
-		err = fmt.Errorf("process %s uses it: a file is the archive of one node, a PostgreSQL database can be shared", strings.TrimSpace(string(holder)))
-	}
-	if err == nil {
+	if err = tryLock(f, false); err == nil {
 		if err = f.Truncate(0); err == nil {
 			_, err = fmt.Fprintln(f, os.Getpid())
 		}

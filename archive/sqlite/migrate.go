@@ -5,7 +5,6 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
-	"net/url"
 
 	"github.com/pressly/goose/v3"
 )
@@ -42,7 +41,7 @@ func checkVersion(version int64, readOnly bool) error {
 // probeVersion calls checkVersion before any connection can write: even an idle writer sets the
 // journal mode and checkpoints the WAL when it closes. A version that cannot be read is left to migrate.
 func probeVersion(ctx context.Context, file string, readOnly bool) error {
-	db, err := pool(fileURI(file), 1, url.Values{"mode": {"ro"}})
+	db, err := readOnlyPool(file)
 	if err != nil {
 		return err
 	}

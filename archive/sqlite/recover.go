@@ -59,6 +59,39 @@ func (d *Database) reopen(ctx context.Context) error {
 	return err
 }
 
+// usedSegmentsSQL finds the segments in which rows have payloads.
+const usedSegmentsSQL = "SELECT number FROM segments WHERE number > 0 AND messages > 0"
+
+// checkPayloads refuses a file that was moved without its payloads: a loss of power takes neither
+// their folder nor a segment that was fsynced. It holds the write lock, so that no other process
+// removes a segment meanwhile.
+func (d *Database) checkPayloads(ctx context.Context) error {
+	ctx = context.WithoutCancel(ctx) // see statements
+	tx, err := d.writer.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }() // it has changed nothing
+	synced, err := synced(ctx, tx)
+	if err != nil {
+		return err
+	}
+	used, err := integers(ctx, tx, usedSegmentsSQL)
+	if err == nil && len(used) > 0 {
+		err = d.dir.Check(0)
+		if err == nil && synced.Offset > 0 && slices.Contains(used, synced.Segment) {
+			err = d.dir.Check(synced.Segment)
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the payloads are not there, was the file moved without them? %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	return checkBackupPayloads(ctx, tx, PayloadDir(d.file))
+}
+
 // recover makes rows and payloads agree after a crash. It holds the write lock, so that
 // no other process appends meanwhile.
 func (d *Database) recover(ctx context.Context) error {
@@ -81,26 +114,7 @@ func (d *Database) recover(ctx context.Context) error {
 		return err
 	}
 
-	// 1. Refuse a file that was moved without its payloads: a loss of power takes neither
-	// their folder nor a segment that was fsynced.
-	used, err := integers(ctx, tx, `SELECT number FROM segments WHERE number > 0 AND messages > 0`)
-	if err != nil {
-		return err
-	}
-	if len(used) > 0 {
-		err = d.dir.Check(0)
-		if err == nil && synced.Offset > 0 && slices.Contains(used, synced.Segment) {
-			err = d.dir.Check(synced.Segment)
-		}
-		if errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("the payloads are not there, was the file moved without them? %w", err)
-		}
-		if err != nil {
-			return err
-		}
-	}
-
-	// 2. Delete the rows whose payload is not on the disk.
+	// 1. Delete the rows whose payload is not on the disk.
 	if synced != end {
 		lost, err := damagedRows(ctx, tx, d.dir, synced)
 		if err != nil {
@@ -117,13 +131,13 @@ func (d *Database) recover(ctx context.Context) error {
 		d.lost += len(lost)
 	}
 
-	// 3. Cut off the payloads of a transaction that was not committed. It may have begun
+	// 2. Cut off the payloads of a transaction that was not committed. It may have begun
 	// the segment after the last.
 	if err := errors.Join(d.dir.Cut(end.Segment, end.Offset), d.dir.Cut(end.Segment+1, 0)); err != nil {
 		return fmt.Errorf("cut off a torn tail: %w", err)
 	}
 
-	// 4. Create the last segment again if a loss of power took its name: later fsyncs open
+	// 3. Create the last segment again if a loss of power took its name: later fsyncs open
 	// it. Its rows are deleted by now, and the next payload goes behind them. Only a segment that
 	// was never fsynced can be missing, so the next fsync covers it.
 	if end.Offset > 0 {
@@ -136,7 +150,7 @@ func (d *Database) recover(ctx context.Context) error {
 		}
 	}
 
-	// 5. Remove the files of empty segments, also those that an earlier Delete left.
+	// 4. Remove the files of empty segments, also those that an earlier Delete left.
 	if _, err := integers(ctx, tx, writerSQL[dropSegments]); err != nil {
 		return err
 	}

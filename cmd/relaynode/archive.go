@@ -5,15 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"time"
 
 	"github.com/alecthomas/kong"
 
+	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/node"
 )
 
-// archiveCommands are the commands for an archive, which a node may be using.
+// archiveCommands are the commands for an archive. A node may be using it, except for restore.
 type archiveCommands struct {
 	Verify struct {
 		Archive string `required:"" placeholder:"NAME" help:"The archive, named as for the node: sqlite:FILE or postgres://USER@HOST/DATABASE."`
@@ -23,11 +25,16 @@ type archiveCommands struct {
 		Archive string `required:"" placeholder:"NAME" help:"The archive, named as for the node: sqlite:FILE."`
 		File    string `arg:"" help:"The copy, which must not exist; its large payloads are in FILE.payloads."`
 	} `cmd:"" help:"Copy an archive, so that a node can be started on the copy. Meanwhile the log of sqlite:FILE grows, whatever --retain-size says: leave room."`
+
+	Restore struct {
+		Archive string `required:"" placeholder:"NAME" help:"The archive to replace, named as for the node: sqlite:FILE. It need not exist."`
+		Backup  string `arg:"" help:"The backup, with BACKUP.payloads beside it. It is only read."`
+	} `cmd:"" help:"Replace the archive of a stopped node by a verified copy of a backup. The former archive moves to the folder FILE.replaced-N, so the disk needs room for both."`
 }
 
 // isArchiveCommand reports whether a command line is one of archiveCommands.
 func isArchiveCommand(args []string) bool {
-	return len(args) > 0 && (args[0] == "verify" || args[0] == "backup")
+	return len(args) > 0 && (args[0] == "verify" || args[0] == "backup" || args[0] == "restore")
 }
 
 // runArchiveCommand runs one of archiveCommands and returns the exit code.
@@ -44,10 +51,13 @@ func runArchiveCommand(ctx context.Context, args []string, stdout, stderr io.Wri
 		return exitUsage
 	}
 	code := exitOK
-	if parsed.Command() == "verify" {
+	switch parsed.Selected().Name {
+	case "verify":
 		code, err = verify(ctx, c.Verify.Archive, stdout, stderr)
-	} else {
+	case "backup":
 		err = backup(ctx, c.Backup.Archive, c.Backup.File, stdout, stderr)
+	case "restore":
+		err = restore(ctx, c.Restore.Archive, c.Restore.Backup, stdout, stderr)
 	}
 	switch {
 	case err == nil:
@@ -78,7 +88,7 @@ func verify(ctx context.Context, name string, stdout, stderr io.Writer) (code in
 		fmt.Fprintln(stdout, "A node with --sync and --sync-interval replaces a damaged message by the copy of a peer when somebody reads it.")
 	}
 	if len(f.Structure) > 0 {
-		fmt.Fprintln(stdout, "The node may not find or store some messages: stop it, and start it on a backup or a new file. With --sync-interval it fetches what is missing.")
+		fmt.Fprintln(stdout, "The node may not find or store some messages: stop it, and start it on a new file or after relaynode restore. With --sync-interval it fetches what is missing.")
 	}
 	if len(f.Damaged)+len(f.Structure) > 0 {
 		return exitFailed, nil
@@ -99,6 +109,29 @@ func backup(ctx context.Context, name, to string, stdout, stderr io.Writer) erro
 		return err
 	}
 	fmt.Fprintf(stdout, "%s is a copy of %s: verify it with relaynode verify --archive sqlite:%[1]s\n", to, file)
+	return nil
+}
+
+// restore replaces an archive in a file by a backup.
+func restore(ctx context.Context, name, from string, stdout, stderr io.Writer) error {
+	file, err := node.ArchiveFile(name)
+	switch {
+	case err != nil:
+		return err
+	case postgres.IsURL(name):
+		return errors.New("--archive: want sqlite:FILE; a PostgreSQL database is restored by pg_restore")
+	case file == "":
+		return errors.New("--archive: want sqlite:FILE; an archive in memory ends with its node")
+	}
+	o := sqlite.Options{Logger: slog.New(slog.NewTextHandler(stderr, nil))}
+	r, err := o.Restore(ctx, from, file, progress(stderr, "bytes to copy and to verify"))
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(stdout, "%s has the %d messages of %s\n", file, r.Messages, from)
+	if r.Replaced != "" {
+		fmt.Fprintf(stdout, "the former archive is in %s: delete that folder when you no longer need it\n", r.Replaced)
+	}
 	return nil
 }
 

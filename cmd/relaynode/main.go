@@ -9,8 +9,9 @@
 // configuration.
 //
 // "relaynode verify" checks an archive and "relaynode backup" copies one, also while a node uses it.
-// Their results are on stdout. Exit codes: 0 ok, 1 damage found, 2 wrong usage, or a file that cannot be
-// read or written, 130 interrupted.
+// "relaynode restore" replaces the archive of a stopped node by a backup. Their results are on stdout.
+// Exit codes: 0 ok, 1 verify found damage, 2 wrong usage, or a file that cannot be read, written or
+// restored, 130 interrupted.
 package main
 
 import (
@@ -96,7 +97,7 @@ func run(ctx context.Context, args []string, _ io.Reader, stdout, stderr io.Writ
 func configure(f *flags, args []string, stdout, stderr io.Writer) (node.Options, error) {
 	parser, err := kong.New(f,
 		kong.Name("relaynode"),
-		kong.Description("Runs one relay node until it is told to stop. \"relaynode verify\" checks an archive, \"relaynode backup\" copies one; both have a --help."),
+		kong.Description("Runs one relay node until it is told to stop. \"relaynode verify\" checks an archive, \"relaynode backup\" copies one, \"relaynode restore\" puts a copy back; each has a --help."),
 		kong.Writers(stdout, stderr),
 		kong.Exit(func(code int) { panic(exit(code)) }),
 		kong.Vars{"version": versionText()},

@@ -158,7 +158,7 @@ func sendSignal(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: signal NAME SIGNAL CODE")
 	}
 	p := running(ts)[args[0]]
-	sig := map[string]syscall.Signal{"INT": syscall.SIGINT, "TERM": syscall.SIGTERM}[args[1]]
+	sig := map[string]syscall.Signal{"INT": syscall.SIGINT, "TERM": syscall.SIGTERM, "KILL": syscall.SIGKILL}[args[1]]
 	if p == nil || sig == 0 {
 		ts.Fatalf("signal: no process %q or no signal %q", args[0], args[1])
 	}

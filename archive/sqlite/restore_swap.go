@@ -1,0 +1,113 @@
+package sqlite
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/msgpath/msgpath/archive/segments"
+)
+
+// An archive is several files, which no system call replaces together. So a restore moves the former
+// ones into the folder FILE.restoring, and Open refuses the archive while that exists. Renaming the
+// folder to FILE.replaced-N commits the restore.
+
+func restoringDir(file string) string { return file + ".restoring" }
+
+// checkNotRestoring refuses an archive whose files a restore has begun to move.
+func checkNotRestoring(file string) error {
+	if !exists(restoringDir(file)) {
+		return nil
+	}
+	return fmt.Errorf("a restore of %s has not finished: if it was interrupted, run relaynode restore again; files of the former archive are in %s",
+		file, restoringDir(file))
+}
+
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
+}
+
+// move is one rename.
+type move struct{ from, to string }
+
+// swap puts the staged copy in the place of the archive, and returns the folder with the former
+// files. After an error it moves everything back.
+func (r *restoration) swap() (replaced string, err error) {
+	dir, aside := filepath.Dir(r.file), restoringDir(r.file)
+	resumed := exists(aside)
+	if err := os.MkdirAll(aside, 0o755); err != nil {
+		return "", err
+	}
+	var done []move
+	defer func() {
+		if err == nil {
+			return
+		}
+		if r.undo(done) == nil && !resumed {
+			_ = os.Remove(aside) // reported below
+		}
+		err = errors.Join(err, checkNotRestoring(r.file))
+	}()
+	out, err := r.movesAside()
+	if err != nil {
+		return "", err
+	}
+	in := []move{{PayloadDir(r.staged), PayloadDir(r.file)}, {r.staged, r.file}}
+	for n := 1; replaced == "" || exists(replaced); n++ {
+		replaced = fmt.Sprintf("%s.replaced-%d", r.file, n)
+	}
+	if err := segments.SyncFile(dir); err != nil {
+		return "", err
+	}
+	for _, m := range slices.Concat(out, in, []move{{aside, replaced}}) {
+		if err := r.rename(m.from, m.to); err != nil {
+			return "", err
+		}
+		done = append(done, m)
+		if err := m.sync(); err != nil {
+			return "", err
+		}
+	}
+	if os.Remove(replaced) == nil { // it was empty
+		return "", nil
+	}
+	return replaced, nil
+}
+
+// sync makes a move durable, so that a loss of power keeps the order of the moves.
+func (m move) sync() error {
+	return errors.Join(segments.SyncFile(filepath.Dir(m.to)), segments.SyncFile(filepath.Dir(m.from)))
+}
+
+// movesAside returns the moves that take the files of the archive out of the way. If an interrupted
+// restore has moved files of the same names, the present ones get a folder of their own.
+func (r *restoration) movesAside() (moves []move, err error) {
+	present := slices.DeleteFunc([]string{PayloadDir(r.file), r.file, r.file + "-wal", r.file + "-shm", r.file + "-journal"},
+		func(name string) bool { return !exists(name) })
+	to := restoringDir(r.file)
+	if slices.ContainsFunc(present, func(name string) bool { return exists(filepath.Join(to, filepath.Base(name))) }) {
+		if to, err = os.MkdirTemp(to, "interrupted-"); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range present {
+		moves = append(moves, move{name, filepath.Join(to, filepath.Base(name))})
+	}
+	return moves, nil
+}
+
+// undo reverses moves, the last one first.
+func (r *restoration) undo(moves []move) error {
+	for _, m := range slices.Backward(moves) {
+		if err := r.rename(m.to, m.from); err != nil {
+			return err
+		}
+		if err := m.sync(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,88 @@
+package sqlite
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// The layout of a write-ahead log: https://sqlite.org/fileformat2.html#the_write_ahead_log.
+const (
+	logMagic         = 0x377f0682 // plus 1 if checksums read big-endian words
+	logHeaderBytes   = 32
+	frameHeaderBytes = 24
+)
+
+// frame is one page in a log.
+type frame struct {
+	number uint32 // of the page
+	pages  uint32 // of the database, if the frame commits a transaction; else 0
+	page   []byte
+}
+
+// readLog calls visit with each frame of a write-ahead log, until it returns false. Like
+// SQLite it ends at the first frame that is torn or left from an earlier use of the file. A log that
+// does not exist has no frames.
+func readLog(name string, visit func(frame) (more bool)) error {
+	f, err := os.Open(name) // SQLite holds no lock on it that closing it would release
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // read-only
+	in, word := bufio.NewReader(f), binary.BigEndian.Uint32
+	var header [logHeaderBytes]byte
+	if _, err := io.ReadFull(in, header[:]); err != nil {
+		return unlessEOF(err)
+	}
+	magic, pageSize, salts := word(header[0:]), word(header[8:]), header[16:24]
+	sum := logChecksum{order: binary.LittleEndian}
+	if magic&1 != 0 {
+		sum.order = binary.BigEndian
+	}
+	if sum.add(header[:24]); magic&^1 != logMagic || pageSize < 512 || pageSize > 65536 || !sum.is(header[24:]) {
+		return nil
+	}
+	data := make([]byte, frameHeaderBytes+pageSize)
+	for {
+		if _, err := io.ReadFull(in, data); err != nil {
+			return unlessEOF(err)
+		}
+		next := frame{number: word(data), pages: word(data[4:]), page: data[frameHeaderBytes:]}
+		sum.add(data[:8])
+		sum.add(next.page)
+		if !bytes.Equal(data[8:16], salts) || !sum.is(data[16:]) || !visit(next) {
+			return nil
+		}
+	}
+}
+
+func unlessEOF(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return nil
+	}
+	return err
+}
+
+// logChecksum is the running checksum of a log.
+type logChecksum struct {
+	order  binary.ByteOrder
+	s0, s1 uint32
+}
+
+func (c *logChecksum) add(data []byte) {
+	for ; len(data) >= 8; data = data[8:] {
+		c.s0 += c.order.Uint32(data) + c.s1
+		c.s1 += c.order.Uint32(data[4:]) + c.s0
+	}
+}
+
+func (c *logChecksum) is(stored []byte) bool {
+	return c.s0 == binary.BigEndian.Uint32(stored) && c.s1 == binary.BigEndian.Uint32(stored[4:])
+}
