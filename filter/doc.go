@@ -15,7 +15,8 @@
 // [Server.Push] puts one frame of a due message into the queues of all its subscribers.
 // The frame has the message's bytes as they came: nothing is encoded again, and no
 // payload is copied here. Each stage asks for the message's hash, at a call site of its
-// own, and neither does if nobody is subscribed.
+// own, and neither does if nobody is subscribed. Different messages with one
+// [message.WakuSHA256] hash are both pushed, and a Client hands on every push.
 //
 // # What is dropped
 //

@@ -121,12 +121,12 @@ func (s *Server) Match(_ context.Context, env *message.Envelope) error {
 	if counters.Enabled {
 		defer counters.Label(env.Counts(), siteFilter).End()
 	}
-	_, hash, wanted, err := s.wanted(env, siteFilter)
+	_, id, wanted, err := s.wanted(env, siteFilter)
 	switch {
 	case err != nil:
 		return fmt.Errorf("filter: match: %w", err)
 	case !wanted:
-	case s.window.markDue(hash, time.Now()):
+	case s.window.markDue(id, time.Now()):
 		s.tally.due.Add(1)
 	default:
 		s.tally.repeated.Add(1)
@@ -136,19 +136,19 @@ func (s *Server) Match(_ context.Context, env *message.Envelope) error {
 
 // Push is the stage that puts one shared copy of a message that is due into the
 // queue of each peer that is subscribed to it. It does not wait: a full queue
-// drops the copy. It finds a due message by its hash. Its error is env's.
+// drops the copy. It finds a due message by its identity. Its error is env's.
 func (s *Server) Push(_ context.Context, env *message.Envelope) error {
 	if counters.Enabled {
 		defer counters.Label(env.Counts(), sitePush).End()
 	}
-	topics, hash, wanted, err := s.wanted(env, sitePush)
+	topics, id, wanted, err := s.wanted(env, sitePush)
 	if err != nil {
 		return fmt.Errorf("filter: push: %w", err)
 	}
-	if !wanted || !s.window.takeDue(hash) {
+	if !wanted || !s.window.takeDue(id) {
 		return nil
 	}
-	f := newFrame(hash, topics, env.Bytes())
+	f := newFrame(id.hash, topics, env.Bytes())
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for sub := range s.table.subscribers[topics] {
@@ -162,21 +162,22 @@ func (s *Server) Push(_ context.Context, env *message.Envelope) error {
 	return nil
 }
 
-// wanted reports whether anybody is subscribed to a message, and returns its hash
+// wanted reports whether anybody is subscribed to a message, and returns its identity
 // only then.
-func (s *Server) wanted(env *message.Envelope, site counters.Site) (topics criterion, hash message.Hash, wanted bool, err error) {
+func (s *Server) wanted(env *message.Envelope, site counters.Site) (topics criterion, id identity, wanted bool, err error) {
 	m, err := env.Message(site)
 	if err != nil {
-		return topics, hash, false, err
+		return topics, id, false, err
 	}
 	topics = criterion{env.Topic(), m.GetContentTopic()}
 	s.mu.RLock()
 	wanted = len(s.table.subscribers[topics]) > 0
 	s.mu.RUnlock()
-	if wanted {
-		hash, err = env.Hash(site)
+	if !wanted {
+		return topics, id, false, nil
 	}
-	return topics, hash, wanted, err
+	hash, err := env.Hash(site)
+	return topics, identify(hash, env.Topic(), m), true, err
 }
 
 // drop counts a copy that does not reach its peer.

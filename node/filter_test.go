@@ -2,16 +2,21 @@ package node
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/libp2p/go-libp2p"
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/filter"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"
 )
 
@@ -19,16 +24,21 @@ import (
 // what it is pushed.
 func newLight(t *testing.T, to *running) (*filter.Client, app) {
 	t.Helper()
+	got := make(app, 100)
+	return newLightWith(t, to, filter.ClientOptions{Handle: func(_ peer.ID, env *message.Envelope) {
+		if err := got.stage(t.Context(), env); err != nil {
+			t.Error(err)
+		}
+	}}), got
+}
+
+func newLightWith(t *testing.T, to *running, o filter.ClientOptions) *filter.Client {
+	t.Helper()
 	h, err := libp2p.New(HostOptions(Options{})...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := make(app, 100)
-	c, err := filter.NewClient(h, filter.ClientOptions{Handle: func(_ peer.ID, env *message.Envelope) {
-		if err := got.stage(t.Context(), env); err != nil {
-			t.Error(err)
-		}
-	}})
+	c, err := filter.NewClient(h, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +55,7 @@ func newLight(t *testing.T, to *running) (*filter.Client, app) {
 	if err := h.Connect(p2ptest.Deadline(t), to.AddrInfo()); err != nil {
 		t.Fatal(err)
 	}
-	return c, got
+	return c
 }
 
 // A node pushes what it relayed and stored to light peers, at every path.
@@ -85,6 +95,68 @@ func TestFilter(t *testing.T) {
 			}
 			if a.Filter() != nil {
 				t.Error("A was asked for no filter and has one")
+			}
+		})
+	}
+}
+
+// Waku's hash does not cover where a field ends. A light client gets each of the messages that
+// differ only in that, and gets it once.
+func TestFilterPushesCollidingMessages(t *testing.T) {
+	type fields struct{ Topic, Payload, ContentTopic, Meta string }
+	colliding := []fields{
+		{"/t", "ab", "/x/y", "z"},
+		{"/t", "ab", "/x/yz", ""},
+		{"/t", "ab/x", "/y", "z"},
+		{"/ta", "b", "/x/y", "z"},
+
+		{"/t", "", "/r", "/r"}, // another hash, and both have one content topic
+		{"/t", "/r", "/r", ""},
+	}
+	last := fields{"/t", "last", "/r", ""}
+	for name, archive := range map[string]string{"no archive": "", "archive": "memory"} {
+		t.Run(name, func(t *testing.T) {
+			o := options("/t", "/ta")
+			o.Relay.Hash, o.Relay.Path, o.Archive, o.Filter = message.WakuSHA256, relay.PathZerocopy, archive, new(filter.Options)
+			n := run(t, o)
+			pushed := make(chan *message.Envelope, 100)
+			light := newLightWith(t, n, filter.ClientOptions{
+				Format: message.Format{Hash: message.WakuSHA256},
+				Handle: func(_ peer.ID, env *message.Envelope) { pushed <- env },
+			})
+			ctx := p2ptest.Deadline(t)
+			for _, f := range colliding {
+				if err := light.Subscribe(ctx, n.ID(), f.Topic, f.ContentTopic); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, f := range slices.Concat(colliding, colliding, []fields{last}) {
+				data, err := proto.Marshal(&pb.WakuMessage{Payload: []byte(f.Payload), ContentTopic: f.ContentTopic, Meta: []byte(f.Meta), Timestamp: proto.Int64(1)})
+				if err == nil {
+					err = n.Relay().Inject(ctx, &pubsub.Message{Message: &pubsubpb.Message{Data: data, Topic: &f.Topic}})
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			var got []fields
+			hashes := make(map[message.Hash]bool)
+			for !slices.Contains(got, last) {
+				select {
+				case env := <-pushed:
+					m, _ := env.Message(siteTest) // the client has decoded it
+					got = append(got, fields{env.Topic(), string(m.GetPayload()), m.GetContentTopic(), string(m.GetMeta())})
+					hashes[message.WakuSHA256.Sum(env.Topic(), m)] = true
+				case <-ctx.Done():
+					t.Fatalf("only %v were pushed", got)
+				}
+			}
+			if diff := cmp.Diff(slices.Concat(colliding, []fields{last}), got); diff != "" {
+				t.Errorf("pushed (-want +got):\n%s", diff)
+			}
+			if len(hashes) != 3 {
+				t.Errorf("%d hashes, want two that collide and that of the last message", len(hashes))
 			}
 		})
 	}
