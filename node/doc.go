@@ -22,6 +22,15 @@
 // message is logged and counted as dropped, and the node is not ready until an insert
 // works again ([Node.Handler]).
 //
+// # A wrong clock
+//
+// When all messages of peers have been outside Options.ArchiveWindow for 10 s, the node asks up to 16
+// neighbours for their time. It is not ready while at least two of them, and more than half of
+// those that answer, are outside the window on one side. It is ready again with the first message
+// inside the window, when they agree with it, or after a minute without messages. With one
+// neighbour, or neighbours that do not answer, it cannot tell whose clock is wrong: it
+// logs a warning and stays ready.
+//
 // # An archive for several nodes
 //
 // Nodes may share an archive in PostgreSQL. The first of them stores a message, and each
@@ -51,7 +60,8 @@
 // Messages, queues and their defaults are those of packages relay and archive. A lost
 // or unreached peer is dialed again after 1 s, then 2 s, 4 s and so on, a minute at
 // most, give or take a fifth. The sync set takes 40 to 80 bytes of memory a message, and
-// the node is not ready before it is filled.
+// the node is not ready before it is filled. Connections beyond Options.ConnsPerIP and
+// Options.MaxConns are refused, counted and logged.
 //
 // The package does not read a configuration file, print, or handle signals: the command
 // does. It finds no peers beyond the configured ones.

@@ -36,7 +36,13 @@ const (
 // HostOptions returns the libp2p options of a node's host, which speaks TCP, QUIC and
 // WebSocket. Validate has passed o. A benchmark that compares bare gossipsub with a Node
 // uses them too.
-func HostOptions(o Options) []libp2p.Option {
+//
+// Each host that is made from them gets a resource manager of its own, with the limits of o.
+// Options for another resource manager or connection manager must come before them.
+func HostOptions(o Options) []libp2p.Option { return hostOptions(o, nil) }
+
+// hostOptions is HostOptions for a host that reports what its limits refuse, unless refused is nil.
+func hostOptions(o Options, refused *refusals) []libp2p.Option {
 	muxer := *yamux.DefaultTransport
 	muxer.InitialStreamWindowSize = uint32(cmp.Or(o.MuxerWindow, MinMuxerWindow))
 	muxer.MaxStreamWindowSize = MaxMuxerWindow
@@ -50,6 +56,7 @@ func HostOptions(o Options) []libp2p.Option {
 		libp2p.Transport(quic.NewTransport),
 		libp2p.Transport(websocket.New),
 		libp2p.Muxer(yamux.ID, &muxer),
+		connLimitsOf(o).option(refused),
 	}
 	security := o.Security
 	if len(security) == 0 {
@@ -71,10 +78,10 @@ func HostOptions(o Options) []libp2p.Option {
 
 // newHost returns a host that listens on every configured address. libp2p.New
 // would succeed if one of them works, and leave goroutines behind if none does.
-func newHost(o Options) (host.Host, error) {
+func newHost(o Options, refused *refusals) (host.Host, error) {
 	listen := o.Listen
 	o.Listen = nil
-	h, err := libp2p.New(HostOptions(o)...)
+	h, err := libp2p.New(hostOptions(o, refused)...)
 	if err != nil {
 		return nil, fmt.Errorf("node: start host: %w", err)
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 // Handler serves GET /metrics for Prometheus, /healthz (200 while Run runs) and
-// /readyz (200 while the node has joined its topics and its archive stores).
+// /readyz (200 while the node has joined its topics, its archive stores, and its clock
+// is not known to be wrong).
 // Otherwise the latter two answer 503 and the reason. Handler may be served before,
 // during and after Run. It has no authentication: serve it on a loopback address.
 func (n *Node) Handler() http.Handler {
@@ -62,7 +63,7 @@ func (n *Node) prepared() error {
 		return errStopping
 	case lifecycle.Running:
 		if n.archive != nil {
-			return n.archive.Ready()
+			return errors.Join(n.archive.Ready(), n.clock.ready())
 		}
 	}
 	return n.healthy()

@@ -100,6 +100,13 @@ var (
 	descRecording   = desc("recording", "1 while messages are recorded, 0 after a write has failed.")
 	descSyncSet     = desc("storesync_messages", "Messages in the sync set.")
 
+	descConnsRefused     = desc("connections_refused_total", "Connections that a limit refused, by direction and limit: ip and ip_rate follow --conns-per-ip, total is --max-conns or the limit of file descriptors.", "direction", "limit")
+	descResourcesRefused = desc("resources_refused_total", "Other requests that libp2p's resource manager refused: one more connection of a peer, a stream, or memory.", "resource")
+
+	descUntimely    = desc("archive_untimely_messages_total", "Messages of peers with a timestamp outside the archive's window, by its side.", "timestamp")
+	descClockWrong  = desc("clock_wrong", "1 while the node is not ready because of its clock, else 0.")
+	descClockOffset = desc("clock_offset_seconds", "How far the node's clock is ahead of its peers' while msgpath_clock_wrong is 1, negative if it is behind; else 0.")
+
 	descFilterPeers    = desc("filter_subscribers", "Light peers subscribed.")
 	descFilterTopics   = desc("filter_topics", "Pairs of pubsub and content topic that light peers are subscribed to, over all peers.")
 	descFilterWait     = desc("filter_queue_messages", "Copies that wait in the queues of light peers.")
@@ -145,12 +152,16 @@ func (m *metrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 	out := sink(metrics)
 	out.gauge(descPeers, len(m.node.host.Network().Peers()))
+	out.refusals(m.node.refusals)
 	out.counter(descForeign, m.node.relay.Foreign())
 	for _, s := range m.node.relay.Stats() {
 		out.topic(label(s.Topic), s)
 	}
 	if m.node.archive != nil {
 		out.archive(m.node.archive.Stats())
+	}
+	if m.node.clock.window > 0 {
+		out.clock(m.node.clock)
 	}
 	if m.node.set != nil {
 		out.gauge(descSyncSet, m.node.set.Len())
@@ -167,6 +178,29 @@ func (m *metrics) Collect(metrics chan<- prometheus.Metric) {
 	if m.node.syncer != nil {
 		out.sync(m.node.syncer.Stats())
 	}
+}
+
+func (s sink) refusals(r *refusals) {
+	for _, c := range []*connRefusals{&r.perIP, &r.ipRate, &r.total} {
+		s.counter(descConnsRefused, c.inbound.Load(), "in", c.limit)
+		s.counter(descConnsRefused, c.outbound.Load(), "out", c.limit)
+	}
+	for _, c := range []*resourceRefusals{&r.peerConns, &r.streams, &r.memory} {
+		s.counter(descResourcesRefused, c.count.Load(), c.resource)
+	}
+}
+
+func (s sink) clock(w *clockWatch) {
+	s.counter(descUntimely, w.past.Load(), "past")
+	s.counter(descUntimely, w.future.Load(), "future")
+	skew, wrong := w.skew(), 0
+	if skew.wrong() {
+		wrong = 1
+	} else {
+		skew.ahead = 0
+	}
+	s.gauge(descClockWrong, wrong)
+	s.gauge(descClockOffset, int(skew.ahead.Round(time.Second).Seconds()))
 }
 
 func (s sink) recording(r corpus.Stats, failure error) {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -31,6 +32,9 @@ type Node struct {
 	logger  *slog.Logger
 	metrics *metrics
 	life    *lifecycle.Life
+
+	refusals *refusals
+	clock    *clockWatch
 
 	// Set by Run before it is ready.
 	host      host.Host
@@ -64,6 +68,11 @@ func New(o Options) (*Node, error) {
 		}
 	}
 	n.options = o
+	n.refusals = newRefusals(o.Logger)
+	n.clock = newClockWatch(o.ArchiveWindow, o.Logger)
+	if n.open == nil {
+		n.clock.window = 0 // nothing is refused
+	}
 	n.metrics = newMetrics(n)
 	return n, nil
 }
@@ -110,7 +119,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("node: run: %w", err)
 	}
 	defer end()
-	if n.host, err = newHost(n.options); err != nil {
+	if n.host, err = newHost(n.options, n.refusals); err != nil {
 		return err
 	}
 	defer func() {
@@ -159,6 +168,13 @@ func (n *Node) Close() error {
 // error the caller closes the parts that were made. Opening ends with ctx; messages are
 // passed on with the context work.
 func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
+	n.host.SetStreamHandler(clockProtocol, n.clock.tellTime)
+	if n.clock.window > 0 {
+		parts = append(parts, part{name: "clock", run: func(ctx context.Context) error {
+			n.clock.run(ctx, func(ctx context.Context) []time.Duration { return askClocks(ctx, n.host, n.clock.now) })
+			return nil
+		}})
+	}
 	if o := n.options.Record; o.Path != "" {
 		o.Logger = cmp.Or(o.Logger, n.logger)
 		if n.recording, err = corpus.Create(o); err != nil {
@@ -197,6 +213,7 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 	o.Logger = cmp.Or(o.Logger, n.logger)
 	o.Observers = slices.Concat([]relay.Observer{n.metrics.observe}, o.Observers)
 	n.attachConsumers(&o)
+	o.Accepted = n.clock.before(o.Accepted)
 	if n.relay, err = relay.New(n.host, o); err != nil {
 		return parts, err
 	}

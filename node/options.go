@@ -45,6 +45,16 @@ type Options struct {
 	// above MinMuxerWindow. 0: MinMuxerWindow.
 	MuxerWindow int
 
+	// ConnsPerIP is how many connections the node has with one IPv4 address or IPv6 /56, in both
+	// directions together; a /48 may have twice as many. Twice as many may be opened in a burst,
+	// and then a fortieth of them each second. Loopback is exempt. 0: DefaultConnsPerIP.
+	ConnsPerIP int
+
+	// MaxConns is how many connections the node accepts, and how many it dials besides. Further
+	// ones are refused; none is closed to make room. 0: DefaultMaxConns, or twice ConnsPerIP
+	// if that is more. Streams may buffer 1 MiB for each, or go-libp2p's share of the machine's memory.
+	MaxConns int
+
 	Archive string // "", "memory", "sqlite::memory:", "sqlite:FILE", "postgres://…"; "": keeps nothing
 
 	// SQLite says when an Archive in a file is on the disk; its ReadOnly is for PostgreSQL too.
@@ -61,6 +71,7 @@ type Options struct {
 	// ArchiveWindow is how far the timestamp of a message that arrives or is published
 	// may lie from that moment, however long it then waits for the archive. Other messages,
 	// and messages without a timestamp, are relayed and then dropped. 0: any timestamp is stored.
+	// A node whose own clock is off by more than this is not ready: see the package's documentation.
 	ArchiveWindow time.Duration
 	Retention     archive.Retention // which messages are deleted from the archive and the sync set
 
@@ -118,6 +129,12 @@ func (o Options) Validate() error {
 	}
 	if o.MuxerWindow != 0 && (o.MuxerWindow < MinMuxerWindow || o.MuxerWindow > MaxMuxerWindow) {
 		bad("MuxerWindow %d: want %d to %d bytes", o.MuxerWindow, MinMuxerWindow, MaxMuxerWindow)
+	}
+	if o.ConnsPerIP < 0 || o.ConnsPerIP > MaxConnLimit {
+		bad("ConnsPerIP %d: want 0 to %d", o.ConnsPerIP, MaxConnLimit)
+	}
+	if o.MaxConns < 0 || o.MaxConns > MaxConnLimit {
+		bad("MaxConns %d: want 0 to %d", o.MaxConns, MaxConnLimit)
 	}
 	if _, err := parseArchive(o); err != nil {
 		bad("Archive %q: %w", shownArchive(o.Archive), err)

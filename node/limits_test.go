@@ -1,0 +1,261 @@
+package node
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/connmgr"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+	"github.com/multiformats/go-multiaddr"
+	"go.uber.org/goleak"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/relay"
+)
+
+// Loopback is exempt from the limits per address, so these tests ask the resource manager as a
+// listener does. They open no socket to the addresses.
+const (
+	natV4 = "/ip4/192.0.2.1/tcp/4000"
+	natV6 = "/ip6/2001:db8::1/tcp/4000"
+)
+
+// admit asks for n inbound connections from an address, and returns those that are admitted.
+func admit(t *testing.T, m network.ResourceManager, address string, n int) (scopes []network.ConnManagementScope) {
+	t.Helper()
+	for range n {
+		// Without a file descriptor, as for QUIC: their limit is the machine's.
+		if s, err := m.OpenConnection(network.DirInbound, false, multiaddr.StringCast(address)); err == nil {
+			t.Cleanup(s.Done)
+			scopes = append(scopes, s)
+		}
+	}
+	return scopes
+}
+
+// managerOf returns the resource manager that host options make.
+func managerOf(t *testing.T, options []libp2p.Option) network.ResourceManager {
+	t.Helper()
+	var c libp2p.Config
+	if err := c.Apply(options...); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.ResourceManager.Close() })
+	return c.ResourceManager
+}
+
+func TestConnsPerIP(t *testing.T) {
+	for option, want := range map[int]int{0: DefaultConnsPerIP, 1: 1, 3000: 3000} {
+		options := HostOptions(Options{ConnsPerIP: option}) // for several hosts, which share nothing
+		for _, address := range []string{natV4, natV4, natV6} {
+			if got := len(admit(t, managerOf(t, options), address, want+1)); got != want {
+				t.Errorf("ConnsPerIP %d: admitted %d from %s, want %d", option, got, address, want)
+			}
+		}
+	}
+}
+
+func TestWhatCountsAsOneAddress(t *testing.T) {
+	m := managerOf(t, HostOptions(Options{ConnsPerIP: 2}))
+	for _, c := range []struct {
+		ip   string
+		want int
+	}{
+		{"ip4/192.0.2.1", 2},
+		{"ip4/192.0.2.2", 2},
+		{"ip6/2001:db8::1", 2},
+		{"ip6/2001:db8:0:ff::1", 0},  // the same /56
+		{"ip6/2001:db8:0:100::1", 2}, // the same /48
+		{"ip6/2001:db8:0:200::1", 0},
+		{"ip6/2001:db8:1::1", 2},
+	} {
+		if got := len(admit(t, m, "/"+c.ip+"/tcp/1", 3)); got != c.want {
+			t.Errorf("admitted %d from %s, want %d", got, c.ip, c.want)
+		}
+	}
+	for _, address := range []string{"/ip4/127.0.0.1/tcp/1", "/ip6/::1/tcp/1"} {
+		if got := len(admit(t, m, address, 100)); got != 100 {
+			t.Errorf("admitted %d of 100 from %s", got, address)
+		}
+	}
+}
+
+// All peers of an address can reconnect once at once, and again after 40 s.
+func TestConnectionRate(t *testing.T) {
+	const n = 200
+	for _, address := range []string{natV4, natV6} {
+		synctest.Test(t, func(t *testing.T) {
+			m := managerOf(t, HostOptions(Options{ConnsPerIP: n}))
+			for i, c := range []struct {
+				after time.Duration
+				want  int
+			}{{0, n}, {0, n}, {0, 0}, {40 * time.Second, n}} {
+				time.Sleep(c.after)
+				scopes := admit(t, m, address, n)
+				if len(scopes) != c.want {
+					t.Errorf("%s, round %d: admitted %d, want %d", address, i, len(scopes), c.want)
+				}
+				for _, s := range scopes {
+					s.Done()
+				}
+			}
+		})
+	}
+}
+
+// As many peers as the node accepts connect at once: no other limit stops them between the
+// handshake and gossipsub.
+func TestOtherLimitsHaveRoom(t *testing.T) {
+	const n = 5000 // more than go-libp2p allows on any likely machine
+	m := managerOf(t, HostOptions(Options{ConnsPerIP: n, MaxConns: n}))
+	check := func(what string, i int, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatalf("%s of peer %d: %v", what, i, err)
+		}
+	}
+	conns := admit(t, m, natV4, n)
+	if len(conns) != n {
+		t.Fatalf("%d of %d handshakes at once", len(conns), n)
+	}
+	protocols := []protocol.ID{identify.ID, identify.ID, relay.ProtocolWaku, relay.ProtocolWaku}
+	var streams []network.StreamManagementScope
+	for i, conn := range conns {
+		p := peer.ID(fmt.Sprint(i))
+		check("connection", i, conn.SetPeer(p))
+		for _, dir := range []network.Direction{network.DirInbound, network.DirOutbound, network.DirInbound, network.DirOutbound} {
+			s, err := m.OpenStream(p, dir)
+			check("stream", i, err)
+			check("window", i, conn.PeerScope().ReserveMemory(MinMuxerWindow, network.ReservationPriorityAlways))
+			streams = append(streams, s)
+		}
+	}
+	for i, s := range streams {
+		id := protocols[i%len(protocols)]
+		check("protocol", i/len(protocols), s.SetProtocol(id))
+		if id == identify.ID {
+			check("service", i/len(protocols), s.SetService(identify.ServiceName))
+		}
+	}
+	_, err := m.OpenConnection(network.DirOutbound, false, multiaddr.StringCast(natV6))
+	check("dial of a full node", n, err)
+}
+
+func TestQUICRetryFollowsTheLimit(t *testing.T) {
+	m := managerOf(t, HostOptions(Options{}))
+	for i := range DefaultConnsPerIP / 2 {
+		if m.VerifySourceAddress(&net.UDPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 4000 + i}) {
+			t.Fatalf("handshake %d needs a Retry", i)
+		}
+	}
+}
+
+func TestHealthyConnectionsAreNotTrimmed(t *testing.T) {
+	if m := run(t, Options{}).host.ConnManager(); m != (connmgr.NullConnMgr{}) {
+		t.Errorf("connection manager %T", m)
+	}
+}
+
+func TestRefusalsAreVisible(t *testing.T) {
+	log := make(p2ptest.Log, 1000)
+	n := run(t, Options{ConnsPerIP: 2, MaxConns: 3, Logger: slog.New(log)})
+	log.Await(t, "node is ready")
+	m := n.host.Network().ResourceManager()
+	logged := func(what string, want ...string) {
+		t.Helper()
+		if len(log) != 1 {
+			t.Fatalf("%s: %d lines in the log, want 1", what, len(log))
+		}
+		var line string
+		(<-log).Attrs(func(a slog.Attr) bool { line += a.String() + " "; return true })
+		for _, w := range want {
+			if !strings.Contains(line, w) {
+				t.Errorf("%s: no %q in %q", what, w, line)
+			}
+		}
+	}
+
+	admit(t, m, natV4, 7)
+	logged("per address", "address="+natV4, "limit=ip ", "--conns-per-ip")
+	admit(t, m, natV4, 100) // the burst is 16
+	logged("rate", "address="+natV4, "limit=ip_rate", "--conns-per-ip")
+	admit(t, m, natV6, 2)
+	logged("total", "address="+natV6, "limit=total", "--max-conns")
+	for range 1 << 20 {
+		if _, err := m.OpenStream("greedy", network.DirInbound); err != nil {
+			break
+		}
+	}
+	logged("streams", "resource=stream")
+	_ = m.ViewSystem(func(s network.ResourceScope) error { return s.ReserveMemory(1<<50, network.ReservationPriorityAlways) })
+	logged("memory", "resource=memory")
+	_, _ = m.OpenConnection(network.DirOutbound, false, multiaddr.StringCast(natV6))
+	_, _ = m.OpenConnection(network.DirOutbound, false, multiaddr.StringCast(natV6))
+
+	for _, text := range []string{
+		`msgpath_connections_refused_total{direction="in",limit="total"} 1`,
+		`msgpath_connections_refused_total{direction="out",limit="ip"} 1`,
+		`msgpath_resources_refused_total{resource="stream"} 1`,
+		`msgpath_resources_refused_total{resource="memory"} 1`,
+	} {
+		expect(t, n.Node, "/metrics", http.StatusOK, text+"\n")
+	}
+	if ip, rate := n.refusals.perIP.inbound.Load(), n.refusals.ipRate.inbound.Load(); ip < 14 || rate == 0 || ip+rate != 105 {
+		t.Errorf("%d refused per address and %d by its rate, want 105 together", ip, rate)
+	}
+}
+
+// The limit of all connections holds on loopback too.
+func TestMaxConns(t *testing.T) {
+	hub := run(t, Options{Listen: []string{loopback}, MaxConns: 1})
+	if err := run(t, Options{}).Connect(p2ptest.Deadline(t), hub.AddrInfo()); err != nil {
+		t.Fatal(err)
+	}
+	if err := run(t, Options{}).Connect(p2ptest.Deadline(t), hub.AddrInfo()); err == nil {
+		t.Error("a second peer has connected")
+	}
+	expect(t, hub.Node, "/metrics", http.StatusOK, `msgpath_connections_refused_total{direction="in",limit="total"} 1`+"\n")
+}
+
+func TestHostOptionsLeaveNothingRunning(t *testing.T) {
+	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
+	if _, err := libp2p.New(HostOptions(Options{Listen: []string{"nonsense"}})...); err == nil {
+		t.Fatal("a host listens on nonsense")
+	}
+	h, err := libp2p.New(HostOptions(Options{})...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := len(admit(t, h.Network().ResourceManager(), natV4, 20)); got != 20 {
+		t.Errorf("admitted %d of 20", got)
+	}
+	if err := h.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestHostOptionsKeepAnEarlierManager(t *testing.T) {
+	own := new(network.NullResourceManager)
+	if got := managerOf(t, append([]libp2p.Option{libp2p.ResourceManager(own)}, HostOptions(Options{})...)); got != own {
+		t.Errorf("resource manager %T", got)
+	}
+}
+
+func TestConnLimitsValidate(t *testing.T) {
+	err := Options{ConnsPerIP: -1, MaxConns: MaxConnLimit + 1}.Validate()
+	for _, want := range []string{"ConnsPerIP -1", "MaxConns 1048577"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("no word of %s in: %v", want, err)
+		}
+	}
+}
