@@ -26,34 +26,36 @@ import (
 // flags is the command line. Its options method checks the values: kong would report
 // only the first wrong one.
 type flags struct {
-	Listen      []string      `sep:"none" default:"/ip4/0.0.0.0/tcp/60000" placeholder:"MULTIADDR" help:"Listen on this address; may be repeated. Transports: tcp, tcp with ws, udp with quic-v1. Default: ${default}."`
-	Peer        []string      `sep:"none" placeholder:"MULTIADDR" help:"Dial this peer, and again whenever it is lost; ends in /p2p/ID; may be repeated."`
-	Security    []string      `sep:"," default:"tls,noise" placeholder:"PROTOCOL" help:"Secure connections over tcp and ws with tls, noise or both; the preference of the side that dials decides. Default: ${default}."`
-	Topic       []string      `sep:"none" default:"/waku/2/rs/0/0" help:"Relay this pubsub topic; may be repeated. Default: ${default}."`
+	Listen      []string      `sep:"none" default:"/ip4/0.0.0.0/tcp/60000" placeholder:"MULTIADDR" help:"Address to listen on; repeatable. Transports: tcp, tcp with ws, udp with quic-v1. Default: ${default}."`
+	Peer        []string      `sep:"none" placeholder:"MULTIADDR" help:"Peer to dial, and to redial when disconnected; must end in /p2p/ID; repeatable."`
+	Security    []string      `sep:"," default:"tls,noise" placeholder:"PROTOCOL" help:"Security protocols for tcp and ws in order of preference: tls, noise or both. The dialer's preference wins. Default: ${default}."`
+	ConnsPerIP  int           `name:"conns-per-ip" default:"256" placeholder:"N" help:"Maximum connections per IPv4 address or IPv6 /56; the rate limit for new ones scales with it. Raise it for many peers behind one NAT or load balancer. Loopback is exempt. Default: ${default}."`
+	MaxConns    int           `placeholder:"N" help:"Maximum inbound connections, and separately maximum outbound connections. Default: 1024, or twice --conns-per-ip if that is more."`
+	Topic       []string      `sep:"none" default:"/waku/2/rs/0/0" help:"Pubsub topic to relay; repeatable. Default: ${default}."`
 	PeerRate    int           `default:"2000" placeholder:"N" help:"Read at most this many messages a second from one peer, so that none can crowd out the others. It must exceed what the whole network sends. Default: ${default}."`
-	Path        string        `default:"zerocopy" help:"How far a decoded message is shared: baseline, envelope or zerocopy. Default: ${default}."`
-	Hash        string        `default:"blake3" help:"Message hash: blake3 or waku-sha256. All nodes that compare archives need the same. Default: ${default}."`
-	Archive     string        `placeholder:"NAME" help:"Keep messages in sqlite:FILE or postgres://USER@HOST/DATABASE (best with the password in PGPASSWORD or ~/.pgpass), or until the node stops in sqlite::memory: or memory. Default: keep none."`
-	Window      time.Duration `name:"archive-window" default:"20s" placeholder:"TIME" help:"Store what arrives only if its timestamp is within this much of now; 0s stores any. Default: ${default}."`
-	FsyncEvery  time.Duration `default:"1s" placeholder:"TIME" help:"Bring messages in sqlite:FILE to the disk at least this often: a loss of power takes no older ones. 0s does so with each batch, before a message counts as stored. Default: ${default}."`
-	RetainAge   time.Duration `placeholder:"TIME" help:"Delete archived messages that are older than the newest one by more than this, as 720h. Default: never."`
-	RetainCount int64         `placeholder:"N" help:"Keep only this many of the newest messages. Default: all."`
-	RetainSize  string        `placeholder:"SIZE" help:"Keep only this much of the newest messages, as 10GiB. Default: all."`
-	Sync        bool          `help:"Compare the archive with those of peers that ask, and exchange what only one side has."`
-	SyncEvery   time.Duration `name:"sync-interval" placeholder:"TIME" help:"With --sync, ask a peer by itself this often, as 5m. Default: never, only answer."`
-	SyncRange   time.Duration `placeholder:"TIME" help:"With --sync, go back so far behind the last full comparison with a peer. Default: 1h."`
-	Filter      bool          `help:"Push to light peers that subscribe over Waku's filter protocol; 100 at most."`
-	Record      string        `placeholder:"FILE" help:"Record the messages that are accepted in FILE, as they came over the wire, to measure with them: msgpath bench --corpus. Default: record none."`
-	RecordSize  string        `default:"256MiB" placeholder:"SIZE" help:"Most bytes of a recording; then FILE becomes FILE.1, and so on. Default: ${default}."`
-	RecordFiles int           `default:"4" placeholder:"N" help:"Recordings to keep, FILE among them. Default: ${default}."`
-	Identity    string        `placeholder:"FILE" help:"Private key of the node, in libp2p's protobuf form; created when it is not there. Default: a new key at each start."`
+	Path        string        `default:"zerocopy" help:"Message path, which sets how widely a decoded message is shared: baseline, envelope or zerocopy. Default: ${default}."`
+	Hash        string        `default:"blake3" help:"Message hash: blake3 or waku-sha256. Nodes that sync or share an archive must use the same. Default: ${default}."`
+	Archive     string        `placeholder:"NAME" help:"Where to store messages: sqlite:FILE, postgres://USER@HOST/DATABASE (put the password in PGPASSWORD or ~/.pgpass), or, without persistence, sqlite::memory: or memory. Default: no archive."`
+	Window      time.Duration `name:"archive-window" default:"20s" placeholder:"TIME" help:"Maximum difference between a message's timestamp and its arrival for it to be stored; 0s stores any timestamp. Default: ${default}."`
+	FsyncEvery  time.Duration `default:"1s" placeholder:"TIME" help:"Maximum interval between fsyncs of sqlite:FILE, which bounds what a power failure loses. 0s fsyncs each batch before its messages count as stored. Default: ${default}."`
+	RetainAge   time.Duration `placeholder:"TIME" help:"Delete archived messages more than this much older than the newest one, for example 720h. Default: no limit."`
+	RetainCount int64         `placeholder:"N" help:"Maximum number of archived messages; the oldest are deleted first. Default: no limit."`
+	RetainSize  string        `placeholder:"SIZE" help:"Maximum size of the archive, for example 10GiB; the oldest messages are deleted first. Default: no limit."`
+	Sync        bool          `help:"Enable store sync: reconcile the archive with peers that ask, and exchange missing messages. Requires --archive."`
+	SyncEvery   time.Duration `name:"sync-interval" placeholder:"TIME" help:"How often to start a sync with a peer, for example 5m. Requires --sync. Default: only answer peers."`
+	SyncRange   time.Duration `placeholder:"TIME" help:"With --sync, how far before the last completed sync with a peer to start reconciling. Default: 1h."`
+	Filter      bool          `help:"Push messages to up to 100 light clients that subscribe over the Waku filter protocol."`
+	Record      string        `placeholder:"FILE" help:"Record accepted messages in FILE in their wire format, for msgpath bench --corpus. Default: off."`
+	RecordSize  string        `default:"256MiB" placeholder:"SIZE" help:"Size at which the recording is rotated to FILE.1, FILE.2 and so on. Default: ${default}."`
+	RecordFiles int           `default:"4" placeholder:"N" help:"Number of recording files to keep, including FILE. Default: ${default}."`
+	Identity    string        `placeholder:"FILE" help:"File with the node's private key in libp2p's protobuf format; created if missing. Default: a new key at each start."`
 	HTTP        string        `name:"http" placeholder:"HOST:PORT" help:"Serve /metrics, /healthz and /readyz on this loopback address. Default: off."`
-	GOGC        string        `name:"gogc" placeholder:"PERCENT" help:"Collect garbage when the Go heap has grown by this much, or off, which needs a memory limit. Measured: 400 took a quarter more heap with messages of 1 kB; no value had a clear effect on CPU time. Default: environment variable GOGC, or 100."`
-	MemoryLimit string        `placeholder:"SIZE" help:"Collect garbage more often near this much memory, as 512MiB or 2GiB; off for never. It costs nothing until the heap comes near it. Default: environment variable GOMEMLIMIT, or off."`
-	LogLevel    string        `default:"info" placeholder:"LEVEL" help:"Log from this level on: debug, info, warn or error. Debug logs each message. Default: ${default}."`
-	LogForm     string        `name:"log-format" default:"text" placeholder:"FORMAT" help:"Log as text or json. Default: ${default}."`
+	GOGC        string        `name:"gogc" placeholder:"PERCENT" help:"Heap growth that triggers garbage collection, or off, which requires a memory limit. Default: environment variable GOGC, or 100."`
+	MemoryLimit string        `placeholder:"SIZE" help:"Soft memory limit of the Go runtime, for example 512MiB or 2GiB, or off. Default: environment variable GOMEMLIMIT, or off."`
+	LogLevel    string        `default:"info" placeholder:"LEVEL" help:"Minimum log level: debug, info, warn or error. Debug logs every message. Default: ${default}."`
+	LogForm     string        `name:"log-format" default:"text" placeholder:"FORMAT" help:"Log format: text or json. Default: ${default}."`
 
-	Version kong.VersionFlag `help:"Print the version, and whether this build counts, and exit."`
+	Version kong.VersionFlag `help:"Print the version and whether this is an instrumented build, and exit."`
 }
 
 // options returns the options of the node that f describes, or everything that
@@ -61,7 +63,7 @@ type flags struct {
 func (f flags) options() (node.Options, error) {
 	path, errPath := relay.ParsePath(f.Path)
 	hash, errHash := message.ParseAlgorithm(f.Hash)
-	size, errSize := parseSize(f.RecordSize)
+	size, _ := parseSize(f.RecordSize) // checkRecording reports the error
 	o := node.Options{
 		Relay:         relay.Options{Path: path, Hash: hash, Topics: f.Topic, PeerRate: f.PeerRate},
 		Listen:        f.Listen,
@@ -70,8 +72,10 @@ func (f flags) options() (node.Options, error) {
 		ArchiveWindow: f.Window,
 		Sync:          f.Sync,
 
-		Security: f.Security,
-		Record:   corpus.Options{Path: f.Record, MaxBytes: size, Files: f.RecordFiles},
+		ConnsPerIP: f.ConnsPerIP,
+		MaxConns:   f.MaxConns,
+		Security:   f.Security,
+		Record:     corpus.Options{Path: f.Record, MaxBytes: size, Files: f.RecordFiles},
 	}
 	o.SyncOptions.Interval, o.SyncOptions.Range = f.SyncEvery, f.SyncRange
 	if o.SQLite.Interval = f.FsyncEvery; f.FsyncEvery == 0 {
@@ -80,13 +84,14 @@ func (f flags) options() (node.Options, error) {
 	if f.Filter {
 		o.Filter = new(filter.Options)
 	}
-	errs := []error{
-		f.check(), wrong("--path", errPath), wrong("--hash", errHash), f.retain(&o), wrong("--record-size", errSize), o.Validate(),
+	err := errors.Join(
+		f.checkNetwork(), wrong("--path", errPath), wrong("--hash", errHash), f.checkArchive(), f.retain(&o),
+		f.checkRecording(), f.check(),
+	)
+	if err != nil {
+		return o, err
 	}
-	if f.RecordFiles < 1 {
-		errs = append(errs, fmt.Errorf("--record-files: %d: want at least 1", f.RecordFiles))
-	}
-	return o, errors.Join(errs...)
+	return o, o.Validate() // names Go fields, so only for what the checks of the flags have missed
 }
 
 // retain sets the archive's retention.
@@ -97,7 +102,7 @@ func (f flags) retain(o *node.Options) (err error) {
 		err = wrong("--retain-size", err)
 	}
 	if f.Archive == "" && (f.RetainAge != 0 || f.RetainCount != 0 || f.RetainSize != "") {
-		err = errors.Join(err, errors.New("--retain-age, --retain-count and --retain-size: there is no --archive"))
+		err = errors.Join(err, errors.New("--retain-age, --retain-count and --retain-size require --archive"))
 	}
 	return err
 }
