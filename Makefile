@@ -127,6 +127,13 @@ crash: build ## run every crash lab scenario with real processes and compare wit
 soak: need-go ## run the orders example under load and random kills for MINUTES=5
 	go run ./examples/orders -every=0 -open=$(or $(MINUTES),5)m -seed=$(or $(SEED),0)
 
+.PHONY: operations
+operations: export MSGPATH_OPERATIONS_SEEDS := $(or $(SEEDS),200)
+operations: export MSGPATH_OPERATIONS_FIRST := $(or $(FIRST),1)
+operations: export MSGPATH_OPERATIONS_PARALLEL := $(PARALLEL)
+operations: need-go ## run networks of real nodes through random faults: SEEDS=200 seeds from FIRST=1, PARALLEL=8 at once
+	go test -C internal/operations -count=1 -timeout=0 -run=TestOperations -v
+
 .PHONY: fuzz
 fuzz: need-go ## run each fuzz test for a few seconds
 	@.ci/fuzz

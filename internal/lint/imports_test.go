@@ -99,6 +99,8 @@ var rules = map[string]rule{
 
 	"examples/orders": {may: public},
 
+	"internal/operations": {may: slices.Concat(public, []string{"internal/postgrestest"})},
+
 	"internal/address":    {never: slices.Concat(noRoot, noSQL)},
 	"internal/crashpoint": {},
 	"internal/escape":     {},

@@ -1,0 +1,169 @@
+package operations
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/storesync/p2p"
+)
+
+// hashes is a set of messages.
+type hashes map[message.Hash]bool
+
+// A problem is a broken rule, and the node that shows it.
+type problem struct {
+	node int
+	text string
+}
+
+func problemf(node int, format string, args ...any) error {
+	return problem{node, fmt.Sprintf(format, args...)}
+}
+
+func (p problem) Error() string { return fmt.Sprintf("n%d %s", p.node, p.text) }
+
+// checkArchives requires that each archive holds exactly the acknowledged messages of its node's
+// topics that have survived. It returns how many rows it has found right.
+func checkArchives(p plan, acknowledged map[message.Hash]origin, survived hashes, archives []hashes) (compared int, err error) {
+	var errs []error
+	for n, held := range archives {
+		var missing, extra []message.Hash
+		for h := range survived {
+			if o, ok := acknowledged[h]; ok && p.subscribes(n, o.topic) && !held[h] {
+				missing = append(missing, h)
+			}
+		}
+		for h := range held {
+			if o, ok := acknowledged[h]; !ok || !p.subscribes(n, o.topic) {
+				extra = append(extra, h)
+			}
+		}
+		compared += len(held) - len(extra)
+		if missing != nil {
+			errs = append(errs, problemf(n, "lacks %s", describe(missing, acknowledged)))
+		}
+		if extra != nil {
+			errs = append(errs, problemf(n, "must not hold %s", describe(extra, acknowledged)))
+		}
+	}
+	return compared, errors.Join(errs...)
+}
+
+// checkKept requires that an archive holds after a start what it, or its backup, held before.
+func checkKept(node int, acknowledged map[message.Hash]origin, before, after hashes) error {
+	lost := slices.DeleteFunc(slices.Collect(maps.Keys(before)), func(h message.Hash) bool { return after[h] })
+	if len(lost) > 0 {
+		return problemf(node, "started without %s", describe(lost, acknowledged))
+	}
+	return nil
+}
+
+// describe counts messages by their origin.
+func describe(messages []message.Hash, acknowledged map[message.Hash]origin) string {
+	counts := map[string]int{}
+	for _, h := range messages {
+		counts[cmp.Or(acknowledged[h].name, "no acknowledged Publish")]++
+	}
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%d of %s", counts[name], name))
+	}
+	return fmt.Sprintf("%d messages: %s", len(messages), strings.Join(parts, ", "))
+}
+
+// A reception is what one subscriber has made of a burst.
+type reception struct {
+	node        int
+	hops        int // from the publisher, which has 0
+	missing     int // messages that gossip has not brought
+	unhandled   int // messages that it has accepted and dropped before its archive
+	unforwarded int // copies that it has dropped before validation, or on their way to a peer
+}
+
+// queueLength is the default of the relay's queues.
+const queueLength = relay.DefaultSubscription
+
+// checkGossip requires that a burst has reached every subscriber. The one exception is a burst
+// that is longer than the queues, behind a node that forwards it. That node cannot make the
+// publisher wait and may drop messages, but no more may be missing than were counted.
+func checkGossip(b burst, receptions []reception) error {
+	counted := 0
+	for _, r := range receptions {
+		if r.hops > 0 {
+			counted += r.unforwarded
+		}
+	}
+	var errs []error
+	for _, r := range receptions {
+		mayDrop := b.messages > queueLength && r.hops > 1
+		if r.missing > 0 && (!mayDrop || r.missing > counted) {
+			errs = append(errs, problemf(r.node, "did not get %d of %v by gossip, %d hops away; receivers counted %d drops", r.missing, b, r.hops, counted))
+		}
+		if r.unhandled > 0 && !mayDrop {
+			errs = append(errs, problemf(r.node, "dropped %d of %v before its archive, %d hops away", r.unhandled, b, r.hops))
+		}
+	}
+	if errs != nil {
+		errs = append(errs, problemf(b.from, "had acknowledged them"))
+	}
+	return errors.Join(errs...)
+}
+
+// checkAccounts requires the equation of package relay, which holds while no message is under way.
+func checkAccounts(node int, topics []relay.Stats) error {
+	for _, s := range topics {
+		in, out := s.Received-s.Duplicates+s.Published+s.Recovered, s.Delivered+s.Known+s.Rejected()+s.Dropped()
+		if in != out {
+			return problemf(node, "took in %d messages on %s and accounts for %d", in, s.Topic, out)
+		}
+	}
+	return nil
+}
+
+// runCounts are the counts of one run of a node.
+type runCounts struct {
+	relay    []relay.Stats
+	archive  archive.Stats
+	sync     p2p.Stats
+	repeated int // see witness
+	late     int
+}
+
+// checkRun checks the counts of a node that has stopped. They show faults that sync repairs.
+func checkRun(node int, c runCounts) error {
+	errs := []error{checkAccounts(node, c.relay)}
+	if c.repeated > 0 {
+		errs = append(errs, problemf(node, "gave its application %d messages a second time", c.repeated))
+	}
+	var unstored uint64
+	for _, s := range c.relay {
+		unstored += s.Causes[relay.DropStore]
+	}
+	if explained := c.archive.Failed + c.sync.Failed + uint64(c.late); unstored > explained {
+		errs = append(errs, problemf(node, "did not store %d messages, of which only %d came late or met a failure", unstored, explained))
+	}
+	if c.sync.Refused > 0 {
+		errs = append(errs, problemf(node, "fetched %d messages by sync that it had to refuse", c.sync.Refused))
+	}
+	if n := c.sync.Sessions[p2p.Began][p2p.Faulted] + c.sync.Sessions[p2p.Answered][p2p.Faulted]; n > 0 {
+		errs = append(errs, problemf(node, "accused honest peers of breaking the sync protocol in %d sessions", n))
+	}
+	return errors.Join(errs...)
+}
+
+// checkEvidence fails a run that has examined nothing.
+func checkEvidence(t tally) error {
+	for _, what := range []string{acknowledged, gossipChecked, rowsCompared} {
+		if t[what] == 0 {
+			return fmt.Errorf("the run proves nothing: no %s", what)
+		}
+	}
+	return nil
+}

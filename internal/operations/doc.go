@@ -1,0 +1,36 @@
+// Package operations tests that ordinary operation loses no message.
+//
+// A seed decides a plan: 3 to 12 nodes in a line, a star or a mesh, their topics, old messages in
+// some archives, and a schedule of bursts, restarts, silent connections, partitions, database
+// outages, backups and restores. The nodes are real and run in the test's process, with the defaults
+// of relaynode, and dial each other through proxies on loopback. Shorter than by default are the
+// waits of sync, the keep-alive interval of connections, and the archive window of some nodes.
+//
+//	make operations                   # seeds 1 to 200
+//	make operations FIRST=17 SEEDS=1  # one seed
+//
+// A few seeds run with MSGPATH_SLOW_TESTS. A seed repeats the plan but not the timing, so a failure
+// may need several runs to show again. A seed with a node on PostgreSQL is skipped without one.
+//
+// # What is checked
+//
+// Archives, at the end and before most restores: each holds exactly the acknowledged messages of its
+// node's topics that were seen in any archive since the last restore. After a start, an archive
+// holds what it or its backup held.
+//
+// Gossip, whose losses sync would hide: once the ends of each working link know each other's topics,
+// a burst reaches every subscriber that those links connect, and no node drops it before its
+// archive. Such bursts follow every fault, and are also published during partitions, silences and
+// outages, and while the peers of a node that came back still hold its old connections. Only of a
+// burst that is longer than the queues may a forwarding node drop messages, if it counts them.
+//
+// Each run of a node: the application gets no message twice, the relay's accounts balance, the
+// archive refuses no message that arrived within its window, and sync fetches nothing that the node
+// must refuse. At the end every node is ready. A run that has published or compared nothing fails.
+//
+// # Limits
+//
+// Faults come one after another and do not overlap. A node always stops in order, even when its
+// peers cannot see that: package crashlab kills processes. There are no retention, shared archives,
+// light peers, wrong clocks or nodes of earlier releases.
+package operations

@@ -1,0 +1,244 @@
+package operations
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+const (
+	minNodes, maxNodes = 3, 12
+
+	defaultWindow = 20 * time.Second // of relaynode
+	shortWindow   = 2 * time.Second  // so that a short outage outlasts it
+	outageTime    = shortWindow + time.Second
+
+	// floodSubscribers is the most subscribers of a topic that is flooded. CPU time grows with them.
+	floodSubscribers = 3
+)
+
+// drawer makes a plan from random numbers.
+type drawer struct {
+	*rand.Rand
+	plan
+}
+
+// draw returns the plan of a seed. The subscribers of each topic are connected among themselves,
+// and one end of each link begins sync sessions, so that all of a topic's archives can converge.
+func draw(seed uint64) plan {
+	d := &drawer{Rand: rand.New(rand.NewPCG(seed, 0)), plan: plan{seed: seed}}
+	d.drawLinks()
+	d.drawTopics()
+	d.drawArchives()
+	d.drawSchedule()
+	return d.plan
+}
+
+func pick[T any](d *drawer, from []T) T { return from[d.IntN(len(from))] }
+
+func (d *drawer) between(least, most int) int { return least + d.IntN(most-least+1) }
+
+func (d *drawer) oneIn(n int) bool { return d.IntN(n) == 0 }
+
+func (d *drawer) drawLinks() {
+	d.shape = pick(d, []string{"line", "star", "mesh"})
+	size := min(d.between(minNodes, maxNodes), d.between(minNodes, maxNodes+3)) // small ones are cheaper
+	if d.shape == "star" && d.oneIn(4) {
+		size = maxNodes
+	}
+	d.nodes = make([]nodePlan, size)
+	join := func(a, b int) {
+		if a == b || slices.Contains(neighbours(d.links, a), b) {
+			return
+		}
+		if d.oneIn(3) {
+			a, b = b, a
+		}
+		d.links = append(d.links, link{a, b})
+	}
+	for n := 1; n < size; n++ {
+		switch d.shape {
+		case "line":
+			join(n, n-1)
+		case "star":
+			join(n, 0)
+		case "mesh":
+			join(n, n-1)
+			join(n, d.IntN(max(n-1, 1)))
+			join(n, d.IntN(n))
+		}
+	}
+}
+
+// region returns connected nodes, beginning with the ends of a link.
+func (d *drawer) region(size int) []int {
+	first := pick(d, d.links)
+	nodes := []int{first.from, first.to}
+	for len(nodes) < size {
+		if n := pick(d, neighbours(d.links, pick(d, nodes))); !slices.Contains(nodes, n) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// drawTopics gives topic 0 to most nodes or all, topic 1 to few, and topic 2 to any number.
+func (d *drawer) drawTopics() {
+	all := len(d.nodes)
+	sizes := []int{pick(d, []int{all, all, all/2 + 1}), d.between(2, floodSubscribers), d.between(2, all)}
+	d.topics = d.between(2, len(sizes))
+	for topic, size := range sizes[:d.topics] {
+		for _, n := range d.region(size) {
+			d.nodes[n].topics = append(d.nodes[n].topics, topic)
+		}
+	}
+	for slices.ContainsFunc(d.nodes, func(n nodePlan) bool { return n.topics == nil }) {
+		n := d.IntN(all)
+		if theirs := d.nodes[pick(d, neighbours(d.links, n))].topics; d.nodes[n].topics == nil && theirs != nil {
+			d.nodes[n].topics = []int{pick(d, theirs)}
+		}
+	}
+}
+
+func (d *drawer) drawArchives() {
+	for _, n := range d.Perm(len(d.nodes)) {
+		d.nodes[n].window = defaultWindow
+		d.nodes[n].answersOnly = d.oneIn(2) &&
+			!slices.ContainsFunc(neighbours(d.links, n), func(other int) bool { return d.nodes[other].answersOnly })
+	}
+	for topic := range d.topics {
+		d.nodes[pick(d, d.subscribers(topic))].history = d.between(10, 80)
+	}
+	d.nodes[d.IntN(len(d.nodes))].postgres = d.oneIn(8)
+}
+
+func (d *drawer) drawSchedule() {
+	faults := []func(){d.addRestart, d.addComeback, d.addSilence, d.addPartition, d.addOutage, d.addRestore}
+	d.add(step{op: opBurst, node: noNode, during: []burst{d.burst(d.anyNode(), d.between(50, 200))}})
+	count := d.between(3, 4)
+	flood := d.IntN(3 * count)
+	for i := range count {
+		if i == flood {
+			d.addFlood()
+		}
+		pick(d, faults)()
+	}
+	last := step{op: opSettle, node: noNode}
+	for topic := range d.topics {
+		last.during = append(last.during, burst{from: pick(d, d.subscribers(topic)), topic: topic, messages: 20, size: 100})
+	}
+	d.add(last)
+}
+
+func (d *drawer) add(s step) { d.steps = append(d.steps, s) }
+
+func (d *drawer) anyNode() int { return d.IntN(len(d.nodes)) }
+
+// nodeWhere returns a node that meets a condition, or noNode.
+func (d *drawer) nodeWhere(is func(n int) bool) int {
+	for _, n := range d.Perm(len(d.nodes)) {
+		if is(n) {
+			return n
+		}
+	}
+	return noNode
+}
+
+// burst has payloads that SQLite keeps in its rows or, if they are few, beside them.
+func (d *drawer) burst(from, messages int) burst {
+	b := burst{from: from, topic: pick(d, d.nodes[from].topics), messages: messages, size: pick(d, []int{20, 100, 1500})}
+	if messages <= 50 && d.oneIn(4) {
+		b.size = 5000
+	}
+	return b
+}
+
+// towards returns a burst from another node on a topic of n.
+func (d *drawer) towards(n, messages int) burst {
+	b := d.burst(n, messages)
+	b.from = d.nodeWhere(func(other int) bool { return other != n && d.subscribes(other, b.topic) })
+	return b
+}
+
+// probes returns a burst to a node and one from it.
+func (d *drawer) probes(n int) []burst { return []burst{d.towards(n, 10), d.burst(n, 10)} }
+
+func (d *drawer) faultTime() time.Duration {
+	return time.Duration(d.between(2, 20)) * 100 * time.Millisecond
+}
+
+func (d *drawer) addFlood() {
+	for topic := range d.topics {
+		if nodes := d.subscribers(topic); len(nodes) <= floodSubscribers {
+			b := burst{from: pick(d, nodes), topic: topic, messages: d.between(3000, 4000), size: 500}
+			d.add(step{op: opFlood, node: noNode, during: []burst{b}})
+			return
+		}
+	}
+}
+
+// addDowntime adds an operation that stops a node and starts it again.
+func (d *drawer) addDowntime(op operation, n int) {
+	d.add(step{op: op, node: n, lasts: d.faultTime(), during: []burst{d.towards(n, d.between(20, 80))}, probes: d.probes(n)})
+}
+
+func (d *drawer) addRestart() { d.addDowntime(opRestart, d.anyNode()) }
+
+// addComeback takes a node that dials: only such a node is back before its old connections end.
+func (d *drawer) addComeback() {
+	d.addDowntime(pick(d, []operation{opVanish, opVanish, opVanish, opVanishTimeout}), pick(d, d.links).from)
+}
+
+func (d *drawer) addSilence() {
+	l := pick(d, d.links)
+	op := pick(d, []operation{opStall, opStall, opSilence, opSilence, opTimeout})
+	d.addLinkFault(op, []link{l}, l)
+}
+
+func (d *drawer) addPartition() {
+	side := d.region(d.between(2, len(d.nodes)-1))
+	cut := d.linksWhere(func(l link) bool { return slices.Contains(side, l.from) != slices.Contains(side, l.to) })
+	d.addLinkFault(opPartition, cut, pick(d, cut))
+}
+
+// addLinkFault has both ends of one of the links publish.
+func (d *drawer) addLinkFault(op operation, links []link, l link) {
+	d.add(step{
+		op: op, node: noNode, links: links, lasts: d.faultTime(),
+		during: []burst{d.burst(l.from, d.between(20, 80)), d.burst(l.to, d.between(20, 80))},
+		probes: []burst{d.burst(l.from, 10), d.burst(l.to, 10)},
+	})
+}
+
+// addOutage sends more messages than the archive's queue holds, so that some wait before it.
+func (d *drawer) addOutage() {
+	n, op := d.nodeWhere(func(n int) bool { return d.nodes[n].postgres }), opPostgres
+	if n == noNode {
+		n, op = d.anyNode(), pick(d, []operation{opBlock, opBlock, opFail})
+	}
+	if !d.oneIn(4) {
+		d.nodes[n].window = shortWindow
+	}
+	d.add(step{op: op, node: n, lasts: outageTime, during: []burst{d.towards(n, d.between(300, 350))}, probes: d.probes(n)})
+}
+
+// addRestore prefers a node that only answers, whose peers must notice by themselves what it lacks,
+// and mostly lets the archives converge first, so that the peers believe that it lacks nothing.
+func (d *drawer) addRestore() {
+	n := d.nodeWhere(func(n int) bool { return d.nodes[n].answersOnly && !d.nodes[n].postgres })
+	if n == noNode || d.oneIn(3) {
+		n = d.nodeWhere(func(n int) bool { return !d.nodes[n].postgres })
+	}
+	op := pick(d, []operation{opRestore, opWipe})
+	if op == opRestore {
+		backup := step{op: opBackup, node: n, during: []burst{d.towards(n, 20)}}
+		d.steps = slices.Insert(d.steps, d.IntN(len(d.steps)+1), backup)
+	}
+	if !d.oneIn(4) {
+		d.add(step{op: opSettle, node: noNode})
+	}
+	d.addDowntime(op, n)
+	if op == opWipe {
+		d.steps[len(d.steps)-1].unshared = burst{from: n, topic: d.nodes[n].topics[0], messages: 5, size: 100}
+	}
+}

@@ -1,0 +1,103 @@
+package operations
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
+
+func TestMain(m *testing.M) {
+	hideListeners()
+	yamux.DefaultTransport.KeepAliveInterval = 5 * time.Second // finds a dead connection in 15 s, not 40 s
+	p2ptest.Main(m)
+}
+
+// regularSeeds run with the slow tests.
+var regularSeeds = []uint64{2, 5, 20, 157}
+
+// setting returns the number in an environment variable.
+func setting(t *testing.T, name string, byDefault uint64) uint64 {
+	t.Helper()
+	text := os.Getenv(name)
+	if text == "" {
+		return byDefault
+	}
+	n, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || n == 0 {
+		t.Fatalf("%s is %q: want a number from 1 on", name, text)
+	}
+	return n
+}
+
+func chosenSeeds(t *testing.T) (seeds []uint64) {
+	first := setting(t, "MSGPATH_OPERATIONS_FIRST", 1)
+	for i := range setting(t, "MSGPATH_OPERATIONS_SEEDS", 0) {
+		seeds = append(seeds, first+i)
+	}
+	if seeds != nil {
+		return seeds
+	}
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("set MSGPATH_SLOW_TESTS to run a few seeds on real nodes, or run make operations")
+	}
+	return regularSeeds
+}
+
+func TestOperations(t *testing.T) {
+	seeds := chosenSeeds(t)
+	// A seed mostly waits, so more of them run at once than t.Parallel would allow.
+	places := make(chan struct{}, setting(t, "MSGPATH_OPERATIONS_PARALLEL", 8))
+	var (
+		running sync.WaitGroup
+		mu      sync.Mutex
+		total   = tally{}
+		passed  int
+		failed  []uint64
+	)
+	for _, seed := range seeds {
+		places <- struct{}{}
+		running.Go(func() {
+			defer func() { <-places }()
+			var counted tally
+			ok := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { counted = runPlan(t, draw(seed)) })
+			mu.Lock()
+			defer mu.Unlock()
+			total.add(counted)
+			if !ok {
+				failed = append(failed, seed)
+			} else if counted != nil {
+				passed++
+			}
+		})
+	}
+	running.Wait()
+	slices.Sort(failed)
+	t.Logf("%d seeds passed, %d were skipped, %d failed %v\n%v", passed, len(seeds)-passed-len(failed), len(failed), failed, total)
+	if passed == 0 {
+		t.Error("no seed has passed")
+	}
+}
+
+func runPlan(t *testing.T, p plan) tally {
+	c, err := newCluster(t, p)
+	if err != nil {
+		t.Fatalf("seed %d: prepare the nodes: %v", p.seed, err)
+	}
+	err = c.run(t.Context())
+	c.journal.noteError(err)
+	if err = errors.Join(c.gossipErr, err, c.stopAll()); err != nil {
+		t.Error(c.report(err))
+	} else {
+		t.Logf("%s of %d nodes, %d steps, %v", p.shape, len(p.nodes), len(p.steps), time.Since(c.journal.began).Round(time.Second))
+	}
+	return c.tally
+}

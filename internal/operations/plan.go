@@ -1,0 +1,181 @@
+package operations
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A plan is a topology and a schedule. Nodes and topics are known by their indexes.
+type plan struct {
+	seed   uint64
+	shape  string // line, star or mesh
+	topics int
+	nodes  []nodePlan
+	links  []link
+	steps  []step
+}
+
+type nodePlan struct {
+	topics      []int
+	answersOnly bool          // begins no sync session
+	postgres    bool          // the archive is on a server of its own, not in a file
+	window      time.Duration // node.Options.ArchiveWindow
+	history     int           // messages of each of its topics that it starts with, all older than sync's Range
+}
+
+// A link is a configured peer: from dials to.
+type link struct{ from, to int }
+
+func (l link) String() string { return fmt.Sprintf("n%d>n%d", l.from, l.to) }
+
+func (l link) touches(n int) bool { return l.from == n || l.to == n }
+
+// An operation is the kind of a step.
+type operation string
+
+const (
+	opBurst         operation = "burst"
+	opFlood         operation = "burst beyond the queues"
+	opSettle        operation = "settle"
+	opRestart       operation = "restart"
+	opVanish        operation = "comeback, old connections reset"
+	opVanishTimeout operation = "comeback, old connections time out"
+	opStall         operation = "silent connection that resumes"
+	opSilence       operation = "silent connection that is reset"
+	opTimeout       operation = "silent connection that times out"
+	opPartition     operation = "partition"
+	opBlock         operation = "database outage, calls block"
+	opFail          operation = "database outage, calls fail"
+	opPostgres      operation = "database outage, PostgreSQL stops"
+	opBackup        operation = "backup"
+	opRestore       operation = "restore from the backup"
+	opWipe          operation = "restore onto an empty file"
+)
+
+var operations = []operation{
+	opBurst, opFlood, opSettle, opRestart, opVanish, opVanishTimeout, opStall, opSilence, opTimeout,
+	opPartition, opBlock, opFail, opPostgres, opBackup, opRestore, opWipe,
+}
+
+// A step is one operation. It is over, and its fault healed, before the next one begins.
+type step struct {
+	op     operation
+	node   int           // that the operation is done to; noNode: none
+	links  []link        // that the operation is done to
+	lasts  time.Duration // least length of the fault
+	during []burst       // published during the operation
+	probes []burst       // published after it
+
+	unshared burst // of opWipe: published by the node when its connections are dead already
+}
+
+const noNode = -1
+
+// A burst is a number of messages that one node publishes.
+type burst struct{ from, topic, messages, size int }
+
+func (b burst) String() string {
+	return fmt.Sprintf("%d x %d B from n%d on %s", b.messages, b.size, b.from, topicName(b.topic))
+}
+
+func topicName(topic int) string { return fmt.Sprint("/waku/2/rs/0/", topic) }
+
+func (s step) String() string {
+	text := string(s.op)
+	if s.node != noNode {
+		text += fmt.Sprintf(": n%d", s.node)
+	}
+	if s.links != nil {
+		text += fmt.Sprintf(": %v", s.links)
+	}
+	if s.lasts > 0 {
+		text += fmt.Sprintf(" for %v", s.lasts)
+	}
+	if s.unshared.messages > 0 {
+		text += fmt.Sprintf("; first, unheard, %v", s.unshared)
+	}
+	for _, b := range s.during {
+		text += fmt.Sprintf("; %v", b)
+	}
+	for _, b := range s.probes {
+		text += fmt.Sprintf("; then %v", b)
+	}
+	return text
+}
+
+func (p plan) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "topology: %s of %d nodes, dialing %v\n", p.shape, len(p.nodes), p.links)
+	for i, n := range p.nodes {
+		fmt.Fprintf(&b, "  n%d: topics %v, window %v", i, n.topics, n.window)
+		if n.answersOnly {
+			b.WriteString(", only answers sync")
+		}
+		if n.postgres {
+			b.WriteString(", PostgreSQL")
+		}
+		if n.history > 0 {
+			fmt.Fprintf(&b, ", %d old messages a topic", n.history)
+		}
+		b.WriteString("\n")
+	}
+	b.WriteString("schedule:\n")
+	for i, s := range p.steps {
+		fmt.Fprintf(&b, "  %d. %v\n", i+1, s)
+	}
+	return b.String()
+}
+
+func (p plan) subscribes(n, topic int) bool { return slices.Contains(p.nodes[n].topics, topic) }
+
+func (p plan) subscribers(topic int) (nodes []int) {
+	for n := range p.nodes {
+		if p.subscribes(n, topic) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// shared returns the topics of both ends of a link.
+func (p plan) shared(l link) []int {
+	return slices.DeleteFunc(slices.Clone(p.nodes[l.from].topics), func(t int) bool { return !p.subscribes(l.to, t) })
+}
+
+// linksWhere returns the links that meet a condition.
+func (p plan) linksWhere(is func(link) bool) []link {
+	return slices.DeleteFunc(slices.Clone(p.links), func(l link) bool { return !is(l) })
+}
+
+func (p plan) linksOf(n int) []link { return p.linksWhere(func(l link) bool { return l.touches(n) }) }
+
+// without returns all links but some.
+func (p plan) without(down []link) []link {
+	return p.linksWhere(func(l link) bool { return !slices.Contains(down, l) })
+}
+
+func neighbours(links []link, n int) (nodes []int) {
+	for _, l := range links {
+		if l.touches(n) {
+			nodes = append(nodes, l.from+l.to-n)
+		}
+	}
+	return nodes
+}
+
+// hops returns the distance of each node that a topic's messages can reach from a node. Only
+// subscribers pass them on.
+func (p plan) hops(links []link, from, topic int) map[int]int {
+	hops := map[int]int{from: 0}
+	for queue := []int{from}; len(queue) > 0; queue = queue[1:] {
+		for _, n := range neighbours(links, queue[0]) {
+			if _, seen := hops[n]; !seen && p.subscribes(n, topic) {
+				hops[n] = hops[queue[0]] + 1
+				queue = append(queue, n)
+			}
+		}
+	}
+	return hops
+}

@@ -1,0 +1,65 @@
+package operations
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"testing"
+	"time"
+)
+
+// plugged returns a proxy and the two ends of a connection through it.
+func plugged(t *testing.T) (p *proxy, from, to net.Conn) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	target, err := net.Listen("tcp4", "127.0.0.1:0")
+	must(err)
+	defer target.Close()
+	p, err = newProxy()
+	must(err)
+	t.Cleanup(p.close)
+	p.point(target.Addr().String())
+	from, err = net.Dial("tcp4", p.listener.Addr().String())
+	must(err)
+	to, err = target.Accept()
+	must(err)
+	t.Cleanup(func() { _, _ = from.Close(), to.Close() })
+	return p, from, to
+}
+
+// wantRead reads until the connection ends or a time is over.
+func wantRead(t *testing.T, conn net.Conn, limit time.Duration, want string, wantErr error) {
+	t.Helper()
+	_ = conn.SetReadDeadline(time.Now().Add(limit))
+	if got, err := io.ReadAll(conn); string(got) != want || !errors.Is(err, wantErr) {
+		t.Fatalf("read %q, %v; want %q, %v", got, err, want, wantErr)
+	}
+}
+
+func TestStalledProxyLosesNothing(t *testing.T) {
+	p, from, to := plugged(t)
+	p.stall()
+	_, _ = io.WriteString(from, "late")
+	_ = from.Close()
+	wantRead(t, to, often, "", os.ErrDeadlineExceeded)
+	p.resume()
+	wantRead(t, to, patience, "late", nil)
+}
+
+func TestSilentProxyHidesTheEnd(t *testing.T) {
+	p, from, to := plugged(t)
+	p.silence()
+	_, _ = io.WriteString(from, "lost")
+	_ = from.Close()
+	wantRead(t, to, often, "", os.ErrDeadlineExceeded)
+	if alive, dead := p.connections(); alive != 0 || dead != 1 {
+		t.Errorf("%d connections are alive and %d dead, want 0 and 1", alive, dead)
+	}
+	p.reset()
+	wantRead(t, to, patience, "", nil)
+}

@@ -1,0 +1,252 @@
+package operations
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/msgpath/msgpath/archive/sqlite"
+	"github.com/msgpath/msgpath/relay"
+)
+
+// run starts the nodes and follows the schedule, up to the first fault that is not one of gossip.
+func (c *cluster) run(ctx context.Context) error {
+	for _, m := range c.members {
+		if err := c.start(m); err != nil {
+			return err
+		}
+	}
+	if err := c.awaitConnected(c.links); err != nil {
+		return err
+	}
+	for _, s := range c.steps {
+		c.journal.begin(s.op)
+		if err := c.operate(ctx, s); err != nil {
+			return err
+		}
+		if err := c.probe(s.probes, c.links); err != nil {
+			return err
+		}
+		c.tally[string(s.op)]++
+	}
+	for _, m := range c.members {
+		if err := await(patience, often, m.ready); err != nil {
+			return err
+		}
+	}
+	c.tally[acknowledged] = len(c.ledger.snapshot())
+	c.tally[heldNowhere] = c.tally[acknowledged] - len(c.survived)
+	if c.gossipErr != nil {
+		return nil
+	}
+	return checkEvidence(c.tally)
+}
+
+func (c *cluster) operate(ctx context.Context, s step) error {
+	switch s.op {
+	case opBurst, opFlood:
+		return c.probe(s.during, c.links)
+	case opSettle:
+		return c.settle(s)
+	case opStall, opSilence, opTimeout, opPartition:
+		return c.interrupt(s)
+	case opRestart:
+		return c.amid(s, func() error { return c.restart(s) })
+	case opVanish, opVanishTimeout:
+		return c.comeBack(s)
+	case opBlock, opFail, opPostgres:
+		return c.loseDatabase(ctx, s)
+	case opBackup:
+		return c.amid(s, func() error { return c.backUp(ctx, c.members[s.node]) })
+	case opRestore, opWipe:
+		return c.amid(s, func() error { return c.restore(ctx, s) })
+	}
+	return fmt.Errorf("unknown operation %q", s.op)
+}
+
+// observe reads all archives, and adds their messages to those that have survived.
+func (c *cluster) observe() ([]hashes, error) {
+	archives := make([]hashes, len(c.members))
+	for i, m := range c.members {
+		var err error
+		if archives[i], err = m.held(); err != nil {
+			return nil, err
+		}
+		maps.Copy(c.survived, archives[i])
+	}
+	return archives, nil
+}
+
+// settle waits until the archives have converged.
+func (c *cluster) settle(s step) error {
+	if err := c.probe(s.during, c.links); err != nil {
+		return err
+	}
+	return await(patience, time.Second, func() error {
+		archives, err := c.observe()
+		if err != nil {
+			return err
+		}
+		compared, err := checkArchives(c.plan, c.ledger.snapshot(), c.survived, archives)
+		c.tally[rowsCompared] = compared
+		return err
+	})
+}
+
+// interrupt takes links away. Meanwhile gossip must work on the others.
+func (c *cluster) interrupt(s step) error {
+	over := time.After(s.lasts)
+	c.each(s.links, (*proxy).stall)
+	defer c.each(s.links, (*proxy).resume)
+	if s.op != opStall {
+		c.each(s.links, (*proxy).silence)
+	}
+	if s.op == opPartition {
+		c.each(s.links, (*proxy).reset)
+		if err := c.awaitDisconnected(s.links); err != nil {
+			return err
+		}
+	}
+	if err := c.probe(s.during, c.without(s.links)); err != nil {
+		return err
+	}
+	<-over
+	if s.op == opSilence {
+		c.each(s.links, (*proxy).reset)
+	}
+	if s.op == opSilence || s.op == opTimeout {
+		c.each(s.links, (*proxy).resume)
+		return c.awaitHangUp(s.links)
+	}
+	return nil
+}
+
+// cycle stops a node, does something while it is down, and starts it. Its archive must hold the
+// kept messages before sync can have brought them back.
+func (c *cluster) cycle(s step, kept hashes, meanwhile func() error) error {
+	m := c.members[s.node]
+	if err := c.stop(m); err != nil {
+		return err
+	}
+	if err := meanwhile(); err != nil {
+		return err
+	}
+	time.Sleep(s.lasts)
+	links := c.linksOf(s.node)
+	c.each(links, (*proxy).stall)
+	defer c.each(links, (*proxy).resume)
+	if err := c.start(m); err != nil {
+		return err
+	}
+	held, err := m.held()
+	if err != nil {
+		return err
+	}
+	return checkKept(s.node, c.ledger.snapshot(), kept, held)
+}
+
+func (c *cluster) restart(s step) error {
+	held, err := c.members[s.node].held()
+	if err != nil {
+		return err
+	}
+	return c.cycle(s, held, func() error { return nil })
+}
+
+// comeBack restarts a node behind dead connections, and probes the links that it dials while its
+// peers still believe in those.
+func (c *cluster) comeBack(s step) error {
+	links := c.linksOf(s.node)
+	err := c.amid(s, func() error {
+		c.each(links, (*proxy).silence)
+		return c.restart(s)
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.probe(s.probes, c.linksWhere(func(l link) bool { return l.to != s.node })); err != nil {
+		return err
+	}
+	if s.op == opVanish {
+		c.each(links, (*proxy).reset)
+	}
+	return c.awaitHangUp(links)
+}
+
+// loseDatabase has a burst arrive at a node while its database is away. The burst fits into the
+// node's queues, so gossip must lose nothing.
+func (c *cluster) loseDatabase(ctx context.Context, s step) error {
+	var end func() error
+	if s.op == opPostgres {
+		if err := c.server.Stop(); err != nil {
+			return err
+		}
+		end = func() error { return c.server.Start(ctx) }
+	} else {
+		over := c.members[s.node].outage.begin(s.op == opFail)
+		end = func() error { over(); return nil }
+	}
+	ended := make(chan error, 1)
+	time.AfterFunc(s.lasts, func() { ended <- end() })
+	f := c.launch(s.during[0], c.links)
+	if err := <-ended; err != nil {
+		return err
+	}
+	return c.land(f)
+}
+
+func (c *cluster) backUp(ctx context.Context, m *member) error {
+	held, err := m.held()
+	if err != nil {
+		return err
+	}
+	m.backup = backup{file: c.newName(), held: held}
+	return sqlite.Backup(ctx, m.file, m.backup.file, func(_, _ int64) {})
+}
+
+// restore replaces a node's archive. Messages that no other archive has are lost by right, so
+// what has survived is observed anew.
+func (c *cluster) restore(ctx context.Context, s step) error {
+	m := c.members[s.node]
+	var err error
+	if s.op == opRestore {
+		err = c.cycle(s, m.backup.held, func() error { return sqlite.Restore(ctx, m.backup.file, m.file, func(_, _ int64) {}) })
+	} else {
+		err = c.wipe(s)
+	}
+	if err != nil {
+		return err
+	}
+	clear(c.survived)
+	_, err = c.observe()
+	return err
+}
+
+// wipe has a node's machine die with its disk, and with messages that no peer has got yet.
+func (c *cluster) wipe(s step) error {
+	links := c.linksOf(s.node)
+	c.each(links, (*proxy).silence)
+	if _, err := c.publish(s.unshared, 0); err != nil && !errors.Is(err, relay.ErrNoPeers) {
+		return problemf(s.node, "cannot publish: %v", err)
+	}
+	return c.cycle(s, nil, func() error {
+		c.each(links, (*proxy).reset)
+		c.newFile(c.members[s.node])
+		return nil
+	})
+}
+
+// stopAll stops the nodes that run.
+func (c *cluster) stopAll() error {
+	stopped := make(chan error)
+	for _, m := range c.members {
+		go func() { stopped <- c.stop(m) }()
+	}
+	var errs []error
+	for range c.members {
+		errs = append(errs, <-stopped)
+	}
+	return errors.Join(errs...)
+}

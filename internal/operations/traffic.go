@@ -1,0 +1,138 @@
+package operations
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay"
+)
+
+// publish publishes a burst, spread over a time or, with 0, as fast as Publish returns. Like an
+// application it tries again after an error, unless the node has no peers. It returns the
+// acknowledged messages, and the error that ended the burst.
+func (c *cluster) publish(b burst, over time.Duration) (sent []message.Hash, err error) {
+	from, o := c.members[b.from].node.Relay(), origin{b.topic, fmt.Sprintf("step %d (%v)", c.journal.step, b)}
+	for range b.messages {
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		var hash message.Hash
+		for {
+			hash, err = from.Publish(ctx, topicName(b.topic), c.ledger.message(b.size, time.Now()))
+			if err == nil || errors.Is(err, relay.ErrNoPeers) || ctx.Err() != nil {
+				break
+			}
+			time.Sleep(often)
+		}
+		cancel()
+		switch {
+		case err == nil:
+			c.ledger.acknowledge(hash, o)
+			sent = append(sent, hash)
+		case over == 0 || !errors.Is(err, relay.ErrNoPeers):
+			return sent, err
+		}
+		time.Sleep(over / time.Duration(b.messages))
+	}
+	return sent, nil
+}
+
+// amid does an operation while the step's bursts are published. Gossip may lose them.
+func (c *cluster) amid(s step, operate func() error) error {
+	published := make(chan error, len(s.during))
+	for _, b := range s.during {
+		go func() {
+			_, err := c.publish(b, s.lasts+500*time.Millisecond)
+			if err != nil {
+				err = problemf(b.from, "cannot publish: %v", err)
+			}
+			published <- err
+		}()
+	}
+	err := operate()
+	for range s.during {
+		err = errors.Join(err, <-published)
+	}
+	return err
+}
+
+// A flight is a burst that was published while some links worked.
+type flight struct {
+	burst
+	hops   map[int]int // of the nodes that it must reach
+	before map[int]relay.Stats
+	sent   []message.Hash
+}
+
+// launch publishes a burst that must reach all subscribers that the links connect.
+func (c *cluster) launch(b burst, links []link) flight {
+	f := flight{burst: b, hops: c.hops(links, b.from, b.topic), before: map[int]relay.Stats{}}
+	for n := range f.hops {
+		f.before[n] = c.members[n].stats(b.topic)
+	}
+	var err error
+	f.sent, err = c.publish(b, 0)
+	if alone := len(f.hops) == 1 && errors.Is(err, relay.ErrNoPeers); err != nil && !alone && c.gossipErr == nil {
+		c.gossipErr = problemf(b.from, "published only %d of %v: %v", len(f.sent), b, err)
+		c.journal.noteError(c.gossipErr)
+	}
+	return f
+}
+
+// receptions returns what each node has made of a flight so far.
+func (c *cluster) receptions(f flight) (all []reception) {
+	for _, n := range slices.Sorted(maps.Keys(f.hops)) {
+		now, before := c.members[n].stats(f.topic), f.before[n]
+		since := func(cause relay.Cause) int { return int(now.Causes[cause] - before.Causes[cause]) }
+		r := reception{
+			node: n, hops: f.hops[n], unhandled: since(relay.DropSubscription),
+			unforwarded: int(now.SendDropped-before.SendDropped) + since(relay.DropQueue) + since(relay.DropThrottle),
+		}
+		if n != f.from {
+			r.missing = c.members[n].witness.missing(f.sent)
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// land waits until gossip has brought a flight to all its nodes, and they have handled it.
+func (c *cluster) land(f flight) error {
+	check := func() error { return checkGossip(f.burst, c.receptions(f)) }
+	if c.gossipErr == nil {
+		c.gossipErr = await(patience, often, check)
+		c.journal.noteError(c.gossipErr)
+	}
+	if err := c.awaitIdle(); err != nil || c.gossipErr != nil {
+		return err
+	}
+	c.gossipErr = check() // a message is dropped after it has arrived
+	c.journal.noteError(c.gossipErr)
+	for _, r := range c.receptions(f) {
+		if r.hops > 0 {
+			c.tally[gossipChecked] += len(f.sent) - r.missing
+			c.tally[gossipExcused] += r.missing + r.unhandled
+		}
+	}
+	return nil
+}
+
+// probe waits for the links, and checks that gossip carries the bursts over them.
+func (c *cluster) probe(bursts []burst, links []link) error {
+	if err := c.awaitConnected(links); err != nil {
+		return err
+	}
+	var flights []flight
+	for _, b := range bursts {
+		flights = append(flights, c.launch(b, links))
+	}
+	for _, f := range flights {
+		if err := c.land(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}

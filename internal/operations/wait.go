@@ -1,0 +1,104 @@
+package operations
+
+import (
+	"errors"
+	"time"
+)
+
+const (
+	// patience is how long a wait goes on while nothing changes. Only a run that fails sees it end.
+	patience = 30 * time.Second
+	// redialTime is the longest pause of a node between two dials, with room for the dials.
+	redialTime = 90 * time.Second
+)
+
+// await polls until check returns nil. It gives up when the error has stayed the same for limit,
+// so that slow progress on a busy machine is no failure, and after ten times as long in any case.
+func await(limit, every time.Duration, check func() error) error {
+	began := time.Now()
+	for last, since := "", began; ; time.Sleep(every) {
+		err := check()
+		switch {
+		case err == nil, time.Since(began) > 10*limit:
+			return err
+		case err.Error() != last:
+			last, since = err.Error(), time.Now()
+		case time.Since(since) > limit:
+			return err
+		}
+	}
+}
+
+const often = 50 * time.Millisecond
+
+func (c *cluster) awaitLinks(limit time.Duration, links []link, check func(link) error) error {
+	return await(limit, often, func() error {
+		var errs []error
+		for _, l := range links {
+			errs = append(errs, check(l))
+		}
+		return errors.Join(errs...)
+	})
+}
+
+// awaitConnected waits until the links have connections, and then until their ends know each
+// other's topics. From then on gossip must lose nothing, whether or not a mesh has formed.
+func (c *cluster) awaitConnected(links []link) error {
+	connected := func(l link) error {
+		if alive, _ := c.proxies[l].connections(); alive == 0 {
+			return problemf(l.from, "does not connect to n%d", l.to)
+		}
+		return nil
+	}
+	if err := c.awaitLinks(redialTime, links, connected); err != nil || c.gossipErr != nil {
+		return err
+	}
+	c.gossipErr = c.awaitLinks(redialTime, links, func(l link) error { // the connection may not last
+		for _, topic := range c.shared(l) {
+			for _, ends := range []link{l, {l.to, l.from}} {
+				if !c.members[ends.from].knows(c.members[ends.to], topic) {
+					return errors.Join(connected(l), problemf(ends.from, "does not know that its peer n%d subscribes to %s", ends.to, topicName(topic)))
+				}
+			}
+		}
+		return nil
+	})
+	c.journal.noteError(c.gossipErr)
+	return nil
+}
+
+// awaitDisconnected waits until the ends of the links have lost each other. It fails if they have
+// a connection that bypasses the proxy.
+func (c *cluster) awaitDisconnected(links []link) error {
+	return c.awaitLinks(patience, links, func(l link) error {
+		from, to := c.members[l.from], c.members[l.to]
+		for _, topic := range c.shared(l) {
+			if from.knows(to, topic) || to.knows(from, topic) {
+				return problemf(l.from, "and n%d are still peers after their link was cut", l.to)
+			}
+		}
+		return nil
+	})
+}
+
+// awaitHangUp waits until both ends have closed the dead connections of the links.
+func (c *cluster) awaitHangUp(links []link) error {
+	err := c.awaitLinks(redialTime, links, func(l link) error {
+		if _, dead := c.proxies[l].connections(); dead > 0 {
+			return problemf(l.from, "or n%d keeps a dead connection", l.to)
+		}
+		return nil
+	})
+	time.Sleep(time.Second) // no event says that a node has drawn its conclusions, right or wrong
+	return err
+}
+
+// awaitIdle waits until each node has been without a message under way.
+func (c *cluster) awaitIdle() error {
+	for _, m := range c.members {
+		if err := await(patience, often, func() error { return checkAccounts(m.index, m.node.Relay().Stats()) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
