@@ -2,12 +2,12 @@ package operations
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,7 +80,7 @@ func newCluster(t testing.TB, p plan) (*cluster, error) {
 
 // newMember returns a node with the defaults of relaynode.
 func (c *cluster) newMember(i int) (*member, error) {
-	key, _, err := crypto.GenerateEd25519Key(rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, c.seed, i))))
+	key, _, err := crypto.GenerateEd25519Key(strings.NewReader(fmt.Sprintf("%020d%012d", c.seed, i)))
 	if err != nil {
 		return nil, err
 	}
