@@ -133,7 +133,7 @@ func CheckHash(ctx context.Context, b Backend, want message.Algorithm) error {
 			switch hash := written.Sum(row.Topic, row.Message); { //msgpath:uncounted once, when an archive is opened
 			case hash != row.Key.Hash:
 			case written != want:
-				return fmt.Errorf("archive: it was written with the message hash %v, not %v: use that one, or another archive", written, want)
+				return fmt.Errorf("archive: it was written with the message hash %v, not %v: use that --hash, or another archive", written, want)
 			default:
 				return nil
 			}

@@ -91,19 +91,27 @@ func (a *Archive) pruneRegularly(ctx context.Context) {
 
 // Prune deletes what Options.Retention does not keep, in batches, and returns when
 // nothing is left to delete. Run calls it; inserts go on meanwhile, each waiting for
-// one batch at most.
+// one batch at most. A backend that several nodes share may refuse, or make Prune wait, while
+// another of them may have another retention.
 func (a *Archive) Prune(ctx context.Context) error {
 	limit, err := a.ageLimit(ctx)
 	for err == nil {
 		start := time.Now()
-		var deleted Size
-		if deleted, err = a.pruneBatch(ctx, limit, a.options.Retention.Batch); err != nil {
+		var wait time.Duration
+		if wait, err = a.mayPrune(ctx); err != nil {
 			break
 		}
-		if deleted.Messages == 0 {
-			return nil
+		if wait == 0 {
+			var deleted Size
+			if deleted, err = a.pruneBatch(ctx, limit, a.options.Retention.Batch); err != nil {
+				break
+			}
+			if deleted.Messages == 0 {
+				return nil
+			}
+			wait = time.Since(start) // leaves half of the time to inserts
 		}
-		pause := time.NewTimer(time.Since(start)) // leaves half of the time to inserts
+		pause := time.NewTimer(wait)
 		select {
 		case <-pause.C:
 		case <-ctx.Done():
@@ -112,6 +120,18 @@ func (a *Archive) Prune(ctx context.Context) error {
 		}
 	}
 	return fmt.Errorf("archive: prune: %w", err)
+}
+
+// mayPrune asks a shared backend whether the retention may delete a batch now, or after wait.
+func (a *Archive) mayPrune(ctx context.Context) (wait time.Duration, err error) {
+	shared, ok := a.backend.(interface {
+		MayPrune(context.Context) (time.Duration, error)
+	})
+	if !ok || !a.options.Retention.binds() {
+		return 0, nil
+	}
+	defer a.recoverPanic(&err)
+	return shared.MayPrune(ctx)
 }
 
 // ageLimit returns the timestamp below which one pass of the retention deletes messages for
@@ -157,6 +177,9 @@ func (a *Archive) makeRoom(ctx context.Context) error {
 		return err
 	}
 	for due := 2 * grown.Bytes; due > 0 && size.Bytes > r.Bytes; {
+		if wait, err := a.mayPrune(ctx); err != nil || wait > 0 {
+			return err
+		}
 		// One transaction for many small messages, since most of them change the same pages of an index.
 		deleted, err := a.pruneBatch(ctx, math.MinInt64, max(r.Batch, int(grown.Messages)))
 		if err != nil || deleted.Messages == 0 {

@@ -190,3 +190,48 @@ func TestRetentionOfManyAtTheStart(t *testing.T) {
 		t.Errorf("%d messages are left, error %v", size.Messages, err)
 	}
 }
+
+// contested is a backend that other nodes share.
+type contested struct {
+	*archive.Memory
+	wait atomic.Int64 // a time.Duration
+	lost atomic.Bool
+}
+
+func (c *contested) MayPrune(context.Context) (time.Duration, error) {
+	if c.lost.Load() {
+		return 0, errors.New("no claim")
+	}
+	return time.Duration(c.wait.Load()), nil
+}
+
+// While a shared backend says no or not yet, neither a pass nor an insert deletes, and inserts go on.
+func TestRetentionAsksASharedBackend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &contested{Memory: archive.NewMemory()}
+		b.lost.Store(true)
+		a := start(t, b, archive.Options{Retention: archive.Retention{Bytes: 1000}, Logger: slog.New(slog.DiscardHandler)})
+		stored := int64(0)
+		store := func() {
+			t.Helper()
+			for range 10 {
+				stored++
+				mustStore(t, a.Archive, envelope(t, int(stored)))
+				synctest.Wait()
+			}
+			time.Sleep(2 * archive.DefaultPruneInterval)
+			if size, err := b.Size(t.Context()); err != nil || size.Messages != stored || size.Bytes <= 1000 {
+				t.Fatalf("%+v, %v, want %d messages", size, err, stored)
+			}
+		}
+		store()
+		b.wait.Store(int64(time.Second))
+		b.lost.Store(false)
+		store()
+		b.wait.Store(0)
+		time.Sleep(2 * time.Second)
+		if size, err := b.Size(t.Context()); err != nil || size.Bytes > 1000 || a.Stats().PruneFailures == 0 {
+			t.Errorf("%+v, %v, %+v, want 1000 bytes at most, and failures", size, err, a.Stats())
+		}
+	})
+}

@@ -76,7 +76,7 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 	if err != nil {
 		return fmt.Errorf("node: open archive: %w", err)
 	}
-	if err := archive.CheckHash(ctx, backend, n.options.Relay.Hash); err != nil {
+	if err := n.joinArchive(ctx, backend); err != nil {
 		return errors.Join(fmt.Errorf("node: open archive: %w", err), backend.Close())
 	}
 	if d, ok := backend.(*sqlite.Database); ok && d.Lost() > 0 {

@@ -133,6 +133,43 @@ func TestNodesShareArchive(t *testing.T) {
 	requireOnce(t, b, c)
 }
 
+// A node that disagrees with a running one does not start. After that has stopped, another retention
+// applies, but no other hash. VerifyArchive reads beside any node.
+func TestNodesMustAgree(t *testing.T) {
+	o := options(shard0)
+	o.Archive, o.Relay.AllowNoPeers = postgrestest.Database(t), true
+	otherHash, keepsFew := o, o
+	otherHash.Relay.Hash, keepsFew.Retention.Count = message.WakuSHA256, 5
+	requireRefused := func(o Options, want string) {
+		t.Helper()
+		n, err := New(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.Run(p2ptest.Deadline(t)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Fatalf("run: %v, want %q", err, want)
+		}
+	}
+	requireMessages := func(want int64) {
+		t.Helper()
+		if f, err := VerifyArchive(t.Context(), o.Archive, func(int64, int64) {}); err != nil || f.Messages != want {
+			t.Fatalf("%d messages, %v, want %d", f.Messages, err, want)
+		}
+	}
+	first := run(t, o)
+	requireRefused(otherHash, "--hash blake3, not waku-sha256")
+	publish(t, first, shard0, 0, 20)
+	requireRefused(keepsFew, "this node has --retain-count 5")
+	first.stop(t)
+	requireMessages(20)
+
+	if err := run(t, keepsFew).Archive().Prune(p2ptest.Deadline(t)); err != nil {
+		t.Fatal(err)
+	}
+	requireMessages(5)
+	requireRefused(otherHash, "blake3, not waku-sha256")
+}
+
 // requireOnce sends a message to each node twice, in bytes that differ outside
 // its hash, and expects that it is known the second time.
 func requireOnce(t *testing.T, nodes ...*running) {

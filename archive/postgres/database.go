@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -16,6 +17,7 @@ type Database struct {
 	writer  *pgxpool.Pool // one connection
 	reader  *pgxpool.Pool
 	outage  outage
+	claim   atomic.Pointer[claim] // nil until Join
 
 	// Each method holds mu for reading while it uses a connection, so that
 	// Close returns when all are free.
@@ -70,6 +72,9 @@ func (d *Database) Close() error {
 	defer d.mu.Unlock()
 	if !d.closed {
 		d.closed = true
+		if c := d.claim.Load(); c != nil {
+			c.release()
+		}
 		d.writer.Close()
 		d.reader.Close()
 	}

@@ -6,8 +6,8 @@
 // not stand in a command line. In a URL, an @ or / in the password is written %40 or %2F.
 // Errors and log lines never show a password. The tables are created in the first schema of
 // the search path (?search_path=…). Open refuses a table messages of another program, and
-// the tables of a newer release. It migrates those of an earlier release in one transaction,
-// which locks them and needs space for a second copy. There is no downgrade.
+// the tables of a newer release. It migrates those of an earlier release. From version 2 that is one
+// transaction, which locks them and needs space for a second copy. There is no downgrade.
 //
 // # When the server is away
 //
@@ -29,6 +29,10 @@
 // message that one node inserts is a duplicate to the others, which may not have seen it
 // themselves: see [Database.Shared].
 //
+// They must agree on the hash and the retention, so each calls [Database.Join]. The first hash
+// stays in the table messages_settings. A retention is claimed in messages_claims for as long as its
+// node runs, and an archive.Archive deletes only while its claim stands: see [Database.MayPrune].
+//
 // The table messages_size has the size of the archive, in 16 rows: archive.SizeOf of each message. On
 // the server's disk a message of 100 bytes took 420 and not 303, and deleted rows take space until
 // autovacuum has run, which is a minute or more. Whoever changes messages
@@ -38,9 +42,9 @@
 //
 // One connection writes, and up to Options.Readers read. They are opened when needed, and
 // closed after 30 minutes without use. A pooler in between must pool sessions, because
-// migrations hold an advisory lock. There is no Run: pgx has a goroutine for each of the two
-// pools, from Open to Close. Close waits for the calls at work, except for inserts that wait
-// for the server: these give up.
+// migrations and claims hold advisory locks. There is no Run: pgx has a goroutine for each of the two
+// pools, from Open to Close, and Join adds a connection and a goroutine. Close waits for the calls
+// at work, except for inserts that wait for the server: these give up.
 //
 // # Costs
 //

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
@@ -19,14 +20,15 @@ const minVersion = 13
 // The schema versions that Open accepts.
 const (
 	oldestSchema = 2
-	latestSchema = 3
+	readSchema   = 3 // the oldest that ReadOnly accepts
+	latestSchema = 4
 )
 
 //go:embed migrations/*.sql
 var migrations embed.FS
 
 // migrate creates the tables of a new database, under an advisory lock, and upgrades those
-// of an earlier release. With ReadOnly, both cases are errors.
+// of an earlier release. With ReadOnly it changes nothing, and refuses tables that it cannot read.
 func (o Options) migrate(ctx context.Context, c *pgxpool.Config) (err error) {
 	c.ConnConfig.RuntimeParams["statement_timeout"] = "0" // a migration may have much to do
 	db := stdlib.OpenDB(*c.ConnConfig)
@@ -74,7 +76,13 @@ func (o Options) migrate(ctx context.Context, c *pgxpool.Config) (err error) {
 			return fmt.Errorf("from version 2: %w", err)
 		}
 	}
-	_, err = p.Up(ctx)
+	applied, err := p.Up(ctx)
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == "42501" && version > 0 {
+		return fmt.Errorf("%w: start a node once with the role that owns the tables", refusal)
+	}
+	if version == 3 && len(applied) > 0 {
+		o.Logger.Warn("archive migrated; running nodes of the earlier release go on, but their hash and retention are not checked", "from", 3, "to", latestSchema)
+	}
 	return err
 }
 
@@ -86,7 +94,7 @@ func checkVersion(version int64, readOnly bool) error {
 		remedy = "use the newer release that wrote them"
 	case version != 0 && version < oldestSchema:
 		remedy = "use another database or schema, or the program that made them"
-	case version != latestSchema && readOnly:
+	case version < readSchema && readOnly:
 		remedy = "start a node on the database once to migrate it"
 	default:
 		return nil

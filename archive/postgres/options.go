@@ -31,7 +31,8 @@ type Options struct {
 	Patience time.Duration
 
 	// Timeout is when the server ends a statement, or an idle transaction. This side gives
-	// up after twice as long, connecting included. 0: DefaultTimeout.
+	// up after twice as long, connecting included. The times of a claim are multiples of it, see
+	// [Database.Join]. 0: DefaultTimeout.
 	Timeout time.Duration
 
 	Readers int // most connections that read, beside the one that writes; 0: DefaultReaders

@@ -115,8 +115,14 @@ func (o *outage) end(log *slog.Logger) {
 	o.why = nil
 }
 
-// Ready returns nil, or why inserts wait for the server or have given up on it.
+// Ready returns nil, or why inserts wait for the server or have given up on it. It also reports a
+// node with another retention that joined before this one and was out of reach then.
 func (d *Database) Ready() error {
+	if c := d.claim.Load(); c != nil {
+		if conflict := c.behind.Load(); conflict != nil {
+			return fmt.Errorf("postgres: %w", *conflict)
+		}
+	}
 	d.outage.mu.Lock()
 	defer d.outage.mu.Unlock()
 	if d.outage.why != nil {

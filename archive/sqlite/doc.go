@@ -17,6 +17,11 @@
 // its folder is refused. A file written by a newer release is refused too. FILE.lock
 // names the process that has the file for itself, and may be left behind.
 //
+// [Backup] copies a file that is in use, and [Restore] puts the copy back. Open refuses a file beside
+// the log FILE-wal of another archive or of a later state, and a backup beside other payloads than
+// its own. It does not recognise the later log of a file that was copied by other means while in use.
+// The header fields user_version and application_id are reserved for this.
+//
 // Nothing shrinks FILE. Later inserts use the pages of deleted rows again. To get the space
 // back, run VACUUM while nobody has the file open. A segment is removed when no row has a
 // payload in it and a later segment has begun.
@@ -42,8 +47,7 @@
 // went with the log cannot be counted.
 //
 // Every row that is selected with its message is checked, and every payload in a segment. A wrong
-// checksum makes the row Damaged. [Database.Check] looks for damage in pages and indexes, and
-// [Backup] copies a file that is in use.
+// checksum makes the row Damaged. [Database.Check] looks for damage in pages and indexes.
 //
 // Fsyncs and checkpoints run in the background, one at a time, and Close waits for them.
 // Inserts block when 128 MiB were written beside a checkpoint. A failure costs no insert: it is

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
 
-	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/node"
 )
@@ -118,7 +118,7 @@ func restore(ctx context.Context, name, from string, stdout, stderr io.Writer) e
 	switch {
 	case err != nil:
 		return err
-	case postgres.IsURL(name):
+	case strings.HasPrefix(name, "postgres"):
 		return errors.New("--archive: want sqlite:FILE; a PostgreSQL database is restored by pg_restore")
 	case file == "":
 		return errors.New("--archive: want sqlite:FILE; an archive in memory ends with its node")

@@ -24,13 +24,14 @@ import (
 const (
 	sqlite4, postgres2 = "c9d9362/archive-4.db", "c9d9362/archive-2.sql"
 	sqlite5, postgres3 = "a993f02/archive-5.db", "a993f02/archive-3.sql"
+	postgres4          = "postgres-4/archive-4.sql"
 
 	fixtureMessages = 20
 )
 
 var (
 	oldArchives = []string{sqlite4, postgres2}
-	archives    = []string{sqlite4, postgres2, sqlite5, postgres3}
+	archives    = []string{sqlite4, postgres2, sqlite5, postgres3, postgres4}
 )
 
 func (d database) open(ctx context.Context, readOnly bool) (archive.Backend, error) {

@@ -29,7 +29,7 @@ func TestReadOnlyDoesNotMigrate(t *testing.T) {
 
 func TestConcurrentMigrations(t *testing.T) {
 	eachDatabase(t, oldArchives, func(t *testing.T, fixture string, d database) {
-		next := d.query(t, "SELECT max(id) + 1 FROM "+d.versionTable())
+		next := d.query(t, "SELECT max(id) + "+d.dialect("1", "2")+" FROM "+d.versionTable()) // one for each later version
 		var nodes errgroup.Group
 		for range 4 {
 			nodes.Go(func() error { return checkAnswers(t.Context(), fixture, d) })
@@ -168,7 +168,7 @@ func TestMigrationKeepsOperatorChanges(t *testing.T) {
 		d.requireNotMigrated(t, "would lose index by_topic")
 		d.exec(t, "DROP INDEX by_topic")
 
-		const privileges = `SELECT relname, relowner, unnest(relacl)::text FROM pg_class WHERE relname LIKE 'messages%' ORDER BY 1, 3`
+		const privileges = `SELECT relname, relowner, unnest(relacl)::text FROM pg_class WHERE relname ~ '^messages(_size|_version)?$' ORDER BY 1, 3`
 		want := d.query(t, privileges)
 		must(t, checkAnswers(t.Context(), fixture, d))
 		if got := d.query(t, privileges); got != want {
