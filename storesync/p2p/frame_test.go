@@ -60,6 +60,7 @@ func FuzzFrame(f *testing.F) {
 	f.Add(slices.Concat(messageFrame(f, topic, numbered(1))...))
 	f.Add(appendIDs(nil, []message.Hash{{1}, {2}}))
 	f.Add([]byte{2})
+	f.Add(newScope(5, mark{floor: 1, cut: 2}, []string{"a", "b"}).encode())
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if terms, err := parseTerms(body); err == nil && terms.version == version && !bytes.Equal(terms.encode(), body) {
 			t.Errorf("%x reads as %+v, which writes %x", body, terms, terms.encode())
@@ -72,6 +73,9 @@ func FuzzFrame(f *testing.F) {
 		}
 		if ids, err := parseIDs(body, 100); err == nil && !bytes.Equal(appendIDs(nil, ids), body) {
 			t.Errorf("%x reads as %d ids", body, len(ids))
+		}
+		if s, err := parseScope(body); err == nil && !bytes.Equal(s.encode(), body) {
+			t.Errorf("%x reads as %+v", body, s)
 		}
 		if a, err := parseAbsence(body); err == nil && a >= absences {
 			t.Errorf("%x is absence %d", body, a)
@@ -93,13 +97,14 @@ func FuzzSession(f *testing.F) {
 			if answers {
 				changed = Answered
 			}
-			fuzzSession(t, script, changed)
+			fuzzSession(t, script, changed, nil)
+			fuzzSession(t, script, changed, []string{topic})
 		})
 	})
 }
 
-func fuzzSession(t *testing.T, script []byte, changed Side) {
-	sa, sb := shelfOf(0, 40), shelfOf(20, 60)
+func fuzzSession(t *testing.T, script []byte, changed Side, topics []string) {
+	sa, sb := shelfOf(0, 40).join(topics...), shelfOf(20, 60).join(topics...)
 	o := Options{FrameBytes: MinFrameBytes, Batch: 8}
 	a, b := offline(t, sa, o), offline(t, sb, o)
 	change := func(b []byte) []byte { b, script = mutate(b, script); return b }

@@ -17,11 +17,14 @@ func (s *session) propose(last settlement) (next settlement, narrowed bool, err 
 		return next, false, err
 	}
 	var earlier mark
-	if holds && last.lasting && (s.scoped || last.connection == s.connection) {
+	if holds && last.lasting && (s.scoped || s.isOpen(last.connection)) {
 		earlier = last.theirs
+	} else if last.lasting { // something has changed, perhaps behind the sweep
+		s.roster.setSettlement(s.peer, settlement{})
+		s.roster.setSweep(s.peer, Began, sweep{})
 	}
 	if !s.scoped {
-		from = min(max(from, earlier.cut), to)
+		from, to = s.window(Began, min(max(from, earlier.cut), to), to)
 	}
 	if err := s.greet(from, to, newScope(own.cut, earlier, s.view.topics)); err != nil {
 		return next, false, err
@@ -91,6 +94,9 @@ func (s *session) consider(ctx context.Context) error {
 	}
 	from = max(from, theirs.from)
 	to = max(from, to)
+	if !s.scoped {
+		from, to = s.window(Answered, from, to)
+	}
 	s.agree(theirs, from, to)
 	return s.greet(from, to, answer)
 }
@@ -117,7 +123,7 @@ func (s *session) readTerms() (terms, error) {
 
 // agree stores the lesser limits of both sides, and the range.
 func (s *session) agree(theirs terms, from, to int64) {
-	s.from, s.to, s.servedFrom = from, to, to
+	s.from, s.to, s.servedFrom, s.acceptedFrom = from, to, to, to
 	s.largest = theirs.message
 	s.frame = min(s.opts.FrameBytes, theirs.frame)
 	s.batch = min(s.opts.Batch, theirs.batch, (s.frame-kindSize)/idSize)

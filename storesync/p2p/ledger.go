@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -15,6 +16,9 @@ const (
 	// maxFailures is how often the transfer of one message from one peer may fail before
 	// the peer is not asked for it any more.
 	maxFailures = 3
+	// storePause is how long after the store's first failure with a peer's messages those are asked for
+	// again, whatever maxFailures says. It doubles while the store keeps failing.
+	storePause = 5 * time.Second
 	// refusingPeers is the number of peers with remembered refusals. Those of the peer that
 	// was longest not heard of are dropped first.
 	refusingPeers = 32
@@ -53,12 +57,19 @@ type peerCopy struct {
 type refusals struct {
 	until  time.Time
 	copies map[message.Hash]refusal
+
+	retry time.Time     // when the copies that the store failed on are forgotten; zero: there are none
+	pause time.Duration // that led to the last retry
 }
 
 // refusal is a copy that was refused, or whose transfer failed.
 type refusal struct {
 	failures uint8
 	final    bool // refused
+	unstored bool // the last failure was the store's
+
+	foreign   bool  // refused for its topic, in a session that could not leave that out
+	timestamp int64 // of a foreign copy
 }
 
 func newLedger(o Options) *ledger {
@@ -105,10 +116,16 @@ func (l *ledger) statusLocked(c peerCopy) status {
 
 // refusalsOf returns the refusals of a peer that have not expired. The caller holds l.mu.
 func (l *ledger) refusalsOf(p peer.ID) refusals {
-	if r, ok := l.refusals.Get(p); ok && l.now().Before(r.until) {
-		return r
+	of, ok := l.refusals.Get(p)
+	if !ok || !l.now().Before(of.until) {
+		return refusals{}
 	}
-	return refusals{}
+	if !of.retry.IsZero() && !l.now().Before(of.retry) {
+		maps.DeleteFunc(of.copies, func(_ message.Hash, r refusal) bool { return r.unstored })
+		of.retry = time.Time{}
+		l.refusals.Add(p, of)
+	}
+	return of
 }
 
 // claim marks a wanted message as pending. With wait it blocks until there is room, or ctx
@@ -173,7 +190,17 @@ func (l *ledger) release(session *Report, ids []message.Hash) {
 }
 
 // refuse remembers that a copy was refused (final), or that its transfer failed.
-func (l *ledger) refuse(c peerCopy, final bool) {
+func (l *ledger) refuse(c peerCopy, final bool) { l.note(c, refusal{final: final}) }
+
+// postpone remembers that the store failed on a copy. That is not the peer's fault, and may soon be over.
+func (l *ledger) postpone(c peerCopy) { l.note(c, refusal{unstored: true}) }
+
+// refuseForeign remembers that a copy was refused for its topic. See sweep.
+func (l *ledger) refuseForeign(c peerCopy, timestamp int64) {
+	l.note(c, refusal{final: true, foreign: true, timestamp: timestamp})
+}
+
+func (l *ledger) note(c peerCopy, why refusal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	of := l.refusalsOf(c.peer)
@@ -184,8 +211,37 @@ func (l *ledger) refuse(c peerCopy, final bool) {
 	if of.copies == nil {
 		of = refusals{until: l.now().Add(l.ttl), copies: make(map[message.Hash]refusal)}
 	}
-	of.copies[c.hash] = refusal{failures: min(r.failures+1, maxFailures), final: final}
+	if why.unstored && of.retry.IsZero() {
+		of.pause = max(storePause, 2*of.pause)
+		of.retry = l.now().Add(of.pause)
+	}
+	why.failures = min(r.failures+1, maxFailures)
+	of.copies[c.hash] = why
 	l.refusals.Add(c.peer, of)
+}
+
+// isFull reports whether a peer has so many refusals that it is asked for nothing new.
+func (l *ledger) isFull(p peer.ID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.refusalsOf(p).copies) >= l.most
+}
+
+// keepForeign forgets a peer's foreign copies outside a range, and returns the timestamps of the others.
+func (l *ledger) keepForeign(p peer.ID, from, to int64) (kept []int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	copies := l.refusalsOf(p).copies
+	for h, r := range copies {
+		switch {
+		case !r.foreign:
+		case r.timestamp < from || r.timestamp >= to:
+			delete(copies, h)
+		default:
+			kept = append(kept, r.timestamp)
+		}
+	}
+	return kept
 }
 
 func (l *ledger) clearRefusals() {

@@ -3,7 +3,9 @@ package p2p
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -34,7 +36,21 @@ func numbered(i int) *pb.WakuMessage {
 	}
 }
 
-func hashOf(m *pb.WakuMessage) message.Hash { return message.Blake3.Sum(topic, m) }
+// on returns message i of another pubsub topic, which its content topic tells.
+func on(topic string, i int) *pb.WakuMessage {
+	m := numbered(i)
+	m.ContentTopic = "/on/" + topic
+	return m
+}
+
+func topicOf(m *pb.WakuMessage) string {
+	if other, ok := strings.CutPrefix(m.GetContentTopic(), "/on/"); ok {
+		return other
+	}
+	return topic
+}
+
+func hashOf(m *pb.WakuMessage) message.Hash { return message.Blake3.Sum(topicOf(m), m) }
 
 // shelf is a store in memory.
 type shelf struct {
@@ -43,6 +59,7 @@ type shelf struct {
 	set      storesync.Set
 	taken    []message.Hash // by Accept, in order
 	looked   int            // calls of Load
+	topics   []string       // Store.Topics; nil: the shelf names none, as in earlier releases
 
 	syncer *Syncer
 	// What Accept answers and whether it commits at once; nil: nil, and it does.
@@ -71,7 +88,7 @@ func (s *shelf) put(m *pb.WakuMessage) {
 	defer s.mu.Unlock()
 	h := hashOf(m)
 	s.messages[h] = m
-	s.set.Insert(message.Key{Timestamp: m.GetTimestamp(), Hash: h})
+	s.set.InsertOn(topicOf(m), message.Key{Timestamp: m.GetTimestamp(), Hash: h})
 }
 
 func (s *shelf) keys() []message.Key { return slices.Collect(s.set.Keys()) }
@@ -83,7 +100,39 @@ func (s *shelf) accepted() []message.Hash {
 }
 
 func (s *shelf) store() Store {
-	return Store{Snapshot: s.snapshot, Load: s.load, Has: s.has, Accept: s.take, Compared: s.compared}
+	store := Store{Snapshot: s.snapshot, Load: s.load, Has: s.has, Accept: s.take, Compared: s.compared}
+	if s.topics != nil {
+		store.Topics = func() []string {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return s.topics
+		}
+		store.SnapshotOf = func(topics []string, from, to int64) (negentropy.Set, error) {
+			return s.set.SnapshotOf(topics, from, to), nil
+		}
+	}
+	return store
+}
+
+// join sets the topics that the shelf names.
+func (s *shelf) join(topics ...string) *shelf {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.topics = topics
+	return s
+}
+
+// fill puts the messages from <= i < to of a topic.
+func (s *shelf) fill(topic string, from, to int) *shelf {
+	for i := from; i < to; i++ {
+		s.put(on(topic, i))
+	}
+	return s
+}
+
+// count returns the number of messages on a topic.
+func (s *shelf) count(topic string) int {
+	return s.set.SnapshotOf([]string{topic}, 0, math.MaxInt64).Len()
 }
 
 func (s *shelf) snapshot(from, to int64) (negentropy.Set, error) {
@@ -104,7 +153,7 @@ func (s *shelf) load(_ context.Context, h message.Hash) (string, *pb.WakuMessage
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.looked++
-	return topic, s.messages[h], nil
+	return topicOf(s.messages[h]), s.messages[h], nil
 }
 
 func (s *shelf) has(_ context.Context, h message.Hash) (bool, error) {

@@ -57,6 +57,9 @@ func (s *session) marks(floor, cut int64, earlier mark) (m mark, holds bool, err
 
 // settle remembers or forgets the marks of a complete session that this side began.
 func (s *session) settle(last, next settlement, narrowed bool) {
+	if s.sweep.from > 0 && s.acceptedFrom < next.own.cut {
+		return // the mark is void already, which would cost another sweep
+	}
 	r := s.report
 	next.lasting = narrowed || s.refusing || last != settlement{}
 	if !narrowed && !s.refusing && r.Need == r.Received && r.Have == r.Served {

@@ -34,6 +34,7 @@ type knownPeer struct {
 	rate         *rate.Limiter
 	shunnedUntil time.Time
 	settlement   settlement
+	sweeps       [sides]sweep
 }
 
 func newRoster(o Options) *roster {
@@ -165,6 +166,18 @@ func (r *roster) setSettlement(p peer.ID, s settlement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.known(p).settlement = s
+}
+
+func (r *roster) sweep(p peer.ID, by Side) sweep {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.known(p).sweeps[by]
+}
+
+func (r *roster) setSweep(p peer.ID, by Side, w sweep) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.known(p).sweeps[by] = w
 }
 
 // epoch returns a number that is part of each mark. It is another one after a restart, which may

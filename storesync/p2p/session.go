@@ -23,6 +23,8 @@ type session struct {
 	scoped     bool     // the stream is of TopicsID
 	taken      []string // Store.Topics when the session began, sorted
 	view       view
+	sweep      sweep // if not scoped
+	swept      bool  // the sweep has got further
 
 	// Agreed in the hellos.
 	from, to int64 // timestamps: from <= timestamp < to
@@ -33,11 +35,13 @@ type session struct {
 
 	asked, answered, servedBytes int
 	servedFrom                   int64 // lowest timestamp of the messages that the peer fetched; to: it fetched none
+	acceptedFrom                 int64 // the same for those that this side's store took
 
 	held func(message.Key) bool // for Store.Compared; nil: the comparison was not whole
 
 	fetched    bool // no more messages are fetched in this session
 	refusing   bool // something that only the peer has is refused
+	unserved   bool // something that only this side has is left for another session
 	incomplete bool // something that only the peer has is left for another session
 }
 
@@ -83,9 +87,12 @@ func (s *session) lead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.report.More = s.report.More || s.incomplete || len(left) > 0
+	s.report.More = s.report.More || len(left) > 0
+	s.unserved = s.report.More
+	s.moveWindow(Began)
+	s.report.More = s.report.More || s.incomplete
 	if !s.report.More && s.report.Failed == 0 {
-		s.settle(last, next, narrowed)
+		s.settle(last, next, narrowed || s.sweep.from > 0)
 	}
 	if s.held != nil {
 		s.store.Compared(ctx, s.held)
@@ -237,6 +244,7 @@ func (s *session) follow(ctx context.Context) error {
 			}
 		case kindDone:
 			// 3. End the session, and say whether some of the offers are left for another one.
+			s.moveWindow(Answered)
 			s.report.More = s.report.More || s.incomplete
 			var left []byte
 			if s.incomplete {

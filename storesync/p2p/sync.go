@@ -33,6 +33,9 @@ type Syncer struct {
 	roster  *roster
 	tallies tallies
 
+	arrivals *arrivals
+	waiting  map[peer.ID]bool // peers that have not had their turn; Run's own
+
 	faults    lifecycle.Warning // about sessions in which a peer broke the protocol
 	failures  lifecycle.Warning // about sessions that Run began and that failed
 	unstored  lifecycle.Warning // about messages that the store refused for now
@@ -64,7 +67,7 @@ func New(h host.Host, store Store, o Options) (*Syncer, error) {
 	}
 	o = o.withDefaults()
 	return &Syncer{
-		host: h, store: store, opts: o, ledger: newLedger(o), roster: newRoster(o),
+		host: h, store: store, opts: o, ledger: newLedger(o), roster: newRoster(o), arrivals: newArrivals(o),
 		life: lifecycle.New(), cancels: make(map[*session]context.CancelFunc),
 	}, nil
 }
@@ -86,6 +89,9 @@ func (s *Syncer) Run(ctx context.Context) error {
 	for _, id := range s.protocols() {
 		s.host.SetStreamHandler(id, func(stream network.Stream) { s.handle(ctx, stream) })
 		defer s.host.RemoveStreamHandler(id)
+	}
+	if s.opts.Interval > 0 {
+		defer s.watchConnections()()
 	}
 	s.life.SetReady()
 	s.loop(ctx, s.syncAny)
@@ -141,27 +147,34 @@ func (s *Syncer) endSessions() {
 // beside an error, which wraps ErrBusy, ErrDeclined, ErrFault, ErrClosed, or an error of
 // ctx, the stream or the store.
 func (s *Syncer) Sync(ctx context.Context, p peer.ID) (Report, error) {
+	se, err := s.begin(ctx, p)
+	return se.report, err
+}
+
+// begin is Sync, and returns the session that has ended.
+func (s *Syncer) begin(ctx context.Context, p peer.ID) (*session, error) {
+	se := &session{Syncer: s, peer: p}
 	if err := s.roster.startSession(p); err != nil {
-		return Report{}, fmt.Errorf("p2p: sync with %v: %w", p, err)
+		return se, fmt.Errorf("p2p: sync with %v: %w", p, err)
 	}
 	defer s.roster.endSession(p, Began)
-	report, err := s.runSession(ctx, p, Began, func(ctx context.Context) (network.Stream, error) {
-		ids := s.protocols()
-		if s.store.Topics != nil && len(s.store.Topics()) > maxTopics {
-			ids = []protocol.ID{ID}
-		}
+	ids := s.protocols()
+	if s.store.Topics != nil && len(s.store.Topics()) > maxTopics {
+		ids = []protocol.ID{ID}
+	}
+	err := s.runSession(ctx, se, Began, func(ctx context.Context) (network.Stream, error) {
 		return s.host.NewStream(network.WithNoDial(ctx, "store-sync"), p, ids...)
 	})
 	if err != nil {
-		return report, fmt.Errorf("p2p: sync with %v: %w", p, err)
+		return se, fmt.Errorf("p2p: sync with %v: %w", p, err)
 	}
-	return report, nil
+	return se, nil
 }
 
 // handle answers a peer that opened a stream.
 func (s *Syncer) handle(ctx context.Context, stream network.Stream) {
 	p := stream.Conn().RemotePeer()
-	_, err := s.runSession(ctx, p, Answered, func(context.Context) (network.Stream, error) { return stream, nil })
+	err := s.runSession(ctx, &session{Syncer: s, peer: p}, Answered, func(context.Context) (network.Stream, error) { return stream, nil })
 	if errors.Is(err, ErrClosed) {
 		_ = stream.Reset()
 	}
@@ -171,14 +184,14 @@ func (s *Syncer) handle(ctx context.Context, stream network.Stream) {
 }
 
 // runSession runs one side of a session over a stream, which it ends.
-func (s *Syncer) runSession(ctx context.Context, p peer.ID, by Side, open func(context.Context) (network.Stream, error)) (Report, error) {
+func (s *Syncer) runSession(ctx context.Context, se *session, by Side, open func(context.Context) (network.Stream, error)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.opts.SessionTime, errTime)
 	defer cancel()
 	ctx, evict := context.WithCancelCause(ctx)
 	defer evict(nil)
-	se := &session{Syncer: s, peer: p, evict: evict}
+	se.evict = evict
 	if err := s.enter(se, cancel); err != nil {
-		return Report{}, err
+		return err
 	}
 	defer s.leave(se)
 	stream, err := open(ctx)
@@ -200,7 +213,7 @@ func (s *Syncer) runSession(ctx context.Context, p peer.ID, by Side, open func(c
 		}
 	}
 	s.countSession(se, by, err)
-	return se.report, err
+	return err
 }
 
 // talk runs one side of a session over anything that carries bytes both ways.
@@ -300,12 +313,12 @@ func (s *Syncer) notStored(c *claim, h message.Hash, err error) {
 	if c == nil {
 		return
 	}
-	final := errors.Is(err, ErrRefused)
-	s.ledger.refuse(peerCopy{c.from, h}, final)
-	if final {
+	if errors.Is(err, ErrRefused) {
+		s.ledger.refuse(peerCopy{c.from, h}, true)
 		s.tallies.refused.Add(1)
 		return
 	}
+	s.ledger.postpone(peerCopy{c.from, h})
 	s.tallies.failed.Add(1)
 	s.roster.voidMarks()
 	if messages := s.unstored.Due(); messages > 0 {

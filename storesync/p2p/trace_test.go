@@ -102,7 +102,8 @@ func converse(ctx context.Context, a, b *Syncer, change func([]byte) []byte, cha
 	near, far := pipe()
 	ends := [sides]tapped{{near, Began, rec, nil}, {far, Answered, rec, nil}}
 	ends[changed].change = change
-	sa, sb := &session{Syncer: a, peer: "b"}, &session{Syncer: b, peer: "a"}
+	scoped := a.store.Topics != nil && b.store.Topics != nil
+	sa, sb := &session{Syncer: a, peer: "b", scoped: scoped}, &session{Syncer: b, peer: "a", scoped: scoped}
 	var talking sync.WaitGroup
 	talking.Go(func() { began.err = sa.talk(ctx, ends[Began], Began); near.Close() })
 	talking.Go(func() { answered.err = sb.talk(ctx, ends[Answered], Answered); far.Close() })
@@ -127,6 +128,7 @@ func TestTrace(t *testing.T) {
 		{"batches", shelfOf(0, 5), shelfOf(5, 10), Options{Batch: 2}, Options{}},
 		{"enough", shelfOf(0, 6), shelfOf(6, 12), Options{ServeMessages: 3}, Options{ServeMessages: 4, Ask: 2}},
 		{"refused", shelfOf(0, 2), refusing, Options{}, Options{}},
+		{"topics", newShelf().join("a", "b").fill("a", 0, 2).fill("b", 0, 2), newShelf().join("b", "c").fill("b", 1, 3).fill("c", 0, 2), Options{}, Options{}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { // whose clock always begins at the same time
@@ -176,6 +178,9 @@ func bodyText(k kind, body []byte) string {
 	case kindHello:
 		terms, err := parseTerms(body)
 		return fmt.Sprintf("%+v%s", terms, errText(err))
+	case kindScope:
+		s, err := parseScope(body)
+		return fmt.Sprintf("cut %d, mark from %d to %d, topics %x%s", s.cut, s.mark.floor, s.mark.cut, s.topics, errText(err))
 	case kindWant, kindOffer:
 		ids, err := parseIDs(body, len(body))
 		text := fmt.Sprintf("%d ids", len(ids))

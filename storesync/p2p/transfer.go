@@ -89,7 +89,7 @@ func (s *session) receive(ctx context.Context, id message.Hash, body []byte) err
 	if err != nil {
 		return err
 	}
-	env, err := s.decode(topic, data, id)
+	env, timestamp, err := s.decode(topic, data, id)
 	if errors.Is(err, errOther) {
 		s.tallies.unwanted.Add(1)
 	}
@@ -106,6 +106,7 @@ func (s *session) receive(ctx context.Context, id message.Hash, body []byte) err
 		err = s.store.Accept(ctx, env)
 	}
 	if err == nil {
+		s.acceptedFrom = min(s.acceptedFrom, timestamp)
 		return nil
 	}
 	if errors.Is(err, ErrRefused) {
@@ -115,31 +116,34 @@ func (s *session) receive(ctx context.Context, id message.Hash, body []byte) err
 		s.report.Failed++
 	}
 	s.notStored(s.ledger.settle(id), id, err)
+	if errors.Is(err, errForeign) && !s.scoped {
+		s.ledger.refuseForeign(peerCopy{s.peer, id}, timestamp)
+	}
 	return nil
 }
 
 // decode decodes and hashes a message, which must be the one that was asked for. It refuses
 // what exceeds this node's limits, and ephemeral messages.
-func (s *session) decode(topic string, data []byte, id message.Hash) (*message.Envelope, error) {
+func (s *session) decode(topic string, data []byte, id message.Hash) (env *message.Envelope, timestamp int64, err error) {
 	if counters.Enabled {
 		defer counters.Label(s.opts.Counts, siteReceive).End()
 	}
-	env := message.Wrap(s.opts.Counts, s.opts.Format, topic, data)
+	env = message.Wrap(s.opts.Counts, s.opts.Format, topic, data)
 	key, err := env.Key(siteReceive)
 	switch {
 	case errors.Is(err, message.ErrMetaTooLong), errors.Is(err, message.ErrNoContentTopic), errors.Is(err, message.ErrInvalidTopic):
-		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+		return nil, 0, fmt.Errorf("%w: %w", ErrRefused, err)
 	case err != nil:
-		return nil, faultf("message %s: %w", id, err)
+		return nil, 0, faultf("message %s: %w", id, err)
 	case key.Hash != id:
-		return nil, fmt.Errorf("%w: %s instead of %s", errOther, key.Hash, id)
+		return nil, 0, fmt.Errorf("%w: %s instead of %s", errOther, key.Hash, id)
 	case key.Timestamp < s.from || key.Timestamp >= s.to:
-		return nil, fmt.Errorf("%w: %s of timestamp %d, which is not from %d and below %d", errOther, id, key.Timestamp, s.from, s.to)
+		return nil, 0, fmt.Errorf("%w: %s of timestamp %d, which is not from %d and below %d", errOther, id, key.Timestamp, s.from, s.to)
 	}
 	if m, err := env.Message(siteReceive); err == nil && m.GetEphemeral() {
-		return nil, fmt.Errorf("%w: it is ephemeral", ErrRefused)
+		return nil, 0, fmt.Errorf("%w: it is ephemeral", ErrRefused)
 	}
-	return env, nil
+	return env, key.Timestamp, nil
 }
 
 // receiveAbsence notes that the peer does not send a message that was asked for.

@@ -1,0 +1,106 @@
+package p2p
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+)
+
+// A peer that connects gets a session long before the Interval is over.
+func TestSessionAfterConnect(t *testing.T) {
+	t.Parallel()
+	came, s := make(chan struct{}, 1), newShelf()
+	s.accept = func(*message.Envelope) (bool, error) { came <- struct{}{}; return true, nil }
+	a, b := start(t, shelfOf(0, 1), Options{}), start(t, s, Options{})
+	defer a.watchConnections()()
+	ctx := p2ptest.Deadline(t)
+	ended := make(chan struct{})
+	t.Cleanup(func() { <-ended })
+	go func() { defer close(ended); a.serveArrivals(t.Context(), time.Now().Add(time.Hour)) }()
+	p2ptest.Connect(t, b.host, a.host)
+	select {
+	case <-came:
+	case <-ctx.Done():
+		t.Fatal("no session")
+	}
+}
+
+func TestArrivals(t *testing.T) {
+	const second = time.Second
+	for name, c := range map[string]struct {
+		session func(a *arrivals) result
+		want    []time.Duration // from the connection to each session in the first 5 minutes
+	}{
+		"again when the last missed messages have settled": {
+			func(*arrivals) result { return result{synced: time.Now().Add(-defaults.Settle).UnixNano()} },
+			[]time.Duration{second, 21 * second},
+		},
+		"failures end": {
+			func(*arrivals) result { return result{} },
+			[]time.Duration{second, 2 * second, 4 * second, 8 * second, 16 * second, 32 * second},
+		},
+		"always more": {
+			func(*arrivals) result { return result{more: true} },
+			append(slices.Repeat([]time.Duration{second}, 10), 61*second, 121*second, 181*second, 241*second),
+		},
+		"connects again and again": {
+			func(a *arrivals) result { a.add("peer"); return result{more: true} },
+			append(slices.Repeat([]time.Duration{second}, 10), 61*second, 121*second, 181*second, 241*second),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a, began := newArrivals(defaults), time.Now()
+				a.add("peer")
+				var got []time.Duration
+				for p, due, ok := a.next(); ok && due.Sub(began) < 5*time.Minute && len(got) < 100; p, due, ok = a.next() {
+					time.Sleep(time.Until(due))
+					got = append(got, time.Since(began).Round(second))
+					a.attempted(p, c.session(a))
+				}
+				if !slices.Equal(got, c.want) {
+					t.Errorf("sessions after %v, want %v", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+// Each peer has its turn before any has a second one.
+func TestPeersTakeTurns(t *testing.T) {
+	peers := []peer.ID{"a", "b", "c", "d", "e", "f", "g", "h"}
+	s := offline(t, newShelf(), Options{Peers: func() []peer.ID { return peers }})
+	for range 3 {
+		var chosen []peer.ID
+		for range peers {
+			p, _ := s.choose("", nil)
+			chosen = append(chosen, p)
+		}
+		if slices.Sort(chosen); !slices.Equal(chosen, peers) {
+			t.Errorf("chose %q", chosen)
+		}
+	}
+}
+
+// One round fills a peer that only answers, and is not spent on peers without a shared topic.
+func TestRoundFillsPeer(t *testing.T) {
+	a := start(t, shelfOf(0, 50).join(topic), Options{})
+	empty := start(t, newShelf().join(topic), Options{Ask: 10})
+	p2ptest.Connect(t, a.host, empty.host)
+	peers := []peer.ID{empty.host.ID()}
+	for range 4 {
+		other := start(t, newShelf().join("other"), Options{})
+		p2ptest.Connect(t, a.host, other.host)
+		peers = append(peers, other.host.ID())
+	}
+	a.opts.Peers = func() []peer.ID { return peers }
+	a.waiting = map[peer.ID]bool{peers[1]: true}
+	a.syncAny(p2ptest.Deadline(t))
+	same(t, a.shelf, empty.shelf)
+}

@@ -1,0 +1,93 @@
+package p2p
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
+
+// A peer that names no topics has ten times as many messages on another topic as refusals are remembered.
+// Those of the shared topic all come, whoever begins, and then the others are fetched no more.
+func TestSweep(t *testing.T) {
+	const messages, every = 2000, 20
+	for by := range sides {
+		t.Run(fmt.Sprint(by), func(t *testing.T) {
+			var shelves [sides]*shelf
+			mine, old := newShelf().join("both"), newShelf()
+			for i := range messages {
+				if old.put(on("other", i)); i%every == 0 {
+					old.put(on("both", i))
+				}
+			}
+			shelves[by], shelves[1-by] = mine, old
+			p := newPair(t, shelves[Began], shelves[Answered], Options{Refusals: messages / 10, Batch: 8})
+			sweep := func() {
+				t.Helper()
+				for sessions := 0; p.sync().More; sessions++ {
+					if sessions == 40 {
+						t.Fatalf("no end after %d sessions, with %d messages", sessions, mine.count("both"))
+					}
+				}
+			}
+			sweep()
+			fetched := p.syncers[by].Stats().Received
+			if got := mine.count("both"); got != messages/every || len(mine.keys()) != got || fetched > 3*messages/2 {
+				t.Errorf("%d of %d messages came, %d are stored, %d were fetched", got, messages/every, len(mine.keys()), fetched)
+			}
+			for range 3 {
+				sweep()
+			}
+			if again := p.syncers[by].Stats().Received - fetched; again > 0 {
+				t.Errorf("%d were fetched again", again)
+			}
+
+			// A side that answers cannot widen the range: the peer has to start over.
+			if by == Answered {
+				p.restart(Began, old)
+			}
+			mine.join("both", "other")
+			p.syncers[by].Reconsider()
+			sweep()
+			same(t, mine, old)
+		})
+	}
+}
+
+// An old message that this side gets after a sweep reaches the peer.
+func TestSweepBeginsAgain(t *testing.T) {
+	mine, old := newShelf().join("both"), newShelf().fill("other", 0, 100)
+	p := newPair(t, mine, old, Options{Refusals: 20, Batch: 1})
+	for i := range 2 {
+		for p.sync().More {
+		}
+		if got := old.count("both"); got != i {
+			t.Errorf("the peer has %d messages, want %d", got, i)
+		}
+		mine.put(on("both", i))
+	}
+}
+
+// A peer that names no topics cannot say that it has lost its store. It is compared in full on a new
+// connection.
+func TestEarlierReleaseIsRefilled(t *testing.T) {
+	sa, sb := shelfOf(0, 10).join(topic), shelfOf(0, 10).fill("other", 0, 3)
+	a, b := start(t, sa, Options{Range: 1}), start(t, sb, Options{})
+	a.sync(t, b)
+	if r := a.sync(t, b); r.Need > 0 {
+		t.Fatalf("%+v, want the refused messages left out", r)
+	}
+	sb.drop(4)
+	if err := a.host.Network().ClosePeer(b.host.ID()); err != nil {
+		t.Fatal(err)
+	}
+	if a.host.Network().Connectedness(b.host.ID()) == network.Connected {
+		t.Fatal("still connected")
+	}
+	p2ptest.Connect(t, a.host, b.host)
+	if r := a.sync(t, b); r.Served != 1 {
+		t.Errorf("%+v, want the lost message served", r)
+	}
+}
