@@ -23,35 +23,59 @@ func BenchmarkSync(b *testing.B) {
 				sets[lacking%2].Delete(keys[lacking*(n/10_000)])
 			}
 			b.Run(fmt.Sprintf("n=%d/d=%d", n, differences), func(b *testing.B) {
-				var rounds, bytes, found int
+				var rounds, bytes int
 				for b.Loop() {
-					rounds, bytes, found = 0, 0, 0
-					initiator, err := negentropy.NewInitiator(sets[0].Snapshot(0, math.MaxInt64), negentropy.Limits{})
-					if err != nil {
-						b.Fatal(err)
-					}
-					responder, err := negentropy.NewResponder(sets[1].Snapshot(0, math.MaxInt64), negentropy.Limits{})
-					if err != nil {
-						b.Fatal(err)
-					}
-					frame, err := initiator.Start()
-					for ; frame != nil && err == nil; rounds++ {
-						var answer []byte
-						if answer, err = responder.Step(frame); err != nil {
-							break
-						}
-						bytes += len(frame) + len(answer)
-						var diff negentropy.Diff
-						frame, diff, err = initiator.Step(answer)
-						found += len(diff.Have) + len(diff.Need)
-					}
-					if err != nil || found != differences {
-						b.Fatalf("found %d differences, want %d: %v", found, differences, err)
-					}
+					rounds, bytes = findDifferences(b, sets, negentropy.Limits{}, differences)
 				}
 				b.ReportMetric(float64(rounds), "rounds")
 				b.ReportMetric(float64(bytes), "wire-B")
 			})
 		}
 	}
+}
+
+// BenchmarkTopics reconciles a million keys on several topics with a set that lacks each 1000th.
+func BenchmarkTopics(b *testing.B) {
+	keys := randomKeys(1_000_000)
+	for _, topics := range []int{1, 8, 1024} {
+		var full, lacking Set
+		for i, k := range keys {
+			topic := fmt.Sprint((int(k.Hash[0])<<8 | int(k.Hash[1])) % topics)
+			if full.InsertOn(topic, k); i%1000 > 0 {
+				lacking.InsertOn(topic, k)
+			}
+		}
+		b.Run(fmt.Sprintf("topics=%d", topics), func(b *testing.B) {
+			for b.Loop() {
+				findDifferences(b, [2]*Set{&lacking, &full}, negentropy.Limits{FrameBytes: 64 << 10}, 1000)
+			}
+		})
+	}
+}
+
+func findDifferences(b *testing.B, sets [2]*Set, limits negentropy.Limits, want int) (rounds, bytes int) {
+	initiator, err := negentropy.NewInitiator(sets[0].Snapshot(0, math.MaxInt64), limits)
+	if err != nil {
+		b.Fatal(err)
+	}
+	responder, err := negentropy.NewResponder(sets[1].Snapshot(0, math.MaxInt64), limits)
+	if err != nil {
+		b.Fatal(err)
+	}
+	found := 0
+	frame, err := initiator.Start()
+	for ; frame != nil && err == nil; rounds++ {
+		var answer []byte
+		if answer, err = responder.Step(frame); err != nil {
+			break
+		}
+		bytes += len(frame) + len(answer)
+		var diff negentropy.Diff
+		frame, diff, err = initiator.Step(answer)
+		found += len(diff.Have) + len(diff.Need)
+	}
+	if err != nil || found != want {
+		b.Fatalf("found %d differences, want %d: %v", found, want, err)
+	}
+	return rounds, bytes
 }

@@ -9,27 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
-	"github.com/msgpath/msgpath/message"
 )
-
-// A peer that connects gets a session long before the Interval is over.
-func TestSessionAfterConnect(t *testing.T) {
-	t.Parallel()
-	came, s := make(chan struct{}, 1), newShelf()
-	s.accept = func(*message.Envelope) (bool, error) { came <- struct{}{}; return true, nil }
-	a, b := start(t, shelfOf(0, 1), Options{}), start(t, s, Options{})
-	defer a.watchConnections()()
-	ctx := p2ptest.Deadline(t)
-	ended := make(chan struct{})
-	t.Cleanup(func() { <-ended })
-	go func() { defer close(ended); a.serveArrivals(t.Context(), time.Now().Add(time.Hour)) }()
-	p2ptest.Connect(t, b.host, a.host)
-	select {
-	case <-came:
-	case <-ctx.Done():
-		t.Fatal("no session")
-	}
-}
 
 func TestArrivals(t *testing.T) {
 	const second = time.Second

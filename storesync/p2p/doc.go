@@ -4,7 +4,7 @@
 // A [Syncer] runs sessions between the [Store] of its node and those of peers. One session,
 // on one libp2p stream, heals both sides:
 //
-//   - both agree on a range of timestamps and on limits;
+//   - both agree on pubsub topics, a range of timestamps and limits;
 //   - the side that began finds by Negentropy which ids only one side has;
 //   - it asks for the messages that only the peer has;
 //   - it offers those that only it has, and the peer asks for them by the same rules.
@@ -17,7 +17,7 @@
 //
 // # Frames
 //
-// A stream of protocol [ID] carries frames. A number is an unsigned varint of up
+// A stream of protocol [TopicsID] or [ID] carries frames. A number is an unsigned varint of up
 // to 63 bits, of the least number of bytes.
 //
 //	frame     = length kind body      length: of kind and body; kind: one byte
@@ -29,12 +29,18 @@
 //	absent    = 6: reason             one byte: 0 not here, 1 too large, 2 no more in this session
 //	offer     = 7: ids
 //	done      = 8: left               nothing, or one byte 1: of what was offered some is left
+//	scope     = 9: cut mark topics    topics: the first 8 bytes of each name's SHA-256, up to 16,384
+//	mark      = floor cut digest      digest: 16 bytes; cut 0: there is no mark
 //
 // In a hello, version is 1, hash the name of the algorithm that ids are made with,
 // from and to the range (from <= timestamp < to, Unix time in nanoseconds), and the
 // rest limits of its sender: bytes of a frame that is no message, and of an encoded
 // message, ids in one want or offer, frames of Negentropy. The range of the answer
 // lies in that of the question.
+//
+// With TopicsID a scope follows each hello. The question has the topics of its sender, the cut
+// for a new mark, and perhaps a mark of an earlier answer. The answer has the topics of both, a
+// cut of 0, and the new mark. Only the side that made a digest can check it.
 //
 // Sides take turns. B began the session and A answers:
 //
@@ -62,14 +68,29 @@
 // A session holds a snapshot, the ids that differ, and one batch of messages. A Syncer
 // remembers 1024 peers, and the refused messages of 32.
 //
+// # What is compared
+//
+// A session compares all messages on the topics that both sides name, as far back as both keep them.
+// Between equal stores that takes one round. It relies on no earlier session, so it heals a store that
+// was emptied or restored, and passes on old messages that came late.
+//
+// Stores of which one refuses messages of the other never become equal. After a complete session they
+// leave out what was older than Options.Range then, for as long as each side finds by its mark, a
+// fingerprint, that its part of that is unchanged. A restart, other topics, a message that was not stored
+// and [Syncer.Reconsider] void the marks of a side too.
+//
+// A side that speaks only ID names no topics and makes no marks. Its messages on other topics are
+// fetched and refused, in windows of time that hold fewer than Options.Refusals of them. In place of its
+// mark, the connection to it must be the same.
+//
 // # Run and Close
 //
 // [New] starts nothing. [Syncer.Run] answers peers and, with Options.Interval, begins sessions
-// at each interval, up to 16 in a row while peers have more messages. The first session with a
-// peer goes over all messages, each later one over those since the last complete session, or
-// since the oldest message that the peer fetched in it, and Options.Range before that. After a fetched message was not stored, and after
-// [Syncer.Reconsider], the next session goes over all messages again. [Syncer.Close] ends Run
-// and all sessions and waits for them; a second Close returns nil.
+// at each interval: with the next peer in turn that shares a topic, and up to 16 in a row while
+// messages are left. A peer that connects gets a session after a second, and another when the
+// messages that it missed are older than Options.Settle; these use at most a third of
+// Options.PeerRate. [Syncer.Close] ends Run and all sessions and waits for them; a second Close
+// returns nil.
 //
 // The package does not dial, gossip or delete. Messages from before 1970 and those with a
 // pubsub topic over 1024 bytes are not synchronised.

@@ -78,7 +78,8 @@ func (s *session) consider(ctx context.Context) error {
 		}
 	}
 
-	s.viewStore(ctx)
+	s.refresh(ctx)
+	s.viewStore()
 	from, to := s.bounds(0, theirs.to)
 	var answer scope
 	if s.scoped {

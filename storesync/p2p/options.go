@@ -54,7 +54,7 @@ type Store struct {
 	SnapshotOf func(topics []string, from, to int64) (negentropy.Set, error)
 
 	// Shown returns the topics for SnapshotOf in a session with a peer that does not name its own. It
-	// needs Topics. nil: such a peer is shown all messages.
+	// needs Topics. A peer that turns out to hold many of the other messages is shown all. nil: each is.
 	Shown func(peer.ID) []string
 
 	// Refresh is called before the snapshots of each session, for a store whose keys can be out of

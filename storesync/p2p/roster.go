@@ -35,6 +35,7 @@ type knownPeer struct {
 	shunnedUntil time.Time
 	settlement   settlement
 	sweeps       [sides]sweep
+	shownAll     bool // whatever Store.Shown says
 }
 
 func newRoster(o Options) *roster {
@@ -178,6 +179,18 @@ func (r *roster) setSweep(p peer.ID, by Side, w sweep) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.known(p).sweeps[by] = w
+}
+
+func (r *roster) showAll(p peer.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.known(p).shownAll = true
+}
+
+func (r *roster) isShownAll(p peer.ID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.known(p).shownAll
 }
 
 // epoch returns a number that is part of each mark. It is another one after a restart, which may

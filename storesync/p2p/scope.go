@@ -91,20 +91,31 @@ type view struct {
 	topics []string // sorted
 }
 
-// viewStore asks the store for its topics, and for those to show a peer that names none.
-func (s *session) viewStore(ctx context.Context) {
-	s.view = view{all: true}
+func (s *Syncer) refresh(ctx context.Context) {
 	if s.store.Refresh != nil {
 		s.store.Refresh(ctx)
 	}
+}
+
+// viewStore asks the store for its topics, and for those to show a peer that names none.
+func (s *session) viewStore() {
+	s.view = view{all: true}
 	if s.store.Topics == nil {
 		return
 	}
 	s.taken = slices.Sorted(slices.Values(s.store.Topics()))
 	if s.scoped {
 		s.view = view{topics: s.taken}
-	} else if s.store.Shown != nil {
+	} else if s.store.Shown != nil && !s.roster.isShownAll(s.peer) {
 		s.view = view{topics: slices.Sorted(slices.Values(s.store.Shown(s.peer)))}
+	}
+}
+
+// noteStored counts a message that the peer says this side lacks, and that the store has. As many as a
+// session asks for would stall each one. They mean that the peer holds a topic which it is not shown.
+func (s *session) noteStored() {
+	if s.stored++; s.stored == s.opts.Ask && !s.scoped {
+		s.roster.showAll(s.peer)
 	}
 }
 

@@ -34,6 +34,7 @@ type session struct {
 	rounds   int   // frames of Negentropy from one side
 
 	asked, answered, servedBytes int
+	stored                       int   // see noteStored
 	servedFrom                   int64 // lowest timestamp of the messages that the peer fetched; to: it fetched none
 	acceptedFrom                 int64 // the same for those that this side's store took
 
@@ -58,7 +59,7 @@ func (s *session) limits() negentropy.Limits {
 // lead is the side that opened the stream.
 func (s *session) lead(ctx context.Context) error {
 	// 1. Agree on terms.
-	s.viewStore(ctx)
+	s.viewStore()
 	last := s.roster.settlement(s.peer)
 	next, narrowed, err := s.propose(last)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
@@ -89,5 +90,19 @@ func TestEarlierReleaseIsRefilled(t *testing.T) {
 	p2ptest.Connect(t, a.host, b.host)
 	if r := a.sync(t, b); r.Served != 1 {
 		t.Errorf("%+v, want the lost message served", r)
+	}
+}
+
+// A peer that names no topics is offered only those that it is shown, unless it holds others too.
+func TestShown(t *testing.T) {
+	for _, held := range []int{0, 3000} {
+		mine := newShelf().join("both", "hidden").fill("hidden", 0, 3000).fill("both", 4000, 4005)
+		old := newShelf().fill("hidden", 0, held).fill("both", 4005, 4010)
+		p := newPair(t, mine, old, Options{Ask: 100})
+		p.syncers[Began].store.Shown = func(peer.ID) []string { return []string{"both"} }
+		p.sync()
+		if r := p.sync(); r.More || mine.count("both") != 10 || old.count("both") != 10 || old.count("hidden") != held {
+			t.Errorf("the peer held %d hidden messages: %+v, and now has %d messages", held, r, len(old.keys()))
+		}
 	}
 }

@@ -163,6 +163,7 @@ func (s *Syncer) begin(ctx context.Context, p peer.ID) (*session, error) {
 		ids = []protocol.ID{ID}
 	}
 	err := s.runSession(ctx, se, Began, func(ctx context.Context) (network.Stream, error) {
+		s.refresh(ctx) // before the stream: the peer has little patience for the hello
 		return s.host.NewStream(network.WithNoDial(ctx, "store-sync"), p, ids...)
 	})
 	if err != nil {

@@ -66,6 +66,7 @@ func (s *session) claim(ctx context.Context, ids []message.Hash) (batch, rest []
 		if has, err := s.store.Has(ctx, id); err != nil {
 			return batch, nil, fmt.Errorf("look for %s: %w", id, err)
 		} else if has {
+			s.noteStored()
 			continue
 		}
 		status, claimed := s.ledger.claim(wait, peerCopy{s.peer, id}, &s.report, len(batch) == 0)
