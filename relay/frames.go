@@ -1,0 +1,112 @@
+package relay
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// publishField is the number of the field of an RPC that holds its messages.
+const publishField = 2
+
+// maxFieldHeader is the length of a field's tag and of its length or value, at most.
+const maxFieldHeader = 2 * binary.MaxVarintLen64
+
+var errMalformedRPC = errors.New("malformed RPC")
+
+// frames reads a stream of length-prefixed RPCs and yields each top-level field as an RPC of
+// its own. gossipsub puts all messages of an RPC into its queues at once, and an RPC may hold
+// thousands; one at a time, they can wait for room. Payloads pass through without a copy.
+type frames struct {
+	from  *bufio.Reader
+	limit int                                // of an RPC, in bytes
+	admit func(size int, message bool) error // called before each field is yielded; may block
+
+	rest   int    // bytes of the current RPC behind the current field
+	prefix []byte // unread part of the current field's length prefix
+	body   int    // unread bytes of the current field
+	space  [binary.MaxVarintLen64]byte
+}
+
+func newFrames(from io.Reader, limit int, admit func(size int, message bool) error) *frames {
+	return &frames{from: bufio.NewReaderSize(from, 2*maxFieldHeader), limit: limit, admit: admit}
+}
+
+func (f *frames) Read(b []byte) (n int, err error) {
+	if len(f.prefix) == 0 && f.body == 0 {
+		if err := f.next(); err != nil {
+			return 0, err
+		}
+	}
+	if len(f.prefix) > 0 {
+		n = copy(b, f.prefix)
+		f.prefix = f.prefix[n:]
+		return n, nil
+	}
+	n, err = f.from.Read(b[:min(len(b), f.body)])
+	f.body -= n
+	return n, withinRPC(err)
+}
+
+// next begins the next field. An empty RPC counts as one.
+func (f *frames) next() error {
+	if f.rest == 0 {
+		size, err := binary.ReadUvarint(f.from)
+		if err != nil {
+			return err
+		}
+		if size > uint64(f.limit) {
+			return fmt.Errorf("RPC of %d bytes, want at most %d", size, f.limit)
+		}
+		f.rest = int(size)
+	}
+	header, err := f.from.Peek(min(f.rest, maxFieldHeader))
+	if err != nil {
+		return withinRPC(err)
+	}
+	size, message, err := fieldSize(header, f.rest)
+	if err != nil {
+		return err
+	}
+	if err := f.admit(size, message); err != nil {
+		return err
+	}
+	f.prefix, f.body, f.rest = binary.AppendUvarint(f.space[:0], uint64(size)), size, f.rest-size
+	return nil
+}
+
+// fieldSize returns the size of the field that begins with header and has at most room bytes,
+// and whether it is a message.
+func fieldSize(header []byte, room int) (size int, message bool, err error) {
+	if room == 0 {
+		return 0, false, nil
+	}
+	number, kind, tag := protowire.ConsumeTag(header)
+	if tag < 0 {
+		return 0, false, errMalformedRPC
+	}
+	if kind != protowire.BytesType { // unknown to gossipsub
+		value := protowire.ConsumeFieldValue(number, kind, header[tag:])
+		if value < 0 {
+			return 0, false, errMalformedRPC
+		}
+		return tag + value, false, nil
+	}
+	length, n := protowire.ConsumeVarint(header[tag:])
+	if n < 0 || length > uint64(room-tag-n) {
+		return 0, false, errMalformedRPC
+	}
+	return tag + n + int(length), number == publishField, nil
+}
+
+// withinRPC returns the error of a read that an RPC still needed.
+func withinRPC(err error) error {
+	if err == io.EOF {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}

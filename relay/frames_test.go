@@ -1,0 +1,120 @@
+package relay
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"testing/iotest"
+
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+func framed(rpc []byte) []byte { return append(binary.AppendUvarint(nil, uint64(len(rpc))), rpc...) }
+
+// split returns the RPCs that frames yields, how many messages it has admitted, and its error.
+func split(stream io.Reader, limit int) (rpcs []*pubsubpb.RPC, messages int, err error) {
+	in := bufio.NewReader(newFrames(stream, limit, func(_ int, message bool) error {
+		if message {
+			messages++
+		}
+		return nil
+	}))
+	for {
+		rpc := new(pubsubpb.RPC)
+		if err := protodelim.UnmarshalFrom(in, rpc); err != nil {
+			return rpcs, messages, err
+		}
+		rpcs = append(rpcs, rpc)
+	}
+}
+
+func mixedRPC(t testing.TB) []byte {
+	name := topicA
+	rpc, err := proto.Marshal(&pubsubpb.RPC{
+		Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: &name, Subscribe: proto.Bool(true)}},
+		Publish:       []*pubsubpb.Message{{Topic: &name, Data: make([]byte, 300)}, {}, {Topic: &name, Data: []byte("x")}},
+		Control:       &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: &name}}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rpc
+}
+
+func TestFrames(t *testing.T) {
+	rpc := mixedRPC(t)
+	unknown := protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1<<40)
+	for _, c := range []struct {
+		name           string
+		stream         []byte
+		rpcs, messages int
+		want           error
+	}{
+		{"two RPCs and an empty one", slices.Concat(framed(rpc), framed(nil), framed(rpc)), 11, 6, io.EOF},
+		{"messages behind an unknown field", framed(slices.Concat(unknown, rpc)), 6, 3, io.EOF},
+		{"cut in a header", framed(rpc)[:3], 0, 0, io.ErrUnexpectedEOF},
+		{"cut in a payload", framed(rpc)[:100], 1, 1, io.ErrUnexpectedEOF},
+		{"field longer than its RPC", framed(rpc[:100]), 1, 0, errMalformedRPC},
+		{"no tag", framed([]byte{0}), 0, 0, errMalformedRPC},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			rpcs, messages, err := split(iotest.OneByteReader(bytes.NewReader(c.stream)), 1000)
+			if len(rpcs) != c.rpcs || messages != c.messages || !errors.Is(err, c.want) {
+				t.Errorf("%d RPCs, %d messages, %v; want %d, %d, %v", len(rpcs), messages, err, c.rpcs, c.messages, c.want)
+			}
+		})
+	}
+	if rpcs, _, err := split(bytes.NewReader(framed(rpc)), len(rpc)-1); len(rpcs) > 0 || err == io.EOF {
+		t.Errorf("an RPC over the limit: %d parts, %v", len(rpcs), err)
+	}
+}
+
+// FuzzFrames: the parts of an RPC make up what the protobuf decoder reads from the whole, and
+// none has a message that was not admitted.
+func FuzzFrames(f *testing.F) {
+	f.Add(mixedRPC(f))
+	f.Add([]byte{0x10, 1, 0x92, 0, 0x80, 0})
+	f.Fuzz(func(t *testing.T, rpc []byte) {
+		parts, messages, err := split(bytes.NewReader(framed(rpc)), len(rpc))
+		whole, merged := new(pubsubpb.RPC), new(pubsubpb.RPC)
+		if proto.Unmarshal(rpc, whole) != nil {
+			if err == io.EOF {
+				t.Fatal("a malformed RPC was read to its end")
+			}
+			return
+		}
+		if err != io.EOF {
+			if !hasGroup(rpc) { // no gossipsub has this obsolete encoding
+				t.Fatal(err)
+			}
+			return
+		}
+		for _, part := range parts {
+			if len(part.GetPublish()) > 1 {
+				t.Fatalf("a part has %d messages", len(part.GetPublish()))
+			}
+			proto.Merge(merged, part)
+		}
+		if !proto.Equal(merged, whole) || messages != len(whole.GetPublish()) {
+			t.Fatalf("%d messages admitted of %v, want %v", messages, merged, whole)
+		}
+	})
+}
+
+func hasGroup(fields []byte) bool {
+	for len(fields) > 0 {
+		_, kind, n := protowire.ConsumeField(fields)
+		if kind == protowire.StartGroupType {
+			return true
+		}
+		fields = fields[n:]
+	}
+	return false
+}
