@@ -76,7 +76,7 @@ func TestQueueFull(t *testing.T) {
 func TestThrottle(t *testing.T) {
 	g := newGate(t)
 	throttled := logged{"validation throttled", new(count)}
-	n := start(t, Options{Validations: 2, Validators: []Validator{g.pass}, RouterLogger: slog.New(throttled)})
+	n := startImpatient(t, Options{Validations: 2, Validators: []Validator{g.pass}, RouterLogger: slog.New(throttled)})
 	dial(t, n).send(topicA, samples(t, 0, 10, 8)...)
 	throttled.wait(t, "throttled messages", 8)
 	g.open()
@@ -89,7 +89,7 @@ func TestThrottle(t *testing.T) {
 // counted once (filecoin-project/go-f3#759).
 func TestSlowHandler(t *testing.T) {
 	g := newGate(t)
-	n := start(t, Options{Subscription: 2, Stages: []Stage{g.pass}})
+	n := startImpatient(t, Options{Subscription: 2, Stages: []Stage{g.pass}})
 	w := dial(t, n)
 	w.send(topicA, encode(t, sample(0, 8)))
 	g.waiting.wait(t, "messages in the stage", 1) // one is taken out, two more fit

@@ -50,7 +50,7 @@ func (t *topic) handle(ctx context.Context, m *pubsub.Message) {
 
 	// 2. Decode, and hash once for all consumers that share the Envelope.
 	if _, err := env.Message(siteHandler); err != nil { // somebody has changed the bytes since they were validated
-		r.drop(t.tallies, DropStage, env, m.ReceivedFrom, fmt.Errorf("relay: handle message: %w", err))
+		r.drop(t.tallies, DropStage, m.ReceivedFrom, fmt.Errorf("relay: handle message: %w", err))
 		return
 	}
 	if r.opts.Path >= PathEnvelope {
@@ -101,7 +101,7 @@ func (r *Relay) deliver(ctx context.Context, count *tallies, env *message.Envelo
 		count.known.Add(1)
 		return
 	default:
-		r.drop(count, DropStore, env, from, fmt.Errorf("relay: store message: %w", stored))
+		r.drop(count, DropStore, from, fmt.Errorf("relay: store message: %w", stored))
 		return
 	}
 	m := staged{env: env, from: from, count: count}
@@ -113,7 +113,8 @@ func (r *Relay) deliver(ctx context.Context, count *tallies, env *message.Envelo
 	select {
 	case r.application <- m:
 	default:
-		r.drop(count, DropApplication, env, from, errSlow)
+		r.applicationMissed.Store(true)
+		r.drop(count, DropApplication, from, errSlow)
 	}
 }
 
@@ -136,7 +137,7 @@ func (r *Relay) run(ctx context.Context, stages []Stage, m *staged) {
 // finish counts a message that the last stage has seen.
 func (r *Relay) finish(m staged) {
 	if m.failed != nil {
-		r.drop(m.count, DropStage, m.env, m.from, fmt.Errorf("relay: run stages: %w", m.failed))
+		r.drop(m.count, DropStage, m.from, fmt.Errorf("relay: run stages: %w", m.failed))
 		return
 	}
 	m.count.delivered.Add(1)
@@ -151,7 +152,7 @@ var errSlow = errors.New("relay: the application's stages are too slow")
 // that wait. Call it with a context that outlives Run and the store. After 5 s more the stages'
 // own context ends, and the messages that still wait are dropped.
 func (r *Relay) RunApplication(ctx context.Context) error {
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	work, cancel := context.WithCancel(stageContext(context.WithoutCancel(ctx)))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(applicationTime, cancel) })()
 	for {
@@ -166,7 +167,7 @@ func (r *Relay) RunApplication(ctx context.Context) error {
 			}
 		}
 		if work.Err() != nil {
-			r.drop(m.count, DropApplication, m.env, m.from, errSlow)
+			r.drop(m.count, DropApplication, m.from, errSlow)
 			continue
 		}
 		r.run(work, r.opts.Application, &m)
@@ -183,12 +184,12 @@ func (r *Relay) forConsumer(env *message.Envelope) *message.Envelope {
 	return env.Fresh()
 }
 
-// drop counts a message that was accepted and is not delivered. from is the peer that sent the message, ""
+// drop counts and logs a message that is not delivered. from is the peer that sent the message, ""
 // if that is not known any more.
-func (r *Relay) drop(count *tallies, c Cause, env *message.Envelope, from peer.ID, err error) {
+func (r *Relay) drop(count *tallies, c Cause, from peer.ID, err error) {
 	count.add(c)
 	if messages := r.warnings[c].Due(); messages > 0 {
-		r.opts.Logger.Warn("message not delivered", "topic", env.Topic(), "cause", c.String(), "peer", from, "error", err,
+		r.opts.Logger.Warn("message not delivered", "topic", count.topic, "cause", c.String(), "peer", from, "error", err,
 			"messages", messages)
 	}
 }

@@ -23,16 +23,36 @@
 //
 // [New] starts nothing. [Relay.Run] starts gossipsub on the host, joins the
 // configured topics, closes the channel of [Relay.Ready], and blocks until its
-// context ends or [Relay.Close] is called. Then it leaves every topic, hands
-// every accepted message to the handler, waits up to 3 seconds for the peers to read
-// what was published, and returns. A Relay runs once. Close waits for Run; it does not
+// context ends or [Relay.Close] is called. Then it waits up to 13 seconds for the peers
+// to read what is queued for them, leaves every topic, hands every accepted message to
+// the handler, and returns. A Relay runs once. Close waits for Run; it does not
 // close the host. gossipsub's own goroutines end soon after Run has returned: it offers
 // no way to wait for them.
+//
+// # Flow control
+//
+// gossipsub drops what finds a queue full, so the sources wait instead: Publish blocks, and
+// a peer's stream is read one message at a time, when there is room for it.
+//
+// Sources wait for validation and for a topic's handler as long as these make progress.
+// After 5 s without progress, Publish returns [ErrBusy], and peers' messages are forwarded
+// and dropped: a node whose database is away still relays.
+//
+// A peer or an application that lags slows the sources of its messages, down to a quarter
+// of Options.PeerRate and no further. A peer that has read nothing for 3 s slows nobody.
+// Publish waits longer only while all subscribers lag. A peer loses messages if it falls
+// behind by the bytes of 1,024 messages of the largest size, each message counting 4 KiB more
+// than it has (by default 150 MiB, or 37,000 small messages), or takes nothing for 30 s. Its
+// queue is then discarded, and it is served from the next message on.
+//
+// The mesh takes every peer that asks, and every other subscriber is told of every message.
+// A peer that connects again is served on the new connection at once, although the old one
+// may still look alive.
 //
 // # Nothing is lost in silence
 //
 // gossipsub drops messages in several places without an error. [Stats] counts
-// each of them by cause, so that for one node and topic
+// each of them by cause, and they are logged, so that for one node and topic
 //
 //	Received - Duplicates + Published + Recovered = Delivered + Known + Rejected + Dropped
 //
@@ -41,8 +61,9 @@
 // returns [ErrDuplicate] and [ErrNoPeers] where gossipsub returns nil.
 //
 // Of Sent copies, which entered the peers' outbound queues, Written copies were
-// written to the peers' streams. The others are queued or were lost with a peer's
-// connection. SendDropped copies found the queue full.
+// written to the peers' streams. The others are queued, or SendLost: discarded with the
+// queue of a peer that was gone or too far behind. SendDropped copies found no queue or a
+// full one. A connection that fails also loses copies that were written.
 //
 // # Limits
 //
@@ -53,11 +74,10 @@
 // One peer cannot take the time that the node has for all: see Options.PeerRate. The
 // limit counts for each identity; that one address brings few of them is up to the host.
 //
-// A full store blocks the handler of its topic. The topic's subscription then fills
-// up, and drops and counts further messages. gossipsub keeps the bytes of each message
-// for about five seconds. It knows a message for SeenTTL and up to a minute more.
+// gossipsub keeps the bytes of each message for about five seconds. It knows a message for
+// SeenTTL and up to a minute more.
 //
-// A node that leaves a topic and joins it again, also by a restart, may wait for
+// A node that leaves a topic and joins it again, other than by a restart, may wait for
 // its mesh: peers that were told of the leave refuse its return for 10 seconds, and
 // each refusal adds a minute. Meanwhile it sends what it publishes, and gets messages up
 // to a second late.

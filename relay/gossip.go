@@ -1,7 +1,9 @@
 package relay
 
 import (
+	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 	"sync"
 
@@ -34,9 +36,8 @@ func feature(f pubsub.GossipSubFeature, p protocol.ID) bool {
 // no signatures, the gossip id and the queues' lengths. The work of the id is charged
 // to counts. A benchmark that compares bare gossipsub with a Relay uses them too.
 func GossipOptions(counts counters.Set, o Options) []pubsub.Option {
+	o.OutboundQueue = cmp.Or(o.OutboundQueue, bareOutboundQueue)
 	o = o.withDefaults()
-	params := pubsub.DefaultGossipSubParams()
-	params.IDontWantMessageThreshold = o.IDontWantThreshold
 	return []pubsub.Option{
 		pubsub.WithGossipSubProtocols(protocols, feature),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
@@ -47,13 +48,32 @@ func GossipOptions(counts counters.Set, o Options) []pubsub.Option {
 		pubsub.WithValidateWorkers(o.ValidateWorkers),
 		pubsub.WithValidateThrottle(o.Validations),
 		pubsub.WithMaxMessageSize(o.MaxRPCSize),
-		pubsub.WithGossipSubParams(params),
+		pubsub.WithGossipSubParams(meshParams(o)),
 		pubsub.WithFloodPublish(true), // else silent peers could fill the mesh, and nobody would get this node's messages
 		pubsub.WithSeenMessagesTTL(o.SeenTTL),
 		pubsub.WithSeenMessagesStrategy(timecache.Strategy_LastSeen),
 		pubsub.WithSubscriptionFilter(newAnnounced()),
 		pubsub.WithLogger(o.RouterLogger),
 	}
+}
+
+// meshParams returns gossipsub's parameters. Its defaults assume that every peer has many
+// others to get a message from. A leaf of a hub, or a cluster behind one link, has not.
+func meshParams(o Options) pubsub.GossipSubParams {
+	params := pubsub.DefaultGossipSubParams()
+	params.IDontWantMessageThreshold = o.IDontWantThreshold
+
+	// A peer asks to join the mesh only if it has too few others, so none is turned away.
+	params.Dlo, params.Dhi = params.D, math.MaxInt32
+
+	// Every peer outside the mesh hears of every message, twice, and not a sample three times.
+	params.GossipFactor, params.HistoryGossip = 1, 2
+
+	// That must hold in a burst: for all that two heartbeats bring from two dialed peers, and
+	// although gossipsub counts each IDONTWANT as an IHAVE.
+	params.MaxIHaveLength = 2 * params.HistoryGossip * 2 * defaultPeerRate
+	params.MaxIHaveMessages = params.MaxIHaveLength
+	return params
 }
 
 // gossipIDContext separates the gossip id from every other use of BLAKE3.

@@ -12,7 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/time/rate"
 
 	"github.com/msgpath/msgpath/internal/lifecycle"
@@ -23,11 +22,11 @@ const PeerRateOff = math.MaxInt32
 
 const (
 	messageCost  = 10_000 // bytes of traffic that count as much as one message more
+	controlCost  = 200    // bytes that a subscription or control message counts beyond its size
 	judgedPeriod = 10 * time.Second
 	maxInvalid   = 50 // invalid messages of a peer in judgedPeriod, if it sent more of them than valid ones
 	banTime      = 10 * time.Minute
 	guardedPeers = 4096 // peers with an account; with more, the longest silent one is forgotten
-	longestPause = 100 * time.Millisecond
 )
 
 var errBanned = errors.New("peer is banned")
@@ -42,17 +41,16 @@ var errBanned = errors.New("peer is banned")
 // gossipsub's own means would not do: its gater and its scores drop RPCs after the tracer
 // has begun their messages, which would never end.
 type guard struct {
-	host.Host // gossipsub reads from its streams
-	logger    *slog.Logger
-	bans      lifecycle.Warning
-	rate      int
-	accounts  *lru.Cache[peer.ID, *account]
+	host     host.Host
+	logger   *slog.Logger
+	bans     lifecycle.Warning
+	rate     int
+	accounts *lru.Cache[peer.ID, *account]
 }
 
 // account is what one peer has sent lately.
 type account struct {
-	budget    *rate.Limiter // in bytes; at most that of a quarter of a second
-	inspected chan struct{} // has a value after inspect
+	budget *rate.Limiter // in bytes; at most that of a quarter of a second
 
 	mu             sync.Mutex
 	since          time.Time // begin of the period in which messages are counted
@@ -65,25 +63,31 @@ func newGuard(h host.Host, o Options) *guard {
 	if err != nil { // only for a size below 1
 		panic(err)
 	}
-	return &guard{Host: h, logger: o.Logger, rate: o.PeerRate * messageCost, accounts: accounts}
+	return &guard{host: h, logger: o.Logger, rate: o.PeerRate * messageCost, accounts: accounts}
 }
 
 func (g *guard) account(p peer.ID) *account {
 	if a, ok := g.accounts.Get(p); ok {
 		return a
 	}
-	a := &account{budget: rate.NewLimiter(rate.Limit(g.rate), g.rate/4), inspected: make(chan struct{}, 1)}
+	a := &account{budget: rate.NewLimiter(rate.Limit(g.rate), g.rate/4)}
 	if known, ok, _ := g.accounts.PeekOrAdd(p, a); ok {
 		return known
 	}
 	return a
 }
 
-// charge takes bytes from the peer's budget, which may become negative.
-func (a *account) charge(bytes int) {
-	for now := time.Now(); bytes > 0; bytes -= a.budget.Burst() {
-		a.budget.ReserveN(now, min(bytes, a.budget.Burst()))
+// charge takes one field of an RPC from the peer's budget, and returns how long to wait
+// before it is read.
+func (a *account) charge(size int, message bool) (wait time.Duration) {
+	cost := size + controlCost
+	if message {
+		cost = size + messageCost
 	}
+	for now := time.Now(); cost > 0; cost -= a.budget.Burst() {
+		wait = a.budget.ReserveN(now, min(cost, a.budget.Burst())).DelayFrom(now)
+	}
+	return wait
 }
 
 func (a *account) banned() bool {
@@ -92,17 +96,10 @@ func (a *account) banned() bool {
 	return time.Now().Before(a.bannedUntil)
 }
 
-// inspect charges an RPC to its peer. gossipsub drops the RPC of a banned peer before the
-// tracer sees it.
-func (g *guard) inspect(p peer.ID, rpc *pubsub.RPC) error {
-	a := g.account(p)
-	if a.banned() {
+// inspect has gossipsub drop the RPCs of a banned peer before the tracer sees them.
+func (g *guard) inspect(p peer.ID, _ *pubsub.RPC) error {
+	if g.account(p).banned() {
 		return errBanned
-	}
-	a.charge(len(rpc.GetPublish()) * messageCost)
-	select {
-	case a.inspected <- struct{}{}:
-	default:
 	}
 	return nil
 }
@@ -111,7 +108,7 @@ func (g *guard) inspect(p peer.ID, rpc *pubsub.RPC) error {
 // Valid ones count in its favour, because another implementation may decode what this node
 // does not.
 func (g *guard) judge(p peer.ID, verdict pubsub.ValidationResult) {
-	if g == nil || p == g.ID() || verdict == pubsub.ValidationIgnore {
+	if g == nil || p == g.host.ID() || verdict == pubsub.ValidationIgnore {
 		return
 	}
 	a, now := g.account(p), time.Now()
@@ -132,51 +129,24 @@ func (g *guard) judge(p peer.ID, verdict pubsub.ValidationResult) {
 	if bans := g.bans.Due(); bans > 0 {
 		g.logger.Warn("peer banned for invalid messages", "peer", p, "messages", a.invalid, "for", banTime, "bans", bans)
 	}
-	go func() { _ = g.Network().ClosePeer(p) }()
+	go func() { _ = g.host.Network().ClosePeer(p) }()
 }
 
-// SetStreamHandler has gossipsub read from a peer at the rate that the peer may send. A
-// peer that this node has dialed may send twice as much: it forwards what others send to
-// it at their full rate, and its own messages besides.
-func (g *guard) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
-	g.Host.SetStreamHandler(id, func(s network.Stream) {
-		a := g.account(s.Conn().RemotePeer())
-		if a.banned() {
-			_ = s.Conn().Close()
-			return
-		}
-		if s.Conn().Stat().Direction == network.DirOutbound {
-			a.budget.SetLimit(2 * rate.Limit(g.rate))
-		}
-		handle(&pacedStream{Stream: s, account: a})
-	})
-}
-
-type pacedStream struct {
-	network.Stream
-	account *account
-	whole   bool // gossipsub has read the last bytes of an RPC
-}
-
-// Read waits until the peer's last RPC was charged, and while its budget is negative.
-// Without the first wait gossipsub would read dozens of RPCs ahead, each with thousands of
-// messages. It reads the length of an RPC byte by byte, and then all of the RPC at once.
-func (s *pacedStream) Read(b []byte) (int, error) {
-	if s.whole && len(b) == 1 {
-		select {
-		case <-s.account.inspected:
-		case <-time.After(longestPause): // another stream of the peer has taken the value
-		}
+// open returns the account for a new stream on a connection, nil without a guard. It closes
+// the connection of a banned peer and returns false. A peer that this node has dialed may
+// send twice as much: it forwards what others send to it at their full rate, and its own
+// messages besides.
+func (g *guard) open(conn network.Conn) (a *account, ok bool) {
+	if g == nil {
+		return nil, true
 	}
-	for !s.Conn().IsClosed() {
-		pause := s.account.budget.ReserveN(time.Now(), 0).Delay()
-		if pause == 0 {
-			break
-		}
-		time.Sleep(min(pause, longestPause))
+	a = g.account(conn.RemotePeer())
+	if a.banned() {
+		_ = conn.Close()
+		return nil, false
 	}
-	n, err := s.Stream.Read(b)
-	s.whole = len(b) > 1 && n == len(b)
-	s.account.charge(n)
-	return n, err
+	if conn.Stat().Direction == network.DirOutbound {
+		a.budget.SetLimit(2 * rate.Limit(g.rate))
+	}
+	return a, true
 }

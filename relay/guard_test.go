@@ -1,9 +1,11 @@
 package relay
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
-	"io"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,55 +13,48 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
+	"google.golang.org/protobuf/encoding/protodelim"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
 
-// endless is a stream that always has bytes to read.
-type endless struct{ network.Stream }
+// recorded is a stream whose bytes have all arrived.
+type recorded struct {
+	network.Stream
+	bytes *bytes.Buffer
+}
 
-func (endless) Read(b []byte) (int, error) { return len(b), nil }
-func (endless) Conn() network.Conn         { return openConn{} }
+func (s recorded) Read(b []byte) (int, error)  { return s.bytes.Read(b) }
+func (s recorded) Write(b []byte) (int, error) { return s.bytes.Write(b) }
 
-type openConn struct{ network.Conn }
-
-func (openConn) IsClosed() bool { return false }
-
-// TestGuardPaces: gossipsub reads an RPC when the one before is charged, and the peer has
-// the budget for it.
+// TestGuardPaces: gossipsub reads a message when the peer has the budget for it, however many
+// the peer puts into one RPC.
 func TestGuardPaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGuard(nil, Options{PeerRate: 1000}.withDefaults())
-		s := &pacedStream{Stream: endless{}, account: g.account("peer")}
-		read := make(chan time.Time, 1)
-		next := func(messages int) time.Duration { // until the next RPC is read
+		o := Options{PeerRate: 1000}.withDefaults()
+		r := &Relay{opts: o, ctx: t.Context()}
+		w := &wire{t: t, stream: recorded{bytes: new(bytes.Buffer)}}
+		in := bufio.NewReader(r.newInbound(w.stream, newGuard(nil, o).account("peer")))
+		read := func(messages, size int) time.Duration {
 			t.Helper()
-			if _, err := io.ReadFull(s, make([]byte, 100)); err != nil {
-				t.Fatal(err)
+			w.send(topicA, slices.Repeat([][]byte{make([]byte, size)}, messages)...)
+			began := time.Now()
+			for range messages {
+				if err := protodelim.UnmarshalFrom(in, new(pubsubpb.RPC)); err != nil {
+					t.Fatal(err)
+				}
 			}
-			go func() {
-				_, _ = s.Read(make([]byte, 1))
-				read <- time.Now()
-			}()
-			synctest.Wait()
-			if len(read) > 0 {
-				t.Fatal("the next RPC was read before the last was charged")
-			}
-			charged := time.Now()
-			if err := g.inspect("peer", &pubsub.RPC{RPC: pubsubpb.RPC{Publish: make([]*pubsubpb.Message, messages)}}); err != nil {
-				t.Fatal(err)
-			}
-			return (<-read).Sub(charged)
+			return time.Since(began).Round(10 * time.Millisecond)
 		}
-		if wait := next(200); wait != 0 {
+		if wait := read(200, 0); wait != 0 {
 			t.Errorf("200 messages of a silent peer: waited %v", wait)
 		}
-		if wait := next(2050).Round(10 * time.Millisecond); wait != 2*time.Second {
+		if wait := read(2050, 0); wait != 2*time.Second {
 			t.Errorf("2050 messages at 1000 a second and a budget of 50: waited %v, want 2 s", wait)
 		}
-		if wait := next(500).Round(10 * time.Millisecond); wait != 500*time.Millisecond {
-			t.Errorf("500 messages without a budget: waited %v, want 0.5 s", wait)
+		if wait := read(10, 90_000); wait != 100*time.Millisecond {
+			t.Errorf("10 messages that count as 10 each, without a budget: waited %v, want 0.1 s", wait)
 		}
 	})
 }

@@ -39,6 +39,12 @@ func (in *intake) close() {
 	in.closed = true
 }
 
+func (in *intake) isClosed() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.closed
+}
+
 // begin begins a call of Publish, Receive or Inject, and end ends it. A topic that is
 // not open returns false, and end is not called.
 func (in *intake) begin() bool {
@@ -97,7 +103,14 @@ func (in *intake) markQueued(m *pubsub.Message) bool {
 func (in *intake) waitQueued(ctx context.Context) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	waitUntil(ctx, &in.idle, func() bool { return len(in.accepted) == 0 })
+	defer context.AfterFunc(ctx, func() {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		in.idle.Broadcast()
+	})()
+	for len(in.accepted) > 0 && ctx.Err() == nil {
+		in.idle.Wait()
+	}
 }
 
 // takeAccepted waits until nothing is under way, and empties the accepted set. The

@@ -42,6 +42,25 @@ func (m *mesh) size() int {
 	return len(m.peers)
 }
 
+func (m *mesh) contains(p peer.ID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, found := m.peers[p]
+	return found
+}
+
+// has reports whether such is true of a grafted peer.
+func (m *mesh) has(such func(peer.ID) bool) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for p := range m.peers {
+		if such(p) {
+			return true
+		}
+	}
+	return false
+}
+
 // wait blocks until n peers are grafted, ctx ends or left is closed.
 func (m *mesh) wait(ctx context.Context, n int, left <-chan struct{}) error {
 	for {

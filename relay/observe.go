@@ -2,12 +2,9 @@ package relay
 
 import (
 	"fmt"
-	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/message"
@@ -73,124 +70,3 @@ func (r *Relay) observe(event Event, site counters.Site, p peer.ID, m *pubsubpb.
 		observer(o)
 	}
 }
-
-// tracer tells a Relay what gossipsub does. Its methods run in gossipsub's event
-// loop, or in a validation worker.
-type tracer struct{ relay *Relay }
-
-var _ pubsub.RawTracer = tracer{}
-
-// RecvRPC begins each copy received. DuplicateMessage, RejectMessage or the
-// validator ends it.
-func (tr tracer) RecvRPC(rpc *pubsub.RPC) {
-	for _, m := range rpc.GetPublish() {
-		t := tr.relay.joined(m.GetTopic())
-		if t == nil || !t.subscribed.Load() { // gossipsub ignores it
-			tr.relay.foreign.Add(1)
-			continue
-		}
-		t.intake.beginCopy()
-		t.received.Add(1)
-		t.receivedBytes.Add(uint64(len(m.GetData())))
-		tr.relay.observe(Received, siteOnRecv, rpc.From(), m)
-	}
-}
-
-func (tr tracer) DeliverMessage(m *pubsub.Message) {
-	if tr.relay.joined(m.GetTopic()) != nil {
-		tr.relay.observe(Validated, siteOnValidated, m.ReceivedFrom, m.Message)
-	}
-}
-
-// SendRPC counts messages, also on a topic left meanwhile. An RPC may hold several
-// messages, or only control.
-func (tr tracer) SendRPC(rpc *pubsub.RPC, to peer.ID) {
-	tr.relay.farewells.add(to, rpc, 1)
-	for _, m := range rpc.GetPublish() {
-		if c := tr.relay.tallied(m.GetTopic()); c != nil {
-			c.sent.Add(1)
-			c.sentBytes.Add(uint64(len(m.GetData())))
-			tr.relay.observe(Sent, siteOnSend, to, m)
-		}
-	}
-}
-
-func (tr tracer) SendRPCCompleted(rpc *pubsub.RPC, to peer.ID, _ time.Duration) {
-	tr.relay.farewells.add(to, rpc, -1)
-	for _, m := range rpc.GetPublish() {
-		if c := tr.relay.tallied(m.GetTopic()); c != nil {
-			c.written.Add(1)
-		}
-	}
-}
-
-func (tr tracer) DropRPC(rpc *pubsub.RPC, _ peer.ID) {
-	for _, m := range rpc.GetPublish() {
-		if c := tr.relay.tallied(m.GetTopic()); c != nil {
-			c.sendDropped.Add(1)
-		}
-	}
-}
-
-func (tr tracer) DuplicateMessage(m *pubsub.Message) {
-	if t := tr.relay.joined(m.GetTopic()); t != nil {
-		t.duplicates.Add(1)
-		t.intake.end()
-	}
-}
-
-// RejectMessage counts messages that gossipsub rejected before the topic's validator,
-// which counts its own refusals.
-func (tr tracer) RejectMessage(m *pubsub.Message, reason string) {
-	c, early := rejectedEarly[reason]
-	if t := tr.relay.joined(m.GetTopic()); t != nil && early {
-		t.add(c)
-		t.intake.end()
-		if c == RejectPolicy {
-			tr.relay.guard.judge(m.ReceivedFrom, pubsub.ValidationReject)
-		}
-	}
-}
-
-func (tr tracer) UndeliverableMessage(m *pubsub.Message) {
-	if t := tr.relay.joined(m.GetTopic()); t != nil {
-		t.add(DropSubscription)
-	}
-}
-
-// Join is called in the turn of the event loop in which gossipsub begins to take
-// messages of the topic, and Leave in the turn in which it ceases to.
-func (tr tracer) Join(name string) { tr.setSubscribed(name, true) }
-
-func (tr tracer) Leave(name string) { tr.setSubscribed(name, false) }
-
-func (tr tracer) setSubscribed(name string, is bool) {
-	if t := tr.relay.joined(name); t != nil {
-		t.subscribed.Store(is)
-	}
-}
-
-func (tr tracer) Graft(p peer.ID, name string) {
-	if t := tr.relay.joined(name); t != nil {
-		t.mesh.add(p)
-	}
-}
-
-func (tr tracer) Prune(p peer.ID, name string) {
-	if t := tr.relay.joined(name); t != nil {
-		t.mesh.remove(p)
-	}
-}
-
-// OnClosedOutboundStream removes a lost peer from every mesh: gossipsub does so
-// without a Prune.
-func (tr tracer) OnClosedOutboundStream(p peer.ID) {
-	tr.relay.farewells.forget(p)
-	for _, t := range tr.relay.joinedAll() {
-		t.mesh.remove(p)
-	}
-}
-
-func (tracer) OnNewOutboundStream(peer.ID, protocol.ID) {}
-func (tracer) ValidateMessage(*pubsub.Message)          {}
-func (tracer) ThrottlePeer(peer.ID)                     {}

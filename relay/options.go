@@ -56,6 +56,12 @@ func minIDontWant() int { return pubsub.GossipSubDhi * digestedID }
 // DefaultSubscription is the default of Options.Subscription.
 const DefaultSubscription = 1024
 
+const (
+	defaultPeerRate      = 2000
+	defaultOutboundQueue = 1 << 16 // so many that the bound in bytes comes first
+	bareOutboundQueue    = 1024    // without a Relay nothing bounds the bytes
+)
+
 // Options say what a Relay does. The zero value is a relay on no topic, of
 // path PathBaseline, with the defaults given below.
 type Options struct {
@@ -109,7 +115,7 @@ type Options struct {
 
 	ValidateInline Inline // where messages are decoded and validated
 
-	OutboundQueue   int // RPCs queued for each peer; 0: 1024
+	OutboundQueue   int // RPCs queued for each peer; 0: bounded by their bytes, see Limits in the package's document
 	ValidateQueue   int // messages queued for validation; 0: 1024
 	ValidateWorkers int // goroutines that take from ValidateQueue; 0: one for each CPU
 
@@ -131,12 +137,12 @@ func (o Options) withDefaults() Options {
 			*v = d
 		}
 	}
-	set(&o.OutboundQueue, 1024)
+	set(&o.OutboundQueue, defaultOutboundQueue)
 	set(&o.ValidateQueue, 1024)
 	set(&o.ValidateWorkers, runtime.NumCPU())
 	set(&o.IDontWantThreshold, pubsub.GossipSubIDontWantMessageThreshold)
 	set(&o.Validations, 8192)
-	set(&o.PeerRate, 2000)
+	set(&o.PeerRate, defaultPeerRate)
 	set(&o.Subscription, DefaultSubscription)
 	set(&o.MaxRPCSize, 1<<20)
 	if o.SeenTTL == 0 {

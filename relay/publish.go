@@ -22,9 +22,14 @@ import (
 // Validator that refused m. A message that a Validator refused when it came from a
 // peer may be published: the validators are asked again.
 //
-// The validators are given the topic's context and not ctx, so that Publish waits for
-// a slow one. A nil error means that the message was handed to the peers' outbound
-// queues, no more: Stats.SendDropped counts what those queues dropped.
+// Publish blocks under ctx while the message has no room: while this node's handler or all
+// subscribers are behind, and briefly if only some are. If those that it waits for make no
+// progress for 5 s, the error wraps ErrBusy. A stage that publishes passes its own context
+// on, so that it does not wait for itself. The validators are given the topic's context and
+// not ctx, so that Publish waits for a slow one.
+//
+// A nil error means that the message is queued for every subscriber. It is no receipt: see
+// Flow control in the package's document for the peers that may still miss it.
 func (r *Relay) Publish(ctx context.Context, name string, m *pb.WakuMessage) (message.Hash, error) {
 	return r.publish(ctx, name, m, nil)
 }
@@ -54,11 +59,23 @@ func (t *topic) publish(ctx context.Context, m *pb.WakuMessage, data []byte) (me
 	if counters.Enabled {
 		defer counters.Label(t.relay.opts.Counts, sitePublish).End()
 	}
-	// The mesh is asked first, because a list of peers takes a turn of gossipsub's event loop.
-	if !t.relay.opts.AllowNoPeers && t.mesh.size() == 0 && len(t.gossip.ListPeers()) == 0 {
+	size := func() int { return len(data) + len(m.GetPayload()) }
+	if err := t.admit(ctx, size); errors.Is(err, ErrNoPeers) {
 		t.publishNoPeers.Add(1)
-		return message.Hash{}, ErrNoPeers
+		return message.Hash{}, err
+	} else if err != nil {
+		t.publishRefused.Add(1)
+		return message.Hash{}, err
 	}
+	hash, err := t.send(ctx, m, data)
+	if err != nil {
+		t.handling.withdraw()
+	}
+	return hash, err
+}
+
+// send seals an admitted message and hands it to gossipsub.
+func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte) (message.Hash, error) {
 	var env *message.Envelope
 	var err error
 	if m != nil {

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p-pubsub/timecache"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
@@ -21,7 +23,8 @@ var (
 	ErrJoined    = errors.New("topic is joined already")
 	ErrNoPeers   = errors.New("no peer is subscribed to the topic")
 	ErrDuplicate = errors.New("message is known already")
-	ErrRejected  = errors.New("message is rejected") // by Receive: by its limits or a validator
+	ErrRejected  = errors.New("message is rejected")     // by Receive: by its limits or a validator
+	ErrBusy      = errors.New("no room for the message") // by Publish; it may be tried again
 	ErrClosed    = errors.New("relay is closed")
 )
 
@@ -39,10 +42,16 @@ type Relay struct {
 	topics  map[string]*topic   // joined now
 	tallies map[string]*tallies // ever joined
 
-	foreign   atomic.Uint64
-	farewells *farewells
+	foreign atomic.Uint64
 
-	application chan staged // messages for Options.Application; nil: it is empty
+	patience    time.Duration // with a consumer that makes no progress
+	streams     *streams
+	outbound    *outbound
+	unvalidated *backlog // copies from peers that wait for validation
+	validating  *backlog // validations that have a goroutine of their own
+
+	application       chan staged // messages for Options.Application; nil: it is empty
+	applicationMissed atomic.Bool // it has overflowed, and not been empty since
 
 	sharing *sharingCheck // nil: Options.CheckSharing is off
 
@@ -51,7 +60,8 @@ type Relay struct {
 	// Set by Run before it is ready.
 	guard    *guard // nil: PeerRateOff
 	gossip   *pubsub.PubSub
-	ctx      context.Context // gossipsub's, which outlives Run's while topics are left
+	router   *pubsub.GossipSubRouter // for use in gossipsub's event loop only
+	ctx      context.Context         // gossipsub's, which outlives Run's while topics are left
 	accepted timecache.TimeCache
 }
 
@@ -66,14 +76,16 @@ func New(h host.Host, o Options) (*Relay, error) {
 	}
 	o = o.withDefaults()
 	r := &Relay{
-		opts:      o,
-		host:      h,
-		format:    message.Format{Hash: o.Hash, Decoder: o.Path.decoder(), Limits: o.Limits},
-		life:      lifecycle.New(),
-		topics:    make(map[string]*topic),
-		tallies:   make(map[string]*tallies),
-		farewells: newFarewells(),
+		opts:     o,
+		host:     h,
+		format:   message.Format{Hash: o.Hash, Decoder: o.Path.decoder(), Limits: o.Limits},
+		life:     lifecycle.New(),
+		topics:   make(map[string]*topic),
+		tallies:  make(map[string]*tallies),
+		patience: defaultPatience,
 	}
+	r.streams = &streams{Host: h, relay: r, inbound: make(map[peer.ID]*inbound)}
+	r.outbound = newOutbound(r)
 	if o.CheckSharing {
 		r.sharing = newSharingCheck(&r.opts)
 	}
@@ -103,27 +115,10 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 	defer cancel()
 	r.accepted = timecache.NewTimeCacheWithStrategy(timecache.Strategy_LastSeen, r.opts.SeenTTL)
 	defer r.accepted.Done()
-	h, options := r.host, append(GossipOptions(r.opts.Counts, r.opts), pubsub.WithRawTracer(tracer{r}))
-	if r.opts.PeerRate != PeerRateOff {
-		r.guard = newGuard(r.host, r.opts)
-		h, options = r.guard, append(options, pubsub.WithAppSpecificRpcInspector(r.guard.inspect))
-	}
-	r.gossip, err = pubsub.NewGossipSub(r.ctx, h, options...)
-	if err != nil {
+	if err := r.startGossip(); err != nil {
 		return fmt.Errorf("relay: start gossipsub: %w", err)
 	}
-	defer func() {
-		for _, p := range protocols { // gossipsub leaves its handlers on the host, and they would lead peers to a router that has ended
-			r.host.RemoveStreamHandler(p)
-		}
-	}()
-	defer func() {
-		err = errors.Join(err, r.leaveAll())
-		bounded, cancel := context.WithTimeout(r.ctx, drainTime)
-		defer cancel()
-		r.farewells.wait(bounded)
-		drain(bounded, r.host)
-	}()
+	defer func() { err = errors.Join(err, r.stopGossip()) }()
 	for _, name := range r.opts.Topics {
 		if err = r.join(name, nil); err != nil {
 			return err
@@ -132,6 +127,39 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 	r.life.SetReady()
 	<-ctx.Done()
 	return nil
+}
+
+func (r *Relay) startGossip() (err error) {
+	// What waits for validation reaches the later queues after their sources have been held back.
+	r.unvalidated = newBacklog(min(r.opts.ValidateQueue, r.opts.Subscription, r.opts.OutboundQueue)/4, r.patience)
+	r.validating = newBacklog(r.opts.Validations/2, r.patience)
+	r.router = pubsub.DefaultGossipSubRouter(r.streams)
+	options := append(GossipOptions(r.opts.Counts, r.opts), pubsub.WithRawTracer(tracer{r}), r.router.WithDefaultTagTracer())
+	if r.opts.PeerRate != PeerRateOff {
+		r.guard = newGuard(r.host, r.opts)
+		options = append(options, pubsub.WithAppSpecificRpcInspector(r.guard.inspect))
+	}
+	r.gossip, err = pubsub.NewGossipSubWithRouter(r.ctx, r.streams, r.router, options...)
+	return err
+}
+
+// stopGossip sends the accepted messages to the peers, and leaves every topic.
+func (r *Relay) stopGossip() error {
+	defer r.streams.close()
+	defer r.outbound.closeAll()
+	r.joining.Lock()
+	defer r.joining.Unlock()
+	r.ended = true
+	topics := r.joinedAll()
+	for _, t := range topics {
+		t.refuseMore()
+	}
+	r.drain()
+	var errs []error
+	for _, t := range topics {
+		errs = append(errs, r.leave(t))
+	}
+	return errors.Join(errs...)
 }
 
 // Close ends Run, waits for it and returns nil. Before Run it keeps Run from
@@ -169,18 +197,8 @@ func (r *Relay) Leave(name string) error {
 	if t == nil {
 		return fmt.Errorf("relay: leave %q: %w", name, ErrNotJoined)
 	}
+	t.refuseMore()
 	return r.leave(t)
-}
-
-func (r *Relay) leaveAll() error {
-	r.joining.Lock()
-	defer r.joining.Unlock()
-	r.ended = true
-	var errs []error
-	for _, t := range r.joinedAll() {
-		errs = append(errs, r.leave(t))
-	}
-	return errors.Join(errs...)
 }
 
 // joined returns the topic called name, nil if it is not joined.

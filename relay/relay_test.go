@@ -110,14 +110,18 @@ func start(t testing.TB, o Options) *node {
 
 func startOn(t testing.TB, h host.Host, o Options) *node {
 	t.Helper()
-	n := unstarted(t, h, o)
+	return unstarted(t, h, o).run()
+}
+
+func (n *node) run() *node {
+	n.t.Helper()
 	go func() { n.done <- n.Run(context.Background()) }()
 	select {
 	case <-n.Ready():
 	case err := <-n.done:
-		t.Fatalf("run: %v", err)
+		n.t.Fatalf("run: %v", err)
 	}
-	t.Cleanup(n.settle)
+	n.t.Cleanup(n.settle)
 	return n
 }
 

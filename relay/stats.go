@@ -60,7 +60,8 @@ type Stats struct {
 	Received, ReceivedBytes uint64 // copies that came in
 	Duplicates              uint64 // copies of a message known already
 	Sent, SentBytes         uint64 // copies handed to peers' outbound queues
-	Written                 uint64 // copies of Sent written to peers' streams; the others are queued, or lost with their peers
+	Written                 uint64 // copies of Sent written to peers' streams; the others are queued or SendLost
+	SendLost                uint64 // copies of Sent that were discarded, because their peer was gone or too far behind
 	SendDropped             uint64 // copies for a peer whose outbound queue was full or gone
 
 	Recovered, RecoveredBytes uint64 // messages handed to Receive
@@ -79,7 +80,7 @@ type Stats struct {
 func (s Stats) Rejected() uint64 { return s.sum(true) }
 
 // Dropped returns the number of messages dropped on their way to the last
-// stage, of all causes. It does not include SendDropped.
+// stage, of all causes. It does not include SendDropped and SendLost.
 func (s Stats) Dropped() uint64 { return s.sum(false) }
 
 func (s Stats) sum(rejects bool) (n uint64) {
@@ -92,7 +93,9 @@ func (s Stats) sum(rejects bool) (n uint64) {
 }
 
 type tallies struct {
-	received, receivedBytes, duplicates, sent, sentBytes, written, sendDropped   atomic.Uint64
+	topic                                                                        string
+	received, receivedBytes, duplicates                                          atomic.Uint64
+	sent, sentBytes, written, sendDropped, sendLost                              atomic.Uint64
 	recovered, recoveredBytes                                                    atomic.Uint64
 	published, publishedBytes, publishDuplicates, publishNoPeers, publishRefused atomic.Uint64
 	delivered, known                                                             atomic.Uint64
@@ -101,12 +104,12 @@ type tallies struct {
 
 func (t *tallies) add(c Cause) { t.causes[c].Add(1) }
 
-func (t *tallies) load(topic string) Stats {
+func (t *tallies) load() Stats {
 	s := Stats{
-		Topic:    topic,
+		Topic:    t.topic,
 		Received: t.received.Load(), ReceivedBytes: t.receivedBytes.Load(), Duplicates: t.duplicates.Load(),
 		Sent: t.sent.Load(), SentBytes: t.sentBytes.Load(), SendDropped: t.sendDropped.Load(),
-		Written:   t.written.Load(),
+		Written: t.written.Load(), SendLost: t.sendLost.Load(),
 		Recovered: t.recovered.Load(), RecoveredBytes: t.recoveredBytes.Load(),
 		Published: t.published.Load(), PublishedBytes: t.publishedBytes.Load(),
 		PublishDuplicates: t.publishDuplicates.Load(), PublishNoPeers: t.publishNoPeers.Load(),
@@ -134,7 +137,7 @@ func (r *Relay) tally(name string) *tallies {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.tallies[name] == nil {
-		r.tallies[name] = new(tallies)
+		r.tallies[name] = &tallies{topic: name}
 	}
 	return r.tallies[name]
 }
@@ -145,7 +148,7 @@ func (r *Relay) Stats() []Stats {
 	defer r.mu.RUnlock()
 	all := make([]Stats, 0, len(r.tallies))
 	for name, count := range r.tallies {
-		s := count.load(name)
+		s := count.load()
 		if t := r.topics[name]; t != nil {
 			s.Mesh = t.mesh.size()
 		}

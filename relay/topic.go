@@ -19,6 +19,9 @@ type topic struct {
 	relay      *Relay
 	mesh       *mesh
 	intake     *intake
+	handling   *backlog      // accepted messages that the handler has not taken
+	turnstile  chan struct{} // full while a call of Publish waits for room
+	recent     recent
 	validators []Validator
 	subscribed atomic.Bool        // as gossipsub's event loop sees it
 	cancel     context.CancelFunc // ends the validators' context
@@ -51,6 +54,7 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	t := &topic{
 		name: name, relay: r, cancel: cancel, mesh: newMesh(), intake: newIntake(), left: make(chan struct{}),
+		handling: newBacklog(r.opts.Subscription/2, r.patience), turnstile: make(chan struct{}, 1),
 		validators: slices.Concat(r.opts.Validators, validators),
 	}
 	if r.sharing != nil {
@@ -61,6 +65,13 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 	// several at once, and they would race to write the message's ValidatorData. It
 	// would also give them a context that outlives the topic.
 	validate := func(_ context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
+		if from != r.host.ID() {
+			if !t.inline() {
+				r.validating.add()
+				defer r.validating.done()
+			}
+			r.unvalidated.done()
+		}
 		verdict := t.validate(ctx, m)
 		r.guard.judge(from, verdict)
 		return verdict
@@ -128,15 +139,20 @@ func (r *Relay) forget(t *topic) {
 	delete(r.topics, t.name)
 }
 
-// leave refuses the messages that are not accepted yet, unsubscribes, waits until the
-// handler has handled the accepted ones, the last of them in no particular order, and
-// leaves the topic. The caller holds r.joining.
-func (r *Relay) leave(t *topic) error {
+// refuseMore refuses the messages that are not accepted yet, and waits until gossipsub has
+// taken the others.
+func (t *topic) refuseMore() {
 	t.intake.close()
 	t.cancel()
-	bounded, cancel := context.WithTimeout(r.ctx, drainTime)
+	bounded, cancel := context.WithTimeout(t.relay.ctx, drainTime)
+	defer cancel()
 	t.intake.waitQueued(bounded)
-	cancel()
+}
+
+// leave follows refuseMore. It unsubscribes, waits until the handler has handled the accepted
+// messages, the last of them in no particular order, and leaves the topic. The caller holds
+// r.joining.
+func (r *Relay) leave(t *topic) error {
 	t.sub.Cancel()
 	<-t.left
 	r.forget(t)
@@ -151,14 +167,17 @@ func (r *Relay) leave(t *topic) error {
 // and then those that gossipsub did not queue in it.
 func (t *topic) handleAll() {
 	defer close(t.left)
+	ctx := stageContext(t.relay.ctx)
 	for {
-		m, err := t.sub.Next(t.relay.ctx)
+		m, err := t.sub.Next(ctx)
 		if err != nil {
 			break
 		}
-		t.handle(t.relay.ctx, m)
+		t.handling.done()
+		t.handle(ctx, m)
 	}
 	for _, m := range t.intake.takeAccepted() {
-		t.handle(t.relay.ctx, m)
+		t.handling.done()
+		t.handle(ctx, m)
 	}
 }

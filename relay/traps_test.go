@@ -221,9 +221,9 @@ func TestDropRPC(t *testing.T) {
 	}
 }
 
-// TestOutboundOverflow publishes to a peer that grafts and then never reads.
+// TestOutboundOverflow: with AllowNoPeers a peer that grafts and then never reads is like none.
 func TestOutboundOverflow(t *testing.T) {
-	n := start(t, Options{OutboundQueue: 1})
+	n := startImpatient(t, Options{OutboundQueue: 1, AllowNoPeers: true})
 	w := dialFrom(t, stalled(t), n, pubsub.GossipSubID_v11)
 	w.graft(topicA)
 	n.waitMesh(topicA, 1)

@@ -67,7 +67,7 @@ func TestIDontWantThreshold(t *testing.T) {
 func TestValidateInline(t *testing.T) {
 	for mode, inline := range map[Inline]bool{InlineAlways: true, InlineAuto: false, InlineNever: false} {
 		g := newGate(t)
-		n := start(t, Options{
+		n := startImpatient(t, Options{
 			ValidateInline: mode, ValidateWorkers: 1, ValidateQueue: 1,
 			Validators: []Validator{func(ctx context.Context, env *message.Envelope) error { return g.pass(ctx, env) }},
 		})

@@ -59,7 +59,14 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 		return t.refuse(m, own, RejectIgnored, errKnown)
 	}
 
-	// 5. Hand the Envelope to the handler, or only its arrival where the handler decodes for itself.
+	// 5. Count it into the handler's queue, as Publish has done with its own, and hold back a
+	// peer that sends faster than the consumers take.
+	if own == nil {
+		t.enter(ctx, m)
+	}
+	t.recent.add(m.ID, time.Now().UnixNano())
+
+	// 6. Hand the Envelope to the handler, or only its arrival where the handler decodes for itself.
 	switch {
 	case own != nil:
 		own.accepted, own.arrival = true, arrival

@@ -17,10 +17,13 @@ type Warning struct {
 
 // Due counts that it happened. If a line in the log is due, Due returns how often it happened since the
 // last line, and else 0.
-func (w *Warning) Due() (times int) {
+func (w *Warning) Due() (times int) { return w.DueAfter(1) }
+
+// DueAfter is Due for something that happened n times at once.
+func (w *Warning) DueAfter(n int) (times int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.times++
+	w.times += n
 	now := time.Now()
 	if now.Sub(w.logged) < cmp.Or(w.Interval, 10*time.Second) {
 		return 0

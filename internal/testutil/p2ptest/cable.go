@@ -1,0 +1,85 @@
+package p2ptest
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// A Cable forwards TCP connections on loopback, and can fail as networks do.
+type Cable struct {
+	Addr multiaddr.Multiaddr // to dial
+
+	silent atomic.Bool
+	mu     sync.Mutex
+	conns  []net.Conn
+}
+
+// NewCable returns a Cable to an address. It is cut when the test ends.
+func NewCable(t testing.TB, to multiaddr.Multiaddr) *Cable {
+	t.Helper()
+	l, err := manet.Listen(multiaddr.StringCast("/ip4/127.0.0.1/tcp/0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, accepting := &Cable{Addr: l.Multiaddr()}, make(chan struct{})
+	go func() {
+		defer close(accepting)
+		for {
+			near, err := l.Accept()
+			if err != nil {
+				return
+			}
+			far, err := manet.Dial(to)
+			if err != nil {
+				_ = near.Close()
+				continue
+			}
+			c.mu.Lock()
+			c.conns = append(c.conns, near, far)
+			c.mu.Unlock()
+			go c.forward(near, far)
+			go c.forward(far, near)
+		}
+	}()
+	t.Cleanup(func() {
+		_ = l.Close()
+		<-accepting
+		c.Cut()
+	})
+	return c
+}
+
+func (c *Cable) forward(from, to net.Conn) {
+	buf := make([]byte, 32<<10)
+	for {
+		n, err := from.Read(buf)
+		switch {
+		case c.silent.Load() && err != nil:
+			return
+		case c.silent.Load():
+		case err != nil:
+			_ = to.Close()
+			return
+		default:
+			_, _ = to.Write(buf[:n])
+		}
+	}
+}
+
+// Silence makes the cable swallow all bytes and the end of each connection, as if the machine
+// at the other end had lost its power.
+func (c *Cable) Silence() { c.silent.Store(true) }
+
+// Cut closes the connections, as a machine does that has restarted.
+func (c *Cable) Cut() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, conn := range c.conns {
+		_ = conn.Close()
+	}
+}

@@ -1,0 +1,89 @@
+package relay
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/proto"
+)
+
+// recentTime is how long gossipsub is sure to keep a message for peers that ask for it.
+const recentTime = 4 * time.Second
+
+// recent has the ids of a topic's latest messages. gossipsub announces messages only to peers
+// outside the mesh, so a peer that enters it would never hear of those since the last heartbeat.
+type recent struct {
+	mu  sync.Mutex
+	ids []recentID // oldest first
+}
+
+type recentID struct {
+	id string
+	at int64 // Unix time in nanoseconds
+}
+
+func (r *recent) add(id string, at int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if keep := pubsub.GossipSubMaxIHaveLength; len(r.ids) >= 2*keep {
+		r.ids = slices.Delete(r.ids, 0, len(r.ids)-keep)
+	}
+	r.ids = append(r.ids, recentID{id, at})
+}
+
+// since returns the newest ids from a time on, at most limit.
+func (r *recent) since(from time.Time, limit int) (ids []string) {
+	first := max(from.UnixNano(), time.Now().Add(-recentTime).UnixNano())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, m := range r.ids[max(0, len(r.ids)-limit):] {
+		if m.at >= first {
+			ids = append(ids, m.id)
+		}
+	}
+	return ids
+}
+
+// haves returns the announcement of the topic's messages from a time on, nil if there are none.
+func (t *topic) haves(from time.Time) []*pubsubpb.ControlIHave {
+	fit := (t.relay.opts.MaxRPCSize - rpcOverhead) / (digestedID + 2)
+	ids := t.recent.since(from, min(fit, pubsub.GossipSubMaxIHaveLength))
+	if ids == nil {
+		return nil
+	}
+	return []*pubsubpb.ControlIHave{{TopicID: &t.name, MessageIDs: ids}}
+}
+
+// catchUp tells a peer in the mesh of the messages since it has connected. It must be called
+// in gossipsub's event loop.
+func (t *topic) catchUp(p peer.ID) {
+	conn := t.relay.streams.connTo(p)
+	if conn == nil {
+		return
+	}
+	if haves := t.haves(conn.Stat().Opened); haves != nil {
+		t.relay.router.SendControl(p, &pubsubpb.ControlMessage{Ihave: haves})
+	}
+}
+
+// greeting returns encoded RPCs that tell a peer all that it must know of this node: its
+// topics, the meshes that the peer is in, and their messages from a time on.
+func (r *Relay) greeting(p peer.ID, from time.Time) (rpcs []byte) {
+	for _, t := range r.joinedAll() {
+		if !t.subscribed.Load() || t.intake.isClosed() {
+			continue
+		}
+		rpc := &pubsubpb.RPC{Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: &t.name, Subscribe: proto.Bool(true)}}}
+		if t.mesh.contains(p) {
+			rpc.Control = &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: &t.name}}, Ihave: t.haves(from)}
+		}
+		rpcs = binary.AppendUvarint(rpcs, uint64(proto.Size(rpc)))
+		rpcs, _ = proto.MarshalOptions{}.MarshalAppend(rpcs, rpc) //msgpath:uncounted encodes control, no message; it cannot fail
+	}
+	return rpcs
+}

@@ -1,0 +1,321 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+)
+
+// startImpatient starts a node that soon takes a consumer for stalled.
+func startImpatient(t testing.TB, o Options) *node {
+	t.Helper()
+	n := unstarted(t, p2ptest.Host(t), o)
+	n.patience = 50 * time.Millisecond
+	return n.run()
+}
+
+// connect has one node dial another, and waits until each has the other in its mesh.
+func connect(t testing.TB, from, to *node) {
+	t.Helper()
+	p2ptest.Connect(t, from.host, to.host)
+	awaitMesh(from, to)
+	awaitMesh(to, from)
+}
+
+func awaitMesh(n, with *node) {
+	n.t.Helper()
+	for m := n.joined(topicA).mesh; ; {
+		size := m.size()
+		if m.contains(with.host.ID()) {
+			return
+		}
+		n.waitMesh(topicA, size+1)
+	}
+}
+
+// burst publishes the messages numbered from up to to, as fast as Publish takes them.
+func (n *node) burst(from, to, size int) {
+	for i := from; i < to; i++ {
+		if _, err := n.Publish(n.t.Context(), topicA, sample(i, size)); err != nil {
+			n.t.Errorf("message %d: %v", i, err)
+			return
+		}
+	}
+}
+
+// expectAll waits until each node has so many messages, and checks that none has dropped any.
+func expectAll(t *testing.T, messages int, nodes ...*node) {
+	t.Helper()
+	defer func() {
+		for i, n := range nodes {
+			if s := n.on(topicA); t.Failed() || s.Dropped()+s.SendDropped+s.SendLost > 0 {
+				t.Errorf("node %d: %+v", i, s)
+			}
+		}
+	}()
+	for _, n := range nodes {
+		n.passed.wait(t, "deliveries", messages)
+	}
+}
+
+// burstSize is many times what the queues inside a node hold.
+func burstSize() int {
+	if testing.Short() {
+		return 3000
+	}
+	return 10_000
+}
+
+// TestBurst: with default options every node of a line gets all of a burst. The second node
+// reads twice as fast as the third, which has not dialed it.
+func TestBurst(t *testing.T) {
+	t.Parallel()
+	a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
+	connect(t, b, a)
+	connect(t, b, c)
+	a.burst(0, burstSize(), 100)
+	expectAll(t, burstSize(), a, b, c)
+}
+
+// TestBurstBeyondQueues: the sources slow down, so that a burst may be far longer than the
+// queues to the peers, also at a node that forwards and with many callers of Publish.
+func TestBurstBeyondQueues(t *testing.T) {
+	t.Parallel()
+	const callers, each = 500, 6
+	o := Options{OutboundQueue: 600, Subscription: 128}
+	a, b, c := start(t, o), start(t, o), start(t, o)
+	connect(t, b, a)
+	connect(t, b, c)
+	var publishing sync.WaitGroup
+	for i := range callers {
+		publishing.Go(func() { a.burst(i*each, (i+1)*each, 2000) })
+	}
+	publishing.Wait()
+	expectAll(t, callers*each, a, b, c)
+}
+
+// sluggish is a stage or validator that takes a millisecond for each fourth message, one at a time.
+func sluggish() func(context.Context, *message.Envelope) error {
+	var mu sync.Mutex
+	calls := 0
+	return func(context.Context, *message.Envelope) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if calls++; calls%4 == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		return nil
+	}
+}
+
+// TestSlowConsumers: a consumer that is slow and makes progress misses nothing, be it of one RPC
+// with thousands of messages or of the node's own.
+func TestSlowConsumers(t *testing.T) {
+	t.Parallel()
+	const messages = 3000
+	for name, o := range map[string]Options{
+		"stage":            {Stages: []Stage{sluggish()}},
+		"inline validator": {Validators: []Validator{sluggish()}, ValidateInline: InlineAlways},
+		"validator":        {Validators: []Validator{sluggish()}, Validations: 1024},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o.PeerRate, o.AllowNoPeers = PeerRateOff, true
+			n := start(t, o)
+			dial(t, n).send(topicA, samples(t, 0, messages, 8)...)
+			if name == "stage" {
+				n.burst(messages, 2*messages, 8)
+				expectAll(t, 2*messages, n)
+			}
+			expectAll(t, messages, n)
+		})
+	}
+}
+
+// TestSlowApplicationSlowsSources: an application that takes more than a quarter of PeerRate
+// misses nothing.
+func TestSlowApplicationSlowsSources(t *testing.T) {
+	t.Parallel()
+	const messages = 3000
+	var got count
+	n := start(t, Options{AllowNoPeers: true, Application: []Stage{sluggish(), func(context.Context, *message.Envelope) error {
+		got.add()
+		return nil
+	}}})
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = n.RunApplication(ctx) })
+	n.burst(0, messages, 8)
+	expectAll(t, messages, n)
+	cancel()
+	running.Wait()
+	if got.load() != messages {
+		t.Errorf("the application got %d of %d", got.load(), messages)
+	}
+}
+
+// TestStalledStoreStillForwards: a node whose store is away forwards all messages, counts and
+// logs those that it drops, and refuses its own.
+func TestStalledStoreStillForwards(t *testing.T) {
+	const messages, queue = 200, 128
+	g, dropped := newGate(t), logged{"message not delivered", new(count)}
+	a, c := start(t, Options{}), start(t, Options{})
+	b := startImpatient(t, Options{Subscription: queue, Stages: []Stage{g.pass}, Logger: slog.New(dropped)})
+	connect(t, a, b)
+	connect(t, c, b)
+	a.burst(0, messages, 8)
+	expectAll(t, messages, c)
+	dropped.wait(t, "warnings", 1)
+	if _, err := b.Publish(t.Context(), topicA, sample(messages, 8)); !errors.Is(err, ErrBusy) {
+		t.Errorf("publish into a full queue: %v, want ErrBusy", err)
+	}
+	g.open()
+	b.passed.wait(t, "deliveries", queue+1)
+	expectCauses(t, b.on(topicA), map[Cause]uint64{DropSubscription: messages - queue - 1})
+	b.publish(topicA, sample(messages, 8))
+	expectAll(t, messages+1, a, c)
+}
+
+// TestReplyInBurst: a stage that publishes does not wait for the queue that it empties.
+func TestReplyInBurst(t *testing.T) {
+	const messages = 1000
+	var n *node
+	var replies atomic.Int64
+	reply := func(ctx context.Context, env *message.Envelope) (err error) {
+		if env.Arrival().From != "" {
+			_, err = n.Publish(ctx, topicA, sample(messages+int(replies.Add(1)), 8))
+		}
+		return err
+	}
+	n = start(t, Options{AllowNoPeers: true, PeerRate: PeerRateOff, Subscription: 256, Stages: []Stage{sluggish(), reply}})
+	dial(t, n).send(topicA, samples(t, 0, messages, 8)...)
+	expectAll(t, 2*messages, n)
+}
+
+// suspended is a subscriber that reads nothing until it is resumed.
+type suspended struct {
+	*wire
+	resume  func()
+	streams count // that it has begun to read
+}
+
+func suspend(t *testing.T, n *node) *suspended {
+	t.Helper()
+	h, resumed := p2ptest.Host(t), make(chan struct{})
+	s := &suspended{resume: sync.OnceFunc(func() { close(resumed) })}
+	t.Cleanup(s.resume)
+	h.SetStreamHandler(pubsub.GossipSubID_v11, func(stream network.Stream) {
+		<-resumed
+		s.streams.add()
+		_, _ = io.Copy(io.Discard, stream)
+		_ = stream.Close()
+	})
+	s.wire = dialFrom(t, h, n, pubsub.GossipSubID_v11)
+	s.graft(topicA)
+	for ctx := p2ptest.Deadline(t); !slices.Contains(n.Peers(topicA), h.ID()) || n.outbound.linkTo(h.ID()) == nil; {
+		if ctx.Err() != nil {
+			t.Fatal("the node does not know the subscriber")
+		}
+	}
+	return s
+}
+
+// TestPublishWaitsForOnlySubscriber: Publish overflows no queue. It waits under its context,
+// gives up on a peer that takes nothing, and goes on when the peer does.
+func TestPublishWaitsForOnlySubscriber(t *testing.T) {
+	fill := func(ctx context.Context, n *node) (err error) {
+		for i := 0; err == nil && i < 1000; i++ {
+			_, err = n.Publish(ctx, topicA, sample(i, 10_000))
+		}
+		return err
+	}
+	impatient := startImpatient(t, Options{OutboundQueue: 256, Subscription: 64})
+	suspend(t, impatient)
+	if err := fill(t.Context(), impatient); !errors.Is(err, ErrBusy) {
+		t.Errorf("publishing to a peer that takes nothing ended with %v, want ErrBusy", err)
+	}
+
+	n := unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 256, Subscription: 64})
+	n.patience = time.Hour
+	only := suspend(t, n.run())
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	if err := fill(ctx, n); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("publishing to a peer that takes nothing ended with %v, want the context's error", err)
+	}
+	only.resume()
+	n.burst(1000, 1300, 10_000)
+	n.settle()
+	if s := n.on(topicA); s.Written != s.Published || s.Published < 300 {
+		t.Errorf("not all that was published was written: %+v", s)
+	}
+}
+
+// TestStuckPeer: a peer that takes nothing costs the others no message and the node a bounded
+// amount of memory. What it misses is counted and logged, and it is served again when it reads.
+func TestStuckPeer(t *testing.T) {
+	t.Parallel()
+	const messages, size = 1000, 40_000
+	lost := logged{"message not sent", new(count)}
+	n := unstarted(t, p2ptest.Host(t), Options{Logger: slog.New(lost)})
+	n.outbound.maxBytes = messages * size * 3 / 4
+	healthy := start(t, Options{PeerRate: PeerRateOff})
+	connect(t, healthy, n.run())
+	stuck := suspend(t, n)
+	n.burst(0, messages, size)
+	expectAll(t, messages, healthy)
+	lost.wait(t, "warnings", 1)
+	stuck.resume()
+	stuck.streams.wait(t, "streams", 2)
+	n.outbound.mu.Lock()
+	n.outbound.queues[stuck.host.ID()].shed = time.Time{} // so that the node waits for it at its end
+	n.outbound.queues[stuck.host.ID()].moved = time.Now()
+	n.outbound.mu.Unlock()
+	n.settle()
+	if s := n.on(topicA); s.SendLost < messages/2 || s.Written <= messages+messages/10 || s.Sent != s.Written+s.SendLost {
+		t.Errorf("want most of the stuck peer's copies lost, and its last ones written: %+v", s)
+	}
+}
+
+// TestLagging: which queues slow a source.
+func TestLagging(t *testing.T) {
+	r, err := New(p2ptest.Host(t), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b, rpc := r.tally(topicA), r.tally(topicB), new(pubsub.RPC)
+	rpc.Publish = append(rpc.Publish, received(topicA, nil).Message)
+	for range crowdedRPCs {
+		if r.outbound.lagging(a, "") != nil {
+			t.Fatal("a queue with room lags")
+		}
+		r.outbound.queued("slow", rpc)
+	}
+	if r.outbound.lagging(a, "source") == nil {
+		t.Error("a crowded queue does not lag")
+	}
+	if r.outbound.lagging(b, "source") != nil || r.outbound.lagging(a, "slow") != nil {
+		t.Error("a crowded queue slows another topic, or its own peer")
+	}
+	q := r.outbound.queues["slow"]
+	if q.shed = time.Now(); r.outbound.lagging(a, "source") != nil {
+		t.Error("a peer whose queue was just discarded slows the source")
+	}
+	if q.shed, q.moved = (time.Time{}), time.Now().Add(-idleTime); r.outbound.lagging(a, "source") != nil {
+		t.Error("a peer that takes nothing slows the source")
+	}
+	if got := r.lagPause(0); got != 2*time.Millisecond {
+		t.Errorf("a pause of %v for each message, want a quarter of 2000 a second", got)
+	}
+}

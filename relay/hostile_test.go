@@ -1,0 +1,125 @@
+package relay
+
+import (
+	"context"
+	"io"
+	"sync"
+	"testing"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+)
+
+// keepSending writes the RPCs that next makes, as fast as the node takes them, until the test
+// ends or the node hangs up.
+func keepSending(t *testing.T, n *node, next func(i int) *pubsubpb.RPC) {
+	w := dial(t, n)
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		for i := 0; ; i++ {
+			if _, err := protodelim.MarshalTo(w.stream, next(i)); err != nil {
+				return
+			}
+		}
+	})
+	t.Cleanup(func() {
+		_ = w.stream.Reset()
+		sending.Wait()
+	})
+}
+
+// flood sends different messages, 500 in each RPC, with a first byte that can make them invalid.
+func flood(t *testing.T, n *node, size int, valid bool) {
+	keepSending(t, n, func(i int) *pubsubpb.RPC {
+		rpc := new(pubsubpb.RPC)
+		for _, data := range samples(t, 500*i, 500*(i+1), size) {
+			if !valid {
+				data[0] = 0xff
+			}
+			rpc.Publish = append(rpc.Publish, &pubsubpb.Message{Topic: proto.String(topicA), Data: data})
+		}
+		return rpc
+	})
+}
+
+func floodControl(t *testing.T, n *node) {
+	keepSending(t, n, func(i int) *pubsubpb.RPC {
+		rpc, name := &pubsubpb.RPC{Control: new(pubsubpb.ControlMessage)}, topicA
+		have := &pubsubpb.ControlIHave{TopicID: &name}
+		for _, data := range samples(t, 500*i, 500*(i+1), 8) {
+			have.MessageIDs = append(have.MessageIDs, string(data))
+			rpc.Subscriptions = append(rpc.Subscriptions, &pubsubpb.RPC_SubOpts{Topicid: proto.String(string(data)), Subscribe: proto.Bool(true)})
+		}
+		rpc.Control.Ihave = append(rpc.Control.Ihave, have)
+		return rpc
+	})
+}
+
+// silence fills a node's default mesh with peers that never read.
+func silence(t *testing.T, n *node) {
+	for range pubsub.GossipSubDhi {
+		suspend(t, n)
+	}
+}
+
+// trickle adds a subscriber that reads just enough to be waited for.
+func trickle(t *testing.T, n *node) {
+	h := p2ptest.Host(t)
+	h.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) {
+		defer s.Close()
+		for {
+			if _, err := io.CopyN(io.Discard, s, 32<<10); err != nil {
+				return
+			}
+			_ = pause(t.Context(), 100*time.Millisecond, nil)
+		}
+	})
+	dialFrom(t, h, n, pubsub.GossipSubID_v11).graft(topicA)
+}
+
+// TestHonestPeers: a publisher and a subscriber know only one node. While others attack that
+// node, the subscriber gets at least 99 % of the messages.
+func TestHonestPeers(t *testing.T) {
+	t.Parallel()
+	const messages, honestSize, interval = 200, 2000, 10 * time.Millisecond
+	for name, attack := range map[string]func(*testing.T, *node){
+		"flood":            func(t *testing.T, n *node) { flood(t, n, 1000, true) },
+		"invalid messages": func(t *testing.T, n *node) { flood(t, n, 100, false) },
+		"control flood":    floodControl,
+		"silent peers":     silence,
+		"flood beside silent and slow peers": func(t *testing.T, n *node) {
+			silence(t, n)
+			trickle(t, n)
+			flood(t, n, 1000, true)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var got count
+			honest := func(_ context.Context, env *message.Envelope) error {
+				if len(env.Bytes()) > honestSize {
+					got.add()
+				}
+				return nil
+			}
+			attacked, publisher, subscriber := start(t, Options{}), start(t, Options{}), start(t, Options{Stages: []Stage{honest}})
+			attack(t, attacked)
+			connect(t, publisher, attacked)
+			connect(t, attacked, subscriber) // so it reads no faster than a flood comes
+			tick := time.NewTicker(interval)
+			defer tick.Stop()
+			for i := range messages {
+				<-tick.C
+				publisher.publish(topicA, sample(i, honestSize))
+			}
+			got.wait(t, "honest messages", messages*99/100)
+		})
+	}
+}

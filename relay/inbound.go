@@ -1,0 +1,86 @@
+package relay
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+)
+
+// inbound is the stream on which a peer sends. gossipsub reads from it one message at a time,
+// at the rate that the peer may send and when the node has room. Meanwhile the peer's messages
+// wait at the peer.
+type inbound struct {
+	network.Stream
+	relay   *Relay
+	frames  *frames
+	account *account // nil: PeerRateOff
+	ctx     context.Context
+	cancel  context.CancelFunc
+
+	forgotten atomic.Bool // gossipsub has forgotten the subscriptions that came on this stream
+
+	mu      sync.Mutex
+	blocked *backlog        // to wait for before the next message; nil: none
+	until   time.Time       // before which no message is read,
+	relief  <-chan struct{} // unless this is closed
+}
+
+func (r *Relay) newInbound(stream network.Stream, a *account) *inbound {
+	s := &inbound{Stream: stream, relay: r, account: a}
+	s.frames = newFrames(stream, r.opts.MaxRPCSize, s.admit)
+	s.ctx, s.cancel = context.WithCancel(r.ctx)
+	return s
+}
+
+func (s *inbound) Read(b []byte) (int, error) { return s.frames.Read(b) }
+
+// Reset also ends a Read that waits.
+func (s *inbound) Reset() error {
+	s.cancel()
+	return s.Stream.Reset()
+}
+
+// blockOn makes the next message wait for a crowded queue.
+func (s *inbound) blockOn(b *backlog) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.blocked = b
+}
+
+// slow delays the next message by d more, or until relief is closed.
+func (s *inbound) slow(d time.Duration, relief <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now := time.Now(); s.until.Before(now) {
+		s.until = now
+	}
+	s.until, s.relief = s.until.Add(d), relief
+}
+
+// admit blocks until gossipsub may read a field of size bytes.
+func (s *inbound) admit(size int, message bool) error {
+	if s.account != nil {
+		if err := pause(s.ctx, s.account.charge(size, message), nil); err != nil {
+			return err
+		}
+	}
+	if !message {
+		return nil
+	}
+	s.mu.Lock()
+	blocked, until, relief := s.blocked, s.until, s.relief
+	s.blocked, s.until = nil, time.Time{}
+	s.mu.Unlock()
+	if !until.IsZero() {
+		_ = pause(s.ctx, time.Until(until), relief)
+	}
+	for _, b := range [...]*backlog{blocked, s.relay.validating, s.relay.unvalidated} {
+		if b != nil {
+			_ = b.wait(s.ctx) // behind a consumer that has stalled, gossipsub drops and the tracer counts
+		}
+	}
+	return s.ctx.Err()
+}

@@ -1,0 +1,196 @@
+package relay
+
+import (
+	"bufio"
+	"slices"
+	"testing"
+
+	"github.com/libp2p/go-libp2p"
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multiaddr"
+	"google.golang.org/protobuf/encoding/protodelim"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
+
+// listener is a wire that also reads what the node sends.
+type listener struct {
+	*wire
+	rpcs    chan *pubsubpb.RPC
+	streams chan network.Stream
+}
+
+// listen returns a listener that has read the node's first RPC.
+func listen(t *testing.T, n *node) *listener {
+	t.Helper()
+	h := p2ptest.Host(t)
+	l := &listener{rpcs: make(chan *pubsubpb.RPC, 1000), streams: make(chan network.Stream, 100)}
+	h.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) {
+		defer s.Close()
+		l.streams <- s
+		for in := bufio.NewReader(s); ; {
+			rpc := new(pubsubpb.RPC)
+			if protodelim.UnmarshalFrom(in, rpc) != nil {
+				return
+			}
+			l.rpcs <- rpc
+		}
+	})
+	l.wire = dialFrom(t, h, n, pubsub.GossipSubID_v11)
+	l.awaitTopics()
+	return l
+}
+
+func (l *listener) await(what string, is func(*pubsubpb.RPC) bool) {
+	l.t.Helper()
+	for ctx := p2ptest.Deadline(l.t); ; {
+		select {
+		case rpc := <-l.rpcs:
+			if is(rpc) {
+				return
+			}
+		case <-ctx.Done():
+			l.t.Fatalf("the node sends no %s", what)
+		}
+	}
+}
+
+func (l *listener) awaitTopics() {
+	l.t.Helper()
+	l.await("topics", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetSubscriptions()) > 0 })
+}
+
+// awaitHave returns the ids of the next announcement that has id among them.
+func (l *listener) awaitHave(id string) (ids []string) {
+	l.t.Helper()
+	l.await("IHAVE", func(rpc *pubsubpb.RPC) bool {
+		ids = nil
+		for _, have := range rpc.GetControl().GetIhave() {
+			ids = append(ids, have.GetMessageIDs()...)
+		}
+		return slices.Contains(ids, id)
+	})
+	return ids
+}
+
+func (n *node) awaitPeers(peers int) {
+	n.t.Helper()
+	for ctx := p2ptest.Deadline(n.t); len(n.Peers(topicA)) != peers; {
+		if ctx.Err() != nil {
+			n.t.Fatalf("%d subscribers, want %d", len(n.Peers(topicA)), peers)
+		}
+	}
+}
+
+// sameIdentity returns another host with the key of h, as after a restart.
+func sameIdentity(t *testing.T, h host.Host) host.Host {
+	t.Helper()
+	again, err := libp2p.New(libp2p.Identity(h.Peerstore().PrivKey(h.ID())), libp2p.NoListenAddrs, libp2p.DisableRelay(), libp2p.DisableMetrics())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = again.Close() })
+	return again
+}
+
+// TestComesBack: a peer whose machine has vanished connects again, while its old connection
+// looks alive. Messages pass both ways at once, and still when that connection has ended.
+func TestComesBack(t *testing.T) {
+	t.Parallel()
+	const messages = 200
+	stays, vanishes := start(t, Options{}), start(t, Options{})
+	old := p2ptest.NewCable(t, stays.host.Addrs()[0])
+	if err := vanishes.host.Connect(t.Context(), peer.AddrInfo{ID: stays.host.ID(), Addrs: []multiaddr.Multiaddr{old.Addr}}); err != nil {
+		t.Fatal(err)
+	}
+	awaitMesh(stays, vanishes)
+	awaitMesh(vanishes, stays)
+	dead := stays.host.Network().ConnsToPeer(vanishes.host.ID())[0]
+	old.Silence()
+	again := sameIdentity(t, vanishes.host)
+	_ = vanishes.host.Close()
+
+	back := startOn(t, again, Options{})
+	p2ptest.Connect(t, back.host, stays.host)
+	back.waitMesh(topicA, 1)
+	stays.burst(0, messages, 100)
+	back.burst(messages, 2*messages, 100)
+	expectAll(t, 2*messages, stays, back)
+	if dead.IsClosed() {
+		t.Fatal("the messages have waited for the end of the old connection")
+	}
+
+	closed := make(chan struct{})
+	stays.host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
+		if c == dead {
+			close(closed)
+		}
+	}})
+	old.Cut()
+	<-closed
+	stays.burst(2*messages, 3*messages, 100)
+	expectAll(t, 3*messages, stays, back)
+}
+
+// TestRestartKeepsMesh: a node that ends asks its peers for no backoff, so that it is back in
+// their meshes right after a restart.
+func TestRestartKeepsMesh(t *testing.T) {
+	n := start(t, Options{})
+	l := listen(t, n)
+	l.graft(topicA)
+	n.waitMesh(topicA, 1)
+	n.settle()
+	for len(l.rpcs) > 0 {
+		if rpc := <-l.rpcs; len(rpc.GetControl().GetPrune()) > 0 {
+			t.Errorf("the node has sent %v", rpc)
+		}
+	}
+}
+
+// TestStreamIsReplaced: a peer that resets the node's stream stays a subscriber, also more often
+// than the four times after which gossipsub gives up, and is told the node's topics each time.
+func TestStreamIsReplaced(t *testing.T) {
+	n := start(t, Options{})
+	l := listen(t, n)
+	l.graft(topicA)
+	n.waitMesh(topicA, 1)
+	for range 5 {
+		_ = (<-l.streams).Reset()
+		l.awaitTopics()
+	}
+	n.publish(topicA, sample(0, 8))
+	l.await("message", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetPublish()) > 0 })
+}
+
+// TestPeerBeginsAnew: plain gossipsub forgets the node's topics when its stream fails. They are
+// announced again when it opens another.
+func TestPeerBeginsAnew(t *testing.T) {
+	n := start(t, Options{})
+	l := listen(t, n)
+	l.graft(topicA)
+	n.waitMesh(topicA, 1)
+	_ = l.stream.Reset()
+	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
+	l.awaitTopics()
+}
+
+// TestForgottenPeerAnnouncesAgain: if gossipsub has forgotten the topics of a peer that is
+// connected, the peer's stream is ended, so that it announces them on a new one.
+func TestForgottenPeerAnnouncesAgain(t *testing.T) {
+	a, b := pair(t, Options{}, Options{})
+	first := a.streams.inboundOf(b.host.ID())
+	b.outbound.linkTo(a.host.ID()).greeting.Store(true) // as plain gossipsub, it ignores a new stream
+	a.outbound.linkTo(b.host.ID()).end()
+	select {
+	case <-first.ctx.Done():
+	case <-p2ptest.Deadline(t).Done():
+		t.Fatal("the peer's stream was not ended")
+	}
+	a.awaitPeers(1)
+	a.publish(topicA, sample(0, 8))
+	b.passed.wait(t, "deliveries", 1)
+}

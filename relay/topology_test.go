@@ -1,0 +1,109 @@
+package relay
+
+import (
+	"testing"
+	"time"
+
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
+
+// star starts a hub and its leaves, and waits until the hub has them all in its mesh.
+func star(t *testing.T, size int) (hub *node, leaves []*node) {
+	t.Helper()
+	hub = start(t, Options{})
+	for range size {
+		leaf := start(t, Options{})
+		p2ptest.Connect(t, leaf.host, hub.host)
+		leaves = append(leaves, leaf)
+	}
+	hub.waitMesh(topicA, size)
+	for _, leaf := range leaves {
+		leaf.waitMesh(topicA, 1)
+	}
+	return hub, leaves
+}
+
+// TestHub: leaves that know only the hub get all that one of them publishes, although they are
+// twice as many as gossipsub's default mesh holds.
+func TestHub(t *testing.T) {
+	t.Parallel()
+	const messages = 300
+	_, leaves := star(t, 24)
+	leaves[0].burst(0, messages, 100)
+	expectAll(t, messages, leaves...)
+}
+
+// TestOutsideMesh: every peer outside the mesh hears of every message, however many they are.
+func TestOutsideMesh(t *testing.T) {
+	t.Parallel()
+	const peers = 24
+	n, name := start(t, Options{}), topicA
+	var listeners []*listener
+	for range peers {
+		l := listen(t, n)
+		l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{{TopicID: &name, Backoff: proto.Uint64(600)}}}})
+		l.subscribe(topicA)
+		listeners = append(listeners, l)
+	}
+	n.awaitPeers(peers)
+	data := encode(t, sample(0, 8))
+	dial(t, n).send(topicA, data)
+	for _, l := range listeners {
+		l.awaitHave(GossipID(topicA, data))
+	}
+}
+
+// TestBurstOutsideMesh: a burst crosses a link that is in no mesh, as between two clusters.
+func TestBurstOutsideMesh(t *testing.T) {
+	t.Parallel()
+	a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
+	connect(t, b, a)
+	connect(t, b, c)
+	if err := c.Leave(topicA); err != nil { // the two refuse each other for 10 s
+		t.Fatal(err)
+	}
+	if err := c.Join(topicA); err != nil {
+		t.Fatal(err)
+	}
+	for ctx := p2ptest.Deadline(t); b.on(topicA).Mesh != 1 && ctx.Err() == nil; {
+		b.sync(t)
+	}
+	b.awaitPeers(2)
+	a.burst(0, burstSize(), 100)
+	expectAll(t, burstSize(), a, b, c)
+}
+
+// TestCatchUp: a peer that enters the mesh hears of the messages since it has connected, which
+// it got neither from the mesh nor by a heartbeat, and of no earlier ones.
+func TestCatchUp(t *testing.T) {
+	n := start(t, Options{})
+	source, earlier, later := dial(t, n), encode(t, sample(0, 8)), encode(t, sample(1, 8))
+	source.send(topicA, earlier)
+	n.passed.wait(t, "deliveries", 1)
+	l := listen(t, n)
+	source.send(topicA, later)
+	n.passed.wait(t, "deliveries", 2)
+	l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: proto.String(topicA)}}}})
+	if ids := l.awaitHave(GossipID(topicA, later)); len(ids) != 1 {
+		t.Errorf("the peer hears of %d messages, want 1", len(ids))
+	}
+}
+
+func TestRecent(t *testing.T) {
+	var r recent
+	now := time.Now()
+	r.add("expired", now.Add(-2*recentTime).UnixNano())
+	r.add("fresh", now.UnixNano())
+	if ids := r.since(time.Unix(0, 0), 10); len(ids) != 1 || ids[0] != "fresh" {
+		t.Errorf("recent are %q", ids)
+	}
+	for range 50_000 {
+		r.add("many", now.UnixNano())
+	}
+	if kept, named := len(r.ids), len(r.since(now, 10)); kept > 10_000 || named != 10 {
+		t.Errorf("%d ids kept and %d named, want at most 10000 and 10", kept, named)
+	}
+}
