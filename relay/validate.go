@@ -81,6 +81,9 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 // arrivalOf returns the arrival of a message that is being validated. The message may wait
 // for long afterwards, behind a store that is away.
 func arrivalOf(m *pubsub.Message, own *published) message.Arrival {
+	if own != nil && own.encoded { // stamped at any time before: it is no reading of a clock
+		return message.Arrival{}
+	}
 	a := message.Arrival{At: time.Now().UnixNano()}
 	if own == nil {
 		a.From = string(m.ReceivedFrom)
