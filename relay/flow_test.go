@@ -110,11 +110,11 @@ func TestBurstBeyondQueues(t *testing.T) {
 func sluggish() func(context.Context, *message.Envelope) error {
 	var mu sync.Mutex
 	calls := 0
-	return func(context.Context, *message.Envelope) error {
+	return func(ctx context.Context, _ *message.Envelope) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if calls++; calls%4 == 0 {
-			time.Sleep(time.Millisecond)
+			_ = pause(ctx, time.Millisecond, nil) // its work
 		}
 		return nil
 	}

@@ -1,0 +1,30 @@
+package node
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/relay"
+)
+
+// An outbox publishes messages long after they were stamped. They say nothing about a clock.
+func TestRepublishedMessageIsNoClock(t *testing.T) {
+	delivered := make(app, 1)
+	o := options(shard0)
+	o.Relay.AllowNoPeers, o.Relay.Stages = true, []relay.Stage{delivered.stage}
+	n := run(t, o)
+	data, err := proto.Marshal(aheadBy(0, -time.Hour))
+	if err == nil {
+		_, err = n.Relay().PublishBytes(p2ptest.Deadline(t), shard0, data)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	delivered.take(t, 1)
+	if behind := time.Since(n.clock.peerTime()); behind > time.Minute {
+		t.Errorf("the node tells its peers a time that is %v behind", behind)
+	}
+}
