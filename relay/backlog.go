@@ -2,16 +2,12 @@ package relay
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 )
 
-var errStalled = errors.New("stalled")
-
-// backlog mirrors the length of one of gossipsub's queues inside this node. gossipsub drops
-// what finds such a queue full, so its sources wait here while it is crowded. They do not wait
-// for a consumer that has stalled: a node whose database is away still forwards.
+// backlog counts the messages at one step of validation. gossipsub drops what exceeds its
+// bounds there, so the peers' streams wait while the step is crowded, unless it has stalled.
 type backlog struct {
 	high     int           // crowded from this length on, until it is down to half
 	patience time.Duration // without progress, after which the consumer has stalled
@@ -26,15 +22,10 @@ func newBacklog(high int, patience time.Duration) *backlog {
 	return &backlog{high: max(high, 1), patience: patience}
 }
 
-// add counts a message that enters the queue, and reports whether the queue is crowded.
-func (b *backlog) add() (crowded bool) {
+// add counts a message that enters the queue.
+func (b *backlog) add() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.grow()
-	return b.relief != nil
-}
-
-func (b *backlog) grow() {
 	if b.length++; b.length == 1 {
 		b.moved = time.Now()
 	}
@@ -65,40 +56,19 @@ func (b *backlog) shrink() {
 	}
 }
 
-// wait blocks while the queue is crowded. Its error is errStalled or the context's.
-func (b *backlog) wait(ctx context.Context) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.await(ctx)
-}
-
-// reserve is wait and add in one step, for sources that may wait by the thousand. After an
-// error nothing was added.
-func (b *backlog) reserve(ctx context.Context) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	err := b.await(ctx)
-	if err == nil {
-		b.grow()
-	}
-	return err
-}
-
-// await releases b.mu while it waits.
-func (b *backlog) await(ctx context.Context) error {
-	for b.relief != nil {
-		relief, left := b.relief, b.patience-time.Since(b.moved)
-		if left <= 0 {
-			return errStalled
-		}
-		b.mu.Unlock()
-		err := pause(ctx, left, relief)
+// wait blocks while the queue is crowded and moves, or until ctx ends.
+func (b *backlog) wait(ctx context.Context) {
+	for {
 		b.mu.Lock()
-		if err != nil {
-			return err
+		relief, moved := b.relief, b.moved
+		b.mu.Unlock()
+		if relief == nil {
+			return
+		}
+		if left := b.patience - time.Since(moved); left <= 0 || pause(ctx, left, relief) != nil {
+			return
 		}
 	}
-	return nil
 }
 
 // pause blocks for d, or until early is closed. If ctx ends first it returns the cause.

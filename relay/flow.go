@@ -14,7 +14,7 @@ import (
 // Flow control. gossipsub drops what finds a queue full, so the sources of messages, which
 // are Publish and the peers' streams, wait before that happens:
 //
-//   - for validation and for a topic's handler, as long as these make progress;
+//   - for validation, which waits for the topic's handler, as long as these make progress;
 //   - for a peer or the application that lags, but only for a short pause per message. One of
 //     them can slow a source to a quarter of PeerRate and no further, so that neither a slow
 //     reader nor a cycle of waiting nodes stops the traffic. A peer's queue takes up the rest;
@@ -63,25 +63,16 @@ func (r *Relay) applicationLags() bool {
 	return waiting > cap(r.application)/2 && !r.applicationMissed.Load()
 }
 
-// enter counts a peer's accepted message into the handler's queue, and holds back the peer's
-// stream if a consumer of the message is behind.
+// enter waits until a peer's accepted message has a place in the handler's queue, and slows the
+// peer's stream if a consumer of the message lags.
 func (t *topic) enter(ctx context.Context, m *pubsub.Message) {
-	// Validations that have a goroutine each may end by the thousand at once.
-	reserved := !t.inline() && t.handling.reserve(ctx) == nil
-	crowded := !reserved && t.handling.add()
-	relief, lags := t.lagging(m.ReceivedFrom)
-	if !crowded && !lags {
-		return
+	if t.handling.take(ctx) != nil { // a node whose database is away still forwards
+		t.handling.force()
 	}
-	s := t.relay.streams.inboundOf(m.ReceivedFrom)
-	if s == nil {
-		return
-	}
-	if crowded {
-		s.blockOn(t.handling)
-	}
-	if lags {
-		s.slow(t.relay.lagPause(len(m.GetData())), relief)
+	if relief, lags := t.lagging(m.ReceivedFrom); lags {
+		if s := t.relay.streams.inboundOf(m.ReceivedFrom); s != nil {
+			s.slow(t.relay.lagPause(len(m.GetData())), relief)
+		}
 	}
 }
 
@@ -106,10 +97,10 @@ func (t *topic) admit(ctx context.Context, size func() int) error {
 		}
 	}
 	if staged {
-		t.handling.add()
+		t.handling.force()
 		return nil
 	}
-	err := t.handling.reserve(ctx)
+	err := t.handling.take(ctx)
 	if errors.Is(err, errStalled) {
 		return fmt.Errorf("%w: this node's store or stages have taken no message for %v", ErrBusy, t.handling.patience)
 	}

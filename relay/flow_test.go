@@ -120,11 +120,11 @@ func sluggish() func(context.Context, *message.Envelope) error {
 	}
 }
 
-// TestSlowConsumers: a consumer that is slow and makes progress misses nothing, be it of one RPC
-// with thousands of messages or of the node's own.
+// TestSlowConsumers: a consumer that is slow and makes progress misses nothing, be it of RPCs
+// with more messages than a queue holds or of the node's own.
 func TestSlowConsumers(t *testing.T) {
 	t.Parallel()
-	const messages = 3000
+	const messages, peers = 3000, 2
 	for name, o := range map[string]Options{
 		"stage":            {Stages: []Stage{sluggish()}},
 		"inline validator": {Validators: []Validator{sluggish()}, ValidateInline: InlineAlways},
@@ -133,7 +133,12 @@ func TestSlowConsumers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			o.PeerRate, o.AllowNoPeers = PeerRateOff, true
 			n := start(t, o)
-			dial(t, n).send(topicA, samples(t, 0, messages, 8)...)
+			var sending sync.WaitGroup
+			defer sending.Wait()
+			for i := range peers {
+				w := dial(t, n)
+				sending.Go(func() { w.send(topicA, samples(t, i*messages/peers, (i+1)*messages/peers, 8)...) })
+			}
 			if name == "stage" {
 				n.burst(messages, 2*messages, 8)
 				expectAll(t, 2*messages, n)

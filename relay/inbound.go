@@ -22,10 +22,9 @@ type inbound struct {
 
 	forgotten atomic.Bool // gossipsub has forgotten the subscriptions that came on this stream
 
-	mu      sync.Mutex
-	blocked *backlog        // to wait for before the next message; nil: none
-	until   time.Time       // before which no message is read,
-	relief  <-chan struct{} // unless this is closed
+	mu     sync.Mutex
+	until  time.Time       // before which no message is read,
+	relief <-chan struct{} // unless this is closed
 }
 
 func (r *Relay) newInbound(stream network.Stream, a *account) *inbound {
@@ -41,13 +40,6 @@ func (s *inbound) Read(b []byte) (int, error) { return s.frames.Read(b) }
 func (s *inbound) Reset() error {
 	s.cancel()
 	return s.Stream.Reset()
-}
-
-// blockOn makes the next message wait for a crowded queue.
-func (s *inbound) blockOn(b *backlog) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.blocked = b
 }
 
 // slow delays the next message by d more, or until relief is closed.
@@ -71,16 +63,13 @@ func (s *inbound) admit(size int, message bool) error {
 		return nil
 	}
 	s.mu.Lock()
-	blocked, until, relief := s.blocked, s.until, s.relief
-	s.blocked, s.until = nil, time.Time{}
+	until, relief := s.until, s.relief
+	s.until = time.Time{}
 	s.mu.Unlock()
 	if !until.IsZero() {
 		_ = pause(s.ctx, time.Until(until), relief)
 	}
-	for _, b := range [...]*backlog{blocked, s.relay.validating, s.relay.unvalidated} {
-		if b != nil {
-			_ = b.wait(s.ctx) // behind a consumer that has stalled, gossipsub drops and the tracer counts
-		}
-	}
+	s.relay.validating.wait(s.ctx)
+	s.relay.unvalidated.wait(s.ctx)
 	return s.ctx.Err()
 }

@@ -130,8 +130,8 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 }
 
 func (r *Relay) startGossip() (err error) {
-	// What waits for validation reaches the later queues after their sources have been held back.
-	r.unvalidated = newBacklog(min(r.opts.ValidateQueue, r.opts.Subscription, r.opts.OutboundQueue)/4, r.patience)
+	// Each peer may add a message after the streams were stopped, and all of them may go to a peer that lags.
+	r.unvalidated = newBacklog(min(r.opts.ValidateQueue, r.opts.OutboundQueue)/4, r.patience)
 	r.validating = newBacklog(r.opts.Validations/2, r.patience)
 	r.router = pubsub.DefaultGossipSubRouter(r.streams)
 	options := append(GossipOptions(r.opts.Counts, r.opts), pubsub.WithRawTracer(tracer{r}), r.router.WithDefaultTagTracer())

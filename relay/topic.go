@@ -19,7 +19,7 @@ type topic struct {
 	relay      *Relay
 	mesh       *mesh
 	intake     *intake
-	handling   *backlog      // accepted messages that the handler has not taken
+	handling   *slots        // of the accepted messages that the handler has not taken
 	turnstile  chan struct{} // full while a call of Publish waits for room
 	recent     recent
 	validators []Validator
@@ -54,7 +54,8 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	t := &topic{
 		name: name, relay: r, cancel: cancel, mesh: newMesh(), intake: newIntake(), left: make(chan struct{}),
-		handling: newBacklog(r.opts.Subscription/2, r.patience), turnstile: make(chan struct{}, 1),
+		handling:   newSlots(r.opts.Subscription/2, r.patience), // the other half is for what stages publish
+		turnstile:  make(chan struct{}, 1),
 		validators: slices.Concat(r.opts.Validators, validators),
 	}
 	if r.sharing != nil {

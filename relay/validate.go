@@ -59,8 +59,7 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 		return t.refuse(m, own, RejectIgnored, errKnown)
 	}
 
-	// 5. Count it into the handler's queue, as Publish has done with its own, and hold back a
-	// peer that sends faster than the consumers take.
+	// 5. Wait for a place in the handler's queue, as Publish has done for its own.
 	if own == nil {
 		t.enter(ctx, m)
 	}
