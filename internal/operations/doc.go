@@ -30,7 +30,8 @@
 //
 // # Limits
 //
-// Faults come one after another and do not overlap. A node always stops in order, even when its
-// peers cannot see that: package crashlab kills processes. There are no retention, shared archives,
-// light peers, wrong clocks or nodes of earlier releases.
+// Faults come one after another, except for restarts during a partition; only sync's repair of one
+// overlaps with the next. A node always stops in order, even when its peers cannot see that: package
+// crashlab kills processes. There are no retention, shared archives, light peers, wrong clocks or
+// nodes of earlier releases. A hub has at most 11 leaves, which fit into one mesh.
 package operations

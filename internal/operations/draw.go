@@ -128,6 +128,11 @@ func (d *drawer) drawSchedule() {
 		last.during = append(last.during, burst{from: pick(d, d.subscribers(topic)), topic: topic, messages: 20, size: 100})
 	}
 	d.add(last)
+	for i, s := range d.steps {
+		if s.op == opPartition && d.oneIn(3) {
+			d.steps[i].op, d.steps[i].node = opSplitRestart, d.anyNode()
+		}
+	}
 }
 
 func (d *drawer) add(s step) { d.steps = append(d.steps, s) }

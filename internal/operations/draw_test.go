@@ -46,7 +46,7 @@ func TestPlansCanConverge(t *testing.T) {
 				require(s.op == opFlood == (b.messages > queueLength), "only floods longer than the queues")
 			}
 			for _, b := range s.during {
-				require(b.from != s.node, "no burst from a node that is down")
+				require(b.from != s.node || s.op == opSplitRestart, "no burst from a node that is down")
 			}
 			backedUp[s.node] = backedUp[s.node] || s.op == opBackup
 			require(s.op != opRestore || backedUp[s.node], "a backup before its restore")
@@ -87,7 +87,7 @@ func TestSeedsCoverEverything(t *testing.T) {
 // A change of the generator gives the regular seeds other plans.
 func TestRegularSeedsCoverTheMainFaults(t *testing.T) {
 	seen := kinds(regularSeeds)
-	for _, kind := range []operation{"line", "mesh", "full star", opFlood, opRestart, opVanish, opSilence, opPartition, opBlock, opPostgres, opRestore, opWipe} {
+	for _, kind := range []operation{"line", "mesh", "full star", opFlood, opRestart, opVanish, opSilence, opSplitRestart, opBlock, opPostgres, opRestore, opWipe} {
 		if seen[string(kind)] == 0 {
 			t.Errorf("seeds %v have no %q: choose others", regularSeeds, kind)
 		}

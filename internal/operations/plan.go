@@ -46,6 +46,7 @@ const (
 	opSilence       operation = "silent connection that is reset"
 	opTimeout       operation = "silent connection that times out"
 	opPartition     operation = "partition"
+	opSplitRestart  operation = "partition with a restart"
 	opBlock         operation = "database outage, calls block"
 	opFail          operation = "database outage, calls fail"
 	opPostgres      operation = "database outage, PostgreSQL stops"
@@ -56,7 +57,7 @@ const (
 
 var operations = []operation{
 	opBurst, opFlood, opSettle, opRestart, opVanish, opVanishTimeout, opStall, opSilence, opTimeout,
-	opPartition, opBlock, opFail, opPostgres, opBackup, opRestore, opWipe,
+	opPartition, opSplitRestart, opBlock, opFail, opPostgres, opBackup, opRestore, opWipe,
 }
 
 // A step is one operation. It is over, and its fault healed, before the next one begins.

@@ -32,7 +32,7 @@ type proxy struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	target  string // "": the node is down
-	stalled bool
+	stalls  int // that have not been resumed
 	closed  bool
 	cables  []*cable // with an end that is open
 }
@@ -69,7 +69,7 @@ func (p *proxy) port() int { return p.listener.Addr().(*net.TCPAddr).Port }
 func (p *proxy) connect(from net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for !p.closed && (p.stalled || p.target == "") {
+	for !p.closed && (p.stalls > 0 || p.target == "") {
 		p.changed.Wait()
 	}
 	if p.closed {
@@ -115,7 +115,7 @@ func (p *proxy) pass(c *cable, from, to net.Conn) {
 func (p *proxy) await(c *cable) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.stalled && !c.dead {
+	for p.stalls > 0 && !c.dead {
 		p.changed.Wait()
 	}
 	return !c.dead
@@ -137,9 +137,9 @@ func (p *proxy) change(do func()) {
 // point sets the address that new connections go to.
 func (p *proxy) point(target string) { p.change(func() { p.target = target }) }
 
-// stall holds back all bytes and new connections, and resume passes them on.
-func (p *proxy) stall()  { p.change(func() { p.stalled = true }) }
-func (p *proxy) resume() { p.change(func() { p.stalled = false }) }
+// stall holds back all bytes and new connections, until resume was called as often.
+func (p *proxy) stall()  { p.change(func() { p.stalls++ }) }
+func (p *proxy) resume() { p.change(func() { p.stalls-- }) }
 
 // silence makes the present connections dead, without telling either end.
 func (p *proxy) silence() {

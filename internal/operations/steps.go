@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"sync"
 	"time"
 
 	"github.com/msgpath/msgpath/archive/sqlite"
@@ -50,7 +51,7 @@ func (c *cluster) operate(ctx context.Context, s step) error {
 		return c.probe(s.during, c.links)
 	case opSettle:
 		return c.settle(s)
-	case opStall, opSilence, opTimeout, opPartition:
+	case opStall, opSilence, opTimeout, opPartition, opSplitRestart:
 		return c.interrupt(s)
 	case opRestart:
 		return c.amid(s, func() error { return c.restart(s) })
@@ -99,13 +100,19 @@ func (c *cluster) settle(s step) error {
 func (c *cluster) interrupt(s step) error {
 	over := time.After(s.lasts)
 	c.each(s.links, (*proxy).stall)
-	defer c.each(s.links, (*proxy).resume)
+	resume := sync.OnceFunc(func() { c.each(s.links, (*proxy).resume) })
+	defer resume()
 	if s.op != opStall {
 		c.each(s.links, (*proxy).silence)
 	}
-	if s.op == opPartition {
+	if s.op == opPartition || s.op == opSplitRestart {
 		c.each(s.links, (*proxy).reset)
 		if err := c.awaitDisconnected(s.links); err != nil {
+			return err
+		}
+	}
+	if s.op == opSplitRestart {
+		if err := c.restart(s); err != nil {
 			return err
 		}
 	}
@@ -117,7 +124,7 @@ func (c *cluster) interrupt(s step) error {
 		c.each(s.links, (*proxy).reset)
 	}
 	if s.op == opSilence || s.op == opTimeout {
-		c.each(s.links, (*proxy).resume)
+		resume()
 		return c.awaitHangUp(s.links)
 	}
 	return nil
