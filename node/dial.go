@@ -28,7 +28,6 @@ func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
 		n.logger.Warn("configured peer is this node itself; not dialed", "peer", p.ID)
 		return
 	}
-	n.host.ConnManager().Protect(p.ID, "configured")
 	lost := make(chan struct{}, 1) // several losses may be one value
 	notifiee := &network.NotifyBundle{DisconnectedF: func(_ network.Network, conn network.Conn) {
 		if conn.RemotePeer() == p.ID {

@@ -168,6 +168,8 @@ func (n *Node) Close() error {
 // error the caller closes the parts that were made. Opening ends with ctx; messages are
 // passed on with the context work.
 func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
+	stale := &staleConns{network: n.host.Network(), logger: n.logger}
+	parts = append(parts, part{name: "connections", run: stale.run})
 	n.host.SetStreamHandler(clockProtocol, n.clock.tellTime)
 	if n.clock.window > 0 {
 		parts = append(parts, part{name: "clock", run: func(ctx context.Context) error {

@@ -1,0 +1,82 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
+	"github.com/multiformats/go-multistream"
+)
+
+// probeTime is how long a connection may take to answer once its peer has made a newer one.
+const probeTime = 3 * time.Second
+
+// staleConns closes the dead connections of a peer that has connected again. The host would
+// keep them until its keep-alive fails, 40 s later, and meanwhile prefer them for new streams:
+// those of store-sync, and pushes to light peers.
+type staleConns struct {
+	network network.Network
+	logger  *slog.Logger
+
+	mu      sync.Mutex
+	probing map[network.Conn]bool // nil: run has ended
+	probes  sync.WaitGroup
+}
+
+// run probes connections until ctx ends.
+func (s *staleConns) run(ctx context.Context) error {
+	s.probing = make(map[network.Conn]bool)
+	notifiee := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) { s.probeOthers(ctx, c) }}
+	s.network.Notify(notifiee)
+	<-ctx.Done()
+	s.network.StopNotify(notifiee)
+	s.mu.Lock()
+	s.probing = nil
+	s.mu.Unlock()
+	s.probes.Wait()
+	return nil
+}
+
+func (s *staleConns) probeOthers(ctx context.Context, newest network.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.network.ConnsToPeer(newest.RemotePeer()) {
+		if c == newest || s.probing == nil || s.probing[c] {
+			continue
+		}
+		s.probing[c] = true
+		s.probes.Go(func() {
+			if !answers(ctx, c, probeTime) && ctx.Err() == nil && !newest.IsClosed() {
+				_ = c.Close()
+				s.logger.Info("stale connection closed", "peer", c.RemotePeer(), "address", c.RemoteMultiaddr())
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			delete(s.probing, c)
+		})
+	}
+}
+
+// answers reports whether a connection shows life in time. A refusal is an answer too.
+func answers(ctx context.Context, c network.Conn, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	answered := make(chan struct{})
+	go func() { // every step can block on a dead connection, until it is closed
+		s, err := c.NewStream(ctx)
+		if err == nil {
+			defer s.Reset()
+			_ = multistream.SelectProtoOrFail(ping.ID, s)
+		}
+		close(answered)
+	}()
+	select {
+	case <-answered:
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
+}
