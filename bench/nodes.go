@@ -451,6 +451,7 @@ func (r *running) losses() (lines []string) {
 			lost(n, "messages", relay.Cause(c))
 		}
 		lost(s.SendDropped, "copies", "outbound_queue")
+		lost(s.SendLost, "copies", "outbound_lost")
 	}
 	for c, n := range r.unpushed() {
 		lost(n, "pushes", filter.Drop(c))

@@ -222,7 +222,7 @@ func (n *Node) publish(ctx context.Context, topic string, data []byte) error {
 	switch {
 	case errors.Is(err, relay.ErrDuplicate):
 		return nil
-	case errors.Is(err, relay.ErrNoPeers), errors.Is(err, relay.ErrNotJoined):
+	case errors.Is(err, relay.ErrNoPeers), errors.Is(err, relay.ErrNotJoined), errors.Is(err, relay.ErrBusy):
 		return delivery.Later(publishAgain, err)
 	}
 	return err

@@ -32,7 +32,7 @@ type flags struct {
 	ConnsPerIP  int           `name:"conns-per-ip" default:"256" placeholder:"N" help:"Maximum connections per IPv4 address or IPv6 /56; the rate limit for new ones scales with it. Raise it for many peers behind one NAT or load balancer. Loopback is exempt. Default: ${default}."`
 	MaxConns    int           `placeholder:"N" help:"Maximum inbound connections, and separately maximum outbound connections. Default: 1024, or twice --conns-per-ip if that is more."`
 	Topic       []string      `sep:"none" default:"/waku/2/rs/0/0" help:"Pubsub topic to relay; repeatable. Default: ${default}."`
-	PeerRate    int           `default:"2000" placeholder:"N" help:"Read at most this many messages a second from one peer, so that none can crowd out the others. It must exceed what the whole network sends. Default: ${default}."`
+	PeerRate    int           `default:"2000" placeholder:"N" help:"Rate limit per peer, in messages per second; each 10 kB counts as one more message. Faster senders get backpressure. It must exceed the sustained rate of the whole network. Default: ${default}."`
 	Path        string        `default:"zerocopy" help:"Message path, which sets how widely a decoded message is shared: baseline, envelope or zerocopy. Default: ${default}."`
 	Hash        string        `default:"blake3" help:"Message hash: blake3 or waku-sha256. Nodes that sync or share an archive must use the same. Default: ${default}."`
 	Archive     string        `placeholder:"NAME" help:"Where to store messages: sqlite:FILE, postgres://USER@HOST/DATABASE (put the password in PGPASSWORD or ~/.pgpass), or, without persistence, sqlite::memory: or memory. Default: no archive."`
