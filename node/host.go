@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
@@ -38,7 +39,7 @@ const (
 // uses them too.
 //
 // Each host that is made from them gets a resource manager of its own, with the limits of o.
-// Options for another resource manager or connection manager must come before them.
+// An option for another resource manager must come before them.
 func HostOptions(o Options) []libp2p.Option { return hostOptions(o, nil) }
 
 // hostOptions is HostOptions for a host that reports what its limits refuse, unless refused is nil.
@@ -81,7 +82,9 @@ func hostOptions(o Options, refused *refusals) []libp2p.Option {
 func newHost(o Options, refused *refusals) (host.Host, error) {
 	listen := o.Listen
 	o.Listen = nil
-	h, err := libp2p.New(hostOptions(o, refused)...)
+	// The default connection manager closes healthy connections from 192 on, and tells nobody.
+	// A leaf that it drops misses messages.
+	h, err := libp2p.New(append(hostOptions(o, refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))...)
 	if err != nil {
 		return nil, fmt.Errorf("node: start host: %w", err)
 	}

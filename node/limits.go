@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/network"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
@@ -35,11 +34,6 @@ func (l connLimits) option(refused *refusals) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		if c.ResourceManager == nil {
 			c.ResourceManager = newResourceManager(func() (network.ResourceManager, error) { return l.manager(refused) }, refused)
-		}
-		// The default manager closes healthy connections from 192 on, and tells nobody. A leaf
-		// that it drops misses messages.
-		if c.ConnManager == nil {
-			c.ConnManager = connmgr.NullConnMgr{}
 		}
 		return nil
 	}
