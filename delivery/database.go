@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// ErrGaveWay is wrapped by the error of a Savepoint that was rolled back because two transactions
-// waited for each other. It is not the handler's fault.
+// ErrGaveWay is wrapped by the error of a transaction or a Savepoint that was rolled back for the sake of
+// another transaction: a deadlock or a serialization failure, whether in a statement of the handler, in
+// Hold or Settle, or at the commit. It is not the handler's fault, which runs again at no cost in attempts.
 var ErrGaveWay = errors.New("gave way to another transaction")
 
 // Database keeps receipts and work. Tx is the transaction in which handlers write. Packages
@@ -20,7 +21,13 @@ type Database[Tx any] interface {
 	Operator
 
 	// Transact runs write in a new transaction and commits it if write returns nil. After
-	// an error or a panic it rolls back.
+	// an error or a panic it rolls back. Handlers write in it, so it is like a transaction that the
+	// application begins: it has the application's isolation level.
+	//
+	// When ctx ends, the transaction is rolled back without waiting for write, which may never return:
+	// its locks and its place in a pool of connections are freed, and further statements fail. Workers
+	// give ctx a deadline shortly after that of the handler, by which a server may end the transaction
+	// of a process that has vanished.
 	Transact(ctx context.Context, write func(Tx) error) error
 	// Savepoint runs write within tx. After an error or a panic, only what write has
 	// written is rolled back, and tx can be used further unless its connection is lost.
@@ -51,6 +58,24 @@ type Database[Tx any] interface {
 	// Renew lets the lease of the messages that still belong to the claim called token last for
 	// another lease from now. Messages that a transaction holds are passed over.
 	Renew(ctx context.Context, token int64, lease time.Duration) error
+}
+
+// Bookkeeper is a Database with another kind of transaction for the workers' own statements. Without
+// it they use Transact.
+type Bookkeeper[Tx any] interface {
+	// TransactOwn is Transact for Claim and Settle while no handler is involved. Whatever the application's
+	// isolation level is, it does not fail because others have written meanwhile: it is READ COMMITTED.
+	TransactOwn(ctx context.Context, write func(Tx) error) error
+}
+
+// Completer is a Database with a shorter way to give one message a transaction. Without it
+// workers call Hold, Savepoint and Settle within Transact.
+type Completer[Tx any] interface {
+	// TransactMessage is Transact for the handler of the message id. It holds the message as Hold does,
+	// runs write under the rules of Savepoint, and completes the message. After an error of write
+	// nothing is committed. If the message no longer belongs to the claim called token, write is
+	// not called, and the error is nil.
+	TransactMessage(ctx context.Context, token, id int64, write func(Tx) error) error
 }
 
 // Operator is what people and nodes ask of a Database.
