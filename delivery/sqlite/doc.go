@@ -1,5 +1,6 @@
 // Package sqlite keeps an application's outbox and inbox in its own SQLite database, through
-// modernc.org/sqlite, which needs no C compiler.
+// modernc.org/sqlite, which needs no C compiler. Importing it registers the driver "sqlite": a program
+// that has another driver of that name imports package nodriver instead.
 //
 // SQLite has one writer at a time. Deliveries of one process queue for their turn, and now and then
 // they leave the database to the application's other writers for a moment. A transaction of the
@@ -9,4 +10,8 @@
 // A handler writes with its transaction alone: another connection would wait for the end of that
 // transaction in vain, and so would Delivery.Accept. Commit hooks that the application has registered
 // on its connections are lost.
+//
+// When a handler's time is up, its transaction is rolled back and the next writer has its turn. But database/sql
+// interrupts a running statement only through that statement's context: one that was given another
+// context than the handler's keeps the write lock until it is finished.
 package sqlite

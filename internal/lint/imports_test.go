@@ -63,9 +63,12 @@ var rules = map[string]rule{
 	"filter": {may: []string{"counters", "message", "message/pb", "internal/address", "internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
 
 	"delivery":              {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
-	"delivery/sqlite":       {may: []string{"delivery", "internal/migrations"}, never: slices.Concat(noLibp2p, []string{pgx})},
+	"delivery/sqlite":       {may: []string{"delivery/sqlite/nodriver"}, never: slices.Concat(noLibp2p, []string{pgx})},
 	"delivery/postgres":     {may: []string{"delivery", "internal/migrations"}, never: slices.Concat(noLibp2p, []string{sqlite})},
 	"delivery/deliverytest": {may: []string{"delivery", "counters", "message", "message/pb"}, never: noLibp2p},
+
+	"delivery/sqlite/migrations": {never: slices.Concat(noLibp2p, noSQL)},
+	"delivery/sqlite/nodriver":   {may: []string{"delivery", "delivery/sqlite/migrations", "internal/migrations"}, never: slices.Concat(noLibp2p, []string{pgx, sqlite})},
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",

@@ -1,4 +1,4 @@
-package sqlite
+package nodriver
 
 import (
 	"bytes"
@@ -228,12 +228,19 @@ func (d *Database) Settle(ctx context.Context, tx *sql.Tx, token int64, outcomes
 	if len(done) == 0 {
 		return nil
 	}
-	for _, query := range []string{completedSQL, doneSQL} {
-		if _, err := d.exec(ctx, tx, query, token, jsonOf(done)); err != nil {
-			return fmt.Errorf("sqlite: settle: %w", err)
-		}
+	if _, err := d.complete(ctx, tx, token, done); err != nil {
+		return fmt.Errorf("sqlite: settle: %w", err)
 	}
 	return nil
+}
+
+// complete removes the work of those of ids that belong to the claim called token, and returns how many do.
+func (d *Database) complete(ctx context.Context, tx *sql.Tx, token int64, ids []int64) (int, error) {
+	list := jsonOf(ids)
+	if _, err := d.exec(ctx, tx, completedSQL, token, list); err != nil {
+		return 0, err
+	}
+	return d.exec(ctx, tx, doneSQL, token, list)
 }
 
 // settle ends the lease of a message that is not completed.

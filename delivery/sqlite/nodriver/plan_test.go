@@ -1,15 +1,18 @@
-package sqlite
+package nodriver
 
 import (
+	"database/sql"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	_ "modernc.org/sqlite"
 )
 
 // TestPlans requires that no statement reads a whole table, and that none of a batch sorts.
 func TestPlans(t *testing.T) {
-	db, err := Open(filepath.Join(t.TempDir(), "app.db"))
+	db, err := sql.Open("sqlite", "file:"+filepath.Join(t.TempDir(), "app.db")+"?_journal_mode=WAL&_synchronous=FULL")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,15 @@
+// Package nodriver is package sqlite without a driver, for a program that already registers one named
+// "sqlite", as github.com/glebarez/sqlite does for GORM. database/sql panics if a name is registered twice.
+//
+//	d, err := delivery.New(nodriver.New(db), delivery.Options{Consumer: "billing"})
+//
+// The tables and the rules are those of package sqlite. The driver needs SQLite 3.42 or later.
+//
+// # Limits
+//
+// Only modernc.org/sqlite lets this package refuse a commit. With another driver a handler must not
+// commit, and must return the error of a failed statement: SQLite may have rolled back, and would commit
+// each further statement by itself.
+//
+// Packages node and archive/sqlite register modernc.org/sqlite too, so such a program cannot import them.
+package nodriver

@@ -1,0 +1,45 @@
+package sqlite
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"net/url"
+	"path/filepath"
+
+	_ "modernc.org/sqlite" // the driver "sqlite", on which importers rely too
+
+	"github.com/msgpath/msgpath/delivery/sqlite/nodriver"
+)
+
+// Database keeps receipts and work in the tables delivery_* of an SQLite database.
+type Database = nodriver.Database
+
+// New returns a Database in db, which the application closes. All deliveries of a process should
+// share it, as they queue for their turn to write in it.
+func New(db *sql.DB) *Database { return nodriver.New(db) }
+
+// Open opens an application's database file, which is created if it does not exist. Its connections
+// lose no commit, and their transactions queue for the write lock when they begin.
+func Open(file string) (*sql.DB, error) {
+	path, err := filepath.Abs(file)
+	if err != nil {
+		return nil, fmt.Errorf("sqlite: open %q: %w", file, err)
+	}
+	// 8 MB of cache and 16 MB of log: new receipts change pages all over their table, which a larger
+	// log writes to the file less often.
+	settings := url.Values{
+		"_txlock": {"immediate"}, "_busy_timeout": {"10000"},
+		"_journal_mode": {"WAL"}, "_synchronous": {"FULL"}, "_pragma": {"cache_size(-8192)", "wal_autocheckpoint(4096)"},
+	}
+	uri := url.URL{Scheme: "file", Path: filepath.ToSlash(path), RawQuery: settings.Encode()}
+	db, err := sql.Open("sqlite", uri.String())
+	if err != nil {
+		return nil, fmt.Errorf("sqlite: open %q: %w", file, err)
+	}
+	db.SetMaxIdleConns(8)
+	if err := db.Ping(); err != nil {
+		return nil, errors.Join(fmt.Errorf("sqlite: open %q: %w", file, err), db.Close())
+	}
+	return db, nil
+}
