@@ -2,10 +2,13 @@ package postgres_test
 
 import (
 	"context"
+	"database/sql"
+	"os"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
 	"go.uber.org/goleak"
 
 	"github.com/msgpath/msgpath/delivery"
@@ -34,4 +37,34 @@ func TestDatabase(t *testing.T) {
 		},
 		Exec: func(ctx context.Context, tx pgx.Tx, sql string) error { _, err := tx.Exec(ctx, sql); return err },
 	})
+}
+
+// connectSQL is connect for database/sql.
+func connectSQL(t testing.TB, url string) *sql.DB {
+	t.Helper()
+	db, err := sql.Open("pgx", url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	db.SetMaxOpenConns(8)
+	db.SetMaxIdleConns(8)
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+func TestSQLDatabase(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("set MSGPATH_SLOW_TESTS to run the suite on database/sql too")
+	}
+	b := deliverytest.Backend[*sql.Tx]{
+		Open: func(t *testing.T) delivery.Database[*sql.Tx] {
+			return postgres.NewSQL(connectSQL(t, postgrestest.Database(t)))
+		},
+		Exec: func(ctx context.Context, tx *sql.Tx, sql string) error {
+			_, err := tx.ExecContext(ctx, sql)
+			return err
+		},
+	}
+	t.Run("Database", func(t *testing.T) { deliverytest.Exercise(t, b) })
+	t.Run("Delivery", func(t *testing.T) { deliverytest.ExerciseDelivery(t, b) })
 }

@@ -7,50 +7,38 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"github.com/msgpath/msgpath/delivery"
-)
-
-// Codes of errors by which the server lets another transaction go first.
-const (
-	serialization = "40001"
-	deadlock      = "40P01"
 )
 
 // transaction is a pgx.Tx in which handlers write one after another.
 type transaction struct {
 	pgx.Tx
 	savepoint string // of the last handler that has set one
-	completed int64  // messages whose work is deleted
 	committed bool   // by a statement of a handler, too early: what follows is committed statement by statement
 }
 
-// Savepoint implements delivery.Database. The savepoint is set with the first statement of write, so
+// savepoint sets the savepoint with the first statement of write, so
 // that a handler without statements costs nothing.
-func (d *Database) Savepoint(ctx context.Context, tx pgx.Tx, write func(pgx.Tx) error) (err error) {
+func (pgxClient) savepoint(ctx context.Context, tx pgx.Tx, write func(pgx.Tx) error) (err error) {
 	t, ok := tx.(*transaction)
 	if !ok { // the application's own transaction, or a savepoint within a savepoint
 		return pgx.BeginFunc(ctx, tx, write)
 	}
-	s := &savepoint{Tx: t.Tx, ctx: ctx, outer: t}
+	s := &savepoint{handlerTx: handlerTx{t.Tx}, ctx: ctx, outer: t}
 	returned := false
 	defer func() {
 		status := t.Conn().PgConn().TxStatus()
 		if status == 'I' && !t.committed {
-			err = errors.Join(err, errors.New("postgres: the handler has rolled back the transaction"), t.Rollback(context.WithoutCancel(ctx)))
+			err = errors.Join(err, errEnded, t.Rollback(context.WithoutCancel(ctx)))
 			return // now t refuses every statement, and nothing is completed
 		}
 		failed := status == 'E'
 		if failed && returned && err == nil {
-			err = errors.New("postgres: a statement of the handler failed, and the handler returned nil")
+			err = errIgnored
 		}
 		if s.name != "" && (failed || err != nil || !returned) {
 			if _, undo := t.Exec(context.WithoutCancel(ctx), "ROLLBACK TO SAVEPOINT "+s.name); undo != nil {
 				err = errors.Join(err, fmt.Errorf("postgres: roll back to savepoint: %w", undo))
 			}
-		}
-		if e, ok := errors.AsType[*pgconn.PgError](err); ok && (e.Code == deadlock || e.Code == serialization) {
-			err = fmt.Errorf("%w: %w", delivery.ErrGaveWay, err)
 		}
 	}()
 	err = write(s)
@@ -58,9 +46,9 @@ func (d *Database) Savepoint(ctx context.Context, tx pgx.Tx, write func(pgx.Tx) 
 	return err
 }
 
-// savepoint is the transaction that a handler sees.
+// savepoint is the transaction that a handler sees when it shares one.
 type savepoint struct {
-	pgx.Tx
+	handlerTx
 	ctx   context.Context // for the savepoint, whatever context a handler gives its statements
 	outer *transaction
 	name  string // "": it is not set
@@ -204,10 +192,13 @@ func (s *savepoint) Begin(ctx context.Context) (pgx.Tx, error) {
 	return s.Tx.Begin(ctx)
 }
 
+// handlerTx is a transaction that its user cannot end.
+type handlerTx struct{ pgx.Tx }
+
 var errNotYours = errors.New("postgres: a handler's transaction ends when the handler has returned")
 
 // Commit returns an error: the message is completed in the same transaction.
-func (s *savepoint) Commit(context.Context) error { return errNotYours }
+func (handlerTx) Commit(context.Context) error { return errNotYours }
 
 // Rollback returns an error: the handler returns one instead.
-func (s *savepoint) Rollback(context.Context) error { return errNotYours }
+func (handlerTx) Rollback(context.Context) error { return errNotYours }
