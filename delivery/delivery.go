@@ -24,8 +24,8 @@ var (
 
 // Handler does the work of one message with tx, in which the message is completed too: both
 // are committed, or neither is. After an error or a panic the message is tried again, unless the
-// error was made by [Dead]. It may write beside other messages' handlers in one transaction, which
-// it must not end, nor use after it has returned.
+// error was made by [Dead]. It must not end tx, nor use it after it has returned. With Options.Batch,
+// it writes beside other messages' handlers in one transaction.
 type Handler[Tx any] func(ctx context.Context, tx Tx, m Message) error
 
 // Preparer does the part of a message's work that needs no transaction, as asking another
@@ -104,7 +104,7 @@ func (d *Delivery[Tx]) Prepare(topic string, p Preparer[Tx]) { d.handlers[topic]
 func (d *Delivery[Tx]) Handles(topic string) bool { return d.handlers[topic] != nil }
 
 // Run publishes and handles messages until ctx ends, and then returns nil as soon as the
-// handlers at work have returned. It leaves no lease behind, unless the database does not answer: then
+// handlers at work have returned or timed out. It leaves no lease behind, unless the database does not answer: then
 // it returns after Options.Timeout and 10 s. Without a Publisher, messages wait for another process
 // of the same consumer. A Delivery runs once.
 func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
@@ -275,12 +275,18 @@ type Stats struct {
 	Buried    uint64 // messages that died
 	Published uint64 // messages sent
 	Confirmed uint64 // messages that a peer's archive was seen to hold
+
+	// Hung is how many calls of the application or the database have outlasted their context and still have
+	// not returned. While there are 1,000, no messages are claimed.
+	Hung uint64
 }
 
 // counts are the Stats while they change.
 type counts struct {
 	answers                                                 [3]atomic.Uint64 // by Answer
 	claims, completed, failed, buried, published, confirmed atomic.Uint64
+
+	hung atomic.Int64
 }
 
 // Stats returns the counts so far.
@@ -289,7 +295,7 @@ func (d *Delivery[Tx]) Stats() Stats {
 	return Stats{
 		Accepted: c.answers[Accepted].Load(), Duplicates: c.answers[Duplicate].Load(), Conflicts: c.answers[Conflict].Load(),
 		Claims: c.claims.Load(), Completed: c.completed.Load(), Failed: c.failed.Load(), Buried: c.buried.Load(),
-		Published: c.published.Load(), Confirmed: c.confirmed.Load(),
+		Published: c.published.Load(), Confirmed: c.confirmed.Load(), Hung: uint64(c.hung.Load()),
 	}
 }
 

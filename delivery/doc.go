@@ -20,6 +20,12 @@
 // writes of a [Handler] are committed once. What a handler does elsewhere, as calling
 // another system, may happen again: pass on Message.Key there. There is no order among messages.
 //
+// # A handler's transaction
+//
+// Each message has a transaction of its own, at the application's isolation level. After a serialization
+// failure or a deadlock the handler runs again, which costs no attempt. With Options.Batch, handlers share
+// a transaction for about 50 ms: that is faster, but each sees the settings, locks and time of the others.
+//
 // # When a handler fails
 //
 // Its writes are rolled back, and it is tried again after a pause that doubles, up to
@@ -27,15 +33,18 @@
 // requeues it ("msgpath delivery"). A worker that dies with a message in hand counts as a failed
 // attempt once its lease has expired. Neither holds up other messages.
 //
+// After Options.Timeout the context of a Handler, Preparer or Publisher ends. If it has not returned a
+// moment later, one second at most, its transaction is rolled back, the attempt has failed, and the worker
+// goes on without it. Go cannot end the goroutine, which Stats.Hung counts until it returns: it may still
+// run beside the next attempt, and after Run has returned.
+//
 // # Run and Close
 //
 // New starts nothing. Run blocks until its context ends and returns when the handlers at work
-// have returned. There is nothing to close: the database is the caller's.
+// have returned or timed out. There is nothing to close: the database is the caller's.
 //
 // # Limits
 //
-// Handlers of several messages may share a transaction, for about 50 ms. One that runs longer than
-// Options.Timeout finds its context ended, and Run waits for one that ignores that. Version,
-// ephemeral flag and proof of a message are not given to handlers, and Enqueue sets none. Receipts
-// are never deleted: each takes about 100 bytes in SQLite and 200 in PostgreSQL.
+// Version, ephemeral flag and proof of a message are not given to handlers, and Enqueue sets none.
+// Receipts are never deleted: each takes about 100 bytes in SQLite and 200 in PostgreSQL.
 package delivery

@@ -42,11 +42,11 @@ type Options struct {
 	Tenant func(Message) string
 
 	Workers  int           // handlers that run at once; 0: DefaultWorkers
-	Batch    int           // most messages that a worker claims and completes together; 0: DefaultBatch
+	Batch    int           // most messages whose handlers share a transaction; 0: each has its own, and up to DefaultBatch are claimed together
 	Attempts int           // after which a message is dead; 0: DefaultAttempts
 	Backoff  time.Duration // after the first failure; doubles with each further one, up to MaxBackoff; 0: DefaultBackoff
 	Lease    time.Duration // after which the messages of a worker that died are taken over; 0: DefaultLease
-	Timeout  time.Duration // after which a handler's context ends; 0: DefaultTimeout
+	Timeout  time.Duration // after which a handler's context ends, and a moment later its transaction; 0: DefaultTimeout
 	Poll     time.Duration // between two looks for messages to publish or to try again; 0: DefaultPoll
 	Keep     time.Duration // age at which the payloads of completed messages are deleted; 0: DefaultKeep; negative: never
 
@@ -86,7 +86,6 @@ func (o Options) Validate() error {
 
 func (o Options) withDefaults() Options {
 	o.Workers = cmp.Or(o.Workers, DefaultWorkers)
-	o.Batch = cmp.Or(o.Batch, DefaultBatch)
 	o.Attempts = cmp.Or(o.Attempts, DefaultAttempts)
 	o.Backoff = cmp.Or(o.Backoff, DefaultBackoff)
 	o.Lease = cmp.Or(o.Lease, DefaultLease)

@@ -3,15 +3,11 @@ package delivery
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"log/slog"
 	"math"
 	"math/rand/v2"
-	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/msgpath/msgpath/internal/crashpoint"
@@ -22,6 +18,10 @@ const (
 	// kept for the sake of a batch.
 	spell = 50 * time.Millisecond
 
+	// overtime is how long a worker keeps messages that have a transaction each. It gives back those that it has
+	// not reached by then. Claims are sized for a spell, so this is rare unless handlers have become slower.
+	overtime = 4 * spell
+
 	// maxPause bounds how long a worker rests after the database has failed, or no message could be
 	// handled, however long the pauses are that Options set for a message.
 	maxPause = time.Second
@@ -30,36 +30,13 @@ const (
 	// returned, to write what became of the messages at work.
 	farewell = 10 * time.Second
 
-	// apart is how long each message has a transaction of its own after two transactions have waited
-	// for each other: with one message they seldom do.
+	// apart is how long each message has a transaction of its own after a shared one has given way
+	// to another: with one message they seldom do.
 	apart = time.Minute
 
-	maxReason     = 1000 // bytes of an error that the history keeps
 	purgeInterval = time.Minute
 	purgeBatch    = 500
 )
-
-// fate is an error that says what becomes of its message.
-type fate struct {
-	error
-	action Action
-	after  time.Duration
-}
-
-func (f *fate) Unwrap() error { return f.error }
-
-// errNoReason stands for the nil that a handler gave to Dead or Later.
-var errNoReason = errors.New("no reason was given")
-
-// Dead returns err for a message that no further attempt can help. The result is an error
-// even if err is nil.
-func Dead(err error) error { return &fate{error: cmp.Or(err, errNoReason), action: Bury} }
-
-// Later returns err for a message that is to be tried again after a time. No attempt is counted.
-// The result is an error even if err is nil.
-func Later(after time.Duration, err error) error {
-	return &fate{error: cmp.Or(err, errNoReason), action: Release, after: after}
-}
 
 // effect is what is left to do of a message in a transaction.
 type effect[Tx any] func(ctx context.Context, tx Tx) error
@@ -76,10 +53,15 @@ type workers[Tx any] struct {
 	turn     chan struct{}   // holds a value while an idle worker looks for messages
 	wake     chan struct{}   // holds a value when there may be some
 
+	// tending counts claims whose leases are being renewed, or ended late. Meanwhile this process claims nothing.
+	// A slow handler can keep these writes from the database for longer than a lease, and its neighbours
+	// would each lose an attempt if they were taken for abandoned.
+	tending atomic.Int64
+
 	mu      sync.Mutex
 	tenant  string        // whose turn was the last
 	each    time.Duration // that a message takes, a moving average
-	gaveWay time.Time     // when a handler last waited for another that waited for it
+	gaveWay time.Time     // when a shared transaction last gave way
 }
 
 func newWorkers[Tx any](d *Delivery[Tx], prepare preparer[Tx]) *workers[Tx] {
@@ -98,6 +80,8 @@ func (w *workers[Tx]) wakeUp() {
 type batch struct {
 	token    int64
 	messages []Claimed
+	began    time.Time
+	took     *atomic.Int64 // nanoseconds in the application
 }
 
 // run works until ctx ends.
@@ -116,7 +100,7 @@ func (w *workers[Tx]) run(ctx context.Context) {
 
 // wait returns the next claim that has messages, with this worker counted as working, or an empty one
 // when ctx ends. One idle worker looks for messages, and the others wait for their turn.
-func (w *workers[Tx]) wait(ctx context.Context) (b batch) {
+func (w *workers[Tx]) wait(ctx context.Context) batch {
 	select {
 	case w.turn <- struct{}{}:
 		defer func() { <-w.turn }()
@@ -127,13 +111,8 @@ func (w *workers[Tx]) wait(ctx context.Context) (b batch) {
 	for ctx.Err() == nil {
 		pause := o.Poll
 		w.delivery.working.Add(1)
-		if w.delivery.suspect.Load() == 0 {
-			work, cancel := context.WithTimeout(w.work, o.Timeout) // a claim that is cut off may leave leases
-			err := w.delivery.db.Transact(work, func(tx Tx) (err error) {
-				b, err = w.claim(work, tx, false)
-				return err
-			})
-			cancel()
+		if w.mayClaim() {
+			b, err := w.exchange(0, nil, func(ctx context.Context, tx Tx) (batch, error) { return w.claim(ctx, tx, false) })
 			switch {
 			case err != nil && ctx.Err() == nil:
 				o.Logger.Warn("delivery cannot look for messages", "consumer", o.Consumer, "error", err)
@@ -152,20 +131,28 @@ func (w *workers[Tx]) wait(ctx context.Context) (b batch) {
 	return batch{}
 }
 
-// claim leases as many messages as a transaction of the usual length can handle, or one after an
+// mayClaim reports whether this process can take on more messages.
+func (w *workers[Tx]) mayClaim() bool {
+	return w.delivery.suspect.Load() == 0 && w.delivery.stats.hung.Load() < maxHung
+}
+
+// claim leases as many messages as can be handled in a spell, or one after an
 // abandoned message: after a crash more of these follow, and each is tried alone.
 func (w *workers[Tx]) claim(ctx context.Context, tx Tx, one bool) (b batch, err error) {
+	if w.tending.Load() > 0 {
+		return batch{}, nil
+	}
 	o := w.delivery.options
 	w.mu.Lock()
-	limit, after := o.Batch, w.tenant
+	limit, after := cmp.Or(o.Batch, DefaultBatch), w.tenant
 	if w.each > 0 {
-		limit = min(max(int(spell/w.each), 1), o.Batch)
+		limit = min(max(int(spell/w.each), 1), limit)
 	}
 	if one || time.Since(w.gaveWay) < apart {
 		limit = 1
 	}
 	w.mu.Unlock()
-	b.token = 1 + rand.Int64N(math.MaxInt64)
+	b = batch{token: 1 + rand.Int64N(math.MaxInt64), began: time.Now(), took: new(atomic.Int64)}
 	b.messages, err = w.delivery.db.Claim(ctx, tx, w.queue, Claim{Token: b.token, Limit: limit, After: after, Lease: o.Lease})
 	if err != nil || len(b.messages) == 0 {
 		return batch{}, err
@@ -175,14 +162,6 @@ func (w *workers[Tx]) claim(ctx context.Context, tx Tx, one bool) (b batch, err 
 	w.tenant = b.messages[len(b.messages)-1].Tenant
 	w.mu.Unlock()
 	return b, nil
-}
-
-// job is one message at work.
-type job[Tx any] struct {
-	Claimed
-	effect  effect[Tx] // nil: nothing to write
-	outcome Outcome
-	took    time.Duration // in the application
 }
 
 // process handles the messages of b and returns the next claim, which may be empty.
@@ -197,7 +176,7 @@ func (w *workers[Tx]) process(ctx context.Context, b batch) (next batch) {
 	if i := slices.IndexFunc(b.messages, func(c Claimed) bool { return c.Abandoned }); i >= 0 && len(b.messages) > 1 {
 		var others []Outcome
 		for _, c := range slices.Delete(slices.Clone(b.messages), i, i+1) {
-			others = append(others, Outcome{ID: c.ID, Action: Release, Abandoned: c.Abandoned})
+			others = append(others, release(c))
 		}
 		w.settle(ctx, b.token, others)
 		b.messages = b.messages[i : i+1]
@@ -209,144 +188,88 @@ func (w *workers[Tx]) process(ctx context.Context, b batch) (next batch) {
 			w.settle(ctx, b.token, []Outcome{{ID: c.ID, Action: Release, After: d.options.Poll, Abandoned: true}})
 			return batch{}
 		}
-		release := func() { d.suspect.CompareAndSwap(c.ID, 0) }
-		defer release()
+		acquit := func() { d.suspect.CompareAndSwap(c.ID, 0) }
+		defer acquit()
 		for began := time.Now(); ctx.Err() == nil && d.working.Load() > 1 && time.Since(began) < d.options.Timeout; {
 			<-time.After(time.Millisecond)
 		}
-		defer time.AfterFunc(d.options.Timeout, release).Stop()
+		defer time.AfterFunc(d.options.Timeout, acquit).Stop()
 	}
 
-	// 2. The part of the work that needs no transaction.
-	jobs, began := make([]job[Tx], len(b.messages)), time.Now()
-	for i, c := range b.messages {
-		jobs[i] = job[Tx]{Claimed: c, outcome: Outcome{ID: c.ID, Abandoned: c.Abandoned}}
-		if c.Abandoned && c.Attempt > w.delivery.options.Attempts {
-			jobs[i].outcome.Action = Bury
-			jobs[i].outcome.Reason = fmt.Sprintf("the lease expired in the last of %d attempts", c.Attempt-1)
-			continue
-		}
-		if ctx.Err() != nil || i > 0 && time.Since(began) > spell {
-			jobs[i].outcome.Action = Release
-			continue
-		}
-		if err := w.guard(w.work, &jobs[i], func(ctx context.Context) (err error) {
-			jobs[i].effect, err = w.prepare(ctx, c)
-			return err
-		}); err != nil {
-			jobs[i].outcome = w.outcome(c, err)
-		}
-	}
+	// 2. The application's part.
+	rest, progress := w.attempt(ctx, b)
 
-	// 3. The part that does.
-	return w.finish(ctx, b.token, jobs, true)
+	// 3. What is left to write, together with the next claim.
+	next = w.conclude(ctx, b, rest, progress)
+	if !progress { // nobody to publish to, for example
+		sleep(ctx, w.delivery.options.Poll)
+	}
+	return next
 }
 
-// finish runs the effects of jobs, writes what became of each message, and claims the next
-// ones if more is set: all in one transaction. If that fails after an effect has run, each job
-// has a transaction of its own, and a failure of that one is the message's fault.
-func (w *workers[Tx]) finish(ctx context.Context, token int64, jobs []job[Tx], more bool) (next batch) {
-	ran, progress := false, false
-	work, cancel := context.WithTimeout(w.work, 2*w.delivery.options.Timeout)
-	defer cancel()
-	var outcomes []Outcome
-	err := w.delivery.db.Transact(work, func(tx Tx) error {
-		ids := make([]int64, len(jobs))
-		for i, j := range jobs {
-			ids[i] = j.ID
+// conclude writes the outcomes that no handler's transaction has written, and returns the next claim if
+// more is set.
+func (w *workers[Tx]) conclude(ctx context.Context, b batch, outcomes []Outcome, more bool) batch {
+	switch {
+	case len(outcomes) > 0 && time.Since(b.began) > w.delivery.options.Lease/2:
+		w.tending.Add(1)
+		defer w.tending.Add(-1)
+	case more && ctx.Err() == nil && w.mayClaim():
+		one := b.messages[0].Abandoned
+		next, err := w.exchange(b.token, outcomes, func(ctx context.Context, tx Tx) (batch, error) { return w.claim(ctx, tx, one) })
+		if err == nil {
+			return next
 		}
-		held, err := w.delivery.db.Hold(work, tx, token, ids)
-		if err != nil {
-			return err
-		}
-		slices.Sort(held)
-		began := time.Now()
-		for i := range jobs {
-			j := &jobs[i]
-			if _, mine := slices.BinarySearch(held, j.ID); !mine {
-				continue // its lease has expired, and it is another worker's
-			}
-			switch {
-			case j.effect == nil:
-			case ctx.Err() != nil || ran && time.Since(began) > spell:
-				j.outcome = Outcome{ID: j.ID, Action: Release, Abandoned: j.Abandoned}
-			default:
-				ran, j.outcome = true, Outcome{ID: j.ID}
-				if err := w.delivery.db.Savepoint(work, tx, func(tx Tx) error {
-					return w.guard(work, j, func(ctx context.Context) error { return j.effect(ctx, tx) })
-				}); err != nil {
-					j.outcome = w.outcome(j.Claimed, err)
-				}
-			}
-			progress = progress || j.outcome.Action != Release
-			outcomes = append(outcomes, j.outcome)
-		}
-		if crashpoint.Enabled && ran {
-			crashpoint.Pass("delivery.handled")
-		}
-		if err := w.delivery.db.Settle(work, tx, token, outcomes); err != nil {
-			return err
-		}
-		if more && progress && ctx.Err() == nil && w.delivery.suspect.Load() == 0 {
-			next, err = w.claim(work, tx, jobs[0].Abandoned)
-		}
-		return err
-	})
-	if err == nil {
-		if crashpoint.Enabled {
-			crashpoint.Pass("delivery.completed")
-		}
-		w.count(outcomes)
-		w.learn(jobs)
-		if more && !progress { // nobody to publish to, for example
-			select {
-			case <-time.After(w.delivery.options.Poll):
-			case <-ctx.Done():
-			}
-		}
-		return next
 	}
-	if ran && len(jobs) > 1 {
-		for i := range jobs {
-			w.finish(ctx, token, jobs[i:i+1], false)
-		}
-		return batch{}
+	if len(outcomes) > 0 {
+		w.settle(ctx, b.token, outcomes)
 	}
-	if !ran {
-		w.delivery.options.Logger.Warn("delivery cannot write", "consumer", w.delivery.options.Consumer, "error", err)
-	}
-	outcomes = outcomes[:0]
-	for _, j := range jobs {
-		switch {
-		case j.effect != nil && ran:
-			j.outcome = w.outcome(j.Claimed, err)
-		case j.effect != nil:
-			j.outcome = Outcome{ID: j.ID, Action: Release, Abandoned: j.Abandoned}
-		}
-		outcomes = append(outcomes, j.outcome)
-	}
-	w.settle(ctx, token, outcomes)
 	return batch{}
 }
 
-// settle writes outcomes of messages of which nothing else is to be written. It tries again
-// until the leases have expired, or ctx has ended.
+// exchange writes outcomes and then calls claim, unless that is nil, in a transaction without a handler.
+// Run's end does not cut it off, which might leave leases.
+func (w *workers[Tx]) exchange(token int64, outcomes []Outcome, claim func(context.Context, Tx) (batch, error)) (batch, error) {
+	d := w.delivery
+	transact := d.db.Transact
+	if own, ok := d.db.(Bookkeeper[Tx]); ok {
+		transact = own.TransactOwn
+	}
+	ctx, cancel := context.WithTimeout(w.work, d.options.Timeout+d.options.margin())
+	defer cancel()
+	next, err := await(ctx, d, func() (next batch, err error) {
+		err = transact(ctx, func(tx Tx) (err error) {
+			if len(outcomes) > 0 {
+				err = d.db.Settle(ctx, tx, token, outcomes)
+			}
+			if err == nil && claim != nil {
+				next, err = claim(ctx, tx)
+			}
+			return err
+		})
+		return next, err
+	})
+	if err != nil {
+		return batch{}, err
+	}
+	if crashpoint.Enabled && slices.ContainsFunc(outcomes, advances) {
+		crashpoint.Pass("delivery.completed")
+	}
+	w.count(outcomes)
+	return next, nil
+}
+
+// settle writes outcomes of messages of which nothing else is to be written. It tries again until ctx
+// has ended, or for a lease and the time for which another handler may hold the database.
 func (w *workers[Tx]) settle(ctx context.Context, token int64, outcomes []Outcome) {
 	o := w.delivery.options
-	work, cancel := context.WithTimeout(w.work, o.Lease)
-	defer cancel()
-	for {
-		err := w.delivery.db.Transact(work, func(tx Tx) error { return w.delivery.db.Settle(work, tx, token, outcomes) })
+	for began := time.Now(); ; {
+		_, err := w.exchange(token, outcomes, nil)
 		if err == nil {
-			w.count(outcomes)
 			return
 		}
-		select {
-		case <-time.After(min(o.Backoff, maxPause)):
-		case <-ctx.Done():
+		if time.Since(began)-o.Timeout > o.Lease || !sleep(ctx, min(o.Backoff, maxPause)) {
 			o.Logger.Warn("delivery leaves messages leased", "consumer", o.Consumer, "messages", len(outcomes), "error", err)
-			return
-		case <-work.Done():
 			return
 		}
 	}
@@ -355,103 +278,28 @@ func (w *workers[Tx]) settle(ctx context.Context, token int64, outcomes []Outcom
 // keepLease renews the leases of a claim until stop is called.
 func (w *workers[Tx]) keepLease(token int64) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
+	lease := w.delivery.options.Lease
+	renew := func() (timedOut bool) {
+		call, cancel := context.WithTimeout(ctx, lease)
+		defer cancel()
+		_, err := await(call, w.delivery, func() (struct{}, error) { return struct{}{}, w.delivery.db.Renew(call, token, lease) })
+		return err != nil && call.Err() != nil // after another error, Hold finds out what was lost
+	}
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
-		lease := w.delivery.options.Lease
-		for {
-			select {
-			case <-time.After(lease / 3):
-				_ = w.delivery.db.Renew(ctx, token, lease) // Hold finds out what was lost
-			case <-ctx.Done():
-				return
+		for sleep(ctx, lease/3) {
+			w.tending.Add(1)
+			for again := true; again && ctx.Err() == nil; {
+				again = renew()
 			}
+			w.tending.Add(-1)
 		}
 	})
 	return func() { cancel(); renewing.Wait() }
 }
 
-// guard runs a piece of the application with a bound of time, and returns its panic as an error.
-func (w *workers[Tx]) guard(ctx context.Context, j *job[Tx], run func(context.Context) error) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, w.delivery.options.Timeout)
-	defer cancel()
-	began := time.Now()
-	defer func() {
-		j.took += time.Since(began)
-		if p := recover(); p != nil {
-			w.delivery.options.Logger.Error("delivery's handler panicked", "id", j.ID, "topic", j.Topic, "panic", p, "stack", string(debug.Stack()))
-			err = fmt.Errorf("panic: %v", p)
-		}
-	}()
-	return run(ctx)
-}
-
-// outcome returns what becomes of a message whose attempt has failed with err.
-func (w *workers[Tx]) outcome(c Claimed, err error) Outcome {
-	o := w.delivery.options
-	result := Outcome{ID: c.ID, Action: Retry, After: backoff(o.Backoff, c.Attempt), Reason: reason(err)}
-	if f, ok := errors.AsType[*fate](err); ok {
-		result.Action, result.After = f.action, f.after
-	}
-	if errors.Is(err, ErrGaveWay) {
-		result.Action, result.After = Release, 0
-		w.mu.Lock()
-		w.gaveWay = time.Now()
-		w.mu.Unlock()
-	}
-	if result.Action == Retry && c.Attempt >= o.Attempts {
-		result.Action = Bury
-	}
-	level := slog.LevelDebug
-	if result.Action == Bury {
-		level = slog.LevelError
-	}
-	o.Logger.Log(context.Background(), level, "message was not delivered", "consumer", o.Consumer,
-		"id", c.ID, "topic", c.Topic, "attempt", c.Attempt, "dead", result.Action == Bury, "error", err)
-	return result
-}
-
-// backoff returns how long to wait after a failed attempt: between half and all of base, doubled
-// with each attempt.
-func backoff(base time.Duration, attempt int) time.Duration {
-	d := min(base, MaxBackoff)
-	for range attempt - 1 {
-		if d = min(2*d, MaxBackoff); d == MaxBackoff {
-			break
-		}
-	}
-	return d/2 + rand.N(d/2+1)
-}
-
-// reason returns the beginning of an error's text, as every database can store it.
-func reason(err error) string {
-	text := fmt.Sprint(err) // which survives a panic of err.Error
-	text = text[:min(len(text), maxReason)]
-	return strings.ReplaceAll(strings.ToValidUTF8(text, "\uFFFD"), "\x00", "\uFFFD")
-}
-
-// count adds written outcomes to the statistics.
-func (w *workers[Tx]) count(outcomes []Outcome) {
-	s := &w.delivery.stats
-	for _, o := range outcomes {
-		switch o.Action {
-		case Done:
-			s.completed.Add(1)
-		case Retry:
-			s.failed.Add(1)
-		case Bury:
-			s.failed.Add(1)
-			s.buried.Add(1)
-		case Release:
-		}
-	}
-}
-
-// learn updates how long the application takes for a message.
-func (w *workers[Tx]) learn(jobs []job[Tx]) {
-	var each time.Duration
-	for _, j := range jobs {
-		each += j.took / time.Duration(len(jobs))
-	}
+// learn updates how long a message takes.
+func (w *workers[Tx]) learn(each time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.each == 0 {
@@ -464,17 +312,24 @@ func (w *workers[Tx]) learn(jobs []job[Tx]) {
 func (w *workers[Tx]) purge(ctx context.Context) {
 	o := w.delivery.options
 	for o.Keep > 0 {
-		n, err := w.delivery.db.Purge(ctx, w.queue, o.Keep, purgeBatch)
+		call, cancel := context.WithTimeout(ctx, o.Timeout+o.margin())
+		n, err := await(call, w.delivery, func() (int, error) { return w.delivery.db.Purge(call, w.queue, o.Keep, purgeBatch) })
+		cancel()
 		if err != nil && ctx.Err() == nil {
 			o.Logger.Warn("delivery cannot delete old payloads", "consumer", o.Consumer, "error", err)
 		}
-		if n == purgeBatch {
-			continue
-		}
-		select {
-		case <-time.After(purgeInterval):
-		case <-ctx.Done():
+		if n != purgeBatch && !sleep(ctx, purgeInterval) {
 			return
 		}
+	}
+}
+
+// sleep waits for a time, and reports whether ctx has lasted.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }

@@ -60,13 +60,16 @@ func exerciseLeaseLostInHandler[Tx any](q *queue[Tx]) {
 			return q.effect(ctx, tx, m)
 		}, busy.pass(ctx)
 	})
-	finished := make(chan struct{}, 100)
+	finished := make(chan struct{}, 1)
+	var resumed atomic.Bool
 	late.fail = func(step string, _ []delivery.Entry) error {
 		switch step {
 		case "renew":
 			return errors.New("no connection")
-		case "settle":
-			finished <- struct{}{}
+		case "committed":
+			if resumed.CompareAndSwap(true, false) {
+				finished <- struct{}{}
+			}
 		}
 		return nil
 	}
@@ -75,6 +78,7 @@ func exerciseLeaseLostInHandler[Tx any](q *queue[Tx]) {
 	receive(q, busy.reached)
 	q.start(delivery.Options{}, q.effect)
 	q.waitUntilDone()
+	resumed.Store(true)
 	close(busy.open)
 	receive(q, finished)
 	late.stop()

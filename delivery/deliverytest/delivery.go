@@ -3,6 +3,8 @@ package deliverytest
 import (
 	"errors"
 	"testing"
+
+	"github.com/msgpath/msgpath/delivery"
 )
 
 // ExerciseDelivery runs what package delivery promises as subtests of t, on one database in which
@@ -27,6 +29,16 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 		{name: "AllOrNothing", run: exerciseAllOrNothing[Tx]},
 		{name: "FailingHandlers", run: exerciseFailingHandlers[Tx]},
 		{name: "SlowStatement", run: exerciseSlowStatement[Tx], alone: true},
+		{name: "BatchAllOrNothing", run: batched(exerciseAllOrNothing[Tx])},
+		{name: "BatchFailingHandlers", run: batched(exerciseFailingHandlers[Tx])},
+		{name: "BatchSlowStatement", run: batched(exerciseSlowStatement[Tx]), alone: true},
+		{name: "BatchKilledAnywhere", run: batched(exerciseKilledAnywhere[Tx])},
+		{name: "BatchStop", run: batched(exerciseStop[Tx])},
+		{name: "OwnTransaction", run: exerciseOwnTransaction[Tx]},
+		{name: "GivingWay", run: exerciseGivingWay[Tx]},
+		{name: "BatchGivingWay", run: batched(exerciseGivingWay[Tx])},
+		{name: "HangingHandler", run: exerciseHangingHandler[Tx], alone: true},
+		{name: "BatchHangingHandler", run: batched(exerciseHangingHandler[Tx]), alone: true},
 		{name: "PoisonMessage", run: exercisePoisonMessage[Tx]},
 		{name: "PoisonKillsWorker", run: exercisePoisonKillsWorker[Tx], alone: true},
 		{name: "PoisonBesideWorkers", run: exercisePoisonBesideWorkers[Tx], alone: true},
@@ -50,5 +62,13 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 			}
 			c.run(newQueue(t, b, db, t.Name()))
 		})
+	}
+}
+
+// batched returns a test in which handlers share transactions.
+func batched[Tx any](test func(*queue[Tx])) func(*queue[Tx]) {
+	return func(q *queue[Tx]) {
+		q.batch = delivery.DefaultBatch
+		test(q)
 	}
 }

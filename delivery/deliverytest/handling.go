@@ -206,7 +206,7 @@ func exerciseAllOrNothing[Tx any](q *queue[Tx]) {
 	}
 }
 
-// exerciseFailingHandlers lets handlers fail in every way beside others in one transaction.
+// exerciseFailingHandlers lets handlers fail in every way beside others.
 func exerciseFailingHandlers[Tx any](q *queue[Tx]) {
 	failures := map[string]func(ctx context.Context, tx Tx) error{
 		"error": func(context.Context, Tx) error { return errors.New("no") },

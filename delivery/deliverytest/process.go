@@ -46,8 +46,14 @@ func (q *queue[Tx]) process(o delivery.Options) *process[Tx] {
 	q.Helper()
 	p := &process[Tx]{queue: q, died: make(chan struct{}), fail: func(string, []delivery.Entry) error { return nil }}
 	o.Consumer, o.Poll, o.Backoff = q.Name(), pause, pause
+	o.Batch = cmp.Or(o.Batch, q.batch)
 	var err error
-	p.d, err = delivery.New(&connection[Tx]{q.db, p}, o)
+	c := &connection[Tx]{q.db, p}
+	var db delivery.Database[Tx] = c
+	if completer, ok := q.db.(delivery.Completer[Tx]); ok {
+		db = completing[Tx]{c, completer}
+	}
+	p.d, err = delivery.New(db, o)
 	q.check("new", err)
 	q.check("migrate", p.d.Migrate(q.Context()))
 	return p
@@ -102,10 +108,33 @@ type connection[Tx any] struct {
 func (c *connection[Tx]) Migrate(context.Context) error { return nil }
 
 func (c *connection[Tx]) Transact(ctx context.Context, write func(Tx) error) error {
+	return c.transact(ctx, c.Database.Transact, write)
+}
+
+func (c *connection[Tx]) TransactOwn(ctx context.Context, write func(Tx) error) error {
+	if own, ok := c.Database.(delivery.Bookkeeper[Tx]); ok {
+		return c.transact(ctx, own.TransactOwn, write)
+	}
+	return c.Transact(ctx, write)
+}
+
+// completing is the connection to a database that is a Completer.
+type completing[Tx any] struct {
+	*connection[Tx]
+	completer delivery.Completer[Tx]
+}
+
+func (c completing[Tx]) TransactMessage(ctx context.Context, token, id int64, write func(Tx) error) error {
+	return c.transact(ctx, func(ctx context.Context, write func(Tx) error) error {
+		return c.completer.TransactMessage(ctx, token, id, write)
+	}, write)
+}
+
+func (c *connection[Tx]) transact(ctx context.Context, in func(context.Context, func(Tx) error) error, write func(Tx) error) error {
 	if err := c.process.step("begin"); err != nil {
 		return err
 	}
-	if err := c.Database.Transact(ctx, func(tx Tx) error {
+	if err := in(ctx, func(tx Tx) error {
 		if err := write(tx); err != nil {
 			return err
 		}

@@ -50,6 +50,7 @@ type queue[Tx any] struct {
 	db      delivery.Database[Tx]
 	id      int64
 	clock   int64 // another queue, for messages that show how time passes
+	batch   int   // Options.Batch of processes that set none
 }
 
 func newQueue[Tx any](t T, b Backend[Tx], db delivery.Database[Tx], consumer string) *queue[Tx] {

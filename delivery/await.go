@@ -1,0 +1,64 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// maxHung is how many calls may hang before workers stop claiming. Each keeps a goroutine and its messages.
+const maxHung = 1000
+
+var (
+	errNoAnswer = errors.New("the call did not return when its context ended")
+	errExited   = errors.New("the goroutine exited, as by runtime.Goexit")
+)
+
+// grace is how long a call may take to return after its context has ended.
+func (o Options) grace() time.Duration { return min(max(o.Timeout/10, 100*time.Millisecond), time.Second) }
+
+// margin is how much longer than Timeout a transaction may last: to begin, for grace, and to commit.
+func (o Options) margin() time.Duration { return max(o.Timeout/10, time.Second) }
+
+// overdue is the failure of a message whose handler has ignored the end of its context.
+type overdue struct {
+	id      int64
+	timeout time.Duration
+}
+
+func (e *overdue) Error() string {
+	return fmt.Sprintf("no return within Options.Timeout of %v: the handler or publisher ignores its context and was abandoned", e.timeout)
+}
+
+// await returns the result of call, or gives up on it a grace after ctx has ended. As call may then go
+// on, it must not write to the variables of its caller.
+func await[T, Tx any](ctx context.Context, d *Delivery[Tx], call func() (T, error)) (none T, _ error) {
+	if ctx.Err() != nil {
+		return none, ctx.Err()
+	}
+	var result T
+	err, done := errExited, make(chan struct{})
+	go func() {
+		defer close(done)
+		result, err = call()
+	}()
+	select {
+	case <-done:
+		return result, err
+	case <-ctx.Done():
+	}
+	if _, ok := errors.AsType[*overdue](context.Cause(ctx)); !ok { // which has had its grace
+		select {
+		case <-done:
+			return result, err
+		case <-time.After(d.options.grace()):
+		}
+	}
+	if d.stats.hung.Add(1) == maxHung {
+		d.options.Logger.Error("delivery claims no messages until hanging calls return: make handlers and publishers obey their context, and restart",
+			"consumer", d.options.Consumer, "calls", maxHung)
+	}
+	go func() { <-done; d.stats.hung.Add(-1) }()
+	return none, fmt.Errorf("%w: %w", errNoAnswer, context.Cause(ctx))
+}

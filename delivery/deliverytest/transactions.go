@@ -1,0 +1,106 @@
+package deliverytest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"github.com/msgpath/msgpath/delivery"
+)
+
+// exerciseOwnTransaction handles messages of one claim. Each is committed before the next handler runs.
+func exerciseOwnTransaction[Tx any](q *queue[Tx]) {
+	p := q.process(delivery.Options{Workers: 1})
+	var handled, commits atomic.Int64
+	p.fail = func(step string, _ []delivery.Entry) error {
+		if step == "committed" {
+			commits.Store(handled.Load())
+		}
+		return nil
+	}
+	p.d.Handle(orders, func(ctx context.Context, tx Tx, m delivery.Message) error {
+		if before := handled.Add(1) - 1; commits.Load() != before {
+			q.Errorf("handler of %s: %d of the %d before it are committed", m.Payload, commits.Load(), before)
+		}
+		return q.effect(ctx, tx, m)
+	})
+	p.accept("a", "b", "c")
+	p.run(nil)
+	q.waitUntilDone()
+	q.requireEffects("a", "b", "c")
+}
+
+// exerciseGivingWay lets a statement and then a commit fail for the sake of other transactions. A message
+// with a single attempt survives that.
+func exerciseGivingWay[Tx any](q *queue[Tx]) {
+	p := q.process(delivery.Options{Workers: 1, Attempts: 1})
+	var runs atomic.Int64
+	var refuse atomic.Bool
+	p.fail = func(step string, _ []delivery.Entry) error {
+		if step == "commit" && refuse.Swap(false) {
+			return fmt.Errorf("commit: %w", delivery.ErrGaveWay)
+		}
+		return nil
+	}
+	p.d.Handle(orders, func(ctx context.Context, tx Tx, m delivery.Message) error {
+		err := q.effect(ctx, tx, m)
+		if string(m.Payload) == "contended" {
+			n := runs.Add(1)
+			if refuse.Store(n == 3); n < 3 {
+				return fmt.Errorf("statement: %w", delivery.ErrGaveWay)
+			}
+		}
+		return err
+	})
+	p.accept("a", "contended", "b")
+	p.run(nil)
+	q.waitUntilDone()
+	p.stop()
+	q.requireEffects("a", "contended", "b")
+	if s := p.d.Stats(); s.Failed != 0 || runs.Load() != 4 {
+		q.Errorf("%d attempts failed in %d runs of the handler, want none in 4", s.Failed, runs.Load())
+	}
+}
+
+// exerciseHangingHandler has a handler that writes and then ignores its context. Its only worker goes on
+// without it, and its transaction is of no further use.
+func exerciseHangingHandler[Tx any](q *queue[Tx]) {
+	hung, late := newGate(q), make(chan error, 1)
+	var stalled atomic.Bool
+	p := q.process(delivery.Options{Workers: 1, Timeout: 2 * short})
+	p.d.Handle(orders, func(ctx context.Context, tx Tx, m delivery.Message) error {
+		ctx = context.WithoutCancel(ctx)
+		if err := q.effect(ctx, tx, m); err != nil || string(m.Payload) != "hangs" {
+			return err
+		}
+		if stalled.Swap(true) {
+			return delivery.Dead(errors.New("enough"))
+		}
+		_ = hung.pass(ctx)
+		late <- q.effect(ctx, tx, m)
+		return nil
+	})
+	patient := q.process(delivery.Options{})
+	patient.d.Handle(orders, q.effect)
+	patient.accept("a", "hangs", "b")
+	p.run(nil)
+	receive(q, hung.reached)
+	ctx, cancel := context.WithTimeout(q.Context(), patience)
+	defer cancel()
+	_, err := patient.d.Accept(ctx, order("c"))
+	q.check("accept beside the handler", err)
+	q.waitUntilDone()
+	p.stop()
+	if got := strings.Join(q.history(true), ", "); !strings.Contains(got, "failed") || !strings.Contains(q.stuck(true)[0].History[0].Reason, "Options.Timeout") {
+		q.Errorf("got dead messages %+v, want a failure that names Options.Timeout", q.stuck(true))
+	}
+	q.until("one call is counted as hung", func() bool { return p.d.Stats().Hung == 1 })
+	close(hung.open)
+	if err := receive(q, late); err == nil {
+		q.Error("the handler could still write")
+	}
+	q.until("no call is counted as hung", func() bool { return p.d.Stats().Hung == 0 })
+	q.requireEffects("a", "b", "c")
+}
