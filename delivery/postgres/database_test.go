@@ -2,13 +2,11 @@ package postgres_test
 
 import (
 	"context"
-	"database/sql"
 	"os"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
 	"go.uber.org/goleak"
 
 	"github.com/msgpath/msgpath/delivery"
@@ -39,31 +37,24 @@ func TestDatabase(t *testing.T) {
 	})
 }
 
-// connectSQL is connect for database/sql.
-func connectSQL(t testing.TB, url string) *sql.DB {
-	t.Helper()
-	db, err := sql.Open("pgx", url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	db.SetMaxOpenConns(8)
-	db.SetMaxIdleConns(8)
-	t.Cleanup(func() { _ = db.Close() })
-	return db
+func TestSQLDatabase(t *testing.T) {
+	slow(t)
+	exercise(t, viaSQL, postgrestest.Database)
 }
 
-func TestSQLDatabase(t *testing.T) {
+func slow(t *testing.T) {
+	t.Helper()
 	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to run the suite on database/sql too")
+		t.Skip("set MSGPATH_SLOW_TESTS to run this slow test")
 	}
-	b := deliverytest.Backend[*sql.Tx]{
-		Open: func(t *testing.T) delivery.Database[*sql.Tx] {
-			return postgres.NewSQL(connectSQL(t, postgrestest.Database(t)))
-		},
-		Exec: func(ctx context.Context, tx *sql.Tx, sql string) error {
-			_, err := tx.ExecContext(ctx, sql)
-			return err
-		},
+}
+
+// exercise runs the whole of deliverytest on databases at the URLs that database returns.
+func exercise[Tx any](t *testing.T, c client[Tx], database func(testing.TB) string) {
+	b := deliverytest.Backend[Tx]{
+		Open:  func(t *testing.T) delivery.Database[Tx] { return c.open(t, database(t), postgres.Options{}, nil).db },
+		Exec:  c.exec,
+		Query: c.query,
 	}
 	t.Run("Database", func(t *testing.T) { deliverytest.Exercise(t, b) })
 	t.Run("Delivery", func(t *testing.T) { deliverytest.ExerciseDelivery(t, b) })

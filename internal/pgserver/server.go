@@ -32,7 +32,7 @@ const role = "msgpath"
 // startTimeout bounds the wait for a server to answer or to end.
 const startTimeout = time.Minute
 
-// Server is one PostgreSQL server. Only URL and Create are safe for concurrent use.
+// Server is one PostgreSQL server. Only URL, Create and StartBouncer are safe for concurrent use.
 type Server struct {
 	options  Options
 	binaries string   // folder
@@ -93,7 +93,12 @@ func (s *Server) log() string  { return filepath.Join(s.dir, "log") }
 
 // command returns one of PostgreSQL's programs, to run as the server's user.
 func (s *Server) command(ctx context.Context, name string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, filepath.Join(s.binaries, name), args...)
+	return s.program(ctx, filepath.Join(s.binaries, name), args...)
+}
+
+// program is command for a program anywhere.
+func (s *Server) program(ctx context.Context, path string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir = s.dir
 	cmd.Env = []string{"LC_ALL=C", "PATH=" + os.Getenv("PATH"), "TZ=UTC"}
 	cmd.SysProcAttr = attributes(s.owner)

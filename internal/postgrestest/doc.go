@@ -4,4 +4,6 @@
 // test binary, which starts when the first test asks and ends with [Main]. [Start]
 // gives a test a server of its own, to stop, kill and start. Both skip the test
 // where there is no PostgreSQL, and with MSGPATH_REQUIRE_POSTGRES=1 they fail it.
+//
+// [Pooled] puts a PgBouncer before a database. Its variable is MSGPATH_REQUIRE_PGBOUNCER.
 package postgrestest

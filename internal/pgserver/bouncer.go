@@ -1,0 +1,155 @@
+package pgserver
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// errPortTaken means that another process has taken a free port before PgBouncer could.
+var errPortTaken = errors.New("the port is taken")
+
+// FindBouncer returns the program pgbouncer.
+func FindBouncer() (string, error) {
+	for _, name := range []string{"pgbouncer", "/usr/sbin/pgbouncer"} {
+		if program, err := exec.LookPath(name); err == nil {
+			return program, nil
+		}
+	}
+	return "", errors.New("PgBouncer is not installed: no pgbouncer in PATH or /usr/sbin")
+}
+
+// Bouncer is a PgBouncer in transaction mode for all databases of a Server.
+type Bouncer struct {
+	address string
+	kill    context.CancelFunc
+	ended   chan struct{}
+}
+
+// StartBouncer starts a Bouncer and returns when it listens. settings are further lines of its
+// configuration. The caller closes it before s.
+func (s *Server) StartBouncer(ctx context.Context, settings ...string) (b *Bouncer, err error) {
+	for range 3 {
+		if b, err = s.startBouncer(ctx, settings); !errors.Is(err, errPortTaken) {
+			break
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("pgserver: start PgBouncer: %w", err)
+	}
+	return b, nil
+}
+
+func (s *Server) startBouncer(ctx context.Context, settings []string) (*Bouncer, error) {
+	program, err := FindBouncer()
+	if err != nil {
+		return nil, err
+	}
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	address := free.Addr().(*net.TCPAddr)
+	if err := free.Close(); err != nil {
+		return nil, err
+	}
+	config, err := s.configureBouncer(address.Port, settings)
+	if err != nil {
+		return nil, err
+	}
+
+	life, kill := context.WithCancel(context.WithoutCancel(ctx))
+	b := &Bouncer{address: address.String(), kill: kill, ended: make(chan struct{})}
+	process := s.program(life, program, config)
+	stderr, err := process.StderrPipe()
+	if err == nil {
+		err = process.Start()
+	}
+	if err != nil {
+		kill()
+		return nil, err
+	}
+	var log strings.Builder // until it is up
+	up := make(chan struct{})
+	go func() {
+		defer close(b.ended)
+		lines := bufio.NewScanner(stderr)
+		for lines.Scan() {
+			if fmt.Fprintln(&log, lines.Text()); strings.Contains(lines.Text(), "process up") {
+				close(up)
+				break
+			}
+		}
+		for lines.Scan() { // it would block on a full pipe
+		}
+		_ = process.Wait() // it was killed, or the log says why it ended
+	}()
+
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	select {
+	case <-up:
+		return b, nil
+	case <-b.ended:
+		if err = errors.New("it ended"); strings.Contains(log.String(), "already in use") {
+			err = errPortTaken
+		}
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	b.Close()
+	return nil, fmt.Errorf("%w:\n%s", err, &log)
+}
+
+// configureBouncer writes the files of a Bouncer into the server's folder, and returns its configuration's name.
+func (s *Server) configureBouncer(port int, settings []string) (string, error) {
+	config := filepath.Join(s.dir, fmt.Sprintf("pgbouncer-%d.ini", port))
+	users := filepath.Join(s.dir, fmt.Sprintf("pgbouncer-%d.users", port))
+	for name, text := range map[string]string{
+		users: fmt.Sprintf("%q %q\n", role, s.password),
+		config: fmt.Sprintf(`[databases]
+* = host=%s
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = %d
+unix_socket_dir =
+auth_type = scram-sha-256
+auth_file = %s
+pool_mode = transaction
+%s
+`, s.dir, port, users, strings.Join(settings, "\n")),
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			return "", err
+		}
+		if s.owner != nil {
+			if err := os.Chown(name, int(s.owner.uid), int(s.owner.gid)); err != nil {
+				return "", err
+			}
+		}
+	}
+	return config, nil
+}
+
+// URL returns the URL through b of the database that has the URL direct on its server.
+func (b *Bouncer) URL(direct string) (string, error) {
+	u, err := url.Parse(direct)
+	if err != nil {
+		return "", errors.Unwrap(err) // without the password
+	}
+	u.Host, u.RawQuery = b.address, "sslmode=disable"
+	return u.String(), nil
+}
+
+// Close ends b and all its connections.
+func (b *Bouncer) Close() {
+	b.kill()
+	<-b.ended
+}
