@@ -77,14 +77,13 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 		all = append(all, c)
 	}
 
-	// 2. Handle.
-	c := inbox.Control{Name: "handle with one INSERT", Control: "one transaction for each message", LeastGain: handleGain}
+	// 2. Handle, with the default options and in shared transactions.
 	round := 0
-	filled := func(handle func(d *delivery.Delivery[Tx], queue int64) (time.Duration, error)) func() calls {
+	filled := func(batch int, handle func(d *delivery.Delivery[Tx], queue int64) (time.Duration, error)) func() calls {
 		return func() calls {
 			round++
 			consumer := fmt.Sprintf("round %d", round)
-			d, err := db.consumer(ctx, delivery.Options{Consumer: consumer}, &unexpected)
+			d, err := db.consumer(ctx, delivery.Options{Consumer: consumer, Batch: batch}, &unexpected)
 			if err != nil {
 				return calls{err: err}
 			}
@@ -99,14 +98,28 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 			return calls{n: messages, elapsed: took, err: err}
 		}
 	}
-	c.Measured, c.Simpler, err = byTurns(
-		filled(func(d *delivery.Delivery[Tx], _ int64) (time.Duration, error) { return db.handle(ctx, d, messages) }),
-		filled(func(_ *delivery.Delivery[Tx], queue int64) (time.Duration, error) { return db.handleSingly(ctx, queue) }),
-	)
-	if err == nil && unexpected.codes != nil {
-		err = fmt.Errorf("unexpected errors: %v", unexpected.codes)
+	for _, mode := range []struct {
+		name  string
+		batch int
+		gain  float64
+	}{
+		{"handle with one INSERT, default options", 0, 0},
+		{fmt.Sprintf("handle with one INSERT, Batch %d", delivery.DefaultBatch), delivery.DefaultBatch, handleGain},
+	} {
+		c := inbox.Control{Name: mode.name, Control: "a plain loop with one transaction for each message", LeastGain: mode.gain}
+		c.Measured, c.Simpler, err = byTurns(
+			filled(mode.batch, func(d *delivery.Delivery[Tx], _ int64) (time.Duration, error) { return db.handle(ctx, d, messages) }),
+			filled(0, func(_ *delivery.Delivery[Tx], queue int64) (time.Duration, error) { return db.handleSingly(ctx, queue) }),
+		)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, c)
 	}
-	return append(all, c), err
+	if unexpected.codes != nil {
+		return nil, fmt.Errorf("unexpected errors: %v", unexpected.codes)
+	}
+	return all, nil
 }
 
 // byTurns measures two ways to do the same in rounds, of which every second begins with the other.

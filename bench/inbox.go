@@ -121,7 +121,7 @@ func measureBaseline[Tx any](ctx context.Context, o BaselineOptions, open openSt
 				AcceptConcurrency: baselineAccepting, WorkerConcurrency: baselineWorkers,
 				IterationsPerScenario: o.Iterations, PayloadBytes: baselinePayload, RetainedPayloads: "nothing: the payloads are deleted",
 				Warmup:       "each accepting goroutine runs SELECT 1; the inbox is left untouched",
-				WorkerEffect: "a single row, committed together with the message's completion",
+				WorkerEffect: fmt.Sprintf("a single row, committed together with the message's completion; Batch is %d in the scenarios", baselineBatch),
 			},
 			Limitations: []string{
 				"The figures describe one machine and a temporary database. Do not size a deployment from them.",

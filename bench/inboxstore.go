@@ -97,19 +97,51 @@ func (s *inboxStore[Tx]) Settle(ctx context.Context, tx Tx, token int64, outcome
 	return s.Database.Settle(ctx, tx, token, outcomes)
 }
 
-// Transact implements delivery.Database. It notes when the messages that the transaction completes
-// are committed.
+// Transact implements delivery.Database.
 func (s *inboxStore[Tx]) Transact(ctx context.Context, write func(Tx) error) error {
-	var key any
-	err := s.Database.Transact(ctx, func(tx Tx) error { key = tx; return write(tx) })
+	return s.transact(ctx, s.Database.Transact, write)
+}
+
+// TransactOwn implements delivery.Bookkeeper, so that workers are measured as they run without this wrapper.
+func (s *inboxStore[Tx]) TransactOwn(ctx context.Context, write func(Tx) error) error {
+	if own, ok := s.Database.(delivery.Bookkeeper[Tx]); ok {
+		return s.transact(ctx, own.TransactOwn, write)
+	}
+	return s.Transact(ctx, write)
+}
+
+// TransactMessage implements delivery.Completer, as both databases do.
+func (s *inboxStore[Tx]) TransactMessage(ctx context.Context, token, id int64, write func(Tx) error) error {
+	held := false
+	err := s.Database.(delivery.Completer[Tx]).TransactMessage(ctx, token, id, func(tx Tx) error { held = true; return write(tx) })
+	if err == nil && held {
+		s.noteCompleted(id)
+	}
+	return err
+}
+
+// transact runs write in a transaction, and notes the messages that it completes.
+func (s *inboxStore[Tx]) transact(ctx context.Context, in func(context.Context, func(Tx) error) error, write func(Tx) error) error {
+	var ids []int64
+	err := in(ctx, func(tx Tx) error {
+		err := write(tx)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		ids = s.settled[tx]
+		delete(s.settled, tx)
+		return err
+	})
+	if err == nil && len(ids) > 0 {
+		s.noteCompleted(ids...)
+	}
+	return err
+}
+
+// noteCompleted notes that the completion of messages was committed just now.
+func (s *inboxStore[Tx]) noteCompleted(ids ...int64) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ids := s.settled[key]
-	delete(s.settled, key)
-	if err != nil || len(ids) == 0 {
-		return err
-	}
 	for _, id := range ids {
 		s.completed[id] = now
 	}
@@ -117,7 +149,6 @@ func (s *inboxStore[Tx]) Transact(ctx context.Context, write func(Tx) error) err
 	case s.changed <- struct{}{}:
 	default:
 	}
-	return nil
 }
 
 // completions returns how many messages are completed.

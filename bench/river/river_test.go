@@ -3,8 +3,8 @@
 //
 //	GOWORK=off go test -bench=. -benchtime=5x
 //
-// Each round drains River's jobs and then as many messages, with handlers that do nothing. The
-// reported rates and their ratio are medians of the rounds.
+// Each round drains River's jobs and then as many messages. The reported rates and their ratio are
+// medians of the rounds. A benchmark fails if its ratio is below the goal.
 package river
 
 import (
@@ -28,10 +28,25 @@ import (
 )
 
 const (
-	backlog      = 30_000 // messages and jobs
-	riverWorkers = 2000   // with 100 River is slower
+	riverWorkers = 2000 // with 100 River is slower
 	connections  = 12
+	insertEffect = "INSERT INTO effects (number) VALUES ($1)"
 )
+
+// mode is one comparison.
+type mode struct {
+	name    string
+	backlog int     // messages and jobs
+	batch   int     // Options.Batch; all other options have their defaults
+	writes  bool    // whether a handler inserts a row in the transaction of its completion, or does nothing
+	goal    float64 // least ratio of delivery's rate to River's
+}
+
+var modes = []mode{
+	{name: "default", backlog: 10_000, writes: true, goal: 1},
+	{name: "batched", backlog: 10_000, batch: delivery.DefaultBatch, writes: true, goal: 2},
+	{name: "batched-empty-handler", backlog: 30_000, batch: 500, goal: 2},
+}
 
 func BenchmarkDrain(b *testing.B) {
 	ctx := b.Context()
@@ -57,16 +72,26 @@ func BenchmarkDrain(b *testing.B) {
 	if _, err := migrator.Migrate(ctx, rivermigrate.DirectionUp, nil); err != nil {
 		b.Fatal(err)
 	}
-	var rivers, deliveries, ratios []float64
-	for b.Loop() {
-		r, d := drainRiver(b, pool), drainDelivery(b, pool)
-		rivers, deliveries, ratios = append(rivers, r), append(deliveries, d), append(ratios, d/r)
-		b.Logf("river %.0f/s, delivery %.0f/s", r, d)
+	if _, err := pool.Exec(ctx, "CREATE TABLE effects (id BIGSERIAL PRIMARY KEY, number BIGINT NOT NULL)"); err != nil {
+		b.Fatal(err)
 	}
-	b.ReportMetric(median(rivers), "river/s")
-	b.ReportMetric(median(deliveries), "delivery/s")
-	b.ReportMetric(median(ratios), "ratio")
-	b.ReportMetric(0, "ns/op")
+	for _, m := range modes {
+		b.Run(m.name, func(b *testing.B) {
+			var rivers, deliveries, ratios []float64
+			for b.Loop() {
+				r, d := m.drainRiver(b, pool), m.drainDelivery(b, pool)
+				rivers, deliveries, ratios = append(rivers, r), append(deliveries, d), append(ratios, d/r)
+				b.Logf("river %.0f/s, delivery %.0f/s", r, d)
+			}
+			b.ReportMetric(median(rivers), "river/s")
+			b.ReportMetric(median(deliveries), "delivery/s")
+			b.ReportMetric(median(ratios), "ratio")
+			b.ReportMetric(0, "ns/op")
+			if median(ratios) < m.goal {
+				b.Errorf("delivery has %.2f times River's rate, want %v or more", median(ratios), m.goal)
+			}
+		})
+	}
 }
 
 func median[T cmp.Ordered](values []T) T {
@@ -91,15 +116,34 @@ func (job) Kind() string { return "nothing" }
 
 type worker struct {
 	river.WorkerDefaults[job]
+	pool    *pgxpool.Pool // nil: it does nothing
+	handled atomic.Int64
 }
 
-func (*worker) Work(context.Context, *river.Job[job]) error { return nil }
+// Work is a transactional handler as River's manual describes it.
+func (w *worker) Work(ctx context.Context, j *river.Job[job]) error {
+	defer w.handled.Add(1)
+	if w.pool == nil {
+		return nil
+	}
+	return pgx.BeginFunc(ctx, w.pool, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, insertEffect, j.ID); err != nil {
+			return err
+		}
+		_, err := river.JobCompleteTx[*riverpgxv5.Driver](ctx, tx, j)
+		return err
+	})
+}
 
 // drainRiver returns how many jobs a second River completes.
-func drainRiver(b *testing.B, pool *pgxpool.Pool) float64 {
+func (m mode) drainRiver(b *testing.B, pool *pgxpool.Pool) float64 {
 	ctx := b.Context()
 	workers := river.NewWorkers()
-	river.AddWorker(workers, &worker{})
+	w := new(worker)
+	if m.writes {
+		w.pool = pool
+	}
+	river.AddWorker(workers, w)
 	client, err := river.NewClient(riverpgxv5.New(pool), &river.Config{
 		Queues:        map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: riverWorkers}},
 		Workers:       workers,
@@ -108,7 +152,7 @@ func drainRiver(b *testing.B, pool *pgxpool.Pool) float64 {
 	if err != nil {
 		b.Fatal(err)
 	}
-	jobs := make([]river.InsertManyParams, backlog)
+	jobs := make([]river.InsertManyParams, m.backlog)
 	for i := range jobs {
 		jobs[i].Args = job{Number: i}
 	}
@@ -122,21 +166,19 @@ func drainRiver(b *testing.B, pool *pgxpool.Pool) float64 {
 	if err := client.Start(ctx); err != nil {
 		b.Fatal(err)
 	}
-	waitFor(b, pool, "SELECT count(*) FROM river_job WHERE state <> 'completed'")
+	m.waitFor(b, pool, &w.handled, "SELECT count(*) FROM river_job WHERE state <> 'completed'")
 	took := time.Since(began)
 	if err := client.Stop(ctx); err != nil {
 		b.Fatal(err)
 	}
-	if _, err := pool.Exec(ctx, "TRUNCATE river_job"); err != nil {
-		b.Fatal(err)
-	}
-	return backlog / took.Seconds()
+	m.verify(b, pool, &w.handled, "river_job")
+	return float64(m.backlog) / took.Seconds()
 }
 
 // drainDelivery returns how many messages a second package delivery completes.
-func drainDelivery(b *testing.B, pool *pgxpool.Pool) float64 {
+func (m mode) drainDelivery(b *testing.B, pool *pgxpool.Pool) float64 {
 	ctx := b.Context()
-	d, err := delivery.New(postgres.New(pool), delivery.Options{Consumer: "benchmark", Batch: 500})
+	d, err := delivery.New(postgres.New(pool), delivery.Options{Consumer: "benchmark", Batch: m.batch})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -144,8 +186,14 @@ func drainDelivery(b *testing.B, pool *pgxpool.Pool) float64 {
 		b.Fatal(err)
 	}
 	var handled atomic.Int64
-	d.Handle("nothing", func(context.Context, pgx.Tx, delivery.Message) error { handled.Add(1); return nil })
-	if err := fill(ctx, d); err != nil {
+	d.Handle("nothing", func(ctx context.Context, tx pgx.Tx, message delivery.Message) (err error) {
+		defer handled.Add(1)
+		if m.writes {
+			_, err = tx.Exec(ctx, insertEffect, message.ID)
+		}
+		return err
+	})
+	if err := fill(ctx, d, m.backlog); err != nil {
 		b.Fatal(err)
 	}
 	settled(b, pool)
@@ -154,23 +202,32 @@ func drainDelivery(b *testing.B, pool *pgxpool.Pool) float64 {
 	stopped := make(chan error, 1)
 	began := time.Now()
 	go func() { stopped <- d.Run(running, nil) }()
-	waitFor(b, pool, "SELECT count(*) FROM delivery_work")
+	m.waitFor(b, pool, &handled, "SELECT count(*) FROM delivery_work")
 	took := time.Since(began)
 	stop()
 	if err := <-stopped; err != nil {
 		b.Fatal(err)
 	}
-	if n := handled.Load(); n != backlog {
-		b.Fatalf("%d messages handled, want %d", n, backlog)
-	}
-	if _, err := pool.Exec(ctx, "TRUNCATE delivery_messages, delivery_receipts, delivery_work"); err != nil {
+	m.verify(b, pool, &handled, "delivery_messages, delivery_receipts, delivery_work")
+	return float64(m.backlog) / took.Seconds()
+}
+
+// verify requires that each handler has run and written once, and then empties tables.
+func (m mode) verify(b *testing.B, pool *pgxpool.Pool, handled *atomic.Int64, tables string) {
+	var effects int
+	if err := pool.QueryRow(b.Context(), "SELECT count(DISTINCT number) FROM effects").Scan(&effects); err != nil {
 		b.Fatal(err)
 	}
-	return backlog / took.Seconds()
+	if n := int(handled.Load()); n != m.backlog || m.writes && effects != n {
+		b.Fatalf("%d handlers have run with %d effects, want %d", n, effects, m.backlog)
+	}
+	if _, err := pool.Exec(b.Context(), "TRUNCATE effects, "+tables); err != nil {
+		b.Fatal(err)
+	}
 }
 
 // fill accepts a backlog of small messages.
-func fill[Tx any](ctx context.Context, d *delivery.Delivery[Tx]) error {
+func fill[Tx any](ctx context.Context, d *delivery.Delivery[Tx], backlog int) error {
 	errs := make(chan error)
 	const callers = 64
 	for c := range callers {
@@ -189,9 +246,12 @@ func fill[Tx any](ctx context.Context, d *delivery.Delivery[Tx]) error {
 	return failed
 }
 
-// waitFor returns when a count has come down to 0.
-func waitFor(b *testing.B, pool *pgxpool.Pool, count string) {
+// waitFor returns when a count has come down to 0. It leaves the server alone until all handlers have run.
+func (m mode) waitFor(b *testing.B, pool *pgxpool.Pool, handled *atomic.Int64, count string) {
 	for tick := time.Tick(5 * time.Millisecond); ; <-tick {
+		if int(handled.Load()) < m.backlog {
+			continue
+		}
 		var left int
 		if err := pool.QueryRow(b.Context(), count).Scan(&left); err != nil {
 			b.Fatal(err)
