@@ -1,0 +1,192 @@
+package delivery_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/msgpath/msgpath/delivery"
+)
+
+// outgoing returns a claimed message to publish, whose data is its id.
+func outgoing(id byte) delivery.Claimed {
+	return delivery.Claimed{Entry: delivery.Entry{Topic: "out", Data: []byte{id}}, ID: int64(id), Attempt: 1}
+}
+
+// runFor runs d for a time.
+func runFor(t *testing.T, d *delivery.Delivery[string], length time.Duration, publish delivery.Publisher) {
+	t.Helper()
+	ctx, end := context.WithTimeout(t.Context(), length)
+	defer end()
+	if err := d.Run(ctx, publish); err != nil {
+		t.Error(err)
+	}
+}
+
+// A Publisher that ignores its context costs its own message an attempt, and holds up neither the others nor Run.
+func TestHangingPublisher(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := &unreliable{messages: []delivery.Claimed{outgoing(1), outgoing(2)}}
+		d := u.delivery(t, delivery.Options{Workers: 1})
+		runFor(t, d, time.Second, func(context.Context, string, []byte) error { <-t.Context().Done(); return nil })
+		if len(u.settled) != 2 || u.settled[0].Action != delivery.Retry || !strings.Contains(u.settled[0].Reason, "Options.Timeout") ||
+			u.settled[1] != (delivery.Outcome{ID: 2, Action: delivery.Release}) {
+			t.Errorf("got outcomes %+v, want a failure that names Options.Timeout, and a release", u.settled)
+		}
+		if s := d.Stats(); s.Hung != 1 || s.Failed != 1 {
+			t.Errorf("got stats %+v", s)
+		}
+	})
+}
+
+// Claims stop while too many calls hang, and go on when these have returned.
+func TestHungCallsAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := new(unreliable)
+		var enough atomic.Bool
+		u.claimed = func() {
+			if !enough.Load() {
+				u.change(func() { u.messages = append(u.messages, outgoing(1)) })
+			}
+		}
+		u.claimed()
+		d := u.delivery(t, delivery.Options{Workers: 1, Timeout: time.Second, Poll: time.Minute})
+		answer := make(chan struct{})
+		time.AfterFunc(time.Hour, func() {
+			if n := d.Stats().Hung; n != 1000 {
+				t.Errorf("%d calls hang, want 1000", n)
+			}
+			enough.Store(true)
+			close(answer)
+		})
+		runFor(t, d, 2*time.Hour, func(context.Context, string, []byte) error { <-answer; return nil })
+		if s := d.Stats(); s.Hung != 0 || s.Completed != 1 {
+			t.Errorf("got stats %+v, want no hanging call and the last message completed", s)
+		}
+	})
+}
+
+// transacting is an unreliable database that calls before ahead of each transaction.
+type transacting struct {
+	*unreliable
+	before func()
+}
+
+func (s transacting) Transact(ctx context.Context, write func(string) error) error {
+	if s.before(); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return s.unreliable.Transact(ctx, write)
+}
+
+// inbox returns a Delivery with one worker, and one message for a handler.
+func (s transacting) inbox(t *testing.T, h delivery.Handler[string]) *delivery.Delivery[string] {
+	t.Helper()
+	s.messages = []delivery.Claimed{{Entry: delivery.Entry{Topic: "in", Data: sealed(t, "order").Bytes()}, ID: 1, Attempt: 1}}
+	d, err := delivery.New(s, delivery.Options{Consumer: "test", Workers: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Migrate(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	d.Handle("in", h)
+	return d
+}
+
+// A transaction that never answers, whatever its context says, does not cost the message an attempt.
+func TestDatabaseNeverAnswers(t *testing.T) {
+	for hangs, want := range map[int64]delivery.Action{1: delivery.Done, 2: delivery.Release} { // the claim's, the handler's
+		synctest.Test(t, func(t *testing.T) {
+			var transactions atomic.Int64
+			db := transacting{new(unreliable), func() {
+				if transactions.Add(1) == hangs {
+					<-t.Context().Done()
+				}
+			}}
+			d := db.inbox(t, func(context.Context, string, delivery.Message) error { return nil })
+			runFor(t, d, 2*delivery.DefaultTimeout, nil)
+			if !slices.Equal(db.settled, []delivery.Outcome{{ID: 1, Action: want}}) || d.Stats().Hung != 1 {
+				t.Errorf("transaction %d hangs: got outcomes %+v and stats %+v", hangs, db.settled, d.Stats())
+			}
+		})
+	}
+}
+
+// The wait for a connection or for SQLite's write lock is not taken from a handler's time.
+func TestSlowBegin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := transacting{new(unreliable), func() { time.Sleep(delivery.DefaultTimeout / 2) }}
+		var left time.Duration
+		runFor(t, db.inbox(t, func(ctx context.Context, _ string, _ delivery.Message) error {
+			deadline, _ := ctx.Deadline()
+			left = time.Until(deadline)
+			return nil
+		}), 3*delivery.DefaultTimeout, nil)
+		if left != delivery.DefaultTimeout {
+			t.Errorf("the handler had %v, want %v", left, delivery.DefaultTimeout)
+		}
+	})
+}
+
+// A handler that always gives way is run a few times with pauses, and then its message waits in the queue.
+func TestAlwaysGivingWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := transacting{new(unreliable), func() {}}
+		var runs []time.Time
+		runFor(t, db.inbox(t, func(context.Context, string, delivery.Message) error {
+			runs = append(runs, time.Now())
+			return delivery.ErrGaveWay
+		}), 2*time.Second, nil)
+		if len(runs) < 2 || len(runs) > 10 || !runs[len(runs)-1].After(runs[0]) {
+			t.Errorf("the handler ran at %v", runs)
+		}
+		if want := []delivery.Outcome{{ID: 1, Action: delivery.Release, After: time.Second}}; !slices.Equal(db.settled, want) {
+			t.Errorf("got outcomes %+v, want %+v", db.settled, want)
+		}
+	})
+}
+
+// renewing is an unreliable database whose renewals wait until a channel is closed.
+type renewing struct {
+	*unreliable
+	free chan struct{}
+}
+
+func (r renewing) Renew(ctx context.Context, _ int64, _ time.Duration) error {
+	select {
+	case <-r.free:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// While a renewal waits for the database, a process would take its own messages for abandoned: it claims none.
+func TestNoClaimBeforeRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := renewing{&unreliable{messages: []delivery.Claimed{outgoing(1)}}, make(chan struct{})}
+		d, err := delivery.New(db, delivery.Options{Consumer: "test", Lease: time.Second})
+		if err != nil || d.Migrate(t.Context()) != nil {
+			t.Fatal("no delivery: ", err)
+		}
+		time.AfterFunc(2*time.Second, func() { db.change(func() { db.messages = append(db.messages, outgoing(2)) }) })
+		time.AfterFunc(5*time.Second, func() { close(db.free) })
+		began, second := time.Now(), time.Duration(0)
+		runFor(t, d, 10*time.Second, func(_ context.Context, _ string, data []byte) error {
+			if data[0] == 1 {
+				time.Sleep(8 * time.Second)
+			} else {
+				second = time.Since(began)
+			}
+			return nil
+		})
+		if second < 5*time.Second || second > 6*time.Second {
+			t.Errorf("the second message was claimed after %v, want just after the renewal at 5s", second)
+		}
+	})
+}
