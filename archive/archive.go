@@ -49,6 +49,10 @@ type Options struct {
 
 	Retention Retention // what is deleted again; the zero Retention keeps everything
 
+	// PruneAfter delays the first pass of the retention until it is closed, for a caller that must
+	// read old messages first. Inserts still make room for Retention.Bytes. Nil: no delay.
+	PruneAfter <-chan struct{}
+
 	// Pruned is called with the keys of each batch that the retention has deleted. It delays
 	// the next commit and must not call Store, Prune or Close.
 	Pruned func([]message.Key)
@@ -138,6 +142,9 @@ type Archive struct {
 	since   time.Time   // when that message began to wait
 	floor   message.Key // below it the retention has no room for messages
 	aged    time.Time   // when the retention last set its age limit
+
+	answered uint64        // messages for which Options.Stored has returned
+	flushed  chan struct{} // closed when answered grows; nil: no Flush waits
 }
 
 // item is an accepted message.

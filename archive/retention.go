@@ -72,6 +72,13 @@ const (
 // pruneRegularly prunes at once and then at each interval, until ctx ends. A failure is
 // counted and logged, and made up for by the next pass.
 func (a *Archive) pruneRegularly(ctx context.Context) {
+	if a.options.PruneAfter != nil {
+		select {
+		case <-a.options.PruneAfter:
+		case <-ctx.Done():
+			return
+		}
+	}
 	tick := time.NewTicker(a.options.Retention.Interval)
 	defer tick.Stop()
 	for {

@@ -218,6 +218,7 @@ func (a *Archive) report(batch []item, fresh []bool, err error) {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.noteAnswered(len(batch))
 	if reported := a.stats.reported(); a.waits <= reported {
 		a.waits = 0
 		if a.stats.Accepted > reported {

@@ -47,6 +47,9 @@ type Store struct {
 	// nothing is called.
 	Compared func(ctx context.Context, held func(message.Key) bool)
 
+	// Trusts reports whether Compared is called for the sessions with a peer. nil: with any.
+	Trusts func(peer.ID) bool
+
 	// Topics returns the pubsub topics on which the store takes messages now, and SnapshotOf is Snapshot
 	// for some topics. With both, the Syncer speaks [TopicsID] too, and compares only the topics that
 	// the peer has as well. nil: it compares all messages.

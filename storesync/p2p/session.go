@@ -95,7 +95,7 @@ func (s *session) lead(ctx context.Context) error {
 	if !s.report.More && s.report.Failed == 0 {
 		s.settle(last, next, narrowed || s.sweep.from > 0)
 	}
-	if s.held != nil {
+	if s.held != nil && (s.store.Trusts == nil || s.store.Trusts(s.peer)) {
 		s.store.Compared(ctx, s.held)
 	}
 	return nil
