@@ -16,7 +16,9 @@ var (
 )
 
 // grace is how long a call may take to return after its context has ended.
-func (o Options) grace() time.Duration { return min(max(o.Timeout/10, 100*time.Millisecond), time.Second) }
+func (o Options) grace() time.Duration {
+	return min(max(o.Timeout/10, 100*time.Millisecond), time.Second)
+}
 
 // margin is how much longer than Timeout a transaction may last: to begin, for grace, and to commit.
 func (o Options) margin() time.Duration { return max(o.Timeout/10, time.Second) }

@@ -2,8 +2,8 @@ package delivery
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,16 +11,12 @@ import (
 	"github.com/zeebo/blake3"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/crashpoint"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-var (
-	siteHandle  = counters.NewSite("delivery.handle")
-	siteConfirm = counters.NewSite("delivery.confirm")
-)
+var siteHandle = counters.NewSite("delivery.handle")
 
 // Handler does the work of one message with tx, in which the message is completed too: both
 // are committed, or neither is. After an error or a panic the message is tried again, unless the
@@ -44,18 +40,24 @@ type Delivery[Tx any] struct {
 	options  Options
 	handlers map[string]Preparer[Tx]
 	life     *lifecycle.Life
+	logger   *slog.Logger // Options.Logger as it was given, which may be nil
 
 	queues  atomic.Pointer[queues] // nil before Migrate
 	group   group
 	in, out *workers[Tx]
 	stats   counts
+	outbox  atomic.Pointer[outbox[Tx]] // nil unless Run has a Publisher
+	handled atomic.Bool                // a handler has succeeded since the last report
 
 	working atomic.Int64 // workers that have messages, or look for some
 	suspect atomic.Int64 // id of a message that may have killed two processes, while no other is claimed; or 0
 }
 
 // queues are the two queues of a consumer.
-type queues struct{ in, out Queue }
+type queues struct {
+	in, out Queue
+	skips   bool // the inbox wants no history
+}
 
 // New returns a Delivery on a database, which it does not close. It starts nothing.
 func New[Tx any](db Database[Tx], o Options) (*Delivery[Tx], error) {
@@ -64,7 +66,7 @@ func New[Tx any](db Database[Tx], o Options) (*Delivery[Tx], error) {
 	}
 	d := &Delivery[Tx]{
 		db: db, options: o.withDefaults(), handlers: make(map[string]Preparer[Tx]),
-		life: lifecycle.New(), group: group{writers: db.Writers()},
+		life: lifecycle.New(), logger: o.Logger, group: group{writers: db.Writers()},
 	}
 	d.in, d.out = newWorkers(d, d.prepare), newWorkers(d, nil)
 	return d, nil
@@ -84,8 +86,26 @@ func (d *Delivery[Tx]) Migrate(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("delivery: migrate: %w", err)
 	}
-	d.queues.Store(&queues{in: in, out: out})
+	skips, err := d.skipsHistory(ctx, in)
+	if err != nil {
+		return fmt.Errorf("delivery: migrate: %w", err)
+	}
+	d.queues.Store(&queues{in: in, out: out, skips: skips})
 	return nil
+}
+
+// skipsHistory resolves Options.History. If the Database cannot tell which release has created
+// the queue, it may have been one that skipped.
+func (d *Delivery[Tx]) skipsHistory(ctx context.Context, in Queue) (bool, error) {
+	if d.options.History != HistoryAuto {
+		return d.options.History == SkipHistory, nil
+	}
+	m, ok := d.db.(Monitor)
+	if !ok {
+		return true, nil
+	}
+	a, err := m.Activity(ctx, in.ID)
+	return a.SkipsHistory, err
 }
 
 // Handle sets what happens to messages of a pubsub topic. Call it before Accept and Run.
@@ -106,7 +126,7 @@ func (d *Delivery[Tx]) Handles(topic string) bool { return d.handlers[topic] != 
 // Run publishes and handles messages until ctx ends, and then returns nil as soon as the
 // handlers at work have returned or timed out. It leaves no lease behind, unless the database does not answer: then
 // it returns after Options.Timeout and 10 s. Without a Publisher, messages wait for another process
-// of the same consumer. A Delivery runs once.
+// of the same consumer. A Delivery runs once. See [WithTransport] for how messages are confirmed.
 func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 	q := d.queues.Load()
 	if q == nil {
@@ -128,12 +148,21 @@ func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 		}
 		running.Go(func() { w.purge(ctx) })
 	}
+	transport := transportOf(ctx)
+	if transport.Attach != nil {
+		transport.Attach(func(ctx context.Context, s Status) (Health, error) { return Diagnose(ctx, d.db, s) })
+	}
 	if len(d.handlers) > 0 {
 		start(d.in)
+		running.Go(func() { d.report(ctx, q.in, &d.handled, transport.InboxTrouble) })
 	}
 	if publish != nil {
-		d.out.prepare = d.publish(publish)
+		out := newOutbox(d, publish, transport, ctx.Done())
+		d.outbox.Store(out)
+		d.out.prepare = out.prepare
 		start(d.out)
+		running.Go(func() { out.run(ctx) })
+		running.Go(func() { d.report(ctx, q.out, &out.progressed, out.trouble) })
 	}
 	<-ctx.Done()
 	defer time.AfterFunc(d.options.Timeout+farewell, cut).Stop()
@@ -155,38 +184,26 @@ func (d *Delivery[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], erro
 	m.ID, m.Key, m.Tenant, m.Attempt = c.ID, c.Identity.String(), c.Tenant, c.Attempt
 	handle, err := prepare(ctx, m)
 	if err != nil || handle == nil {
-		return nil, err
+		return nil, d.noteHandled(err)
 	}
-	return func(ctx context.Context, tx Tx) error { return handle(ctx, tx, m) }, nil
+	return func(ctx context.Context, tx Tx) error { return d.noteHandled(handle(ctx, tx, m)) }, nil
 }
 
-// errUnconfirmed is why a published message is published again.
-var errUnconfirmed = errors.New("no peer's archive was seen to hold the message")
-
-// publish returns what prepares messages that go out: it publishes them, and nothing is left to
-// write.
-func (d *Delivery[Tx]) publish(publish Publisher) preparer[Tx] {
-	return func(ctx context.Context, c Claimed) (effect[Tx], error) {
-		if err := publish(ctx, c.Topic, c.Data); err != nil {
-			return nil, err
-		}
-		if crashpoint.Enabled {
-			crashpoint.Pass("delivery.published")
-		}
-		d.stats.published.Add(1)
-		if after := d.options.Confirm; after > 0 {
-			return nil, &fate{error: errUnconfirmed, action: Retry, after: after}
-		}
-		return nil, nil
+// noteHandled returns err, and notes for the next report if it is nil.
+func (d *Delivery[Tx]) noteHandled(err error) error {
+	if err == nil && !d.handled.Load() {
+		d.handled.Store(true)
 	}
+	return err
 }
 
 // Format returns how messages are hashed and limited.
 func (d *Delivery[Tx]) Format() message.Format { return d.options.Format }
 
-// Since returns when the consumer was created: it wants no older messages.
+// Since returns when the consumer was created if it wants no older messages from archives, and
+// else the zero time: see Options.History.
 func (d *Delivery[Tx]) Since() time.Time {
-	if q := d.queues.Load(); q != nil {
+	if q := d.queues.Load(); q != nil && q.skips {
 		return q.in.Since
 	}
 	return time.Time{}
@@ -204,47 +221,6 @@ func (d *Delivery[Tx]) Missing(ctx context.Context, keys []message.Key) ([]int, 
 		identities[i] = identify(k)
 	}
 	return d.db.Missing(ctx, q.in.ID, identities)
-}
-
-// Unconfirmed returns the ids of published messages that wait for Confirm.
-func (d *Delivery[Tx]) Unconfirmed(ctx context.Context) (map[message.Key]int64, error) {
-	const page = 256 // bounds the memory for their payloads
-	q := d.queues.Load()
-	if q == nil || d.options.Confirm == 0 {
-		return nil, nil
-	}
-	waiting := make(map[message.Key]int64)
-	for last := int64(0); ; {
-		stuck, err := d.db.Stuck(ctx, q.out.ID, false, last, page)
-		if err != nil {
-			return nil, fmt.Errorf("delivery: unconfirmed: %w", err)
-		}
-		for _, s := range stuck {
-			last = s.ID
-			m, err := message.Wrap(d.options.Counts, d.options.Format, s.Topic, s.Data).Message(siteConfirm)
-			if err != nil {
-				continue // it was published, so this is another program's format
-			}
-			waiting[message.Key{Timestamp: m.GetTimestamp(), Hash: message.Hash(s.Fingerprint)}] = s.ID
-		}
-		if len(stuck) < page {
-			return waiting, nil
-		}
-	}
-}
-
-// Confirm completes published messages that a peer's archive was seen to hold.
-func (d *Delivery[Tx]) Confirm(ctx context.Context, ids []int64) error {
-	q := d.queues.Load()
-	if q == nil || len(ids) == 0 {
-		return nil
-	}
-	n, err := d.db.Complete(ctx, q.out.ID, ids)
-	if err != nil {
-		return fmt.Errorf("delivery: confirm: %w", err)
-	}
-	d.stats.confirmed.Add(uint64(n))
-	return nil
 }
 
 // Status returns the consumer's two queues.

@@ -21,10 +21,28 @@ const (
 	DefaultTimeout  = time.Minute
 	DefaultPoll     = 100 * time.Millisecond
 	DefaultKeep     = 24 * time.Hour
+	DefaultInFlight = 4096
+
+	// DefaultConfirm is longer than a relay remembers a message by default. Until then, publishing
+	// it again would send nothing.
+	DefaultConfirm = 5 * time.Minute
 )
 
 // MaxBackoff bounds the time between two attempts.
 const MaxBackoff = time.Hour
+
+// History says what an inbox does with messages that its node finds in an archive, its own or a
+// peer's, and whose timestamp is from before the consumer's first Migrate.
+type History uint8
+
+// Values of Options.History.
+const (
+	// HistoryAuto is HandleHistory, except for a consumer that was created by a release that
+	// always skipped history: it goes on doing so.
+	HistoryAuto   History = iota
+	HandleHistory         // every message is handled, whatever its timestamp
+	SkipHistory           // older messages are handled only if they arrive by gossip
+)
 
 // Options say how messages are delivered. Only Consumer must be set.
 type Options struct {
@@ -50,10 +68,18 @@ type Options struct {
 	Poll     time.Duration // between two looks for messages to publish or to try again; 0: DefaultPoll
 	Keep     time.Duration // age at which the payloads of completed messages are deleted; 0: DefaultKeep; negative: never
 
-	// Confirm is how long a published message waits for [Delivery.Confirm] before it is published
-	// again, longer than the relay's SeenTTL plus a minute. 0: a message is completed when
-	// it is published.
+	// Confirm is how long a published message waits for its confirmation before it is published
+	// again. The wait doubles each time, up to a day, and the message never dies of it. 0:
+	// DefaultConfirm on a node with an archive; elsewhere a message is completed when it is published.
 	Confirm time.Duration
+	// FireAndForget completes a message when it is published, also on a node with an archive. It
+	// may then be lost on its way.
+	FireAndForget bool
+	// InFlight is how many published messages of this process may wait for a peer that can confirm
+	// them. Further ones wait in the outbox. 0: DefaultInFlight.
+	InFlight int
+
+	History History // whether messages from before the consumer are handled
 
 	Counts counters.Set   // the node's counters; the zero Set counts nothing
 	Format message.Format // the node's
@@ -69,7 +95,7 @@ func (o Options) Validate() error {
 	if o.Consumer == "" {
 		bad("Consumer is empty: it names the application in the database")
 	}
-	for name, n := range map[string]int{"Workers": o.Workers, "Batch": o.Batch, "Attempts": o.Attempts} {
+	for name, n := range map[string]int{"Workers": o.Workers, "Batch": o.Batch, "Attempts": o.Attempts, "InFlight": o.InFlight} {
 		if n < 0 {
 			bad("%s %d is negative", name, n)
 		}
@@ -80,6 +106,12 @@ func (o Options) Validate() error {
 		if d < 0 || d > 0 && d < time.Millisecond {
 			bad("%s %v is under 1 ms", name, d)
 		}
+	}
+	if o.FireAndForget && o.Confirm != 0 {
+		bad("FireAndForget and Confirm %v: give one", o.Confirm)
+	}
+	if o.History > SkipHistory {
+		bad("History %d: want HistoryAuto, HandleHistory or SkipHistory", o.History)
 	}
 	return errors.Join(errs...)
 }
@@ -92,6 +124,7 @@ func (o Options) withDefaults() Options {
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	o.Poll = cmp.Or(o.Poll, DefaultPoll)
 	o.Keep = cmp.Or(o.Keep, DefaultKeep)
+	o.InFlight = cmp.Or(o.InFlight, DefaultInFlight)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

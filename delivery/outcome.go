@@ -84,7 +84,9 @@ func (w *workers[Tx]) count(outcomes []Outcome) {
 		case Done:
 			s.completed.Add(1)
 		case Retry:
-			s.failed.Add(1)
+			if o.Reason != errUnconfirmed.Error() {
+				s.failed.Add(1)
+			}
 		case Bury:
 			s.failed.Add(1)
 			s.buried.Add(1)

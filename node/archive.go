@@ -109,9 +109,11 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 			}
 		},
 
-		Window:    n.options.ArchiveWindow,
-		Retention: n.options.Retention,
+		Window:     n.options.ArchiveWindow,
+		Retention:  n.options.Retention,
+		PruneAfter: n.inbox.firstScan(),
 		Pruned: func(deleted []message.Key) {
+			n.inbox.pruned(deleted)
 			if n.set != nil {
 				for _, k := range deleted {
 					n.set.Delete(k)

@@ -99,7 +99,10 @@ func TestConfirmNeedsTheTopic(t *testing.T) {
 	oa, ob := syncing("memory"), syncing("memory")
 	oa.Delivery, oa.Relay.Stages, oa.Relay.AllowNoPeers = customer, []relay.Stage{echo.stage}, true
 	oa.Relay.Topics, ob.Relay.Topics = []string{shard0, shard1}, []string{shard1}
-	a, b := run(t, oa), run(t, ob)
+	b := run(t, ob)
+	b.host.RemoveStreamHandler(confirmProtocol(oa.Relay.Hash)) // as of an earlier release
+	oa.ConfirmPeers = []string{b.ID().String()}
+	a := run(t, oa)
 	customer.order(t, delivery.Message{Payload: []byte("tea")})
 	echo.take(t, 1)
 	converge(t, a, b, 1, 0)

@@ -17,11 +17,13 @@ import (
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
 // shop is an application with its database. Each order has one effect: a row.
 type shop struct {
 	*delivery.Delivery[*sql.Tx]
+	file    string
 	db      *sql.DB
 	handled chan string // payloads of orders; their effects may not be committed yet
 }
@@ -45,7 +47,7 @@ func openShop(t *testing.T, file string, o delivery.Options) *shop {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &shop{Delivery: d, db: db, handled: make(chan string, 10*inboxQueue)}
+	s := &shop{Delivery: d, file: file, db: db, handled: make(chan string, 10*inboxQueue)}
 	d.Handle(shard0, func(ctx context.Context, tx *sql.Tx, m delivery.Message) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO effects VALUES (?)`, m.Payload)
 		s.handled <- string(m.Payload)
@@ -187,7 +189,7 @@ func TestOrder(t *testing.T) {
 }
 
 // A node stops after its archive has committed messages that the inbox did not accept. The next
-// start accepts them, but none on other topics or older than the consumer.
+// start accepts them, whatever their timestamps, but none on other topics.
 func TestInboxAfterCrash(t *testing.T) {
 	const messages = 2*100 + 1 // more than two pages of keys
 	dir := t.TempDir()
@@ -199,7 +201,7 @@ func TestInboxAfterCrash(t *testing.T) {
 	o.Archive = "sqlite:" + filepath.Join(dir, "archive.db")
 	b := run(t, o)
 	join(t, a, b, shard0, shard1)
-	var want []string
+	want := []string{"message 0"}
 	publish(t, a, shard0, 0, 1) // of 1970
 	for i := range messages {
 		want = append(want, fmt.Sprintf("message %d", i+1))
@@ -213,12 +215,12 @@ func TestInboxAfterCrash(t *testing.T) {
 	seen.take(t, messages+2)
 	b.stop(t)
 	merchant.expectEffects(t)
-	expect(t, b.Node, "/metrics", http.StatusOK, `msgpath_delivery_accepted_total{answer="lost"} 1`+"\n")
+	expect(t, b.Node, "/metrics", http.StatusOK, `msgpath_delivery_accepted_total{answer="lost"} 0`+"\n")
 
 	merchant = openShop(t, filepath.Join(dir, "shop.db"), delivery.Options{})
 	o.Delivery = merchant
 	b = run(t, o)
-	merchant.await(t, messages)
+	merchant.await(t, len(want))
 	b.stop(t)
 	merchant.expectEffects(t, want...)
 }
@@ -259,30 +261,6 @@ func TestInboxFull(t *testing.T) {
 	}
 }
 
-// A published message is completed when a comparison shows that a peer's archive has it.
-func TestConfirm(t *testing.T) {
-	customer := openShop(t, filepath.Join(t.TempDir(), "shop.db"), delivery.Options{Confirm: time.Hour})
-	echo, seen := make(app, 1), make(app, 1)
-	oa, ob := syncing("memory"), syncing("memory")
-	oa.Delivery, oa.Relay.Stages, ob.Relay.Stages = customer, []relay.Stage{echo.stage}, []relay.Stage{seen.stage}
-	a, b := run(t, oa), run(t, ob)
-	join(t, a, b, shard0)
-	customer.order(t, delivery.Message{Payload: []byte("tea")})
-	echo.take(t, 1)
-	seen.take(t, 1)
-	expectOutgoing := func(want int) {
-		t.Helper()
-		if _, out, err := customer.Status(t.Context()); err != nil || out.Pending != want {
-			t.Errorf("%+v pending, %v, want %d", out, err, want)
-		}
-	}
-	expectOutgoing(1)
-	if _, err := a.Syncer().Sync(p2ptest.Deadline(t), b.ID()); err != nil {
-		t.Fatal(err)
-	}
-	expectOutgoing(0)
-}
-
 // An order that has waited for longer than archives take messages by gossip arrives by store-sync.
 func TestLateOrder(t *testing.T) {
 	customer, merchant, echo := newShop(t), newShop(t), make(app, 1)
@@ -293,7 +271,7 @@ func TestLateOrder(t *testing.T) {
 	join(t, a, b, shard0)
 	customer.order(t, delivery.Message{Payload: []byte("tea"), Timestamp: time.Now().Add(-time.Hour).UnixNano()})
 	echo.take(t, 1)
-	if _, err := b.Syncer().Sync(p2ptest.Deadline(t), a.ID()); err != nil {
+	if _, err := b.Syncer().Sync(p2ptest.Deadline(t), a.ID()); err != nil && !errors.Is(err, p2p.ErrBusy) {
 		t.Fatal(err)
 	}
 	merchant.await(t, 1)

@@ -43,17 +43,25 @@
 //
 // With Options.Sync the node answers peers that compare their archives with its own, and
 // fetches messages that only they have. These pass validators, archive and stages. With
-// an interval it also begins comparisons itself: see package storesync/p2p.
+// an interval it also begins comparisons itself: see package storesync/p2p. A node that syncs tells
+// senders which of their messages it has stored, and takes lost ones from them at Relay.PeerRate.
 //
 // # Outbox and inbox
 //
 // With Options.Delivery an application writes messages in its own transactions, and handles
 // each message that comes in once: see package delivery. While no peer is subscribed to a
 // topic, its messages wait. An application that handles a topic on which it publishes gets its
-// own messages too. Peers whose archives refuse a message that has waited for long get it by
-// store-sync. With delivery.Options.Confirm, a message is published again until a comparison
-// that this node began has shown it in a peer's archive: that needs Options.Sync and an
-// interval.
+// own messages too.
+//
+// With an archive the node syncs, and a published message stays in the outbox until a peer in
+// Options.ConfirmPeers, by default in Options.Peers, has it in an archive that it serves by
+// store-sync. The node asks ten times a second, and gives the peer directly what gossip has lost.
+// While no such peer is connected, messages are published without a bound and stay unconfirmed; the
+// node warns, by the default logger of log/slog if it has no other.
+//
+// The inbox gets each archived message on a topic with a handler, in the order of their commits.
+// After a start the node looks for the receipt of each archived message, before the retention's
+// first pass, and does so regularly if other nodes write to the archive.
 //
 // # Limits
 //

@@ -115,12 +115,15 @@ var (
 	descFilterRequests = desc("filter_requests_total", "Requests of light peers, by outcome: accepted, or why not.", "outcome")
 	descFilterRemoved  = desc("filter_removed_total", "Light peers that are no longer subscribed, by cause.", "cause")
 
-	descDeliveryPending  = desc("delivery_pending_messages", "Messages of the application's outbox and inbox that are not completed, by queue.", "queue")
-	descDeliveryRetried  = desc("delivery_retried_messages", "Pending messages that were attempted before.", "queue")
-	descDeliveryDead     = desc("delivery_dead_messages", "Messages that wait for a person, since their attempts are used up.", "queue")
-	descDeliveryOldest   = desc("delivery_oldest_seconds", "Age of the oldest pending message.", "queue")
-	descDeliveryAccepted = desc("delivery_accepted_total", "Messages that the inbox was given, by its answer; lost ones were not accepted and are not looked for in the archive.", "answer")
-	descDeliveryWork     = desc("delivery_work_total", "Messages that this process completed, published and saw confirmed, and attempts that failed.", "outcome")
+	descDeliveryPending     = desc("delivery_pending_messages", "Messages of the application's outbox and inbox that are not completed, by queue.", "queue")
+	descDeliveryRetried     = desc("delivery_retried_messages", "Pending messages that were attempted before.", "queue")
+	descDeliveryDead        = desc("delivery_dead_messages", "Messages that wait for a person, since their attempts are used up.", "queue")
+	descDeliveryOldest      = desc("delivery_oldest_seconds", "Age of the oldest pending message.", "queue")
+	descDeliveryAccepted    = desc("delivery_accepted_total", "Messages that the inbox was given, by its answer; lost ones were not accepted and are not in the archive, unchecked ones were deleted by the retention before the inbox had looked for their receipts, skipped ones came from a peer's archive and are older than the consumer.", "answer")
+	descDeliveryUnconfirmed = desc("delivery_unconfirmed_messages", "Published messages that no peer has confirmed yet.")
+	descDeliveryStalled     = desc("delivery_stalled_messages", "Pending messages that have not advanced for three leases, by queue and cause.", "queue", "cause")
+	descDeliveryBehind      = desc("delivery_unaccepted_messages", "Messages that wait in the archive for the inbox's database.")
+	descDeliveryWork        = desc("delivery_work_total", "Messages that this process completed, published and saw confirmed, and attempts that failed.", "outcome")
 
 	descSyncSessions  = desc("storesync_sessions_total", "Sessions of store-sync that ended, by the side that began them and by outcome.", "side", "outcome")
 	descSyncRunning   = desc("storesync_sessions", "Sessions of store-sync that are on.")
@@ -247,6 +250,7 @@ func (s sink) delivery(b *inbox) {
 			s.gauge(descDeliveryRetried, q.Retries, queue)
 			s.gauge(descDeliveryDead, q.Dead, queue)
 			s.gauge(descDeliveryOldest, int(q.Oldest.Seconds()), queue)
+			s.health(ctx, b, queue, q)
 		}
 	}
 	d := b.Stats()
@@ -254,10 +258,36 @@ func (s sink) delivery(b *inbox) {
 	s.counter(descDeliveryAccepted, d.Duplicates, delivery.Duplicate.String())
 	s.counter(descDeliveryAccepted, d.Conflicts, delivery.Conflict.String())
 	s.counter(descDeliveryAccepted, b.lost.Load(), "lost")
+	s.counter(descDeliveryAccepted, b.unchecked.Load(), "unchecked")
+	s.counter(descDeliveryAccepted, b.skipped.Load(), "skipped")
+	s.gauge(descDeliveryBehind, b.waiting())
 	s.counter(descDeliveryWork, d.Completed, "completed")
 	s.counter(descDeliveryWork, d.Failed, "failed")
 	s.counter(descDeliveryWork, d.Published, "published")
 	s.counter(descDeliveryWork, d.Confirmed, "confirmed")
+}
+
+// health leaves out what the Delivery cannot tell.
+func (s sink) health(ctx context.Context, b *inbox, queue string, q delivery.Status) {
+	diagnose := b.diagnose.Load()
+	if diagnose == nil {
+		return
+	}
+	h, err := (*diagnose)(ctx, q)
+	if err != nil {
+		b.node.logger.Warn("metrics lack the stalled messages of the delivery", "error", err)
+		return
+	}
+	if q.Outgoing {
+		s.gauge(descDeliveryUnconfirmed, h.Unconfirmed)
+	}
+	for _, cause := range delivery.Causes() {
+		stalled := 0
+		if cause == h.Trouble.Cause {
+			stalled = h.Stalled
+		}
+		s.gauge(descDeliveryStalled, stalled, queue, string(cause))
+	}
 }
 
 func (s sink) archive(a archive.Stats) {

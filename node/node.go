@@ -33,8 +33,9 @@ type Node struct {
 	metrics *metrics
 	life    *lifecycle.Life
 
-	refusals *refusals
-	clock    *clockWatch
+	refusals   *refusals
+	clock      *clockWatch
+	confirmers *confirmers
 
 	// Set by Run before it is ready.
 	host      host.Host
@@ -55,10 +56,13 @@ func New(o Options) (*Node, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+	o = o.withSync()
+	n := &Node{peers: configuredPeers(o.Peers), open: o.Backend, life: lifecycle.New()}
+	n.confirmers = newConfirmers(n, o)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	n := &Node{peers: configuredPeers(o.Peers), open: o.Backend, logger: o.Logger, life: lifecycle.New()}
+	n.logger = o.Logger
 	o.SQLite.Exclusive, o.SQLite.Logger, o.SQLite.Reopened = true, o.Logger, n.forgetLost
 	o.SQLite.RetainBytes = o.Retention.Bytes
 	if o.Backend == nil {
@@ -108,7 +112,7 @@ func (n *Node) SyncSet() *storesync.Set { return n.set }
 // Filter returns the server that pushes to light peers, nil if there is none.
 func (n *Node) Filter() *filter.Server { return n.filter }
 
-// Syncer returns the store-sync with peers' archives, nil without Options.Sync.
+// Syncer returns the store-sync with peers' archives, nil if the node does not sync.
 func (n *Node) Syncer() *p2p.Syncer { return n.syncer }
 
 // Run runs the node until ctx ends or Close is called, and returns nil after an
@@ -228,6 +232,7 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 			return parts, err
 		}
 		parts = append(parts, part{name: "store-sync", run: n.runSyncer, ready: n.syncer.Ready()})
+		parts = append(parts, newConfirmServer(n).part())
 	}
 	return parts, nil
 }

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -82,8 +84,12 @@ type Options struct {
 	// Sync lets peers compare their archives with the node's, and fetches messages that
 	// only they have. With SyncOptions.Interval the node also begins comparisons itself.
 	// SyncOptions bound what a peer may cost. Counts, Format and Logger are the node's
-	// own.
+	// own. A node that syncs also confirms the messages in its archive to their senders.
+	//
+	// A node with a Delivery and an archive syncs without Sync, by default at DefaultSyncInterval.
+	// NoSync turns that off: it then confirms nothing, and misses what passes while it is away.
 	Sync        bool
+	NoSync      bool
 	SyncOptions p2p.Options
 
 	// Record says where to record accepted messages, as they came over the wire. Without
@@ -95,15 +101,33 @@ type Options struct {
 	// Delivery is the application's outbox and inbox, a *delivery.Delivery after Migrate. The
 	// node runs it, publishes what it has enqueued, and has it accept the messages on topics with
 	// a handler. The archive keeps these while the Delivery's database fails, and over a crash.
-	// Without an Archive they are lost then, and ephemeral messages always are, and messages with a
-	// timestamp from before the consumer. Nil: none.
+	// Without an Archive they are lost then, and ephemeral messages always are. Nil: none.
 	Delivery Delivery
+
+	// ConfirmPeers are the peers that store for the consumers, each as a peer id or a multiaddr that
+	// ends with one. A message stays in the outbox until one of them has it in its archive. They are
+	// not dialed. None: those in Peers.
+	ConfirmPeers []string
 
 	Logger *slog.Logger // nil: discarded; at debug level every message is logged
 }
 
+// DefaultSyncInterval is the SyncOptions.Interval of a node with a Delivery. With the sessions for new
+// connections it uses what peers allow by the default of SyncOptions.PeerRate.
+const DefaultSyncInterval = 30 * time.Second
+
+// withSync returns o with store-sync turned on if a Delivery can rely on it.
+func (o Options) withSync() Options {
+	if o.Delivery != nil && !o.NoSync && (o.Archive != "" || o.Backend != nil) {
+		o.Sync = true
+		o.SyncOptions.Interval = cmp.Or(o.SyncOptions.Interval, DefaultSyncInterval)
+	}
+	return o
+}
+
 // Validate reports everything wrong with o.
 func (o Options) Validate() error {
+	o = o.withSync()
 	errs := []error{o.Relay.Validate(), o.SyncOptions.Validate(), o.SQLite.Validate()}
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("node: options: "+format, args...)) }
 	if o.Relay.Accepted != nil || o.Relay.Store != nil || o.Relay.Restore != nil || o.Relay.Application != nil {
@@ -118,6 +142,17 @@ func (o Options) Validate() error {
 		if _, err := parsePeer(p); err != nil {
 			bad("Peers[%d] %q: %w", i, p, err)
 		}
+	}
+	for i, p := range o.ConfirmPeers {
+		if _, err := parsePeerID(p); err != nil {
+			bad("ConfirmPeers[%d] %q: want a peer id, or a multiaddr that ends with one: %w", i, p, err)
+		}
+	}
+	if len(o.ConfirmPeers) > 0 && o.Delivery == nil {
+		bad("ConfirmPeers without a Delivery: there is nothing to confirm")
+	}
+	if o.Sync && o.NoSync {
+		bad("Sync and NoSync: give one")
 	}
 	for i, s := range o.Security {
 		if securities[s] == nil {
@@ -181,6 +216,18 @@ func parsePeer(address string) (peer.AddrInfo, error) {
 		return peer.AddrInfo{}, errors.New("no address before the peer id")
 	}
 	return *p, nil
+}
+
+// parsePeerID accepts a peer id, alone or at the end of a multiaddr.
+func parsePeerID(s string) (peer.ID, error) {
+	if !strings.HasPrefix(s, "/") {
+		return peer.Decode(s)
+	}
+	p, err := peer.AddrInfoFromString(s)
+	if err != nil {
+		return "", err
+	}
+	return p.ID, nil
 }
 
 // configuredPeers returns each peer once, with all its addresses, in the order of

@@ -31,7 +31,7 @@ func (n *Node) newSyncer() (*p2p.Syncer, error) {
 		},
 	}
 	if n.inbox != nil {
-		store.Compared = n.confirm
+		store.Compared, store.Trusts = n.confirm, n.confirmers.names
 	}
 	return p2p.New(n.host, store, o)
 }
@@ -77,7 +77,7 @@ func (n *Node) Join(topic string, validators ...relay.Validator) error {
 		n.syncer.Reconsider()
 	}
 	if err == nil && n.inbox != nil && n.archive != nil {
-		n.inbox.lookFrom(n.inbox.Since().UnixNano())
+		n.inbox.rescan()
 	}
 	return err
 }
@@ -94,6 +94,7 @@ func (n *Node) load(ctx context.Context, h message.Hash) (topic string, m *pb.Wa
 // Syncer from fetching a message again that the relay would refuse again. A topic that was left
 // during the session may be joined again before the next.
 func (n *Node) restore(ctx context.Context, env *message.Envelope) error {
+	env.SetArrival(fromArchive)
 	err := n.relay.Receive(ctx, env)
 	if errors.Is(err, relay.ErrRejected) || errors.Is(err, archive.ErrTimestamp) {
 		return fmt.Errorf("%w: %w", p2p.ErrRefused, err)

@@ -81,9 +81,7 @@ func run[Tx any](ctx context.Context, job Job, open func(context.Context, string
 // NewDelivery returns the outbox of a producer or the inbox of a consumer.
 func NewDelivery[Tx any](ctx context.Context, job Job, db Database[Tx]) (*delivery.Delivery[Tx], error) {
 	o := delivery.Options{Consumer: Name(job.Role, job.Number), Lease: lease, Poll: poll, Backoff: poll, Workers: 1, Keep: -1}
-	if job.Sync && job.Role != Consumer {
-		o.Confirm = Limit
-	}
+	o.FireAndForget = !job.Sync
 	d, err := delivery.New(db, o)
 	if err != nil {
 		return nil, err

@@ -55,6 +55,9 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 		{name: "PublisherFails", run: exercisePublisherFails[Tx]},
 		{name: "KilledAfterPublish", run: exerciseKilledAfterPublish[Tx]},
 		{name: "Confirm", run: exerciseConfirm[Tx]},
+		{name: "InFlight", run: exerciseInFlight[Tx]},
+		{name: "UnconfirmedOfAnother", run: exerciseUnconfirmedOfAnother[Tx]},
+		{name: "Diagnose", run: exerciseDiagnose[Tx]},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if !c.alone {

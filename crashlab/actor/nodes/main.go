@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/ed25519"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/counters"
@@ -26,7 +28,7 @@ func main() { actor.Main(run[*sql.Tx], run[pgx.Tx]) }
 
 func run[Tx any](ctx context.Context, job actor.Job, db actor.Database[Tx]) error {
 	if job.Role == actor.Producer {
-		// An inbox wants no message from before its first start.
+		// Without store-sync, a message is lost if nobody listens.
 		if err := await(ctx, job, actor.Consumer, actor.Listens); err != nil {
 			return err
 		}
@@ -127,11 +129,21 @@ func serve(ctx context.Context, job actor.Job, d node.Delivery, do func(*node.No
 		Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Delivery: d,
 		Relay: relay.Options{Topics: []string{actor.Order.Topic}},
 	}
+	identity, id, err := consumerIdentity()
+	if err != nil {
+		return err
+	}
+	if job.Role == actor.Dispatcher && job.Sync {
+		o.ConfirmPeers = []string{id.String()}
+	}
 	if job.Sync {
 		o.Archive, o.Sync = "memory", true
 		o.SyncOptions.Interval, o.SyncOptions.Settle = 100*time.Millisecond, time.Nanosecond
 	}
 	if job.Role == actor.Consumer {
+		if job.Sync {
+			o.Identity = identity
+		}
 		o.Archive = "sqlite:" + string(job.Journal) + ".archive"
 		o.Relay.Observers = []relay.Observer{func(seen relay.Observation) {
 			if seen.Event == relay.Received {
@@ -163,6 +175,17 @@ func serve(ctx context.Context, job actor.Job, d node.Delivery, do func(*node.No
 	err = do(n)
 	cancel()
 	return errors.Join(err, <-stopped)
+}
+
+// consumerIdentity returns the key that a consumer keeps over its restarts, so that an outbox can name it.
+// It protects nothing: the nodes listen on loopback.
+func consumerIdentity() (crypto.PrivKey, peer.ID, error) {
+	key, err := crypto.UnmarshalEd25519PrivateKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
+	if err != nil {
+		return nil, "", err
+	}
+	id, err := peer.IDFromPrivateKey(key)
+	return key, id, err
 }
 
 // connect dials the newest process of the other side, unless a peer is there. A process that

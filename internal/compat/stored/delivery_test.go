@@ -2,6 +2,7 @@ package stored
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -37,6 +38,9 @@ func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx]) error {
 	must(t, err)
 	if err := d.Migrate(ctx); err != nil {
 		return err
+	}
+	if d.Since().IsZero() {
+		return errors.New("the consumer would handle the history that it has skipped")
 	}
 	var got []string
 	note := func(format string, args ...any) { got = append(got, fmt.Sprintf(format, args...)) }

@@ -1,0 +1,133 @@
+package deliverytest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/message"
+)
+
+// peer returns a Transport to a peer that is always there, and calls held for each request.
+func peer(held func(ctx context.Context, resent bool) bool) delivery.Transport {
+	answer := func(ctx context.Context, n int, resent bool) ([]bool, error) {
+		all, ok := make([]bool, n), held(ctx, resent)
+		for i := range all {
+			all[i] = ok
+		}
+		return all, nil
+	}
+	return delivery.Transport{
+		Confirms:  true,
+		Reachable: func(string) error { return nil },
+		Held:      func(ctx context.Context, keys []message.Key) ([]bool, error) { return answer(ctx, len(keys), false) },
+		Resend: func(ctx context.Context, envs []*message.Envelope) ([]bool, error) {
+			return answer(ctx, len(envs), true)
+		},
+	}
+}
+
+// runOn runs d until stop is called, or the test ends.
+func (q *queue[Tx]) runOn(d *delivery.Delivery[Tx], t delivery.Transport, publish delivery.Publisher) (stop func()) {
+	ctx, cancel := context.WithCancel(q.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- d.Run(delivery.WithTransport(ctx, t), publish) }()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		if err := <-ended; err != nil {
+			q.Errorf("run: %v", err)
+		}
+	})
+	q.Cleanup(stop)
+	return stop
+}
+
+// exerciseInFlight publishes no more than Options.InFlight messages ahead of their confirmation.
+func exerciseInFlight[Tx any](q *queue[Tx]) {
+	const limit, messages = 3, 7
+	var published, confirmable atomic.Int64
+	p := q.process(delivery.Options{InFlight: limit})
+	for i := range messages {
+		p.enqueue(fmt.Sprint("message ", i))
+	}
+	q.runOn(p.d, peer(func(context.Context, bool) bool {
+		confirmable.Store(published.Load())
+		return true
+	}), func(context.Context, string, []byte) error {
+		if ahead := published.Add(1) - confirmable.Load(); ahead > limit {
+			q.Errorf("%d messages are in flight, want at most %d", ahead, limit)
+		}
+		return nil
+	})
+	q.until("all are confirmed", func() bool { return p.d.Stats().Confirmed == messages })
+	if s := p.d.Stats(); s.Published != messages || s.Failed != 0 {
+		q.Errorf("got stats %+v", s)
+	}
+}
+
+// exerciseUnconfirmedOfAnother resends what a process that has ended has published in vain, long before
+// it is due to be published again.
+func exerciseUnconfirmedOfAnother[Tx any](q *queue[Tx]) {
+	var sent outbox
+	first := q.process(delivery.Options{})
+	first.enqueue("hello")
+	stop := q.runOn(first.d, peer(func(context.Context, bool) bool { return false }), sent.publish)
+	q.until("the message is published", func() bool { return len(sent.all()) == 1 })
+	stop()
+	second := q.process(delivery.Options{})
+	q.runOn(second.d, peer(func(_ context.Context, resent bool) bool { return resent }), sent.publish)
+	q.until("the message is confirmed", func() bool { return second.d.Stats().Confirmed == 1 })
+	if n := len(sent.all()); n != 1 {
+		q.Errorf("the message was published %d times", n)
+	}
+}
+
+// exerciseDiagnose finds the cause of each kind of stall, in a database that is a Monitor.
+func exerciseDiagnose[Tx any](q *queue[Tx]) {
+	if _, ok := q.db.(delivery.Monitor); !ok {
+		return
+	}
+	d, err := delivery.New(q.db, delivery.Options{Consumer: q.Name(), Lease: short, Poll: pause, Backoff: long})
+	q.check("new", err)
+	q.check("migrate", d.Migrate(q.Context()))
+	if since := d.Since(); !since.IsZero() {
+		q.Errorf("a new consumer skips messages from before %v", since)
+	}
+	await := func(outgoing bool, cause delivery.Cause, detail string) {
+		q.Helper()
+		q.until(fmt.Sprint("a message is stalled: ", cause), func() bool {
+			s, out, err := d.Status(q.Context())
+			q.check("status", err)
+			if outgoing {
+				s = out
+			}
+			h, err := delivery.Diagnose(q.Context(), q.db, s)
+			q.check("diagnose", err)
+			return h.Stalled == 1 && h.Trouble.Cause == cause && strings.Contains(h.Trouble.Detail, detail)
+		})
+	}
+	d.Handle(orders, func(context.Context, Tx, delivery.Message) error { return errors.New("no tax table") })
+	_, err = d.Accept(q.Context(), order("tea"))
+	q.check("accept", err)
+	q.transact(func(tx Tx) {
+		_, err := d.Enqueue(q.Context(), tx, reply("hello"))
+		q.check("enqueue", err)
+	})
+	var online atomic.Bool
+	stop := q.runOn(d, delivery.Transport{Confirms: true}, func(context.Context, string, []byte) error {
+		if online.Load() {
+			return nil
+		}
+		return delivery.Later(pause, errors.New("no peers"))
+	})
+	await(false, delivery.CauseFailing, "no tax table")
+	await(true, delivery.CauseUnpublished, "no peers")
+	online.Store(true)
+	await(true, delivery.CauseUnconfirmed, "no peer's archive")
+	stop()
+	await(false, delivery.CauseNoProcess, "Is the application running")
+}

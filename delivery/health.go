@@ -1,0 +1,168 @@
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+)
+
+// stallLeases is after how many leases a message that does not advance is stalled. The first may
+// pass until it is taken over from a process that has died.
+const stallLeases = 3
+
+// Cause is why messages are stalled.
+type Cause string
+
+// Causes of a stall.
+const (
+	CauseNoProcess   Cause = "no_process"  // no process works on the queue, or none can write to the database
+	CauseUnpublished Cause = "unpublished" // the Publisher fails or has nobody to send to
+	CauseUnconfirmed Cause = "unconfirmed" // no peer confirms published messages
+	CauseUnaccepted  Cause = "unaccepted"  // messages that the node has received do not reach the inbox
+	CauseFailing     Cause = "failing"     // attempts fail
+	CauseNoProgress  Cause = "no_progress" // a process runs and completes nothing
+)
+
+// Causes returns all causes.
+func Causes() []Cause {
+	return []Cause{CauseNoProcess, CauseUnpublished, CauseUnconfirmed, CauseUnaccepted, CauseFailing, CauseNoProgress}
+}
+
+// Trouble is what keeps messages from advancing. The zero value is none.
+type Trouble struct {
+	Cause  Cause
+	Detail string // for people
+}
+
+func (t Trouble) Error() string { return t.Detail }
+
+// Monitor is a Database that keeps what processes report about their queues, so that other programs
+// can tell why messages wait. Without it [Diagnose] knows less, and HistoryAuto means SkipHistory.
+type Monitor interface {
+	// Report notes that a process works on a queue now.
+	Report(ctx context.Context, queue int64, r Report) error
+	// Activity returns what was reported about a queue.
+	Activity(ctx context.Context, queue int64) (Activity, error)
+	// Attempted counts the pending messages of a queue that have a history. Those with an event
+	// of this reason are Attempts.Matching. Those with an event older than age, and none of an operator
+	// since, are Attempts.Overdue.
+	Attempted(ctx context.Context, queue int64, reason string, age time.Duration) (Attempts, error)
+}
+
+// Report is a sign of life from a process.
+type Report struct {
+	Lease      time.Duration
+	Progressed bool    // it has completed a message since its last report
+	Trouble    Trouble // none leaves the last one, which another process may have reported
+}
+
+// Activity is the sum of the reports about a queue. Before the first, times count from its creation or migration.
+type Activity struct {
+	SkipsHistory bool          // a release that skipped history has created the queue
+	Lease        time.Duration // of the last report; 0: there was none
+	Silent       time.Duration // since the last report
+	Idle         time.Duration // since the last progress
+	Trouble      Trouble       // the last one
+	Untroubled   time.Duration // since that was reported
+}
+
+// Attempts is the result of Monitor.Attempted.
+type Attempts struct {
+	Matching, Overdue int
+	FirstOverdue      int64 // the lowest id; 0: there is none
+}
+
+// Health says whether the messages of a queue advance.
+type Health struct {
+	Unconfirmed int     // published messages that wait for confirmation
+	Stalled     int     // messages that have not advanced for three leases
+	Trouble     Trouble // set if any are stalled, and if a process reports some before that
+}
+
+// Diagnose returns the health of a queue, whose Status was just read from db.
+func Diagnose(ctx context.Context, db Operator, s Status) (Health, error) {
+	m, ok := db.(Monitor)
+	if !ok {
+		if s.Pending > 0 && s.Oldest > stallLeases*DefaultLease {
+			return Health{Stalled: s.Pending, Trouble: Trouble{CauseNoProgress, "messages wait for too long"}}, nil
+		}
+		return Health{}, nil
+	}
+	a, err := m.Activity(ctx, s.ID)
+	if err != nil {
+		return Health{}, fmt.Errorf("delivery: diagnose: %w", err)
+	}
+	lease := cmp.Or(a.Lease, DefaultLease)
+	patience := stallLeases * lease
+	tried, err := m.Attempted(ctx, s.ID, errUnconfirmed.Error(), patience)
+	if err != nil {
+		return Health{}, fmt.Errorf("delivery: diagnose: %w", err)
+	}
+
+	// A long queue that moves is healthy, however old its first message is.
+	h := Health{Unconfirmed: tried.Matching, Stalled: tried.Overdue}
+	if s.Oldest > patience && a.Idle > patience {
+		h.Stalled = s.Pending
+	}
+	if a.Untroubled <= lease && (s.Pending > 0 || !s.Outgoing) {
+		h.Trouble = a.Trouble
+	}
+	switch {
+	case h.Stalled == 0:
+	case a.Silent > lease:
+		h.Trouble = Trouble{CauseNoProcess, fmt.Sprintf(
+			"no process has worked on the queue for %v. Is the application running, and can it write to the database?", a.Silent.Round(time.Second))}
+	case h.Trouble.Cause != "":
+	case tried.Overdue > 0:
+		h.Trouble, err = lastFailure(ctx, db, s.ID, tried.FirstOverdue)
+	default:
+		h.Trouble = Trouble{CauseNoProgress, fmt.Sprintf(
+			"the application runs and has completed nothing for %v. Do its handlers hang, or put messages off with Later?", a.Idle.Round(time.Second))}
+	}
+	return h, err
+}
+
+// lastFailure returns why the last attempt of a message did not complete it.
+func lastFailure(ctx context.Context, db Operator, queue, id int64) (Trouble, error) {
+	stuck, err := db.Stuck(ctx, queue, false, id-1, 1)
+	if err != nil {
+		return Trouble{}, fmt.Errorf("delivery: diagnose: %w", err)
+	}
+	if len(stuck) == 0 || len(stuck[0].History) == 0 { // it was completed meanwhile
+		return Trouble{CauseFailing, "attempts have failed"}, nil
+	}
+	s := stuck[0]
+	e := s.History[len(s.History)-1]
+	t := Trouble{CauseFailing, fmt.Sprintf("message %d: %s", s.ID, cmp.Or(e.Reason, e.What))}
+	if e.Reason == errUnconfirmed.Error() {
+		t.Cause = CauseUnconfirmed
+	}
+	return t, nil
+}
+
+// report writes a Report about a queue three times in each lease, until ctx ends. trouble may be nil.
+func (d *Delivery[Tx]) report(ctx context.Context, q Queue, progressed *atomic.Bool, trouble func() error) {
+	m, ok := d.db.(Monitor)
+	for ok {
+		r := Report{Lease: d.options.Lease, Progressed: progressed.Swap(false)}
+		if trouble != nil {
+			if err := trouble(); err != nil && !errors.As(err, &r.Trouble) {
+				r.Trouble = Trouble{CauseUnaccepted, reason(err)}
+			}
+		}
+		write, cancel := context.WithTimeout(ctx, d.options.Timeout)
+		if err := m.Report(write, q.ID, r); err != nil { // the workers warn of a database that fails
+			d.options.Logger.Debug("delivery cannot report", "consumer", q.Consumer, "error", err)
+			progressed.CompareAndSwap(false, r.Progressed)
+		}
+		cancel()
+		select {
+		case <-time.After(d.options.Lease / 3):
+		case <-ctx.Done():
+			return
+		}
+	}
+}

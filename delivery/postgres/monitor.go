@@ -1,0 +1,70 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/msgpath/msgpath/delivery"
+)
+
+const (
+	reportSQL = `UPDATE delivery_queues SET lease = $2::interval, reported_at = clock_timestamp(),
+			progress_at = CASE WHEN $3::boolean THEN clock_timestamp() ELSE progress_at END,
+			trouble_at = CASE $4::text WHEN '' THEN trouble_at ELSE clock_timestamp() END,
+			cause = CASE $4::text WHEN '' THEN cause ELSE $4::text END,
+			detail = CASE $4::text WHEN '' THEN detail ELSE $5::text END
+		WHERE id = $1::bigint`
+
+	activitySQL = `SELECT skips_history, (1e6 * extract(epoch FROM lease))::bigint,
+			(1e6 * extract(epoch FROM clock_timestamp() - reported_at))::bigint,
+			(1e6 * extract(epoch FROM clock_timestamp() - progress_at))::bigint,
+			(1e6 * extract(epoch FROM clock_timestamp() - trouble_at))::bigint, cause, detail
+		FROM delivery_queues WHERE id = $1::bigint`
+
+	// Events of operators have the attempt 0.
+	attemptedSQL = `SELECT count(*) FILTER (WHERE matching), count(*) FILTER (WHERE overdue), coalesce(min(id) FILTER (WHERE overdue), 0) FROM (
+			SELECT w.id, bool_or(h.reason = $2::text) AS matching,
+				greatest(min(h.at), max(h.at) FILTER (WHERE h.attempt = 0)) < clock_timestamp() - $3::interval AS overdue
+			FROM delivery_work w JOIN delivery_history h ON h.message = w.id
+			WHERE w.queue = $1::bigint AND w.available_at < 'infinity' AND w.attempts > (w.fence <> 0)::int GROUP BY w.id
+		) AS tried`
+)
+
+var (
+	_ delivery.Monitor = (*Database)(nil)
+	_ delivery.Monitor = (*SQLDatabase)(nil)
+)
+
+// Report implements delivery.Monitor.
+func (d *store[Tx]) Report(ctx context.Context, queue int64, r delivery.Report) error {
+	args := []any{queue, r.Lease, r.Progressed, string(r.Trouble.Cause), r.Trouble.Detail}
+	if err := d.queryAlone(ctx, statement{sql: reportSQL, args: args}); err != nil {
+		return fmt.Errorf("postgres: report: %w", explain(err))
+	}
+	return nil
+}
+
+// Activity implements delivery.Monitor.
+func (d *store[Tx]) Activity(ctx context.Context, queue int64) (a delivery.Activity, err error) {
+	var lease, silent, idle, untroubled time.Duration // in microseconds
+	var cause string
+	if err := d.queryAlone(ctx, statement{sql: activitySQL, args: []any{queue}, into: []any{
+		&a.SkipsHistory, (*int64)(&lease), (*int64)(&silent), (*int64)(&idle), (*int64)(&untroubled), &cause, &a.Trouble.Detail,
+	}}); err != nil {
+		return delivery.Activity{}, fmt.Errorf("postgres: activity: %w", explain(err))
+	}
+	const unit = time.Microsecond
+	a.Lease, a.Silent, a.Idle, a.Untroubled, a.Trouble.Cause = lease*unit, silent*unit, idle*unit, untroubled*unit, delivery.Cause(cause)
+	return a, nil
+}
+
+// Attempted implements delivery.Monitor.
+func (d *store[Tx]) Attempted(ctx context.Context, queue int64, reason string, age time.Duration) (a delivery.Attempts, err error) {
+	if err := d.queryAlone(ctx, statement{
+		sql: attemptedSQL, args: []any{queue, reason, age}, into: []any{&a.Matching, &a.Overdue, &a.FirstOverdue},
+	}); err != nil {
+		return delivery.Attempts{}, fmt.Errorf("postgres: attempted: %w", explain(err))
+	}
+	return a, nil
+}

@@ -1,0 +1,45 @@
+package delivery
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/msgpath/msgpath/message"
+)
+
+// Transport is what carries a Delivery's messages, beyond publishing them. A node has one. Its
+// functions are called from several goroutines at once, and each may be nil.
+type Transport struct {
+	// Confirms makes published messages wait for confirmation unless Options.FireAndForget is set.
+	Confirms bool
+
+	// Reachable returns nil if a peer that can confirm messages on a topic is connected, and else
+	// why none is and what to set. It needs Held and Resend.
+	Reachable func(topic string) error
+	// Held reports for each message whether such a peer has stored it. Beside an error it may
+	// report some.
+	Held func(context.Context, []message.Key) ([]bool, error)
+	// Resend gives messages to such a peer directly, and reports as Held does. An error that wraps
+	// ErrRefused says why a peer that has answered stored only some.
+	Resend func(context.Context, []*message.Envelope) ([]bool, error)
+
+	// InboxTrouble returns why incoming messages do not reach the inbox, or nil.
+	InboxTrouble func() error
+	// Attach is called by Run with [Diagnose] on the Delivery's database.
+	Attach func(diagnose func(context.Context, Status) (Health, error))
+
+	Logger *slog.Logger // for warnings about the set-up, if Options has none
+}
+
+type transportKey struct{}
+
+// WithTransport returns a context for [Delivery.Run] that carries t. So t reaches a Delivery also
+// through a type that wraps it, which would otherwise turn confirmation off unnoticed.
+func WithTransport(ctx context.Context, t Transport) context.Context {
+	return context.WithValue(ctx, transportKey{}, t)
+}
+
+func transportOf(ctx context.Context) Transport {
+	t, _ := ctx.Value(transportKey{}).(Transport)
+	return t
+}

@@ -1,0 +1,305 @@
+package node
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/delivery/sqlite"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// settled waits for a state of which nothing gives notice, as that of a database.
+func settled(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	ctx, tick := p2ptest.Deadline(t), time.Tick(5*time.Millisecond)
+	for !ok() {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+// transcript is a log that a test can search.
+type transcript struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *transcript) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *transcript) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+
+func (l *transcript) await(t *testing.T, text string) {
+	t.Helper()
+	settled(t, fmt.Sprintf("%q is logged", text), func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return strings.Contains(l.text.String(), text)
+	})
+}
+
+func shopWith(t *testing.T, o delivery.Options) *shop {
+	t.Helper()
+	return openShop(t, filepath.Join(t.TempDir(), "shop.db"), o)
+}
+
+// withArchive returns the shortest options that deliver safely.
+func withArchive(d Delivery, peers ...*running) Options {
+	o := shopOptions(d)
+	o.Archive = "memory"
+	for _, p := range peers {
+		o.Peers = append(o.Peers, fmt.Sprintf("%v/p2p/%v", p.AddrInfo().Addrs[0], p.ID()))
+	}
+	return o
+}
+
+func (s *shop) orders(t *testing.T, n int) (payloads []string) {
+	t.Helper()
+	for i := range n {
+		payloads = append(payloads, fmt.Sprint("order ", i))
+		s.order(t, delivery.Message{Payload: []byte(payloads[i])})
+	}
+	return payloads
+}
+
+func (s *shop) outgoing(t *testing.T) delivery.Status {
+	t.Helper()
+	_, out, err := s.Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+func (s *shop) awaitConfirmed(t *testing.T, n int) {
+	t.Helper()
+	settled(t, "the orders are confirmed", func() bool { return s.Stats().Confirmed == uint64(n) })
+	if out := s.outgoing(t); out.Pending+out.Dead != 0 {
+		t.Errorf("the outbox is not empty: %+v", out)
+	}
+}
+
+// Default options confirm at once, although store-sync leaves out the last 20 s, and also through a wrapper.
+func TestConfirm(t *testing.T) {
+	t.Parallel()
+	customer, merchant := shopWith(t, delivery.Options{InFlight: 8}), newShop(t)
+	b := run(t, withArchive(merchant))
+	a := run(t, withArchive(hooked{Delivery: customer}, b))
+	join(t, a, b, shard0)
+	want := customer.orders(t, 20)
+	customer.awaitConfirmed(t, 20)
+	merchant.await(t, 20)
+	expect(t, a.Node, "/metrics", http.StatusOK, `msgpath_delivery_work_total{outcome="failed"} 0`+"\n")
+	b.stop(t)
+	merchant.expectEffects(t, want...)
+}
+
+// What is published while the consumer is away waits for it in the relay's archive.
+func TestConsumerCatchesUp(t *testing.T) {
+	t.Parallel()
+	customer, hub := newShop(t), run(t, syncing("memory"))
+	join(t, run(t, withArchive(customer, hub)), hub, shard0)
+	want := customer.orders(t, 5)
+	customer.awaitConfirmed(t, 5)
+	merchant := newShop(t) // younger than the orders
+	o := withArchive(merchant, hub)
+	o.SyncOptions.Settle = time.Nanosecond
+	b := run(t, o)
+	merchant.await(t, 5)
+	b.stop(t)
+	merchant.expectEffects(t, want...)
+}
+
+// Where no named peer can confirm, more than InFlight messages are published, none is completed or
+// dies, and the log, the diagnosis and the metrics say why.
+func TestNobodyConfirms(t *testing.T) {
+	otherTopic := syncing("memory")
+	otherTopic.Relay.Topics = []string{shard1}
+	noSync := options(shard0)
+	noSync.Archive = "memory"
+	for name, c := range map[string]struct {
+		peer *Options
+		want string
+	}{
+		"no named peer": {nil, "no peer is named"},
+		"no archive":    {new(options(shard0)), "has no archive with store-sync"},
+		"no store-sync": {&noSync, "has no archive with store-sync"},
+		"other topic":   {&otherTopic, "has not joined topic"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var log transcript
+			var named []*running
+			if c.peer != nil {
+				named = append(named, run(t, *c.peer))
+			}
+			customer := shopWith(t, delivery.Options{InFlight: 2, Attempts: 2, Confirm: 50 * time.Millisecond, Lease: 300 * time.Millisecond})
+			o, seen := withArchive(customer, named...), make(app, 5)
+			o.Logger, o.SyncOptions.Settle = log.logger(), time.Nanosecond
+			ob := syncing("memory")
+			ob.Relay.Stages = append(ob.Relay.Stages, seen.stage)
+			a, bystander := run(t, o), run(t, ob)
+			join(t, a, bystander, shard0)
+			customer.orders(t, 5)
+			seen.take(t, 5)
+			settled(t, "a comparison with the bystander ends", func() bool {
+				_, err := a.Syncer().Sync(t.Context(), bystander.ID())
+				return err == nil
+			})
+			log.await(t, c.want)
+			log.await(t, "FireAndForget")
+			settled(t, "the messages are stalled", func() bool {
+				h, err := delivery.Diagnose(t.Context(), sqlite.New(customer.db), customer.outgoing(t))
+				return err == nil && h.Stalled == 5 && h.Unconfirmed == 5 && strings.Contains(h.Trouble.Detail, c.want)
+			})
+			if out := customer.outgoing(t); out.Pending != 5 || out.Dead != 0 {
+				t.Errorf("got %+v, want 5 pending", out)
+			}
+			expect(t, a.Node, "/metrics", http.StatusOK, "msgpath_delivery_unconfirmed_messages 5\n")
+			expect(t, a.Node, "/metrics", http.StatusOK, `msgpath_delivery_stalled_messages{cause="unconfirmed",queue="outgoing"} 5`+"\n")
+		})
+	}
+}
+
+// A sender that only listens names the consumer that dials it.
+func TestConfirmPeers(t *testing.T) {
+	t.Parallel()
+	customer, b := newShop(t), run(t, withArchive(newShop(t)))
+	o := withArchive(customer)
+	o.ConfirmPeers = []string{b.ID().String()}
+	join(t, b, run(t, o), shard0)
+	customer.orders(t, 1)
+	customer.awaitConfirmed(t, 1)
+}
+
+// A peer of an earlier release lacks the protocol, and confirms by store-sync.
+func TestConfirmByComparison(t *testing.T) {
+	t.Parallel()
+	customer, b := newShop(t), run(t, syncing("memory"))
+	b.host.RemoveStreamHandler(confirmProtocol(message.Blake3))
+	o := withArchive(customer, b)
+	o.SyncOptions.Interval, o.SyncOptions.Settle = 200*time.Millisecond, time.Nanosecond
+	join(t, run(t, o), b, shard0)
+	customer.orders(t, 1)
+	customer.awaitConfirmed(t, 1)
+}
+
+// The peer refuses a late message from gossip, which does not send it twice, and the sender's retention
+// leaves nothing for store-sync.
+func TestResend(t *testing.T) {
+	t.Parallel()
+	customer, merchant := newShop(t), newShop(t)
+	ob := withArchive(merchant)
+	ob.ArchiveWindow = time.Minute
+	b := run(t, ob)
+	oa := withArchive(customer, b)
+	oa.Retention.Age = time.Minute
+	join(t, run(t, oa), b, shard0)
+	customer.order(t, delivery.Message{Payload: []byte("tea"), Timestamp: time.Now().Add(-time.Hour).UnixNano()})
+	customer.awaitConfirmed(t, 1)
+	merchant.await(t, 1)
+}
+
+// Messages that the peer refuses stay in the outbox with its reason, and free their places in flight.
+func TestRefusedMessagesHoldUpNoOthers(t *testing.T) {
+	t.Parallel()
+	var log transcript
+	customer, ob := shopWith(t, delivery.Options{InFlight: 1, Workers: 1}), syncing("memory")
+	ob.ArchiveWindow = time.Minute
+	b := run(t, ob)
+	oa := withArchive(customer, b)
+	oa.Logger = log.logger()
+	join(t, run(t, oa), b, shard0)
+	customer.order(t, delivery.Message{Payload: []byte("tea"), Timestamp: time.Now().Add(time.Hour).UnixNano()})
+	customer.orders(t, 1)
+	settled(t, "the second order is confirmed", func() bool { return customer.Stats().Confirmed == 1 })
+	log.await(t, archive.ErrTimestamp.Error())
+	if out := customer.outgoing(t); out.Pending != 1 {
+		t.Errorf("got %+v, want the refused order pending", out)
+	}
+}
+
+func TestFireAndForget(t *testing.T) {
+	t.Parallel()
+	customer, b := shopWith(t, delivery.Options{FireAndForget: true}), run(t, options(shard0))
+	join(t, run(t, withArchive(customer, b)), b, shard0)
+	customer.orders(t, 1)
+	settled(t, "the order is completed", func() bool { return customer.outgoing(t).Pending == 0 })
+}
+
+func TestDeliveryOptions(t *testing.T) {
+	d := newShop(t)
+	for want, change := range map[string]func(*Options){
+		"ConfirmPeers[0]":         func(o *Options) { o.ConfirmPeers = []string{"/ip4/127.0.0.1/tcp/1"} },
+		"ConfirmPeers without a ": func(o *Options) { o.ConfirmPeers, o.Delivery = []string{"billing"}, nil },
+		"Sync and NoSync":         func(o *Options) { o.Sync, o.NoSync = true, true },
+	} {
+		o := withArchive(d)
+		change(&o)
+		if err := o.Validate(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	o := withArchive(d)
+	o.NoSync = true
+	if run(t, o).Syncer() != nil {
+		t.Error("the node syncs despite NoSync")
+	}
+}
+
+// A request outside the protocol ends its stream, and an oversized message is refused alone.
+func TestConfirmRequests(t *testing.T) {
+	t.Parallel()
+	ob := syncing("memory")
+	ob.Relay.Limits.MaxSize = 1 << 10
+	b := run(t, ob)
+	a := run(t, withArchive(newShop(t), b))
+	join(t, a, b, shard0)
+	for _, request := range [][]byte{{9}, {requestHeld, 0xff, 0xff, 0x7f}, {requestStore, 1, 5, 'a'}} {
+		stream, err := a.host.NewStream(p2ptest.Deadline(t), b.ID(), confirmProtocol(message.Blake3))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = stream.Write(request)
+		_ = stream.CloseWrite()
+		if answer, err := io.ReadAll(stream); err == nil {
+			t.Errorf("request %x got the answer %x", request, answer)
+		}
+	}
+	var envs []*message.Envelope
+	for _, m := range []*pb.WakuMessage{{ContentTopic: "/a/1/b/c", Payload: make([]byte, 2<<10)}, stamped(1)} {
+		env, err := message.Seal(a.options.Relay.Counts, a.relay.Format(), shard0, m, siteTest)
+		if err != nil {
+			t.Fatal(err)
+		}
+		envs = append(envs, env)
+	}
+	stored, err := a.confirmers.resend(context.Background(), envs)
+	if stored[0] || !stored[1] || !errors.Is(err, delivery.ErrRefused) {
+		t.Errorf("got %v, %v, want only the second message stored", stored, err)
+	}
+	if _, _, err := readAnswer(bufio.NewReader(strings.NewReader("\x00\x01")), 2); err == nil {
+		t.Error("an answer for one message passes as one for two")
+	}
+}

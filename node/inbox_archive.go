@@ -1,0 +1,270 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/message"
+)
+
+const (
+	firstRetry = time.Second      // after the Delivery has refused messages; doubles
+	lastRetry  = 15 * time.Second // up to this
+	sharedScan = time.Second      // least pause between two scans of an archive that other nodes write to
+)
+
+// follow accepts the messages that wait in the archive, until ctx ends. Those whose keys are not known,
+// as after a crash, it finds by a scan: it looks for the receipt of each archived message. That needs no
+// position in the archive, which would be wrong after a restore of either database.
+func (b *inbox) follow(ctx context.Context) {
+	ended := sync.OnceFunc(func() { close(b.scanned) })
+	var (
+		retry, shared <-chan time.Time
+		pause         = firstRetry
+		offered       map[message.Hash]bool
+		scanFailure   error
+		again         bool // a scan is due that nobody has asked for
+	)
+	for {
+		b.acceptBacklog(ctx)
+		b.mu.Lock()
+		scans := b.scans
+		b.mu.Unlock()
+		if (scans > 0 || again) && scanFailure == nil {
+			began := time.Now()
+			offered, scanFailure = b.scan(ctx, offered)
+			b.endScan(ctx, scans, scanFailure)
+			ended()
+			if again = scanFailure != nil; b.node.handled != nil { // others store messages that this node never receives
+				shared = time.After(max(sharedScan, scanPause*time.Since(began)))
+			}
+		}
+
+		b.mu.Lock()
+		if len(b.refused) == 0 && scanFailure == nil {
+			b.failure, pause = nil, firstRetry
+		} else if retry == nil {
+			retry, pause = time.After(pause), min(2*pause, lastRetry)
+		}
+		b.mu.Unlock()
+		select {
+		case <-b.changed:
+		case <-retry:
+			retry, scanFailure = nil, nil
+			b.acceptRefused(ctx)
+		case <-shared:
+			again = true
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// endScan notes the result of a scan that began when so many were asked for.
+func (b *inbox) endScan(ctx context.Context, scans uint64, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err == nil {
+		b.scans -= scans
+	} else if ctx.Err() == nil {
+		b.failure = err
+		b.node.logger.Warn("inbox cannot look for archived messages, and tries again", "error", err)
+	}
+}
+
+// rescan has follow look at the whole archive.
+func (b *inbox) rescan() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.scans++
+	signal(b.changed)
+}
+
+// firstScan returns a channel that is closed when the messages of before the start were looked at. It is
+// nil if the node has no inbox.
+func (b *inbox) firstScan() <-chan struct{} {
+	if b == nil {
+		return nil
+	}
+	return b.scanned
+}
+
+// pruned counts messages that the retention has deleted while only a scan could tell whether they were
+// accepted. Known ones are counted when they are not found. b may be nil.
+func (b *inbox) pruned(keys []message.Key) {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	due := b.scans > 0
+	b.mu.Unlock()
+	if !due {
+		return
+	}
+	n := 0
+	for _, k := range keys {
+		topic, known := "", false
+		if set := b.node.set; set != nil {
+			topic, known = set.Topic(k)
+		}
+		if k.Timestamp >= b.since && (!known || b.Handles(topic)) {
+			n++
+		}
+	}
+	if n == 0 {
+		return
+	}
+	b.unchecked.Add(uint64(n))
+	if messages := b.pruneWarning.DueAfter(n); messages > 0 {
+		b.node.logger.Warn("retention deleted messages that the inbox may not have accepted", "messages", messages)
+	}
+}
+
+// acceptBacklog accepts the backlog in its order. A page stays in it meanwhile, so that later messages do
+// not pass it by way of the queue.
+func (b *inbox) acceptBacklog(ctx context.Context) {
+	for pages := b.waiting()/archive.MaxHashes + 1; pages > 0 && ctx.Err() == nil; pages-- { // later arrivals signal
+		b.mu.Lock()
+		page := b.backlog[:min(len(b.backlog), archive.MaxHashes)]
+		b.mu.Unlock()
+		if len(page) == 0 {
+			return
+		}
+		b.acceptQueued(context.WithoutCancel(ctx))
+		if err := b.acceptKeys(ctx, page); err != nil && ctx.Err() == nil {
+			b.refuse(page, err)
+		}
+		b.mu.Lock()
+		if b.backlog = b.backlog[len(page):]; len(b.backlog) == 0 {
+			b.backlog = nil
+		}
+		b.mu.Unlock()
+	}
+}
+
+// acceptRefused makes another attempt for each refused message.
+func (b *inbox) acceptRefused(ctx context.Context) {
+	b.mu.Lock()
+	all := b.refused
+	b.mu.Unlock()
+	for page := range slices.Chunk(all, archive.MaxHashes) {
+		keys, err := b.withoutReceipt(ctx, page)
+		if err != nil { // the database is away: the rest would fail too
+			return
+		}
+		err = b.acceptKeys(ctx, keys)
+		if ctx.Err() != nil {
+			return
+		}
+		b.mu.Lock()
+		b.refused = b.refused[len(page):]
+		b.mu.Unlock()
+		if err != nil {
+			b.refuse(keys, err)
+		}
+	}
+}
+
+func (b *inbox) withoutReceipt(ctx context.Context, keys []message.Key) (missing []message.Key, err error) {
+	indexes, err := b.Missing(ctx, keys)
+	for _, i := range indexes {
+		missing = append(missing, keys[i])
+	}
+	return missing, err
+}
+
+// acceptKeys accepts up to archive.MaxHashes archived messages, in the order of keys. They are encoded
+// again: an archive keeps fields and not the bytes.
+func (b *inbox) acceptKeys(ctx context.Context, keys []message.Key) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	n := b.node
+	wanted := archive.Selection{Data: true, Limit: len(keys)}
+	for _, k := range keys {
+		wanted.Hashes = append(wanted.Hashes, k.Hash)
+	}
+	rows, err := n.archive.Select(ctx, wanted)
+	if err != nil {
+		return err
+	}
+	found := make(map[message.Key]archive.Row, len(rows))
+	for _, r := range rows {
+		found[r.Key] = r
+	}
+	var envs []*message.Envelope
+	var gone []message.Key
+	for _, k := range keys {
+		r, ok := found[k]
+		if !ok {
+			gone = append(gone, k)
+			continue
+		}
+		env, err := message.Seal(n.options.Relay.Counts, n.relay.Format(), r.Topic, r.Message, siteInbox)
+		if err != nil { // the limits were wider when it was stored
+			n.logger.Warn("inbox cannot encode an archived message", "hash", k.Hash, "error", err)
+			continue
+		}
+		envs = append(envs, env)
+	}
+	if len(envs) > 0 {
+		if _, err := b.AcceptEnvelopes(ctx, envs); err != nil {
+			return err
+		}
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+	if gone, err = b.withoutReceipt(ctx, gone); len(gone) > 0 {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.lose(len(gone), "the retention deleted them from the archive, or the disk damaged them, before they were accepted")
+	}
+	return err
+}
+
+// scan accepts the archived messages that have no receipt by their hash. With delivery.Options.Key none has,
+// so it returns those that it has offered, and leaves out those of the scan before.
+func (b *inbox) scan(ctx context.Context, before map[message.Hash]bool) (offered map[message.Hash]bool, err error) {
+	if b.node.handled != nil { // no other archive is scanned regularly
+		offered = make(map[message.Hash]bool)
+	}
+	for _, topic := range b.node.relay.Topics() {
+		if b.Handles(topic) {
+			err = errors.Join(err, b.scanTopic(ctx, topic, before, offered))
+		}
+	}
+	return offered, err
+}
+
+func (b *inbox) scanTopic(ctx context.Context, topic string, before, offered map[message.Hash]bool) error {
+	page := archive.Selection{Topic: topic, After: &message.Key{Timestamp: b.since}, Limit: archive.MaxHashes}
+	for {
+		rows, err := b.node.archive.Select(ctx, page)
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		page.After = &rows[len(rows)-1].Key
+		keys := make([]message.Key, len(rows))
+		for i, r := range rows {
+			keys[i] = r.Key
+		}
+		if keys, err = b.withoutReceipt(ctx, keys); err != nil {
+			return err
+		}
+		if offered != nil {
+			for _, k := range keys {
+				offered[k.Hash] = true
+			}
+		}
+		keys = slices.DeleteFunc(keys, func(k message.Key) bool { return before[k.Hash] })
+		if err := b.acceptKeys(ctx, keys); err != nil && ctx.Err() == nil {
+			b.refuse(keys, err)
+		}
+		b.acceptBacklog(ctx) // a long scan must not hold up new messages
+	}
+}

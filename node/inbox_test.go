@@ -1,0 +1,182 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+)
+
+// A consumer that skips history takes old messages from gossip only.
+func TestSkipHistory(t *testing.T) {
+	t.Parallel()
+	oa := syncing("memory")
+	oa.Relay.AllowNoPeers = true
+	merchant, a := shopWith(t, delivery.Options{History: delivery.SkipHistory}), run(t, oa)
+	ob := withArchive(merchant)
+	ob.Archive, ob.SyncOptions.Settle = "sqlite:"+filepath.Join(t.TempDir(), "archive.db"), time.Nanosecond
+	b := run(t, ob)
+	env, err := message.Seal(oa.Relay.Counts, a.relay.Format(), shard0, numbered(0), siteTest)
+	if err == nil {
+		err = errors.Join(a.restore(t.Context(), env), a.archive.Flush(t.Context()))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	join(t, a, b, shard0)
+	settled(t, "the old message is fetched", func() bool {
+		_, _ = b.Syncer().Sync(t.Context(), a.ID())
+		return b.inbox.skipped.Load() == 1
+	})
+	publish(t, a, shard0, 1, 2)
+	merchant.await(t, 1)
+	b.stop(t)
+
+	merchant = openShop(t, merchant.file, delivery.Options{History: delivery.SkipHistory})
+	ob.Delivery = merchant
+	b = run(t, ob)
+	<-b.inbox.scanned
+	if n := merchant.Stats().Accepted; n != 0 {
+		t.Errorf("the scan accepted %d messages", n)
+	}
+	b.stop(t)
+	merchant.expectEffects(t, "message 1")
+}
+
+// ordered is a Delivery that notes the timestamps of the messages that it is given, after a gate has opened.
+type ordered struct {
+	Delivery
+	gate chan struct{}
+
+	mu         sync.Mutex
+	timestamps []int64
+}
+
+func (o *ordered) AcceptEnvelopes(ctx context.Context, envs []*message.Envelope) ([]delivery.Receipt, error) {
+	<-o.gate
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, env := range envs {
+		m, _ := env.Message(siteTest)
+		o.timestamps = append(o.timestamps, m.GetTimestamp())
+	}
+	return o.Delivery.AcceptEnvelopes(ctx, envs)
+}
+
+func TestInboxKeepsArrivalOrder(t *testing.T) {
+	t.Parallel()
+	const messages = 2*inboxQueue + 150
+	merchant := newShop(t)
+	d := &ordered{Delivery: merchant, gate: make(chan struct{})}
+	o := withArchive(d)
+	o.Relay.AllowNoPeers = true
+	b := run(t, o)
+	<-b.inbox.scanned
+	var want []int64
+	for i := messages; i > 0; i-- { // each older than the one before
+		want = append(want, publish(t, b, shard0, i, i+1)[0].Timestamp)
+	}
+	settled(t, "all are archived", func() bool { return b.archive.Stats().Stored == messages })
+	close(d.gate)
+	settled(t, "all are accepted", func() bool { return merchant.Stats().Accepted == messages })
+	b.stop(t)
+	if !slices.Equal(d.timestamps, want) {
+		t.Errorf("accepted in the order %v", d.timestamps)
+	}
+}
+
+// The retention deletes messages while the database fails. They are counted, and the others accepted.
+func TestPrunedBeforeAccepted(t *testing.T) {
+	t.Parallel()
+	var log transcript
+	var works atomic.Bool
+	merchant := newShop(t)
+	o := withArchive(hooked{Delivery: merchant, accept: func() error {
+		if !works.Load() {
+			return errors.New("disk full")
+		}
+		return nil
+	}})
+	o.Relay.AllowNoPeers, o.Retention.Count, o.Logger = true, 2, log.logger()
+	b := run(t, o)
+	<-b.inbox.scanned
+	publish(t, b, shard0, 0, 5)
+	settled(t, "all are refused", func() bool { return b.inbox.waiting() == 5 })
+	if err := b.inbox.trouble(); err == nil {
+		t.Error("the inbox reports no trouble")
+	}
+	if err := b.archive.Prune(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	works.Store(true)
+	merchant.await(t, 2)
+	log.await(t, "retention deleted them")
+	expect(t, b.Node, "/metrics", http.StatusOK, `msgpath_delivery_accepted_total{answer="lost"} 3`+"\n")
+}
+
+// slowMissing is a Delivery whose database takes a while to look for receipts.
+type slowMissing struct {
+	Delivery
+	asked, answer chan struct{}
+}
+
+func (s slowMissing) Missing(ctx context.Context, keys []message.Key) ([]int, error) {
+	signal(s.asked)
+	<-s.answer
+	return s.Delivery.Missing(ctx, keys)
+}
+
+// After a crash the inbox gets archived messages before the retention does.
+func TestScanComesBeforeRetention(t *testing.T) {
+	t.Parallel()
+	merchant := newShop(t)
+	d := slowMissing{merchant, make(chan struct{}, 1), make(chan struct{})}
+	o := holding(oldRows(0, 5, shard0), shard0)
+	o.Delivery, o.Retention = d, archive.Retention{Count: 1, Interval: time.Millisecond}
+	b := run(t, o)
+	<-d.asked
+	pruned := b.archive.Stats().Pruned
+	close(d.answer)
+	if pruned != 0 {
+		t.Fatalf("%d messages were pruned before the scan", pruned)
+	}
+	merchant.await(t, 5)
+	settled(t, "the retention runs", func() bool { return b.archive.Stats().Pruned == 4 })
+}
+
+// sharedBackend is an archive that others write to.
+type sharedBackend struct{ archive.Backend }
+
+func (sharedBackend) Shared() bool { return true }
+
+// The inbox finds messages that only another node has stored, and offers each once, although their
+// receipts are by the application's key.
+func TestInboxOnSharedArchive(t *testing.T) {
+	t.Parallel()
+	merchant := shopWith(t, delivery.Options{Key: func(m delivery.Message) string { return fmt.Sprint(m.Timestamp) }})
+	backend, rows := sharedBackend{archive.NewMemory()}, oldRows(0, 2, shard0)
+	o := shopOptions(merchant)
+	o.Backend = func(context.Context) (archive.Backend, error) { return backend, nil }
+	if _, err := backend.Insert(p2ptest.Deadline(t), rows[:1]); err != nil {
+		t.Fatal(err)
+	}
+	<-run(t, o).inbox.scanned
+	if _, err := backend.Insert(p2ptest.Deadline(t), rows[1:]); err != nil {
+		t.Fatal(err)
+	}
+	merchant.await(t, 2)
+	if s := merchant.Stats(); s.Duplicates != 0 {
+		t.Errorf("got %+v, want no message offered twice", s)
+	}
+}
