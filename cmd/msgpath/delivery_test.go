@@ -82,7 +82,7 @@ func bill[Tx any](t *testing.T, db delivery.Database[Tx]) {
 	} {
 		order := delivery.Message{Topic: "orders", ContentTopic: "/shop/1/order/json", Payload: fmt.Appendf(nil, `{"number": %d}`, i+1)}
 		if i == 3 {
-			order.Payload = bytes.Repeat([]byte{0xff, 0}, shownPayload)
+			order.Payload = bytes.Repeat([]byte{0xff, 0}, 512) // twice what is shown
 		}
 		_, err := d.Accept(ctx, order)
 		check(err)

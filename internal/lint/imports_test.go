@@ -126,6 +126,7 @@ var rules = map[string]rule{
 	"internal/tool/commits":         {},
 	"internal/tool/dist":            {},
 	"internal/tool/provezero":       {may: []string{"counters"}, never: noSQL},
+	"internal/tool/queues":          {may: []string{"delivery/...", "message", "node", "verdict", "internal/redact"}},
 	"internal/tool/selftest":        {may: []string{"", "bench", "counters", "message", "message/pb", "relay", "verdict/..."}},
 	"internal/tool/uncounted":       {},
 
