@@ -124,8 +124,8 @@ crash: build ## run every crash lab scenario with real processes and compare wit
 	bin/msgpath crashlab prove
 
 .PHONY: soak
-soak: need-go ## run the orders example under load and random kills for MINUTES=5
-	go run ./examples/orders -every=0 -open=$(or $(MINUTES),5)m -seed=$(or $(SEED),0)
+soak: need-go ## run the orders example under load until KILLS=200 random kills, ORDERS=10000 orders and MINUTES=0 are reached
+	go run ./examples/orders -every=0 -kills=$(or $(KILLS),200) -orders=$(or $(ORDERS),10000) -open=$(or $(MINUTES),0)m -seed=$(or $(SEED),0)
 
 .PHONY: operations
 operations: export MSGPATH_OPERATIONS_SEEDS := $(or $(SEEDS),200)

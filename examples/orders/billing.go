@@ -4,13 +4,11 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
-	"time"
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/sqlite"
 	"github.com/msgpath/msgpath/node"
 	"github.com/msgpath/msgpath/relay"
-	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
 // billing writes an invoice for each order that reaches its node by way of the node at the address peer.
@@ -25,7 +23,7 @@ func billing(ctx context.Context, peer string) error {
 	if _, err := db.ExecContext(ctx, `CREATE TABLE IF NOT EXISTS invoices (id INTEGER PRIMARY KEY, number INTEGER NOT NULL)`); err != nil {
 		return err
 	}
-	inbox, err := delivery.New(sqlite.New(db), delivery.Options{Consumer: "billing", Lease: 2 * time.Second})
+	inbox, err := delivery.New(sqlite.New(db), delivery.Options{Consumer: "billing"})
 	if err != nil {
 		return err
 	}
@@ -35,12 +33,10 @@ func billing(ctx context.Context, peer string) error {
 	inbox.Handle(topic, writeInvoice)
 
 	n, err := node.New(node.Options{
-		Relay:       relay.Options{Topics: []string{topic}},
-		Peers:       []string{peer},
-		Archive:     "sqlite:billing-archive.db",
-		Sync:        true, // fetches orders that passed while this process was down
-		SyncOptions: p2p.Options{Interval: time.Second, Settle: time.Second},
-		Delivery:    inbox,
+		Relay:    relay.Options{Topics: []string{topic}},
+		Peers:    []string{peer},
+		Archive:  "sqlite:billing-archive.db",
+		Delivery: inbox,
 	})
 	if err != nil {
 		return err

@@ -4,7 +4,8 @@
 //
 // A shop takes orders, a relay forwards them, and billing writes an invoice for each. They are three
 // processes, each with a node and SQLite databases. All are killed at random moments and started
-// again. In the end there must be one invoice for each order, or the exit code is 1.
+// again. In the end there must be one invoice for each order, or the exit code is 1. All options are
+// the defaults, so the last orders may take a minute or two: the lease of a killed process must expire.
 //
 // To copy from: shop.go and billing.go. This file starts the processes, kills them and counts.
 //
@@ -38,7 +39,6 @@ import (
 	"github.com/msgpath/msgpath/delivery/sqlite"
 	"github.com/msgpath/msgpath/node"
 	"github.com/msgpath/msgpath/relay"
-	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
 // topic is the pubsub topic of orders.
@@ -46,14 +46,19 @@ const topic = "/waku/2/rs/0/0"
 
 // settings are the command's flags.
 type settings struct {
-	open  time.Duration
-	every time.Duration
-	seed  uint64
+	open          time.Duration
+	every         time.Duration
+	seed          uint64
+	kills, orders int           // at least
+	gap           time.Duration // between two kills, on average; 0: there are none
 }
 
 func main() {
 	var s settings
-	flag.DurationVar(&s.open, "open", 20*time.Second, "how long the shop takes orders")
+	flag.DurationVar(&s.open, "open", 20*time.Second, "how long the shop takes orders, at least")
+	flag.IntVar(&s.kills, "kills", 0, "keep the shop open until there were so many kills")
+	flag.IntVar(&s.orders, "orders", 0, "keep the shop open until there are so many orders")
+	flag.DurationVar(&s.gap, "gap", time.Second, "average time between two kills; 0: no kills")
 	flag.DurationVar(&s.every, "every", 25*time.Millisecond, "pause between two orders")
 	flag.Uint64Var(&s.seed, "seed", 0, "decides who is killed, and when; 0: a new seed")
 	flag.Parse()
@@ -67,7 +72,7 @@ func main() {
 	case "":
 		err = demonstrate(ctx, s)
 	case "shop":
-		err = shop(ctx, flag.Arg(1), s.open, s.every)
+		err = shop(ctx, flag.Arg(1), s.every)
 	case "relay":
 		err = forward(ctx, flag.Arg(1))
 	case "billing":
@@ -86,6 +91,9 @@ func main() {
 
 // demonstrate kills the processes until the shop closes, and then compares orders and invoices.
 func demonstrate(ctx context.Context, s settings) (err error) {
+	if s.gap < 0 || s.gap == 0 && s.kills > 0 {
+		return fmt.Errorf("-gap %v: want a positive time between kills", s.gap)
+	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGPIPE) // as of "| head": there is something to clean up
 	defer stop()
 	dir, err := os.MkdirTemp("", "orders-")
@@ -107,13 +115,12 @@ func demonstrate(ctx context.Context, s settings) (err error) {
 		"each. They are killed (SIGKILL) at random moments and started again. Seed %d.\n\n"+
 		"orders  invoices\n", s.seed)
 
-	// 1. Start all, and wait until they have made their tables.
+	// 1. Start one after the other, each when the last has found its peer.
 	began := time.Now()
-	closing := began.Add(s.open)
-	processes := []*process{{name: "shop"}, {name: "relay"}, {name: "billing"}}
+	processes := []*process{{name: "relay"}, {name: "billing"}, {name: "shop"}}
 	for _, p := range processes {
 		p.command = func() *exec.Cmd {
-			cmd := exec.Command(program, "-open", time.Until(closing).String(), "-every", s.every.String(), p.name, address)
+			cmd := exec.Command(program, "-every", s.every.String(), p.name, address)
 			cmd.Dir, cmd.Stderr = dir, os.Stderr
 			return cmd
 		}
@@ -121,33 +128,41 @@ func demonstrate(ctx context.Context, s settings) (err error) {
 			return err
 		}
 		defer p.kill()
-	}
-	if _, err := waitFor(ctx, dir, func(books) bool { return true }); err != nil {
-		return err
+		if err := waitForFile(ctx, filepath.Join(dir, p.name+readySuffix)); err != nil {
+			return err
+		}
 	}
 
 	// 2. Kill one of them about every second, and start it again.
-	for time.Now().Before(closing) {
-		if err := sleep(ctx, time.Duration(chance.Int64N(int64(2*time.Second)))); err != nil {
+	kills := 0
+	for b, closing := (books{}), time.Now().Add(s.open); time.Now().Before(closing) || kills < s.kills || b.orders < s.orders; {
+		if err := sleep(ctx, time.Duration(chance.Int64N(int64(2*cmp.Or(s.gap, poll))))); err != nil {
 			return err
+		}
+		if b, err = readBooks(ctx, dir); err != nil {
+			return err
+		}
+		if s.gap == 0 {
+			continue
 		}
 		p := processes[chance.IntN(len(processes))]
-		if err := p.kill(); err != nil {
+		if err := p.restart(); err != nil {
 			return err
 		}
-		b, err := readBooks(ctx, dir)
-		if err != nil {
-			return err
-		}
+		kills++
+		p.kills++
 		fmt.Fprintf(os.Stderr, "%6d  %8d  %s is killed\n", b.orders, b.invoices, p.name)
-		if err := p.start(); err != nil {
-			return err
-		}
 	}
 
-	// 3. The shop is closed. Wait until every order is billed and no message is on its way, which
+	// 3. Close the shop. Wait until every order is billed and no message is on its way, which
 	// might bill one again.
+	if err := os.WriteFile(filepath.Join(dir, closedFile), nil, 0o600); err != nil {
+		return err
+	}
 	fmt.Fprintln(os.Stderr, "                  the shop is closed, the rest arrives")
+	if err := waitForFile(ctx, filepath.Join(dir, closedFile+readySuffix)); err != nil {
+		return err
+	}
 	b, err := waitFor(ctx, dir, func(b books) bool { return b.waiting == 0 && b.invoiced == b.orders })
 	if err != nil {
 		return err
@@ -158,13 +173,17 @@ func demonstrate(ctx context.Context, s settings) (err error) {
 	if lost != 0 || doubled != 0 || b.orders == 0 {
 		err = errors.New("want one invoice for each order")
 	}
-	fmt.Printf("%d orders, %d invoices in %.0f seconds: %d orders lost, %d billed twice\n", b.orders, b.invoices, seconds, lost, doubled)
+	if b.waiting != 0 {
+		err = errors.Join(err, fmt.Errorf("%d messages are still pending", b.waiting))
+	}
+	fmt.Printf("%d orders, %d invoices, %d kills in %.0f seconds: %d orders lost, %d billed twice\n",
+		b.orders, b.invoices, kills, seconds, lost, doubled)
 	for _, p := range processes {
 		if err := p.kill(); err != nil {
 			return err
 		}
 		archived, broken := readArchive(ctx, filepath.Join(dir, p.name+"-archive.db"))
-		if broken == nil && archived != b.orders {
+		if broken == nil && archived != b.orders && p.name != "shop" { // which needs no copy of what is confirmed
 			broken = fmt.Errorf("want each order in the archive of %s", p.name)
 		}
 		err = errors.Join(err, broken)
@@ -193,6 +212,13 @@ func (p *process) start() error {
 	return p.running.Start()
 }
 
+func (p *process) restart() error {
+	if err := p.kill(); err != nil {
+		return err
+	}
+	return p.start()
+}
+
 // kill ends the process at once. It returns an error if the process had ended by itself.
 func (p *process) kill() error {
 	if p.running.ProcessState != nil {
@@ -203,7 +229,6 @@ func (p *process) kill() error {
 	if p.running.ProcessState.Exited() {
 		return fmt.Errorf("%s ended by itself: %v", p.name, p.running.ProcessState)
 	}
-	p.kills++
 	repeats := 0
 	for line := range bytes.Lines(p.printed.Bytes()) {
 		if _, err := fmt.Sscanln(string(line), &repeats); err != nil {
@@ -220,12 +245,45 @@ func endWithParent() {
 	os.Exit(1)
 }
 
+// The processes tell each other of their state by empty files.
+const (
+	closedFile  = "closed" // the shop is to take no more orders
+	readySuffix = ".ready" // behind a process's name: its node has found its peer; behind closedFile: the last order is taken
+)
+
+// poll is the pause between two looks at a file or the books.
+const poll = 50 * time.Millisecond
+
+// isOpen reports whether the shop may take another order.
+func isOpen() bool {
+	if _, err := os.Stat(closedFile); err != nil {
+		return true
+	}
+	_ = os.WriteFile(closedFile+readySuffix, nil, 0o600) // waitForFile reports that it is missing
+	return false
+}
+
+func waitForFile(ctx context.Context, file string) error {
+	for began := time.Now(); ; {
+		_, err := os.Stat(file)
+		if err == nil || time.Since(began) > time.Minute {
+			return err
+		}
+		if err := sleep(ctx, poll); err != nil {
+			return err
+		}
+	}
+}
+
 // run runs a node, and prints all the time how many copies of known messages it has refused.
 func run(ctx context.Context, n *node.Node) error {
 	go func() {
 		<-n.Ready()
-		for ; ; time.Sleep(50 * time.Millisecond) {
+		for name, ready := flag.Arg(0), false; ; time.Sleep(poll) {
 			for _, t := range n.Relay().Stats() {
+				if !ready && (t.Mesh > 0 || name == "relay") {
+					ready = os.WriteFile(name+readySuffix, nil, 0o600) == nil
+				}
 				fmt.Println(t.Duplicates + t.Known)
 			}
 		}
@@ -246,12 +304,11 @@ func forward(ctx context.Context, address string) error {
 	}
 	listen, _, _ := strings.Cut(address, "/p2p/")
 	n, err := node.New(node.Options{
-		Relay:       relay.Options{Topics: []string{topic}},
-		Identity:    key,
-		Listen:      []string{listen},
-		Archive:     "sqlite:relay-archive.db",
-		Sync:        true,
-		SyncOptions: p2p.Options{Settle: time.Second},
+		Relay:    relay.Options{Topics: []string{topic}},
+		Identity: key,
+		Listen:   []string{listen},
+		Archive:  "sqlite:relay-archive.db",
+		Sync:     true, // confirms orders to the shop, and lets billing fetch those that it has missed
 	})
 	if err != nil {
 		return err
@@ -336,9 +393,10 @@ func readArchive(ctx context.Context, file string) (n int, err error) {
 	}
 }
 
-// waitFor reads the books until ok returns true, or until nothing in them has changed for a minute.
+// waitFor reads the books until ok returns true, or until nothing in them has changed for three minutes:
+// longer than a lease, the longest pause between two dials and that between two sessions of store-sync.
 func waitFor(ctx context.Context, dir string, ok func(books) bool) (b books, err error) {
-	for changed := time.Now(); time.Since(changed) < time.Minute; {
+	for changed := time.Now(); time.Since(changed) < 3*time.Minute; {
 		before := b
 		if b, err = readBooks(ctx, dir); err == nil && ok(b) {
 			break

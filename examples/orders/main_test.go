@@ -10,7 +10,7 @@ import (
 
 // TestMain is also the main function of the shop and of billing, which are this program.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == "-open" {
+	if len(os.Args) > 1 && os.Args[1] == "-every" {
 		main()
 		return
 	}
@@ -18,7 +18,16 @@ func TestMain(m *testing.M) {
 }
 
 func TestEachOrderHasOneInvoice(t *testing.T) {
-	if err := demonstrate(t.Context(), settings{open: 3 * time.Second, every: 10 * time.Millisecond}); err != nil {
+	if err := demonstrate(t.Context(), settings{orders: 50, every: time.Millisecond}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestKillsLoseAndDoubleNothing(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("waits for default leases to expire; set MSGPATH_SLOW_TESTS=1")
+	}
+	if err := demonstrate(t.Context(), settings{kills: 10, gap: time.Second, every: 10 * time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -14,11 +14,10 @@ import (
 	"github.com/msgpath/msgpath/delivery/sqlite"
 	"github.com/msgpath/msgpath/node"
 	"github.com/msgpath/msgpath/relay"
-	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
 // shop takes an order every so often for as long as it is open, and publishes it to the node at the address peer.
-func shop(ctx context.Context, peer string, open, every time.Duration) error {
+func shop(ctx context.Context, peer string, every time.Duration) error {
 	db, err := sqlite.Open("shop.db")
 	if err != nil {
 		return err
@@ -28,12 +27,8 @@ func shop(ctx context.Context, peer string, open, every time.Duration) error {
 		return err
 	}
 
-	// The outbox is in the same database. What was sent may be lost on the way, so with Confirm an
-	// order is published again unless the archive of that node is seen to have it.
-	//
-	// All times here and in billing.go are short for those who watch. Yours: the defaults, and
-	// five minutes for Confirm.
-	outbox, err := delivery.New(sqlite.New(db), delivery.Options{Consumer: "shop", Confirm: 2 * time.Second, Lease: 2 * time.Second})
+	// The outbox is in the same database. An order stays in it until the peer's archive has it.
+	outbox, err := delivery.New(sqlite.New(db), delivery.Options{Consumer: "shop"})
 	if err != nil {
 		return err
 	}
@@ -42,12 +37,10 @@ func shop(ctx context.Context, peer string, open, every time.Duration) error {
 	}
 
 	n, err := node.New(node.Options{
-		Relay:       relay.Options{Topics: []string{topic}},
-		Peers:       []string{peer},
-		Archive:     "sqlite:shop-archive.db",
-		Sync:        true,
-		SyncOptions: p2p.Options{Interval: time.Second, Settle: time.Second},
-		Delivery:    outbox,
+		Relay:    relay.Options{Topics: []string{topic}},
+		Peers:    []string{peer},
+		Archive:  "sqlite:shop-archive.db",
+		Delivery: outbox,
 	})
 	if err != nil {
 		return err
@@ -55,7 +48,7 @@ func shop(ctx context.Context, peer string, open, every time.Duration) error {
 	work, ctx := errgroup.WithContext(ctx)
 	work.Go(func() error { return run(ctx, n) })
 	work.Go(func() error {
-		for closing := time.Now().Add(open); time.Now().Before(closing) && ctx.Err() == nil; {
+		for isOpen() && ctx.Err() == nil {
 			if err := placeOrder(ctx, db, outbox, strings.Repeat("tea ", 1+rand.IntN(1100))); err != nil {
 				return err
 			}
