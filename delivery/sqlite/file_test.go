@@ -3,6 +3,7 @@ package sqlite_test
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"os"
 	"path/filepath"
@@ -10,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	modernc "modernc.org/sqlite"
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/sqlite"
@@ -167,6 +170,16 @@ func TestKill(t *testing.T) {
 	}
 }
 
+// endContext is what the SQL function end_context calls. A timer might end a context before its statement begins.
+var endContext context.CancelFunc
+
+func init() {
+	modernc.MustRegisterScalarFunction("end_context", 0, func(*modernc.FunctionContext, []driver.Value) (driver.Value, error) {
+		endContext()
+		return int64(1), nil
+	})
+}
+
 // TestLostTransaction lets a handler's time end while its statement writes. SQLite then rolls back
 // what other handlers have written, and nothing may follow.
 func TestLostTransaction(t *testing.T) {
@@ -178,12 +191,13 @@ func TestLostTransaction(t *testing.T) {
 			return err
 		}
 		if err := d.Savepoint(t.Context(), tx, func(tx *sql.Tx) error {
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
+			endContext = cancel
 			_, err := tx.ExecContext(ctx, `INSERT INTO delivery_ids
-				WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n`)
+				WITH RECURSIVE n (i) AS (SELECT end_context() UNION ALL SELECT i + 1 FROM n) SELECT i FROM n`)
 			return err
-		}); !errors.Is(err, context.DeadlineExceeded) {
+		}); !errors.Is(err, context.Canceled) {
 			t.Errorf("got error %v from the savepoint", err)
 		}
 		_, err := d.Put(t.Context(), tx, q, all[1:])
