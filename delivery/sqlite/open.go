@@ -12,12 +12,15 @@ import (
 	"github.com/msgpath/msgpath/delivery/sqlite/nodriver"
 )
 
-// Database keeps receipts and work in the tables delivery_* of an SQLite database.
-type Database = nodriver.Database
+// Database keeps receipts and work in the tables delivery_* of an SQLite database. It implements
+// delivery.Database[*sql.Tx] with the methods of [nodriver.Database].
+type Database struct{ *database }
+
+type database = nodriver.Database
 
 // New returns a Database in db, which the application closes. All deliveries of a process should
 // share it, as they queue for their turn to write in it.
-func New(db *sql.DB) *Database { return nodriver.New(db) }
+func New(db *sql.DB) *Database { return &Database{nodriver.New(db)} }
 
 // Open opens an application's database file, which is created if it does not exist. Its connections
 // lose no commit, and their transactions queue for the write lock when they begin.
