@@ -45,14 +45,16 @@ func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) 
 	}
 	tx, err := conn.BeginTx(life, &options)
 	beginning.Unlock()
+	standby := code(err) == notSupported // lib/pq begins with READ WRITE, which a standby refuses
 	defer func() {
-		if tx != nil && code(err) != readOnly {
+		unwritable := standby || code(err) == readOnly
+		if tx != nil && !unwritable {
 			_ = tx.Rollback() // does nothing after a commit
 		}
 		switch {
 		case !stop():
 			err = interrupted(ctx, err)
-		case code(err) == readOnly:
+		case unwritable:
 			discard(conn, tx)
 			if o.own { // no handler has caused it, so the pool's other connections lead to that server too
 				c.discardReadOnly(ctx)

@@ -1,10 +1,12 @@
 // Package postgres keeps an application's outbox and inbox in its own PostgreSQL database,
-// version 13 or later, through pgx.
+// version 13 or later, through pgx or database/sql.
 //
 //	d, err := delivery.New(postgres.New(pool), delivery.Options{Consumer: "billing"})
+//	d, err := delivery.New(postgres.NewSQL(db), delivery.Options{Consumer: "billing"})
 //
-// The pool belongs to the application. Its tables and functions have names that begin
-// with delivery_, in the first schema of the search path.
+// The pool belongs to the application. The tables and functions have names that begin with delivery_.
+// Their schema is [Options.Schema], or is looked up once on the search path. After that no statement
+// depends on the search path.
 //
 // # Durability
 //
@@ -14,18 +16,35 @@
 //
 // # Transactions
 //
-// Transactions that enqueue messages have isolation level READ COMMITTED. In others, a message that somebody
-// else stores at the same time ends the transaction with a serialization error.
+// A handler's transaction has the default isolation level of the connection. After a serialization
+// failure or a deadlock the handler runs again, at no cost in attempts. The package's own transactions are
+// READ COMMITTED. Enqueue works at any level; above READ COMMITTED, the same message that another
+// transaction stores at the same time causes a serialization failure.
 //
-// Handlers share a transaction, each with a savepoint. It is set together with the handler's first statement, where
-// that is an Exec that the connection has run before. A handler cannot commit or roll back. What it sets
-// with SET LOCAL, as a role, it also resets: its message is completed in the same transaction.
+// A handler must not commit or roll back. With pgx these methods return an error. A *sql.Tx cannot
+// refuse them: a rollback fails the attempt, and a commit completes the message, or in a batch repeats its effect.
 //
-// Handlers that change the same rows in different orders wait for each other, and the server ends one
-// with a deadlock error after a second. For those set Options.Batch to 1.
+// With Options.Batch of package delivery, handlers share a transaction, each with a savepoint. A handler then
+// resets what it sets with SET LOCAL, such as a role, because the next handler and the completion follow it.
 //
 // Each worker keeps a connection while its handlers write. If they use the pool too, it needs more
 // connections than there are workers.
+//
+// # Timeouts and failover
+//
+// When a transaction's context ends, its connection is closed and replaced, even if the handler has not
+// returned. For the case that the process vanishes, the transaction also lowers
+// idle_in_transaction_session_timeout and statement_timeout to its deadline, and on a Linux server sets
+// tcp_user_timeout if that is unset. lib/pq cannot interrupt a read: there, only TCP keepalives end the wait
+// for a server that has vanished.
+//
+// A connection whose server refuses to write is closed, so that the next one can reach the new primary. The
+// exception is Enqueue in a *sql.Tx of the application, which does not give access to its connection.
+//
+// # PgBouncer
+//
+// The package keeps no state in a session and works in transaction mode. Unless PgBouncer has
+// max_prepared_statements (version 1.21), pgx needs default_query_exec_mode=exec in its connection string.
 //
 // # Vacuum
 //

@@ -11,6 +11,7 @@ import (
 const (
 	serialization      = "40001"
 	deadlock           = "40P01"
+	notSupported       = "0A000"
 	readOnly           = "25006"
 	failedTransaction  = "25P02"
 	unknownStatement   = "26000"

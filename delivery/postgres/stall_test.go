@@ -3,6 +3,9 @@ package postgres_test
 import (
 	"context"
 	"errors"
+	"net"
+	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +15,7 @@ import (
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/postgres"
+	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
 func TestHandlerIgnoresContext(t *testing.T) { onBoth(t, ignoresContext, ignoresContext) }
@@ -64,6 +68,27 @@ func ignoresContext[Tx any](t *testing.T, c client[Tx], url string) {
 	a.require("SELECT n::text FROM effects", "[]")
 }
 
+// A statement is cancelled even if nobody reads its result, and so nobody sees the connection fail.
+func TestHandlerKeepsRows(t *testing.T) {
+	t.Parallel()
+	a := viaPgx.start(t, postgrestest.Database(t))
+	id := a.lease(1)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if err := a.db.TransactMessage(ctx, token, id, func(tx pgx.Tx) error {
+		// The first row fills the server's buffer, so Query returns.
+		rows, err := tx.Query(t.Context(), "SELECT repeat('x', 20000) UNION ALL SELECT pg_sleep(600)::text")
+		check(t, err)
+		defer rows.Close()
+		a.run(awaitSleeper)
+		cancel()
+		a.complete(id)
+		return nil
+	}); !errors.Is(err, context.Canceled) {
+		t.Errorf("the transaction ended with %v", err)
+	}
+}
+
 // awaitSleeper returns when another session of the database is in pg_sleep.
 const awaitSleeper = `DO $$ BEGIN
 	WHILE NOT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND datname = current_database()) LOOP
@@ -110,6 +135,33 @@ func vanishedMachine[Tx any](t *testing.T, c client[Tx], url string) {
 	}
 }
 
+// The server ends the transaction of a machine that vanishes while it sends a result.
+func TestVanishedWithinResult(t *testing.T) {
+	slow(t)
+	postgrestest.Require(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("only servers on Linux have tcp_user_timeout")
+	}
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, errors.Join(err, free.Close()))
+	server, err := postgrestest.Options{Port: free.Addr().(*net.TCPAddr).Port}.Launch(t.Context())
+	check(t, err)
+	t.Cleanup(func() { check(t, server.Close()) })
+	a, other := viaPgx.start(t, regexp.MustCompile("host=[^&]*").ReplaceAllString(server.URL(), "host=127.0.0.1")), viaPgx.start(t, server.URL())
+	for name, transact := range transactions[pgx.Tx]() {
+		id := other.lease(byte(len(name)))
+		if transact(a, vanishing{t.Context()}, id, func(tx pgx.Tx) error {
+			rows, err := tx.Query(t.Context(), "SELECT repeat('x', 100000) FROM generate_series(1, 10000)")
+			check(t, err)
+			defer rows.Close()
+			other.complete(id)
+			return nil
+		}) == nil {
+			t.Errorf("%s was committed", name)
+		}
+	}
+}
+
 // beforeCommit is a tracer that runs before each commit.
 type beforeCommit func()
 
@@ -125,12 +177,13 @@ func (beforeCommit) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndD
 func TestVanishedInMigrate(t *testing.T) { onBoth(t, vanishedInMigrate, vanishedInMigrate) }
 
 func vanishedInMigrate[Tx any](t *testing.T, c client[Tx], url string) {
-	var other *app[Tx]
-	a := c.open(t, url, postgres.Options{}, beforeCommit(func() { other = c.start(t, url) }))
-	if err := a.db.Migrate(vanishing{t.Context()}); err == nil || other == nil {
-		t.Fatalf("got error %v, want that of a session that the server has ended before the commit", err)
+	other := c.open(t, url, postgres.Options{}, nil)
+	meanwhile := errors.New("the first process has not reached its commit")
+	a := c.open(t, url, postgres.Options{}, beforeCommit(func() { meanwhile = other.db.Migrate(patient(t)) }))
+	if err := a.db.Migrate(vanishing{t.Context()}); err == nil || meanwhile != nil {
+		t.Fatalf("got errors %v and %v, want the first process to fail and the second to migrate", err, meanwhile)
 	}
-	other.complete(other.lease(1))
+	other.migrate().complete(other.lease(1))
 }
 
 func TestReadOnlyServer(t *testing.T) { onBoth(t, readOnlyServer, readOnlyServer) }

@@ -36,17 +36,26 @@ func limitSQL(setting, milliseconds string) string {
 		nullif(extract(epoch FROM current_setting('%[1]s')::interval) * 1000, 0))::bigint::text, TRUE)`, setting, milliseconds)
 }
 
+// sendLimitSQL returns an expression that bounds how long the server tries to send a result: no other timeout
+// interrupts that. It keeps a configured value. Servers on other systems than Linux would log every attempt.
+func sendLimitSQL(milliseconds string) string {
+	return `CASE WHEN current_setting('tcp_user_timeout') = '0' AND version() LIKE '%linux%'
+		THEN set_config('tcp_user_timeout', '` + milliseconds + `', TRUE) END`
+}
+
 // limits returns a statement after which the server ends the transaction of a client that has vanished,
 // at most twice the time until the deadline of ctx later. idle applies if ctx has none.
 func limits(ctx context.Context, idle time.Duration) string {
 	if _, ok := ctx.Deadline(); ok {
 		left := fmt.Sprint(remaining(ctx))
-		return "SELECT " + limitSQL("idle_in_transaction_session_timeout", left) + ", " + limitSQL("statement_timeout", left)
+		return "SELECT " + limitSQL("idle_in_transaction_session_timeout", left) + ", " + limitSQL("statement_timeout", left) +
+			", " + sendLimitSQL(left)
 	}
 	if idle == 0 {
 		return ""
 	}
-	return "SELECT " + limitSQL("idle_in_transaction_session_timeout", fmt.Sprint(idle.Milliseconds()))
+	left := fmt.Sprint(idle.Milliseconds())
+	return "SELECT " + limitSQL("idle_in_transaction_session_timeout", left) + ", " + sendLimitSQL(left)
 }
 
 // Transact implements delivery.Database. An error of the commit leaves open whether the

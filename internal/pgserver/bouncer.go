@@ -2,12 +2,12 @@ package pgserver
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -115,7 +115,7 @@ func (s *Server) configureBouncer(port int, settings []string) (string, error) {
 	for name, text := range map[string]string{
 		users: fmt.Sprintf("%q %q\n", role, s.password),
 		config: fmt.Sprintf(`[databases]
-* = host=%s
+* = host=%s port=%d
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = %d
@@ -124,15 +124,10 @@ auth_type = scram-sha-256
 auth_file = %s
 pool_mode = transaction
 %s
-`, s.dir, port, users, strings.Join(settings, "\n")),
+`, s.dir, cmp.Or(s.options.Port, 5432), port, users, strings.Join(settings, "\n")),
 	} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		if err := s.writeFile(name, text); err != nil {
 			return "", err
-		}
-		if s.owner != nil {
-			if err := os.Chown(name, int(s.owner.uid), int(s.owner.gid)); err != nil {
-				return "", err
-			}
 		}
 	}
 	return config, nil

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -24,6 +25,7 @@ type Options struct {
 	Sync   bool   // whether the server fsyncs
 	Folder string // where the server's own folder is made; "": the directory for temporary files
 	CPUs   int    // processors that the server may use, on Linux; 0: all
+	Port   int    // of 127.0.0.1, on which the server listens beside its socket; 0: none
 }
 
 // role owns the databases.
@@ -118,8 +120,11 @@ func (s *Server) Start(ctx context.Context) error {
 	if s.options.Sync {
 		sync = "on"
 	}
-	process := s.command(context.WithoutCancel(ctx), "postgres", "-D", s.data(), "-k", s.dir,
-		"-c", "listen_addresses=", "-c", "fsync="+sync, "-c", "max_connections=100")
+	args := []string{"-D", s.data(), "-k", s.dir, "-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100"}
+	if s.options.Port != 0 {
+		args = append(args, "-h", "127.0.0.1", "-p", strconv.Itoa(s.options.Port))
+	}
+	process := s.command(context.WithoutCancel(ctx), "postgres", args...)
 	process.Stdout, process.Stderr = log, log
 	alive, inherited, err := os.Pipe() // which all of the server's processes keep open
 	if err != nil {
@@ -182,6 +187,9 @@ func (s *Server) url(database string) string {
 		Scheme: "postgres", User: url.UserPassword(role, s.password), Path: "/" + database,
 		RawQuery: url.Values{"host": {s.dir}}.Encode(),
 	}
+	if s.options.Port != 0 {
+		u.RawQuery += "&port=" + strconv.Itoa(s.options.Port)
+	}
 	return u.String()
 }
 
@@ -201,6 +209,26 @@ func (s *Server) Create(ctx context.Context) (string, error) {
 
 // Stop ends the server in order: it closes connections and rolls back open transactions.
 func (s *Server) Stop() error { return s.end(syscall.SIGINT) }
+
+// Demote restarts the server as a standby without a primary, which answers queries and refuses to write.
+func (s *Server) Demote(ctx context.Context) error {
+	if err := s.Stop(); err != nil {
+		return err
+	}
+	signal := filepath.Join(s.data(), "standby.signal")
+	if err := s.writeFile(signal, ""); err != nil {
+		return fmt.Errorf("pgserver: demote: %w", err)
+	}
+	return s.Start(ctx)
+}
+
+// writeFile writes a file that only the server's user can read.
+func (s *Server) writeFile(name, text string) error {
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil || s.owner == nil {
+		return err
+	}
+	return os.Chown(name, int(s.owner.uid), int(s.owner.gid))
+}
 
 // Kill kills the server's first process, and returns when the others have found out and ended. The
 // server recovers at the next Start.

@@ -31,6 +31,10 @@ BEGIN
             result := set_config(setting,
                 least(milliseconds, nullif(date_part('epoch', current_setting(setting)::INTERVAL) * 1000, 0))::BIGINT::TEXT, TRUE);
         END LOOP;
+        -- Neither interrupts a server that sends a result. Other systems would log every attempt to set this.
+        IF current_setting('tcp_user_timeout') = '0' AND version() LIKE '%linux%' THEN
+            result := set_config('tcp_user_timeout', milliseconds::TEXT, TRUE);
+        END IF;
     END IF;
     DELETE FROM delivery_work WHERE id = message AND fence = token;
     IF NOT FOUND THEN

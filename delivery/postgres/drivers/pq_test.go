@@ -1,0 +1,133 @@
+package drivers
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"os"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
+	_ "github.com/lib/pq"              // the driver "postgres"
+
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/delivery/deliverytest"
+	"github.com/msgpath/msgpath/delivery/postgres"
+	"github.com/msgpath/msgpath/internal/postgrestest"
+)
+
+func TestMain(m *testing.M) { os.Exit(postgrestest.Main(m).Run()) }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// patient returns a context that bounds the wait for what must happen within a second or two.
+func patient(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func connect(t *testing.T, url string, connections int) *sql.DB {
+	t.Helper()
+	db, err := sql.Open("postgres", url)
+	check(t, err)
+	db.SetMaxOpenConns(connections)
+	db.SetMaxIdleConns(connections)
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+func exec(ctx context.Context, tx *sql.Tx, sql string) error {
+	_, err := tx.ExecContext(ctx, sql)
+	return err
+}
+
+func TestPq(t *testing.T) {
+	b := deliverytest.Backend[*sql.Tx]{
+		Open: func(t *testing.T) delivery.Database[*sql.Tx] {
+			return postgres.NewSQL(connect(t, postgrestest.Database(t), 8))
+		},
+		Exec: exec,
+		Query: func(ctx context.Context, tx *sql.Tx, sql string) (values []string, err error) {
+			rows, err := tx.QueryContext(ctx, sql)
+			if err != nil {
+				return nil, err
+			}
+			defer rows.Close()
+			for rows.Next() {
+				values = append(values, "")
+				if err := rows.Scan(&values[len(values)-1]); err != nil {
+					return nil, err
+				}
+			}
+			return values, rows.Err()
+		},
+	}
+	t.Run("Database", func(t *testing.T) { deliverytest.Exercise(t, b) })
+	t.Run("Delivery", func(t *testing.T) { deliverytest.ExerciseDelivery(t, b) })
+}
+
+func TestPqGivesWay(t *testing.T) {
+	db := postgres.NewSQL(connect(t, postgrestest.Database(t), 1))
+	err := db.Transact(t.Context(), func(tx *sql.Tx) error {
+		return exec(t.Context(), tx, "DO $$ BEGIN RAISE serialization_failure; END $$")
+	})
+	if !errors.Is(err, delivery.ErrGaveWay) {
+		t.Errorf("got error %v, want ErrGaveWay", err)
+	}
+}
+
+// Connections to a standby are dropped, so that the next ones can reach the new primary.
+func TestStandby(t *testing.T) {
+	server := postgrestest.Start(t)
+	check(t, postgres.NewSQL(connect(t, server.URL(), 1)).Migrate(t.Context()))
+	check(t, server.Demote(t.Context()))
+	for _, driver := range []string{"postgres", "pgx"} {
+		pool, err := sql.Open(driver, server.URL())
+		check(t, err)
+		defer pool.Close()
+		first, err := pool.Conn(t.Context())
+		check(t, err)
+		check(t, errors.Join(pool.PingContext(t.Context()), first.Close())) // two are idle
+		_, err = postgres.NewSQL(pool).Queue(t.Context(), "test", false)
+		if open := pool.Stats().OpenConnections; err == nil || open > 0 {
+			t.Errorf("%s: got error %v, and %d connections are open", driver, err, open)
+		}
+	}
+}
+
+// A handler that ignores its context loses its lock and the pool's only connection.
+func TestPqHandlerIgnoresContext(t *testing.T) {
+	const lock = "SELECT pg_advisory_xact_lock(1)"
+	for _, last := range []string{"SELECT", "SELECT pg_sleep(600)"} {
+		url := postgrestest.Database(t)
+		db := postgres.NewSQL(connect(t, url, 1))
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		released := make(chan struct{})
+		go func() {
+			ended <- db.Transact(ctx, func(tx *sql.Tx) error {
+				_ = exec(context.Background(), tx, lock+"; "+last)
+				<-released
+				return nil
+			})
+		}()
+		watcher, waiting := connect(t, url, 1), patient(t)
+		for locked := false; !locked; {
+			check(t, watcher.QueryRowContext(waiting, `SELECT EXISTS (SELECT FROM pg_locks JOIN pg_stat_activity USING (pid)
+				WHERE locktype = 'advisory' AND datname = current_database())`).Scan(&locked))
+		}
+		cancel()
+		check(t, db.Transact(waiting, func(tx *sql.Tx) error { return exec(waiting, tx, lock) }))
+		close(released)
+		if err := <-ended; !errors.Is(err, context.Canceled) {
+			t.Errorf("%s: the transaction ended with %v", last, err)
+		}
+	}
+}
