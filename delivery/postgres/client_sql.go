@@ -31,12 +31,20 @@ func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) 
 	var beginning sync.Mutex // conn must not be closed while BeginTx takes it
 	beginning.Lock()
 	stop := watch(ctx, func() {
-		end()
 		if underlying != nil {
 			sever(underlying)
+		} else {
+			end() // lib/pq cancels its statement and marks the connection as bad
 		}
 		beginning.Lock()
 		defer beginning.Unlock()
+		if underlying != nil { // which does not know yet that it is severed, and must not be used again
+			_ = conn.Raw(func(raw any) error {
+				closeRaw(raw)
+				end()
+				return driver.ErrBadConn
+			})
+		}
 		_ = conn.Close() // waits for the rollback
 	})
 	var options sql.TxOptions
@@ -95,20 +103,23 @@ func pgxConn(conn *sql.Conn) (underlying *pgconn.PgConn) {
 // discard closes conn instead of giving it back. It does so within tx, so that a pooler drops its
 // connection too. All errors say that the connection is closed.
 func discard(conn *sql.Conn, tx *sql.Tx) {
-	_ = conn.Raw(func(raw any) error {
-		if c, ok := raw.(interface{ Conn() *pgx.Conn }); ok { // whose Close may give it back to a pool of pgx
-			ctx, cancel := context.WithTimeout(context.Background(), cancelTimeout)
-			defer cancel()
-			_ = c.Conn().Close(ctx)
-		} else if c, ok := raw.(driver.Conn); ok {
-			_ = c.Close()
-		}
-		return nil
-	})
+	_ = conn.Raw(func(raw any) error { closeRaw(raw); return nil })
 	if tx != nil {
 		_ = tx.Rollback()
 	}
 	_ = conn.Raw(func(any) error { return driver.ErrBadConn })
+}
+
+// closeRaw closes a driver's connection.
+func closeRaw(raw any) {
+	switch c := raw.(type) {
+	case interface{ Conn() *pgx.Conn }: // whose own Close may give it back to a pool of pgx
+		ctx, cancel := context.WithTimeout(context.Background(), cancelTimeout)
+		defer cancel()
+		_ = c.Conn().Close(ctx)
+	case driver.Conn:
+		_ = c.Close()
+	}
 }
 
 // discardReadOnly closes idle connections until the next one can write. The pool hands out the one that

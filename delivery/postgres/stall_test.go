@@ -76,8 +76,8 @@ func TestHandlerKeepsRows(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	if err := a.db.TransactMessage(ctx, token, id, func(tx pgx.Tx) error {
-		// The first row fills the server's buffer, so Query returns.
-		rows, err := tx.Query(t.Context(), "SELECT repeat('x', 20000) UNION ALL SELECT pg_sleep(600)::text")
+		// The first rows fill the server's buffer, so Query returns.
+		rows, err := tx.Query(patient(t), "SELECT repeat('x', 20000) FROM generate_series(1, 3) UNION ALL SELECT pg_sleep(600)::text")
 		check(t, err)
 		defer rows.Close()
 		a.run(awaitSleeper)
@@ -184,6 +184,32 @@ func vanishedInMigrate[Tx any](t *testing.T, c client[Tx], url string) {
 		t.Fatalf("got errors %v and %v, want the first process to fail and the second to migrate", err, meanwhile)
 	}
 	other.migrate().complete(other.lease(1))
+}
+
+// afterCommit is a tracer that runs after each commit.
+type afterCommit func()
+
+func (afterCommit) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+	return ctx
+}
+
+func (f afterCommit) TraceQueryEnd(_ context.Context, _ *pgx.Conn, q pgx.TraceQueryEndData) {
+	if q.CommandTag.String() == "COMMIT" {
+		f()
+	}
+}
+
+func TestContextEndsWithCommit(t *testing.T) { onBoth(t, contextEndsWithCommit, contextEndsWithCommit) }
+
+// The transaction has succeeded, and the next one does not get the connection that was severed.
+func contextEndsWithCommit[Tx any](t *testing.T, c client[Tx], url string) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	a := c.open(t, url+"&pool_max_conns=1", postgres.Options{}, afterCommit(cancel))
+	// database/sql pings a connection that has not been reused within a second, which would hide the fault.
+	_ = a.begin(func(Tx) error { return errors.New("roll back") })
+	check(t, a.db.Transact(ctx, func(tx Tx) error { return a.exec(ctx, tx, "CREATE TABLE effects AS SELECT 'one' AS n") }))
+	a.require("SELECT n FROM effects", "[one]")
 }
 
 func TestReadOnlyServer(t *testing.T) { onBoth(t, readOnlyServer, readOnlyServer) }
