@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) {
 	hideListeners()
-	yamux.DefaultTransport.KeepAliveInterval = 5 * time.Second // finds a dead connection in 15 s, not 40 s
+	yamux.DefaultTransport.KeepAliveInterval = keepAlive
 	p2ptest.Main(m)
 }
 

@@ -10,6 +10,12 @@ const (
 	patience = 30 * time.Second
 	// redialTime is the longest pause of a node between two dials, with room for the dials.
 	redialTime = 90 * time.Second
+
+	// keepAlive is half of yamux's default. A dead connection is found 10 s after that.
+	keepAlive = 15 * time.Second
+	// greetingTime is how long connected nodes may take to learn each other's topics. It must be
+	// over before a dead connection between them is found, which would hide that they use it.
+	greetingTime = 10 * time.Second
 )
 
 // await polls until check returns nil. It gives up when the error has stayed the same for limit,
@@ -44,26 +50,39 @@ func (c *cluster) awaitLinks(limit time.Duration, links []link, check func(link)
 // awaitConnected waits until the links have connections, and then until their ends know each
 // other's topics. From then on gossip must lose nothing, whether or not a mesh has formed.
 func (c *cluster) awaitConnected(links []link) error {
-	connected := func(l link) error {
-		if alive, _ := c.proxies[l].connections(); alive == 0 {
-			return problemf(l.from, "does not connect to n%d", l.to)
+	for attempt := 1; ; attempt++ {
+		if err := c.awaitLinks(redialTime, links, c.connected); err != nil || c.gossipErr != nil {
+			return err
 		}
-		return nil
+		err := c.awaitLinks(greetingTime, links, c.acquainted)
+		if !errors.Is(err, errUnconnected) || attempt == 3 { // a dial that the proxy held may have given up
+			c.gossipErr = err
+			c.journal.noteError(err)
+			return nil
+		}
 	}
-	if err := c.awaitLinks(redialTime, links, connected); err != nil || c.gossipErr != nil {
+}
+
+var errUnconnected = errors.New("a link has no connection")
+
+func (c *cluster) connected(l link) error {
+	if alive, _ := c.proxies[l].connections(); alive == 0 {
+		return errors.Join(problemf(l.from, "does not connect to n%d", l.to), errUnconnected)
+	}
+	return nil
+}
+
+func (c *cluster) acquainted(l link) error {
+	if err := c.connected(l); err != nil {
 		return err
 	}
-	c.gossipErr = c.awaitLinks(redialTime, links, func(l link) error { // the connection may not last
-		for _, topic := range c.shared(l) {
-			for _, ends := range []link{l, {l.to, l.from}} {
-				if !c.members[ends.from].knows(c.members[ends.to], topic) {
-					return errors.Join(connected(l), problemf(ends.from, "does not know that its peer n%d subscribes to %s", ends.to, topicName(topic)))
-				}
+	for _, topic := range c.shared(l) {
+		for _, ends := range []link{l, {l.to, l.from}} {
+			if !c.members[ends.from].knows(c.members[ends.to], topic) {
+				return problemf(ends.from, "does not know that its peer n%d subscribes to %s", ends.to, topicName(topic))
 			}
 		}
-		return nil
-	})
-	c.journal.noteError(c.gossipErr)
+	}
 	return nil
 }
 
