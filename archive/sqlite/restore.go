@@ -148,7 +148,10 @@ func (r *restoration) locate(backup, file string) (err error) {
 
 // copyBackup copies the file of the backup, its log if it has one, and its payloads.
 func (r *restoration) copyBackup(ctx context.Context) error {
-	if err := os.MkdirAll(PayloadDir(r.staged), 0o755); err != nil {
+	if err := os.Mkdir(filepath.Dir(r.staged), 0o700); err != nil { // private until keepAccess
+		return err
+	}
+	if err := os.Mkdir(PayloadDir(r.staged), 0o755); err != nil {
 		return err
 	}
 	entries, err := os.ReadDir(PayloadDir(r.backup))
@@ -280,6 +283,9 @@ func (r *restoration) keepAccess() error {
 	}
 	if err != nil {
 		return err
+	}
+	if chownLike != nil {
+		_ = chownLike(r.file+".lock", former) // this restore may have created it
 	}
 	return filepath.WalkDir(filepath.Dir(r.staged), func(name string, e fs.DirEntry, err error) error {
 		if err != nil {
