@@ -99,6 +99,11 @@ func TestHashIsInferred(t *testing.T) {
 	must(t, d.Join(t.Context(), message.Blake3, keepAll))
 }
 
+// slowInsertsSQL makes the transactions of nodes that join overlap.
+const slowInsertsSQL = `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.05); RETURN NULL; END';
+	CREATE TRIGGER slow AFTER INSERT ON messages_claims FOR EACH ROW EXECUTE FUNCTION slow();
+	CREATE TRIGGER slow AFTER INSERT ON messages_settings FOR EACH ROW EXECUTE FUNCTION slow()`
+
 // Of nodes that start at once on a new database and disagree, those of exactly one opinion run.
 func TestJoinTogether(t *testing.T) {
 	hashes := [2]message.Algorithm{message.Blake3, message.WakuSHA256}
@@ -120,6 +125,7 @@ func TestJoinTogether(t *testing.T) {
 				d := openWith(t, postgres.Options{Timeout: 5 * time.Second}, url)
 				nodes.Go(func() { <-begin; errs[i] = join(t, d, i%2) })
 			}
+			exec(t, connect(t, url), slowInsertsSQL)
 			close(begin)
 			nodes.Wait()
 			winner := 0

@@ -203,6 +203,22 @@ func TestForeignLog(t *testing.T) {
 	}
 }
 
+// This log has neither page 1 nor another size, and would replace the messages of the backup with no sign of damage.
+func TestForeignLogOfTheSameSize(t *testing.T) {
+	live := newName(t)
+	d := openFile(t, Options{}, live)
+	mustInsert(t, d, mixed(1, 3))
+	backup := backupOf(t, live)
+	must(t, d.Checkpoint(t.Context()))
+	mustDelete(t, d, mixed(1, 3))
+	if logHasHeader(t, live) {
+		t.Fatal("the log must lack page 1")
+	}
+	copyOver(t, live+"-wal", backup+"-wal")
+	_, err := Open(t.Context(), backup)
+	requireError(t, err, "is the log of another archive")
+}
+
 // A node that was started on a backup recovers its own log, whenever it crashes.
 func TestOwnLogOfABackup(t *testing.T) {
 	source := newName(t)
