@@ -32,7 +32,7 @@ type proxy struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	target  string // "": the node is down
-	stalls  int // that have not been resumed
+	stalls  int    // that have not been resumed
 	closed  bool
 	cables  []*cable // with an end that is open
 }
