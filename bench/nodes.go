@@ -186,9 +186,7 @@ func (t *nodesTarget) startReceiver(ctx context.Context, name, role string, o no
 	if t.options.LightPeers > 0 { // queues hold all that may be in flight, and no subscription ends within a run
 		o.Filter = &filter.Options{MaxPeers: t.options.LightPeers, Queue: relay.DefaultSubscription, TTL: 2 * longest}
 	}
-	restore := widenMesh(&o, 1+t.options.Peers)
 	t.receiver, err = t.start(ctx, name, role, o, t.options.Extra, t.deliver)
-	restore()
 	if err != nil {
 		return err
 	}
@@ -200,21 +198,6 @@ func (t *nodesTarget) startReceiver(ctx context.Context, name, role string, o no
 		t.lights = append(t.lights, l)
 	}
 	return nil
-}
-
-// widenMesh lets a node that starts before the returned function is called have so many
-// peers in a mesh. Gossipsub prunes a mesh of 12 to 6; the others get messages by gossip
-// a second later, and what a peer costs could not be seen. A node has no option for the
-// bound, since no relay should have another.
-func widenMesh(o *node.Options, peers int) (restore func()) {
-	bound := pubsub.GossipSubDhi
-	if peers < bound {
-		return func() {}
-	}
-	const told = 128 // bytes, at least, that each peer of a mesh is told of a message
-	pubsub.GossipSubDhi = peers + 1
-	o.Relay.IDontWantThreshold = max(o.Relay.IDontWantThreshold, told*pubsub.GossipSubDhi)
-	return func() { pubsub.GossipSubDhi = bound }
 }
 
 // deliver is the application of the receiver.

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
@@ -26,15 +25,11 @@ import (
 // they are and on however many topics. Each of them decodes and hashes a message once.
 func TestPeersAreNotEncodedFor(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
-	bound := pubsub.GossipSubDhi
 	o := small()
 	for _, peers := range []int{0, 1, 16} {
 		o.Arms = append(o.Arms, nodeArm(Macro, fmt.Sprint("peers=", peers), relay.PathZerocopy, func(n *NodeOptions) { n.Peers, n.Topics = peers, 1+peers%5 }))
 	}
 	r := mustRun(t, o)
-	if pubsub.GossipSubDhi != bound {
-		t.Errorf("gossipsub's bound of a mesh is %d now, it was %d", pubsub.GossipSubDhi, bound)
-	}
 	for i, run := range r.Runs {
 		peers := []int{0, 1, 16}[i]
 		for metric, each := range map[string]int{"decodes/msg": 1, "hashes/msg": 1, "encodes/msg": 0, "copies/msg": 0} {
