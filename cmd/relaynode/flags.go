@@ -43,7 +43,7 @@ type flags struct {
 	RetainSize  string        `placeholder:"SIZE" help:"Maximum size of the archive, for example 10GiB; the oldest messages are deleted first. Default: no limit."`
 	Sync        bool          `help:"Enable store sync: reconcile the archive with peers that ask, and exchange missing messages. Requires --archive."`
 	SyncEvery   time.Duration `name:"sync-interval" placeholder:"TIME" help:"How often to start a sync with a peer, for example 5m. Requires --sync. Default: only answer peers."`
-	SyncRange   time.Duration `placeholder:"TIME" help:"With --sync, how far before the last completed sync with a peer to start reconciling. Default: 1h."`
+	SyncRange   time.Duration `placeholder:"TIME" help:"With --sync, how far before the last completed sync to start, with a peer whose archive stays different and has no older changes. Default: 1h."`
 	Filter      bool          `help:"Push messages to up to 100 light clients that subscribe over the Waku filter protocol."`
 	Record      string        `placeholder:"FILE" help:"Record accepted messages in FILE in their wire format, for msgpath bench --corpus. Default: off."`
 	RecordSize  string        `default:"256MiB" placeholder:"SIZE" help:"Size at which the recording is rotated to FILE.1, FILE.2 and so on. Default: ${default}."`

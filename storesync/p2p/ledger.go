@@ -14,10 +14,10 @@ import (
 
 const (
 	// maxFailures is how often the transfer of one message from one peer may fail before
-	// the peer is not asked for it any more.
+	// the peer is not asked for it until the pause is over.
 	maxFailures = 3
-	// storePause is how long after the store's first failure with a peer's messages those are asked for
-	// again, whatever maxFailures says. It doubles while the store keeps failing.
+	// storePause is how long after the first failure with a peer's messages those are asked for
+	// again. It doubles while transfers keep failing.
 	storePause = 5 * time.Second
 	// refusingPeers is the number of peers with remembered refusals. Those of the peer that
 	// was longest not heard of are dropped first.
@@ -58,7 +58,7 @@ type refusals struct {
 	until  time.Time
 	copies map[message.Hash]refusal
 
-	retry time.Time     // when the copies that the store failed on are forgotten; zero: there are none
+	retry time.Time     // when the copies whose transfer failed are forgotten; zero: there are none
 	pause time.Duration // that led to the last retry
 }
 
@@ -66,7 +66,6 @@ type refusals struct {
 type refusal struct {
 	failures uint8
 	final    bool // refused
-	unstored bool // the last failure was the store's
 
 	foreign   bool  // refused for its topic, in a session that could not leave that out
 	timestamp int64 // of a foreign copy
@@ -121,7 +120,7 @@ func (l *ledger) refusalsOf(p peer.ID) refusals {
 		return refusals{}
 	}
 	if !of.retry.IsZero() && !l.now().Before(of.retry) {
-		maps.DeleteFunc(of.copies, func(_ message.Hash, r refusal) bool { return r.unstored })
+		maps.DeleteFunc(of.copies, func(_ message.Hash, r refusal) bool { return !r.final })
 		of.retry = time.Time{}
 		l.refusals.Add(p, of)
 	}
@@ -189,11 +188,11 @@ func (l *ledger) release(session *Report, ids []message.Hash) {
 	}
 }
 
-// refuse remembers that a copy was refused (final), or that its transfer failed.
-func (l *ledger) refuse(c peerCopy, final bool) { l.note(c, refusal{final: final}) }
+// refuse remembers that a copy was refused.
+func (l *ledger) refuse(c peerCopy) { l.note(c, refusal{final: true}) }
 
-// postpone remembers that the store failed on a copy. That is not the peer's fault, and may soon be over.
-func (l *ledger) postpone(c peerCopy) { l.note(c, refusal{unstored: true}) }
+// postpone remembers that this node's store or the peer's failed on a copy, which may soon be over.
+func (l *ledger) postpone(c peerCopy) { l.note(c, refusal{}) }
 
 // refuseForeign remembers that a copy was refused for its topic. See sweep.
 func (l *ledger) refuseForeign(c peerCopy, timestamp int64) {
@@ -211,7 +210,7 @@ func (l *ledger) note(c peerCopy, why refusal) {
 	if of.copies == nil {
 		of = refusals{until: l.now().Add(l.ttl), copies: make(map[message.Hash]refusal)}
 	}
-	if why.unstored && of.retry.IsZero() {
+	if !why.final && of.retry.IsZero() {
 		of.pause = max(storePause, 2*of.pause)
 		of.retry = l.now().Add(of.pause)
 	}

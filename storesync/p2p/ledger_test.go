@@ -48,7 +48,7 @@ func TestClaims(t *testing.T) {
 func TestRefusalsAreBounded(t *testing.T) {
 	l := newLedger(Options{Refusals: 2}.withDefaults())
 	for i := range byte(4) {
-		l.refuse(peerCopy{"a", message.Hash{i}}, i == 0)
+		l.note(peerCopy{"a", message.Hash{i}}, refusal{final: i == 0})
 	}
 	if n := len(l.refusalsOf("a").copies); n != 2 {
 		t.Errorf("%d refusals are remembered, want 2", n)
@@ -56,7 +56,7 @@ func TestRefusalsAreBounded(t *testing.T) {
 	expectStatus(t, l, "a", message.Hash{0}, refused)
 	expectStatus(t, l, "a", message.Hash{1}, wanted)
 	for range maxFailures {
-		l.refuse(peerCopy{"a", message.Hash{1}}, false)
+		l.postpone(peerCopy{"a", message.Hash{1}})
 	}
 	expectStatus(t, l, "a", message.Hash{1}, failing)
 	expectStatus(t, l, "a", message.Hash{9}, failing)

@@ -59,6 +59,7 @@ type shelf struct {
 	set      storesync.Set
 	taken    []message.Hash // by Accept, in order
 	looked   int            // calls of Load
+	away     error          // of Load
 	topics   []string       // Store.Topics; nil: the shelf names none, as in earlier releases
 
 	syncer *Syncer
@@ -153,7 +154,7 @@ func (s *shelf) load(_ context.Context, h message.Hash) (string, *pb.WakuMessage
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.looked++
-	return topicOf(s.messages[h]), s.messages[h], nil
+	return topicOf(s.messages[h]), s.messages[h], s.away
 }
 
 func (s *shelf) has(_ context.Context, h message.Hash) (bool, error) {

@@ -175,3 +175,18 @@ func TestStoreRecovers(t *testing.T) {
 		same(t, p.shelves[Began], p.shelves[Answered])
 	}
 }
+
+// Messages that the peer's store could not read, however often, come soon after it works again.
+func TestPeerStoreRecovers(t *testing.T) {
+	for failing := range sides {
+		p := newPair(t, newShelf().join(topic), newShelf().join(topic), Options{Refusals: 5})
+		p.shelves[failing].fill(topic, 0, 20).away = errDisk
+		for range 2 * maxFailures {
+			p.sync()
+		}
+		p.shelves[failing].away = nil
+		p.now = p.now.Add(storePause)
+		p.sync()
+		same(t, p.shelves[Began], p.shelves[Answered])
+	}
+}

@@ -315,7 +315,7 @@ func (s *Syncer) notStored(c *claim, h message.Hash, err error) {
 		return
 	}
 	if errors.Is(err, ErrRefused) {
-		s.ledger.refuse(peerCopy{c.from, h}, true)
+		s.ledger.refuse(peerCopy{c.from, h})
 		s.tallies.refused.Add(1)
 		return
 	}

@@ -156,11 +156,11 @@ func (s *session) receiveAbsence(id message.Hash, body []byte) error {
 	s.report.Absent++
 	s.tallies.absent.Add(1)
 	switch why {
-	case absentHere:
-		s.ledger.refuse(peerCopy{s.peer, id}, false)
+	case absentHere: // also the answer of a peer whose database is away
+		s.ledger.postpone(peerCopy{s.peer, id})
 		s.incomplete = true
 	case absentLarge:
-		s.ledger.refuse(peerCopy{s.peer, id}, true)
+		s.ledger.refuse(peerCopy{s.peer, id})
 		s.refusing = true
 	case absentLater:
 		s.fetched, s.incomplete = true, true
