@@ -215,7 +215,6 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 	o.Logger = cmp.Or(o.Logger, n.logger)
 	o.Observers = slices.Concat([]relay.Observer{n.metrics.observe}, o.Observers)
 	n.attachConsumers(&o)
-	o.Accepted = n.clock.before(o.Accepted)
 	if n.relay, err = relay.New(n.host, o); err != nil {
 		return parts, err
 	}

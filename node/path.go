@@ -18,12 +18,14 @@ var siteCollision = counters.NewSite("node.collision")
 // attachConsumers gives the relay the consumers of a message that validation has
 // accepted. The message meets them in this order.
 func (n *Node) attachConsumers(o *relay.Options) {
-	// 1. The recording takes the bytes as they came, before a slow archive can delay them.
+	// 1. The clock watch notes the timestamp, and the recording takes the bytes as they came,
+	// before a slow archive can delay them.
 	if n.recording != nil {
 		o.Accepted = func(env *message.Envelope) {
 			n.recording.Record(corpus.Record{At: time.Now(), Topic: env.Topic(), Message: env.Bytes()})
 		}
 	}
+	o.Accepted = n.clock.before(o.Accepted)
 
 	// 2. The archive commits the message, and calls n.stored. Messages that store-sync
 	// has fetched begin here, at Restore.
