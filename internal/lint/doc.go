@@ -13,6 +13,6 @@
 //
 // writes the list of sites, sites.txt, anew.
 //
-// A new package is a new line in the map of imports, and a page in
-// docs/decisions.
+// A new package is a new line in the map of imports, and in
+// docs/ARCHITECTURE.md.
 package lint
