@@ -42,6 +42,13 @@ func (b *backlog) done() {
 	b.shrink()
 }
 
+// progress notes that what the consumer waits for has moved.
+func (b *backlog) progress() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.moved = time.Now()
+}
+
 // withdraw counts a message that the consumer will not see. That is no progress.
 func (b *backlog) withdraw() {
 	b.mu.Lock()

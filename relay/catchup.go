@@ -66,8 +66,24 @@ func (t *topic) catchUp(p peer.ID) {
 	if conn == nil {
 		return
 	}
-	if haves := t.haves(conn.Stat().Opened); haves != nil {
-		t.relay.router.SendControl(p, &pubsubpb.ControlMessage{Ihave: haves})
+	haves := t.haves(conn.Stat().Opened)
+	if haves == nil {
+		return
+	}
+	t.relay.router.SendControl(p, &pubsubpb.ControlMessage{Ihave: haves})
+	if s := t.relay.streams.inboundOf(p); s != nil && s.account != nil { // a peer can ask for this again and again
+		s.account.charge(digestedID*len(haves[0].GetMessageIDs()), false)
+	}
+}
+
+// announced notes that a peer joins or leaves the topic. A peer in the mesh that joins has replaced
+// its stream, and meanwhile gossipsub has left it out. It must be called in gossipsub's event loop.
+func (t *topic) announced(p peer.ID, joins bool) {
+	if s := t.relay.streams.inboundOf(p); s != nil {
+		s.setSubscribed(t, joins)
+	}
+	if joins && t.mesh.contains(p) {
+		t.catchUp(p)
 	}
 }
 

@@ -152,7 +152,7 @@ var errSlow = errors.New("relay: the application's stages are too slow")
 // that wait. Call it with a context that outlives Run and the store. After 5 s more the stages'
 // own context ends, and the messages that still wait are dropped.
 func (r *Relay) RunApplication(ctx context.Context) error {
-	work, cancel := context.WithCancel(stageContext(context.WithoutCancel(ctx)))
+	work, cancel := context.WithCancel(inApplication.context(context.WithoutCancel(ctx)))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(applicationTime, cancel) })()
 	for {

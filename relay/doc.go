@@ -38,12 +38,13 @@
 // After 5 s without progress, Publish returns [ErrBusy], and peers' messages are forwarded
 // and dropped: a node whose database is away still relays.
 //
-// A peer or an application that lags slows the sources of its messages, down to a quarter
-// of Options.PeerRate and no further. A peer that has read nothing for 3 s slows nobody.
-// Publish waits longer only while all subscribers lag. A peer loses messages if it falls
-// behind by the bytes of 1,024 messages of the largest size, each message counting 4 KiB more
-// than it has (by default 150 MiB, or 37,000 small messages), or takes nothing for 30 s. Its
-// queue is then discarded, and it is served from the next message on.
+// A peer or an application that lags slows each source of its messages, down to a quarter
+// of Options.PeerRate and no further. A peer that has made no room for 3 s slows nobody; it
+// makes room when it has read half of its stream's window, usually 128 KiB. Publish waits
+// longer only while all subscribers lag. A peer loses messages if it falls behind by the bytes
+// of 1,024 messages of the largest size, each message counting 4 KiB more than it has (by
+// default 150 MiB, or 37,000 small messages). Its queue and what it has not read of its
+// stream are then discarded, and it is served from the next message on.
 //
 // The mesh takes every peer that asks, and every other subscriber is told of every message.
 // A peer that connects again is served on the new connection at once, although the old one
@@ -63,7 +64,8 @@
 // Of Sent copies, which entered the peers' outbound queues, Written copies were
 // written to the peers' streams. The others are queued, or SendLost: discarded with the
 // queue of a peer that was gone or too far behind. SendDropped copies found no queue or a
-// full one. A connection that fails also loses copies that were written.
+// full one. A stream that fails or is discarded also loses copies that were written, and so
+// does a peer that has not read them when Run returns, which is logged.
 //
 // # Limits
 //

@@ -16,3 +16,18 @@ func TestCloseDrains(t *testing.T) {
 	}
 	b.passed.wait(t, "deliveries", messages)
 }
+
+// TestCloseWaitsForSlowPeer: a burst that fits into the stream's window leaves no queue, and the
+// peer still needs its time.
+func TestCloseWaitsForSlowPeer(t *testing.T) {
+	t.Parallel()
+	const rate = 400
+	messages := rate * int(leastReadTime.Seconds()+1)
+	a, b := pair(t, Options{}, Options{PeerRate: rate})
+	a.burst(0, messages, 8)
+	a.settle()
+	if err := a.host.Close(); err != nil {
+		t.Fatal(err)
+	}
+	b.passed.wait(t, "deliveries", messages)
+}

@@ -26,12 +26,20 @@ const defaultPatience = 5 * time.Second
 // slowdown is the factor by which a consumer that lags may slow a source, from PeerRate.
 const slowdown = 4
 
-// inStage marks the context of the stages. A stage that publishes must not wait for the
-// queue that it empties itself.
-type inStage struct{}
+// A caller is where a call of Publish comes from, by a value in its context. A stage that
+// publishes must not wait for the queue that it empties itself.
+type caller uint8
 
-func stageContext(ctx context.Context) context.Context {
-	return context.WithValue(ctx, inStage{}, inStage{})
+const (
+	outside caller = iota
+	inHandler
+	inApplication
+)
+
+type callerKey struct{}
+
+func (c caller) context(ctx context.Context) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
 }
 
 // lagPause returns how long a source pauses for a message of size bytes that goes to a
@@ -79,8 +87,8 @@ func (t *topic) enter(ctx context.Context, m *pubsub.Message) {
 // admit blocks until there is room for a message of this node's own, and counts it into the
 // handler's queue. size is called only if a consumer lags.
 func (t *topic) admit(ctx context.Context, size func() int) error {
-	staged := ctx.Value(inStage{}) != nil
-	if !staged { // one caller at a time, or thousands would find the same room
+	from, _ := ctx.Value(callerKey{}).(caller)
+	if from != inHandler { // one caller at a time, or thousands would find the same room
 		select {
 		case t.turnstile <- struct{}{}:
 			defer func() { <-t.turnstile }()
@@ -88,16 +96,18 @@ func (t *topic) admit(ctx context.Context, size func() int) error {
 			return context.Cause(ctx)
 		}
 	}
-	if err := t.waitForSubscribers(ctx); err != nil {
+	if err := t.waitForSubscribers(ctx, from); err != nil {
 		return err
 	}
-	if relief, lags := t.lagging(""); lags && (relief != nil || !staged) {
+	if relief, lags := t.lagging(""); lags && (relief != nil || from == outside) {
 		if err := pause(ctx, t.relay.lagPause(size()), relief); err != nil {
 			return err
 		}
 	}
-	if staged {
-		t.handling.force()
+	if from == inHandler {
+		if !t.handling.borrow() {
+			return fmt.Errorf("%w: a stage has filled the queue of this node's handler", ErrBusy)
+		}
 		return nil
 	}
 	err := t.handling.take(ctx)
@@ -107,14 +117,23 @@ func (t *topic) admit(ctx context.Context, size func() int) error {
 	return err
 }
 
+// hasSubscriber reports whether a peer is known to be subscribed, without the turn of
+// gossipsub's event loop that a list of peers takes.
+func (t *topic) hasSubscriber() bool {
+	return t.mesh.has(func(p peer.ID) bool {
+		s := t.relay.streams.inboundOf(p)
+		return s != nil && s.subscribed(t)
+	})
+}
+
 // waitForSubscribers blocks while the queues of all subscribers are crowded. It returns
-// ErrNoPeers if there is no subscriber.
-func (t *topic) waitForSubscribers(ctx context.Context) error {
+// ErrNoPeers if there is no subscriber. The handler does not wait: the subscribers may be
+// waiting for it.
+func (t *topic) waitForSubscribers(ctx context.Context, from caller) error {
 	const recheck = 100 * time.Millisecond // for subscribers that are new
 	r := t.relay
 	for {
-		// A list of peers takes a turn of gossipsub's event loop, so the usual case goes without.
-		if !r.outbound.crowded(t.tallies) && (r.opts.AllowNoPeers || t.mesh.has(r.streams.listens)) {
+		if !r.outbound.crowded(t.tallies) && (r.opts.AllowNoPeers || t.hasSubscriber()) {
 			return nil
 		}
 		subscribers := t.gossip.ListPeers()
@@ -123,11 +142,11 @@ func (t *topic) waitForSubscribers(ctx context.Context) error {
 		switch {
 		case len(subscribers) == 0 && !r.opts.AllowNoPeers:
 			return ErrNoPeers
-		case relief == nil, stalled && r.opts.AllowNoPeers:
+		case relief == nil, stalled && r.opts.AllowNoPeers, !stalled && from == inHandler:
 			return nil
 		case stalled:
 			slices.Sort(subscribers)
-			return fmt.Errorf("%w: no subscriber has read for %v: %v", ErrBusy, r.patience, subscribers[:min(len(subscribers), 3)])
+			return fmt.Errorf("%w: no subscriber has made room for %v: %v", ErrBusy, r.patience, subscribers[:min(len(subscribers), 3)])
 		case t.intake.isClosed():
 			return errLeft
 		}

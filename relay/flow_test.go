@@ -324,3 +324,76 @@ func TestLagging(t *testing.T) {
 		t.Errorf("a pause of %v for each message, want a quarter of 2000 a second", got)
 	}
 }
+
+// TestApplicationPublishes: the application does not empty the handler's queue, so it waits for
+// room there like any caller.
+func TestApplicationPublishes(t *testing.T) {
+	const messages = 600
+	var n *node
+	first := true
+	n = start(t, Options{AllowNoPeers: true, Subscription: 64, Stages: []Stage{sluggish()}, Application: []Stage{
+		func(ctx context.Context, _ *message.Envelope) error {
+			for i := 1; first && i < messages; i++ {
+				if _, err := n.Publish(ctx, topicA, sample(i, 8)); err != nil {
+					t.Error(err)
+					break
+				}
+			}
+			first = false
+			return nil
+		},
+	}})
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = n.RunApplication(ctx) })
+	defer running.Wait()
+	defer cancel()
+	n.publish(topicA, sample(0, 8))
+	n.passed.wait(t, "deliveries", messages)
+}
+
+// TestHandlerPublishes: a stage of the handler waits neither for subscribers, which may be waiting
+// for it, nor for its own queue, and does not overflow that.
+func TestHandlerPublishes(t *testing.T) {
+	const queue = 128
+	var n *node
+	ended, first := make(chan error, 1), true
+	n = unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 2, Subscription: queue, Stages: []Stage{
+		func(ctx context.Context, _ *message.Envelope) (err error) {
+			if first {
+				for i := 1; err == nil; i++ {
+					_, err = n.Publish(ctx, topicA, sample(i, 10_000))
+				}
+				ended <- err
+			}
+			first = false
+			return nil
+		},
+	}})
+	n.patience = time.Hour
+	suspend(t, n.run())
+	n.publish(topicA, sample(0, 8))
+	n.passed.wait(t, "deliveries", 1+queue)
+	if err := <-ended; !errors.Is(err, ErrBusy) {
+		t.Errorf("publishing without end: %v, want ErrBusy", err)
+	}
+	expectCauses(t, n.on(topicA), nil)
+}
+
+// TestRecoveryIsProgress: after a stall the handler takes many messages before validation gets a
+// place. Meanwhile the peers' streams must go on waiting.
+func TestRecoveryIsProgress(t *testing.T) {
+	const queue = 16
+	g := newGate(t)
+	n := startImpatient(t, Options{Subscription: queue, Stages: []Stage{g.pass}})
+	dial(t, n).send(topicA, samples(t, 0, 1+queue, 8)...)
+	n.seen[Validated].wait(t, "accepted", 1+queue)
+	resumed := time.Now()
+	g.open()
+	n.passed.wait(t, "deliveries", 2)
+	n.unvalidated.mu.Lock()
+	defer n.unvalidated.mu.Unlock()
+	if n.unvalidated.moved.Before(resumed) {
+		t.Error("validation looks stalled while the handler makes progress")
+	}
+}

@@ -33,7 +33,7 @@ func (s recorded) Write(b []byte) (int, error) { return s.bytes.Write(b) }
 func TestGuardPaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{PeerRate: 1000}.withDefaults()
-		r := &Relay{opts: o, ctx: t.Context()}
+		r := &Relay{opts: o, ctx: t.Context(), unvalidated: newBacklog(1, 0), validating: newBacklog(1, 0)}
 		w := &wire{t: t, stream: recorded{bytes: new(bytes.Buffer)}}
 		in := bufio.NewReader(r.newInbound(w.stream, newGuard(nil, o).account("peer")))
 		read := func(messages, size int) time.Duration {

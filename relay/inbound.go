@@ -23,12 +23,13 @@ type inbound struct {
 	forgotten atomic.Bool // gossipsub has forgotten the subscriptions that came on this stream
 
 	mu     sync.Mutex
-	until  time.Time       // before which no message is read,
-	relief <-chan struct{} // unless this is closed
+	topics map[*tallies]bool // those of this node's that the peer has announced on this stream
+	until  time.Time         // before which no message is read,
+	relief <-chan struct{}   // unless this is closed
 }
 
 func (r *Relay) newInbound(stream network.Stream, a *account) *inbound {
-	s := &inbound{Stream: stream, relay: r, account: a}
+	s := &inbound{Stream: stream, relay: r, account: a, topics: make(map[*tallies]bool)}
 	s.frames = newFrames(stream, r.opts.MaxRPCSize, s.admit)
 	s.ctx, s.cancel = context.WithCancel(r.ctx)
 	return s
@@ -40,6 +41,18 @@ func (s *inbound) Read(b []byte) (int, error) { return s.frames.Read(b) }
 func (s *inbound) Reset() error {
 	s.cancel()
 	return s.Stream.Reset()
+}
+
+func (s *inbound) setSubscribed(t *topic, is bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.topics[t.tallies] = is
+}
+
+func (s *inbound) subscribed(t *topic) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.topics[t.tallies] && !s.forgotten.Load()
 }
 
 // slow delays the next message by d more, or until relief is closed.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,9 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multistream"
 )
-
-// writeTimeout is how long a peer may take nothing of an RPC before its queue is discarded.
-const writeTimeout = 30 * time.Second
 
 // A link is the stream on which gossipsub writes to a peer. It lasts as long as the peer is
 // connected, and replaces the real stream when that fails or the peer moves to another
@@ -85,14 +81,11 @@ func (l *link) Write(rpc []byte) (int, error) {
 			break
 		}
 		l.writing.Lock()
-		err := writeRPC(s, rpc)
+		_, err := s.Write(rpc)
 		l.writing.Unlock()
 		if err == nil {
 			l.discarded.Store(false)
 			break
-		}
-		if os.IsTimeout(err) {
-			l.relay.outbound.shed(l.peer)
 		}
 		l.fail(s)
 	}
@@ -100,12 +93,6 @@ func (l *link) Write(rpc []byte) (int, error) {
 		return 0, network.ErrReset
 	}
 	return len(rpc), nil
-}
-
-func writeRPC(s network.Stream, rpc []byte) error {
-	_ = s.SetWriteDeadline(time.Now().Add(writeTimeout)) // not every transport has deadlines
-	_, err := s.Write(rpc)
-	return err
 }
 
 // writable waits for a stream. It returns nil if the next RPC is to be discarded.
@@ -196,7 +183,7 @@ func (l *link) open(ctx context.Context, conn network.Conn) (network.Stream, err
 		err = multistream.SelectProtoOrFail(l.Protocol(), s)
 	}
 	if err == nil {
-		err = writeRPC(s, l.relay.greeting(l.peer, conn.Stat().Opened))
+		_, err = s.Write(l.relay.greeting(l.peer, conn.Stat().Opened))
 	}
 	if err != nil {
 		_ = s.Reset()
@@ -226,7 +213,7 @@ func (l *link) greet(s network.Stream) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.greeting.Store(false)
-	if writeRPC(s, l.relay.greeting(l.peer, time.Now())) != nil {
+	if _, err := s.Write(l.relay.greeting(l.peer, time.Now())); err != nil {
 		l.fail(s)
 	}
 }
@@ -254,7 +241,9 @@ func (l *link) finish() {
 	}
 }
 
-// SetWriteDeadline does nothing: Write sets its own on the stream that it uses.
+// SetWriteDeadline does nothing. A slow peer makes room only when it has read half of the
+// stream's window, which can take minutes. Its queue has a bound, and the host closes a
+// connection that is dead.
 func (l *link) SetWriteDeadline(time.Time) error { return nil }
 
 func (l *link) Reset() error { l.end(); return nil }

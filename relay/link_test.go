@@ -2,7 +2,10 @@ package relay
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/libp2p/go-libp2p"
@@ -11,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multiaddr"
 	"google.golang.org/protobuf/encoding/protodelim"
 
@@ -193,4 +197,70 @@ func TestForgottenPeerAnnouncesAgain(t *testing.T) {
 	a.awaitPeers(1)
 	a.publish(topicA, sample(0, 8))
 	b.passed.wait(t, "deliveries", 1)
+}
+
+// TestPeerReplacesStream: gossipsub leaves a peer out between two of its streams. The peer then
+// hears of what was published meanwhile.
+func TestPeerReplacesStream(t *testing.T) {
+	n := start(t, Options{AllowNoPeers: true})
+	l := listen(t, n)
+	l.graft(topicA)
+	n.waitMesh(topicA, 1)
+	_ = l.stream.Reset()
+	n.awaitPeers(0)
+	n.publish(topicA, sample(0, 8))
+	n.passed.wait(t, "deliveries", 1)
+	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
+	l.awaitHave(GossipID(topicA, encode(t, sample(0, 8))))
+}
+
+// TestBackWithOtherTopic: a peer that is in the mesh from an earlier stream is no subscriber.
+func TestBackWithOtherTopic(t *testing.T) {
+	n := start(t, Options{})
+	l := listen(t, n)
+	l.graft(topicA)
+	n.waitMesh(topicA, 1)
+	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicB)
+	n.awaitPeers(0)
+	if _, err := n.Publish(t.Context(), topicA, sample(0, 8)); !errors.Is(err, ErrNoPeers) {
+		t.Errorf("publish: %v, want ErrNoPeers", err)
+	}
+}
+
+// refusing is a host on which the first streams cannot be opened.
+type refusing struct {
+	host.Host
+	refusals atomic.Int64
+}
+
+func (h *refusing) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
+	if h.refusals.Add(-1) >= 0 {
+		return nil, network.ErrResourceLimitExceeded
+	}
+	return h.Host.NewStream(ctx, p, ids...)
+}
+
+// TestFirstStreamsFail: a node goes on trying to reach a peer that is connected.
+func TestFirstStreamsFail(t *testing.T) {
+	t.Parallel()
+	h := &refusing{Host: p2ptest.Host(t)}
+	h.refusals.Store(4)
+	a, b := startOn(t, h, Options{}), start(t, Options{})
+	connect(t, b, a)
+	a.publish(topicA, sample(0, 8))
+	b.passed.wait(t, "deliveries", 1)
+}
+
+// TestDepartedLeavesMesh: a peer that the node never had a stream to does not stay in the mesh.
+func TestDepartedLeavesMesh(t *testing.T) {
+	n := start(t, Options{})
+	departs, other := dial(t, n), dial(t, n)
+	departs.graft(topicA)
+	n.waitMesh(topicA, 1)
+	_ = departs.host.Close()
+	for ctx := p2ptest.Deadline(t); n.on(topicA).Mesh > 0; n.sync(t) {
+		if other.subscribe(topicB); ctx.Err() != nil {
+			t.Fatal("the peer is still in the mesh")
+		}
+	}
 }

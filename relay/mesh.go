@@ -3,6 +3,8 @@ package relay
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -49,6 +51,12 @@ func (m *mesh) contains(p peer.ID) bool {
 	return found
 }
 
+func (m *mesh) members() []peer.ID {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Keys(m.peers))
+}
+
 // has reports whether such is true of a grafted peer.
 func (m *mesh) has(such func(peer.ID) bool) bool {
 	m.mu.Lock()
@@ -76,6 +84,21 @@ func (m *mesh) wait(ctx context.Context, n int, left <-chan struct{}) error {
 			return ErrNotJoined
 		case <-ctx.Done():
 			return fmt.Errorf("%d of %d peers grafted: %w", have, n, ctx.Err())
+		}
+	}
+}
+
+// sweepMeshes takes peers out of the meshes that have no stream in either direction. gossipsub
+// does so only for a peer to which it had one. It must be called in gossipsub's event loop.
+func (r *Relay) sweepMeshes() {
+	if !r.streams.ended.Load() || !r.streams.ended.Swap(false) {
+		return
+	}
+	for _, t := range r.joinedAll() {
+		for _, p := range t.mesh.members() {
+			if r.streams.inboundOf(p) == nil && !r.outbound.serves(p) {
+				r.router.OnClosedOutboundStream(p)
+			}
 		}
 	}
 }

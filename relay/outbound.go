@@ -59,6 +59,8 @@ type peerQueue struct {
 	bytes    int
 	messages map[*tallies]int // by topic
 	moved    time.Time        // when an RPC was last written, or entered the empty queue
+	burst    int              // messages written without a pause of drainTime, the last
+	wrote    time.Time        // at this time
 	shedding bool
 	shed     time.Time     // when the queue was last discarded
 	relief   chan struct{} // closed when the queue is no longer crowded; nil: it is not
@@ -97,7 +99,7 @@ func (o *outbound) opening(p peer.ID) *peerQueue {
 func (o *outbound) opened(q *peerQueue, l *link) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	q.link = l
+	q.link, q.shedding = l, false
 }
 
 func (o *outbound) failed(q *peerQueue) {
@@ -178,7 +180,7 @@ func (o *outbound) taken(p peer.ID, rpc *pubsub.RPC) (written bool) {
 	}
 	o.count(q, rpc, -1)
 	if written = !q.link.discarded.Load(); written {
-		q.moved = time.Now()
+		q.noteWritten(len(rpc.GetPublish()))
 	} else {
 		for _, m := range rpc.GetPublish() {
 			if count := o.relay.tallied(m.GetTopic()); count != nil {
@@ -189,6 +191,21 @@ func (o *outbound) taken(p peer.ID, rpc *pubsub.RPC) (written bool) {
 	}
 	o.shrunk(q)
 	return written
+}
+
+func (q *peerQueue) noteWritten(messages int) {
+	if q.moved = time.Now(); messages == 0 {
+		return
+	}
+	q.burst, q.wrote = q.unread()+messages, q.moved
+}
+
+// unread returns how many written messages may still wait in the stream's window.
+func (q *peerQueue) unread() int {
+	if time.Since(q.wrote) > drainTime {
+		return 0
+	}
+	return q.burst
 }
 
 // count adds an RPC to a queue's sums, or with a sign of -1 takes it out. Announcements of
@@ -225,7 +242,7 @@ func (o *outbound) shrunk(q *peerQueue) {
 	if q.rpcs > 0 {
 		return
 	}
-	if q.shedding {
+	if q.shedding && q.link != nil {
 		q.shedding = false
 		q.link.setShedding(false)
 	}
@@ -235,20 +252,25 @@ func (o *outbound) shrunk(q *peerQueue) {
 	}
 }
 
-// shed discards the queue of a peer that is too far behind.
-func (o *outbound) shed(p peer.ID) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if q := o.queues[p]; q != nil {
-		o.beginShedding(q)
+// beginShedding discards the queue of a peer that is too far behind.
+func (o *outbound) beginShedding(q *peerQueue) {
+	if q.shedding {
+		return
 	}
+	q.shedding, q.shed = true, time.Now()
+	if q.link == nil { // nothing takes from the queue, and gossipsub drops it only with the peer
+		go func() { _ = o.relay.host.Network().ClosePeer(q.peer) }()
+		return
+	}
+	q.link.setShedding(true)
 }
 
-func (o *outbound) beginShedding(q *peerQueue) {
-	if !q.shedding && q.link != nil {
-		q.shedding, q.shed = true, time.Now()
-		q.link.setShedding(true)
-	}
+// serves reports whether gossipsub has a stream to a peer, or is opening one.
+func (o *outbound) serves(p peer.ID) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	q := o.queues[p]
+	return q != nil && !q.failed
 }
 
 func (o *outbound) linkTo(p peer.ID) *link {
@@ -302,15 +324,17 @@ func (o *outbound) allCrowded(peers []peer.ID) (relief <-chan struct{}, moved ti
 	return relief, moved
 }
 
-// flushing returns the links whose queues are empty. While another queue still moves, it also
-// returns a channel that is closed when it is worth asking again.
-func (o *outbound) flushing() (empty []*link, again <-chan struct{}) {
+// flushing returns the links whose queues are empty, with the messages that each peer may not
+// have read yet. While another queue still moves, it also returns a channel that is closed when
+// it is worth asking again.
+func (o *outbound) flushing() (empty map[*link]int, again <-chan struct{}) {
+	empty = make(map[*link]int)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, q := range o.queues {
 		switch {
 		case q.rpcs <= 0 && q.link != nil:
-			empty = append(empty, q.link)
+			empty[q.link] = q.unread()
 		case q.rpcs > 0 && !q.failed && q.moves():
 			if o.flushed == nil {
 				o.flushed = make(chan struct{})

@@ -71,12 +71,24 @@ func (s *slots) force() {
 	s.extra++
 }
 
-// done frees the place of a message that the handler has taken.
-func (s *slots) done() {
+// borrow is force, unless as many messages are without a place as there are places.
+func (s *slots) borrow() bool {
+	s.mu.Lock()
+	full := s.extra >= cap(s.taken)
+	s.mu.Unlock()
+	if !full {
+		s.force()
+	}
+	return !full
+}
+
+// done counts a message that the handler has taken, and reports whether that frees a place.
+func (s *slots) done() (freed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.moved = time.Now()
+	s.moved, freed = time.Now(), s.extra == 0
 	s.free()
+	return freed
 }
 
 // withdraw frees the place of a message that the handler will not see. That is no progress.

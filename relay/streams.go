@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -17,6 +18,8 @@ import (
 type streams struct {
 	host.Host
 	relay *Relay
+
+	ended atomic.Bool // a peer may have lost its last stream since sweepMeshes
 
 	mu      sync.RWMutex
 	inbound map[peer.ID]*inbound // the latest of each peer, while gossipsub reads it
@@ -42,6 +45,7 @@ func (h *streams) SetStreamHandler(id protocol.ID, handle network.StreamHandler)
 		defer h.mu.Unlock()
 		if h.inbound[p] == s {
 			delete(h.inbound, p)
+			h.ended.Store(true)
 		}
 	})
 }
@@ -49,17 +53,17 @@ func (h *streams) SetStreamHandler(id protocol.ID, handle network.StreamHandler)
 // NewStream tries again while the peer is connected. After an error gossipsub would not
 // write to the peer until it connects anew.
 func (h *streams) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
-	const attempts = 3
 	q := h.relay.outbound.opening(p)
 	for attempt := 1; ; attempt++ {
 		stream, err := h.Host.NewStream(ctx, p, ids...)
 		if err == nil {
-			l := newLink(h.relay, stream, h.listens(p))
+			l := newLink(h.relay, stream, h.inboundOf(p) != nil)
 			h.relay.outbound.opened(q, l)
 			return l, nil
 		}
-		if attempt == attempts || unsupported(err) || h.connTo(p) == nil || pause(ctx, reopenPause(attempt), nil) != nil {
+		if unsupported(err) || h.connTo(p) == nil || pause(ctx, reopenPause(attempt), nil) != nil {
 			h.relay.outbound.failed(q)
+			h.ended.Store(true)
 			return nil, err
 		}
 	}
@@ -72,9 +76,6 @@ func (h *streams) inboundOf(p peer.ID) *inbound {
 	defer h.mu.RUnlock()
 	return h.inbound[p]
 }
-
-// listens reports whether a peer has a stream to this node. Its subscriptions end with it.
-func (h *streams) listens(p peer.ID) bool { return h.inboundOf(p) != nil }
 
 // connTo returns the connection to a peer that is most likely to work: the one on which the
 // peer sends, or else the newest. The host would choose the one with most streams, which after

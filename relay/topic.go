@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 	"unicode/utf8"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -145,7 +146,7 @@ func (r *Relay) forget(t *topic) {
 func (t *topic) refuseMore() {
 	t.intake.close()
 	t.cancel()
-	bounded, cancel := context.WithTimeout(t.relay.ctx, drainTime)
+	bounded, cancel := context.WithTimeout(t.relay.ctx, 3*time.Second)
 	defer cancel()
 	t.intake.waitQueued(bounded)
 }
@@ -168,13 +169,16 @@ func (r *Relay) leave(t *topic) error {
 // and then those that gossipsub did not queue in it.
 func (t *topic) handleAll() {
 	defer close(t.left)
-	ctx := stageContext(t.relay.ctx)
+	ctx := inHandler.context(t.relay.ctx)
 	for {
 		m, err := t.sub.Next(ctx)
 		if err != nil {
 			break
 		}
-		t.handling.done()
+		if !t.handling.done() { // validation still waits for the handler, and has not stalled
+			t.relay.unvalidated.progress()
+			t.relay.validating.progress()
+		}
 		t.handle(ctx, m)
 	}
 	for _, m := range t.intake.takeAccepted() {

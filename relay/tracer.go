@@ -25,6 +25,12 @@ var _ pubsub.RawTracer = tracer{}
 // RecvRPC begins each copy received. DuplicateMessage, RejectMessage or the
 // validator ends it.
 func (tr tracer) RecvRPC(rpc *pubsub.RPC) {
+	tr.relay.sweepMeshes()
+	for _, s := range rpc.GetSubscriptions() {
+		if t := tr.relay.joined(s.GetTopicid()); t != nil {
+			t.announced(rpc.From(), s.GetSubscribe())
+		}
+	}
 	for _, m := range rpc.GetPublish() {
 		t := tr.relay.joined(m.GetTopic())
 		if t == nil || !t.subscribed.Load() { // gossipsub ignores it
@@ -127,6 +133,9 @@ func (tr tracer) Graft(p peer.ID, name string) {
 	if t := tr.relay.joined(name); t != nil {
 		t.mesh.add(p)
 		t.catchUp(p)
+		if tr.relay.streams.inboundOf(p) == nil { // the GRAFT was the last of its stream
+			tr.relay.streams.ended.Store(true)
+		}
 	}
 }
 
