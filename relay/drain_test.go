@@ -20,7 +20,7 @@ func TestCloseDrains(t *testing.T) {
 // TestCloseWaitsForSlowPeer: a burst that fits into the stream's window leaves no queue, and the
 // peer still needs its time.
 func TestCloseWaitsForSlowPeer(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const rate = 400
 	messages := rate * int(leastReadTime.Seconds()+1)
 	a, b := pair(t, Options{}, Options{PeerRate: rate})

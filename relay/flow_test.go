@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -71,28 +72,31 @@ func expectAll(t *testing.T, messages int, nodes ...*node) {
 }
 
 // burstSize is many times what the queues inside a node hold.
-func burstSize() int {
-	if testing.Short() {
-		return 3000
+const burstSize = 10_000
+
+// heavy marks a test with much traffic. It runs in parallel, and with -short only among the slow tests.
+func heavy(t *testing.T) {
+	if testing.Short() && os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("much traffic: set MSGPATH_SLOW_TESTS=1")
 	}
-	return 10_000
+	t.Parallel()
 }
 
 // TestBurst: with default options every node of a line gets all of a burst. The second node
 // reads twice as fast as the third, which has not dialed it.
 func TestBurst(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
 	connect(t, b, a)
 	connect(t, b, c)
-	a.burst(0, burstSize(), 100)
-	expectAll(t, burstSize(), a, b, c)
+	a.burst(0, burstSize, 100)
+	expectAll(t, burstSize, a, b, c)
 }
 
 // TestBurstBeyondQueues: the sources slow down, so that a burst may be far longer than the
 // queues to the peers, also at a node that forwards and with many callers of Publish.
 func TestBurstBeyondQueues(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const callers, each = 500, 6
 	o := Options{OutboundQueue: 600, Subscription: 128}
 	a, b, c := start(t, o), start(t, o), start(t, o)
@@ -123,7 +127,7 @@ func sluggish() func(context.Context, *message.Envelope) error {
 // TestSlowConsumers: a consumer that is slow and makes progress misses nothing, be it of RPCs
 // with more messages than a queue holds or of the node's own.
 func TestSlowConsumers(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const messages, peers = 3000, 2
 	for name, o := range map[string]Options{
 		"stage":            {Stages: []Stage{sluggish()}},
@@ -151,7 +155,7 @@ func TestSlowConsumers(t *testing.T) {
 // TestSlowApplicationSlowsSources: an application that takes more than a quarter of PeerRate
 // misses nothing.
 func TestSlowApplicationSlowsSources(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const messages = 3000
 	var got count
 	n := start(t, Options{AllowNoPeers: true, Application: []Stage{sluggish(), func(context.Context, *message.Envelope) error {
@@ -270,7 +274,7 @@ func TestPublishWaitsForOnlySubscriber(t *testing.T) {
 // TestStuckPeer: a peer that takes nothing costs the others no message and the node a bounded
 // amount of memory. What it misses is counted and logged, and it is served again when it reads.
 func TestStuckPeer(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const messages, size = 1000, 40_000
 	lost := logged{"message not sent", new(count)}
 	n := unstarted(t, p2ptest.Host(t), Options{Logger: slog.New(lost)})

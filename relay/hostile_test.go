@@ -87,7 +87,7 @@ func trickle(t *testing.T, n *node) {
 // TestHonestPeers: a publisher and a subscriber know only one node. While others attack that
 // node, the subscriber gets at least 99 % of the messages.
 func TestHonestPeers(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const messages, honestSize, interval = 200, 2000, 10 * time.Millisecond
 	for name, attack := range map[string]func(*testing.T, *node){
 		"flood":            func(t *testing.T, n *node) { flood(t, n, 1000, true) },

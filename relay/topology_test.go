@@ -29,7 +29,7 @@ func star(t *testing.T, size int) (hub *node, leaves []*node) {
 // TestHub: leaves that know only the hub get all that one of them publishes, although they are
 // twice as many as gossipsub's default mesh holds.
 func TestHub(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const messages = 300
 	_, leaves := star(t, 24)
 	leaves[0].burst(0, messages, 100)
@@ -38,7 +38,7 @@ func TestHub(t *testing.T) {
 
 // TestOutsideMesh: every peer outside the mesh hears of every message, however many they are.
 func TestOutsideMesh(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const peers = 24
 	n, name := start(t, Options{}), topicA
 	var listeners []*listener
@@ -58,7 +58,7 @@ func TestOutsideMesh(t *testing.T) {
 
 // TestBurstOutsideMesh: a burst crosses a link that is in no mesh, as between two clusters.
 func TestBurstOutsideMesh(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
 	connect(t, b, a)
 	connect(t, b, c)
@@ -72,8 +72,8 @@ func TestBurstOutsideMesh(t *testing.T) {
 		b.sync(t)
 	}
 	b.awaitPeers(2)
-	a.burst(0, burstSize(), 100)
-	expectAll(t, burstSize(), a, b, c)
+	a.burst(0, burstSize, 100)
+	expectAll(t, burstSize, a, b, c)
 }
 
 // TestCatchUp: a peer that enters the mesh hears of the messages since it has connected, which
