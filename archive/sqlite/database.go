@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"modernc.org/sqlite"
 
@@ -36,6 +37,9 @@ type Database struct {
 	*connections // reopen replaces them
 	flusher      flusher
 	lost         int // rows that recover deleted
+
+	checkpoints atomic.Int64 // counts the beginning and the end of each
+	markedAt    int64        // checkpoints at the last advanceMark; belongs to whoever holds the writer
 
 	// Each method holds mu for reading while it uses a connection, so that
 	// Close returns when all are free.

@@ -19,8 +19,9 @@
 //
 // [Backup] copies a file that is in use, and [Restore] puts the copy back. Open refuses a file beside
 // the log FILE-wal of another archive or of a later state, and a backup beside other payloads than
-// its own. It does not recognise the later log of a file that was copied by other means while in use.
-// The header fields user_version and application_id are reserved for this.
+// its own. The header fields user_version and application_id are reserved for this, and Open raises
+// schema_version. Open may miss the later log of a copy that was made by other means during a checkpoint,
+// or before a checkpoint by another program.
 //
 // Nothing shrinks FILE. Later inserts use the pages of deleted rows again. To get the space
 // back, run VACUUM while nobody has the file open. A segment is removed when no row has a

@@ -366,7 +366,14 @@ var errLogBusy = errors.New("another connection moves the log, and does not end"
 // moveLog moves the write-ahead log into the file. It returns the number of pages in the log, or -1
 // while another connection moves it, and how many of them are in the file.
 func (d *Database) moveLog(ctx context.Context, on *sql.DB, mode string) (busy bool, pages, moved int64, err error) {
-	err = d.flusher.note(on.QueryRowContext(ctx, "PRAGMA wal_checkpoint("+mode+")").Scan(&busy, &pages, &moved))
+	conn, err := on.Conn(ctx)
+	if err == nil {
+		// Transactions beside and after the checkpoint advance the mark, also one that waits for conn.
+		d.checkpoints.Add(1)
+		err = d.flusher.note(conn.QueryRowContext(ctx, "PRAGMA wal_checkpoint("+mode+")").Scan(&busy, &pages, &moved))
+		d.checkpoints.Add(1)
+		_ = conn.Close() // returns it to the pool
+	}
 	if err != nil {
 		err = fmt.Errorf("checkpoint: %w", err)
 	}

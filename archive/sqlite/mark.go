@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,8 +16,9 @@ import (
 )
 
 // SQLite applies any write-ahead log that lies beside a file, and a log of another file destroys it.
-// To tell them apart, a file gets a new random mark in its header whenever it is opened for writing.
-// The header is on page 1, which a log has whenever the file grows or reuses a page.
+// To tell them apart, a file gets a new random mark in its header whenever it is opened for writing,
+// and in the first transaction after each checkpoint. Only that transaction can begin the log anew. So a
+// log begins with page 1, which names the mark of the state that it builds on, and no older copy has that mark.
 
 // mark is the header field user_version. It is 0 in the files of earlier releases.
 type mark int32
@@ -27,20 +29,39 @@ func newBackupMark() mark { return -newMark() }
 // isBackup reports whether Backup wrote the file, and nobody has given it a mark since.
 func (m mark) isBackup() bool { return m < 0 }
 
+// usedCookie is the least schema_version of a file that was opened for writing. A copy by SQLite's backup
+// API may have the mark of a log and yet lack a part of it. Its schema_version counts from 1.
+const usedCookie = 1 << 20
+
 // header is what page 1 says about the origin of a file.
 type header struct {
 	mark     mark
-	previous mark   // application_id: the former mark in the transaction that changes it, later the same as mark
-	cookie   uint32 // schema_version: 1 in a copy by SQLite's backup API, more where tables were created
+	previous mark   // application_id: the mark before the last change, or the same as mark
+	cookie   uint32 // schema_version: it never falls within one file, and VACUUM INTO adds 1 in the copy
 	pages    uint32 // size of the database; a transaction that changes it writes page 1
+	migrated bool   // Open would not change the tables; known of a file only
 }
 
-// follows reports whether a log with the header h may belong to a file with the header of.
-func (h header) follows(of header) bool {
-	if of.mark == 0 && of.cookie == 1 && h.cookie != 1 { // a backup by an earlier release, and the log of its original
-		return false
+// kinship is how well a log fits a file.
+type kinship int
+
+const (
+	foreignLog kinship = iota
+	doubtfulLog
+	ownLog
+)
+
+// kinship tells whether a log with the header h belongs to a file with the header of.
+func (h header) kinship(of header) kinship {
+	switch {
+	case h.mark != of.mark && h.previous != of.mark, h.cookie < of.cookie:
+		return foreignLog
+	case of.mark == 0 && of.cookie == 1 && h.cookie > 1 && of.migrated: // a backup by an earlier release, and the log of its original
+		return foreignLog
+	case of.mark == 0, h.cookie > of.cookie: // the log changes the tables, or the file is a copy by the backup API
+		return doubtfulLog
 	}
-	return h.mark == of.mark || h.previous == of.mark
+	return ownLog
 }
 
 func parseHeader(page []byte) header {
@@ -84,12 +105,50 @@ func (d *Database) renewMark(ctx context.Context) error {
 	if err := d.changeMark(ctx, func(mark) mark { return newMark() }); err != nil {
 		return err
 	}
+	if err := d.raiseCookie(ctx); err != nil {
+		return err
+	}
 	// The next write begins the log anew, without the former mark, so that the log does not fit copies
 	// made before. Beside a reader or on a full disk, a later checkpoint has that effect.
 	if _, _, _, err := d.moveLog(context.WithoutCancel(ctx), d.checkpointer, "PASSIVE"); errors.Is(err, segments.ErrUnsynced) {
 		return err
 	}
 	return d.changeMark(ctx, func(m mark) mark { return m })
+}
+
+// raiseCookie gives the file at least usedCookie.
+func (d *Database) raiseCookie(ctx context.Context) error {
+	ctx = context.WithoutCancel(ctx) // see statements
+	tx, err := d.writer.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }() // does nothing after the commit
+	var cookie int64
+	if err := tx.QueryRowContext(ctx, "PRAGMA schema_version").Scan(&cookie); err != nil || cookie >= usedCookie {
+		return err
+	}
+	if _, err = tx.ExecContext(ctx, fmt.Sprintf("PRAGMA schema_version = %d", usedCookie)); err == nil {
+		err = tx.Commit()
+	}
+	if isFull(err) { // the archive can still be read
+		return nil
+	}
+	return err
+}
+
+// advanceMark gives the file a new mark within the running transaction.
+func (s *statements) advanceMark() error {
+	conn, ok := s.conn.(driver.ExecerContext)
+	if !ok {
+		return fmt.Errorf("%T has no ExecContext", s.conn)
+	}
+	var m mark // read each time, since another process may have changed it
+	if err := s.query(findMark, func(row []int64) { m = mark(row[0]) }); err != nil {
+		return err
+	}
+	_, err := conn.ExecContext(context.Background(), setMarkSQL(m, newMark()), nil)
+	return err
 }
 
 // checkLog refuses a file beside the log of another one.
@@ -108,26 +167,33 @@ func foreignLogError(file string) error {
 
 // hasForeignLog reports whether the log beside a file was written for another file. It changes neither.
 func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool, error) {
-	own, ok := fileHeader(ctx, file)
+	salts := logSalts(file + "-wal")
+	base, ok := fileHeader(ctx, file)
 	if !ok {
 		return false, ctx.Err() // a new file, or none that SQLite can read without its log
 	}
-	var frames, newHeader, fits bool
+	var frames, newHeader bool
+	best := foreignLog
 	err := readLog(file+"-wal", func(f frame) bool {
 		frames = true
-		newHeader = newHeader || f.number == 1 || f.pages != 0 && f.pages != own.pages
-		fits = f.number == 1 && parseHeader(f.page).follows(own)
-		return !fits
+		newHeader = newHeader || f.number == 1 || f.pages != 0 && f.pages != base.pages
+		if f.number == 1 {
+			best = max(best, parseHeader(f.page).kinship(base))
+		}
+		return best != ownLog
 	})
-	if err != nil || !frames || fits && own.mark != 0 {
+	if err != nil || !frames || best == ownLog {
 		return false, err
 	}
-	if !fits && (newHeader || own.mark.isBackup()) {
-		now, _ := fileHeader(ctx, file)
-		return now == own, ctx.Err() // if not, a process is using both
+	if now, _ := fileHeader(ctx, file); now != base || logSalts(file+"-wal") != salts {
+		return false, ctx.Err() // a process is using both
+	}
+	if best == foreignLog && newHeader {
+		return true, nil
 	}
 
-	// Marks do not tell. The log is foreign if it breaks a file that is intact without it.
+	// Marks do not tell, as in a log without page 1 that an earlier release wrote. The log is foreign
+	// if it breaks a file that is intact without it.
 	logger.Info("archive reads its whole file to check that the log beside it is its own", "file", file)
 	with, err := isIntact(ctx, file, readOnlyPool)
 	if with || err != nil {
@@ -146,6 +212,8 @@ func fileHeader(ctx context.Context, file string) (h header, ok bool) {
 	defer func() { _ = db.Close() }() // read-only
 	err = db.QueryRowContext(ctx, `SELECT user_version, schema_version, page_count FROM pragma_user_version, pragma_schema_version, pragma_page_count
 		WHERE EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'messages')`).Scan(&h.mark, &h.cookie, &h.pages)
+	var version int64
+	h.migrated = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= latestSchema
 	return h, err == nil
 }
 

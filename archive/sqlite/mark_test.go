@@ -127,7 +127,14 @@ func unmark(t *testing.T, d *Database) {
 	t.Helper()
 	_, err := d.writer.Exec(setMarkSQL(0, 0))
 	must(t, err)
+	checkpointKeepingMark(t, d)
+}
+
+// checkpointKeepingMark checkpoints as earlier releases do: the next log need not have page 1.
+func checkpointKeepingMark(t *testing.T, d *Database) {
+	t.Helper()
 	must(t, d.Checkpoint(t.Context()))
+	d.markedAt = d.checkpoints.Load()
 }
 
 func logHasHeader(t *testing.T, name string) (found bool) {
@@ -179,7 +186,7 @@ func TestForeignLog(t *testing.T) {
 			mustDelete(t, d, mixed(0, n))
 			mustInsert(t, d, mixed(n, 2*n))
 			if c.log != "whole" { // which makes of the copy an intact archive with other messages
-				must(t, d.Checkpoint(t.Context()))
+				checkpointKeepingMark(t, d)
 				mustInsert(t, d, mixed(3*n+1, map[string]int{"short": 1, "long": 100}[c.log]))
 			}
 			if logHasHeader(t, live) == (c.log == "short") {
@@ -203,7 +210,7 @@ func TestForeignLog(t *testing.T) {
 	}
 }
 
-// This log has neither page 1 nor another size, and would replace the messages of the backup with no sign of damage.
+// This log changes no size, and would replace the messages of the backup with no sign of damage.
 func TestForeignLogOfTheSameSize(t *testing.T) {
 	live := newName(t)
 	d := openFile(t, Options{}, live)
@@ -211,9 +218,6 @@ func TestForeignLogOfTheSameSize(t *testing.T) {
 	backup := backupOf(t, live)
 	must(t, d.Checkpoint(t.Context()))
 	mustDelete(t, d, mixed(1, 3))
-	if logHasHeader(t, live) {
-		t.Fatal("the log must lack page 1")
-	}
 	copyOver(t, live+"-wal", backup+"-wal")
 	_, err := Open(t.Context(), backup)
 	requireError(t, err, "is the log of another archive")
@@ -244,7 +248,7 @@ func TestOwnLogOfABackup(t *testing.T) {
 				}
 				requireRows(t, copyOf(t, name), mixed(0, 121))
 				endReader()
-				must(t, d.Checkpoint(t.Context()))
+				checkpointKeepingMark(t, d)
 				mustInsert(t, d, mixed(121, 1))
 				if logHasHeader(t, name) {
 					t.Fatal("the last log must lack page 1")
@@ -265,6 +269,18 @@ func TestOwnLogOfAnEarlierRelease(t *testing.T) {
 		mustInsert(t, d, mixed(0, 100))
 		requireRows(t, copyOf(t, name), mixed(0, 100))
 	}
+}
+
+// An earlier release ran on a backup, and was killed before it wrote page 1.
+func TestShortLogOfAnEarlierReleaseOnABackup(t *testing.T) {
+	source := newName(t)
+	mustInsert(t, openFile(t, Options{}, source), mixed(1, 3))
+	name := backupOf(t, source)
+	defer asEarlierRelease(t, name, "DELETE FROM messages WHERE timestamp = 3; "+recountSQL)()
+	if logHasHeader(t, name) {
+		t.Fatal("the log must lack page 1")
+	}
+	requireRows(t, copyOf(t, name), mixed(1, 2))
 }
 
 // An earlier release keeps the mark of a backup while it adds payloads, and leaves a torn tail.

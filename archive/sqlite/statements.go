@@ -23,6 +23,7 @@ const (
 	dropSegments
 	addPartition
 	dropPartitions
+	findMark
 )
 
 // endSQL finds where the next payload goes: behind all that were ever stored.
@@ -56,6 +57,8 @@ var writerSQL = [...]string{
 	// All that are empty, but the last.
 	dropPartitions: `DELETE FROM partitions WHERE number < (SELECT max(number) FROM partitions)
 	AND NOT EXISTS (SELECT 1 FROM messages WHERE partition = partitions.number)`,
+
+	findMark: `PRAGMA user_version`,
 }
 
 // statements are writerSQL, prepared on the driver's own connection: database/sql
@@ -91,13 +94,19 @@ func (d *Database) transact(ctx context.Context, work func() error) error {
 				panicked = fmt.Sprintf("%v\n%s", v, debug.Stack())
 			}
 		}()
-		if err := work(); err != nil {
+		err = work()
+		checkpoints := d.checkpoints.Load()
+		if err == nil && checkpoints != d.markedAt {
+			err = d.statements.advanceMark()
+		}
+		if err != nil {
 			_ = tx.Rollback() // SQLite may have done it
 			return err
 		}
 		if err := tx.Commit(); err != nil {
 			return err
 		}
+		d.markedAt = checkpoints
 		pages, _, err := c.(sqlite.DBStatus).Status(sqlite.DBStatusCacheWrite, true)
 		d.statements.logged = int64(pages) * pageBytes
 		return err

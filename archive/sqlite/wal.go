@@ -63,6 +63,15 @@ func readLog(name string, visit func(frame) (more bool)) error {
 	}
 }
 
+// logSalts returns the salts of a log, which change whenever it begins anew. They are zero if it has none.
+func logSalts(name string) (salts [8]byte) {
+	if f, err := os.Open(name); err == nil {
+		_, _ = f.ReadAt(salts[:], 16)
+		_ = f.Close() // read-only
+	}
+	return salts
+}
+
 func unlessEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil

@@ -1,0 +1,102 @@
+package sqlite
+
+import (
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+)
+
+// copiers copy the file of a running node by other means than Backup.
+var copiers = map[string]func(t *testing.T, d *Database, to string){
+	"cp": func(t *testing.T, d *Database, to string) { copyOver(t, d.file, to) },
+	"VACUUM INTO": func(t *testing.T, d *Database, to string) {
+		asEarlierRelease(t, d.file, "VACUUM INTO '"+to+"'")()
+	},
+	"backup API": func(t *testing.T, d *Database, to string) {
+		conn, err := d.reader.Conn(t.Context())
+		must(t, err)
+		must(t, (&copying{progress: noProgress}).pages(t.Context(), conn, to))
+		must(t, conn.Close())
+	},
+}
+
+// insertInRows inserts 9 rows for each of the tens, none with a payload in a segment.
+func insertInRows(t *testing.T, d *Database, fromTen, toTen int) {
+	t.Helper()
+	for ten := fromTen; ten < toTen; ten++ {
+		mustInsert(t, d, mixed(10*ten+1, 9))
+	}
+}
+
+// A copy of a running node's file is put beside a log that the same run began one checkpoint later. The
+// node runs on a backup, whose schema_version began as that of any copy by the backup API.
+func TestCopyOfARunningNode(t *testing.T) {
+	source := newName(t)
+	must(t, openFile(t, Options{}, source).Close())
+	for how, copyFile := range copiers {
+		for _, when := range []string{"after a checkpoint", "between checkpoints"} {
+			t.Run(how+" "+when, func(t *testing.T) {
+				t.Parallel()
+				live, copied := backupOf(t, source), newName(t)
+				d := openFile(t, Options{}, live)
+				insertInRows(t, d, 0, 5)
+				must(t, d.Checkpoint(t.Context()))
+				if when == "between checkpoints" {
+					insertInRows(t, d, 5, 10)
+				}
+				copyFile(t, d, copied)
+				insertInRows(t, d, 10, 30)
+				must(t, d.Checkpoint(t.Context()))
+				insertInRows(t, d, 30, 35)
+				copyOver(t, live+"-wal", copied+"-wal")
+				requireUnchanged(t, copied, func() {
+					_, err := Options{Exclusive: true}.Open(t.Context(), copied)
+					requireError(t, err, "is the log of another archive")
+				})
+			})
+		}
+	}
+}
+
+// VACUUM INTO moves pages, so its copy does not even fit the log that it was made from.
+func TestVacuumedCopyBesideTheSameLog(t *testing.T) {
+	live, copied := newName(t), newName(t)
+	d := openFile(t, Options{}, live)
+	insertInRows(t, d, 0, 5)
+	must(t, d.Checkpoint(t.Context()))
+	insertInRows(t, d, 5, 6)
+	copiers["VACUUM INTO"](t, d, copied)
+	copyOver(t, live+"-wal", copied+"-wal")
+	_, err := Open(t.Context(), copied)
+	requireError(t, err, "is the log of another archive")
+}
+
+// However little a node wrote after a checkpoint, it starts again without reading its whole file.
+func TestOwnLogNeedsNoIntegrityCheck(t *testing.T) {
+	name := newName(t)
+	d := openFile(t, Options{}, name)
+	for i, mode := range []string{"PASSIVE", "TRUNCATE", "PASSIVE"} {
+		mustInsert(t, d, mixed(i+1, 1))
+		var logged strings.Builder
+		foreign, err := hasForeignLog(t.Context(), copyOf(t, name), slog.New(slog.NewTextHandler(&logged, nil)))
+		if foreign || err != nil || logged.Len() > 0 {
+			t.Fatalf("after %d checkpoints: foreign %v, error %v, logged %q", i, foreign, err, &logged)
+		}
+		must(t, d.flush(t.Context(), mode))
+	}
+}
+
+// A node is killed while it migrates a copy by the backup API: the log has another schema_version.
+func TestOwnLogOfAMigration(t *testing.T) {
+	source, name := newName(t), newName(t)
+	d := openFile(t, Options{}, source)
+	insertInRows(t, d, 0, 1)
+	unmark(t, d)
+	copiers["backup API"](t, d, name)
+	must(t, os.Mkdir(PayloadDir(name), 0o755))
+	asEarlierRelease(t, name, "UPDATE goose_db_version SET version_id = 4 WHERE version_id = 5")()
+	defer asEarlierRelease(t, name, `BEGIN; CREATE TABLE next (n); DROP TABLE next;
+		UPDATE goose_db_version SET version_id = 5 WHERE version_id = 4; COMMIT`)()
+	requireRows(t, copyOf(t, name), mixed(1, 9))
+}
