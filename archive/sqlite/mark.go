@@ -168,6 +168,9 @@ func foreignLogError(file string) error {
 // hasForeignLog reports whether the log beside a file was written for another file. It changes neither.
 func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool, error) {
 	salts := logSalts(file + "-wal")
+	if salts == [8]byte{} {
+		return false, nil // no log, as after Close
+	}
 	base, ok := fileHeader(ctx, file)
 	if !ok {
 		return false, ctx.Err() // a new file, or none that SQLite can read without its log
