@@ -38,6 +38,7 @@ func requireIntact(t *testing.T, d *Database) (keys map[message.Key]bool) {
 // While messages are inserted and the oldest deleted, with the segments of their payloads, each copy has
 // all that was stored when it was begun, and is not deleted. A node can go on with it.
 func TestBackupUnderLoad(t *testing.T) {
+	t.Parallel()
 	const copies, batch, kept = 8, 8, 400
 	dir := t.TempDir()
 	o := small

@@ -10,6 +10,7 @@ import (
 )
 
 func TestDamage(t *testing.T) {
+	t.Parallel()
 	archivetest.ExerciseDamage(t, func(t *testing.T) (archive.Backend, *sql.DB) {
 		name := filepath.Join(t.TempDir(), "archive.db")
 		d := open(t, name)

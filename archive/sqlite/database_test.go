@@ -28,10 +28,12 @@ func open(t testing.TB, name string) *sqlite.Database {
 }
 
 func TestInMemory(t *testing.T) {
+	t.Parallel()
 	archivetest.Exercise(t, func(t *testing.T) archive.Backend { return open(t, sqlite.Memory) })
 }
 
 func TestFile(t *testing.T) {
+	t.Parallel()
 	archivetest.Exercise(t, func(t *testing.T) archive.Backend {
 		return open(t, filepath.Join(t.TempDir(), "archive.db"))
 	})

@@ -371,6 +371,7 @@ func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
 
 // Two handles insert, delete and read, as two processes would.
 func TestTwoHandlesDelete(t *testing.T) {
+	t.Parallel()
 	name := filepath.Join(t.TempDir(), "archive.db")
 	handles := []*Database{openFile(t, tiny, name), openFile(t, tiny, name)}
 	const rounds, size = 30, 5

@@ -24,16 +24,21 @@ import (
 // than 1.2 times Retention.Bytes on the disk, or 1.3 times if that is small. It keeps the newest that fit.
 func TestFilesStayWithinTheRetention(t *testing.T) {
 	single(t)
-	limit, most, payloads := int64(16<<20), 1.3, []int{300, 50_000}
+	t.Parallel()
+	requireWithinRetention(t, 16<<20, 1.3, 2100, 50_000)
 	if os.Getenv("MSGPATH_SLOW_TESTS") != "" {
-		limit, most, payloads = 100<<20, 1.2, []int{100, 700, 2100, 4000, 4096, 50_000}
+		requireWithinRetention(t, 16<<20, 1.3, 300)
+		requireWithinRetention(t, 100<<20, 1.2, 100, 700, 2100, 4000, 4096, 50_000)
 	}
+}
+
+func requireWithinRetention(t *testing.T, limit int64, most float64, payloads ...int) {
 	for _, size := range payloads {
 		for _, order := range []string{"in order", "mixed"} {
 			if order == "mixed" && (size < InlineBytes || runtime.GOOS != "linux") {
 				continue
 			}
-			t.Run(fmt.Sprintf("%d %s", size, order), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%d MiB of %d %s", limit>>20, size, order), func(t *testing.T) {
 				used, log := fillTwice(t, limit, size, order == "mixed")
 				if used > most {
 					t.Errorf("%.3f times the limit was on the disk, want at most %v", used, most)

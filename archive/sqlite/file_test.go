@@ -157,6 +157,7 @@ func readAll(t *testing.T, d *sqlite.Database, times int) {
 }
 
 func TestOpenedAtTheSameTime(t *testing.T) {
+	t.Parallel()
 	for range 3 {
 		name := filepath.Join(t.TempDir(), "archive.db")
 		var wait sync.WaitGroup

@@ -21,6 +21,7 @@ import (
 // bits in the structure of SQLite's pages.
 func TestFlippedBits(t *testing.T) {
 	single(t)
+	t.Parallel()
 	flips, most := 100, 0.1
 	if os.Getenv("MSGPATH_SLOW_TESTS") != "" {
 		flips = 1_000

@@ -29,6 +29,7 @@ type model struct {
 // there is what the model says, and no segment is left that holds nothing. Payloads
 // lie in rows and in segments of a few.
 func TestModel(t *testing.T) {
+	t.Parallel()
 	o := Options{inline: 12, segment: 60, checkpoint: 100, partition: 4, pragmas: []string{"synchronous(OFF)"}} // no power is lost
 	rapid.Check(t, func(rt *rapid.T) {
 		file := rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(rt, "file") // which takes ten times as long

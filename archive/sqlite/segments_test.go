@@ -45,6 +45,7 @@ func single(t *testing.T) {
 }
 
 func TestSmallSegments(t *testing.T) {
+	t.Parallel()
 	archivetest.Exercise(t, func(t *testing.T) archive.Backend {
 		return openFile(t, small, filepath.Join(t.TempDir(), "archive.db"))
 	})
@@ -52,6 +53,7 @@ func TestSmallSegments(t *testing.T) {
 
 func TestSmallSegmentsInMemory(t *testing.T) {
 	single(t)
+	t.Parallel()
 	archivetest.Exercise(t, func(t *testing.T) archive.Backend { return openFile(t, small, Memory) })
 }
 
@@ -89,6 +91,7 @@ func refuse(t *testing.T, d *Database, timestamp int) {
 
 func TestSyncEach(t *testing.T) {
 	single(t)
+	t.Parallel()
 	o := small
 	o.Sync = SyncEach
 	archivetest.Exercise(t, func(t *testing.T) archive.Backend {
@@ -212,6 +215,7 @@ func unsyncedFile(t *testing.T) (name string, rows []archive.Row, payloads []byt
 // there on, as a file system leaves a file that it had grown already.
 func TestPayloadsTornAtEveryLength(t *testing.T) {
 	single(t)
+	t.Parallel()
 	name, rows, payloads := unsyncedFile(t)
 	for n := range len(payloads) + 1 {
 		end := 0
@@ -235,6 +239,7 @@ func TestPayloadsTornAtEveryLength(t *testing.T) {
 // Any byte that did not reach the disk costs its row and no other.
 func TestEveryDamagedByteIsSeen(t *testing.T) {
 	single(t)
+	t.Parallel()
 	name, rows, payloads := unsyncedFile(t)
 	for at := range payloads {
 		damaged := slices.Clone(payloads)
