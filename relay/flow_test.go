@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -71,28 +72,31 @@ func expectAll(t *testing.T, messages int, nodes ...*node) {
 }
 
 // burstSize is many times what the queues inside a node hold.
-func burstSize() int {
-	if testing.Short() {
-		return 3000
+const burstSize = 10_000
+
+// heavy marks a test with much traffic. It runs in parallel, and with -short only among the slow tests.
+func heavy(t *testing.T) {
+	if testing.Short() && os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("much traffic: set MSGPATH_SLOW_TESTS=1")
 	}
-	return 10_000
+	t.Parallel()
 }
 
 // TestBurst: with default options every node of a line gets all of a burst. The second node
 // reads twice as fast as the third, which has not dialed it.
 func TestBurst(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
 	connect(t, b, a)
 	connect(t, b, c)
-	a.burst(0, burstSize(), 100)
-	expectAll(t, burstSize(), a, b, c)
+	a.burst(0, burstSize, 100)
+	expectAll(t, burstSize, a, b, c)
 }
 
 // TestBurstBeyondQueues: the sources slow down, so that a burst may be far longer than the
 // queues to the peers, also at a node that forwards and with many callers of Publish.
 func TestBurstBeyondQueues(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const callers, each = 500, 6
 	o := Options{OutboundQueue: 600, Subscription: 128}
 	a, b, c := start(t, o), start(t, o), start(t, o)
@@ -123,7 +127,7 @@ func sluggish() func(context.Context, *message.Envelope) error {
 // TestSlowConsumers: a consumer that is slow and makes progress misses nothing, be it of RPCs
 // with more messages than a queue holds or of the node's own.
 func TestSlowConsumers(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const messages, peers = 3000, 2
 	for name, o := range map[string]Options{
 		"stage":            {Stages: []Stage{sluggish()}},
@@ -151,7 +155,7 @@ func TestSlowConsumers(t *testing.T) {
 // TestSlowApplicationSlowsSources: an application that takes more than a quarter of PeerRate
 // misses nothing.
 func TestSlowApplicationSlowsSources(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const messages = 3000
 	var got count
 	n := start(t, Options{AllowNoPeers: true, Application: []Stage{sluggish(), func(context.Context, *message.Envelope) error {
@@ -270,7 +274,7 @@ func TestPublishWaitsForOnlySubscriber(t *testing.T) {
 // TestStuckPeer: a peer that takes nothing costs the others no message and the node a bounded
 // amount of memory. What it misses is counted and logged, and it is served again when it reads.
 func TestStuckPeer(t *testing.T) {
-	t.Parallel()
+	heavy(t)
 	const messages, size = 1000, 40_000
 	lost := logged{"message not sent", new(count)}
 	n := unstarted(t, p2ptest.Host(t), Options{Logger: slog.New(lost)})
@@ -322,5 +326,78 @@ func TestLagging(t *testing.T) {
 	}
 	if got := r.lagPause(0); got != 2*time.Millisecond {
 		t.Errorf("a pause of %v for each message, want a quarter of 2000 a second", got)
+	}
+}
+
+// TestApplicationPublishes: the application does not empty the handler's queue, so it waits for
+// room there like any caller.
+func TestApplicationPublishes(t *testing.T) {
+	const messages = 600
+	var n *node
+	first := true
+	n = start(t, Options{AllowNoPeers: true, Subscription: 64, Stages: []Stage{sluggish()}, Application: []Stage{
+		func(ctx context.Context, _ *message.Envelope) error {
+			for i := 1; first && i < messages; i++ {
+				if _, err := n.Publish(ctx, topicA, sample(i, 8)); err != nil {
+					t.Error(err)
+					break
+				}
+			}
+			first = false
+			return nil
+		},
+	}})
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = n.RunApplication(ctx) })
+	defer running.Wait()
+	defer cancel()
+	n.publish(topicA, sample(0, 8))
+	n.passed.wait(t, "deliveries", messages)
+}
+
+// TestHandlerPublishes: a stage of the handler waits neither for subscribers, which may be waiting
+// for it, nor for its own queue, and does not overflow that.
+func TestHandlerPublishes(t *testing.T) {
+	const queue = 128
+	var n *node
+	ended, first := make(chan error, 1), true
+	n = unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 2, Subscription: queue, Stages: []Stage{
+		func(ctx context.Context, _ *message.Envelope) (err error) {
+			if first {
+				for i := 1; err == nil; i++ {
+					_, err = n.Publish(ctx, topicA, sample(i, 10_000))
+				}
+				ended <- err
+			}
+			first = false
+			return nil
+		},
+	}})
+	n.patience = time.Hour
+	suspend(t, n.run())
+	n.publish(topicA, sample(0, 8))
+	n.passed.wait(t, "deliveries", 1+queue)
+	if err := <-ended; !errors.Is(err, ErrBusy) {
+		t.Errorf("publishing without end: %v, want ErrBusy", err)
+	}
+	expectCauses(t, n.on(topicA), nil)
+}
+
+// TestRecoveryIsProgress: after a stall the handler takes many messages before validation gets a
+// place. Meanwhile the peers' streams must go on waiting.
+func TestRecoveryIsProgress(t *testing.T) {
+	const queue = 16
+	g := newGate(t)
+	n := startImpatient(t, Options{Subscription: queue, Stages: []Stage{g.pass}})
+	dial(t, n).send(topicA, samples(t, 0, 1+queue, 8)...)
+	n.seen[Validated].wait(t, "accepted", 1+queue)
+	resumed := time.Now()
+	g.open()
+	n.passed.wait(t, "deliveries", 2)
+	n.unvalidated.mu.Lock()
+	defer n.unvalidated.mu.Unlock()
+	if n.unvalidated.moved.Before(resumed) {
+		t.Error("validation looks stalled while the handler makes progress")
 	}
 }
