@@ -123,6 +123,7 @@ var (
 	descDeliveryUnconfirmed = desc("delivery_unconfirmed_messages", "Published messages that no peer has confirmed yet.")
 	descDeliveryStalled     = desc("delivery_stalled_messages", "Pending messages that have not advanced for three leases, by queue and cause.", "queue", "cause")
 	descDeliveryBehind      = desc("delivery_unaccepted_messages", "Messages that wait in the archive for the inbox's database.")
+	descDeliveryHung        = desc("delivery_hung_calls", "Calls of handlers that have outlasted their timeout and not returned.")
 	descDeliveryWork        = desc("delivery_work_total", "Messages that this process completed, published and saw confirmed, and attempts that failed.", "outcome")
 
 	descSyncSessions  = desc("storesync_sessions_total", "Sessions of store-sync that ended, by the side that began them and by outcome.", "side", "outcome")
@@ -261,6 +262,7 @@ func (s sink) delivery(b *inbox) {
 	s.counter(descDeliveryAccepted, b.unchecked.Load(), "unchecked")
 	s.counter(descDeliveryAccepted, b.skipped.Load(), "skipped")
 	s.gauge(descDeliveryBehind, b.waiting())
+	s.gauge(descDeliveryHung, int(d.Hung))
 	s.counter(descDeliveryWork, d.Completed, "completed")
 	s.counter(descDeliveryWork, d.Failed, "failed")
 	s.counter(descDeliveryWork, d.Published, "published")
