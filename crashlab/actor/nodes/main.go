@@ -172,7 +172,9 @@ func serve(ctx context.Context, job actor.Job, d node.Delivery, do func(*node.No
 		return err
 	}
 	go func() { _ = actor.Until(ctx, func() (bool, error) { return false, connect(ctx, job, n) }) }()
-	err = do(n)
+	if err = do(n); err != nil { // the counts tell where a message was lost
+		err = fmt.Errorf("%w (store-sync %t, relay %+v)", err, job.Sync, n.Relay().Stats())
+	}
 	cancel()
 	return errors.Join(err, <-stopped)
 }
