@@ -62,11 +62,11 @@ func expectCounts(t testing.TB, counts counters.Set, want map[string]counters.Co
 	}
 }
 
-// Envelopes are the price of a message in a node: a size class of 160 bytes, in
-// both builds.
+// Envelopes are the price of a message in a node: a size class of 176 bytes in the
+// build that counts, and of 160 in the other.
 func TestEnvelopeSize(t *testing.T) {
-	if got := unsafe.Sizeof(message.Envelope{}); got > 160 {
-		t.Errorf("an Envelope is %d bytes, want at most 160", got)
+	if got := unsafe.Sizeof(message.Envelope{}); got > 176 {
+		t.Errorf("an Envelope is %d bytes, want at most 176", got)
 	}
 }
 

@@ -81,6 +81,8 @@ func (f *frames) next() error {
 
 // fieldSize returns the size of the field that begins with header and has at most room bytes,
 // and whether it is a message.
+//
+//msgpath:uncounted reads the header of an RPC's field, and nothing of a message
 func fieldSize(header []byte, room int) (size int, message bool, err error) {
 	if room == 0 {
 		return 0, false, nil
