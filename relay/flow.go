@@ -117,12 +117,12 @@ func (t *topic) admit(ctx context.Context, size func() int) error {
 	return err
 }
 
-// hasSubscriber reports whether a peer is known to be subscribed, without the turn of
-// gossipsub's event loop that a list of peers takes.
+// hasSubscriber reports whether a peer is known to be subscribed and to have a queue, without
+// the turn of gossipsub's event loop that a list of peers takes.
 func (t *topic) hasSubscriber() bool {
 	return t.mesh.has(func(p peer.ID) bool {
 		s := t.relay.streams.inboundOf(p)
-		return s != nil && s.subscribed(t)
+		return s != nil && s.subscribed(t) && t.relay.outbound.serves(p)
 	})
 }
 

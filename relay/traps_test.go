@@ -348,6 +348,9 @@ func TestMeshIsGraft(t *testing.T) {
 	if s := n.on(topicA); s.Mesh != 1 {
 		t.Errorf("mesh of 1: %+v", s)
 	}
+	if _, err := n.Publish(t.Context(), topicA, sample(1, 8)); !errors.Is(err, ErrNoPeers) {
+		t.Errorf("publish to a mesh peer that cannot be written to: %v", err)
+	}
 }
 
 // TestPublishBesideMesh: a peer outside the mesh gets what this node publishes. Silent peers
