@@ -1,9 +1,11 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/msgpath/msgpath/counters"
@@ -21,37 +23,64 @@ var (
 var (
 	ErrNoHandler   = errors.New("topic has no handler")
 	ErrNotMigrated = errors.New("Migrate was not called")
+	ErrConflict    = errors.New("a message with the same identity and other content was enqueued before")
 )
 
 // Enqueue stores m in the caller's transaction. Once that is committed, Run publishes m. Timestamp
 // and encoding are fixed here, so that m keeps its hash however often it is sent. The
 // error is that of message.Limits for a message that no node would take.
+//
+// If a message with m's topic, Tenant and Key was enqueued before, Enqueue returns its id and stores
+// nothing. If payload or content topic differ, the error wraps ErrConflict, and tx can be used further. The Key
+// is not sent: receivers tell messages apart by time and hash, or by their Options.Key.
 func (d *Delivery[Tx]) Enqueue(ctx context.Context, tx Tx, m Message) (id int64, err error) {
 	q := d.queues.Load()
 	if q == nil {
 		return 0, fmt.Errorf("delivery: enqueue: %w", ErrNotMigrated)
 	}
+	m.Key = chosenKey(ctx, m)
 	stamped := m.Timestamp != 0
 	for {
 		if !stamped {
-			m.Timestamp = max(m.Timestamp+1, time.Now().UnixNano())
+			m.Timestamp = d.nextStamp(m.Timestamp)
 		}
 		env, err := d.seal(m, siteEnqueue)
 		if err != nil {
 			return 0, fmt.Errorf("delivery: enqueue: %w", err)
 		}
-		key, err := env.Key(siteEnqueue)
+		e, err := d.outgoing(env, m)
 		if err != nil {
 			return 0, fmt.Errorf("delivery: enqueue: %w", err)
 		}
-		e := Entry{Tenant: m.Topic, Identity: identify(key), Fingerprint: key.Hash, Topic: m.Topic, Data: env.Bytes()}
+		if !stamped { // a new timestamp makes it no copy of a stored message
+			e.Aliases = nil
+		}
 		receipts, err := d.db.Put(ctx, tx, q.out.ID, []Entry{e})
 		if err != nil {
 			return 0, fmt.Errorf("delivery: enqueue: %w", err)
 		}
-		if stamped || receipts[0].Answer == Accepted {
-			return receipts[0].ID, nil
-		} // an equal message was enqueued in the same nanosecond: this is another
+		switch r := receipts[0]; {
+		case r.Answer != Accepted && !stamped && m.Key == "":
+			// Another process has enqueued an equal message in the same nanosecond.
+		case r.Answer == Conflict:
+			return 0, fmt.Errorf("delivery: enqueue: topic %q, key %q: %w, with id %d: give this one a Key of its own", m.Topic, m.Key, ErrConflict, r.ID)
+		default:
+			return r.ID, nil
+		}
+	}
+}
+
+// nextStamp returns the present, but later than after. It avoids its last result: on a coarse clock, equal
+// messages with different keys would get one hash, and receivers would take them for one.
+func (d *Delivery[Tx]) nextStamp(after int64) int64 {
+	for {
+		last, next := d.stamp.Load(), max(after+1, time.Now().UnixNano())
+		if next <= last && last-next < int64(time.Second) { // more means that the clock was set back
+			next = last + 1
+		}
+		if d.stamp.CompareAndSwap(last, next) {
+			return next
+		}
 	}
 }
 
@@ -59,22 +88,29 @@ func (d *Delivery[Tx]) Enqueue(ctx context.Context, tx Tx, m Message) (id int64,
 // that are accepted at the same time share a transaction. The message must be on a
 // topic with a handler: the error wraps ErrNoHandler. If ctx ends first, the message may be
 // accepted nevertheless. Messages with equal fields are one message: two equal orders need a
-// Timestamp, or a key of Options.Key, that tells them apart.
+// Timestamp or a key that tells them apart. The key is m.Key, or else that of Options.Key.
+//
+// A message with a known key and another payload or content topic is not stored. Its Answer is
+// Conflict, which is no error, and it is counted and logged.
 func (d *Delivery[Tx]) Accept(ctx context.Context, m Message) (Receipt, error) {
 	env, err := d.seal(m, siteAccept)
 	if err != nil {
 		return Receipt{}, fmt.Errorf("delivery: accept: %w", err)
 	}
-	return d.accept(ctx, env)
+	key, tenant := chosenKey(ctx, m), m.Tenant
+	if key == "" {
+		tenant = ""
+	}
+	return d.accept(ctx, env, key, tenant)
 }
 
 // AcceptBytes is Accept for an encoded message, as a Publisher is given it.
 func (d *Delivery[Tx]) AcceptBytes(ctx context.Context, topic string, data []byte) (Receipt, error) {
-	return d.accept(ctx, message.Wrap(d.options.Counts, d.options.Format, topic, data))
+	return d.accept(ctx, message.Wrap(d.options.Counts, d.options.Format, topic, data), "", "")
 }
 
-func (d *Delivery[Tx]) accept(ctx context.Context, env *message.Envelope) (Receipt, error) {
-	receipts, err := d.AcceptEnvelopes(ctx, []*message.Envelope{env})
+func (d *Delivery[Tx]) accept(ctx context.Context, env *message.Envelope, key, tenant string) (Receipt, error) {
+	receipts, err := d.acceptAll(ctx, []*message.Envelope{env}, key, tenant)
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -84,13 +120,18 @@ func (d *Delivery[Tx]) accept(ctx context.Context, env *message.Envelope) (Recei
 // AcceptEnvelopes is Accept for messages of a node. The error is that of the messages that were
 // not accepted; accepting all of them again does no harm.
 func (d *Delivery[Tx]) AcceptEnvelopes(ctx context.Context, envs []*message.Envelope) ([]Receipt, error) {
+	return d.acceptAll(ctx, envs, "", "")
+}
+
+// acceptAll is AcceptEnvelopes with the key and the tenant that the caller has chosen, if any.
+func (d *Delivery[Tx]) acceptAll(ctx context.Context, envs []*message.Envelope, key, tenant string) ([]Receipt, error) {
 	if d.queues.Load() == nil {
 		return nil, fmt.Errorf("delivery: accept: %w", ErrNotMigrated)
 	}
 	waiting, valid := make([]*acceptance, len(envs)), make([]*acceptance, 0, len(envs))
 	for i, env := range envs {
 		a := &acceptance{done: make(chan struct{})}
-		if a.entry, a.err = d.entry(env); a.err == nil {
+		if a.entry, a.hashed, a.err = d.incoming(env, key, tenant); a.err == nil {
 			valid = append(valid, a)
 		} else {
 			close(a.done)
@@ -132,52 +173,10 @@ func (d *Delivery[Tx]) seal(m Message, site counters.Site) (*message.Envelope, e
 	return message.Seal(d.options.Counts, d.options.Format, m.Topic, w, site)
 }
 
-// entry returns what is stored of a message that came in. Anybody may have sent it, so a panic of the
-// application's functions is an error.
-func (d *Delivery[Tx]) entry(env *message.Envelope) (e Entry, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("panic in Options.Key or Options.Tenant: %v", p)
-		}
-	}()
-	if !d.Handles(env.Topic()) {
-		return Entry{}, fmt.Errorf("topic %q: %w", env.Topic(), ErrNoHandler)
-	}
-	key, err := env.Key(siteAccept)
-	if err != nil {
-		return Entry{}, err
-	}
-	e = Entry{Identity: identify(key), Fingerprint: key.Hash, Topic: env.Topic(), Data: env.Bytes()}
-	if d.options.Key == nil && d.options.Tenant == nil && d.options.Format.Hash == message.Blake3 {
-		return e, nil
-	}
-	w, err := env.Message(siteAccept)
-	if err != nil {
-		return Entry{}, err
-	}
-	m := newMessage(e.Topic, w)
-	m.Key = e.Identity.String()
-	if d.options.Tenant != nil {
-		e.Tenant = d.options.Tenant(m)
-	}
-	if d.options.Key != nil {
-		if key := d.options.Key(m); key != "" {
-			topic := digest([]byte(e.Topic)) // another topic has other keys
-			e.Identity = Identity(digest(topic[:], []byte(key)))
-		}
-	}
-	// A message with a key may differ from its copies, and RFC 14's hash has collisions.
-	payload := message.DigestPayload(m.Payload)
-	e.Fingerprint = digest(payload[:], []byte(m.ContentTopic))
-	if counters.Enabled {
-		counters.Hash(d.options.Counts, siteAccept, len(m.Payload))
-	}
-	return e, nil
-}
-
 // acceptance is a message for which a caller of Accept waits.
 type acceptance struct {
 	entry   Entry
+	hashed  bool // the identity covers all content
 	receipt Receipt
 	err     error
 	done    chan struct{} // closed when receipt or err is set
@@ -186,7 +185,7 @@ type acceptance struct {
 // acceptGroup stores what waits in one transaction. If that fails, each message has
 // a transaction of its own, so that one cannot fail the others.
 func (d *Delivery[Tx]) acceptGroup() {
-	ctx, cancel := context.WithTimeout(context.Background(), d.options.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), d.options.Timeout+d.options.margin()) // outlasts a handler that hangs
 	defer cancel()
 	queue := d.queues.Load().in.ID
 	var taken []*acceptance
@@ -222,9 +221,26 @@ func (d *Delivery[Tx]) acceptGroup() {
 			a.err = err
 		}
 		if a.err == nil {
-			d.stats.answers[a.receipt.Answer].Add(1)
+			d.answer(a)
 		}
 		close(a.done)
 	}
 	d.in.wakeUp()
+}
+
+// answer counts a receipt, and logs a conflict. Its message is dropped, so even a program without a logger hears of it.
+func (d *Delivery[Tx]) answer(a *acceptance) {
+	r, e := &a.receipt, &a.entry
+	if r.Answer == Conflict && a.hashed { // earlier releases chose the fingerprint's formula by their options
+		r.Answer = Duplicate
+	}
+	d.stats.answers[r.Answer].Add(1)
+	if r.Answer != Conflict {
+		return
+	}
+	if n := d.conflicts.Due(); n > 0 {
+		cmp.Or(d.logger, d.transportLog.Load(), slog.Default()).Warn(
+			"messages are not handled, because one with the same identity and other content was accepted before",
+			"consumer", d.options.Consumer, "messages", n, "topic", e.Topic, "tenant", e.Tenant, "firstID", r.ID)
+	}
 }

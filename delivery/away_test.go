@@ -2,10 +2,10 @@ package delivery_test
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -280,10 +280,8 @@ func TestFewerAttempts(t *testing.T) {
 func TestManyUnconfirmed(t *testing.T) {
 	const n = 20_000
 	u := new(unreliable)
-	data := sealed(t, "same").Bytes()
 	for id := range int64(n) {
-		e := delivery.Entry{Topic: "out", Data: data}
-		binary.BigEndian.PutUint64(e.Fingerprint[:], uint64(id))
+		e := delivery.Entry{Topic: "out", Data: sealed(t, strconv.FormatInt(id, 10)).Bytes()}
 		u.messages = append(u.messages, delivery.Claimed{Entry: e, ID: id + 1})
 	}
 	waiting, err := u.delivery(t, delivery.Options{Confirm: time.Hour}).Unconfirmed(t.Context())

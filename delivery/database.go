@@ -134,6 +134,27 @@ type Entry struct {
 	Fingerprint [32]byte // of what copies with the same Identity must share
 	Topic       string   // pubsub topic
 	Data        []byte   // encoded message
+
+	// Key, unless it is zero, is what Claim and Stuck return as the Identity, and so the Message.Key. An entry
+	// with a Key ignores reserved receipts, and replaces one that is in the place of its own.
+	Key Identity
+	// Aliases are the receipts that the message would have got with other options, or from an earlier
+	// release. If the queue has one of them, and no receipt of the entry's own with its Fingerprint, the
+	// entry is a Duplicate of that.
+	Aliases []Alias
+	// Reserve gives a new entry with a Tenant a second, reserved receipt for the tenant "", unless there is
+	// one. By this a process without Options.Tenant knows the message.
+	Reserve bool
+}
+
+// Plain reports whether e has none of Key, Aliases and Reserve, so that only its own receipt matters.
+func (e *Entry) Plain() bool { return e.Key == Identity{} && len(e.Aliases) == 0 && !e.Reserve }
+
+// Alias describes a receipt.
+type Alias struct {
+	Tenant      string
+	Identity    Identity
+	Fingerprint [32]byte // zero matches any
 }
 
 // Claim says what a worker asks for.

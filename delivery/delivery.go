@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/zeebo/blake3"
-
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
@@ -48,6 +46,10 @@ type Delivery[Tx any] struct {
 	stats   counts
 	outbox  atomic.Pointer[outbox[Tx]] // nil unless Run has a Publisher
 	handled atomic.Bool                // a handler has succeeded since the last report
+
+	stamp        atomic.Int64                // the last timestamp that Enqueue has set
+	conflicts    lifecycle.Warning           // limits their lines in the log
+	transportLog atomic.Pointer[slog.Logger] // Transport.Logger, once Run has begun
 
 	working atomic.Int64 // workers that have messages, or look for some
 	suspect atomic.Int64 // id of a message that may have killed two processes, while no other is claimed; or 0
@@ -149,6 +151,7 @@ func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 		running.Go(func() { w.purge(ctx) })
 	}
 	transport := transportOf(ctx)
+	d.transportLog.Store(transport.Logger)
 	if transport.Attach != nil {
 		transport.Attach(func(ctx context.Context, s Status) (Health, error) { return Diagnose(ctx, d.db, s) })
 	}
@@ -182,11 +185,13 @@ func (d *Delivery[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], erro
 	}
 	m := newMessage(c.Topic, w)
 	m.ID, m.Key, m.Tenant, m.Attempt = c.ID, c.Identity.String(), c.Tenant, c.Attempt
-	handle, err := prepare(ctx, m)
+	handle, err := prepare(context.WithValue(ctx, handledKey{}, m.Key), m)
 	if err != nil || handle == nil {
 		return nil, d.noteHandled(err)
 	}
-	return func(ctx context.Context, tx Tx) error { return d.noteHandled(handle(ctx, tx, m)) }, nil
+	return func(ctx context.Context, tx Tx) error {
+		return d.noteHandled(handle(context.WithValue(ctx, handledKey{}, m.Key), tx, m))
+	}, nil
 }
 
 // noteHandled returns err, and notes for the next report if it is nil.
@@ -279,14 +284,4 @@ func newMessage(topic string, w *pb.WakuMessage) Message {
 	return Message{
 		Topic: topic, ContentTopic: w.GetContentTopic(), Payload: w.GetPayload(), Meta: w.GetMeta(), Timestamp: w.GetTimestamp(),
 	}
-}
-
-// digest returns a hash of the joined parts, of which the first have a fixed length.
-func digest(parts ...[]byte) (sum [32]byte) {
-	h := blake3.NewDeriveKey("msgpath delivery 2026 identity")
-	for _, p := range parts {
-		_, _ = h.Write(p) // never fails
-	}
-	h.Sum(sum[:0])
-	return sum
 }

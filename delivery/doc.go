@@ -20,6 +20,13 @@
 // writes of a [Handler] are committed once. What a handler does elsewhere, as calling
 // another system, may happen again: pass on Message.Key there. There is no order among messages.
 //
+// # Identity
+//
+// Messages with the same time and content are one message. A key decides instead where there is one: Message.Key
+// as given to Enqueue or Accept, or else Options.Key. Each topic and tenant has its own keys. A known key with
+// another payload or content topic is a conflict: Enqueue returns [ErrConflict], and Accept answers [Conflict],
+// counts it and logs it. A key given to Enqueue is not sent to receivers.
+//
 // # A handler's transaction
 //
 // Each message has a transaction of its own, at the application's isolation level. After a serialization
@@ -46,5 +53,6 @@
 // # Limits
 //
 // Version, ephemeral flag and proof of a message are not given to handlers, and Enqueue sets none.
-// Receipts are never deleted: each takes about 100 bytes in SQLite and 200 in PostgreSQL.
+// Receipts are never deleted: each takes about 100 bytes in SQLite and 200 in PostgreSQL. With
+// Options.Tenant, a message has up to two.
 package delivery

@@ -10,8 +10,15 @@ import (
 
 // Message is one message as an application sees it.
 type Message struct {
-	ID  int64  // of its receipt; Enqueue and Accept set it
-	Key string // 64 hexadecimal digits, equal for all copies: an idempotency key for other systems; Enqueue and Accept set it
+	ID int64 // of its receipt, for handlers
+
+	// Key has two uses. A caller of Enqueue or Accept may set it to any text, as a request's id: messages with
+	// one topic, tenant and Key are then the same message. It is not sent to receivers.
+	//
+	// A handler gets 64 hexadecimal digits that are equal for all copies and attempts, and differ between
+	// messages: an idempotency key for other systems. Enqueue and Accept ignore that value, so
+	// a handler can forward its Message.
+	Key string
 
 	Topic        string // pubsub topic
 	ContentTopic string
@@ -19,12 +26,14 @@ type Message struct {
 	Meta         []byte
 	Timestamp    int64 // Unix time in nanoseconds; Enqueue sets 0 to the present
 
-	Tenant  string // Options.Tenant of an accepted message, the topic of an enqueued one
-	Attempt int    // for handlers, from 1
+	// Tenant is whose message it is. It is not sent to receivers. Enqueue and Accept read it only beside a Key,
+	// and Accept prefers Options.Tenant.
+	Tenant  string
+	Attempt int // for handlers, from 1
 }
 
 // Identity tells messages apart: it is made of the message's time and hash, or of the key that
-// Options.Key gives a message.
+// the caller or Options.Key gives a message.
 type Identity [32]byte
 
 // identify returns the Identity of a message without a key of the application's. It begins with the time:

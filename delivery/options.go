@@ -52,11 +52,12 @@ type Options struct {
 
 	// Key returns the application's own identity of a message, as an order number: a second
 	// message on the same topic with the same key has no effect. Where it returns "", and where it
-	// is nil, time and hash of the message are the identity. A message that comes again after Key has
-	// changed is a new one if its key is.
+	// is nil, time and hash of the message are the identity. A message that was accepted without a key stays
+	// a duplicate. One that comes again with another key is a new one. A Message.Key given to Accept comes first.
 	Key func(Message) string
 	// Tenant returns whose message it is. Tenants take turns, and have keys of their own. Nil: all
-	// messages are of one tenant.
+	// messages are of one tenant. It can be added later: a message that was accepted without a tenant
+	// is a duplicate for every tenant, if its content is the same.
 	Tenant func(Message) string
 
 	Workers  int           // handlers that run at once; 0: DefaultWorkers

@@ -197,11 +197,11 @@ func (d *Delivery[Tx]) Unconfirmed(ctx context.Context) (map[message.Key]int64, 
 		}
 		for _, s := range stuck {
 			last = s.ID
-			m, err := message.Wrap(d.options.Counts, d.options.Format, s.Topic, s.Data).Message(siteConfirm)
+			key, err := message.Wrap(d.options.Counts, d.options.Format, s.Topic, s.Data).Key(siteConfirm)
 			if err != nil {
 				continue // it was published, so this is another program's format
 			}
-			waiting[message.Key{Timestamp: m.GetTimestamp(), Hash: message.Hash(s.Fingerprint)}] = s.ID
+			waiting[key] = s.ID
 		}
 		if len(stuck) < stuckPage {
 			return waiting, nil

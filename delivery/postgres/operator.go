@@ -23,7 +23,7 @@ const (
 
 	stuckSQL = `SELECT w.id, w.tenant, m.identity, r.fingerprint, m.topic, m.data, w.attempts, nullif(w.available_at, 'infinity')
 		FROM delivery_work w JOIN delivery_messages m ON m.queue = w.queue AND m.id = w.id
-		JOIN delivery_receipts r ON r.queue = w.queue AND r.identity = m.identity AND r.tenant = w.tenant
+		JOIN delivery_receipts r ON r.queue = w.queue AND r.identity = coalesce(m.receipt, m.identity) AND r.tenant = w.tenant
 		WHERE w.queue = $1::bigint AND (w.available_at = 'infinity') = $2::boolean AND w.attempts > 0 AND w.id > $3::bigint
 		ORDER BY w.id LIMIT $4::bigint`
 
@@ -38,7 +38,7 @@ const (
 	replaySQL = `WITH replayed AS (
 		INSERT INTO delivery_work (id, queue, available_at, tenant)
 		SELECT m.id, m.queue, clock_timestamp(), r.tenant FROM delivery_messages m
-		JOIN delivery_receipts r ON r.queue = m.queue AND r.identity = m.identity AND r.id = m.id
+		JOIN delivery_receipts r ON r.queue = m.queue AND r.identity = coalesce(m.receipt, m.identity) AND r.id = m.id AND NOT r.reserved
 		WHERE m.queue = $1::bigint AND m.id = ANY ($2::bigint[]) ON CONFLICT DO NOTHING RETURNING id
 	)
 	INSERT INTO delivery_history (message, attempt, what, reason) SELECT id, 0, 'replayed', $3::text FROM replayed RETURNING message`

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/msgpath/msgpath/delivery"
@@ -12,6 +13,9 @@ import (
 const (
 	putSQL = `SELECT id, at, fingerprint, dead
 		FROM delivery_put($1::bigint, $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[], $6::bytea[])`
+	putAliasedSQL = `SELECT id, at, fingerprint, dead
+		FROM delivery_put_aliased($1::bigint, $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[], $6::bytea[],
+			$7::bytea[], $8::boolean[], $9::bigint[], $10::bytea[], $11::bytea[], $12::bytea[])`
 	claimSQL = `SELECT id, tenant, identity, topic, data, attempt, abandoned
 		FROM delivery_claim($1::bigint, $2::bigint, $3::integer, $4::bytea, $5::interval)`
 	holdSQL     = `SELECT delivery_hold($1::bigint, $2::bigint[])`
@@ -70,8 +74,11 @@ func put(queue int64, entries []delivery.Entry, receipts *[]delivery.Receipt) st
 	var r delivery.Receipt
 	var fingerprint []byte
 	var dead *bool
-	args := []any{queue, columns[0], columns[1], columns[2], columns[3], columns[4]}
-	return statement{sql: putSQL, args: args, into: []any{&r.ID, &r.At, &fingerprint, &dead}, each: func() {
+	sql, args := putSQL, []any{queue, columns[0], columns[1], columns[2], columns[3], columns[4]}
+	if slices.ContainsFunc(entries, func(e delivery.Entry) bool { return !e.Plain() }) {
+		sql, args = putAliasedSQL, append(args, aliasArgs(entries)...)
+	}
+	return statement{sql: sql, args: args, into: []any{&r.ID, &r.At, &fingerprint, &dead}, each: func() {
 		switch {
 		case fingerprint == nil:
 			r.Answer = delivery.Accepted
@@ -90,6 +97,26 @@ func put(queue int64, entries []delivery.Entry, receipts *[]delivery.Receipt) st
 		}
 		*receipts = append(*receipts, r)
 	}}
+}
+
+// aliasArgs returns the arguments that delivery_put_aliased has beyond those of delivery_put.
+func aliasArgs(entries []delivery.Entry) []any {
+	orEmpty := func(sum [32]byte) []byte {
+		if sum == [32]byte{} {
+			return []byte{}
+		}
+		return sum[:]
+	}
+	keys, reserves, ends := make([][]byte, len(entries)), make([]bool, len(entries)), make([]int64, len(entries))
+	identities, tenants, fingerprints := [][]byte{}, [][]byte{}, [][]byte{}
+	for i, e := range entries {
+		for _, a := range e.Aliases {
+			identities, tenants = append(identities, a.Identity[:]), append(tenants, []byte(a.Tenant))
+			fingerprints = append(fingerprints, orEmpty(a.Fingerprint))
+		}
+		keys[i], reserves[i], ends[i] = orEmpty(e.Key), e.Reserve, int64(len(identities))
+	}
+	return []any{keys, reserves, ends, identities, tenants, fingerprints}
 }
 
 // Claim implements delivery.Database.

@@ -40,7 +40,7 @@ const (
 			SELECT id FROM delivery_work WHERE state IN (1, 2) AND state = 1 AND queue = ?1 AND NOT ?2 AND id > ?3
 			ORDER BY id LIMIT ?4
 		) CROSS JOIN delivery_work w USING (id) CROSS JOIN delivery_messages m USING (id)
-		CROSS JOIN delivery_receipts r ON r.queue = m.queue AND r.identity = m.identity AND r.tenant = m.tenant
+		CROSS JOIN delivery_receipts r ON r.queue = m.queue AND r.identity = ifnull(m.receipt, m.identity) AND r.tenant = m.tenant
 		ORDER BY w.id`
 
 	historySQL = `SELECT message, at, attempt, what, reason FROM delivery_history

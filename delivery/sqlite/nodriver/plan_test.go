@@ -27,7 +27,7 @@ func TestPlans(t *testing.T) {
 	}) {
 		var id, parent, unused int
 		var detail string
-		rows, err := db.QueryContext(t.Context(), "EXPLAIN QUERY PLAN "+query, make([]any, 7)...)
+		rows, err := db.QueryContext(t.Context(), "EXPLAIN QUERY PLAN "+query, make([]any, 8)...)
 		if err != nil {
 			t.Fatalf("%s: %v", query, err)
 		}

@@ -1,7 +1,6 @@
 package nodriver
 
 import (
-	"bytes"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -28,11 +27,6 @@ const (
 
 	workSQL = `INSERT INTO delivery_work (id, queue, tenant, state, fence, attempts, available_at)
 		SELECT id, queue, tenant, 0, 0, 0, at FROM delivery_messages WHERE id > ?`
-
-	// Of a message without work, the state is that of completed ones.
-	findSQL = `SELECT r.id, r.at, r.fingerprint, CASE w.state WHEN 3 THEN 2 ELSE w.state IS NULL END
-		FROM delivery_receipts r LEFT JOIN delivery_work w ON w.id = r.id
-		WHERE r.queue = ? AND r.identity = ? AND r.tenant = ?`
 
 	// Messages whose lease or backoff is over are due.
 	dueSQL = `UPDATE delivery_work SET state = 0 WHERE state IN (1, 2) AND queue = ? AND available_at <= ` + now
@@ -89,7 +83,7 @@ const (
 
 // frequent are the statements of each batch.
 var frequent = []string{
-	lockSQL, idsSQL, receiptSQL, messageSQL, workSQL, findSQL,
+	lockSQL, idsSQL, receiptSQL, messageSQL, workSQL, findSQL, reserveSQL, unreserveSQL, keyedMessageSQL,
 	dueSQL, claimSQL, leaseSQL, holdSQL, completedSQL, doneSQL,
 }
 
@@ -120,20 +114,32 @@ func (d *Database) Put(ctx context.Context, tx *sql.Tx, queue int64, entries []d
 		if data == nil {
 			data = []byte{} // nil is NULL
 		}
-		n, err := exec(ctx, putReceipt, queue, e.Identity[:], tenant, e.Fingerprint[:], id, at)
-		switch {
-		case err == nil && n == 0:
-			if receipts[i], err = d.find(ctx, tx, queue, e); receipts[i].ID > first {
-				receipts[i].State = delivery.StatePending // its work follows below
+		var r delivery.Receipt
+		if !e.Plain() {
+			r, err = d.makeRoom(ctx, tx, queue, e, id, at)
+		}
+		inserted := 0
+		if err == nil && r.ID == 0 {
+			if inserted, err = exec(ctx, putReceipt, queue, e.Identity[:], tenant, e.Fingerprint[:], id, at); err == nil && inserted == 0 {
+				r, err = d.find(ctx, tx, queue, e)
 			}
-		case err == nil:
+		}
+		if inserted > 0 {
 			accepted++
-			receipts[i] = delivery.Receipt{ID: id, At: time.UnixMilli(at)}
-			_, err = exec(ctx, putMessage, id, queue, at, tenant, e.Identity[:], topic, data)
+			r = delivery.Receipt{ID: id, At: time.UnixMilli(at)}
+			if e.Key == (delivery.Identity{}) {
+				_, err = exec(ctx, putMessage, id, queue, at, tenant, e.Identity[:], topic, data)
+			} else {
+				_, err = d.exec(ctx, tx, keyedMessageSQL, id, queue, at, tenant, e.Key[:], topic, data, e.Identity[:])
+			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("sqlite: put: %w", err)
 		}
+		if r.ID > first {
+			r.State = delivery.StatePending // its work follows below
+		}
+		receipts[i] = r
 	}
 	if accepted > 0 {
 		if _, err := d.exec(ctx, tx, workSQL, first); err != nil {
@@ -154,18 +160,6 @@ func (d *Database) Accept(ctx context.Context, queue int64, take func() []delive
 
 // Writers implements delivery.Database.
 func (d *Database) Writers() int { return 1 }
-
-// find returns the receipt of the first copy of e.
-func (d *Database) find(ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry) (r delivery.Receipt, err error) {
-	var at int64
-	var fingerprint []byte
-	err = d.each(ctx, tx, findSQL, []any{queue, e.Identity[:], []byte(e.Tenant)}, []any{&r.ID, &at, &fingerprint, &r.State}, func() {})
-	r.At, r.Answer = time.UnixMilli(at), delivery.Duplicate
-	if !bytes.Equal(fingerprint, e.Fingerprint[:]) {
-		r.Answer = delivery.Conflict
-	}
-	return r, err
-}
 
 // Claim implements delivery.Database.
 func (d *Database) Claim(ctx context.Context, tx *sql.Tx, queue int64, c delivery.Claim) ([]delivery.Claimed, error) {

@@ -1,0 +1,246 @@
+package deliverytest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/message"
+)
+
+// Payloads here are "TENANT NUMBER ITEM". The tenant "-" is "".
+func tenantOf(m delivery.Message) string {
+	return strings.Trim(strings.Fields(string(m.Payload))[0], "-")
+}
+func numberOf(m delivery.Message) string { return strings.Fields(string(m.Payload))[1] }
+
+// keyed returns m with a key and a time.
+func keyed(m delivery.Message, key string, timestamp int64) delivery.Message {
+	m.Key, m.Timestamp = key, timestamp
+	return m
+}
+
+// inbox returns a process that accepts orders and does not run yet.
+func (q *queue[Tx]) inbox(o delivery.Options) *process[Tx] {
+	q.Helper()
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	p := q.process(o)
+	p.d.Handle(orders, q.effect)
+	return p
+}
+
+// answers requires an answer of Accept, and returns the id of its receipt.
+func (p *process[Tx]) answers(m delivery.Message, want delivery.Answer) int64 {
+	p.Helper()
+	r, err := p.d.Accept(p.Context(), m)
+	if p.check("accept", err); r.Answer != want {
+		p.Errorf("%q with key %q is %v, want %v", m.Payload, m.Key, r.Answer, want)
+	}
+	return r.ID
+}
+
+// handled handles all pending orders, and requires that no two have one key.
+func (q *queue[Tx]) handled() map[string]delivery.Message {
+	q.Helper()
+	var mu sync.Mutex
+	byKey := make(map[string]delivery.Message)
+	p := q.start(delivery.Options{}, func(ctx context.Context, tx Tx, m delivery.Message) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if other, ok := byKey[m.Key]; ok && other.ID != m.ID {
+			q.Errorf("%q and %q have one key", other.Payload, m.Payload)
+		}
+		byKey[m.Key] = m
+		return q.effect(ctx, tx, m)
+	})
+	q.waitUntilDone()
+	p.stop()
+	return byKey
+}
+
+// exerciseTenantAdded gives each message to processes with and without tenants, in both orders and at once, as
+// during a rolling deployment.
+func exerciseTenantAdded[Tx any](q *queue[Tx]) {
+	var want []string
+	for i, o := range []delivery.Options{{}, {Key: numberOf}, {Format: message.Format{Hash: message.WakuSHA256}}} {
+		without := q.inbox(o)
+		o.Tenant = tenantOf
+		with := q.inbox(o)
+		for j, pair := range [][2]*process[Tx]{{without, with}, {with, without}} {
+			m := order(fmt.Sprintf("anna %d-%d tea", i, j))
+			want = append(want, string(m.Payload))
+			if first, second := pair[0].answers(m, delivery.Accepted), pair[1].answers(m, delivery.Duplicate); first != second {
+				q.Errorf("%q has the receipts %d and %d", m.Payload, first, second)
+			}
+		}
+		for j := range 5 {
+			m := order(fmt.Sprintf("anna %d-both-%d tea", i, j))
+			want = append(want, string(m.Payload))
+			var both sync.WaitGroup
+			for _, p := range []*process[Tx]{with, without} {
+				both.Go(func() {
+					if r, err := p.d.Accept(q.Context(), m); err != nil || r.Answer == delivery.Conflict {
+						q.Errorf("%q is %v, %v", m.Payload, r.Answer, err)
+					}
+				})
+			}
+			both.Wait()
+		}
+	}
+	q.handled()
+	q.requireEffects(want...)
+}
+
+// exerciseTenantsKeys gives several tenants one key.
+func exerciseTenantsKeys[Tx any](q *queue[Tx]) {
+	q.inbox(delivery.Options{Key: numberOf}).answers(order("anna 1 tea"), delivery.Accepted)
+	p := q.inbox(delivery.Options{Key: numberOf, Tenant: tenantOf})
+	want := []string{"bert 1 tea", "anna 2 tea", "bert 2 tea", "- 2 tea"}
+	ids := p.accept(want...)
+	for _, payload := range want {
+		p.answers(keyed(order(payload), "", 2), delivery.Duplicate)
+	}
+	named := q.inbox(delivery.Options{})
+	for _, tenant := range []string{"anna", "bert"} {
+		m := keyed(order("equal content"), "3", 1)
+		m.Tenant = tenant
+		named.answers(m, delivery.Accepted)
+		named.answers(m, delivery.Duplicate)
+	}
+	first := q.handled()
+	q.requireEffects(append(want, "anna 1 tea", "equal content", "equal content")...)
+
+	// A replayed message has the key and the tenant that it had, also for operators.
+	if n, err := q.db.Replay(q.Context(), q.id, ids, "test"); err != nil || n != len(ids) {
+		q.Fatalf("replayed %d messages, want %d; %v", n, len(ids), err)
+	}
+	q.start(delivery.Options{}, func(context.Context, Tx, delivery.Message) error { return delivery.Dead(errors.New("no")) })
+	q.waitUntilDone()
+	dead, err := q.db.Stuck(q.Context(), q.id, true, 0, 10)
+	if q.check("stuck", err); len(dead) != len(ids) {
+		q.Errorf("%d messages are dead, want %d", len(dead), len(ids))
+	}
+	for _, s := range dead {
+		if m := first[s.Identity.String()]; m.ID != s.ID || tenantOf(m) != s.Tenant {
+			q.Errorf("message %d of tenant %q has the key of %+v", s.ID, s.Tenant, m)
+		}
+	}
+}
+
+func exerciseAcceptKey[Tx any](q *queue[Tx]) {
+	var log bytes.Buffer
+	p := q.inbox(delivery.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	first := p.answers(keyed(order("tea"), "a", 1), delivery.Accepted)
+	p.answers(keyed(order("tea"), "a", 2), delivery.Duplicate)
+	p.answers(keyed(order("tea"), "b", 1), delivery.Accepted)
+	p.answers(keyed(order("coffee"), "a", 1), delivery.Conflict)
+	if n := p.d.Stats().Conflicts; n != 1 || !strings.Contains(log.String(), fmt.Sprint("firstID=", first)) {
+		q.Errorf("%d conflicts were counted, want 1; the log has %q", n, &log)
+	}
+
+	// A message that was stored before its caller set keys is not handled again.
+	p.answers(order("milk"), delivery.Accepted)
+	p.answers(keyed(order("milk"), "c", 1), delivery.Duplicate)
+
+	derived := q.inbox(delivery.Options{Key: func(delivery.Message) string { return "a" }})
+	derived.answers(keyed(order("tea"), "", 3), delivery.Duplicate)
+	derived.answers(keyed(order("water"), "d", 1), delivery.Accepted)
+	q.handled()
+	q.requireEffects("tea", "tea", "milk", "water")
+}
+
+// requirePublished publishes the outbox and compares its payloads, which are sorted.
+func (p *process[Tx]) requirePublished(want ...string) {
+	p.Helper()
+	var sent outbox
+	p.run(sent.publish)
+	p.waitUntilDone()
+	var got []string
+	for _, data := range slices.Compact(slices.Sorted(slices.Values(sent.all()))) {
+		got = append(got, string(p.decoded(data).Payload))
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		p.Errorf("published %q, want %q", got, want)
+	}
+}
+
+func exerciseEnqueueKey[Tx any](q *queue[Tx]) {
+	p := q.process(delivery.Options{})
+	enqueue := func(m delivery.Message) (id int64, err error) {
+		q.transact(func(tx Tx) { id, err = p.d.Enqueue(q.Context(), tx, m) }) // commits after a conflict too
+		return id, err
+	}
+	first, err := enqueue(keyed(reply("tea"), "a", 0))
+	q.check("enqueue", err)
+	if id, err := enqueue(keyed(reply("tea"), "a", 0)); err != nil || id != first {
+		q.Errorf("a copy has id %d, want %d; %v", id, first, err)
+	}
+	if _, err := enqueue(keyed(reply("coffee"), "a", 0)); !errors.Is(err, delivery.ErrConflict) {
+		q.Errorf("other content with the same key: got error %v", err)
+	}
+	ofTenant, onTopic := keyed(reply("of anna"), "a", 0), keyed(reply("elsewhere"), "a", 0)
+	ofTenant.Tenant, onTopic.Topic = "anna", "other"
+	for _, m := range []delivery.Message{ofTenant, onTopic, keyed(reply("tea"), "b", 0)} {
+		_, err := enqueue(m)
+		q.check("enqueue", err)
+	}
+	p.requirePublished("elsewhere", "of anna", "tea", "tea")
+}
+
+// exerciseForward enqueues messages that have the Key which their handler was given.
+func exerciseForward[Tx any](q *queue[Tx]) {
+	p := q.process(delivery.Options{})
+	p.d.Handle(orders, func(ctx context.Context, tx Tx, m delivery.Message) (err error) {
+		send := func(ctx context.Context, m delivery.Message, topic, payload string) {
+			m.Topic, m.Payload = topic, []byte(payload)
+			_, failed := p.d.Enqueue(ctx, tx, m)
+			err = errors.Join(err, failed)
+		}
+		send(ctx, m, replies, "a")
+		send(ctx, m, replies, "a") // has the same time and hash
+		send(ctx, m, replies, "b")
+		send(ctx, m, "other", "c")
+		for _, payload := range []string{"d", "e"} {
+			send(q.Context(), m, replies, payload)
+		}
+		for range 2 {
+			send(ctx, keyed(reply(""), m.Key, 0), replies, "f")
+			send(ctx, keyed(m, strings.Repeat("0", len(m.Key)), 0), replies, "g") // the handler's own key counts
+		}
+		if errors.Is(err, delivery.ErrConflict) {
+			return delivery.Dead(err)
+		}
+		return err
+	})
+	p.accept("order")
+	p.requirePublished("a", "b", "c", "d", "e", "f", "f", "g")
+}
+
+// exerciseConfirmKey requires that a message with a key waits for confirmation under its hash.
+func exerciseConfirmKey[Tx any](q *queue[Tx]) {
+	p := q.process(delivery.Options{Confirm: long})
+	m := keyed(reply("tea"), "a", 7)
+	var id int64
+	q.transact(func(tx Tx) {
+		var err error
+		id, err = p.d.Enqueue(q.Context(), tx, m)
+		q.check("enqueue", err)
+	})
+	key, err := q.received(m).Key(counters.Site{})
+	q.check("key", err)
+	p.run(new(outbox).publish)
+	q.until("the message waits for its confirmation", func() bool {
+		waiting, err := p.d.Unconfirmed(q.Context())
+		q.check("unconfirmed", err)
+		return waiting[key] == id
+	})
+}
