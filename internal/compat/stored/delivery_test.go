@@ -2,9 +2,9 @@ package stored
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -16,31 +16,32 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-var deliveries = []string{"a993f02/delivery-1.db", "a993f02/delivery-1.sql"}
+var deliveries = []string{"a993f02/delivery-1.db", "a993f02/delivery-1.sql", "identity/delivery-3.db", "identity/delivery-4.sql"}
 
 // checkDelivery opens d and checks its receipts, history and remaining work.
-func checkDelivery(t *testing.T, d database) error {
+func checkDelivery(t *testing.T, fixture string, d database) error {
+	skipped := strings.HasPrefix(fixture, "a993f02/") // that release always skipped history
 	if d.isPostgres() {
 		pool, err := pgxpool.New(t.Context(), string(d))
 		must(t, err)
 		defer pool.Close()
-		return checkQueues(t, postgres.New(pool))
+		return checkQueues(t, postgres.New(pool), skipped)
 	}
 	db, err := sqlite.Open(string(d))
 	must(t, err)
 	defer db.Close()
-	return checkQueues(t, sqlite.New(db))
+	return checkQueues(t, sqlite.New(db), skipped)
 }
 
-func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx]) error {
+func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx], skipped bool) error {
 	ctx := t.Context()
 	d, err := delivery.New(db, delivery.Options{Consumer: "billing"})
 	must(t, err)
 	if err := d.Migrate(ctx); err != nil {
 		return err
 	}
-	if d.Since().IsZero() {
-		return errors.New("the consumer would handle the history that it has skipped")
+	if skips := !d.Since().IsZero(); skips != skipped {
+		return fmt.Errorf("the consumer skips history: %t, want %t", skips, skipped)
 	}
 	var got []string
 	note := func(format string, args ...any) { got = append(got, fmt.Sprintf(format, args...)) }
@@ -91,16 +92,16 @@ func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx]) error {
 }
 
 func TestDelivery(t *testing.T) {
-	eachDatabase(t, deliveries, func(t *testing.T, _ string, d database) {
+	eachDatabase(t, deliveries, func(t *testing.T, fixture string, d database) {
 		// The work must be due even if this machine's clock is behind the writer's.
 		d.exec(t, "UPDATE delivery_work SET available_at = available_at - "+d.dialect("50 * 365 * 86400000", "interval '50 years'"))
-		must(t, checkDelivery(t, d))
+		must(t, checkDelivery(t, fixture, d))
 	})
 }
 
 func TestNewerDeliveryIsRefused(t *testing.T) {
-	eachDatabase(t, deliveries, func(t *testing.T, _ string, d database) {
+	eachDatabase(t, deliveries, func(t *testing.T, fixture string, d database) {
 		d.exec(t, "INSERT INTO delivery_version (version_id, is_applied) VALUES (99, TRUE)")
-		d.requireRefused(t, "version 99", func() error { return checkDelivery(t, d) })
+		d.requireRefused(t, "version 99", func() error { return checkDelivery(t, fixture, d) })
 	})
 }

@@ -57,6 +57,9 @@ func TestMigrationCheckCanFail(t *testing.T) {
 	}
 }
 
+// passedThrough are versions that were released together with a later one, so that no release wrote them.
+var passedThrough = []string{"delivery-2.db", "delivery-2.sql", "delivery-3.sql"}
+
 func TestEverySchemaHasAFixture(t *testing.T) {
 	names, err := fs.Glob(os.DirFS(root), migrationFiles)
 	must(t, err)
@@ -64,7 +67,7 @@ func TestEverySchemaHasAFixture(t *testing.T) {
 		dirs := strings.Split(name, "/")
 		version, _, _ := strings.Cut(strings.TrimLeft(path.Base(name), "0"), "_")
 		want := dirs[0] + "-" + version + map[string]string{"sqlite": ".db", "postgres": ".sql"}[dirs[1]]
-		if !slices.ContainsFunc(slices.Concat(archives, deliveries), func(fixture string) bool { return path.Base(fixture) == want }) {
+		if !slices.ContainsFunc(slices.Concat(archives, deliveries, passedThrough), func(fixture string) bool { return path.Base(fixture) == want }) {
 			t.Errorf("%s has no fixture %s: see testdata/README.md", name, want)
 		}
 	}

@@ -1,0 +1,110 @@
+package stored
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/delivery/postgres"
+	"github.com/msgpath/msgpath/delivery/sqlite"
+)
+
+func storedOrder(payload, key string) delivery.Message {
+	return delivery.Message{Key: key, Topic: "orders", ContentTopic: "/shop/1/order/json", Payload: []byte(payload), Timestamp: 1_700_000_000e9}
+}
+
+func word(i int) func(delivery.Message) string {
+	return func(m delivery.Message) string { return strings.Fields(string(m.Payload))[i] }
+}
+
+// checkIdentities migrates d and gives a consumer copies of its stored messages, once with each of the options.
+// Its pending messages must then be handled once each, with the keys that they were stored with.
+func checkIdentities(t *testing.T, d database, consumer string, options []delivery.Options, incoming []delivery.Message, outgoing delivery.Message, pending int) {
+	ctx := t.Context()
+	d.exec(t, "UPDATE delivery_work SET available_at = available_at - "+d.dialect("50 * 365 * 86400000", "interval '50 years'"))
+	want := slices.Sorted(strings.Lines(d.query(t, `SELECT m.id, `+d.dialect("lower(hex(identity))", "encode(identity, 'hex')")+`
+		FROM delivery_messages m JOIN delivery_work w ON w.id = m.id JOIN delivery_queues q ON q.id = m.queue
+		WHERE consumer = '`+consumer+`' AND NOT outgoing AND `+d.dialect("state <> 3", "available_at < 'infinity'"))))
+
+	var db delivery.Database[*sql.Tx]
+	if d.isPostgres() {
+		conn := d.connect(t)
+		defer conn.Close()
+		db = postgres.NewSQL(conn)
+	} else {
+		conn, err := sqlite.Open(string(d))
+		must(t, err)
+		defer conn.Close()
+		db = sqlite.New(conn)
+	}
+	handled := make(chan string, 100)
+	var inbox *delivery.Delivery[*sql.Tx]
+	for _, o := range options {
+		o.Consumer = consumer
+		var err error
+		inbox, err = delivery.New(db, o)
+		must(t, err)
+		must(t, inbox.Migrate(ctx))
+		inbox.Handle("orders", func(_ context.Context, _ *sql.Tx, m delivery.Message) error {
+			handled <- fmt.Sprintln(m.ID, m.Key)
+			return nil
+		})
+		for _, m := range incoming {
+			if r, err := inbox.Accept(ctx, m); err != nil || r.Answer != delivery.Duplicate {
+				t.Fatalf("a copy of %q is %v, %v", m.Payload, r.Answer, err)
+			}
+		}
+	}
+	must(t, db.Transact(ctx, func(tx *sql.Tx) error { _, err := inbox.Enqueue(ctx, tx, outgoing); return err }))
+	in, out, err := inbox.Status(ctx)
+	if must(t, err); in.Pending != pending || out.Pending != 1 {
+		t.Fatalf("%d incoming and %d outgoing messages are pending, want %d and 1", in.Pending, out.Pending, pending)
+	}
+
+	ctx, stop := context.WithTimeout(ctx, time.Minute)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() {
+		if err := inbox.Run(ctx, nil); err != nil {
+			t.Error(err)
+		}
+	})
+	var got []string
+	for len(got) < pending && ctx.Err() == nil {
+		select {
+		case line := <-handled:
+			got = append(got, line)
+		case <-ctx.Done():
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		t.Errorf("handled the ids and keys %q, want %q", got, want)
+	}
+}
+
+func TestUpgradeRepeatsNoEffect(t *testing.T) {
+	eachDatabase(t, deliveries, func(t *testing.T, _ string, d database) {
+		var incoming []delivery.Message
+		for _, payload := range []string{"completed", "dead", "retried", "pending"} {
+			incoming = append(incoming, storedOrder(payload, ""))
+		}
+		options := []delivery.Options{{}, {Tenant: word(0)}, {Key: word(0)}, {Key: word(0), Tenant: word(0)}}
+		checkIdentities(t, d, "billing", options, incoming, storedOrder("outgoing", ""), 2)
+	})
+}
+
+func TestUpgradeKeepsKeys(t *testing.T) {
+	fixtures := []string{"a993f02/keys-1.db", "a993f02/keys-1.sql", "identity/delivery-3.db", "identity/delivery-4.sql"}
+	eachDatabase(t, fixtures, func(t *testing.T, _ string, d database) {
+		checkIdentities(t, d, "keys", []delivery.Options{{Key: word(1), Tenant: word(0)}}, []delivery.Message{
+			storedOrder("anna 1", ""), storedOrder("anna 2", ""), storedOrder("bert 2", ""), storedOrder("anna 3", ""), storedOrder("anna 4", "event-4"),
+		}, storedOrder("anna 5", "request-5"), 5)
+	})
+}
