@@ -197,7 +197,7 @@ func TestAcceptWhileDatabaseHangs(t *testing.T) {
 			})
 		}
 		waiting.Wait()
-		time.Sleep(delivery.DefaultTimeout) // after which the transactions end
+		time.Sleep(delivery.DefaultTimeout + delivery.DefaultTimeout/10) // with its margin, after which the transactions end
 	})
 }
 
