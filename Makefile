@@ -65,7 +65,7 @@ test-json:
 	cd counters; for tags in "" $(tag); do $$test -race -tags=$$tags ./... || status=1; done; \
 	exit $$status
 
-checks := test static compat vet prove-zero fuzz counts selftest crash
+checks := test static compat vet prove-zero fuzz counts selftest crash drivers
 
 .PHONY: check
 check: export MSGPATH_SLOW_TESTS := 1
@@ -123,6 +123,10 @@ trace-overhead: need-go ## measure the CPU time that tracing adds to a gossipsub
 crash: build ## run every crash lab scenario with real processes and compare with the model
 	bin/msgpath crashlab prove
 
+.PHONY: drivers
+drivers: need-go ## test delivery on PostgreSQL with lib/pq, GORM and sqlx
+	GOWORK=off go test -C delivery/postgres/drivers -count=1 ./...
+
 .PHONY: soak
 soak: need-go ## run the orders example under load until KILLS=200 random kills, ORDERS=10000 orders and MINUTES=0 are reached
 	go run ./examples/orders -every=0 -kills=$(or $(KILLS),200) -orders=$(or $(ORDERS),10000) -open=$(or $(MINUTES),0)m -seed=$(or $(SEED),0)
@@ -143,7 +147,7 @@ documents: build ## run the benchmark and regenerate docs/baseline.md, its chart
 	.ci/documents
 
 .PHONY: benchmarks
-benchmarks: build ## benchmark the inbox on both databases and regenerate docs/benchmarks; 25 minutes
+benchmarks: build ## benchmark the inbox on both databases and regenerate docs/benchmarks; 30 minutes
 	.ci/benchmarks
 
 .PHONY: vuln
