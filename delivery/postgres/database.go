@@ -41,12 +41,12 @@ func NewSQL(db *sql.DB) *SQLDatabase { return Options{}.NewSQL(db) }
 
 // New is [New] with options.
 func (o Options) New(pool *pgxpool.Pool) *Database {
-	return &Database{store[pgx.Tx]{client: pgxClient{pool}, options: o}}
+	return &Database{store[pgx.Tx]{client: pgxClient{pool}, options: o, names: new(sync.Map)}}
 }
 
 // NewSQL is [NewSQL] with options.
 func (o Options) NewSQL(db *sql.DB) *SQLDatabase {
-	return &SQLDatabase{store[*sql.Tx]{client: sqlClient{db}, options: o}}
+	return &SQLDatabase{store[*sql.Tx]{client: sqlClient{db}, options: o, names: new(sync.Map)}}
 }
 
 // store is all that does not depend on the client library.
@@ -54,7 +54,7 @@ type store[Tx any] struct {
 	client    client[Tx]
 	options   Options
 	schema    atomic.Pointer[string] // quoted; nil until the tables are found
-	names     sync.Map               // a statement's text with qualified names, by its text without
+	names     *sync.Map              // a statement's text with qualified names, by its text without
 	completed atomic.Int64           // messages since the last vacuum
 }
 
