@@ -18,6 +18,11 @@ import (
 // An opener opens the backend that an archive's name stands for.
 type opener func(context.Context) (archive.Backend, error)
 
+// An fsyncer is a backend that commits messages before they are on the disk.
+type fsyncer interface {
+	Fsync(context.Context) error
+}
+
 // handledLength is how many delivered messages a node remembers if other nodes write to
 // the same archive. They take up to about 10 MB.
 const handledLength = 1 << 16
@@ -82,6 +87,7 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 	if d, ok := backend.(*sqlite.Database); ok && d.Lost() > 0 {
 		n.logger.Warn("archive lost messages to a loss of power", "messages", d.Lost())
 	}
+	n.disk, _ = backend.(fsyncer)
 	if s, ok := backend.(interface{ Shared() bool }); ok && s.Shared() {
 		n.handled, err = lru.New[message.Hash, struct{}](handledLength)
 		if err != nil {

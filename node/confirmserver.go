@@ -24,7 +24,11 @@ const (
 	keysPerToken  = 64   // keys that cost a peer as much of its rate as one message
 	confirmAskers = 1024 // peers whose rates are remembered
 	confirmAtOnce = 2    // requests of one peer: its next may begin before the last has ended here
+
+	confirmAhead = time.Minute // by which a sender's clock may be ahead
 )
+
+var errAhead = errors.New("its timestamp is in the future, and store-sync gives it to no consumer before then")
 
 // confirmServer tells senders which of their messages the archive holds, and takes those that gossip has
 // lost. Only a node that syncs has one: from another archive no consumer could fetch them.
@@ -140,14 +144,18 @@ func (s *confirmServer) answer(ctx context.Context, stream network.Stream, limit
 	if err != nil {
 		return nil, err
 	}
-	if slices.Contains(stored, false) && s.node.archive.Ready() != nil { // its error may name files and servers
+	unsynced := s.node.disk != nil && slices.Contains(stored, true) && s.node.disk.Fsync(ctx) != nil
+	if unsynced || slices.Contains(stored, false) && s.node.archive.Ready() != nil { // its error may name files and servers
 		return encodeAnswer(answerDeclined, nil, errors.New("its archive cannot store")), nil
 	}
 	return encodeAnswer(answerStored, stored, refusal), nil
 }
 
-// holds reports whether store-sync would give a message to a consumer: it is committed, on a topic that
-// this node has joined.
+// tooEarly reports whether a message is too far in the future for store-sync, which ends at the present.
+func tooEarly(key message.Key) bool { return key.Timestamp > time.Now().Add(confirmAhead).UnixNano() }
+
+// holds reports whether store-sync would give a message to a consumer once its time has come: it is
+// committed, on a topic that this node has joined.
 func (s *confirmServer) holds(key message.Key, joined []string) bool {
 	topic, ok := s.node.set.Topic(key)
 	return ok && slices.Contains(joined, topic)
@@ -162,12 +170,19 @@ func (s *confirmServer) held(ctx context.Context, r *bufio.Reader, limiter *rate
 		return nil, err
 	}
 	stored, joined := make([]bool, count), s.node.relay.Topics()
+	var early []message.Key
+	var places []int // of early in stored
 	for i := range stored {
 		key, err := readKey(r)
 		if err != nil {
 			return nil, err
 		}
-		stored[i] = s.holds(key, joined)
+		if stored[i] = s.holds(key, joined); stored[i] && tooEarly(key) {
+			early, places = append(early, key), append(places, i)
+		}
+	}
+	for i, ok := range s.accepted(ctx, early) {
+		stored[places[i]] = ok
 	}
 	return stored, nil
 }
@@ -204,8 +219,14 @@ func (s *confirmServer) store(ctx context.Context, stream network.Stream, r *buf
 	}
 	stored = make([]bool, count)
 	for i, key := range keys {
-		if stored[i] = s.holds(key, joined) || s.accepted(ctx, key); !stored[i] {
-			refusal = cmp.Or(refusal, refusals[i], errors.New("the archive has not kept it"))
+		why := errAhead
+		if !s.holds(key, joined) {
+			why = errors.New("the archive has not kept it")
+		} else if !tooEarly(key) {
+			why = nil
+		}
+		if stored[i] = why == nil || key != (message.Key{}) && s.accepted(ctx, keys[i:i+1])[0]; !stored[i] {
+			refusal = cmp.Or(refusal, refusals[i], why)
 		}
 	}
 	return stored, refusal, nil
@@ -214,22 +235,37 @@ func (s *confirmServer) store(ctx context.Context, stream network.Stream, r *buf
 // take hands a message to the relay unless the archive has it.
 func (s *confirmServer) take(ctx context.Context, env *message.Envelope, joined []string) (message.Key, error) {
 	key, err := env.Key(siteInbox)
-	if err != nil || s.holds(key, joined) {
+	if err != nil {
 		return key, err
+	}
+	if s.holds(key, joined) {
+		s.node.inbox.unskip(env.Topic(), key)
+		return key, nil
 	}
 	if m, err := env.Message(siteInbox); err == nil && m.GetEphemeral() {
 		return key, errors.New("it is ephemeral")
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmStep)
 	defer cancel()
-	return key, s.node.restore(ctx, env)
+	return key, s.node.receive(ctx, env, fromOutbox)
 }
 
-// accepted reports whether the node's own inbox has a message that the retention has no room for.
-func (s *confirmServer) accepted(ctx context.Context, key message.Key) bool {
-	if s.node.inbox == nil || key == (message.Key{}) {
-		return false
+// accepted reports which messages the node's own inbox has. That confirms those that store-sync cannot
+// serve, since they are ahead or the retention has no room for them.
+func (s *confirmServer) accepted(ctx context.Context, keys []message.Key) []bool {
+	has := make([]bool, len(keys))
+	if s.node.inbox == nil || len(keys) == 0 {
+		return has
 	}
-	missing, err := s.node.inbox.Missing(ctx, []message.Key{key})
-	return err == nil && len(missing) == 0
+	ctx, cancel := context.WithTimeout(ctx, confirmStep/2) // the sender waits meanwhile
+	defer cancel()
+	missing, err := s.node.inbox.Missing(ctx, keys)
+	if err != nil {
+		return has
+	}
+	has = slices.Repeat([]bool{true}, len(keys))
+	for _, i := range missing {
+		has[i] = false
+	}
+	return has
 }

@@ -22,8 +22,11 @@ const (
 	lossShown    = time.Hour // how long a lost message is reported as trouble
 )
 
-// fromArchive is the arrival of a message that a peer has handed over, and gossip has not brought.
-var fromArchive = message.Arrival{From: "archive"}
+// Arrivals of messages that gossip has not brought.
+var (
+	fromArchive = message.Arrival{From: "archive"} // by store-sync
+	fromOutbox  = message.Arrival{From: "outbox"}  // from a sender that waits for confirmation
+)
 
 // inbox gives messages to the node's Delivery, in the order in which the archive has committed them. No
 // stage waits for the Delivery's database: while it is slow or fails, the inbox keeps the keys of
@@ -32,6 +35,7 @@ type inbox struct {
 	Delivery
 	node     *Node
 	since    int64 // messages from archives with a lower timestamp are skipped
+	synced   bool  // except those that store-sync fetches
 	diagnose atomic.Pointer[func(context.Context, delivery.Status) (delivery.Health, error)]
 
 	queued    chan struct{} // holds a value when queue has grown
@@ -46,6 +50,7 @@ type inbox struct {
 	scans   uint64        // scans that were asked for since the last complete one began
 	failure error         // why messages are in refused, or a scan has failed
 	lostAt  time.Time
+	lostWhy string
 
 	lost      atomic.Uint64 // not accepted, and not in the archive
 	unchecked atomic.Uint64 // pruned while a scan was due
@@ -62,6 +67,9 @@ func newInbox(n *Node) *inbox {
 	if since := b.Since(); !since.IsZero() {
 		b.since = since.UnixNano()
 	}
+	// The release that created a skipping consumer with HistoryAuto handled all that store-sync fetched.
+	h, ok := b.Delivery.(interface{ History() delivery.History })
+	b.synced = n.syncAsked && (!ok || h.History() == delivery.HistoryAuto)
 	b.skipWarning.Interval = time.Hour
 	return b
 }
@@ -98,7 +106,7 @@ func (b *inbox) add(_ context.Context, env *message.Envelope) error {
 
 // skips reports whether a message is history that the consumer does not want.
 func (b *inbox) skips(env *message.Envelope) bool {
-	if b.since == math.MinInt64 || env.Arrival() != fromArchive {
+	if b.since == math.MinInt64 || b.synced || env.Arrival() != fromArchive {
 		return false
 	}
 	if m, err := env.Message(counters.Site{}); err != nil || m.GetTimestamp() >= b.since { // decoded before
@@ -110,6 +118,16 @@ func (b *inbox) skips(env *message.Envelope) bool {
 			"messages", messages, "before", b.Since())
 	}
 	return true
+}
+
+// unskip accepts an archived message that may have been skipped, since its sender waits for it. b may be nil.
+func (b *inbox) unskip(topic string, key message.Key) {
+	if b == nil || key.Timestamp >= b.since || !b.Handles(topic) {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.backlog = b.keep(b.backlog, key)
 }
 
 // archived returns the key of a message, unless the archive does not keep it.
@@ -134,7 +152,7 @@ func (b *inbox) keep(list []message.Key, keys ...message.Key) []message.Key {
 // lose counts and logs messages that will never be handled. The caller holds b.mu.
 func (b *inbox) lose(messages int, why string) {
 	b.lost.Add(uint64(messages))
-	b.lostAt = time.Now()
+	b.lostAt, b.lostWhy = time.Now(), why
 	if messages := b.lossWarning.DueAfter(messages); messages > 0 {
 		b.node.logger.Error("inbox lost messages", "messages", messages, "cause", why)
 	}
@@ -210,8 +228,8 @@ func (b *inbox) trouble() error {
 	case b.failure != nil:
 		return fmt.Errorf("messages wait in the node's archive, since the inbox does not accept them: %w", b.failure)
 	case !b.lostAt.IsZero() && time.Since(b.lostAt) < lossShown:
-		return fmt.Errorf("the node has lost %d messages before the inbox accepted them: it needs an archive whose retention outlasts the database's delays",
-			b.lost.Load())
+		return fmt.Errorf("the node has lost %d messages before the inbox accepted them (%s): it needs an archive whose retention outlasts the database's delays",
+			b.lost.Load(), b.lostWhy)
 	}
 	return nil
 }

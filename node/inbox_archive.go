@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -198,6 +199,7 @@ func (b *inbox) acceptKeys(ctx context.Context, keys []message.Key) error {
 	}
 	var envs []*message.Envelope
 	var gone []message.Key
+	why := "the retention deleted them from the archive, or the disk damaged them, before they were accepted"
 	for _, k := range keys {
 		r, ok := found[k]
 		if !ok {
@@ -206,7 +208,7 @@ func (b *inbox) acceptKeys(ctx context.Context, keys []message.Key) error {
 		}
 		env, err := message.Seal(n.options.Relay.Counts, n.relay.Format(), r.Topic, r.Message, siteInbox)
 		if err != nil { // the limits were wider when it was stored
-			n.logger.Warn("inbox cannot encode an archived message", "hash", k.Hash, "error", err)
+			gone, why = append(gone, k), fmt.Sprintf("archived message %v cannot be encoded: %v", k.Hash, err)
 			continue
 		}
 		envs = append(envs, env)
@@ -222,7 +224,7 @@ func (b *inbox) acceptKeys(ctx context.Context, keys []message.Key) error {
 	if gone, err = b.withoutReceipt(ctx, gone); len(gone) > 0 {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.lose(len(gone), "the retention deleted them from the archive, or the disk damaged them, before they were accepted")
+		b.lose(len(gone), why)
 	}
 	return err
 }

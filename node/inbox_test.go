@@ -180,3 +180,53 @@ func TestInboxOnSharedArchive(t *testing.T) {
 		t.Errorf("got %+v, want no message offered twice", s)
 	}
 }
+
+// A consumer of an earlier release handles old messages from store-sync if it did so before, and
+// never those that it had skipped in its archive.
+func TestUpgradedConsumerSyncs(t *testing.T) {
+	for name, c := range map[string]struct {
+		sync    bool
+		history delivery.History
+		want    []string
+	}{
+		"own Sync":     {true, delivery.HistoryAuto, []string{"message 1"}},
+		"default sync": {false, delivery.HistoryAuto, nil},
+		"SkipHistory":  {true, delivery.SkipHistory, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			merchant, rows := newShop(t), oldRows(0, 2, shard0)
+			if _, err := merchant.db.ExecContext(t.Context(), `UPDATE delivery_queues SET skips_history = 1`); err != nil {
+				t.Fatal(err)
+			}
+			merchant = openShop(t, merchant.file, delivery.Options{History: c.history})
+			o := holding(rows[:1], shard0)
+			o.Delivery, o.Sync = merchant, c.sync
+			a, b := run(t, holding(rows, shard0)), run(t, o)
+			join(t, a, b, shard0)
+			settled(t, "the old message is fetched", func() bool {
+				_, _ = b.Syncer().Sync(t.Context(), a.ID())
+				return b.inbox.skipped.Load()+merchant.Stats().Accepted > 0
+			})
+			<-b.inbox.scanned
+			merchant.await(t, len(c.want))
+			b.stop(t)
+			merchant.expectEffects(t, c.want...)
+		})
+	}
+}
+
+func TestUnencodableMessageIsLost(t *testing.T) {
+	t.Parallel()
+	rows := oldRows(0, 2, shard0)
+	rows[0].Message.Payload = make([]byte, message.DefaultMaxSize+1)
+	rows[0].Key.Hash = message.Blake3.Sum(shard0, rows[0].Message)
+	merchant, o := newShop(t), holding(rows, shard0)
+	o.Delivery = merchant
+	b := run(t, o)
+	merchant.await(t, 1)
+	<-b.inbox.scanned
+	if lost, err := b.inbox.lost.Load(), b.inbox.trouble(); lost != 1 || err == nil {
+		t.Errorf("%d lost, trouble %v, want 1 and its cause", lost, err)
+	}
+}

@@ -49,6 +49,9 @@ type Node struct {
 	filter    *filter.Server
 	inbox     *inbox // nil: no Delivery
 	syncer    *p2p.Syncer
+
+	syncAsked bool    // the program has set Options.Sync itself
+	disk      fsyncer // the archive's backend, or nil
 }
 
 // New returns a Node. It starts and opens nothing.
@@ -56,8 +59,9 @@ func New(o Options) (*Node, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+	syncAsked := o.Sync
 	o = o.withSync()
-	n := &Node{peers: configuredPeers(o.Peers), open: o.Backend, life: lifecycle.New()}
+	n := &Node{peers: configuredPeers(o.Peers), open: o.Backend, life: lifecycle.New(), syncAsked: syncAsked}
 	n.confirmers = newConfirmers(n, o)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -94,7 +94,11 @@ func (n *Node) load(ctx context.Context, h message.Hash) (topic string, m *pb.Wa
 // Syncer from fetching a message again that the relay would refuse again. A topic that was left
 // during the session may be joined again before the next.
 func (n *Node) restore(ctx context.Context, env *message.Envelope) error {
-	env.SetArrival(fromArchive)
+	return n.receive(ctx, env, fromArchive)
+}
+
+func (n *Node) receive(ctx context.Context, env *message.Envelope, arrival message.Arrival) error {
+	env.SetArrival(arrival)
 	err := n.relay.Receive(ctx, env)
 	if errors.Is(err, relay.ErrRejected) || errors.Is(err, archive.ErrTimestamp) {
 		return fmt.Errorf("%w: %w", p2p.ErrRefused, err)

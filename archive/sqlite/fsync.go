@@ -1,0 +1,42 @@
+package sqlite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Fsync returns when all messages that were inserted before are on the disk. Unlike Checkpoint it
+// holds up no insert, and concurrent calls share the work. It does nothing for a database in memory.
+func (d *Database) Fsync(ctx context.Context) error {
+	if err := d.fsync(ctx); err != nil {
+		return fmt.Errorf("sqlite: fsync: %w", err)
+	}
+	return nil
+}
+
+func (d *Database) fsync(ctx context.Context) error {
+	f := &d.flusher
+	f.mu.Lock()
+	f.idle()
+	err := cmp.Or(f.broken, f.err, ctx.Err()) // the timer repeats a failed job
+	if f.stopped {
+		err = errors.New("the file is closed")
+	}
+	if err != nil || f.waiting[syncAll] == 0 || d.options.Sync == SyncEach {
+		f.mu.Unlock()
+		return err
+	}
+	f.start(syncAll)
+	f.mu.Unlock()
+	if _, _, err = d.syncPayloads(context.WithoutCancel(ctx)); err == nil { // a cancelled job would count as a failed one
+		err = d.syncLog()
+	}
+	f.finish(err)
+	if err != nil {
+		d.options.Logger.Error("archive cannot fsync or checkpoint, and tries again", "error", err)
+		d.startTimer()
+	}
+	return err
+}
