@@ -42,7 +42,7 @@ func (w *workers[Tx]) attempt(ctx context.Context, b batch) (rest []Outcome, pro
 	}
 	began, tried, reached := time.Now(), 0, true
 	for _, c := range b.messages {
-		if c.Abandoned && c.Attempt > o.Attempts {
+		if c.Abandoned && c.Attempt > o.Attempts && !w.spares(c) {
 			rest = append(rest, Outcome{ID: c.ID, Action: Bury, Reason: fmt.Sprintf("the lease expired in the last of %d attempts", c.Attempt-1)})
 			continue
 		}

@@ -65,7 +65,7 @@ func (b *outbox[Tx]) run(ctx context.Context) {
 func (b *outbox[Tx]) resendLost(ctx context.Context, lost map[int64]flying) {
 	ids := slices.Sorted(maps.Keys(lost))
 	for left := ids; len(left) > 0; {
-		page, err := b.readStuck(ctx, left[0]-1)
+		page, err := b.readStuck(ctx, left[0]-1, stuckPage)
 		if err != nil || len(page) == 0 {
 			break
 		}
@@ -125,8 +125,6 @@ func (b *outbox[Tx]) confirmHeld(ctx context.Context, ids []int64, held []bool) 
 			left = append(left, i)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.options.Timeout)
-	defer cancel()
 	return left, b.Confirm(ctx, done)
 }
 
@@ -178,7 +176,7 @@ func (b *outbox[Tx]) sweep(ctx context.Context) (refusal error) {
 	b.mu.Unlock()
 	lostBefore, reachable := b.flight.lostBefore(lostAfter), b.reachability()
 	for last, more := int64(0), true; more; {
-		page, err := b.readStuck(ctx, last)
+		page, err := b.readStuck(ctx, last, stuckPage)
 		if more = len(page) == stuckPage; more {
 			last = page[len(page)-1].ID
 		}
@@ -187,7 +185,7 @@ func (b *outbox[Tx]) sweep(ctx context.Context) (refusal error) {
 				return true
 			}
 			// One that was never published is left to the workers: subscribers that do not sync need the gossip.
-			published := slices.ContainsFunc(s.History, func(e Event) bool { return e.Reason == errUnconfirmed.Error() })
+			published := wasPublished(s)
 			if published != reachable(s.Topic) {
 				b.ground(s.Topic)
 			}
@@ -211,10 +209,10 @@ func (b *outbox[Tx]) sweep(ctx context.Context) (refusal error) {
 	return refusal
 }
 
-func (b *outbox[Tx]) readStuck(ctx context.Context, after int64) ([]Stuck, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.options.Timeout)
+func (d *Delivery[Tx]) readStuck(ctx context.Context, after int64, limit int) ([]Stuck, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.options.Timeout)
 	defer cancel()
-	page, err := b.db.Stuck(ctx, b.queues.Load().out.ID, false, after, stuckPage)
+	page, err := d.db.Stuck(ctx, d.queues.Load().out.ID, false, after, limit)
 	if err != nil {
 		return nil, fmt.Errorf("read the outbox: %w", err)
 	}

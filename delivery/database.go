@@ -179,7 +179,11 @@ type Outcome struct {
 	Action    Action
 	After     time.Duration // until the message is due again, of Retry and Release
 	Abandoned bool          // the next claim is told that the message was Abandoned, of Release
-	Reason    string        // for the history, of Retry and Bury
+	Reason    string        // for the history, of Retry, Bury and a Release with a Note
+
+	// Note is the Event.What of a Release, or "" for no event. It is written only if the history has
+	// none like it since the last event of an operator.
+	Note string
 }
 
 // Action is what becomes of a message.
@@ -206,6 +210,6 @@ type Stuck struct {
 type Event struct {
 	At      time.Time
 	Attempt int
-	What    string // "failed", "lease expired", "dead", "requeued" or "replayed"
+	What    string // "failed", "lease expired", "dead", "postponed", "published", "requeued" or "replayed"
 	Reason  string
 }

@@ -45,7 +45,6 @@ type Delivery[Tx any] struct {
 	in, out *workers[Tx]
 	stats   counts
 	outbox  atomic.Pointer[outbox[Tx]] // nil unless Run has a Publisher
-	handled atomic.Bool                // a handler has succeeded since the last report
 
 	stamp        atomic.Int64                // the last timestamp that Enqueue has set
 	conflicts    lifecycle.Warning           // limits their lines in the log
@@ -157,15 +156,15 @@ func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 	}
 	if len(d.handlers) > 0 {
 		start(d.in)
-		running.Go(func() { d.report(ctx, q.in, &d.handled, transport.InboxTrouble) })
+		running.Go(func() { d.report(ctx, q.in, &d.in.progressed, transport.InboxTrouble) })
 	}
 	if publish != nil {
 		out := newOutbox(d, publish, transport, ctx.Done())
 		d.outbox.Store(out)
-		d.out.prepare = out.prepare
+		d.out.prepare, d.out.spares = out.prepare, out.awaitsConfirmation
 		start(d.out)
 		running.Go(func() { out.run(ctx) })
-		running.Go(func() { d.report(ctx, q.out, &out.progressed, out.trouble) })
+		running.Go(func() { d.report(ctx, q.out, &d.out.progressed, out.trouble) })
 	}
 	<-ctx.Done()
 	defer time.AfterFunc(d.options.Timeout+farewell, cut).Stop()
@@ -187,19 +186,11 @@ func (d *Delivery[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], erro
 	m.ID, m.Key, m.Tenant, m.Attempt = c.ID, c.Identity.String(), c.Tenant, c.Attempt
 	handle, err := prepare(context.WithValue(ctx, handledKey{}, m.Key), m)
 	if err != nil || handle == nil {
-		return nil, d.noteHandled(err)
+		return nil, err
 	}
 	return func(ctx context.Context, tx Tx) error {
-		return d.noteHandled(handle(context.WithValue(ctx, handledKey{}, m.Key), tx, m))
+		return handle(context.WithValue(ctx, handledKey{}, m.Key), tx, m)
 	}, nil
-}
-
-// noteHandled returns err, and notes for the next report if it is nil.
-func (d *Delivery[Tx]) noteHandled(err error) error {
-	if err == nil && !d.handled.Load() {
-		d.handled.Store(true)
-	}
-	return err
 }
 
 // Format returns how messages are hashed and limited.
@@ -225,6 +216,8 @@ func (d *Delivery[Tx]) Missing(ctx context.Context, keys []message.Key) ([]int, 
 	for i, k := range keys {
 		identities[i] = identify(k)
 	}
+	ctx, cancel := context.WithTimeout(ctx, d.options.Timeout)
+	defer cancel()
 	return d.db.Missing(ctx, q.in.ID, identities)
 }
 

@@ -46,7 +46,7 @@ type Monitor interface {
 	Report(ctx context.Context, queue int64, r Report) error
 	// Activity returns what was reported about a queue.
 	Activity(ctx context.Context, queue int64) (Activity, error)
-	// Attempted counts the pending messages of a queue that have a history. Those with an event
+	// Attempted counts the pending messages of a queue that were attempted or postponed. Those with an event
 	// of this reason are Attempts.Matching. Those with an event older than age, and none of an operator
 	// since, are Attempts.Overdue.
 	Attempted(ctx context.Context, queue int64, reason string, age time.Duration) (Attempts, error)
@@ -55,6 +55,7 @@ type Monitor interface {
 // Report is a sign of life from a process.
 type Report struct {
 	Lease      time.Duration
+	Stopped    bool    // it ends in order, and this is its last report
 	Progressed bool    // it has completed a message since its last report
 	Trouble    Trouble // none leaves the last one, which another process may have reported
 }
@@ -63,6 +64,7 @@ type Report struct {
 type Activity struct {
 	SkipsHistory bool          // a release that skipped history has created the queue
 	Lease        time.Duration // of the last report; 0: there was none
+	Stopped      bool          // of the last report
 	Silent       time.Duration // since the last report
 	Idle         time.Duration // since the last progress
 	Trouble      Trouble       // the last one
@@ -72,14 +74,15 @@ type Activity struct {
 // Attempts is the result of Monitor.Attempted.
 type Attempts struct {
 	Matching, Overdue int
-	FirstOverdue      int64 // the lowest id; 0: there is none
+	FirstOverdue      int64  // the lowest id; 0: there is none
+	Postponed         string // the reason of its last event, if that is a postponement
 }
 
 // Health says whether the messages of a queue advance.
 type Health struct {
 	Unconfirmed int     // published messages that wait for confirmation
 	Stalled     int     // messages that have not advanced for three leases
-	Trouble     Trouble // set if any are stalled, and if a process reports some before that
+	Trouble     Trouble // set if any are stalled, if a process reports some, and if that of an inbox has vanished
 }
 
 // Diagnose returns the health of a queue, whose Status was just read from db.
@@ -110,12 +113,19 @@ func Diagnose(ctx context.Context, db Operator, s Status) (Health, error) {
 	if a.Untroubled <= lease && (s.Pending > 0 || !s.Outgoing) {
 		h.Trouble = a.Trouble
 	}
+	// What an inbox cannot write is not pending, so silence is the only sign of it.
+	vanished := !s.Outgoing && a.Lease > 0 && !a.Stopped && a.Silent > patience
 	switch {
-	case h.Stalled == 0:
+	case h.Stalled == 0 && !vanished:
 	case a.Silent > lease:
 		h.Trouble = Trouble{CauseNoProcess, fmt.Sprintf(
 			"no process has worked on the queue for %v. Is the application running, and can it write to the database?", a.Silent.Round(time.Second))}
 	case h.Trouble.Cause != "":
+	case tried.Postponed != "":
+		h.Trouble = Trouble{CauseNoProgress, fmt.Sprintf("message %d is put off: %s", tried.FirstOverdue, tried.Postponed)}
+		if s.Outgoing {
+			h.Trouble.Cause = CauseUnpublished
+		}
 	case tried.Overdue > 0:
 		h.Trouble, err = lastFailure(ctx, db, s.ID, tried.FirstOverdue)
 	default:
@@ -143,12 +153,16 @@ func lastFailure(ctx context.Context, db Operator, queue, id int64) (Trouble, er
 	return t, nil
 }
 
-// report writes a Report about a queue three times in each lease, until ctx ends. trouble may be nil.
+// report writes a Report about a queue three times in each lease, until ctx ends, and then a last
+// one about an inbox. trouble may be nil.
 func (d *Delivery[Tx]) report(ctx context.Context, q Queue, progressed *atomic.Bool, trouble func() error) {
 	m, ok := d.db.(Monitor)
-	for ok {
-		r := Report{Lease: d.options.Lease, Progressed: progressed.Swap(false)}
-		if trouble != nil {
+	if !ok {
+		return
+	}
+	send := func(ctx context.Context, stopped bool) {
+		r := Report{Lease: d.options.Lease, Stopped: stopped, Progressed: progressed.Swap(false)}
+		if trouble != nil && !stopped {
 			if err := trouble(); err != nil && !errors.As(err, &r.Trouble) {
 				r.Trouble = Trouble{CauseUnaccepted, reason(err)}
 			}
@@ -159,10 +173,11 @@ func (d *Delivery[Tx]) report(ctx context.Context, q Queue, progressed *atomic.B
 			progressed.CompareAndSwap(false, r.Progressed)
 		}
 		cancel()
-		select {
-		case <-time.After(d.options.Lease / 3):
-		case <-ctx.Done():
-			return
-		}
+	}
+	for running := true; running; running = sleep(ctx, d.options.Lease/3) {
+		send(ctx, false)
+	}
+	if !q.Outgoing {
+		send(context.WithoutCancel(ctx), true)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/msgpath/msgpath/counters"
@@ -44,9 +44,8 @@ type outbox[Tx any] struct {
 	wait      time.Duration // until a message is published again; 0: it is completed when it is published
 	flight    *flight
 
-	progressed atomic.Bool // a message was completed since the last report
-	warning    lifecycle.Warning
-	unguarded  sync.Once // warns of a transport that does not confirm
+	warning   lifecycle.Warning
+	unguarded sync.Once // warns of a transport that does not confirm
 
 	mu          sync.Mutex
 	unpublished error           // of the last call of publish
@@ -92,10 +91,9 @@ func (b *outbox[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], error)
 	}
 	b.stats.published.Add(1)
 	if b.wait == 0 {
-		b.progressed.Store(true)
 		if b.transport.Reachable != nil && !b.options.FireAndForget {
 			b.unguarded.Do(func() {
-				cmp.Or(b.logger, b.transport.Logger, b.options.Logger).Warn("messages are completed when they are published, and may be lost on their way: "+
+				cmp.Or(b.logger, b.transport.Logger, slog.Default()).Warn("messages are completed when they are published, and may be lost on their way: "+
 					"set node.Options.Archive to have them confirmed, or delivery.Options.FireAndForget", "consumer", b.options.Consumer)
 			})
 		}
@@ -133,20 +131,35 @@ func (b *outbox[Tx]) board(ctx context.Context, c Claimed) error {
 		case <-b.stopping:
 		case <-ctx.Done():
 		}
-		return Later(0, errInFlight)
+		return &fate{error: errInFlight, action: Release} // no note: it only waits for its turn
 	}
 }
 
-// unconfirmedFate keeps a published message pending. It never uses up the last attempt.
+// unconfirmedFate keeps a published message pending. The first attempt always counts, since
+// Operator.Stuck returns only messages that have one.
 func (b *outbox[Tx]) unconfirmedFate(attempt int) error {
 	f := &fate{error: errUnconfirmed, action: Retry, after: b.wait}
 	if b.wait < maxRepublish {
 		f.after = min(b.wait<<(min(attempt, doublings)-1), maxRepublish)
 	}
-	if attempt >= min(doublings, b.options.Attempts) {
-		f.action = Release
+	if attempt > 1 && attempt >= min(doublings, b.options.Attempts) {
+		f.action, f.note = Release, notePublished
 	}
 	return f
+}
+
+// awaitsConfirmation reports whether an earlier attempt has published a message, or may have if the
+// database does not tell.
+func (b *outbox[Tx]) awaitsConfirmation(c Claimed) bool {
+	if b.wait == 0 || c.Attempt == 1 {
+		return false
+	}
+	page, err := b.readStuck(b.out.work, c.ID-1, 1)
+	return err != nil || len(page) > 0 && page[0].ID == c.ID && wasPublished(page[0])
+}
+
+func wasPublished(s Stuck) bool {
+	return slices.ContainsFunc(s.History, func(e Event) bool { return e.Reason == errUnconfirmed.Error() })
 }
 
 func (b *outbox[Tx]) envelope(e Entry) *message.Envelope {
@@ -191,7 +204,7 @@ func (d *Delivery[Tx]) Unconfirmed(ctx context.Context) (map[message.Key]int64, 
 	}
 	waiting := make(map[message.Key]int64)
 	for last := int64(0); ; {
-		stuck, err := d.db.Stuck(ctx, q.out.ID, false, last, stuckPage)
+		stuck, err := d.readStuck(ctx, last, stuckPage)
 		if err != nil {
 			return nil, fmt.Errorf("delivery: unconfirmed: %w", err)
 		}
@@ -215,6 +228,8 @@ func (d *Delivery[Tx]) Confirm(ctx context.Context, ids []int64) error {
 	if q == nil || len(ids) == 0 {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, d.options.Timeout)
+	defer cancel()
 	n, err := d.db.Complete(ctx, q.out.ID, ids)
 	if err != nil {
 		return fmt.Errorf("delivery: confirm: %w", err)
@@ -222,7 +237,7 @@ func (d *Delivery[Tx]) Confirm(ctx context.Context, ids []int64) error {
 	d.stats.confirmed.Add(uint64(n))
 	if b := d.outbox.Load(); b != nil {
 		b.flight.confirm(ids)
-		b.progressed.Store(true)
+		d.out.progressed.Store(true)
 	}
 	return nil
 }

@@ -13,11 +13,18 @@ import (
 
 const maxReason = 1000 // bytes of an error that the history keeps
 
+// Values of Outcome.Note. Databases look for the first in Monitor.Attempted.
+const (
+	notePostponed = "postponed"
+	notePublished = "published"
+)
+
 // fate is an error that says what becomes of its message.
 type fate struct {
 	error
 	action Action
 	after  time.Duration
+	note   string // see Outcome.Note
 }
 
 func (f *fate) Unwrap() error { return f.error }
@@ -32,7 +39,7 @@ func Dead(err error) error { return &fate{error: cmp.Or(err, errNoReason), actio
 // Later returns err for a message that is to be tried again after a time. No attempt is counted.
 // The result is an error even if err is nil.
 func Later(after time.Duration, err error) error {
-	return &fate{error: cmp.Or(err, errNoReason), action: Release, after: after}
+	return &fate{error: cmp.Or(err, errNoReason), action: Release, after: after, note: notePostponed}
 }
 
 // release returns the outcome of a message that was not attempted.
@@ -43,10 +50,13 @@ func (w *workers[Tx]) outcome(c Claimed, err error) Outcome {
 	o := w.delivery.options
 	result := Outcome{ID: c.ID, Action: Retry, After: backoff(o.Backoff, c.Attempt), Reason: reason(err)}
 	if f, ok := errors.AsType[*fate](err); ok {
-		result.Action, result.After = f.action, f.after
+		result.Action, result.After, result.Note = f.action, f.after, f.note
 	}
-	if result.Action == Retry && c.Attempt >= o.Attempts {
+	if result.Action == Retry && c.Attempt >= o.Attempts && !errors.Is(err, errUnconfirmed) {
 		result.Action = Bury
+		if w.spares(c) {
+			result.Action, result.Note = Release, notePostponed
+		}
 	}
 	level := slog.LevelDebug
 	if result.Action == Bury {
@@ -83,6 +93,7 @@ func (w *workers[Tx]) count(outcomes []Outcome) {
 		switch o.Action {
 		case Done:
 			s.completed.Add(1)
+			w.progressed.Store(true)
 		case Retry:
 			if o.Reason != errUnconfirmed.Error() {
 				s.failed.Add(1)

@@ -53,6 +53,9 @@ type workers[Tx any] struct {
 	turn     chan struct{}   // holds a value while an idle worker looks for messages
 	wake     chan struct{}   // holds a value when there may be some
 
+	spares     func(Claimed) bool // whether a message lives on when its attempts are used up; Run replaces it for the outbox
+	progressed atomic.Bool        // a message was completed since the last report
+
 	// tending counts claims whose leases are being renewed, or ended late. Meanwhile this process claims nothing.
 	// A slow handler can keep these writes from the database for longer than a lease, and its neighbours
 	// would each lose an attempt if they were taken for abandoned.
@@ -65,7 +68,10 @@ type workers[Tx any] struct {
 }
 
 func newWorkers[Tx any](d *Delivery[Tx], prepare preparer[Tx]) *workers[Tx] {
-	return &workers[Tx]{delivery: d, prepare: prepare, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	return &workers[Tx]{
+		delivery: d, prepare: prepare, spares: func(Claimed) bool { return false },
+		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+	}
 }
 
 // wakeUp lets an idle worker look for messages now.

@@ -63,6 +63,10 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 		{name: "Confirm", run: exerciseConfirm[Tx]},
 		{name: "InFlight", run: exerciseInFlight[Tx]},
 		{name: "UnconfirmedOfAnother", run: exerciseUnconfirmedOfAnother[Tx]},
+		{name: "SilentInbox", run: exerciseSilentInbox[Tx]},
+		{name: "StarvedTopic", run: exerciseStarvedTopic[Tx]},
+		{name: "OneAttempt", run: exerciseOneAttempt[Tx]},
+		{name: "PublishedLast", run: exercisePublishedLast[Tx]},
 		{name: "Diagnose", run: exerciseDiagnose[Tx]},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -9,7 +9,9 @@ import (
 )
 
 const (
-	reportSQL = `UPDATE delivery_queues SET lease = $2::interval, reported_at = clock_timestamp(),
+	// The lease is negative after the last report of a process.
+	reportSQL = `UPDATE delivery_queues SET lease = CASE WHEN $6::boolean THEN -($2::interval) ELSE $2::interval END,
+			reported_at = clock_timestamp(),
 			progress_at = CASE WHEN $3::boolean THEN clock_timestamp() ELSE progress_at END,
 			trouble_at = CASE $4::text WHEN '' THEN trouble_at ELSE clock_timestamp() END,
 			cause = CASE $4::text WHEN '' THEN cause ELSE $4::text END,
@@ -23,12 +25,16 @@ const (
 		FROM delivery_queues WHERE id = $1::bigint`
 
 	// Events of operators have the attempt 0.
-	attemptedSQL = `SELECT count(*) FILTER (WHERE matching), count(*) FILTER (WHERE overdue), coalesce(min(id) FILTER (WHERE overdue), 0) FROM (
+	attemptedSQL = `SELECT *, coalesce((SELECT CASE what WHEN 'postponed' THEN reason END FROM delivery_history
+			WHERE message = lowest ORDER BY n DESC LIMIT 1), '')
+		FROM (SELECT count(*) FILTER (WHERE matching), count(*) FILTER (WHERE overdue), coalesce(min(id) FILTER (WHERE overdue), 0) AS lowest FROM (
 			SELECT w.id, bool_or(h.reason = $2::text) AS matching,
 				greatest(min(h.at), max(h.at) FILTER (WHERE h.attempt = 0)) < clock_timestamp() - $3::interval AS overdue
 			FROM delivery_work w JOIN delivery_history h ON h.message = w.id
-			WHERE w.queue = $1::bigint AND w.available_at < 'infinity' AND w.attempts > (w.fence <> 0)::int GROUP BY w.id
-		) AS tried`
+			WHERE w.queue = $1::bigint AND w.available_at < 'infinity' GROUP BY w.id
+			HAVING bool_or(w.attempts > (w.fence <> 0)::int)
+				OR max(h.n) FILTER (WHERE h.what = 'postponed') > coalesce(max(h.n) FILTER (WHERE h.attempt = 0), 0)
+		) AS tried) AS counts`
 )
 
 var (
@@ -38,7 +44,7 @@ var (
 
 // Report implements delivery.Monitor.
 func (d *store[Tx]) Report(ctx context.Context, queue int64, r delivery.Report) error {
-	args := []any{queue, r.Lease, r.Progressed, string(r.Trouble.Cause), r.Trouble.Detail}
+	args := []any{queue, r.Lease, r.Progressed, string(r.Trouble.Cause), r.Trouble.Detail, r.Stopped}
 	if err := d.queryAlone(ctx, statement{sql: reportSQL, args: args}); err != nil {
 		return fmt.Errorf("postgres: report: %w", explain(err))
 	}
@@ -55,6 +61,7 @@ func (d *store[Tx]) Activity(ctx context.Context, queue int64) (a delivery.Activ
 		return delivery.Activity{}, fmt.Errorf("postgres: activity: %w", explain(err))
 	}
 	const unit = time.Microsecond
+	a.Stopped, lease = lease < 0, lease.Abs()
 	a.Lease, a.Silent, a.Idle, a.Untroubled, a.Trouble.Cause = lease*unit, silent*unit, idle*unit, untroubled*unit, delivery.Cause(cause)
 	return a, nil
 }
@@ -62,7 +69,7 @@ func (d *store[Tx]) Activity(ctx context.Context, queue int64) (a delivery.Activ
 // Attempted implements delivery.Monitor.
 func (d *store[Tx]) Attempted(ctx context.Context, queue int64, reason string, age time.Duration) (a delivery.Attempts, err error) {
 	if err := d.queryAlone(ctx, statement{
-		sql: attemptedSQL, args: []any{queue, reason, age}, into: []any{&a.Matching, &a.Overdue, &a.FirstOverdue},
+		sql: attemptedSQL, args: []any{queue, reason, age}, into: []any{&a.Matching, &a.Overdue, &a.FirstOverdue, &a.Postponed},
 	}); err != nil {
 		return delivery.Attempts{}, fmt.Errorf("postgres: attempted: %w", explain(err))
 	}

@@ -22,6 +22,13 @@ const (
 	completeSQL = `SELECT delivery_complete($1::bigint, $2::bigint[])`
 	settleSQL   = `SELECT delivery_settle($1::bigint, $2::bigint[], $3::interval[], $4::boolean[], $5::text[], $6::text[])`
 
+	// Events of operators have the attempt 0.
+	noteSQL = `INSERT INTO delivery_history (message, attempt, what, reason)
+		SELECT w.id, w.attempts, o.note, o.reason FROM unnest($2::bigint[], $3::text[], $4::text[]) AS o (id, note, reason)
+		JOIN delivery_work w ON w.id = o.id AND w.fence = $1::bigint
+		WHERE o.note <> '' AND NOT EXISTS (SELECT FROM delivery_history h WHERE h.message = o.id AND h.what = o.note
+			AND h.n > (SELECT coalesce(max(n), 0) FROM delivery_history WHERE message = o.id AND attempt = 0))`
+
 	renewSQL = `UPDATE delivery_work SET ready = FALSE, available_at = clock_timestamp() + $2::interval WHERE id IN (
 		SELECT id FROM delivery_work WHERE fence = $1::bigint FOR UPDATE SKIP LOCKED)`
 )
@@ -155,7 +162,7 @@ func (d *store[Tx]) Settle(ctx context.Context, tx Tx, token int64, outcomes []d
 	var done, ids []int64
 	var after []time.Duration
 	var abandoned []bool
-	var events, reasons []string
+	var events, notes, reasons []string
 	for _, o := range outcomes {
 		if o.Action == delivery.Done {
 			done = append(done, o.ID)
@@ -164,12 +171,18 @@ func (d *store[Tx]) Settle(ctx context.Context, tx Tx, token int64, outcomes []d
 		event := map[delivery.Action]string{delivery.Retry: "failed", delivery.Bury: "dead"}[o.Action]
 		ids, after, abandoned = append(ids, o.ID), append(after, o.After), append(abandoned, o.Abandoned && o.Action == delivery.Release)
 		events, reasons = append(events, event), append(reasons, o.Reason)
+		notes = append(notes, map[delivery.Action]string{delivery.Release: o.Note}[o.Action])
 	}
 	if len(done) > 0 {
 		if err := d.query(ctx, tx, statement{sql: completeSQL, args: []any{token, done}}); err != nil {
 			return fmt.Errorf("postgres: settle: %w", explain(err))
 		}
 		d.completed.Add(int64(len(done)))
+	}
+	if slices.ContainsFunc(notes, func(note string) bool { return note != "" }) {
+		if err := d.query(ctx, tx, statement{sql: noteSQL, args: []any{token, ids, notes, reasons}}); err != nil {
+			return fmt.Errorf("postgres: settle: %w", explain(err))
+		}
 	}
 	if len(ids) > 0 {
 		if err := d.query(ctx, tx, statement{sql: settleSQL, args: []any{token, ids, after, abandoned, events, reasons}}); err != nil {

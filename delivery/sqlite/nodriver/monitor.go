@@ -10,24 +10,28 @@ import (
 )
 
 const (
-	reportSQL = `UPDATE delivery_queues SET lease = ?2, reported_at = ` + now + `,
+	// The lease is negative after the last report of a process.
+	reportSQL = `UPDATE delivery_queues SET lease = iif(?6, -?2, ?2), reported_at = ` + now + `,
 			progress_at = iif(?3, ` + now + `, progress_at), trouble_at = iif(?4 = '', trouble_at, ` + now + `),
 			cause = iif(?4 = '', cause, ?4), detail = iif(?4 = '', detail, ?5)
 		WHERE id = ?1`
 
-	activitySQL = `SELECT skips_history, lease, ` + now + ` - ifnull(reported_at, since), ` + now + ` - ifnull(progress_at, since),
+	activitySQL = `SELECT skips_history, lease < 0, abs(lease), ` + now + ` - ifnull(reported_at, since), ` + now + ` - ifnull(progress_at, since),
 			` + now + ` - ifnull(trouble_at, since), cause, detail
 		FROM delivery_queues WHERE id = ?`
 
 	// Events of operators have the attempt 0. The conditions on the work are those of its indexes.
-	attemptedSQL = `SELECT count(*) FILTER (WHERE matching), count(*) FILTER (WHERE overdue), ifnull(min(id) FILTER (WHERE overdue), 0) FROM (
+	attemptedSQL = `SELECT *, ifnull((SELECT iif(what = 'postponed', reason, '') FROM delivery_history
+			WHERE message = lowest ORDER BY rowid DESC LIMIT 1), '')
+		FROM (SELECT count(*) FILTER (WHERE matching), count(*) FILTER (WHERE overdue), ifnull(min(id) FILTER (WHERE overdue), 0) AS lowest FROM (
 			SELECT w.id, max(h.reason = ?2) AS matching,
 				max(min(h.at), ifnull(max(h.at) FILTER (WHERE h.attempt = 0), 0)) < ` + now + ` - ?3 AS overdue
 			FROM (
-				SELECT id FROM delivery_work WHERE attempts > 0 AND state <> 1 AND queue = ?1 AND state < 3
+				SELECT id, attempts > 0 AS tried FROM delivery_work WHERE state = 0 AND queue = ?1
 				UNION ALL
-				SELECT id FROM delivery_work WHERE state IN (1, 2) AND state = 1 AND queue = ?1 AND attempts > 1
-			) AS w CROSS JOIN delivery_history h ON h.message = w.id GROUP BY w.id)`
+				SELECT id, attempts > (state = 1) FROM delivery_work WHERE state IN (1, 2) AND queue = ?1
+			) AS w CROSS JOIN delivery_history h ON h.message = w.id GROUP BY w.id
+			HAVING max(w.tried) OR max(h.rowid) FILTER (WHERE h.what = 'postponed') > ifnull(max(h.rowid) FILTER (WHERE h.attempt = 0), 0)))`
 )
 
 var _ delivery.Monitor = (*Database)(nil)
@@ -35,7 +39,7 @@ var _ delivery.Monitor = (*Database)(nil)
 // Report implements delivery.Monitor.
 func (d *Database) Report(ctx context.Context, queue int64, r delivery.Report) error {
 	if err := d.transact(ctx, func(tx *sql.Tx) error {
-		_, err := d.exec(ctx, tx, reportSQL, queue, milliseconds(r.Lease), r.Progressed, string(r.Trouble.Cause), r.Trouble.Detail)
+		_, err := d.exec(ctx, tx, reportSQL, queue, milliseconds(r.Lease), r.Progressed, string(r.Trouble.Cause), r.Trouble.Detail, r.Stopped)
 		return err
 	}); err != nil {
 		return fmt.Errorf("sqlite: report: %w", err)
@@ -46,7 +50,7 @@ func (d *Database) Report(ctx context.Context, queue int64, r delivery.Report) e
 // Activity implements delivery.Monitor.
 func (d *Database) Activity(ctx context.Context, queue int64) (a delivery.Activity, err error) {
 	if err := d.db.QueryRowContext(ctx, activitySQL, queue).Scan(
-		&a.SkipsHistory, &a.Lease, &a.Silent, &a.Idle, &a.Untroubled, &a.Trouble.Cause, &a.Trouble.Detail,
+		&a.SkipsHistory, &a.Stopped, &a.Lease, &a.Silent, &a.Idle, &a.Untroubled, &a.Trouble.Cause, &a.Trouble.Detail,
 	); err != nil {
 		return delivery.Activity{}, fmt.Errorf("sqlite: activity: %w", err)
 	}
@@ -58,7 +62,7 @@ func (d *Database) Activity(ctx context.Context, queue int64) (a delivery.Activi
 
 // Attempted implements delivery.Monitor.
 func (d *Database) Attempted(ctx context.Context, queue int64, reason string, age time.Duration) (a delivery.Attempts, err error) {
-	if err := d.db.QueryRowContext(ctx, attemptedSQL, queue, reason, milliseconds(age)).Scan(&a.Matching, &a.Overdue, &a.FirstOverdue); err != nil {
+	if err := d.db.QueryRowContext(ctx, attemptedSQL, queue, reason, milliseconds(age)).Scan(&a.Matching, &a.Overdue, &a.FirstOverdue, &a.Postponed); err != nil {
 		return delivery.Attempts{}, fmt.Errorf("sqlite: attempted: %w", err)
 	}
 	return a, nil

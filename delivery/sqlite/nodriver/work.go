@@ -71,6 +71,10 @@ const (
 	eventSQL = `INSERT INTO delivery_history (message, at, attempt, what, reason)
 		SELECT id, ` + now + `, attempts, ?, ? FROM delivery_work WHERE fence = ? AND id = ?`
 
+	// Events of operators have the attempt 0.
+	noteSQL = eventSQL + ` AND NOT EXISTS (SELECT 1 FROM delivery_history WHERE message = ?4 AND what = ?1
+		AND rowid > (SELECT ifnull(max(rowid), 0) FROM delivery_history WHERE message = ?4 AND attempt = 0))`
+
 	settleSQL = `UPDATE delivery_work SET state = ?, fence = ?, attempts = attempts - ?, available_at = ` + now + ` + ?
 		WHERE fence = ? AND id = ?`
 
@@ -240,18 +244,18 @@ func (d *Database) complete(ctx context.Context, tx *sql.Tx, token int64, ids []
 // settle ends the lease of a message that is not completed.
 func (d *Database) settle(ctx context.Context, tx *sql.Tx, token int64, o delivery.Outcome) error {
 	state, fence, attempts := 2, 0, 0
-	what := "failed"
+	what, event := "failed", eventSQL
 	switch {
 	case o.Action == delivery.Bury:
 		state, what = 3, "dead"
 	case o.Action == delivery.Release:
-		attempts, what = 1, ""
+		attempts, what, event = 1, o.Note, noteSQL
 		if o.Abandoned {
 			fence = -1
 		}
 	}
 	if what != "" {
-		if _, err := d.exec(ctx, tx, eventSQL, what, o.Reason, token, o.ID); err != nil {
+		if _, err := d.exec(ctx, tx, event, what, o.Reason, token, o.ID); err != nil {
 			return err
 		}
 	}

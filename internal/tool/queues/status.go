@@ -29,7 +29,7 @@ type state struct {
 // wrong reports whether somebody must act. Attempts that fail and confirmations that are late do not
 // count until their messages are stalled.
 func (s state) wrong() bool {
-	return s.Dead > 0 || s.Stalled > 0 || s.Cause == delivery.CauseUnaccepted
+	return s.Dead > 0 || s.Stalled > 0 || s.Cause == delivery.CauseUnaccepted || s.Cause == delivery.CauseNoProcess
 }
 
 func (q *Queues) examine(ctx context.Context, s delivery.Status) (state, error) {

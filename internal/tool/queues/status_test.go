@@ -61,6 +61,7 @@ func TestShow(t *testing.T) {
 		"lasting trouble":       {delivery.Report{Trouble: alone}, old + idle, 1, "shop out: 1 stalled: no peers"},
 		"no progress":           {delivery.Report{}, old + idle, 1, "1 stalled: the application runs"},
 		"no process":            {delivery.Report{}, old + idle + silent, 1, "1 stalled: no process has worked"},
+		"inbox vanished":        {delivery.Report{}, "UPDATE delivery_queues SET lease = 60000, reported_at = since - 240000 WHERE NOT outgoing", 1, "shop in: no process has worked"},
 		"not migrated":          {delivery.Report{}, old + "ALTER TABLE delivery_queues DROP COLUMN lease", 1, "wait for too long"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,0 +1,99 @@
+package delivery_test
+
+import (
+	"context"
+	"errors"
+	"log"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/msgpath/msgpath/delivery"
+)
+
+// vanished is a database that does not answer an operator's questions.
+type vanished struct{ *unreliable }
+
+func (vanished) Missing(ctx context.Context, _ int64, _ []delivery.Identity) ([]int, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func (vanished) Stuck(ctx context.Context, _ int64, _ bool, _ int64, _ int) ([]delivery.Stuck, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func (vanished) Complete(ctx context.Context, _ int64, _ []int64) (int, error) {
+	<-ctx.Done()
+	return 0, ctx.Err()
+}
+
+func TestVanishedServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, err := delivery.New[string](vanished{new(unreliable)}, delivery.Options{Consumer: "test", Confirm: time.Hour})
+		if err := errors.Join(err, d.Migrate(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		_, missing := d.Missing(t.Context(), nil)
+		_, unconfirmed := d.Unconfirmed(t.Context())
+		for i, err := range []error{missing, unconfirmed, d.Confirm(t.Context(), []int64{1})} {
+			if !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("call %d: got error %v", i, err)
+			}
+		}
+	})
+}
+
+// reported is a database that notes whether progress was reported.
+type reported struct {
+	*unreliable
+	delivery.Monitor
+	progressed atomic.Bool
+}
+
+func (r *reported) Report(_ context.Context, _ int64, report delivery.Report) error {
+	r.progressed.CompareAndSwap(false, report.Progressed)
+	return nil
+}
+
+func TestProgressNeedsCommit(t *testing.T) {
+	for _, fails := range []int{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			r := &reported{unreliable: new(unreliable)}
+			d, err := delivery.New[string](r, delivery.Options{Consumer: "test", Workers: 1, History: delivery.SkipHistory})
+			if err := errors.Join(err, d.Migrate(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			d.Handle("in", func(context.Context, string, delivery.Message) error {
+				r.change(func() { r.fails = fails })
+				return nil
+			})
+			ctx, end := context.WithTimeout(t.Context(), delivery.DefaultLease)
+			defer end()
+			_, err = d.Accept(ctx, numbered("in", 1))
+			if err := errors.Join(err, d.Run(ctx, nil)); err != nil {
+				t.Fatal(err)
+			}
+			if got := r.progressed.Load(); got != (fails == 0) {
+				t.Errorf("progress is %v after %d failed commits", got, fails)
+			}
+		})
+	}
+}
+
+// A program without a logger hears that nobody confirms its messages.
+func TestUnguardedWarning(t *testing.T) {
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged) // where slog.Default writes
+	u := &unreliable{messages: []delivery.Claimed{{Entry: delivery.Entry{Topic: "out"}, ID: 1, Attempt: 1}}}
+	ctx, end := context.WithCancel(delivery.WithTransport(t.Context(), delivery.Transport{Reachable: func(string) error { return nil }}))
+	defer end()
+	err := u.delivery(t, delivery.Options{}).Run(ctx, func(context.Context, string, []byte) error { end(); return nil })
+	if err != nil || !strings.Contains(logged.String(), "may be lost") {
+		t.Errorf("got error %v and log %q", err, &logged)
+	}
+}
