@@ -19,6 +19,7 @@
 // them by their hash. Accepting is once: of equal messages the first stays, for ever. The
 // writes of a [Handler] are committed once. What a handler does elsewhere, as calling
 // another system, may happen again: pass on Message.Key there. There is no order among messages.
+// A node with an archive completes a published message when a named peer has stored it.
 //
 // # Identity
 //

@@ -38,10 +38,11 @@ type History uint8
 // Values of Options.History.
 const (
 	// HistoryAuto is HandleHistory, except for a consumer that was created by a release that
-	// always skipped history: it goes on doing so.
+	// always skipped history: it goes on doing so, but for what store-sync fetches where the
+	// program sets node.Options.Sync itself.
 	HistoryAuto   History = iota
 	HandleHistory         // every message is handled, whatever its timestamp
-	SkipHistory           // older messages are handled only if they arrive by gossip
+	SkipHistory           // older messages are handled only if they arrive by gossip or directly from their sender
 )
 
 // Options say how messages are delivered. Only Consumer must be set.
