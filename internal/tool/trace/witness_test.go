@@ -104,7 +104,8 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 			continue
 		}
 		// What no counter counts: libraries, and the benchmark's own checks.
-		if !chain.Library && !byHarness(chain) && chain.Count >= 0.1 {
+		// gossipsub decodes its RPCs below the relay's stream handler.
+		if !chain.Library && !strings.HasPrefix(chain.Line, "relay/streams.go:") && !byHarness(chain) && chain.Count >= 0.1 {
 			t.Errorf("nothing counts that %s at %s happens %.2f times for each message", chain.Event, chain.Line, chain.Count)
 		}
 	}
@@ -115,6 +116,9 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 		}
 	}
 }
+
+// streamWrappers are the relay's functions between gossipsub and the transport.
+var streamWrappers = []string{"relay.(*link).Write", "relay.(*frames).Read", "relay.(*streams).SetStreamHandler"}
 
 // checkPayloadCopies compares the copies of the lock with the payloads that the trace saw copied
 // below the node's functions, and logs who copies payloads. An encode writes the payload into the
@@ -136,6 +140,7 @@ func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series
 		t.Logf("%.2f payloads are copied at %s", payloads, site.Call)
 		switch {
 		case site.Library || inEncode(site.Chains[0][0]):
+		case slices.Contains(streamWrappers, site.Function) && payloads < 1.05: // libp2p's one copy below each
 		case site.Codec == "sqlite": // its pages, whose size does not depend on the payload
 		case site.Function == "segments.(*Dir).writeDirect" && payloads <= 1: // in place of the kernel's copy into the page cache
 		default:
