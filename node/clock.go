@@ -101,16 +101,18 @@ func (w *clockWatch) before(next func(*message.Envelope)) func(*message.Envelope
 // observe notes the timestamp of a message that came by gossip or was published. The relay has
 // decoded it: nothing is counted here.
 func (w *clockWatch) observe(env *message.Envelope) {
-	arrival := env.Arrival()
+	if m, err := env.Message(counters.Site{}); err == nil && m.Timestamp != nil && !m.GetEphemeral() {
+		w.note(m.GetTimestamp(), env.Arrival())
+	}
+}
+
+// note compares a message's timestamp with its arrival.
+func (w *clockWatch) note(timestamp int64, arrival message.Arrival) {
 	own := arrival.From == ""
 	if arrival.At == 0 || !own && w.window == 0 {
 		return
 	}
-	m, err := env.Message(counters.Site{})
-	if err != nil || m.Timestamp == nil || m.GetEphemeral() {
-		return
-	}
-	switch ahead := time.Unix(0, m.GetTimestamp()).Sub(time.Unix(0, arrival.At)); {
+	switch ahead := time.Unix(0, timestamp).Sub(time.Unix(0, arrival.At)); {
 	case own:
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -22,11 +22,35 @@ func (t *topic) handle(ctx context.Context, m *pubsub.Message) {
 		defer counters.Label(r.opts.Counts, siteHandler).End()
 	}
 
-	// 1. Take the validator's Envelope out of m, which gossipsub keeps for seconds. On
-	// other paths than PathZerocopy the handler decodes for itself.
-	var env *message.Envelope
+	// 1. Take over from the validator.
+	env, store := t.takeOver(m)
+
+	// 2. Decode, and hash once for all consumers that share the Envelope.
+	if _, err := env.Message(siteHandler); err != nil { // somebody has changed the bytes since they were validated
+		r.drop(t.tallies, DropStage, m.ReceivedFrom, fmt.Errorf("relay: handle message: %w", err))
+		return
+	}
+	if r.opts.Path >= PathEnvelope {
+		_, _ = env.Hash(siteEnvelope)
+	}
+
+	// 3. Hand the message to the consumers.
+	if crashpoint.Enabled {
+		crashpoint.Pass("relay.accepted")
+	}
+	if r.opts.Accepted != nil {
+		r.opts.Accepted(env)
+	}
+	_ = t.store(ctx, env, m.ReceivedFrom, store) // counted and logged
+}
+
+// takeOver takes the validator's Envelope out of m, which gossipsub keeps for seconds, and
+// returns it with the stage that stores it. On other paths than PathZerocopy it returns a new
+// one, which the handler decodes for itself.
+func (t *topic) takeOver(m *pubsub.Message) (env *message.Envelope, store Stage) {
+	r := t.relay
 	var arrival message.Arrival
-	store := r.opts.Store
+	store = r.opts.Store
 	switch data := m.ValidatorData.(type) {
 	case *message.Envelope:
 		if r.opts.Path >= PathZerocopy {
@@ -47,24 +71,7 @@ func (t *topic) handle(ctx context.Context, m *pubsub.Message) {
 		env = r.wrap(t.name, m.GetData())
 		env.SetArrival(arrival)
 	}
-
-	// 2. Decode, and hash once for all consumers that share the Envelope.
-	if _, err := env.Message(siteHandler); err != nil { // somebody has changed the bytes since they were validated
-		r.drop(t.tallies, DropStage, m.ReceivedFrom, fmt.Errorf("relay: handle message: %w", err))
-		return
-	}
-	if r.opts.Path >= PathEnvelope {
-		_, _ = env.Hash(siteEnvelope)
-	}
-
-	// 3. Hand the message to the consumers.
-	if crashpoint.Enabled {
-		crashpoint.Pass("relay.accepted")
-	}
-	if r.opts.Accepted != nil {
-		r.opts.Accepted(env)
-	}
-	_ = t.store(ctx, env, m.ReceivedFrom, store) // counted and logged
+	return env, store
 }
 
 // store hands a decoded message to a store, which answers by calling Stored. Without
