@@ -348,3 +348,31 @@ func TestWarningsAreSummedUp(t *testing.T) {
 		t.Errorf("101 messages refused, logged:\n%s", log.String())
 	}
 }
+
+// TestStatsDoesNotBlockJoin: Stats waits for a mesh without the lock that Join needs. Publish holds a
+// mesh while it asks the peers' queues, which look up topics behind a waiting Join.
+func TestStatsDoesNotBlockJoin(t *testing.T) {
+	n := start(t, Options{})
+	m := n.joined(topicA).mesh
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	asking.Go(func() { n.Stats() })
+	ctx := p2ptest.Deadline(t)
+	for stacks := make([]byte, 1<<20); !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*mesh).size")); runtime.Gosched() {
+		if ctx.Err() != nil {
+			t.Fatal("Stats does not ask the mesh")
+		}
+	}
+	joined := make(chan error, 1)
+	asking.Go(func() { joined <- n.Join(topicB) })
+	select {
+	case err := <-joined:
+		if err != nil {
+			t.Error(err)
+		}
+	case <-ctx.Done():
+		t.Error("Join waits for Stats")
+	}
+}

@@ -145,14 +145,15 @@ func (r *Relay) tally(name string) *tallies {
 // Stats returns the counts of each topic joined so far, by name.
 func (r *Relay) Stats() []Stats {
 	r.mu.RLock()
-	defer r.mu.RUnlock()
 	all := make([]Stats, 0, len(r.tallies))
-	for name, count := range r.tallies {
-		s := count.load()
-		if t := r.topics[name]; t != nil {
-			s.Mesh = t.mesh.size()
+	for _, count := range r.tallies {
+		all = append(all, count.load())
+	}
+	r.mu.RUnlock() // whoever holds a mesh's lock may be waiting for r.mu
+	for i := range all {
+		if t := r.joined(all[i].Topic); t != nil {
+			all[i].Mesh = t.mesh.size()
 		}
-		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b Stats) int { return strings.Compare(a.Topic, b.Topic) })
 	return all
