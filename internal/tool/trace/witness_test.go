@@ -104,8 +104,7 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 			continue
 		}
 		// What no counter counts: libraries, and the benchmark's own checks.
-		// gossipsub decodes its RPCs below the relay's stream handler.
-		if !chain.Library && !strings.HasPrefix(chain.Line, "relay/streams.go:") && !byHarness(chain) && chain.Count >= 0.1 {
+		if !chain.Library && !isRPCDecode(chain) && !byHarness(chain) && chain.Count >= 0.1 {
 			t.Errorf("nothing counts that %s at %s happens %.2f times for each message", chain.Event, chain.Line, chain.Count)
 		}
 	}
@@ -115,6 +114,13 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 			t.Errorf("%s at %s: msgpath.lock says %v times, and the trace %v times", p.event, p.lines, n, have[p])
 		}
 	}
+}
+
+// isRPCDecode reports whether a chain is gossipsub's decode of an RPC. Its call site is the relay's
+// stream handler, which calls gossipsub's.
+func isRPCDecode(c verdict.Chain) bool {
+	return c.Event == "decode" && strings.HasPrefix(c.Line, "relay/streams.go:") &&
+		slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.Contains(frame, "(*PubSub).handleNewStream") })
 }
 
 // streamWrappers are the relay's functions between gossipsub and the transport.
