@@ -85,8 +85,8 @@ func (t *topic) enter(ctx context.Context, m *pubsub.Message) {
 }
 
 // admit blocks until there is room for a message of this node's own, and counts it into the
-// handler's queue. size is called only if a consumer lags.
-func (t *topic) admit(ctx context.Context, size func() int) error {
+// handler's queue.
+func (t *topic) admit(ctx context.Context, size int) error {
 	from, _ := ctx.Value(callerKey{}).(caller)
 	if from != inHandler { // one caller at a time, or thousands would find the same room
 		select {
@@ -100,7 +100,7 @@ func (t *topic) admit(ctx context.Context, size func() int) error {
 		return err
 	}
 	if relief, lags := t.lagging(""); lags && (relief != nil || from == outside) {
-		if err := pause(ctx, t.relay.lagPause(size()), relief); err != nil {
+		if err := pause(ctx, t.relay.lagPause(size), relief); err != nil {
 			return err
 		}
 	}

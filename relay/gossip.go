@@ -49,7 +49,7 @@ func GossipOptions(counts counters.Set, o Options) []pubsub.Option {
 		pubsub.WithValidateThrottle(o.Validations),
 		pubsub.WithMaxMessageSize(o.MaxRPCSize),
 		pubsub.WithGossipSubParams(meshParams(o)),
-		pubsub.WithFloodPublish(true), // else silent peers could fill the mesh, and nobody would get this node's messages
+		pubsub.WithFloodPublish(true), // a subscriber outside the mesh gets this node's own messages at once too
 		pubsub.WithSeenMessagesTTL(o.SeenTTL),
 		pubsub.WithSeenMessagesStrategy(timecache.Strategy_LastSeen),
 		pubsub.WithSubscriptionFilter(newAnnounced()),

@@ -194,7 +194,7 @@ func (l *link) open(ctx context.Context, conn network.Conn) (network.Stream, err
 
 // follow reacts to a new stream from the peer, which replaces previous unless that is nil. A
 // peer that sends on a newer connection, or has left the link's, has restarted or knows that
-// the link's connection is dead. A peer that merely begins anew may have forgotten our topics.
+// the link's connection is dead. A peer that only replaces its stream may have forgotten our topics.
 func (l *link) follow(previous, next *inbound) {
 	l.change(func() {
 		to := next.Conn()

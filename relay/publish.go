@@ -59,8 +59,7 @@ func (t *topic) publish(ctx context.Context, m *pb.WakuMessage, data []byte) (me
 	if counters.Enabled {
 		defer counters.Label(t.relay.opts.Counts, sitePublish).End()
 	}
-	size := func() int { return len(data) + len(m.GetPayload()) }
-	if err := t.admit(ctx, size); errors.Is(err, ErrNoPeers) {
+	if err := t.admit(ctx, len(data)+len(m.GetPayload())); errors.Is(err, ErrNoPeers) {
 		t.publishNoPeers.Add(1)
 		return message.Hash{}, err
 	} else if err != nil {

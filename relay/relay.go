@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -199,6 +201,13 @@ func (r *Relay) Leave(name string) error {
 	}
 	t.refuseMore()
 	return r.leave(t)
+}
+
+// Topics returns the topics that are joined now, in ascending order.
+func (r *Relay) Topics() []string {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return slices.Sorted(maps.Keys(r.topics))
 }
 
 // joined returns the topic called name, nil if it is not joined.

@@ -49,7 +49,7 @@ const (
 		WHERE locktype = 'advisory' AND objsubid = 1 AND granted))`
 	differsSQL = `(retain_age, retain_count, retain_bytes) <> (@age, @count, @bytes)`
 
-	// Nodes that start take turns, so that of two with different retentions exactly one is refused.
+	// Starts are serialized, so that of two with different retentions exactly one is refused.
 	takeTurnSQL = `SELECT pg_advisory_xact_lock('messages_claims'::regclass::oid::int, 0)`
 
 	// A node that runs already claims even against another, so that the other stops deleting.

@@ -16,8 +16,8 @@ import (
 // Join makes the caller one of the nodes that share the database, until Close. A node calls it once,
 // before it stores or deletes messages.
 //
-// It refuses another hash than that of the stored messages, or than the first node has recorded. It
-// refuses a retention whose Age, Count or Bytes differs from that of a node that runs; the error then
+// It refuses a hash that differs from the stored messages' or from the recorded one, and a
+// retention whose Age, Count or Bytes differs from a running node's; the error then
 // wraps [ErrRetention]. With Options.ReadOnly it only checks the hash of the messages.
 //
 // The claim on the retention has a connection and a goroutine, which renews it every tenth of

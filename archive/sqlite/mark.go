@@ -17,7 +17,7 @@ import (
 
 // SQLite applies any write-ahead log that lies beside a file, and a log of another file destroys it.
 // To tell them apart, a file gets a new random mark in its header whenever it is opened for writing,
-// and in the first transaction after each checkpoint. Only that transaction can begin the log anew. So a
+// and in the first transaction after each checkpoint. Only that transaction can restart the log. So a
 // log begins with page 1, which names the mark of the state that it builds on, and no older copy has that mark.
 
 // mark is the header field user_version. It is 0 in the files of earlier releases.
@@ -108,7 +108,7 @@ func (d *Database) renewMark(ctx context.Context) error {
 	if err := d.raiseCookie(ctx); err != nil {
 		return err
 	}
-	// The next write begins the log anew, without the former mark, so that the log does not fit copies
+	// The next write restarts the log, without the former mark, so that the log does not fit copies
 	// made before. Beside a reader or on a full disk, a later checkpoint has that effect.
 	if _, _, _, err := d.moveLog(context.WithoutCancel(ctx), d.checkpointer, "PASSIVE"); errors.Is(err, segments.ErrUnsynced) {
 		return err

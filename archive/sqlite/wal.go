@@ -63,7 +63,7 @@ func readLog(name string, visit func(frame) (more bool)) error {
 	}
 }
 
-// logSalts returns the salts of a log, which change whenever it begins anew. They are zero if it has none.
+// logSalts returns the salts of a log, which change whenever it restarts. They are zero if it has none.
 func logSalts(name string) (salts [8]byte) {
 	if f, err := os.Open(name); err == nil {
 		_, _ = f.ReadAt(salts[:], 16)

@@ -17,7 +17,7 @@ type sweep struct {
 	asked    int64     // where the last session would have begun without the sweep
 	expires  time.Time // of a sweep that has reached the present; zero: it has not
 
-	// The sweep begins anew when either store may have changed behind it.
+	// The sweep restarts when either store may have changed behind it.
 	epoch      uint64
 	connection string
 }
