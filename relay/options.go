@@ -67,9 +67,10 @@ const (
 type Options struct {
 	Counts counters.Set // the node's counters; the zero Set counts nothing
 
-	Path   Path
-	Hash   message.Algorithm
-	Limits message.Limits
+	Path    Path
+	Network Network
+	Hash    message.Algorithm
+	Limits  message.Limits
 
 	Topics     []string    // joined by Run
 	Validators []Validator // run in order on every topic, before those of Join
@@ -171,6 +172,9 @@ func (o Options) Validate() error {
 		bad("Path %d is unknown", uint8(path))
 	} else if o.Reach != 0 && o.Reach != path {
 		bad("Path is %v and the deprecated Reach is %v: set only Path", path, o.Reach)
+	}
+	if o.Network > NetworkWaku {
+		bad("Network %d is unknown", uint8(o.Network))
 	}
 	if o.SeenTTL < 0 {
 		bad("SeenTTL %v is negative", o.SeenTTL)

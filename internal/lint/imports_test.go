@@ -37,7 +37,7 @@ var (
 
 // public are the packages that a program of somebody else would use. Examples use no others.
 var public = []string{
-	"archive/...", "corpus", "counters", "delivery/...", "filter", "message/...", "node", "relay", "storesync/...",
+	"archive/...", "corpus", "counters", "delivery/...", "filter", "message/...", "node", "relay", "storesync/...", "waku/...",
 }
 
 // rules is the map of the house. A package may be here before it exists.
@@ -60,7 +60,16 @@ var rules = map[string]rule{
 
 	"corpus": {may: []string{"internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 
-	"filter": {may: []string{"counters", "message", "message/pb", "internal/address", "internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
+	"filter": {may: []string{"counters", "message", "message/pb", "internal/address", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+
+	"waku":           {never: slices.Concat(noRoot, noSQL)},
+	"waku/metadata":  {may: []string{"waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"waku/store":     {may: []string{"archive", "counters", "message/...", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"waku/lightpush": {may: []string{"counters", "message/...", "relay", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"internal/wire":  {never: slices.Concat(noRoot, noSQL)},
+	"internal/mplex": {never: slices.Concat(noRoot, noSQL)},
+	"internal/enr":   {never: slices.Concat(noRoot, noSQL)},
+	"internal/rest":  {may: slices.Concat(public, []string{"internal/escape"}), never: noSQL},
 
 	"delivery":              {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite":       {may: []string{"delivery/sqlite/nodriver"}, never: slices.Concat(noLibp2p, []string{pgx})},
@@ -72,7 +81,7 @@ var rules = map[string]rule{
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
-		"storesync/...", "filter", "delivery", "corpus", "internal/lifecycle",
+		"storesync/...", "filter", "delivery", "corpus", "waku/...", "internal/enr", "internal/lifecycle", "internal/mplex",
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
@@ -98,7 +107,7 @@ var rules = map[string]rule{
 		"", "bench", "verdict/...", "counters", "message", "crashlab/...", "node", "delivery/...",
 		"internal/escape", "internal/evidence", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/tool/...",
 	}},
-	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "internal/redact"}},
+	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "internal/redact", "internal/rest"}},
 
 	"examples/orders": {may: public},
 
