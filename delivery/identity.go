@@ -122,8 +122,8 @@ func (d *Delivery[Tx]) incoming(env *message.Envelope, chosen, tenant string) (e
 
 // identifyKey returns the Identity of a message with a key of the application's. Each topic has its own keys.
 func identifyKey(topic, key string) Identity {
-	t := digest([]byte(topic))
-	return digest(t[:], []byte(key))
+	t := digest([]byte(topic))       //msgpath:uncounted a topic, not a payload
+	return digest(t[:], []byte(key)) //msgpath:uncounted a key, not a payload
 }
 
 // within returns an Identity that differs for each tenant.

@@ -79,7 +79,7 @@ func (q *Queues) Show(ctx context.Context, out *Output) error {
 			out.Code = verdict.ExitFailed
 		}
 		if out.JSON {
-			if err := json.NewEncoder(out.Stdout).Encode(st); err != nil { //msgpath:uncounted for an operator, in no node
+			if err := json.NewEncoder(out.Stdout).Encode(st); err != nil {
 				return err
 			}
 		}
