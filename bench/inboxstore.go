@@ -265,19 +265,24 @@ func (s *inboxStore[Tx]) unfinished(ctx context.Context, consumer string) (int, 
 	return 0, cmp.Or(err, fmt.Errorf("consumer %s has no queue", consumer))
 }
 
-// checksum returns the number of receipts and a hash of the ids, identities and fingerprints of all.
+// checksum returns the number of messages' receipts, and a hash of the ids, identities and fingerprints
+// of all receipts, including those that a tenant's message has reserved.
 func (s *inboxStore[Tx]) checksum(ctx context.Context) (n int, sum string, err error) {
-	rows, err := s.queries.QueryContext(ctx, "SELECT id, identity, fingerprint FROM delivery_receipts ORDER BY id")
+	rows, err := s.queries.QueryContext(ctx, "SELECT id, identity, fingerprint, reserved FROM delivery_receipts ORDER BY id")
 	if err != nil {
 		return 0, "", fmt.Errorf("read receipts: %w", err)
 	}
 	defer rows.Close()
 	hash := sha256.New()
-	for ; rows.Next(); n++ {
+	for rows.Next() {
 		var id int64
 		var identity, fingerprint []byte
-		if err := rows.Scan(&id, &identity, &fingerprint); err != nil {
+		var reserved bool
+		if err := rows.Scan(&id, &identity, &fingerprint, &reserved); err != nil {
 			return n, "", fmt.Errorf("read receipts: %w", err)
+		}
+		if !reserved {
+			n++
 		}
 		fmt.Fprintf(hash, "%d %x %x\n", id, identity, fingerprint)
 	}
