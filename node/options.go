@@ -64,7 +64,7 @@ type Options struct {
 	SQLite sqlite.Options
 
 	// Backend opens an archive of the caller's own, in place of Archive, which is
-	// "" then. Nil: none.
+	// "" then. A wrapper of a *postgres.Database embeds it, for its Shared and Join. Nil: none.
 	Backend func(context.Context) (archive.Backend, error)
 
 	ArchiveQueue int // messages accepted and not yet committed; 0: the archive's default

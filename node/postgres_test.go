@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"os"
@@ -14,6 +16,8 @@ import (
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
@@ -227,5 +231,37 @@ func TestVerifyEmptyPostgres(t *testing.T) {
 		if _, err := VerifyArchive(t.Context(), url, func(int64, int64) {}); err == nil || !strings.Contains(err.Error(), "no tables") {
 			t.Errorf("verify: %v, want that there are no tables", err)
 		}
+	}
+}
+
+// A backend of the caller's that embeds PostgreSQL's claims its retention as Options.Archive does.
+func TestWrappedPostgresClaimsRetention(t *testing.T) {
+	t.Parallel()
+	url := postgrestest.Database(t)
+	first := options(shard0)
+	first.Archive, first.Retention.Count = url, 1000
+	run(t, first)
+
+	second := options(shard0)
+	second.Retention.Count = 10
+	second.Backend = func(ctx context.Context) (archive.Backend, error) {
+		d, err := postgres.Open(ctx, url)
+		return struct{ *postgres.Database }{d}, err
+	}
+	n, err := New(second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go func() {
+		select {
+		case <-n.Ready():
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if err := n.Run(ctx); !errors.Is(err, postgres.ErrRetention) {
+		t.Errorf("Run: %v, want %v", err, postgres.ErrRetention)
 	}
 }
