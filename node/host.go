@@ -38,12 +38,18 @@ const (
 // WebSocket. Validate has passed o. A benchmark that compares bare gossipsub with a Node
 // uses them too.
 //
-// Each host that is made from them gets a resource manager of its own, with the limits of o.
-// An option for another resource manager must come before them.
-func HostOptions(o Options) []libp2p.Option { return hostOptions(o, nil) }
+// If o sets ConnsPerIP or MaxConns, each host that is made from them gets a resource manager
+// with a Node's limits. Otherwise the caller may pass one, or gets go-libp2p's default.
+func HostOptions(o Options) []libp2p.Option {
+	options := hostOptions(o)
+	if o.ConnsPerIP != 0 || o.MaxConns != 0 {
+		options = append(options, connLimitsOf(o).option(nil))
+	}
+	return options
+}
 
-// hostOptions is HostOptions for a host that reports what its limits refuse, unless refused is nil.
-func hostOptions(o Options, refused *refusals) []libp2p.Option {
+// hostOptions is HostOptions without a resource manager.
+func hostOptions(o Options) []libp2p.Option {
 	muxer := *yamux.DefaultTransport
 	muxer.InitialStreamWindowSize = uint32(cmp.Or(o.MuxerWindow, MinMuxerWindow))
 	muxer.MaxStreamWindowSize = MaxMuxerWindow
@@ -57,7 +63,6 @@ func hostOptions(o Options, refused *refusals) []libp2p.Option {
 		libp2p.Transport(quic.NewTransport),
 		libp2p.Transport(websocket.New),
 		libp2p.Muxer(yamux.ID, &muxer),
-		connLimitsOf(o).option(refused),
 	}
 	security := o.Security
 	if len(security) == 0 {
@@ -84,7 +89,7 @@ func newHost(o Options, refused *refusals) (host.Host, error) {
 	o.Listen = nil
 	// The default connection manager closes healthy connections from 192 on, and tells nobody.
 	// A leaf that it drops misses messages.
-	h, err := libp2p.New(append(hostOptions(o, refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))...)
+	h, err := libp2p.New(append(hostOptions(o), connLimitsOf(o).option(refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))...)
 	if err != nil {
 		return nil, fmt.Errorf("node: start host: %w", err)
 	}

@@ -29,13 +29,11 @@ func connLimitsOf(o Options) connLimits {
 	return connLimits{perIP: perIP, total: cmp.Or(o.MaxConns, max(DefaultMaxConns, 2*perIP))}
 }
 
-// option gives a host the limits, unless an earlier option has set a manager.
+// option gives a host the limits, and reports what they refuse unless refused is nil.
 func (l connLimits) option(refused *refusals) libp2p.Option {
-	return func(c *libp2p.Config) error {
-		if c.ResourceManager == nil {
-			c.ResourceManager = newResourceManager(func() (network.ResourceManager, error) { return l.manager(refused) }, refused)
-		}
-		return nil
+	return func(c *libp2p.Config) error { // a manager for each host
+		m := newResourceManager(func() (network.ResourceManager, error) { return l.manager(refused) }, refused)
+		return c.Apply(libp2p.ResourceManager(m))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -56,7 +57,7 @@ func managerOf(t *testing.T, options []libp2p.Option) network.ResourceManager {
 
 func TestConnsPerIP(t *testing.T) {
 	for option, want := range map[int]int{0: DefaultConnsPerIP, 1: 1, 3000: 3000} {
-		options := HostOptions(Options{ConnsPerIP: option}) // for several hosts, which share nothing
+		options := HostOptions(Options{ConnsPerIP: option, MaxConns: 4000}) // for several hosts, which share nothing
 		for _, address := range []string{natV4, natV4, natV6} {
 			if got := len(admit(t, managerOf(t, options), address, want+1)); got != want {
 				t.Errorf("ConnsPerIP %d: admitted %d from %s, want %d", option, got, address, want)
@@ -152,7 +153,7 @@ func TestOtherLimitsHaveRoom(t *testing.T) {
 }
 
 func TestQUICRetryFollowsTheLimit(t *testing.T) {
-	m := managerOf(t, HostOptions(Options{}))
+	m := managerOf(t, HostOptions(Options{ConnsPerIP: DefaultConnsPerIP}))
 	for i := range DefaultConnsPerIP / 2 {
 		if m.VerifySourceAddress(&net.UDPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 4000 + i}) {
 			t.Fatalf("handshake %d needs a Retry", i)
@@ -229,10 +230,10 @@ func TestMaxConns(t *testing.T) {
 
 func TestHostOptionsLeaveNothingRunning(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
-	if _, err := libp2p.New(HostOptions(Options{Listen: []string{"nonsense"}})...); err == nil {
+	if _, err := libp2p.New(HostOptions(Options{ConnsPerIP: 20, Listen: []string{"nonsense"}})...); err == nil {
 		t.Fatal("a host listens on nonsense")
 	}
-	h, err := libp2p.New(HostOptions(Options{})...)
+	h, err := libp2p.New(HostOptions(Options{ConnsPerIP: 20})...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,10 +245,24 @@ func TestHostOptionsLeaveNothingRunning(t *testing.T) {
 	}
 }
 
-func TestHostOptionsKeepAnEarlierManager(t *testing.T) {
+func TestHostOptionsTakeTheCallersManager(t *testing.T) {
 	own := new(network.NullResourceManager)
-	if got := managerOf(t, append([]libp2p.Option{libp2p.ResourceManager(own)}, HostOptions(Options{})...)); got != own {
-		t.Errorf("resource manager %T", got)
+	option, ours := []libp2p.Option{libp2p.ResourceManager(own)}, HostOptions(Options{})
+	for _, options := range [][]libp2p.Option{slices.Concat(option, ours), slices.Concat(ours, option)} {
+		if got := managerOf(t, options); got != own {
+			t.Errorf("resource manager %T", got)
+		}
+	}
+}
+
+func TestNodeAdmitsPeersOfOneAddress(t *testing.T) {
+	h, err := newHost(Options{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	if got := len(admit(t, h.Network().ResourceManager(), natV4, DefaultConnsPerIP+1)); got != DefaultConnsPerIP {
+		t.Errorf("admitted %d, want %d", got, DefaultConnsPerIP)
 	}
 }
 
