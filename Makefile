@@ -67,9 +67,13 @@ test-json:
 
 checks := test static compat vet prove-zero fuzz counts selftest crash drivers
 
+# With LONG= the storage fault proofs take only the samples that make test takes.
+LONG := 1
+
 .PHONY: check
 check: export MSGPATH_SLOW_TESTS := 1
-check: need-go ## run all that CI runs before the benchmark, slow tests included
+check: export MSGPATH_LONG_TESTS := $(LONG)
+check: need-go ## run the tests, slow ones and long proofs included, then the linters and gates
 	@status=0; for goal in $(checks); do echo "== make $$goal"; $(MAKE) $$goal || status=1; done; exit $$status
 
 .PHONY: static

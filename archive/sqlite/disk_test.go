@@ -26,7 +26,7 @@ func TestFilesStayWithinTheRetention(t *testing.T) {
 	single(t)
 	t.Parallel()
 	requireWithinRetention(t, 16<<20, 1.3, 2100, 50_000)
-	if os.Getenv("MSGPATH_SLOW_TESTS") != "" {
+	if os.Getenv("MSGPATH_LONG_TESTS") != "" {
 		requireWithinRetention(t, 16<<20, 1.3, 300)
 		requireWithinRetention(t, 100<<20, 1.2, 100, 700, 2100, 4000, 4096, 50_000)
 	}

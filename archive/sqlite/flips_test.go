@@ -23,7 +23,7 @@ func TestFlippedBits(t *testing.T) {
 	single(t)
 	t.Parallel()
 	flips, most := 100, 0.1
-	if os.Getenv("MSGPATH_SLOW_TESTS") != "" {
+	if os.Getenv("MSGPATH_LONG_TESTS") != "" {
 		flips = 1_000
 	}
 	dir := t.TempDir()

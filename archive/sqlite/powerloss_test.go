@@ -161,7 +161,7 @@ func (w *writer) audit(ctx context.Context, dir string, must map[message.Key]boo
 // have left.
 func TestPowerLoss(t *testing.T) {
 	losses := 30
-	if os.Getenv("MSGPATH_SLOW_TESTS") != "" {
+	if os.Getenv("MSGPATH_LONG_TESTS") != "" {
 		losses = 1000
 	}
 	for _, c := range []struct {
@@ -300,7 +300,7 @@ func TestPowerLossAfterTheLastInsert(t *testing.T) {
 // fail. What has failed is repeated, in the end with the archive opened again. Then the power is lost too.
 func TestFailedOperations(t *testing.T) {
 	stride := 40
-	if os.Getenv("MSGPATH_SLOW_TESTS") != "" {
+	if os.Getenv("MSGPATH_LONG_TESTS") != "" {
 		stride = 1
 	}
 	for _, sync := range []Sync{SyncEach, SyncLater} {

@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// slow reports whether the proofs run whole.
-var slow = os.Getenv("MSGPATH_SLOW_TESTS") != ""
+// long reports whether the proofs take all their samples.
+var long = os.Getenv("MSGPATH_LONG_TESTS") != ""
 
 func onSQLite(db *sql.DB) database[*sql.Tx] {
 	return database[*sql.Tx]{
@@ -77,7 +77,7 @@ func TestPowerLoss(t *testing.T) {
 		{"WAL", "NORMAL", false, 100},
 	} {
 		losses := c.losses
-		if !slow {
+		if !long {
 			losses = 8
 		}
 		t.Run(c.journal+" "+c.synchronous, func(t *testing.T) {
@@ -169,7 +169,7 @@ func run(t *testing.T, disk *powerloss.Disk, journal, synchronous string) (made 
 // fail. The shop repeats what has failed. Then the power is lost too.
 func TestFailedOperations(t *testing.T) {
 	stride := 40
-	if slow {
+	if long {
 		stride = 1
 	}
 	for _, fault := range powerloss.Faults {
@@ -258,7 +258,7 @@ func runOnFailingDisk(t *testing.T, disk *powerloss.Disk) (failed string, messag
 // TestFailuresUnderLoad lets operations fail at random while a shop is busy, and then takes the power.
 func TestFailuresUnderLoad(t *testing.T) {
 	runs := 3
-	if slow {
+	if long {
 		runs = 100
 	}
 	faults, failures := 0, int64(0)

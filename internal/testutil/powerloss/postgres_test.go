@@ -30,7 +30,7 @@ func onPostgres(pool *pgxpool.Pool) database[pgx.Tx] {
 // TestPostgresKilled kills a database server again and again while a shop uses it.
 func TestPostgresKilled(t *testing.T) {
 	kills := 3
-	if slow {
+	if long {
 		kills = 30
 	}
 	const between = 40 // messages that are accepted between two kills
