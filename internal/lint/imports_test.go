@@ -85,8 +85,10 @@ var rules = map[string]rule{
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
-		"delivery", "delivery/sqlite", "delivery/postgres", "internal/interleave", "internal/pgserver",
+		"bench/internal/inbox", "internal/interleave",
 	}},
+	"bench/internal/inbox": {may: []string{"delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
+
 	"bench/budgets":  {may: []string{""}},
 	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "internal/gotest", "internal/sheet", "internal/textfile", "internal/tool/trace/analysis"}, never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/diff":   {may: []string{"counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},

@@ -1,15 +1,13 @@
-package bench
+package inbox
 
 import (
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,13 +15,7 @@ import (
 	sqlitedriver "modernc.org/sqlite"
 
 	"github.com/msgpath/msgpath/delivery"
-	"github.com/msgpath/msgpath/verdict/inbox"
-)
-
-// Defaults of [BaselineOptions].
-const (
-	DefaultIterations = 500
-	DefaultRetained   = 10_000
+	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
 // What every scenario of the baseline has, as it was published for another inbox.
@@ -35,58 +27,30 @@ const (
 	baselinePayload     = 265
 )
 
-// consumerName is the consumer in each database.
-const consumerName = "bench"
+const (
+	consumerName = "bench"
+	pubsubTopic  = "/waku/2/rs/0/0"
+	contentTopic = "/waku/2/default-content/proto"
+)
 
 // insertEffect is what a handler writes.
 const insertEffect = "INSERT INTO effects (message) VALUES ($1)"
 
-// BaselineOptions say how [BaselineOptions.Run] measures.
-type BaselineOptions struct {
-	Database   string    // [Disk], sqlite:FILE, [PostgresDisk], [PostgresMemory] or the URL of a server
-	Runs       int       // of all scenarios
-	Iterations int       // messages accepted in a scenario
-	Retained   []int     // receipts that are there beforehand, for two scenarios each
-	Progress   io.Writer // nil: none
+// Baseline accepts messages and then handles them, in scenarios that differ in what the inbox
+// has seen before.
+type Baseline struct {
+	Harness
+	Runs       int   // of all scenarios
+	Iterations int   // messages accepted in a scenario
+	Retained   []int // receipts loaded beforehand, for two scenarios each
 }
 
-// Validate reports everything wrong with o.
-func (o BaselineOptions) Validate() error {
-	errs := []error{validateDatabase(o.Database)}
-	if o.Runs < 1 {
-		errs = append(errs, fmt.Errorf("bench: runs %d: want 1 or more", o.Runs))
+// Run returns one result per run.
+func (o Baseline) Run(ctx context.Context) ([]result.Baseline, error) {
+	if !o.onPostgres() {
+		return measureBaseline(ctx, o, o.openSQLite)
 	}
-	if o.Iterations < 10 {
-		errs = append(errs, fmt.Errorf("bench: iterations %d: want 10 or more, as one in ten is a new message where the others are duplicates", o.Iterations))
-	}
-	for _, n := range o.Retained {
-		if n < 1 {
-			errs = append(errs, fmt.Errorf("bench: retained %d: want 1 or more; without retained receipts runs fresh_unique", n))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-func validateDatabase(place string) error {
-	file, isFile := strings.CutPrefix(place, "sqlite:")
-	switch {
-	case place == Disk, place == PostgresDisk, place == PostgresMemory, isFile && file != "" && file[0] != ':',
-		strings.HasPrefix(place, "postgres://"), strings.HasPrefix(place, "postgresql://"):
-		return nil
-	}
-	return fmt.Errorf("bench: database %q: want %s, sqlite:FILE, %s, %s or postgres://USER@HOST/DATABASE", place, Disk, PostgresDisk, PostgresMemory)
-}
-
-// Run accepts messages and then handles them, in scenarios that differ in what the inbox has seen
-// before.
-func (o BaselineOptions) Run(ctx context.Context) ([]inbox.Baseline, error) {
-	if err := o.Validate(); err != nil {
-		return nil, err
-	}
-	if !strings.HasPrefix(o.Database, "postgres") {
-		return measureBaseline(ctx, o, openSQLite(o.Database))
-	}
-	server, err := startPostgres(ctx, o.Database)
+	server, err := o.startPostgres(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +64,7 @@ type scenario struct {
 	retained, iterations, unique int
 }
 
-func (o BaselineOptions) scenarios() []scenario {
+func (o Baseline) scenarios() []scenario {
 	all := []scenario{{"fresh_unique", 0, o.Iterations, o.Iterations}}
 	for _, n := range o.Retained {
 		all = append(all, scenario{fmt.Sprintf("retained_%d_unique", n), n, o.Iterations, o.Iterations},
@@ -109,14 +73,14 @@ func (o BaselineOptions) scenarios() []scenario {
 	return all
 }
 
-func measureBaseline[Tx any](ctx context.Context, o BaselineOptions, open openStore[Tx]) (runs []inbox.Baseline, err error) {
+func measureBaseline[Tx any](ctx context.Context, o Baseline, open openStore[Tx]) (runs []result.Baseline, err error) {
 	scenarios := o.scenarios()
-	progress := NewProgress(o.Progress, o.Runs*(len(scenarios)+1))
+	progress := o.Progress(o.Runs * (len(scenarios) + 1))
 	defer progress.Done()
 	for range o.Runs {
-		run := inbox.Baseline{
-			PackageVersion: packageVersion(),
-			Metadata: inbox.BaselineMetadata{
+		run := result.Baseline{
+			PackageVersion: o.Commit,
+			Metadata: result.BaselineMetadata{
 				ConnectionMax: baselineConnections, FixtureAdminConnectionMax: observers,
 				AcceptConcurrency: baselineAccepting, WorkerConcurrency: baselineWorkers,
 				IterationsPerScenario: o.Iterations, PayloadBytes: baselinePayload, RetainedPayloads: "nothing: the payloads are deleted",
@@ -133,8 +97,8 @@ func measureBaseline[Tx any](ctx context.Context, o BaselineOptions, open openSt
 		for _, s := range scenarios {
 			progress.Step(s.name)
 			err := withStore(ctx, open, baselineConnections, func(db *inboxStore[Tx]) error {
-				result, err := measureScenario(ctx, db, s)
-				run.Scenarios, run.Metadata.Environment = append(run.Scenarios, result), db.about
+				measured, err := measureScenario(ctx, db, s)
+				run.Scenarios, run.Metadata.Environment = append(run.Scenarios, measured), db.about
 				return err
 			})
 			if err != nil {
@@ -156,7 +120,7 @@ func measureBaseline[Tx any](ctx context.Context, o BaselineOptions, open openSt
 }
 
 // measureScenario accepts messages, handles them, and verifies what is in the database then.
-func measureScenario[Tx any](ctx context.Context, db *inboxStore[Tx], s scenario) (r inbox.BaselineScenario, err error) {
+func measureScenario[Tx any](ctx context.Context, db *inboxStore[Tx], s scenario) (r result.BaselineScenario, err error) {
 	// 1. What is not measured: the schema, old receipts, and open connections.
 	var accepting faults
 	var working handler
@@ -176,7 +140,7 @@ func measureScenario[Tx any](ctx context.Context, db *inboxStore[Tx], s scenario
 	var mu sync.Mutex
 	calls := timeCalls(ctx, baselineAccepting, s.iterations, func(i int) error {
 		number := i % s.unique
-		receipt, err := d.Accept(ctx, newMessage(int64(number), newPayload(DefaultSeed, number, baselinePayload)))
+		receipt, err := d.Accept(ctx, newMessage(int64(number), newPayload(number, baselinePayload)))
 		accepting.add(err)
 		if err == nil {
 			mu.Lock()
@@ -199,16 +163,16 @@ func measureScenario[Tx any](ctx context.Context, db *inboxStore[Tx], s scenario
 		return r, err
 	}
 	rest, err := db.unfinished(ctx, consumerName)
-	return inbox.BaselineScenario{
+	return result.BaselineScenario{
 		Name: s.name, RetainedCompletedReceipts: s.retained, Iterations: s.iterations,
 		ExpectedUniqueMessages: s.unique, DuplicateRatio: 1 - float64(s.unique)/float64(s.iterations),
 		Accepted: answers[delivery.Accepted], Duplicates: answers[delivery.Duplicate],
 		Accept: calls.accept(),
-		Worker: inbox.Worker{
-			DrainMs: inbox.Milliseconds(drained), CompletedPerSecond: inbox.PerSecond(db.completions(), drained),
+		Worker: result.Worker{
+			DrainMs: result.Milliseconds(drained), CompletedPerSecond: result.PerSecond(db.completions(), drained),
 			Batches: int(d.Stats().Claims), CommittedEffects: found.committed,
 		},
-		Errors:   inbox.Errors{Accept: accepting.codes, Worker: working.codes},
+		Errors:   result.Errors{Accept: accepting.codes, Worker: working.codes},
 		Verified: found == effects{committed: s.unique} && rest == 0 && d.Stats().Failed == 0,
 	}, err
 }
@@ -216,9 +180,18 @@ func measureScenario[Tx any](ctx context.Context, db *inboxStore[Tx], s scenario
 // newMessage returns a message with a number, which its handler writes.
 func newMessage(number int64, payload []byte) delivery.Message {
 	return delivery.Message{
-		Topic: PubsubTopic, ContentTopic: ContentTopic, Payload: payload, Meta: binary.BigEndian.AppendUint64(nil, uint64(number)),
+		Topic: pubsubTopic, ContentTopic: contentTopic, Payload: payload, Meta: binary.BigEndian.AppendUint64(nil, uint64(number)),
 		Timestamp: number,
 	}
+}
+
+// newPayload returns incompressible bytes that depend only on number.
+func newPayload(number, size int) []byte {
+	var seed [32]byte
+	binary.BigEndian.PutUint64(seed[:], uint64(number))
+	payload := make([]byte, size)
+	_, _ = rand.NewChaCha8(seed).Read(payload) // never fails
+	return payload
 }
 
 // errIntended is the failure of attempts that are to fail.
@@ -253,7 +226,7 @@ func (s *inboxStore[Tx]) consumer(ctx context.Context, o delivery.Options, h *ha
 		}
 		return err
 	}
-	d.Prepare(PubsubTopic, func(context.Context, delivery.Message) (delivery.Handler[Tx], error) {
+	d.Prepare(pubsubTopic, func(context.Context, delivery.Message) (delivery.Handler[Tx], error) {
 		if s.pool == nil {
 			time.Sleep(h.sleep)
 		}
@@ -299,95 +272,6 @@ func (s *inboxStore[Tx]) handleSingly(ctx context.Context, queue int64) (time.Du
 	}
 	calls := timeCalls(ctx, delivery.DefaultWorkers, delivery.DefaultWorkers, func(int) error { return work() })
 	return calls.elapsed, calls.err
-}
-
-// calls are the times of a number of equal calls.
-type calls struct {
-	n       int
-	elapsed time.Duration
-	times   *timings // nil: not measured
-	err     error
-}
-
-// timeCalls makes n calls from a number of callers, and returns after the last one. After an error
-// it makes no more.
-func timeCalls(ctx context.Context, callers, n int, call func(i int) error) calls {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	c, next := calls{times: newTimings()}, make(chan int, n)
-	for i := range n {
-		next <- i
-	}
-	close(next)
-	began := time.Now()
-	var running sync.WaitGroup
-	for range callers {
-		running.Go(func() {
-			for i := range next {
-				if ctx.Err() != nil {
-					return
-				}
-				at := time.Now()
-				if err := call(i); err != nil {
-					fail(err)
-				}
-				c.times.Record(time.Since(at))
-			}
-		})
-	}
-	running.Wait()
-	c.n, c.elapsed, c.err = c.times.Count(), time.Since(began), context.Cause(ctx)
-	return c
-}
-
-// add adds other calls, and returns their error.
-func (c *calls) add(other calls) error {
-	c.n, c.elapsed = c.n+other.n, c.elapsed+other.elapsed
-	if c.times == nil {
-		c.times = other.times
-	} else if other.times != nil {
-		c.times.histogram.Merge(other.times.histogram)
-	}
-	return other.err
-}
-
-func (c calls) measured() inbox.Measured {
-	return inbox.Measured{PerSecond: inbox.PerSecond(c.n, c.elapsed), LatencyMs: c.times.percentiles()}
-}
-
-// accept returns the calls as a result has them.
-func (c calls) accept() inbox.Accept {
-	return inbox.Accept{
-		ElapsedMs: inbox.Milliseconds(c.elapsed), RequestsPerSecond: inbox.PerSecond(c.n, c.elapsed),
-		LatencyMs: c.times.percentiles(),
-	}
-}
-
-// timings are latencies that several goroutines record.
-type timings struct {
-	mu sync.Mutex
-	*latencies
-}
-
-func newTimings() *timings { return &timings{latencies: newLatencies()} }
-
-func (t *timings) Record(d time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.latencies.Record(d)
-}
-
-// percentiles returns nil if there are no times.
-func (t *timings) percentiles() inbox.Latency {
-	if t == nil {
-		return nil
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.Count() == 0 {
-		return nil
-	}
-	return inbox.Latency{"p50": inbox.Milliseconds(t.At(50)), "p95": inbox.Milliseconds(t.At(95)), "p99": inbox.Milliseconds(t.At(99))}
 }
 
 // faults counts unexpected errors by their code.

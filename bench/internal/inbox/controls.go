@@ -1,4 +1,4 @@
-package bench
+package inbox
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/delivery"
-	"github.com/msgpath/msgpath/verdict/inbox"
+	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 
 // measureControls measures the inbox and simpler ways to do the same by turns, each with so many
 // messages in a round.
-func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages int) (all []inbox.Control, err error) {
+func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages int) (all []result.Control, err error) {
 	if err := db.exec(ctx, "CREATE TABLE control (id "+db.sequence+", identity BYTEA NOT NULL UNIQUE, fingerprint BYTEA NOT NULL, data BYTEA NOT NULL)"); err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 		all := make([]delivery.Message, messages)
 		for i := range all {
 			sent++
-			all[i] = newMessage(int64(sent), newPayload(DefaultSeed, sent, baselinePayload))
+			all[i] = newMessage(int64(sent), newPayload(sent, baselinePayload))
 		}
 		return all
 	}
@@ -47,7 +47,7 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 
 	// 1. Accept.
 	for _, callers := range []int{64, 8} {
-		c := inbox.Control{
+		c := result.Control{
 			Name: fmt.Sprintf("accept by %d callers", callers), LeastGain: 1,
 			Control: fmt.Sprintf("one autocommitted INSERT for each message, on %d connections", controlConnections),
 		}
@@ -106,7 +106,7 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 		{"handle with one INSERT, default options", 0, 0},
 		{fmt.Sprintf("handle with one INSERT, Batch %d", delivery.DefaultBatch), delivery.DefaultBatch, handleGain},
 	} {
-		c := inbox.Control{Name: mode.name, Control: "a plain loop with one transaction for each message", LeastGain: mode.gain}
+		c := result.Control{Name: mode.name, Control: "a plain loop with one transaction for each message", LeastGain: mode.gain}
 		c.Measured, c.Simpler, err = byTurns(
 			filled(mode.batch, func(d *delivery.Delivery[Tx], _ int64) (time.Duration, error) { return db.handle(ctx, d, messages) }),
 			filled(0, func(_ *delivery.Delivery[Tx], queue int64) (time.Duration, error) { return db.handleSingly(ctx, queue) }),
@@ -123,7 +123,7 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 }
 
 // byTurns measures two ways to do the same in rounds, of which every second begins with the other.
-func byTurns(ours, simpler func() calls) (a, b inbox.Measured, err error) {
+func byTurns(ours, simpler func() calls) (a, b result.Measured, err error) {
 	sums, sides := [2]calls{}, [2]func() calls{ours, simpler}
 	for turn := range 2 * controlRounds {
 		side := (turn + turn/2) % 2

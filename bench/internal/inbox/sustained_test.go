@@ -1,11 +1,11 @@
-package bench
+package inbox
 
 import (
 	"bytes"
 	"testing"
 	"time"
 
-	"github.com/msgpath/msgpath/verdict/inbox"
+	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
 func TestSchedule(t *testing.T) {
@@ -52,13 +52,13 @@ func TestTenantsAndFailures(t *testing.T) {
 }
 
 func TestSustained(t *testing.T) {
-	onEach(t, func(t *testing.T, database string) {
-		o := SustainedOptions{Database: database, Seconds: 1, RecoverySeconds: 10, Retained: 50}
-		r, err := o.run(t.Context())
+	onEach(t, func(t *testing.T, h Harness) {
+		o := Sustained{Harness: h, Seconds: 1, RecoverySeconds: 10, Retained: 50}
+		r, err := o.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Observed = inbox.Observed{Backlog: true} // a busy machine may not show it in so short a time
+		r.Observed = result.Observed{Backlog: true} // a busy machine may not show it in so short a time
 		if problems := r.Problems(); problems != nil {
 			t.Error(problems)
 		}
@@ -74,10 +74,10 @@ func TestSustained(t *testing.T) {
 			t.Errorf("storage: %+v", s)
 		}
 		var text bytes.Buffer
-		if err := inbox.Write(&text, r); err != nil {
+		if err := result.Write(&text, r); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := inbox.Read(text.Bytes()); err != nil {
+		if _, err := result.Read(text.Bytes()); err != nil {
 			t.Errorf("the result does not fit its schema: %v", err)
 		}
 	})
@@ -89,9 +89,9 @@ func TestJudge(t *testing.T) {
 		backlog, queue  int
 		pressed, queued bool
 	}{{100, 0, false, false}, {151, 0, true, false}, {100, 1, false, true}} {
-		r := inbox.Sustained{DrainPerSecond: 200, Scenarios: []inbox.Load{
-			{Phases: []inbox.Phase{{Seconds: 10, PerSecond: 100}}, Samples: []inbox.Sample{{Backlog: 1000, PoolQueue: &tt.queue}}},
-			{Phases: []inbox.Phase{{Seconds: 3, PerSecond: 300}}, Samples: []inbox.Sample{{Backlog: tt.backlog, PoolQueue: new(int)}}},
+		r := result.Sustained{DrainPerSecond: 200, Scenarios: []result.Load{
+			{Phases: []result.Phase{{Seconds: 10, PerSecond: 100}}, Samples: []result.Sample{{Backlog: 1000, PoolQueue: &tt.queue}}},
+			{Phases: []result.Phase{{Seconds: 3, PerSecond: 300}}, Samples: []result.Sample{{Backlog: tt.backlog, PoolQueue: new(int)}}},
 		}}
 		judge(&r)
 		if r.Observed.Backlog != tt.pressed || *r.Observed.PoolQueue != tt.queued {

@@ -1,25 +1,16 @@
-package bench
+package inbox
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/msgpath/msgpath/delivery"
-	"github.com/msgpath/msgpath/verdict/inbox"
-)
-
-// Defaults of [SustainedOptions].
-const (
-	DefaultSeconds         = 120
-	DefaultRecoverySeconds = 180
-	DefaultHistory         = 5000
+	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
 // What a sustained run has, as it was published for another inbox.
@@ -48,60 +39,37 @@ const (
 	samplePeriod = time.Second
 )
 
-// SustainedOptions say how [SustainedOptions.Run] measures.
-type SustainedOptions struct {
-	Database        string    // as in [BaselineOptions]
-	Seconds         int       // of the schedule; each burst takes a quarter of it
-	RecoverySeconds int       // most time to handle what is left after a schedule
-	Retained        int       // completed messages that are there beforehand
-	Progress        io.Writer // nil: none
+// Sustained accepts and handles messages concurrently: first by the published schedule, then in
+// bursts that exceed the rate at which messages are handled.
+type Sustained struct {
+	Harness
+	Seconds         int // of the schedule; each burst takes a quarter of it
+	RecoverySeconds int // time limit for draining the backlog
+	Retained        int // completed messages loaded beforehand
 }
 
-// Validate reports everything wrong with o.
-func (o SustainedOptions) Validate() error {
-	errs := []error{validateDatabase(o.Database)}
-	for _, f := range []struct {
-		name            string
-		value, min, max int
-	}{{"seconds", o.Seconds, 10, 300}, {"recovery-seconds", o.RecoverySeconds, 10, 300}, {"retained", o.Retained, 0, 50_000}} {
-		if f.value < f.min || f.value > f.max {
-			errs = append(errs, fmt.Errorf("bench: %s %d: want %d to %d", f.name, f.value, f.min, f.max))
-		}
+// Run measures once.
+func (o Sustained) Run(ctx context.Context) (result.Sustained, error) {
+	if !o.onPostgres() {
+		return measureSustained(ctx, o, o.openSQLite)
 	}
-	return errors.Join(errs...)
-}
-
-// Run accepts and handles messages at the same time: first by the published schedule, and then in
-// bursts that come faster than messages are handled.
-func (o SustainedOptions) Run(ctx context.Context) (inbox.Sustained, error) {
-	if err := o.Validate(); err != nil {
-		return inbox.Sustained{}, err
-	}
-	return o.run(ctx)
-}
-
-// run is Run of any length.
-func (o SustainedOptions) run(ctx context.Context) (inbox.Sustained, error) {
-	if !strings.HasPrefix(o.Database, "postgres") {
-		return measureSustained(ctx, o, openSQLite(o.Database))
-	}
-	server, err := startPostgres(ctx, o.Database)
+	server, err := o.startPostgres(ctx)
 	if err != nil {
-		return inbox.Sustained{}, err
+		return result.Sustained{}, err
 	}
 	run, err := measureSustained(ctx, o, server.open)
 	return run, errors.Join(err, server.close())
 }
 
-func measureSustained[Tx any](ctx context.Context, o SustainedOptions, open openStore[Tx]) (r inbox.Sustained, err error) {
-	progress := NewProgress(o.Progress, o.Seconds+2*int(burstGain*float64(o.Seconds)/burstPart)) // a step for each second
+func measureSustained[Tx any](ctx context.Context, o Sustained, open openStore[Tx]) (r result.Sustained, err error) {
+	progress := o.Progress(o.Seconds + 2*int(burstGain*float64(o.Seconds)/burstPart)) // a step for each second
 	defer progress.Done()
-	r = inbox.Sustained{
-		PackageVersion: packageVersion(),
-		Metadata: inbox.SustainedMetadata{
+	r = result.Sustained{
+		PackageVersion: o.Commit,
+		Metadata: result.SustainedMetadata{
 			ConnectionMax: sustainedConnections, MeasurementConnectionMax: observers,
-			AcceptConcurrency: sustainedAccepting, WorkerConcurrency: sustainedWorkers, EmptyPollPauseMs: inbox.Milliseconds(emptyPollPause),
-			HotTenantShare: 1 - 1.0/coldEvery, HandlerDelayMs: inbox.Milliseconds(handlerSleep), FailEvery: failEvery,
+			AcceptConcurrency: sustainedAccepting, WorkerConcurrency: sustainedWorkers, EmptyPollPauseMs: result.Milliseconds(emptyPollPause),
+			HotTenantShare: 1 - 1.0/coldEvery, HandlerDelayMs: result.Milliseconds(handlerSleep), FailEvery: failEvery,
 			RecoverySeconds: float64(o.RecoverySeconds), RetainedReceipts: o.Retained,
 			PayloadBytes: sustainedPayload, Payloads: sustainedPayloads, PurgeBatch: purgeBatch,
 		},
@@ -130,7 +98,7 @@ func measureSustained[Tx any](ctx context.Context, o SustainedOptions, open open
 		if r.Storage.Seeded, err = db.size(ctx); err != nil {
 			return err
 		}
-		load := inbox.Load{Name: inbox.PublishedSchedule, Order: inbox.RoundRobin, Phases: publishedSchedule(o.Seconds)}
+		load := result.Load{Name: result.PublishedSchedule, Order: result.RoundRobin, Phases: publishedSchedule(o.Seconds)}
 		receipts, err := measureLoad(ctx, db, o, &load, progress)
 		if err != nil {
 			return err
@@ -139,12 +107,12 @@ func measureSustained[Tx any](ctx context.Context, o SustainedOptions, open open
 		return db.measureRetention(ctx, receipts, &r.Storage)
 	})
 	if err != nil {
-		return r, fmt.Errorf("bench: %s: %w", inbox.PublishedSchedule, err)
+		return r, fmt.Errorf("bench: %s: %w", result.PublishedSchedule, err)
 	}
 
 	// 2. How fast messages are handled if none come in.
 	err = withStore(ctx, open, sustainedConnections, func(db *inboxStore[Tx]) error {
-		d, err := db.consumer(ctx, loadOptions(inbox.RoundRobin), &handler{sleep: handlerSleep})
+		d, err := db.consumer(ctx, loadOptions(result.RoundRobin), &handler{sleep: handlerSleep})
 		if err != nil {
 			return err
 		}
@@ -157,7 +125,7 @@ func measureSustained[Tx any](ctx context.Context, o SustainedOptions, open open
 			return accepted.err
 		}
 		took, err := db.handle(ctx, d, n)
-		r.DrainPerSecond = inbox.PerSecond(n, took)
+		r.DrainPerSecond = result.PerSecond(n, took)
 		return err
 	})
 	if err != nil {
@@ -165,10 +133,10 @@ func measureSustained[Tx any](ctx context.Context, o SustainedOptions, open open
 	}
 
 	// 3. Bursts that come faster, in both orders.
-	burst := []inbox.Phase{{Seconds: float64(o.Seconds) / burstPart, PerSecond: math.Round(burstGain * r.DrainPerSecond)}}
-	for _, load := range []inbox.Load{
-		{Name: inbox.Burst, Order: inbox.RoundRobin, Phases: burst},
-		{Name: inbox.BurstInOrder, Order: inbox.FirstInFirstOut, Phases: burst},
+	burst := []result.Phase{{Seconds: float64(o.Seconds) / burstPart, PerSecond: math.Round(burstGain * r.DrainPerSecond)}}
+	for _, load := range []result.Load{
+		{Name: result.Burst, Order: result.RoundRobin, Phases: burst},
+		{Name: result.BurstInOrder, Order: result.FirstInFirstOut, Phases: burst},
 	} {
 		err := withStore(ctx, open, sustainedConnections, func(db *inboxStore[Tx]) error {
 			err := db.seed(ctx, consumerName, o.Retained, sustainedPayload, false)
@@ -188,7 +156,7 @@ func measureSustained[Tx any](ctx context.Context, o SustainedOptions, open open
 }
 
 // judge finds out whether every check passed, and whether the run had the pressure that it is about.
-func judge(r *inbox.Sustained) {
+func judge(r *result.Sustained) {
 	r.Verified = r.Storage.ChecksumPreserved && r.Storage.Duplicates == r.Storage.Redelivered
 	for _, l := range r.Scenarios {
 		r.Verified = r.Verified && l.Verified
@@ -211,7 +179,7 @@ func judge(r *inbox.Sustained) {
 // loadOptions returns the options of a consumer that handles messages in an order.
 func loadOptions(order string) delivery.Options {
 	o := delivery.Options{Consumer: consumerName, Workers: sustainedWorkers, Poll: emptyPollPause, Keep: -1}
-	if order == inbox.RoundRobin {
+	if order == result.RoundRobin {
 		o.Tenant = func(m delivery.Message) string { return m.ContentTopic }
 	}
 	return o
@@ -219,7 +187,7 @@ func loadOptions(order string) delivery.Options {
 
 // loadMessage returns a message of a schedule. One in coldEvery is the cold tenant's.
 func loadMessage(number int) delivery.Message {
-	m := newMessage(int64(number), newPayload(DefaultSeed, number%sustainedPayloads, sustainedPayload))
+	m := newMessage(int64(number), newPayload(number%sustainedPayloads, sustainedPayload))
 	if m.ContentTopic = hotTopic; number%coldEvery == 0 {
 		m.ContentTopic = coldTopic
 	}
@@ -237,7 +205,7 @@ func failsFirst(number int) bool {
 }
 
 // schedule says when messages come in.
-type schedule []inbox.Phase
+type schedule []result.Phase
 
 // publishedSchedule has 30 s at 80 messages a second, 60 s at 240, and 30 s at 80, or the same in
 // another time.
@@ -288,7 +256,7 @@ type sent struct {
 
 // measureLoad sends messages by l.Phases while workers handle them, waits until all are handled, and
 // fills in l. It returns the receipts by number; those of messages that were not accepted are zero.
-func measureLoad[Tx any](ctx context.Context, db *inboxStore[Tx], o SustainedOptions, l *inbox.Load, progress *Progress) ([]sent, error) {
+func measureLoad[Tx any](ctx context.Context, db *inboxStore[Tx], o Sustained, l *result.Load, progress Progress) ([]sent, error) {
 	var accepting faults
 	working := handler{sleep: handlerSleep, fails: failsFirst}
 	d, err := db.consumer(ctx, loadOptions(l.Order), &working)
@@ -313,7 +281,7 @@ func measureLoad[Tx any](ctx context.Context, db *inboxStore[Tx], o SustainedOpt
 	background.Go(func() {
 		for second := time.Duration(1); running.Err() == nil; second++ {
 			waitUntil(running, at(second*samplePeriod)) // and once more at the end
-			s := inbox.Sample{Completed: db.completions(), Accepted: int(accepted.Load()), Attempted: int(attempted.Load())}
+			s := result.Sample{Completed: db.completions(), Accepted: int(accepted.Load()), Attempted: int(attempted.Load())}
 			if db.pool != nil {
 				s.PoolQueue = new(db.pool.queue())
 			}
@@ -326,12 +294,12 @@ func measureLoad[Tx any](ctx context.Context, db *inboxStore[Tx], o SustainedOpt
 			if running.Err() != nil {
 				now = time.Since(began)
 			}
-			s.Second, s.Target, s.Backlog, s.AcceptMs = inbox.Milliseconds(now)/1000, plan.count(now), backlog, lately.Swap(newTimings()).percentiles()
+			s.Second, s.Target, s.Backlog, s.AcceptMs = result.Milliseconds(now)/1000, plan.count(now), backlog, lately.Swap(newTimings()).percentiles()
 			l.Samples = append(l.Samples, s)
 			progress.Step(fmt.Sprintf("%s, %d messages wait", l.Name, backlog))
 		}
 	})
-	if db.pool != nil && l.Name == inbox.PublishedSchedule {
+	if db.pool != nil && l.Name == result.PublishedSchedule {
 		background.Go(func() {
 			waitUntil(running, at(time.Duration(heldFrom*float64(plan.length()))))
 			for range heldConnections {
@@ -394,17 +362,17 @@ func measureLoad[Tx any](ctx context.Context, db *inboxStore[Tx], o SustainedOpt
 	}
 
 	l.Attempted, l.Accepted, l.Unsent = int(attempted.Load()), int(accepted.Load()), l.Target-int(attempted.Load())
-	l.Accept = inbox.Accept{ElapsedMs: inbox.Milliseconds(plan.length()), RequestsPerSecond: inbox.PerSecond(l.Accepted, plan.length()), LatencyMs: times.percentiles()}
+	l.Accept = result.Accept{ElapsedMs: result.Milliseconds(plan.length()), RequestsPerSecond: result.PerSecond(l.Accepted, plan.length()), LatencyMs: times.percentiles()}
 	if db.pool != nil {
 		l.PoolWaitMs = db.pool.times.percentiles()
 	}
-	l.RecoveryMs = inbox.Milliseconds(max(0, recovered))
-	l.Retried, l.Errors = int(d.Stats().Failed), inbox.Errors{Accept: accepting.codes, Worker: working.codes}
+	l.RecoveryMs = result.Milliseconds(max(0, recovered))
+	l.Retried, l.Errors = int(d.Stats().Failed), result.Errors{Accept: accepting.codes, Worker: working.codes}
 	return messages, db.verifyLoad(ctx, l, messages)
 }
 
 // verifyLoad compares accepted messages with what is in the database, and fills in the rest of l.
-func (s *inboxStore[Tx]) verifyLoad(ctx context.Context, l *inbox.Load, messages []sent) error {
+func (s *inboxStore[Tx]) verifyLoad(ctx context.Context, l *result.Load, messages []sent) error {
 	numbers, retries, tenants := make(map[int64]bool), 0, map[bool]*timings{true: newTimings(), false: newTimings()}
 	for number, m := range messages {
 		if m.receipt.ID == 0 {
@@ -418,8 +386,8 @@ func (s *inboxStore[Tx]) verifyLoad(ctx context.Context, l *inbox.Load, messages
 			tenants[number%coldEvery == 0].Record(done.Sub(m.began))
 		}
 	}
-	l.Cold = inbox.Tenant{Completed: tenants[true].Count(), CompletionMs: tenants[true].percentiles()}
-	l.Hot = inbox.Tenant{Completed: tenants[false].Count(), CompletionMs: tenants[false].percentiles()}
+	l.Cold = result.Tenant{Completed: tenants[true].Count(), CompletionMs: tenants[true].percentiles()}
+	l.Hot = result.Tenant{Completed: tenants[false].Count(), CompletionMs: tenants[false].percentiles()}
 	found, err := s.countEffects(ctx, numbers)
 	if err != nil {
 		return err
@@ -438,7 +406,7 @@ func waitUntil(ctx context.Context, t time.Time) {
 }
 
 // measureRetention deletes the payloads of all messages, and checks that copies of them are still known.
-func (s *inboxStore[Tx]) measureRetention(ctx context.Context, messages []sent, r *inbox.Storage) (err error) {
+func (s *inboxStore[Tx]) measureRetention(ctx context.Context, messages []sent, r *result.Storage) (err error) {
 	if r.CompletedReceipts, r.Checksum, err = s.checksum(ctx); err != nil {
 		return err
 	}
@@ -453,18 +421,18 @@ func (s *inboxStore[Tx]) measureRetention(ctx context.Context, messages []sent, 
 	if err := s.purge(ctx, queue.ID, purgeBatch); err != nil {
 		return fmt.Errorf("purge: %w", err)
 	}
-	r.PurgeMs, began = inbox.Milliseconds(time.Since(began)), time.Now()
+	r.PurgeMs, began = result.Milliseconds(time.Since(began)), time.Now()
 	if err := s.vacuum(ctx); err != nil {
 		return fmt.Errorf("vacuum: %w", err)
 	}
 	if s.pool != nil {
-		r.VacuumMs = inbox.Milliseconds(time.Since(began))
+		r.VacuumMs = result.Milliseconds(time.Since(began))
 	}
 	if r.After, err = s.size(ctx); err != nil {
 		return err
 	}
 
-	d, err := s.consumer(ctx, loadOptions(inbox.RoundRobin), &handler{})
+	d, err := s.consumer(ctx, loadOptions(result.RoundRobin), &handler{})
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package bench
+package inbox
 
 import (
 	"bytes"
@@ -13,21 +13,37 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/msgpath/msgpath/internal/postgrestest"
-	"github.com/msgpath/msgpath/verdict/inbox"
+	result "github.com/msgpath/msgpath/verdict/inbox"
 )
+
+type silent struct{}
+
+func (silent) Step(string) {}
+func (silent) Done()       {}
+
+func harness(database string) Harness {
+	return Harness{
+		Database: database, Commit: "test", CPU: "test",
+		Progress: func(int) Progress { return silent{} },
+		SQLiteFile: func() (string, func() error, error) {
+			dir, err := os.MkdirTemp("", "inbox-*")
+			return dir + "/inbox.db", func() error { return os.RemoveAll(dir) }, err
+		},
+	}
+}
 
 // onEach runs test with an SQLite file and with a PostgreSQL server, and requires that it leaves
 // no database and no file behind.
-func onEach(t *testing.T, test func(t *testing.T, database string)) {
+func onEach(t *testing.T, test func(t *testing.T, h Harness)) {
 	t.Run("sqlite", func(t *testing.T) {
 		dir := t.TempDir()
 		t.Setenv("TMPDIR", dir)
-		test(t, Disk)
+		test(t, harness("disk"))
 		requireEmpty(t, dir)
 	})
 	t.Run("postgres", func(t *testing.T) {
 		url := postgrestest.Database(t)
-		test(t, url)
+		test(t, harness(url))
 		conn, err := pgx.Connect(t.Context(), url)
 		if err != nil {
 			t.Fatal(err)
@@ -48,8 +64,8 @@ func requireEmpty(t *testing.T, dir string) {
 }
 
 func TestBaseline(t *testing.T) {
-	onEach(t, func(t *testing.T, database string) {
-		o := BaselineOptions{Database: database, Runs: 1, Iterations: 20, Retained: []int{30}}
+	onEach(t, func(t *testing.T, h Harness) {
+		o := Baseline{Harness: h, Runs: 1, Iterations: 20, Retained: []int{30}}
 		runs, err := o.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -58,10 +74,10 @@ func TestBaseline(t *testing.T) {
 			t.Error(problems)
 		}
 		var text bytes.Buffer
-		if err := inbox.Write(&text, runs...); err != nil {
+		if err := result.Write(&text, runs...); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := inbox.Read(text.Bytes()); err != nil {
+		if _, err := result.Read(text.Bytes()); err != nil {
 			t.Errorf("the result does not fit its schema: %v", err)
 		}
 		var names []string
@@ -93,8 +109,8 @@ func TestWrongEffects(t *testing.T) {
 		"another":  {func(write func(any) error, n int64) error { return write(n + 1) }, "the database was not found as it must be"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var r inbox.BaselineScenario
-			if err := withStore(t.Context(), openSQLite(Disk), baselineConnections, func(db *inboxStore[*sql.Tx]) (err error) {
+			var r result.BaselineScenario
+			if err := withStore(t.Context(), harness("disk").openSQLite, baselineConnections, func(db *inboxStore[*sql.Tx]) (err error) {
 				write := db.write
 				db.write = func(ctx context.Context, tx *sql.Tx, query string, args ...any) error {
 					if query == insertEffect && args[0] == int64(7) {
@@ -107,7 +123,7 @@ func TestWrongEffects(t *testing.T) {
 			}); err != nil {
 				t.Fatal(err)
 			}
-			problems := inbox.Baseline{Scenarios: []inbox.BaselineScenario{r}}.Problems()
+			problems := result.Baseline{Scenarios: []result.BaselineScenario{r}}.Problems()
 			if !strings.Contains(strings.Join(problems, "\n"), change.want) {
 				t.Errorf("problems %q, want %q", problems, change.want)
 			}
@@ -129,7 +145,7 @@ func TestInterruptedPrivateServer(t *testing.T) {
 	t.Setenv("TMPDIR", dir)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	server, err := startPostgres(ctx, PostgresDisk)
+	server, err := harness(PostgresDisk).startPostgres(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +160,7 @@ func TestInterruptedPrivateServer(t *testing.T) {
 		}
 		return db, err
 	}
-	_, err = measureSustained(ctx, SustainedOptions{Seconds: 10, RecoverySeconds: 10}, open)
+	_, err = measureSustained(ctx, Sustained{Harness: server.Harness, Seconds: 10, RecoverySeconds: 10}, open)
 	if !errors.Is(err, context.Canceled) || server.close() != nil {
 		t.Errorf("error %v, want %v", err, context.Canceled)
 	}

@@ -1,0 +1,122 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	runner "github.com/msgpath/msgpath/bench/internal/inbox"
+	"github.com/msgpath/msgpath/verdict/inbox"
+)
+
+// Databases for the delivery benchmarks, in addition to [Disk], sqlite:FILE and the URL of a
+// PostgreSQL server. Each scenario gets a new database, which is removed afterwards.
+const (
+	PostgresDisk   = runner.PostgresDisk   // a private server, on disk and with fsync
+	PostgresMemory = runner.PostgresMemory // the same on tmpfs
+)
+
+// Defaults of [BaselineOptions].
+const (
+	DefaultIterations = 500
+	DefaultRetained   = 10_000
+)
+
+// BaselineOptions configure the inbox's throughput benchmark.
+type BaselineOptions struct {
+	Database   string    // [Disk], sqlite:FILE, [PostgresDisk], [PostgresMemory] or the URL of a server
+	Runs       int       // of all scenarios
+	Iterations int       // messages accepted in a scenario
+	Retained   []int     // receipts loaded beforehand, for two scenarios each
+	Progress   io.Writer // nil: none
+}
+
+// Validate reports everything wrong with o.
+func (o BaselineOptions) Validate() error {
+	errs := []error{validateDatabase(o.Database)}
+	if o.Runs < 1 {
+		errs = append(errs, fmt.Errorf("bench: --runs must be at least 1, got %d", o.Runs))
+	}
+	if o.Iterations < 10 {
+		errs = append(errs, fmt.Errorf("bench: --iterations must be at least 10, got %d: one scenario sends each message ten times", o.Iterations))
+	}
+	for _, n := range o.Retained {
+		if n < 1 {
+			errs = append(errs, fmt.Errorf("bench: --retained must be at least 1, got %d: fresh_unique already covers an empty inbox", n))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Run accepts messages and then handles them, in scenarios that differ in what the inbox has seen
+// before.
+func (o BaselineOptions) Run(ctx context.Context) ([]inbox.Baseline, error) {
+	if err := o.Validate(); err != nil {
+		return nil, err
+	}
+	return runner.Baseline{Harness: inboxHarness(o.Database, o.Progress), Runs: o.Runs, Iterations: o.Iterations, Retained: o.Retained}.Run(ctx)
+}
+
+// Defaults of [SustainedOptions].
+const (
+	DefaultSeconds         = 120
+	DefaultRecoverySeconds = 180
+	DefaultHistory         = 5000
+)
+
+// SustainedOptions configure the inbox's overload and retention benchmark.
+type SustainedOptions struct {
+	Database        string    // as in [BaselineOptions]
+	Seconds         int       // of the schedule; each burst takes a quarter of it
+	RecoverySeconds int       // time limit for draining the backlog
+	Retained        int       // completed messages loaded beforehand
+	Progress        io.Writer // nil: none
+}
+
+// Validate reports everything wrong with o.
+func (o SustainedOptions) Validate() error {
+	errs := []error{validateDatabase(o.Database)}
+	for _, f := range []struct {
+		name            string
+		value, min, max int
+	}{{"seconds", o.Seconds, 10, 300}, {"recovery-seconds", o.RecoverySeconds, 10, 300}, {"retained", o.Retained, 0, 50_000}} {
+		if f.value < f.min || f.value > f.max {
+			errs = append(errs, fmt.Errorf("bench: --%s must be between %d and %d, got %d", f.name, f.min, f.max, f.value))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Run accepts and handles messages concurrently: first by the published schedule, then in bursts
+// that exceed the rate at which messages are handled.
+func (o SustainedOptions) Run(ctx context.Context) (inbox.Sustained, error) {
+	if err := o.Validate(); err != nil {
+		return inbox.Sustained{}, err
+	}
+	return runner.Sustained{Harness: inboxHarness(o.Database, o.Progress), Seconds: o.Seconds, RecoverySeconds: o.RecoverySeconds, Retained: o.Retained}.Run(ctx)
+}
+
+func validateDatabase(place string) error {
+	file, isFile := strings.CutPrefix(place, "sqlite:")
+	switch {
+	case place == Disk, place == PostgresDisk, place == PostgresMemory, isFile && file != "" && file[0] != ':',
+		strings.HasPrefix(place, "postgres://"), strings.HasPrefix(place, "postgresql://"):
+		return nil
+	}
+	return fmt.Errorf("bench: --database must be %s, sqlite:FILE, %s, %s or postgres://USER@HOST/DATABASE, got %q", Disk, PostgresDisk, PostgresMemory, place)
+}
+
+func inboxHarness(database string, progress io.Writer) runner.Harness {
+	environment := readEnvironment(Options{})
+	return runner.Harness{
+		Database: database, Commit: cmp.Or(environment["commit"], "unknown"), CPU: environment["cpu"],
+		Progress: func(steps int) runner.Progress { return NewProgress(progress, steps) },
+		SQLiteFile: func() (string, func() error, error) {
+			name, remove, err := Options{Archive: database}.claimArchive()
+			return strings.TrimPrefix(name, "sqlite:"), remove, err
+		},
+	}
+}

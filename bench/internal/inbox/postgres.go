@@ -1,0 +1,182 @@
+package inbox
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/msgpath/msgpath/delivery/postgres"
+	"github.com/msgpath/msgpath/internal/pgserver"
+)
+
+// Values of [Harness.Database] that start a private server.
+const (
+	PostgresDisk   = "postgres:private"
+	PostgresMemory = "postgres:tmpfs"
+)
+
+const (
+	tmpfs          = "/dev/shm"
+	serverCPUs     = 2
+	closingTimeout = 10 * time.Second // to remove a database after an interrupt
+)
+
+// postgresServer is where PostgreSQL databases are made.
+type postgresServer struct {
+	Harness
+	url             string
+	storage, limits string
+	close           func() error
+}
+
+// startPostgres starts a private server, or returns the one at a URL.
+func (h Harness) startPostgres(ctx context.Context) (postgresServer, error) {
+	server := postgresServer{Harness: h, url: h.Database, storage: "server of --database", limits: "not known", close: func() error { return nil }}
+	options := pgserver.Options{Sync: true}
+	switch h.Database {
+	case PostgresDisk:
+		server.storage = "folder on disk, reached by a Unix socket"
+	case PostgresMemory:
+		server.storage, options.Folder = "tmpfs, reached by a Unix socket", tmpfs
+	default:
+		return server, nil
+	}
+	server.limits = "memory is not limited, nor are processors"
+	if runtime.GOOS == "linux" {
+		options.CPUs = serverCPUs
+		server.limits = fmt.Sprintf("%d processors; memory is not limited", serverCPUs)
+	}
+	private, err := options.Launch(ctx)
+	if err != nil {
+		return server, err
+	}
+	server.url, server.close = private.URL(), private.Close
+	return server, nil
+}
+
+// open makes a database with a random name on the server.
+func (p postgresServer) open(ctx context.Context, connections int) (s *inboxStore[pgx.Tx], err error) {
+	name := "msgpath_bench_" + strings.ToLower(rand.Text())
+	admin, err := pgx.Connect(ctx, p.url)
+	if err != nil {
+		return nil, fmt.Errorf("connect to PostgreSQL: %w", err)
+	}
+	var log string // end of the write-ahead log
+	if err = admin.QueryRow(ctx, "SELECT pg_current_wal_lsn()::text").Scan(&log); err == nil {
+		_, err = admin.Exec(context.WithoutCancel(ctx), "CREATE DATABASE "+name)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("create PostgreSQL database: %w", err), admin.Close(ctx))
+	}
+	pools := make([]*pgxpool.Pool, 0, 2)
+	closeAll := func() error {
+		for _, pool := range pools {
+			pool.Close()
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closingTimeout)
+		defer cancel()
+		_, err := admin.Exec(ctx, "DROP DATABASE "+name+" WITH (FORCE)")
+		return errors.Join(err, admin.Close(ctx))
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(fmt.Errorf("create PostgreSQL database: %w", err), closeAll())
+		}
+	}()
+
+	watch := &poolWatch{times: newTimings()}
+	for _, size := range []int{connections, observers} {
+		config, err := pgxpool.ParseConfig(p.url)
+		if err != nil {
+			return nil, err
+		}
+		config.ConnConfig.Database, config.MaxConns = name, int32(size)
+		if len(pools) == 0 {
+			config.ConnConfig.Tracer = watch
+		}
+		pool, err := pgxpool.NewWithConfig(ctx, config)
+		if err != nil {
+			return nil, err
+		}
+		pools = append(pools, pool)
+	}
+	watch.Pool = pools[0]
+	s = &inboxStore[pgx.Tx]{
+		Database: postgres.New(watch.Pool), observer: postgres.New(pools[1]), queries: stdlib.OpenDBFromPool(pools[1]), pool: watch,
+		write: func(ctx context.Context, tx pgx.Tx, query string, args ...any) error {
+			_, err := tx.Exec(ctx, query, args...)
+			return err
+		},
+		exec: func(ctx context.Context, query string, args ...any) error {
+			_, err := watch.Exec(ctx, query, args...)
+			return err
+		},
+		sizes: `SELECT sum(pg_relation_size(oid))::bigint, sum(pg_indexes_size(oid))::bigint, sum(pg_total_relation_size(oid))::bigint,
+			pg_wal_lsn_diff(pg_current_wal_lsn(), '` + log + `')::bigint
+			FROM pg_class WHERE relkind = 'r' AND relname LIKE 'delivery%'`,
+		sequence: "BIGINT GENERATED ALWAYS AS IDENTITY PRIMARY KEY",
+		about:    p.describe("github.com/jackc/pgx/v5"),
+	}
+	s.close = func() error { return errors.Join(s.queries.Close(), closeAll()) }
+	s.about.Storage, s.about.ServerLimits, s.about.Durability = p.storage, p.limits, make(map[string]string)
+	if err := s.prepare(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.queries.QueryRowContext(ctx, "SELECT version()").Scan(&s.about.Postgres); err != nil {
+		return nil, err
+	}
+	for _, setting := range []string{"fsync", "synchronous_commit", "full_page_writes"} {
+		var value string
+		if err := s.queries.QueryRowContext(ctx, "SELECT current_setting($1)", setting).Scan(&value); err != nil {
+			return nil, err
+		}
+		s.about.Durability[setting] = value
+	}
+	return s, nil
+}
+
+// poolWatch measures how long a pool's callers wait for a connection.
+type poolWatch struct {
+	*pgxpool.Pool
+	waiting atomic.Int64
+	times   *timings
+}
+
+type acquireBegan struct{}
+
+// TraceAcquireStart implements pgxpool.AcquireTracer.
+func (w *poolWatch) TraceAcquireStart(ctx context.Context, _ *pgxpool.Pool, _ pgxpool.TraceAcquireStartData) context.Context {
+	w.waiting.Add(1)
+	return context.WithValue(ctx, acquireBegan{}, time.Now())
+}
+
+// TraceAcquireEnd implements pgxpool.AcquireTracer.
+func (w *poolWatch) TraceAcquireEnd(ctx context.Context, _ *pgxpool.Pool, _ pgxpool.TraceAcquireEndData) {
+	w.waiting.Add(-1)
+	w.times.Record(time.Since(ctx.Value(acquireBegan{}).(time.Time)))
+}
+
+// TraceQueryStart implements pgx.QueryTracer, which a pool's tracer must.
+func (w *poolWatch) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+	return ctx
+}
+
+// TraceQueryEnd implements pgx.QueryTracer.
+func (w *poolWatch) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+
+// queue returns how many callers wait because every connection is in use.
+func (w *poolWatch) queue() int {
+	if w.Stat().AcquiredConns() < w.Stat().MaxConns() {
+		return 0
+	}
+	return int(w.waiting.Load())
+}
