@@ -128,7 +128,7 @@ crash: build ## run every crash lab scenario with real processes and compare wit
 	bin/msgpath crashlab prove
 
 .PHONY: drivers
-drivers: need-go ## test delivery on PostgreSQL with lib/pq, GORM and sqlx
+drivers: need-go ## test delivery with lib/pq, GORM and sqlx
 	GOWORK=off go test -C delivery/postgres/drivers -count=1 ./...
 
 .PHONY: soak

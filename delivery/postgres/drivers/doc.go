@@ -1,2 +1,2 @@
-// Package drivers tests postgres.SQLDatabase with lib/pq, GORM and sqlx. Run its tests with GOWORK=off.
+// Package drivers tests delivery with lib/pq, GORM and sqlx. Run its tests with GOWORK=off.
 package drivers

@@ -11,5 +11,6 @@
 // commit, and must return the error of a failed statement: SQLite may have rolled back, and would commit
 // each further statement by itself.
 //
-// Packages node and archive/sqlite register modernc.org/sqlite too, so such a program cannot import them.
+// Packages node and archive/sqlite register modernc.org/sqlite too. docs/delivery.md shows how a program
+// that imports them replaces its own driver.
 package nodriver
