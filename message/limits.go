@@ -23,6 +23,10 @@ var (
 	ErrInvalidTopic   = errors.New("topic is not valid UTF-8") // content topic or pubsub topic
 )
 
+// ErrNoPayload refuses a message with an empty payload where the network does so. Limits
+// allow one.
+var ErrNoPayload = errors.New("payload is empty")
+
 // Limits are the limits of the messages that a node accepts and publishes. The zero
 // value means the defaults.
 type Limits struct {

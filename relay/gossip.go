@@ -2,10 +2,12 @@ package relay
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
@@ -23,6 +25,9 @@ const ProtocolWaku protocol.ID = "/vac/waku/relay/2.0.0"
 // protocols in order of preference.
 var protocols = []protocol.ID{pubsub.GossipSubID_v12, pubsub.GossipSubID_v11, ProtocolWaku}
 
+// wakuProtocols are the same protocols in the order of NetworkWaku.
+var wakuProtocols = []protocol.ID{ProtocolWaku, pubsub.GossipSubID_v12, pubsub.GossipSubID_v11}
+
 // feature says that ProtocolWaku has a mesh too: gossipsub decides that by protocol
 // id, and never grafts peers that speak a protocol without a mesh.
 func feature(f pubsub.GossipSubFeature, p protocol.ID) bool {
@@ -32,27 +37,45 @@ func feature(f pubsub.GossipSubFeature, p protocol.ID) bool {
 	return slices.Contains(protocols, p) && pubsub.GossipSubDefaultFeatures(f, p)
 }
 
+// wakuFeature adds that a PRUNE of ProtocolWaku names its backoff. Without that, a peer would
+// refuse a node for a minute that has left a topic for five seconds.
+func wakuFeature(f pubsub.GossipSubFeature, p protocol.ID) bool {
+	return f == pubsub.GossipSubFeaturePX && p == ProtocolWaku || feature(f, p)
+}
+
 // GossipOptions returns the gossipsub options of a Relay with options o: protocols,
-// no signatures, the gossip id and the queues' lengths. The work of the id is charged
-// to counts. A benchmark that compares bare gossipsub with a Relay uses them too.
+// no signatures, the gossip id, the mesh parameters, the queues' lengths and, with NetworkWaku,
+// peer scoring on o.Topics. The work of the id is charged to counts. A benchmark that compares
+// bare gossipsub with a Relay uses them too. Each call is for one router.
 func GossipOptions(counts counters.Set, o Options) []pubsub.Option {
 	o.OutboundQueue = cmp.Or(o.OutboundQueue, bareOutboundQueue)
-	o = o.withDefaults()
+	options := unscoredOptions(counts, o.withDefaults())
+	if o.Network == NetworkWaku {
+		options = append(options, wakuScoring(o.Topics, graylistThreshold))
+	}
+	return options
+}
+
+func unscoredOptions(counts counters.Set, o Options) []pubsub.Option {
+	speak, params, topics := pubsub.WithGossipSubProtocols(protocols, feature), meshParams(o), maxPeerTopics
+	if o.Network == NetworkWaku {
+		speak, params, topics = pubsub.WithGossipSubProtocols(wakuProtocols, wakuFeature), wakuMeshParams(o), maxWakuPeerTopics
+	}
 	return []pubsub.Option{
-		pubsub.WithGossipSubProtocols(protocols, feature),
+		speak,
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
 		pubsub.WithNoAuthor(),
-		pubsub.WithMessageIdFn(gossipID(counts)),
+		pubsub.WithMessageIdFn(gossipID(counts, o.Network)),
 		pubsub.WithPeerOutboundQueueSize(o.OutboundQueue),
 		pubsub.WithValidateQueueSize(o.ValidateQueue),
 		pubsub.WithValidateWorkers(o.ValidateWorkers),
 		pubsub.WithValidateThrottle(o.Validations),
 		pubsub.WithMaxMessageSize(o.MaxRPCSize),
-		pubsub.WithGossipSubParams(meshParams(o)),
+		pubsub.WithGossipSubParams(params),
 		pubsub.WithFloodPublish(true), // a subscriber outside the mesh gets this node's own messages at once too
 		pubsub.WithSeenMessagesTTL(o.SeenTTL),
 		pubsub.WithSeenMessagesStrategy(timecache.Strategy_LastSeen),
-		pubsub.WithSubscriptionFilter(newAnnounced()),
+		pubsub.WithSubscriptionFilter(newAnnounced(topics)),
 		pubsub.WithLogger(o.RouterLogger),
 	}
 }
@@ -74,6 +97,57 @@ func meshParams(o Options) pubsub.GossipSubParams {
 	params.MaxIHaveLength = 2 * params.HistoryGossip * 2 * defaultPeerRate
 	params.MaxIHaveMessages = params.MaxIHaveLength
 	return params
+}
+
+// wakuMeshParams returns nwaku's parameters. It departs from them where they would lose
+// messages, and only in what peers need not agree on.
+func wakuMeshParams(o Options) pubsub.GossipSubParams {
+	params := pubsub.DefaultGossipSubParams()
+	params.IDontWantMessageThreshold = o.IDontWantThreshold
+	params.D, params.Dlo, params.Dhi, params.Dlazy, params.Dscore = 6, 4, 8, 6, 6
+	params.Dout = 2 // nwaku has 3, which gossipsub refuses with this D
+	params.HistoryLength, params.HistoryGossip = 6, 3
+	params.UnsubscribeBackoff = 5 * time.Second
+
+	// With Waku's 0.25, the leaves of a large hub would never hear of 42 % of the messages.
+	params.GossipFactor = 1
+
+	// gossipsub counts every control message as an IHAVE, and nwaku sends many IDONTWANTs.
+	params.MaxIHaveMessages = params.MaxIHaveLength
+
+	// The answer to an IWANT waits behind all that this node has not read yet. With the usual
+	// 3 s, this node's flow control would count against honest peers.
+	params.IWantFollowupTime = 30 * time.Second
+	return params
+}
+
+// GossipID returns the gossip message id of data on a topic in the network. That of NetworkWaku
+// is the SHA-256 of data and does not cover the topic: of equal bytes on two topics, a node
+// takes only the first.
+func (n Network) GossipID(topic string, data []byte) string {
+	if n == NetworkWaku {
+		return sha256ID(data)
+	}
+	return GossipID(topic, data)
+}
+
+func sha256ID(data []byte) string {
+	sum := sha256.Sum256(data)
+	return string(sum[:])
+}
+
+func wakuGossipID(counts counters.Set) pubsub.MsgIdFunction {
+	return func(m *pubsubpb.Message) string {
+		if counters.Enabled {
+			defer counters.Label(counts, siteGossipID).End()
+		}
+		data := m.GetData()
+		id := sha256ID(data)
+		if counters.Enabled {
+			counters.IDHash(counts, siteGossipID, len(data))
+		}
+		return id
+	}
 }
 
 // gossipIDContext separates the gossip id from every other use of BLAKE3.
@@ -138,7 +212,10 @@ func payloadDigest(id string) (digest message.PayloadDigest, ok bool) {
 	return message.PayloadDigest([]byte(id[:digestedID-plainID])), true
 }
 
-func gossipID(counts counters.Set) pubsub.MsgIdFunction {
+func gossipID(counts counters.Set, n Network) pubsub.MsgIdFunction {
+	if n == NetworkWaku {
+		return wakuGossipID(counts)
+	}
 	return func(m *pubsubpb.Message) string {
 		if counters.Enabled {
 			defer counters.Label(counts, siteGossipID).End()

@@ -118,6 +118,18 @@ func (r *Relay) WaitMesh(ctx context.Context, topic string, n int) error {
 	return nil
 }
 
+// MeshPeers returns the peers that are grafted to a topic, in ascending order; nil if the
+// topic is not joined.
+func (r *Relay) MeshPeers(topic string) []peer.ID {
+	t := r.joined(topic)
+	if t == nil {
+		return nil
+	}
+	peers := t.mesh.members()
+	slices.Sort(peers)
+	return peers
+}
+
 // Peers returns the connected peers that have joined a topic, grafted or not;
 // nil if the topic is not joined here. It is answered by gossipsub's event loop,
 // and so after everything that the loop has begun before.

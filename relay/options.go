@@ -69,7 +69,7 @@ type Options struct {
 
 	Path    Path
 	Network Network
-	Hash    message.Algorithm
+	Hash    message.Algorithm // NetworkWaku implies message.WakuSHA256
 	Limits  message.Limits
 
 	Topics     []string    // joined by Run
@@ -123,7 +123,7 @@ type Options struct {
 	Validations  int           // validations at once on all topics, but for those inline; 0: 8192
 	Subscription int           // messages queued for each topic's handler, and for Application; 0: DefaultSubscription
 	SeenTTL      time.Duration // how long after its last copy a message is known; 0: 2 minutes
-	MaxRPCSize   int           // bytes; 0: 1 MiB
+	MaxRPCSize   int           // bytes read; 0: 1 MiB, and with NetworkWaku more if the largest message needs it
 	RouterLogger *slog.Logger  // of gossipsub itself; nil: discarded
 	Logger       *slog.Logger  // nil: discarded
 
@@ -137,6 +137,10 @@ func (o Options) withDefaults() Options {
 		if *v == 0 {
 			*v = d
 		}
+	}
+	if o.Network == NetworkWaku {
+		o.Hash = message.WakuSHA256
+		set(&o.MaxRPCSize, max(1<<20, o.Limits.MaxSize+rpcOverhead))
 	}
 	set(&o.OutboundQueue, defaultOutboundQueue)
 	set(&o.ValidateQueue, 1024)

@@ -45,6 +45,7 @@ type Relay struct {
 	tallies map[string]*tallies // ever joined
 
 	foreign atomic.Uint64
+	scores  scores
 
 	patience    time.Duration // with a consumer that makes no progress
 	streams     *streams
@@ -136,13 +137,24 @@ func (r *Relay) startGossip() (err error) {
 	r.unvalidated = newBacklog(min(r.opts.ValidateQueue, r.opts.OutboundQueue)/4, r.patience)
 	r.validating = newBacklog(r.opts.Validations/2, r.patience)
 	r.router = pubsub.DefaultGossipSubRouter(r.streams)
-	options := append(GossipOptions(r.opts.Counts, r.opts), pubsub.WithRawTracer(tracer{r}), r.router.WithDefaultTagTracer())
+	options := append(r.gossipOptions(), pubsub.WithRawTracer(tracer{r}), r.router.WithDefaultTagTracer())
 	if r.opts.PeerRate != PeerRateOff {
 		r.guard = newGuard(r.host, r.opts)
-		options = append(options, pubsub.WithAppSpecificRpcInspector(r.guard.inspect))
 	}
+	options = append(options, pubsub.WithAppSpecificRpcInspector(r.inspect))
 	r.gossip, err = pubsub.NewGossipSubWithRouter(r.ctx, r.streams, r.router, options...)
 	return err
+}
+
+// inspect is gossipsub's first step with each RPC, before the tracer's. An error drops the RPC.
+func (r *Relay) inspect(p peer.ID, rpc *pubsub.RPC) error {
+	if err := r.checkScore(p, rpc); err != nil {
+		return err
+	}
+	if r.guard != nil {
+		return r.guard.inspect(p, rpc)
+	}
+	return nil
 }
 
 // stopGossip sends the accepted messages to the peers, and leaves every topic.

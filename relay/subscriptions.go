@@ -18,6 +18,9 @@ const (
 	rememberedPeers = 4096 // peers whose topics are counted; with more, the longest silent one is forgotten
 )
 
+// maxWakuPeerTopics is maxPeerTopics with room for all shards of a cluster besides.
+const maxWakuPeerTopics = 1024 + maxPeerTopics
+
 // announced bounds the topics that one peer may announce. It is called in
 // gossipsub's event loop alone.
 //
@@ -27,18 +30,19 @@ const (
 // It remembers topics by 64 bits each: the names that 4096 departed peers may leave behind
 // would take 580 MB, and these take 8 MB. Two topics of a peer that look the same count once.
 type announced struct {
+	limit  int // topics of one peer
 	seed   maphash.Seed
 	topics *simplelru.LRU[peer.ID, []uint64] // in order
 }
 
 var _ pubsub.SubscriptionFilter = (*announced)(nil)
 
-func newAnnounced() *announced {
+func newAnnounced(limit int) *announced {
 	topics, err := simplelru.NewLRU[peer.ID, []uint64](rememberedPeers, nil)
 	if err != nil { // only for a size below 1
 		panic(err)
 	}
-	return &announced{seed: maphash.MakeSeed(), topics: topics}
+	return &announced{limit: limit, seed: maphash.MakeSeed(), topics: topics}
 }
 
 // CanSubscribe lets this node join any topic.
@@ -56,7 +60,7 @@ func (a *announced) FilterIncomingSubscriptions(p peer.ID, subs []*pubsubpb.RPC_
 		case known && !s.GetSubscribe():
 			topics = slices.Delete(topics, at, at+1)
 		case known, !s.GetSubscribe():
-		case len(s.GetTopicid()) > maxTopicLength, len(topics) == maxPeerTopics:
+		case len(s.GetTopicid()) > maxTopicLength, len(topics) == a.limit:
 			continue
 		default:
 			topics = slices.Insert(topics, at, topic)

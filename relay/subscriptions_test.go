@@ -18,7 +18,7 @@ func announcement(subscribe bool, topics ...string) (subs []*pubsubpb.RPC_SubOpt
 }
 
 func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
-	a := newAnnounced()
+	a := newAnnounced(maxPeerTopics)
 	pass := func(p peer.ID, subs []*pubsubpb.RPC_SubOpts) int {
 		t.Helper()
 		within, err := a.FilterIncomingSubscriptions(p, subs)
@@ -63,7 +63,7 @@ func TestDepartedPeersTakeLittleMemory(t *testing.T) {
 		return m.HeapAlloc
 	}
 	const peers = 100
-	a := newAnnounced()
+	a := newAnnounced(maxPeerTopics)
 	before := heap()
 	for p := range peers {
 		var long []string

@@ -123,6 +123,11 @@ func (t *topic) subscribe() (err error) {
 	if t.gossip, err = r.gossip.Join(t.name); err != nil {
 		return err
 	}
+	if r.opts.Network == NetworkWaku {
+		if err := t.gossip.SetScoreParams(wakuTopicScore()); err != nil {
+			return errors.Join(err, t.gossip.Close())
+		}
+	}
 	t.tallies = r.tally(t.name)
 	r.mu.Lock()
 	r.topics[t.name] = t

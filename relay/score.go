@@ -1,0 +1,120 @@
+package relay
+
+import (
+	"errors"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/internal/lifecycle"
+)
+
+// Waku's thresholds. A peer with a score below one of them
+const (
+	gossipThreshold   = -100    // exchanges no announcements with this node,
+	publishThreshold  = -1000   // does not get its own messages outside the mesh,
+	graylistThreshold = -10_000 // is not listened to, and is disconnected.
+)
+
+// scorePeriod is how often gossipsub reports the scores. It cannot be asked for one.
+const scorePeriod = time.Second
+
+var errGraylisted = errors.New("peer's score is below the graylist threshold")
+
+// wakuScoring returns Waku's peer scoring for a router that joins the topics.
+func wakuScoring(topics []string, graylist float64) pubsub.Option {
+	params := &pubsub.PeerScoreParams{
+		Topics:                      make(map[string]*pubsub.TopicScoreParams),
+		AppSpecificScore:            func(peer.ID) float64 { return 0 },
+		IPColocationFactorWeight:    -50,
+		IPColocationFactorThreshold: 5,
+		BehaviourPenaltyWeight:      -10,
+		BehaviourPenaltyDecay:       0.986,
+		DecayInterval:               12 * time.Second,
+		DecayToZero:                 0.01,
+		RetainScore:                 10 * time.Minute,
+	}
+	for _, name := range topics {
+		params.Topics[name] = wakuTopicScore()
+	}
+	return pubsub.WithPeerScore(params, &pubsub.PeerScoreThresholds{
+		GossipThreshold: gossipThreshold, PublishThreshold: publishThreshold, GraylistThreshold: graylist,
+	})
+}
+
+func wakuTopicScore() *pubsub.TopicScoreParams {
+	return &pubsub.TopicScoreParams{
+		TopicWeight:                    1,
+		TimeInMeshWeight:               0.01,
+		TimeInMeshQuantum:              time.Second,
+		TimeInMeshCap:                  10,
+		FirstMessageDeliveriesWeight:   1,
+		FirstMessageDeliveriesDecay:    0.5,
+		FirstMessageDeliveriesCap:      10,
+		InvalidMessageDeliveriesWeight: -100,
+		InvalidMessageDeliveriesDecay:  0.5,
+	}
+}
+
+// scores has the peers' scores as gossipsub last reported them.
+type scores struct {
+	latest atomic.Pointer[map[peer.ID]float64]
+
+	mu          sync.Mutex // gossipsub makes each report in a goroutine of its own
+	disconnects lifecycle.Warning
+}
+
+// gossipOptions returns the options of the Relay's own router.
+func (r *Relay) gossipOptions() []pubsub.Option {
+	options := unscoredOptions(r.opts.Counts, r.opts)
+	if r.opts.Network != NetworkWaku {
+		return options
+	}
+	// gossipsub's graylist drops an RPC after the tracer has begun its messages, which would
+	// never end. checkScore drops it before.
+	return append(options, wakuScoring(nil, -math.MaxFloat64), pubsub.WithPeerScoreInspect(r.scored, scorePeriod))
+}
+
+// checkScore returns an error for the RPCs of a peer on the graylist.
+func (r *Relay) checkScore(p peer.ID, rpc *pubsub.RPC) error {
+	// A peer announces its topics only once, and its score may recover.
+	announces := len(rpc.GetSubscriptions()) > 0 && len(rpc.GetPublish()) == 0
+	if score, _ := r.Score(p); score < graylistThreshold && !announces {
+		return errGraylisted
+	}
+	return nil
+}
+
+// scored takes a report of gossipsub, and disconnects the peers on the graylist.
+func (r *Relay) scored(all map[peer.ID]float64) {
+	r.scores.mu.Lock()
+	defer r.scores.mu.Unlock()
+	if r.ctx.Err() != nil { // the host is no longer the Relay's business
+		return
+	}
+	r.scores.latest.Store(&all)
+	for p, score := range all {
+		if score >= graylistThreshold || r.host.Network().Connectedness(p) != network.Connected {
+			continue
+		}
+		if n := r.scores.disconnects.Due(); n > 0 {
+			r.opts.Logger.Warn("peer disconnected for its score", "peer", p, "score", score, "disconnects", n)
+		}
+		go func() { _ = r.host.Network().ClosePeer(p) }()
+	}
+}
+
+// Score returns a peer's gossipsub score, which is up to a second old. ok is false if the
+// peer has none: it does not relay, it has only just connected, or the network does not
+// score peers. A score that is not positive is kept for 10 minutes after a disconnect.
+func (r *Relay) Score(p peer.ID) (score float64, ok bool) {
+	if all := r.scores.latest.Load(); all != nil {
+		score, ok = (*all)[p]
+	}
+	return score, ok
+}
