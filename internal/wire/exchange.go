@@ -1,0 +1,51 @@
+package wire
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+)
+
+// ErrNoStream is wrapped by the error of Exchange if the peer cannot be reached or does not speak
+// the protocol.
+var ErrNoStream = errors.New("open stream")
+
+// Exchange sends a request to a peer on a new stream and returns the response, of at most limit
+// bytes. It dials the peer if necessary. ctx bounds all of it.
+func Exchange(ctx context.Context, h host.Host, p peer.ID, id protocol.ID, request []byte, limit int) ([]byte, error) {
+	st, err := h.NewStream(ctx, p, id)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoStream, err)
+	}
+	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
+	response, err := exchange(st, request, limit)
+	if err != nil {
+		_ = st.Reset()
+		if ctx.Err() != nil {
+			err = fmt.Errorf("%w: %w", ctx.Err(), err) // which is why the stream was reset
+		}
+		return nil, err
+	}
+	_ = st.Close()
+	return response, nil
+}
+
+func exchange(st network.Stream, request []byte, limit int) ([]byte, error) {
+	sendErr := WriteFrame(st, request)
+	sendErr = errors.Join(sendErr, st.CloseWrite())
+	// A server that refuses a request without reading it may fail the write and still answer.
+	response, err := ReadFrame(bufio.NewReader(st), limit)
+	switch {
+	case err == nil:
+		return response, nil
+	case sendErr != nil:
+		return nil, fmt.Errorf("send request: %w", sendErr)
+	}
+	return nil, fmt.Errorf("read answer: %w", err)
+}

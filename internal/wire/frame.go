@@ -1,0 +1,88 @@
+package wire
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// ErrMalformed is wrapped by the errors for bytes that break the protocol. The error of
+// a lost stream does not wrap it.
+var ErrMalformed = errors.New("malformed")
+
+// A SizeError is the error for a frame above its limit. It wraps ErrMalformed.
+type SizeError struct {
+	Size  uint64
+	Limit int
+}
+
+func (e *SizeError) Error() string {
+	return fmt.Sprintf("%v: frame of %d bytes, at most %d", ErrMalformed, e.Size, e.Limit)
+}
+
+func (e *SizeError) Unwrap() error { return ErrMalformed }
+
+// ReadFrame reads a length and as many bytes, which the caller may keep. A length above
+// limit is a [SizeError]. io.EOF means that the stream ended before the frame.
+func ReadFrame(r *bufio.Reader, limit int) ([]byte, error) {
+	n, err := readLength(r)
+	if err != nil {
+		return nil, err
+	}
+	if n > uint64(limit) {
+		return nil, &SizeError{Size: n, Limit: limit}
+	}
+	return readBytes(r, int(n))
+}
+
+// readLength reads the length of a frame.
+func readLength(r *bufio.Reader) (uint64, error) {
+	var b [binary.MaxVarintLen64]byte
+	for i := range b {
+		c, err := r.ReadByte()
+		switch {
+		case errors.Is(err, io.EOF) && i > 0:
+			return 0, fmt.Errorf("%w: length of a frame: %w", ErrMalformed, io.ErrUnexpectedEOF)
+		case err != nil:
+			return 0, err
+		}
+		if b[i] = c; c < 0x80 {
+			if n, k := binary.Uvarint(b[:]); k > 0 {
+				return n, nil
+			}
+			break
+		}
+	}
+	return 0, fmt.Errorf("%w: length of a frame: past 64 bits", ErrMalformed)
+}
+
+// firstRoom is the most that readBytes allocates before any byte has come, in bytes.
+const firstRoom = 4096
+
+// readBytes reads n bytes. It never allocates more than twice the bytes that have come,
+// and firstRoom.
+func readBytes(r io.Reader, n int) ([]byte, error) {
+	b := make([]byte, min(n, firstRoom))
+	for read := 0; ; {
+		k, err := io.ReadFull(r, b[read:])
+		if read += k; read == n {
+			return b, nil
+		}
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil, fmt.Errorf("%w: frame of %d bytes ends after %d", ErrMalformed, n, read)
+		}
+		if err != nil {
+			return nil, err
+		}
+		b = append(b, make([]byte, min(n-read, read))...)
+	}
+}
+
+// WriteFrame writes body with its length before it, in one write.
+func WriteFrame(w io.Writer, body []byte) error {
+	frame := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen32+len(body)), uint64(len(body)))
+	_, err := w.Write(append(frame, body...))
+	return err
+}

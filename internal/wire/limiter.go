@@ -1,0 +1,56 @@
+package wire
+
+import (
+	"cmp"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
+)
+
+// Defaults of [NewLimiter].
+const (
+	DefaultRate  = 50 // requests a second
+	DefaultBurst = 500
+)
+
+// limiterPeers is how many peers a Limiter remembers, in about 1 MB. It is more than a node has
+// connections by default.
+const limiterPeers = 4096
+
+// A Limiter has a token bucket for each peer. When it is full it forgets the peer that has been
+// quiet for longest. A nil Limiter allows everything.
+type Limiter struct {
+	rate  rate.Limit
+	burst int
+
+	mu      sync.Mutex
+	buckets *simplelru.LRU[peer.ID, *rate.Limiter]
+}
+
+// NewLimiter returns a Limiter that allows each peer burst requests at once and perSecond in the
+// long run. Zero means the default. For a negative rate it returns nil.
+func NewLimiter(perSecond float64, burst int) *Limiter {
+	if perSecond < 0 {
+		return nil
+	}
+	buckets, _ := simplelru.NewLRU[peer.ID, *rate.Limiter](limiterPeers, nil) // fails only for a size below 1
+	return &Limiter{rate: rate.Limit(cmp.Or(perSecond, DefaultRate)), burst: cmp.Or(burst, DefaultBurst), buckets: buckets}
+}
+
+// Allow reports whether p may make a request now, and counts the request if so.
+func (l *Limiter) Allow(p peer.ID, now time.Time) bool {
+	if l == nil {
+		return true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	bucket, ok := l.buckets.Get(p)
+	if !ok {
+		bucket = rate.NewLimiter(l.rate, l.burst)
+		l.buckets.Add(p, bucket)
+	}
+	return bucket.AllowN(now, 1)
+}

@@ -1,0 +1,52 @@
+package wire
+
+import (
+	"fmt"
+	"strings"
+)
+
+// UnknownID is the request id in the response to a request that was not read or does not decode.
+const UnknownID = "N/A"
+
+// Fields that the responses of store, light push 3.0.0 and filter have in common.
+const (
+	FieldRequestID = 1
+	fieldCode      = 10
+	fieldDesc      = 11
+)
+
+// A Status is the head of a response of store, light push 3.0.0 or filter.
+type Status struct {
+	RequestID string
+	Code      uint32
+	Desc      string
+}
+
+// Append appends all three fields: nwaku requires them even when they are empty.
+func (s Status) Append(b []byte) []byte {
+	b = AppendBytes(b, FieldRequestID, s.RequestID)
+	b = AppendVarint(b, fieldCode, uint64(s.Code))
+	return AppendBytes(b, fieldDesc, strings.ToValidUTF8(s.Desc, "?"))
+}
+
+// Take sets the member that f is the field of, and ignores other fields.
+func (s *Status) Take(f Field) (err error) {
+	switch {
+	case f.IsBytes(FieldRequestID):
+		s.RequestID, err = f.Text()
+	case f.IsVarint(fieldCode):
+		s.Code = uint32(f.Varint)
+	case f.IsBytes(fieldDesc):
+		s.Desc = strings.ToValidUTF8(string(f.Bytes), "?") // nwaku does not check its strings
+	}
+	return err
+}
+
+// CheckID returns an error if a response with the id got does not belong to the request sent.
+// A server may answer with UnknownID or an empty id.
+func CheckID(got, sent string) error {
+	if got != sent && got != UnknownID && got != "" {
+		return fmt.Errorf("answer is to request %.64q, not to %q", got, sent)
+	}
+	return nil
+}
