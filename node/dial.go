@@ -64,6 +64,9 @@ func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
 			}
 		}
 		pause, _ := pauses.Next()
+		if m := n.waku.metadata; err == nil && m != nil && m.Foreign(p.ID) { // it stays so until it is configured anew
+			pause = lastRedial
+		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():

@@ -23,6 +23,10 @@ func (n *Node) Handler() http.Handler {
 	return mux
 }
 
+// Readiness returns nil while /readyz answers 200, and otherwise the reason. It may be called before,
+// during and after Run.
+func (n *Node) Readiness() error { return n.prepared() }
+
 func answer(check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -157,6 +157,9 @@ func (m *metrics) Collect(metrics chan<- prometheus.Metric) {
 	out := sink(metrics)
 	out.gauge(descPeers, len(m.node.host.Network().Peers()))
 	out.refusals(m.node.refusals)
+	if m.node.relay == nil {
+		return
+	}
 	out.counter(descForeign, m.node.relay.Foreign())
 	for _, s := range m.node.relay.Stats() {
 		out.topic(label(s.Topic), s)

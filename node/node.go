@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -49,6 +51,7 @@ type Node struct {
 	filter    *filter.Server
 	inbox     *inbox // nil: no Delivery
 	syncer    *p2p.Syncer
+	waku      wakuParts
 
 	syncAsked bool    // the program has set Options.Sync itself
 	disk      fsyncer // the archive's backend, or nil
@@ -60,7 +63,13 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	syncAsked := o.Sync
-	o = o.withSync()
+	o = o.withWaku().withSync()
+	if o.Waku != nil && o.Identity == nil { // only such a key can sign a node record
+		var err error
+		if o.Identity, _, err = crypto.GenerateSecp256k1Key(rand.Reader); err != nil {
+			return nil, fmt.Errorf("node: make identity: %w", err)
+		}
+	}
 	n := &Node{peers: configuredPeers(o.Peers), open: o.Backend, life: lifecycle.New(), syncAsked: syncAsked}
 	n.confirmers = newConfirmers(n, o)
 	if o.Logger == nil {
@@ -104,7 +113,18 @@ func (n *Node) Connect(ctx context.Context, p peer.AddrInfo) error {
 	return nil
 }
 
-// Relay returns the node's relay, to publish, join and leave.
+// Host returns the node's libp2p host, for clients of other protocols. Run closes it.
+func (n *Node) Host() host.Host { return n.host }
+
+// Format returns how the node hashes and bounds messages, also if it has no relay.
+func (n *Node) Format() message.Format {
+	if n.relay != nil {
+		return n.relay.Format()
+	}
+	return message.Format{Hash: n.options.Relay.Hash, Limits: n.options.Relay.Limits}
+}
+
+// Relay returns the node's relay, to publish, join and leave. It is nil with WakuOptions.NoRelay.
 func (n *Node) Relay() *relay.Relay { return n.relay }
 
 // Archive returns the node's archive, nil if it keeps nothing.
@@ -178,6 +198,12 @@ func (n *Node) Close() error {
 func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 	stale := &staleConns{network: n.host.Network(), logger: n.logger}
 	parts = append(parts, part{name: "connections", run: stale.run})
+	if n.options.Waku != nil {
+		client, err := n.openWakuClient()
+		if parts = append(parts, client...); err != nil || n.lightClient() {
+			return parts, err
+		}
+	}
 	n.host.SetStreamHandler(clockProtocol, n.clock.tellTime)
 	if n.clock.window > 0 {
 		parts = append(parts, part{name: "clock", run: func(ctx context.Context) error {

@@ -32,7 +32,9 @@ type Options struct {
 	// result is Relay().SharingError().
 	Relay relay.Options
 
-	Identity crypto.PrivKey // nil: a new Ed25519 key, forgotten at the end
+	Waku *WakuOptions // makes the node part of a Waku network; nil: of this project's own
+
+	Identity crypto.PrivKey // nil: a new key, forgotten at the end: Ed25519, or secp256k1 with Waku
 	Listen   []string       // multiaddrs, "/ip4/127.0.0.1/tcp/0", each of which must work; none: dials only
 	Peers    []string       // multiaddrs with a peer id; dialed, and dialed again when lost
 
@@ -127,8 +129,9 @@ func (o Options) withSync() Options {
 
 // Validate reports everything wrong with o.
 func (o Options) Validate() error {
-	o = o.withSync()
-	errs := []error{o.Relay.Validate(), o.SyncOptions.Validate(), o.SQLite.Validate()}
+	errWaku := o.validateWaku()
+	o = o.withWaku().withSync()
+	errs := []error{errWaku, o.Relay.Validate(), o.SyncOptions.Validate(), o.SQLite.Validate()}
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("node: options: "+format, args...)) }
 	if o.Relay.Accepted != nil || o.Relay.Store != nil || o.Relay.Restore != nil || o.Relay.Application != nil {
 		bad("Relay.Accepted, Relay.Store, Relay.Restore or Relay.Application is set; the node sets them from Record, Archive and Stages")

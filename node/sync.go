@@ -72,6 +72,9 @@ func (n *Node) shown(p peer.ID) []string {
 // then on, also old ones. After Relay().Join it would not ask peers of an earlier release for
 // those that it has refused, until SyncOptions.RefusalTTL is over.
 func (n *Node) Join(topic string, validators ...relay.Validator) error {
+	if n.lightClient() {
+		return fmt.Errorf("node: join %q: a light client has no relay", topic)
+	}
 	err := n.relay.Join(topic, validators...)
 	if err == nil && n.syncer != nil {
 		n.syncer.Reconsider()

@@ -26,6 +26,7 @@ import (
 // flags is the command line. Its options method checks the values: kong would report
 // only the first wrong one.
 type flags struct {
+	Network     string        `default:"msgpath" placeholder:"NAME" help:"Network to join: msgpath, or waku for a service node among nwaku, go-waku and js-waku. Default: ${default}."`
 	Listen      []string      `sep:"none" default:"/ip4/0.0.0.0/tcp/60000" placeholder:"MULTIADDR" help:"Address to listen on; repeatable. Transports: tcp, tcp with ws, udp with quic-v1. Default: ${default}."`
 	Peer        []string      `sep:"none" placeholder:"MULTIADDR" help:"Peer to dial, and to redial when disconnected; must end in /p2p/ID; repeatable."`
 	Security    []string      `sep:"," default:"tls,noise" placeholder:"PROTOCOL" help:"Security protocols for tcp and ws in order of preference: tls, noise or both. The dialer's preference wins. Default: ${default}."`
@@ -55,7 +56,11 @@ type flags struct {
 	LogLevel    string        `default:"info" placeholder:"LEVEL" help:"Minimum log level: debug, info, warn or error. Debug logs every message. Default: ${default}."`
 	LogForm     string        `name:"log-format" default:"text" placeholder:"FORMAT" help:"Log format: text or json. Default: ${default}."`
 
+	Waku wakuFlags `embed:"" group:"With --network waku"`
+
 	Version kong.VersionFlag `help:"Print the version and whether this is an instrumented build, and exit."`
+
+	given map[string]bool // names of the flags that do not have their value by default
 }
 
 // options returns the options of the node that f describes, or everything that
@@ -85,7 +90,7 @@ func (f flags) options() (node.Options, error) {
 		o.Filter = new(filter.Options)
 	}
 	err := errors.Join(
-		f.checkNetwork(), wrong("--path", errPath), wrong("--hash", errHash), f.checkArchive(), f.retain(&o),
+		f.setNetwork(&o), f.checkNetwork(), wrong("--path", errPath), wrong("--hash", errHash), f.checkArchive(), f.retain(&o),
 		f.checkRecording(), f.check(),
 	)
 	if err != nil {
@@ -138,8 +143,16 @@ func (f flags) key(logger *slog.Logger) (crypto.PrivKey, error) {
 	if f.Identity == "" {
 		return nil, nil
 	}
-	key, err := identity(f.Identity, logger)
+	key, err := identity(f.Identity, f.keyType(), logger)
 	return key, wrong("--identity", err)
+}
+
+// keyType returns the type of a new key. Only secp256k1 can sign a Waku node's record.
+func (f flags) keyType() int {
+	if f.inWaku() {
+		return crypto.Secp256k1
+	}
+	return crypto.Ed25519
 }
 
 func parseLevel(name string) (slog.Level, error) {

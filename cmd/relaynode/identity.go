@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -18,12 +17,12 @@ import (
 // takes less than 5,000.
 const maxIdentity = 16 << 10
 
-// identity returns the private key in the file called name. It creates a missing file,
-// and never changes an existing one.
-func identity(name string, logger *slog.Logger) (crypto.PrivKey, error) {
+// identity returns the private key in the file called name. It creates a missing file
+// with a key of keyType, and never changes an existing one.
+func identity(name string, keyType int, logger *slog.Logger) (crypto.PrivKey, error) {
 	key, mode, err := loadIdentity(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		key, err = createIdentity(name)
+		key, err = createIdentity(name, keyType)
 		if err == nil {
 			logger.Info("identity created", "file", name)
 			return key, nil
@@ -77,10 +76,10 @@ func readIdentity(name string) ([]byte, fs.FileMode, error) {
 	return data, info.Mode(), nil
 }
 
-// createIdentity writes a new Ed25519 key to the file called name. Nobody ever reads a
+// createIdentity writes a new key to the file called name. Nobody ever reads a
 // part of the key. If the file exists, the error wraps fs.ErrExist.
-func createIdentity(name string) (crypto.PrivKey, error) {
-	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
+func createIdentity(name string, keyType int) (crypto.PrivKey, error) {
+	key, _, err := crypto.GenerateKeyPair(keyType, 0)
 	if err != nil {
 		return nil, fmt.Errorf("make identity: %w", err)
 	}

@@ -105,8 +105,15 @@ func configure(f *flags, args []string, stdout, stderr io.Writer) (node.Options,
 	if err != nil {
 		return node.Options{}, err
 	}
-	if _, err := parser.Parse(args); err != nil {
+	parsed, err := parser.Parse(args)
+	if err != nil {
 		return node.Options{}, err
+	}
+	f.given = make(map[string]bool)
+	for _, p := range parsed.Path {
+		if p.Flag != nil {
+			f.given[p.Flag.Name] = true
+		}
 	}
 	return f.options()
 }

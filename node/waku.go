@@ -1,0 +1,74 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/waku/metadata"
+)
+
+// wakuParts are the parts that only a node in a Waku network has. Each is nil if it is off.
+type wakuParts struct {
+	metadata     *metadata.Service
+	filterClient *filter.Client
+}
+
+// Waku returns Options.Waku with its defaults filled in, nil if the node is in no Waku network. Its
+// Shards are those at the start, in ascending order. It may be called before Run.
+func (n *Node) Waku() *WakuOptions {
+	if n.options.Waku == nil {
+		return nil
+	}
+	w := *n.options.Waku
+	w.Shards = slices.Clone(w.Shards)
+	return &w
+}
+
+// FilterClient returns the client that subscribes at other nodes, nil if the node is in no Waku
+// network. Its messages go to WakuOptions.Pushed.
+func (n *Node) FilterClient() *filter.Client { return n.waku.filterClient }
+
+// PeerShards returns the shards that a connected peer has named, in ascending order. A light client
+// names none, and neither does a peer without Waku's metadata protocol.
+func (n *Node) PeerShards(p peer.ID) []uint16 {
+	if n.waku.metadata == nil {
+		return nil
+	}
+	shards, _ := n.waku.metadata.Shards(p)
+	return shards
+}
+
+// lightClient reports whether the node runs without a relay.
+func (n *Node) lightClient() bool { return n.options.Waku != nil && n.options.Waku.NoRelay }
+
+// shards returns the shards that the node relays now. Peers may ask before the relay has joined the
+// configured ones, and would not ask again.
+func (n *Node) shards() []uint16 {
+	if n.relay == nil || !closed(n.relay.Ready()) {
+		return n.options.Waku.Shards
+	}
+	return n.options.Waku.shardsOf(n.relay.Topics())
+}
+
+// openWakuClient makes the parts that every node in a Waku network has, with or without a relay.
+func (n *Node) openWakuClient() (parts []part, err error) {
+	w := n.options.Waku
+	n.waku.metadata, err = metadata.New(n.host, metadata.Options{Cluster: w.Cluster, Shards: n.shards, Logger: n.logger})
+	if err != nil {
+		return nil, err
+	}
+	o := filter.ClientOptions{Counts: n.options.Relay.Counts, Format: n.Format(), Handle: w.Pushed}
+	if o.Handle == nil {
+		o.Handle = func(peer.ID, *message.Envelope) {}
+	}
+	if n.waku.filterClient, err = filter.NewClient(n.host, o); err != nil {
+		return nil, err
+	}
+	return []part{
+		{name: "metadata", run: n.waku.metadata.Run, ready: n.waku.metadata.Ready()},
+		{name: "filter client", run: n.waku.filterClient.Run, ready: n.waku.filterClient.Ready()},
+	}, nil
+}

@@ -1,0 +1,146 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/waku"
+)
+
+// WakuArchiveWindow is the default of Options.ArchiveWindow in a Waku network, as in nwaku.
+const WakuArchiveWindow = 20 * time.Second
+
+// rlnCluster is The Waku Network, whose relays reject messages without a proof of RLN.
+const rlnCluster = 1
+
+// WakuOptions make a Node part of a Waku network. The zero value is a service node on all 8
+// shards of cluster 0.
+//
+// They set Relay.Network and Relay.Hash, add the shards' topics to Relay.Topics, and change the
+// defaults of Identity, Filter and ArchiveWindow.
+type WakuOptions struct {
+	Cluster uint16 // not 1, which needs RLN
+
+	// Shards are relayed from the start. None: those in Relay.Topics or, without any, all NetworkShards.
+	Shards []uint16
+
+	// NetworkShards is the number of shards among which autosharding chooses; 0: waku.DefaultShards.
+	NetworkShards int
+
+	// NoRelay makes the node a light client: it runs no gossipsub and no server, and names no shards.
+	NoRelay bool
+
+	NoStore     bool // do not serve the archive by the store protocol
+	NoLightPush bool // do not publish for light clients
+	NoFilter    bool // do not push to light clients; otherwise Options.Filter has the limits
+
+	// ArchiveAnyTime stores messages whatever their timestamp, as an ArchiveWindow of 0 does in
+	// other networks.
+	ArchiveAnyTime bool
+
+	// Pushed is called for each message that a server pushes to [Node.FilterClient]: see
+	// filter.ClientOptions.Handle. Nil: such messages are only counted.
+	Pushed func(peer.ID, *message.Envelope)
+}
+
+// withWaku returns o with all that Options.Waku implies. It changes nothing that o refers to.
+func (o Options) withWaku() Options {
+	if o.Waku == nil {
+		return o
+	}
+	w := *o.Waku
+	o.Waku = &w
+	o.Relay.Network, o.Relay.Hash = relay.NetworkWaku, message.WakuSHA256
+	w.NetworkShards = cmp.Or(w.NetworkShards, waku.DefaultShards)
+	if w.NoRelay {
+		return o
+	}
+	if !w.ArchiveAnyTime {
+		o.ArchiveWindow = cmp.Or(o.ArchiveWindow, WakuArchiveWindow)
+	}
+	if !w.NoFilter {
+		o.Filter = cmp.Or(o.Filter, new(filter.Options))
+	}
+	if len(w.Shards) == 0 && len(o.Relay.Topics) == 0 {
+		w.Shards = nil
+		for i := range min(w.NetworkShards, waku.MaxShards) {
+			w.Shards = append(w.Shards, uint16(i))
+		}
+	}
+	o.Relay.Topics = slices.Clone(o.Relay.Topics)
+	for _, i := range w.Shards {
+		if topic := (waku.Shard{Cluster: w.Cluster, Index: i}).Topic(); !slices.Contains(o.Relay.Topics, topic) {
+			o.Relay.Topics = append(o.Relay.Topics, topic)
+		}
+	}
+	w.Shards = w.shardsOf(o.Relay.Topics)
+	return o
+}
+
+// shardsOf returns the shards of the cluster among some topics, in ascending order.
+func (w *WakuOptions) shardsOf(topics []string) (shards []uint16) {
+	for _, topic := range topics {
+		if s, err := waku.ParseTopic(topic); err == nil && s.Cluster == w.Cluster {
+			shards = append(shards, s.Index)
+		}
+	}
+	slices.Sort(shards)
+	return shards
+}
+
+// validateWaku reports everything wrong with o.Waku, and the other options that contradict it.
+func (o Options) validateWaku() error {
+	w := o.Waku
+	if w == nil {
+		return nil
+	}
+	var errs []error
+	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("node: options: "+format, args...)) }
+	if w.Cluster == rlnCluster {
+		bad("Waku.Cluster 1: The Waku Network requires RLN, which this node does not implement")
+	}
+	if w.NetworkShards < 0 || w.NetworkShards > waku.MaxShards {
+		bad("Waku.NetworkShards %d: want 1 to %d", w.NetworkShards, waku.MaxShards)
+	}
+	for i, s := range w.Shards {
+		if s >= waku.MaxShards {
+			bad("Waku.Shards[%d] %d: want 0 to %d", i, s, waku.MaxShards-1)
+		}
+	}
+	for i, topic := range o.Relay.Topics {
+		if s, err := waku.ParseTopic(topic); err == nil && s.Cluster != w.Cluster {
+			bad("Relay.Topics[%d] %q: not in Waku.Cluster %d", i, topic, w.Cluster)
+		}
+	}
+	if w.NoFilter && o.Filter != nil {
+		bad("Filter and Waku.NoFilter: give one")
+	}
+	if w.ArchiveAnyTime && o.ArchiveWindow != 0 {
+		bad("ArchiveWindow and Waku.ArchiveAnyTime: give one")
+	}
+	for _, needs := range []struct {
+		name string
+		set  bool
+	}{
+		{"Waku.Shards", len(w.Shards) > 0},
+		{"Relay.Topics", len(o.Relay.Topics) > 0},
+		{"Archive", o.Archive != ""},
+		{"Backend", o.Backend != nil},
+		{"Filter", o.Filter != nil},
+		{"Record", o.Record.Path != ""},
+		{"Delivery", o.Delivery != nil},
+	} {
+		if w.NoRelay && needs.set {
+			bad("%s and Waku.NoRelay: a light client relays, stores and serves nothing", needs.name)
+		}
+	}
+	return errors.Join(errs...)
+}
