@@ -1,0 +1,25 @@
+// Package enr builds a node's record in the format of EIP-778, with Waku's keys. It signs
+// records and does not read them.
+//
+// # Keys
+//
+//	id, secp256k1  the identity scheme "v4" and the public key, from which the peer id follows
+//	ip, tcp        the first plain TCP address over IPv4
+//	ip6, tcp6      the same for IPv6
+//	multiaddrs     other addresses, each as 2 bytes of length and the binary multiaddr
+//	waku2          the [Services], in one byte
+//	rs             cluster, number of shards and shards, for 1 to 63 shards
+//	rsv            cluster and a bit for each shard, for 64 or more
+//
+// There is no udp key: it would name a discv5 port.
+//
+// # Size
+//
+// A record has at most 300 bytes. Identity, services and shards always fit, and leave some
+// 150 bytes for addresses with one shard and 30 with 63 or more. Addresses are added in
+// this order, and [Sign] returns those for which there was no room: public ones and DNS
+// names, then private ones, then loopback; within each group plain TCP, then WebSocket,
+// then the rest; otherwise as given.
+//
+//msgpath:uncounted encodes and hashes a node's record, no message
+package enr
