@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	pool "github.com/libp2p/go-buffer-pool"
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
@@ -20,15 +21,22 @@ var errMalformedRPC = errors.New("malformed RPC")
 
 // frames reads a stream of length-prefixed RPCs and yields each top-level field as an RPC of
 // its own. gossipsub puts all messages of an RPC into its queues at once, and an RPC may hold
-// thousands; one at a time, they can wait for room. Payloads pass through without a copy.
+// thousands; one at a time, they can wait for room.
 type frames struct {
 	from  *bufio.Reader
 	limit int                                // of an RPC, in bytes
 	admit func(size int, message bool) error // called before each field is yielded; may block
 
+	// replace is given each field that holds a message, and returns the field to yield instead.
+	// It may write to the field, and keeps none of it. Nil: fields pass through without a copy.
+	replace func(field []byte) []byte
+
+	err    error  // ends the stream; gossipsub reads once more after the first error
 	rest   int    // bytes of the current RPC behind the current field
 	prefix []byte // unread part of the current field's length prefix
-	body   int    // unread bytes of the current field
+	body   int    // unread bytes of the current field, if it passes through
+	held   []byte // unread part of the current field, if it was replaced
+	buffer []byte // from the pool, while held may be in it
 	space  [binary.MaxVarintLen64]byte
 }
 
@@ -37,14 +45,23 @@ func newFrames(from io.Reader, limit int, admit func(size int, message bool) err
 }
 
 func (f *frames) Read(b []byte) (n int, err error) {
-	if len(f.prefix) == 0 && f.body == 0 {
-		if err := f.next(); err != nil {
-			return 0, err
-		}
+	if f.err == nil && len(f.prefix) == 0 && f.body == 0 && len(f.held) == 0 {
+		f.err = f.next()
+	}
+	if f.err != nil {
+		return 0, f.err
 	}
 	if len(f.prefix) > 0 {
 		n = copy(b, f.prefix)
 		f.prefix = f.prefix[n:]
+		return n, nil
+	}
+	if len(f.held) > 0 {
+		n = copy(b, f.held)
+		if f.held = f.held[n:]; len(f.held) == 0 {
+			pool.Put(f.buffer)
+			f.held, f.buffer = nil, nil
+		}
 		return n, nil
 	}
 	n, err = f.from.Read(b[:min(len(b), f.body)])
@@ -75,7 +92,23 @@ func (f *frames) next() error {
 	if err := f.admit(size, message); err != nil {
 		return err
 	}
-	f.prefix, f.body, f.rest = binary.AppendUvarint(f.space[:0], uint64(size)), size, f.rest-size
+	f.rest -= size
+	if message && f.replace != nil {
+		return f.hold(size)
+	}
+	f.prefix, f.body = binary.AppendUvarint(f.space[:0], uint64(size)), size
+	return nil
+}
+
+// hold reads a whole field, and begins its replacement.
+func (f *frames) hold(size int) error {
+	field := pool.Get(size)
+	if _, err := io.ReadFull(f.from, field); err != nil {
+		pool.Put(field)
+		return withinRPC(err)
+	}
+	f.buffer, f.held = field, f.replace(field)
+	f.prefix = binary.AppendUvarint(f.space[:0], uint64(len(f.held)))
 	return nil
 }
 

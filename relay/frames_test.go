@@ -20,12 +20,18 @@ func framed(rpc []byte) []byte { return append(binary.AppendUvarint(nil, uint64(
 
 // split returns the RPCs that frames yields, how many messages it has admitted, and its error.
 func split(stream io.Reader, limit int) (rpcs []*pubsubpb.RPC, messages int, err error) {
-	in := bufio.NewReader(newFrames(stream, limit, func(_ int, message bool) error {
+	return splitReplacing(stream, limit, nil)
+}
+
+func splitReplacing(stream io.Reader, limit int, replace func([]byte) []byte) (rpcs []*pubsubpb.RPC, messages int, err error) {
+	f := newFrames(stream, limit, func(_ int, message bool) error {
 		if message {
 			messages++
 		}
 		return nil
-	}))
+	})
+	f.replace = replace
+	in := bufio.NewReader(f)
 	for {
 		rpc := new(pubsubpb.RPC)
 		if err := protodelim.UnmarshalFrom(in, rpc); err != nil {
@@ -73,6 +79,18 @@ func TestFrames(t *testing.T) {
 	}
 	if rpcs, _, err := split(bytes.NewReader(framed(rpc)), len(rpc)-1); len(rpcs) > 0 || err == io.EOF {
 		t.Errorf("an RPC over the limit: %d parts, %v", len(rpcs), err)
+	}
+}
+
+// TestFramesEndAtError: gossipsub ignores the first error, and must not then read the body of an
+// RPC over the limit as further RPCs.
+func TestFramesEndAtError(t *testing.T) {
+	rpc := framed(mixedRPC(t))
+	f := newFrames(bytes.NewReader(framed(rpc)), len(rpc)-1, func(int, bool) error { return nil })
+	for range 2 {
+		if n, err := f.Read(make([]byte, 1)); n > 0 || err == nil {
+			t.Fatalf("read %d bytes of an RPC over the limit, %v", n, err)
+		}
 	}
 }
 

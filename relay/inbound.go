@@ -31,6 +31,9 @@ type inbound struct {
 func (r *Relay) newInbound(stream network.Stream, a *account) *inbound {
 	s := &inbound{Stream: stream, relay: r, account: a, topics: make(map[*tallies]bool)}
 	s.frames = newFrames(stream, r.opts.MaxRPCSize, s.admit)
+	if r.standIns != nil {
+		s.frames.replace = r.standIns.replace
+	}
 	s.ctx, s.cancel = context.WithCancel(r.ctx)
 	return s
 }

@@ -50,8 +50,9 @@ type Relay struct {
 	patience    time.Duration // with a consumer that makes no progress
 	streams     *streams
 	outbound    *outbound
-	unvalidated *backlog // copies from peers that wait for validation
-	validating  *backlog // validations that have a goroutine of their own
+	standIns    *standIns // nil on other paths than PathZerocopy
+	unvalidated *backlog  // copies from peers that wait for validation
+	validating  *backlog  // validations that have a goroutine of their own
 
 	application       chan staged // messages for Options.Application; nil: it is empty
 	applicationMissed atomic.Bool // it has overflowed, and not been empty since
@@ -89,6 +90,9 @@ func New(h host.Host, o Options) (*Relay, error) {
 	}
 	r.streams = &streams{Host: h, relay: r, inbound: make(map[peer.ID]*inbound)}
 	r.outbound = newOutbound(r)
+	if o.Path >= PathZerocopy {
+		r.standIns = newStandIns(r.joinedName)
+	}
 	if o.CheckSharing {
 		r.sharing = newSharingCheck(&r.opts)
 	}
@@ -141,6 +145,9 @@ func (r *Relay) startGossip() (err error) {
 	if r.opts.PeerRate != PeerRateOff {
 		r.guard = newGuard(r.host, r.opts)
 	}
+	if r.standIns != nil {
+		options = append(options, pubsub.WithMessageIdFn(r.standIns.originals.identify(gossipID(r.opts.Counts, r.opts.Network))))
+	}
 	options = append(options, pubsub.WithAppSpecificRpcInspector(r.inspect))
 	r.gossip, err = pubsub.NewGossipSubWithRouter(r.ctx, r.streams, r.router, options...)
 	return err
@@ -148,6 +155,9 @@ func (r *Relay) startGossip() (err error) {
 
 // inspect is gossipsub's first step with each RPC, before the tracer's. An error drops the RPC.
 func (r *Relay) inspect(p peer.ID, rpc *pubsub.RPC) error {
+	if r.standIns != nil { // also for an RPC that is dropped, whose tickets would stay
+		r.standIns.restore(rpc)
+	}
 	if err := r.checkScore(p, rpc); err != nil {
 		return err
 	}
@@ -227,6 +237,16 @@ func (r *Relay) joined(name string) *topic {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.topics[name]
+}
+
+// joinedName returns the name of a joined topic without an allocation.
+func (r *Relay) joinedName(topic []byte) (name string, ok bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if t := r.topics[string(topic)]; t != nil {
+		return t.name, true
+	}
+	return "", false
 }
 
 func (r *Relay) joinedAll() (all []*topic) {

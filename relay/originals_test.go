@@ -1,0 +1,125 @@
+package relay
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+)
+
+// flipped returns a copy of data that differs in one bit of one byte.
+func flipped(data []byte, at int) []byte {
+	data = slices.Clone(data)
+	data[at] ^= 1
+	return data
+}
+
+// TestOriginalsCompare: no message gets the id of another, wherever they differ.
+func TestOriginalsCompare(t *testing.T) {
+	t.Parallel()
+	data := encode(t, sample(0, 4*sampleBytes))
+	id := newOriginals().identify(func(m *pubsubpb.Message) string { return GossipID(m.GetTopic(), m.GetData()) })
+	check := func(topic string, data []byte) {
+		t.Helper()
+		if id(&pubsubpb.Message{Topic: &topic, Data: data}) != GossipID(topic, data) {
+			t.Fatalf("%x on %s has the id of another message", data, topic)
+		}
+	}
+	for at := range data {
+		check(topicA, data)
+		check(topicA, flipped(data, at))
+		check(topicA, data[:at])
+		check(topicB, data)
+	}
+	if o := (&original{topic: topicA, data: data}); o.is(topicB, data) { // their places differ, except by chance
+		t.Error("a message is taken for one on another topic")
+	}
+}
+
+// TestOriginalsIdentifyOnce: copies that arrive at the same time share one original and one id.
+func TestOriginalsIdentifyOnce(t *testing.T) {
+	t.Parallel()
+	const copies = 8
+	var calls atomic.Int64
+	c, data := newOriginals(), encode(t, sample(0, 1000))
+	id := c.identify(func(*pubsubpb.Message) string { calls.Add(1); return "id" })
+	var missed, done sync.WaitGroup
+	missed.Add(copies)
+	for range copies {
+		done.Go(func() {
+			o := c.intern(topicA, data, func(data []byte) []byte {
+				missed.Done()
+				missed.Wait()
+				return slices.Clone(data)
+			})
+			if got := id(&pubsubpb.Message{Topic: &o.topic, Data: o.data}); got != "id" || c.intern(topicA, data, detach) != o {
+				t.Errorf("a copy has the id %q, or an original of its own", got)
+			}
+		})
+	}
+	done.Wait()
+	if calls.Load() != 1 {
+		t.Errorf("%d ids computed for %d copies", calls.Load(), copies)
+	}
+}
+
+// held returns the bytes that the cache keeps alive.
+func (c *originals) held() (size int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, generation := range []map[uint64]*original{c.young, c.old} {
+		for _, o := range generation {
+			size += cap(o.data) + originalOverhead
+		}
+	}
+	return size
+}
+
+func TestOriginalsBound(t *testing.T) {
+	t.Parallel()
+	memory := make([]byte, originalsBytes+1)
+	for _, size := range []int{4 << 10, 150 << 10, originalsBytes / 3, originalsBytes} {
+		c, most := newOriginals(), 0
+		for i := range 2 * originalsBytes / size {
+			data := binary.LittleEndian.AppendUint64(memory[:0:size], uint64(i)) // a short message in a long buffer
+			c.intern(string(data), data, func(data []byte) []byte { return data })
+			if i%max(1, (1<<20)/size) == 0 {
+				most = max(most, c.held())
+			}
+		}
+		if most > originalsBytes || size < originalsBytes/2 && most < originalsBytes/2 {
+			t.Errorf("buffers of %d bytes: the cache held up to %d, with a bound of %d", size, most, originalsBytes)
+		}
+	}
+}
+
+// TestOriginalsExpire: a message stays for one generation at least, and an idle node holds none.
+func TestOriginalsExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, data := newOriginals(), []byte("message")
+		for range 2 {
+			first := c.intern(topicA, data, bytes.Clone)
+			time.Sleep(generationTime + time.Millisecond)
+			if c.intern(topicA, data, bytes.Clone) != first {
+				t.Error("forgotten after one generation")
+			}
+			time.Sleep(generationTime)
+			if size := c.held(); size != 0 {
+				t.Errorf("%d bytes are held after two generations", size)
+			}
+		}
+	})
+}
+
+// freeze keeps an empty cache from aging with time, however slow the machine is.
+func (c *originals) freeze() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.aging = new(time.Timer)
+}

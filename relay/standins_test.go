@@ -1,0 +1,217 @@
+package relay
+
+import (
+	"bytes"
+	"io"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
+
+func standInsOnA() *standIns {
+	return newStandIns(func(topic []byte) (string, bool) { return topicA, string(topic) == topicA })
+}
+
+func bytesField(number protowire.Number, parts ...[]byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), slices.Concat(parts...))
+}
+
+// FuzzStandIns: with stand-ins gossipsub ends up with the RPCs that it decodes without them, or
+// with the same failure. Two RPCs share the cache, and each comes twice.
+func FuzzStandIns(f *testing.F) {
+	data, topic := bytesField(dataField, []byte("data")), bytesField(topicField, []byte(topicA))
+	plain := bytesField(publishField, data, topic)
+	f.Add(mixedRPC(f), plain)
+	for _, fields := range [][][]byte{
+		{topic, data},
+		{data},
+		{topic},
+		{data, data},
+		{data, topic, bytesField(dataField, []byte("last"))},
+		{data, topic, bytesField(topicField, []byte(topicB))},
+		{data, bytesField(topicField, []byte(topicB))},
+		{bytesField(dataField), topic},
+		{bytesField(dataField, make([]byte, len(ticket{})))},
+		{bytesField(1, []byte("author")), data, topic},
+		{data, bytesField(3), topic},
+		{data, topic, bytesField(5, []byte("signature"))},
+		{data, topic, bytesField(99, []byte("unknown"))},
+		{data, topic, {0xff}},
+		{{0x92, 0, 0x81, 0, 'x'}, topic}, // tag and length longer than they need be
+	} {
+		f.Add(plain, bytesField(publishField, fields...))
+	}
+	f.Fuzz(func(t *testing.T, a, b []byte) {
+		stream, limit := slices.Concat(framed(a), framed(b), framed(a), framed(b)), len(a)+len(b)
+		want, _, wantErr := split(bytes.NewReader(stream), limit)
+		s := standInsOnA()
+		got, _, err := splitReplacing(bytes.NewReader(stream), limit, s.replace)
+		if len(got) != len(want) || (err == io.EOF) != (wantErr == io.EOF) {
+			t.Fatalf("%d RPCs and %v, want %d and %v", len(got), err, len(want), wantErr)
+		}
+		for i, part := range got {
+			s.restore(&pubsub.RPC{RPC: pubsubpb.RPC{Publish: part.GetPublish()}})
+			if !proto.Equal(part, want[i]) {
+				t.Fatalf("RPC %d is %v, want %v", i, part, want[i])
+			}
+		}
+		if len(s.pending) > 0 {
+			t.Fatalf("%d tickets are left", len(s.pending))
+		}
+	})
+}
+
+// TestStandInCost: a known message takes no allocation in the stream, and gossipsub reads a few
+// bytes for it.
+func TestStandInCost(t *testing.T) {
+	s, stream := standInsOnA(), new(bytes.Reader)
+	frame := framed(bytesField(publishField, bytesField(dataField, make([]byte, 50_000)), bytesField(topicField, []byte(topicA))))
+	f := newFrames(stream, len(frame), func(int, bool) error { return nil })
+	f.replace = s.replace
+	yielded := make([]byte, 5+len(ticket{}))
+	allocations := testing.AllocsPerRun(100, func() {
+		stream.Reset(frame)
+		if _, err := io.ReadFull(f, yielded); err != nil || s.redeem(ticket(yielded[5:])) == nil {
+			t.Fatalf("%x is no stand-in: %v", yielded, err)
+		}
+	})
+	if allocations > 0 && !raceEnabled { // which empties pools at random
+		t.Errorf("%v allocations for each copy", allocations)
+	}
+}
+
+// TestForgedTicket: a peer cannot take the message of another by guessing its number.
+func TestForgedTicket(t *testing.T) {
+	s := standInsOnA()
+	issued := s.issue(&original{topic: topicA, data: []byte("data")})
+	forged := &pubsubpb.Message{Data: append(make([]byte, secretBytes), issued[secretBytes:]...)}
+	if s.restore(&pubsub.RPC{RPC: pubsubpb.RPC{Publish: []*pubsubpb.Message{forged}}}); forged.Topic != nil || s.redeem(issued) == nil {
+		t.Errorf("a ticket without the secret was redeemed: %v", forged)
+	}
+}
+
+// TestCopies: every path makes the same of one RPC with copies and near copies of a message.
+func TestCopies(t *testing.T) {
+	for _, path := range paths {
+		t.Run(path.String(), func(t *testing.T) {
+			t.Parallel()
+			var observed atomic.Uint64
+			sizes := func(o Observation) {
+				if o.Event == Received {
+					observed.Add(uint64(o.Size))
+				}
+			}
+			n := start(t, Options{Path: path, Topics: []string{topicA, topicB}, Observers: []Observer{sizes}})
+			a, b, data := topicA, topicB, encode(t, sample(0, 2000))
+			w := dial(t, n)
+			w.send(a, data)
+			n.passed.wait(t, "deliveries", 1)
+
+			unknown := &pubsubpb.Message{Topic: &a, Data: data}
+			unknown.ProtoReflect().SetUnknown(bytesField(99, []byte("x")))
+			messages := []*pubsubpb.Message{
+				{Topic: &a, Data: data},
+				{Topic: &a, Data: data, Signature: []byte("x")},
+				{Topic: &a, Data: data, From: []byte("x")},
+				{Topic: &a, Data: data, Seqno: []byte("x")},
+				{Topic: &a, Data: data, Key: []byte("x")},
+				unknown, // which is no part of the gossip id
+				{Topic: &a, Data: flipped(data, 1000)},
+				{Topic: &a, Data: data},
+				{Topic: &b, Data: data},
+			}
+			w.write(&pubsubpb.RPC{Publish: messages})
+			n.passed.wait(t, "deliveries", 3)
+			n.settle()
+			size := uint64(len(data))
+			want := []Stats{
+				{Topic: a, Received: 9, ReceivedBytes: 9 * size, Duplicates: 3, Delivered: 2, Causes: [causes]uint64{RejectPolicy: 4}},
+				{Topic: b, Received: 1, ReceivedBytes: size, Delivered: 1},
+			}
+			if diff := cmp.Diff(want, n.Stats()); diff != "" || observed.Load() != 10*size {
+				t.Errorf("observers saw %d bytes of %d; stats: %s", observed.Load(), 10*size, diff)
+			}
+		})
+	}
+}
+
+// TestControlBesideCopy: a subscription and a graft count although the RPC's message is known.
+func TestControlBesideCopy(t *testing.T) {
+	t.Parallel()
+	n, name, data := start(t, Options{Path: PathZerocopy}), topicA, encode(t, sample(0, 2000))
+	dial(t, n).send(name, data)
+	n.passed.wait(t, "deliveries", 1)
+	h := p2ptest.Host(t)
+	h.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) {
+		defer s.Close()
+		_, _ = io.Copy(io.Discard, s)
+	})
+	dialFrom(t, h, n, pubsub.GossipSubID_v11).write(&pubsubpb.RPC{
+		Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: &name, Subscribe: proto.Bool(true)}},
+		Publish:       []*pubsubpb.Message{{Topic: &name, Data: data}, {Topic: &name, Data: encode(t, sample(1, 2000))}},
+		Control:       &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: &name}}},
+	})
+	n.waitMesh(name, 1)
+	n.passed.wait(t, "deliveries", 2)
+	n.publish(name, sample(2, 8)) // needs a subscriber
+	if s := n.on(name); s.Duplicates != 1 {
+		t.Errorf("want one duplicate: %+v", s)
+	}
+}
+
+// TestOneIDForAllCopies: a message is hashed once, also while its first copy is being validated
+// and if this node has published it.
+func TestOneIDForAllCopies(t *testing.T) {
+	if !counters.Enabled {
+		t.Skip("needs the tag msgpathcounters")
+	}
+	t.Parallel()
+	g, counts := newGate(t), counters.New()
+	n := start(t, Options{Path: PathZerocopy, Counts: counts, AllowNoPeers: true, Validators: []Validator{g.pass}})
+	n.standIns.originals.freeze()
+	first, second, data := dial(t, n), dial(t, n), encode(t, sample(0, 2000))
+	first.send(topicA, data)
+	g.waiting.wait(t, "validations", 1)
+	second.send(topicA, data, data)
+	n.seen[Received].wait(t, "copies", 3)
+	g.open()
+	n.publish(topicA, sample(1, 2000))
+	second.send(topicA, encode(t, sample(1, 2000)))
+	n.seen[Received].wait(t, "copies", 4)
+	n.passed.wait(t, "deliveries", 2)
+	n.settle()
+	if ids, s := bySite(counters.Load(counts))["relay.gossip_id"].IDHashes, n.on(topicA); ids != 2 || s.Duplicates != 3 {
+		t.Errorf("%d ids for 2 messages with 3 duplicates: %+v", ids, s)
+	}
+}
+
+// TestCopyOfDropped: a message whose first copy found the validation queue full is delivered
+// when it comes again.
+func TestCopyOfDropped(t *testing.T) {
+	t.Parallel()
+	g := newGate(t)
+	n := startImpatient(t, Options{Path: PathZerocopy, ValidateQueue: 1, ValidateWorkers: 1, ValidateInline: InlineAlways, Validators: []Validator{g.pass}})
+	n.standIns.originals.freeze()
+	w, all := dial(t, n), samples(t, 0, 3, 2000)
+	w.send(topicA, all[0])
+	g.waiting.wait(t, "validations", 1)
+	w.send(topicA, all[1:]...)
+	n.seen[Received].wait(t, "copies", 3)
+	n.sync(t)
+	g.open()
+	n.passed.wait(t, "deliveries", 2)
+	w.send(topicA, all[2])
+	n.passed.wait(t, "deliveries", 3)
+	n.settle()
+	expectCauses(t, n.on(topicA), map[Cause]uint64{DropQueue: 1})
+}
