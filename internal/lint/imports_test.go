@@ -109,7 +109,7 @@ var rules = map[string]rule{
 		"", "bench", "verdict/...", "counters", "message", "crashlab/...", "node", "delivery/...",
 		"internal/escape", "internal/evidence", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/tool/...",
 	}},
-	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "internal/redact", "internal/rest"}},
+	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "internal/redact", "internal/rest", "internal/textfile"}},
 
 	"examples/orders": {may: public},
 
