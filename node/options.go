@@ -138,12 +138,12 @@ func (o Options) Validate() error {
 	}
 	for i, l := range o.Listen {
 		if _, err := multiaddr.NewMultiaddr(l); err != nil {
-			bad("Listen[%d] %q: %w", i, l, err)
+			bad("Listen[%d] %q: want a multiaddr such as /ip4/0.0.0.0/tcp/60000: %w", i, l, err)
 		}
 	}
 	for i, p := range o.Peers {
 		if _, err := parsePeer(p); err != nil {
-			bad("Peers[%d] %q: %w", i, p, err)
+			bad("Peers[%d] %q: want an address that ends in /p2p/ID: %w", i, p, err)
 		}
 	}
 	for i, p := range o.ConfirmPeers {
@@ -169,10 +169,10 @@ func (o Options) Validate() error {
 		bad("MuxerWindow %d: want %d to %d bytes", o.MuxerWindow, MinMuxerWindow, MaxMuxerWindow)
 	}
 	if o.ConnsPerIP < 0 || o.ConnsPerIP > MaxConnLimit {
-		bad("ConnsPerIP %d: want 0 to %d", o.ConnsPerIP, MaxConnLimit)
+		bad("ConnsPerIP %d: want 1 to %d", o.ConnsPerIP, MaxConnLimit)
 	}
 	if o.MaxConns < 0 || o.MaxConns > MaxConnLimit {
-		bad("MaxConns %d: want 0 to %d", o.MaxConns, MaxConnLimit)
+		bad("MaxConns %d: want 1 to %d", o.MaxConns, MaxConnLimit)
 	}
 	if _, err := parseArchive(o); err != nil {
 		bad("Archive %q: %w", shownArchive(o.Archive), err)
@@ -181,7 +181,7 @@ func (o Options) Validate() error {
 		bad("Archive %q and a Backend: give one", shownArchive(o.Archive))
 	}
 	if o.Sync && o.Archive == "" && o.Backend == nil {
-		bad("Sync without an Archive: the sync set names messages that are stored")
+		bad("Sync requires Archive: the sync set names messages that are stored")
 	}
 	if o.Delivery != nil && (o.Delivery.Format().Hash != o.Relay.Hash || o.Delivery.Format().Limits != o.Relay.Limits) {
 		bad("Delivery has another Format.Hash or Format.Limits than Relay: messages would not be known by the same hash")
@@ -190,7 +190,7 @@ func (o Options) Validate() error {
 		errs = append(errs, o.Filter.Validate())
 	}
 	if !o.Sync && o.SyncOptions.Interval != 0 {
-		bad("SyncOptions.Interval %v without Sync", o.SyncOptions.Interval)
+		bad("SyncOptions.Interval requires Sync")
 	}
 	if o.ArchiveQueue < 0 {
 		bad("ArchiveQueue %d is negative", o.ArchiveQueue)

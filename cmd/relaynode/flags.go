@@ -26,6 +26,7 @@ import (
 // flags is the command line. Its options method checks the values: kong would report
 // only the first wrong one.
 type flags struct {
+	Config      string        `placeholder:"FILE" help:"TOML file whose keys are the names of these flags. Environment variables such as RELAYNODE_LOG_LEVEL override it, and flags override both. Default: none."`
 	Network     string        `default:"msgpath" placeholder:"NAME" help:"Network to join: msgpath, or waku for a service node among nwaku, go-waku and js-waku. Default: ${default}."`
 	Listen      []string      `sep:"none" default:"/ip4/0.0.0.0/tcp/60000" placeholder:"MULTIADDR" help:"Address to listen on; repeatable. Transports: tcp, tcp with ws, udp with quic-v1. Default: ${default}."`
 	Peer        []string      `sep:"none" placeholder:"MULTIADDR" help:"Peer to dial, and to redial when disconnected; must end in /p2p/ID; repeatable."`
@@ -34,6 +35,7 @@ type flags struct {
 	MaxConns    int           `placeholder:"N" help:"Maximum inbound connections, and separately maximum outbound connections. Default: 1024, or twice --conns-per-ip if that is more."`
 	Topic       []string      `sep:"none" default:"/waku/2/rs/0/0" help:"Pubsub topic to relay; repeatable. Default: ${default}."`
 	PeerRate    int           `default:"2000" placeholder:"N" help:"Rate limit per peer, in messages per second; each 10 kB counts as one more message. Faster senders get backpressure. It must exceed the sustained rate of the whole network. Default: ${default}."`
+	MaxMessage  string        `name:"max-message-size" default:"150KiB" placeholder:"SIZE" help:"Size of the largest encoded message, up to 1MiB; the same on all nodes of a network. Default: ${default}."`
 	Path        string        `default:"zerocopy" help:"Message path, which sets how widely a decoded message is shared: baseline, envelope or zerocopy. Default: ${default}."`
 	Hash        string        `default:"blake3" help:"Message hash: blake3 or waku-sha256. Nodes that sync or share an archive must use the same. Default: ${default}."`
 	Archive     string        `placeholder:"NAME" help:"Where to store messages: sqlite:FILE, postgres://USER@HOST/DATABASE (put the password in PGPASSWORD or ~/.pgpass), or, without persistence, sqlite::memory: or memory. Default: no archive."`
@@ -60,7 +62,8 @@ type flags struct {
 
 	Version kong.VersionFlag `help:"Print the version and whether this is an instrumented build, and exit."`
 
-	given map[string]bool // names of the flags that do not have their value by default
+	settings settings
+	given    map[string]bool // names of the flags that do not have their value by default
 }
 
 // options returns the options of the node that f describes, or everything that
@@ -68,7 +71,7 @@ type flags struct {
 func (f flags) options() (node.Options, error) {
 	path, errPath := relay.ParsePath(f.Path)
 	hash, errHash := message.ParseAlgorithm(f.Hash)
-	size, _ := parseSize(f.RecordSize) // checkRecording reports the error
+	size, errSize := parseSize(f.RecordSize)
 	o := node.Options{
 		Relay:         relay.Options{Path: path, Hash: hash, Topics: f.Topic, PeerRate: f.PeerRate},
 		Listen:        f.Listen,
@@ -90,13 +93,29 @@ func (f flags) options() (node.Options, error) {
 		o.Filter = new(filter.Options)
 	}
 	err := errors.Join(
-		f.setNetwork(&o), f.checkNetwork(), wrong("--path", errPath), wrong("--hash", errHash), f.checkArchive(), f.retain(&o),
-		f.checkRecording(), f.check(),
+		f.setNetwork(&o), wrong("--path", errPath), wrong("--hash", errHash), wrong("--record-size", errSize),
+		f.limitMessages(&o), f.retain(&o), f.check(),
 	)
-	if err != nil {
-		return o, err
+	return o, errors.Join(err, validate(o))
+}
+
+// Bounds of --max-message-size. No Waku network has larger messages, and go-waku reads no larger RPC.
+const (
+	minMessageSize = 1 << 10
+	maxMessageSize = 1 << 20
+)
+
+// limitMessages sets the size of the largest message.
+func (f flags) limitMessages(o *node.Options) error {
+	size, err := parseSize(f.MaxMessage)
+	if err != nil || size < minMessageSize || size > maxMessageSize {
+		return fmt.Errorf("--max-message-size: %q: want 1KiB to 1MiB", f.MaxMessage)
 	}
-	return o, o.Validate() // names Go fields, so only for what the checks of the flags have missed
+	o.Relay.Limits.MaxSize = int(size)
+	if size > maxMessageSize/2 { // the default of 1 MiB has no room for the largest messages with their framing
+		o.Relay.MaxRPCSize = 2 * int(size)
+	}
+	return nil
 }
 
 // retain sets the archive's retention.
@@ -112,10 +131,16 @@ func (f flags) retain(o *node.Options) (err error) {
 	return err
 }
 
-// check reports everything wrong with the flags that are not in the node's options.
+// check reports everything wrong with the flags that the node's options do not tell.
 func (f flags) check() error {
 	_, errLevel := parseLevel(f.LogLevel)
 	errs := []error{wrong("--log-level", errLevel), f.checkMemory()}
+	if f.ConnsPerIP == 0 { // the node would take it for its default
+		errs = append(errs, fmt.Errorf("--conns-per-ip: 0: want 1 to %d", node.MaxConnLimit))
+	}
+	if f.RecordFiles < 1 {
+		errs = append(errs, fmt.Errorf("--record-files: %d: want at least 1", f.RecordFiles))
+	}
 	if f.LogForm != "text" && f.LogForm != "json" {
 		errs = append(errs, fmt.Errorf("--log-format: %q: want text or json", f.LogForm))
 	}

@@ -5,6 +5,9 @@
 // order: accepted messages are committed to its archive. A second signal ends the
 // process at once. A build with the tag msgpathcounters logs its counts at the end.
 //
+// Each of the node's flags can also be set in the environment, as RELAYNODE_LOG_LEVEL for --log-level, and
+// in the TOML file of --config. A flag overrides the environment, which overrides the file.
+//
 // Exit codes: 0 stopped in order, 1 the node failed, 2 wrong usage or
 // configuration.
 //
@@ -68,14 +71,18 @@ func run(ctx context.Context, args []string, _ io.Reader, stdout, stderr io.Writ
 	if isArchiveCommand(args) {
 		return runArchiveCommand(ctx, args, stdout, stderr)
 	}
-	var f flags
+	f := flags{settings: settings{environ: os.Environ()}}
 	o, err := configure(&f, args, stdout, stderr)
+	stderr = redact.Writer(stderr, f.settings.texts)
 	if err != nil {
 		fmt.Fprintln(stderr, "relaynode:", err)
 		fmt.Fprintln(stderr, "relaynode: see relaynode --help")
 		return exitUsage
 	}
 	logger := f.logger(stderr)
+	if unknown := f.settings.unknown; unknown != nil {
+		logger.Warn("environment variables that name no flag are ignored", "variables", unknown)
+	}
 	f.setMemory(logger)
 	if o.Identity, err = f.key(logger); err != nil {
 		fmt.Fprintln(stderr, "relaynode:", err)
@@ -93,7 +100,7 @@ func run(ctx context.Context, args []string, _ io.Reader, stdout, stderr io.Writ
 	return exitOK
 }
 
-// configure parses and checks the command line. It changes nothing outside f.
+// configure parses and checks the command line, f.settings.environ and the config file. It changes nothing outside f.
 func configure(f *flags, args []string, stdout, stderr io.Writer) (node.Options, error) {
 	parser, err := kong.New(f,
 		kong.Name("relaynode"),
@@ -107,7 +114,7 @@ func configure(f *flags, args []string, stdout, stderr io.Writer) (node.Options,
 	}
 	parsed, err := parser.Parse(args)
 	if err != nil {
-		return node.Options{}, err
+		return node.Options{}, f.settings.locate(err)
 	}
 	f.given = make(map[string]bool)
 	for _, p := range parsed.Path {
@@ -115,7 +122,8 @@ func configure(f *flags, args []string, stdout, stderr io.Writer) (node.Options,
 			f.given[p.Flag.Name] = true
 		}
 	}
-	return f.options()
+	o, err := f.options()
+	return o, f.settings.locate(err)
 }
 
 // Set when linking: -ldflags "-X main.version=v1.2.3 -X main.commit=0123abc".

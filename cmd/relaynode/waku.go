@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -14,7 +15,7 @@ import (
 
 // wakuFlags are the flags that require --network waku.
 type wakuFlags struct {
-	Cluster       uint16   `placeholder:"N" help:"Cluster of the network. Peers of another cluster are disconnected. Cluster 1 is refused: it requires RLN. Default: 0."`
+	Cluster       int      `placeholder:"N" help:"Cluster of the network. Peers of another cluster are disconnected. Cluster 1 is refused: it requires RLN. Default: 0."`
 	Shards        []string `sep:"," placeholder:"N" help:"Shards to relay, from 0 to 1023, for example 0,1,4-7; repeatable. Default: all --network-shards."`
 	NetworkShards int      `default:"8" placeholder:"N" help:"Number of shards among which autosharding chooses; the same on all nodes and clients. Default: ${default}."`
 	NoRelay       bool     `help:"Run as a light client of --peer: no gossipsub, no servers and no shards."`
@@ -40,6 +41,13 @@ func (f flags) setNetwork(o *node.Options) error {
 	if f.given["hash"] && o.Relay.Hash != message.WakuSHA256 {
 		errs = append(errs, fmt.Errorf("--hash: %q: --network waku uses %v", f.Hash, message.WakuSHA256))
 	}
+	if w.Cluster < 0 || w.Cluster > math.MaxUint16 {
+		errs = append(errs, fmt.Errorf("--cluster: %d: want 0 to %d", w.Cluster, math.MaxUint16))
+		w.Cluster = 0
+	}
+	if f.given["shards"] && len(w.Shards) == 0 { // the node would relay all
+		errs = append(errs, errors.New("--shards: the list is empty: name a shard, or use --no-relay"))
+	}
 	if w.NetworkShards == 0 {
 		errs = append(errs, fmt.Errorf("--network-shards: 0: want 1 to %d", waku.MaxShards))
 	}
@@ -48,7 +56,7 @@ func (f flags) setNetwork(o *node.Options) error {
 	}
 	o.Relay.Topics = nil
 	o.Waku = &node.WakuOptions{
-		Cluster: w.Cluster, Shards: shards, NetworkShards: w.NetworkShards, ArchiveAnyTime: f.Window == 0,
+		Cluster: uint16(w.Cluster), Shards: shards, NetworkShards: w.NetworkShards, ArchiveAnyTime: f.Window == 0,
 		NoRelay: w.NoRelay, NoStore: w.NoStore, NoLightPush: w.NoLightPush,
 		NoFilter: w.NoFilter || f.given["filter"] && !f.Filter,
 	}
