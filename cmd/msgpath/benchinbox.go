@@ -1,26 +1,31 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
 // databaseFlag is a flag of both benchmarks of package delivery.
 type databaseFlag struct {
-	Database string `default:"disk" placeholder:"DATABASE" help:"disk (an SQLite file in a temporary folder), sqlite:FILE (made for each scenario and removed), postgres:private (a PostgreSQL server of its own, on disk with fsync), postgres:tmpfs (the same in memory) or postgres://USER@HOST/DATABASE (makes databases on that server, and removes them). Default: disk."`
+	Database string `default:"disk" placeholder:"DATABASE" help:"disk (an SQLite file in a temporary directory), sqlite:FILE (created for each scenario and removed), postgres:private (a temporary PostgreSQL server, on disk with fsync), postgres:tmpfs (the same in memory) or postgres://USER@HOST/DATABASE (creates and drops databases on that server). Default: disk."`
 }
 
 // inboxCommand measures the baseline.
 type inboxCommand struct {
 	Runs       int   `default:"1" help:"Runs of all scenarios. Default: 1."`
 	Iterations int   `default:"${iterations}" help:"Messages accepted in each scenario. Default: ${iterations}."`
-	Retained   []int `default:"${retained}" help:"Completed receipts that are there beforehand, comma separated. Each number has two scenarios. Default: ${retained}."`
+	Retained   []int `default:"${retained}" help:"Numbers of completed receipts to preload, comma separated. Each adds two scenarios. Default: ${retained}."`
+	Strict     bool  `help:"Exit with 1 if a speedup goal is missed."`
 	databaseFlag
 }
 
@@ -30,14 +35,33 @@ func (c *inboxCommand) Run(ctx context.Context, out *output) error {
 	runs, err := bench.BaselineOptions{
 		Database: c.Database, Runs: c.Runs, Iterations: c.Iterations, Retained: c.Retained, Progress: out.stderr,
 	}.Run(ctx)
-	return printInbox(ctx, out, err, runs...)
+	if err := printInbox(ctx, out, err, runs...); err != nil || !c.Strict {
+		return err
+	}
+	return out.requireGoals(runs)
+}
+
+// requireGoals fails the command for each missed speedup goal, unless a run is invalid already.
+func (o *output) requireGoals(runs []inbox.Baseline) error {
+	goals := false
+	for _, run := range runs {
+		goals = goals || slices.ContainsFunc(run.Controls, func(c inbox.Control) bool { return c.LeastGain > 0 })
+		for _, missed := range run.MissedGoals() {
+			fmt.Fprintln(o.stderr, "msgpath:", escape.Line(missed))
+			o.code = cmp.Or(o.code, verdict.ExitFailed)
+		}
+	}
+	if !goals {
+		return errors.New("--strict: the results have no speedup goals; those of bench inbox have")
+	}
+	return nil
 }
 
 // sustainedCommand measures overload, recovery and retention.
 type sustainedCommand struct {
-	Seconds         int `default:"${seconds}" help:"Seconds in which messages come in by the schedule, 10 to 300. Two bursts follow, of a quarter each. Default: ${seconds}."`
-	RecoverySeconds int `default:"${recovery}" help:"Most seconds to handle what is left then, 10 to 300. Default: ${recovery}."`
-	Retained        int `default:"${history}" help:"Completed messages that are there beforehand, up to 50000. Default: ${history}."`
+	Seconds         int `default:"${seconds}" help:"Duration of the load schedule in seconds, 10 to 300. Two bursts follow, each a quarter as long. Default: ${seconds}."`
+	RecoverySeconds int `default:"${recovery}" help:"Time limit in seconds for draining the backlog, 10 to 300. Default: ${recovery}."`
+	Retained        int `default:"${history}" help:"Completed messages to preload, up to 50000. Default: ${history}."`
 	databaseFlag
 }
 

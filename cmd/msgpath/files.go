@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/textfile"
@@ -19,11 +20,17 @@ func readRuns(names []string) (verdict.Record, error) {
 	return evidence.Check(run), err
 }
 
+// deliveryResults are results of bench inbox and bench sustained, with the file of each run.
+type deliveryResults struct {
+	inbox.Results
+	baselineFiles, sustainedFiles []string
+}
+
 // readResults is readRuns, but returns results of bench inbox and bench sustained in full
 // instead of as a record. It opens each file once, because it may be a pipe.
-func readResults(names []string) (verdict.Record, *inbox.Results, error) {
+func readResults(names []string) (verdict.Record, *deliveryResults, error) {
 	files, contents := inputFiles(names), make(map[string][]byte)
-	var delivery *inbox.Results
+	var delivery *deliveryResults
 	for i, file := range files {
 		data, err := textfile.Read(file)
 		if err != nil {
@@ -32,13 +39,15 @@ func readResults(names []string) (verdict.Record, *inbox.Results, error) {
 		contents[file] = data
 		text, err := textfile.Decode(data)
 		if i == 0 && inbox.IsResult(text) {
-			delivery = new(inbox.Results)
+			delivery = new(deliveryResults)
 		}
 		if err == nil && delivery != nil {
 			var more inbox.Results
 			more, err = inbox.Read(text)
 			delivery.Baseline = append(delivery.Baseline, more.Baseline...)
 			delivery.Sustained = append(delivery.Sustained, more.Sustained...)
+			delivery.baselineFiles = append(delivery.baselineFiles, slices.Repeat([]string{file}, len(more.Baseline))...)
+			delivery.sustainedFiles = append(delivery.sustainedFiles, slices.Repeat([]string{file}, len(more.Sustained))...)
 		}
 		if err != nil && (delivery != nil || !analysis.IsBinary(data)) {
 			return verdict.Record{}, nil, fmt.Errorf("%s: %w", textfile.Name(file), err)
@@ -70,7 +79,7 @@ func claimFile(name string) error {
 		return err
 	}
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a folder, want a file", name)
+		return fmt.Errorf("%s is a directory, want a file", name)
 	}
 	if isDevice(name) {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
@@ -17,11 +18,12 @@ import (
 )
 
 type reportCommand struct {
-	Runs     []string `arg:"" name:"run" help:"Results of one state of the code: a bench.json or its folder, a bench.csv, Go benchmark lines, or a trace. Or results of bench inbox and bench sustained."`
+	Runs     []string `arg:"" name:"run" help:"Results of one version of the code: a bench.json or its directory, a bench.csv, Go benchmark lines, or a trace. Or results of bench inbox and bench sustained."`
 	Base     []string `placeholder:"RUN" help:"Results from before a change, or msgpath.lock, to compare the run with."`
-	Budget   []string `placeholder:"FILE" help:"Budgets to judge the run by; acceptance and memory are built in."`
+	Budget   []string `placeholder:"FILE" help:"Budgets to check the run against; acceptance and memory are built in."`
 	Out      string   `name:"output" short:"o" placeholder:"FILE" help:"Write a page (FILE.html) or a document (FILE.md). Default: text on stdout."`
-	Pictures string   `placeholder:"DIR" help:"Write the pictures of a document into this folder too, as counts.svg."`
+	Pictures string   `placeholder:"DIR" help:"Also write the report's charts to this directory, as SVG files."`
+	Strict   bool     `help:"For results of bench inbox: exit with 1 if a speedup goal was missed."`
 }
 
 // Run shows a run, and ends with the exit code of the worst verdict on it, if there is one.
@@ -43,6 +45,11 @@ func (r *reportCommand) Run(out *output) error {
 		}
 	}
 	out.code = page.ExitCode()
+	if r.Strict {
+		if err := out.requireGoals(page.Delivery.Baseline); err != nil {
+			return err
+		}
+	}
 	if r.Pictures != "" {
 		if err := errors.Join(os.MkdirAll(r.Pictures, 0o755), report.WritePictures(r.Pictures, page)); err != nil {
 			return err
@@ -72,7 +79,7 @@ func (r *reportCommand) page() (report.Page, error) {
 	case delivery != nil && len(r.Base)+len(r.Budget) > 0:
 		return report.Page{}, fmt.Errorf("%s: --base and --budget are for results of the message path: use msgpath diff or msgpath gate", r.Runs[0])
 	case delivery != nil:
-		return report.Page{Delivery: *delivery}, nil
+		return report.Page{Delivery: delivery.Results, DeliveryFiles: r.links(slices.Concat(delivery.baselineFiles, delivery.sustainedFiles))}, nil
 	}
 	if len(run.Findings) > 0 {
 		settings, err := new(traceCommand).settings()
@@ -99,6 +106,22 @@ func (r *reportCommand) page() (report.Page, error) {
 		page.Gate = &limits
 	}
 	return page, nil
+}
+
+// links returns the paths from the report to files, and "" for a pipe.
+func (r *reportCommand) links(files []string) []string {
+	links := make([]string, len(files))
+	from, _ := filepath.Abs(filepath.Dir(r.Out))
+	for i, file := range files {
+		if info, err := os.Lstat(file); err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		to, _ := filepath.Abs(file)
+		if link, err := filepath.Rel(from, to); err == nil {
+			links[i] = filepath.ToSlash(link)
+		}
+	}
+	return links
 }
 
 // writeText prints a page for a terminal, ending with the acceptance verdict if it has one.

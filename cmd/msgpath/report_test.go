@@ -29,6 +29,11 @@ func TestReportDelivery(t *testing.T) {
 	write("inbox.json", func(f *os.File) error { return inbox.Write(f, runs.Baseline[0]) })
 	write("sustained.json", func(f *os.File) error { return inbox.Write(f, runs.Sustained...) })
 	write("bad.json", func(f *os.File) error { return inbox.Write(f, bad) })
+	for name, goal := range map[string]float64{"met.json": 2, "missed.json": 2.1} {
+		run := inbox.Published().Baseline[0]
+		run.Controls = []inbox.Control{{Name: "accept", Measured: inbox.Measured{PerSecond: 200}, Simpler: inbox.Measured{PerSecond: 100}, LeastGain: goal}}
+		write(name, func(f *os.File) error { return inbox.Write(f, run) })
+	}
 	for _, c := range []struct {
 		args, says string
 		code       int
@@ -36,19 +41,24 @@ func TestReportDelivery(t *testing.T) {
 		{"report inbox.json sustained.json", "Every message had one effect. 3 runs accepted 39,448 messages.", verdict.ExitOK},
 		{"report sustained.json -o docs/sustained.md --pictures docs/img", "docs/sustained.md: written", verdict.ExitOK},
 		{"report sustained.json -o page.html", "page.html: written", verdict.ExitOK},
-		{"report bad.json", "fresh_unique: the database was not found as it must be", verdict.ExitUnusable},
+		{"report bad.json", "fresh_unique: verification of the database failed", verdict.ExitUnusable},
+		{"report missed.json", "1 speedup goal was missed", verdict.ExitOK},
+		{"report missed.json --strict", "accept: speedup 2.00 misses the goal of 2.1", verdict.ExitFailed},
+		{"report missed.json bad.json --strict", "misses the goal", verdict.ExitUnusable},
+		{"report met.json --strict", "2.00, goal 2", verdict.ExitOK},
+		{"report sustained.json --strict", "no speedup goals", exitUsage},
 		{"report inbox.json --budget memory", "--base and --budget are for results of the message path", exitUsage},
 		{"report inbox.json none.json", "none.json", exitUsage},
 		{"schema sustained", `"backlogAtEnd"`, verdict.ExitOK},
 	} {
 		var out strings.Builder
-		if code := run(t.Context(), strings.Fields(c.args), &out, &out); code != c.code || !strings.Contains(out.String(), c.says) {
+		if code := run(t.Context(), strings.Fields(c.args), &out, &out); code != c.code || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), c.says) {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", c.args, code, c.code, c.says, &out)
 		}
 	}
 	document, err := os.ReadFile("docs/sustained.md")
-	if err != nil || !strings.Contains(string(document), "](img/storage.svg)") {
-		t.Errorf("the document shows no picture: %v\n%s", err, document)
+	if err != nil || !strings.Contains(string(document), "](img/storage.svg)") || !strings.Contains(string(document), "](../sustained.json)") {
+		t.Errorf("the document lacks its chart or the link to its result: %v\n%s", err, document)
 	}
 	if _, err := os.Stat(filepath.Join("docs", "img", "storage.svg")); err != nil {
 		t.Error(err)

@@ -23,45 +23,45 @@ type Baseline struct {
 	PackageVersion string             `json:"packageVersion" jsonschema:"version of the inbox, or its commit"`
 	Metadata       BaselineMetadata   `json:"metadata" jsonschema:"machine, database and settings"`
 	Scenarios      []BaselineScenario `json:"scenarios" jsonschema:"in the order in which they ran"`
-	Controls       []Control          `json:"controls,omitempty" jsonschema:"rates beside a simpler way to do the same"`
+	Controls       []Control          `json:"controls,omitempty" jsonschema:"rates compared with simpler implementations"`
 	Limitations    []string           `json:"limitations" jsonschema:"what this run does not show, one sentence each"`
 }
 
 // Environment is the machine, the build and the database of a run.
 type Environment struct {
-	Go              string            `json:"go,omitempty" jsonschema:"version of Go"`
-	Node            string            `json:"node,omitempty" jsonschema:"version of Node.js, of a published run"`
-	Platform        string            `json:"platform" jsonschema:"operating system, as linux"`
-	Arch            string            `json:"arch" jsonschema:"processor architecture, as arm64"`
-	CPUModel        string            `json:"cpuModel" jsonschema:"name of the processor"`
-	HostLogicalCPUs int               `json:"hostLogicalCpus" jsonschema:"logical processors of the host"`
-	Postgres        string            `json:"postgres,omitempty" jsonschema:"version of PostgreSQL, absent on SQLite"`
-	SQLite          string            `json:"sqlite,omitempty" jsonschema:"version of SQLite, absent on PostgreSQL"`
+	Go              string            `json:"go,omitempty" jsonschema:"Go"`
+	Node            string            `json:"node,omitempty" jsonschema:"Node.js, of a published run"`
+	Platform        string            `json:"platform" jsonschema:"operating system, for example linux"`
+	Arch            string            `json:"arch" jsonschema:"architecture, for example arm64"`
+	CPUModel        string            `json:"cpuModel" jsonschema:"CPU"`
+	HostLogicalCPUs int               `json:"hostLogicalCpus" jsonschema:"logical CPUs"`
+	Postgres        string            `json:"postgres,omitempty" jsonschema:"PostgreSQL, absent on SQLite"`
+	SQLite          string            `json:"sqlite,omitempty" jsonschema:"SQLite, absent on PostgreSQL"`
 	Image           string            `json:"image,omitempty" jsonschema:"container image of the server, if it runs in one"`
-	Storage         string            `json:"storage" jsonschema:"where the database keeps its files, and how it is reached"`
-	Durability      map[string]string `json:"durability,omitempty" jsonschema:"settings that decide whether a commit survives a power cut"`
-	ServerLimits    string            `json:"serverLimits,omitempty" jsonschema:"processors and memory that the server may use, or why it is not limited"`
-	Driver          string            `json:"driver,omitempty" jsonschema:"database driver and its version"`
-	Prisma          string            `json:"prisma,omitempty" jsonschema:"version of Prisma, of a published run"`
+	Storage         string            `json:"storage" jsonschema:"storage, and how the database is reached"`
+	Durability      map[string]string `json:"durability,omitempty" jsonschema:"durability settings"`
+	ServerLimits    string            `json:"serverLimits,omitempty" jsonschema:"server limits, for CPUs and memory"`
+	Driver          string            `json:"driver,omitempty" jsonschema:"driver, with its version"`
+	Prisma          string            `json:"prisma,omitempty" jsonschema:"Prisma, of a published run"`
 }
 
 // BaselineMetadata says where and how a Baseline was measured.
 type BaselineMetadata struct {
 	Environment
-	ConnectionMax             int    `json:"connectionMax" jsonschema:"connections of the pool that is measured"`
-	FixtureAdminConnectionMax int    `json:"fixtureAdminConnectionMax" jsonschema:"connections that prepare and verify"`
-	AcceptConcurrency         int    `json:"acceptConcurrency" jsonschema:"callers that accept at once"`
-	WorkerConcurrency         int    `json:"workerConcurrency" jsonschema:"handlers that run at once"`
-	IterationsPerScenario     int    `json:"iterationsPerScenario" jsonschema:"messages that are accepted in each scenario"`
-	PayloadBytes              int    `json:"payloadBytes" jsonschema:"bytes of a payload"`
-	RetainedPayloads          string `json:"retainedPayloads" jsonschema:"what is left of the payloads of retained receipts"`
-	Warmup                    string `json:"warmup" jsonschema:"what is done before each scenario"`
-	WorkerEffect              string `json:"workerEffect" jsonschema:"what a handler writes"`
+	ConnectionMax             int    `json:"connectionMax" jsonschema:"pool size"`
+	FixtureAdminConnectionMax int    `json:"fixtureAdminConnectionMax" jsonschema:"connections for set-up and verification"`
+	AcceptConcurrency         int    `json:"acceptConcurrency" jsonschema:"concurrent Accept calls"`
+	WorkerConcurrency         int    `json:"workerConcurrency" jsonschema:"concurrent handlers"`
+	IterationsPerScenario     int    `json:"iterationsPerScenario" jsonschema:"messages per scenario"`
+	PayloadBytes              int    `json:"payloadBytes" jsonschema:"payload bytes"`
+	RetainedPayloads          string `json:"retainedPayloads" jsonschema:"payloads of preloaded receipts"`
+	Warmup                    string `json:"warmup" jsonschema:"warm-up"`
+	WorkerEffect              string `json:"workerEffect" jsonschema:"handler"`
 }
 
 // BaselineScenario is one scenario of a Baseline.
 type BaselineScenario struct {
-	Name                      string  `json:"name" jsonschema:"as fresh_unique"`
+	Name                      string  `json:"name" jsonschema:"for example fresh_unique"`
 	RetainedCompletedReceipts int     `json:"retainedCompletedReceipts" jsonschema:"completed receipts in the database beforehand"`
 	Iterations                int     `json:"iterations" jsonschema:"messages that were accepted"`
 	ExpectedUniqueMessages    int     `json:"expectedUniqueMessages" jsonschema:"different messages among them"`
@@ -100,11 +100,24 @@ type Errors struct {
 
 // Control is a rate beside the rate of a simpler way to do the same, both in one run.
 type Control struct {
-	Name      string   `json:"name" jsonschema:"what was measured, as accept by 64 callers"`
-	Control   string   `json:"control" jsonschema:"the simpler way, as one autocommitted INSERT for each message"`
+	Name      string   `json:"name" jsonschema:"what was measured, for example accept by 64 callers"`
+	Control   string   `json:"control" jsonschema:"the simpler implementation, for example one autocommitted INSERT for each message"`
 	Measured  Measured `json:"measured" jsonschema:"the inbox"`
 	Simpler   Measured `json:"simpler" jsonschema:"the control"`
-	LeastGain float64  `json:"leastGain,omitempty" jsonschema:"how many times the rate of the control is to be reached; absent without a goal"`
+	LeastGain float64  `json:"leastGain,omitempty" jsonschema:"minimum speedup over the control; absent without a goal"`
+}
+
+// Missed reports whether c has a goal that the inbox did not reach.
+func (c Control) Missed() bool { return c.Measured.PerSecond < c.LeastGain*c.Simpler.PerSecond }
+
+// MissedGoals describes each control whose goal was missed. A missed goal leaves the run valid.
+func (b Baseline) MissedGoals() (missed []string) {
+	for _, c := range b.Controls {
+		if c.Missed() {
+			missed = append(missed, fmt.Sprintf("%s: speedup %.2f misses the goal of %v", c.Name, c.Measured.PerSecond/c.Simpler.PerSecond, c.LeastGain))
+		}
+	}
+	return missed
 }
 
 // Measured is one side of a Control.
@@ -138,7 +151,7 @@ func (b Baseline) Problems() (problems []string) {
 		}
 		s.Errors.report(bad)
 		if !s.Verified {
-			bad("the database was not found as it must be")
+			bad("verification of the database failed")
 		}
 	}
 	if len(b.Scenarios) == 0 {

@@ -112,13 +112,13 @@ func TestProblems(t *testing.T) {
 		"fresh_unique: 500 accepted messages had 501 effects": func(b *Baseline, _ *Sustained) { b.Scenarios[0].Worker.CommittedEffects = 501 },
 		"fresh_unique: 2 messages were not accepted: 40001":   func(b *Baseline, _ *Sustained) { b.Scenarios[0].Errors.Accept = map[string]int{"40001": 2} },
 		"no scenario ran": func(b *Baseline, _ *Sustained) { b.Scenarios = nil },
-		"published_schedule: 19199 messages were accepted and 19199 completed, with 19200 effects: 0 are missing, 1 are there twice": func(_ *Baseline, s *Sustained) { s.Scenarios[0].Effects, s.Scenarios[0].Duplicated = 19200, 1 },
-		"published_schedule: 19199 messages were sent and 0 were not, of a schedule of 19200":                                        func(_ *Baseline, s *Sustained) { s.Scenarios[0].Unsent = 0 },
-		"the purge changed an identity or a fingerprint":                                                                             func(_ *Baseline, s *Sustained) { s.Storage.ChecksumPreserved = false },
-		"after the purge, 1 of 40 old messages were not known as duplicates":                                                         func(_ *Baseline, s *Sustained) { s.Storage.Duplicates = 39 },
-		"no backlog was seen: messages never came faster than they were handled":                                                     func(_ *Baseline, s *Sustained) { s.Observed.Backlog = false },
-		"no caller ever waited for a connection":                                                                                     func(_ *Baseline, s *Sustained) { *s.Observed.PoolQueue = false },
-		"a check of the database failed":                                                                                             func(_ *Baseline, s *Sustained) { s.Verified = false },
+		"published_schedule: 19199 messages were accepted and 19199 completed, with 19200 effects: 0 are missing, 1 are duplicated": func(_ *Baseline, s *Sustained) { s.Scenarios[0].Effects, s.Scenarios[0].Duplicated = 19200, 1 },
+		"published_schedule: 19199 messages were sent and 0 were not, of a schedule of 19200":                                       func(_ *Baseline, s *Sustained) { s.Scenarios[0].Unsent = 0 },
+		"the purge changed an identity or a fingerprint":                                                                            func(_ *Baseline, s *Sustained) { s.Storage.ChecksumPreserved = false },
+		"after the purge, 1 of 40 old messages were not known as duplicates":                                                        func(_ *Baseline, s *Sustained) { s.Storage.Duplicates = 39 },
+		"no backlog was seen: messages never came faster than they were handled":                                                    func(_ *Baseline, s *Sustained) { s.Observed.Backlog = false },
+		"no caller ever waited for a connection":                                                                                    func(_ *Baseline, s *Sustained) { *s.Observed.PoolQueue = false },
+		"a check of the database failed":                                                                                            func(_ *Baseline, s *Sustained) { s.Verified = false },
 	} {
 		b, s := Published().Baseline[0], Published().Sustained[0]
 		change(&b, &s)

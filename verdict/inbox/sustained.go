@@ -23,23 +23,23 @@ type Sustained struct {
 // SustainedMetadata says where and how a Sustained was measured.
 type SustainedMetadata struct {
 	Environment
-	ConnectionMax            int     `json:"connectionMax" jsonschema:"connections of the pool that callers and workers share"`
-	MeasurementConnectionMax int     `json:"measurementConnectionMax" jsonschema:"connections that take the samples"`
-	AcceptConcurrency        int     `json:"acceptConcurrency" jsonschema:"most calls that accept at once; a call that finds no room waits"`
-	WorkerConcurrency        int     `json:"workerConcurrency" jsonschema:"handlers that run at once"`
-	EmptyPollPauseMs         float64 `json:"emptyPollPauseMs" jsonschema:"milliseconds that a worker waits when it found no work"`
-	HeldConnections          int     `json:"heldConnections,omitempty" jsonschema:"connections taken out of the pool for a while; absent without a pool"`
-	HeldFromSecond           float64 `json:"heldFromSecond,omitempty" jsonschema:"second at which they are taken"`
-	HeldToSecond             float64 `json:"heldToSecond,omitempty" jsonschema:"second at which they are given back"`
-	HotTenantShare           float64 `json:"hotTenantShare" jsonschema:"share of the messages that one tenant has; another has the rest"`
-	HandlerDelayMs           float64 `json:"handlerDelayMs" jsonschema:"milliseconds that a handler sleeps before it writes"`
-	WorkerEffect             string  `json:"workerEffect" jsonschema:"what a handler writes, and where it sleeps"`
-	FailEvery                int     `json:"failEvery" jsonschema:"one of so many messages of a tenant fails once, after its first insert"`
-	RecoverySeconds          float64 `json:"recoverySeconds" jsonschema:"most seconds to handle the rest after the last message came"`
-	RetainedReceipts         int     `json:"retainedReceipts" jsonschema:"completed receipts with payloads in the database beforehand"`
-	PayloadBytes             int     `json:"payloadBytes" jsonschema:"bytes of a payload"`
-	Payloads                 int     `json:"payloads" jsonschema:"different random payloads"`
-	PurgeBatch               int     `json:"purgeBatch" jsonschema:"payloads that are deleted in one transaction"`
+	ConnectionMax            int     `json:"connectionMax" jsonschema:"pool size, shared by callers and workers"`
+	MeasurementConnectionMax int     `json:"measurementConnectionMax" jsonschema:"connections for sampling"`
+	AcceptConcurrency        int     `json:"acceptConcurrency" jsonschema:"maximum concurrent Accept calls; further ones wait"`
+	WorkerConcurrency        int     `json:"workerConcurrency" jsonschema:"concurrent handlers"`
+	EmptyPollPauseMs         float64 `json:"emptyPollPauseMs" jsonschema:"poll interval in ms"`
+	HeldConnections          int     `json:"heldConnections,omitempty" jsonschema:"connections held; absent without a pool"`
+	HeldFromSecond           float64 `json:"heldFromSecond,omitempty" jsonschema:"held from second"`
+	HeldToSecond             float64 `json:"heldToSecond,omitempty" jsonschema:"held until second"`
+	HotTenantShare           float64 `json:"hotTenantShare" jsonschema:"share of the hot tenant; the cold one has the rest"`
+	HandlerDelayMs           float64 `json:"handlerDelayMs" jsonschema:"handler delay in ms"`
+	WorkerEffect             string  `json:"workerEffect" jsonschema:"handler, and where it sleeps"`
+	FailEvery                int     `json:"failEvery" jsonschema:"messages per injected failure, which follows the first insert"`
+	RecoverySeconds          float64 `json:"recoverySeconds" jsonschema:"recovery time limit in seconds"`
+	RetainedReceipts         int     `json:"retainedReceipts" jsonschema:"preloaded receipts with payloads"`
+	PayloadBytes             int     `json:"payloadBytes" jsonschema:"payload bytes"`
+	Payloads                 int     `json:"payloads" jsonschema:"distinct random payloads"`
+	PurgeBatch               int     `json:"purgeBatch" jsonschema:"purge batch size"`
 	Vacuum                   string  `json:"vacuum,omitempty" jsonschema:"statement after the purge; absent on SQLite"`
 }
 
@@ -58,7 +58,7 @@ const (
 
 // Load is one scenario of a Sustained: a schedule of messages, and what became of them.
 type Load struct {
-	Name   string  `json:"name" jsonschema:"as published_schedule"`
+	Name   string  `json:"name" jsonschema:"for example published_schedule"`
 	Order  string  `json:"order,omitempty" jsonschema:"which message is handled next: round-robin among tenants, or first-in-first-out; absent where it is not known"`
 	Phases []Phase `json:"phases" jsonschema:"schedule of incoming messages"`
 
@@ -109,9 +109,9 @@ type Sample struct {
 
 // Peaks are computed from the samples when a result is written.
 type Peaks struct {
-	Backlog          int  `json:"backlog" jsonschema:"longest backlog"`
+	Backlog          int  `json:"backlog" jsonschema:"peak backlog"`
 	BacklogAtEnd     int  `json:"backlogAtEnd" jsonschema:"backlog when the schedule ended"`
-	PoolQueue        *int `json:"poolQueue,omitempty" jsonschema:"most callers that waited for a connection; absent without a pool"`
+	PoolQueue        *int `json:"poolQueue,omitempty" jsonschema:"peak number of callers waiting for a connection; absent without a pool"`
 	PoolQueueSeconds *int `json:"poolQueueSeconds,omitempty" jsonschema:"samples in which a caller waited for a connection; absent without a pool"`
 }
 
@@ -176,7 +176,7 @@ func (r Sustained) Problems() (problems []string) {
 	for _, l := range r.Scenarios {
 		name = l.Name + ": "
 		if l.Completed != l.Accepted || l.Effects != l.Accepted || l.Missing+l.Duplicated > 0 {
-			bad("%d messages were accepted and %d completed, with %d effects: %d are missing, %d are there twice",
+			bad("%d messages were accepted and %d completed, with %d effects: %d are missing, %d are duplicated",
 				l.Accepted, l.Completed, l.Effects, l.Missing, l.Duplicated)
 		}
 		if l.Attempted+l.Unsent != l.Target {
@@ -184,7 +184,7 @@ func (r Sustained) Problems() (problems []string) {
 		}
 		l.Errors.report(bad)
 		if !l.Verified {
-			bad("the database was not found as it must be")
+			bad("verification of the database failed")
 		}
 	}
 	name = ""

@@ -23,8 +23,10 @@ type section struct {
 	Curves  []curve
 	Costs   []cost
 	Tables  []grid
-	Folded  bool   // tables are shown on demand
-	Picture string // name of the SVG file with all curves and costs, "" for none
+	Folded  bool     // tables are shown on demand
+	Method  bool     // it describes the method: its tables are text, and a terminal omits it
+	Files   []string // to link to
+	Picture string   // name of the SVG file with all curves and costs, "" for none
 }
 
 // column is one run, or a part of it, in a table with a row for each measurement.
@@ -86,68 +88,65 @@ func databaseName(e inbox.Environment) string {
 	return "PostgreSQL"
 }
 
-// newDeliveryView shows the results of the delivery benchmarks beside the published ones, if
-// there are any.
-func newDeliveryView(r, published inbox.Results) (v view) {
-	v.Title = "Delivery report"
+// newDeliveryView shows the results of the delivery benchmarks, and the published ones for
+// comparison if there are any.
+func newDeliveryView(p Page, published inbox.Results) (v view) {
+	r := p.Delivery
 	if published.Baseline != nil || published.Sustained != nil {
-		v.Notes = []finding{{Text: "The columns called nestarc are what was published for @nestarc/inbox 0.2.0, a transactional inbox for Node.js, " +
-			"measured on an Apple M1 Pro with PostgreSQL in Docker. The machine, the language and the driver differ: " +
-			"compare how figures change within a column, not who is faster."}}
+		v.Notes = []finding{{Text: "The nestarc columns are from the benchmark reports in the npm package @nestarc/inbox 0.2.0, a transactional inbox for Node.js, " +
+			"measured on an Apple M1 Pro with PostgreSQL in Docker. Machine, language and driver differ, so they do not rank the two: " +
+			"compare how figures change within a column. Those reports claim neither capacity nor tenant fairness."}}
 	}
-	var times []time.Time
-	var versions, theirLimits []string
-	messages, retried := 0, 0
-	add := func(at time.Time, version string, problems, limitations []string) {
-		times, versions = append(times, at), append(versions, version)
+	var runs []deliveryRun
+	var subjects []string
+	messages, retried, missed := 0, 0, 0
+	add := func(run deliveryRun, problems, limitations []string) {
+		runs = append(runs, run)
 		for _, problem := range problems {
-			v.Failures = append(v.Failures, finding{Text: fmt.Sprintf("Run of %s: %s", at.UTC().Format(time.DateTime), problem)})
+			v.Failures = append(v.Failures, finding{Text: fmt.Sprintf("Run of %s: %s", run.finished.UTC().Format(time.DateTime), problem)})
 		}
 		v.Limitations = append(v.Limitations, limitations...)
 	}
 	if len(r.Baseline) > 0 {
 		columns := newColumns(r.Baseline, published.Baseline, func(b inbox.Baseline) inbox.Environment { return b.Metadata.Environment })
-		v.Sections, v.Conditions = baselineSections(columns), []grid{
-			newConditions("Accepting and handling", columns, func(b inbox.Baseline) inbox.BaselineMetadata { return b.Metadata }),
-		}
-		for _, run := range r.Baseline {
-			add(run.MeasuredAt, run.PackageVersion, run.Problems(), run.Limitations)
+		subjects, v.Sections = append(subjects, "throughput"), append([]section{baselineWorkload(columns)}, baselineSections(columns)...)
+		for i, run := range r.Baseline {
+			add(baselineRun(columns[i]), run.Problems(), run.Limitations)
+			missed += len(run.MissedGoals())
 			for _, s := range run.Scenarios {
 				messages += s.Accepted
 			}
 		}
-		for _, run := range published.Baseline {
-			theirLimits = append(theirLimits, run.Limitations...)
-		}
 	}
 	if len(r.Sustained) > 0 {
 		columns := newColumns(r.Sustained, published.Sustained, func(s inbox.Sustained) inbox.Environment { return s.Metadata.Environment })
-		v.Sections = append(v.Sections, sustainedSections(columns)...)
-		v.Conditions = append(v.Conditions,
-			newConditions("Sustained load", columns, func(s inbox.Sustained) inbox.SustainedMetadata { return s.Metadata }))
-		for _, run := range r.Sustained {
-			add(run.MeasuredAt, run.PackageVersion, run.Problems(), run.Limitations)
+		subjects, v.Sections = append(subjects, "overload and retention"), slices.Concat(v.Sections, []section{sustainedWorkload(columns)}, sustainedSections(columns))
+		for i, run := range r.Sustained {
+			add(sustainedRun(columns[i]), run.Problems(), run.Limitations)
 			for _, l := range run.Scenarios {
 				messages, retried = messages+l.Accepted, retried+l.Retried
 			}
 		}
-		for _, run := range published.Sustained {
-			theirLimits = append(theirLimits, run.Limitations...)
-		}
 	}
-	if theirLimits != nil {
-		v.Limitations = append(v.Limitations, "The published runs ("+inbox.Source+") have limits of their own. "+strings.Join(unique(theirLimits), " "))
-	}
-	v.Limitations = unique(v.Limitations)
+	v.Title = "Inbox " + strings.Join(subjects, ", ")
+	v.Sections = append(v.Sections, reproduceSection(r, runs, p.DeliveryFiles))
+	v.Limitations = append(unique(v.Limitations), "The benchmark neither excludes nor records other load on the host.")
 
+	var versions []string
+	for _, run := range runs {
+		versions = append(versions, run.version)
+	}
 	v.Names = []string{strings.Join(unique(versions), ", ")}
-	v.Measured = slices.MinFunc(times, time.Time.Compare).UTC().Format(time.DateTime) + " UTC"
+	v.Measured = slices.MinFunc(runs, func(a, b deliveryRun) int { return a.finished.Compare(b.finished) }).finished.UTC().Format(time.DateTime) + " UTC"
 	v.Class, v.Sign, v.Word = "fail", "✕", "No verdict"
 	if len(v.Failures) == 0 {
 		v.Class, v.Sign, v.Word = "pass", "✓", "Every message had one effect"
-		v.Lead = fmt.Sprintf("%s accepted %s messages. None was lost, none had its effect twice.", plural(len(times), "run", "runs"), count(messages))
+		v.Lead = fmt.Sprintf("%s accepted %s messages. None was lost, and no effect was duplicated.", plural(len(runs), "run", "runs"), count(messages))
 		if retried > 0 {
-			v.Lead += fmt.Sprintf(" %s attempts failed on purpose, were rolled back, and succeeded later.", count(retried))
+			v.Lead += fmt.Sprintf(" %s attempts failed on purpose, were rolled back, and succeeded on retry.", count(retried))
+		}
+		if missed > 0 {
+			v.Lead += fmt.Sprintf(" %s missed.", plural(missed, "speedup goal was", "speedup goals were"))
 		}
 	}
 	return v
@@ -167,7 +166,7 @@ func unique(all []string) (texts []string) {
 func baselineSections(columns []column[inbox.Baseline]) []section {
 	type scenario = inbox.BaselineScenario
 	var names []string
-	controls := section{Title: "Beside a simpler way to do the same", Text: []string{"Each rate was measured in the same run as the rate of its control."}}
+	controls := section{Title: "Speedup over controls", Text: []string{"A control is a simpler implementation of the same step. The two are interleaved in one run."}}
 	var rows []measure[inbox.Baseline]
 	for _, c := range columns {
 		for _, s := range c.Of.Scenarios {
@@ -176,7 +175,7 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 			}
 		}
 		for _, control := range c.Of.Controls {
-			text := fmt.Sprintf("The control of %s: %s.", control.Name, control.Control)
+			text := fmt.Sprintf("Control for \"%s\": %s.", control.Name, control.Control)
 			if slices.Contains(controls.Text, text) {
 				continue
 			}
@@ -200,13 +199,13 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 				}
 				return percentiles(c.Measured.LatencyMs, "p95") + " / " + percentiles(c.Simpler.LatencyMs, "p95")
 			})
-			row("times the control", func(c inbox.Control) string {
+			row("speedup", func(c inbox.Control) string {
 				text := fmt.Sprintf("%.2f", c.Measured.PerSecond/c.Simpler.PerSecond)
 				if c.LeastGain > 0 {
 					text += fmt.Sprintf(", goal %v", c.LeastGain)
 				}
-				if c.Measured.PerSecond < c.LeastGain*c.Simpler.PerSecond {
-					text += " missed"
+				if c.Missed() {
+					text += " MISSED"
 				}
 				return text
 			})
@@ -228,14 +227,12 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 	}
 	sections := []section{{
 		Title: "Accepting and handling messages",
-		Text: []string{"First all messages of a scenario are accepted, then they are handled. " +
-			"A number in a scenario's name says how many completed receipts are in the database beforehand. With duplicates_90pct, nine of ten messages come again."},
 		Tables: []grid{
-			table("Accepted messages/s, and the whole time", func(s scenario) string {
+			table("Accepted messages/s, and total time", func(s scenario) string {
 				return verdict.FormatValue("", s.Accept.RequestsPerSecond) + " in " + milliseconds(s.Accept.ElapsedMs)
 			}),
-			table("Time of one accept, p50 / p95 / p99", func(s scenario) string { return percentiles(s.Accept.LatencyMs, "p50", "p95", "p99") }),
-			table("Handled messages/s, the whole time, and the batches", func(s scenario) string {
+			table("Accept latency, p50 / p95 / p99", func(s scenario) string { return percentiles(s.Accept.LatencyMs, "p50", "p95", "p99") }),
+			table("Handled messages/s, total time, and batches", func(s scenario) string {
 				return fmt.Sprintf("%s in %s, %d", verdict.FormatValue("", s.Worker.CompletedPerSecond), milliseconds(s.Worker.DrainMs), s.Worker.Batches)
 			}),
 			table("New / duplicates / committed effects / unexpected errors", func(s scenario) string {
@@ -253,9 +250,11 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 
 // loadTitles are the titles and explanations of the scenarios that msgpath runs.
 var loadTitles = map[string][2]string{
-	inbox.PublishedSchedule: {"The published schedule", "Messages come at the rates of the published runs, and handlers sleep and fail as theirs did."},
-	inbox.Burst:             {"A burst at 1.5 times the drain rate", "The drain rate was measured beforehand. So a backlog grows, however fast the handlers are. Tenants take turns."},
-	inbox.BurstInOrder:      {"The same burst, oldest message first", "Nobody takes turns here: the tenant with few messages waits behind the other one."},
+	inbox.PublishedSchedule: {"The published schedule", "These are the rates of the published runs. On PostgreSQL, part of the connection pool is held for a while. " +
+		"The schedule is an overload only where the peak backlog below is large."},
+	inbox.Burst: {"A burst at 1.5 times the drain rate", "The drain rate is measured first, so a backlog builds up however fast the handlers are. Tenants are served round-robin. " +
+		"The bursts hold no connections, so they do not show overload under pool pressure."},
+	inbox.BurstInOrder: {"The same burst, oldest message first", "Without round-robin scheduling, the cold tenant waits behind the backlog of the hot one."},
 }
 
 // sustainedSections has a section for each scenario, and one each for fairness and storage.
@@ -293,37 +292,37 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 				}
 				return float64(*s.PoolQueue)
 			}),
-			newLoadCurve("accept time, p95 of each second", runs, func(s inbox.Sample) float64 { return percentile(s.AcceptMs, "p95") / 1000 }),
+			newLoadCurve("accept latency, p95 per second", runs, func(s inbox.Sample) float64 { return percentile(s.AcceptMs, "p95") / 1000 }),
 		} {
 			if c.Lines != nil {
 				s.Curves = append(s.Curves, c)
 			}
 		}
-		s.Tables = []grid{compare("What became of the messages", runs, []measure[load]{
+		s.Tables = []grid{compare("Results", runs, []measure[load]{
 			{"schedule: messages/s", func(l load) string { return phases(l, func(p inbox.Phase) float64 { return p.PerSecond }) }},
-			{"schedule: for seconds", func(l load) string { return phases(l, func(p inbox.Phase) float64 { return p.Seconds }) }},
+			{"schedule: seconds", func(l load) string { return phases(l, func(p inbox.Phase) float64 { return p.Seconds }) }},
 			{"scheduled / sent / accepted / unsent", func(l load) string { return counts(l.Target, l.Attempted, l.Accepted, l.Unsent) }},
 			{"accepted / completed / effects", func(l load) string { return counts(l.Accepted, l.Completed, l.Effects) }},
-			{"missing / repeated effects", func(l load) string { return counts(l.Missing, l.Duplicated) }},
-			{"failed on purpose, then done", func(l load) string { return count(l.Retried) }},
+			{"missing / duplicated effects", func(l load) string { return counts(l.Missing, l.Duplicated) }},
+			{"injected failures, retried", func(l load) string { return count(l.Retried) }},
 			{"accepted messages/s", func(l load) string { return verdict.FormatValue("", l.Accept.RequestsPerSecond) }},
 			{"accept p50 / p95 / p99", func(l load) string { return percentiles(l.Accept.LatencyMs, "p50", "p95", "p99") }},
-			{"wait for a connection p95 / p99", func(l load) string { return percentiles(l.PoolWaitMs, "p95", "p99") }},
-			{"seconds with callers waiting for one", func(l load) string { return known(l.Peaks.PoolQueueSeconds) }},
-			{"most callers waiting", func(l load) string { return known(l.Peaks.PoolQueue) }},
-			{"longest backlog", func(l load) string { return count(l.Peaks.Backlog) }},
-			{"backlog when the last message came", func(l load) string { return count(l.Peaks.BacklogAtEnd) }},
-			{"then done after", func(l load) string { return milliseconds(l.RecoveryMs) }},
-			{"whole time", func(l load) string { return milliseconds(l.Accept.ElapsedMs + l.RecoveryMs) }},
-			{"cold tenant: completed, p95", func(l load) string { return tenant(l.Cold) }},
-			{"hot tenant: completed, p95", func(l load) string { return tenant(l.Hot) }},
+			{"pool wait p95 / p99", func(l load) string { return percentiles(l.PoolWaitMs, "p95", "p99") }},
+			{"seconds with a pool queue", func(l load) string { return known(l.Peaks.PoolQueueSeconds) }},
+			{"peak pool queue", func(l load) string { return known(l.Peaks.PoolQueue) }},
+			{"peak backlog", func(l load) string { return count(l.Peaks.Backlog) }},
+			{"backlog at the end of the schedule", func(l load) string { return count(l.Peaks.BacklogAtEnd) }},
+			{"recovery time", func(l load) string { return milliseconds(l.RecoveryMs) }},
+			{"total time", func(l load) string { return milliseconds(l.Accept.ElapsedMs + l.RecoveryMs) }},
+			{"cold tenant: completed, latency p95", func(l load) string { return tenant(l.Cold) }},
+			{"hot tenant: completed, latency p95", func(l load) string { return tenant(l.Hot) }},
 			{"unexpected errors", func(l load) string { return count(errorCount(l.Errors)) }},
 		})}
 		sections = append(sections, s)
 	}
 	if turns, order := scenario(inbox.Burst), scenario(inbox.BurstInOrder); turns != nil && order != nil {
 		cold := func(l load) float64 { return percentile(l.Cold.CompletionMs, "p95") / 1000 }
-		c := cost{Metric: "completion time of the cold tenant, p95", Hint: "less is better"}
+		c := cost{Metric: "completion time of the cold tenant, p95", Hint: "lower is better"}
 		for _, run := range turns {
 			for _, other := range order {
 				if other.Name == run.Name {
@@ -335,8 +334,8 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 		}
 		if c.scale() {
 			sections = append(sections, section{
-				Title: "What taking turns does for the tenant with few messages", Picture: "tenants", Costs: []cost{c},
-				Text: []string{"Both bursts put the same load on the handlers."},
+				Title: "Tenant fairness", Picture: "tenants", Costs: []cost{c},
+				Text: []string{"Completion latency of the cold tenant in the two bursts, round-robin and oldest first."},
 			})
 		}
 	}
@@ -355,7 +354,7 @@ func pictureName(scenario string) string {
 
 // storageSection shows what a purge gives back, and says how to plan for it.
 func storageSection(columns []column[inbox.Sustained]) section {
-	sizes := cost{Metric: "tables and indexes after the purge", Hint: "before it below"}
+	sizes := cost{Metric: "tables and indexes after the purge", Hint: "light bars: before"}
 	for _, c := range columns {
 		if before, after := c.Of.Storage.Before.TotalBytes, c.Of.Storage.After.TotalBytes; before != nil && after != nil {
 			a, b := float64(*after), float64(*before)
@@ -374,30 +373,30 @@ func storageSection(columns []column[inbox.Sustained]) section {
 		}}
 	}
 	s := section{
-		Title: "What storage it takes, and what a purge gives back", Picture: "storage",
+		Title: "Storage and retention", Picture: "storage",
 		Text: []string{
-			"A purge deletes payloads and keeps receipts. A message that comes again is still known as a duplicate, because its identity and its fingerprint stay. " +
-				"So receipts and their indexes grow with every message for as long as the application runs: plan disk space for them.",
-			"Later messages fill the space that a purge frees. Do not count on smaller files: an ordinary vacuum gives back only empty pages at the end of a table. " +
-				"Purge often and in small batches, and watch tables, indexes and the write-ahead log under your own load. " +
-				"Retries and the receipts written beforehand are part of these sizes, so they give no size for each message.",
+			"A purge deletes payloads and keeps receipts. A redelivered message is still recognised as a duplicate by its identity and fingerprint. " +
+				"Receipts and their indexes therefore grow without bound: plan disk space for them.",
+			"Later messages reuse the space that a purge frees. Files need not shrink: plain VACUUM returns only empty pages at the end of a table. " +
+				"Purge often and in small batches, and monitor tables, indexes and the WAL under your own load. " +
+				"These sizes include retries and preloaded receipts, so they do not give a cost per message.",
 		},
 		Tables: []grid{compare("Storage before → after the purge", columns, []measure[run]{
-			{"receipts written beforehand: all", func(r run) string { return mebibytes(r.Storage.Seeded.TotalBytes) }},
+			{"preloaded receipts, total", func(r run) string { return mebibytes(r.Storage.Seeded.TotalBytes) }},
 			{"completed receipts", func(r run) string { return count(r.Storage.CompletedReceipts) }},
 			row("payloads", func(s inbox.Size) *int64 { return s.PayloadBytes }),
 			row("tables", func(s inbox.Size) *int64 { return s.HeapBytes }),
 			row("indexes", func(s inbox.Size) *int64 { return s.IndexBytes }),
-			row("all", func(s inbox.Size) *int64 { return s.TotalBytes }),
-			row("write-ahead log so far", func(s inbox.Size) *int64 { return s.LogBytes }),
-			{"time of the purge", func(r run) string { return milliseconds(r.Storage.PurgeMs) }},
-			{"time of the vacuum", func(r run) string { return milliseconds(r.Storage.VacuumMs) }},
+			row("total", func(s inbox.Size) *int64 { return s.TotalBytes }),
+			row("WAL written", func(s inbox.Size) *int64 { return s.LogBytes }),
+			{"purge time", func(r run) string { return milliseconds(r.Storage.PurgeMs) }},
+			{"vacuum time", func(r run) string { return milliseconds(r.Storage.VacuumMs) }},
 			{"identities and fingerprints kept", func(r run) string { return yes(r.Storage.ChecksumPreserved) }},
-			{"sent again / known as duplicates", func(r run) string { return counts(r.Storage.Redelivered, r.Storage.Duplicates) }},
+			{"redelivered / recognised as duplicates", func(r run) string { return counts(r.Storage.Redelivered, r.Storage.Duplicates) }},
 		})},
 	}
 	if slices.ContainsFunc(columns, func(c column[run]) bool { return c.Of.Metadata.SQLite != "" }) {
-		s.Text = append(s.Text, "Sizes on SQLite are of pages in use. Pages that became free are still part of the file.")
+		s.Text = append(s.Text, "Sizes on SQLite count the pages in use. Free pages remain in the file.")
 	}
 	if sizes.scale() {
 		s.Costs = []cost{sizes}

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"io"
+	"net/url"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
@@ -65,6 +66,23 @@ func (d *document) findings(all []finding) {
 		}
 	}
 	d.block(list.String())
+}
+
+// links adds a paragraph of links to the files that have a name.
+func (d *document) links(lead string, files []string) {
+	var links []string
+	for _, file := range files {
+		if file != "" {
+			steps := strings.Split(file, "/")
+			for i, step := range steps {
+				steps[i] = strings.ReplaceAll(url.QueryEscape(step), "+", "%20") // PathEscape would keep the colon of a scheme
+			}
+			links = append(links, "["+plain(file)+"]("+strings.Join(steps, "/")+")")
+		}
+	}
+	if links != nil {
+		d.block(plain(lead) + " " + strings.Join(links, ", "))
+	}
 }
 
 // tables adds tables with their captions. The first words columns are aligned left.

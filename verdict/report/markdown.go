@@ -108,13 +108,16 @@ func (d *document) runs(run verdict.Record) {
 // WriteDelivery writes the answer and the tables of a delivery report for a terminal, without
 // the published figures.
 func WriteDelivery(w io.Writer, p Page) error {
-	v := newDeliveryView(p.Delivery, inbox.Results{})
+	v := newDeliveryView(p, inbox.Results{})
 	var out strings.Builder
 	out.WriteString(verdict.Wrap("", "", v.Word+". "+v.Lead))
 	for _, f := range v.Failures {
 		out.WriteString(verdict.Wrap("- ", "  ", f.Text))
 	}
 	for _, s := range v.Sections {
+		if s.Method {
+			continue
+		}
 		if s.Tables != nil {
 			fmt.Fprintf(&out, "\n%s\n", escape.Line(strings.ToUpper(s.Title)))
 		}
@@ -141,12 +144,15 @@ func (d *document) delivery(v view, pictures string) {
 		if pictures != "" && len(s.Curves)+len(s.Costs) > 0 {
 			d.block("![" + plain(s.Title) + "](" + path.Join(pictures, s.Picture+".svg") + ")")
 		}
-		d.tables(1, s.Tables...)
+		for _, g := range s.Tables {
+			words := 1
+			if s.Method {
+				words = len(g.Head)
+			}
+			d.tables(words, g)
+		}
+		d.links("Raw results: ", s.Files)
 	}
-	d.heading("How it was measured")
-	d.paragraphs(fmt.Sprintf("The first run ended at %s. Version: %s.", v.Measured, v.Names[0]))
+	d.heading("Limits")
 	d.list(v.Limitations)
-	for _, g := range v.Conditions {
-		d.tables(len(g.Head), g)
-	}
 }

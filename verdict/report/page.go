@@ -29,6 +29,10 @@ type Page struct {
 	Delivery   inbox.Results   // of the delivery benchmarks
 	Pictures   string          // path from the document to the folder of WritePictures, "" for none
 
+	// DeliveryFiles has the result file of each run of Delivery, those of Baseline first, as a
+	// slash-separated path from the document. It may be nil, and a path "".
+	DeliveryFiles []string
+
 	// Traces are shown side by side in place of Before and Run. Of two, the first is before a change.
 	Traces []Trace
 }
@@ -112,7 +116,7 @@ var scenarios = map[string]string{
 
 func newView(p Page) view {
 	if p.IsDelivery() {
-		return newDeliveryView(p.Delivery, inbox.Published())
+		return newDeliveryView(p, inbox.Published())
 	}
 	run, traced := p.Run.Index(), p.Run.IsTrace()
 	var before *verdict.Index

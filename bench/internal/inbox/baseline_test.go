@@ -106,7 +106,7 @@ func TestWrongEffects(t *testing.T) {
 	}{
 		"lost":     {func(func(any) error, int64) error { return nil }, "20 accepted messages had 19 effects"},
 		"repeated": {func(write func(any) error, n int64) error { return errors.Join(write(n), write(n)) }, "20 accepted messages had 21 effects"},
-		"another":  {func(write func(any) error, n int64) error { return write(n + 1) }, "the database was not found as it must be"},
+		"another":  {func(write func(any) error, n int64) error { return write(n + 1) }, "verification of the database failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r result.BaselineScenario

@@ -44,16 +44,16 @@ func (h Harness) startPostgres(ctx context.Context) (postgresServer, error) {
 	options := pgserver.Options{Sync: true}
 	switch h.Database {
 	case PostgresDisk:
-		server.storage = "folder on disk, reached by a Unix socket"
+		server.storage = "directory on disk, reached by a Unix socket"
 	case PostgresMemory:
 		server.storage, options.Folder = "tmpfs, reached by a Unix socket", tmpfs
 	default:
 		return server, nil
 	}
-	server.limits = "memory is not limited, nor are processors"
+	server.limits = "no CPU or memory limit"
 	if runtime.GOOS == "linux" {
 		options.CPUs = serverCPUs
-		server.limits = fmt.Sprintf("%d processors; memory is not limited", serverCPUs)
+		server.limits = fmt.Sprintf("%d CPUs; no memory limit", serverCPUs)
 	}
 	private, err := options.Launch(ctx)
 	if err != nil {
