@@ -33,7 +33,7 @@ func (o Options) claimArchive() (name string, clean func() error, err error) {
 	files := []string{file, file + "-wal", file + "-shm", file + "-journal", file + ".lock", sqlite.PayloadDir(file)}
 	for _, f := range files {
 		if _, err := os.Lstat(f); err == nil {
-			return "", nil, fmt.Errorf("bench: archive file %s exists: each run makes it anew and removes it, name another", f)
+			return "", nil, fmt.Errorf("bench: archive file %s exists: each run creates and removes it, so name another", f)
 		}
 	}
 	return o.Archive, func() (err error) {

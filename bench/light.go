@@ -38,7 +38,7 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 	base.Listen = nil
 	l = new(light)
 	if l.host, err = libp2p.New(node.HostOptions(base)...); err != nil {
-		return nil, fmt.Errorf("bench: start light peer: %w", err)
+		return nil, fmt.Errorf("bench: start light client: %w", err)
 	}
 	l.client, err = filter.NewClient(l.host, filter.ClientOptions{
 		Format: message.Format{Decoder: message.Aliasing, Limits: base.Relay.Limits},
@@ -71,7 +71,7 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("bench: start light peer: %w", err), l.stop())
+		return nil, errors.Join(fmt.Errorf("bench: start light client: %w", err), l.stop())
 	}
 	return l, nil
 }
@@ -91,7 +91,7 @@ func (b *batch) unaltered(env *message.Envelope) (int, error) {
 	want := b.message(number)
 	if env.Topic() != PubsubTopic || !bytes.Equal(m.GetPayload(), want.GetPayload()) || m.GetContentTopic() != want.GetContentTopic() ||
 		m.GetTimestamp() != want.GetTimestamp() || !bytes.Equal(m.GetMeta(), want.GetMeta()) {
-		return 0, fmt.Errorf("bench: message %d was altered on its way to a light peer", number)
+		return 0, fmt.Errorf("bench: message %d was altered on its way to a light client", number)
 	}
 	return number, nil
 }

@@ -147,25 +147,28 @@ func (o Options) Validate() error {
 				bad("path %q is given twice", p)
 			}
 			if _, err := relay.ParsePath(p); err != nil && o.LightPeers > 0 && !o.WithoutLight {
-				bad("path %q with %d light peers: it has no filter", p, o.LightPeers)
+				bad("path %q with %d light clients: it has no filter", p, o.LightPeers)
 			}
 		}
 	}
 	if o.LightPeers < 0 || o.LightPeers > MaxLightPeers {
-		bad("%d light peers: want 0 to %d", o.LightPeers, MaxLightPeers)
+		bad("--light-peers must be between 0 and %d, got %d", MaxLightPeers, o.LightPeers)
 	}
 	arms := o.arms()
 	if len(arms) == 0 {
 		bad("nothing to run: scenarios %v on paths %v", o.Scenarios, o.Paths)
 	}
-	if o.Runs < 1 || o.WarmupMicro < 0 || o.WarmupMacro < 0 {
-		bad("%d runs must be at least 1, warm-up %d and %d at least 0", o.Runs, o.WarmupMicro, o.WarmupMacro)
+	if o.Runs < 1 {
+		bad("--runs must be at least 1, got %d", o.Runs)
+	}
+	if warmup := min(o.WarmupMicro, o.WarmupMacro); warmup < 0 {
+		bad("--warmup must not be negative, got %d", warmup)
 	}
 	seen := make(map[verdict.Series]bool)
 	told := make(map[string]bool) // arms share most of their options, and most of what is wrong
 	for _, a := range arms {
 		if a.Scenario != Micro && a.Scenario != Macro || a.Path == "" || strings.Contains(a.Path, " ") || a.Target == nil || seen[a.Series] {
-			bad("arm %q has another scenario than micro and macro, no name, a space in its name, no target, or is there twice", a.Name())
+			bad("variant %q needs the scenario micro or macro, a unique name without spaces, and a target", a.Name())
 		}
 		seen[a.Series] = true
 		if o.OneCPU && a.group == processors {
@@ -193,11 +196,14 @@ const longest = 24 * time.Hour
 func (o Options) validateRun(a Arm) error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if o.Messages < 1 || o.Window < 1 {
-		bad("messages %d, window %d: want at least 1", o.Messages, o.Window)
+	if o.Messages < 1 {
+		bad("--messages must be at least 1, got %d", o.Messages)
+	}
+	if o.Window < 1 {
+		bad("--window must be at least 1, got %d", o.Window)
 	}
 	if o.Window > relay.DefaultSubscription {
-		bad("window %d: the queues on the path hold %d messages, and what a full queue drops makes a run unusable", o.Window, relay.DefaultSubscription)
+		bad("--window must be at most %d, the size of the queues on the path, got %d", relay.DefaultSubscription, o.Window)
 	}
 	if o.Corpus != nil {
 		errs = append(errs, o.Corpus.validate(o.Messages))
@@ -217,11 +223,11 @@ func (o Options) validateRun(a Arm) error {
 	switch seconds := float64(o.Messages) / o.Rate; {
 	case o.Rate == 0:
 	case math.IsNaN(o.Rate) || math.IsInf(o.Rate, 0) || o.Rate < 0:
-		bad("rate %v: want messages a second, or 0 for a closed loop", o.Rate)
+		bad("--rate %v: want messages per second, or 0 for a closed loop", o.Rate)
 	case a.Scenario == Micro:
-		bad("rate %v: micro has one message in flight by what it is: an open loop is for macro alone", o.Rate)
+		bad("--rate %v: micro has one message in flight; an open loop needs macro", o.Rate)
 	case seconds > longest.Seconds():
-		bad("rate %v: %d messages take more than %v", o.Rate, o.Messages, longest)
+		bad("--rate %v: %d messages take more than %v", o.Rate, o.Messages, longest)
 	}
 	return errors.Join(errs...)
 }
@@ -271,14 +277,14 @@ func (o Options) settings() map[string]string {
 // limitations says what the record does not show.
 func (o Options) limitations(counting bool) []string {
 	all := []string{
-		"Both nodes of macro share one process, one machine and its loopback device: network latency and loss are not in any time, and memory and CPU are those of the process.",
-		"The publisher keeps at most the window in flight and waits for deliveries: latencies are those of a closed loop and hide what an open one would show.",
+		"Both nodes of macro share one process, one machine and its loopback device: times exclude network latency and loss, and memory and CPU are those of the process.",
+		"The load is a closed loop: the publisher keeps at most --window messages in flight, so latencies hide stalls that --rate would show.",
 	}
 	if o.Rate > 0 {
 		all[1] = "Messages are sent at intended times by a goroutine of the process that is measured, which wakes some 0.1 ms late by itself, and more where the machine is busy: latencies from the intended time contain that, those from the send do not contain what a message waited for before it was sent."
 	}
 	if o.LightPeers > 0 {
-		all = append(all, fmt.Sprintf("%d light peers share the process: times, memory and CPU contain what they do with each message, which is to decode it and to compare it with what was published.", o.LightPeers))
+		all = append(all, fmt.Sprintf("%d light clients share the process: times, memory and CPU include their decoding and verifying each message.", o.LightPeers))
 	}
 	if !counting {
 		all = append(all, "This build does not count: every count is n/a.")

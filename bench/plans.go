@@ -24,9 +24,9 @@ type Plan struct {
 func Plans() []Plan {
 	return []Plan{
 		newPlan("limits", "Compare the message path with bare gossipsub and with hashing alone.", limits),
-		newPlan("scale", "Measure how the cost of a message grows with messages, sizes, window, topics, peers and processors.", scale),
+		newPlan("scale", "Measure how the cost of a message grows with messages, sizes, window, topics, peers and CPUs.", scale),
 		newPlan("transport", "Compare transport, gossipsub and garbage collector options with their defaults.", transport),
-		newPlan("light", "Measure what light peers cost the node that pushes messages to them.", lightPeers),
+		newPlan("light", "Measure what light clients cost the node that pushes messages to them.", lightPeers),
 		newPlan("peers", "Compare this project's node with a plain reference relay on go-libp2p-pubsub and SQLite.", byHandPeers),
 	}
 }

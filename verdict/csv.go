@@ -128,7 +128,7 @@ func WriteSeedCSV(w io.Writer, r Record, path string) error {
 			return fmt.Errorf("verdict: write published CSV: %s has no run %d: measure with --runs 2", want.Name(), want.run)
 		}
 		if reason := r.Runs[i].Unusable; reason != "" {
-			return fmt.Errorf("verdict: write published CSV: run %d of %s proves nothing: %s", want.run, want.Name(), reason)
+			return fmt.Errorf("verdict: write published CSV: run %d of %s is invalid: %s", want.run, want.Name(), reason)
 		}
 		rows = append(rows, csvRow(index, r.Runs[i], RoleAll)[:publishedColumns])
 	}

@@ -30,7 +30,7 @@ func (want rowCounts) check(r Record) error {
 	if len(r.Runs) >= want.Runs && len(r.Facts) >= want.Facts && len(r.Samples) >= want.Samples {
 		return nil
 	}
-	return fmt.Errorf("rows were deleted, leaving %d of %d runs, %d of %d facts and %d of %d samples: give the original file, or remove rowCounts to judge an excerpt",
+	return fmt.Errorf("rows were deleted, leaving %d of %d runs, %d of %d facts and %d of %d samples: give the original file, or remove rowCounts to check an excerpt",
 		len(r.Runs), want.Runs, len(r.Facts), want.Facts, len(r.Samples), want.Samples)
 }
 

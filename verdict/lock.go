@@ -33,7 +33,7 @@ const (
 func WriteLock(w io.Writer, r Record) error {
 	for _, run := range r.Runs {
 		if run.Unusable != "" {
-			return fmt.Errorf("verdict: write lock: run %d of %s proves nothing: %s", run.Number, run.Name(), run.Unusable)
+			return fmt.Errorf("verdict: write lock: run %d of %s is invalid: %s", run.Number, run.Name(), run.Unusable)
 		}
 	}
 	if r.HasUnits() {

@@ -39,7 +39,7 @@ type Record struct {
 // space.
 type Series struct {
 	Scenario string `json:"scenario" jsonschema:"micro, macro, or the name of a Go benchmark"`
-	Path     string `json:"path,omitempty" jsonschema:"baseline, envelope, zerocopy, raw, or an arm of a study"`
+	Path     string `json:"path,omitempty" jsonschema:"baseline, envelope, zerocopy, raw, or a variant of a benchmark suite"`
 }
 
 // Name returns "macro zerocopy". The method is not called String, because every struct
@@ -102,7 +102,7 @@ type Run struct {
 	Messages   int      `json:"messages,omitempty" jsonschema:"measured messages; absent where not known"`
 	Nodes      []Node   `json:"nodes,omitempty" jsonschema:"the nodes, and what became of the messages there"`
 	Counted    []string `json:"counted,omitempty" jsonschema:"events that would have been counted; any other is n/a"`
-	Unusable   string   `json:"unusable,omitempty" jsonschema:"why the run proves nothing, as a lost message"`
+	Unusable   string   `json:"unusable,omitempty" jsonschema:"why the run is invalid, for example a lost message"`
 	SharedRead int      `json:"sharedRead,omitempty" jsonschema:"shared messages that were hashed again after the run and were unaltered"`
 	Traced     bool     `json:"traced,omitempty" jsonschema:"msgpath trace counted, so work that was under way at the start or the end may be missing"`
 	Unit       string   `json:"unit,omitempty" jsonschema:"of a trace: what a message is: iteration, call, or estimate if none is declared; absent in format 1"`

@@ -144,7 +144,7 @@ func ExplainPaths(r Record) string {
 		"envelope: the handler and all behind it share one decoded message",
 		"zerocopy: the whole node shares one, whose payload it never copies (this excludes libp2p's copies)",
 		"raw: gossipsub alone",
-		"light: the node pushes each message to light peers too",
+		"light: the node pushes each message to light clients too",
 	} {
 		path, _, _ := strings.Cut(note, ":")
 		if parts[path] {
@@ -274,7 +274,7 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 	}
 	for _, run := range r.Runs {
 		if run.Unusable != "" {
-			paragraph(fmt.Sprintf("Run %d of %s proves nothing: %s.", run.Number, run.Name(), run.Unusable))
+			paragraph(fmt.Sprintf("Run %d of %s is invalid: %s.", run.Number, run.Name(), run.Unusable))
 		}
 	}
 	if noise := Noise(r); noise != "" && !markdown { // a document begins with it
@@ -381,7 +381,7 @@ func Noise(r Record) string {
 		}
 	}
 	if scattered > 1 {
-		widestRange += fmt.Sprintf("; %d more scatter as much", scattered-1)
+		widestRange += fmt.Sprintf("; %d more vary as much", scattered-1)
 	}
 	if widestRange != "" {
 		signs = append(signs, widestRange)

@@ -19,7 +19,7 @@ var positive = slices.DeleteFunc(
 // checkNumber refuses a value that nobody can have measured.
 func checkNumber(metric string, v float64) error {
 	if math.IsNaN(v) || math.Abs(v) > 1e18 || v < 0 && slices.Contains(positive, metric) {
-		return fmt.Errorf("nobody can have measured a value of %v", v)
+		return fmt.Errorf("impossible value %v", v)
 	}
 	return nil
 }

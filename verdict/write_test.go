@@ -189,7 +189,7 @@ func TestNoise(t *testing.T) {
 func TestExplainPaths(t *testing.T) {
 	for path, want := range map[string]string{
 		"raw":          "raw: gossipsub alone",
-		"raw+light":    "raw: gossipsub alone; light: the node pushes each message to light peers too",
+		"raw+light":    "raw: gossipsub alone; light: the node pushes each message to light clients too",
 		"light-peers=": "",
 	} {
 		if got := ExplainPaths(Record{Runs: []Run{{Series: Series{"macro", path}}}}); got != want {

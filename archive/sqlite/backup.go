@@ -246,5 +246,5 @@ func checkBackupPayloads(ctx context.Context, db querier, folder string) error {
 		return err
 	}
 	return fmt.Errorf("the file is a backup, and %s is incomplete or has the payloads of another archive: "+
-		"nothing was changed; put the backup's own folder there", folder)
+		"nothing was changed; put the backup's own directory there", folder)
 }

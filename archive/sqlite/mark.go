@@ -161,8 +161,8 @@ func checkLog(ctx context.Context, file string, logger *slog.Logger) error {
 }
 
 func foreignLogError(file string) error {
-	return fmt.Errorf("%s-wal is the log of another archive, or of a later state of this one, and would damage the file: "+
-		"nothing was changed; move that log away if the file is a backup", file)
+	return fmt.Errorf("%s-wal is the WAL of another archive, or of a later state of this one, and would corrupt the file: "+
+		"nothing was changed; move that WAL away if the file is a backup", file)
 }
 
 // hasForeignLog reports whether the log beside a file was written for another file. It changes neither.

@@ -52,7 +52,7 @@ func TestCopyOfARunningNode(t *testing.T) {
 				copyOver(t, live+"-wal", copied+"-wal")
 				requireUnchanged(t, copied, func() {
 					_, err := Options{Exclusive: true}.Open(t.Context(), copied)
-					requireError(t, err, "is the log of another archive")
+					requireError(t, err, "is the WAL of another archive")
 				})
 			})
 		}
@@ -69,7 +69,7 @@ func TestVacuumedCopyBesideTheSameLog(t *testing.T) {
 	copiers["VACUUM INTO"](t, d, copied)
 	copyOver(t, live+"-wal", copied+"-wal")
 	_, err := Open(t.Context(), copied)
-	requireError(t, err, "is the log of another archive")
+	requireError(t, err, "is the WAL of another archive")
 }
 
 // However little a node wrote after a checkpoint, it starts again without reading its whole file.

@@ -196,7 +196,7 @@ func TestForeignLog(t *testing.T) {
 			copyOver(t, live+"-shm", backup+"-shm")
 
 			requireUnchanged(t, backup, func() {
-				want := backup + "-wal is the log of another archive"
+				want := backup + "-wal is the WAL of another archive"
 				for _, o := range []Options{{}, {Exclusive: true}, {ReadOnly: true}} {
 					_, err := o.Open(t.Context(), backup)
 					requireError(t, err, want)
@@ -220,7 +220,7 @@ func TestForeignLogOfTheSameSize(t *testing.T) {
 	mustDelete(t, d, mixed(1, 3))
 	copyOver(t, live+"-wal", backup+"-wal")
 	_, err := Open(t.Context(), backup)
-	requireError(t, err, "is the log of another archive")
+	requireError(t, err, "is the WAL of another archive")
 }
 
 // A node that was started on a backup recovers its own log, whenever it crashes.

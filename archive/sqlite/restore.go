@@ -222,7 +222,7 @@ func (r *restoration) verify(ctx context.Context) (messages int64, err error) {
 		return 0, err
 	}
 	if len(findings) > 0 {
-		return 0, fmt.Errorf("the file of the backup is damaged: %s: restore another backup", findings[0])
+		return 0, fmt.Errorf("the file of the backup is corrupt: %s: restore another backup", findings[0])
 	}
 	size, err := d.Size(ctx)
 	if err != nil {
@@ -237,7 +237,7 @@ func (r *restoration) verify(ctx context.Context) (messages int64, err error) {
 		return 0, err
 	}
 	if n := len(damaged) + d.Lost(); n > 0 {
-		return 0, fmt.Errorf("%d of the %d messages in the backup are damaged: restore another backup, or start the node on a copy of this one to keep the rest",
+		return 0, fmt.Errorf("%d of the %d messages in the backup are corrupt: restore another backup, or start the node on a copy of this one to keep the rest",
 			n, messages+int64(d.Lost()))
 	}
 	r.add(r.total - r.done)
@@ -259,14 +259,14 @@ func (r *restoration) checkCopy(ctx context.Context) error {
 	defer func() { _ = db.Close() }() // read-only
 	var version int64
 	if err := db.QueryRowContext(ctx, versionSQL).Scan(&version); err != nil {
-		return fmt.Errorf("the backup is not an archive, or is damaged: %w", err)
+		return fmt.Errorf("the backup is not an archive, or is corrupt: %w", err)
 	}
 	if err := checkVersion(version, false); err != nil {
 		return err
 	}
 	used, err := integers(ctx, db, usedSegmentsSQL)
 	if err != nil {
-		return fmt.Errorf("the backup is not an archive, or is damaged: %w", err)
+		return fmt.Errorf("the backup is not an archive, or is corrupt: %w", err)
 	}
 	if _, err := os.Stat(PayloadDir(r.backup)); err != nil && len(used) > 0 {
 		return fmt.Errorf("the payloads of the backup are not there, was it moved without them? %w", err)

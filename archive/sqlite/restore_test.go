@@ -105,7 +105,7 @@ func TestRestoreRefuses(t *testing.T) {
 		{"node on the backup", "uses the backup as its archive", func(t *testing.T, _, backup string) { openFile(t, Options{Exclusive: true}, backup) }},
 		{"no backup", "no such file", func(t *testing.T, _, backup string) { must(t, os.Remove(backup)) }},
 		{"empty file", "not an archive", func(t *testing.T, _, backup string) { must(t, os.Truncate(backup, 0)) }},
-		{"half a file", "not an archive, or is damaged", func(t *testing.T, _, backup string) { must(t, os.Truncate(backup, 5*pageBytes)) }},
+		{"half a file", "not an archive, or is corrupt", func(t *testing.T, _, backup string) { must(t, os.Truncate(backup, 5*pageBytes)) }},
 		{"no database", "not an archive", func(t *testing.T, _, backup string) { overwrite(t, backup, 0) }},
 		{"no payloads", "moved without them", func(t *testing.T, _, backup string) { must(t, os.RemoveAll(PayloadDir(backup))) }},
 		{"half the payloads", "is incomplete", func(t *testing.T, _, backup string) { must(t, os.Truncate(segment(backup), 5000)) }},
@@ -113,7 +113,7 @@ func TestRestoreRefuses(t *testing.T) {
 		{"damaged row", "1 of the 30 messages", func(t *testing.T, _, backup string) {
 			asEarlierRelease(t, backup, "UPDATE messages SET version = 77 WHERE rowid = 2")()
 		}},
-		{"damaged index", "the file of the backup is damaged", func(t *testing.T, _, backup string) {
+		{"damaged index", "the file of the backup is corrupt", func(t *testing.T, _, backup string) {
 			asEarlierRelease(t, backup, `PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, '1, 8', '2, 8')`)()
 		}},
 		{"newer release", "use the newer release", func(t *testing.T, _, backup string) {

@@ -6,39 +6,39 @@
 # (logos-messaging/logos-delivery, phase 1). The lower bounds fail too: a baseline path that
 # does less no longer reproduces what was measured there.
 limits:
-  - name: a relayed message is decoded at least 4 times on the old path
+  - name: a relayed message is decoded at least 4 times on the baseline path
     scenario: macro
     path: baseline
     metric: decodes/msg
     min: 4
     reason: the claim that the published benchmark was built to confirm; it measured 6
-  - name: a relayed message is hashed at least 4 times on the old path
+  - name: a relayed message is hashed at least 4 times on the baseline path
     scenario: macro
     path: baseline
     metric: hashes/msg
     min: 4
     reason: the claim that the published benchmark was built to confirm; it measured 5
 
-  - name: a relayed message is decoded at most 6 times on the old path
+  - name: a relayed message is decoded at most 6 times on the baseline path
     scenario: macro
     path: baseline
     metric: decodes/msg
     max: 6
     reason: 6 were published
-  - name: a relayed message is hashed at most 6 times on the old path
+  - name: a relayed message is hashed at most 6 times on the baseline path
     scenario: macro
     path: baseline
     metric: hashes/msg
     max: 6
     reason: the published gate allows 4 to 6
-  - name: the receiver alone decodes it at most 4 times on the old path
+  - name: the receiver alone decodes it at most 4 times on the baseline path
     scenario: macro
     path: baseline
     node: receiver
     metric: decodes/msg
     max: 4
     reason: on_recv, validator, on_validated and handler each decode for themselves
-  - name: without a network, the old path decodes and hashes a message at most twice
+  - name: without a network, the baseline path decodes and hashes a message at most twice
     scenario: micro
     path: baseline
     metric: [decodes/msg, hashes/msg]

@@ -25,32 +25,32 @@ import (
 
 // benchCommand has a command for each kind of workload. Without a name it is the first.
 type benchCommand struct {
-	Path      pathCommand      `cmd:"" default:"withargs" help:"Measure messages on their way through nodes, judge, and write the results. The name may be left out."`
-	Inbox     inboxCommand     `cmd:"" help:"Measure how fast package delivery accepts and handles messages."`
-	Sustained sustainedCommand `cmd:"" help:"Send messages faster than package delivery handles them, and see it recover."`
+	Path      pathCommand      `cmd:"" default:"withargs" help:"Benchmark the message path, check the results and write them. This is the default subcommand."`
+	Inbox     inboxCommand     `cmd:"" help:"Benchmark how fast the transactional inbox accepts and handles messages."`
+	Sustained sustainedCommand `cmd:"" help:"Overload the transactional inbox and measure backlog, recovery time and storage."`
 }
 
 // pathCommand measures messages on their way through nodes. Flags that are nil or empty leave a plan's own setting.
 type pathCommand struct {
 	What string `arg:"" enum:"${measured}" help:"micro: one node without a network; macro: two nodes over loopback; all: both, on each path. ${plans}"`
 
-	Messages   *int     `placeholder:"N" help:"Measured messages a run. Default: ${messages}, or those of the corpus."`
-	Warmup     *int     `placeholder:"N" help:"Messages before them, not counted. Default: ${warmup_micro} in micro, ${warmup_macro} in macro."`
+	Messages   *int     `placeholder:"N" help:"Measured messages per run. Default: ${messages}, or those of the corpus."`
+	Warmup     *int     `placeholder:"N" help:"Warm-up messages, which are not counted. Default: ${warmup_micro} in micro, ${warmup_macro} in macro."`
 	Runs       *int     `placeholder:"N" help:"Runs of each scenario on each path; paths are interleaved. Default: ${runs}."`
 	Path       []string `help:"Paths, comma separated; * stands for any characters. Default: baseline,envelope,zerocopy,raw (raw in macro only)."`
-	Seed       uint64   `default:"${seed}" help:"Seed of the messages."`
+	Seed       uint64   `default:"${seed}" help:"Random seed of the generated messages."`
 	Profile    string   `placeholder:"SIZES@MIX" help:"Payload sizes and their mix in percent. Default: ${profile}."`
-	Corpus     string   `placeholder:"FILE" help:"Measure with the messages that relaynode --record has recorded in FILE."`
-	Window     *int     `placeholder:"N" help:"Most messages in flight in macro; in micro it is one. Default: ${window}."`
-	Rate       float64  `placeholder:"R" help:"Send R messages a second in macro, whatever is in flight: an open loop."`
+	Corpus     string   `placeholder:"FILE" help:"Use the messages that relaynode --record wrote to FILE."`
+	Window     *int     `placeholder:"N" help:"Maximum messages in flight in macro; micro has one. Default: ${window}."`
+	Rate       float64  `placeholder:"R" help:"Open loop: send R messages per second in macro, however many are in flight."`
 	Hash       string   `default:"blake3" enum:"blake3,waku-sha256" help:"Message hash: blake3 or waku-sha256."`
-	Archive    string   `default:"${archive}" help:"sqlite::memory:, sqlite:FILE (made for each run and removed), disk (the same in a temporary folder), memory or ${discard} (keeps keys alone)."`
-	LightPeers int      `name:"light-peers" aliases:"filter-peers" placeholder:"F" help:"Push each message to F light peers too. Paths are then named baseline+light and so on."`
+	Archive    string   `default:"${archive}" help:"sqlite::memory:, sqlite:FILE (created for each run and removed), disk (the same in a temporary directory), memory or ${discard} (keeps only keys)."`
+	LightPeers int      `name:"light-peers" aliases:"filter-peers" placeholder:"F" help:"Also push each message to F light clients. Paths are then named baseline+light and so on."`
 	Cold       bool     `help:"Start each run with memory that is not mapped yet."`
 	LogLevel   string   `default:"error" enum:"debug,info,warn,error" help:"Level of the nodes' log on stderr: debug, info, warn, error."`
 	Counts     bool     `help:"Only count, with few messages, and compare with msgpath.lock. Exit code 1 if any count differs."`
-	Out        string   `placeholder:"DIR" help:"Folder for report.html, bench.json, bench.csv, sites.csv, bench.txt and, of an open loop, latency/*.hgrm. Default: out, of a plan out/PLAN."`
-	CSV        string   `name:"csv" placeholder:"-|seed" help:"-: print only the CSV on stdout; seed: only the 13 columns and three rows of the published baseline, of one path."`
+	Out        string   `placeholder:"DIR" help:"Directory for report.html, bench.json, bench.csv, sites.csv, bench.txt and, with --rate, latency/*.hgrm. Default: out, or out/SUITE for a benchmark suite."`
+	CSV        string   `name:"csv" placeholder:"-|seed" help:"-: print only the CSV on stdout; seed: only one path, in the 13 columns and three rows of logos-delivery's message-path baseline."`
 	JSON       string   `name:"json" placeholder:"-" help:"-: print only the JSON on stdout."`
 	Markdown   bool     `help:"Print tables as Markdown."`
 	Strict     bool     `help:"Exit with 1 also if a goal of a benchmark suite is undecided."`
@@ -63,7 +63,7 @@ type pathCommand struct {
 }
 
 func benchVars() kong.Vars {
-	measured, plans := []string{bench.Micro, bench.Macro, "all"}, "Plans that compare other things: "
+	measured, plans := []string{bench.Micro, bench.Macro, "all"}, "Benchmark suites: "
 	for i, p := range bench.Plans() {
 		measured = append(measured, p.Name)
 		if i > 0 {
@@ -121,7 +121,7 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 		return err
 	}
 	if len(b.wanted()) > 0 {
-		run.Limitations = append(run.Limitations, "Profiles were taken of all runs: times, memory and CPU contain what that costs.")
+		run.Limitations = append(run.Limitations, "All runs were profiled: times, memory and CPU include the profiler's overhead.")
 	}
 
 	if err := b.accept(ctx, &run, out.stderr); err != nil {
@@ -286,7 +286,7 @@ func (b *pathCommand) checkPrinted() error {
 	case b.CSV != "" && b.JSON != "":
 		return errors.New("--csv and --json both print on stdout: give one")
 	case b.CSV == "seed" && (b.What != "all" || b.Runs != nil && *b.Runs < 2 || b.LightPeers > 0 || len(b.Path) > 1 || slices.Contains(b.Path, bench.PathRaw)):
-		return errors.New("--csv=seed prints two rows of micro and one of macro: it needs scenario all, 2 runs or more, no light peers, and one path other than raw")
+		return errors.New("--csv=seed prints two rows of micro and one of macro: it needs scenario all, 2 runs or more, no light clients, and one path other than raw")
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 
 type benchDiffCommand struct {
 	Before      string   `arg:"" help:"Commit, branch or tag to compare with."`
-	After       string   `arg:"" default:"HEAD" help:"Commit, branch or tag that is compared; uncommitted changes are not measured."`
+	After       string   `arg:"" default:"HEAD" help:"Commit, branch or tag to measure; uncommitted changes are not measured."`
 	Scenario    string   `enum:"micro,macro,all" default:"all" help:"micro, macro or all."`
 	Path        []string `help:"Paths, comma separated. Default: all."`
 	Rounds      *int     `placeholder:"N" help:"Pairs of runs for each scenario and path; more detect smaller changes. Default: ${diff_rounds}."`

@@ -22,13 +22,13 @@ var diffWriters = map[string]func(io.Writer, diff.Result) error{
 }
 
 type diffCommand struct {
-	Before string `arg:"" help:"Result from before the change: a bench.json or its folder, a bench.csv, Go benchmark lines, a trace, or msgpath.lock."`
-	After  string `arg:"" help:"Result from after it."`
+	Before string `arg:"" help:"Result from before the change: a bench.json or its directory, a bench.csv, Go benchmark lines, a trace, or msgpath.lock."`
+	After  string `arg:"" help:"Result from after the change."`
 
 	MoreBefore  []string `name:"before" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
 	MoreAfter   []string `name:"after" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
 	Format      string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for GitHub Actions annotations."`
-	StrictTimes bool     `help:"Exit with 1 also if a scenario and path became slower, and with 4 if its time cannot be judged."`
+	StrictTimes bool     `help:"Exit with 1 also if a scenario and path became slower, and with 4 if there are too few runs, or the times are not comparable."`
 }
 
 // Run compares two sides.
@@ -76,7 +76,7 @@ func (out *output) refuse(why error) error {
 
 type lockCommand struct {
 	Runs []string `arg:"" optional:"" name:"run" help:"Results to take the counts from. Default: msgpath counts this project's paths itself."`
-	Out  string   `name:"output" short:"o" default:"-" placeholder:"FILE" help:"Where the lock is written; - is stdout."`
+	Out  string   `name:"output" short:"o" default:"-" placeholder:"FILE" help:"Output file; - is stdout."`
 }
 
 // Run writes the counts of a run as a lock file.

@@ -21,15 +21,15 @@ import (
 )
 
 type crashlabCommand struct {
-	Model  crashlabModelCommand  `cmd:"" help:"Print what becomes of one order when producer and consumer die, step by step. What no flag says is as in the example that the page begins with."`
-	Prove  crashlabProveCommand  `cmd:"" help:"Kill real processes in 768 combinations, and compare what is left with the model."`
+	Model  crashlabModelCommand  `cmd:"" help:"Print step by step what happens to one order when producer and consumer crash. Omitted flags default to the page's example."`
+	Prove  crashlabProveCommand  `cmd:"" help:"Kill real processes in 768 combinations, and compare their databases with the model."`
 	Proofs crashlabProofsCommand `cmd:"" help:"Print the stored results of earlier proofs."`
-	Serve  crashlabServeCommand  `cmd:"" help:"Show the same as a page, with all combinations."`
-	Export crashlabExportCommand `cmd:"" help:"Write the page for a web host, or to open it from disk."`
+	Serve  crashlabServeCommand  `cmd:"" help:"Serve the model as an interactive page."`
+	Export crashlabExportCommand `cmd:"" help:"Write the page as a static file."`
 }
 
 type crashlabProveCommand struct {
-	Database  string `enum:"sqlite,postgres:private" default:"sqlite" help:"Where the processes keep their state: sqlite (default), or postgres:private, a PostgreSQL server that ends with the proof."`
+	Database  string `enum:"sqlite,postgres:private" default:"sqlite" help:"Where the processes keep their state: sqlite (default), or postgres:private, a temporary PostgreSQL server."`
 	Transport string `enum:"file,gossipsub" default:"file" help:"How messages travel: file (default), which delivers at least once, or gossipsub between two relay nodes, for 96 combinations."`
 	Dir       string `short:"C" placeholder:"DIR" type:"existingdir" help:"Checkout of msgpath to compile the processes from. Default: the current directory if it is one, otherwise the source of this binary."`
 	JSON      string `name:"json" placeholder:"FILE" help:"File for the results."`
@@ -117,7 +117,7 @@ func (s *crashlabServeCommand) Run(ctx context.Context, out *output) error {
 }
 
 type crashlabExportCommand struct {
-	Folder string `arg:"" help:"Folder for index.html, the only file."`
+	Folder string `arg:"" help:"Directory for index.html, the only file."`
 }
 
 // Run writes the page.
@@ -136,9 +136,9 @@ func (e *crashlabExportCommand) Run(out *output) error {
 
 type crashlabModelCommand struct {
 	Producer      *string `placeholder:"HOW" enum:"dual-write,outbox" help:"How the producer publishes: ${enum}."`
-	ProducerCrash *string `placeholder:"WHEN" enum:"none,before-commit,after-commit,after-publish" help:"When the producer dies: ${enum}."`
+	ProducerCrash *string `placeholder:"WHEN" enum:"none,before-commit,after-commit,after-publish" help:"When the producer crashes: ${enum}."`
 	Consumer      *string `placeholder:"HOW" enum:"no-dedup,inbox,seen-cache,claim-first,record-after,ack-first" help:"How the consumer treats repeated messages: ${enum}."`
-	ConsumerCrash *string `placeholder:"WHEN" enum:"none,before-effect,after-effect,after-commit" help:"When the consumer dies, in its first delivery: ${enum}."`
+	ConsumerCrash *string `placeholder:"WHEN" enum:"none,before-effect,after-effect,after-commit" help:"When the consumer crashes, in its first delivery: ${enum}."`
 	Effect        *string `placeholder:"WHERE" enum:"database,external" help:"Where the effect takes place: ${enum}."`
 	Provider      *string `placeholder:"HOW" enum:"n/a,no-key,key" help:"Whether an external provider recognises a repeated call: ${enum}."`
 	Extra         *string `placeholder:"N" help:"Deliveries that the broker repeats without a crash."`

@@ -9,10 +9,10 @@ import (
 )
 
 type deliveryCommand struct {
-	Status  deliveryStatusCommand  `cmd:"" help:"Show all queues and what is wrong with them. Exit code 1: something is."`
-	Dead    deliveryDeadCommand    `cmd:"" help:"Show dead messages, which nobody tries again; with an id, history and payload."`
-	Requeue deliveryRequeueCommand `cmd:"" help:"Let dead messages be tried again."`
-	Replay  deliveryReplayCommand  `cmd:"" help:"Let completed messages be handled, or published, once more."`
+	Status  deliveryStatusCommand  `cmd:"" help:"Show all queues and their problems. Exit code 1 if there are any."`
+	Dead    deliveryDeadCommand    `cmd:"" help:"List dead letters, which are no longer retried. With an id, show history and payload."`
+	Requeue deliveryRequeueCommand `cmd:"" help:"Retry dead letters."`
+	Replay  deliveryReplayCommand  `cmd:"" help:"Handle or publish completed messages again."`
 }
 
 // deliveryDatabase is an application's database, as the command line names it.
@@ -46,7 +46,7 @@ func (c *deliveryStatusCommand) Run(ctx context.Context, out *output) error {
 
 type deliveryDeadCommand struct {
 	deliveryDatabase
-	IDs  []int64 `arg:"" optional:"" name:"id" help:"Show these messages with history and payload, also those that are still tried again."`
+	IDs  []int64 `arg:"" optional:"" name:"id" help:"Show these messages with history and payload, including those that are still being retried."`
 	JSON bool    `name:"json" help:"Write JSON, an object for each message."`
 }
 
@@ -68,15 +68,15 @@ func (w why) Validate() error {
 
 type deliveryRequeueCommand struct {
 	deliveryDatabase
-	IDs    []int64 `arg:"" optional:"" name:"id" help:"Dead messages."`
-	All    bool    `help:"Requeue all dead messages."`
+	IDs    []int64 `arg:"" optional:"" name:"id" help:"Ids of dead letters."`
+	All    bool    `help:"Requeue all dead letters."`
 	Reason why     `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
 }
 
 // Run makes dead messages due.
 func (c *deliveryRequeueCommand) Run(ctx context.Context, out *output) error {
 	if c.All == (len(c.IDs) > 0) {
-		return errors.New("want ids of dead messages, or --all")
+		return errors.New("want ids of dead letters, or --all")
 	}
 	return c.use(ctx, out, false, func(q *queues.Queues, o *queues.Output) error {
 		if c.All {
@@ -88,7 +88,7 @@ func (c *deliveryRequeueCommand) Run(ctx context.Context, out *output) error {
 
 type deliveryReplayCommand struct {
 	deliveryDatabase
-	IDs    []int64 `arg:"" name:"id" help:"Completed messages. Their effects happen once more."`
+	IDs    []int64 `arg:"" name:"id" help:"Ids of completed messages. Their effects are repeated."`
 	Reason why     `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
 }
 

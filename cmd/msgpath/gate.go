@@ -22,19 +22,19 @@ var gateWriters = map[string]func(io.Writer, gate.Report) error{
 }
 
 type gateCommand struct {
-	Check   gateCheck   `cmd:"" default:"withargs" help:"Judge a run by budgets (what gate alone does)."`
+	Check   gateCheck   `cmd:"" default:"withargs" help:"Check results against budgets. This is the default subcommand."`
 	Init    gateInit    `cmd:"" help:"Write a first budget from a run to stdout."`
 	Ratchet gateRatchet `cmd:"" help:"Tighten the counts of a budget to those of a run, never loosen them, and print what changed."`
 }
 
 type gateCheck struct {
-	Runs   []string `arg:"" optional:"" name:"run" help:"Results: a bench.json or its folder, a bench.csv, Go benchmark lines, or a trace."`
+	Runs   []string `arg:"" optional:"" name:"run" help:"Results: a bench.json or its directory, a bench.csv, Go benchmark lines, or a trace."`
 	Budget []string `placeholder:"FILE" help:"Budgets; acceptance and memory are built in, and the default."`
-	Base   []string `placeholder:"RUN" help:"Results that limits of a change are relative to."`
+	Base   []string `placeholder:"RUN" help:"Baseline results, for limits with a change field."`
 	Format string   `default:"text" enum:"text,markdown,json,github" help:"text, markdown, json, or github for GitHub Actions annotations."`
 
-	Selftest    bool `help:"In a checkout of msgpath: run it with something wrong in it, one thing at a time, and show that each judge notices. Takes minutes and no RUN."`
-	Comparisons int  `default:"100" help:"With --selftest, the minimum number of A/A comparisons. More follow while the false-alarm rate is undecided."`
+	Selftest    bool `help:"In a checkout of msgpath: mutation-test the gates and measure false positives in A/A comparisons. Takes minutes and no RUN."`
+	Comparisons int  `default:"100" help:"With --selftest, the minimum number of A/A comparisons. More follow while the false-positive rate is undecided."`
 
 	strict bool // the deprecated --strict
 }
@@ -53,7 +53,7 @@ func (g *gateCheck) Run(ctx context.Context, out *output) error {
 		return report.WriteText(out.stdout)
 	}
 	if len(g.Runs) == 0 {
-		return errors.New("give a RUN: a bench.json or its folder, a bench.csv, Go benchmark lines, or a trace")
+		return errors.New("give a RUN: a bench.json or its directory, a bench.csv, Go benchmark lines, or a trace")
 	}
 	budgets, budgetErr := readBudgets(g.Budget)
 	run, runErr := readRuns(g.Runs)
@@ -87,7 +87,7 @@ func (g *gateCheck) Run(ctx context.Context, out *output) error {
 }
 
 type gateInit struct {
-	Runs []string `arg:"" name:"run" help:"Results of the code as it is."`
+	Runs []string `arg:"" name:"run" help:"Results of the current code."`
 }
 
 // Run prints the budget.
@@ -112,7 +112,7 @@ func (g *gateInit) Run(out *output) error {
 }
 
 type gateRatchet struct {
-	Runs   []string `arg:"" name:"run" help:"Results of one state of the code."`
+	Runs   []string `arg:"" name:"run" help:"Results of one version of the code."`
 	Budget string   `required:"" placeholder:"FILE" help:"The budget to rewrite. Only the values of its limits change."`
 	DryRun bool     `help:"Print what would change, and write nothing."`
 }
@@ -136,7 +136,7 @@ func (g *gateRatchet) Run(out *output) error {
 	}
 	report := gate.Judge([]gate.Budget{budget}, run, &run) // compared with itself, a run holds each limit of a change
 	if out.code = report.ExitCode(); out.code != verdict.ExitOK {
-		fmt.Fprintln(out.stdout, "Nothing is tightened: the run does not hold the budget.")
+		fmt.Fprintln(out.stdout, "Nothing is tightened: the run does not pass the budget.")
 		return gate.WriteText(out.stdout, report)
 	}
 	tightened, changes, err := gate.Ratchet(g.Budget, text, run)

@@ -44,16 +44,16 @@ func main() {
 // commands is what the command line may say.
 type commands struct {
 	Trace     traceCommand     `cmd:"" help:"Show how often any Go program decodes, hashes, encodes and copies each message."`
-	Bench     benchCommand     `cmd:"" help:"Measure, judge, and write the results."`
+	Bench     benchCommand     `cmd:"" help:"Run a benchmark, check the results and write them."`
 	BenchDiff benchDiffCommand `cmd:"" help:"Build two commits and benchmark them against each other, interleaved."`
-	Diff      diffCommand      `cmd:"" help:"Compare what was measured before a change with what was measured after it."`
-	Gate      gateCommand      `cmd:"" help:"Judge a run by budgets; write or tighten a budget."`
+	Diff      diffCommand      `cmd:"" help:"Compare results from before and after a change."`
+	Gate      gateCommand      `cmd:"" help:"Check results against budgets; create or tighten a budget."`
 	Report    reportCommand    `cmd:"" help:"Show a run as an HTML page, a Markdown document or text."`
-	Lock      lockCommand      `cmd:"" help:"Write the counts that a project keeps in version control."`
+	Lock      lockCommand      `cmd:"" help:"Write a lock file of exact counts, for version control."`
 	Vet       vetCommand       `cmd:"" help:"Find decodes, encodes, hashes and copies that nothing counts."`
 	ProveZero proveZeroCommand `cmd:"" help:"Prove that a production build carries no counters."`
-	Delivery  deliveryCommand  `cmd:"" help:"Look after an application's outbox and inbox (package delivery)."`
-	Crashlab  crashlabCommand  `cmd:"" help:"Show what becomes of an order when processes die on its way."`
+	Delivery  deliveryCommand  `cmd:"" help:"Operate an application's outbox and inbox (package delivery)."`
+	Crashlab  crashlabCommand  `cmd:"" help:"Model and test crashes between a producer and a consumer."`
 	Schema    schemaCommand    `cmd:"" help:"Write the JSON Schema of results to stdout."`
 
 	Version kong.VersionFlag `help:"Print the version and the commit."`
@@ -119,9 +119,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int
 func newParser(ctx context.Context, c *commands, out *output) (*kong.Kong, error) {
 	return kong.New(c,
 		kong.Name("msgpath"),
-		kong.Description("Accounts for the message path of a p2p relay.\n\n"+
-			"Exit codes: 0 ok; 1 a verdict failed; 2 wrong usage, or a file that cannot be read or written; "+
-			"3 a run proves nothing, because it lost a message or did not count; 4 nothing was examined; 130 interrupted."),
+		kong.Description("Counts how often a Go program decodes, hashes, encodes and copies each message, and gates on the counts.\n\n"+
+			"Exit codes: 0 ok; 1 a verdict failed; 2 usage error, or a file cannot be read or written; "+
+			"3 invalid run: it lost a message, did not count or did not finish; 4 nothing was examined; 130 interrupted."),
 		kong.Writers(out.stdout, out.stderr),
 		kong.Exit(func(code int) { panic(exit(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),

@@ -15,9 +15,9 @@ import (
 // profileFlags name the files for profiles of all runs. Only the CPU profile excludes set-up.
 type profileFlags struct {
 	CPU   string `name:"cpuprofile" placeholder:"FILE" help:"Write a CPU profile of the measured path, without set-up; samples have the labels site and node. With any profile, all runs share one process."`
-	Mem   string `name:"memprofile" placeholder:"FILE" help:"Write a profile of allocations."`
-	Mutex string `name:"mutexprofile" placeholder:"FILE" help:"Write a profile of contention for mutexes."`
-	Block string `name:"blockprofile" placeholder:"FILE" help:"Write a profile of blocking."`
+	Mem   string `name:"memprofile" placeholder:"FILE" help:"Write an allocation profile."`
+	Mutex string `name:"mutexprofile" placeholder:"FILE" help:"Write a mutex contention profile."`
+	Block string `name:"blockprofile" placeholder:"FILE" help:"Write a blocking profile."`
 	Trace string `name:"trace" placeholder:"FILE" help:"Write an execution trace."`
 }
 

@@ -13,12 +13,12 @@ import (
 
 type proveZeroCommand struct {
 	Node     string   `arg:"" optional:"" default:"./cmd/relaynode" help:"Main package of the node."`
-	Dir      string   `short:"C" default:"." type:"existingdir" help:"Folder of the node's module."`
-	Sites    string   `placeholder:"FILE" help:"Committed list of sites, one a line; none: what the source declares."`
+	Dir      string   `short:"C" default:"." type:"existingdir" help:"Directory of the node's module."`
+	Sites    string   `placeholder:"FILE" help:"File that lists the call sites, one per line. Default: those that the source declares."`
 	Arch     []string `default:"${architectures}" help:"Architectures for which machine code is compared."`
-	Code     bool     `help:"Only compare machine code, without controls: for work on the source, no proof."`
-	Packages []string `placeholder:"PKG" help:"With --code, compare these instead of all that the node links and counting can reach."`
-	Summary  string   `placeholder:"FILE" help:"File for one line that says what was looked at."`
+	Code     bool     `help:"Only compare machine code, without the controls. Faster, but not a proof."`
+	Packages []string `placeholder:"PKG" help:"With --code, compare these packages instead of all linked packages that depend on counters."`
+	Summary  string   `placeholder:"FILE" help:"Write a one-line summary of what was compared to this file."`
 	LDFlags  string   `name:"ldflags" placeholder:"FLAGS" help:"Flags for the linker."`
 }
 

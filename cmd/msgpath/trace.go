@@ -19,8 +19,8 @@ import (
 
 // traceCommand shows the message path of any Go program.
 type traceCommand struct {
-	Per      string     `placeholder:"FUNCTION" help:"Count per call of this function, as main.handle or relay.(*Topic).validate. Benchmarks need none: there a message is an iteration."`
-	Event    []string   `placeholder:"EVENT=FUNCTION" sep:"none" help:"Count one more function, as decode=example.org/x.(*Block).UnmarshalSSZ. Repeat for more."`
+	Per      string     `placeholder:"FUNCTION" help:"Count per call of this function, for example main.handle or relay.(*Topic).validate. Benchmarks need none: there a message is an iteration."`
+	Event    []string   `placeholder:"EVENT=FUNCTION" sep:"none" help:"Count one more function, for example decode=example.org/x.(*Block).UnmarshalSSZ. Repeat for more."`
 	MinBytes int        `placeholder:"N" help:"Ignore events smaller than N bytes, except signatures and their checks. Default: 64."`
 	Accept   []string   `placeholder:"FINDING" sep:"none" help:"Mark a finding as intended, by the id that the report prints. Repeat for more."`
 	Settings string     `placeholder:"FILE" help:"Read per, events, min-bytes and accept from this file; flags override it or add to it. Default: the nearest msgpath-trace.yaml, up to the repository's root."`

@@ -13,9 +13,9 @@ import (
 
 type vetCommand struct {
 	Packages   []string `arg:"" optional:"" help:"Packages as the go command names them; default ./... ."`
-	Tags       []string `help:"Build tags beside msgpathcounters, comma separated."`
+	Tags       []string `help:"Build tags in addition to msgpathcounters, comma separated."`
 	JSON       bool     `name:"json" help:"Print the findings and exceptions as JSON."`
-	Exceptions bool     `help:"List the declared exceptions with their reasons and judge nothing."`
+	Exceptions bool     `help:"List the declared exceptions with their reasons instead of checking."`
 }
 
 // notice is how long vet may take before it says what it does.
@@ -83,7 +83,7 @@ func (v *vetCommand) judge(report uncounted.Report, w io.Writer) int {
 
 // nothingCounts is how to begin.
 const nothingCounts = `msgpath: nothing counts here: no function of the module calls package counters.
-To begin, require ` + uncounted.CountersPath + ` in go.mod as docs/adopting.md shows, declare a site,
+To begin, require ` + uncounted.CountersPath + ` in go.mod as docs/gating.md shows, declare a site,
 and count at one event, say a decode:
 
 	var siteHandler = counters.NewSite("relay.handler")

@@ -19,17 +19,17 @@ import (
 type archiveCommands struct {
 	Verify struct {
 		Archive string `required:"" placeholder:"NAME" help:"The archive, named as for the node: sqlite:FILE or postgres://USER@HOST/DATABASE."`
-	} `cmd:"" help:"Read a whole archive and name the messages that the disk has damaged. Meanwhile the log of sqlite:FILE grows, whatever --retain-size says: leave room."`
+	} `cmd:"" help:"Read a whole archive and list corrupt messages. Meanwhile the WAL of sqlite:FILE grows, whatever --retain-size says: leave room."`
 
 	Backup struct {
 		Archive string `required:"" placeholder:"NAME" help:"The archive, named as for the node: sqlite:FILE."`
 		File    string `arg:"" help:"The copy, which must not exist; its large payloads are in FILE.payloads."`
-	} `cmd:"" help:"Copy an archive, so that a node can be started on the copy. Meanwhile the log of sqlite:FILE grows, whatever --retain-size says: leave room."`
+	} `cmd:"" help:"Copy an archive, so that a node can be started on the copy. Meanwhile the WAL of sqlite:FILE grows, whatever --retain-size says: leave room."`
 
 	Restore struct {
 		Archive string `required:"" placeholder:"NAME" help:"The archive to replace, named as for the node: sqlite:FILE. It need not exist."`
 		Backup  string `arg:"" help:"The backup, with BACKUP.payloads beside it. It is only read."`
-	} `cmd:"" help:"Replace the archive of a stopped node by a verified copy of a backup. The former archive moves to the folder FILE.replaced-N, so the disk needs room for both."`
+	} `cmd:"" help:"Replace the archive of a stopped node by a verified copy of a backup. The former archive moves to the directory FILE.replaced-N, so the disk needs room for both."`
 }
 
 // isArchiveCommand reports whether a command line is one of archiveCommands.
@@ -78,14 +78,14 @@ func verify(ctx context.Context, name string, stdout, stderr io.Writer) (code in
 		return exitOK, err
 	}
 	for _, finding := range f.Structure {
-		fmt.Fprintln(stdout, "damaged file:", finding)
+		fmt.Fprintln(stdout, "corrupt file:", finding)
 	}
 	for _, k := range f.Damaged {
-		fmt.Fprintf(stdout, "damaged message: %s of %s\n", k.Hash, time.Unix(0, k.Timestamp).UTC().Format(time.RFC3339))
+		fmt.Fprintf(stdout, "corrupt message: %s of %s\n", k.Hash, time.Unix(0, k.Timestamp).UTC().Format(time.RFC3339))
 	}
-	fmt.Fprintf(stdout, "%d of %d messages are damaged\n", len(f.Damaged), f.Messages)
+	fmt.Fprintf(stdout, "%d of %d messages are corrupt\n", len(f.Damaged), f.Messages)
 	if len(f.Damaged) > 0 {
-		fmt.Fprintln(stdout, "A node with --sync and --sync-interval replaces a damaged message by the copy of a peer when somebody reads it.")
+		fmt.Fprintln(stdout, "A node with --sync and --sync-interval replaces a corrupt message with a peer's copy when it is read.")
 	}
 	if len(f.Structure) > 0 {
 		fmt.Fprintln(stdout, "The node may not find or store some messages: stop it, and start it on a new file or after relaynode restore. With --sync-interval it fetches what is missing.")
@@ -130,7 +130,7 @@ func restore(ctx context.Context, name, from string, stdout, stderr io.Writer) e
 	}
 	fmt.Fprintf(stdout, "%s has the %d messages of %s\n", file, r.Messages, from)
 	if r.Replaced != "" {
-		fmt.Fprintf(stdout, "the former archive is in %s: delete that folder when you no longer need it\n", r.Replaced)
+		fmt.Fprintf(stdout, "the former archive is in %s: delete that directory when you no longer need it\n", r.Replaced)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func parseSize(text string) (bytes int64, err error) {
 		}
 		return n * s.bytes, nil
 	}
-	return 0, fmt.Errorf("%q: want bytes, as 512MiB or 2GiB", text)
+	return 0, fmt.Errorf("%q: want a size, for example 512MiB or 2GiB", text)
 }
 
 // checkMemory reports everything wrong with the flags of the garbage collector.

@@ -127,7 +127,7 @@ func (c *comparison) reportEvidence() {
 			side = "after"
 		}
 		if run.Unusable != "" {
-			c.report(verdict.ExitUnusable, fmt.Sprintf("a run %s the change proves nothing, %s", side, run.Unusable), fmt.Sprintf("%s run %d", run.Name(), run.Number))
+			c.report(verdict.ExitUnusable, fmt.Sprintf("a run %s the change is invalid, %s", side, run.Unusable), fmt.Sprintf("%s run %d", run.Name(), run.Number))
 		}
 	}
 	if len(c.pairs) == 0 && !c.failed() { // nothing vanished from files that have nothing in common

@@ -209,7 +209,7 @@ func TestCompareRecords(t *testing.T) {
 			r = r.Only(func(s verdict.Series, _ int) bool { return s.Name() != "macro raw" })
 			return edit(r, "micro zerocopy node relay.envelope", oneMore)
 		}, 3, []string{
-			"UNUSABLE: a run after the change proves nothing, 1 of 100 messages was lost: micro baseline run 1",
+			"UNUSABLE: a run after the change is invalid, 1 of 100 messages was lost: micro baseline run 1",
 			"WORSE: relay/dispatch.go:29 hashes every message once more, on zerocopy (micro node)",
 			"WORSE: no longer measured: macro raw",
 		}},

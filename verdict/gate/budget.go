@@ -141,7 +141,7 @@ func (l *Limit) UnmarshalYAML(n *yaml.Node) error {
 		failf("the limit has none of min, max, equal, change")
 	}
 	if l.Equal != nil && (l.Min != nil || l.Max != nil) {
-		failf("equal stands beside min or max")
+		failf("equal cannot be combined with min or max")
 	}
 	if l.Min != nil && l.Max != nil && l.Min.Value > l.Max.Value {
 		failf("min %s is above max %s", l.Min.Text, l.Max.Text)
@@ -193,7 +193,7 @@ var number = regexp.MustCompile(`^([-+0-9.eE]+?) ?(%|[A-Za-zµ]*)$`)
 
 // UnmarshalYAML reads a number, a unit or % behind it.
 func (q *Number) UnmarshalYAML(n *yaml.Node) error {
-	wrong := fmt.Errorf("want a number, as 2, 14 kB, 3 ms or 5%%, not %s", cmp.Or(n.Value, "a list"))
+	wrong := fmt.Errorf("want a number, for example 2, 14 kB, 3 ms or 5%%, not %s", cmp.Or(n.Value, "a list"))
 	m := number.FindStringSubmatch(n.Value)
 	if m == nil {
 		return wrong

@@ -33,6 +33,6 @@ limits:
 	// Output:
 	// failed: a message is decoded once
 	//   Echo: decodes/msg is 2, allowed is at most 1
-	// 1 failed, 1 limit holds
+	// 1 failed, 1 limit passes
 	// exit code 1
 }

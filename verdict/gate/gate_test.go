@@ -81,19 +81,19 @@ limits:
 `, []string{
 			`1: unknown field "setings"; there are settings, limits`,
 			`3: unknown field "mertic"; there are ` + all,
-			`4: want a number, as 2, 14 kB, 3 ms or 5%, not many`,
+			`4: want a number, for example 2, 14 kB, 3 ms or 5%, not many`,
 			`5: want true or false, not perhaps`,
 			`6: the limit has none of min, max, equal, change`,
 			`7: the limit has no metric, as decodes/msg`,
 			`8: 5% stands under min, max or equal: only change takes %`,
 			`8: 3 kB is no number of decodes/msg`,
 			`11: 3 ms is no number of allocated bytes/msg`,
-			`14: want a number, as 2, 14 kB, 3 ms or 5%, not 3 parsecs`,
+			`14: want a number, for example 2, 14 kB, 3 ms or 5%, not 3 parsecs`,
 			`15: min 3 is above max 2`,
-			`16: equal stands beside min or max`,
+			`16: equal cannot be combined with min or max`,
 			`17: mapping key "max" already defined at line 17`,
 			`18: want a name or a list of names`,
-			`18: want a number, as 2, 14 kB, 3 ms or 5%, not a list`,
+			`18: want a number, for example 2, 14 kB, 3 ms or 5%, not a list`,
 			`18: want a text, not a list`,
 		}},
 		"nothing":       {"", []string{"1: no documents in stream"}},
@@ -379,7 +379,7 @@ func TestReport(t *testing.T) {
 limits:
   - {name: hashed once, metric: hashes/msg, max: 1}
   - {name: encoded once, metric: encodes/msg, max: 1}
-  - {name: the old path decodes often, metric: decodes/msg, min: 4, warn: true, reason: it was published so}
+  - {name: the baseline path decodes often, metric: decodes/msg, min: 4, warn: true, reason: it was published so}
   - name: each receiver decodes once
     node: "*"
     metric: decodes/msg

@@ -88,7 +88,7 @@ type Entry struct {
 // Entries returns what a reader must know, the worst first.
 func (r Report) Entries() (all []Entry) {
 	for _, why := range r.Unusable {
-		all = append(all, Entry{Status: "proves nothing", Title: oneLine(why)})
+		all = append(all, Entry{Status: "invalid run", Title: oneLine(why)})
 	}
 	for _, status := range []Status{Failed, NotKnown, Unexamined, Warning, Skipped} {
 		var keys []string
@@ -175,9 +175,9 @@ func (r Report) summary() string {
 			parts = append(parts, fmt.Sprintf("%d %s", count[status], status))
 		}
 	}
-	held := fmt.Sprintf("%d limits hold", count[Holds])
+	held := fmt.Sprintf("%d limits pass", count[Holds])
 	if count[Holds] == 1 {
-		held = "1 limit holds"
+		held = "1 limit passes"
 	}
 	if len(r.Unusable) > 0 {
 		parts = slices.Insert(parts, 0, "invalid run")

@@ -53,7 +53,7 @@ func (l *Limit) checkTraced() string {
 	case l.Traced.From != "" && l.Traced.From != verdict.SizeDeclared && l.Traced.From != verdict.SizeFromCopies:
 		return "from is declared or copies"
 	case l.Min != nil || l.Max != nil || l.Equal != nil || l.Change != nil:
-		return "traced stands beside min, max, equal or change: write two limits"
+		return "traced cannot be combined with min, max, equal or change: write two limits"
 	case len(l.Metric) > 1 || len(l.Metric) == 1 && eventOf(l.Metric[0]) == "":
 		return "traced needs one metric that is a count, as copies/msg"
 	}

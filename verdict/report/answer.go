@@ -119,7 +119,7 @@ func newAnswer(p Page) (a answer) {
 		for _, note := range p.Gate.Notes {
 			a.Notes = append(a.Notes, finding{Text: note})
 		}
-		a.Limits = grid{Caption: "Limits that hold", Head: []string{"limit", "figure", "value", "allowed"}}
+		a.Limits = grid{Caption: "Limits that pass", Head: []string{"limit", "figure", "value", "allowed"}}
 		limits := make(map[string]bool)
 		for _, r := range p.Gate.Results {
 			if r.Status == gate.Holds {
@@ -128,7 +128,7 @@ func newAnswer(p Page) (a answer) {
 			}
 		}
 		if len(limits) > 0 {
-			passed = append(passed, plural(len(limits), "limit holds", "limits hold"))
+			passed = append(passed, plural(len(limits), "limit passes", "limits pass"))
 		}
 	}
 	for _, c := range p.Run.Acceptance {
@@ -165,7 +165,7 @@ func newAnswer(p Page) (a answer) {
 	case p.Diff != nil:
 		a.Class, a.Sign, a.Word = "pass", "✓", "As good as before"
 	case p.Gate != nil:
-		a.Class, a.Sign, a.Word = "pass", "✓", "All limits hold"
+		a.Class, a.Sign, a.Word = "pass", "✓", "All limits pass"
 	}
 	if len(a.Causes)+len(a.Failures) == 0 {
 		a.Lead = lead(p.Run.Index())

@@ -111,7 +111,7 @@ func caveats(run *verdict.Index) []string {
 	return []string{
 		messageTime(run),
 		"Runs were timed as " + cmp.Or(run.Settings[verdict.Timing], "whole runs") + ". Times taken by different methods cannot be compared; " +
-			"docs/measuring.md describes the methods, CPU pinning and the heap ballast.",
+			"docs/performance.md describes the methods, CPU pinning and the heap ballast.",
 		fmt.Sprintf("The log level was %s. It affects times but not counts, because no log statement on the path decodes or hashes. "+
 			"The published counts hold for level ERROR, at which that relay skips hashes that it needs only for logging.",
 			cmp.Or(run.Environment["log level"], "not recorded")),

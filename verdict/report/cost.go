@@ -48,9 +48,9 @@ func newCosts(run, before *verdict.Index, all []verdict.Series) (costs []cost) {
 		}
 	}
 	for _, metric := range distinct(metrics) {
-		c := cost{Metric: metric, Hint: "less is better"}
+		c := cost{Metric: metric, Hint: "lower is better"}
 		if verdict.HigherIsBetter(metric) {
-			c.Hint = "more is better"
+			c.Hint = "higher is better"
 		}
 		for _, series := range having[metric] {
 			for _, side := range []*verdict.Index{run, before} {

@@ -68,7 +68,7 @@ func WritePictures(dir string, p Page) error {
 		}
 	}
 	if len(counts)+len(throughput) == 0 {
-		return errors.New("report: draw pictures: no run was counted or timed")
+		return errors.New("report: draw charts: no run was counted or timed")
 	}
 	return errors.Join(writePicture(dir, "counts.svg", len(counts), counts), writePicture(dir, "throughput.svg", len(throughput), throughput))
 }
@@ -265,7 +265,7 @@ func writePicture(dir, name string, across int, plots []*plot.Plot) error {
 		return r
 	}, svg)
 	if err := os.WriteFile(filepath.Join(dir, name), []byte(svg), 0o644); err != nil {
-		return fmt.Errorf("report: write picture: %w", err)
+		return fmt.Errorf("report: write chart: %w", err)
 	}
 	return nil
 }

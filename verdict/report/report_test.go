@@ -217,7 +217,7 @@ func TestHeading(t *testing.T) {
 		"As good as before":           result(verdict.ExitOK),
 		"Not everything was examined": {Diff: &diff.Result{Equal: 1}, Gate: &gate.Report{Results: []gate.Result{{Status: gate.Unexamined, Cause: "the run has no raw"}}}},
 		"A limit failed":              {Gate: regression().Gate},
-		"All limits hold":             {Gate: &gate.Report{Results: regression().Gate.Results[1:]}},
+		"All limits pass":             {Gate: &gate.Report{Results: regression().Gate.Results[1:]}},
 	} {
 		if got := newAnswer(p).Word; got != want {
 			t.Errorf("heading %q, want %q", got, want)

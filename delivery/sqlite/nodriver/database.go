@@ -86,9 +86,9 @@ func (d *Database) checkSettings(ctx context.Context) error {
 	enough := map[string]int{"wal": 2, "truncate": 2, "persist": 2, "delete": 3} // FULL, and EXTRA
 	switch least, durable := enough[journal]; {
 	case !durable:
-		return fmt.Errorf("journal_mode is %s, and a crash would damage the database: %s", journal, remedy)
+		return fmt.Errorf("journal_mode is %s, and a crash would corrupt the database: %s", journal, remedy)
 	case synchronous < least:
-		return fmt.Errorf("with journal_mode %s and synchronous %s, a loss of power would take accepted messages: %s",
+		return fmt.Errorf("with journal_mode %s and synchronous %s, a power failure would lose accepted messages: %s",
 			journal, [...]string{"OFF", "NORMAL", "FULL"}[synchronous], remedy)
 	}
 	return nil

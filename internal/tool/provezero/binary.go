@@ -16,7 +16,7 @@ type executable struct {
 }
 
 // errStripped is returned for a program that cannot be examined.
-var errStripped = errors.New("no symbol table: a stripped binary proves nothing")
+var errStripped = errors.New("no symbol table: a stripped binary cannot be checked")
 
 // openExecutable reads the program at path.
 //

@@ -66,7 +66,7 @@ func (o Options) Validate() error {
 		}
 	}
 	refuse(o.Node == "", "no main package is named")
-	refuse(len(o.Packages) > 0 && !o.CodeOnly, "a choice of packages proves nothing: it needs --code")
+	refuse(len(o.Packages) > 0 && !o.CodeOnly, "--packages requires --code: a subset is not a proof")
 	refuse(o.Summary != "" && o.CodeOnly, "code alone is no proof: no --summary with --code")
 	for _, arch := range o.Arches {
 		refuse(!slices.Contains(Architectures(), arch), fmt.Sprintf("architecture %q: want amd64 or arm64", arch))

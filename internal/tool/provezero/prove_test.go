@@ -88,7 +88,7 @@ func TestProofRefuses(t *testing.T) {
 		want   string
 	}{
 		{"no package that counts", func(o *Options) { o.CodeOnly, o.Packages = true, []string{"./internal/tool/commits"} }, 4, "none of"},
-		{"a choice of packages", func(o *Options) { o.Packages = []string{traffic} }, 2, "needs --code"},
+		{"a choice of packages", func(o *Options) { o.Packages = []string{traffic} }, 2, "requires --code"},
 		{"a summary of code alone", func(o *Options) { o.CodeOnly, o.Summary = true, "none.txt" }, 2, "no proof"},
 		{"architecture", func(o *Options) { o.Arches = []string{"mips"} }, 2, `"mips"`},
 		{"no node", func(o *Options) { o.Node = "" }, 2, "no main package"},

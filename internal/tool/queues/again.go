@@ -76,7 +76,7 @@ func (q *Queues) again(ctx context.Context, out *Output, ids []int64, reason str
 		if t.ID == 0 {
 			because = unknown
 		} else if !t.Due.IsZero() {
-			because = "it is tried again anyway, at " + t.Due.Local().Format(time.DateTime)
+			because = "it will be retried anyway, at " + t.Due.Local().Format(time.DateTime)
 		}
 		fmt.Fprintf(out.Stdout, "%d: not %s: %s\n", id, done, because)
 	}

@@ -43,7 +43,7 @@ func (q *Queues) examine(ctx context.Context, s delivery.Status) (state, error) 
 	}
 	say := func(format string, args ...any) { st.Problems = append(st.Problems, fmt.Sprintf(format, args...)) }
 	if s.Dead > 0 {
-		say("%d dead, which nobody tries again", s.Dead)
+		say("%d dead, no longer retried", s.Dead)
 	}
 	switch detail := printable(h.Trouble.Detail); {
 	case h.Stalled > 0:
@@ -59,7 +59,7 @@ func (q *Queues) examine(ctx context.Context, s delivery.Status) (state, error) 
 			return state{}, err
 		}
 		for _, m := range first { // none if it was completed meanwhile
-			say("%d will be tried again. Message %d: %s", s.Retries, m.ID, describe(s.Queue, m).reason())
+			say("%d will be retried. Message %d: %s", s.Retries, m.ID, describe(s.Queue, m).reason())
 		}
 	}
 	return st, nil

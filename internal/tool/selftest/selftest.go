@@ -71,7 +71,7 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 		report.groups = append(report.groups, tried)
 	}
 	for range o.Comparisons {
-		progress.Step("comparing like with like")
+		progress.Step("A/A comparisons")
 		if err := report.alarms.compareLike(ctx); err != nil {
 			return report, err
 		}
@@ -174,7 +174,7 @@ func (r Report) WriteText(w io.Writer) error {
 	for _, g := range r.groups {
 		noticed := "got the expected verdict from each check that applies"
 		if g.name == harmless {
-			noticed = "accepted by every judge"
+			noticed = "accepted by every check"
 		}
 		fmt.Fprintf(&b, "%s: %d tried, %d %s\n", g.name, g.tried, g.tried-len(g.survived), noticed)
 		shown := g.survived[:min(10, len(g.survived))]
@@ -187,7 +187,7 @@ func (r Report) WriteText(w io.Writer) error {
 	}
 	if a := r.alarms; a.compared > 0 {
 		low, high := a.interval()
-		fmt.Fprintf(&b, "like with like: %d compared, counts called worse in %d, times in %d (95 %% interval %.1f to %.1f %%)\n",
+		fmt.Fprintf(&b, "A/A:  %d compared, counts called worse in %d, times in %d (95 %% interval %.1f to %.1f %%)\n",
 			a.compared, a.counts, a.times, 100*low, 100*high)
 		if a.exitCode() != verdict.ExitOK {
 			fmt.Fprintf(&b, "  MISSED: no count may differ, and the interval must start at or below %g %% and end at or below %g %%\n", 100*nominalAlarms, 100*maxAlarms)

@@ -1,7 +1,7 @@
 # A budget for "msgpath gate --budget THIS-FILE RUN", written by "msgpath gate init".
 #
 # Counts are exact: one event more for each message fails. When the code gets better,
-# "msgpath gate ratchet" lowers the limits. Allocations scatter and have 10 % to spare.
+# "msgpath gate ratchet" lowers the limits. Allocations vary, so they get a margin of 10 %.
 # Give a limit a name and a reason: both are printed when it fails.
 #
 # To look closer, add node: receiver or site: relay.validator. To allow no rise since an
