@@ -1,0 +1,48 @@
+package mplex
+
+import "sync"
+
+const blockSize = 4 << 10
+
+type block [blockSize]byte
+
+var blocks = sync.Pool{New: func() any { return new(block) }}
+
+// A buffer is a queue of bytes. It is made of equal blocks so that its memory is known,
+// whatever the sizes of the frames, and is given back as the bytes are read.
+type buffer struct {
+	blocks []*block
+	start  int // of the unread bytes in blocks[0]
+	unread int
+}
+
+func (b *buffer) memory() int { return len(b.blocks) * blockSize }
+
+// growth returns by how much writing n bytes raises the memory.
+func (b *buffer) growth(n int) int {
+	return (b.start+b.unread+n+blockSize-1)/blockSize*blockSize - b.memory()
+}
+
+func (b *buffer) write(p []byte) {
+	for len(p) > 0 {
+		end := b.start + b.unread
+		if end == b.memory() {
+			b.blocks = append(b.blocks, blocks.Get().(*block))
+		}
+		n := copy(b.blocks[end/blockSize][end%blockSize:], p)
+		b.unread += n
+		p = p[n:]
+	}
+}
+
+func (b *buffer) read(p []byte) (total int) {
+	for total < len(p) && b.unread > 0 {
+		n := copy(p[total:], b.blocks[0][b.start:min(blockSize, b.start+b.unread)])
+		total, b.start, b.unread = total+n, b.start+n, b.unread-n
+		if b.start == blockSize || b.unread == 0 {
+			blocks.Put(b.blocks[0])
+			b.blocks[0], b.blocks, b.start = nil, b.blocks[1:], 0
+		}
+	}
+	return total
+}

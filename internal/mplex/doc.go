@@ -1,0 +1,36 @@
+// Package mplex is the stream multiplexer /mplex/6.7.0 for go-libp2p. js-waku has no other.
+// Offer it after yamux, which has flow control:
+//
+//	libp2p.Muxer(yamux.ID, yamux.DefaultTransport), libp2p.Muxer(mplex.ID, mplex.Transport{})
+//
+// # Slow readers
+//
+// The protocol cannot slow one stream, only the connection. A stream buffers up to 4 MiB and
+// a connection up to 16 MiB, and within these limits no stream waits for another. At a limit,
+// or when the resource manager refuses memory, the connection is not read until the fullest
+// stream's reader has taken a quarter of its buffer. So a burst of any length, such as
+// gossipsub's, slows its sender and loses nothing. A reader that needs more than 2 s for that
+// has its stream reset, and the others go on.
+//
+// Memory is allocated as bytes arrive, not as a frame's length announces, and is reserved
+// in the peer's scope.
+//
+// # Writing
+//
+// Streams take turns of 16 KiB. Write returns when its bytes are in the connection's one
+// buffer of 32 KiB. If the peer does not take that buffer within 30 s, the connection ends.
+//
+// js-libp2p hangs up on a peer that sends more than five frames a second for streams that
+// have ended. Therefore nothing is sent on a stream after a reset, or after both sides have
+// closed it, and frames for unknown streams get no answer.
+//
+// # Limits
+//
+// Each side may have 1,024 streams open; a further one is reset. A frame of more than 1 MiB,
+// an unknown flag or a stream that is opened twice ends the connection. The protocol has no
+// error codes and no keep-alive.
+//
+// A connection has two goroutines, which Close waits for. Streams have none.
+//
+//msgpath:uncounted a transport, whose copies are not counted, as yamux's are not
+package mplex

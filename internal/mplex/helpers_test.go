@@ -1,0 +1,193 @@
+package mplex
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) {
+	// go-libp2p's suite never closes its listeners.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/libp2p/go-libp2p/p2p/muxer/testsuite.GoServe.func1"))
+}
+
+// A ledger is a peer's scope, and its only span.
+type ledger struct {
+	network.NullScope
+	limit int // 0: none
+
+	mu         sync.Mutex
+	used, peak int
+}
+
+func (l *ledger) BeginSpan() (network.ResourceScopeSpan, error) { return l, nil }
+
+func (l *ledger) ReserveMemory(n int, _ uint8) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.limit > 0 && l.used+n > l.limit {
+		return network.ErrResourceLimitExceeded
+	}
+	l.used += n
+	l.peak = max(l.peak, l.used)
+	return nil
+}
+
+func (l *ledger) ReleaseMemory(n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.used -= n; l.used < 0 {
+		panic("more memory released than reserved")
+	}
+}
+
+func (l *ledger) Done() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.used = 0
+}
+
+const fixedMemory = readBuffer + writeBuffer
+
+// buffered returns the memory that streams hold now, and the most they have held.
+func (l *ledger) buffered() (now, peak int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.used - fixedMemory, l.peak - fixedMemory
+}
+
+func multiplex(t *testing.T, nc net.Conn, l *ledger) network.MuxedConn {
+	t.Helper()
+	c, err := Transport{}.NewConn(nc, false, l)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		c.Close()
+		if l.used != 0 {
+			t.Errorf("%d bytes are reserved after Close", l.used)
+		}
+	})
+	return c
+}
+
+// pair returns the two ends of a connection. The receiver reserves its memory in l.
+func pair(t *testing.T, l *ledger) (sender, receiver network.MuxedConn) {
+	a, b := net.Pipe()
+	return multiplex(t, a, new(ledger)), multiplex(t, b, l)
+}
+
+func open(t *testing.T, c network.MuxedConn) network.MuxedStream {
+	t.Helper()
+	s, err := c.OpenStream(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func accept(t *testing.T, c network.MuxedConn) network.MuxedStream {
+	t.Helper()
+	s, err := c.AcceptStream()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func write(t *testing.T, w io.Writer, b []byte) {
+	t.Helper()
+	if n, err := w.Write(b); n != len(b) || err != nil {
+		t.Fatalf("wrote %d of %d bytes: %v", n, len(b), err)
+	}
+}
+
+func wantRest(t *testing.T, r io.Reader, want string) {
+	t.Helper()
+	if got, err := io.ReadAll(r); string(got) != want || err != nil {
+		t.Fatalf("read %q, %v; want %q", got, err, want)
+	}
+}
+
+func wantReset(t *testing.T, r io.Reader) {
+	t.Helper()
+	if _, err := r.Read(make([]byte, 1)); !errors.Is(err, network.ErrReset) || errors.Is(err, io.EOF) {
+		t.Fatalf("Read: %v, want a reset", err)
+	}
+}
+
+// A rawPeer is the other end of a connection, as bytes. It runs in a synctest bubble.
+type rawPeer struct {
+	net.Conn
+	t *testing.T
+
+	mu       sync.Mutex
+	received bytes.Buffer
+}
+
+// deafPeer returns a connection to a peer that does not read.
+func deafPeer(t *testing.T, l *ledger) (network.MuxedConn, *rawPeer) {
+	a, b := net.Pipe()
+	return multiplex(t, a, l), &rawPeer{Conn: b, t: t}
+}
+
+func withRawPeer(t *testing.T, l *ledger) (network.MuxedConn, *rawPeer) {
+	c, p := deafPeer(t, l)
+	go p.listen()
+	return c, p
+}
+
+func (p *rawPeer) listen() {
+	for b := make([]byte, 4096); ; {
+		n, err := p.Read(b)
+		if err != nil {
+			return
+		}
+		p.mu.Lock()
+		p.received.Write(b[:n])
+		p.mu.Unlock()
+	}
+}
+
+func unhex(s string) []byte {
+	b, err := hex.DecodeString(strings.ReplaceAll(s, " ", ""))
+	if err != nil {
+		panic(err)
+	}
+	return b
+}
+
+// send writes bytes that are given in hex, and waits for their effects.
+func (p *rawPeer) send(frames string) {
+	p.t.Helper()
+	write(p.t, p, unhex(frames))
+	synctest.Wait()
+}
+
+func (p *rawPeer) take() []byte {
+	synctest.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return bytes.Clone(p.received.Next(p.received.Len()))
+}
+
+// expect compares all that has arrived since the last call.
+func (p *rawPeer) expect(frames string) {
+	p.t.Helper()
+	if got := p.take(); !bytes.Equal(got, unhex(frames)) {
+		p.t.Fatalf("peer received [% x], want [%s]", got, frames)
+	}
+}
+
+func bubble(t *testing.T, name string, f func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
+}

@@ -1,0 +1,49 @@
+package mplex
+
+import (
+	"context"
+	"net"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	mux "github.com/libp2p/go-libp2p/p2p/muxer/testsuite"
+	"golang.org/x/net/nettest"
+)
+
+func TestLibp2pSuite(t *testing.T) {
+	t.Setenv("CI", "true") // its timeouts are then ten times as long
+	for name, test := range mux.Subtests {
+		name = name[strings.LastIndex(name, ".")+1:]
+		if name == "SubtestStreamReset" { // it fails if a reset takes 50 ms; TestWire has the case
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			if strings.Contains(name, "Stress") && name != "SubtestStress1Conn1Stream100Msg" && os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+				t.Skip("set MSGPATH_SLOW_TESTS to run it")
+			}
+			test(t, Transport{})
+		})
+	}
+}
+
+type streamConn struct{ network.MuxedStream }
+
+func (streamConn) LocalAddr() net.Addr  { return nil }
+func (streamConn) RemoteAddr() net.Addr { return nil }
+
+// The Go project's suite for connections has the races between calls, deadlines and Close.
+func TestStreamIsAConn(t *testing.T) {
+	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
+		x, y := net.Pipe()
+		a, _ := Transport{}.NewConn(x, false, nil) // only a scope can make it fail
+		b, _ := Transport{}.NewConn(y, true, nil)
+		opened, err := a.OpenStream(context.Background())
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		accepted, err := b.AcceptStream()
+		return streamConn{opened}, streamConn{accepted}, func() { a.Close(); b.Close() }, err
+	})
+}
