@@ -15,6 +15,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 	"github.com/multiformats/go-multiaddr"
+
+	"github.com/msgpath/msgpath/internal/mplex"
 )
 
 // Protocols that secure a connection.
@@ -35,8 +37,8 @@ const (
 )
 
 // HostOptions returns the libp2p options of a node's host, which speaks TCP, QUIC and
-// WebSocket. Validate has passed o. A benchmark that compares bare gossipsub with a Node
-// uses them too.
+// WebSocket, and with o.Waku also mplex. Validate has passed o. A benchmark that compares
+// bare gossipsub with a Node uses them too.
 //
 // If o sets ConnsPerIP or MaxConns, each host that is made from them gets a resource manager
 // with a Node's limits. Otherwise the caller may pass one, or gets go-libp2p's default.
@@ -61,8 +63,14 @@ func hostOptions(o Options) []libp2p.Option {
 		// some of the other's connections without an error.
 		libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()),
 		libp2p.Transport(quic.NewTransport),
-		libp2p.Transport(websocket.New),
+		libp2p.Transport(websocket.New, websocket.WithTLSConfig(o.TLS)),
 		libp2p.Muxer(yamux.ID, &muxer),
+	}
+	if o.Waku != nil { // js-waku has no other; last, because it has no flow control
+		options = append(options, libp2p.Muxer(mplex.ID, mplex.Transport{}))
+	}
+	if len(o.Announce) > 0 {
+		options = append(options, announce(o.Announce))
 	}
 	security := o.Security
 	if len(security) == 0 {

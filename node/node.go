@@ -102,7 +102,7 @@ func (n *Node) Ready() <-chan struct{} { return n.life.Ready() }
 // ID returns the peer id.
 func (n *Node) ID() peer.ID { return n.host.ID() }
 
-// AddrInfo returns the peer id and the addresses that the node listens on.
+// AddrInfo returns the peer id and the addresses that the node listens on, or Options.Announce.
 func (n *Node) AddrInfo() peer.AddrInfo { return peer.AddrInfo{ID: n.host.ID(), Addrs: n.host.Addrs()} }
 
 // Connect dials a peer once.

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -37,6 +38,14 @@ type Options struct {
 	Identity crypto.PrivKey // nil: a new key, forgotten at the end: Ed25519, or secp256k1 with Waku
 	Listen   []string       // multiaddrs, "/ip4/127.0.0.1/tcp/0", each of which must work; none: dials only
 	Peers    []string       // multiaddrs with a peer id; dialed, and dialed again when lost
+
+	// Announce are the multiaddrs, without a peer id, that peers are told in place of those in Listen:
+	// the public ones of a node behind a NAT or a proxy, or the name in its certificate.
+	Announce []string
+
+	// TLS has the certificate for the secure WebSocket addresses in Listen, "/ip4/0.0.0.0/tcp/443/wss".
+	// A web page that was loaded over HTTPS needs one.
+	TLS *tls.Config
 
 	// Security lists the protocols that secure connections over TCP and WebSocket,
 	// SecurityTLS or SecurityNoise, in order of preference; the preference of the
@@ -131,7 +140,7 @@ func (o Options) withSync() Options {
 func (o Options) Validate() error {
 	errWaku := o.validateWaku()
 	o = o.withWaku().withSync()
-	errs := []error{errWaku, o.Relay.Validate(), o.SyncOptions.Validate(), o.SQLite.Validate()}
+	errs := []error{errWaku, o.validateAddresses(), o.Relay.Validate(), o.SyncOptions.Validate(), o.SQLite.Validate()}
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("node: options: "+format, args...)) }
 	if o.Relay.Accepted != nil || o.Relay.Store != nil || o.Relay.Restore != nil || o.Relay.Application != nil {
 		bad("Relay.Accepted, Relay.Store, Relay.Restore or Relay.Application is set; the node sets them from Record, Archive and Stages")

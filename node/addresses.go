@@ -1,0 +1,79 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// announce makes a host tell its peers these addresses and no others.
+func announce(addresses []string) libp2p.Option {
+	return func(c *libp2p.Config) error {
+		var announced []multiaddr.Multiaddr
+		for _, address := range addresses {
+			a, err := parseAnnounced(address)
+			if err != nil {
+				return fmt.Errorf("announce %q: %w", address, err)
+			}
+			announced = append(announced, a)
+		}
+		return c.Apply(libp2p.AddrsFactory(func([]multiaddr.Multiaddr) []multiaddr.Multiaddr { return slices.Clone(announced) }))
+	}
+}
+
+// parseAnnounced refuses an address that no peer could dial.
+func parseAnnounced(address string) (multiaddr.Multiaddr, error) {
+	a, err := multiaddr.NewMultiaddr(address)
+	if err != nil {
+		return nil, fmt.Errorf("want a multiaddr such as /dns4/node.example.org/tcp/443/wss: %w", err)
+	}
+	port := slices.IndexFunc(a, func(c multiaddr.Component) bool { return c.Code() == multiaddr.P_TCP || c.Code() == multiaddr.P_UDP })
+	switch {
+	case hasProtocol(a, multiaddr.P_P2P):
+		return nil, errors.New("leave out /p2p/ID: the node adds its own")
+	case manet.IsIPUnspecified(a):
+		return nil, errors.New("want the IP address or name by which peers reach the node")
+	case a[0].Code() == multiaddr.P_DNSADDR: // its records have the ports
+	case port < 1 || a[port].Value() == "0":
+		return nil, errors.New("want a host and the port at which peers reach the node")
+	}
+	return a, nil
+}
+
+func hasProtocol(a multiaddr.Multiaddr, code int) bool {
+	return slices.ContainsFunc(a, func(c multiaddr.Component) bool { return c.Code() == code })
+}
+
+func isSecureWebSocket(address string) bool {
+	a, err := multiaddr.NewMultiaddr(address)
+	return err == nil && (hasProtocol(a, multiaddr.P_WSS) || hasProtocol(a, multiaddr.P_TLS) && hasProtocol(a, multiaddr.P_WS))
+}
+
+// validateAddresses reports everything wrong with o.Announce and o.TLS.
+func (o Options) validateAddresses() error {
+	var errs []error
+	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("node: options: "+format, args...)) }
+	for i, address := range o.Announce {
+		if _, err := parseAnnounced(address); err != nil {
+			bad("Announce[%d] %q: %w", i, address, err)
+		}
+	}
+	if len(o.Announce) > 0 && len(o.Listen) == 0 {
+		bad("Announce requires Listen")
+	}
+	secure := slices.IndexFunc(o.Listen, isSecureWebSocket)
+	switch {
+	case o.TLS == nil && secure >= 0:
+		bad("Listen[%d] %q: secure WebSocket requires TLS", secure, o.Listen[secure])
+	case o.TLS == nil:
+	case secure < 0:
+		bad("TLS requires a Listen address that ends in /wss")
+	case len(o.TLS.Certificates) == 0 && o.TLS.GetCertificate == nil && o.TLS.GetConfigForClient == nil:
+		bad("TLS has no certificate") // the listener would fail without a word
+	}
+	return errors.Join(errs...)
+}
