@@ -86,7 +86,7 @@ var (
 	descDelivered   = desc("delivered_total", "Messages that passed every stage.", "topic")
 	descKnown       = desc("known_total", "Messages accepted that the archive held already.", "topic")
 	descRejected    = desc("rejected_total", "Messages that validation rejected or ignored, by cause.", "topic", "cause")
-	descDropped     = desc("dropped_total", "Messages dropped after they were received or accepted, and copies dropped on their way out (outbound_queue: not queued; outbound_lost: queued for a peer that was gone or too far behind), by cause.", "topic", "cause")
+	descDropped     = desc("dropped_total", "Messages dropped after they were received or accepted, and copies dropped on their way out (outbound_queue: not queued; outbound_lost: queued for a peer that was gone or too far behind; outbound_too_large: too large to forward to any peer), by cause.", "topic", "cause")
 	descMesh        = desc("mesh_peers", "Peers in the topic's mesh.", "topic")
 	descPeers       = desc("connected_peers", "Peers connected.")
 	descArchive     = desc("archive_messages_total", "Messages that the archive accepted and answered, by outcome.", "outcome")
@@ -322,6 +322,9 @@ func (s sink) topic(topic string, t relay.Stats) {
 	s.counter(descKnown, t.Known, topic)
 	s.counter(descDropped, t.SendDropped, topic, "outbound_queue")
 	s.counter(descDropped, t.SendLost, topic, "outbound_lost")
+	if t.Unforwarded > 0 { // only in a Waku network
+		s.counter(descDropped, t.Unforwarded, topic, "outbound_too_large")
+	}
 	for c, v := range t.Causes {
 		d := descDropped
 		if relay.Cause(c).Rejects() {

@@ -122,7 +122,7 @@ func (t *topic) admit(ctx context.Context, size int) error {
 func (t *topic) hasSubscriber() bool {
 	return t.mesh.has(func(p peer.ID) bool {
 		s := t.relay.streams.inboundOf(p)
-		return s != nil && s.subscribed(t) && t.relay.outbound.serves(p)
+		return s != nil && s.subscribed(t) && t.relay.outbound.serves(p) && t.relay.publishesTo(p)
 	})
 }
 
@@ -136,7 +136,7 @@ func (t *topic) waitForSubscribers(ctx context.Context, from caller) error {
 		if !r.outbound.crowded(t.tallies) && (r.opts.AllowNoPeers || t.hasSubscriber()) {
 			return nil
 		}
-		subscribers := t.gossip.ListPeers()
+		subscribers := slices.DeleteFunc(t.gossip.ListPeers(), func(p peer.ID) bool { return !r.publishesTo(p) })
 		relief, moved := r.outbound.allCrowded(subscribers)
 		stalled := time.Since(moved) > r.patience
 		switch {

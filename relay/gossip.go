@@ -74,10 +74,19 @@ func unscoredOptions(counts counters.Set, o Options) []pubsub.Option {
 		pubsub.WithGossipSubParams(params),
 		pubsub.WithFloodPublish(true), // a subscriber outside the mesh gets this node's own messages at once too
 		pubsub.WithSeenMessagesTTL(o.SeenTTL),
-		pubsub.WithSeenMessagesStrategy(timecache.Strategy_LastSeen),
+		pubsub.WithSeenMessagesStrategy(o.seenStrategy()),
 		pubsub.WithSubscriptionFilter(newAnnounced(topics)),
 		pubsub.WithLogger(o.RouterLogger),
 	}
+}
+
+// seenStrategy says from which copy of a message on SeenTTL counts. With Waku's ids it is the
+// first: else attempts to publish the same bytes on another topic would keep them known for ever.
+func (o Options) seenStrategy() timecache.Strategy {
+	if o.Network == NetworkWaku {
+		return timecache.Strategy_FirstSeen
+	}
+	return timecache.Strategy_LastSeen
 }
 
 // meshParams returns gossipsub's parameters. Its defaults assume that every peer has many
@@ -112,7 +121,9 @@ func wakuMeshParams(o Options) pubsub.GossipSubParams {
 	// With Waku's 0.25, the leaves of a large hub would never hear of 42 % of the messages.
 	params.GossipFactor = 1
 
-	// gossipsub counts every control message as an IHAVE, and nwaku sends many IDONTWANTs.
+	// That must hold in a burst: so many ids just fit into gossipsub's 512 KiB of control. And
+	// gossipsub counts every control message as an IHAVE, also each IDONTWANT.
+	params.MaxIHaveLength = 15_000
 	params.MaxIHaveMessages = params.MaxIHaveLength
 
 	// The answer to an IWANT waits behind all that this node has not read yet. With the usual

@@ -28,6 +28,7 @@ type link struct {
 
 	writing   sync.Mutex  // held while an RPC is written
 	discarded atomic.Bool // the last Write has not written its RPC
+	late      atomic.Bool // RPCs wait for longer than promiseTime in the peer's queue
 	greeting  atomic.Bool // a goroutine is about to greet the peer
 
 	mu       sync.Mutex
@@ -81,7 +82,7 @@ func (l *link) Write(rpc []byte) (int, error) {
 			break
 		}
 		l.writing.Lock()
-		_, err := s.Write(rpc)
+		err := l.put(s, rpc)
 		l.writing.Unlock()
 		if err == nil {
 			l.discarded.Store(false)
@@ -93,6 +94,22 @@ func (l *link) Write(rpc []byte) (int, error) {
 		return 0, network.ErrReset
 	}
 	return len(rpc), nil
+}
+
+// put writes length-prefixed RPCs to s, within the network's rules.
+func (l *link) put(s network.Stream, rpcs []byte) error {
+	limit, late := l.relay.outbound.writeLimit, l.late.Load()
+	if limit == 0 || len(rpcs) <= limit && !late {
+		_, err := s.Write(rpcs)
+		return err
+	}
+	d := divider{limit: limit, noHaves: late}
+	d.divide(rpcs)
+	if d.withheld > 0 {
+		l.relay.outbound.warnWithheld(l.peer, d.withheld)
+	}
+	_, err := d.out.WriteTo(s)
+	return err
 }
 
 // writable waits for a stream. It returns nil if the next RPC is to be discarded.
@@ -183,7 +200,7 @@ func (l *link) open(ctx context.Context, conn network.Conn) (network.Stream, err
 		err = multistream.SelectProtoOrFail(l.Protocol(), s)
 	}
 	if err == nil {
-		_, err = s.Write(l.relay.greeting(l.peer, conn.Stat().Opened))
+		err = l.put(s, l.relay.greeting(l.peer, conn.Stat().Opened))
 	}
 	if err != nil {
 		_ = s.Reset()
@@ -213,7 +230,7 @@ func (l *link) greet(s network.Stream) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.greeting.Store(false)
-	if _, err := s.Write(l.relay.greeting(l.peer, time.Now())); err != nil {
+	if err := l.put(s, l.relay.greeting(l.peer, time.Now())); err != nil {
 		l.fail(s)
 	}
 }

@@ -31,7 +31,11 @@ type listener struct {
 // listen returns a listener that has read the node's first RPC.
 func listen(t *testing.T, n *node) *listener {
 	t.Helper()
-	h := p2ptest.Host(t)
+	return listenOn(t, p2ptest.Host(t), n)
+}
+
+func listenOn(t *testing.T, h host.Host, n *node) *listener {
+	t.Helper()
 	l := &listener{rpcs: make(chan *pubsubpb.RPC, 1000), streams: make(chan network.Stream, 100)}
 	h.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) {
 		defer s.Close()

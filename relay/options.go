@@ -98,6 +98,11 @@ type Options struct {
 	// every call, so it is meant for tests and debugging. It changes no count.
 	CheckSharing bool
 
+	// BackoffFile is where a node of NetworkWaku notes which peers it must not ask for a place in
+	// their meshes yet. Set it if the host keeps its identity over a restart: without it, peers that
+	// have pruned the node in the minute before penalise its return. The file may be deleted at any time.
+	BackoffFile string
+
 	// AllowNoPeers lets Publish succeed with no peer subscribed to the topic.
 	AllowNoPeers bool
 
@@ -122,7 +127,7 @@ type Options struct {
 
 	Validations  int           // validations at once on all topics, but for those inline; 0: 8192
 	Subscription int           // messages queued for each topic's handler, and for Application; 0: DefaultSubscription
-	SeenTTL      time.Duration // how long after its last copy a message is known; 0: 2 minutes
+	SeenTTL      time.Duration // how long after its last copy (NetworkWaku: its first) a message is known; 0: 2 minutes
 	MaxRPCSize   int           // bytes read; 0: 1 MiB, and with NetworkWaku more if the largest message needs it
 	RouterLogger *slog.Logger  // of gossipsub itself; nil: discarded
 	Logger       *slog.Logger  // nil: discarded
@@ -180,6 +185,9 @@ func (o Options) Validate() error {
 	if o.Network > NetworkWaku {
 		bad("Network %d is unknown", uint8(o.Network))
 	}
+	if o.Network == NetworkWaku && o.Limits.MaxMeta > message.DefaultMaxMeta {
+		bad("Limits.MaxMeta %d is more than Waku's nodes accept: want at most %d", o.Limits.MaxMeta, message.DefaultMaxMeta)
+	}
 	if o.SeenTTL < 0 {
 		bad("SeenTTL %v is negative", o.SeenTTL)
 	}
@@ -210,7 +218,7 @@ func (o Options) Validate() error {
 		bad("MaxRPCSize %d holds no message of %d bytes, the largest allowed: want %d", rpc, size, size+rpcOverhead)
 	}
 	for i, t := range o.Topics {
-		if err := checkTopic(t); err != nil {
+		if err := o.checkTopic(t); err != nil {
 			bad("Topics[%d] %q: %w", i, t, err)
 		}
 		if slices.Contains(o.Topics[:i], t) {

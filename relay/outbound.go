@@ -29,6 +29,10 @@ const (
 	shunTime = time.Minute     // or its queue was discarded this recently.
 )
 
+// promiseTime is how long RPCs may wait for a peer that is still told of messages, in a network
+// with scores. A peer penalises this node if a message that it has asked for takes 3 s.
+const promiseTime = 2 * time.Second
+
 // Why queued messages are lost.
 var (
 	errBehind = errors.New("relay: the peer reads too slowly")
@@ -38,10 +42,13 @@ var (
 // outbound mirrors gossipsub's queues to the peers, from the tracer's reports. gossipsub bounds
 // them by RPCs only, and tells nobody how full they are.
 type outbound struct {
-	relay    *Relay
-	highRPCs int
-	maxBytes int
-	dropped  lifecycle.Warning
+	relay      *Relay
+	highRPCs   int
+	maxBytes   int
+	writeLimit int // of an RPC in bytes; 0: gossipsub's
+	dropped    lifecycle.Warning
+	withheld   lifecycle.Warning
+	oversized  lifecycle.Warning
 
 	mu       sync.Mutex
 	queues   map[peer.ID]*peerQueue
@@ -61,6 +68,8 @@ type peerQueue struct {
 	moved    time.Time        // when an RPC was last written, or entered the empty queue
 	burst    int              // messages written without a pause of drainTime, the last
 	wrote    time.Time        // at this time
+	timed    time.Time        // when the RPC entered the queue whose wait is being measured
+	ahead    int              // what rpcs was then, less what has been taken since
 	shedding bool
 	shed     time.Time     // when the queue was last discarded
 	relief   chan struct{} // closed when the queue is no longer crowded; nil: it is not
@@ -69,7 +78,7 @@ type peerQueue struct {
 func newOutbound(r *Relay) *outbound {
 	largest := max(cmp.Or(r.opts.Limits.MaxSize, message.DefaultMaxSize), message.DefaultMaxSize)
 	return &outbound{
-		relay: r, queues: make(map[peer.ID]*peerQueue),
+		relay: r, queues: make(map[peer.ID]*peerQueue), writeLimit: r.opts.writeLimit(),
 		highRPCs: max(1, min(crowdedRPCs, r.opts.OutboundQueue/2)), maxBytes: queuedLargest * largest,
 	}
 }
@@ -152,6 +161,18 @@ func (o *outbound) warn(count *tallies, to peer.ID, copies int, err error) {
 	}
 }
 
+func (o *outbound) warnUnforwarded(topic string, from peer.ID, err error) {
+	if n := o.oversized.Due(); n > 0 {
+		o.relay.opts.Logger.Warn("message delivered but not forwarded", "topic", topic, "peer", from, "error", err, "messages", n)
+	}
+}
+
+func (o *outbound) warnWithheld(from peer.ID, ids int) {
+	if ids = o.withheld.DueAfter(ids); ids > 0 {
+		o.relay.opts.Logger.Warn("messages not announced to a peer", "peer", from, "error", errBehind, "announcements", ids)
+	}
+}
+
 // queued counts an RPC that has entered a peer's queue.
 func (o *outbound) queued(p peer.ID, rpc *pubsub.RPC) {
 	o.mu.Lock()
@@ -159,6 +180,7 @@ func (o *outbound) queued(p peer.ID, rpc *pubsub.RPC) {
 	q := o.of(p)
 	if q.rpcs <= 0 {
 		q.moved = time.Now()
+		q.timed, q.ahead = q.moved, 1
 	}
 	o.count(q, rpc, 1)
 	switch {
@@ -178,8 +200,13 @@ func (o *outbound) taken(p peer.ID, rpc *pubsub.RPC) (written bool) {
 	if q == nil || q.link == nil { // counted as lost with its queue
 		return false
 	}
+	before := q.rpcs
 	o.count(q, rpc, -1)
+	if o.relay.opts.Network == NetworkWaku {
+		q.measureWait(before - q.rpcs)
+	}
 	if written = !q.link.discarded.Load(); written {
+		o.relay.backoffs.note(p, rpc)
 		q.noteWritten(len(rpc.GetPublish()))
 	} else {
 		for _, m := range rpc.GetPublish() {
@@ -191,6 +218,22 @@ func (o *outbound) taken(p peer.ID, rpc *pubsub.RPC) (written bool) {
 	}
 	o.shrunk(q)
 	return written
+}
+
+// measureWait tells the link whether it is late, after some entries were taken. It times the last
+// RPC of the queue until that is taken, and then the one that is last by then.
+func (q *peerQueue) measureWait(taken int) {
+	q.ahead -= taken
+	late := time.Since(q.timed) > promiseTime
+	switch {
+	case q.rpcs <= 0:
+		q.link.late.Store(false)
+	case q.ahead <= 0:
+		q.timed, q.ahead = time.Now(), q.rpcs
+		q.link.late.Store(late)
+	case late:
+		q.link.late.Store(true)
+	}
 }
 
 func (q *peerQueue) noteWritten(messages int) {

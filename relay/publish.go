@@ -6,11 +6,16 @@ import (
 	"fmt"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
+
+// ErrOtherTopic refuses a message of NetworkWaku whose bytes went over another topic within SeenTTL.
+// Waku's nodes would drop it as a duplicate. Unlike with ErrDuplicate, the topic has not got it.
+var ErrOtherTopic = errors.New("the same bytes were just relayed on another topic: change the message, its timestamp for example")
 
 // Publish seals m for a joined topic and sends it to all peers that are subscribed to
 // the topic, in its mesh or not, and to this node's own handler. It takes m over: nobody
@@ -20,7 +25,9 @@ import (
 // AllowNoPeers is not set; ErrDuplicate, when the same bytes were sent or
 // received within SeenTTL; an error of message.Limits; or the error of the
 // Validator that refused m. A message that a Validator refused when it came from a
-// peer may be published: the validators are asked again.
+// peer may be published: the validators are asked again. With NetworkWaku they also wrap
+// ErrOtherTopic; message.ErrNoPayload; and message.ErrTooLarge when the message is over the
+// limit together with the topic and up to 13 bytes of framing.
 //
 // Publish blocks under ctx while the message has no room: while this node's handler or all
 // subscribers are behind, and briefly if only some are. If those that it waits for make no
@@ -83,6 +90,9 @@ func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte) (messa
 		env = t.relay.wrap(t.name, data)
 		_, err = env.Message(sitePublish)
 	}
+	if err == nil && t.relay.opts.Network == NetworkWaku {
+		err = t.relay.checkFits(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
+	}
 	if err == nil && t.relay.opts.Path < PathZerocopy { // at PathZerocopy the validator hashes it, with the digest in the gossip id
 		_, err = env.Hash(sitePublish)
 	}
@@ -98,6 +108,10 @@ func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte) (messa
 		t.publishedBytes.Add(uint64(len(env.Bytes())))
 		return env.Hash(sitePublish) // made before
 	case err == nil, errors.Is(own.refusal, errKnown): // gossipsub returns nil for a message that it knows, and does not validate it
+		if t.acceptedElsewhere(env.Bytes()) {
+			err = ErrOtherTopic
+			break
+		}
 		t.publishDuplicates.Add(1)
 		return message.Hash{}, ErrDuplicate
 	case own.refusal != nil: // says more than gossipsub's error

@@ -44,8 +44,10 @@ type Relay struct {
 	topics  map[string]*topic   // joined now
 	tallies map[string]*tallies // ever joined
 
-	foreign atomic.Uint64
-	scores  scores
+	foreign   atomic.Uint64
+	scores    scores
+	backoffs  *backoffs  // nil: none are kept
+	accepting sync.Mutex // makes an id and its topic one entry of accepted
 
 	patience    time.Duration // with a consumer that makes no progress
 	streams     *streams
@@ -90,6 +92,7 @@ func New(h host.Host, o Options) (*Relay, error) {
 	}
 	r.streams = &streams{Host: h, relay: r, inbound: make(map[peer.ID]*inbound)}
 	r.outbound = newOutbound(r)
+	r.backoffs = newBackoffs(r)
 	if o.Path >= PathZerocopy {
 		r.standIns = newStandIns(r.joinedName)
 	}
@@ -120,8 +123,10 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 	var cancel context.CancelFunc
 	r.ctx, cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	r.accepted = timecache.NewTimeCacheWithStrategy(timecache.Strategy_LastSeen, r.opts.SeenTTL)
+	r.accepted = timecache.NewTimeCacheWithStrategy(r.opts.seenStrategy(), r.opts.SeenTTL)
 	defer r.accepted.Done()
+	r.backoffs.load()
+	defer r.backoffs.save(true)
 	if err := r.startGossip(); err != nil {
 		return fmt.Errorf("relay: start gossipsub: %w", err)
 	}
@@ -162,8 +167,12 @@ func (r *Relay) inspect(p peer.ID, rpc *pubsub.RPC) error {
 		return err
 	}
 	if r.guard != nil {
-		return r.guard.inspect(p, rpc)
+		if err := r.guard.inspect(p, rpc); err != nil {
+			return err
+		}
 	}
+	r.backoffs.note(p, rpc)
+	r.backoffs.remind(p, rpc)
 	return nil
 }
 

@@ -17,7 +17,7 @@ import (
 // Waku's thresholds. A peer with a score below one of them
 const (
 	gossipThreshold   = -100    // exchanges no announcements with this node,
-	publishThreshold  = -1000   // does not get its own messages outside the mesh,
+	publishThreshold  = -1000   // is not sent what this node publishes,
 	graylistThreshold = -10_000 // is not listened to, and is disconnected.
 )
 
@@ -75,6 +75,9 @@ func (r *Relay) gossipOptions() []pubsub.Option {
 	if r.opts.Network != NetworkWaku {
 		return options
 	}
+	if r.backoffs != nil {
+		options = append(options, pubsub.WithPeerFilter(r.backoffs.allows))
+	}
 	// gossipsub's graylist drops an RPC after the tracer has begun its messages, which would
 	// never end. checkScore drops it before.
 	return append(options, wakuScoring(nil, -math.MaxFloat64), pubsub.WithPeerScoreInspect(r.scored, scorePeriod))
@@ -90,8 +93,16 @@ func (r *Relay) checkScore(p peer.ID, rpc *pubsub.RPC) error {
 	return nil
 }
 
-// scored takes a report of gossipsub, and disconnects the peers on the graylist.
+// publishesTo reports whether gossipsub sends this node's own messages to a subscriber.
+func (r *Relay) publishesTo(p peer.ID) bool {
+	score, _ := r.Score(p)
+	return score >= publishThreshold
+}
+
+// scored takes a report of gossipsub, and disconnects the peers on the graylist. It is also the
+// occasion to save the backoffs, so that they outlast a crash.
 func (r *Relay) scored(all map[peer.ID]float64) {
+	defer r.backoffs.save(false)
 	r.scores.mu.Lock()
 	defer r.scores.mu.Unlock()
 	if r.ctx.Err() != nil { // the host is no longer the Relay's business

@@ -63,6 +63,7 @@ type Stats struct {
 	Written                 uint64 // copies of Sent written to peers' streams; the others are queued or SendLost
 	SendLost                uint64 // copies of Sent that were discarded, because their peer was gone or too far behind
 	SendDropped             uint64 // copies for a peer whose outbound queue was full or gone
+	Unforwarded             uint64 // accepted messages that no RPC within the limit of NetworkWaku can hold
 
 	Recovered, RecoveredBytes uint64 // messages handed to Receive
 
@@ -95,7 +96,7 @@ func (s Stats) sum(rejects bool) (n uint64) {
 type tallies struct {
 	topic                                                                        string
 	received, receivedBytes, duplicates                                          atomic.Uint64
-	sent, sentBytes, written, sendDropped, sendLost                              atomic.Uint64
+	sent, sentBytes, written, sendDropped, sendLost, unforwarded                 atomic.Uint64
 	recovered, recoveredBytes                                                    atomic.Uint64
 	published, publishedBytes, publishDuplicates, publishNoPeers, publishRefused atomic.Uint64
 	delivered, known                                                             atomic.Uint64
@@ -109,7 +110,7 @@ func (t *tallies) load() Stats {
 		Topic:    t.topic,
 		Received: t.received.Load(), ReceivedBytes: t.receivedBytes.Load(), Duplicates: t.duplicates.Load(),
 		Sent: t.sent.Load(), SentBytes: t.sentBytes.Load(), SendDropped: t.sendDropped.Load(),
-		Written: t.written.Load(), SendLost: t.sendLost.Load(),
+		Written: t.written.Load(), SendLost: t.sendLost.Load(), Unforwarded: t.unforwarded.Load(),
 		Recovered: t.recovered.Load(), RecoveredBytes: t.recoveredBytes.Load(),
 		Published: t.published.Load(), PublishedBytes: t.publishedBytes.Load(),
 		PublishDuplicates: t.publishDuplicates.Load(), PublishNoPeers: t.publishNoPeers.Load(),

@@ -49,7 +49,7 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 	case slices.ContainsFunc(validators, func(v Validator) bool { return v == nil }):
 		return errors.New("a validator is nil")
 	}
-	if err := checkTopic(name); err != nil {
+	if err := r.opts.checkTopic(name); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(r.ctx)
@@ -94,14 +94,14 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 	return nil
 }
 
-func checkTopic(name string) error {
+func (o Options) checkTopic(name string) error {
 	switch {
 	case name == "":
 		return errors.New("topic is empty")
 	case !utf8.ValidString(name):
 		return errors.New("topic is not valid UTF-8")
 	}
-	return nil
+	return checkTopicFits(name, o.writeLimit())
 }
 
 // inline reports whether validators run in the goroutines that take messages from

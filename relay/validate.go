@@ -1,12 +1,14 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/message"
@@ -54,7 +56,7 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 
 	// 4. Accept it once. gossipsub validates a message twice that is received and
 	// published at the same time, and delivers it once.
-	if !t.relay.accepted.Add(m.ID) {
+	if !t.acceptOnce(m.ID) {
 		t.intake.markQueued(m)
 		return t.refuse(m, own, RejectIgnored, errKnown)
 	}
@@ -63,9 +65,17 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 	if own == nil {
 		t.enter(ctx, m)
 	}
-	t.recent.add(m.ID, time.Now().UnixNano())
 
-	// 6. Hand the Envelope to the handler, or only its arrival where the handler decodes for itself.
+	// 6. Pass it on, unless no RPC can hold it. gossipsub neither forwards nor announces a local message.
+	if err := t.relay.checkFits(m.Message); err != nil {
+		m.Local = true
+		t.unforwarded.Add(1)
+		t.relay.outbound.warnUnforwarded(t.name, m.ReceivedFrom, err)
+	} else {
+		t.recent.add(m.ID, time.Now().UnixNano())
+	}
+
+	// 7. Hand the Envelope to the handler, or only its arrival where the handler decodes for itself.
 	switch {
 	case own != nil:
 		own.accepted, own.arrival = true, arrival
@@ -75,6 +85,33 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 		m.ValidatorData = arrival
 	}
 	return pubsub.ValidationAccept
+}
+
+// acceptOnce reports whether an id is new. Waku's ids do not cover the topic, so that is noted too.
+func (t *topic) acceptOnce(id string) bool {
+	r := t.relay
+	if r.opts.Network != NetworkWaku {
+		return r.accepted.Add(id)
+	}
+	r.accepting.Lock()
+	defer r.accepting.Unlock()
+	if !r.accepted.Add(id) {
+		return false
+	}
+	r.accepted.Add(id + t.name)
+	return true
+}
+
+// acceptedElsewhere reports whether these bytes were accepted on another topic under the same id.
+func (t *topic) acceptedElsewhere(data []byte) bool {
+	r := t.relay
+	if r.opts.Network != NetworkWaku {
+		return false
+	}
+	id := wakuGossipID(r.opts.Counts)(&pubsubpb.Message{Data: data})
+	r.accepting.Lock()
+	defer r.accepting.Unlock()
+	return r.accepted.Has(id) && !r.accepted.Has(id+t.name)
 }
 
 // arrivalOf returns the arrival of a message that is being validated. The message may wait
@@ -124,8 +161,12 @@ func (t *topic) check(ctx context.Context, env *message.Envelope) (Cause, error)
 	if ctx.Err() != nil {
 		return DropLeft, errLeft
 	}
-	if _, err := env.Message(siteValidator); err != nil {
+	m, err := env.Message(siteValidator)
+	if err != nil {
 		return decodeCause(err), err
+	}
+	if t.relay.opts.Network == NetworkWaku && len(m.GetPayload()) == 0 { // nwaku forwards it, go-waku penalises that
+		return RejectIgnored, message.ErrNoPayload
 	}
 	for _, v := range t.validators {
 		err := v(ctx, env)
@@ -154,8 +195,16 @@ func (t *topic) refuse(m *pubsub.Message, own *published, cause Cause, err error
 		t.add(cause)
 		t.relay.opts.Logger.Debug("message refused", "topic", t.name, "peer", m.ReceivedFrom, "cause", cause.String(), "error", err)
 	}
-	if cause == RejectDecode || cause == RejectValidator { // no honest node forwards such a message
+	if t.relay.opts.blames(cause) {
 		return pubsub.ValidationReject
 	}
 	return pubsub.ValidationIgnore
+}
+
+// blames reports whether no honest node forwards a message that is refused for this cause.
+func (o *Options) blames(cause Cause) bool {
+	if cause == RejectMeta { // Waku's nodes all have the default limit
+		return o.Network == NetworkWaku && cmp.Or(o.Limits.MaxMeta, message.DefaultMaxMeta) == message.DefaultMaxMeta
+	}
+	return cause == RejectDecode || cause == RejectValidator
 }

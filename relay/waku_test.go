@@ -2,12 +2,23 @@ package relay
 
 import (
 	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
 )
 
 var onWaku = Options{Network: NetworkWaku}
@@ -35,5 +46,168 @@ func TestWakuPair(t *testing.T) {
 				t.Errorf("mesh %v, and %v of a topic that is not joined", got, a.MeshPeers(topicB))
 			}
 		})
+	}
+}
+
+// poll waits for a state of which nothing tells.
+func poll(t *testing.T, what string, reached func() bool) {
+	t.Helper()
+	for ctx := p2ptest.Deadline(t); !reached(); {
+		if pause(ctx, 10*time.Millisecond, nil) != nil {
+			t.Fatalf("waited in vain for %s", what)
+		}
+	}
+}
+
+// TestWakuValidity: nothing that a peer would penalise is published or accepted, and only what
+// all of Waku's nodes reject counts against its sender. The topic is joined at run time.
+func TestWakuValidity(t *testing.T) {
+	t.Parallel()
+	with := func(change func(*pb.WakuMessage)) []byte {
+		m := sample(0, 8)
+		change(m)
+		return encode(t, m)
+	}
+	cases := []struct {
+		name      string
+		data      []byte
+		penalised bool
+		from      *listener
+	}{
+		{name: "empty payload", data: append(with(func(m *pb.WakuMessage) { m.Payload = nil }), 0x0a, 0)},
+		{name: "empty content topic", data: append(with(func(m *pb.WakuMessage) { m.ContentTopic = "" }), 0x12, 0)},
+		{name: "content topic not UTF-8", data: append(encode(t, sample(0, 8)), 0x12, 1, 0xff)},
+		{name: "too large", data: encode(t, exactly(t, message.DefaultMaxSize+1))},
+		{name: "long meta", data: with(func(m *pb.WakuMessage) { m.Meta = make([]byte, 65) }), penalised: true},
+		{name: "no message", data: []byte{0xff}, penalised: true},
+	}
+	n := start(t, Options{Network: NetworkWaku, AllowNoPeers: true})
+	if err := n.Join(topicB); err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range cases {
+		cases[i].from = listen(t, n)
+		cases[i].from.send(topicB, c.data)
+		poll(t, "the refusal of "+c.name, func() bool { return n.on(topicB).Rejected() == uint64(i+1) })
+		if _, err := n.PublishBytes(t.Context(), topicB, c.data); err == nil || errors.Is(err, ErrDuplicate) {
+			t.Errorf("%s: publish: %v", c.name, err)
+		}
+	}
+	for _, c := range slices.Backward(cases) { // once the last has its penalty, the scores are new enough
+		poll(t, "the score for "+c.name, func() bool {
+			score, ok := n.Score(c.from.host.ID())
+			return ok && (score < 0) == c.penalised
+		})
+	}
+}
+
+// TestWakuGraylist: a peer is cut off for far fewer invalid messages than the guard allows, and what
+// it sends meanwhile does not keep the node from stopping.
+func TestWakuGraylist(t *testing.T) {
+	t.Parallel()
+	const invalid = 24 // enough after a decay too
+	n := start(t, onWaku)
+	l := listen(t, n)
+	l.send(topicA, garbage(invalid)...)
+	poll(t, "the rejections", func() bool {
+		score, _ := n.Score(l.host.ID())
+		return n.on(topicA).Rejected() == invalid || score < graylistThreshold
+	})
+	_, _ = protodelim.MarshalTo(l.stream, &pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: proto.String(topicA), Data: []byte{0xff}}}})
+	l.cutOff("on the graylist")
+	if err := n.checkScore(l.host.ID(), new(pubsub.RPC)); !errors.Is(err, errGraylisted) {
+		t.Errorf("its next RPC: %v", err)
+	}
+}
+
+// TestWakuPublishThreshold: a subscriber to which gossipsub would send nothing does not count.
+func TestWakuPublishThreshold(t *testing.T) {
+	t.Parallel()
+	n := start(t, onWaku)
+	l := listen(t, n)
+	l.graft(topicA)
+	n.waitMesh(topicA, 1)
+	l.send(topicA, garbage(8)...)
+	poll(t, "the penalty", func() bool { return !n.publishesTo(l.host.ID()) })
+	if _, err := n.Publish(t.Context(), topicA, sample(0, 8)); !errors.Is(err, ErrNoPeers) {
+		t.Errorf("publish: %v, want ErrNoPeers", err)
+	}
+}
+
+// TestWakuSameBytesOnTwoTopics: ErrDuplicate would tell the caller that the second topic has the message.
+func TestWakuSameBytesOnTwoTopics(t *testing.T) {
+	t.Parallel()
+	n := start(t, Options{Network: NetworkWaku, Topics: []string{topicA, topicB}, AllowNoPeers: true})
+	n.publish(topicA, sample(0, 8))
+	dial(t, n).send(topicA, encode(t, sample(1, 8)))
+	n.passed.wait(t, "deliveries", 2)
+	for i := range 2 {
+		for topic, want := range map[string]error{topicA: ErrDuplicate, topicB: ErrOtherTopic} {
+			if _, err := n.Publish(t.Context(), topic, sample(i, 8)); !errors.Is(err, want) {
+				t.Errorf("message %d on %s: %v, want %v", i, topic, err, want)
+			}
+		}
+	}
+}
+
+func TestWakuAllShards(t *testing.T) {
+	heavy(t)
+	o := onWaku
+	for shard := range 1024 {
+		o.Topics = append(o.Topics, fmt.Sprintf("/waku/2/rs/0/%d", shard))
+	}
+	a, b := pair(t, o, o)
+	for i, topic := range o.Topics {
+		a.waitMesh(topic, 1)
+		a.publish(topic, sample(i, 8))
+	}
+	expectAll(t, len(o.Topics), b)
+}
+
+// TestWakuHub: most leaves find no place in the hub's mesh, and get every message by its announcement.
+func TestWakuHub(t *testing.T) {
+	heavy(t)
+	const size, messages = 24, 100
+	hub := start(t, onWaku)
+	var leaves []*node
+	for range size {
+		leaf := start(t, onWaku)
+		p2ptest.Connect(t, leaf.host, hub.host)
+		leaves = append(leaves, leaf)
+	}
+	hub.awaitPeers(size)
+	leaves[0].awaitPeers(1)
+	leaves[0].burst(0, messages, 100)
+	expectAll(t, messages, leaves...)
+	poll(t, "a mesh of Waku's size", func() bool { return len(hub.MeshPeers(topicA)) <= 8 })
+}
+
+// TestWakuLatePeer: a peer that is seconds behind is not promised messages that would come too late,
+// and is told of them again when it has caught up.
+func TestWakuLatePeer(t *testing.T) {
+	t.Parallel()
+	log := make(p2ptest.Log, 100)
+	n := start(t, Options{Network: NetworkWaku, Logger: slog.New(log)})
+	s := suspend(t, n)
+	n.waitMesh(topicA, 1)
+	n.burst(0, 20, 100_000)
+	s.subscribe(topicA) // asks for a catch-up
+	began := time.Now()
+	poll(t, "the queue to age", func() bool { return time.Since(began) > promiseTime })
+	s.resume()
+	log.Await(t, "messages not announced to a peer")
+	poll(t, "the end of the delay", func() bool { return !n.outbound.linkTo(s.host.ID()).late.Load() })
+}
+
+func TestWakuOptions(t *testing.T) {
+	for want, limits := range map[string]message.Limits{
+		"":                  {MaxSize: 1 << 20}, // that of Status
+		"Limits.MaxMeta 65": {MaxMeta: 65},
+		"no room":           {MaxSize: 50},
+	} {
+		err := Options{Network: NetworkWaku, Topics: []string{topicA}, Limits: limits}.Validate()
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%+v: %v, want %q", limits, err, want)
+		}
 	}
 }
