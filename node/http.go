@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/msgpath/msgpath/internal/lifecycle"
@@ -22,6 +23,9 @@ func (n *Node) Handler() http.Handler {
 	mux.HandleFunc("GET /readyz", answer(n.prepared))
 	return mux
 }
+
+// RegisterMetrics adds an application's metrics to those that Handler serves.
+func (n *Node) RegisterMetrics(c prometheus.Collector) error { return n.metrics.registry.Register(c) }
 
 // Readiness returns nil while /readyz answers 200, and otherwise the reason. It may be called before,
 // during and after Run.

@@ -69,7 +69,7 @@ var rules = map[string]rule{
 	"internal/wire":  {never: slices.Concat(noRoot, noSQL)},
 	"internal/mplex": {never: slices.Concat(noRoot, noSQL)},
 	"internal/enr":   {never: slices.Concat(noRoot, noSQL)},
-	"internal/rest":  {may: slices.Concat(public, []string{"internal/escape"}), never: noSQL},
+	"internal/rest":  {may: slices.Concat(public, []string{"internal/escape", "internal/textfile"}), never: noSQL},
 
 	"delivery":              {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite":       {may: []string{"delivery/sqlite/nodriver"}, never: slices.Concat(noLibp2p, []string{pgx})},
@@ -109,7 +109,7 @@ var rules = map[string]rule{
 		"", "bench", "verdict/...", "counters", "message", "crashlab/...", "node", "delivery/...",
 		"internal/escape", "internal/evidence", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/tool/...",
 	}},
-	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "internal/redact", "internal/rest", "internal/textfile"}},
+	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "internal/rest", "internal/textfile"}},
 
 	"examples/orders": {may: public},
 
