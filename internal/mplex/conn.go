@@ -41,7 +41,7 @@ func (Transport) NewConn(nc net.Conn, _ bool, scope network.PeerScope) (network.
 		span.Done()
 		return nil, fmt.Errorf("mplex: reserve buffers: %w", err)
 	}
-	c := &conn{raw: nc, closeRaw: sync.OnceValue(nc.Close), span: span, streams: make(map[streamID]*stream)}
+	c := &conn{raw: nc, span: span, streams: make(map[streamID]*stream)}
 	c.acceptable.L, c.sendable.L, c.progress.L = &c.mu, &c.mu, &c.mu
 	c.loops.Go(func() { c.end(c.receive()) })
 	c.loops.Go(func() { c.end(c.send()) })
@@ -50,7 +50,7 @@ func (Transport) NewConn(nc net.Conn, _ bool, scope network.PeerScope) (network.
 
 type conn struct {
 	raw      net.Conn
-	closeRaw func() error
+	closeRaw sync.Once
 	loops    sync.WaitGroup
 
 	mu         sync.Mutex // guards the streams too; never held during I/O
@@ -108,7 +108,7 @@ func (c *conn) Close() error {
 	c.mu.Unlock()
 	c.end(net.ErrClosed)
 	c.loops.Wait()
-	return c.closeRaw()
+	return nil
 }
 
 func (c *conn) CloseWithError(network.ConnErrorCode) error { return c.Close() }
@@ -137,7 +137,8 @@ func (c *conn) end(cause error) {
 		c.progress.Broadcast()
 	}
 	c.mu.Unlock()
-	_ = c.closeRaw() // Close returns the error
+	// This fails whenever a WebSocket peer has left first, which the swarm would log as an error.
+	c.closeRaw.Do(func() { _ = c.raw.Close() })
 }
 
 // await waits for progress until done holds or the connection ends, and reports whether

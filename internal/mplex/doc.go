@@ -8,9 +8,9 @@
 // The protocol cannot slow one stream, only the connection. A stream buffers up to 4 MiB and
 // a connection up to 16 MiB, and within these limits no stream waits for another. At a limit,
 // or when the resource manager refuses memory, the connection is not read until the fullest
-// stream's reader has taken a quarter of its buffer. So a burst of any length, such as
-// gossipsub's, slows its sender and loses nothing. A reader that needs more than 2 s for that
-// has its stream reset, and the others go on.
+// stream's reader has taken 128 KiB. So a burst of any length, such as gossipsub's, slows the
+// whole connection to its reader's pace and loses nothing. A reader that needs more than 2 s
+// for that has its stream reset, and the others go on.
 //
 // Memory is allocated as bytes arrive, not as a frame's length announces, and is reserved
 // in the peer's scope.

@@ -50,7 +50,7 @@ func TestSlowReader(t *testing.T) {
 		time.Sleep(time.Hour)
 		wantRest(t, slow, string(data))
 	})
-	bubble(t, "gets a burst of several buffers whole", func(t *testing.T) {
+	bubble(t, "at 100 kB/s gets a burst of several buffers whole", func(t *testing.T) {
 		l := new(ledger)
 		a, b := pair(t, l)
 		data := random(12 << 20)
@@ -60,7 +60,7 @@ func TestSlowReader(t *testing.T) {
 			s.Close()
 		}()
 		slow := accept(t, b)
-		for p := make([]byte, 100_000); len(data) > 0; time.Sleep(100 * time.Millisecond) {
+		for p := make([]byte, 10_000); len(data) > 0; time.Sleep(100 * time.Millisecond) {
 			n, err := slow.Read(p)
 			if err != nil || !bytes.Equal(p[:n], data[:n]) {
 				t.Fatalf("with %d bytes to go: wrong data or %v", len(data), err)
@@ -71,7 +71,7 @@ func TestSlowReader(t *testing.T) {
 			t.Errorf("%d bytes are buffered, and were at most %d", now, peak)
 		}
 	})
-	for name, sip := range map[string]int{"that has stopped is reset": 0, "that trickles is reset": 16 << 10} {
+	for name, sip := range map[string]int{"that has stopped is reset": 0, "that trickles is reset": 4 << 10} {
 		bubble(t, name, func(t *testing.T) {
 			l := new(ledger)
 			a, b := pair(t, l)

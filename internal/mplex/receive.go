@@ -13,7 +13,11 @@ const (
 	readBuffer      = 16 << 10
 	maxStreamMemory = 4 << 20
 	maxConnMemory   = 16 << 20
-	stallTimeout    = 2 * time.Second // for a reader to take a quarter of a full buffer
+
+	// The reader of a full buffer must take minProgress bytes, or half of a smaller buffer, within
+	// stallTimeout. A relay that throttles a peer to 2,000 tiny messages a second still does.
+	minProgress  = 128 << 10
+	stallTimeout = 2 * time.Second
 
 	// Up to this much a connection's buffers have the priority of a yamux stream's first window.
 	essentialMemory = 256 << 10
@@ -114,9 +118,10 @@ func (c *conn) reserve(s *stream, n int) bool {
 			slow = c.fullest()
 		}
 		full := slow.in.memory()
+		target := max(full-minProgress, full/2)
 		if full == 0 {
 			s.reset(errNoMemory)
-		} else if !c.await(stallTimeout, func() bool { return slow.in.memory() <= full-full/4 }) {
+		} else if !c.await(stallTimeout, func() bool { return slow.in.memory() <= target }) {
 			slow.reset(errSlow)
 		}
 	}
