@@ -59,7 +59,7 @@ test-json:
 	$$test -tags=$(tag) ./... || status=1; \
 	$$test $(production) || status=1; \
 	$$test -run='Alloc|Scripts' ./relay ./cmd/msgpath || status=1; \
-	$$test -tags=crashpoints -run='PowerLoss|FailedOperations' ./archive/sqlite || status=1; \
+	$$test -tags=crashpoints -run='PowerLoss|FailedOperations|^TestPass$$' ./archive/sqlite ./internal/crashpoint || status=1; \
 	$$test $(withrace) -short $(race) || status=1; \
 	if test "$${MSGPATH_SLOW_TESTS:-}"; then $$test $(withrace) $(slowrace) || status=1; $$test $(withrace) -run=Counts ./bench || status=1; fi; \
 	cd counters; for tags in "" $(tag); do $$test -race -tags=$$tags ./... || status=1; done; \
@@ -79,6 +79,7 @@ check: need-go ## run the tests, slow ones and long proofs included, then the li
 .PHONY: static
 static: need-go ## run go vet, staticcheck and gofumpt on every build
 	@for m in $(modules); do cd $(CURDIR)/$$m; for tags in "" $(tag) crashpoints; do go vet -tags=$$tags ./...; $(call tool,staticcheck) -tags=$$tags ./...; done; done
+	@GOWORK=off go vet -C bench/river .
 	@unformatted="$$($(call tool,gofumpt) -l .)"; test -z "$$unformatted" || { echo "not formatted (make fmt): $$unformatted"; exit 1; }
 
 released := go test -count=1 -vet=off -tags=$(tag) -run=TestReleasedCommandLines ./cmd/...
@@ -147,7 +148,7 @@ fuzz: need-go ## run each fuzz test for a few seconds
 	@.ci/fuzz
 
 .PHONY: documents
-documents: build ## run the benchmark and regenerate docs/baseline.md, its charts and the README's output
+documents: build ## run the benchmark and regenerate the measured parts of the documents; see .ci/documents
 	.ci/documents
 
 .PHONY: benchmarks

@@ -459,7 +459,7 @@ func (r *Record) Only(keep func(of Series, run int) bool) Record {
 }
 
 // KeepFastest returns the record with the samples of one run of each series alone, the
-// fastest. A single run scatters by 12 to 22 %, the fastest of several by 6 %.
+// fastest.
 //
 // Deprecated: Package diff compares all runs; pass it the whole record.
 func (r *Record) KeepFastest() Record {

@@ -2,8 +2,8 @@
 # are not generated, so "make lock" cannot bless the loss of a claim. Every other count is in
 # msgpath.lock. docs/gating.md explains each field.
 #
-# The first group is the acceptance gate of the published benchmark of the Nim system
-# (logos-messaging/logos-delivery, phase 1). The lower bounds fail too: a baseline path that
+# The first group is the acceptance gate of the published benchmark of the Nim relay
+# logos-messaging/logos-delivery (phase 1). The lower bounds fail too: a baseline path that
 # does less no longer reproduces what was measured there.
 limits:
   - name: a relayed message is decoded at least 4 times on the baseline path
@@ -45,7 +45,7 @@ limits:
     max: 2
     reason: 2 and 2 were published; validator and handler decode, archive and sync set hash
 
-  # What the Nim system reached with one envelope for each message.
+  # What that relay reached with one envelope for each message.
   - name: with one envelope, a relayed message is decoded and hashed at most 3 times
     scenario: macro
     path: envelope

@@ -52,7 +52,7 @@ func BenchmarkDrain(b *testing.B) {
 	ctx := b.Context()
 	server, err := postgrestest.Options{Sync: true}.Launch(ctx)
 	if err != nil {
-		b.Skip(err)
+		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = server.Close() })
 	config, err := pgxpool.ParseConfig(server.URL())

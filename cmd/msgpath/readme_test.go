@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/msgpath/msgpath/internal/testutil/golden"
+	"github.com/msgpath/msgpath/verdict/report"
 )
 
 // shown is a command in a document, its exit code, and what it prints:
@@ -19,13 +21,15 @@ import (
 //	```
 //	…
 //	```
-var shown = regexp.MustCompile("(?s)<!-- msgpath ([^\n]*): ([0-9]+) -->\n```\n(.*?)```\n")
+//
+// With ", paragraphs 3 4" after the exit code, the block has only those of the output.
+var shown = regexp.MustCompile("(?s)(<!-- msgpath ([^\n]*): ([0-9]+)(?:, paragraphs ([0-9 ]+))? -->\n)```\n(.*?)```\n")
 
 // What the README and the manual show is what the commands print. They run at the top of the
 // repository.
 func TestReadmeShowsWhatCommandsPrint(t *testing.T) {
 	t.Chdir("../..")
-	for _, page := range []string{"README.md", "docs/measuring.md", "docs/crash-safety.md"} {
+	for _, page := range []string{"README.md", "docs/gating.md", "docs/crash-safety.md"} {
 		t.Run(page, func(t *testing.T) { checkShown(t, page) })
 	}
 }
@@ -40,20 +44,56 @@ func checkShown(t *testing.T, page string) {
 	}
 	fixed := shown.ReplaceAllFunc(readme, func(block []byte) []byte {
 		parts := shown.FindSubmatch(block)
-		command := string(parts[1])
+		command := string(parts[2])
 		var stdout, stderr bytes.Buffer
 		code := run(t.Context(), strings.Fields(command), &stdout, &stderr)
-		if want, _ := strconv.Atoi(string(parts[2])); code != want {
+		if want, _ := strconv.Atoi(string(parts[3])); code != want {
 			t.Errorf("msgpath %s: exit code %d, want %d: %s", command, code, want, stderr.Bytes())
 		}
-		if diff := cmp.Diff(string(parts[3]), stdout.String()); diff != "" && !*golden.Update {
-			t.Errorf("msgpath %s prints something else (-page +now); to rewrite: go test ./cmd/msgpath -run Readme -update\n%s", command, diff)
+		printed := excerpt(t, stdout.String(), strings.Fields(string(parts[4])))
+		if diff := cmp.Diff(string(parts[5]), printed); diff != "" && !*golden.Update {
+			t.Errorf("msgpath %s prints something else (-page +now); to rewrite: go test ./cmd/msgpath -run ReadmeShows -update\n%s", command, diff)
 		}
-		return []byte("<!-- msgpath " + command + ": " + string(parts[2]) + " -->\n```\n" + stdout.String() + "```\n")
+		return []byte(string(parts[1]) + "```\n" + printed + "```\n")
 	})
 	if *golden.Update {
 		if err := os.WriteFile(page, fixed, 0o644); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// excerpt returns the numbered paragraphs of text, or all of it if there are no numbers.
+func excerpt(t *testing.T, text string, numbers []string) string {
+	if len(numbers) == 0 {
+		return text
+	}
+	all := strings.Split(strings.TrimSuffix(text, "\n"), "\n\n")
+	var chosen []string
+	for _, number := range numbers {
+		n, _ := strconv.Atoi(number)
+		if n < 1 || n > len(all) {
+			t.Fatalf("there is no paragraph %d in:\n%s", n, text)
+		}
+		chosen = append(chosen, all[n-1])
+	}
+	return strings.Join(chosen, "\n\n") + "\n"
+}
+
+// The inbox reports are what the current generator makes of the committed results.
+func TestReadmeInboxReportsAreCurrent(t *testing.T) {
+	t.Chdir("../../docs/benchmarks")
+	for _, name := range []string{"inbox", "sustained"} {
+		files, _ := filepath.Glob(name + "-*.json")
+		page, err := (&reportCommand{Runs: files}).page()
+		if err != nil {
+			t.Fatal(err)
+		}
+		page.Pictures = "../img"
+		var document bytes.Buffer
+		if err := report.WriteMarkdown(&document, page); err != nil {
+			t.Fatal(err)
+		}
+		golden.Equal(t, name+".md", document.Bytes())
 	}
 }

@@ -293,8 +293,12 @@ func TestLooks(t *testing.T) {
 	}
 }
 
-// TestPicture takes the README's picture anew with the flag -update.
+// TestPicture regenerates the screenshot of docs/crash-safety.md. Rendering differs between
+// versions of Chromium, so nothing checks that the committed one is current.
 func TestPicture(t *testing.T) {
+	if !*golden.Update {
+		t.Skip("make documents runs this with -update")
+	}
 	ctx, url := start(t)
 	browsertest.Open(t, ctx, url, 1440, "light")
 	clip := eval[cdp.Viewport](t, ctx, `(() => {
@@ -303,7 +307,7 @@ func TestPicture(t *testing.T) {
   return {x: x - 16, y, width: width + 32, height, scale: 1};
 })()`)
 	picture, err := chromedp.Call(ctx, cdp.CaptureScreenshot, cdp.CaptureScreenshotParams{Format: cdp.CaptureScreenshotFormatWebp, Quality: new(int64(80)), Clip: &clip})
-	if err == nil && *golden.Update {
+	if err == nil {
 		err = os.WriteFile("../../docs/img/crashlab.webp", picture.Data, 0o644)
 	}
 	if err != nil || len(picture.Data) < 10_000 {

@@ -69,7 +69,7 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-// TestProofs: the repository's results have no mismatch, and mark what they examined.
+// TestProofs checks the recorded results and their badges. It is make crash that tests the current code.
 func TestProofs(t *testing.T) {
 	reports, err := Proofs()
 	if err != nil {

@@ -66,12 +66,12 @@ func read(t *testing.T, path ...string) string {
 	return string(text)
 }
 
-// documented returns the first shell block after a heading of docs/install.md.
+// documented returns the first shell block after a heading of docs/reference.md.
 func documented(t *testing.T, heading string) string {
 	t.Helper()
-	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```sh\n(.*?)```").FindStringSubmatch(read(t, root, "docs/install.md"))
+	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```sh\n(.*?)```").FindStringSubmatch(read(t, root, "docs/reference.md"))
 	if block == nil {
-		t.Fatalf("docs/install.md has no commands under %q", heading)
+		t.Fatalf("docs/reference.md has no commands under %q", heading)
 	}
 	return block[1]
 }

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"os"
@@ -74,6 +75,56 @@ func TestLinks(t *testing.T) {
 	}
 	if looked == 0 {
 		t.Error("no text was looked at")
+	}
+}
+
+var (
+	heading  = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notSlug  = regexp.MustCompile(`[^\pL\pN _-]`)
+	testName = regexp.MustCompile("`(Test[A-Z]\\w*)`")
+	testFunc = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+)
+
+// anchors returns the fragments that GitHub gives to the headings of a text.
+func anchors(text string) (all []string) {
+	for _, m := range heading.FindAllStringSubmatch(text, -1) {
+		all = append(all, strings.ReplaceAll(notSlug.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return all
+}
+
+// TestReferences checks that the headings and tests which the manual names exist.
+func TestReferences(t *testing.T) {
+	pages, tests := make(map[string]string), make(map[string]bool)
+	for _, name := range tracked(t) {
+		isPage := isMarkdown(name) && !strings.Contains(name, "testdata/")
+		if !isPage && !strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		data, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if isPage {
+			pages[name] = string(data)
+		}
+		for _, m := range testFunc.FindAllSubmatch(data, -1) {
+			tests[string(m[1])] = true
+		}
+	}
+	for name, text := range pages {
+		for _, m := range link.FindAllStringSubmatch(text, -1) {
+			file, fragment, _ := strings.Cut(m[1], "#")
+			page, ok := pages[path.Join(path.Dir(name), cmp.Or(file, path.Base(name)))]
+			if ok && fragment != "" && !slices.Contains(anchors(page), fragment) {
+				t.Errorf("%s: link to %s: no such heading", name, m[1])
+			}
+		}
+		for _, m := range testName.FindAllStringSubmatch(text, -1) {
+			if !tests[m[1]] {
+				t.Errorf("%s: there is no %s", name, m[1])
+			}
+		}
 	}
 }
 

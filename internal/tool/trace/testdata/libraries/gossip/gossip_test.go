@@ -1,4 +1,4 @@
-// Package gossip is the relay of docs/adopting.md as a benchmark: two gossipsub nodes in one
+// Package gossip is the relay of docs/trace.md as a benchmark: two gossipsub nodes in one
 // process, with signed JSON messages. BYTES is the size of a message, and EXTRA adds work.
 package gossip
 

@@ -1,0 +1,173 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"golang.org/x/mod/modfile"
+)
+
+var (
+	// codeBlock is a fenced block: its language, what is to be done with it, and its text.
+	codeBlock = regexp.MustCompile("(?ms)^```(\\w*) ?(\\w*)\n(.*?)^```$")
+	// fileName ends the first line of a file, as a comment.
+	fileName = regexp.MustCompile(`^[^\n]* // ([\w.]+)\n`)
+)
+
+func slow() bool { return os.Getenv("MSGPATH_SLOW_TESTS") != "" }
+
+func skipUnlessSlow(t *testing.T) {
+	if !slow() {
+		t.Skip("make check runs this: it compiles programs")
+	}
+}
+
+func TestGatingPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/gating.md")) }
+
+func TestTracePage(t *testing.T) {
+	skipUnlessSlow(t)
+	newReader(t).follow(readPage(t, "docs/trace.md"))
+}
+
+// The README's commands for tracing run on the relay of the tutorial.
+func TestReadmeTracing(t *testing.T) {
+	skipUnlessSlow(t)
+	r := newReader(t)
+	for _, block := range codeBlock.FindAllStringSubmatch(section(t, "docs/trace.md", "### 1. Trace"), -1) {
+		r.save(block[3])
+	}
+	r.follow(section(t, "README.md", "## Trace your own program"))
+}
+
+func readPage(t *testing.T, name string) string {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join("../..", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(page)
+}
+
+// section returns the text from a heading of a page to the next one.
+func section(t *testing.T, name, heading string) string {
+	t.Helper()
+	_, text, found := strings.Cut("\n"+readPage(t, name), "\n"+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no heading %q", name, heading)
+	}
+	text, _, _ = strings.Cut(text, "\n##")
+	return text
+}
+
+// A reader does what a page says, in an empty directory next to this checkout.
+type reader struct {
+	*testing.T
+	root, dir string
+}
+
+func newReader(t *testing.T) *reader {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GOFLAGS", "-mod=mod")
+	t.Setenv("GOPROXY", "off")
+	r := &reader{T: t, root: root}
+	r.newDir()
+	return r
+}
+
+func (r *reader) newDir() {
+	r.dir = filepath.Join(r.TempDir(), "work")
+	if err := errors.Join(os.Mkdir(r.dir, 0o755), os.Symlink(r.root, filepath.Join(r.dir, "../msgpath"))); err != nil {
+		r.Fatal(err)
+	}
+}
+
+// save writes a block that names its file, and reports whether it does. A go.mod starts a new directory.
+func (r *reader) save(text string) bool {
+	name := fileName.FindStringSubmatch(text)
+	if name == nil {
+		return false
+	}
+	if name[1] == "go.mod" {
+		r.newDir()
+		text = withVersions(r.T, r.root, r.dir, text)
+	}
+	if err := os.WriteFile(filepath.Join(r.dir, name[1]), []byte(text), 0o644); err != nil {
+		r.Fatal(err)
+	}
+	return true
+}
+
+// follow saves the files of a text, runs its commands, and looks for each line that it shows of
+// their output. Blocks marked "download" need a network: withVersions stands in for them. Blocks
+// marked "slow" run if MSGPATH_SLOW_TESTS is set.
+func (r *reader) follow(text string) {
+	printed, skipped, ran := "", false, false
+	for _, block := range codeBlock.FindAllStringSubmatch(shown.ReplaceAllString(text, ""), -1) {
+		switch language, mark, text := block[1], block[2], block[3]; {
+		case r.save(text):
+		case language == "sh":
+			if skipped = mark == "download" || mark == "slow" && !slow(); !skipped {
+				printed, ran = r.run(text), true
+			}
+		case !skipped:
+			for line := range strings.Lines(text) {
+				if !strings.Contains(printed, strings.TrimSpace(line)) {
+					r.Errorf("the page shows %q, the commands print:\n%s", line, printed)
+				}
+			}
+		}
+	}
+	if !ran {
+		r.Error("the page has no command")
+	}
+}
+
+// run returns the output of a script that must succeed.
+func (r *reader) run(text string) string {
+	script := exec.CommandContext(r.Context(), "sh", "-e", "-c", text)
+	script.Dir = r.dir
+	out, err := script.CombinedOutput()
+	if err != nil {
+		r.Fatalf("%v:\n%s\n%s", err, text, out)
+	}
+	return string(out)
+}
+
+// withVersions returns a go.mod that requires all that this project requires, in the same
+// versions, and writes their checksums beside it: nothing has to be downloaded then.
+func withVersions(t *testing.T, root, dir, text string) string {
+	t.Helper()
+	sums, err := os.ReadFile(filepath.Join(root, "go.sum"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	ours, err := os.ReadFile(filepath.Join(root, "go.mod"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	from, err := modfile.Parse("go.mod", ours, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range from.Require {
+		switch line := "require " + r.Mod.Path + " "; {
+		case strings.HasPrefix(r.Mod.Path, "github.com/msgpath/"): // the page replaces it with the checkout
+		case !strings.Contains(text, line):
+			text += line + r.Mod.Version + " // indirect\n"
+		case !strings.Contains(text, line+r.Mod.Version+"\n"):
+			t.Errorf("the page requires another version of %s than %s", r.Mod.Path, r.Mod.Version)
+		}
+	}
+	return text
+}
