@@ -87,7 +87,7 @@ func (d *decoder) next() (r Record, err error) {
 	}
 	d.sum = sum
 	if got := binary.LittleEndian.Uint32(raw); got != sum {
-		return Record{}, fmt.Errorf("damaged: its checksum is %08x, its bytes have %08x", got, sum)
+		return Record{}, fmt.Errorf("corrupt: its checksum is %08x, its bytes have %08x", got, sum)
 	}
 	if size == 0 { // the end mark
 		if _, err := d.r.Peek(1); err != nil {
@@ -126,7 +126,7 @@ func (d *decoder) length() (int, error) {
 	}
 	size, n := binary.Uvarint(raw[:])
 	if n <= 0 || size > MaxRecord {
-		return 0, fmt.Errorf("damaged: its length is over %d bytes, the most there is", MaxRecord)
+		return 0, fmt.Errorf("corrupt: its length is over %d bytes, the maximum", MaxRecord)
 	}
 	return int(size), nil
 }

@@ -114,7 +114,7 @@ func TestRecordsOutOfPlace(t *testing.T) {
 		{"last missing", [][]byte{first, end}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if _, err := read(append([]byte(header), bytes.Join(tt.parts, nil)...)); err == nil || !strings.Contains(err.Error(), "damaged") {
+			if _, err := read(append([]byte(header), bytes.Join(tt.parts, nil)...)); err == nil || !strings.Contains(err.Error(), "corrupt") {
 				t.Errorf("error %v, want that it is damaged", err)
 			}
 		})
@@ -142,8 +142,8 @@ func TestForeign(t *testing.T) {
 		{"gzip", zipped.Bytes(), `offset 0x0: not a corpus: it begins with "\x1f\x8b`},
 		{"sqlite", []byte("SQLite format 3\x00 and more"), `not a corpus`},
 		{"later version", []byte(magic + "2\n"), `offset 0x0: it has version "2": this program reads version "1"`},
-		{"a length beyond the limit", huge, "record 1 at offset 0x11: damaged: its length is over 16777216 bytes"},
-		{"an endless length", append([]byte(header), bytes.Repeat([]byte{0x80}, 20)...), "record 1 at offset 0x11: damaged"},
+		{"a length beyond the limit", huge, "record 1 at offset 0x11: corrupt: its length is over 16777216 bytes"},
+		{"an endless length", append([]byte(header), bytes.Repeat([]byte{0x80}, 20)...), "record 1 at offset 0x11: corrupt"},
 		{"more behind the end", append(whole, 'x'), "record 2 at offset 0x2e: it is the end mark, and more bytes follow at offset 0x33"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -83,8 +82,10 @@ func excerpt(t *testing.T, text string, numbers []string) string {
 // The inbox reports are what the current generator makes of the committed results.
 func TestReadmeInboxReportsAreCurrent(t *testing.T) {
 	t.Chdir("../../docs/benchmarks")
-	for _, name := range []string{"inbox", "sustained"} {
-		files, _ := filepath.Glob(name + "-*.json")
+	for name, files := range map[string][]string{
+		"inbox":     {"inbox-sqlite.json", "inbox-sqlite-retained.json", "inbox-postgres.json", "inbox-postgres-retained.json"},
+		"sustained": {"sustained-sqlite-1.json", "sustained-sqlite-2.json", "sustained-postgres-1.json", "sustained-postgres-2.json"},
+	} {
 		page, err := (&reportCommand{Runs: files}).page()
 		if err != nil {
 			t.Fatal(err)
