@@ -126,7 +126,7 @@ func (d *Database) Ready() error {
 	d.outage.mu.Lock()
 	defer d.outage.mu.Unlock()
 	if d.outage.why != nil {
-		return fmt.Errorf("postgres: server unavailable: %w", d.outage.why)
+		return fmt.Errorf("postgres: away: %w", d.outage.why)
 	}
 	return nil
 }
