@@ -30,8 +30,7 @@ var ErrCursor = errors.New("unknown cursor")
 type Query struct {
 	Data bool // with messages and pubsub topics; without, keys alone
 
-	// Either hashes, or a pubsub topic with content topics in it, or neither; and a range of
-	// timestamps.
+	// Each criterion is optional. A row matches all that are given.
 	Topic         string
 	ContentTopics []string
 	Hashes        []message.Hash
@@ -40,6 +39,8 @@ type Query struct {
 	Cursor  []byte // of the page before, not in this page; nil: the first page
 	Forward bool   // from the oldest on; otherwise from the newest back
 	Limit   int    // most rows of a page; 0: DefaultPage; MaxPage is the most
+
+	Sizes bool // with Row.Size, which is known without reading a payload
 }
 
 // Page is one answer to a Query.
@@ -52,9 +53,6 @@ type Page struct {
 func (q Query) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("archive: query: "+format, args...)) }
-	if (q.Topic == "") != (len(q.ContentTopics) == 0) {
-		bad("pubsub topic %q and %d content topics: want both or neither", q.Topic, len(q.ContentTopics))
-	}
 	if slices.Contains(q.ContentTopics, "") {
 		bad("a content topic is empty")
 	}
@@ -63,9 +61,6 @@ func (q Query) Validate() error {
 	}
 	if n := len(q.Hashes); n > MaxHashes {
 		bad("%d hashes: want at most %d", n, MaxHashes)
-	}
-	if len(q.Hashes) > 0 && (q.Topic != "" || len(q.ContentTopics) > 0) {
-		bad("%d hashes and topics: give one of them", len(q.Hashes))
 	}
 	if q.Start != nil && q.End != nil && *q.Start > *q.End {
 		bad("start %d is after end %d", *q.Start, *q.End)
@@ -89,7 +84,7 @@ func (a *Archive) Query(ctx context.Context, q Query) (Page, error) {
 	limit := min(cmp.Or(q.Limit, DefaultPage), MaxPage)
 	s := Selection{
 		Hashes: q.Hashes, Topic: q.Topic, ContentTopics: q.ContentTopics,
-		Descending: !q.Forward, Data: q.Data, Limit: limit + 1, // one more than a page, to see whether there is another
+		Descending: !q.Forward, Data: q.Data, Sizes: q.Sizes, Limit: limit + 1, // one more than a page, to see whether there is another
 	}
 	// A selection is bounded by keys, and excludes them.
 	if q.Start != nil && *q.Start > math.MinInt64 {

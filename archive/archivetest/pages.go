@@ -68,11 +68,18 @@ func exercisePages(t *testing.T, b archive.Backend) {
 				Limit: rapid.IntRange(0, 9).Draw(rt, "limit"),
 				Start: rapid.Ptr(rapid.Int64Range(-4, 5), true).Draw(rt, "start"), End: rapid.Ptr(rapid.Int64Range(5, 13), true).Draw(rt, "end"),
 			}
-			if rapid.Bool().Draw(rt, "topics") {
+			if rapid.Bool().Draw(rt, "byTopic") {
 				q.Topic = rapid.SampledFrom(fewTopics).Draw(rt, "topic")
+			}
+			if rapid.Bool().Draw(rt, "byContentTopics") {
 				q.ContentTopics = rapid.SliceOfNDistinct(rapid.SampledFrom(fewContentTopics), 1, 3, rapid.ID).Draw(rt, "contentTopics")
 			}
-			want := m.selected(archive.Selection{Topic: q.Topic, ContentTopics: q.ContentTopics, Limit: len(m)})
+			if stored := m.selected(archive.Selection{Limit: len(m)}); len(stored) > 0 && rapid.Bool().Draw(rt, "byHashes") {
+				for _, k := range rapid.SliceOfN(rapid.SampledFrom(stored), 1, 15).Draw(rt, "hashes") {
+					q.Hashes = append(q.Hashes, k.Hash)
+				}
+			}
+			want := m.selected(archive.Selection{Topic: q.Topic, ContentTopics: q.ContentTopics, Hashes: q.Hashes, Limit: len(m)})
 			want = slices.DeleteFunc(want, func(k message.Key) bool {
 				return q.Start != nil && k.Timestamp < *q.Start || q.End != nil && k.Timestamp >= *q.End
 			})
@@ -235,11 +242,8 @@ func exerciseQueryErrors(t *testing.T, b archive.Backend) {
 	for want, q := range map[string]archive.Query{
 		"cursor of 31 bytes":         {Cursor: make([]byte, 31)},
 		"cursor of 0 bytes":          {Cursor: []byte{}},
-		"0 content topics":           {Topic: "t"},
-		"pubsub topic \"\" and 1":    {ContentTopics: []string{"c"}},
 		"content topic is empty":     {Topic: "t", ContentTopics: []string{""}},
 		"11 content topics":          {Topic: "t", ContentTopics: strings.Split("abcdefghijk", "")},
-		"1 hashes and topics":        {Topic: "t", ContentTopics: []string{"c"}, Hashes: []message.Hash{{}}},
 		"101 hashes":                 {Hashes: make([]message.Hash, 101)},
 		"start 2 is after end 1":     {Start: &high, End: &low},
 		"limit -1 is negative":       {Limit: -1},
@@ -259,6 +263,10 @@ func exerciseQueryErrors(t *testing.T, b archive.Backend) {
 		t.Fatalf("by hash: got %v, %v", p, err)
 	}
 	requireSame(t, p.Rows[0], row)
+	p, err = a.Query(t.Context(), archive.Query{Sizes: true})
+	if want := archive.SizeOf(row.Topic, row.Message); err != nil || len(p.Rows) != 1 || p.Rows[0].Size != want {
+		t.Errorf("with sizes: got %v, %v, want a row of %d bytes", p, err, want)
+	}
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
