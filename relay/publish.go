@@ -90,7 +90,16 @@ func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte) (messa
 		env = t.relay.wrap(t.name, data)
 		_, err = env.Message(sitePublish)
 	}
-	if err == nil && t.relay.opts.Network == NetworkWaku {
+	if err != nil {
+		t.publishRefused.Add(1)
+		return message.Hash{}, err
+	}
+	return t.sendEnvelope(ctx, env, m == nil)
+}
+
+// sendEnvelope hands an admitted and decoded message to gossipsub. encoded is published.encoded.
+func (t *topic) sendEnvelope(ctx context.Context, env *message.Envelope, encoded bool) (_ message.Hash, err error) {
+	if t.relay.opts.Network == NetworkWaku {
 		err = t.relay.checkFits(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
 	}
 	if err == nil && t.relay.opts.Path < PathZerocopy { // at PathZerocopy the validator hashes it, with the digest in the gossip id
@@ -100,7 +109,7 @@ func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte) (messa
 		t.publishRefused.Add(1)
 		return message.Hash{}, err
 	}
-	own := &published{env: env, encoded: m == nil}
+	own := &published{env: env, encoded: encoded}
 	err = t.gossip.Publish(ctx, env.Bytes(), pubsub.WithValidatorData(own))
 	switch {
 	case err == nil && own.accepted:
