@@ -13,6 +13,8 @@ import (
 	"github.com/msgpath/msgpath/internal/tool/provezero"
 	_ "github.com/msgpath/msgpath/relay"
 	_ "github.com/msgpath/msgpath/storesync"
+	_ "github.com/msgpath/msgpath/waku/lightpush"
+	_ "github.com/msgpath/msgpath/waku/store"
 )
 
 // TestDeclaredSites compares the committed list with the sites that exist when

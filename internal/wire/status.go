@@ -2,7 +2,9 @@ package wire
 
 import (
 	"fmt"
+	"maps"
 	"strings"
+	"sync"
 )
 
 // UnknownID is the request id in the response to a request that was not read or does not decode.
@@ -49,4 +51,27 @@ func CheckID(got, sent string) error {
 		return fmt.Errorf("answer is to request %.64q, not to %q", got, sent)
 	}
 	return nil
+}
+
+// A Tally counts responses by status code. It is safe for concurrent use.
+type Tally struct {
+	mu     sync.Mutex
+	byCode map[uint32]uint64
+}
+
+// Add counts one response.
+func (t *Tally) Add(code uint32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byCode == nil {
+		t.byCode = make(map[uint32]uint64)
+	}
+	t.byCode[code]++
+}
+
+// Load returns the counts so far.
+func (t *Tally) Load() map[uint32]uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.byCode)
 }

@@ -1,0 +1,110 @@
+package lightpush
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/wire"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// ClientOptions say how a message is pushed. The zero value means the defaults.
+type ClientOptions struct {
+	Counts  counters.Set  // the node's counters; the zero Set counts nothing
+	Timeout time.Duration // of a request, its answer included; 0: 10 seconds
+}
+
+// maxResponse is the size limit of a response, in bytes.
+const maxResponse = 1 << 16
+
+// Push asks a peer to publish m, by version 3.0.0, and returns the number of relay peers that it was
+// sent to. It dials the peer if necessary. With an empty pubsubTopic the peer chooses the shard. The
+// peer alone judges m. The error wraps a [StatusError] if the peer refused; after any other error the
+// message may have been published.
+func Push(ctx context.Context, h host.Host, p peer.ID, pubsubTopic string, m *pb.WakuMessage, o ClientOptions) (relayPeers int, err error) {
+	var topic *string
+	if pubsubTopic != "" {
+		topic = &pubsubTopic
+	}
+	return current.push(ctx, h, p, topic, m, o)
+}
+
+// PushLegacy is Push by version 2.0.0-beta1, the only one that go-waku has. It needs a pubsub topic.
+// That version has no status codes: a [StatusError] has StatusTooManyRequests or StatusNoPeers if the
+// peer's words say so, and otherwise StatusUnavailable.
+func PushLegacy(ctx context.Context, h host.Host, p peer.ID, pubsubTopic string, m *pb.WakuMessage, o ClientOptions) error {
+	if pubsubTopic == "" {
+		return errors.New("lightpush: push: version 2.0.0-beta1 needs a pubsub topic")
+	}
+	_, err := legacy.push(ctx, h, p, &pubsubTopic, m, o)
+	return err
+}
+
+// A version is a protocol id with its encoding.
+type version struct {
+	id             protocol.ID
+	encodeRequest  func(request) []byte
+	decodeRequest  func([]byte) (request, error)
+	encodeResponse func(response) []byte
+	decodeResponse func([]byte) (response, error)
+}
+
+var (
+	current = version{Protocol, request.encode, decodeRequest, response.encode, decodeResponse}
+	legacy  = version{LegacyProtocol, request.encodeLegacy, decodeLegacyRequest, response.encodeLegacy, decodeLegacyResponse}
+)
+
+func (v version) push(ctx context.Context, h host.Host, p peer.ID, topic *string, m *pb.WakuMessage, o ClientOptions) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(o.Timeout, defaultTimeout))
+	defer cancel()
+	data, err := encodeMessage(o.Counts, m)
+	if err != nil {
+		return 0, fmt.Errorf("lightpush: encode message: %w", err)
+	}
+	peers, err := v.exchange(ctx, h, p, request{id: rand.Text(), topic: topic, message: data})
+	if err != nil {
+		return 0, fmt.Errorf("lightpush: push to %v: %w", p, err)
+	}
+	return peers, nil
+}
+
+func (v version) exchange(ctx context.Context, h host.Host, p peer.ID, req request) (peers int, err error) {
+	b, err := wire.Exchange(ctx, h, p, v.id, v.encodeRequest(req), maxResponse)
+	if err != nil {
+		return 0, err
+	}
+	r, err := v.decodeResponse(b)
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("read answer: %w", err)
+	case r.Code != StatusOK:
+		return 0, &StatusError{Code: r.Code, Desc: r.Desc}
+	}
+	return r.peers, wire.CheckID(r.RequestID, req.id)
+}
+
+// encodeMessage writes payload and content topic also when they are empty: nwaku requires them.
+func encodeMessage(counts counters.Set, m *pb.WakuMessage) ([]byte, error) {
+	var b []byte
+	if len(m.GetPayload()) == 0 {
+		b = wire.AppendHead(b, fieldPayload, 0)
+	}
+	if m.GetContentTopic() == "" {
+		b = wire.AppendHead(b, fieldContentTopic, 0)
+	}
+	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(b, m)
+	if counters.Enabled {
+		counters.Encode(counts, siteClient, len(b))
+	}
+	return b, err
+}

@@ -1,0 +1,24 @@
+// Package lightpush lets a peer without a relay publish through one, by 19/WAKU2-LIGHTPUSH in its
+// versions 3.0.0 and 2.0.0-beta1. A [Server] serves both. [Push] and [PushLegacy] are the clients.
+//
+// # What success means
+//
+// A Server answers 200 only if the message is queued for at least one relay peer, and says for how
+// many. That is no receipt from those peers. Without a peer it answers 505 and publishes nothing, so
+// that the client can try again. A message that the relay has sent or received within its SeenTTL is
+// not sent again, and is answered with 200: clients push one message through several servers.
+//
+// The message's bytes are relayed as they came. The node decodes and hashes them once, in the Envelope
+// that its archive and filter get too. Only a message without a timestamp is encoded anew, with the
+// present time.
+//
+// # Limits
+//
+// The message must be within the relay's limits and have a payload, which go-waku requires. Its topic
+// must be joined. A request may have 4 KiB besides the message.
+//
+// # Run and Close
+//
+// NewServer starts nothing. Run serves until its context ends or Close is called; then it resets the
+// streams, waits for all requests and returns nil. A Server runs once.
+package lightpush

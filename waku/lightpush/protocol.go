@@ -1,0 +1,52 @@
+package lightpush
+
+import (
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/msgpath/msgpath/counters"
+)
+
+// Protocol ids of light push.
+const (
+	Protocol       protocol.ID = "/vac/waku/lightpush/3.0.0"
+	LegacyProtocol protocol.ID = "/vac/waku/lightpush/2.0.0-beta1"
+)
+
+// The call sites to which this package charges its work on messages.
+var (
+	siteServer = counters.NewSite("lightpush.server")
+	siteClient = counters.NewSite("lightpush.client")
+)
+
+// Status codes of a response.
+const (
+	StatusOK              = 200
+	StatusBadRequest      = 400 // the request does not decode, or lacks something
+	StatusTooLarge        = 413
+	StatusInvalidMessage  = 420 // also if no pubsub topic is given and none can be computed
+	StatusTopicNotServed  = 421
+	StatusTooManyRequests = 429
+	StatusInternal        = 500 // as in nwaku: a content topic of a generation above 0
+	StatusUnavailable     = 503
+	StatusNoPeers         = 505 // the message went to no relay peer
+)
+
+// What nwaku says, and clients of 2.0.0-beta1 look for in place of a status code.
+const (
+	descNoPeers     = "not_published_to_any_peer"
+	descRateLimited = "TOO_MANY_REQUESTS"
+)
+
+// A StatusError is a refusal of a message.
+type StatusError struct {
+	Code uint32
+	Desc string // in the server's words
+}
+
+func (e *StatusError) Error() string { return fmt.Sprintf("status %d: %q", e.Code, e.Desc) }
+
+func refuse(code uint32, format string, args ...any) error {
+	return &StatusError{Code: code, Desc: fmt.Sprintf(format, args...)}
+}

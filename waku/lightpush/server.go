@@ -1,0 +1,179 @@
+package lightpush
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/libp2p/go-libp2p/core/host"
+
+	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/wire"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/waku"
+)
+
+const (
+	defaultTimeout = 10 * time.Second
+	// requestOverhead is room in a request for the id, the topic and the framing, in bytes. It is small
+	// because a relayed message keeps its whole request in memory.
+	requestOverhead = 4096
+	// strandedLength is how many messages a Server remembers whose peers all left while it published.
+	strandedLength = 1024
+)
+
+// Options say how a Server works. The zero value means the defaults. Messages are bounded and
+// counted by the relay's options.
+type Options struct {
+	// Cluster and NetworkShards give the shard of a message without a pubsub topic: see
+	// [waku.Autoshard]. NetworkShards 0: waku.DefaultShards.
+	Cluster       uint16
+	NetworkShards int
+
+	RequestRate  float64       // requests a second of one peer, in both versions together; 0: 50; negative: no limit
+	RequestBurst int           // requests of one peer at once; 0: 500
+	Timeout      time.Duration // to read a request, to publish its message, and to answer; 0: 10 seconds
+
+	Now func() time.Time // the time for a message without a timestamp; nil: time.Now
+}
+
+// Validate reports everything wrong with o.
+func (o Options) Validate() error {
+	var errs []error
+	if o.NetworkShards < 0 || o.NetworkShards > waku.MaxShards {
+		errs = append(errs, fmt.Errorf("lightpush: options: NetworkShards %d is not from 0 to %d", o.NetworkShards, waku.MaxShards))
+	}
+	if o.RequestBurst < 0 {
+		errs = append(errs, fmt.Errorf("lightpush: options: RequestBurst %d is negative", o.RequestBurst))
+	}
+	if o.Timeout < 0 {
+		errs = append(errs, fmt.Errorf("lightpush: options: Timeout %v is negative", o.Timeout))
+	}
+	return errors.Join(errs...)
+}
+
+// A Server publishes the messages of light peers on a relay.
+type Server struct {
+	life     *lifecycle.Life
+	host     host.Host
+	relay    publisher
+	opts     Options
+	maxSize  int // of a message
+	stranded *lru.Cache[message.Hash, struct{}]
+	answers  wire.Tally
+}
+
+// publisher is what a Server needs of a relay.Relay.
+type publisher interface {
+	Format() message.Format
+	Wrap(topic string, data []byte) *message.Envelope
+	Submit(context.Context, *message.Envelope) (peers int, err error)
+}
+
+// NewServer returns a Server on a host and a relay, which it does not close. It starts nothing.
+func NewServer(h host.Host, r *relay.Relay, o Options) (*Server, error) {
+	err := o.Validate()
+	if h == nil || r == nil {
+		err = errors.Join(err, errors.New("lightpush: new server: host or relay is nil"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	o.NetworkShards = cmp.Or(o.NetworkShards, waku.DefaultShards)
+	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	stranded, err := lru.New[message.Hash, struct{}](strandedLength)
+	if err != nil {
+		return nil, err
+	}
+	return &Server{
+		life: lifecycle.New(), host: h, relay: r, opts: o, stranded: stranded,
+		maxSize: cmp.Or(r.Format().Limits.MaxSize, message.DefaultMaxSize),
+	}, nil
+}
+
+// Ready returns a channel that is closed when Run answers requests.
+func (s *Server) Ready() <-chan struct{} { return s.life.Ready() }
+
+// Run answers requests until ctx ends or Close is called, and returns nil.
+func (s *Server) Run(ctx context.Context) error {
+	ctx, end, err := s.life.Start(ctx)
+	if err != nil {
+		return fmt.Errorf("lightpush: run server: %w", err)
+	}
+	defer end()
+	limiter := wire.NewLimiter(s.opts.RequestRate, s.opts.RequestBurst)
+	defer wire.Serve(ctx, s.host, s.service(current, limiter), s.service(legacy, limiter))()
+	s.life.SetReady()
+	<-ctx.Done()
+	return nil
+}
+
+// Close ends Run, waits for it and returns nil. Before Run it keeps Run from starting.
+func (s *Server) Close() error {
+	s.life.Close()
+	return nil
+}
+
+// Stats are the counts of a Server since it was made.
+type Stats struct {
+	Requests map[uint32]uint64 // of both versions, by the status code that 3.0.0 has for the outcome
+}
+
+// Stats returns the counts of s.
+func (s *Server) Stats() Stats { return Stats{Requests: s.answers.Load()} }
+
+func (s *Server) service(v version, limiter *wire.Limiter) wire.Service {
+	return wire.Service{
+		Protocol: v.id, MaxRequest: s.maxSize + requestOverhead, Timeout: s.opts.Timeout, Limiter: limiter,
+		Respond: func(ctx context.Context, req wire.Request, w io.Writer) error {
+			return wire.WriteFrame(w, v.encodeResponse(s.respond(ctx, v, req)))
+		},
+	}
+}
+
+func (s *Server) respond(ctx context.Context, v version, in wire.Request) (r response) {
+	req, err := request{id: wire.UnknownID}, in.Err
+	if err == nil {
+		req, err = v.decodeRequest(in.Body)
+	}
+	if err == nil {
+		r.peers, err = s.publish(ctx, req)
+	}
+	r.RequestID = req.id
+	r.Code, r.Desc = s.status(ctx, err)
+	s.answers.Add(r.Code)
+	return r
+}
+
+// status returns what a peer is told about the outcome of its request.
+func (s *Server) status(ctx context.Context, err error) (code uint32, desc string) {
+	refusal, refused := errors.AsType[*StatusError](err)
+	_, oversized := errors.AsType[*wire.SizeError](err)
+	switch {
+	case err == nil:
+		return StatusOK, "OK"
+	case refused:
+		return refusal.Code, refusal.Desc
+	case errors.Is(err, wire.ErrRateLimited):
+		return StatusTooManyRequests, err.Error()
+	case oversized, errors.Is(err, message.ErrTooLarge):
+		return StatusTooLarge, fmt.Sprintf("Message size exceeded maximum of %d bytes: %v", s.maxSize, err) // nwaku's words first
+	case errors.Is(err, wire.ErrMalformed):
+		return StatusBadRequest, err.Error()
+	case errors.Is(err, relay.ErrNotJoined):
+		return StatusTopicNotServed, err.Error()
+	case errors.Is(err, relay.ErrNoPeers):
+		return StatusNoPeers, descNoPeers
+	case errors.Is(err, relay.ErrBusy), ctx.Err() != nil:
+		return StatusUnavailable, "the relay is busy: try again"
+	}
+	return StatusInvalidMessage, err.Error() // over a limit, or refused by a validator
+}

@@ -1,0 +1,106 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/wire"
+	"github.com/msgpath/msgpath/message"
+)
+
+// ClientOptions say how Query reads a page. The zero value means the defaults.
+type ClientOptions struct {
+	Counts counters.Set   // the node's counters; the zero Set counts nothing
+	Format message.Format // how messages are read and bounded; with message.Aliasing each keeps its whole page in memory
+
+	Timeout time.Duration // of a query, its answer included; 0: 30 seconds
+}
+
+// Room in a response beyond the limit of its messages, in bytes.
+const (
+	entryOverhead = 1024 // hash, topic and framing of an entry, and the status
+	encodingSlack = 32   // nwaku encodes a message anew, with its empty fields
+)
+
+// Query asks a peer for one page, and dials it if necessary. The error wraps a [StatusError] if the
+// peer refused, and one with StatusUnreachable if it cannot be asked. The hashes are the peer's word:
+// Query does not compute them.
+func Query(ctx context.Context, h host.Host, p peer.ID, r Request, o ClientOptions) (Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(o.Timeout, defaultTimeout))
+	defer cancel()
+	o.Format.Limits.MaxSize = cmp.Or(o.Format.Limits.MaxSize, message.DefaultMaxSize) + encodingSlack
+	id := rand.Text()
+	var response Response
+	b, err := wire.Exchange(ctx, h, p, Protocol, encodeRequest(id, r), archive.MaxPage*(o.Format.Limits.MaxSize+entryOverhead))
+	if errors.Is(err, wire.ErrNoStream) {
+		err = fmt.Errorf("%w: %w", refuse(StatusUnreachable, "peer dial failure"), err)
+	}
+	if err == nil {
+		response, err = o.decodeResponse(b, id)
+	}
+	if err != nil {
+		return Response{}, fmt.Errorf("store: query %v: %w", p, err)
+	}
+	return response, nil
+}
+
+func (o ClientOptions) decodeResponse(b []byte, id string) (r Response, err error) {
+	var status wire.Status
+	err = wire.Scan(b, func(f wire.Field) (err error) {
+		switch {
+		case f.IsBytes(fieldEntries) && len(r.Entries) == archive.MaxPage:
+			return fmt.Errorf("%w: more than %d entries", wire.ErrMalformed, archive.MaxPage)
+		case f.IsBytes(fieldEntries):
+			var e Entry
+			e, err = o.decodeEntry(f.Bytes)
+			r.Entries = append(r.Entries, e)
+		case f.IsBytes(fieldCursor):
+			r.Cursor = new(message.Hash)
+			*r.Cursor, err = hashOf(f)
+		default:
+			err = status.Take(f)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return Response{}, fmt.Errorf("read answer: %w", err)
+	case status.Code/100 != 2:
+		return Response{}, &StatusError{Code: status.Code, Desc: status.Desc}
+	}
+	return r, wire.CheckID(status.RequestID, id)
+}
+
+// decodeEntry returns an entry without a message if that is invalid: the rest of the page is still good.
+func (o ClientOptions) decodeEntry(b []byte) (e Entry, err error) {
+	hash := wire.Field{Number: fieldEntryHash}
+	var data []byte
+	err = wire.Scan(b, func(f wire.Field) (err error) {
+		switch {
+		case f.IsBytes(fieldEntryHash):
+			hash = f
+		case f.IsBytes(fieldEntryMessage):
+			data = f.Bytes
+		case f.IsBytes(fieldEntryTopic):
+			e.PubsubTopic, err = f.Text()
+		}
+		return err
+	})
+	if err != nil {
+		return e, err
+	}
+	if len(data) > 0 {
+		e.Message, _ = message.Wrap(o.Counts, o.Format, e.PubsubTopic, data).Message(siteClient)
+	}
+	e.Hash, err = hashOf(hash)
+	return e, err
+}

@@ -1,0 +1,25 @@
+// Package store answers and makes queries for past messages, by version 3.0.0 of 13/WAKU2-STORE.
+// A [Server] serves an archive to peers, and [Query] asks a peer.
+//
+// # Queries
+//
+// Every criterion of a [Request] is optional, and a message matches all that are given, as in nwaku.
+// Both ends of the time range are included. Messages are ordered by timestamp and hash, and each page
+// is ascending in either direction. The hash of any stored message works as a cursor.
+//
+// A page with data leaves out messages that go-waku considers invalid, such as one with an empty
+// payload: it would refuse the whole page. So a page may be shorter than its limit, but it is empty
+// only at the end.
+//
+// # Limits
+//
+// A request has at most 64 KiB, 10 content topics and 1,000 hashes, and a page at most 100 messages,
+// which can be 15 MB. Pages reserve their size in Options.Memory before they are read, and keep it
+// until they are written. Each peer gets one large page at a time, and small pages have a share of
+// their own. A request that finds no memory in time is answered with 503.
+//
+// # Run and Close
+//
+// NewServer starts nothing. Run serves until its context ends or Close is called; then it resets the
+// streams, waits for all requests and returns nil. A Server runs once.
+package store

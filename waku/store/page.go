@@ -1,0 +1,150 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/message"
+)
+
+// check refuses a request beyond the limits.
+func (r Request) check() error {
+	switch {
+	case len(r.ContentTopics) > archive.MaxContentTopics:
+		return refuse(StatusFailed, "too many content topics: %d, at most %d", len(r.ContentTopics), archive.MaxContentTopics)
+	case slices.Contains(r.ContentTopics, ""):
+		return refuse(StatusBadRequest, "a content topic is empty")
+	case len(r.Hashes) > MaxHashes:
+		return refuse(StatusBadRequest, "too many hashes: %d, at most %d", len(r.Hashes), MaxHashes)
+	}
+	return nil
+}
+
+// A listing is the keys of a page, with sizes if the page is to have data.
+type listing struct {
+	rows []archive.Row // ascending
+	more bool          // further rows match in the request's direction
+}
+
+// list finds the page that r asks for, without reading a message.
+func list(ctx context.Context, a *archive.Archive, r Request) (listing, error) {
+	if r.Start != nil && r.End != nil && *r.Start > *r.End { // no error in nwaku
+		return listing{}, nil
+	}
+	q := archive.Query{
+		Sizes: r.IncludeData, Topic: r.PubsubTopic, ContentTopics: r.ContentTopics, Start: r.Start,
+		Forward: r.Forward, Limit: int(min(cmp.Or(r.Limit, archive.DefaultPage), archive.MaxPage)),
+	}
+	if r.End != nil && *r.End < math.MaxInt64 {
+		q.End = new(*r.End + 1) // the archive excludes its end
+	}
+	if r.Cursor != nil {
+		q.Cursor = r.Cursor[:]
+	}
+	// The archive takes fewer hashes at once than a request may have.
+	var l listing
+	for rest, first := r.Hashes, true; first || len(rest) > 0; first = false {
+		n := min(len(rest), archive.MaxHashes)
+		q.Hashes, rest = rest[:n], rest[n:]
+		page, err := a.Query(ctx, q)
+		if errors.Is(err, archive.ErrCursor) {
+			return listing{}, refuse(StatusFailed, "cursor not found: no stored message has the hash %v", r.Cursor)
+		}
+		if err != nil {
+			return listing{}, err
+		}
+		l.rows, l.more = append(l.rows, page.Rows...), l.more || page.Cursor != nil
+	}
+	return l.cut(q.Limit, r.Forward), nil
+}
+
+// cut returns the first limit distinct rows of l in a direction.
+func (l listing) cut(limit int, forward bool) listing {
+	slices.SortFunc(l.rows, func(a, b archive.Row) int { return a.Key.Compare(b.Key) })
+	l.rows = slices.CompactFunc(l.rows, func(a, b archive.Row) bool { return a.Key == b.Key })
+	switch {
+	case len(l.rows) <= limit:
+		return l
+	case forward:
+		return listing{rows: l.rows[:limit], more: true}
+	}
+	return listing{rows: l.rows[len(l.rows)-limit:], more: true}
+}
+
+// size returns the memory that the messages of l take, in bytes.
+func (l listing) size() (bytes int64) {
+	for _, row := range l.rows {
+		bytes += row.Size
+	}
+	return bytes
+}
+
+// read returns the entries of l. With data, messages that were deleted since l was made are left out.
+func (l listing) read(ctx context.Context, a *archive.Archive, data bool) ([]Entry, error) {
+	rows := l.rows
+	if data && len(rows) > 0 {
+		hashes := make([]message.Hash, len(rows))
+		for i, row := range rows {
+			hashes[i] = row.Key.Hash
+		}
+		var err error
+		if rows, err = a.Select(ctx, archive.Selection{Hashes: hashes, Data: true, Limit: len(hashes)}); err != nil {
+			return nil, err
+		}
+	}
+	entries := make([]Entry, len(rows))
+	for i, row := range rows {
+		entries[i] = Entry{Hash: row.Key.Hash, PubsubTopic: row.Topic, Message: row.Message}
+	}
+	return entries, nil
+}
+
+// last returns the element at which a page ends in a direction.
+func last[T any](ascending []T, forward bool) T {
+	if forward {
+		return ascending[len(ascending)-1]
+	}
+	return ascending[0]
+}
+
+// portable reports whether every Waku client takes e. go-waku refuses a whole page for one entry that
+// it does not take, and its users expect a message in each entry of a page with data.
+func portable(e Entry) bool {
+	m := e.Message
+	return m == nil || e.PubsubTopic != "" && len(m.GetPayload()) > 0 && m.GetContentTopic() != "" && len(m.GetMeta()) <= message.DefaultMaxMeta
+}
+
+// page returns the page that r asks for. For a peer, res is not nil: it then holds the page's memory,
+// and the page has only portable entries.
+func page(ctx context.Context, a *archive.Archive, r Request, res *reservation) (Response, error) {
+	if err := r.check(); err != nil {
+		return Response{}, err
+	}
+	for {
+		l, err := list(ctx, a, r)
+		if err == nil && res != nil {
+			err = res.resize(ctx, l.size())
+		}
+		if err != nil {
+			return Response{}, err
+		}
+		entries, err := l.read(ctx, a, r.IncludeData)
+		if err != nil {
+			return Response{}, err
+		}
+		if res != nil {
+			entries = slices.DeleteFunc(entries, func(e Entry) bool { return !portable(e) })
+		}
+		switch {
+		case !l.more:
+			return Response{Entries: entries}, nil
+		case len(entries) > 0:
+			return Response{Entries: entries, Cursor: new(last(entries, r.Forward).Hash)}, nil
+		}
+		r.Cursor = new(last(l.rows, r.Forward).Key.Hash) // js-waku takes an empty page for the end
+	}
+}

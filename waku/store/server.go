@@ -1,0 +1,151 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/wire"
+)
+
+// defaultTimeout lets a full page through at 4 Mbit/s.
+const defaultTimeout = 30 * time.Second
+
+// Options are the limits of a Server. The zero value means the defaults.
+type Options struct {
+	Counts counters.Set // the node's counters; the zero Set counts nothing
+
+	RequestRate  float64       // requests a second of one peer; 0: 50; negative: no limit
+	RequestBurst int           // requests of one peer at once; 0: 500
+	Memory       int64         // bytes of the pages that are being served; 0: 128 MiB
+	Timeout      time.Duration // to read a request, to find its page, and to write it; 0: 30 seconds
+
+	Logger *slog.Logger // nil: discarded
+}
+
+// Validate reports everything wrong with o.
+func (o Options) Validate() error {
+	var errs []error
+	if o.RequestBurst < 0 {
+		errs = append(errs, fmt.Errorf("store: options: RequestBurst %d is negative", o.RequestBurst))
+	}
+	if o.Memory < 0 {
+		errs = append(errs, fmt.Errorf("store: options: Memory %d is negative", o.Memory))
+	}
+	if o.Timeout < 0 {
+		errs = append(errs, fmt.Errorf("store: options: Timeout %v is negative", o.Timeout))
+	}
+	return errors.Join(errs...)
+}
+
+// A Server answers the queries of peers from an archive.
+type Server struct {
+	opts    Options
+	life    *lifecycle.Life
+	host    host.Host
+	archive *archive.Archive
+	memory  *memory
+	answers wire.Tally
+}
+
+// NewServer returns a Server on a host and an archive, which it does not close. It starts nothing.
+func NewServer(h host.Host, a *archive.Archive, o Options) (*Server, error) {
+	err := o.Validate()
+	if h == nil || a == nil {
+		err = errors.Join(err, errors.New("store: new server: host or archive is nil"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	return &Server{opts: o, life: lifecycle.New(), host: h, archive: a, memory: newMemory(cmp.Or(o.Memory, 128<<20))}, nil
+}
+
+// Ready returns a channel that is closed when Run answers requests.
+func (s *Server) Ready() <-chan struct{} { return s.life.Ready() }
+
+// Run answers requests until ctx ends or Close is called, and returns nil.
+func (s *Server) Run(ctx context.Context) error {
+	ctx, end, err := s.life.Start(ctx)
+	if err != nil {
+		return fmt.Errorf("store: run server: %w", err)
+	}
+	defer end()
+	defer wire.Serve(ctx, s.host, wire.Service{
+		Protocol: Protocol, MaxRequest: maxRequest, Timeout: s.opts.Timeout,
+		Limiter: wire.NewLimiter(s.opts.RequestRate, s.opts.RequestBurst), Respond: s.respond,
+	})()
+	s.life.SetReady()
+	<-ctx.Done()
+	return nil
+}
+
+// Close ends Run, waits for it and returns nil. Before Run it keeps Run from starting.
+func (s *Server) Close() error {
+	s.life.Close()
+	return nil
+}
+
+// Query returns a page of the server's own archive. It is not rate limited, reserves no memory, and
+// leaves out no message. The error is a [StatusError] for a request that a peer would be refused.
+func (s *Server) Query(ctx context.Context, r Request) (Response, error) {
+	response, err := page(ctx, s.archive, r, nil)
+	if err != nil {
+		return Response{}, fmt.Errorf("store: query: %w", err)
+	}
+	return response, nil
+}
+
+// Stats are the counts of a Server since it was made.
+type Stats struct {
+	Requests map[uint32]uint64 // of peers, by the status code of the response
+}
+
+// Stats returns the counts of s.
+func (s *Server) Stats() Stats { return Stats{Requests: s.answers.Load()} }
+
+func (s *Server) respond(ctx context.Context, req wire.Request, w io.Writer) error {
+	res := &reservation{memory: s.memory, peer: req.Conn.RemotePeer()}
+	defer res.release()
+	var r Request
+	var response Response
+	id, err := wire.UnknownID, req.Err
+	if err == nil {
+		id, r, err = decodeRequest(req.Body)
+	}
+	if err == nil {
+		response, err = page(ctx, s.archive, r, res)
+	}
+	code, desc := s.status(ctx, err)
+	s.answers.Add(code)
+	return writeResponse(w, s.opts.Counts, wire.Status{RequestID: id, Code: code, Desc: desc}, response)
+}
+
+// status returns what a peer is told about the outcome of its request.
+func (s *Server) status(ctx context.Context, err error) (code uint32, desc string) {
+	refusal, refused := errors.AsType[*StatusError](err)
+	switch {
+	case err == nil:
+		return StatusOK, "OK"
+	case refused:
+		return refusal.Code, refusal.Desc
+	case errors.Is(err, wire.ErrRateLimited):
+		return StatusTooManyRequests, err.Error()
+	case errors.Is(err, wire.ErrMalformed):
+		return StatusBadRequest, err.Error()
+	case ctx.Err() != nil:
+		return StatusUnavailable, "the store is busy: try again, or ask for less"
+	}
+	s.opts.Logger.Warn("store query failed", "error", err) // the error may name files and hosts
+	return StatusFailed, "the archive failed"
+}
