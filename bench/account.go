@@ -44,8 +44,8 @@ func checkNodes(nodes []Account, messages int) error {
 }
 
 // count puts the nodes of a run on record, with their counts and the source lines behind
-// these. Lines of this module are without the module's path.
-func (s *session) count(run *verdict.Run, nodes []Account) {
+// these. Counts are divided by messages. Lines of this module are without the module's path.
+func (s *session) count(run *verdict.Run, nodes []Account, messages int) {
 	if len(nodes) == 0 { // the target has none: what the driver saw
 		run.Nodes = []verdict.Node{{Name: run.Path, Role: verdict.RoleAll, Delivered: run.Messages}}
 		return
@@ -69,7 +69,7 @@ func (s *session) count(run *verdict.Run, nodes []Account) {
 				if e.count > 0 {
 					s.record.Facts = append(s.record.Facts, verdict.Fact{
 						Place: verdict.Place{Series: run.Series, Node: n.Name, Site: at.Site, Event: e.event}, Run: run.Number,
-						Count: float64(e.count) / float64(run.Messages), Bytes: float64(e.bytes) / float64(run.Messages),
+						Count: float64(e.count) / float64(messages), Bytes: float64(e.bytes) / float64(messages),
 					})
 				}
 			}

@@ -9,7 +9,7 @@ import (
 
 // An Arm is one series that is measured beside others in one session.
 type Arm struct {
-	verdict.Series // Micro or Macro, and the arm's name in place of a path
+	verdict.Series // Micro, Macro or Mesh, and the arm's name in place of a path
 
 	// Target makes what is driven, anew for each run.
 	Target func(NodeOptions) Target
@@ -24,6 +24,9 @@ type Arm struct {
 
 	group string // arms of one scenario and group are compared, and so interleaved
 	peers int    // relay peers behind the receiver
+	waku  bool   // on Waku's network, whatever the session's is
+
+	mesh func(Options, NodeOptions) Target // in place of Target, in a mesh
 }
 
 // options returns the session's options with the arm's own in their place.
@@ -33,7 +36,17 @@ func (a Arm) options(o Options) Options {
 	if a.Profile.Sizes != nil {
 		o.Profile = a.Profile
 	}
-	return o
+	if a.waku {
+		o.Network = relay.NetworkWaku
+	}
+	return o.withNetwork()
+}
+
+func (a Arm) target(o Options, nodes NodeOptions) Target {
+	if a.mesh != nil {
+		return a.mesh(o, nodes)
+	}
+	return a.Target(nodes)
 }
 
 // warmup returns how many messages a run of the arm has before those measured.
@@ -62,31 +75,83 @@ func nodeArm(scenario, name string, path relay.Path, set func(*NodeOptions)) Arm
 	}}
 }
 
-// arms returns what is run, in order. Only this project's node has a micro.
+// lineWindow is the least number of messages in flight in a line. With fewer, processors would
+// idle between hops as they do not in a mesh, and waking them would count as the first copy's cost.
+const lineWindow = 8
+
+// meshArm returns a mesh of the nodes of one of [Paths]. suffix is added to the name.
+func meshArm(path, suffix string) Arm {
+	a := Arm{Series: verdict.Series{Scenario: Mesh, Path: path + suffix}}
+	line := a.IsLine()
+	a.mesh = func(o Options, nodes NodeOptions) Target {
+		t := &meshTarget{options: nodes, raw: path == PathRaw, topology: newLine(o.Nodes), publishers: 1}
+		if !t.raw {
+			t.options.Path, _ = relay.ParsePath(path) // Validate has passed it
+		}
+		if !line {
+			t.topology, t.publishers = newRegular(o.Nodes, o.Degree, o.Seed), o.Nodes
+		}
+		return t
+	}
+	return a
+}
+
+// arms returns what is run, in order.
 func (o Options) arms() (arms []Arm) {
 	if o.Arms != nil {
 		return o.Arms
 	}
-	for _, scenario := range o.Scenarios {
-		for _, name := range o.Paths {
-			first := len(arms)
-			if path, err := relay.ParsePath(name); err == nil {
-				if o.LightPeers == 0 || o.WithoutLight {
-					arms = append(arms, nodeArm(scenario, name, path, nil))
-				}
-				if o.LightPeers > 0 {
-					arms = append(arms, nodeArm(scenario, name+verdict.LightSuffix, path, func(n *NodeOptions) { n.LightPeers = o.LightPeers }))
-				}
-			} else if scenario == Macro && name == PathRaw {
-				arms = append(arms, Arm{Series: verdict.Series{Scenario: scenario, Path: name}, Target: NewRaw})
-			}
-			// The caches of four pairs of nodes take over 1 GB. Paths of similar cost, which
-			// drift could confuse, are interleaved two at a time.
-			if scenario == Macro && (name == PathRaw || name == relay.PathZerocopy.String()) {
-				for i := first; i < len(arms); i++ {
-					arms[i].group = "without copies"
+	networks := []relay.Network{o.Network}
+	if o.AllNetworks {
+		networks = []relay.Network{relay.NetworkMsgpath, relay.NetworkWaku}
+	}
+	for _, network := range networks {
+		for _, scenario := range o.Scenarios {
+			for _, name := range o.Paths {
+				for _, a := range o.armsOf(scenario, name, networkSuffix(network)) {
+					a.waku = network == relay.NetworkWaku
+					arms = append(arms, a)
 				}
 			}
+		}
+	}
+	return arms
+}
+
+func networkSuffix(n relay.Network) string {
+	if n == relay.NetworkWaku {
+		return verdict.WakuSuffix
+	}
+	return ""
+}
+
+// armsOf returns the arms of one scenario and path. Only this project's node has a micro.
+func (o Options) armsOf(scenario, name, suffix string) (arms []Arm) {
+	path, err := relay.ParsePath(name)
+	switch {
+	case scenario == Mesh && (err == nil || name == PathRaw):
+		line := meshArm(name, suffix+verdict.LineSuffix)
+		line.Window = max(o.Window, lineWindow)
+		if o.OnlyLines {
+			line.Archive = Discard // counts are the same with every archive
+			return []Arm{line}
+		}
+		return []Arm{meshArm(name, suffix), line}
+	case err == nil:
+		if o.LightPeers == 0 || o.WithoutLight {
+			arms = append(arms, nodeArm(scenario, name+suffix, path, nil))
+		}
+		if second := o.AllNetworks && suffix != ""; o.LightPeers > 0 && (!second || !o.WithoutLight || path == relay.PathZerocopy) {
+			arms = append(arms, nodeArm(scenario, name+suffix+verdict.LightSuffix, path, func(n *NodeOptions) { n.LightPeers = o.LightPeers }))
+		}
+	case scenario == Macro && name == PathRaw:
+		arms = append(arms, Arm{Series: verdict.Series{Scenario: scenario, Path: name + suffix}, Target: NewRaw})
+	}
+	// The caches of four pairs of nodes take over 1 GB. Paths of similar cost, which
+	// drift could confuse, are interleaved two at a time.
+	if scenario == Macro && (name == PathRaw || path == relay.PathZerocopy) {
+		for i := range arms {
+			arms[i].group = "without copies"
 		}
 	}
 	return arms

@@ -15,6 +15,7 @@ import (
 // Parts of the estimate of a run's memory, in bytes.
 const (
 	processBytes = 96 << 20 // the program, its nodes and the garbage that the ballast allows
+	nodeBytes    = 2 << 20  // per node of a mesh: its host, connections and queues
 	keyBytes     = 400      // per message: its key in the archive, the sync set and the verification
 	cacheBytes   = 2 << 30  // per node: what loopback carries while gossipsub caches a message, 5 s
 )
@@ -32,8 +33,11 @@ func (a Arm) retained(o Options) float64 {
 	if o.Archive == DefaultArchive || o.Archive == "memory" {
 		bytes += payloads
 	}
-	if a.Scenario == Macro {
+	switch a.Scenario {
+	case Macro:
 		bytes += float64(2+a.peers) * min(payloads, cacheBytes)
+	case Mesh:
+		bytes = float64(o.Nodes) * (nodeBytes + bytes + min(payloads, cacheBytes/float64(o.Nodes)))
 	}
 	return bytes
 }

@@ -15,6 +15,7 @@ import (
 const (
 	heapEvery = 50 // deliveries between two samples of the heap
 	minSlice  = 32 // messages; a few milliseconds with the default payloads
+	meshSlice = 10 // the same in a mesh, where a message takes milliseconds
 )
 
 // A measurement is one run of an arm in this process.
@@ -43,16 +44,19 @@ func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause 
 		defer arm.Process()()
 	}
 	nodes := NodeOptions{Hash: o.Hash, Archive: archive, Logger: s.logger, Extra: o.Extra}
-	nodes.Base.Relay.CheckSharing = o.CheckSharing
-	m := measurement{options: o, window: o.Window, retained: int64(arm.retained(o)), target: arm.Target(nodes)}
+	nodes.Base.Relay.CheckSharing, nodes.Base.Relay.Network = o.CheckSharing, o.Network
+	m := measurement{options: o, window: o.Window, retained: int64(arm.retained(o)), slice: minSlice, target: arm.target(o, nodes)}
 	defer func() {
 		err = errors.Join(err, m.target.Close())
 		if ours, ok := m.target.(*nodesTarget); ok {
 			err = cmp.Or(ours.sharingError(), err) // it names the cause of whatever else failed
 		}
 	}()
-	if arm.Scenario == Micro {
+	switch arm.Scenario {
+	case Micro:
 		m.window = 1 // the time of a message covers its whole path and nothing else
+	case Mesh:
+		m.slice = meshSlice
 	}
 
 	if err := m.start(ctx, arm.warmup(o)); err != nil {
@@ -93,11 +97,17 @@ func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause 
 		samples = append(samples, verdict.Sample{Metric: verdict.Missed, Value: float64(d.late)})
 	}
 	samples = slices.Concat(samples, percentiles(verdict.MessageTime, d.toApp, 50, 99), percentiles(verdict.Latency, d.toCommit, 50, 99))
+	if arm.Scenario == Mesh {
+		payload := float64(payloadBytes(o.payloads(o.Messages))) / float64(o.Messages)
+		samples = append(perDelivery(samples, len(measured), payload), sampleCounts(measured, o.Messages)...)
+		s.countMesh(run, measured)
+	} else {
+		s.count(run, measured, run.Messages)
+	}
 	for _, sample := range samples {
 		sample.Series, sample.Run = run.Series, run.Number
 		s.record.Samples = append(s.record.Samples, sample)
 	}
-	s.count(run, measured)
 	return nil
 }
 
@@ -105,7 +115,7 @@ func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause 
 // windows long, so that the window is full for most of it.
 func (m *measurement) start(ctx context.Context, warmup int) error {
 	total, w := m.options.Messages+warmup, m.options.workload(m.options.Messages, warmup)
-	m.slice = max(minSlice, 2*m.window)
+	m.slice = max(m.slice, 2*m.window)
 	if m.options.unsliced() {
 		m.slice = total
 	}
@@ -169,7 +179,10 @@ func (m *measurement) timeSlices(ctx context.Context, d *driver, meter *meter, p
 			return err
 		}
 		err := meter.time(func() error {
-			if err := d.drive(ctx, first, end); err != nil || end < n {
+			if err := d.drive(ctx, first, end); err != nil {
+				return err
+			}
+			if err := m.drain(ctx); err != nil || end < n {
 				return err
 			}
 			return m.target.Flush(ctx)
@@ -179,6 +192,14 @@ func (m *measurement) timeSlices(ctx context.Context, d *driver, meter *meter, p
 		}
 	}
 	meter.stop()
+	return nil
+}
+
+// drain waits for what a target still does after its last delivery.
+func (m *measurement) drain(ctx context.Context) error {
+	if mesh, ok := m.target.(*meshTarget); ok {
+		return mesh.drain(ctx)
+	}
 	return nil
 }
 

@@ -59,6 +59,20 @@ func (o NodeOptions) node(topics []string) node.Options {
 	return n
 }
 
+// archiving returns n with an archive and a sync set.
+func (o NodeOptions) archiving(n node.Options) node.Options {
+	n.Archive, n.Sync = o.Archive, true
+	if n.Archive == Discard {
+		n.Archive, n.Backend = "", openDiscard
+	}
+	return n
+}
+
+// keyOf returns the key under which the nodes archive a message.
+func (o NodeOptions) keyOf(topic string, m *pb.WakuMessage) message.Key {
+	return message.Key{Timestamp: m.GetTimestamp(), Hash: o.Hash.Sum(topic, m)} //msgpath:uncounted verifies, outside the measurement
+}
+
 // nodesTarget is this project's node. In macro, node A publishes and is subscribed to its
 // own topics, and node B archives, syncs and delivers. In micro there is one node without
 // a network, which is handed received bytes.
@@ -101,8 +115,7 @@ func (t *nodesTarget) keepsMessages() bool { return !t.micro } // Publish takes 
 func (t *nodesTarget) load(b *batch) error {
 	t.received = nil
 	for i, m := range b.messages { // before anything could alter them
-		sum := t.options.Hash.Sum(t.topics[(b.first+i)%len(t.topics)], m) //msgpath:uncounted of what is published, outside the measurement
-		t.want[message.Key{Timestamp: m.GetTimestamp(), Hash: sum}] = true
+		t.want[t.options.keyOf(t.topics[(b.first+i)%len(t.topics)], m)] = true
 		if t.micro {
 			wire, err := encode(m) //msgpath:uncounted by the sender that micro stands in for, outside the measurement
 			if err != nil {
@@ -179,10 +192,7 @@ func (t *nodesTarget) waitMesh(ctx context.Context, r *running, peers int) error
 // startReceiver starts the node that archives, syncs and delivers, and its light peers.
 func (t *nodesTarget) startReceiver(ctx context.Context, name, role string, o node.Options) (err error) {
 	o.Committed = func(messages int, _ time.Duration, _ error) { t.commits.add(messages, time.Now()) }
-	o.Archive, o.Sync = t.options.Archive, true
-	if o.Archive == Discard {
-		o.Archive, o.Backend = "", openDiscard
-	}
+	o = t.options.archiving(o)
 	if t.options.LightPeers > 0 { // queues hold all that may be in flight, and no subscription ends within a run
 		o.Filter = &filter.Options{MaxPeers: t.options.LightPeers, Queue: relay.DefaultSubscription, TTL: 2 * longest}
 	}
@@ -299,18 +309,9 @@ func (t *nodesTarget) Losses() (lines []string) {
 	return lines
 }
 
-// Verify compares the receiver's archive and sync set with what was published, and each
-// light peer's count. Then it hashes the first messages again: all consumers were done
-// with them long ago and shared their payloads with the received bytes, so that a consumer
-// that wrote to one, or a buffer that was used again, shows.
+// Verify checks what the receiver holds, and each light peer's count.
 func (t *nodesTarget) Verify(ctx context.Context) (sharedRead int, err error) {
 	if err := t.sharingError(); err != nil { // the runner cannot ask a target that is wrapped
-		return 0, err
-	}
-	if err := verifyArchive(ctx, t.receiver.Archive(), t.options, t.want); err != nil {
-		return 0, err
-	}
-	if err := verifyKeys("sync set", t.receiver.SyncSet().Keys(), t.want); err != nil {
 		return 0, err
 	}
 	for _, l := range t.lights {
@@ -318,17 +319,7 @@ func (t *nodesTarget) Verify(ctx context.Context) (sharedRead int, err error) {
 			return 0, err
 		}
 	}
-	for _, env := range t.shared {
-		m, err := env.Message(siteApp) // decoded already
-		if err != nil {
-			return 0, err
-		}
-		sum := t.options.Hash.Sum(env.Topic(), m) //msgpath:uncounted verifies, after the run
-		if !t.want[message.Key{Timestamp: m.GetTimestamp(), Hash: sum}] {
-			return 0, fmt.Errorf("a message that the receiver shared between its consumers now has hash %v: altered after its decode", sum)
-		}
-	}
-	return len(t.shared), nil
+	return t.receiver.verify(ctx, t.options, t.want, t.shared)
 }
 
 func (t *nodesTarget) Close() error {
@@ -361,8 +352,17 @@ type running struct {
 	stop       func() error // may be called again
 }
 
-// start runs a node until the target is closed. app is its last stage.
+// start runs a node until the target is closed.
 func (t *nodesTarget) start(ctx context.Context, name, role string, o node.Options, extra Work, app relay.Stage) (*running, error) {
+	r, err := startNode(ctx, name, role, o, extra, app)
+	if err == nil {
+		t.nodes = append(t.nodes, r)
+	}
+	return r, err
+}
+
+// startNode runs a node until it is stopped. app is its last stage.
+func startNode(ctx context.Context, name, role string, o node.Options, extra Work, app relay.Stage) (*running, error) {
 	r := &running{name: name, role: role, counts: counters.New()}
 	if counters.Enabled {
 		counters.Name(r.counts, name)
@@ -390,13 +390,34 @@ func (t *nodesTarget) start(ctx context.Context, name, role string, o node.Optio
 	})
 	select {
 	case <-r.Ready():
-		t.nodes = append(t.nodes, r)
 		return r, nil
 	case err := <-ended:
 		return nil, fmt.Errorf("bench: start node %s: %w", name, err)
 	case <-ctx.Done():
 		return nil, errors.Join(ctx.Err(), r.stop())
 	}
+}
+
+// verify compares the node's archive and sync set with what was published. Then it hashes
+// messages again that its consumers were done with long ago. They shared their payloads with the
+// received bytes, so that a consumer that wrote to one, or a buffer that was used again, shows.
+func (r *running) verify(ctx context.Context, o NodeOptions, want map[message.Key]bool, shared []*message.Envelope) (sharedRead int, err error) {
+	if err := verifyArchive(ctx, r.Archive(), o, want); err != nil {
+		return 0, err
+	}
+	if err := verifyKeys("sync set", r.SyncSet().Keys(), want); err != nil {
+		return 0, err
+	}
+	for _, env := range shared {
+		m, err := env.Message(siteApp) // decoded already
+		if err != nil {
+			return 0, err
+		}
+		if key := o.keyOf(env.Topic(), m); !want[key] {
+			return 0, fmt.Errorf("a message that the receiver shared between its consumers now has hash %v: altered after its decode", key.Hash)
+		}
+	}
+	return len(shared), nil
 }
 
 // unpushed returns the copies that were not pushed to light peers, by filter.Drop.

@@ -18,10 +18,11 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Scenarios, and the path that only macro has.
+// Scenarios, and the path that micro does not have.
 const (
 	Micro   = "micro"
 	Macro   = "macro"
+	Mesh    = "mesh"
 	PathRaw = "raw"
 )
 
@@ -36,6 +37,15 @@ const (
 	DefaultArchive     = "sqlite::memory:"
 )
 
+// Defaults of the scenario mesh; see [MeshOptions].
+const (
+	DefaultNodes        = 16
+	DefaultDegree       = 6
+	DefaultMessagesMesh = 100
+	DefaultWarmupMesh   = 10
+	DefaultRunsMesh     = 6 // the fewest that have a confidence interval
+)
+
 // Paths returns every path, in the order in which they run.
 func Paths() []string {
 	return []string{relay.PathBaseline.String(), relay.PathEnvelope.String(), relay.PathZerocopy.String(), PathRaw}
@@ -43,21 +53,33 @@ func Paths() []string {
 
 // Options say what to run. The zero value runs nothing; see [DefaultOptions].
 type Options struct {
-	Scenarios []string // Micro, Macro
+	Scenarios []string // Micro, Macro, Mesh
 	Paths     []string // of Paths
 	Arms      []Arm    // what to run in place of Scenarios and Paths: an adopter's relay, say; see Plans
 
 	Messages    int // measured messages a run
 	WarmupMicro int // messages before them, not counted
-	WarmupMacro int
+	WarmupMacro int // in mesh too
 	Seed        uint64
 	Profile     Profile
 	Corpus      *Corpus // recorded messages in place of generated ones; nil: none
-	Window      int     // most messages in flight in macro; in micro it is one
+	Window      int     // most messages in flight; in micro it is one
 	Runs        int     // of each scenario on each path
 	Hash        message.Algorithm
 	Archive     string // "memory", "sqlite::memory:", "sqlite:FILE", Disk or Discard; FILE is made for each run and removed
 	Cold        bool   // start every run with unmapped memory
+
+	// Network has the gossip rules of all nodes. With relay.NetworkWaku, Hash is message.WakuSHA256
+	// and paths are named "baseline+waku".
+	Network relay.Network
+	// AllNetworks runs each path on every network. With WithoutLight, only zerocopy has light
+	// peers on Waku's too.
+	AllNetworks bool
+
+	// Nodes of a mesh, and the neighbours of each. Seed decides which they are.
+	Nodes, Degree int
+	// OnlyLines leaves out the meshes and keeps their lines, which have the exact counts.
+	OnlyLines bool
 
 	// LightPeers are light peers, each a host of its own, to which the receiver pushes each
 	// message. A message counts as delivered when each light peer has it too. Paths are
@@ -115,16 +137,35 @@ func DefaultOptions() Options {
 		Scenarios: []string{Micro, Macro}, Paths: Paths(),
 		Messages: DefaultMessages, WarmupMicro: DefaultWarmupMicro, WarmupMacro: DefaultWarmupMacro,
 		Seed: DefaultSeed, Profile: DefaultProfile(), Window: DefaultWindow, Runs: DefaultRuns,
-		Archive: DefaultArchive, LogLevel: slog.LevelError,
+		Archive: DefaultArchive, LogLevel: slog.LevelError, Nodes: DefaultNodes, Degree: DefaultDegree,
 	}
 }
 
+// MeshOptions returns the options of the scenario mesh: one message in flight, and archives that
+// keep only keys.
+func MeshOptions() Options {
+	o := DefaultOptions()
+	o.Scenarios, o.Window, o.Archive = []string{Mesh}, 1, Discard
+	o.Messages, o.WarmupMacro, o.Runs = DefaultMessagesMesh, DefaultWarmupMesh, DefaultRunsMesh
+	return o
+}
+
 // CountsOptions returns the options of a short session that counts all that msgpath.lock
-// has: one run of 100 messages on every path, and on every path with a light peer.
+// has: one run of 100 messages on every network and path, with and without a light peer, and in
+// the shortest line.
 func CountsOptions() Options {
 	o := DefaultOptions()
 	o.Messages, o.Runs, o.LightPeers, o.WithoutLight = 100, 1, 1, true
-	o.CheckSharing = true
+	o.Scenarios, o.Nodes, o.OnlyLines = append(o.Scenarios, Mesh), 3, true
+	o.AllNetworks, o.CheckSharing = true, true
+	return o
+}
+
+// withNetwork returns o with what its network implies.
+func (o Options) withNetwork() Options {
+	if o.Network == relay.NetworkWaku {
+		o.Hash = message.WakuSHA256
+	}
 	return o
 }
 
@@ -135,8 +176,8 @@ func (o Options) Validate() error {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("bench: options: "+format, args...)) }
 	if o.Arms == nil {
 		for _, s := range o.Scenarios {
-			if s != Micro && s != Macro {
-				bad("scenario %q: want micro or macro", s)
+			if s != Micro && s != Macro && s != Mesh {
+				bad("scenario %q: want micro, macro or mesh", s)
 			}
 		}
 		for i, p := range o.Paths {
@@ -154,6 +195,9 @@ func (o Options) Validate() error {
 	if o.LightPeers < 0 || o.LightPeers > MaxLightPeers {
 		bad("--light-peers must be between 0 and %d, got %d", MaxLightPeers, o.LightPeers)
 	}
+	if _, err := relay.ParseNetwork(o.Network.String()); err != nil {
+		bad("network %v is unknown", o.Network)
+	}
 	arms := o.arms()
 	if len(arms) == 0 {
 		bad("nothing to run: scenarios %v on paths %v", o.Scenarios, o.Paths)
@@ -167,7 +211,8 @@ func (o Options) Validate() error {
 	seen := make(map[verdict.Series]bool)
 	told := make(map[string]bool) // arms share most of their options, and most of what is wrong
 	for _, a := range arms {
-		if a.Scenario != Micro && a.Scenario != Macro || a.Path == "" || strings.Contains(a.Path, " ") || a.Target == nil || seen[a.Series] {
+		runs := a.mesh != nil || (a.Scenario == Micro || a.Scenario == Macro) && a.Target != nil
+		if !runs || a.Path == "" || strings.Contains(a.Path, " ") || seen[a.Series] {
 			bad("variant %q needs the scenario micro or macro, a unique name without spaces, and a target", a.Name())
 		}
 		seen[a.Series] = true
@@ -220,6 +265,9 @@ func (o Options) validateRun(a Arm) error {
 	case err != nil:
 		errs = append(errs, err)
 	}
+	if a.Scenario == Mesh {
+		errs = append(errs, o.validateMesh())
+	}
 	switch seconds := float64(o.Messages) / o.Rate; {
 	case o.Rate == 0:
 	case math.IsNaN(o.Rate) || math.IsInf(o.Rate, 0) || o.Rate < 0:
@@ -241,12 +289,43 @@ func (o Options) payloads(n int) iter.Seq2[int, int] {
 	return o.Profile.payloads(n)
 }
 
+// validateMesh reports what a mesh cannot do.
+func (o Options) validateMesh() error {
+	degree := o.Degree
+	if o.OnlyLines {
+		degree = 2 // which any number of nodes can have
+	}
+	errs := []error{checkTopology(o.Nodes, degree)}
+	if _, named := o.archiveFile(); named || o.Archive == Disk {
+		errs = append(errs, fmt.Errorf("--archive %s: the nodes of a mesh cannot share a file: want %s, memory or sqlite::memory:", o.Archive, Discard))
+	}
+	if o.LightPeers > 0 && !o.WithoutLight {
+		errs = append(errs, errors.New("--light-peers: a mesh has none: use micro or macro"))
+	}
+	return errors.Join(errs...)
+}
+
+// has reports whether a scenario is run.
+func (o Options) has(scenario string) bool {
+	return slices.ContainsFunc(o.arms(), func(a Arm) bool { return a.Scenario == scenario })
+}
+
 // settings returns what all runs share.
 func (o Options) settings() map[string]string {
+	o = o.withNetwork()
 	s := map[string]string{
 		"messages": fmt.Sprint(o.Messages), "warm-up": fmt.Sprintf("%d in micro, %d in macro", o.WarmupMicro, o.WarmupMacro),
 		"window": fmt.Sprint(o.Window), "runs": fmt.Sprint(o.Runs), "hash": o.Hash.String(), "archive": o.Archive,
 		"profile": o.Profile.String(), "seed": fmt.Sprint(o.Seed), "cold": fmt.Sprint(o.Cold),
+	}
+	if o.Network != relay.NetworkMsgpath {
+		s["network"] = o.Network.String()
+	}
+	if o.has(Mesh) {
+		s["nodes"] = fmt.Sprint(o.Nodes)
+	}
+	if o.has(Mesh) && !o.OnlyLines {
+		s["degree"], s["warm-up"] = fmt.Sprint(o.Degree), fmt.Sprint(o.WarmupMacro)
 	}
 	workload := fmt.Sprintf("seed %d, profile %v", o.Seed, o.Profile)
 	exact := !slices.ContainsFunc(o.Profile.Mix, func(percent int) bool { return o.Messages*percent%100 != 0 })
@@ -282,6 +361,9 @@ func (o Options) limitations(counting bool) []string {
 	}
 	if o.Rate > 0 {
 		all[1] = "Messages are sent at intended times by a goroutine of the process that is measured, which wakes some 0.1 ms late by itself, and more where the machine is busy: latencies from the intended time contain that, those from the send do not contain what a message waited for before it was sent."
+	}
+	if o.has(Mesh) && !o.OnlyLines {
+		all[0] = "All nodes share one process, one machine and its loopback device: network latency and loss are not in any time, latency includes the wait for a processor that other nodes use, and memory and CPU are those of the process."
 	}
 	if o.LightPeers > 0 {
 		all = append(all, fmt.Sprintf("%d light clients share the process: times, memory and CPU include their decoding and verifying each message.", o.LightPeers))

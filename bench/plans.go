@@ -28,6 +28,7 @@ func Plans() []Plan {
 		newPlan("transport", "Compare transport, gossipsub and garbage collector options with their defaults.", transport),
 		newPlan("light", "Measure what light clients cost the node that pushes messages to them.", lightPeers),
 		newPlan("peers", "Compare this project's node with a plain reference relay on go-libp2p-pubsub and SQLite.", byHandPeers),
+		meshGoalsPlan(),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -31,6 +32,7 @@ func TestPlans(t *testing.T) {
 			}
 			o := p.Options
 			o.Runs, o.Messages, o.WarmupMicro, o.WarmupMacro, o.Profile = 1, 20, 2, 2, small().Profile
+			o.Nodes, o.Degree = 3, 2
 			for i := range o.Arms {
 				o.Arms[i].Messages = min(o.Arms[i].Messages, 50)
 			}
@@ -46,7 +48,7 @@ func TestPlans(t *testing.T) {
 			}
 			t.Log("\n" + text.String())
 			for _, j := range judged {
-				if j.Runs != 1 && j.Metric != verdict.LiveHeap || math.IsInf(j.Median, 0) {
+				if j.Runs != 1 && j.Metric != verdict.LiveHeap && (counters.Enabled || j.Metric != verdict.DeliveryIDHashes) || math.IsInf(j.Median, 0) {
 					t.Errorf("%s of %s was not measured", j.Metric, j.Name)
 				}
 			}

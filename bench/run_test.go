@@ -99,7 +99,8 @@ func TestLockIsReproduced(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	r := mustRun(t, CountsOptions())
 	checkCounts(t, r)
-	if len(r.Runs) != 2*3*2+1 || r.Settings["light peers"] != "1" {
+	const own, waku, inLine = 2*3*2 + 1, 2*(3+1) + 1, 2 * 4
+	if len(r.Runs) != own+waku+inLine || r.Settings["light peers"] != "1" {
 		t.Errorf("%d runs, settings %v", len(r.Runs), r.Settings)
 	}
 	var out, lock bytes.Buffer

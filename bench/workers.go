@@ -52,12 +52,12 @@ func (o Options) workerTiming() string {
 }
 
 // runInWorkers makes all runs of micro, so that they follow each other directly, and then
-// all of macro.
+// those of the other scenarios.
 func (s *session) runInWorkers(ctx context.Context, arms []Arm) error {
 	groups := s.groups(arms, availableMemory())
 	progress := NewProgress(s.options.Progress, len(groups)*s.options.Runs)
 	defer progress.Done()
-	for _, scenario := range []string{Micro, Macro} {
+	for _, scenario := range []string{Micro, Macro, Mesh} {
 		ours := slices.DeleteFunc(slices.Clone(groups), func(group []Arm) bool { return group[0].Scenario != scenario })
 		for number := 1; number <= s.options.Runs; number++ {
 			for _, group := range ours {

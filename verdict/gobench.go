@@ -29,6 +29,7 @@ var (
 var benchMetrics = []string{
 	CPUTime, WallTime, Rate, MessageTime, Latency, Allocated, Allocations, Unexplained, PeakHeap, LiveHeap, Collections,
 	Missed, IntendedTime, IntendedCommit, SentTime, SentCommit, TwinTime,
+	CopiesReceived, DeliveryDecodes, DeliveryHashes, DeliveryIDHashes, AllocatedPayloads,
 }
 
 // goTestUnits are what go test prints, after benchunit has made seconds of ns.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 
 	"golang.org/x/perf/benchmath"
 )
@@ -15,10 +16,13 @@ import (
 type Ratio struct {
 	Name    string // what is compared, as "raw gossipsub / zerocopy"
 	Metric  string // of a sample or a sum of facts, as CPUTime
-	Of, By  Series
+	Of, By  Series // without By, the metric itself is judged: it is a ratio already
 	AtLeast float64 // goal; 0: none
 	AtMost  float64 // goal; 0: none
 }
+
+// HasGoal reports whether the ratio has a goal.
+func (r Ratio) HasGoal() bool { return r.AtLeast != 0 || r.AtMost != 0 }
 
 // Outcomes of a ratio with a goal. A ratio without a goal has the outcome "", or
 // RatioMissing.
@@ -52,11 +56,12 @@ func (r *Record) judgeRatio(ratio Ratio) JudgedRatio {
 	by := r.RunsOf(ratio.By)
 	var values []float64
 	for _, run := range r.RunsOf(ratio.Of) {
-		other := slices.IndexFunc(by, func(b Run) bool { return b.Number == run.Number })
-		if other < 0 {
-			continue
+		v, base := r.value(run, ratio.Metric, Where{}), math.NaN()
+		if other := slices.IndexFunc(by, func(b Run) bool { return b.Number == run.Number }); other >= 0 {
+			base = r.value(by[other], ratio.Metric, Where{})
+		} else if ratio.By == (Series{}) {
+			base = 1
 		}
-		v, base := r.value(run, ratio.Metric, Where{}), r.value(by[other], ratio.Metric, Where{})
 		if v >= 0 && base > 0 { // else not measured, or a heap that shrank
 			values = append(values, v/base)
 		}
@@ -75,7 +80,7 @@ func (r *Record) judgeRatio(ratio Ratio) JudgedRatio {
 		most = math.Inf(1)
 	}
 	switch {
-	case ratio.AtLeast == 0 && ratio.AtMost == 0:
+	case !ratio.HasGoal():
 		j.Outcome = ""
 	case j.Low >= least && j.High <= most:
 		j.Outcome = RatioPass
@@ -87,50 +92,69 @@ func (r *Record) judgeRatio(ratio Ratio) JudgedRatio {
 	return j
 }
 
-// WriteRatios writes a table of ratios, as text or as Markdown: a line for each ratio where
-// there are goals, else a line for each name and a column for each metric.
+// WriteRatios writes the tables of [RatioTables], as text or as Markdown.
 func WriteRatios(w io.Writer, ratios []JudgedRatio, markdown bool) error {
-	cell := func(j JudgedRatio) string {
-		switch {
-		case j.Runs == 0:
-			return notAvailable
-		case math.IsInf(j.Low, 0) || math.IsInf(j.High, 0):
-			return fmt.Sprintf("%.2f", j.Median)
-		}
-		return fmt.Sprintf("%.2f (%.2f-%.2f)", j.Median, j.Low, j.High)
+	compared, goals := RatioTables(ratios)
+	var tables []string
+	if len(compared) > 1 || len(goals) == 1 {
+		tables = append(tables, Table(compared, 1, markdown))
 	}
-	rows, words := [][]string{{"ratio", "metric", "goal", "outcome", "median (95 %)", "runs"}}, 4
-	if slices.ContainsFunc(ratios, func(j JudgedRatio) bool { return j.AtLeast != 0 || j.AtMost != 0 }) {
-		for _, j := range ratios {
-			goal := ""
-			if j.AtLeast != 0 {
-				goal = fmt.Sprintf("≥ %.2f", j.AtLeast)
-			}
-			if j.AtMost != 0 {
-				goal += fmt.Sprintf("≤ %.2f", j.AtMost)
-			}
-			rows = append(rows, []string{j.Name, j.Metric, goal, j.Outcome, cell(j), fmt.Sprint(j.Runs)})
-		}
-	} else {
-		rows, words = [][]string{{"ratio, median (95 %)", "runs"}}, 1
-		for _, j := range ratios {
-			if !slices.Contains(rows[0], j.Metric) {
-				rows[0] = append(rows[0], j.Metric)
-			}
-		}
-		for _, j := range ratios {
-			i := slices.IndexFunc(rows, func(row []string) bool { return row[0] == j.Name })
-			if i < 0 {
-				i = len(rows)
-				rows = append(rows, make([]string, len(rows[0])))
-			}
-			rows[i][0], rows[i][1], rows[i][slices.Index(rows[0], j.Metric)] = j.Name, fmt.Sprint(j.Runs), cell(j)
-		}
+	if len(goals) > 1 {
+		tables = append(tables, Table(goals, 4, markdown))
 	}
-	if _, err := io.WriteString(w, Table(rows, words, markdown)); err != nil {
+	if _, err := io.WriteString(w, strings.Join(tables, "\n")); err != nil {
 		return fmt.Errorf("verdict: write ratios: %w", err)
 	}
 	return nil
+}
+
+// RatioTables returns two tables, each with its head as the first row. One has the ratios without
+// a goal, with a row for each name and a column for each metric. The other has a row for each goal,
+// and beside them for each figure that is no ratio of two series.
+func RatioTables(ratios []JudgedRatio) (compared, goals [][]string) {
+	compared, goals = [][]string{{"ratio, median (95 %)", "runs"}}, [][]string{{"ratio", "metric", "goal", "outcome", "median (95 %)", "runs"}}
+	var others []JudgedRatio
+	judged := slices.ContainsFunc(ratios, JudgedRatio.HasGoal)
+	for _, j := range ratios {
+		if j.HasGoal() || judged && j.By == (Series{}) {
+			goals = append(goals, []string{j.Name, j.Metric, j.Goal(), j.Outcome, j.Interval(), fmt.Sprint(j.Runs)})
+			continue
+		}
+		if others = append(others, j); !slices.Contains(compared[0], j.Metric) {
+			compared[0] = append(compared[0], j.Metric)
+		}
+	}
+	for _, j := range others {
+		i := slices.IndexFunc(compared, func(row []string) bool { return row[0] == j.Name })
+		if i < 0 {
+			i = len(compared)
+			compared = append(compared, make([]string, len(compared[0])))
+		}
+		compared[i][0], compared[i][1], compared[i][slices.Index(compared[0], j.Metric)] = j.Name, fmt.Sprint(j.Runs), j.Interval()
+	}
+	return compared, goals
+}
+
+// Goal returns the goal for people, as "≤ 0.85", and "" if there is none.
+func (r Ratio) Goal() (goal string) {
+	if r.AtLeast != 0 {
+		goal = fmt.Sprintf("≥ %.2f", r.AtLeast)
+	}
+	if r.AtMost != 0 {
+		goal += fmt.Sprintf("≤ %.2f", r.AtMost)
+	}
+	return goal
+}
+
+// Interval returns the median with its confidence interval, as "0.71 (0.68-0.74)".
+func (j JudgedRatio) Interval() string {
+	switch {
+	case j.Runs == 0:
+		return notAvailable
+	case math.IsInf(j.Low, 0) || math.IsInf(j.High, 0):
+		return fmt.Sprintf("%.2f", j.Median)
+	}
+	return fmt.Sprintf("%.2f (%.2f-%.2f)", j.Median, j.Low, j.High)
 }
 
 // RatioExitCode returns ExitUnusable for a record with an unusable run, else ExitFailed if

@@ -190,7 +190,7 @@ var Primary = []string{CPUTime, WallTime, "time/op"}
 // neither names any other differently.
 var Conditions = []string{
 	"cpu", "go", "rate", "cores", "gomaxprocs", "goos", "goarch", "tags", "gogc", "gomemlimit",
-	"workload", "messages", "warm-up", "window", "light peers", "cold",
+	"workload", "messages", "warm-up", "window", "light peers", "cold", "nodes", "degree",
 }
 
 // Condition returns a setting or a part of the environment, "" if the record has neither.
@@ -373,13 +373,16 @@ func (r *Record) Series() (all []Series) {
 }
 
 // SeriesFor returns the series of r that another record of the same code must have too. Those
-// with light peers are among them only if the other has such: msgpath.lock has them, and
-// most runs do not.
+// with light peers, on Waku's network or in a line are among them only if the other has such:
+// msgpath.lock has them, and most runs do not.
 func (r *Record) SeriesFor(other *Record) []Series {
-	if slices.ContainsFunc(other.Series(), Series.HasLightPeers) {
-		return r.Series()
+	series, others := r.Series(), other.Series()
+	for _, optional := range []func(Series) bool{Series.HasLightPeers, Series.IsWaku, Series.IsLine} {
+		if !slices.ContainsFunc(others, optional) {
+			series = slices.DeleteFunc(series, optional)
+		}
 	}
-	return slices.DeleteFunc(r.Series(), Series.HasLightPeers)
+	return series
 }
 
 // Groups returns the series that are shown side by side: the paths of one scenario, and all

@@ -144,6 +144,8 @@ func ExplainPaths(r Record) string {
 		"envelope: the handler and all behind it share one decoded message",
 		"zerocopy: the whole node shares one, whose payload it never copies (this excludes libp2p's copies)",
 		"raw: gossipsub alone",
+		"waku: with Waku's gossip ids, message hash, mesh parameters and scoring",
+		"line: the nodes of the mesh in a line, where each receives only the first copy",
 		"light: the node pushes each message to light clients too",
 	} {
 		path, _, _ := strings.Cut(note, ":")
@@ -171,12 +173,14 @@ func (x *Index) cell(of Series, metric string, where Where) string {
 	return FormatValue(metric, Median(values))
 }
 
-// summaries are the tables of WriteSummary: for each column its head and its metric. A
-// column is left out where no path has a value.
-var summaries = []struct {
+// A summary is a table of WriteSummary: for each column its head and its metric. A column is
+// left out where no path has a value.
+type summary struct {
 	about   string
 	columns [][2]string
-}{
+}
+
+var summaries = []summary{
 	{"", [][2]string{
 		{"decodes", "decodes/msg"},
 		{"hashes", "hashes/msg"},
@@ -239,7 +243,11 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 		paragraph(paths)
 	}
 	for _, series := range r.Groups() {
-		for _, summary := range summaries {
+		tables, inMesh := summaries, slices.ContainsFunc(series, x.IsMesh)
+		if inMesh {
+			tables = append([]summary{meshSummary}, summaries[1:]...)
+		}
+		for _, summary := range tables {
 			rows := [][]string{{"benchmark"}}
 			for _, s := range series {
 				rows = append(rows, []string{s.Label()})
@@ -265,8 +273,15 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 				out.WriteString(Table(rows, 1, markdown) + "\n")
 			}
 		}
+		if inMesh {
+			paragraph(meshNote)
+		}
+		if rows := x.deliverySites(series); len(rows) > 1 {
+			out.WriteString(Table(rows, 2, markdown) + "\n")
+			counted = true
+		}
 	}
-	if countsCopies(r) {
+	if countsCopies(r) && !slices.ContainsFunc(r.Series(), x.IsMesh) { // whose table has no such count
 		paragraph(copiesNote)
 	}
 	if !counted && slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unusable == "" }) {
@@ -374,7 +389,7 @@ func Noise(r Record) string {
 				widestRange = fmt.Sprintf("runs of %s took from %s to %s of %s", s.Name(), FormatValue(metric, least), FormatValue(metric, most), metric)
 			}
 			less := x.Values(Series{s.Scenario, "zerocopy"}, metric, Where{})
-			if s.Path == "raw" && len(less) > 0 && Median(values) > Median(less) {
+			if s.Path == "raw" && !x.IsMesh(s) && len(less) > 0 && Median(values) > Median(less) {
 				signs = append(signs, fmt.Sprintf("in %s, raw was slower than zerocopy, which does more", s.Scenario))
 			}
 			break

@@ -19,6 +19,7 @@ import (
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/internal/redact"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"
 )
@@ -32,30 +33,33 @@ type benchCommand struct {
 
 // pathCommand measures messages on their way through nodes. Flags that are nil or empty leave a plan's own setting.
 type pathCommand struct {
-	What string `arg:"" enum:"${measured}" help:"micro: one node without a network; macro: two nodes over loopback; all: both, on each path. ${plans}"`
+	What string `arg:"" enum:"${measured}" help:"micro: one node without a network; macro: two nodes over loopback; all: both, on each path; mesh: many nodes that receive each message several times. ${plans}"`
 
-	Messages   *int     `placeholder:"N" help:"Measured messages per run. Default: ${messages}, or those of the corpus."`
-	Warmup     *int     `placeholder:"N" help:"Warm-up messages, which are not counted. Default: ${warmup_micro} in micro, ${warmup_macro} in macro."`
-	Runs       *int     `placeholder:"N" help:"Runs of each scenario on each path; paths are interleaved. Default: ${runs}."`
-	Path       []string `help:"Paths, comma separated; * stands for any characters. Default: baseline,envelope,zerocopy,raw (raw in macro only)."`
-	Seed       uint64   `default:"${seed}" help:"Random seed of the generated messages."`
+	Messages   *int     `placeholder:"N" help:"Measured messages per run. Default: ${messages}, ${messages_mesh} in mesh, or those of the corpus."`
+	Warmup     *int     `placeholder:"N" help:"Warm-up messages, which are not counted. Default: ${warmup_micro} in micro, ${warmup_macro} in macro, ${warmup_mesh} in mesh."`
+	Runs       *int     `placeholder:"N" help:"Runs of each scenario on each path; paths are interleaved. Default: ${runs}, ${runs_mesh} in mesh."`
+	Path       []string `help:"Paths, comma separated; * stands for any characters. Default: baseline,envelope,zerocopy,raw (micro has no raw)."`
+	Seed       uint64   `default:"${seed}" help:"Random seed of the generated messages and of the topology of a mesh."`
 	Profile    string   `placeholder:"SIZES@MIX" help:"Payload sizes and their mix in percent. Default: ${profile}."`
 	Corpus     string   `placeholder:"FILE" help:"Use the messages that relaynode --record wrote to FILE."`
-	Window     *int     `placeholder:"N" help:"Maximum messages in flight in macro; micro has one. Default: ${window}."`
-	Rate       float64  `placeholder:"R" help:"Open loop: send R messages per second in macro, however many are in flight."`
-	Hash       string   `default:"blake3" enum:"blake3,waku-sha256" help:"Message hash: blake3 or waku-sha256."`
-	Archive    string   `default:"${archive}" help:"sqlite::memory:, sqlite:FILE (created for each run and removed), disk (the same in a temporary directory), memory or ${discard} (keeps only keys)."`
+	Window     *int     `placeholder:"N" help:"Maximum messages in flight; micro has one. Default: ${window} in macro, 1 in mesh."`
+	Rate       float64  `placeholder:"R" help:"Open loop: send R messages per second in macro or mesh, however many are in flight."`
+	Nodes      *int     `placeholder:"N" help:"Nodes of a mesh. Default: ${nodes}."`
+	Degree     *int     `placeholder:"D" help:"Neighbours of each node of a mesh. Default: ${degree}."`
+	Network    *string  `enum:"msgpath,waku" placeholder:"NAME" help:"msgpath, or waku for Waku's gossip ids, message hash, mesh parameters and scoring. Paths are then named baseline+waku and so on. Default: msgpath; with --counts, both."`
+	Hash       *string  `enum:"blake3,waku-sha256" placeholder:"NAME" help:"Message hash: blake3 or waku-sha256. Default: that of the network."`
+	Archive    *string  `placeholder:"ARCHIVE" help:"sqlite::memory:, sqlite:FILE (created for each run and removed), disk (the same in a temporary directory), memory or ${discard} (keeps only keys). Default: ${archive}, or ${discard} in mesh."`
 	LightPeers int      `name:"light-peers" aliases:"filter-peers" placeholder:"F" help:"Also push each message to F light clients. Paths are then named baseline+light and so on."`
 	Cold       bool     `help:"Start each run with memory that is not mapped yet."`
 	LogLevel   string   `default:"error" enum:"debug,info,warn,error" help:"Level of the nodes' log on stderr: debug, info, warn, error."`
 	Counts     bool     `help:"Only count, with few messages, and compare with msgpath.lock. Exit code 1 if any count differs."`
-	Out        string   `placeholder:"DIR" help:"Directory for report.html, bench.json, bench.csv, sites.csv, bench.txt and, with --rate, latency/*.hgrm. Default: out, or out/SUITE for a benchmark suite."`
+	Out        string   `placeholder:"DIR" help:"Directory for report.html, bench.json, bench.csv, sites.csv, bench.txt and, with --rate, latency/*.hgrm. Default: out, or out/NAME for mesh and the benchmark suites."`
 	CSV        string   `name:"csv" placeholder:"-|seed" help:"-: print only the CSV on stdout; seed: only one path, in the 13 columns and three rows of logos-delivery's message-path baseline."`
 	JSON       string   `name:"json" placeholder:"-" help:"-: print only the JSON on stdout."`
 	Markdown   bool     `help:"Print tables as Markdown."`
 	Strict     bool     `help:"Exit with 1 also if a goal of a benchmark suite is undecided."`
 	WholeRuns  bool     `help:"Time whole runs, one after another in this process, instead of interleaved slices. Noisier, and memory grows with the messages."`
-	OneCPU     bool     `name:"one-cpu" help:"Run macro on one CPU, like micro. Less noise, but no parallelism or contention."`
+	OneCPU     bool     `name:"one-cpu" help:"Run macro or mesh on one CPU, like micro. Less noise, but no parallelism or contention."`
 	Worker     bool     `hidden:"" help:"Make one run for a coordinator on stdin and stdout."`
 
 	acceptFlags
@@ -63,7 +67,7 @@ type pathCommand struct {
 }
 
 func benchVars() kong.Vars {
-	measured, plans := []string{bench.Micro, bench.Macro, "all"}, "Benchmark suites: "
+	measured, plans := []string{bench.Micro, bench.Macro, "all", bench.Mesh}, "Benchmark suites: "
 	for i, p := range bench.Plans() {
 		measured = append(measured, p.Name)
 		if i > 0 {
@@ -83,6 +87,12 @@ func benchVars() kong.Vars {
 		"runs":         strconv.Itoa(bench.DefaultRuns),
 		"archive":      bench.DefaultArchive,
 		"discard":      bench.Discard,
+
+		"nodes":         strconv.Itoa(bench.DefaultNodes),
+		"degree":        strconv.Itoa(bench.DefaultDegree),
+		"messages_mesh": strconv.Itoa(bench.DefaultMessagesMesh),
+		"warmup_mesh":   strconv.Itoa(bench.DefaultWarmupMesh),
+		"runs_mesh":     strconv.Itoa(bench.DefaultRunsMesh),
 
 		"iterations": strconv.Itoa(bench.DefaultIterations),
 		"retained":   strconv.Itoa(bench.DefaultRetained),
@@ -134,29 +144,28 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 	if b.Counts {
 		page.Gate = nil // here the lock file alone decides
 	}
+	page.Ratios = verdict.JudgeRatios(run, plan.Ratios)
 	written := b.write(page, plan.Options.Histograms) // what was measured is printed even if the disk is full
 	var text bytes.Buffer                             // for people; the exit code is the same if a program reads
 	switch {
-	case plan.Ratios != nil:
-		ratios := verdict.JudgeRatios(run, plan.Ratios)
-		out.code = verdict.RatioExitCode(run, ratios)
-		if b.Strict && out.code == verdict.ExitOK && slices.ContainsFunc(ratios, func(r verdict.JudgedRatio) bool { return r.Outcome == verdict.RatioInconclusive }) {
-			out.code = verdict.ExitFailed
-		}
-		err = verdict.WriteRatios(&text, ratios, b.Markdown)
+	case plan.Options.Arms != nil:
+		out.code, err = verdict.RatioExitCode(run, page.Ratios), verdict.WriteRatios(&text, page.Ratios, b.Markdown)
 		if noise := verdict.Noise(run); noise != "" {
 			fmt.Fprintln(&text, "\n"+noise)
 		}
 	case b.Counts:
-		withoutLight := run.Only(func(s verdict.Series, _ int) bool { return !s.HasLightPeers() })
-		if err := verdict.WriteCounts(&text, withoutLight, b.Markdown); err != nil {
+		shown := run.Only(func(s verdict.Series, _ int) bool { return !s.HasLightPeers() && !(s.IsWaku() && plan.Options.AllNetworks) })
+		if err := verdict.WriteCounts(&text, shown, b.Markdown); err != nil {
 			return err
 		}
-		out.code, err = checkLock(&text, run, b.What == "all" && len(b.Path) == 0)
+		out.code, err = checkLock(&text, run, b.What == "all" && len(b.Path) == 0 && plan.Options.Network == relay.NetworkMsgpath)
 	case b.Markdown:
 		out.code, err = page.ExitCode(), report.WriteMarkdown(&text, page)
 	default:
 		out.code, err = page.ExitCode(), writePage(&text, page)
+	}
+	if b.Strict && out.code == verdict.ExitOK && slices.ContainsFunc(page.Ratios, func(r verdict.JudgedRatio) bool { return r.Outcome == verdict.RatioInconclusive }) {
+		out.code = verdict.ExitFailed
 	}
 	switch {
 	case err != nil:
@@ -183,6 +192,11 @@ func (b *pathCommand) plan(out *output) (bench.Plan, error) {
 	folder := "out"
 	switch b.What {
 	case "all":
+	case bench.Mesh:
+		if !b.Counts {
+			plan.Options = bench.MeshOptions()
+		}
+		o.Scenarios, folder = []string{bench.Mesh}, filepath.Join("out", b.What)
 	case bench.Micro, bench.Macro:
 		o.Scenarios = []string{b.What}
 	default:
@@ -196,23 +210,29 @@ func (b *pathCommand) plan(out *output) (bench.Plan, error) {
 
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	for _, flag := range []struct{ value, option *int }{{b.Messages, &o.Messages}, {b.Runs, &o.Runs}, {b.Window, &o.Window}, {b.Warmup, &o.WarmupMicro}, {b.Warmup, &o.WarmupMacro}} {
+	for _, flag := range []struct{ value, option *int }{{b.Messages, &o.Messages}, {b.Runs, &o.Runs}, {b.Window, &o.Window}, {b.Warmup, &o.WarmupMicro}, {b.Warmup, &o.WarmupMacro}, {b.Nodes, &o.Nodes}, {b.Degree, &o.Degree}} {
 		if flag.value != nil {
 			*flag.option = *flag.value
 		}
 	}
-	o.Seed, o.Cold, o.Rate, o.Archive, o.WholeRuns = b.Seed, b.Cold, b.Rate, b.Archive, b.WholeRuns
+	if (b.Nodes != nil || b.Degree != nil) && b.What != bench.Mesh {
+		bad("--nodes and --degree are for bench mesh, not bench %s", b.What)
+	}
+	if b.Archive != nil {
+		o.Archive = *b.Archive
+	}
+	o.Seed, o.Cold, o.Rate, o.WholeRuns = b.Seed, b.Cold, b.Rate, b.WholeRuns
 	if o.OneCPU = b.OneCPU; b.OneCPU && b.inProcess() {
 		bad("--one-cpu needs worker processes: it excludes --whole-runs, --rate, --counts, profiles and a corpus from a pipe")
 	}
 	if b.LightPeers != 0 {
 		o.LightPeers, o.WithoutLight = b.LightPeers, false
+		if b.What == "all" { // with --counts it has a mesh, which has no light peers
+			o.Scenarios = []string{bench.Micro, bench.Macro}
+		}
 	}
 	if b.Rate != 0 {
 		o.Histograms = make(map[string][]byte)
-	}
-	if b.Strict && !slices.ContainsFunc(plan.Ratios, func(r verdict.Ratio) bool { return r.AtLeast != 0 || r.AtMost != 0 }) {
-		bad("--strict: bench %s has no performance goals; bench limits has", b.What)
 	}
 	var err error
 	switch {
@@ -230,11 +250,38 @@ func (b *pathCommand) plan(out *output) (bench.Plan, error) {
 			o.Profile = bench.DefaultProfile() // nothing else is wrong with it
 		}
 	}
-	o.Hash, err = message.ParseAlgorithm(b.Hash)
-	errs = append(errs, err, o.LogLevel.UnmarshalText([]byte(b.LogLevel)), b.choosePaths(&plan), b.checkPrinted(), b.validateAccept())
+	errs = append(errs, b.chooseNetwork(o), o.LogLevel.UnmarshalText([]byte(b.LogLevel)), b.choosePaths(&plan), b.checkPrinted(), b.validateAccept())
+	if b.What == bench.Mesh {
+		plan.Ratios = o.MeshRatios()
+	}
+	if b.Strict && !slices.ContainsFunc(plan.Ratios, verdict.Ratio.HasGoal) {
+		bad("--strict: bench %s has no performance goals with these flags; bench limits and bench mesh-goals have", b.What)
+	}
 	o.CommandLine = append([]string{"msgpath"}, redact.Args(out.args)...)
 	o.LogTo, o.Progress = out.stderr, out.stderr
 	return plan, errors.Join(append(errs, o.Validate())...)
+}
+
+// chooseNetwork applies --network and --hash.
+func (b *pathCommand) chooseNetwork(o *bench.Options) (err error) {
+	if b.Network != nil || b.Corpus != "" { // a corpus need not be valid on another network
+		o.AllNetworks = false
+	}
+	if b.Network != nil {
+		if b.What == bench.MeshGoals {
+			return errors.New("--network: bench mesh-goals measures both networks; bench mesh measures one")
+		}
+		if o.Network, err = relay.ParseNetwork(*b.Network); err != nil {
+			return err
+		}
+	}
+	if b.Hash == nil {
+		return nil
+	}
+	if o.Hash, err = message.ParseAlgorithm(*b.Hash); err == nil && o.Network == relay.NetworkWaku && o.Hash != message.WakuSHA256 {
+		return fmt.Errorf("--hash %s: --network waku has the hash %v", *b.Hash, message.WakuSHA256)
+	}
+	return err
 }
 
 // choosePaths keeps the paths or arms that --path names.

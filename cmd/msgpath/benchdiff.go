@@ -13,7 +13,7 @@ import (
 type benchDiffCommand struct {
 	Before      string   `arg:"" help:"Commit, branch or tag to compare with."`
 	After       string   `arg:"" default:"HEAD" help:"Commit, branch or tag to measure; uncommitted changes are not measured."`
-	Scenario    string   `enum:"micro,macro,all" default:"all" help:"micro, macro or all."`
+	Scenario    string   `enum:"micro,macro,all,mesh" default:"all" help:"micro, macro, all for both, or mesh if both commits have it."`
 	Path        []string `help:"Paths, comma separated. Default: all."`
 	Rounds      *int     `placeholder:"N" help:"Pairs of runs for each scenario and path; more detect smaller changes. Default: ${diff_rounds}."`
 	Messages    int      `default:"${diff_messages}" help:"Measured messages per run."`

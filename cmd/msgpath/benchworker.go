@@ -24,12 +24,17 @@ func (b *pathCommand) workerCommand() ([]string, error) {
 		return nil, fmt.Errorf("find this program to start workers (--whole-runs needs none): %w", err)
 	}
 	command := []string{
-		self, "bench", b.What, "--worker", "--hash=" + b.Hash, "--archive=" + b.Archive, "--log-level=" + b.LogLevel,
+		self, "bench", b.What, "--worker", "--log-level=" + b.LogLevel,
 		fmt.Sprintf("--seed=%d", b.Seed), fmt.Sprintf("--light-peers=%d", b.LightPeers), fmt.Sprintf("--cold=%t", b.Cold), fmt.Sprintf("--one-cpu=%t", b.OneCPU),
 	}
-	for name, value := range map[string]*int{"messages": b.Messages, "warmup": b.Warmup, "runs": b.Runs, "window": b.Window} {
+	for name, value := range map[string]*int{"messages": b.Messages, "warmup": b.Warmup, "runs": b.Runs, "window": b.Window, "nodes": b.Nodes, "degree": b.Degree} {
 		if value != nil {
 			command = append(command, fmt.Sprintf("--%s=%d", name, *value))
+		}
+	}
+	for name, value := range map[string]*string{"network": b.Network, "hash": b.Hash, "archive": b.Archive} {
+		if value != nil {
+			command = append(command, fmt.Sprintf("--%s=%s", name, *value))
 		}
 	}
 	for _, pattern := range b.Path {

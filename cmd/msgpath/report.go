@@ -146,6 +146,12 @@ func writePage(w io.Writer, page report.Page) error {
 		return err
 	}
 	fmt.Fprintln(w)
+	if len(page.Ratios) > 0 {
+		if err := verdict.WriteRatios(w, page.Ratios, false); err != nil {
+			return err
+		}
+		fmt.Fprintln(w)
+	}
 	if page.Diff != nil {
 		if err := diff.WriteText(w, *page.Diff); err != nil {
 			return err

@@ -73,13 +73,14 @@ func MetricsOf(event string) (count, bytes string) {
 }
 
 // Sampled returns the sorted names of the noisy metrics of a series, as a budget writes them.
-// It leaves out the heap curve and what only describes the measurement itself.
+// It leaves out the heap curve, what only describes the measurement itself, and the shares of
+// call sites, which come and go with the events there.
 func Sampled(x *verdict.Index, of verdict.Series) (metrics []string) {
 	twinUnit := strings.ReplaceAll(verdict.TwinTime, " ", "-") // in benchmark lines
 	omitted := []string{twinUnit, verdict.HeapBytes, verdict.TwinTime, verdict.TraceTime, verdict.MessageSize, verdict.Effects}
 	for _, s := range x.Of(of).Samples {
-		switch {
-		case s.Run == 0 || verdict.IsExact(s.Metric) || slices.Contains(omitted, s.Metric):
+		switch _, _, ofSite := verdict.CutSite(s.Metric); {
+		case s.Run == 0 || ofSite || verdict.IsExact(s.Metric) || slices.Contains(omitted, s.Metric):
 		case s.At != 0:
 			metrics = append(metrics, fmt.Sprintf("%s p%g", s.Metric, s.At))
 		default:

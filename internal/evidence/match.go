@@ -58,7 +58,7 @@ func Match(before, after verdict.Record) Comparison {
 	if formatOne {
 		c.gap(verdict.Series{}, verdict.ExitOK, FormatOneHint)
 	}
-	traced, light := after.IsTrace(), slices.ContainsFunc(after.Series(), verdict.Series.HasLightPeers)
+	traced, required := after.IsTrace(), setOf(before.SeriesFor(&after))
 	for _, s := range before.Series() {
 		p := Pair{Series: s, Before: c.Before.RunsOf(s), After: c.After.RunsOf(s), Foreign: foreign[s]}
 		switch {
@@ -67,8 +67,8 @@ func Match(before, after verdict.Record) Comparison {
 		case c.After.Has(s): // an invalid run fails by itself
 		case traced && !after.HasUnits() && s.Path != verdict.Messages:
 			c.gap(s, verdict.ExitOK, "the program hardly worked on other buffers after the change")
-		case s.HasLightPeers() && !light && len(was.Of(s).Samples) == 0 && was.Of(s).Runs[0].Messages == 0: // in a lock
-			c.gap(s, verdict.ExitOK, "not compared, because the run has no light clients")
+		case !required[s] && len(was.Of(s).Samples) == 0 && was.Of(s).Runs[0].Messages == 0: // in a lock
+			c.leftOut(s)
 		default:
 			c.missingRows(s, "no longer measured")
 		}
@@ -81,6 +81,19 @@ func Match(before, after verdict.Record) Comparison {
 
 func (c *Comparison) gap(s verdict.Series, exit int, what string) {
 	c.Gaps = append(c.Gaps, Gap{Series: s, Exit: exit, What: what})
+}
+
+// leftOut mentions a series of a lock that runs have only on request. Those on Waku's network and
+// in a line are too many to list.
+func (c *Comparison) leftOut(s verdict.Series) {
+	if !s.IsWaku() && !s.IsLine() {
+		c.gap(s, verdict.ExitOK, "not compared, because the run has no light clients")
+		return
+	}
+	const what = "not compared, because the run lacks them: the counts of bench mesh or of --network waku"
+	if !slices.ContainsFunc(c.Gaps, func(g Gap) bool { return g.What == what }) {
+		c.gap(verdict.Series{}, verdict.ExitOK, what)
+	}
 }
 
 func (c *Comparison) missingRows(s verdict.Series, what string) {

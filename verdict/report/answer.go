@@ -44,6 +44,9 @@ func (p Page) ExitCode() int {
 	for _, c := range p.Run.Acceptance {
 		codes[c.ExitCode()] = true
 	}
+	if len(p.Ratios) > 0 {
+		codes[verdict.RatioExitCode(p.Run, p.Ratios)] = true
+	}
 	if p.Diff != nil {
 		codes[p.Diff.Exit] = true
 	}
@@ -139,6 +142,14 @@ func newAnswer(p Page) (a answer) {
 			a.Notes = append(a.Notes, f)
 		}
 	}
+	for _, r := range p.Ratios {
+		f := finding{Text: fmt.Sprintf("%s: %s of %s is %s, and the goal is %s", r.Outcome, r.Metric, r.Name, r.Interval(), r.Goal())}
+		if r.Outcome == verdict.RatioFail {
+			a.Failures = append(a.Failures, f)
+		} else if r.HasGoal() && r.Outcome != verdict.RatioPass {
+			a.Notes = append(a.Notes, f)
+		}
+	}
 	if len(a.Causes)+len(a.Failures) == 0 {
 		a.Causes = better
 	} else {
@@ -154,6 +165,8 @@ func newAnswer(p Page) (a answer) {
 		a.Class, a.Sign, a.Word = "fail", "✕", "Worse than before"
 	case p.Gate != nil && p.Gate.ExitCode() == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "A limit failed"
+	case verdict.RatioExitCode(p.Run, p.Ratios) == verdict.ExitFailed:
+		a.Class, a.Sign, a.Word = "fail", "✕", "A goal was missed"
 	case exit == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "An acceptance criterion failed"
 	case exit == verdict.ExitUnexamined && (a.Passed != "" || len(p.Run.Acceptance) > 0):
@@ -203,6 +216,9 @@ func lead(run *verdict.Index) string {
 			}
 		}
 		return strings.Join(slices.Compact(headlines), " ")
+	}
+	if s := newSplit(run); s != nil {
+		return s.lead()
 	}
 	type work struct {
 		verdict.Series

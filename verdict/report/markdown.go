@@ -38,6 +38,18 @@ func (d *document) verdicts(v view, p Page) {
 		d.tables(len(a.Criteria.Head), a.Criteria)
 		d.block("**" + a.Verdict + "**")
 	}
+	if len(p.Ratios) > 0 {
+		d.heading("Ratios and goals")
+		d.include(func(w io.Writer) error { return verdict.WriteRatios(w, p.Ratios, true) })
+	}
+	if v.Split != nil {
+		d.heading(splitHeading)
+		d.paragraphs(v.Split.Method())
+		if p.Pictures != "" {
+			d.block("![" + splitHeading + "](" + path.Join(p.Pictures, splitPicture) + ")")
+		}
+		d.tables(1, v.Split.grid())
+	}
 	if v.Work != nil {
 		d.heading("Redundant work")
 		d.findings(v.Work)

@@ -33,6 +33,9 @@ type Page struct {
 	// slash-separated path from the document. It may be nil, and a path "".
 	DeliveryFiles []string
 
+	// Ratios between the series of Run. One that misses its goal fails the page.
+	Ratios []verdict.JudgedRatio
+
 	// Traces are shown side by side in place of Before and Run. Of two, the first is before a change.
 	Traces []Trace
 }
@@ -87,6 +90,8 @@ type view struct {
 	Paths       []struct{ Path, Note string }
 	Sections    []section // of a delivery report
 	Acceptance  *acceptance
+	Ratios      []grid
+	Split       *split // of a mesh
 	Copies      string // what the counts of copies leave out
 	Scenarios   []scenario
 	Traced      []tracedSeries // in place of Scenarios
@@ -112,6 +117,7 @@ type scenario struct {
 var scenarios = map[string]string{
 	"micro": "One node without a network, one message at a time.",
 	"macro": "Two nodes over loopback TCP: A publishes, B receives and archives.",
+	"mesh":  "Many nodes over loopback TCP. Counts are those of a node that receives the first copy and forwards it once. Costs are per delivery: one message at one node.",
 }
 
 func newView(p Page) view {
@@ -122,7 +128,7 @@ func newView(p Page) view {
 	var before *verdict.Index
 	v := view{
 		Title: "Message-path report", answer: newAnswer(p), Noise: verdict.Noise(p.Run), Limitations: run.Limitations, Conditions: conditions(&p.Run),
-		Acceptance: newAcceptance(p), Copies: copiesNote(&p.Run), Baseline: newBaseline(run),
+		Acceptance: newAcceptance(p), Copies: copiesNote(&p.Run), Baseline: newBaseline(run), Ratios: newRatios(p.Ratios), Split: newSplit(run),
 	}
 	if v.Baseline != nil {
 		v.Limitations = slices.Concat(v.Baseline.Caveats, v.Limitations)
@@ -144,21 +150,27 @@ func newView(p Page) view {
 		}
 	}
 	for _, all := range run.Groups() {
-		s := scenario{Name: all[0].Scenario, Meaning: scenarios[all[0].Scenario], series: all}
+		s := scenario{Name: all[0].Scenario, Meaning: scenarios[all[0].Scenario]}
 		if all[0].Path == "" {
 			s.Name = "benchmarks"
 		}
-		if nodes := run.RunsOf(all[0]); len(nodes) > 0 && len(nodes[0].Nodes) > 1 {
+		counted, timed := countedAndTimed(run, all)
+		s.series = timed
+		if nodes := run.RunsOf(all[0]); len(nodes) > 0 && len(nodes[0].Nodes) > 1 && !run.IsMesh(all[0]) {
 			s.Nodes = nodes[0].Nodes
 		}
-		for _, title := range chartTitles(run, all, traced) {
-			s.Charts = append(s.Charts, newChart(run, before, all, title))
+		if len(counted) > 0 {
+			for _, title := range chartTitles(run, counted, traced) {
+				s.Charts = append(s.Charts, newChart(run, before, counted, title))
+			}
 		}
-		s.Costs, s.Curves = newCosts(run, before, all), newCurves(run, all)
-		for columns := range slices.Chunk(all, maxColumns) {
+		s.Costs, s.Curves = newCosts(run, before, timed), newCurves(run, timed)
+		for columns := range slices.Chunk(counted, maxColumns) {
 			if counts := newCounts(run, s.Name, columns); len(counts.Rows) > 0 {
 				s.Counts = append(s.Counts, counts)
 			}
+		}
+		for columns := range slices.Chunk(all, maxColumns) {
 			s.Figures = append(s.Figures, newFigures(run, s.Name, columns))
 		}
 		v.Scenarios = append(v.Scenarios, s)

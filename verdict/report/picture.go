@@ -35,9 +35,10 @@ var (
 )
 
 // WritePictures writes counts.svg and throughput.svg into a folder: how often each path
-// decodes and hashes a message, and how many messages it relays in a second. A picture for
-// which the run has no figures is left out. It is an error if none is left. A delivery report
-// has a picture for each section with curves or bars.
+// decodes and hashes a message, and how many messages it relays in a second. Of a mesh it also
+// writes mesh.svg, the cost of first copies and duplicates. A picture for which the run has no
+// figures is left out. It is an error if none is left. A delivery report has a picture for each
+// section with curves or bars.
 func WritePictures(dir string, p Page) error {
 	if p.IsDelivery() {
 		var errs []error
@@ -70,7 +71,12 @@ func WritePictures(dir string, p Page) error {
 	if len(counts)+len(throughput) == 0 {
 		return errors.New("report: draw charts: no run was counted or timed")
 	}
-	return errors.Join(writePicture(dir, "counts.svg", len(counts), counts), writePicture(dir, "throughput.svg", len(throughput), throughput))
+	var mesh []*plot.Plot
+	if s := newSplit(r); s != nil {
+		mesh = append(mesh, s.draw())
+	}
+	return errors.Join(writePicture(dir, "counts.svg", len(counts), counts), writePicture(dir, "throughput.svg", len(throughput), throughput),
+		writePicture(dir, splitPicture, 1, mesh))
 }
 
 // drawChart draws a bar for each path, stacked by node and call site.

@@ -19,6 +19,13 @@ type grid struct {
 	Rows    [][]string
 }
 
+// newRatios returns the tables of ratios that have rows, the goals first.
+func newRatios(ratios []verdict.JudgedRatio) (grids []grid) {
+	compared, goals := verdict.RatioTables(ratios)
+	grids = []grid{{"Goals", goals[0], goals[1:]}, {"Ratios of runs that were interleaved", compared[0], compared[1:]}}
+	return slices.DeleteFunc(grids, func(g grid) bool { return len(g.Rows) == 0 })
+}
+
 // conditions lists the environment and the settings, without what is empty.
 func conditions(run *verdict.Record) (grids []grid) {
 	for _, of := range []struct {

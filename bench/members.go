@@ -1,0 +1,119 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// nodeMember is this project's node in a mesh. It has the consumers of macro's receiver.
+type nodeMember struct {
+	*running
+	mesh   *meshTarget
+	shared *message.Envelope // the first message, kept to be hashed again
+}
+
+func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error) {
+	m := &nodeMember{mesh: t}
+	o := t.options.archiving(t.options.node([]string{lobbyTopic}))
+	m.running, err = startNode(ctx, memberName(i), verdict.RoleAll, o, t.options.Extra, func(_ context.Context, env *message.Envelope) error {
+		number, err := t.batch.Load().identify(env)
+		if err != nil {
+			return err
+		}
+		if m.shared == nil {
+			m.shared = env
+		}
+		return t.arrive(i, Delivery{Index: number, At: time.Now()})
+	})
+	return m, err
+}
+
+func (m *nodeMember) inLobby() []peer.ID    { return m.Relay().Peers(lobbyTopic) }
+
+func (m *nodeMember) join() error {
+	return errors.Join(m.Relay().Join(PubsubTopic), m.Relay().Leave(lobbyTopic))
+}
+
+func (m *nodeMember) publish(ctx context.Context, msg *pb.WakuMessage) error {
+	_, err := m.Relay().Publish(ctx, PubsubTopic, msg)
+	return err
+}
+
+func (m *nodeMember) traffic() traffic {
+	m.Relay().Peers(PubsubTopic)
+	for _, s := range m.Relay().Stats() {
+		if s.Topic == PubsubTopic {
+			return traffic{grafted: s.Mesh, sent: int(s.Sent), received: int(s.Received), duplicates: int(s.Duplicates)}
+		}
+	}
+	return traffic{}
+}
+
+func (m *nodeMember) flush(ctx context.Context) error { return m.Archive().Checkpoint(ctx) }
+
+func (m *nodeMember) verify(ctx context.Context) (int, error) {
+	if err := m.Relay().SharingError(); err != nil {
+		return 0, err
+	}
+	return m.running.verify(ctx, m.mesh.options, m.mesh.want, []*message.Envelope{m.shared})
+}
+
+func (m *nodeMember) close() error { return m.stop() }
+
+// rawMember is bare gossipsub in a mesh.
+type rawMember struct {
+	*gossipNode
+	ids     *gossipIDs
+	lobby   *pubsub.Subscription
+	deliver func(context.Context, *pubsub.Message)
+}
+
+func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
+	n, err := newGossipNode(ctx, memberName(i), verdict.RoleAll, t.options.bare())
+	if err != nil {
+		return nil, err
+	}
+	m := &rawMember{gossipNode: n, ids: &t.ids, deliver: func(_ context.Context, msg *pubsub.Message) {
+		if number, ok := t.ids.number(msg.ID); ok {
+			_ = t.arrive(i, Delivery{Index: number, At: time.Now()}) // the number is one of the run's
+		}
+	}}
+	lobby, err := n.router.Join(lobbyTopic)
+	if err == nil {
+		m.lobby, err = lobby.Subscribe()
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("bench: start bare gossipsub: %w", err), n.stop())
+	}
+	return m, nil
+}
+
+func (m *rawMember) inLobby() []peer.ID    { return m.router.ListPeers(lobbyTopic) }
+
+func (m *rawMember) join() error {
+	defer m.lobby.Cancel()
+	return m.subscribe(m.deliver)
+}
+
+func (m *rawMember) publish(ctx context.Context, msg *pb.WakuMessage) error {
+	return m.encodeAndPublish(ctx, msg)
+}
+
+func (m *rawMember) traffic() traffic {
+	m.router.ListPeers(PubsubTopic)
+	t := m.tracer
+	return traffic{grafted: int(t.grafted.Load()), sent: int(t.sent.Load()), received: int(t.received.Load()), duplicates: int(t.duplicates.Load())}
+}
+
+func (m *rawMember) flush(context.Context) error         { return nil }
+func (m *rawMember) verify(context.Context) (int, error) { return 0, m.ids.verify() }
+func (m *rawMember) close() error                        { return m.stop() }

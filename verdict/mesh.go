@@ -1,0 +1,90 @@
+package verdict
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Parts of a path's name, as in "zerocopy+waku+line".
+const (
+	// WakuSuffix marks a series on Waku's network, with its gossip ids, message hash and mesh parameters.
+	WakuSuffix = "+waku"
+	// LineSuffix ends the path of a series whose nodes stand in a line, and so receive no duplicates.
+	LineSuffix = "+line"
+)
+
+// Metrics of samples in the scenario mesh. A delivery is one message at one node, the publisher
+// included. In that scenario CPUTime, Allocated and Allocations are per delivery too.
+const (
+	CopiesReceived    = "copies received/delivery"
+	DeliveryDecodes   = "decodes/delivery"
+	DeliveryHashes    = "hashes/delivery"
+	DeliveryIDHashes  = "id hashes/delivery"
+	AllocatedPayloads = "payloads allocated/delivery" // Allocated by the mean size of a payload
+)
+
+const atSite, perDelivery = " at ", "/delivery"
+
+// AtSite returns the metric of one call site's share of a sampled count. A site without such
+// events has no sample.
+func AtSite(metric, site string) string { return metric + atSite + site }
+
+// CutSite is the inverse of [AtSite]. ok is false for any other metric.
+func CutSite(name string) (metric, site string, ok bool) {
+	metric, site, ok = strings.Cut(name, atSite)
+	return metric, site, ok && strings.HasSuffix(metric, perDelivery)
+}
+
+// IsLine reports whether the nodes stand in a line.
+func (s Series) IsLine() bool { return strings.HasSuffix(s.Path, LineSuffix) }
+
+// Line returns the series that has the nodes of s in a line.
+func (s Series) Line() Series { return Series{s.Scenario, s.Path + LineSuffix} }
+
+// IsWaku reports whether the nodes are on Waku's network.
+func (s Series) IsWaku() bool { return slices.Contains(strings.Split(s.Path, "+")[1:], WakuSuffix[1:]) }
+
+// IsMesh reports whether a series has figures per delivery.
+func (x *Index) IsMesh(s Series) bool { return len(x.Values(s, CopiesReceived, Where{})) > 0 }
+
+var meshSummary = summary{", per delivery", [][2]string{
+	{"received", CopiesReceived},
+	{"decodes", DeliveryDecodes},
+	{"hashes", DeliveryHashes},
+	{"id hashes", DeliveryIDHashes},
+	{"CPU time", CPUTime},
+	{"allocated", Allocated},
+	{"p50", MessageTime + " p50"},
+	{"p99", MessageTime + " p99"},
+}}
+
+const meshNote = "A delivery is one message at one node, and received counts its copies. p50 and p99 are the latency to the last node."
+
+// deliverySites returns a table of the sampled counts at each call site, with the series side
+// by side. Its first row is the head. Lines are left out: they have facts.
+func (x *Index) deliverySites(all []Series) [][]string {
+	series := slices.DeleteFunc(slices.Clone(all), func(s Series) bool { return s.IsLine() || !x.IsMesh(s) })
+	rows, sampled := [][]string{{"site", "per delivery"}}, make(map[[2]string]bool)
+	for _, s := range series {
+		rows[0] = append(rows[0], s.Label())
+		for _, sample := range x.Of(s).Samples {
+			if metric, site, ok := CutSite(sample.Metric); ok {
+				sampled[[2]string{site, metric}] = true
+			}
+		}
+	}
+	for _, at := range slices.SortedFunc(maps.Keys(sampled), func(a, b [2]string) int { return cmp.Or(cmp.Compare(a[0], b[0]), cmp.Compare(a[1], b[1])) }) {
+		row := []string{at[0], strings.TrimSuffix(at[1], perDelivery)}
+		for _, s := range series {
+			values, cell := x.Values(s, AtSite(at[1], at[0]), Where{}), "·"
+			if len(values) > 0 { // the other runs had no such event
+				cell = FormatValue(at[1], Median(append(values, make([]float64, len(x.RunsOf(s))-len(values))...)))
+			}
+			row = append(row, cell)
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}

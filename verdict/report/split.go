@@ -1,0 +1,120 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"gonum.org/v1/plot"
+	"gonum.org/v1/plot/plotter"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+const (
+	splitHeading = "First copy and duplicates"
+	splitPicture = "mesh.svg"
+)
+
+// split is the CPU time of a delivery in a mesh, divided into the first copy and the duplicates.
+type split struct{ Bars []splitBar }
+
+type splitBar struct {
+	Path                        string
+	copies                      float64 // received per delivery
+	first, duplicates           float64 // seconds
+	FirstWidth, DuplicatesWidth float64 // percent of the longest bar
+}
+
+// countedAndTimed returns the series of a scenario whose counts are drawn, and those whose costs
+// are. Of a mesh only the lines have exact counts, and their costs are a part of the split.
+func countedAndTimed(run *verdict.Index, all []verdict.Series) (counted, timed []verdict.Series) {
+	for _, s := range all {
+		if s.IsLine() || !run.IsMesh(s) {
+			counted = append(counted, s)
+		}
+		if !s.IsLine() {
+			timed = append(timed, s)
+		}
+	}
+	if timed == nil {
+		timed = all
+	}
+	return counted, timed
+}
+
+// newSplit returns nil unless a mesh and its line were both timed.
+func newSplit(run *verdict.Index) *split {
+	var s split
+	longest := 0.0
+	for _, series := range run.Series() {
+		median := func(of verdict.Series, metric string) float64 {
+			return verdict.Median(run.Values(of, metric, verdict.Where{}))
+		}
+		total, line := median(series, verdict.CPUTime), median(series.Line(), verdict.CPUTime)
+		if !run.IsMesh(series) || !(total > 0) || math.IsNaN(line) {
+			continue
+		}
+		first := min(line, total) // with next to no duplicates, noise may make the line the slower one
+		s.Bars = append(s.Bars, splitBar{Path: series.Label(), copies: median(series, verdict.CopiesReceived), first: first, duplicates: total - first})
+		longest = max(longest, total)
+	}
+	if s.Bars == nil {
+		return nil
+	}
+	for i, b := range s.Bars {
+		s.Bars[i].FirstWidth, s.Bars[i].DuplicatesWidth = math.Round(1000*b.first/longest)/10, math.Round(1000*b.duplicates/longest)/10
+	}
+	return &s
+}
+
+func (*split) Heading() string { return splitHeading }
+
+// Method says how the split is measured.
+func (*split) Method() string {
+	return "The first copy is what a delivery costs when as many nodes stand in a line, where each receives a message once and forwards it once. " +
+		"Duplicates are what it costs more in the mesh: sending, receiving and discarding the other copies, and their control messages. " +
+		"Both are medians of runs from one session."
+}
+
+func (b splitBar) total() float64         { return b.first + b.duplicates }
+func (b splitBar) TotalText() string      { return verdict.FormatValue(verdict.CPUTime, b.total()) }
+func (b splitBar) FirstText() string      { return verdict.FormatValue(verdict.CPUTime, b.first) }
+func (b splitBar) DuplicatesText() string { return verdict.FormatValue(verdict.CPUTime, b.duplicates) }
+
+func (s *split) lead() string {
+	byDuplicates := func(a, b splitBar) int { return cmp.Compare(a.duplicates, b.duplicates) }
+	most, least := slices.MaxFunc(s.Bars, byDuplicates), slices.MinFunc(s.Bars, byDuplicates)
+	text := fmt.Sprintf("In the mesh a node receives each message %.1f times. The duplicates cost %s of CPU time on %s", most.copies, most.DuplicatesText(), most.Path)
+	if least.Path != most.Path {
+		text += fmt.Sprintf(", and %s on %s", least.DuplicatesText(), least.Path)
+	}
+	return text + "."
+}
+
+func (s *split) grid() grid {
+	g := grid{Caption: "CPU time per delivery", Head: []string{"path", "first copy", "duplicates", "total"}}
+	for _, b := range s.Bars {
+		g.Rows = append(g.Rows, []string{b.Path, b.FirstText(), b.DuplicatesText(), b.TotalText()})
+	}
+	return g
+}
+
+func (s *split) draw() *plot.Plot {
+	var paths []string
+	first := &plotter.BarChart{Color: nodeColor[1], Width: barWidth(len(s.Bars))}
+	duplicates := &plotter.BarChart{Color: nodeColor[0], Width: first.Width}
+	for _, b := range s.Bars {
+		paths, first.Values, duplicates.Values = append(paths, b.Path), append(first.Values, b.FirstWidth), append(duplicates.Values, b.DuplicatesWidth)
+	}
+	duplicates.StackOn(first)
+	p := newPlot("", paths, 110)
+	p.Title.Text = "CPU time per delivery: first copy (dark) + duplicates (light)"
+	p.NominalX(paths...) // whole: the picture is wide
+	p.Add(first, duplicates)
+	for x, b := range s.Bars {
+		addText(p, x, b.FirstWidth+b.DuplicatesWidth+10, b.FirstText()+" + "+b.DuplicatesText(), textStyle(10, ink))
+	}
+	return p
+}
