@@ -1,11 +1,12 @@
 package metadata
 
 import (
-	"errors"
+	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/waku"
 )
 
@@ -30,53 +31,39 @@ type info struct {
 // encode returns the message, and how many of the shards had room in it.
 func (m info) encode() (data []byte, named int) {
 	const packedHeader = 3 // tag and length
-	data = protowire.AppendVarint(protowire.AppendTag(nil, fieldCluster, protowire.VarintType), m.cluster)
+	data = wire.AppendVarint(nil, fieldCluster, m.cluster)
 	var packed []byte
 	for _, shard := range m.shards {
 		if len(data)+packedHeader+len(packed)+1+2*protowire.SizeVarint(uint64(shard)) > maxWritten {
 			break
 		}
-		data = protowire.AppendVarint(protowire.AppendTag(data, fieldOldShards, protowire.VarintType), uint64(shard))
+		data = wire.AppendVarint(data, fieldOldShards, uint64(shard))
 		packed = protowire.AppendVarint(packed, uint64(shard))
 		named++
 	}
 	if named > 0 {
-		data = protowire.AppendBytes(protowire.AppendTag(data, fieldShards, protowire.BytesType), packed)
+		data = wire.AppendBytes(data, fieldShards, packed)
 	}
 	return data, named
 }
-
-var errMalformed = errors.New("malformed message")
 
 // decode takes the shards from field 3, or else from field 2, packed or not. Numbers that cannot be
 // shards are left out.
 func decode(data []byte) (m info, err error) {
 	var old []uint16
-	for len(data) > 0 {
-		number, kind, tag := protowire.ConsumeTag(data)
-		if tag < 0 {
-			return info{}, errMalformed
+	err = wire.Scan(data, func(f wire.Field) (err error) {
+		switch {
+		case f.IsVarint(fieldCluster):
+			m.cluster = f.Varint
+		case f.Number == fieldOldShards:
+			old, err = appendShards(old, f)
+		case f.Number == fieldShards:
+			m.shards, err = appendShards(m.shards, f)
 		}
-		size := protowire.ConsumeFieldValue(number, kind, data[tag:])
-		if size < 0 {
-			return info{}, errMalformed
-		}
-		value := data[tag : tag+size]
-		switch number {
-		case fieldCluster:
-			if kind != protowire.VarintType {
-				return info{}, errMalformed
-			}
-			m.cluster, _ = protowire.ConsumeVarint(value)
-		case fieldOldShards:
-			old, err = appendShards(old, kind, value)
-		case fieldShards:
-			m.shards, err = appendShards(m.shards, kind, value)
-		}
-		if err != nil {
-			return info{}, err
-		}
-		data = data[tag+size:]
+		return err
+	})
+	if err != nil {
+		return info{}, err
 	}
 	if len(m.shards) == 0 {
 		m.shards = old
@@ -86,21 +73,22 @@ func decode(data []byte) (m info, err error) {
 	return m, nil
 }
 
-func appendShards(shards []uint16, kind protowire.Type, value []byte) ([]uint16, error) {
-	if kind == protowire.BytesType {
-		value, _ = protowire.ConsumeBytes(value)
-	} else if kind != protowire.VarintType {
-		return nil, errMalformed
-	}
-	for len(value) > 0 {
-		shard, size := protowire.ConsumeVarint(value)
-		if size < 0 {
-			return nil, errMalformed
-		}
+func appendShards(shards []uint16, f wire.Field) ([]uint16, error) {
+	add := func(shard uint64) {
 		if shard < waku.MaxShards {
 			shards = append(shards, uint16(shard))
 		}
-		value = value[size:]
+	}
+	if f.Type == protowire.VarintType {
+		add(f.Varint)
+	}
+	for packed := f.Bytes; len(packed) > 0; {
+		shard, size := protowire.ConsumeVarint(packed)
+		if size < 0 {
+			return nil, fmt.Errorf("%w: shards: %w", wire.ErrMalformed, protowire.ParseError(size))
+		}
+		add(shard)
+		packed = packed[size:]
 	}
 	return shards, nil
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -22,6 +21,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/wire"
 )
 
 // Protocol is the protocol's id.
@@ -275,21 +275,12 @@ func (s *Service) forget(p peer.ID) {
 
 func (s *Service) write(w io.Writer) error {
 	data, _ := info{cluster: uint64(s.opts.Cluster), shards: s.opts.Shards()}.encode()
-	_, err := w.Write(append(binary.AppendUvarint(nil, uint64(len(data))), data...))
-	return err
+	return wire.WriteFrame(w, data)
 }
 
 func read(r io.Reader) (info, error) {
-	b := bufio.NewReader(r)
-	size, err := binary.ReadUvarint(b)
+	data, err := wire.ReadFrame(bufio.NewReader(r), maxRead)
 	if err != nil {
-		return info{}, err
-	}
-	if size > maxRead {
-		return info{}, errMalformed
-	}
-	data := make([]byte, size)
-	if _, err := io.ReadFull(b, data); err != nil {
 		return info{}, err
 	}
 	return decode(data)
