@@ -31,6 +31,10 @@ type clockWatch struct {
 	times  clockTimes
 	now    func() time.Time // the clock that is told to peers and compared with theirs
 
+	// forwards is set if the node publishes for light clients. The timestamps of what it publishes are
+	// then no evidence of its own time, and count as those of peers.
+	forwards bool
+
 	past, future atomic.Uint64 // messages of peers outside the window
 	suspects     atomic.Bool   // suspicion is not nil; saves the lock for messages inside the window
 
@@ -108,7 +112,7 @@ func (w *clockWatch) observe(env *message.Envelope) {
 
 // note compares a message's timestamp with its arrival.
 func (w *clockWatch) note(timestamp int64, arrival message.Arrival) {
-	own := arrival.From == ""
+	own := arrival.From == "" && !w.forwards
 	if arrival.At == 0 || !own && w.window == 0 {
 		return
 	}

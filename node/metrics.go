@@ -157,6 +157,7 @@ func (m *metrics) Collect(metrics chan<- prometheus.Metric) {
 	out := sink(metrics)
 	out.gauge(descPeers, len(m.node.host.Network().Peers()))
 	out.refusals(m.node.refusals)
+	out.waku(&m.node.waku)
 	if m.node.relay == nil {
 		return
 	}

@@ -90,6 +90,13 @@ func New(o Options) (*Node, error) {
 	if n.open == nil {
 		n.clock.window = 0 // nothing is refused
 	}
+	n.clock.forwards = o.Waku != nil
+	if o.Waku != nil && n.open != nil {
+		var err error
+		if n.waku.archive, err = newSideArchive(n); err != nil {
+			return nil, err
+		}
+	}
 	n.metrics = newMetrics(n)
 	return n, nil
 }
@@ -121,7 +128,7 @@ func (n *Node) Format() message.Format {
 	if n.relay != nil {
 		return n.relay.Format()
 	}
-	return message.Format{Hash: n.options.Relay.Hash, Limits: n.options.Relay.Limits}
+	return message.Format{Hash: n.options.Relay.Hash, Decoder: message.Aliasing, Limits: n.options.Relay.Limits}
 }
 
 // Relay returns the node's relay, to publish, join and leave. It is nil with WakuOptions.NoRelay.
@@ -278,6 +285,9 @@ func (n *Node) serve(ctx context.Context, parts []part) {
 		case <-ctx.Done():
 			return
 		}
+	}
+	if n.options.Waku != nil {
+		n.logRecord()
 	}
 	n.life.SetReady()
 	var addresses []string // for others to dial this node

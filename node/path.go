@@ -36,10 +36,17 @@ func (n *Node) attachConsumers(o *relay.Options) {
 	// The others are the relay's stages. They run when the message is committed, or at
 	// once without an archive.
 	var stages []relay.Stage
+	committed := &stages
+
+	// In a Waku network the stages do not wait for the archive, which comes last: after 4 and 6
+	// come 2, and with the commit 3 and 5. Only what store-sync has fetched is committed first.
+	if side := n.waku.archive; side != nil {
+		o.Store, o.Restore, committed = side.store, side.restore, &side.committed
+	}
 
 	// 3. The sync set takes the message's key, for comparisons with other archives.
 	if n.set != nil {
-		stages = append(stages, n.set.Add)
+		*committed = append(*committed, n.set.Add)
 	}
 
 	// 4. The filter puts the message into the queues of subscribed light peers.
@@ -50,7 +57,7 @@ func (n *Node) attachConsumers(o *relay.Options) {
 	// 5. The inbox queues the message for the Delivery, which has the application handle it
 	// once, also after a crash.
 	if n.inbox != nil {
-		stages = append(stages, n.inbox.add)
+		*committed = append(*committed, n.inbox.add)
 	}
 
 	// 6. The application's own stages. They run in a goroutine of their own, so that a slow one
@@ -64,7 +71,11 @@ func (n *Node) stored(ctx context.Context, env *message.Envelope, err error) {
 	if errors.Is(err, archive.ErrRepaired) {
 		n.storedAgain(ctx, env)
 	}
-	n.relay.Stored(ctx, env, n.relayError(env, err))
+	if side := n.waku.archive; side != nil {
+		side.stored(ctx, env, n.relayError(env, err))
+	} else {
+		n.relay.Stored(ctx, env, n.relayError(env, err))
+	}
 	if n.syncer == nil {
 		return
 	}

@@ -14,6 +14,8 @@ import (
 type wakuParts struct {
 	metadata     *metadata.Service
 	filterClient *filter.Client
+	archive      *sideArchive
+	record       nodeRecord
 }
 
 // Waku returns Options.Waku with its defaults filled in, nil if the node is in no Waku network. Its

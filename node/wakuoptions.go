@@ -25,7 +25,7 @@ const rlnCluster = 1
 // shards of cluster 0.
 //
 // They set Relay.Network and Relay.Hash, add the shards' topics to Relay.Topics, and change the
-// defaults of Identity, Filter and ArchiveWindow.
+// defaults of Identity, Filter, ArchiveQueue and ArchiveWindow.
 type WakuOptions struct {
 	Cluster uint16 // not 1, which needs RLN
 
@@ -63,6 +63,7 @@ func (o Options) withWaku() Options {
 	if w.NoRelay {
 		return o
 	}
+	o.ArchiveQueue = cmp.Or(o.ArchiveQueue, wakuArchiveQueue)
 	if !w.ArchiveAnyTime {
 		o.ArchiveWindow = cmp.Or(o.ArchiveWindow, WakuArchiveWindow)
 	}

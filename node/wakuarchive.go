@@ -1,0 +1,152 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay"
+)
+
+const (
+	// wakuArchiveQueue is the default of Options.ArchiveQueue in a Waku network, where it is the only
+	// queue in which messages wait for a database that is away.
+	wakuArchiveQueue = 1024
+	// archivePatience is how long a full archive holds up the relay. It is well below the 5 s after
+	// which the relay refuses to publish.
+	archivePatience = 2 * time.Second
+)
+
+var errArchiveBehind = errors.New("the archive's queue is full and does not move")
+
+// A sideArchive puts the archive beside the path of a message, as a Waku network needs it: subscribers
+// get what the archive refuses, and go on getting messages while its database is away. A slow archive still
+// slows the relay down. A stuck one misses messages, which store-sync can fetch later.
+type sideArchive struct {
+	node      *Node
+	patience  time.Duration
+	committed []relay.Stage // the consumers that need a message to be stored
+
+	stuck   atomic.Bool                        // a message has waited in vain, and none was taken since
+	skipped *lru.Cache[message.Hash, struct{}] // delivered and not stored
+
+	untimely, behind, failed skips
+}
+
+// skips are the messages that were not archived for one cause.
+type skips struct {
+	count   atomic.Uint64
+	warning lifecycle.Warning
+}
+
+func newSideArchive(n *Node) (*sideArchive, error) {
+	skipped, err := lru.New[message.Hash, struct{}](handledLength)
+	return &sideArchive{node: n, patience: archivePatience, skipped: skipped}, err
+}
+
+// recovered reports whether a message came from a peer's archive or outbox, and not by the relay.
+func recovered(env *message.Envelope) bool {
+	return env.Arrival() == fromArchive || env.Arrival() == fromOutbox
+}
+
+// store is the relay's Store. It has the stages run before the archive gets the message.
+func (a *sideArchive) store(ctx context.Context, env *message.Envelope) error {
+	a.deliver(ctx, env, a.node.archive.Store)
+	return nil
+}
+
+// restore is the relay's Restore. It also gets what is published as bytes, and of that only an
+// outbox's messages may be old.
+func (a *sideArchive) restore(ctx context.Context, env *message.Envelope) error {
+	switch {
+	case recovered(env): // only the archive knows whether it is new
+		return a.node.archive.Restore(ctx, env)
+	case a.node.inbox == nil:
+		return a.store(ctx, env)
+	}
+	a.deliver(ctx, env, a.node.archive.Restore)
+	return nil
+}
+
+func (a *sideArchive) deliver(ctx context.Context, env *message.Envelope, store relay.Stage) {
+	a.node.relay.Stored(ctx, env, nil)
+	if err := a.offer(ctx, env, store); err != nil {
+		a.skip(env, err)
+	}
+}
+
+// offer waits for room in the archive's queue, unless the message before has waited in vain.
+func (a *sideArchive) offer(ctx context.Context, env *message.Envelope, store relay.Stage) error {
+	if a.isStuck() {
+		return errArchiveBehind
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.patience)
+	defer cancel()
+	err := store(ctx, env)
+	if errors.Is(err, context.DeadlineExceeded) {
+		a.stuck.Store(true)
+		return errArchiveBehind
+	}
+	if err == nil {
+		a.stuck.Store(false)
+	}
+	return err
+}
+
+func (a *sideArchive) isStuck() bool {
+	return a.stuck.Load() && a.node.archive.Stats().Queued >= uint64(a.node.options.ArchiveQueue)
+}
+
+// ready returns an error while messages pass the archive by. a may be nil.
+func (a *sideArchive) ready() error {
+	if a != nil && a.isStuck() {
+		return fmt.Errorf("node: not ready: %w", errArchiveBehind)
+	}
+	return nil
+}
+
+// stored takes the archive's answer for a message, as [Node.relayError] has translated it.
+func (a *sideArchive) stored(ctx context.Context, env *message.Envelope, err error) {
+	if err == nil {
+		for _, stage := range a.committed {
+			_ = stage(ctx, env) // they fail only for a message that does not decode
+		}
+	}
+	if !recovered(env) { // the stages have run
+		if err != nil && !errors.Is(err, relay.ErrDuplicate) {
+			a.skip(env, err)
+		}
+		return
+	}
+	if hash, hashErr := env.Hash(counters.Site{}); err == nil && hashErr == nil && a.skipped.Remove(hash) {
+		err = relay.ErrDuplicate
+	}
+	a.node.relay.Stored(ctx, env, err)
+}
+
+// skip counts and logs a message that was delivered and is not stored.
+func (a *sideArchive) skip(env *message.Envelope, err error) {
+	if a.node.options.Sync { // store-sync may bring it again
+		if hash, err := env.Hash(counters.Site{}); err == nil {
+			a.skipped.Add(hash, struct{}{})
+		}
+	}
+	cause := &a.failed
+	if errors.Is(err, archive.ErrTimestamp) {
+		cause = &a.untimely
+	} else if errors.Is(err, errArchiveBehind) {
+		cause = &a.behind
+	}
+	cause.count.Add(1)
+	if messages := cause.warning.Due(); messages > 0 {
+		a.node.logger.Warn("message delivered and not archived", "topic", env.Topic(), "error", err, "messages", messages)
+	}
+}
