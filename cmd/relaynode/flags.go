@@ -28,7 +28,10 @@ import (
 type flags struct {
 	Config      string        `placeholder:"FILE" help:"TOML file whose keys are the names of these flags. Environment variables such as RELAYNODE_LOG_LEVEL override it, and flags override both. Default: none."`
 	Network     string        `default:"msgpath" placeholder:"NAME" help:"Network to join: msgpath, or waku for a service node among nwaku, go-waku and js-waku. Default: ${default}."`
-	Listen      []string      `sep:"none" default:"/ip4/0.0.0.0/tcp/60000" placeholder:"MULTIADDR" help:"Address to listen on; repeatable. Transports: tcp, tcp with ws, udp with quic-v1. Default: ${default}."`
+	Listen      []string      `sep:"none" default:"/ip4/0.0.0.0/tcp/60000" placeholder:"MULTIADDR" help:"Address to listen on; repeatable. Transports: tcp, tcp with ws or wss, udp with quic-v1. Default: ${default}."`
+	Announce    []string      `sep:"none" placeholder:"MULTIADDR" help:"Address that peers are told instead of those of --listen, for a node behind a NAT or proxy or with a name in its certificate; repeatable. Default: those of --listen."`
+	TLSCert     string        `name:"tls-cert" placeholder:"FILE" help:"Certificate chain in PEM for --listen addresses that end in /wss. A renewed one is picked up within a minute."`
+	TLSKey      string        `name:"tls-key" placeholder:"FILE" help:"Private key in PEM for --tls-cert."`
 	Peer        []string      `sep:"none" placeholder:"MULTIADDR" help:"Peer to dial, and to redial when disconnected; must end in /p2p/ID; repeatable."`
 	Security    []string      `sep:"," default:"tls,noise" placeholder:"PROTOCOL" help:"Security protocols for tcp and ws in order of preference: tls, noise or both. The dialer's preference wins. Default: ${default}."`
 	ConnsPerIP  int           `name:"conns-per-ip" default:"256" placeholder:"N" help:"Maximum connections per IPv4 address or IPv6 /56; the rate limit for new ones scales with it. Raise it for many peers behind one NAT or load balancer. Loopback is exempt. Default: ${default}."`
@@ -62,19 +65,21 @@ type flags struct {
 
 	Version kong.VersionFlag `help:"Print the version and whether this is an instrumented build, and exit."`
 
-	settings settings
-	given    map[string]bool // names of the flags that do not have their value by default
+	settings    settings
+	certificate *certificate    // nil: no --tls-cert
+	given       map[string]bool // names of the flags that do not have their value by default
 }
 
 // options returns the options of the node that f describes, or everything that
 // is wrong with f.
-func (f flags) options() (node.Options, error) {
+func (f *flags) options() (node.Options, error) {
 	path, errPath := relay.ParsePath(f.Path)
 	hash, errHash := message.ParseAlgorithm(f.Hash)
 	size, errSize := parseSize(f.RecordSize)
 	o := node.Options{
 		Relay:         relay.Options{Path: path, Hash: hash, Topics: f.Topic, PeerRate: f.PeerRate},
 		Listen:        f.Listen,
+		Announce:      f.Announce,
 		Peers:         f.Peer,
 		Archive:       f.Archive,
 		ArchiveWindow: f.Window,
@@ -94,7 +99,7 @@ func (f flags) options() (node.Options, error) {
 	}
 	err := errors.Join(
 		f.setNetwork(&o), wrong("--path", errPath), wrong("--hash", errHash), wrong("--record-size", errSize),
-		f.limitMessages(&o), f.retain(&o), f.check(),
+		f.setTLS(&o), f.limitMessages(&o), f.retain(&o), f.check(),
 	)
 	return o, errors.Join(err, validate(o))
 }

@@ -83,6 +83,9 @@ func run(ctx context.Context, args []string, _ io.Reader, stdout, stderr io.Writ
 	if unknown := f.settings.unknown; unknown != nil {
 		logger.Warn("environment variables that name no flag are ignored", "variables", unknown)
 	}
+	if f.certificate != nil {
+		f.certificate.logger = logger
+	}
 	f.setMemory(logger)
 	if o.Identity, err = f.key(logger); err != nil {
 		fmt.Fprintln(stderr, "relaynode:", err)

@@ -13,7 +13,7 @@ var flagOfOption = map[string]map[string]string{
 	"node": {
 		"Listen": "--listen", "Peers": "--peer", "Security": "--security", "ConnsPerIP": "--conns-per-ip", "MaxConns": "--max-conns",
 		"Archive": "--archive", "ArchiveWindow": "--archive-window", "Sync": "--sync", "SyncOptions.Interval": "--sync-interval",
-		"Filter": "--filter", "Record": "--record",
+		"Filter": "--filter", "Record": "--record", "Announce": "--announce", "TLS": "--tls-cert",
 		"Waku.Cluster": "--cluster", "Waku.Shards": "--shards", "Waku.NetworkShards": "--network-shards",
 		"Waku.NoRelay": "--no-relay", "Waku.NoFilter": "--no-filter",
 	},
