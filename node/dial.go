@@ -64,8 +64,9 @@ func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
 			}
 		}
 		pause, _ := pauses.Next()
-		if m := n.waku.metadata; err == nil && m != nil && m.Foreign(p.ID) { // it stays so until it is configured anew
+		if m := n.waku.metadata; m != nil && m.Foreign(p.ID) { // it stays so until it is configured anew
 			pause = lastRedial
+			n.logger.Warn("configured peer is in another cluster", "peer", p.ID, "redial_in", pause)
 		}
 		select {
 		case <-time.After(pause):

@@ -1,0 +1,356 @@
+package node
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/relay"
+)
+
+// wakuNode returns the options of a service node on shard0.
+func wakuNode() Options {
+	return Options{Waku: &WakuOptions{Shards: []uint16{0}}, Listen: []string{loopback}}
+}
+
+// wakuLight returns a light client that is subscribed to the test's messages at a node, and what it is pushed.
+func wakuLight(t *testing.T, to *running) (*running, app) {
+	t.Helper()
+	got := make(app, 100)
+	light := run(t, Options{Waku: &WakuOptions{NoRelay: true, Pushed: func(_ peer.ID, env *message.Envelope) {
+		if err := got.stage(t.Context(), env); err != nil {
+			t.Error(err)
+		}
+	}}})
+	join(t, light, to)
+	if err := light.FilterClient().Subscribe(p2ptest.Deadline(t), to.ID(), shard0, numbered(0).ContentTopic); err != nil {
+		t.Fatal(err)
+	}
+	return light, got
+}
+
+// send publishes messages on shard0 and returns their keys, ascending.
+func send(t *testing.T, n *running, messages ...*pb.WakuMessage) (keys []message.Key) {
+	t.Helper()
+	for _, m := range messages {
+		hash, err := n.Relay().Publish(p2ptest.Deadline(t), shard0, m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		keys = append(keys, message.Key{Timestamp: m.GetTimestamp(), Hash: hash})
+	}
+	slices.SortFunc(keys, message.Key.Compare)
+	return keys
+}
+
+// eventually waits for a state of which the node gives no notice.
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	ctx, tick := p2ptest.Deadline(t), time.NewTicker(5*time.Millisecond)
+	defer tick.Stop()
+	for !holds() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			t.Fatalf("not true in time: %s", what)
+		}
+	}
+}
+
+func awaitMetric(t *testing.T, n *running, line string) {
+	t.Helper()
+	eventually(t, line, func() bool { _, body := get(n.Node, "/metrics"); return strings.Contains(body, "msgpath_"+line+"\n") })
+}
+
+func TestWakuDefaults(t *testing.T) {
+	t.Parallel()
+	o := Options{Waku: &WakuOptions{Cluster: 3}}
+	n := run(t, o)
+	if w := n.Waku(); w.NetworkShards != 8 || len(w.Shards) != 8 || n.Relay().Topics()[7] != "/waku/2/rs/3/7" || o.Waku.Shards != nil {
+		t.Errorf("options %+v, topics %v; the caller's are %+v", w, n.Relay().Topics(), o.Waku)
+	}
+	if n.Format().Hash != message.WakuSHA256 || n.Filter() == nil || n.options.Identity.Type() != crypto.Secp256k1 {
+		t.Errorf("hash %v, filter %v, key %v", n.Format().Hash, n.Filter(), n.options.Identity.Type())
+	}
+	if n := run(t, options(shard0)); n.Waku() != nil || n.ENR() != "" || n.FilterClient() != nil || n.PeerShards(n.ID()) != nil ||
+		slices.Contains(n.Host().Mux().Protocols(), "/vac/waku/metadata/1.0.0") {
+		t.Error("a node without Options.Waku has parts of it")
+	}
+}
+
+func TestWakuOptionsAreChecked(t *testing.T) {
+	for want, o := range map[string]Options{
+		"requires RLN":                  {Waku: &WakuOptions{Cluster: 1}},
+		"Waku.Shards[1] 1024":           {Waku: &WakuOptions{Shards: []uint16{0, 1024}}},
+		"Waku.NetworkShards -1":         {Waku: &WakuOptions{NetworkShards: -1}},
+		"not in Waku.Cluster 3":         {Waku: &WakuOptions{Cluster: 3}, Relay: relay.Options{Topics: []string{shard0}}},
+		"Archive and Waku.NoRelay":      {Waku: &WakuOptions{NoRelay: true}, Archive: "memory"},
+		"and Waku.ArchiveAnyTime: give": {Waku: &WakuOptions{ArchiveAnyTime: true}, ArchiveWindow: time.Second},
+	} {
+		if _, err := New(o); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("error %v, want %q", err, want)
+		}
+	}
+}
+
+func TestWakuShardsFollowTopics(t *testing.T) {
+	t.Parallel()
+	n := run(t, wakuNode())
+	light, _ := wakuLight(t, n)
+	named := func(want ...uint16) {
+		t.Helper()
+		eventually(t, fmt.Sprint("shards ", want), func() bool { return slices.Equal(light.PeerShards(n.ID()), want) })
+		record, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(n.ENR(), "enr:"))
+		rs := []byte{0x82, 'r', 's', byte(0x83 + 2*len(want)), 0, 0, byte(len(want))} // RLP of the key and its value
+		for _, s := range want {
+			rs = append(rs, byte(s>>8), byte(s))
+		}
+		if err != nil || !strings.Contains(string(record), string(rs)) {
+			t.Errorf("record %x lacks %x: %v", record, rs, err)
+		}
+	}
+	named(0)
+	if first := n.ENR(); first != n.ENR() {
+		t.Error("the record changes without a reason")
+	}
+	if err := errors.Join(n.Join("/waku/2/rs/0/1000"), n.Join("/waku/2/rs/0/9"), n.Join("/waku/2/rs/5/2"), n.Join("named"), n.Relay().Leave(shard0)); err != nil {
+		t.Fatal(err)
+	}
+	named(9, 1000)
+}
+
+func TestWakuLightClient(t *testing.T) {
+	t.Parallel()
+	n := run(t, wakuNode())
+	light, _ := wakuLight(t, n)
+	awaitMetric(t, n, `metadata_requests_total{direction="out",outcome="answered"} 1`)
+	if shards := n.PeerShards(light.ID()); shards != nil || light.Relay() != nil || light.Join(shard0) == nil {
+		t.Errorf("a light client names the shards %v, or relays", shards)
+	}
+	var served []string
+	for _, id := range light.Host().Mux().Protocols() {
+		if !strings.HasPrefix(string(id), "/ipfs/") {
+			served = append(served, string(id))
+		}
+	}
+	if slices.Sort(served); !slices.Equal(served, []string{"/vac/waku/filter-push/2.0.0-beta1", "/vac/waku/metadata/1.0.0"}) {
+		t.Errorf("a light client serves %v", served)
+	}
+	expect(t, light.Node, "/healthz", http.StatusOK, "ok")
+	expect(t, light.Node, "/readyz", http.StatusOK, "ok")
+	expect(t, light.Node, "/metrics", http.StatusOK, "msgpath_connected_peers 1\n")
+}
+
+func TestWakuOtherClusterIsNotRedialled(t *testing.T) {
+	t.Parallel()
+	foreign := run(t, Options{Waku: &WakuOptions{Cluster: 2, NoRelay: true}, Listen: []string{loopback}})
+	log, o := make(p2ptest.Log, 1000), wakuNode()
+	o.Logger, o.Peers = slog.New(log), []string{fmt.Sprintf("%v/p2p/%v", foreign.AddrInfo().Addrs[0], foreign.ID())}
+	n := run(t, o)
+	log.Await(t, "configured peer is in another cluster")
+	for _, side := range []*running{n, foreign} {
+		awaitMetric(t, side, "metadata_dropped_peers_total 1")
+		awaitMetric(t, side, "connected_peers 0")
+	}
+}
+
+func TestWakuKeyWithoutRecord(t *testing.T) {
+	t.Parallel()
+	log, o := make(p2ptest.Log, 1000), wakuNode()
+	o.Logger = slog.New(log)
+	o.Identity, _ = key(t)
+	if n := run(t, o); n.ENR() != "" {
+		t.Errorf("record %s of an Ed25519 key", n.ENR())
+	}
+	log.Await(t, "node has no record (ENR): that needs a secp256k1 key, which a new identity gets")
+}
+
+func TestWakuDeliversWhatIsNotArchived(t *testing.T) {
+	t.Parallel()
+	for _, path := range []relay.Path{relay.PathBaseline, relay.PathZerocopy} {
+		got, o := make(app, 100), wakuNode()
+		o.Archive, o.Sync = "memory", true
+		o.Relay = relay.Options{Path: path, Stages: []relay.Stage{got.stage}, CheckSharing: true}
+		n, sender := run(t, o), run(t, wakuNode())
+		join(t, sender, n, shard0)
+		_, pushed := wakuLight(t, n)
+
+		ephemeral, undated := stamped(0), numbered(1)
+		ephemeral.Ephemeral, undated.Timestamp = proto.Bool(true), nil
+		want := send(t, sender, ephemeral, undated, aheadBy(2, -time.Minute), aheadBy(3, time.Hour))
+		old := aheadBy(4, -time.Minute) // as light push publishes it
+		data, err := proto.Marshal(old)
+		if err != nil {
+			t.Fatal(err)
+		}
+		hash, err := n.Relay().PublishBytes(t.Context(), shard0, data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		timely := send(t, sender, stamped(5))
+		want = slices.SortedFunc(slices.Values(append(want, timely[0], message.Key{Timestamp: old.GetTimestamp(), Hash: hash})), message.Key.Compare)
+		if a, p := got.take(t, 6), pushed.take(t, 6); !slices.Equal(a, want) || !slices.Equal(p, want) {
+			t.Errorf("%v: application got %v, subscriber %v; want %v", path, a, p, want)
+		}
+		awaitMetric(t, n, "storesync_messages 1")
+		awaitMetric(t, n, `archive_skipped_messages_total{cause="timestamp"} 4`)
+		awaitMetric(t, n, `delivered_total{topic="/waku/2/rs/0/0"} 6`)
+		if kept := archived(t, n.Archive().Keys(t.Context())); !slices.Equal(kept, timely) {
+			t.Errorf("%v: archived %v, want %v", path, kept, timely)
+		}
+		if err := errors.Join(n.Readiness(), n.Relay().SharingError()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// While the database hangs, subscribers get every message and the node is not ready. Afterwards store-sync
+// fetches what the archive has missed, and nobody gets that again.
+func TestWakuPushesDuringOutage(t *testing.T) {
+	t.Parallel()
+	const queue, total = 4, 20
+	got, o := make(app, 100), wakuNode()
+	backend := faulty{Backend: archive.NewMemory(), fault: make(chan func() error)}
+	o.Backend = func(context.Context) (archive.Backend, error) { return backend, nil }
+	o.ArchiveQueue, o.Sync, o.Relay.Stages = queue, true, []relay.Stage{got.stage}
+	made, err := New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	made.waku.archive.patience = 50 * time.Millisecond
+	n := runNode(t, made)
+	back := make(chan struct{})
+	go func() {
+		select {
+		case <-back:
+		case <-t.Context().Done():
+		}
+		for {
+			select {
+			case backend.fault <- func() error { return nil }:
+			case <-n.ended:
+				return
+			}
+		}
+	}()
+	o = wakuNode()
+	o.Archive, o.Sync = "memory", true
+	sender := run(t, o)
+	join(t, sender, n, shard0)
+	_, pushed := wakuLight(t, n)
+
+	var messages []*pb.WakuMessage
+	for i := range total {
+		messages = append(messages, stamped(i))
+	}
+	want := send(t, sender, messages...)
+	if a, p := got.take(t, total), pushed.take(t, total); !slices.Equal(a, want) || !slices.Equal(p, want) {
+		t.Errorf("application got %v, subscriber %v; want %v", a, p, want)
+	}
+	awaitMetric(t, n, fmt.Sprintf(`archive_skipped_messages_total{cause="behind"} %d`, total-queue))
+	expect(t, n.Node, "/readyz", http.StatusServiceUnavailable, "queue is full")
+
+	close(back)
+	eventually(t, "ready", func() bool { return n.Readiness() == nil })
+	awaitMetric(t, n, fmt.Sprintf("storesync_messages %d", queue))
+	awaitMetric(t, sender, fmt.Sprintf("storesync_messages %d", total))
+	if _, err := n.Syncer().Sync(p2ptest.Deadline(t), sender.ID()); err != nil {
+		t.Fatal(err)
+	}
+	awaitMetric(t, n, fmt.Sprintf("storesync_messages %d", total))
+	awaitMetric(t, n, fmt.Sprintf(`known_total{topic="/waku/2/rs/0/0"} %d`, total-queue))
+	if len(got) > 0 {
+		t.Errorf("%d messages were delivered again", len(got))
+	}
+}
+
+func TestWakuFailedInsertIsDelivered(t *testing.T) {
+	t.Parallel()
+	got, o := make(app, 1), wakuNode()
+	o.Relay.Stages = []relay.Stage{got.stage}
+	made, backend := faultyNode(t, o)
+	n := runNode(t, made)
+	backend.fault <- func() error { return errors.New("disk full") }
+	send(t, n, stamped(0))
+	got.take(t, 1)
+	awaitMetric(t, n, `archive_skipped_messages_total{cause="failed"} 1`)
+	expect(t, n.Node, "/readyz", http.StatusServiceUnavailable, "disk full")
+}
+
+// A light client with a wrong clock must not make its server a witness against other nodes.
+func TestWakuPeerTimeIsNotALightClients(t *testing.T) {
+	n, err := New(Options{Waku: &WakuOptions{}, Archive: "memory"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		w := &watched{clockWatch: n.clock}
+		w.see(t, aheadBy(0, -time.Hour), "")
+		if ahead := time.Until(w.peerTime()); ahead != 0 || w.past.Load() != 1 {
+			t.Errorf("peers are told a time %v ahead, %d messages count as old", ahead, w.past.Load())
+		}
+	})
+}
+
+// A peer that speaks only gossipsub stays connected. It neither tells the time nor syncs nor confirms.
+func TestWakuBesideAPeerWithoutOurProtocols(t *testing.T) {
+	t.Parallel()
+	h := p2ptest.Host(t)
+	gossip, err := pubsub.NewGossipSub(t.Context(), h, relay.GossipOptions(counters.Set{}, relay.Options{Network: relay.NetworkWaku})...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic, err := gossip.Join(shard0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sub, err := topic.Subscribe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	shop := openShop(t, filepath.Join(t.TempDir(), "shop.db"), delivery.Options{Format: message.Format{Hash: message.WakuSHA256}})
+	log, o := make(p2ptest.Log, 10000), wakuNode()
+	o.Archive, o.Delivery, o.Logger = "memory", shop, slog.New(log)
+	o.Peers = []string{fmt.Sprintf("%v/p2p/%v", h.Addrs()[0], h.ID())}
+	n := run(t, o)
+	if err := n.Relay().WaitMesh(p2ptest.Deadline(t), shard0, 1); err != nil {
+		t.Fatal(err)
+	}
+	shop.order(t, delivery.Message{Payload: []byte("tea")})
+	if _, err := sub.Next(p2ptest.Deadline(t)); err != nil {
+		t.Fatal(err)
+	}
+	shop.await(t, 1)
+	awaitMetric(t, n, `metadata_requests_total{direction="out",outcome="unsupported"} 1`)
+	awaitMetric(t, n, "delivery_unconfirmed_messages 1")
+	if answers := askClocks(t.Context(), n.Host(), time.Now); len(answers) > 0 {
+		t.Errorf("times %v", answers)
+	}
+	if _, err := n.Syncer().Sync(p2ptest.Deadline(t), h.ID()); err == nil {
+		t.Error("synced with a peer that has no store-sync")
+	}
+	if err := n.Readiness(); err != nil || n.Host().Network().Connectedness(h.ID()) != network.Connected {
+		t.Errorf("readiness %v, peer %v", err, n.Host().Network().Connectedness(h.ID()))
+	}
+}
