@@ -260,6 +260,12 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 		return parts, err
 	}
 	parts = append(parts, part{name: "relay", run: n.relay.Run, ready: n.relay.Ready()})
+	if n.options.Waku != nil {
+		servers, err := n.openWakuServers()
+		if parts = append(parts, servers...); err != nil {
+			return parts, err
+		}
+	}
 	if n.inbox != nil {
 		parts = append(parts, part{name: "delivery", run: n.runDelivery})
 	}

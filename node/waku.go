@@ -1,19 +1,24 @@
 package node
 
 import (
+	"context"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/filter"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/waku/lightpush"
 	"github.com/msgpath/msgpath/waku/metadata"
+	"github.com/msgpath/msgpath/waku/store"
 )
 
 // wakuParts are the parts that only a node in a Waku network has. Each is nil if it is off.
 type wakuParts struct {
 	metadata     *metadata.Service
 	filterClient *filter.Client
+	store        *store.Server
+	lightPush    *lightpush.Server
 	archive      *sideArchive
 	record       nodeRecord
 }
@@ -28,6 +33,12 @@ func (n *Node) Waku() *WakuOptions {
 	w.Shards = slices.Clone(w.Shards)
 	return &w
 }
+
+// Store returns the server of Waku's store protocol, nil if the node has none.
+func (n *Node) Store() *store.Server { return n.waku.store }
+
+// LightPush returns the server that publishes for light clients, nil if the node has none.
+func (n *Node) LightPush() *lightpush.Server { return n.waku.lightPush }
 
 // FilterClient returns the client that subscribes at other nodes, nil if the node is in no Waku
 // network. Its messages go to WakuOptions.Pushed.
@@ -73,4 +84,34 @@ func (n *Node) openWakuClient() (parts []part, err error) {
 		{name: "metadata", run: n.waku.metadata.Run, ready: n.waku.metadata.Ready()},
 		{name: "filter client", run: n.waku.filterClient.Run, ready: n.waku.filterClient.Ready()},
 	}, nil
+}
+
+// openWakuServers makes the servers that need the relay or the archive.
+func (n *Node) openWakuServers() (parts []part, err error) {
+	w := n.options.Waku
+	if n.archive != nil && !w.NoStore {
+		o := store.Options{Counts: n.options.Relay.Counts, RequestRate: w.RequestRate, RequestBurst: w.RequestBurst, Logger: n.logger}
+		if n.waku.store, err = store.NewServer(n.host, n.archive, o); err != nil {
+			return nil, err
+		}
+		parts = append(parts, part{name: "store", run: n.waku.store.Run, ready: n.waku.store.Ready()})
+	}
+	if !w.NoLightPush {
+		o := lightpush.Options{Cluster: w.Cluster, NetworkShards: w.NetworkShards, RequestRate: w.RequestRate, RequestBurst: w.RequestBurst}
+		if n.waku.lightPush, err = lightpush.NewServer(n.host, n.relay, o); err != nil {
+			return nil, err
+		}
+		parts = append(parts, part{name: "light push", run: n.runLightPush, ready: n.waku.lightPush.Ready()})
+	}
+	return parts, nil
+}
+
+// runLightPush waits for the relay's topics: before that clients would be told that they are not served.
+func (n *Node) runLightPush(ctx context.Context) error {
+	select {
+	case <-n.relay.Ready():
+		return n.waku.lightPush.Run(ctx)
+	case <-ctx.Done():
+		return nil
+	}
 }

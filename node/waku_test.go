@@ -18,15 +18,19 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/filter"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/waku/lightpush"
+	"github.com/msgpath/msgpath/waku/store"
 )
 
 // wakuNode returns the options of a service node on shard0.
@@ -162,6 +166,49 @@ func TestWakuLightClient(t *testing.T) {
 	expect(t, light.Node, "/metrics", http.StatusOK, "msgpath_connected_peers 1\n")
 }
 
+// A message goes by light push to the shard of its content topic, and comes back from another node's store.
+func TestWakuServices(t *testing.T) {
+	t.Parallel()
+	const topic = "/waku/2/rs/3/15" // of the content topic below, among 16 shards
+	o := Options{Waku: &WakuOptions{Cluster: 3, NetworkShards: 16, Shards: []uint16{15}, RequestRate: 0.001, RequestBurst: 1}, Listen: []string{loopback}}
+	entry := run(t, o)
+	o.Archive = "memory"
+	keeper := run(t, o)
+	join(t, entry, keeper, topic)
+	light := run(t, Options{Waku: &WakuOptions{Cluster: 3, NoRelay: true}})
+	join(t, light, entry)
+	join(t, light, keeper)
+
+	ctx, m := p2ptest.Deadline(t), &pb.WakuMessage{Payload: []byte("hello"), ContentTopic: "/app/20/sometopic/someencoding"}
+	if peers, err := lightpush.Push(ctx, light.Host(), entry.ID(), "", m, lightpush.ClientOptions{}); peers != 1 || err != nil {
+		t.Fatalf("pushed to %d peers: %v", peers, err)
+	}
+	awaitMetric(t, keeper, `archive_messages_total{outcome="stored"} 1`)
+	page, err := store.Query(ctx, light.Host(), keeper.ID(), store.Request{IncludeData: true}, store.ClientOptions{Format: light.Format()})
+	if err != nil || len(page.Entries) != 1 || page.Entries[0].PubsubTopic != topic || string(page.Entries[0].Message.GetPayload()) != "hello" {
+		t.Errorf("page %v, error %v", page, err)
+	}
+	if _, err := store.Query(ctx, light.Host(), keeper.ID(), store.Request{}, store.ClientOptions{}); err == nil {
+		t.Error("a query beyond the burst was answered")
+	}
+	awaitMetric(t, entry, `lightpush_requests_total{status="200"} 1`)
+	awaitMetric(t, keeper, `store_requests_total{status="200"} 1`)
+	awaitMetric(t, keeper, `store_requests_total{status="429"} 1`)
+
+	o.Waku = &WakuOptions{NoStore: true, NoLightPush: true, NoFilter: true}
+	for n, bits := range map[*running]byte{keeper: 0b1111, entry: 0b1101, run(t, o): 0b0001, light: 0} {
+		record, _ := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(n.ENR(), "enr:"))
+		if !strings.HasSuffix(string(record), "waku2"+string(bits)) {
+			t.Errorf("record %x does not end with the services %04b", record, bits)
+		}
+		for bit, id := range []protocol.ID{"/vac/waku/relay/2.0.0", store.Protocol, filter.SubscribeProtocol, lightpush.Protocol} {
+			if served := slices.Contains(n.Host().Mux().Protocols(), id); served != (bits>>bit&1 == 1) {
+				t.Errorf("services %04b, and %s is served: %v", bits, id, served)
+			}
+		}
+	}
+}
+
 func TestWakuOtherClusterIsNotRedialled(t *testing.T) {
 	t.Parallel()
 	foreign := run(t, Options{Waku: &WakuOptions{Cluster: 2, NoRelay: true}, Listen: []string{loopback}})
@@ -194,18 +241,14 @@ func TestWakuDeliversWhatIsNotArchived(t *testing.T) {
 		o.Relay = relay.Options{Path: path, Stages: []relay.Stage{got.stage}, CheckSharing: true}
 		n, sender := run(t, o), run(t, wakuNode())
 		join(t, sender, n, shard0)
-		_, pushed := wakuLight(t, n)
+		light, pushed := wakuLight(t, n)
 
 		ephemeral, undated := stamped(0), numbered(1)
 		ephemeral.Ephemeral, undated.Timestamp = proto.Bool(true), nil
 		want := send(t, sender, ephemeral, undated, aheadBy(2, -time.Minute), aheadBy(3, time.Hour))
-		old := aheadBy(4, -time.Minute) // as light push publishes it
-		data, err := proto.Marshal(old)
-		if err != nil {
-			t.Fatal(err)
-		}
-		hash, err := n.Relay().PublishBytes(t.Context(), shard0, data)
-		if err != nil {
+		old := aheadBy(4, -time.Minute)
+		hash := message.WakuSHA256.Sum(shard0, old)
+		if _, err := lightpush.Push(p2ptest.Deadline(t), light.Host(), n.ID(), shard0, old, lightpush.ClientOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		timely := send(t, sender, stamped(5))
@@ -234,6 +277,7 @@ func TestWakuPushesDuringOutage(t *testing.T) {
 	backend := faulty{Backend: archive.NewMemory(), fault: make(chan func() error)}
 	o.Backend = func(context.Context) (archive.Backend, error) { return backend, nil }
 	o.ArchiveQueue, o.Sync, o.Relay.Stages = queue, true, []relay.Stage{got.stage}
+	o.SyncOptions.Settle = time.Nanosecond
 	made, err := New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -255,7 +299,7 @@ func TestWakuPushesDuringOutage(t *testing.T) {
 		}
 	}()
 	o = wakuNode()
-	o.Archive, o.Sync = "memory", true
+	o.Archive, o.Sync, o.SyncOptions.Settle = "memory", true, time.Nanosecond
 	sender := run(t, o)
 	join(t, sender, n, shard0)
 	_, pushed := wakuLight(t, n)

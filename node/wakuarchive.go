@@ -63,14 +63,10 @@ func (a *sideArchive) store(ctx context.Context, env *message.Envelope) error {
 	return nil
 }
 
-// restore is the relay's Restore. It also gets what is published as bytes, and of that only an
-// outbox's messages may be old.
+// restore is the relay's Restore. Besides recovered messages it gets those published as bytes, by an outbox.
 func (a *sideArchive) restore(ctx context.Context, env *message.Envelope) error {
-	switch {
-	case recovered(env): // only the archive knows whether it is new
+	if recovered(env) { // only the archive knows whether it is new
 		return a.node.archive.Restore(ctx, env)
-	case a.node.inbox == nil:
-		return a.store(ctx, env)
 	}
 	a.deliver(ctx, env, a.node.archive.Restore)
 	return nil

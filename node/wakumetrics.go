@@ -1,6 +1,10 @@
 package node
 
 import (
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/msgpath/msgpath/filter"
 	"github.com/msgpath/msgpath/waku/metadata"
 )
@@ -9,6 +13,9 @@ import (
 var (
 	descMetadataRequests = desc("metadata_requests_total", "Metadata requests of peers (in) and to peers (out), by outcome; unsupported: the peer does not speak the protocol.", "direction", "outcome")
 	descMetadataDropped  = desc("metadata_dropped_peers_total", "Connections closed because the peer is in another cluster.")
+
+	descStoreRequests     = desc("store_requests_total", "Store queries of peers, by the status code of the response.", "status")
+	descLightPushRequests = desc("lightpush_requests_total", "Light push requests of both versions, by the status code that version 3 has for the outcome.", "status")
 
 	descUnarchived = desc("archive_skipped_messages_total", "Messages that were delivered and not archived, by cause: timestamp (outside the window, or none), behind (the archive's queue was full and did not move), failed.", "cause")
 
@@ -21,10 +28,22 @@ func (s sink) waku(w *wakuParts) {
 	}
 	s.metadata(w.metadata.Stats())
 	s.filterClient(w.filterClient.Stats())
+	if w.store != nil {
+		s.statuses(descStoreRequests, w.store.Stats().Requests)
+	}
+	if w.lightPush != nil {
+		s.statuses(descLightPushRequests, w.lightPush.Stats().Requests)
+	}
 	if a := w.archive; a != nil {
 		s.counter(descUnarchived, a.untimely.count.Load(), "timestamp")
 		s.counter(descUnarchived, a.behind.count.Load(), "behind")
 		s.counter(descUnarchived, a.failed.count.Load(), "failed")
+	}
+}
+
+func (s sink) statuses(d *prometheus.Desc, requests map[uint32]uint64) {
+	for status, v := range requests {
+		s.counter(d, v, strconv.Itoa(int(status)))
 	}
 }
 

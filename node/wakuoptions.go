@@ -42,6 +42,11 @@ type WakuOptions struct {
 	NoLightPush bool // do not publish for light clients
 	NoFilter    bool // do not push to light clients; otherwise Options.Filter has the limits
 
+	// RequestRate and RequestBurst limit each peer's requests to store, and separately to light push: see
+	// store.Options. 0: 50 a second, and 500 at once.
+	RequestRate  float64
+	RequestBurst int
+
 	// ArchiveAnyTime stores messages whatever their timestamp, as an ArchiveWindow of 0 does in
 	// other networks.
 	ArchiveAnyTime bool
@@ -110,6 +115,9 @@ func (o Options) validateWaku() error {
 	}
 	if w.NetworkShards < 0 || w.NetworkShards > waku.MaxShards {
 		bad("Waku.NetworkShards %d: want 1 to %d", w.NetworkShards, waku.MaxShards)
+	}
+	if w.RequestBurst < 0 {
+		bad("Waku.RequestBurst %d is negative", w.RequestBurst)
 	}
 	for i, s := range w.Shards {
 		if s >= waku.MaxShards {

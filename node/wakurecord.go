@@ -55,6 +55,12 @@ func (n *Node) services() (s enr.Services) {
 	if n.filter != nil {
 		s |= enr.Filter
 	}
+	if n.waku.store != nil {
+		s |= enr.Store
+	}
+	if n.waku.lightPush != nil {
+		s |= enr.LightPush
+	}
 	return s
 }
 
