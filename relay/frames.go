@@ -27,8 +27,9 @@ type frames struct {
 	limit int                                // of an RPC, in bytes
 	admit func(size int, message bool) error // called before each field is yielded; may block
 
-	// replace is given each field that holds a message, and returns the field to yield instead.
-	// It may write to the field, and keeps none of it. Nil: fields pass through without a copy.
+	// replace is given each field that holds a message, and returns the field to yield instead,
+	// or nil for none. It may write to the field, and keeps none of it. Without replace, fields
+	// pass through without a copy.
 	replace func(field []byte) []byte
 
 	err    error  // ends the stream; gossipsub reads once more after the first error
@@ -45,7 +46,7 @@ func newFrames(from io.Reader, limit int, admit func(size int, message bool) err
 }
 
 func (f *frames) Read(b []byte) (n int, err error) {
-	if f.err == nil && len(f.prefix) == 0 && f.body == 0 && len(f.held) == 0 {
+	for f.err == nil && len(f.prefix) == 0 && f.body == 0 && len(f.held) == 0 {
 		f.err = f.next()
 	}
 	if f.err != nil {
@@ -107,8 +108,11 @@ func (f *frames) hold(size int) error {
 		pool.Put(field)
 		return withinRPC(err)
 	}
-	f.buffer, f.held = field, f.replace(field)
-	f.prefix = binary.AppendUvarint(f.space[:0], uint64(len(f.held)))
+	if f.held = f.replace(field); f.held == nil {
+		pool.Put(field)
+		return nil
+	}
+	f.buffer, f.prefix = field, binary.AppendUvarint(f.space[:0], uint64(len(f.held)))
 	return nil
 }
 

@@ -6,7 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 // inbound is the stream on which a peer sends. gossipsub reads from it one message at a time,
@@ -32,13 +34,34 @@ func (r *Relay) newInbound(stream network.Stream, a *account) *inbound {
 	s := &inbound{Stream: stream, relay: r, account: a, topics: make(map[*tallies]bool)}
 	s.frames = newFrames(stream, r.opts.MaxRPCSize, s.admit)
 	if r.standIns != nil {
-		s.frames.replace = r.standIns.replace
+		from := stream.Conn().RemotePeer()
+		skip := func(o *original) bool { return r.skipCopy(from, o) }
+		s.frames.replace = func(field []byte) []byte { return r.standIns.replace(field, skip) }
 	}
 	s.ctx, s.cancel = context.WithCancel(r.ctx)
 	return s
 }
 
 func (s *inbound) Read(b []byte) (int, error) { return s.frames.Read(b) }
+
+// skipCopy counts a peer's copy of a delivered message as the tracer would, and reports whether it
+// has. gossipsub would do nothing else with the copy: the promises of the message are fulfilled, and
+// no network's score asks for deliveries in the mesh.
+func (r *Relay) skipCopy(from peer.ID, o *original) bool {
+	if !o.delivered.Load() {
+		return false
+	}
+	t := r.joined(o.topic)
+	if t == nil || !t.intake.begin() {
+		return false
+	}
+	defer t.intake.end()
+	t.received.Add(1)
+	t.receivedBytes.Add(uint64(len(o.data)))
+	t.duplicates.Add(1)
+	r.observe(Received, siteOnRecv, from, &pubsubpb.Message{Topic: &o.topic, Data: o.data})
+	return true
+}
 
 // Reset also ends a Read that waits.
 func (s *inbound) Reset() error {

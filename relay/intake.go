@@ -45,7 +45,7 @@ func (in *intake) isClosed() bool {
 	return in.closed
 }
 
-// begin begins a call of Publish, Receive or Inject, and end ends it. A topic that is
+// begin begins a call of Publish, Receive, Inject or skipCopy, and end ends it. A topic that is
 // not open returns false, and end is not called.
 func (in *intake) begin() bool {
 	in.mu.Lock()

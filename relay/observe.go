@@ -44,8 +44,9 @@ type Observation struct {
 	Hash    message.Hash    // not set if the event is Received
 }
 
-// An Observer is told of traffic. It is called in gossipsub's event loop and
-// must neither block nor change the Observation's message.
+// An Observer is told of traffic. It is called for one event at a time, holds up
+// gossipsub's event loop meanwhile, and must neither block nor change the Observation's
+// message.
 type Observer func(Observation)
 
 // observe tells the observers of one copy. At PathBaseline it decodes and hashes the
@@ -66,6 +67,12 @@ func (r *Relay) observe(event Event, site counters.Site, p peer.ID, m *pubsubpb.
 			o.Hash, _ = env.Hash(site)
 		}
 	}
+	r.tell(o)
+}
+
+func (r *Relay) tell(o Observation) {
+	r.observing.Lock()
+	defer r.observing.Unlock()
 	for _, observer := range r.opts.Observers {
 		observer(o)
 	}

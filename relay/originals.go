@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -27,6 +28,7 @@ type original struct {
 
 	identified sync.Once
 	id         string
+	delivered  atomic.Bool // gossipsub has accepted a peer's copy, and has no use for more
 }
 
 // is reports whether a message equals o in its topic and in every byte. It takes no time if
@@ -35,9 +37,8 @@ func (o *original) is(topic string, data []byte) bool {
 	return o != nil && o.topic == topic && bytes.Equal(o.data, data)
 }
 
-// originals is a cache of the messages of the last seconds. It knows nothing of their fate: it
-// saves work on equal bytes, and gossipsub decides what is a duplicate. A message that is not
-// found, or has lost its place to a similar one, costs what it costs without the cache.
+// originals is a cache of the messages of the last seconds. A message that is not found, or
+// has lost its place to a similar one, costs what it costs without the cache.
 type originals struct {
 	seed maphash.Seed
 
@@ -61,9 +62,7 @@ func (c *originals) place(topic string, data []byte) uint64 {
 // intern returns the original of a message. If there is none, it makes one of keep(data).
 func (c *originals) intern(topic string, data []byte, keep func([]byte) []byte) *original {
 	key := c.place(topic, data)
-	c.mu.Lock()
-	found := c.at(key)
-	c.mu.Unlock()
+	found := c.lookUp(key)
 	if found.is(topic, data) {
 		return found
 	}
@@ -76,6 +75,19 @@ func (c *originals) intern(topic string, data []byte, keep func([]byte) []byte) 
 	}
 	c.add(key, made)
 	return made
+}
+
+// markDelivered notes that gossipsub has delivered a message, if the cache still has it.
+func (c *originals) markDelivered(topic string, data []byte) {
+	if o := c.lookUp(c.place(topic, data)); o.is(topic, data) {
+		o.delivered.Store(true)
+	}
+}
+
+func (c *originals) lookUp(key uint64) *original {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.at(key)
 }
 
 // at returns the entry for a key, or nil. The caller holds c.mu, as for add and age.

@@ -59,6 +59,8 @@ type Relay struct {
 	application       chan staged // messages for Options.Application; nil: it is empty
 	applicationMissed atomic.Bool // it has overflowed, and not been empty since
 
+	observing sync.Mutex // held while observers are called: a skipped copy is reported by its stream
+
 	sharing *sharingCheck // nil: Options.CheckSharing is off
 
 	warnings [causes]lifecycle.Warning // of messages that were not delivered
@@ -151,7 +153,10 @@ func (r *Relay) startGossip() (err error) {
 		r.guard = newGuard(r.host, r.opts)
 	}
 	if r.standIns != nil {
-		options = append(options, pubsub.WithMessageIdFn(r.standIns.originals.identify(gossipID(r.opts.Counts, r.opts.Network))))
+		// gossipsub does not see the copies that are skipped, and so counts SeenTTL from an earlier one.
+		seenTTL := max(r.opts.SeenTTL+2*generationTime, r.opts.SeenTTL) // the sum may overflow
+		id := r.standIns.originals.identify(gossipID(r.opts.Counts, r.opts.Network))
+		options = append(options, pubsub.WithMessageIdFn(id), pubsub.WithSeenMessagesTTL(seenTTL))
 	}
 	options = append(options, pubsub.WithAppSpecificRpcInspector(r.inspect))
 	r.gossip, err = pubsub.NewGossipSubWithRouter(r.ctx, r.streams, r.router, options...)

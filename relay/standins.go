@@ -25,9 +25,8 @@ const secretBytes = 16
 // them. The peer's stream yields a stand-in of a few bytes, and gossipsub's RPC inspector, the
 // first to see the decoded RPC, puts the bytes of the message's original in its place.
 //
-// From there on gossipsub and the tracer see the message that the peer has sent. Dropping a
-// known copy in the stream would hide it from the peer's score, from the cache of seen messages
-// and from the observers, and would lose a message whose first copy found a queue full.
+// From there on gossipsub and the tracer see the message that the peer has sent. They must, unless
+// it was delivered: its first copy may have found a queue full, or its senders are to be penalised.
 type standIns struct {
 	originals *originals
 	joined    func(topic []byte) (name string, ok bool)
@@ -46,10 +45,11 @@ func newStandIns(joined func(topic []byte) (name string, ok bool)) *standIns {
 
 // replace returns the stand-in for an RPC's field that holds a message, in the field's own memory
 // if it fits. It returns the field as it is if the topic is not joined, or if the message has
-// anything but a topic and data: gossipsub is the judge of signatures and unknown fields.
+// anything but a topic and data: gossipsub is the judge of signatures and unknown fields. It
+// returns nil if skip has taken the message.
 //
 //msgpath:uncounted encodes a ticket, and nothing of a message
-func (s *standIns) replace(field []byte) []byte {
+func (s *standIns) replace(field []byte, skip func(*original) bool) []byte {
 	topic, data, ok := plainMessage(field)
 	if !ok {
 		return field
@@ -58,7 +58,11 @@ func (s *standIns) replace(field []byte) []byte {
 	if !ok {
 		return field
 	}
-	t := s.issue(s.originals.intern(name, data, detach))
+	o := s.originals.intern(name, data, detach)
+	if skip(o) {
+		return nil
+	}
+	t := s.issue(o)
 	field = protowire.AppendTag(field[:0], publishField, protowire.BytesType)
 	field = protowire.AppendVarint(field, uint64(protowire.SizeTag(dataField)+protowire.SizeBytes(len(t))))
 	return protowire.AppendBytes(protowire.AppendTag(field, dataField, protowire.BytesType), t[:])

@@ -22,6 +22,11 @@ func standInsOnA() *standIns {
 	return newStandIns(func(topic []byte) (string, bool) { return topicA, string(topic) == topicA })
 }
 
+// replaceAll is replace for a node that has delivered nothing.
+func (s *standIns) replaceAll(field []byte) []byte {
+	return s.replace(field, func(*original) bool { return false })
+}
+
 func bytesField(number protowire.Number, parts ...[]byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), slices.Concat(parts...))
 }
@@ -55,7 +60,7 @@ func FuzzStandIns(f *testing.F) {
 		stream, limit := slices.Concat(framed(a), framed(b), framed(a), framed(b)), len(a)+len(b)
 		want, _, wantErr := split(bytes.NewReader(stream), limit)
 		s := standInsOnA()
-		got, _, err := splitReplacing(bytes.NewReader(stream), limit, s.replace)
+		got, _, err := splitReplacing(bytes.NewReader(stream), limit, s.replaceAll)
 		if len(got) != len(want) || (err == io.EOF) != (wantErr == io.EOF) {
 			t.Fatalf("%d RPCs and %v, want %d and %v", len(got), err, len(want), wantErr)
 		}
@@ -77,7 +82,7 @@ func TestStandInCost(t *testing.T) {
 	s, stream := standInsOnA(), new(bytes.Reader)
 	frame := framed(bytesField(publishField, bytesField(dataField, make([]byte, 50_000)), bytesField(topicField, []byte(topicA))))
 	f := newFrames(stream, len(frame), func(int, bool) error { return nil })
-	f.replace = s.replace
+	f.replace = s.replaceAll
 	yielded := make([]byte, 5+len(ticket{}))
 	allocations := testing.AllocsPerRun(100, func() {
 		stream.Reset(frame)

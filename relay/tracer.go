@@ -47,6 +47,9 @@ func (tr tracer) RecvRPC(rpc *pubsub.RPC) {
 
 func (tr tracer) DeliverMessage(m *pubsub.Message) {
 	if tr.relay.joined(m.GetTopic()) != nil {
+		if s := tr.relay.standIns; s != nil {
+			s.originals.markDelivered(m.GetTopic(), m.GetData())
+		}
 		tr.relay.observe(Validated, siteOnValidated, m.ReceivedFrom, m.Message)
 	}
 }

@@ -1,0 +1,231 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
+	"github.com/multiformats/go-multiaddr"
+
+	"github.com/msgpath/msgpath/counters"
+)
+
+// simulation is a network in memory, with simulated time.
+type simulation struct {
+	mocknet.Mocknet
+	t *testing.T
+}
+
+func simulate(t *testing.T, test func(*testing.T, simulation)) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // timers of a bubble upset the race detector: golang/go#78156
+	synctest.Test(t, func(t *testing.T) {
+		s := simulation{mocknet.New(), t}
+		t.Cleanup(func() { _ = s.Close() })
+		test(t, s)
+	})
+}
+
+// host returns a host with an address of its own: the score penalises peers that share one.
+func (s simulation) host() host.Host {
+	key, _, err := crypto.GenerateEd25519Key(nil)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	h, err := s.AddPeer(key, multiaddr.StringCast(fmt.Sprintf("/ip4/192.0.2.%d/tcp/1", 1+len(s.Peers()))))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return h
+}
+
+// peer returns a wire to n whose host speaks gossipsub, so that it has a score.
+func (s simulation) peer(n *node) *wire {
+	h := s.host()
+	h.SetStreamHandler(ProtocolWaku, func(stream network.Stream) { _, _ = io.Copy(io.Discard, stream) })
+	if _, err := s.LinkPeers(h.ID(), n.host.ID()); err != nil {
+		s.t.Fatal(err)
+	}
+	w := dialFrom(s.t, h, n, ProtocolWaku)
+	w.subscribe(topicA)
+	synctest.Wait()
+	return w
+}
+
+// tickets returns how many copies have reached gossipsub as stand-ins.
+func (n *node) tickets() uint64 {
+	n.standIns.mu.Lock()
+	defer n.standIns.mu.Unlock()
+	return n.standIns.issued
+}
+
+func (n *node) scoreOf(w *wire) float64 {
+	n.t.Helper()
+	score, ok := n.Score(w.host.ID())
+	if !ok {
+		n.t.Fatal("the peer has no score")
+	}
+	return score
+}
+
+var zerocopyOnWaku = Options{Network: NetworkWaku, Path: PathZerocopy}
+
+// TestSkippedCopies: copies of a delivered message do not reach gossipsub, and still count for the
+// statistics, the observers and the peer's rate.
+func TestSkippedCopies(t *testing.T) {
+	simulate(t, func(t *testing.T, s simulation) {
+		const copies = 100
+		o, last := zerocopyOnWaku, new(atomic.Pointer[Observation])
+		o.PeerRate, o.Observers = copies, []Observer{func(o Observation) { last.Store(&o) }}
+		n := startOn(t, s.host(), o)
+		first, repeater, data := s.peer(n), s.peer(n), encode(t, sample(0, 8))
+		first.send(topicA, data)
+		synctest.Wait()
+		began := time.Now()
+		for range copies {
+			repeater.send(topicA, data)
+		}
+		n.seen[Received].wait(t, "copies", 1+copies)
+		if took := time.Since(began); took < 700*time.Millisecond {
+			t.Errorf("a second's copies were read in %v, with a budget for a quarter of them", took)
+		}
+		if got := n.on(topicA); n.tickets() != 1 || got.Duplicates != copies || got.ReceivedBytes != uint64((1+copies)*len(data)) {
+			t.Errorf("%d copies reached gossipsub, want 1: %+v", n.tickets(), got)
+		}
+		if want := (Observation{Event: Received, Topic: topicA, Peer: repeater.host.ID(), Size: len(data)}); *last.Load() != want {
+			t.Errorf("observed %+v, want %+v", *last.Load(), want)
+		}
+	})
+}
+
+// TestRepeatedInvalid: every copy of an invalid message lowers its sender's score, also one that
+// arrives while the first is being validated.
+func TestRepeatedInvalid(t *testing.T) {
+	simulate(t, func(t *testing.T, s simulation) {
+		o, g := zerocopyOnWaku, newGate(t)
+		o.Validators = []Validator{g.pass, refuse(errRefused, new(atomic.Int64))}
+		n := startOn(t, s.host(), o)
+		first, early, late, data := s.peer(n), s.peer(n), s.peer(n), encode(t, sample(0, 2000))
+		first.send(topicA, data)
+		synctest.Wait()
+		early.send(topicA, data)
+		synctest.Wait()
+		g.open()
+		synctest.Wait()
+		late.send(topicA, data, data, data)
+		time.Sleep(2 * scorePeriod)
+		for w, copies := range map[*wire]float64{first: 1, early: 1, late: 3} {
+			if got, want := n.scoreOf(w), wakuTopicScore().InvalidMessageDeliveriesWeight*copies*copies; got < want || got > want+1 {
+				t.Errorf("score %v for %v copies, want %v", got, copies, want)
+			}
+		}
+	})
+}
+
+// TestSkippedAnswer: a peer keeps its promise although its answer to an IWANT is skipped.
+func TestSkippedAnswer(t *testing.T) {
+	if p := wakuTopicScore(); p.MeshMessageDeliveriesWeight != 0 || p.MeshFailurePenaltyWeight != 0 {
+		t.Error("the score asks for deliveries in the mesh, and skipCopy hides them from it")
+	}
+	simulate(t, func(t *testing.T, s simulation) {
+		n, name := startOn(t, s.host(), zerocopyOnWaku), topicA
+		quick, honest, liar, all := s.peer(n), s.peer(n), s.peer(n), samples(t, 0, 2, 2000)
+		for i, w := range []*wire{honest, liar} {
+			have := &pubsubpb.ControlIHave{TopicID: &name, MessageIDs: []string{NetworkWaku.GossipID(name, all[i])}}
+			w.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{have}}})
+		}
+		synctest.Wait()
+		quick.send(name, all[0])
+		synctest.Wait()
+		honest.send(name, all[0])
+		time.Sleep(wakuMeshParams(n.opts).IWantFollowupTime + 5*time.Second)
+		if n.tickets() != 1 || n.scoreOf(honest) < 0 || n.scoreOf(liar) >= 0 {
+			t.Errorf("%d copies reached gossipsub; scores %v for a promise kept and %v for one broken", n.tickets(), n.scoreOf(honest), n.scoreOf(liar))
+		}
+	})
+}
+
+// plainNode is gossipsub with Waku's scoring, and without a Relay.
+type plainNode struct {
+	topic    *pubsub.Topic
+	received atomic.Int64
+	scores   atomic.Pointer[map[peer.ID]float64]
+}
+
+func (s simulation) plain() *plainNode {
+	p, ctx := new(plainNode), s.t.Context()
+	inspect := pubsub.WithPeerScoreInspect(func(all map[peer.ID]float64) { p.scores.Store(&all) }, scorePeriod)
+	router, err := pubsub.NewGossipSub(ctx, s.host(), append(GossipOptions(counters.Set{}, Options{Network: NetworkWaku, Topics: []string{topicA}}), inspect)...)
+	if err == nil {
+		p.topic, err = router.Join(topicA)
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	sub, err := p.topic.Subscribe()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	go func() {
+		for _, err := sub.Next(ctx); !errors.Is(err, context.Canceled); _, err = sub.Next(ctx) {
+			p.received.Add(1)
+		}
+	}()
+	return p
+}
+
+// TestMixedMesh: among Relays and plain gossipsub nodes, all with scoring, every node gets every
+// message once and no node thinks ill of another.
+func TestMixedMesh(t *testing.T) {
+	simulate(t, func(t *testing.T, s simulation) {
+		const each, rounds = 5, 4
+		s.SetLinkDefaults(mocknet.LinkOptions{Latency: 10 * time.Millisecond})
+		var ours []*node
+		var theirs []*plainNode
+		for range each {
+			ours, theirs = append(ours, startOn(t, s.host(), zerocopyOnWaku)), append(theirs, s.plain())
+		}
+		if err := errors.Join(s.LinkAll(), s.ConnectAllButSelf()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second)
+		for i := range each * rounds {
+			ours[i%each].publish(topicA, sample(2*i, 2000))
+			if err := theirs[i%each].topic.Publish(t.Context(), encode(t, sample(2*i+1, 2000))); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(250 * time.Millisecond)
+		}
+		time.Sleep(wakuMeshParams(ours[0].opts).IWantFollowupTime + 5*time.Second)
+		var skipped uint64
+		for i, n := range ours {
+			const messages = 2 * each * rounds
+			got := n.on(topicA)
+			if skipped += got.Received - n.tickets(); got.Delivered != messages || theirs[i].received.Load() != messages {
+				t.Errorf("of %d messages a plain node has %d, and a Relay: %+v", messages, theirs[i].received.Load(), got)
+			}
+			for _, scores := range []map[peer.ID]float64{*n.scores.latest.Load(), *theirs[i].scores.Load()} {
+				for p, score := range scores {
+					if score < 0 || len(scores) != 2*each-1 {
+						t.Errorf("%v, one of %d peers, has the score %v", p, len(scores), score)
+					}
+				}
+			}
+		}
+		if skipped == 0 {
+			t.Error("no copy was skipped")
+		}
+	})
+}
