@@ -97,7 +97,7 @@ func newHost(o Options, refused *refusals) (host.Host, error) {
 	o.Listen = nil
 	// The default connection manager closes healthy connections from 192 on, and tells nobody.
 	// A leaf that it drops misses messages.
-	h, err := libp2p.New(append(hostOptions(o), connLimitsOf(o).option(refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))...)
+	h, err := libp2p.New(append(hostOptions(o), coalesceWrites(o), connLimitsOf(o).option(refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))...)
 	if err != nil {
 		return nil, fmt.Errorf("node: start host: %w", err)
 	}

@@ -81,7 +81,7 @@ var rules = map[string]rule{
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
-		"storesync/...", "filter", "delivery", "corpus", "waku/...", "internal/enr", "internal/lifecycle", "internal/mplex",
+		"storesync/...", "filter", "delivery", "corpus", "waku/...", "internal/coalesce", "internal/enr", "internal/lifecycle", "internal/mplex",
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
@@ -116,6 +116,7 @@ var rules = map[string]rule{
 	"internal/operations": {may: slices.Concat(public, []string{"internal/postgrestest"})},
 
 	"internal/address":    {never: slices.Concat(noRoot, noSQL)},
+	"internal/coalesce":   {never: slices.Concat(noRoot, noSQL)},
 	"internal/crashpoint": {},
 	"internal/escape":     {},
 	"internal/evidence":   {may: []string{"verdict"}},

@@ -1,0 +1,45 @@
+package node
+
+import (
+	"cmp"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/core/sec"
+	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
+	"github.com/libp2p/go-libp2p/p2p/security/noise"
+	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
+
+	"github.com/msgpath/msgpath/internal/coalesce"
+	"github.com/msgpath/msgpath/relay"
+)
+
+// coalesceWrites returns the option that gives a host on path zerocopy one system call for each
+// frame. It follows the options that name the security protocols.
+func coalesceWrites(o Options) libp2p.Option {
+	return func(cfg *libp2p.Config) error {
+		if cmp.Or(o.Relay.Path, o.Relay.Reach) < relay.PathZerocopy {
+			return nil
+		}
+		for i, s := range cfg.SecurityTransports {
+			switch s.ID {
+			case libp2ptls.ID:
+				cfg.SecurityTransports[i].Constructor = coalescing(libp2ptls.New)
+			case noise.ID:
+				cfg.SecurityTransports[i].Constructor = coalescing(noise.New)
+			}
+		}
+		return nil
+	}
+}
+
+// A securityConstructor has the arguments that libp2p provides to a security transport.
+type securityConstructor[T sec.SecureTransport] = func(protocol.ID, crypto.PrivKey, []upgrader.StreamMuxer) (T, error)
+
+func coalescing[T sec.SecureTransport](construct securityConstructor[T]) securityConstructor[coalesce.Transport] {
+	return func(id protocol.ID, key crypto.PrivKey, muxers []upgrader.StreamMuxer) (coalesce.Transport, error) {
+		t, err := construct(id, key, muxers)
+		return coalesce.Transport{SecureTransport: t}, err
+	}
+}

@@ -1,0 +1,33 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/libp2p/go-libp2p"
+
+	"github.com/msgpath/msgpath/internal/coalesce"
+	"github.com/msgpath/msgpath/relay"
+)
+
+// TestCoalesceWrites: only a Node on path zerocopy coalesces. Bare gossipsub, which a benchmark
+// gives HostOptions, keeps libp2p's transports.
+func TestCoalesceWrites(t *testing.T) {
+	coalescing := func(options ...libp2p.Option) (n int) {
+		var cfg libp2p.Config
+		if err := cfg.Apply(options...); err != nil {
+			t.Fatal(err)
+		}
+		for _, s := range cfg.SecurityTransports {
+			if _, ok := s.Constructor.(securityConstructor[coalesce.Transport]); ok {
+				n++
+			}
+		}
+		return n
+	}
+	for path, want := range map[relay.Path]int{relay.PathBaseline: 0, relay.PathEnvelope: 0, relay.PathZerocopy: len(securities)} {
+		o := Options{Relay: relay.Options{Path: path}}
+		if got, bare := coalescing(append(hostOptions(o), coalesceWrites(o))...), coalescing(HostOptions(o)...); got != want || bare != 0 {
+			t.Errorf("%v: %d protocols of a Node coalesce and %d of HostOptions, want %d and 0", path, got, bare, want)
+		}
+	}
+}
