@@ -16,6 +16,7 @@ import (
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -51,7 +52,7 @@ type Client struct {
 	life    *lifecycle.Life
 	host    host.Host
 	opts    ClientOptions
-	streams streams // of pushes
+	streams wire.Streams // of pushes
 	tally   struct{ delivered, unwanted, invalid, malformed, strangers atomic.Uint64 }
 
 	mu   sync.RWMutex
@@ -94,12 +95,12 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 	defer end()
 	c.host.SetStreamHandler(PushProtocol, func(st network.Stream) {
-		c.streams.handle(st, func() error { return c.readPushes(st) })
+		c.streams.Handle(st, func() error { return c.readPushes(st) })
 	})
 	c.life.SetReady()
 	<-ctx.Done()
 	c.host.RemoveStreamHandler(PushProtocol)
-	c.streams.close()
+	c.streams.Close()
 	return nil
 }
 
@@ -202,42 +203,25 @@ func (c *Client) remove(p peer.ID, from []criterion) {
 func (c *Client) ask(ctx context.Context, p peer.ID, kind pb.FilterSubscribeRequest_FilterSubscribeType, pubsub string, content []string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
-	st, err := c.host.NewStream(ctx, p, SubscribeProtocol)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = st.Reset() }() // changes nothing for a stream that both sides have closed
-	stop := context.AfterFunc(ctx, func() { _ = st.Reset() })
-	defer stop()
 	req := &pb.FilterSubscribeRequest{RequestId: rand.Text(), FilterSubscribeType: kind, ContentTopics: content}
 	if pubsub != "" {
 		req.PubsubTopic = proto.String(pubsub)
 	}
-	if err = exchange(st, req); err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("%w: %w", ctx.Err(), err) // which is why the stream was reset
-	}
-	return err
-}
-
-// exchange sends a request and reads the answer. A refusal is a StatusError.
-func exchange(st network.Stream, req *pb.FilterSubscribeRequest) error {
-	if err := writeMessage(st, req); err != nil {
+	b, err := proto.Marshal(req) //msgpath:uncounted a request, not a message
+	if err != nil {
 		return fmt.Errorf("send request: %w", err)
 	}
-	if err := st.CloseWrite(); err != nil {
-		return fmt.Errorf("send request: %w", err)
+	if b, err = wire.Exchange(ctx, c.host, p, SubscribeProtocol, b, maxRequest); err != nil {
+		return err
 	}
-	resp := new(pb.FilterSubscribeResponse)
-	if err := readMessage(st, resp); err != nil {
+	var status wire.Status
+	if err := wire.Scan(b, status.Take); err != nil {
 		return fmt.Errorf("read answer: %w", err)
 	}
-	if code := resp.GetStatusCode(); code/100 != 2 { // a server that could not read the request does not know its id
-		return &StatusError{Code: code, Desc: resp.GetStatusDesc()}
+	if status.Code/100 != 2 {
+		return &StatusError{Code: status.Code, Desc: status.Desc}
 	}
-	if resp.GetRequestId() != req.GetRequestId() {
-		return fmt.Errorf("answer is to request %q, not to %q", resp.GetRequestId(), req.GetRequestId())
-	}
-	return nil
+	return wire.CheckID(status.RequestID, req.GetRequestId())
 }
 
 // Stats returns the counts of c.

@@ -18,12 +18,18 @@
 // own, and neither does if nobody is subscribed. Different messages with one
 // [message.WakuSHA256] hash are both pushed, and a Client hands on every push.
 //
+// # Streams
+//
+// Each subscribed peer has a queue, a goroutine and one long-lived stream. But go-waku reads one
+// push from a stream. It is known by its agent string or by closing a stream (see Options.Probe),
+// and gets a stream per push, one after the other and at most 14 a second after the first 15.
+// A push whose stream it resets is offered up to three more times.
+//
 // # What is dropped
 //
-// Each subscribed peer has a queue, a goroutine and one long-lived stream. A full queue
-// drops further copies for its peer, so that a slow peer holds up neither the message
-// path nor other peers. A write that takes longer than Options.Timeout fails, and the
-// next push opens another stream. Nothing is sent twice: a peer that was away asks a
+// A full queue drops further copies for its peer, so that a slow peer holds up neither the
+// message path nor other peers. A write that takes longer than Options.Timeout fails, and the
+// next push opens another stream. Nothing else is sent twice: a peer that was away asks a
 // store. [Stats] counts each copy that does not reach its peer, by cause.
 //
 // A peer is removed when all pushes to it have failed for Options.Unreachable, and when
@@ -46,6 +52,7 @@
 // host's resource manager bounds requests and streams at once. Memory for a frame is
 // allocated as its bytes arrive, not as its length announces.
 //
-// The package does not dial, find peers, ask a store, limit the rate of requests,
-// subscribe again after a server has forgotten a client, or ping by itself.
+// Requests are rate limited only with Options.RequestRate: see [Options.ForWaku]. The package
+// does not find peers, ask a store, subscribe again after a server has forgotten a client,
+// or ping by itself.
 package filter

@@ -3,10 +3,6 @@ package filter
 import (
 	"bufio"
 	"bytes"
-	"errors"
-	"io"
-	"math"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -14,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -46,7 +43,7 @@ func FuzzFrame(f *testing.F) {
 		if len(data) > 0 && !bytes.Equal(got, want.Bytes()) { // an empty field is left out by the generated code
 			t.Fatalf("got %x, want %x", got, want.Bytes())
 		}
-		body, err := readFrame(bufio.NewReader(bytes.NewReader(got)), len(got))
+		body, err := wire.ReadFrame(bufio.NewReader(bytes.NewReader(got)), len(got))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -103,60 +100,4 @@ func FuzzCutPush(f *testing.F) {
 			t.Fatalf("%q, %x; want %q, %x", topic, data, push.GetPubsubTopic(), push.GetWakuMessage())
 		}
 	})
-}
-
-// FuzzReadFrame: any bytes are read as frames or refused, and a frame is as long as
-// it says.
-func FuzzReadFrame(f *testing.F) {
-	f.Add([]byte{3, 1, 2, 3, 0, 1})
-	f.Add(bytes.Repeat([]byte{0xff}, 12))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		const limit = 64
-		r := bufio.NewReader(bytes.NewReader(b))
-		for total := 0; ; {
-			frame, err := readFrame(r, limit)
-			if errors.Is(err, io.EOF) && total != len(b) {
-				t.Fatalf("the end came after %d of %d bytes", total, len(b))
-			}
-			if err != nil {
-				return
-			}
-			if len(frame) > limit {
-				t.Fatalf("%d bytes", len(frame))
-			}
-			total = len(b) - r.Buffered()
-		}
-	})
-}
-
-func TestReadFrameRefuses(t *testing.T) {
-	for _, tt := range []struct{ name, bytes, want string }{
-		{"too long", "\x80\x80\x80\x80\x10", "frame of 4294967296 bytes, at most 100"},
-		{"longest", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "frame of 18446744073709551615 bytes"},
-		{"past 64 bits", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02", "past 64 bits"},
-		{"without end", strings.Repeat("\xff", 20), "past 64 bits"},
-		{"cut length", "\x80", "length of a frame"},
-		{"cut frame", "\x05abc", "frame of 5 bytes ends after 3"},
-		{"no frame", "\x05", "frame of 5 bytes ends after 0"},
-	} {
-		_, err := readFrame(bufio.NewReader(strings.NewReader(tt.bytes)), 100)
-		if !errors.Is(err, errMalformed) || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: %v, want %q", tt.name, err, tt.want)
-		}
-	}
-}
-
-// A length alone makes nobody allocate it.
-func TestNoRoomForALengthAlone(t *testing.T) {
-	r := bufio.NewReader(strings.NewReader("\x80\x80\x80\x80\x04" + strings.Repeat("x", 5000)))
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	_, err := readFrame(r, math.MaxInt32)
-	runtime.ReadMemStats(&after)
-	if !errors.Is(err, errMalformed) {
-		t.Errorf("read what is not there: %v", err)
-	}
-	if n := after.TotalAlloc - before.TotalAlloc; n > 10<<20 { // others allocate beside it
-		t.Errorf("%d bytes allocated for 5000 that came of 1 GiB", n)
-	}
 }

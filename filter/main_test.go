@@ -1,15 +1,18 @@
 package filter
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/counters"
@@ -164,6 +167,15 @@ func bare(t testing.TB, push func(network.Stream)) host.Host {
 		_ = writeMessage(st, &pb.FilterSubscribeResponse{RequestId: req.GetRequestId(), StatusCode: StatusOK})
 	})
 	return h
+}
+
+func writeMessage(w io.Writer, m proto.Message) error {
+	_, err := protodelim.MarshalTo(w, m)
+	return err
+}
+
+func readMessage(r io.Reader, m proto.Message) error {
+	return protodelim.UnmarshalFrom(bufio.NewReader(r), m)
 }
 
 // request sends bytes to a server as one request and returns the answer.

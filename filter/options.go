@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/wire"
+	"github.com/msgpath/msgpath/message"
 )
 
 // Options are the limits of a Server. The zero value means the defaults.
@@ -13,6 +16,14 @@ type Options struct {
 	MaxPeers  int // peers subscribed at once; 0: 100
 	MaxTopics int // pairs of pubsub and content topic of one peer; 0: 1000
 	Queue     int // messages that wait for one peer; 0: 64
+
+	QueueBytes   int     // bytes of the messages that wait for one peer; 0: no bound but Queue
+	RequestRate  float64 // requests a second of one peer; 0 or negative: no limit
+	RequestBurst int     // requests of one peer at once, with a RequestRate; 0: 500
+
+	// Probe is how long the second push to a client of unknown make waits for the client to close the
+	// stream of the first, as go-waku does. 0: no wait, and such a client may lose its first burst.
+	Probe time.Duration
 
 	TTL         time.Duration // how long a subscription lasts after the peer's last subscribe or ping; 0: 5 minutes
 	Unreachable time.Duration // how long all pushes to a peer may fail before it is removed; 0: 1 minute
@@ -22,6 +33,27 @@ type Options struct {
 	WindowHashes int           // messages that Window covers: with more, the oldest are forgotten early; 0: 65536
 
 	Logger *slog.Logger // nil: discarded; at debug level every push is logged
+}
+
+// ForWaku returns o with the defaults for a node in a Waku network, whose clients are strangers:
+// 50 requests a second, a Probe of 2 seconds, and a queue of 1024 messages for go-waku's slow pace, in
+// no more bytes than 64 large messages take. Options that are set stay.
+func (o Options) ForWaku() Options {
+	o.RequestRate = cmp.Or(o.RequestRate, wire.DefaultRate)
+	o.Probe = cmp.Or(o.Probe, 2*time.Second)
+	if o.Queue == 0 {
+		o.Queue, o.QueueBytes = 1024, cmp.Or(o.QueueBytes, defaultQueue*message.DefaultMaxSize)
+	}
+	return o
+}
+
+const defaultQueue = 64
+
+func (o Options) limiter() *wire.Limiter {
+	if o.RequestRate == 0 {
+		return nil
+	}
+	return wire.NewLimiter(o.RequestRate, o.RequestBurst)
 }
 
 // Validate reports everything wrong with o.
@@ -35,6 +67,9 @@ func (o Options) Validate() error {
 	check("MaxPeers", o.MaxPeers, o.MaxPeers < 0)
 	check("MaxTopics", o.MaxTopics, o.MaxTopics < 0)
 	check("Queue", o.Queue, o.Queue < 0)
+	check("QueueBytes", o.QueueBytes, o.QueueBytes < 0)
+	check("RequestBurst", o.RequestBurst, o.RequestBurst < 0)
+	check("Probe", o.Probe, o.Probe < 0)
 	check("TTL", o.TTL, o.TTL < 0)
 	check("Unreachable", o.Unreachable, o.Unreachable < 0)
 	check("Timeout", o.Timeout, o.Timeout < 0)
@@ -46,7 +81,7 @@ func (o Options) Validate() error {
 func (o Options) withDefaults() Options {
 	o.MaxPeers = cmp.Or(o.MaxPeers, 100)
 	o.MaxTopics = cmp.Or(o.MaxTopics, 1000)
-	o.Queue = cmp.Or(o.Queue, 64)
+	o.Queue = cmp.Or(o.Queue, defaultQueue)
 	o.TTL = cmp.Or(o.TTL, 5*time.Minute)
 	o.Unreachable = cmp.Or(o.Unreachable, time.Minute)
 	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)

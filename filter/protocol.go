@@ -32,10 +32,11 @@ var (
 
 // Status codes of an answer, which have the meaning of HTTP's.
 const (
-	StatusOK          = 200
-	StatusBadRequest  = 400 // the request is malformed, or lacks something
-	StatusNotFound    = 404 // the peer has no such subscription
-	StatusUnavailable = 503 // the server has no room for the subscription
+	StatusOK              = 200
+	StatusBadRequest      = 400 // the request is malformed, or lacks something
+	StatusNotFound        = 404 // the peer has no such subscription
+	StatusTooManyRequests = 429 // the peer is over Options.RequestRate
+	StatusUnavailable     = 503 // the server has no room for the subscription
 )
 
 // StatusError is a server's answer to a request that it refused.
@@ -57,8 +58,8 @@ func checkCriteria(pubsub string, content []string) error {
 		return errors.New("pubsub topic is empty")
 	case len(content) == 0:
 		return errors.New("no content topic")
-	case len(content) > MaxContentTopics:
-		return fmt.Errorf("%d content topics, at most %d in one request", len(content), MaxContentTopics)
+	case len(content) > MaxContentTopics: // nwaku's words first
+		return fmt.Errorf("exceeds maximum content topics: %d (%d content topics, at most %[1]d in one request)", MaxContentTopics, len(content))
 	case slices.Contains(content, ""):
 		return errors.New("a content topic is empty")
 	case len(pubsub) > MaxTopicBytes:

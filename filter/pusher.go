@@ -3,74 +3,26 @@ package filter
 import (
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
 )
 
-// outbound is one stream of pushes to a peer. Many frames go over it.
-type outbound struct {
-	stream network.Stream
-	ended  chan struct{} // closed when the peer has ended its side
-	closed bool          // the peer has closed its side and not reset the stream; set before ended is closed
-	forget func() bool   // ends the wait for the context
+// A pusher writes the copies in one peer's queue to the peer. Nobody else waits for a slow peer.
+type pusher struct {
+	*Server
+	sub *subscriber
+
+	habit habit
+	pace  *rate.Limiter // of the streams; nil: any pace
+	out   *outbound     // nil: the next push opens a stream
 }
 
-// openStream opens a stream to a connected peer; it dials nobody. The stream is reset
-// when ctx ends.
-func (s *Server) openStream(ctx context.Context, p peer.ID) (*outbound, error) {
-	opening, cancel := context.WithTimeout(network.WithNoDial(ctx, "filter push"), s.opts.Timeout)
-	defer cancel()
-	st, err := s.host.NewStream(opening, p, PushProtocol)
-	if err != nil {
-		return nil, err
-	}
-	o := &outbound{stream: st, ended: make(chan struct{})}
-	o.forget = context.AfterFunc(ctx, func() { _ = st.Reset() })
-	go func() {
-		defer close(o.ended)
-		_, err := st.Read(make([]byte, 1)) // a peer never writes to this stream: Read returns at its end
-		o.closed = errors.Is(err, io.EOF)
-	}()
-	return o, nil
-}
-
-// endedByPeer returns a channel that is closed when the peer has ended the stream, nil
-// if o is nil.
-func (o *outbound) endedByPeer() <-chan struct{} {
-	if o == nil {
-		return nil
-	}
-	return o.ended
-}
-
-// finish ends a stream that the peer has ended. Some peers close their side at once and
-// go on reading: closing our side lets them read everything, and a reset would not.
-func (o *outbound) finish() {
-	if !o.closed {
-		o.reset()
-		return
-	}
-	o.forget()
-	_ = o.stream.Close()
-}
-
-func (o *outbound) reset() {
-	if o == nil {
-		return
-	}
-	o.forget()
-	_ = o.stream.Reset()
-	<-o.ended
-}
-
-// pushTo writes the copies in a peer's queue to the peer until ctx ends, when the peer
-// is removed. Nobody else waits for a slow peer.
+// pushTo pushes to a peer until ctx ends, when the peer is removed.
 func (s *Server) pushTo(ctx context.Context, sub *subscriber) {
-	var out *outbound
-	defer func() { out.reset() }()
+	p := &pusher{Server: s, sub: sub}
+	defer func() { p.out.reset() }()
 	var failingSince time.Time // zero: the last push worked
 	for {
 		select {
@@ -83,10 +35,10 @@ func (s *Server) pushTo(ctx context.Context, sub *subscriber) {
 					return
 				}
 			}
-		case <-out.endedByPeer():
-			out.finish()
-			out = nil
+		case <-p.out.endedByPeer():
+			p.streamEnded()
 		case f := <-sub.queue:
+			sub.queuedBytes.Add(-int64(len(f.data)))
 			s.mu.RLock()
 			subscribed := sub.criteria[f.topics]
 			s.mu.RUnlock()
@@ -94,8 +46,7 @@ func (s *Server) pushTo(ctx context.Context, sub *subscriber) {
 				s.drop(sub, f, DropRemoved, nil)
 				continue
 			}
-			var worked bool
-			out, worked = s.push(ctx, sub, out, f)
+			worked := p.push(ctx, f)
 			switch now := time.Now(); {
 			case worked:
 				failingSince = time.Time{}
@@ -110,40 +61,120 @@ func (s *Server) pushTo(ctx context.Context, sub *subscriber) {
 	}
 }
 
-// push writes a frame to a peer over the stream out, or over a new one if out is nil
-// or has ended. It returns the stream for the next frame, nil if there is none, and
-// whether the frame was written.
-func (s *Server) push(ctx context.Context, sub *subscriber, out *outbound, f *frame) (*outbound, bool) {
-	dropped := func(why Drop, err error) (*outbound, bool) {
+// streamEnded gives up the stream that the peer has ended, and learns from a close.
+func (p *pusher) streamEnded() {
+	if p.out.closed && p.habit != readsAll {
+		p.habit = readsOne
+	}
+	p.out.finish()
+	p.out = nil
+}
+
+// maxRefusals is how often a push is offered to a peer that resets its streams.
+const maxRefusals = 4
+
+var (
+	errRefused     = errors.New("the peer has reset the stream")
+	errUnconfirmed = errors.New("the peer has not closed the stream in time")
+)
+
+// push sends a frame to the peer, counts the outcome, and reports whether it worked.
+func (p *pusher) push(ctx context.Context, f *frame) bool {
+	why, err := p.attempt(ctx, f)
+	for tries := 1; errors.Is(err, errRefused) && tries < maxRefusals && ctx.Err() == nil; tries++ {
+		p.slowDown()
+		why, err = p.attempt(ctx, f)
+	}
+	if err != nil {
 		if ctx.Err() != nil {
 			why = DropRemoved
 		}
-		s.drop(sub, f, why, err)
-		return nil, false
+		p.drop(p.sub, f, why, err)
+		return false
 	}
+	p.tally.pushed.Add(1)
+	if p.logsCopies() {
+		p.opts.Logger.Debug("filter push", "hash", f.hash, "peer", p.sub.peer)
+	}
+	return true
+}
+
+// attempt writes a frame to the open stream or to a new one. An error comes with its cause.
+func (p *pusher) attempt(ctx context.Context, f *frame) (Drop, error) {
 	select {
-	case <-out.endedByPeer(): // some peers read one push from each stream
-		out.finish()
-		out = nil
+	case <-p.out.endedByPeer():
+		p.streamEnded()
 	default:
 	}
-	if out == nil {
-		var err error
-		if out, err = s.openStream(ctx, sub.peer); err != nil {
-			return dropped(DropStream, err)
+	if p.out == nil {
+		if err := p.open(ctx); err != nil {
+			return DropStream, err
 		}
 	}
-	err := out.stream.SetWriteDeadline(time.Now().Add(s.opts.Timeout))
+	err := p.out.stream.SetWriteDeadline(time.Now().Add(p.opts.Timeout))
 	if err == nil {
-		_, err = f.WriteTo(out.stream)
+		_, err = f.WriteTo(p.out.stream)
+	}
+	if p.habit == readsOne || p.habit == toProbe {
+		err = p.confirm(err)
 	}
 	if err != nil {
-		out.reset()
-		return dropped(DropWrite, err)
+		p.out.reset()
+		p.out = nil
 	}
-	s.tally.pushed.Add(1)
-	if s.logsCopies() {
-		s.opts.Logger.Debug("filter push", "hash", f.hash, "peer", sub.peer)
+	return DropWrite, err
+}
+
+func (p *pusher) open(ctx context.Context) (err error) {
+	if p.pace != nil {
+		if err := p.pace.Wait(ctx); err != nil {
+			return err
+		}
 	}
-	return out, true
+	if p.out, err = p.openStream(ctx, p.sub.peer); err != nil {
+		return err
+	}
+	if p.habit == undecided { // only now: opening a stream waits until the peer is identified
+		if p.habit = p.guessHabit(p.out.stream.Conn()); p.habit == readsOne {
+			p.pace = newPace()
+		}
+	}
+	return nil
+}
+
+// confirm waits for the peer to end the stream of a push, whose write has ended with written. go-waku
+// closes a stream when it has read the push, and resets it when it refuses to read.
+func (p *pusher) confirm(written error) error {
+	switch {
+	case errors.Is(written, network.ErrReset):
+		return errRefused
+	case written != nil:
+		return written
+	}
+	wait := p.opts.Probe
+	if p.habit == readsOne {
+		wait = p.opts.Timeout
+		_ = p.out.stream.CloseWrite() // for a peer that reads on after all; its end is awaited below
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-p.out.ended: // also when the context ends
+		if !p.out.closed {
+			return errRefused
+		}
+		p.streamEnded()
+	case <-timer.C:
+		if p.habit == readsOne {
+			return errUnconfirmed
+		}
+		p.habit = presumedAll
+	}
+	return nil
+}
+
+// slowDown makes the next stream wait as if the peer's burst were used up.
+func (p *pusher) slowDown() {
+	p.pace = newPace()
+	p.pace.AllowN(time.Now(), paceBurst)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -34,7 +35,7 @@ func (c *Client) readPushes(st network.Stream) error {
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if errors.Is(err, errMalformed) {
+		if errors.Is(err, wire.ErrMalformed) {
 			c.tally.malformed.Add(1)
 		}
 		if err != nil {
@@ -46,13 +47,13 @@ func (c *Client) readPushes(st network.Stream) error {
 
 // readPush reads one push.
 func readPush(r *bufio.Reader, limit int) (topic string, data []byte, err error) {
-	b, err := readFrame(r, limit)
+	b, err := wire.ReadFrame(r, limit)
 	if err != nil {
 		return "", nil, err
 	}
 	topic, data, err = cutPush(b)
 	if err != nil {
-		return "", nil, fmt.Errorf("%w: push: %w", errMalformed, err)
+		return "", nil, fmt.Errorf("push: %w", err)
 	}
 	return topic, data, nil
 }

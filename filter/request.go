@@ -9,11 +9,10 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/internal/address"
+	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message/pb"
 )
 
@@ -29,39 +28,39 @@ func refuse(why Refusal, format string, args ...any) error {
 	return &refusal{why, fmt.Sprintf(format, args...)}
 }
 
+// Clients of nwaku look for these words.
 var errUnknown = refuse(RefuseUnknown, "peer has no subscriptions")
 
-// answer reads one request from a stream, carries it out, and writes the answer. A
-// malformed request is answered too. A peer that subscribes for the first
-// time gets a goroutine, whose context is pushing.
-func (s *Server) answer(pushing context.Context, st network.Stream) error {
-	if err := st.SetDeadline(time.Now().Add(s.opts.Timeout)); err != nil {
-		return err
+// answer carries out a request and writes the answer. A malformed request is answered too. A
+// peer that subscribes for the first time gets a goroutine, whose context is pushing.
+func (s *Server) answer(pushing context.Context, in wire.Request, w io.Writer) error {
+	req, err := new(pb.FilterSubscribeRequest), in.Err
+	if err == nil {
+		err = unmarshal(in.Body, req)
 	}
-	req := new(pb.FilterSubscribeRequest)
-	err := readMessage(st, req)
-	switch {
-	case err == nil:
-		err = s.carryOut(pushing, st.Conn().RemotePeer(), req, time.Now())
-	case errors.Is(err, errMalformed) || errors.Is(err, io.EOF):
-		err = refuse(RefuseMalformed, "request: %v", err)
-	default:
-		return err // the stream was lost
+	id := wire.UnknownID
+	if err == nil {
+		id, err = req.GetRequestId(), s.carryOut(pushing, in.Conn.RemotePeer(), req, time.Now())
 	}
-	return writeMessage(st, s.response(req, err))
+	return wire.WriteFrame(w, s.response(id, err).Append(nil))
 }
 
 // response counts a request that was carried out, or refused with err, and returns the
 // answer to it.
-func (s *Server) response(req *pb.FilterSubscribeRequest, err error) *pb.FilterSubscribeResponse {
-	r := &pb.FilterSubscribeResponse{RequestId: req.GetRequestId(), StatusCode: StatusOK, StatusDesc: proto.String("OK")}
-	if refused := new(refusal); errors.As(err, &refused) {
+func (s *Server) response(id string, err error) wire.Status {
+	if errors.Is(err, wire.ErrMalformed) {
+		err = refuse(RefuseMalformed, "request: %v", err)
+	}
+	if refused, ok := errors.AsType[*refusal](err); ok {
 		s.tally.refused[refused.why].Add(1)
-		r.StatusCode, r.StatusDesc = refused.why.code(), &refused.desc
-		return r
+		return wire.Status{RequestID: id, Code: refused.why.code(), Desc: refused.desc}
+	}
+	if errors.Is(err, wire.ErrRateLimited) {
+		s.tally.rateLimited.Add(1)
+		return wire.Status{RequestID: id, Code: StatusTooManyRequests, Desc: err.Error()}
 	}
 	s.tally.requests.Add(1)
-	return r
+	return wire.Status{RequestID: id, Code: StatusOK, Desc: "OK"}
 }
 
 // carryOut does what a peer asks for. Its error is a refusal, and then nothing has
@@ -168,7 +167,7 @@ func (s *Server) unsubscribe(sub *subscriber, from []criterion) error {
 		return errUnknown
 	}
 	if !slices.ContainsFunc(from, func(c criterion) bool { return sub.criteria[c] }) {
-		return refuse(RefuseUnknown, "peer is subscribed to none of these topics")
+		return refuse(RefuseUnknown, "peer has no subscriptions that match: it is subscribed to none of these topics")
 	}
 	if s.table.unsubscribe(sub, from); len(sub.criteria) == 0 {
 		s.remove(sub, RemoveUnsubscribed)

@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -22,7 +23,6 @@ type Server struct {
 	life    *lifecycle.Life
 	host    host.Host
 	opts    Options
-	streams streams // of requests
 	pushers sync.WaitGroup
 	window  *window
 	tally   tallies
@@ -62,8 +62,9 @@ func (s *Server) Run(ctx context.Context) error {
 	defer end()
 	pushing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	s.host.SetStreamHandler(SubscribeProtocol, func(st network.Stream) {
-		s.streams.handle(st, func() error { return s.answer(pushing, st) })
+	stop := wire.Serve(ctx, s.host, wire.Service{
+		Protocol: SubscribeProtocol, MaxRequest: maxRequest, Timeout: s.opts.Timeout, Limiter: s.opts.limiter(),
+		Respond: func(_ context.Context, req wire.Request, w io.Writer) error { return s.answer(pushing, req, w) },
 	})
 	s.life.SetReady()
 	expire := time.NewTicker(max(s.opts.TTL/4, 1))
@@ -75,8 +76,7 @@ func (s *Server) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	s.host.RemoveStreamHandler(SubscribeProtocol)
-	s.streams.close()
+	stop()
 	s.removeAll(RemoveStopped, func(*subscriber) bool { return true })
 	s.pushers.Wait()
 	return nil
@@ -153,9 +153,7 @@ func (s *Server) Push(_ context.Context, env *message.Envelope) error {
 	defer s.mu.RUnlock()
 	for sub := range s.table.subscribers[topics] {
 		s.tally.copies.Add(1)
-		select {
-		case sub.queue <- f:
-		default:
+		if !sub.enqueue(f, s.opts.QueueBytes) {
 			s.drop(sub, f, DropQueue, nil)
 		}
 	}

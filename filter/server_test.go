@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -214,10 +215,9 @@ func TestSlowRequests(t *testing.T) {
 func (s server) awaitRequest(t testing.TB) {
 	t.Helper()
 	ctx := p2ptest.Deadline(t)
-	for n := 0; n == 0; {
-		s.streams.mu.Lock()
-		n = len(s.streams.open)
-		s.streams.mu.Unlock()
+	for !slices.ContainsFunc(s.host.Network().Conns(), func(c network.Conn) bool {
+		return slices.ContainsFunc(c.GetStreams(), func(st network.Stream) bool { return st.Protocol() == SubscribeProtocol })
+	}) {
 		if ctx.Err() != nil {
 			t.Fatal("no request came")
 		}
@@ -252,7 +252,7 @@ func (s server) do(t *testing.T, from peer.ID, kind pb.FilterSubscribeRequest_Fi
 	t.Helper()
 	req := &pb.FilterSubscribeRequest{RequestId: "x", FilterSubscribeType: kind, PubsubTopic: proto.String(topicA), ContentTopics: content}
 	err := s.carryOut(context.Background(), from, req, time.Now())
-	return s.response(req, err).GetStatusCode()
+	return s.response(req.GetRequestId(), err).Code
 }
 
 // A subscription ends when its peer neither subscribes nor pings for the TTL.

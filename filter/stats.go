@@ -92,11 +92,13 @@ type Stats struct {
 	Requests uint64           // requests answered with success
 	Refused  [refusals]uint64 // by Refusal
 	Removed  [removals]uint64 // peers, by Removal
+
+	RateLimited uint64 // requests refused unread, because of Options.RequestRate; not in Refused
 }
 
 // tallies are the counts of Stats that only grow.
 type tallies struct {
-	due, repeated, copies, pushed, requests atomic.Uint64
+	due, repeated, copies, pushed, requests, rateLimited atomic.Uint64
 
 	dropped [drops]atomic.Uint64
 	refused [refusals]atomic.Uint64
@@ -114,7 +116,7 @@ func (s *Server) Stats() Stats {
 	t := &s.tally
 	stats := Stats{
 		Due: t.due.Load(), Repeated: t.repeated.Load(), Forgotten: s.window.forgottenEarly(),
-		Copies: t.copies.Load(), Pushed: t.pushed.Load(), Requests: t.requests.Load(),
+		Copies: t.copies.Load(), Pushed: t.pushed.Load(), Requests: t.requests.Load(), RateLimited: t.rateLimited.Load(),
 	}
 	load(stats.Dropped[:], t.dropped[:])
 	load(stats.Refused[:], t.refused[:])

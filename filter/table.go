@@ -3,6 +3,7 @@ package filter
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -24,6 +25,23 @@ type subscriber struct {
 
 	queue chan *frame
 	end   context.CancelFunc // ends the peer's goroutine
+
+	queuedBytes atomic.Int64 // of the messages in queue
+}
+
+// enqueue reports whether the queue has taken f. It has room for maxBytes, 0 for any number, but
+// always for one message.
+func (s *subscriber) enqueue(f *frame, maxBytes int) bool {
+	size := int64(len(f.data))
+	if total := s.queuedBytes.Add(size); maxBytes == 0 || total <= int64(maxBytes) || total == size {
+		select {
+		case s.queue <- f:
+			return true
+		default:
+		}
+	}
+	s.queuedBytes.Add(-size)
+	return false
 }
 
 func newTable(maxPeers, maxTopics int) table {
