@@ -235,6 +235,7 @@ func (s sink) filter(f filter.Stats) {
 		s.counter(descFilterPushes, v, filter.Drop(c).String())
 	}
 	s.counter(descFilterRequests, f.Requests, "accepted")
+	s.counter(descFilterRequests, f.RateLimited, "rate_limited")
 	for c, v := range f.Refused {
 		s.counter(descFilterRequests, v, filter.Refusal(c).String())
 	}

@@ -73,7 +73,7 @@ func (o Options) withWaku() Options {
 		o.ArchiveWindow = cmp.Or(o.ArchiveWindow, WakuArchiveWindow)
 	}
 	if !w.NoFilter {
-		o.Filter = cmp.Or(o.Filter, new(filter.Options))
+		o.Filter = new(cmp.Or(o.Filter, new(filter.Options)).ForWaku())
 	}
 	if len(w.Shards) == 0 && len(o.Relay.Topics) == 0 {
 		w.Shards = nil
