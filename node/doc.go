@@ -63,6 +63,14 @@
 // After a start the node looks for the receipt of each archived message, before the retention's
 // first pass, and does so regularly if other nodes write to the archive.
 //
+// # A Waku network
+//
+// With Options.Waku the node relays by Waku's rules, exchanges metadata with its peers, serves filter and
+// light push, and store if it has an archive. The filter and the application's stages then come before the
+// archive: they also get messages that it refuses or has already, and do not wait for its database. An
+// archive whose queue is full for 2 s misses messages until it moves again. They are counted, and the
+// node is not ready meanwhile. Waku's own nodes neither tell the time nor sync nor confirm messages.
+//
 // # Limits
 //
 // Messages, queues and their defaults are those of packages relay and archive. A lost

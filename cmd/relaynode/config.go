@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -25,6 +26,9 @@ func (s *settings) readFile(name string, flags map[string]*kong.Flag) error {
 	}
 	if text, err = textfile.Decode(text); err != nil {
 		return fmt.Errorf("--config: %s: %w", name, err)
+	}
+	if len(bytes.TrimSpace(text)) == 0 { // as a failed template leaves it; the defaults would join another network
+		return fmt.Errorf("--config: %s is empty: write settings or a comment into it, or leave out --config", name)
 	}
 	const maxErrors = 20
 	var errs []error

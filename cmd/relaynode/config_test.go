@@ -115,7 +115,8 @@ func TestSettingsErrors(t *testing.T) {
 		{config: "\n\nlisten = ['nonsense']", want: `node.toml:3: --listen: "nonsense"`},
 		{config: "cluster = 3", want: "node.toml:1: --cluster requires --network waku"},
 		{config: strings.Repeat("#", maxConfig+1), want: "not a config file"},
-		{variable: "RELAYNODE_SYNC=perhaps", want: "RELAYNODE_SYNC: --sync: "},
+		{config: "\n", want: "node.toml is empty"},
+		{config: "# no settings", variable: "RELAYNODE_SYNC=perhaps", want: "RELAYNODE_SYNC: --sync: "},
 		{config: "log-level = 'info'", variable: "RELAYNODE_LOG_LEVEL=loud", want: `RELAYNODE_LOG_LEVEL: --log-level: "loud"`},
 	} {
 		if _, err := configured(t, c.config, []string{c.variable}); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -141,5 +142,33 @@ func TestSettingsKeepPasswords(t *testing.T) {
 		refused(strings.ReplaceAll(line, "URL", url))
 	}
 	t.Setenv("RELAYNODE_LISTEN", url)
-	refused("")
+	refused("# no settings")
+}
+
+// The manual's config file and command lines are valid. testdata/waku.txtar runs such nodes on loopback.
+func TestWakuManual(t *testing.T) {
+	page, err := os.ReadFile("../../docs/waku.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	writeCertificate(t, 1)
+	_, config, _ := strings.Cut(string(page), "```toml\n")
+	config, _, _ = strings.Cut(config, "```")
+	if f, err := configured(t, config, nil); err != nil || !f.inWaku() {
+		t.Errorf("%s: %v", config, err)
+	}
+	const peer = "/ip4/127.0.0.1/tcp/1/p2p/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"
+	commands := 0
+	for line := range strings.Lines(strings.NewReplacer("\\\n", " ", "$PEER", peer).Replace(string(page))) {
+		if strings.HasPrefix(line, "relaynode --") {
+			commands++
+			if _, err := configure(new(flags), strings.Fields(line)[1:], io.Discard, io.Discard); err != nil {
+				t.Errorf("%s: %v", line, err)
+			}
+		}
+	}
+	if commands == 0 {
+		t.Error("the manual starts no node")
+	}
 }
