@@ -157,6 +157,7 @@ var rules = map[string]rule{
 	"internal/testutil/browsertest": {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/testutil/golden":      {},
 	"internal/testutil/p2ptest":     {never: noSQL},
+	"internal/testutil/wiretest":    {may: []string{"internal/testutil/p2ptest"}, never: noSQL},
 	"internal/testutil/powerloss":   {never: noLibp2p},
 }
 

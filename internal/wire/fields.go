@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -31,7 +32,13 @@ func (f Field) Text() (string, error) {
 	if !utf8.Valid(f.Bytes) {
 		return "", fmt.Errorf("%w: field %d is not valid UTF-8", ErrMalformed, f.Number)
 	}
-	return string(f.Bytes), nil
+	return string(f.Bytes), nil //msgpath:uncounted an id or a topic, not a payload
+}
+
+// Prose returns the value of a string field that is only shown to people, with "?" for bytes that
+// are not UTF-8: nwaku does not check its strings.
+func (f Field) Prose() string {
+	return strings.ToValidUTF8(string(f.Bytes), "?") //msgpath:uncounted a description, not a payload
 }
 
 // Scan calls visit for each field of the protobuf message b, in order, until visit returns an

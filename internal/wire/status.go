@@ -39,7 +39,7 @@ func (s *Status) Take(f Field) (err error) {
 	case f.IsVarint(fieldCode):
 		s.Code = uint32(f.Varint)
 	case f.IsBytes(fieldDesc):
-		s.Desc = strings.ToValidUTF8(string(f.Bytes), "?") // nwaku does not check its strings
+		s.Desc = f.Prose()
 	}
 	return err
 }

@@ -167,7 +167,7 @@ func decodeLegacyResponse(b []byte) (r response, err error) {
 			case f.IsVarint(fieldLegacySuccess):
 				success = f.Varint != 0
 			case f.IsBytes(fieldLegacyInfo):
-				r.Desc = strings.ToValidUTF8(string(f.Bytes), "?")
+				r.Desc = f.Prose()
 			}
 			return nil
 		})

@@ -15,8 +15,8 @@
 //
 // A request has at most 64 KiB, 10 content topics and 1,000 hashes, and a page at most 100 messages,
 // which can be 15 MB. Pages reserve their size in Options.Memory before they are read, and keep it
-// until they are written. Each peer gets one large page at a time, and small pages have a share of
-// their own. A request that finds no memory in time is answered with 503.
+// until they are written. Small pages have a share of their own, and each peer gets one small and one
+// large page at a time. A request that finds no memory in time is answered with 503.
 //
 // # Run and Close
 //

@@ -10,58 +10,32 @@ import (
 
 // memory bounds the bytes of the pages that are being read or written. An eighth is for small pages,
 // so that they do not queue behind large ones whose peers read slowly.
-type memory struct {
-	small, large pool
-
-	mu    sync.Mutex
-	turns map[peer.ID]chan struct{} // of the peers that have or await a large page; closed when it is released
-}
-
-type pool struct {
-	*semaphore.Weighted
-	size int64
-}
+type memory struct{ small, large *pool }
 
 // smallPages is how many of the largest small pages fit into their pool.
 const smallPages = 32
 
-func newMemory(bytes int64) *memory {
-	small := bytes / 8
-	return &memory{
-		small: pool{semaphore.NewWeighted(small), small},
-		large: pool{semaphore.NewWeighted(bytes - small), bytes - small},
-		turns: make(map[peer.ID]chan struct{}),
-	}
+func newMemory(bytes int64) memory {
+	return memory{small: newPool(bytes / 8), large: newPool(bytes - bytes/8)}
 }
 
 // A reservation is the memory of one request.
 type reservation struct {
-	memory *memory
+	memory memory
 	peer   peer.ID
 	undo   func() // nil: nothing is held
 }
 
-// resize releases what r holds and waits for bytes. A page that is larger than its pool waits for
-// all of it.
+// resize releases what r holds and waits for bytes.
 func (r *reservation) resize(ctx context.Context, bytes int64) (err error) {
 	r.release()
-	if bytes == 0 {
-		return nil
+	switch small := r.memory.small; {
+	case bytes > small.size/smallPages:
+		r.undo, err = r.memory.large.take(ctx, r.peer, bytes)
+	case bytes > 0:
+		r.undo, err = small.take(ctx, r.peer, bytes)
 	}
-	from, endTurn := r.memory.small, func() {}
-	if bytes > from.size/smallPages {
-		from = r.memory.large
-		if endTurn, err = r.memory.awaitTurn(ctx, r.peer); err != nil {
-			return err
-		}
-	}
-	bytes = min(bytes, from.size)
-	if err := from.Acquire(ctx, bytes); err != nil {
-		endTurn()
-		return err
-	}
-	r.undo = func() { from.Release(bytes); endTurn() }
-	return nil
+	return err
 }
 
 func (r *reservation) release() {
@@ -71,28 +45,53 @@ func (r *reservation) release() {
 	}
 }
 
-// awaitTurn waits until p has no other large page, so that one peer cannot take the whole pool.
-func (m *memory) awaitTurn(ctx context.Context, p peer.ID) (end func(), err error) {
-	for {
-		m.mu.Lock()
-		turn, taken := m.turns[p]
-		if !taken {
-			turn = make(chan struct{})
-			m.turns[p] = turn
-		}
-		m.mu.Unlock()
-		if !taken {
-			return func() {
-				m.mu.Lock()
-				defer m.mu.Unlock()
-				delete(m.turns, p)
-				close(turn)
-			}, nil
-		}
+// A pool lends memory to one page of each peer at a time, so that no peer can take all of it.
+type pool struct {
+	size  int64
+	bytes *semaphore.Weighted
+
+	mu    sync.Mutex
+	turns map[peer.ID]chan struct{} // of the peers that have or await memory; closed at the end of the turn
+}
+
+func newPool(size int64) *pool {
+	return &pool{size: size, bytes: semaphore.NewWeighted(size), turns: make(map[peer.ID]chan struct{})}
+}
+
+// take waits for bytes, or for the whole pool if that is less.
+func (p *pool) take(ctx context.Context, id peer.ID, bytes int64) (release func(), err error) {
+	for other := p.beginTurn(id); other != nil; other = p.beginTurn(id) {
 		select {
-		case <-turn:
+		case <-other:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
+	bytes = min(bytes, p.size)
+	if err := p.bytes.Acquire(ctx, bytes); err != nil {
+		p.endTurn(id)
+		return nil, err
+	}
+	return func() {
+		p.bytes.Release(bytes)
+		p.endTurn(id)
+	}, nil
+}
+
+// beginTurn returns nil if a turn of the peer has begun, or else the turn that is in its way.
+func (p *pool) beginTurn(id peer.ID) <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	other := p.turns[id]
+	if other == nil {
+		p.turns[id] = make(chan struct{})
+	}
+	return other
+}
+
+func (p *pool) endTurn(id peer.ID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	close(p.turns[id])
+	delete(p.turns, id)
 }

@@ -53,7 +53,7 @@ type Server struct {
 	life    *lifecycle.Life
 	host    host.Host
 	archive *archive.Archive
-	memory  *memory
+	memory  memory
 	answers wire.Tally
 }
 

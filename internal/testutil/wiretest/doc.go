@@ -1,0 +1,3 @@
+// Package wiretest builds and takes apart the frames of Waku's request protocols, field by field. It
+// shares no code with the encoders and decoders under test.
+package wiretest

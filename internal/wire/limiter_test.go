@@ -1,0 +1,46 @@
+package wire
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+func TestLimiter(t *testing.T) {
+	l, start := NewLimiter(0, 0), time.Now()
+	allowed := func(p peer.ID, after time.Duration) (n int) {
+		for range 1000 {
+			if l.Allow(p, start.Add(after)) {
+				n++
+			}
+		}
+		return n
+	}
+	for _, tt := range []struct {
+		peer  peer.ID
+		after time.Duration
+		want  int
+	}{{"a", 0, 500}, {"b", 0, 500}, {"a", time.Second, 50}, {"a", time.Hour, 500}} {
+		if got := allowed(tt.peer, tt.after); got != tt.want {
+			t.Errorf("peer %s after %v: %d requests, want %d", string(tt.peer), tt.after, got, tt.want)
+		}
+	}
+
+	// New identities do not grow the table, and do not free a peer that keeps asking.
+	for i := range 3 * limiterPeers {
+		l.Allow(peer.ID(strconv.Itoa(i)), start.Add(time.Hour))
+		if i%100 == 0 && l.Allow("a", start.Add(time.Hour)) {
+			t.Fatalf("forgotten after %d other peers", i)
+		}
+	}
+	if n := l.buckets.Len(); n != limiterPeers {
+		t.Errorf("%d buckets", n)
+	}
+
+	l = NewLimiter(-1, 0)
+	if got := allowed("a", 0); got != 1000 {
+		t.Errorf("without a limit: %d requests", got)
+	}
+}
