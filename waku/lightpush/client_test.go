@@ -1,0 +1,77 @@
+package lightpush
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/internal/testutil/wiretest"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// The clients write what nwaku requires even when it is empty, and read the answers of nwaku and go-waku.
+func TestClientsOnTheWire(t *testing.T) {
+	t.Parallel()
+	client, server := p2ptest.Host(t), p2ptest.Host(t)
+	requests, answers := make(chan wiretest.Parsed, 1), make(chan wiretest.Fields, 1)
+	respond := func(request wiretest.Parsed) wiretest.Fields {
+		requests <- request
+		return append(wiretest.Fields{}.Bytes(1, request.One(t, 1)), <-answers...)
+	}
+	wiretest.Answer(t, server, "/vac/waku/lightpush/3.0.0", respond)
+	wiretest.Answer(t, server, "/vac/waku/lightpush/2.0.0-beta1", respond)
+	p2ptest.Connect(t, client, server)
+	ctx, none := p2ptest.Deadline(t), wiretest.Fields{}
+
+	answers <- none.Varint(10, 200).Varint(12, 3)
+	if peers, err := Push(ctx, client, server.ID(), "", &pb.WakuMessage{}, ClientOptions{}); peers != 3 || err != nil {
+		t.Errorf("%d peers, %v", peers, err)
+	}
+	if r := <-requests; r.Text(t, 1) == "" || r.Bytes[20] != nil || !bytes.Equal(r.One(t, 21), none.Text(1, "").Text(2, "")) {
+		t.Errorf("an empty message without a topic: sent %v", r)
+	}
+
+	m := &pb.WakuMessage{Payload: []byte("x"), ContentTopic: toychat, Timestamp: new(int64(5))}
+	for want, answer := range map[string]wiretest.Fields{
+		"status 505":            none.Varint(10, 200),
+		`status 420: "why"`:     none.Varint(10, 420).Text(11, "why"),
+		"status 429":            none.Text(1, "N/A").Varint(10, 429),
+		"status 0":              nil,
+		`is to request "other"`: none.Text(1, "other").Varint(10, 200).Varint(12, 1),
+		"malformed":             {0xff},
+	} {
+		answers <- answer
+		if _, err := Push(ctx, client, server.ID(), shard0, m, ClientOptions{}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+		if r := <-requests; r.Text(t, 20) != shard0 || !bytes.Equal(r.One(t, 21), stamped("x")) {
+			t.Errorf("sent %v", r)
+		}
+	}
+
+	for _, tt := range []struct {
+		response wiretest.Fields
+		want     uint32
+	}{
+		{none.Varint(1, 1), 200},
+		{none.Varint(1, 0).Text(2, "not_published_to_any_peer"), 505},
+		{none.Varint(1, 0).Text(2, "TOO_MANY_REQUESTS"), 429},
+		{none.Text(2, "exceeds the rate limit"), 429},
+		{none, 503},
+	} {
+		answers <- none.Bytes(3, tt.response)
+		err := PushLegacy(ctx, client, server.ID(), shard0, m, ClientOptions{})
+		if status, _ := errors.AsType[*StatusError](err); (err == nil) != (tt.want == 200) || err != nil && (status == nil || status.Code != tt.want) {
+			t.Errorf("legacy %q: got %v, want status %d", tt.response, err, tt.want)
+		}
+		if r := <-requests; !bytes.Equal(r.One(t, 2), none.Text(1, shard0).Bytes(2, stamped("x"))) {
+			t.Errorf("legacy: sent %v", r)
+		}
+	}
+	answers <- nil
+	if err := PushLegacy(ctx, client, server.ID(), shard0, m, ClientOptions{}); err == nil || !strings.Contains(err.Error(), "no response") {
+		t.Errorf("legacy without a response: %v", err)
+	}
+}
