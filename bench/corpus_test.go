@@ -169,7 +169,7 @@ func TestLoadCorpusRefuses(t *testing.T) {
 		want       []string
 	}{
 		{"cut", file(data[:len(data)-20]), []string{"y.corpus", "record 2 at offset 0x", "truncated: want"}},
-		{"damaged", file(bytes.Replace(data, []byte("two"), []byte("TWO"), 1)), []string{"record 2 at offset 0x", "damaged"}},
+		{"damaged", file(bytes.Replace(data, []byte("two"), []byte("TWO"), 1)), []string{"record 2 at offset 0x", "corrupt"}},
 		{"foreign", file([]byte("scenario,msgs,payload_profile\n")), []string{"offset 0x0: not a corpus"}},
 		{"empty", file(nil), []string{"offset 0x0", "truncated: want 17 bytes, have 0"}},
 		{"missing", whole + ".none", []string{"no such file"}},
