@@ -1,10 +1,13 @@
 package bench
 
 import (
+	"bufio"
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,9 +15,12 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/node"
 )
@@ -27,7 +33,8 @@ const MaxLightPeers = 100
 type light struct {
 	host    host.Host
 	client  *filter.Client
-	stop    func() error          // may be called again
+	stop    func() error // may be called again
+	pushed  atomic.Int64
 	strange atomic.Pointer[error] // why the first message that was not published is none of the run's
 }
 
@@ -40,18 +47,17 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 	if l.host, err = libp2p.New(node.HostOptions(base)...); err != nil {
 		return nil, fmt.Errorf("bench: start light client: %w", err)
 	}
-	l.client, err = filter.NewClient(l.host, filter.ClientOptions{
-		Format: message.Format{Decoder: message.Aliasing, Limits: base.Relay.Limits},
-		Handle: func(_ peer.ID, env *message.Envelope) {
-			number, err := t.batch.Load().unaltered(env)
-			if err == nil {
-				err = t.arrive(place, Delivery{Index: number, At: time.Now()})
-			}
-			if err != nil {
-				l.strange.CompareAndSwap(nil, &err)
-			}
-		},
-	})
+	format := message.Format{Decoder: message.Aliasing, Limits: base.Relay.Limits}
+	handle := func(_ peer.ID, env *message.Envelope) {
+		number, err := t.batch.Load().unaltered(env)
+		if err != nil {
+			l.fail(err)
+			return
+		}
+		l.pushed.Add(1)
+		t.note(place, Delivery{Index: number, At: time.Now()})
+	}
+	l.client, err = filter.NewClient(l.host, filter.ClientOptions{Format: format, Handle: handle})
 	if err != nil {
 		return nil, errors.Join(err, l.host.Close())
 	}
@@ -62,6 +68,14 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 		return errors.Join(<-ended, l.host.Close())
 	})
 	<-l.client.Ready()
+	if t.options.serverShare {
+		l.host.SetStreamHandler(filter.PushProtocol, func(s network.Stream) {
+			defer s.Close()
+			if err := readInPlace(s, func(topic string, data []byte) { handle("", message.Wrap(counters.Set{}, format, topic, data)) }); err != nil {
+				l.fail(err)
+			}
+		})
+	}
 
 	at := t.receiver.AddrInfo()
 	err = l.host.Connect(ctx, at)
@@ -74,6 +88,40 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 		return nil, errors.Join(fmt.Errorf("bench: start light client: %w", err), l.stop())
 	}
 	return l, nil
+}
+
+func (l *light) fail(err error) { l.strange.CompareAndSwap(nil, &err) }
+
+// readInPlace reads pushes into one buffer until the stream ends. A real client cannot do so,
+// because its application keeps the messages.
+func readInPlace(s io.Reader, handle func(topic string, data []byte)) error {
+	const fieldMessage, fieldTopic, largest = 1, 2, 2 * message.DefaultMaxSize
+	var frame []byte
+	for r := bufio.NewReader(s); ; {
+		size, err := binary.ReadUvarint(r)
+		if err != nil {
+			return nil // whether a message is missing shows in the count
+		}
+		if size > largest {
+			return fmt.Errorf("bench: a push has %d bytes", size)
+		}
+		frame = slices.Grow(frame[:0], int(size))[:size]
+		if _, err := io.ReadFull(r, frame); err != nil {
+			return fmt.Errorf("bench: read push: %w", err)
+		}
+		var topic, data []byte
+		if err := wire.Scan(frame, func(f wire.Field) error {
+			if f.IsBytes(fieldMessage) {
+				data = f.Bytes
+			} else if f.IsBytes(fieldTopic) {
+				topic = f.Bytes
+			}
+			return nil
+		}); err != nil {
+			return fmt.Errorf("bench: read push: %w", err)
+		}
+		handle(string(topic), data)
+	}
 }
 
 // unaltered returns the number of a message, and an error where anything that the message
@@ -101,8 +149,9 @@ func (l *light) verify(n int) error {
 	if err := l.strange.Load(); err != nil {
 		return fmt.Errorf("%w", *err)
 	}
-	if got, want := l.client.Stats(), (filter.ClientStats{Delivered: uint64(n)}); got != want {
-		return fmt.Errorf("a light peer has %+v, want %+v", got, want)
+	stats := l.client.Stats()
+	if pushed := int(l.pushed.Load()); pushed != n || stats != (filter.ClientStats{Delivered: stats.Delivered}) {
+		return fmt.Errorf("a light client was pushed %d of %d messages, and has %+v", pushed, n, stats)
 	}
 	return nil
 }

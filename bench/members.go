@@ -17,13 +17,15 @@ import (
 // nodeMember is this project's node in a mesh. It has the consumers of macro's receiver.
 type nodeMember struct {
 	*running
-	mesh   *meshTarget
-	shared *message.Envelope // the first message, kept to be hashed again
+	mesh    *meshTarget
+	commits commits
+	shared  *message.Envelope // the first message, kept to be hashed again
 }
 
 func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error) {
 	m := &nodeMember{mesh: t}
-	o := t.options.archiving(t.options.node([]string{lobbyTopic}))
+	m.commits.report = func(d Delivery) { t.note(i, d) }
+	o := t.options.archiving(t.options.node([]string{lobbyTopic}), &m.commits)
 	m.running, err = startNode(ctx, memberName(i), verdict.RoleAll, o, t.options.Extra, func(_ context.Context, env *message.Envelope) error {
 		number, err := t.batch.Load().identify(env)
 		if err != nil {
@@ -32,12 +34,13 @@ func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error)
 		if m.shared == nil {
 			m.shared = env
 		}
-		return t.arrive(i, Delivery{Index: number, At: time.Now()})
+		m.commits.delivered(Delivery{Index: number, At: time.Now()})
+		return nil
 	})
 	return m, err
 }
 
-func (m *nodeMember) inLobby() []peer.ID    { return m.Relay().Peers(lobbyTopic) }
+func (m *nodeMember) inLobby() []peer.ID { return m.Relay().Peers(lobbyTopic) }
 
 func (m *nodeMember) join() error {
 	return errors.Join(m.Relay().Join(PubsubTopic), m.Relay().Leave(lobbyTopic))
@@ -56,6 +59,11 @@ func (m *nodeMember) traffic() traffic {
 		}
 	}
 	return traffic{}
+}
+
+func (m *nodeMember) settled(ctx context.Context) (Account, error) {
+	err := m.waitSynced(ctx, &m.commits)
+	return m.account(), err
 }
 
 func (m *nodeMember) flush(ctx context.Context) error { return m.Archive().Checkpoint(ctx) }
@@ -84,7 +92,7 @@ func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
 	}
 	m := &rawMember{gossipNode: n, ids: &t.ids, deliver: func(_ context.Context, msg *pubsub.Message) {
 		if number, ok := t.ids.number(msg.ID); ok {
-			_ = t.arrive(i, Delivery{Index: number, At: time.Now()}) // the number is one of the run's
+			t.note(i, Delivery{Index: number, At: time.Now()})
 		}
 	}}
 	lobby, err := n.router.Join(lobbyTopic)
@@ -97,7 +105,7 @@ func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
 	return m, nil
 }
 
-func (m *rawMember) inLobby() []peer.ID    { return m.router.ListPeers(lobbyTopic) }
+func (m *rawMember) inLobby() []peer.ID { return m.router.ListPeers(lobbyTopic) }
 
 func (m *rawMember) join() error {
 	defer m.lobby.Cancel()
@@ -114,6 +122,7 @@ func (m *rawMember) traffic() traffic {
 	return traffic{grafted: int(t.grafted.Load()), sent: int(t.sent.Load()), received: int(t.received.Load()), duplicates: int(t.duplicates.Load())}
 }
 
-func (m *rawMember) flush(context.Context) error         { return nil }
-func (m *rawMember) verify(context.Context) (int, error) { return 0, m.ids.verify() }
-func (m *rawMember) close() error                        { return m.stop() }
+func (m *rawMember) settled(context.Context) (Account, error) { return m.account(), nil }
+func (m *rawMember) flush(context.Context) error              { return nil }
+func (m *rawMember) verify(context.Context) (int, error)      { return 0, m.ids.verify() }
+func (m *rawMember) close() error                             { return m.stop() }

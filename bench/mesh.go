@@ -34,7 +34,8 @@ type member interface {
 	publish(context.Context, *pb.WakuMessage) error
 	// traffic returns the node's figures, once its event loop has finished what it has begun.
 	traffic() traffic
-	account() Account
+	// settled returns the node's account, once its consumers are done with what it has delivered.
+	settled(context.Context) (Account, error)
 	losses() []string
 	flush(context.Context) error
 	verify(context.Context) (sharedRead int, err error)
@@ -206,7 +207,11 @@ func (t *meshTarget) Nodes(ctx context.Context) (all []Account, err error) {
 		return nil, err
 	}
 	for _, m := range t.members {
-		all = append(all, m.account())
+		a, err := m.settled(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, a)
 	}
 	return all, nil
 }

@@ -48,7 +48,9 @@ func meshGoals(suffix string, network relay.Network, p Profile) []verdict.Ratio 
 func (o Options) MeshRatios() []verdict.Ratio {
 	suffix := networkSuffix(o.Network)
 	meshes := slices.DeleteFunc(slices.Clone(o.arms()), func(a Arm) bool { return a.Scenario != Mesh || a.IsLine() })
-	find := func(path string) int { return slices.IndexFunc(meshes, func(a Arm) bool { return a.Path == path+suffix }) }
+	find := func(path string) int {
+		return slices.IndexFunc(meshes, func(a Arm) bool { return a.Path == path+suffix })
+	}
 	raw := find(PathRaw)
 	if raw < 0 {
 		return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +41,8 @@ type NodeOptions struct {
 	Peers      int // of the receiver in macro beside the publisher, all in its mesh
 	LightPeers int // to which the receiver pushes each message
 
+	serverShare bool // light peers allocate nothing for a payload, so that what is left is the server's
+
 	// Deprecated: Use Path.
 	Reach relay.Path
 	// Deprecated: Use LightPeers.
@@ -53,15 +54,19 @@ func (o NodeOptions) node(topics []string) node.Options {
 	n := o.Base
 	n.Relay.Path, n.Relay.Hash, n.Relay.Topics, n.Logger = o.Path, o.Hash, topics, o.Logger
 	n.Relay.PeerRate = relay.PeerRateOff // the publisher sends as fast as it can
+	if n.Relay.Network == relay.NetworkWaku && n.Waku == nil {
+		n.Waku = &node.WakuOptions{ArchiveAnyTime: true} // a run may last longer than the archive's window
+	}
 	if len(n.Listen) == 0 {
 		n.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 	}
 	return n
 }
 
-// archiving returns n with an archive and a sync set.
-func (o NodeOptions) archiving(n node.Options) node.Options {
-	n.Archive, n.Sync = o.Archive, true
+// archiving returns n with an archive, which reports to c, and a sync set.
+func (o NodeOptions) archiving(n node.Options, c *commits) node.Options {
+	n.Archive, n.Sync, c.late = o.Archive, true, n.Waku != nil
+	n.Committed = func(messages int, _ time.Duration, _ error) { c.committed(messages, time.Now()) }
 	if n.Archive == Discard {
 		n.Archive, n.Backend = "", openDiscard
 	}
@@ -167,7 +172,8 @@ func (t *nodesTarget) open(ctx context.Context, messages int, contentTopics []st
 			if err != nil {
 				return err
 			}
-			return t.arrive(1+i, Delivery{Index: number, At: time.Now()})
+			t.note(1+i, Delivery{Index: number, At: time.Now()})
+			return nil
 		})
 		if err != nil {
 			return err
@@ -191,8 +197,8 @@ func (t *nodesTarget) waitMesh(ctx context.Context, r *running, peers int) error
 
 // startReceiver starts the node that archives, syncs and delivers, and its light peers.
 func (t *nodesTarget) startReceiver(ctx context.Context, name, role string, o node.Options) (err error) {
-	o.Committed = func(messages int, _ time.Duration, _ error) { t.commits.add(messages, time.Now()) }
-	o = t.options.archiving(o)
+	t.commits.report = func(d Delivery) { t.note(0, d) }
+	o = t.options.archiving(o, &t.commits)
 	if t.options.LightPeers > 0 { // queues hold all that may be in flight, and no subscription ends within a run
 		o.Filter = &filter.Options{MaxPeers: t.options.LightPeers, Queue: relay.DefaultSubscription, TTL: 2 * longest}
 	}
@@ -219,39 +225,8 @@ func (t *nodesTarget) deliver(_ context.Context, env *message.Envelope) error {
 	if len(t.shared) < keptMessages {
 		t.shared = append(t.shared, env)
 	}
-	return t.arrive(0, Delivery{Index: number, At: time.Now(), Committed: t.commits.next()})
-}
-
-// commits has the time of each message's commit, in the order in which the application gets them.
-type commits struct {
-	mu      sync.Mutex
-	waiting []commit
-}
-
-type commit struct {
-	messages int
-	at       time.Time
-}
-
-func (c *commits) add(messages int, at time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.waiting = append(c.waiting, commit{messages, at})
-}
-
-// next returns the time of the next message's commit, the zero time if there was none.
-func (c *commits) next() (at time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.waiting) == 0 {
-		return at
-	}
-	first := &c.waiting[0]
-	at = first.at
-	if first.messages--; first.messages == 0 {
-		c.waiting = slices.Delete(c.waiting, 0, 1)
-	}
-	return at
+	t.commits.delivered(Delivery{Index: number, At: time.Now()})
+	return nil
 }
 
 // identify returns the number of a message that a node has delivered.
@@ -286,6 +261,9 @@ func (t *nodesTarget) Flush(ctx context.Context) error { return t.receiver.Archi
 // has delivered.
 func (t *nodesTarget) Nodes(ctx context.Context) (all []Account, err error) {
 	if err := t.wait(ctx); err != nil {
+		return nil, err
+	}
+	if err := t.receiver.waitSynced(ctx, &t.commits); err != nil {
 		return nil, err
 	}
 	for _, r := range t.nodes {
@@ -418,6 +396,20 @@ func (r *running) verify(ctx context.Context, o NodeOptions, want map[message.Ke
 		}
 	}
 	return len(shared), nil
+}
+
+// waitSynced waits for the sync set, which is the last to get a message where the application
+// comes before the archive.
+func (r *running) waitSynced(ctx context.Context, c *commits) error {
+	if !c.late {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, stall)
+	defer cancel()
+	if err := until(ctx, func() bool { return r.SyncSet().Len() >= int(r.delivered.Load()) }); err != nil {
+		return fmt.Errorf("node %s has %d of %d messages in its sync set: %w", r.name, r.SyncSet().Len(), r.delivered.Load(), err)
+	}
+	return nil
 }
 
 // unpushed returns the copies that were not pushed to light peers, by filter.Drop.

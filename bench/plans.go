@@ -26,7 +26,7 @@ func Plans() []Plan {
 		newPlan("limits", "Compare the message path with bare gossipsub and with hashing alone.", limits),
 		newPlan("scale", "Measure how the cost of a message grows with messages, sizes, window, topics, peers and CPUs.", scale),
 		newPlan("transport", "Compare transport, gossipsub and garbage collector options with their defaults.", transport),
-		newPlan("light", "Measure what light clients cost the node that pushes messages to them.", lightPeers),
+		newPlan("light", "Measure what light clients cost the node that pushes messages to them; +server-only leaves out what the clients allocate.", lightPeers),
 		newPlan("peers", "Compare this project's node with a plain reference relay on go-libp2p-pubsub and SQLite.", byHandPeers),
 		meshGoalsPlan(),
 	}
@@ -158,9 +158,15 @@ func transport() ([]Arm, []verdict.Ratio) {
 	return arms, against(arms[0], arms[1:], verdict.CPUTime, verdict.WallTime, verdict.PeakHeap)
 }
 
+// lightPeers measures each number of light peers twice. All run in the server's process, so the
+// server's share is what remains with clients that read every push into one buffer.
 func lightPeers() (arms []Arm, _ []verdict.Ratio) {
 	for _, peers := range []int{0, 1, 5, 20} {
-		arms = append(arms, nodeArm(Macro, fmt.Sprintf("light-peers=%d", peers), relay.PathZerocopy, func(n *NodeOptions) { n.LightPeers = peers }))
+		name := fmt.Sprintf("light-peers=%d", peers)
+		arms = append(arms, nodeArm(Macro, name, relay.PathZerocopy, func(n *NodeOptions) { n.LightPeers = peers }))
+		if peers > 0 {
+			arms = append(arms, nodeArm(Macro, name+"+server-only", relay.PathZerocopy, func(n *NodeOptions) { n.LightPeers, n.serverShare = peers, true }))
+		}
 	}
 	return arms, against(arms[0], arms[1:], verdict.CPUTime, verdict.Allocated)
 }

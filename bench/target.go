@@ -122,16 +122,27 @@ func newGathering(messages, peers int) *gathering {
 
 func (g *gathering) Delivered() <-chan Delivery { return g.delivered }
 
-// arrive notes that a node has message d.Index: 0 is the receiver, 1 its first peer.
+// arrive is note for a number that may be none of the run's.
 func (g *gathering) arrive(node int, d Delivery) error {
 	if d.Index < 0 || d.Index >= len(g.missing) {
 		return fmt.Errorf("bench: message %d was not published", d.Index)
 	}
+	g.note(node, d)
+	return nil
+}
+
+// note notes that a node has message d.Index: 0 is the receiver, 1 its first peer. The
+// delivery that is reported has the latest times of all nodes.
+func (g *gathering) note(node int, d Delivery) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if node > 0 {
-		d.Committed = g.latest[d.Index].Committed
+	later := func(a, b time.Time) time.Time {
+		if a.After(b) {
+			return a
+		}
+		return b
 	}
+	d.At, d.Committed = later(d.At, g.latest[d.Index].At), later(d.Committed, g.latest[d.Index].Committed)
 	again := g.arrived[node][d.Index]
 	g.arrived[node][d.Index], g.latest[d.Index] = true, d
 	if !again {
@@ -143,5 +154,4 @@ func (g *gathering) arrive(node int, d Delivery) error {
 		default: // there are more reports than messages, which is enough to tell
 		}
 	}
-	return nil
 }

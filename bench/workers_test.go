@@ -90,7 +90,7 @@ func TestEveryRatioIsInterleaved(t *testing.T) {
 			}
 		}
 		for _, r := range p.Ratios {
-			if group[r.Of] == 0 || group[r.Of] != group[r.By] {
+			if group[r.Of] == 0 || r.By != (verdict.Series{}) && group[r.Of] != group[r.By] {
 				t.Errorf("%s: the arms of %s are not alive together", p.Name, r.Name)
 			}
 		}
@@ -100,7 +100,7 @@ func TestEveryRatioIsInterleaved(t *testing.T) {
 func TestGroupsAreSplitToFitMemory(t *testing.T) {
 	s := &session{options: DefaultOptions()}
 	arms, _ := lightPeers()
-	groups := s.groups(arms, 2.5*arms[0].footprint(s.options))
+	groups := s.groups(arms[:4], 2.5*arms[0].footprint(s.options))
 	if len(groups) != 2 || len(groups[0]) != 2 || len(groups[1]) != 2 || len(s.record.Limitations) != 1 {
 		t.Errorf("groups %v, limitations %q", groups, s.record.Limitations)
 	}

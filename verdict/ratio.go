@@ -14,9 +14,9 @@ import (
 // one session, so that each run has a ratio of its own and the moods of the machine
 // cancel out.
 type Ratio struct {
-	Name    string // what is compared, as "raw gossipsub / zerocopy"
-	Metric  string // of a sample or a sum of facts, as CPUTime
-	Of, By  Series // without By, the metric itself is judged: it is a ratio already
+	Name    string  // what is compared, as "raw gossipsub / zerocopy"
+	Metric  string  // of a sample or a sum of facts, as CPUTime
+	Of, By  Series  // without By, the metric itself is judged: it is a ratio already
 	AtLeast float64 // goal; 0: none
 	AtMost  float64 // goal; 0: none
 }

@@ -154,7 +154,9 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 			fmt.Fprintln(&text, "\n"+noise)
 		}
 	case b.Counts:
-		shown := run.Only(func(s verdict.Series, _ int) bool { return !s.HasLightPeers() && !(s.IsWaku() && plan.Options.AllNetworks) })
+		shown := run.Only(func(s verdict.Series, _ int) bool {
+			return !s.HasLightPeers() && !(s.IsWaku() && plan.Options.AllNetworks)
+		})
 		if err := verdict.WriteCounts(&text, shown, b.Markdown); err != nil {
 			return err
 		}

@@ -85,7 +85,7 @@ var rules = map[string]rule{
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
-		"bench/internal/inbox", "internal/interleave",
+		"bench/internal/inbox", "internal/interleave", "internal/wire",
 	}},
 	"bench/internal/inbox": {may: []string{"delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
 
@@ -106,7 +106,7 @@ var rules = map[string]rule{
 
 	"": {}, // embeds msgpath.lock, the budgets and the results of the crash lab
 	"cmd/msgpath": {may: []string{
-		"", "bench", "verdict/...", "counters", "message", "crashlab/...", "node", "delivery/...",
+		"", "bench", "verdict/...", "counters", "message", "relay", "crashlab/...", "node", "delivery/...",
 		"internal/escape", "internal/evidence", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/tool/...",
 	}},
 	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "internal/rest", "internal/textfile"}},

@@ -1,0 +1,69 @@
+package bench
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestEveryTopologyIsRegularAndConnected(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{3, 4, 5, 7, 8, 16, 21} {
+		for degree := range nodes {
+			if checkTopology(nodes, degree) != nil {
+				continue
+			}
+			graph := newRegular(nodes, degree, uint64(degree))
+			reached := []int{0}
+			for i := 0; i < len(reached); i++ {
+				node := reached[i]
+				if distinct := slices.Compact(slices.Clone(graph[node])); len(distinct) != degree || len(graph[node]) != degree {
+					t.Fatalf("%d nodes, degree %d: node %d has the neighbours %v", nodes, degree, node, graph[node])
+				}
+				for _, n := range graph[node] {
+					if n == node || !slices.Contains(graph[n], node) {
+						t.Fatalf("%d nodes, degree %d: the connection from %d to %d is a loop or one-sided", nodes, degree, node, n)
+					}
+					if !slices.Contains(reached, n) {
+						reached = append(reached, n)
+					}
+				}
+			}
+			if len(reached) != nodes {
+				t.Errorf("%d nodes, degree %d: %d are connected", nodes, degree, len(reached))
+			}
+		}
+	}
+}
+
+func TestSeedDecidesTopology(t *testing.T) {
+	t.Parallel()
+	of := func(seed uint64) topology {
+		o := MeshOptions()
+		o.Seed = seed
+		return o.arms()[0].target(o, NodeOptions{}).(*meshTarget).topology
+	}
+	if first := of(1); !reflect.DeepEqual(first, of(1)) || reflect.DeepEqual(first, of(2)) {
+		t.Errorf("seed 1 gives %v and %v, seed 2 %v", first, of(1), of(2))
+	}
+}
+
+func TestImpossibleMeshIsRefused(t *testing.T) {
+	t.Parallel()
+	for want, set := range map[string]func(*Options){
+		"--nodes 2: want 3 to 128":               func(o *Options) { o.Nodes = 2 },
+		"--nodes 1000000: want 3 to 128":         func(o *Options) { o.Nodes = 1e6 },
+		"--degree 1: want at least 2":            func(o *Options) { o.Degree = 1 },
+		"--degree 6: each of 6 nodes has only 5": func(o *Options) { o.Nodes = 6 },
+		"--nodes 7 with --degree 3":              func(o *Options) { o.Nodes, o.Degree = 7, 3 },
+		"--archive disk":                         func(o *Options) { o.Archive = Disk },
+		"--light-peers":                          func(o *Options) { o.LightPeers, o.Paths = 1, []string{"zerocopy"} },
+	} {
+		o := MeshOptions()
+		set(&o)
+		if _, err := Run(t.Context(), o); err == nil || strings.Count(err.Error(), want) != 1 {
+			t.Errorf("got %v, want %q once", err, want)
+		}
+	}
+}
