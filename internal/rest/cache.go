@@ -1,0 +1,127 @@
+package rest
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// droppedHeader tells a poll how many of its messages the cache has dropped since the poll before.
+// The body has no room for that in nwaku's dialect.
+const droppedHeader = "Msgpath-Dropped"
+
+// received is a message that has reached the node.
+type received struct {
+	key     message.Key
+	topic   string
+	message *pb.WakuMessage // shared and read-only
+	size    int             // encoded
+}
+
+// A selector names the messages of one pubsub topic or of one content topic. The other is "".
+type selector struct{ pubsub, content string }
+
+func (m received) selectors() [2]selector {
+	return [2]selector{{pubsub: m.topic}, {content: m.message.GetContentTopic()}}
+}
+
+// cache keeps messages until they are polled. As in nwaku, one cache serves all topics, and a
+// full one drops the message with the lowest timestamp.
+type cache struct {
+	capacity int
+
+	mu       sync.Mutex
+	messages []received          // ascending by key
+	watched  map[selector]uint64 // with the messages dropped since its last poll
+	dropped  uint64
+}
+
+func newCache(capacity int) *cache {
+	return &cache{capacity: capacity, watched: make(map[selector]uint64)}
+}
+
+// watch makes the cache keep the messages of s, and reports whether it did not before.
+func (c *cache) watch(s selector) (added bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, known := c.watched[s]
+	if !known {
+		c.watched[s] = 0
+	}
+	return !known
+}
+
+// unwatch ends watch, and discards the messages that nobody can poll any more.
+func (c *cache) unwatch(s selector) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.watched, s)
+	c.messages = slices.DeleteFunc(c.messages, func(m received) bool { return !c.wants(m) })
+}
+
+func (c *cache) selectors() []selector {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Keys(c.watched))
+}
+
+func (c *cache) wants(m received) bool {
+	for _, s := range m.selectors() {
+		if _, ok := c.watched[s]; ok {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *cache) add(m received) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.wants(m) {
+		return
+	}
+	i, known := slices.BinarySearchFunc(c.messages, m.key, func(m received, k message.Key) int { return m.key.Compare(k) })
+	if known {
+		return
+	}
+	if c.messages = slices.Insert(c.messages, i, m); len(c.messages) <= c.capacity {
+		return
+	}
+	c.dropped++
+	for _, s := range c.messages[0].selectors() {
+		if _, ok := c.watched[s]; ok {
+			c.watched[s]++
+		}
+	}
+	c.messages[0] = received{} // frees the message
+	c.messages = c.messages[1:]
+}
+
+// take removes and returns the messages of s, and says how many of them were dropped since the
+// last take. ok is false if s is not watched.
+func (c *cache) take(s selector) (messages []received, dropped uint64, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if dropped, ok = c.watched[s]; !ok {
+		return nil, 0, false
+	}
+	c.watched[s] = 0
+	c.messages = slices.DeleteFunc(c.messages, func(m received) bool {
+		of := m.selectors()
+		if s != of[0] && s != of[1] {
+			return false
+		}
+		messages = append(messages, m)
+		return true
+	})
+	return messages, dropped, true
+}
+
+func (c *cache) stats() (held int, dropped uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.messages), c.dropped
+}

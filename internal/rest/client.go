@@ -1,0 +1,221 @@
+package rest
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/msgpath/msgpath/archive"
+)
+
+// Errors of a Client on which a caller may branch. Other refusals are a *StatusError.
+var (
+	ErrNoNode  = errors.New("no node answers")
+	ErrNoAPI   = errors.New("the server has no REST API of relaynode")
+	ErrToken   = errors.New("the token is missing or wrong")
+	ErrNoPeers = errors.New("no peers")
+)
+
+const (
+	// patience is how long a Client waits for an answer, or for a sign of life on a stream.
+	patience = 4 * heartbeat
+
+	maxPage  = 256 << 20 // bytes: 100 messages of more than 1 MiB in base64
+	maxError = 4 << 10   // bytes of an error's text
+)
+
+// A Client uses the API of a running node.
+type Client struct {
+	base  string
+	token string
+	http  http.Client
+}
+
+// NewClient returns a Client of the node at address, which is HOST:PORT or a URL.
+func NewClient(address, token string) (*Client, error) {
+	base := address
+	if host, port, err := net.SplitHostPort(address); err == nil && !strings.Contains(address, "://") {
+		base = "http://" + net.JoinHostPort(cmp.Or(host, "localhost"), port)
+	}
+	u, err := url.Parse(base)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
+		return nil, fmt.Errorf("%q: want HOST:PORT, or a URL that begins with http:// or https://", address)
+	}
+	c := &Client{base: strings.TrimSuffix(base, "/"), token: token}
+	c.http.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment}
+	// A redirected POST becomes a GET, whose 200 would pass for a published message.
+	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return c, nil
+}
+
+// Close closes the connections that no request uses.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// Publish publishes e.Message. Without e.PubsubTopic the node chooses the topic.
+func (c *Client) Publish(ctx context.Context, e Entry) (Published, error) {
+	body, err := json.Marshal(e)
+	if err != nil {
+		return Published{}, err
+	}
+	p, err := call[Published](ctx, c, http.MethodPost, messagesPath, body)
+	if err == nil && p.Hash == "" {
+		err = fmt.Errorf("%s: %w", c.base, ErrNoAPI)
+	}
+	return p, err
+}
+
+// Subscribe yields the events of a stream, beginning with Subscribed. No topics mean all.
+// The last value is always an error, since a stream has no natural end.
+func (c *Client) Subscribe(ctx context.Context, pubsubTopics, contentTopics []string) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		silence := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing for %v", patience)) })
+		defer silence.Stop()
+		query := url.Values{"pubsubTopic": pubsubTopics, "contentTopic": contentTopics}
+		body, err := c.open(ctx, http.MethodGet, messagesPath+"?"+query.Encode(), nil)
+		if err != nil {
+			yield(Event{}, err)
+			return
+		}
+		defer body.Close()
+		lines := bufio.NewScanner(body)
+		for lines.Buffer(nil, maxLine); lines.Scan(); silence.Reset(patience) {
+			silence.Stop() // the caller may take its time
+			var e Event
+			if err = json.Unmarshal(lines.Bytes(), &e); err != nil {
+				break
+			}
+			if e.End != "" {
+				yield(Event{}, fmt.Errorf("the node ended the stream: %s", e.End))
+				return
+			}
+			if e != (Event{}) && !yield(e, nil) {
+				return
+			}
+		}
+		yield(Event{}, fmt.Errorf("the stream broke off, and its last messages may be lost: %w", cmp.Or(context.Cause(ctx), lines.Err(), err, io.ErrUnexpectedEOF)))
+	}
+}
+
+// A Query selects stored messages. All criteria that are set must hold.
+type Query struct {
+	Peer          string // multiaddr of the node to ask; "": the node's archive, or a peer of its choice
+	PubsubTopic   string
+	ContentTopics []string // without commas
+	Hashes        []string
+	Start, End    int64 // ns, both included; 0: no bound
+	Reverse       bool  // newest first
+}
+
+// Query yields the messages that q selects, following the cursors to the last page. It ends
+// after the first error. An Entry has no Message if a store node sent an invalid one.
+func (c *Client) Query(ctx context.Context, q Query) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		v := url.Values{
+			"includeData": {"true"}, "pageSize": {strconv.Itoa(archive.MaxPage)}, "ascending": {strconv.FormatBool(!q.Reverse)},
+			"peerAddr": {q.Peer}, "pubsubTopic": {q.PubsubTopic},
+			"contentTopics": {strings.Join(q.ContentTopics, ",")}, "hashes": {strings.Join(q.Hashes, ",")},
+			"startTime": {strconv.FormatInt(q.Start, 10)}, "endTime": {strconv.FormatInt(q.End, 10)},
+		}
+		for cursors := make(map[string]bool); ; {
+			p, err := call[storePage](ctx, c, http.MethodGet, storePath+"?"+v.Encode(), nil)
+			if err == nil {
+				err = checkPage(p, cursors)
+			}
+			if err != nil {
+				yield(Entry{}, err)
+				return
+			}
+			if q.Reverse {
+				slices.Reverse(p.Messages)
+			}
+			for _, e := range p.Messages {
+				if !yield(e, nil) {
+					return
+				}
+			}
+			if p.Cursor == "" {
+				return
+			}
+			cursors[p.Cursor] = true
+			v.Set("cursor", p.Cursor)
+		}
+	}
+}
+
+// checkPage refuses a page that would make a query endless or its result silently incomplete.
+func checkPage(p storePage, cursors map[string]bool) error {
+	switch {
+	case p.StatusCode != http.StatusOK:
+		return fmt.Errorf("the store answered with status %d: %s", p.StatusCode, p.StatusDesc)
+	case cursors[p.Cursor]:
+		return fmt.Errorf("the store gave the cursor %s twice", p.Cursor)
+	}
+	return nil
+}
+
+// call makes a request and decodes the answer.
+func call[T Published | storePage](ctx context.Context, c *Client, method, path string, request []byte) (answer T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	body, err := c.open(ctx, method, path, request)
+	if err != nil {
+		return answer, err
+	}
+	defer body.Close()
+	text, err := io.ReadAll(io.LimitReader(body, maxPage))
+	if err == nil {
+		err = json.Unmarshal(text, &answer)
+	}
+	if err != nil {
+		return answer, fmt.Errorf("read the answer of %s: %w", c.base, err)
+	}
+	return answer, nil
+}
+
+// open makes a request and returns the body of an answer with status 200.
+func (c *Client) open(ctx context.Context, method, path string, body []byte) (io.ReadCloser, error) {
+	r, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	if body != nil {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	if c.token != "" {
+		r.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	answer, err := c.http.Do(r)
+	if err != nil {
+		return nil, fmt.Errorf("%w at %s: %w", ErrNoNode, c.base, errors.Unwrap(err)) // without the whole URL
+	}
+	if answer.StatusCode == http.StatusOK {
+		return answer.Body, nil
+	}
+	defer answer.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxError))
+	refusal := &StatusError{Code: answer.StatusCode, Text: cmp.Or(strings.TrimSpace(string(text)), answer.Status)}
+	switch refusal.Code {
+	case http.StatusUnauthorized:
+		return nil, fmt.Errorf("%s: %w", c.base, ErrToken)
+	case http.StatusNotFound:
+		return nil, fmt.Errorf("%s: %w", c.base, ErrNoAPI)
+	case statusNoPeers:
+		return nil, fmt.Errorf("%w: %w", ErrNoPeers, refusal)
+	}
+	return nil, refusal
+}

@@ -1,0 +1,31 @@
+// Package rest is the HTTP API of a node, in nwaku's dialect, and a client of it. openapi.json
+// describes the routes.
+//
+// [New] makes a node together with its [Server], because the server must see the node's messages
+// from the first one on. [Server.Run] runs the node. The caller listens, and gives the Server to an
+// http.Server. Outside Waku mode the routes of autosharding, filter and light push answer 404.
+//
+// # Access
+//
+// A request must name the server's own address, localhost or one of Options.Hosts, come from no web
+// page or one of Options.Origins, and have Options.Token if there is one. The caller must require a
+// token before it listens on another address than loopback. /metrics, /healthz and /readyz are open.
+//
+// # Polling and streaming
+//
+// nwaku's routes poll a small cache, and a poll removes what it returns. Messages that the cache
+// drops are counted in the metrics, and in a header of the next poll. GET /msgpath/v1/messages
+// streams instead: each stream has its own queue, and a line for each gap. A slow reader never
+// slows the node.
+//
+// # Publishing
+//
+// 200 means that the message is queued for at least one subscribed peer, that a light push server
+// has said so, or that the same message has passed the node before. It is no receipt.
+//
+// # Limits
+//
+// A body has at most 4 MiB, or twice the largest message. 128 requests run at once, each for 20 s
+// at most, and another node has 5 s to answer. There are at most 64 streams, each with 32 MiB of
+// waiting messages, and 2,048 subscriptions for relay and for filter.
+package rest

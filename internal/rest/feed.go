@@ -1,0 +1,172 @@
+package rest
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	maxStreams  = 64
+	streamBytes = 32 << 20 // of messages that wait for one stream
+	itemBytes   = 512      // what a waiting message takes besides its encoding
+)
+
+// A Gap says that a stream lacks messages at this place.
+type Gap struct {
+	Missed uint64 `json:"missed,omitempty"` // at most so many; 0: an unknown number
+	Reason string `json:"reason"`
+}
+
+const reasonSlow = "the subscriber read too slowly"
+
+// item is a message or a gap.
+type item struct {
+	received
+	gap *Gap
+}
+
+// A feed is the queue of one stream. Each stream has its own, so that none takes messages from
+// another or from the cache.
+type feed struct {
+	pubsub  []string // none: all
+	content []string // none: all
+	wake    chan struct{}
+
+	mu    sync.Mutex
+	room  int // bytes
+	items []item
+	end   string // why no more items follow; "" until then
+}
+
+func (f *feed) wants(m received) bool {
+	return (len(f.pubsub) == 0 || slices.Contains(f.pubsub, m.topic)) &&
+		(len(f.content) == 0 || slices.Contains(f.content, m.message.GetContentTopic()))
+}
+
+// add queues a message, or a gap if there is no room. It never blocks: a subscriber that stops
+// reading must not slow the node.
+func (f *feed) add(m received) (queued bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.room < m.size+itemBytes {
+		f.addGapLocked(Gap{Missed: 1, Reason: reasonSlow})
+		return false
+	}
+	f.room -= m.size + itemBytes
+	f.items = append(f.items, item{received: m})
+	signal(f.wake)
+	return true
+}
+
+func (f *feed) addGap(g Gap) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.addGapLocked(g)
+}
+
+// addGapLocked merges gaps that no message separates, which bounds their number.
+func (f *feed) addGapLocked(g Gap) {
+	for _, it := range slices.Backward(f.items) {
+		if it.gap == nil {
+			break
+		}
+		if it.gap.Reason == g.Reason {
+			it.gap.Missed += g.Missed
+			return
+		}
+	}
+	f.items = append(f.items, item{gap: &g})
+	signal(f.wake)
+}
+
+// finish ends the stream after the items that wait.
+func (f *feed) finish(reason string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.end == "" {
+		f.end = reason
+	}
+	signal(f.wake)
+}
+
+// next removes the first item. If there is none, end is the reason given to finish, or "".
+func (f *feed) next() (it item, ok bool, end string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.items) == 0 {
+		return item{}, false, f.end
+	}
+	it, f.items[0] = f.items[0], item{}
+	f.items = f.items[1:]
+	if it.gap == nil {
+		f.room += it.size + itemBytes
+	}
+	return it, true, ""
+}
+
+// signal wakes the reader of a channel with room for one value.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// feeds are the feeds of all open streams.
+type feeds struct {
+	room    int // of a new feed
+	dropped atomic.Uint64
+
+	mu     sync.RWMutex
+	open   map[*feed]bool
+	closed bool
+}
+
+func (fs *feeds) start(pubsub, content []string) (*feed, error) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	switch {
+	case fs.closed:
+		return nil, errStopping
+	case len(fs.open) >= maxStreams:
+		return nil, errorf(http.StatusTooManyRequests, "the node serves %d streams already: end one of them", maxStreams)
+	}
+	f := &feed{pubsub: pubsub, content: content, room: fs.room, wake: make(chan struct{}, 1)}
+	fs.open[f] = true
+	return f, nil
+}
+
+func (fs *feeds) remove(f *feed) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	delete(fs.open, f)
+}
+
+func (fs *feeds) all() []*feed {
+	fs.mu.RLock()
+	defer fs.mu.RUnlock()
+	return slices.Collect(maps.Keys(fs.open))
+}
+
+func (fs *feeds) add(m received) {
+	fs.mu.RLock()
+	defer fs.mu.RUnlock()
+	for f := range fs.open {
+		if f.wants(m) && !f.add(m) {
+			fs.dropped.Add(1)
+		}
+	}
+}
+
+// close finishes all feeds and refuses new ones.
+func (fs *feeds) close(reason string) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.closed = true
+	for f := range fs.open {
+		f.finish(reason)
+	}
+}

@@ -1,0 +1,133 @@
+package rest
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/waku/lightpush"
+	"github.com/msgpath/msgpath/waku/store"
+)
+
+// nwaku's words for the health of a node or a protocol.
+const (
+	initializing = "INITIALIZING"
+	ready        = "READY"
+	notReady     = "NOT_READY"
+	notMounted   = "NOT_MOUNTED"
+	shuttingDown = "SHUTTING_DOWN"
+)
+
+type healthAnswer struct {
+	Node       string           `json:"nodeHealth"`
+	Connection string           `json:"connectionStatus"`
+	Protocols  []protocolHealth `json:"protocolsHealth"`
+}
+
+// protocolHealth has the protocol's name as the key of its health, and may have "desc".
+type protocolHealth map[string]string
+
+// healthOf returns the health of a protocol. problem says why it is not ready, if it is not.
+func healthOf(name string, mounted bool, problem string) protocolHealth {
+	switch {
+	case !mounted:
+		return protocolHealth{name: notMounted}
+	case problem != "":
+		return protocolHealth{name: notReady, "desc": problem}
+	}
+	return protocolHealth{name: ready}
+}
+
+func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
+	h := healthAnswer{Connection: "Disconnected", Protocols: []protocolHealth{}}
+	switch s.running() {
+	case errStarting:
+		h.Node = initializing
+	case errStopping:
+		h.Node = shuttingDown
+	default:
+		var problem string
+		if h.Node = ready; s.node.Readiness() != nil {
+			h.Node, problem = notReady, fmt.Sprint(s.node.Readiness())
+		}
+		h.Connection, h.Protocols = s.connectionStatus(), s.protocolsHealth(problem)
+	}
+	writeJSON(w, http.StatusOK, h)
+	return nil
+}
+
+// connectionStatus is Connected if the node can send and receive on all its topics.
+func (s *Server) connectionStatus() string {
+	if len(s.node.Host().Network().Peers()) == 0 {
+		return "Disconnected"
+	}
+	if s.noRelay {
+		if s.lacks(filter.SubscribeProtocol) != "" || s.lacks(lightpush.Protocol) != "" && s.lacks(lightpush.LegacyProtocol) != "" {
+			return "PartiallyConnected"
+		}
+		return "Connected"
+	}
+	for _, topic := range s.node.Relay().Topics() {
+		if len(s.node.Relay().Peers(topic)) == 0 {
+			return "PartiallyConnected"
+		}
+	}
+	return "Connected"
+}
+
+// lacks says why the client of a protocol is not ready, and returns "" if it is.
+func (s *Server) lacks(p protocol.ID) string {
+	if len(s.servers(p, "")) == 0 {
+		return noService(p).Error()
+	}
+	return ""
+}
+
+func (s *Server) protocolsHealth(archiveProblem string) []protocolHealth {
+	var alone string
+	if !s.noRelay && s.sources(s.node.Relay().Topics()) == 0 {
+		alone = "no peer is subscribed to the node's topics"
+	}
+	client := s.node.Waku() != nil
+	return []protocolHealth{
+		healthOf("Relay", !s.noRelay, alone),
+		healthOf("Rln Relay", false, ""),
+		healthOf("Store", s.node.Archive() != nil, archiveProblem),
+		healthOf("Filter", s.node.Filter() != nil, ""),
+		healthOf("Lightpush", s.serves(lightpush.Protocol), alone),
+		healthOf("Legacy Lightpush", s.serves(lightpush.LegacyProtocol), alone),
+		healthOf("Peer Exchange", false, ""),
+		healthOf("Rendezvous", false, ""),
+		healthOf("Mix", false, ""),
+		healthOf("Store Client", client, s.lacks(store.Protocol)),
+		healthOf("Filter Client", client, s.lacks(filter.SubscribeProtocol)),
+		healthOf("Lightpush Client", client, s.lacks(lightpush.Protocol)),
+		healthOf("Legacy Lightpush Client", client, s.lacks(lightpush.LegacyProtocol)),
+	}
+}
+
+func (s *Server) serves(p protocol.ID) bool {
+	return slices.Contains(s.node.Host().Mux().Protocols(), p)
+}
+
+func (s *Server) info(w http.ResponseWriter, _ *http.Request) error {
+	answer := struct {
+		Addresses []string `json:"listenAddresses"`
+		ENR       string   `json:"enrUri,omitempty"`
+	}{Addresses: []string{}, ENR: s.node.ENR()}
+	self := s.node.AddrInfo()
+	for _, a := range self.Addrs {
+		answer.Addresses = append(answer.Addresses, fmt.Sprintf("%v/p2p/%v", a, self.ID))
+	}
+	writeJSON(w, http.StatusOK, answer)
+	return nil
+}
+
+func (s *Server) version(w http.ResponseWriter, _ *http.Request) error {
+	writeText(w, http.StatusOK, cmp.Or(s.options.Version, "unknown"))
+	return nil
+}

@@ -1,0 +1,79 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/waku/lightpush"
+)
+
+type pushAnswer struct {
+	RelayPeers int    `json:"relayPeerCount,omitempty"`
+	StatusDesc string `json:"statusDesc,omitempty"`
+}
+
+func (s *Server) lightPush(w http.ResponseWriter, r *http.Request) error {
+	topic, m, err := s.readEntry(w, r)
+	var peers int
+	if err == nil {
+		peers, err = s.push(r.Context(), topic, m)
+	}
+	if err = noServiceAs(http.StatusServiceUnavailable, err); err != nil {
+		writeJSON(w, statusOf(err), pushAnswer{StatusDesc: err.Error()})
+	} else {
+		writeJSON(w, http.StatusOK, pushAnswer{RelayPeers: peers})
+	}
+	return nil
+}
+
+func (s *Server) lightPushLegacy(w http.ResponseWriter, r *http.Request) error {
+	topic, m, err := s.readEntry(w, r)
+	if err != nil {
+		return err
+	}
+	if err = s.pushLegacy(r.Context(), topic, m); err != nil && statusOf(err) != http.StatusTooManyRequests {
+		err = errorf(http.StatusServiceUnavailable, "%v", err)
+	}
+	return succeed(w, err)
+}
+
+func (s *Server) push(ctx context.Context, topic string, m *pb.WakuMessage) (relayPeers int, err error) {
+	err = s.tryPushServers(ctx, lightpush.Protocol, topic, func(ctx context.Context, server peer.ID) (err error) {
+		relayPeers, err = lightpush.Push(ctx, s.node.Host(), server, topic, m, lightpush.ClientOptions{Counts: s.counts})
+		return err
+	})
+	return relayPeers, err
+}
+
+func (s *Server) pushLegacy(ctx context.Context, topic string, m *pb.WakuMessage) error {
+	return s.tryPushServers(ctx, lightpush.LegacyProtocol, topic, func(ctx context.Context, server peer.ID) error {
+		return lightpush.PushLegacy(ctx, s.node.Host(), server, topic, m, lightpush.ClientOptions{Counts: s.counts})
+	})
+}
+
+// tryPushServers pushes to one server after another while they refuse for a reason of their own.
+// If all do, the error is that of the preferred one.
+func (s *Server) tryPushServers(ctx context.Context, p protocol.ID, topic string, push func(context.Context, peer.ID) error) error {
+	var first error
+	for _, server := range s.servers(p, topic) {
+		err := ask(ctx, func(ctx context.Context) error { return push(ctx, server) })
+		refusal, refused := errors.AsType[*lightpush.StatusError](err)
+		if !refused {
+			return err
+		}
+		err = errorf(peerStatus(refusal.Code), "%s", cmp.Or(refusal.Desc, refusal.Error()))
+		switch refusal.Code {
+		case lightpush.StatusTopicNotServed, lightpush.StatusTooManyRequests, lightpush.StatusUnavailable, lightpush.StatusNoPeers:
+			first = cmp.Or(first, err)
+		default:
+			return err
+		}
+	}
+	return cmp.Or(first, noService(p))
+}

@@ -1,0 +1,181 @@
+package rest
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/msgpath/msgpath/internal/escape"
+)
+
+// maxLine bounds a line of input or of a stream, and a JSON value over several lines.
+const maxLine = 16 << 20
+
+// A Line is one message of publish's input.
+type Line struct {
+	Number int // where it begins, from 1
+	Entry
+}
+
+// An InputError is a line that is no message.
+type InputError struct {
+	Line int
+	Err  error
+}
+
+func (e *InputError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
+func (e *InputError) Unwrap() error { return e.Err }
+
+var errLongLine = fmt.Errorf("longer than %d MiB", maxLine>>20)
+
+// TextLines yields each line of r that is not empty as a payload, as soon as it is complete.
+// It ends after the first error, which is an *InputError.
+func TextLines(r io.Reader) iter.Seq2[Line, error] {
+	return func(yield func(Line, error) bool) {
+		lines := bufio.NewScanner(withoutBOM(r))
+		lines.Buffer(nil, maxLine)
+		n := 1
+		for ; lines.Scan(); n++ {
+			if len(lines.Bytes()) > 0 && !yield(Line{n, Entry{Message: &Message{Payload: bytes.Clone(lines.Bytes())}}}, nil) {
+				return
+			}
+		}
+		if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
+			yield(Line{}, &InputError{n, errLongLine})
+		} else if err != nil {
+			yield(Line{}, &InputError{n, err})
+		}
+	}
+}
+
+// IsEntry reports whether text is a line that PrintJSON prints.
+func IsEntry(text []byte) bool { return json.Valid(text) && new(Entry).read(text) == nil }
+
+// JSONLines yields the messages in r, each as soon as it is complete. A value is an Entry, a
+// Message or a list of these, and may take several lines, as jq prints it. It ends after the
+// first error, which is an *InputError.
+func JSONLines(r io.Reader) iter.Seq2[Line, error] {
+	return func(yield func(Line, error) bool) {
+		in := &lineReader{from: bufio.NewReader(withoutBOM(r))}
+		for d := json.NewDecoder(in); ; {
+			var value json.RawMessage
+			in.room = maxLine
+			err := d.Decode(&value)
+			if errors.Is(err, io.EOF) {
+				return
+			}
+			ahead, _ := io.ReadAll(d.Buffered()) // after an error it begins with the value
+			if err != nil {
+				ahead = bytes.TrimLeft(ahead, " \t\r\n")
+			}
+			n := 1 + in.newlines - bytes.Count(ahead, []byte("\n")) - bytes.Count(value, []byte("\n"))
+			var entries []Entry
+			if err == nil {
+				entries, err = readEntries(value)
+			} else if _, ok := errors.AsType[*json.SyntaxError](err); ok || errors.Is(err, io.ErrUnexpectedEOF) {
+				err = fmt.Errorf("%w: %w", ErrNotJSON, err)
+			}
+			if err != nil {
+				yield(Line{}, &InputError{n, err})
+				return
+			}
+			for _, e := range entries {
+				if !yield(Line{n, e}, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// ErrNotJSON is wrapped by the error for input that JSONLines cannot parse.
+var ErrNotJSON = errors.New("not JSON")
+
+func readEntries(value []byte) ([]Entry, error) {
+	var list []json.RawMessage
+	if value[0] != '[' || json.Unmarshal(value, &list) != nil {
+		e, err := readEntry(value)
+		return []Entry{e}, err
+	}
+	entries := make([]Entry, len(list))
+	for i, element := range list {
+		var err error
+		if entries[i], err = readEntry(element); err != nil {
+			return nil, fmt.Errorf("element %d: %w", i+1, err)
+		}
+	}
+	return entries, nil
+}
+
+func readEntry(object []byte) (e Entry, err error) {
+	var members map[string]*skipped
+	_ = json.Unmarshal(object, &members) // read says what is wrong
+	if members["message"] != nil || members["messageHash"] != nil {
+		return e, e.read(object)
+	}
+	e.Message = new(Message)
+	return e, e.Message.read(object)
+}
+
+// lineReader hands over no more than a line at a time, and counts the lines.
+type lineReader struct {
+	from     *bufio.Reader
+	newlines int
+	room     int // bytes until errLongLine
+}
+
+func (r *lineReader) Read(p []byte) (int, error) {
+	if r.room <= 0 {
+		return 0, errLongLine
+	}
+	if _, err := r.from.Peek(1); err != nil {
+		return 0, err
+	}
+	ahead, _ := r.from.Peek(min(len(p), r.from.Buffered()))
+	if i := bytes.IndexByte(ahead, '\n'); i >= 0 {
+		ahead = ahead[:i+1]
+		r.newlines++
+	}
+	r.room -= len(ahead)
+	return r.from.Read(p[:len(ahead)])
+}
+
+// withoutBOM drops a byte order mark and converts the UTF-16 that PowerShell writes. It waits
+// for a second byte only if the first can begin a mark, so that a short line is not held back.
+func withoutBOM(r io.Reader) io.Reader {
+	in := bufio.NewReader(r)
+	first, err := in.Peek(1)
+	if err != nil {
+		return failingReader{err} // a terminal reports its end only once
+	}
+	if first[0] == 0xef || first[0] >= 0xfe {
+		return transform.NewReader(in, unicode.BOMOverride(transform.Nop))
+	}
+	return in
+}
+
+type failingReader struct{ err error }
+
+func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
+
+// PrintJSON prints e as one line of JSON that is safe for a terminal.
+func PrintJSON(w io.Writer, e Entry) error {
+	line, err := json.Marshal(e)
+	if err == nil {
+		_, err = fmt.Fprintln(w, escape.JSON(string(line)))
+	}
+	return err
+}
+
+// PrintText prints the payload of e as one line, with escapes for what a terminal would interpret.
+func PrintText(w io.Writer, e Entry) error {
+	_, err := fmt.Fprintln(w, escape.Line(string(e.Message.Payload)))
+	return err
+}

@@ -1,0 +1,101 @@
+package rest
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"iter"
+	"strings"
+	"testing"
+	"unicode"
+
+	utf16 "golang.org/x/text/encoding/unicode"
+)
+
+// summary returns "NUMBER:TOPIC:PAYLOAD" for each line, and the error.
+func summary(lines iter.Seq2[Line, error]) string {
+	var out []string
+	for line, err := range lines {
+		if err != nil {
+			out = append(out, err.Error())
+		} else {
+			out = append(out, fmt.Sprintf("%d:%s:%s", line.Number, line.PubsubTopic, line.Message.Payload))
+		}
+	}
+	return strings.Join(out, " ")
+}
+
+func TestJSONLines(t *testing.T) {
+	const hi, entry = `{"payload":"aGk=","contentTopic":"t"}`, `{"messageHash":"0x01","pubsubTopic":"p","message":` + hello + `}`
+	powerShell, _ := utf16.UTF16(utf16.LittleEndian, utf16.UseBOM).NewEncoder().String(hi + "\r\n" + hi + "\r\n")
+	for input, want := range map[string]string{
+		"":                                     "",
+		entry + "\n" + hi:                      "1:p:hello 2::hi",
+		"\ufeff" + hi + "\r\n\r\n" + hi + "\n": "1::hi 3::hi",
+		powerShell:                             "1::hi 2::hi",
+		"\n" + strings.ReplaceAll(hi, ",", ",\n") + "\n" + hi: "2::hi 4::hi",
+		"[" + hi + "," + entry + "]\n[]":                      "1::hi 1:p:hello",
+		hi + "\n\nhello\n" + hi:                               "1::hi line 3: not JSON: invalid character 'h' looking for beginning of value",
+		hi + "\n" + hi[:18] + "\n" + hi + "\n":                "1::hi line 2: not JSON: invalid character '{' looking for beginning of object key string",
+		hi + "\n" + hi[:12]:                                   "1::hi line 2: not JSON: unexpected EOF",
+		`{"messageHash":"0x01"}`:                              `line 1: field "message" is missing`,
+		"[" + hi + ",7]":                                      "line 1: element 2: want an object, not 7",
+		`{"payload":"hi there","contentTopic":"t"}`:           `line 1: payload: want standard base64 with padding, not "hi there"`,
+		hi[:36] + `,"timestamp":1.7672256e+18}`:               "line 1: timestamp: want Unix time in nanoseconds as a 64-bit integer, not 1.7672256e+18",
+	} {
+		if got := summary(JSONLines(strings.NewReader(input))); got != want {
+			t.Errorf("%q:\n got %s\nwant %s", input, got, want)
+		}
+	}
+}
+
+func TestTextLines(t *testing.T) {
+	for input, want := range map[string]string{"": "", "a\n\n b \r\n\xff\x00": "1::a 3:: b  4::\xff\x00", "\ufeffa": "1::a", "\xffab": "1::\xffab"} {
+		if got := summary(TextLines(strings.NewReader(input))); got != want {
+			t.Errorf("%q: got %q, want %q", input, got, want)
+		}
+	}
+}
+
+type endless struct{}
+
+func (endless) Read(p []byte) (int, error) { return copy(p, bytes.Repeat([]byte("1"), len(p))), nil }
+
+func TestLinesAreBoundedAndPrompt(t *testing.T) {
+	t.Parallel()
+	for line, read := range map[string]func(io.Reader) iter.Seq2[Line, error]{"a\n": TextLines, hello + "\n": JSONLines} {
+		if got := summary(read(endless{})); got != "line 1: longer than 16 MiB" {
+			t.Errorf("an endless line: %.100s", got)
+		}
+		r, w := io.Pipe()
+		go io.WriteString(w, line) // and nothing more, as from a terminal
+		for _, err := range read(r) {
+			if err != nil {
+				t.Error(err)
+			}
+			break
+		}
+	}
+}
+
+// FuzzPrint holds that printed messages are safe for a terminal, and that JSON reads back unchanged.
+func FuzzPrint(f *testing.F) {
+	f.Add([]byte("\x1b[2J\n\xff\u009b"), "\x1b]0;\u202e\u009b\x7f\n")
+	f.Fuzz(func(t *testing.T, payload []byte, topic string) {
+		summary(JSONLines(bytes.NewReader(payload))) // must not panic
+		topic = "/" + strings.ToValidUTF8(topic, "")
+		e := Entry{PubsubTopic: topic, Message: &Message{Payload: notNull(payload), ContentTopic: topic}}
+		var asJSON, asText strings.Builder
+		if PrintJSON(&asJSON, e) != nil || PrintText(&asText, e) != nil {
+			t.Fatal("not printed")
+		}
+		for _, out := range []string{asJSON.String(), asText.String()} {
+			if strings.ContainsFunc(out[:len(out)-1], func(c rune) bool { return unicode.IsControl(c) || c == '\u202e' }) {
+				t.Errorf("printed %q", out)
+			}
+		}
+		if got, want := summary(JSONLines(strings.NewReader(asJSON.String()))), "1:"+topic+":"+string(payload); got != want {
+			t.Errorf("read back %q, want %q", got, want)
+		}
+	})
+}

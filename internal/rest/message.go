@@ -1,0 +1,163 @@
+package rest
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// The call sites to which this package charges its work on messages.
+var (
+	siteRequest = counters.NewSite("rest.request")
+	siteAnswer  = counters.NewSite("rest.answer")
+	siteReceive = counters.NewSite("rest.receive")
+)
+
+// A Message is a message in nwaku's JSON. Its clients have a strict schema: add no field.
+type Message struct {
+	Payload      []byte  `json:"payload"`
+	ContentTopic string  `json:"contentTopic"`
+	Version      uint32  `json:"version"`
+	Timestamp    int64   `json:"timestamp"` // ns; in a request 0 means now
+	Meta         []byte  `json:"meta,omitempty"`
+	Ephemeral    bool    `json:"ephemeral"`
+	Proof        *[]byte `json:"proof,omitempty"`
+}
+
+// An Entry is a message with its hash and pubsub topic: an element of a store page, a line of
+// the stream, and a line that the commands print and read.
+type Entry struct {
+	Hash        string   `json:"messageHash,omitempty"`
+	PubsubTopic string   `json:"pubsubTopic,omitempty"`
+	Message     *Message `json:"message,omitempty"`
+}
+
+// proofRule says when an answer has the field "proof". nwaku's routes differ in that.
+type proofRule int
+
+const (
+	proofIfAny proofRule = iota
+	proofAlways
+	proofNever
+)
+
+// answerMessage returns m for an answer, and counts the encode that follows.
+func (s *Server) answerMessage(m *pb.WakuMessage, rule proofRule) *Message {
+	if counters.Enabled {
+		counters.Encode(s.counts, siteAnswer, len(m.GetPayload()))
+	}
+	out := &Message{
+		Payload: notNull(m.GetPayload()), ContentTopic: m.GetContentTopic(), Version: m.GetVersion(),
+		Timestamp: m.GetTimestamp(), Meta: m.GetMeta(), Ephemeral: m.GetEphemeral(),
+	}
+	if proof := m.GetRateLimitProof(); rule == proofAlways || rule == proofIfAny && len(proof) > 0 {
+		out.Proof = new(notNull(proof))
+	}
+	return out
+}
+
+// notNull returns an empty slice for nil, which JSON would show as null.
+func notNull[T any](s []T) []T {
+	if s == nil {
+		return []T{}
+	}
+	return s
+}
+
+// wireMessage returns the message of a request, and counts the decode that made it. Fields at
+// their default are left out, as go-waku and js-waku do.
+func (s *Server) wireMessage(m *Message) *pb.WakuMessage {
+	if counters.Enabled {
+		counters.Decode(s.counts, siteRequest, len(m.Payload))
+	}
+	out := &pb.WakuMessage{Payload: m.Payload, ContentTopic: m.ContentTopic, Timestamp: &m.Timestamp}
+	if m.Timestamp == 0 {
+		out.Timestamp = new(s.clock.next())
+	}
+	if m.Version != 0 {
+		out.Version = &m.Version
+	}
+	if len(m.Meta) > 0 {
+		out.Meta = m.Meta
+	}
+	if m.Ephemeral {
+		out.Ephemeral = &m.Ephemeral
+	}
+	if m.Proof != nil && len(*m.Proof) > 0 {
+		out.RateLimitProof = *m.Proof
+	}
+	return out
+}
+
+// read sets m to the message in a JSON object. The payload may be empty: see requirePayload.
+func (m *Message) read(object []byte) error {
+	var proof []byte
+	err := readObject(object, map[string]field{
+		"payload":      base64Into(&m.Payload),
+		"contentTopic": into(&m.ContentTopic, "a string"),
+		"version":      optional(into(&m.Version, "an integer from 0 to 4294967295")),
+		"timestamp":    into(&m.Timestamp, "Unix time in nanoseconds as a 64-bit integer"),
+		"meta":         optional(base64Into(&m.Meta)),
+		"ephemeral":    optional(into(&m.Ephemeral, "true or false")),
+		"proof":        optional(base64Into(&proof)),
+	}, "payload", "contentTopic")
+	if err == nil && strings.TrimSpace(m.ContentTopic) == "" {
+		err = errors.New("contentTopic is blank")
+	}
+	if len(proof) > 0 {
+		m.Proof = &proof
+	}
+	return err
+}
+
+// requirePayload refuses an empty payload, as nwaku's routes do.
+func (m *Message) requirePayload() error {
+	if len(m.Payload) == 0 {
+		return errors.New("payload is empty")
+	}
+	return nil
+}
+
+// read sets e to the entry in a JSON object. A hash is accepted and ignored, so that what the
+// store and the stream answer can be published again.
+func (e *Entry) read(object []byte) error {
+	e.Message = new(Message)
+	return readObject(object, map[string]field{
+		"messageHash": optional(into(new(string), "a string")),
+		"pubsubTopic": optional(into(&e.PubsubTopic, "a string")),
+		"message":     e.Message.read,
+	}, "message")
+}
+
+func base64Into(v *[]byte) field {
+	return func(value []byte) (err error) {
+		var text string
+		if err = into(&text, "a string in base64")(value); err != nil {
+			return err
+		}
+		if *v, err = base64.StdEncoding.DecodeString(text); err != nil {
+			return fmt.Errorf("want standard base64 with padding, not %s", excerpt(value))
+		}
+		return nil
+	}
+}
+
+func formatHash(h message.Hash) string { return "0x" + h.String() }
+
+// ParseHash returns the hash in 64 hexadecimal digits, with or without 0x.
+func ParseHash(text string) (message.Hash, error) {
+	b, err := hex.DecodeString(strings.TrimPrefix(strings.ToLower(text), "0x"))
+	switch {
+	case err != nil:
+		return message.Hash{}, fmt.Errorf("%.70q: want a hash of 64 hexadecimal digits", text)
+	case len(b) != len(message.Hash{}):
+		return message.Hash{}, fmt.Errorf("invalid hash length: %.70q has %d bytes, want %d", text, len(b), len(message.Hash{}))
+	}
+	return message.Hash(b), nil
+}

@@ -1,0 +1,91 @@
+package rest
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/textfile"
+)
+
+// DefaultAddress is where nwaku serves its API, and where clients look first.
+const DefaultAddress = "127.0.0.1:8645"
+
+// Bounds of Options.
+const (
+	DefaultCache = 50 // as in nwaku
+	MaxCache     = 10_000
+	MinToken     = 16 // characters
+)
+
+// Options say who may use a Server. The zero value admits every program that reaches the
+// server by its own address, and no web page.
+type Options struct {
+	Token   string   // required as "Authorization: Bearer TOKEN"; "": none
+	Hosts   []string // names in the Host header besides the server's own address and localhost
+	Origins []string // web pages that may use the API: see CheckOrigin
+
+	Cache   int            // messages that wait to be polled, for relay and filter each; 0: DefaultCache
+	Version string         // answered at /version
+	Level   *slog.LevelVar // of the node's log, set at /admin/v1/log-level; nil: fixed
+
+	// Tests shorten these; 0: pingEvery, streamBytes.
+	pingEvery   time.Duration
+	streamBytes int
+}
+
+// Validate reports everything wrong with o.
+func (o Options) Validate() error {
+	errs := []error{CheckCache(o.Cache)}
+	if o.Token != "" {
+		errs = append(errs, CheckToken(o.Token))
+	}
+	for _, host := range o.Hosts {
+		errs = append(errs, CheckHost(host))
+	}
+	for _, origin := range o.Origins {
+		errs = append(errs, CheckOrigin(origin, o.Token != ""))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("rest: options: %w", err)
+	}
+	return nil
+}
+
+// CheckCache returns an error unless n may be Options.Cache.
+func CheckCache(n int) error {
+	if n < 0 || n > MaxCache {
+		return fmt.Errorf("a cache of %d messages: want 1 to %d", n, MaxCache)
+	}
+	return nil
+}
+
+// CheckToken returns an error unless token may be Options.Token. The error does not repeat it.
+func CheckToken(token string) error {
+	if len(token) < MinToken || strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
+		return fmt.Errorf("the token must be one word of at least %d ASCII characters; make one with: openssl rand -hex 32", MinToken)
+	}
+	return nil
+}
+
+// ReadToken returns the token in a file, without the white space around it.
+func ReadToken(file string) (string, error) {
+	if file == textfile.Stdin { // which has the messages of publish
+		return "", fmt.Errorf("%q: %w", file, os.ErrNotExist)
+	}
+	text, err := textfile.Read(file)
+	if err != nil {
+		return "", err
+	}
+	if text, err = textfile.Decode(text); err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
+	token := strings.TrimSpace(string(text))
+	if err := CheckToken(token); err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
+	return token, nil
+}

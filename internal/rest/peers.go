@@ -1,0 +1,220 @@
+package rest
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multiaddr"
+
+	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/waku"
+	"github.com/msgpath/msgpath/waku/lightpush"
+	"github.com/msgpath/msgpath/waku/store"
+)
+
+// peerInfo is a peer in the admin routes.
+type peerInfo struct {
+	Multiaddr string        `json:"multiaddr"`
+	Protocols []protocol.ID `json:"protocols"`
+	Shards    []uint16      `json:"shards"`
+	Connected string        `json:"connected"`
+	Agent     string        `json:"agent"`
+	Origin    string        `json:"origin"`
+	Score     *float64      `json:"score,omitempty"`
+}
+
+const connected = "Connected"
+
+type shardPeers struct {
+	Shard uint16     `json:"shard"`
+	Peers []peerInfo `json:"peers"`
+}
+
+var serviceProtocols = []protocol.ID{relay.ProtocolWaku, store.Protocol, filter.SubscribeProtocol, lightpush.Protocol, lightpush.LegacyProtocol}
+
+// knownPeers returns the peers that are connected or have an address.
+func (s *Server) knownPeers() []peer.ID {
+	h := s.node.Host()
+	all := slices.Concat(h.Network().Peers(), h.Peerstore().PeersWithAddrs())
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(id peer.ID) bool { return id == h.ID() })
+}
+
+func (s *Server) describe(ids ...peer.ID) []peerInfo {
+	h := s.node.Host()
+	peers := make([]peerInfo, len(ids))
+	for i, id := range ids {
+		protocols, _ := h.Peerstore().GetProtocols(id) // errors of the peerstore mean that it knows nothing
+		agent, _ := h.Peerstore().Get(id, "AgentVersion")
+		slices.Sort(protocols)
+		p := peerInfo{
+			Multiaddr: fmt.Sprintf("%v/p2p/%v", s.addressOf(id), id), Protocols: notNull(protocols),
+			Shards: notNull(s.node.PeerShards(id)), Connected: "NotConnected", Origin: "UnknownOrigin",
+		}
+		p.Agent, _ = agent.(string)
+		if h.Network().Connectedness(id) == network.Connected {
+			p.Connected = connected
+		}
+		if _, ok := s.static.Load(id); ok {
+			p.Origin = "Static"
+		}
+		if !s.noRelay {
+			if score, ok := s.node.Relay().Score(id); ok {
+				p.Score = &score
+			}
+		}
+		peers[i] = p
+	}
+	return peers
+}
+
+// addressOf prefers an address at which a peer can be dialed to the one that it dialed from.
+func (s *Server) addressOf(id peer.ID) multiaddr.Multiaddr {
+	var from multiaddr.Multiaddr
+	for _, c := range s.node.Host().Network().ConnsToPeer(id) {
+		if from = c.RemoteMultiaddr(); c.Stat().Direction == network.DirOutbound {
+			return from
+		}
+	}
+	if known := s.node.Host().Peerstore().Addrs(id); len(known) > 0 {
+		return slices.MinFunc(known, multiaddr.Multiaddr.Compare)
+	}
+	return from
+}
+
+func (s *Server) allPeers(w http.ResponseWriter, _ *http.Request) error {
+	writeJSON(w, http.StatusOK, s.describe(s.knownPeers()...))
+	return nil
+}
+
+func (s *Server) onePeer(w http.ResponseWriter, r *http.Request) error {
+	id, err := peer.Decode(r.PathValue("peerId"))
+	switch {
+	case err != nil:
+		return errorf(http.StatusBadRequest, "%.128q is no peer id", r.PathValue("peerId"))
+	case !slices.Contains(s.knownPeers(), id):
+		return errorf(http.StatusNotFound, "peer %v is not known", id)
+	}
+	writeJSON(w, http.StatusOK, s.describe(id)[0])
+	return nil
+}
+
+func (s *Server) servicePeers(w http.ResponseWriter, _ *http.Request) error {
+	peers := []peerInfo{}
+	for _, p := range s.describe(s.knownPeers()...) {
+		p.Protocols = slices.DeleteFunc(p.Protocols, func(id protocol.ID) bool { return !slices.Contains(serviceProtocols, id) })
+		if len(p.Protocols) > 0 {
+			peers = append(peers, p)
+		}
+	}
+	writeJSON(w, http.StatusOK, peers)
+	return nil
+}
+
+// shardIn returns the shard in the path of r. named is false on a route without one.
+func shardIn(r *http.Request) (shard uint16, named bool, err error) {
+	if !strings.HasSuffix(r.Pattern, "{shard}") {
+		return 0, false, nil
+	}
+	n, err := strconv.ParseUint(r.PathValue("shard"), 10, 16)
+	if err != nil {
+		return 0, true, errorf(http.StatusBadRequest, "shard %.40q: want a number", r.PathValue("shard"))
+	}
+	return uint16(n), true, nil
+}
+
+func (s *Server) connectedPeers(w http.ResponseWriter, r *http.Request) error {
+	shard, named, err := shardIn(r)
+	if err != nil {
+		return err
+	}
+	writeJSON(w, http.StatusOK, slices.DeleteFunc(s.describe(s.knownPeers()...), func(p peerInfo) bool {
+		return p.Connected != connected || named && !slices.Contains(p.Shards, shard)
+	}))
+	return nil
+}
+
+func (s *Server) relayPeers(w http.ResponseWriter, r *http.Request) error {
+	return s.topicPeers(w, r, (*relay.Relay).Peers)
+}
+
+func (s *Server) meshPeers(w http.ResponseWriter, r *http.Request) error {
+	return s.topicPeers(w, r, (*relay.Relay).MeshPeers)
+}
+
+func (s *Server) topicPeers(w http.ResponseWriter, r *http.Request, of func(*relay.Relay, string) []peer.ID) error {
+	shard, named, err := shardIn(r)
+	if err != nil {
+		return err
+	}
+	if s.noRelay {
+		return errorf(http.StatusServiceUnavailable, "the node runs with --no-relay")
+	}
+	peers := s.peersByShard(of)
+	if named {
+		writeJSON(w, http.StatusOK, shardPeers{shard, s.describe(peers[shard]...)})
+		return nil
+	}
+	all := []shardPeers{}
+	for _, shard := range slices.Sorted(maps.Keys(peers)) {
+		all = append(all, shardPeers{shard, s.describe(peers[shard]...)})
+	}
+	writeJSON(w, http.StatusOK, all)
+	return nil
+}
+
+// peersByShard returns the peers of each joined topic that is a shard.
+func (s *Server) peersByShard(of func(*relay.Relay, string) []peer.ID) map[uint16][]peer.ID {
+	peers := make(map[uint16][]peer.ID)
+	if s.noRelay {
+		return peers
+	}
+	for _, topic := range s.node.Relay().Topics() {
+		if shard, err := waku.ParseTopic(topic); err == nil {
+			peers[shard.Index] = append(peers[shard.Index], of(s.node.Relay(), topic)...)
+			slices.Sort(peers[shard.Index])
+		}
+	}
+	return peers
+}
+
+func (s *Server) peerStats(w http.ResponseWriter, _ *http.Request) error {
+	peers := s.describe(s.knownPeers()...)
+	byState := map[string]int{connected: 0, "NotConnected": 0, "CanConnect": 0, "CannotConnect": 0}
+	byProtocol := make(map[string]int)
+	for _, p := range peers {
+		byState[p.Connected]++
+		for _, id := range p.Protocols {
+			byProtocol[string(id)]++
+		}
+	}
+	writeJSON(w, http.StatusOK, map[string]map[string]int{
+		"Sum":              {"Total peers": len(peers)},
+		"By Connectedness": byState,
+		"Relay peers":      countPeers(s.peersByShard((*relay.Relay).Peers), "Total relay peers"),
+		"Mesh peers":       countPeers(s.peersByShard((*relay.Relay).MeshPeers), "Total mesh peers"),
+		"By Protocols":     byProtocol,
+	})
+	return nil
+}
+
+// countPeers counts the peers of each shard, and the distinct ones of all shards as total.
+func countPeers(byShard map[uint16][]peer.ID, total string) map[string]int {
+	counts, distinct := make(map[string]int), make(map[peer.ID]bool)
+	for shard, peers := range byShard {
+		counts[strconv.Itoa(int(shard))] = len(peers)
+		for _, id := range peers {
+			distinct[id] = true
+		}
+	}
+	counts[total] = len(distinct)
+	return counts
+}

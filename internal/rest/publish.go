@@ -1,0 +1,95 @@
+package rest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/waku/lightpush"
+)
+
+// statusNoPeers is the status of nwaku's store route without a peer. Our own routes use it too,
+// since 503 would not tell that from a node that is starting.
+const statusNoPeers = http.StatusPreconditionFailed
+
+// Published is the answer for a message that has left the node.
+type Published struct {
+	Entry          // without the message
+	Duplicate bool `json:"duplicate,omitempty"` // it had passed the node before, and was not sent again
+}
+
+// publish sends a message by relay or, from a light client, by light push, and answers its hash.
+func (s *Server) publish(w http.ResponseWriter, r *http.Request) error {
+	topic, m, err := s.readEntry(w, r)
+	if err != nil {
+		return err
+	}
+	var hash message.Hash
+	var duplicate bool
+	if s.noRelay {
+		hash, err = s.hash(topic, m), s.pushAny(r.Context(), topic, m)
+	} else {
+		hash, duplicate, err = s.relay(r.Context(), topic, m, statusNoPeers)
+	}
+	if err != nil {
+		return err
+	}
+	writeJSON(w, http.StatusOK, Published{Entry{Hash: formatHash(hash), PubsubTopic: topic}, duplicate})
+	return nil
+}
+
+// readEntry returns the message in a request, and the pubsub topic for it.
+func (s *Server) readEntry(w http.ResponseWriter, r *http.Request) (topic string, m *pb.WakuMessage, err error) {
+	body, err := s.readBody(w, r)
+	if err != nil {
+		return "", nil, err
+	}
+	var e Entry
+	if err = e.read(body); err == nil && s.node.Waku() != nil { // elsewhere an empty payload is valid
+		err = e.Message.requirePayload()
+	}
+	if err == nil {
+		topic, err = s.topicFor(e.PubsubTopic, e.Message.ContentTopic)
+	}
+	if err != nil {
+		return "", nil, badRequest(err)
+	}
+	return topic, s.wireMessage(e.Message), nil
+}
+
+// pushAny pushes by the newest version of light push that a peer has.
+func (s *Server) pushAny(ctx context.Context, topic string, m *pb.WakuMessage) error {
+	if err := s.checkLimits(m); err != nil {
+		return badRequest(err)
+	}
+	_, err := s.push(ctx, topic, m)
+	if errors.Is(err, errNoService) {
+		err = s.pushLegacy(ctx, topic, m)
+	}
+	if errors.Is(err, errNoService) || statusOf(err) == lightpush.StatusNoPeers {
+		return errorf(statusNoPeers, "%v", err)
+	}
+	return err
+}
+
+// checkLimits refuses a message that is too large in the words that nwaku's clients look for.
+func (s *Server) checkLimits(m *pb.WakuMessage) error {
+	if size := proto.Size(m); size > s.maxMessage {
+		return fmt.Errorf("%s of %d bytes: it has %d", "Message size exceeded maximum", s.maxMessage, size)
+	}
+	return nil
+}
+
+// hash returns the hash of a message that goes by light push.
+func (s *Server) hash(topic string, m *pb.WakuMessage) message.Hash {
+	if counters.Enabled {
+		counters.Hash(s.counts, siteAnswer, len(m.GetPayload()))
+	}
+	return s.node.Format().Hash.Sum(topic, m)
+}

@@ -1,0 +1,244 @@
+package rest
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/relay"
+)
+
+func (s *Server) joinTopics(w http.ResponseWriter, r *http.Request) error {
+	topics, err := s.readTopics(w, r)
+	if err != nil {
+		return err
+	}
+	return succeed(w, s.join(topics))
+}
+
+func (s *Server) leaveTopics(w http.ResponseWriter, r *http.Request) error {
+	topics, err := s.readTopics(w, r)
+	if err != nil {
+		return err
+	}
+	s.joining.Lock()
+	defer s.joining.Unlock()
+	for topic := range topics {
+		if err := s.leave(topic.pubsub); err != nil {
+			return err
+		}
+	}
+	return succeed(w, nil)
+}
+
+func (s *Server) joinContentTopics(w http.ResponseWriter, r *http.Request) error {
+	topics, err := s.readContentTopics(w, r)
+	if err != nil {
+		return err
+	}
+	return succeed(w, s.join(topics))
+}
+
+// leaveContentTopics leaves a shard only if nothing else is subscribed on it, so that one
+// application's cleanup does not cut off another or end the configured relaying.
+func (s *Server) leaveContentTopics(w http.ResponseWriter, r *http.Request) error {
+	topics, err := s.readContentTopics(w, r)
+	if err != nil {
+		return err
+	}
+	s.joining.Lock()
+	defer s.joining.Unlock()
+	for topic := range topics {
+		s.relayed.unwatch(topic)
+	}
+	needed := make(map[string]bool)
+	for _, topic := range s.relayed.selectors() {
+		needed[s.pubsubOf(topic)] = true
+	}
+	for _, shard := range topics {
+		if needed[shard] {
+			continue
+		}
+		if err := s.leave(shard); err != nil {
+			return err
+		}
+	}
+	return succeed(w, nil)
+}
+
+// readTopics returns the pubsub topics in a request, as join takes them.
+func (s *Server) readTopics(w http.ResponseWriter, r *http.Request) (map[selector]string, error) {
+	list, err := s.readList(w, r)
+	topics := make(map[selector]string)
+	for _, topic := range list {
+		if err := s.checkTopic(topic); err != nil && !slices.Contains(s.node.Relay().Topics(), topic) {
+			return nil, badRequest(err)
+		}
+		topics[selector{pubsub: topic}] = topic
+	}
+	return topics, err
+}
+
+// readContentTopics returns the content topics in a request, each with its shard.
+func (s *Server) readContentTopics(w http.ResponseWriter, r *http.Request) (map[selector]string, error) {
+	list, err := s.readList(w, r)
+	topics := make(map[selector]string)
+	for _, topic := range list {
+		shard, err := s.shardOf(topic)
+		if err != nil {
+			return nil, err // 500, as in nwaku
+		}
+		if err := checkName("content topic", topic); err != nil {
+			return nil, badRequest(err)
+		}
+		topics[selector{content: topic}] = shard
+	}
+	return topics, err
+}
+
+// pubsubOf returns the pubsub topic that a watched selector needs.
+func (s *Server) pubsubOf(topic selector) string {
+	if topic.pubsub != "" {
+		return topic.pubsub
+	}
+	shard, _ := s.shardOf(topic.content) // it had one when it was subscribed
+	return shard
+}
+
+// join makes the cache keep the messages of each selector, and joins its pubsub topic.
+func (s *Server) join(topics map[selector]string) error {
+	s.joining.Lock()
+	defer s.joining.Unlock()
+	total := len(topics)
+	for _, known := range s.relayed.selectors() {
+		if _, again := topics[known]; !again {
+			total++
+		}
+	}
+	if total > maxSubscriptions {
+		return errorf(http.StatusBadRequest, "that would be %d subscriptions: want at most %d", total, maxSubscriptions)
+	}
+	for topic, pubsub := range topics {
+		added := s.relayed.watch(topic)
+		if err := s.node.Join(pubsub); err != nil && !errors.Is(err, relay.ErrJoined) {
+			if added {
+				s.relayed.unwatch(topic)
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// leave leaves a pubsub topic, with the subscriptions and streams that depend on it.
+func (s *Server) leave(pubsub string) error {
+	if err := s.node.Relay().Leave(pubsub); err != nil && !errors.Is(err, relay.ErrNotJoined) {
+		return err
+	}
+	for _, topic := range s.relayed.selectors() {
+		if s.pubsubOf(topic) == pubsub {
+			s.relayed.unwatch(topic)
+		}
+	}
+	for _, f := range s.feeds.all() {
+		if slices.Contains(f.pubsub, pubsub) {
+			f.finish("the node has left " + pubsub)
+		}
+	}
+	return nil
+}
+
+func (s *Server) pollTopic(w http.ResponseWriter, r *http.Request) error {
+	return s.poll(w, s.relayed, selector{pubsub: r.PathValue("pubsubTopic")}, proofAlways, http.StatusNotFound)
+}
+
+func (s *Server) pollContentTopic(w http.ResponseWriter, r *http.Request) error {
+	return s.poll(w, s.relayed, selector{content: r.PathValue("contentTopic")}, proofAlways, http.StatusNotFound)
+}
+
+// poll answers with the cached messages of a topic, or with the status notSubscribed.
+func (s *Server) poll(w http.ResponseWriter, c *cache, topic selector, proof proofRule, notSubscribed int) error {
+	taken, dropped, ok := c.take(topic)
+	if !ok {
+		return errorf(notSubscribed, "Not subscribed to topic: %.256s", topic.pubsub+topic.content)
+	}
+	messages := make([]*Message, len(taken))
+	for i, m := range taken {
+		messages[i] = s.answerMessage(m.message, proof)
+	}
+	w.Header().Set(droppedHeader, strconv.FormatUint(dropped, 10))
+	writeJSON(w, http.StatusOK, messages)
+	return nil
+}
+
+func (s *Server) publishOnTopic(w http.ResponseWriter, r *http.Request) error {
+	m, err := s.readMessage(w, r)
+	if err == nil {
+		_, _, err = s.relay(r.Context(), r.PathValue("pubsubTopic"), m, http.StatusServiceUnavailable)
+	}
+	return succeed(w, err)
+}
+
+func (s *Server) publishOnShard(w http.ResponseWriter, r *http.Request) error {
+	m, err := s.readMessage(w, r)
+	if err != nil {
+		return err
+	}
+	shard, err := s.shardOf(m.GetContentTopic())
+	if err != nil {
+		return badRequest(err)
+	}
+	_, _, err = s.relay(r.Context(), shard, m, http.StatusBadRequest)
+	return succeed(w, err)
+}
+
+func (s *Server) readMessage(w http.ResponseWriter, r *http.Request) (*pb.WakuMessage, error) {
+	body, err := s.readBody(w, r)
+	if err != nil {
+		return nil, err
+	}
+	var m Message
+	if err = m.read(body); err == nil {
+		err = m.requirePayload()
+	}
+	if err != nil {
+		return nil, badRequest(err)
+	}
+	return s.wireMessage(&m), nil
+}
+
+// relay publishes m, and fails with the status noPeers if it went to no peer. A duplicate is no
+// error: the network has it, and a client may repeat a request whose answer it missed.
+func (s *Server) relay(ctx context.Context, topic string, m *pb.WakuMessage, noPeers int) (hash message.Hash, duplicate bool, err error) {
+	if err := s.checkLimits(m); err != nil {
+		return hash, false, badRequest(err)
+	}
+	var peers int
+	env, err := message.Seal(s.counts, s.node.Relay().Format(), topic, m, siteRequest)
+	if err == nil {
+		peers, err = s.node.Relay().Submit(ctx, env)
+	}
+	if duplicate = errors.Is(err, relay.ErrDuplicate); err == nil || duplicate {
+		hash, err = env.Hash(siteAnswer)
+	}
+	switch {
+	case err == nil && (peers == 0 || duplicate && s.stranded.Contains(hash)):
+		s.stranded.Add(hash, struct{}{})
+		err = errorf(noPeers, "Failed to publish: the last peer on %s left during this message, which gossip will not send again: give it a new timestamp", topic)
+	case err == nil:
+		s.stranded.Remove(hash)
+	case errors.Is(err, relay.ErrNotJoined):
+		err = errorf(http.StatusBadRequest, "Failed to publish: Node not subscribed to topic: %.256s; %s", topic, describeJoined(s.node.Relay().Topics()))
+	case errors.Is(err, relay.ErrNoPeers):
+		err = errorf(noPeers, "Failed to publish: no peer is subscribed to %s", topic)
+	case errors.Is(err, relay.ErrBusy), errors.Is(err, relay.ErrClosed), ctx.Err() != nil:
+		err = errorf(http.StatusInternalServerError, "Failed to publish: %v", err)
+	default: // a limit's or a validator's
+		err = errorf(http.StatusBadRequest, "Failed to publish: %v", err)
+	}
+	return hash, duplicate, err
+}

@@ -1,0 +1,177 @@
+package rest
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// The message of the specification.
+const hello = `{"payload":"aGVsbG8=","contentTopic":"/chat/1/room/proto","version":0,"timestamp":1767225600000000001,"meta":"AQI=","ephemeral":false}`
+
+func TestRelay(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, wakuNode(), Options{}), start(t, wakuNode(), Options{})
+	const path = "/relay/v1/messages/%2Fwaku%2F2%2Frs%2F3%2F0"
+	a.do("POST", path, hello).has(503, "no peer")
+	a.get(path).is(200, `[]`)
+
+	a.connect(b, shard0)
+	atA, atB := a.open(""), b.open("")
+	a.do("POST", path, hello).is(200, "OK")
+	a.do("POST", path, hello).is(200, "OK")
+	const full = `{"payload":"/+8=","contentTopic":"any <text>","version":4294967295,"timestamp":-1,"ephemeral":true,"proof":"AwQ="}`
+	a.do("POST", path, full).is(200, "OK")
+	atA.skip(2)
+	atB.skip(2)
+	for _, side := range []*api{a, b} {
+		side.get(path).is(200, `[`+full+`,`+strings.TrimSuffix(hello, "}")+`,"proof":""}]`)
+		side.get(path).is(200, `[]`)
+	}
+
+	before := time.Now().UnixNano()
+	a.do("POST", path, `{"payload":"aGk=","contentTopic":"t"}`).is(200, "OK")
+	a.do("POST", path, `{"payload":"aGk=","contentTopic":"t","timestamp":0,"meta":null}`).is(200, "OK")
+	atB.skip(2)
+	stamps := b.get(path).all(`"timestamp":(\d+)`)
+	for _, stamp := range stamps {
+		if ns, _ := strconv.ParseInt(stamp, 10, 64); ns < before || ns > time.Now().UnixNano() || len(stamps) != 2 {
+			t.Errorf("timestamps %v, want two of now", stamps)
+		}
+	}
+
+	for body, want := range map[string]string{
+		`{"contentTopic":"t"}`:                                                  `"payload" is missing`,
+		`{"payload":"","contentTopic":"t"}`:                                     "payload is empty",
+		`{"payload":"aGk","contentTopic":"t"}`:                                  "base64",
+		`{"payload":"_-8=","contentTopic":"t"}`:                                 "base64",
+		`{"payload":[1],"contentTopic":"t"}`:                                    "payload",
+		`{"payload":"aGk="}`:                                                    `"contentTopic" is missing`,
+		`{"payload":"aGk=","contentTopic":" "}`:                                 "blank",
+		`{"payload":"aGk=","contentTopic":1}`:                                   "contentTopic",
+		`{"payload":"aGk=","ContentTopic":"t"}`:                                 "unknown field",
+		`{"payload":"aGk=","contentTopic":"t","extra":1}`:                       "unknown field",
+		`{"payload":"aGk=","payload":"aGk=","contentTopic":"t"}`:                "twice",
+		`{"payload":"aGk=","contentTopic":"t","version":-1}`:                    "version",
+		`{"payload":"aGk=","contentTopic":"t","ephemeral":"true"}`:              "ephemeral",
+		`{"payload":"aGk=","contentTopic":"t","timestamp":"1"}`:                 "timestamp",
+		`{"payload":"aGk=","contentTopic":"t","timestamp":1.5}`:                 "timestamp",
+		`{"payload":"aGk=","contentTopic":"t","timestamp":null}`:                "timestamp",
+		`{"payload":"aGk=","contentTopic":"t","timestamp":9223372036854775808}`: "timestamp",
+		`[]`: "want an object",
+		`{"payload":"aGk=","contentTopic":"t","meta":"` + strings.Repeat("A", 88) + `"}`: "meta",
+		text(strings.Repeat("x", 153600), "t", 0):                                        "Message size exceeded maximum of 153600 bytes",
+	} {
+		a.do("POST", path, body).has(400, want)
+	}
+	a.do("POST", relayPath(shard1), hello).has(400, "Failed to publish: Node not subscribed to topic")
+	a.get(relayPath(shard1)).has(404)
+}
+
+func TestJoinAndLeave(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, wakuNode(), Options{}), start(t, wakuNode(), Options{})
+	for _, bad := range []string{"chat", "/waku/2/rs/3/1024", "/waku/2/rs/4/0"} {
+		a.do("POST", "/relay/v1/subscriptions", `["/waku/2/rs/3/1","`+bad+`"]`).has(400, bad)
+		a.do("DELETE", "/relay/v1/subscriptions", `["`+bad+`"]`).has(400, bad)
+	}
+	a.get(relayPath(shard1)).has(404)
+
+	for _, side := range []*api{a, b, b} {
+		side.do("POST", "/relay/v1/subscriptions", `["/waku/2/rs/3/1"]`).is(200, "OK")
+	}
+	a.connect(b, shard1)
+	stream := b.open("pubsubTopic=" + shard1)
+	a.do("POST", relayPath(shard1), hello).is(200, "OK")
+	stream.skip(1)
+	b.get(relayPath(shard0)).is(200, `[]`)
+
+	for range 2 {
+		b.do("DELETE", "/relay/v1/subscriptions", `["/waku/2/rs/3/1"]`).is(200, "OK")
+	}
+	stream.next().is(200, `{"end":"the node has left /waku/2/rs/3/1"}`)
+	b.get(relayPath(shard1)).has(404)
+	b.do("POST", relayPath(shard1), hello).has(400, "not subscribed")
+	b.do("POST", "/relay/v1/subscriptions", `["/waku/2/rs/3/1"]`).is(200, "OK")
+	b.get(relayPath(shard1)).is(200, `[]`)
+}
+
+func TestAutosharding(t *testing.T) {
+	t.Parallel()
+	const shard3, sibling = "/waku/2/rs/3/3", "/toychat/2/other/proto"
+	a, b := start(t, wakuNode(), Options{}), start(t, wakuNode(), Options{})
+	poll := "/relay/v1/auto/messages/" + url.PathEscape(onShard3)
+	b.get(poll).has(404)
+	a.do("POST", "/relay/v1/auto/subscriptions", `["chat"]`).has(500, "/application/version/name/encoding")
+	a.do("POST", "/relay/v1/auto/messages", text("hi", "chat", 0)).has(400, "/application/version/name/encoding")
+	for _, side := range []*api{a, b} {
+		side.do("POST", "/relay/v1/auto/subscriptions", fmt.Sprintf(`[%q,%q,%q]`, onShard3, sibling, onShard0)).is(200, "OK")
+	}
+	a.do("POST", "/relay/v1/auto/messages", text("hi", onShard3, 0)).has(400, "no peer")
+
+	a.connect(b, shard0, shard3)
+	stream := b.open("")
+	for _, topic := range []string{onShard3, sibling, onShard0} {
+		a.do("POST", "/relay/v1/auto/messages", text("hi", topic, 7)).is(200, "OK")
+	}
+	stream.skip(3)
+	b.get(poll).is(200, `[{"payload":"aGk=","contentTopic":"/toychat/2/huilong/proto","version":0,"timestamp":7,"ephemeral":false,"proof":""}]`)
+	b.get(relayPath(shard0)).has(200, onShard0)
+	b.get("/relay/v1/auto/messages/"+url.PathEscape(onShard0)).is(200, `[]`)
+
+	for _, step := range []struct {
+		leave string
+		left  []string
+	}{{onShard3, []string{shard0, shard3}}, {onShard0, []string{shard0, shard3}}, {sibling, []string{shard0}}} {
+		b.do("DELETE", "/relay/v1/auto/subscriptions", `["`+step.leave+`"]`).is(200, "OK")
+		if got := b.node.Relay().Topics(); !slices.Equal(got, step.left) {
+			t.Errorf("without %s the node relays %v, want %v", step.leave, got, step.left)
+		}
+	}
+	b.get(poll).has(404)
+
+	many := make([]string, maxSubscriptions)
+	for i := range many {
+		many[i] = fmt.Sprintf(`"/myapp/1/%d/proto"`, i)
+	}
+	b.do("POST", "/relay/v1/auto/subscriptions", "["+strings.Join(many, ",")+"]").has(400, "at most 2048")
+}
+
+func TestFullCacheReportsItsDrops(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, plainNode("one", "two"), Options{}), start(t, plainNode("one", "two"), Options{})
+	a.connect(b, "one", "two")
+	stream := b.open("")
+	for i := range int64(52) {
+		a.do("POST", relayPath("one"), text("hi", "t", 100-i)).is(200, "OK")
+	}
+	a.do("POST", relayPath("two"), text("hi", "t", 200)).is(200, "OK")
+	stream.skip(53)
+	b.get("/metrics").has(200, `msgpath_rest_dropped_total{queue="relay"} 3`, `msgpath_rest_cached_messages{queue="relay"} 50`)
+	for _, want := range []struct {
+		topic, dropped string
+		messages       int
+	}{{"two", "0", 1}, {"one", "3", 49}, {"one", "0", 0}} {
+		got := b.get(relayPath(want.topic))
+		stamps := got.all(`"timestamp":(\d+)`)
+		if dropped := got.header.Get("Msgpath-Dropped"); dropped != want.dropped || len(stamps) != want.messages || len(stamps) == 49 && stamps[0] != "52" {
+			t.Errorf("poll of %s: %s dropped and timestamps %v, want %+v", want.topic, dropped, stamps, want)
+		}
+	}
+}
+
+func TestClockNeverRepeats(t *testing.T) {
+	ahead := time.Now().Add(900 * time.Millisecond).UnixNano()
+	c := clock{last: ahead}
+	if first, second := c.next(), c.next(); first <= ahead || second <= first {
+		t.Errorf("after %d came %d and %d", ahead, first, second)
+	}
+	c.last += int64(time.Hour)
+	if got := c.next(); got > time.Now().UnixNano() {
+		t.Errorf("timestamp %d ignores that the system clock was corrected", got)
+	}
+}

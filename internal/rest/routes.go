@@ -1,0 +1,160 @@
+package rest
+
+import (
+	"context"
+	_ "embed"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+const (
+	storePath    = "/store/v3/messages"
+	messagesPath = "/msgpath/v1/messages"
+)
+
+// A route answers a request, or returns an error to be answered in plain text.
+type route struct {
+	pattern string // for http.ServeMux
+	serve   func(*Server, http.ResponseWriter, *http.Request) error
+	needs   need
+}
+
+// need is what a route requires of the node.
+type need int
+
+const (
+	nothing      need = iota
+	running           // 503 while the node starts or stops
+	relaying          // 404 without relay
+	wakuMode          // 404 outside Waku mode
+	autosharding      // both
+)
+
+var routes = []route{
+	{"POST /relay/v1/subscriptions", (*Server).joinTopics, relaying},
+	{"DELETE /relay/v1/subscriptions", (*Server).leaveTopics, relaying},
+	{"GET /relay/v1/messages/{pubsubTopic}", (*Server).pollTopic, relaying},
+	{"POST /relay/v1/messages/{pubsubTopic}", (*Server).publishOnTopic, relaying},
+	{"POST /relay/v1/auto/subscriptions", (*Server).joinContentTopics, autosharding},
+	{"DELETE /relay/v1/auto/subscriptions", (*Server).leaveContentTopics, autosharding},
+	{"GET /relay/v1/auto/messages/{contentTopic}", (*Server).pollContentTopic, autosharding},
+	{"POST /relay/v1/auto/messages", (*Server).publishOnShard, autosharding},
+
+	{"GET " + storePath, (*Server).queryStore, running},
+
+	{"POST /filter/v2/subscriptions", (*Server).subscribeFilter, wakuMode},
+	{"PUT /filter/v2/subscriptions", (*Server).subscribeFilter, wakuMode},
+	{"DELETE /filter/v2/subscriptions", (*Server).unsubscribeFilter, wakuMode},
+	{"DELETE /filter/v2/subscriptions/all", (*Server).unsubscribeFilterAll, wakuMode},
+	{"GET /filter/v2/subscriptions/{requestId}", (*Server).pingFilter, wakuMode},
+	{"GET /filter/v2/messages/{contentTopic}", (*Server).pollFilter, wakuMode},
+
+	{"POST /lightpush/v3/message", (*Server).lightPush, wakuMode},
+	{"POST /lightpush/v1/message", (*Server).lightPushLegacy, wakuMode},
+
+	{"GET /health", (*Server).health, nothing},
+	{"GET /info", (*Server).info, running},
+	{"GET /debug/v1/info", (*Server).info, running},
+	{"GET /version", (*Server).version, nothing},
+	{"GET /debug/v1/version", (*Server).version, nothing},
+
+	{"GET /admin/v1/peers", (*Server).allPeers, running},
+	{"POST /admin/v1/peers", (*Server).connectPeers, running},
+	{"GET /admin/v1/peer/{peerId}", (*Server).onePeer, running},
+	{"GET /admin/v1/peers/service", (*Server).servicePeers, running},
+	{"GET /admin/v1/peers/connected", (*Server).connectedPeers, running},
+	{"GET /admin/v1/peers/connected/on/{shard}", (*Server).connectedPeers, running},
+	{"GET /admin/v1/peers/relay", (*Server).relayPeers, running},
+	{"GET /admin/v1/peers/relay/on/{shard}", (*Server).relayPeers, running},
+	{"GET /admin/v1/peers/mesh", (*Server).meshPeers, running},
+	{"GET /admin/v1/peers/mesh/on/{shard}", (*Server).meshPeers, running},
+	{"GET /admin/v1/peers/stats", (*Server).peerStats, running},
+	{"GET /admin/v1/filter/subscriptions", (*Server).filterSubscribers, running},
+	{"POST /admin/v1/log-level/{level}", (*Server).setLogLevel, nothing},
+
+	{"POST " + messagesPath, (*Server).publish, running},
+	{"GET " + messagesPath, (*Server).stream, running},
+	{"GET /openapi.json", (*Server).openAPI, nothing},
+}
+
+// statusPaths are those of node.Node.Handler. They are read-only, and monitoring reaches them
+// without a token and by any name.
+var statusPaths = []string{"/metrics", "/healthz", "/readyz"}
+
+// groups are the first segments below which an unknown route is 404. nwaku answers 400 elsewhere.
+var groups = []string{"relay", "store", "filter", "lightpush", "admin", "debug", "msgpath"}
+
+// ServeHTTP serves the API and the routes of [node.Node.Handler], before, during and after Run.
+// The http.Server must bound the time to read a request and to write an answer. A stream lifts
+// these bounds for itself.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if slices.Contains(statusPaths, r.URL.Path) {
+		s.status.ServeHTTP(w, r)
+		return
+	}
+	if !s.guard.admit(w, r) {
+		return
+	}
+	group, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	if _, pattern := s.mux.Handler(r); pattern == "" && !slices.Contains(groups, group) {
+		fail(w, errorf(http.StatusBadRequest, "no such route: see /openapi.json"))
+		return
+	}
+	s.mux.ServeHTTP(w, r)
+}
+
+func (s *Server) newMux() *http.ServeMux {
+	mux := http.NewServeMux()
+	for _, route := range routes {
+		mux.HandleFunc(route.pattern, func(w http.ResponseWriter, r *http.Request) {
+			if err := s.serve(route, w, r); err != nil {
+				fail(w, err)
+			}
+		})
+	}
+	return mux
+}
+
+func (s *Server) serve(route route, w http.ResponseWriter, r *http.Request) error {
+	if r.Method == http.MethodHead && route.needs != nothing { // a poll would empty the cache and deliver nothing
+		w.Header().Set("Allow", http.MethodGet)
+		return errorf(http.StatusMethodNotAllowed, "use GET")
+	}
+	if err := s.check(route.needs); err != nil {
+		return err
+	}
+	if route.pattern == "GET "+messagesPath {
+		return route.serve(s, w, r)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), requestTime)
+	defer cancel()
+	select {
+	case s.requests <- struct{}{}:
+		defer func() { <-s.requests }()
+	case <-ctx.Done():
+		return errorf(http.StatusServiceUnavailable, "the node is busy with %d other requests", maxRequests)
+	}
+	return route.serve(s, w, r.WithContext(ctx))
+}
+
+func (s *Server) check(n need) error {
+	switch {
+	case n == nothing:
+		return nil
+	case (n == relaying || n == autosharding) && s.noRelay:
+		return errorf(http.StatusNotFound, "the node runs with --no-relay: use the routes of light push and filter")
+	case (n == wakuMode || n == autosharding) && s.node.Waku() == nil:
+		return errorf(http.StatusNotFound, "this route needs a node with --network waku")
+	}
+	return s.running()
+}
+
+//go:embed openapi.json
+var openAPIDocument []byte
+
+func (s *Server) openAPI(w http.ResponseWriter, _ *http.Request) error {
+	writeHeader(w, http.StatusOK, "application/json")
+	_, _ = w.Write(openAPIDocument)
+	return nil
+}

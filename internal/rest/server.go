@@ -1,0 +1,186 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/node"
+)
+
+const (
+	peerTime     = 5 * time.Second  // of a request to another node, as in nwaku
+	requestTime  = 20 * time.Second // of all that one request makes the node do
+	maxRequests  = 128              // at once, streams aside; further ones wait
+	maxStranded  = 4096             // hashes
+	minBodyLimit = 4 << 20          // bytes; twice the largest message if that is more
+)
+
+// A Server is a node and its HTTP API.
+type Server struct {
+	node       *node.Node
+	options    Options
+	counts     counters.Set
+	logger     *slog.Logger
+	maxMessage int
+	noRelay    bool
+
+	guard    guard
+	mux      *http.ServeMux
+	status   http.Handler // the node's own routes
+	requests chan struct{}
+	stopping atomic.Bool
+	clock    clock
+
+	relayed, pushed *cache
+	feeds           feeds
+	filters         *filterClient
+	joining         sync.Mutex // orders changes of the relay's topics
+	static          sync.Map   // of peer.ID: configured, or added by a request
+
+	stranded *lru.Cache[message.Hash, struct{}] // published and sent to nobody, so that a retry is a duplicate
+}
+
+// New returns a Server for a new node with options o. It starts nothing.
+func New(o node.Options, api Options) (*Server, error) {
+	if err := api.Validate(); err != nil {
+		return nil, err
+	}
+	capacity := cmp.Or(api.Cache, DefaultCache)
+	s := &Server{
+		options:    api,
+		counts:     o.Relay.Counts,
+		logger:     cmp.Or(o.Logger, slog.New(slog.DiscardHandler)),
+		maxMessage: cmp.Or(o.Relay.Limits.MaxSize, message.DefaultMaxSize),
+		guard:      guard{token: api.Token, hosts: api.Hosts, origins: api.Origins},
+		requests:   make(chan struct{}, maxRequests),
+		relayed:    newCache(capacity),
+		pushed:     newCache(capacity),
+		feeds:      feeds{room: cmp.Or(api.streamBytes, streamBytes), open: make(map[*feed]bool)},
+	}
+	s.filters = newFilterClient(s)
+	s.attach(&o)
+	var err error
+	if s.stranded, err = lru.New[message.Hash, struct{}](maxStranded); err != nil {
+		return nil, err
+	}
+	if s.node, err = node.New(o); err != nil {
+		return nil, err
+	}
+	for _, topic := range configuredTopics(o, s.node.Waku()) {
+		s.relayed.watch(selector{pubsub: topic})
+	}
+	for _, address := range o.Peers {
+		if p, err := peer.AddrInfoFromString(address); err == nil { // the node has checked it
+			s.static.Store(p.ID, true)
+		}
+	}
+	s.mux, s.status = s.newMux(), s.node.Handler()
+	return s, s.node.RegisterMetrics(collector{s})
+}
+
+// attach makes the node hand its messages to s. What o points to is not changed.
+func (s *Server) attach(o *node.Options) {
+	o.Relay.Stages = append(slices.Clip(o.Relay.Stages), func(_ context.Context, env *message.Envelope) error {
+		return s.receive(env, s.relayed, true)
+	})
+	if o.Waku == nil {
+		return
+	}
+	w, before := *o.Waku, o.Waku.Pushed
+	s.noRelay = w.NoRelay
+	w.Pushed = func(from peer.ID, env *message.Envelope) {
+		if before != nil {
+			before(from, env)
+		}
+		// Streams of a node that relays have the message from the relay. The filter client has
+		// decoded it, so there is no error.
+		_ = s.receive(env, s.pushed, s.noRelay)
+	}
+	o.Waku = &w
+}
+
+func (s *Server) receive(env *message.Envelope, c *cache, stream bool) error {
+	m, errMessage := env.Message(siteReceive)
+	key, errKey := env.Key(siteReceive)
+	if err := errors.Join(errMessage, errKey); err != nil {
+		return err
+	}
+	r := received{key: key, topic: env.Topic(), message: m, size: len(env.Bytes())}
+	c.add(r)
+	if stream {
+		s.feeds.add(r)
+	}
+	return nil
+}
+
+// Node returns the node, which Run runs.
+func (s *Server) Node() *node.Node { return s.node }
+
+// Run runs the node until ctx ends, and returns its error. Streams then get the messages that the
+// node has accepted, and end.
+func (s *Server) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var keeping sync.WaitGroup
+	keeping.Go(func() {
+		select {
+		case <-s.node.Ready():
+			s.filters.keepAlive(ctx)
+		case <-ctx.Done():
+		}
+		<-ctx.Done()
+		s.stopping.Store(true)
+	})
+	err := s.node.Run(ctx)
+	cancel()
+	keeping.Wait()
+	s.feeds.close("the node has stopped")
+	return err
+}
+
+var (
+	errStarting = errorf(http.StatusServiceUnavailable, "the node is starting")
+	errStopping = errorf(http.StatusServiceUnavailable, "the node is stopping")
+)
+
+// running returns an error unless the node's parts may be used.
+func (s *Server) running() error {
+	if s.stopping.Load() {
+		return errStopping
+	}
+	select {
+	case <-s.node.Ready():
+		return nil
+	default:
+		return errStarting
+	}
+}
+
+// clock gives timestamps to messages without one. They never repeat, because equal messages
+// within one tick of a coarse system clock would count as one.
+type clock struct {
+	mu   sync.Mutex
+	last int64
+}
+
+func (c *clock) next() int64 {
+	now := time.Now().UnixNano()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now <= c.last && c.last-now < int64(time.Second) { // further back, the system clock was corrected
+		now = c.last + 1
+	}
+	c.last = now
+	return now
+}

@@ -1,0 +1,138 @@
+package rest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/waku/store"
+)
+
+type storePage struct {
+	RequestID  string  `json:"requestId"`
+	StatusCode int     `json:"statusCode"`
+	StatusDesc string  `json:"statusDesc"`
+	Messages   []Entry `json:"messages"`
+	Cursor     string  `json:"paginationCursor,omitempty"`
+}
+
+func (s *Server) queryStore(w http.ResponseWriter, r *http.Request) error {
+	query, err := url.ParseQuery(r.URL.RawQuery) // r.URL.Query would drop a malformed criterion, and select more
+	if err != nil {
+		return badRequest(err)
+	}
+	request, err := storeRequest(query)
+	if err != nil {
+		return badRequest(err)
+	}
+	response, err := s.askStore(r.Context(), query.Get("peerAddr"), request)
+	if err != nil {
+		return err
+	}
+	page := storePage{StatusCode: http.StatusOK, StatusDesc: "OK", Messages: make([]Entry, len(response.Entries))}
+	for i, e := range response.Entries {
+		page.Messages[i].Hash = formatHash(e.Hash)
+		if request.IncludeData && e.Message != nil {
+			page.Messages[i].PubsubTopic, page.Messages[i].Message = e.PubsubTopic, s.answerMessage(e.Message, proofIfAny)
+		}
+	}
+	if response.Cursor != nil {
+		page.Cursor = formatHash(*response.Cursor)
+	}
+	writeJSON(w, http.StatusOK, page)
+	return nil
+}
+
+// storeRequest returns the request in a query. An empty parameter counts as absent.
+func storeRequest(query url.Values) (r store.Request, err error) {
+	list := func(name string) []string {
+		return strings.FieldsFunc(strings.Join(query[name], ","), func(c rune) bool { return c == ',' })
+	}
+	r.PubsubTopic, r.ContentTopics = query.Get("pubsubTopic"), list("contentTopics")
+	r.Forward = query.Get("ascending") == "" || query.Get("ascending") == "true"
+	if text := query.Get("includeData"); text != "" {
+		if r.IncludeData, err = strconv.ParseBool(text); err != nil {
+			return r, fmt.Errorf("includeData %.40q: want true or false", text)
+		}
+	}
+	if text := query.Get("pageSize"); text != "" {
+		if r.Limit, err = strconv.ParseUint(text, 10, 64); err != nil {
+			return r, fmt.Errorf("pageSize %.40q: want a number from 0", text)
+		}
+	}
+	if r.Start, err = timeBound(query, "startTime"); err != nil {
+		return r, err
+	}
+	if r.End, err = timeBound(query, "endTime"); err != nil {
+		return r, err
+	}
+	for _, text := range list("hashes") {
+		hash, err := ParseHash(text)
+		if err != nil {
+			return r, fmt.Errorf("hashes: %w", err)
+		}
+		r.Hashes = append(r.Hashes, hash)
+	}
+	if text := query.Get("cursor"); text != "" {
+		hash, err := ParseHash(text)
+		if err != nil {
+			return r, fmt.Errorf("cursor: %w", err)
+		}
+		r.Cursor = &hash
+	}
+	return r, nil
+}
+
+// timeBound returns nil for an absent time and, as nwaku does, for one of 0 or less.
+func timeBound(query url.Values, name string) (*int64, error) {
+	ns, err := strconv.ParseInt(query.Get(name), 10, 64)
+	switch {
+	case query.Get(name) != "" && err != nil:
+		return nil, fmt.Errorf("%s %.40q: want Unix time in nanoseconds", name, query.Get(name))
+	case ns <= 0:
+		return nil, nil
+	}
+	return &ns, nil
+}
+
+// askStore asks the peer at an address or, without one, the own archive or a connected store node.
+func (s *Server) askStore(ctx context.Context, address string, r store.Request) (store.Response, error) {
+	var p peer.AddrInfo
+	var err error
+	if address != "" {
+		if p, err = parsePeer(address); err != nil {
+			return store.Response{}, err
+		}
+	}
+	if s.node.Archive() != nil && (address == "" || p.ID == s.node.ID()) {
+		// A Server that does not run serves no peer, so this also works where the node has no store.
+		own, err := store.NewServer(s.node.Host(), s.node.Archive(), store.Options{Counts: s.counts})
+		if err != nil {
+			return store.Response{}, err
+		}
+		return own.Query(ctx, r)
+	}
+	if address == "" {
+		servers := s.servers(store.Protocol, r.PubsubTopic)
+		if len(servers) == 0 {
+			return store.Response{}, errorf(statusNoPeers, "the node has no archive, and %v", noService(store.Protocol))
+		}
+		p.ID = servers[0]
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTime)
+	defer cancel()
+	if err := s.dial(ctx, p); err != nil {
+		return store.Response{}, err
+	}
+	response, err := store.Query(ctx, s.node.Host(), p.ID, r, store.ClientOptions{Counts: s.counts, Format: s.node.Format()})
+	if refusal, ok := errors.AsType[*store.StatusError](err); ok && refusal.Code == store.StatusTooManyRequests {
+		err = errorf(http.StatusTooManyRequests, "%v", err)
+	}
+	return response, err
+}

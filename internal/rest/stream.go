@@ -1,0 +1,207 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/msgpath/msgpath/filter"
+)
+
+const (
+	heartbeat = 10 * time.Second // the longest silence on a stream
+	stallTime = 10 * time.Minute // after which a subscriber that reads nothing is cut off
+	dropCheck = time.Second      // how often a stream looks for messages that the node has dropped
+)
+
+// An Event is one line of a stream. At most one of its parts is set; a heartbeat has none.
+type Event struct {
+	Entry
+	Subscribed *Subscribed `json:"subscribed,omitempty"`
+	Gap        *Gap        `json:"gap,omitempty"`
+	End        string      `json:"end,omitempty"` // why the node ends the stream
+}
+
+// Subscribed is the first event of a stream. Every later message is in the stream or in a Gap.
+type Subscribed struct {
+	PubsubTopics []string `json:"pubsubTopics"`
+	Peers        int      `json:"peers"` // from which messages can come now
+}
+
+// stream sends the messages that reach the node as JSON lines, until the client leaves.
+func (s *Server) stream(w http.ResponseWriter, r *http.Request) error {
+	f, leave, err := s.openFeed(r)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	drops := s.drops(f)
+	out := &eventWriter{control: http.NewResponseController(w), encoder: json.NewEncoder(w)}
+	writeHeader(w, http.StatusOK, "application/x-ndjson")
+	out.write(Event{Subscribed: &Subscribed{PubsubTopics: f.pubsub, Peers: s.sources(f.pubsub)}})
+	tick := time.NewTicker(dropCheck)
+	defer tick.Stop()
+	for out.err == nil {
+		end := s.drain(f, out)
+		if now := s.drops(f); now > drops {
+			out.write(Event{Gap: &Gap{Missed: now - drops, Reason: "the node dropped messages on the pubsub topic: see its log"}})
+			drops = now
+		}
+		if end != "" {
+			out.write(Event{End: end})
+			break
+		}
+		if time.Since(out.last) >= heartbeat-dropCheck {
+			out.write(Event{})
+		}
+		out.flush()
+		select {
+		case <-f.wake:
+		case <-tick.C:
+		case <-r.Context().Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+// drain writes items that wait, and returns the feed's end if it has reached it. It returns after
+// a bounded number, so that a stream that is always behind still learns of the node's drops.
+func (s *Server) drain(f *feed, out *eventWriter) (end string) {
+	for range 256 {
+		it, ok, end := f.next()
+		switch {
+		case !ok:
+			return end
+		case it.gap != nil:
+			out.write(Event{Gap: it.gap})
+		default:
+			out.write(Event{Entry: Entry{Hash: formatHash(it.key.Hash), PubsubTopic: it.topic, Message: s.answerMessage(it.message, proofIfAny)}})
+		}
+	}
+	signal(f.wake)
+	return ""
+}
+
+// openFeed starts the feed that a request asks for. leave ends it.
+func (s *Server) openFeed(r *http.Request) (f *feed, leave func(), err error) {
+	pubsub, content, err := streamTopics(r.URL.RawQuery)
+	if err != nil {
+		return nil, nil, badRequest(err)
+	}
+	wanted, err := s.streamCriteria(pubsub, content)
+	if err != nil {
+		return nil, nil, badRequest(err)
+	}
+	pubsub = slices.Sorted(maps.Keys(wanted))
+	if !s.noRelay {
+		s.joining.Lock() // or a topic could be left without ending the feed
+		defer s.joining.Unlock()
+		joined := s.node.Relay().Topics()
+		for _, topic := range pubsub {
+			if !slices.Contains(joined, topic) {
+				return nil, nil, errorf(http.StatusBadRequest, "Not subscribed to topic: %s; %s", topic, describeJoined(joined))
+			}
+		}
+		f, err = s.feeds.start(pubsub, content)
+		return f, func() { s.feeds.remove(f) }, err
+	}
+	if f, err = s.feeds.start(pubsub, content); err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), requestTime)
+	defer cancel()
+	leave = func() {
+		s.feeds.remove(f)
+		s.filters.release(f)
+	}
+	if err := s.filters.subscribe(ctx, f, wanted); err != nil {
+		leave()
+		return nil, nil, noServiceAs(statusNoPeers, err)
+	}
+	return f, leave, nil
+}
+
+// streamTopics returns the topics in a stream's query. A misspelt name is refused, since the
+// stream would silently have other messages than the client expects.
+func streamTopics(rawQuery string) (pubsub, content []string, err error) {
+	query, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return nil, nil, err
+	}
+	for name, topics := range query {
+		if name != "pubsubTopic" && name != "contentTopic" {
+			return nil, nil, errorf(http.StatusBadRequest, "unknown parameter %.40q: want pubsubTopic or contentTopic", name)
+		}
+		if len(topics) > filter.MaxContentTopics {
+			return nil, nil, errorf(http.StatusBadRequest, "%s is given %d times: want at most %d", name, len(topics), filter.MaxContentTopics)
+		}
+		for _, topic := range topics {
+			if err := checkName(name, topic); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	return query["pubsubTopic"], query["contentTopic"], nil
+}
+
+// streamCriteria returns the pubsub topics of a stream, each with its content topics.
+func (s *Server) streamCriteria(pubsub, content []string) (criteria, error) {
+	switch {
+	case len(content) == 0 && s.noRelay:
+		return nil, errorf(http.StatusBadRequest, "name a content topic: the node does not relay, and filter needs one")
+	case len(content) > 0 && s.node.Waku() != nil:
+		return s.criteriaFor(pubsub, content)
+	case len(pubsub) == 0:
+		pubsub = s.node.Relay().Topics()
+	}
+	wanted := make(criteria)
+	for _, topic := range pubsub {
+		wanted[topic] = content
+	}
+	if len(wanted) == 0 {
+		return nil, errorf(http.StatusBadRequest, "%s", describeJoined(nil))
+	}
+	return wanted, nil
+}
+
+// drops returns how many messages the relay has dropped on the topics of f before f saw them.
+func (s *Server) drops(f *feed) (n uint64) {
+	if s.noRelay {
+		return 0
+	}
+	for _, stats := range s.node.Relay().Stats() {
+		if slices.Contains(f.pubsub, stats.Topic) {
+			n += stats.Dropped()
+		}
+	}
+	return n
+}
+
+// eventWriter writes a stream. After an error it does nothing.
+type eventWriter struct {
+	control *http.ResponseController
+	encoder *json.Encoder
+	last    time.Time // of a write
+	err     error
+}
+
+func (w *eventWriter) write(e Event) {
+	if w.err != nil {
+		return
+	}
+	w.last = time.Now()
+	if w.err = w.control.SetWriteDeadline(w.last.Add(stallTime)); w.err == nil {
+		w.err = w.encoder.Encode(e)
+	}
+}
+
+func (w *eventWriter) flush() {
+	if w.err == nil {
+		w.err = w.control.Flush()
+	}
+}

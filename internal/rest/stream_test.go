@@ -1,0 +1,199 @@
+package rest
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// helloHash is the hash of hello on shard0, by the rule of 14/WAKU2-MESSAGE.
+var helloHash = fmt.Sprintf("0x%x", sha256.Sum256([]byte(shard0+"hello/chat/1/room/proto\x01\x02"+"\x18\x86\x72\x51\xed\xfa\x00\x01")))
+
+func TestPublishAndStream(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, wakuNode(), Options{}), start(t, wakuNode(), Options{})
+	const path, request = "/msgpath/v1/messages", `{"pubsubTopic":"/waku/2/rs/3/0","message":` + hello + `}`
+	a.do("POST", path, request).has(412, "no peer")
+	all := b.open("")
+	all.first.is(200, `{"subscribed":{"pubsubTopics":["/waku/2/rs/3/0"],"peers":0}}`)
+	a.connect(b, shard0)
+	one := b.open("contentTopic=" + onShard0)
+	one.first.has(200, `"peers":1`)
+
+	a.do("POST", path, request).is(200, `{"messageHash":"`+helloHash+`","pubsubTopic":"/waku/2/rs/3/0"}`)
+	a.do("POST", path, request).is(200, `{"messageHash":"`+helloHash+`","pubsubTopic":"/waku/2/rs/3/0","duplicate":true}`)
+	all.next().is(200, `{"messageHash":"`+helloHash+`","pubsubTopic":"/waku/2/rs/3/0","message":`+hello+`}`)
+	a.do("POST", path, `{"message":`+text("hi", onShard0, 0)+`}`).has(200, shard0)
+	all.next().has(200, onShard0)
+	one.next().has(200, onShard0)
+	b.get(relayPath(shard0)).has(200, "aGVsbG8=", "aGk=")
+
+	a.do("POST", path, `{"message":`+text("hi", "chat", 0)+`}`).has(400, "name the pubsub topic")
+	a.do("POST", path, `{"message":`+text("hi", onShard3, 0)+`}`).has(400, "/waku/2/rs/3/3", "the node relays /waku/2/rs/3/0")
+	b.get(path+"?contentTopic="+onShard3).has(400, "/waku/2/rs/3/3", "the node relays /waku/2/rs/3/0")
+	b.get(path+"?contentTopics="+onShard0).has(400, "unknown parameter")
+	b.get(path+"?contentTopic=").has(400, "blank")
+
+	b.stop()
+	all.next().is(200, `{"end":"the node has stopped"}`)
+	b.get(path).has(503, "stopping")
+}
+
+func TestBurstReachesEveryStream(t *testing.T) {
+	t.Parallel()
+	const n = 1000
+	a, b := start(t, plainNode("chat"), Options{}), start(t, plainNode("chat"), Options{})
+	a.connect(b, "chat")
+	streams := []*reader{b.open(""), b.open("")}
+	for i := range n {
+		if _, err := a.node.Relay().Publish(p2ptest.Deadline(t), "chat", &pb.WakuMessage{ContentTopic: strconv.Itoa(i)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, stream := range streams {
+		distinct := make(map[string]bool)
+		for len(distinct) < n {
+			line, err := stream.lines.ReadString('\n')
+			if err != nil || distinct[line] || line != "{}\n" && !strings.Contains(line, `"payload":""`) {
+				t.Fatalf("after %d messages: %q, %v", len(distinct), line, err)
+			}
+			if line != "{}\n" {
+				distinct[line] = true
+			}
+		}
+	}
+}
+
+// stalled is a client that takes a line only when the test does.
+type stalled struct {
+	httptest.ResponseRecorder
+	ctx   context.Context
+	lines chan string
+}
+
+func (*stalled) SetWriteDeadline(time.Time) error { return nil }
+
+func (s *stalled) Write(line []byte) (int, error) {
+	select {
+	case s.lines <- string(line):
+		return len(line), nil
+	case <-s.ctx.Done():
+		return 0, s.ctx.Err()
+	}
+}
+
+func TestSlowReaderIsToldOfEachMissedMessage(t *testing.T) {
+	t.Parallel()
+	const n = 20
+	a := start(t, plainNode("chat"), Options{streamBytes: 3 * 600})
+	a.connect(start(t, plainNode("chat"), Options{}), "chat")
+	ctx, cancel := context.WithCancel(p2ptest.Deadline(t))
+	defer cancel()
+	slow := &stalled{ctx: ctx, lines: make(chan string)}
+	go func() {
+		defer close(slow.lines)
+		a.ServeHTTP(slow, httptest.NewRequestWithContext(ctx, "GET", "http://localhost/msgpath/v1/messages", nil))
+	}()
+	<-slow.lines
+	fast := a.open("")
+	for range n {
+		a.do("POST", relayPath("chat"), text("hi", "t", 0)).is(200, "OK")
+		fast.skip(1)
+	}
+	a.stop()
+	got, missed := 0, 0
+	for line := range slow.lines {
+		var gap int
+		if _, err := fmt.Sscanf(line, `{"gap":{"missed":%d,"reason":"the subscriber read too slowly"}}`, &gap); err == nil {
+			missed += gap
+		}
+		got += strings.Count(line, `"messageHash"`)
+	}
+	if got+missed != n || got > 4 {
+		t.Errorf("%d messages and %d missed, want %d together and at most 4 messages", got, missed, n)
+	}
+	a.get("/metrics").has(200, fmt.Sprintf("msgpath_rest_dropped_total{queue=\"stream\"} %d\n", missed))
+}
+
+func TestStreamReportsWhatTheNodeDrops(t *testing.T) {
+	t.Parallel()
+	o := plainNode("chat")
+	o.Archive, o.ArchiveWindow = "memory", time.Hour
+	a := start(t, o, Options{})
+	a.connect(start(t, plainNode("chat"), Options{}), "chat")
+	stream := a.open("")
+	a.do("POST", relayPath("chat"), text("too old for the archive", "t", 1)).is(200, "OK")
+	stream.next().has(200, `{"gap":{"missed":1,"reason":"the node dropped`)
+}
+
+func TestStreamsAreBounded(t *testing.T) {
+	t.Parallel()
+	a := start(t, plainNode("chat"), Options{})
+	for range maxStreams - 1 {
+		if _, err := a.feeds.start(nil, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.open("")
+	a.get("/msgpath/v1/messages").has(429, "64 streams")
+}
+
+// fake returns a client of a server that gives one answer to every request.
+func fake(t *testing.T, code int, body string) *Client {
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Location", "/elsewhere")
+		writeText(w, code, body)
+	}))
+	t.Cleanup(web.Close)
+	c, err := NewClient(web.Listener.Addr().String(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+func lastError[T any](values func(func(T, error) bool)) (last error) {
+	for _, last = range values {
+	}
+	return last
+}
+
+func TestClientTakesNoFailureForSuccess(t *testing.T) {
+	t.Parallel()
+	ctx := p2ptest.Deadline(t)
+	publish := func(c *Client) error { _, err := c.Publish(ctx, Entry{}); return err }
+	query := func(c *Client) error { return lastError(c.Query(ctx, Query{})) }
+	subscribe := func(c *Client) error { return lastError(c.Subscribe(ctx, nil, nil)) }
+	for _, tt := range []struct {
+		call       func(*Client) error
+		code       int
+		body, want string
+	}{
+		{publish, 200, `{}`, "no REST API"},
+		{publish, 200, `<html>`, "read the answer"},
+		{publish, 302, ``, "302 Found"},
+		{query, 200, `{"statusCode":300,"statusDesc":"BAD_RESPONSE","messages":[]}`, "status 300"},
+		{query, 200, `{"statusCode":200,"messages":[],"paginationCursor":"0x01"}`, "twice"},
+		{subscribe, 200, "{}\n", "broke off"},
+		{subscribe, 200, `{"messageHash":"0x`, "broke off"},
+		{subscribe, 200, `{"end":"why"}`, "ended the stream: why"},
+	} {
+		if err := tt.call(fake(t, tt.code, tt.body)); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("answer %d %s: error %v, want one with %q", tt.code, tt.body, err, tt.want)
+		}
+	}
+	if err := publish(fake(t, 412, "alone")); !errors.Is(err, ErrNoPeers) {
+		t.Errorf("answer 412: error %v, want ErrNoPeers", err)
+	}
+}

@@ -1,0 +1,89 @@
+package rest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/node"
+	"github.com/msgpath/msgpath/waku"
+)
+
+// maxSubscriptions bounds the topics that requests make the node remember, for relay and filter each.
+const maxSubscriptions = 2 * waku.MaxShards
+
+// configuredTopics returns the topics that a node joins when it starts.
+func configuredTopics(o node.Options, w *node.WakuOptions) []string {
+	topics := slices.Clone(o.Relay.Topics)
+	if w == nil {
+		return topics
+	}
+	for _, index := range w.Shards {
+		topics = append(topics, waku.Shard{Cluster: w.Cluster, Index: index}.Topic())
+	}
+	return topics
+}
+
+// checkTopic returns an error unless the node could use a pubsub topic.
+func (s *Server) checkTopic(topic string) error {
+	w := s.node.Waku()
+	if w == nil {
+		return checkName("pubsub topic", topic)
+	}
+	shard, err := waku.ParseTopic(topic)
+	if err == nil && shard.Cluster != w.Cluster {
+		err = fmt.Errorf("pubsub topic %s is not in the node's cluster %d", topic, w.Cluster)
+	}
+	return err
+}
+
+func checkName(kind, topic string) error {
+	if strings.TrimSpace(topic) == "" || len(topic) > filter.MaxTopicBytes || !utf8.ValidString(topic) {
+		return fmt.Errorf("%s %.64q: want 1 to %d bytes of UTF-8, not blank", kind, topic, filter.MaxTopicBytes)
+	}
+	return nil
+}
+
+// shardOf returns the pubsub topic that autosharding gives a content topic. The node is in Waku mode.
+func (s *Server) shardOf(contentTopic string) (string, error) {
+	w := s.node.Waku()
+	shard, err := waku.Autoshard(contentTopic, w.Cluster, w.NetworkShards)
+	if err != nil {
+		return "", err
+	}
+	return shard.Topic(), nil
+}
+
+// topicFor returns the pubsub topic for a message: the named one, or else the content topic's
+// shard, or outside Waku mode the node's only topic.
+func (s *Server) topicFor(named, contentTopic string) (string, error) {
+	if named != "" {
+		return named, s.checkTopic(named)
+	}
+	if s.node.Waku() != nil {
+		topic, err := s.shardOf(contentTopic)
+		if err != nil {
+			return "", fmt.Errorf("%w, or name the pubsub topic", err)
+		}
+		return topic, nil
+	}
+	joined := s.node.Relay().Topics()
+	if len(joined) != 1 {
+		return "", errors.New("name the pubsub topic: " + describeJoined(joined))
+	}
+	return joined[0], nil
+}
+
+func describeJoined(topics []string) string {
+	const most = 8
+	switch {
+	case len(topics) == 0:
+		return "the node relays no topic"
+	case len(topics) > most:
+		return fmt.Sprintf("the node relays %s and %d more", strings.Join(topics[:most], ", "), len(topics)-most)
+	}
+	return "the node relays " + strings.Join(topics, ", ")
+}
