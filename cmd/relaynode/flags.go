@@ -6,9 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"net"
-	"net/netip"
-	"strconv"
 	"strings"
 	"time"
 
@@ -55,18 +52,20 @@ type flags struct {
 	RecordSize  string        `default:"256MiB" placeholder:"SIZE" help:"Size at which the recording is rotated to FILE.1, FILE.2 and so on. Default: ${default}."`
 	RecordFiles int           `default:"4" placeholder:"N" help:"Number of recording files to keep, including FILE. Default: ${default}."`
 	Identity    string        `placeholder:"FILE" help:"File with the node's private key in libp2p's protobuf format; created if missing. Default: a new key at each start."`
-	HTTP        string        `name:"http" placeholder:"HOST:PORT" help:"Serve /metrics, /healthz and /readyz on this loopback address. Default: off."`
+	HTTP        string        `name:"http" placeholder:"HOST:PORT" help:"Serve /metrics, /healthz, /readyz and the REST API on this address. It must be a loopback address, unless the API is on and has a token. Default: 127.0.0.1:8645 with the API, otherwise off."`
 	GOGC        string        `name:"gogc" placeholder:"PERCENT" help:"Heap growth that triggers garbage collection, or off, which requires a memory limit. Default: environment variable GOGC, or 100."`
 	MemoryLimit string        `placeholder:"SIZE" help:"Soft memory limit of the Go runtime, for example 512MiB or 2GiB, or off. Default: environment variable GOMEMLIMIT, or off."`
 	LogLevel    string        `default:"info" placeholder:"LEVEL" help:"Minimum log level: debug, info, warn or error. Debug logs every message. Default: ${default}."`
 	LogForm     string        `name:"log-format" default:"text" placeholder:"FORMAT" help:"Log format: text or json. Default: ${default}."`
 
 	Waku wakuFlags `embed:"" group:"With --network waku"`
+	REST restFlags `embed:"" group:"REST API"`
 
 	Version kong.VersionFlag `help:"Print the version and whether this is an instrumented build, and exit."`
 
 	settings    settings
 	certificate *certificate    // nil: no --tls-cert
+	http        httpOptions     // set by configure
 	given       map[string]bool // names of the flags that do not have their value by default
 }
 
@@ -149,9 +148,6 @@ func (f flags) check() error {
 	if f.LogForm != "text" && f.LogForm != "json" {
 		errs = append(errs, fmt.Errorf("--log-format: %q: want text or json", f.LogForm))
 	}
-	if f.HTTP != "" {
-		errs = append(errs, wrong("--http", checkLoopback(f.HTTP)))
-	}
 	if f.Identity != "" {
 		if _, _, err := loadIdentity(f.Identity); !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, wrong("--identity", err))
@@ -199,25 +195,14 @@ func parseLevel(name string) (slog.Level, error) {
 	return 0, fmt.Errorf("%q: want debug, info, warn or error", name)
 }
 
-// checkLoopback returns an error unless address is a loopback address with a port.
-func checkLoopback(address string) error {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return err
-	}
-	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return fmt.Errorf("%q: want a port from 1 to 65535, or 0 for any free one", address)
-	}
-	if ip, err := netip.ParseAddr(host); host != "localhost" && (err != nil || !ip.Unmap().IsLoopback()) {
-		return fmt.Errorf("%q is not a loopback address: want 127.0.0.1, [::1] or localhost, since the server has no authentication", host)
-	}
-	return nil
-}
-
 // logger returns the log that f describes. The flags are valid.
 func (f flags) logger(w io.Writer) *slog.Logger {
 	level, _ := parseLevel(f.LogLevel)
 	o := &slog.HandlerOptions{Level: level}
+	if api := f.http.api; api != nil { // which can change the level
+		api.Level.Set(level)
+		o.Level = api.Level
+	}
 	if f.LogForm == "json" {
 		return slog.New(slog.NewJSONHandler(w, o))
 	}

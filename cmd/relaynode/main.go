@@ -11,6 +11,10 @@
 // Exit codes: 0 stopped in order, 1 the node failed, 2 wrong usage or
 // configuration.
 //
+// "relaynode publish", "relaynode subscribe" and "relaynode query" use the REST API of a running node, with
+// JSON lines on stdin and stdout. Exit codes: 0 done, 1 failed or incomplete, 2 wrong usage or input, 3 no node
+// answers, 4 the node has no suitable peer, 5 missing or wrong token, 130 interrupted.
+//
 // "relaynode verify" checks an archive and "relaynode backup" copies one, also while a node uses it.
 // "relaynode restore" replaces the archive of a stopped node by a backup. Their results are on stdout.
 // Exit codes: 0 ok, 1 verify found damage, 2 wrong usage, or a file that cannot be read, written or
@@ -19,6 +23,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -39,7 +44,7 @@ const (
 	exitFailed = 1
 	exitUsage  = 2
 
-	exitInterrupted = 130 // of the commands for archives; a node that is interrupted stops in order
+	exitInterrupted = 130 // of the commands for archives and clients; a node that is interrupted stops in order
 )
 
 func main() {
@@ -57,7 +62,7 @@ type exit int
 
 // run runs a node until ctx ends and returns the exit code. It is all of the command
 // except what concerns the process.
-func run(ctx context.Context, args []string, _ io.Reader, stdout, stderr io.Writer) (code int) {
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (code int) {
 	defer func() {
 		switch v := recover().(type) {
 		case nil:
@@ -68,6 +73,9 @@ func run(ctx context.Context, args []string, _ io.Reader, stdout, stderr io.Writ
 		}
 	}()
 	stdout, stderr = redact.Writer(stdout, args), redact.Writer(stderr, args)
+	if isClientCommand(args) {
+		return runClientCommand(ctx, args, console{stdin, stdout, stderr})
+	}
 	if isArchiveCommand(args) {
 		return runArchiveCommand(ctx, args, stdout, stderr)
 	}
@@ -92,7 +100,7 @@ func run(ctx context.Context, args []string, _ io.Reader, stdout, stderr io.Writ
 		return exitUsage
 	}
 	o.Relay.Counts = counters.New()
-	err = serve(ctx, o, f.HTTP, logger)
+	err = serve(ctx, o, f.http, logger)
 	if counters.Enabled {
 		logCounts(o.Relay.Counts, logger)
 	}
@@ -107,7 +115,7 @@ func run(ctx context.Context, args []string, _ io.Reader, stdout, stderr io.Writ
 func configure(f *flags, args []string, stdout, stderr io.Writer) (node.Options, error) {
 	parser, err := kong.New(f,
 		kong.Name("relaynode"),
-		kong.Description("Runs one relay node until it is told to stop. \"relaynode verify\" checks an archive, \"relaynode backup\" copies one, \"relaynode restore\" puts a copy back; each has a --help."),
+		kong.Description("Runs one relay node until it is told to stop. \"relaynode publish\", \"relaynode subscribe\" and \"relaynode query\" use a running node. \"relaynode verify\" checks an archive, \"relaynode backup\" copies one, \"relaynode restore\" puts a copy back; each has a --help."),
 		kong.Writers(stdout, stderr),
 		kong.Exit(func(code int) { panic(exit(code)) }),
 		kong.Vars{"version": versionText()},
@@ -125,8 +133,9 @@ func configure(f *flags, args []string, stdout, stderr io.Writer) (node.Options,
 			f.given[p.Flag.Name] = true
 		}
 	}
-	o, err := f.options()
-	return o, f.settings.locate(err)
+	o, errNode := f.options()
+	f.http, err = f.httpOptions()
+	return o, f.settings.locate(errors.Join(errNode, err))
 }
 
 // Set when linking: -ldflags "-X main.version=v1.2.3 -X main.commit=0123abc".

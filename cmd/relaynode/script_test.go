@@ -58,6 +58,12 @@ func TestScripts(t *testing.T) {
 			"exits":       exits,
 			"same-peer":   samePeer,
 			"tcp-address": tcpAddress,
+			"client":      client,
+			"subscriber":  subscriber,
+			"finish":      finish,
+			"await-text":  awaitText,
+			"numbers":     numbers,
+			"post":        post,
 		},
 	})
 }

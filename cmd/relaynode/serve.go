@@ -7,40 +7,95 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"syscall"
 	"time"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/rest"
 	"github.com/msgpath/msgpath/node"
 )
 
-// Bounds of the HTTP server, which serves one machine's own monitoring.
+// Bounds of the HTTP server. A stream of the REST API sets its own.
 const (
 	headerTime   = 5 * time.Second
+	requestTime  = 20 * time.Second
 	answerTime   = 30 * time.Second
 	idleTime     = time.Minute
 	shutdownTime = 2 * time.Second
+	headerBytes  = 64 << 10
 )
 
-// serve runs a node until ctx ends, and an HTTP server for its status on address
-// unless that is "".
-func serve(ctx context.Context, o node.Options, address string, logger *slog.Logger) error {
-	o.Logger = logger
-	n, err := node.New(o)
+// serve runs a node and its HTTP server until ctx ends.
+func serve(ctx context.Context, o node.Options, h httpOptions, logger *slog.Logger) error {
+	s, err := newService(o, h, logger)
 	if err != nil {
 		return err
 	}
+	return s.run(ctx)
+}
+
+// A service is a node with its HTTP server, if it has one.
+type service struct {
+	node     *node.Node
+	listener net.Listener // nil: no HTTP
+
+	runNode func(context.Context) error
+	handler http.Handler
+	logger  *slog.Logger
+}
+
+// newService makes a node and listens for HTTP. run closes the listener.
+func newService(o node.Options, h httpOptions, logger *slog.Logger) (*service, error) {
+	o.Logger = logger
+	s := &service{logger: logger}
+	if h.api != nil {
+		api, err := rest.New(o, *h.api)
+		if err != nil {
+			return nil, err
+		}
+		s.node, s.runNode, s.handler = api.Node(), api.Run, api
+	} else {
+		n, err := node.New(o)
+		if err != nil {
+			return nil, err
+		}
+		s.node, s.runNode, s.handler = n, n.Run, n.Handler()
+	}
+	if h.address == "" {
+		return s, nil
+	}
+	var err error
+	if s.listener, err = h.listen(); errors.Is(err, syscall.EADDRINUSE) {
+		return nil, fmt.Errorf("serve http on %s: %w; give another address with --http", h.address, err)
+	} else if err != nil {
+		return nil, fmt.Errorf("serve http on %s: %w", h.address, err)
+	}
+	return s, nil
+}
+
+func (h httpOptions) listen() (net.Listener, error) {
+	l, err := net.Listen("tcp", h.address)
+	if err != nil || h.api != nil && h.api.Token != "" {
+		return l, err
+	}
+	if a, ok := l.Addr().(*net.TCPAddr); !ok || !a.IP.IsLoopback() { // localhost may be any address in a hosts file
+		return nil, errors.Join(fmt.Errorf("%v is not a loopback address", l.Addr()), l.Close())
+	}
+	return l, nil
+}
+
+// run runs the service until ctx ends or a part fails.
+func (s *service) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stopStatus := func() error { return nil }
-	if address != "" {
-		if stopStatus, err = startStatus(address, n, logger, cancel); err != nil {
-			return fmt.Errorf("serve http on %s: %w", address, err)
-		}
+	stopHTTP := func() error { return nil }
+	if s.listener != nil {
+		stopHTTP = s.startHTTP(cancel)
 	}
-	if err := errors.Join(n.Run(ctx), stopStatus()); err != nil {
+	if err := errors.Join(s.runNode(ctx), stopHTTP()); err != nil {
 		return err
 	}
-	logger.Info("node stopped")
+	s.logger.Info("node stopped")
 	return nil
 }
 
@@ -53,39 +108,34 @@ func logCounts(counts counters.Set, logger *slog.Logger) {
 	}
 }
 
-// startStatus serves n's status on address. stop ends the server, after requests under
-// way or shutdownTime, and returns its error. A server that ends by itself calls failed.
-func startStatus(address string, n *node.Node, logger *slog.Logger, failed func()) (stop func() error, err error) {
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		return nil, err
-	}
-	if a, ok := l.Addr().(*net.TCPAddr); !ok || !a.IP.IsLoopback() { // localhost may be any address in a hosts file
-		return nil, errors.Join(fmt.Errorf("%v is not a loopback address", l.Addr()), l.Close())
-	}
-	s := &http.Server{
-		Handler:           n.Handler(),
+// startHTTP serves on the listener. stop ends the server, after requests under way or
+// shutdownTime, and returns its error. A server that ends by itself calls failed.
+func (s *service) startHTTP(failed func()) (stop func() error) {
+	server := &http.Server{
+		Handler:           s.handler,
 		ReadHeaderTimeout: headerTime,
+		ReadTimeout:       requestTime,
 		WriteTimeout:      answerTime,
 		IdleTimeout:       idleTime,
-		ErrorLog:          slog.NewLogLogger(logger.Handler(), slog.LevelWarn),
+		MaxHeaderBytes:    headerBytes,
+		ErrorLog:          slog.NewLogLogger(s.logger.Handler(), slog.LevelWarn),
 	}
 	served := make(chan error, 1)
 	go func() {
 		defer failed()
-		served <- s.Serve(l)
+		served <- server.Serve(s.listener)
 	}()
-	logger.Info("serving http", "address", l.Addr().String())
+	s.logger.Info("serving http", "address", s.listener.Addr().String())
 	return func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), shutdownTime)
 		defer cancel()
-		err := s.Shutdown(ctx)
+		err := server.Shutdown(ctx)
 		if errors.Is(err, context.DeadlineExceeded) { // a client that does not read
-			err = s.Close()
+			err = server.Close()
 		}
 		if serveErr := <-served; !errors.Is(serveErr, http.ErrServerClosed) {
 			err = errors.Join(err, fmt.Errorf("serve http: %w", serveErr))
 		}
 		return err
-	}, nil
+	}
 }

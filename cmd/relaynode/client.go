@@ -1,0 +1,140 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/rest"
+)
+
+// Further exit codes of clientCommands.
+const (
+	exitNoNode  = 3
+	exitNoPeers = 4
+	exitToken   = 5
+)
+
+const clientExitCodes = "Exit codes: 0 done, 1 failed or incomplete, 2 wrong usage or input, 3 no node answers, " +
+	"4 the node has no suitable peer, 5 missing or wrong token, 130 interrupted."
+
+// clientCommands are the commands that use the REST API of a running node.
+type clientCommands struct {
+	Publish   publishCommand   `cmd:"" help:"Publish a payload, or the lines of standard input, through a running node. Prints the hash of each message as a JSON line."`
+	Subscribe subscribeCommand `cmd:"" help:"Print the messages that a running node receives, one per line. Missed messages are reported on stderr and by the exit code."`
+	Query     queryCommand     `cmd:"" help:"Print stored messages, oldest first, one per line."`
+}
+
+// connectFlags say how to reach the node. The variables are those that the node reads.
+type connectFlags struct {
+	HTTP      string `name:"http" env:"RELAYNODE_HTTP" default:"127.0.0.1:8645" placeholder:"HOST:PORT" help:"The node's --http address, or a URL. Default: ${default}."`
+	Token     string `name:"rest-token" env:"RELAYNODE_REST_TOKEN" placeholder:"TOKEN" help:"The node's token. Other users can see a command line: prefer the variable or the file."`
+	TokenFile string `name:"rest-token-file" env:"RELAYNODE_REST_TOKEN_FILE" placeholder:"FILE" help:"File with the node's token."`
+}
+
+func (connectFlags) Help() string { return clientExitCodes }
+
+func (f connectFlags) client() (*rest.Client, error) {
+	token, err := readToken(f.Token, f.TokenFile)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	c, err := rest.NewClient(f.HTTP, token)
+	if err != nil {
+		return nil, usageError{wrong("--http", err)}
+	}
+	return c, nil
+}
+
+// printFlags say how to print messages.
+type printFlags struct {
+	Format string `default:"json" enum:"json,text" placeholder:"FORMAT" help:"json: hash, pubsub topic and message with the payload in base64, as relaynode publish reads it. text: the payload alone, with escapes for control characters. Default: ${default}."`
+	Count  uint   `short:"n" placeholder:"N" help:"Stop after N messages. Default: no limit."`
+}
+
+func (f printFlags) print(w io.Writer, e rest.Entry) error {
+	if f.Format == "text" {
+		return rest.PrintText(w, e)
+	}
+	return rest.PrintJSON(w, e)
+}
+
+// usageError is an error in the command line.
+type usageError struct{ error }
+
+// console is what a command reads and writes.
+type console struct {
+	stdin          io.Reader
+	stdout, stderr io.Writer
+}
+
+// say prints a line on stderr. It may contain what a peer has sent.
+func (c console) say(format string, args ...any) {
+	fmt.Fprintln(c.stderr, "relaynode:", escape.Line(fmt.Sprintf(format, args...)))
+}
+
+// isClientCommand reports whether a command line is one of clientCommands.
+func isClientCommand(args []string) bool {
+	return len(args) > 0 && (args[0] == "publish" || args[0] == "subscribe" || args[0] == "query")
+}
+
+// runClientCommand runs one of clientCommands and returns the exit code.
+func runClientCommand(ctx context.Context, args []string, con console) int {
+	var c clientCommands
+	parser, err := kong.New(&c, kong.Name("relaynode"), kong.Writers(con.stdout, con.stderr), kong.Exit(func(code int) { panic(exit(code)) }))
+	if err == nil {
+		_, err = parser.Parse(args)
+	}
+	switch {
+	case err != nil:
+		err = usageError{err}
+	case args[0] == "publish":
+		err = c.Publish.run(ctx, con)
+	case args[0] == "subscribe":
+		err = c.Subscribe.run(ctx, con)
+	default:
+		err = c.Query.run(ctx, con)
+	}
+	if err == nil {
+		return exitOK
+	}
+	if ctx.Err() != nil && !errors.Is(err, errGaps) {
+		con.say("interrupted")
+		return exitInterrupted
+	}
+	con.say("%v", err)
+	code, remedy := diagnose(err, args[0])
+	if remedy != "" {
+		con.say("%s", remedy)
+	}
+	return code
+}
+
+// diagnose returns the exit code for the error of a command, and what the user can do.
+func diagnose(err error, command string) (code int, remedy string) {
+	_, usage := errors.AsType[usageError](err)
+	_, input := errors.AsType[*rest.InputError](err)
+	refusal, refused := errors.AsType[*rest.StatusError](err)
+	switch {
+	case usage:
+		return exitUsage, "see relaynode " + command + " --help"
+	case errors.Is(err, rest.ErrNotJSON):
+		return exitUsage, "to publish each line as a payload, give --content-topic"
+	case errors.Is(err, rest.ErrNoNode):
+		return exitNoNode, "start a node with --network waku or --rest, or give its address with --http"
+	case errors.Is(err, rest.ErrNoAPI):
+		return exitNoNode, "start the node with --rest, or give the right address with --http"
+	case errors.Is(err, rest.ErrToken):
+		return exitToken, "give the node's token with --rest-token-file or in RELAYNODE_REST_TOKEN"
+	case errors.Is(err, rest.ErrNoPeers):
+		return exitNoPeers, "start the node with --peer, or use relaynode dev for a local network"
+	case input, refused && (refusal.Code == http.StatusBadRequest || refusal.Code == http.StatusRequestEntityTooLarge):
+		return exitUsage, ""
+	}
+	return exitFailed, ""
+}

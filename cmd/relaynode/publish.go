@@ -1,0 +1,131 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/msgpath/msgpath/internal/rest"
+)
+
+type publishCommand struct {
+	connectFlags
+
+	Payload      *string `arg:"" optional:"" help:"The payload of one message. Without it, messages are read from standard input."`
+	ContentTopic string  `short:"c" placeholder:"TOPIC" help:"Content topic, such as /chat/1/room/plain. Required for text; it replaces that of JSON input."`
+	Topic        string  `placeholder:"TOPIC" help:"Pubsub topic; it replaces that of JSON input. Default: the content topic's shard in Waku mode, otherwise the node's only topic."`
+	Format       string  `default:"auto" enum:"auto,json,text" placeholder:"FORMAT" help:"What standard input has. text: a payload on each line. json: what relaynode subscribe and query print, or messages of the REST API. Default: text with --content-topic, otherwise json."`
+	Ephemeral    bool    `help:"Ask nodes not to store the messages."`
+}
+
+func (p publishCommand) run(ctx context.Context, con console) error {
+	lines, err := p.input(con)
+	if err != nil {
+		return usageError{err}
+	}
+	c, err := p.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	published, known := 0, 0
+	defer func() {
+		if known > 0 {
+			con.say("the node had %d of the %d messages already, and did not send them again", known, published)
+		}
+	}()
+	for line, err := range interruptible(ctx, lines) {
+		var answer rest.Published
+		if err == nil {
+			answer, err = p.publish(ctx, c, line)
+		}
+		if err != nil && published > 0 {
+			return fmt.Errorf("%w; messages published before: %d", err, published)
+		} else if err != nil {
+			return err
+		}
+		if published++; answer.Duplicate {
+			known++
+		}
+		if err := rest.PrintJSON(con.stdout, answer.Entry); err != nil {
+			return err
+		}
+	}
+	if published == 0 {
+		return usageError{errors.New("standard input has no message")}
+	}
+	return nil
+}
+
+// input returns the messages to publish.
+func (p publishCommand) input(con console) (iter.Seq2[rest.Line, error], error) {
+	switch {
+	case p.Payload != nil && p.Format == "json":
+		return nil, errors.New("--format json is for standard input: an argument is always the payload")
+	case p.ContentTopic == "" && (p.Payload != nil || p.Format == "text"):
+		return nil, errors.New("a payload needs --content-topic, for example --content-topic /chat/1/room/plain")
+	case p.Payload != nil && *p.Payload == "":
+		return nil, errors.New("the payload is empty")
+	case p.Payload != nil:
+		return func(yield func(rest.Line, error) bool) {
+			yield(rest.Line{Entry: rest.Entry{Message: &rest.Message{Payload: []byte(*p.Payload)}}}, nil)
+		}, nil
+	case p.ContentTopic == "" || p.Format == "json":
+		return rest.JSONLines(con.stdin), nil
+	}
+	return rest.TextLines(con.stdin), nil
+}
+
+var errAmbiguous = errors.New("this is a message in JSON: give --format json to publish that message under --content-topic, or --format text to publish the line as a payload")
+
+func (p publishCommand) publish(ctx context.Context, c *rest.Client, line rest.Line) (rest.Published, error) {
+	m := line.Message
+	if p.Payload == nil && p.Format == "auto" && p.ContentTopic != "" && rest.IsEntry(m.Payload) {
+		return rest.Published{}, &rest.InputError{Line: line.Number, Err: errAmbiguous}
+	}
+	if p.ContentTopic != "" && p.ContentTopic != m.ContentTopic {
+		m.ContentTopic, line.PubsubTopic = p.ContentTopic, "" // the new content topic may be on another shard
+	}
+	m.Ephemeral = m.Ephemeral || p.Ephemeral
+	answer, err := c.Publish(ctx, rest.Entry{PubsubTopic: cmp.Or(p.Topic, line.PubsubTopic), Message: m})
+	if err != nil && p.Payload == nil {
+		err = fmt.Errorf("line %d: %w", line.Number, err)
+	}
+	return answer, err
+}
+
+// interruptible ends lines with the error of ctx, since a read of standard input cannot be
+// cancelled. The reading goroutine then stays until the process ends.
+func interruptible(ctx context.Context, lines iter.Seq2[rest.Line, error]) iter.Seq2[rest.Line, error] {
+	type result struct {
+		line rest.Line
+		err  error
+	}
+	return func(yield func(rest.Line, error) bool) {
+		results, done := make(chan result), make(chan struct{})
+		defer close(done)
+		go func() {
+			defer close(results)
+			for line, err := range lines {
+				select {
+				case results <- result{line, err}:
+				case <-done:
+					return
+				}
+			}
+		}()
+		for {
+			select {
+			case r, ok := <-results:
+				if !ok || !yield(r.line, r.err) {
+					return
+				}
+			case <-ctx.Done():
+				yield(rest.Line{}, ctx.Err())
+				return
+			}
+		}
+	}
+}

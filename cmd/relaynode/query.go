@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/internal/rest"
+)
+
+type queryCommand struct {
+	connectFlags
+	printFlags
+
+	ContentTopic []string `short:"c" sep:"none" placeholder:"TOPIC" help:"Content topic; repeatable up to 10 times. Default: all."`
+	Topic        string   `placeholder:"TOPIC" help:"Pubsub topic. Default: all."`
+	Hash         []string `placeholder:"HASH" help:"Message hash; repeatable up to 100 times. Default: all."`
+	Since        string   `placeholder:"TIME" help:"Earliest timestamp: an age such as 90m, a time such as 2026-01-31T12:00:00Z, or Unix time in nanoseconds."`
+	Until        string   `placeholder:"TIME" help:"Latest timestamp, written like --since."`
+	Reverse      bool     `help:"Print the newest message first."`
+	Peer         string   `placeholder:"MULTIADDR" help:"Store node for the node to ask; must end in /p2p/ID. Default: the node's own archive, or else a connected store node."`
+}
+
+func (q queryCommand) run(ctx context.Context, con console) error {
+	query, err := q.query(time.Now())
+	if err != nil {
+		return usageError{err}
+	}
+	c, err := q.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var printed uint
+	var incomplete error
+	for e, err := range c.Query(ctx, query) {
+		if err != nil && printed > 0 {
+			return fmt.Errorf("the output is incomplete after %d messages: %w", printed, err)
+		} else if err != nil {
+			return err
+		}
+		if e.Message == nil {
+			con.say("the store node sent no valid message for the hash %s", e.Hash)
+			incomplete = errors.New("the output is incomplete")
+			continue
+		}
+		if err := q.print(con.stdout, e); err != nil {
+			return err
+		}
+		if printed++; printed == q.Count {
+			break
+		}
+	}
+	if printed == 0 && incomplete == nil {
+		con.say("no stored message matches")
+	}
+	return incomplete
+}
+
+// query returns the query that the flags describe, or the first thing wrong with them.
+func (q queryCommand) query(now time.Time) (query rest.Query, err error) {
+	query = rest.Query{Peer: q.Peer, PubsubTopic: q.Topic, ContentTopics: q.ContentTopic, Hashes: q.Hash, Reverse: q.Reverse}
+	if query.Start, err = parseTime(q.Since, now); err != nil {
+		return query, wrong("--since", err)
+	}
+	if query.End, err = parseTime(q.Until, now); err != nil {
+		return query, wrong("--until", err)
+	}
+	switch {
+	case query.End != 0 && query.Start > query.End:
+		return query, errors.New("--since is later than --until")
+	case len(q.ContentTopic) > archive.MaxContentTopics:
+		return query, fmt.Errorf("--content-topic: %d topics: want at most %d", len(q.ContentTopic), archive.MaxContentTopics)
+	case len(q.Hash) > archive.MaxHashes:
+		return query, fmt.Errorf("--hash: %d hashes: want at most %d", len(q.Hash), archive.MaxHashes)
+	}
+	for _, topic := range q.ContentTopic {
+		if topic == "" || strings.Contains(topic, ",") {
+			return query, fmt.Errorf("--content-topic: %q: the REST API cannot ask for a topic that is empty or has a comma; repeat the flag for several", topic)
+		}
+	}
+	for _, hash := range q.Hash {
+		if _, err := rest.ParseHash(hash); err != nil {
+			return query, wrong("--hash", err)
+		}
+	}
+	if _, err := peer.AddrInfoFromString(q.Peer); q.Peer != "" && err != nil {
+		return query, fmt.Errorf("--peer: %q: want an address that ends in /p2p/ID: %w", q.Peer, err)
+	}
+	return query, nil
+}
+
+// parseTime returns a time of the command line in Unix nanoseconds, and 0 for "".
+func parseTime(text string, now time.Time) (int64, error) {
+	if text == "" {
+		return 0, nil
+	}
+	if ns, err := strconv.ParseInt(text, 10, 64); err == nil {
+		if ns < 1e17 { // before 1973
+			return 0, fmt.Errorf("%s is not a Unix time in nanoseconds, which has 19 digits; for an age add a unit, as in 90m", text)
+		}
+		return ns, nil
+	}
+	t, err := time.Parse(time.RFC3339Nano, text)
+	if age, errAge := time.ParseDuration(text); errAge == nil && age >= 0 {
+		t, err = now.Add(-age), nil
+	}
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("%q: want an age such as 90m or 48h, a time with its zone such as 2026-01-31T12:00:00Z, or Unix time in nanoseconds", text)
+	case t.Before(time.Unix(0, 1)):
+		return 1, nil // the API takes 0 and less for no bound
+	case t.After(time.Unix(0, math.MaxInt64)):
+		return math.MaxInt64, nil
+	}
+	return t.UnixNano(), nil
+}
