@@ -16,6 +16,8 @@ const maxConfig = 1 << 20 // bytes
 
 // readFile reads a config file: TOML, as nwaku's is, with the flags' names as keys. It uses the parser
 // directly, since toml.Unmarshal does not tell the line of a key.
+//
+//msgpath:uncounted settings, not messages
 func (s *settings) readFile(name string, flags map[string]*kong.Flag) error {
 	text, err := textfile.Read(name)
 	if err != nil {
@@ -54,6 +56,8 @@ func (s *settings) readFile(name string, flags map[string]*kong.Flag) error {
 }
 
 // add takes one key of the file.
+//
+//msgpath:uncounted settings, not messages
 func (s *settings) add(key string, value *unstable.Node, origin string, flags map[string]*kong.Flag) error {
 	s.texts = append(s.texts, key)
 	flag := flags[key]

@@ -25,10 +25,10 @@ func TestMain(m *testing.M) { p2ptest.Main(m) }
 const (
 	id = "/vac/waku/metadata/1.0.0"
 
-	cluster   = 1<<3 | 0 // field 1, a varint
-	shard     = 2<<3 | 0
+	cluster   = 1 << 3 // field 1, a varint
+	shard     = 2 << 3
 	oldPacked = 2<<3 | 2 // field 2, length-delimited
-	unpacked  = 3<<3 | 0
+	unpacked  = 3 << 3
 	packed    = 3<<3 | 2
 )
 
@@ -126,7 +126,8 @@ func TestAnswer(t *testing.T) {
 		request, want []byte
 	}{
 		"both fields": {
-			metadata.Options{Cluster: 3, Shards: fixed(0, 300)}, []byte{cluster, 3},
+			metadata.Options{Cluster: 3, Shards: fixed(0, 300)},
+			[]byte{cluster, 3},
 			[]byte{cluster, 3, shard, 0, shard, 0xac, 0x02, packed, 3, 0, 0xac, 0x02},
 		},
 		"cluster 0 is written, and assumed": {metadata.Options{}, nil, []byte{cluster, 0}},
