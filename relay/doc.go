@@ -46,7 +46,7 @@
 // default 150 MiB, or 37,000 small messages). Its queue and what it has not read of its
 // stream are then discarded, and it is served from the next message on.
 //
-// The mesh takes every peer that asks, and every other subscriber is told of every message.
+// The mesh takes every peer that asks (but see Waku), and every other subscriber is told of every message.
 // A peer that connects again is served on the new connection at once, although the old one
 // may still look alive.
 //
@@ -66,6 +66,14 @@
 // queue of a peer that was gone or too far behind. SendDropped copies found no queue or a
 // full one. A stream that fails or is discarded also loses copies that were written, and so
 // does a peer that has not read them when Run returns, which is logged.
+//
+// # Waku
+//
+// [NetworkWaku] has Waku's gossip id, message hash, mesh and peer scores, and writes no RPC above
+// the message limit. A peer may announce 1,280 topics. The mesh holds at most 8 peers of a topic;
+// the others get forwarded messages by asking for them, a second or two later. They miss
+// messages when there are more than 5,000 a second, when they are over 2 s behind, or when this
+// node stops before it has announced them. Peers with a low score get less or nothing.
 //
 // # Limits
 //

@@ -9,7 +9,8 @@ type Network uint8
 const (
 	// NetworkMsgpath is this project's own network.
 	NetworkMsgpath Network = iota
-	// NetworkWaku follows 11/WAKU2-RELAY as nwaku and go-waku implement it.
+	// NetworkWaku follows 11/WAKU2-RELAY as nwaku and go-waku implement it. Its peer scores
+	// apply with PeerRateOff too.
 	NetworkWaku
 )
 
