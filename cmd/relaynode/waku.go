@@ -54,6 +54,9 @@ func (f flags) setNetwork(o *node.Options) error {
 	if w.NoRelay {
 		errs = append(errs, f.refuse("does not apply to --no-relay", "peer-rate", "archive-window"))
 	}
+	if f.Identity != "" { // peers remember only a node that keeps its identity
+		o.Relay.BackoffFile = f.Identity + ".backoffs"
+	}
 	o.Relay.Topics = nil
 	o.Waku = &node.WakuOptions{
 		Cluster: uint16(w.Cluster), Shards: shards, NetworkShards: w.NetworkShards, ArchiveAnyTime: f.Window == 0,

@@ -28,6 +28,14 @@ func TestWakuFlags(t *testing.T) {
 	}
 }
 
+func TestBackoffFile(t *testing.T) {
+	for args, want := range map[string]string{"--identity=key": "", "--network=waku": "", "--network=waku --identity=key": "key.backoffs"} {
+		if o, err := configure(new(flags), strings.Fields(args), io.Discard, io.Discard); err != nil || o.Relay.BackoffFile != want {
+			t.Errorf("%s: %q, error %v; want %q", args, o.Relay.BackoffFile, err, want)
+		}
+	}
+}
+
 func TestMaxMessageSize(t *testing.T) {
 	for args, want := range map[string]int{"": 153600, "--max-message-size=1024KiB": 1 << 20, "--network=waku --max-message-size=1MiB": 1 << 20} {
 		if o, err := configure(new(flags), strings.Fields(args), io.Discard, io.Discard); err != nil || o.Relay.Limits.MaxSize != want {
