@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"google.golang.org/protobuf/proto"
 
@@ -65,5 +66,40 @@ func TestBackoffOfOwnPrune(t *testing.T) {
 	after := start(t, o)
 	if after.backoffs.allows(l.host.ID(), topicA) {
 		t.Error("the backoff is forgotten")
+	}
+}
+
+// TestNoPruneAtStop: while a node waits for one peer to read, gossipsub opens a new stream to another
+// that has. A PRUNE on it would put the node's next start into a backoff that it has not saved.
+func TestNoPruneAtStop(t *testing.T) {
+	t.Parallel()
+	g := newGate(t) // holds the node when it has left the topic
+	n := start(t, Options{Network: NetworkWaku, Stages: []Stage{g.pass}})
+	defer g.open()
+	slow := suspend(t, n)
+	n.publish(topicA, sample(0, 8))
+	g.waiting.wait(t, "messages", 1)
+	l := listen(t, n)
+	<-l.streams
+	closed := make(chan error, 1)
+	go func() { closed <- n.Close() }()
+	l.awaitTopics()
+	again := <-l.streams
+	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).graft(topicA)
+	left := func() bool { return !n.joined(topicA).subscribed.Load() }
+	poll(t, "the GRAFT", func() bool { return left() || slices.Contains(n.MeshPeers(topicA), l.host.ID()) })
+	slow.resume()
+	poll(t, "the leave", left)
+	n.sync(t)
+	poll(t, "empty queues", func() bool { _, more := n.outbound.flushing(); return more == nil })
+	g.open()
+	if err := <-closed; err != nil {
+		t.Fatal(err)
+	}
+	poll(t, "the end of the stream", func() bool { return !slices.Contains(again.Conn().GetStreams(), again) })
+	for len(l.rpcs) > 0 {
+		if rpc := <-l.rpcs; len(rpc.GetControl().GetPrune()) > 0 {
+			t.Errorf("sent at the stop: %v", rpc)
+		}
 	}
 }

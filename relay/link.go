@@ -116,7 +116,7 @@ func (l *link) put(s network.Stream, rpcs []byte) error {
 func (l *link) writable() network.Stream {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for !l.shedding && !l.finished && l.ctx.Err() == nil {
+	for !l.shedding && !l.finished && !l.relay.outbound.muted.Load() && l.ctx.Err() == nil {
 		if l.current != nil {
 			return l.current
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -49,6 +50,7 @@ type outbound struct {
 	dropped    lifecycle.Warning
 	withheld   lifecycle.Warning
 	oversized  lifecycle.Warning
+	muted      atomic.Bool // the Relay is stopping, and further RPCs are discarded
 
 	mu       sync.Mutex
 	queues   map[peer.ID]*peerQueue
