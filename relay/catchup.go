@@ -2,6 +2,7 @@ package relay
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +15,13 @@ import (
 
 // recentTime is how long gossipsub is sure to keep a message for peers that ask for it.
 const recentTime = 4 * time.Second
+
+// Waku's peers hold a node to one id of each RPC with announcements, and heed only ten such RPCs in a
+// heartbeat. So a peer's announcements on all topics are gathered, and go no further back than gossip.
+const (
+	gatherTime     = 200 * time.Millisecond
+	wakuRecentTime = 3 * time.Second
+)
 
 // recent has the ids of a topic's latest messages. gossipsub announces messages only to peers
 // outside the mesh, so a peer that enters it would never hear of those since the last heartbeat.
@@ -51,6 +59,9 @@ func (r *recent) since(from time.Time, limit int) (ids []string) {
 
 // haves returns the announcement of the topic's messages from a time on, nil if there are none.
 func (t *topic) haves(from time.Time) []*pubsubpb.ControlIHave {
+	if first := time.Now().Add(-wakuRecentTime); t.relay.opts.Network == NetworkWaku && from.Before(first) {
+		from = first
+	}
 	fit := (t.relay.opts.MaxRPCSize - rpcOverhead) / (digestedID + 2)
 	ids := t.recent.since(from, min(fit, pubsub.GossipSubMaxIHaveLength))
 	if ids == nil {
@@ -70,9 +81,47 @@ func (t *topic) catchUp(p peer.ID) {
 	if haves == nil {
 		return
 	}
-	t.relay.router.SendControl(p, &pubsubpb.ControlMessage{Ihave: haves})
+	if t.relay.opts.Network != NetworkWaku {
+		t.relay.router.SendControl(p, &pubsubpb.ControlMessage{Ihave: haves})
+	} else if l := t.relay.outbound.linkTo(p); l != nil { // or else it is called again when there is one
+		l.gather(haves[0])
+	}
 	if s := t.relay.streams.inboundOf(p); s != nil && s.account != nil { // a peer can ask for this again and again
 		s.account.charge(digestedID*len(haves[0].GetMessageIDs()), false)
+	}
+}
+
+// gather has an announcement written after gatherTime, in one RPC with those of other topics.
+func (l *link) gather(have *pubsubpb.ControlIHave) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.gathered == nil {
+		l.gathered = make(map[string]*pubsubpb.ControlIHave)
+		time.AfterFunc(gatherTime, l.writeGathered)
+	}
+	l.gathered[have.GetTopicID()] = have
+}
+
+// writeGathered writes nothing while the stream is replaced: the greeting makes up for that.
+func (l *link) writeGathered() {
+	due := time.Now()
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.mu.Lock()
+	s, finished, haves := l.current, l.finished, slices.Collect(maps.Values(l.gathered))
+	l.gathered = nil
+	l.mu.Unlock()
+	if s == nil || finished {
+		return
+	}
+	if time.Since(due) > promiseTime { // behind an RPC that the peer was slow to read
+		for _, have := range haves {
+			l.relay.outbound.warnWithheld(l.peer, len(have.GetMessageIDs()))
+		}
+		return
+	}
+	if l.put(s, appendRPC(nil, &pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: haves}})) != nil {
+		l.fail(s)
 	}
 }
 
@@ -90,6 +139,7 @@ func (t *topic) announced(p peer.ID, joins bool) {
 // greeting returns encoded RPCs that tell a peer all that it must know of this node: its
 // topics, the meshes that the peer is in, and their messages from a time on.
 func (r *Relay) greeting(p peer.ID, from time.Time) (rpcs []byte) {
+	var gathered pubsubpb.RPC
 	for _, t := range r.joinedAll() {
 		if !t.subscribed.Load() || t.intake.isClosed() {
 			continue
@@ -98,8 +148,21 @@ func (r *Relay) greeting(p peer.ID, from time.Time) (rpcs []byte) {
 		if t.mesh.contains(p) {
 			rpc.Control = &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: &t.name}}, Ihave: t.haves(from)}
 		}
-		rpcs = binary.AppendUvarint(rpcs, uint64(proto.Size(rpc)))
-		rpcs, _ = proto.MarshalOptions{}.MarshalAppend(rpcs, rpc) //msgpath:uncounted encodes control, no message; it cannot fail
+		if r.opts.Network == NetworkWaku {
+			proto.Merge(&gathered, rpc) //msgpath:uncounted copies control, no message
+		} else {
+			rpcs = appendRPC(rpcs, rpc)
+		}
 	}
+	if len(gathered.GetSubscriptions()) > 0 {
+		return appendRPC(nil, &gathered)
+	}
+	return rpcs
+}
+
+// appendRPC appends an RPC without messages, after its length.
+func appendRPC(rpcs []byte, rpc *pubsubpb.RPC) []byte {
+	rpcs = binary.AppendUvarint(rpcs, uint64(proto.Size(rpc)))
+	rpcs, _ = proto.MarshalOptions{}.MarshalAppend(rpcs, rpc) //msgpath:uncounted encodes control, no message; it cannot fail
 	return rpcs
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multistream"
@@ -39,6 +40,8 @@ type link struct {
 	heard    bool               // the peer has opened a stream to this node before
 	shedding bool               // queued RPCs are discarded
 	finished bool               // this node has ended the stream
+
+	gathered map[string]*pubsubpb.ControlIHave // by topic, for writeGathered
 }
 
 func newLink(r *Relay, first network.Stream, heard bool) *link {
@@ -99,7 +102,7 @@ func (l *link) Write(rpc []byte) (int, error) {
 // put writes length-prefixed RPCs to s, within the network's rules.
 func (l *link) put(s network.Stream, rpcs []byte) error {
 	limit, late := l.relay.outbound.writeLimit, l.late.Load()
-	if limit == 0 || len(rpcs) <= limit && !late {
+	if limit == 0 || len(rpcs) <= min(limit, maxControl) && !late {
 		_, err := s.Write(rpcs)
 		return err
 	}

@@ -20,6 +20,8 @@ import (
 const (
 	controlField = 3 // of an RPC
 
+	maxControl = 256 << 10 // bytes in an RPC; gossipsub reads twice as much, announcements of topics included
+
 	// controlFraming is room for the tags and lengths around one topic's control entry.
 	controlFraming = 24
 )
@@ -74,7 +76,7 @@ func (d *divider) divide(rpcs []byte) {
 		for run := 0; len(rpc) > 0; { // rpc[:run] are fields that fit into one RPC
 			number, _, size := protowire.ConsumeField(rpc[run:])
 			switch field := rpc[run : run+size]; {
-			case size > d.limit, number == controlField && d.noHaves:
+			case size > d.limit, number == controlField && (d.noHaves || size > maxControl):
 				d.emit(rpc[:run])
 				if number == controlField {
 					d.divideControl(field)
@@ -105,7 +107,7 @@ func (d *divider) emit(rpc []byte) {
 func (d *divider) divideControl(field []byte) {
 	var rpc pubsubpb.RPC
 	_ = proto.Unmarshal(field, &rpc)
-	room := d.limit - protowire.SizeTag(controlField) - protowire.SizeVarint(uint64(d.limit))
+	room := min(d.limit, maxControl) - protowire.SizeTag(controlField) - protowire.SizeVarint(uint64(d.limit))
 	var control []byte
 	flush := func() {
 		if len(control) > 0 {
@@ -128,7 +130,7 @@ func (d *divider) divideControl(field []byte) {
 
 // entries returns each entry of c as a control message of its own, and long lists of ids as several.
 func (d *divider) entries(c *pubsubpb.ControlMessage) (all []*pubsubpb.ControlMessage) {
-	room := d.limit - controlFraming
+	room := min(d.limit, maxControl) - controlFraming
 	for _, graft := range c.GetGraft() {
 		all = append(all, &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{graft}})
 	}

@@ -189,14 +189,33 @@ func TestWakuLatePeer(t *testing.T) {
 	log := make(p2ptest.Log, 100)
 	n := start(t, Options{Network: NetworkWaku, Logger: slog.New(log)})
 	s := suspend(t, n)
-	n.waitMesh(topicA, 1)
+	s.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{{TopicID: proto.String(topicA)}}}})
 	n.burst(0, 20, 100_000)
-	s.subscribe(topicA) // asks for a catch-up
 	began := time.Now()
 	poll(t, "the queue to age", func() bool { return time.Since(began) > promiseTime })
 	s.resume()
 	log.Await(t, "messages not announced to a peer")
 	poll(t, "the end of the delay", func() bool { return !n.outbound.linkTo(s.host.ID()).late.Load() })
+}
+
+// TestWakuCatchUp: a peer that enters the meshes of many topics, or replaces its stream, is told
+// of their messages in one RPC. Waku's nodes would heed only the first ten.
+func TestWakuCatchUp(t *testing.T) {
+	t.Parallel()
+	o, grafts := Options{Network: NetworkWaku, AllowNoPeers: true}, new(pubsubpb.ControlMessage)
+	for shard := range 12 {
+		o.Topics = append(o.Topics, fmt.Sprintf("/waku/2/rs/0/%d", shard))
+		grafts.Graft = append(grafts.Graft, &pubsubpb.ControlGraft{TopicID: proto.String(o.Topics[shard])})
+	}
+	n := start(t, o)
+	l := listen(t, n)
+	for i, topic := range o.Topics {
+		n.publish(topic, sample(i, 8))
+	}
+	l.write(&pubsubpb.RPC{Control: grafts})
+	l.await("IHAVE on all topics", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetIhave()) == len(o.Topics) })
+	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
+	l.await("greeting on all topics", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetGraft()) == len(o.Topics) })
 }
 
 func TestWakuOptions(t *testing.T) {
