@@ -2,13 +2,15 @@
 // cost: counts by node and site, time, CPU, memory, and proof that every message arrived
 // once and unaltered.
 //
-// There are two scenarios. In "micro" received bytes enter one node through relay.Inject,
+// There are three scenarios. In "micro" received bytes enter one node through relay.Inject,
 // without a network; in "macro" one node publishes and another, over loopback TCP, archives,
-// syncs and delivers. Both run the nodes of package node, put together as in production;
-// nothing of a message's path is written here again. The path "raw" is bare gossipsub with
-// the same options, a ceiling for macro in the same session. Anything else that can be
-// driven is a [Target]. A [Plan] is a list of other things to compare, and what their
-// ratios should be: add an entry to [Plans] to measure something new.
+// syncs and delivers; in "mesh" many nodes publish by turns and receive duplicates. All run the
+// nodes of package node, put together as in production. The path "raw" is bare gossipsub with
+// the same options. Anything else that can be driven is a [Target]. A [Plan] is a list of other
+// things to compare, and what their ratios should be: add an entry to [Plans] for something new.
+//
+// The number of duplicates depends on timing, so a mesh has only samples, per delivery. Its exact
+// counts, and the cost of the first copy, come from as many nodes in a line ("zerocopy+line").
 //
 // Messages are generated, or come from a [Corpus] that a node has recorded.
 //

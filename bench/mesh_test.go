@@ -19,7 +19,7 @@ import (
 )
 
 func smallMesh(paths ...string) Options {
-	o := MeshOptions()
+	o := DefaultMeshOptions()
 	o.Paths, o.Nodes, o.Degree, o.Runs, o.Cold = paths, 6, 5, 1, true
 	o.Messages, o.WarmupMacro, o.Profile = 12, 2, Profile{Sizes: []int{500}, Mix: []int{100}}
 	return o
@@ -137,7 +137,7 @@ func TestGoalsApplyToTheDefaultMeshOnly(t *testing.T) {
 		"archive":     {func(o *Options) { o.Archive = DefaultArchive }, nil},
 		"no raw":      {func(o *Options) { o.Paths = []string{"zerocopy"} }, nil},
 	} {
-		o := MeshOptions()
+		o := DefaultMeshOptions()
 		c.set(&o)
 		var got []float64
 		for _, ratio := range o.MeshRatios() {

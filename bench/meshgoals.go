@@ -66,7 +66,7 @@ func (o Options) MeshRatios() []verdict.Ratio {
 
 // meshGoalsPlan measures all goals of the mesh in one session.
 func meshGoalsPlan() Plan {
-	p := Plan{Name: MeshGoals, Help: "Check zerocopy against its goals in a mesh: on both networks, and with 1 kB messages.", Options: MeshOptions()}
+	p := Plan{Name: MeshGoals, Help: "Check zerocopy against its goals in a mesh: on both networks, and with 1 kB messages.", Options: DefaultMeshOptions()}
 	p.Options.Runs, p.Options.Messages = 10, 200
 	for _, c := range []struct {
 		suffix  string

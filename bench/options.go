@@ -37,7 +37,7 @@ const (
 	DefaultArchive     = "sqlite::memory:"
 )
 
-// Defaults of the scenario mesh; see [MeshOptions].
+// Defaults of the scenario mesh; see [DefaultMeshOptions].
 const (
 	DefaultNodes        = 16
 	DefaultDegree       = 6
@@ -141,9 +141,9 @@ func DefaultOptions() Options {
 	}
 }
 
-// MeshOptions returns the options of the scenario mesh: one message in flight, and archives that
+// DefaultMeshOptions returns the options of the scenario mesh: one message in flight, and archives that
 // keep only keys.
-func MeshOptions() Options {
+func DefaultMeshOptions() Options {
 	o := DefaultOptions()
 	o.Scenarios, o.Window, o.Archive = []string{Mesh}, 1, Discard
 	o.Messages, o.WarmupMacro, o.Runs = DefaultMessagesMesh, DefaultWarmupMesh, DefaultRunsMesh

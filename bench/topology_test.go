@@ -40,7 +40,7 @@ func TestEveryTopologyIsRegularAndConnected(t *testing.T) {
 func TestSeedDecidesTopology(t *testing.T) {
 	t.Parallel()
 	of := func(seed uint64) topology {
-		o := MeshOptions()
+		o := DefaultMeshOptions()
 		o.Seed = seed
 		return o.arms()[0].target(o, NodeOptions{}).(*meshTarget).topology
 	}
@@ -60,7 +60,7 @@ func TestImpossibleMeshIsRefused(t *testing.T) {
 		"--archive disk":                         func(o *Options) { o.Archive = Disk },
 		"--light-peers":                          func(o *Options) { o.LightPeers, o.Paths = 1, []string{"zerocopy"} },
 	} {
-		o := MeshOptions()
+		o := DefaultMeshOptions()
 		set(&o)
 		if _, err := Run(t.Context(), o); err == nil || strings.Count(err.Error(), want) != 1 {
 			t.Errorf("got %v, want %q once", err, want)

@@ -67,6 +67,7 @@ limits:
     equal: 1
     reason: the receiver's validator decodes, and everything after it shares the result
   - name: no payload is copied on the zero-copy path (excludes libp2p's copies)
+    scenario: [micro, macro]
     path: zerocopy
     metric: copies/msg
     max: 0

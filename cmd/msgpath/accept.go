@@ -16,8 +16,8 @@ type acceptFlags struct {
 
 // validateAccept refuses --accept for a session that leaves out what the criteria are about.
 func (b *pathCommand) validateAccept() error {
-	if b.Accept && (b.What != "all" || len(b.Path) > 0 || b.LightPeers > 0 || b.Counts || b.CSV == "seed") {
-		return errors.New("--accept needs every scenario and path: use bench all without --path, --light-peers, --counts and --csv=seed")
+	if b.Accept && (b.What != "all" || len(b.Path) > 0 || b.LightPeers > 0 || b.Counts || b.CSV == "seed" || b.Network != nil) {
+		return errors.New("--accept needs every scenario and path: use bench all without --path, --light-peers, --network, --counts and --csv=seed")
 	}
 	return nil
 }

@@ -196,7 +196,7 @@ func (b *pathCommand) plan(out *output) (bench.Plan, error) {
 	case "all":
 	case bench.Mesh:
 		if !b.Counts {
-			plan.Options = bench.MeshOptions()
+			plan.Options = bench.DefaultMeshOptions()
 		}
 		o.Scenarios, folder = []string{bench.Mesh}, filepath.Join("out", b.What)
 	case bench.Micro, bench.Macro:

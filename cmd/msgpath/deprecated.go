@@ -202,7 +202,7 @@ func (l *lockCheck) Run(c *commands, out *output) error {
 		return err
 	}
 	var measured strings.Builder
-	if err := verdict.WriteLock(&measured, evidence.Check(run)); err != nil {
+	if err := verdict.WriteLock(&measured, withoutLaterSeries(evidence.Check(run), string(locked))); err != nil {
 		return out.refuse(err)
 	}
 	text := "Counts are those of " + l.Check + "."
@@ -212,6 +212,18 @@ func (l *lockCheck) Run(c *commands, out *output) error {
 	}
 	_, err := fmt.Fprintln(out.stdout, text)
 	return err
+}
+
+// withoutLaterSeries removes the valid runs on Waku's network and in a line from a run, if the lock
+// is older than they are. A run that has no others stays whole.
+func withoutLaterSeries(run verdict.Record, lock string) verdict.Record {
+	if strings.Contains(lock, verdict.WakuSuffix) || strings.Contains(lock, verdict.LineSuffix) || evidence.Require(run) != nil {
+		return run
+	}
+	if older := run.Only(func(s verdict.Series, _ int) bool { return !s.IsWaku() && !s.IsLine() }); len(older.Runs) > 0 {
+		return older
+	}
+	return run
 }
 
 // suiteAlias is part of each command that became a benchmark suite of "msgpath bench".

@@ -26,7 +26,12 @@ func judged(run verdict.Record) (report.Page, error) {
 	if err != nil {
 		return page, err
 	}
-	compared, limits := diff.Compare(lock, run, diff.Options{}), gate.Judge(budgets, run, nil)
+	// A mesh has only samples, and the lock only its line.
+	index := run.Index()
+	exact := run.Only(func(s verdict.Series, _ int) bool {
+		return s.IsLine() || !index.IsMesh(s) || len(index.RunsOf(s)) < len(index.Of(s).Runs)
+	})
+	compared, limits := diff.Compare(lock, exact, diff.Options{}), gate.Judge(budgets, run, nil)
 	page.Before, page.BeforeName, page.Diff = &lock, "msgpath.lock", &compared
 	skipUnselected(&limits)
 	if limits.ExitCode() == verdict.ExitUnexamined {
