@@ -364,6 +364,9 @@ func (o Options) limitations(counting bool) []string {
 	}
 	if o.has(Mesh) && !o.OnlyLines {
 		all[0] = "All nodes share one process, one machine and its loopback device: network latency and loss are not in any time, latency includes the wait for a processor that other nodes use, and memory and CPU are those of the process."
+		if o.Degree > graftedAtJoin {
+			all = append(all, fmt.Sprintf("With more than %d neighbours gossipsub chooses its mesh among them at random, so the paths may not receive the same number of copies.", graftedAtJoin))
+		}
 	}
 	if o.LightPeers > 0 {
 		all = append(all, fmt.Sprintf("%d light clients share the process: times, memory and CPU include their decoding and verifying each message.", o.LightPeers))
