@@ -20,8 +20,9 @@ func TestLibp2pSuite(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			if strings.Contains(name, "Stress") && name != "SubtestStress1Conn1Stream100Msg" && os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-				t.Skip("set MSGPATH_SLOW_TESTS to run it")
+			heavy := strings.Contains(name, "Stress") && !strings.Contains(name, "1Conn1Stream")
+			if heavy && (testing.Short() || os.Getenv("MSGPATH_SLOW_TESTS") == "") {
+				t.Skip("runs with MSGPATH_SLOW_TESTS and without -short")
 			}
 			test(t, Transport{})
 		})
