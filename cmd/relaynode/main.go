@@ -11,6 +11,9 @@
 // Exit codes: 0 stopped in order, 1 the node failed, 2 wrong usage or
 // configuration.
 //
+// "relaynode dev" runs a local Waku network of two nodes, and prints on stdout how to use it. Its exit
+// codes are a node's.
+//
 // "relaynode publish", "relaynode subscribe" and "relaynode query" use the REST API of a running node, with
 // JSON lines on stdin and stdout. Exit codes: 0 done, 1 failed or incomplete, 2 wrong usage or input, 3 no node
 // answers, 4 the node has no suitable peer, 5 missing or wrong token, 130 interrupted.
@@ -73,6 +76,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		}
 	}()
 	stdout, stderr = redact.Writer(stdout, args), redact.Writer(stderr, args)
+	if len(args) > 0 && args[0] == "dev" {
+		return runDev(ctx, args[1:], stdout, stderr)
+	}
 	if isClientCommand(args) {
 		return runClientCommand(ctx, args, console{stdin, stdout, stderr})
 	}
@@ -115,7 +121,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 func configure(f *flags, args []string, stdout, stderr io.Writer) (node.Options, error) {
 	parser, err := kong.New(f,
 		kong.Name("relaynode"),
-		kong.Description("Runs one relay node until it is told to stop. \"relaynode publish\", \"relaynode subscribe\" and \"relaynode query\" use a running node. \"relaynode verify\" checks an archive, \"relaynode backup\" copies one, \"relaynode restore\" puts a copy back; each has a --help."),
+		kong.Description("Runs one relay node until it is told to stop. \"relaynode dev\" runs a local Waku network. \"relaynode publish\", \"relaynode subscribe\" and \"relaynode query\" use a running node. \"relaynode verify\" checks an archive, \"relaynode backup\" copies one, \"relaynode restore\" puts a copy back; each has a --help."),
 		kong.Writers(stdout, stderr),
 		kong.Exit(func(code int) { panic(exit(code)) }),
 		kong.Vars{"version": versionText()},
