@@ -11,7 +11,7 @@ modules := . counters
 tool = "$$(GOWORK=off go tool -modfile=$(CURDIR)/tools/go.mod -n $(1))"
 # Packages whose goroutines share memory. Only the production build is tested with the
 # race detector: the atomics of the counters would hide races.
-race := ./message ./relay ./node ./filter ./archive ./archive/sqlite ./archive/segments ./storesync ./storesync/p2p ./corpus ./cmd/relaynode ./internal/lifecycle ./internal/interleave
+race := ./message ./relay ./internal/mplex ./node ./filter ./archive ./archive/sqlite ./archive/segments ./storesync ./storesync/p2p ./corpus ./cmd/relaynode ./internal/lifecycle ./internal/interleave
 # Those that make check tests so: what they share is mostly the database's.
 slowrace := ./archive/postgres ./delivery/...
 # Packages with tests that only the production build has, or that the race detector skips.
