@@ -124,7 +124,7 @@ func diagnose(err error, command string) (code int, remedy string) {
 	case usage:
 		return exitUsage, "see relaynode " + command + " --help"
 	case errors.Is(err, rest.ErrNotJSON):
-		return exitUsage, "to publish each line as a payload, give --content-topic"
+		return exitUsage, "the input must be messages in JSON; for lines of plain text, give --content-topic"
 	case errors.Is(err, rest.ErrNoNode):
 		return exitNoNode, "start a node with --network waku or --rest, or give its address with --http"
 	case errors.Is(err, rest.ErrNoAPI):

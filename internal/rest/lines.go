@@ -176,6 +176,6 @@ func PrintJSON(w io.Writer, e Entry) error {
 
 // PrintText prints the payload of e as one line, with escapes for what a terminal would interpret.
 func PrintText(w io.Writer, e Entry) error {
-	_, err := fmt.Fprintln(w, escape.Line(string(e.Message.Payload)))
+	_, err := fmt.Fprintln(w, escape.Line(string(e.Message.Payload))) //msgpath:uncounted output of a command, outside any node
 	return err
 }

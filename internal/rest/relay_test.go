@@ -1,13 +1,18 @@
 package rest
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay"
 )
 
 // The message of the specification.
@@ -162,6 +167,29 @@ func TestFullCacheReportsItsDrops(t *testing.T) {
 			t.Errorf("poll of %s: %s dropped and timestamps %v, want %+v", want.topic, dropped, stamps, want)
 		}
 	}
+}
+
+func TestNoSuccessIfTheLastPeerLeavesDuringAPublish(t *testing.T) {
+	t.Parallel()
+	b := start(t, plainNode("chat"), Options{})
+	var a *api
+	var first sync.Once
+	o := plainNode("chat")
+	o.Relay.Validators = []relay.Validator{func(context.Context, *message.Envelope) error {
+		first.Do(func() {
+			b.stop()
+			for tick := time.Tick(time.Millisecond); len(a.node.Relay().Peers("chat")) > 0; { // the relay has no event for that
+				<-tick
+			}
+		})
+		return nil
+	}}
+	a = start(t, o, Options{})
+	a.connect(b, "chat")
+	a.do("POST", relayPath("chat"), hello).has(503, "new timestamp")
+	a.connect(start(t, plainNode("chat"), Options{}), "chat")
+	a.do("POST", relayPath("chat"), hello).has(503, "new timestamp")
+	a.do("POST", relayPath("chat"), text("hello", "t", 0)).is(200, "OK")
 }
 
 func TestClockNeverRepeats(t *testing.T) {

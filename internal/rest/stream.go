@@ -43,15 +43,18 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) error {
 	out := &eventWriter{control: http.NewResponseController(w), encoder: json.NewEncoder(w)}
 	writeHeader(w, http.StatusOK, "application/x-ndjson")
 	out.write(Event{Subscribed: &Subscribed{PubsubTopics: f.pubsub, Peers: s.sources(f.pubsub)}})
-	tick := time.NewTicker(dropCheck)
-	defer tick.Stop()
-	for out.err == nil {
-		end := s.drain(f, out)
+	reportDrops := func() {
 		if now := s.drops(f); now > drops {
 			out.write(Event{Gap: &Gap{Missed: now - drops, Reason: "the node dropped messages on the pubsub topic: see its log"}})
 			drops = now
 		}
-		if end != "" {
+	}
+	tick := time.NewTicker(dropCheck)
+	defer tick.Stop()
+	for out.err == nil {
+		reportDrops() // first, since a client may leave at any message
+		if end := s.drain(f, out); end != "" {
+			reportDrops()
 			out.write(Event{End: end})
 			break
 		}

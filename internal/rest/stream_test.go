@@ -136,6 +136,19 @@ func TestStreamReportsWhatTheNodeDrops(t *testing.T) {
 	stream.next().has(200, `{"gap":{"missed":1,"reason":"the node dropped`)
 }
 
+func TestUnarchivedMessageIsNoGapInWakuMode(t *testing.T) {
+	t.Parallel()
+	o := wakuNode()
+	o.Archive, o.Waku.ArchiveAnyTime = "memory", false
+	a := start(t, o, Options{})
+	a.connect(start(t, wakuNode(), Options{}), shard0)
+	stream := a.open("")
+	a.do("POST", relayPath(shard0), text("too old for the archive", "t", 1)).is(200, "OK")
+	stream.skip(1)
+	a.stop()
+	stream.next().is(200, `{"end":"the node has stopped"}`)
+}
+
 func TestStreamsAreBounded(t *testing.T) {
 	t.Parallel()
 	a := start(t, plainNode("chat"), Options{})

@@ -1,0 +1,139 @@
+package rest
+
+import (
+	"fmt"
+	"log/slog"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
+
+const (
+	filterPath = "/filter/v2/subscriptions"
+	subscribe  = `{"requestId":"1","contentFilters":["/chat/1/room/proto"],"pubsubTopic":"/waku/2/rs/3/0"}`
+	agreed     = `{"requestId":"1","statusDesc":"OK"}`
+)
+
+// twoServers returns two service nodes with a mesh.
+func twoServers(t *testing.T) (a, b *api) {
+	a, b = start(t, wakuNode(), Options{}), start(t, wakuNode(), Options{})
+	a.connect(b, shard0)
+	return a, b
+}
+
+func TestFilter(t *testing.T) {
+	t.Parallel()
+	server, sender := twoServers(t)
+	light := start(t, lightNode(), Options{})
+	poll := "/filter/v2/messages/%2Fchat%2F1%2Froom%2Fproto"
+	light.do("POST", filterPath, subscribe).has(503, `"requestId":"1"`, "no connected peer")
+	light.get(poll).has(400, "Not subscribed")
+	light.get(relayPath(shard0)).has(404, "--no-relay")
+
+	light.connect(server)
+	light.get(filterPath+"/7").has(404, `"requestId":"7"`, "peer has no subscriptions")
+	light.do("POST", filterPath, subscribe).is(200, agreed)
+	light.do("PUT", filterPath, `{"requestId":"1","contentFilters":["`+onShard0+`"]}`).is(200, agreed)
+	light.get(filterPath+"/1").is(200, agreed)
+	server.get("/admin/v1/filter/subscriptions").is(200, `[{"peerId":"`+light.node.ID().String()+`","filterCriteria":[
+		{"pubsubTopic":"/waku/2/rs/3/0","contentTopic":"/chat/1/room/proto"},{"pubsubTopic":"/waku/2/rs/3/0","contentTopic":"/myapp/1/room/proto"}]}]`)
+
+	stream := light.open("contentTopic=" + onShard0)
+	sender.do("POST", relayPath(shard0), strings.TrimSuffix(hello, "}")+`,"proof":"AwQ="}`).is(200, "OK")
+	sender.do("POST", relayPath(shard0), text("not subscribed", "t", 0)).is(200, "OK")
+	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
+	stream.next().has(200, onShard0)
+	light.get("/filter/v2/messages/"+url.PathEscape(onShard0)).has(200, "aGk=")
+	eventually(t, func() bool { held, _ := light.pushed.stats(); return held == 1 })
+	light.get(poll).is(200, "["+hello+"]")
+	light.get(poll).is(200, "[]")
+
+	// The stream keeps its subscription, whatever the routes remove.
+	light.do("DELETE", filterPath, subscribe).is(200, agreed)
+	light.get(poll).has(400)
+	light.do("DELETE", filterPath+"/all", `{"requestId":"1"}`).is(200, agreed)
+	light.get("/filter/v2/messages/" + url.PathEscape(onShard0)).has(400)
+	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
+	stream.next().has(200, onShard0)
+	stream.body.Close()
+	eventually(t, func() bool { return server.get("/admin/v1/filter/subscriptions").body == "[]\n" })
+
+	light.do("DELETE", filterPath, subscribe).has(404, "peer has no subscriptions")
+	light.do("POST", filterPath, subscribe).is(200, agreed)
+	light.do("DELETE", filterPath+"/all", `{"requestId":"1"}`).is(200, agreed)
+	light.do("DELETE", filterPath+"/all", `{"requestId":"1"}`).has(404, "peer has no subscriptions")
+
+	for _, body := range []string{`{`, `{"requestId":"1"}`, `{"contentFilters":["t"]}`, `{"requestId":1,"contentFilters":["t"]}`, `{"requestId":"1","contentFilters":["t"],"extra":1}`} {
+		light.do("POST", filterPath, body).has(400, `"requestId":"unknown"`)
+	}
+	for topics, want := range map[string]string{"": "no content topic", `""`: "blank", strings.Repeat(`"t",`, 100) + `"t"`: "exceeds maximum content topics: 100"} {
+		light.do("POST", filterPath, fmt.Sprintf(`{"requestId":"1","contentFilters":[%s],"pubsubTopic":%q}`, topics, shard0)).has(400, `"requestId":"1"`, want)
+	}
+}
+
+// eventually waits for a state of which there is no event.
+func eventually(t *testing.T, done func() bool) {
+	t.Helper()
+	for tick, ctx := time.Tick(5*time.Millisecond), p2ptest.Deadline(t); !done(); {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			t.Fatal("the state was not reached")
+		}
+	}
+}
+
+func loggingLightNode(t *testing.T, o Options) (*api, p2ptest.Log) {
+	log, options := make(p2ptest.Log, 10_000), lightNode()
+	options.Logger = slog.New(log)
+	return start(t, options, o), log
+}
+
+func TestForgottenSubscriptionsAreRestored(t *testing.T) {
+	t.Parallel()
+	server, sender := twoServers(t)
+	light, log := loggingLightNode(t, Options{pingEvery: 100 * time.Millisecond})
+	light.connect(server)
+	stream := light.open("contentTopic=" + onShard0)
+	if err := light.node.FilterClient().UnsubscribeAll(p2ptest.Deadline(t), server.node.ID()); err != nil { // behind the back of the API
+		t.Fatal(err)
+	}
+	stream.next().is(200, `{"gap":{"reason":"the filter server had forgotten the subscriptions"}}`)
+	log.Await(t, "filter subscriptions restored")
+	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
+	stream.next().has(200, "aGk=")
+}
+
+// A new subscription makes pings succeed again, which must not hide the loss of an earlier one.
+func TestNewSubscriptionDoesNotHideForgottenOnes(t *testing.T) {
+	t.Parallel()
+	server, light := start(t, wakuNode(), Options{}), start(t, lightNode(), Options{})
+	light.connect(server)
+	light.do("POST", filterPath, subscribe).is(200, agreed)
+	if err := light.node.FilterClient().UnsubscribeAll(p2ptest.Deadline(t), server.node.ID()); err != nil {
+		t.Fatal(err)
+	}
+	light.do("POST", filterPath, `{"requestId":"1","contentFilters":["`+onShard0+`"]}`).is(200, agreed)
+	light.filters.refresh(p2ptest.Deadline(t), true)
+	server.get("/admin/v1/filter/subscriptions").has(200, "/chat/1/room/proto", onShard0)
+}
+
+func TestSubscriptionsMoveToAnotherServer(t *testing.T) {
+	t.Parallel()
+	first := start(t, wakuNode(), Options{})
+	second, sender := twoServers(t)
+	light, log := loggingLightNode(t, Options{pingEvery: time.Hour})
+	light.connect(first)
+	light.do("POST", filterPath, subscribe).is(200, agreed)
+	stream := light.open("pubsubTopic=" + shard0 + "&contentTopic=/chat/1/room/proto")
+	first.stop()
+	stream.next().has(200, `{"gap":{"reason":`)
+	light.connect(second)
+	log.Await(t, "filter subscriptions restored")
+	sender.do("POST", relayPath(shard0), hello).is(200, "OK")
+	stream.next().has(200, helloHash)
+	light.get("/filter/v2/messages/%2Fchat%2F1%2Froom%2Fproto").is(200, "["+hello+"]")
+}

@@ -1,0 +1,48 @@
+package rest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/waku/lightpush"
+)
+
+func TestLightPush(t *testing.T) {
+	t.Parallel()
+	const v3, v1, own = "/lightpush/v3/message", "/lightpush/v1/message", "/msgpath/v1/messages"
+	const request = `{"pubsubTopic":"/waku/2/rs/3/0","message":` + hello + `}`
+	light, alone := start(t, lightNode(), Options{}), start(t, wakuNode(), Options{})
+	light.do("POST", v3, request).has(503, `{"statusDesc":"no connected peer`)
+	light.do("POST", v1, request).has(503, "no connected peer")
+	light.do("POST", own, request).has(412, "no connected peer")
+
+	light.connect(alone)
+	light.do("POST", v3, request).has(505, `{"statusDesc":`)
+	light.do("POST", v1, request).has(503, "not_published_to_any_peer")
+	light.do("POST", own, request).has(412)
+	light.do("POST", v3, `{"message":`+text("hi", onShard3, 0)+`}`).has(421)
+
+	// The server that the operator chose is asked first, and refuses.
+	server, receiver := twoServers(t)
+	server.connect(light)
+	eventually(t, func() bool { return len(light.servers(lightpush.Protocol, "")) == 2 })
+	stream := receiver.open("")
+	light.do("POST", v3, request).is(200, `{"relayPeerCount":1}`)
+	stream.next().is(200, `{"messageHash":"`+helloHash+`","pubsubTopic":"/waku/2/rs/3/0","message":`+hello+`}`)
+	light.do("POST", v1, `{"message":`+text("hi", onShard0, 0)+`}`).is(200, "OK")
+	stream.next().has(200, "aGk=", onShard0)
+
+	for _, body := range []string{`{}`, `{"message":{"payload":"","contentTopic":"t"}}`, `{"message":` + text("hi", "t", 0) + `}`, `{"pubsubTopic":"t","message":` + hello + `}`} {
+		light.do("POST", v3, body).has(400, `{"statusDesc":`)
+		light.do("POST", v1, body).has(400)
+	}
+	light.do("POST", v1, `{"message":`+text(strings.Repeat("x", 153600), onShard0, 0)+`}`).has(503, "Message size exceeded maximum of 153600 bytes")
+
+	// go-waku has only the older version.
+	for _, s := range []*api{alone, server} {
+		s.node.Host().RemoveStreamHandler(lightpush.Protocol)
+	}
+	eventually(t, func() bool { return len(light.servers(lightpush.Protocol, "")) == 0 })
+	hash := light.do("POST", own, `{"message":`+text("hi", onShard0, 0)+`}`).has(200).all(`"messageHash":"(\w+)"`)[0]
+	stream.next().has(200, hash)
+}
