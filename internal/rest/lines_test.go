@@ -64,8 +64,10 @@ func (endless) Read(p []byte) (int, error) { return copy(p, bytes.Repeat([]byte(
 func TestLinesAreBoundedAndPrompt(t *testing.T) {
 	t.Parallel()
 	for line, read := range map[string]func(io.Reader) iter.Seq2[Line, error]{"a\n": TextLines, hello + "\n": JSONLines} {
-		if got := summary(read(endless{})); got != "line 1: longer than 16 MiB" {
-			t.Errorf("an endless line: %.100s", got)
+		if !testing.Short() { // 16 MiB take seconds under the race detector
+			if got := summary(read(endless{})); got != "line 1: longer than 16 MiB" {
+				t.Errorf("an endless line: %.100s", got)
+			}
 		}
 		r, w := io.Pipe()
 		go io.WriteString(w, line) // and nothing more, as from a terminal
