@@ -9,7 +9,7 @@
 //
 // A page with data leaves out messages that go-waku considers invalid, such as one with an empty
 // payload: it would refuse the whole page. So a page may be shorter than its limit, but it is empty
-// only at the end.
+// only at the end. Over mplex a page also ends below 4 MiB, the most that js-waku reads.
 //
 // # Limits
 //

@@ -23,6 +23,7 @@ func newMemory(bytes int64) memory {
 type reservation struct {
 	memory memory
 	peer   peer.ID
+	limit  int64  // bytes of a page that the peer reads
 	undo   func() // nil: nothing is held
 }
 

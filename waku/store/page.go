@@ -75,6 +75,14 @@ func (l listing) cut(limit int, forward bool) listing {
 	return listing{rows: l.rows[len(l.rows)-limit:], more: true}
 }
 
+// within returns the first rows of l in a direction that have at most so many bytes, and at least one.
+func (l listing) within(bytes int64, forward bool) listing {
+	for len(l.rows) > 1 && l.size() > bytes {
+		l = l.cut(len(l.rows)-1, forward)
+	}
+	return l
+}
+
 // size returns the memory that the messages of l take, in bytes.
 func (l listing) size() (bytes int64) {
 	for _, row := range l.rows {
@@ -127,6 +135,7 @@ func page(ctx context.Context, a *archive.Archive, r Request, res *reservation) 
 	for {
 		l, err := list(ctx, a, r)
 		if err == nil && res != nil {
+			l = l.within(res.limit, r.Forward)
 			err = res.resize(ctx, l.size())
 		}
 		if err != nil {

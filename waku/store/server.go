@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/counters"
@@ -115,7 +118,7 @@ type Stats struct {
 func (s *Server) Stats() Stats { return Stats{Requests: s.answers.Load()} }
 
 func (s *Server) respond(ctx context.Context, req wire.Request, w io.Writer) error {
-	res := &reservation{memory: s.memory, peer: req.Conn.RemotePeer()}
+	res := &reservation{memory: s.memory, peer: req.Conn.RemotePeer(), limit: pageLimit(req.Conn)}
 	defer res.release()
 	var r Request
 	var response Response
@@ -129,6 +132,15 @@ func (s *Server) respond(ctx context.Context, req wire.Request, w io.Writer) err
 	code, desc := s.status(ctx, err)
 	s.answers.Add(code)
 	return writeResponse(w, s.opts.Counts, wire.Status{RequestID: id, Code: code, Desc: desc}, response)
+}
+
+// pageLimit returns how many bytes of messages a peer takes in a page. js-waku, which is known by its
+// muxer, fails a query at a response above 4 MiB. A row's size covers its entry's framing.
+func pageLimit(c network.Conn) int64 {
+	if strings.HasPrefix(string(c.ConnState().StreamMultiplexer), "/mplex/") {
+		return 4<<20 - 4<<10 // the rest is for request id, status and cursor
+	}
+	return math.MaxInt64
 }
 
 // status returns what a peer is told about the outcome of its request.
