@@ -26,6 +26,9 @@ type restFlags struct {
 type httpOptions struct {
 	address string        // "": nothing
 	api     *rest.Options // nil: the status routes alone
+
+	// optional says that no flag asked for the address. Another node on the machine may have it.
+	optional bool
 }
 
 // httpOptions returns what --http and the REST flags describe, or everything wrong with them.
@@ -41,6 +44,7 @@ func (f flags) httpOptions() (httpOptions, error) {
 	}
 	if h.address == "" {
 		h.address = rest.DefaultAddress
+		h.optional = !f.given["rest"] && !f.given["rest-allow-host"] && !f.given["rest-allow-origin"] && !f.given["rest-cache"]
 	}
 	token, err := readToken(r.Token, r.TokenFile)
 	hasToken := token != "" || err != nil

@@ -65,9 +65,13 @@ func newService(o node.Options, h httpOptions, logger *slog.Logger) (*service, e
 		return s, nil
 	}
 	var err error
-	if s.listener, err = h.listen(); errors.Is(err, syscall.EADDRINUSE) {
+	s.listener, err = h.listen()
+	switch taken := errors.Is(err, syscall.EADDRINUSE); {
+	case taken && h.optional:
+		logger.Warn("no REST API and no metrics: the default address is in use; give another with --http, or --no-rest", "address", h.address)
+	case taken:
 		return nil, fmt.Errorf("serve http on %s: %w; give another address with --http", h.address, err)
-	} else if err != nil {
+	case err != nil:
 		return nil, fmt.Errorf("serve http on %s: %w", h.address, err)
 	}
 	return s, nil
