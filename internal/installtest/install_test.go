@@ -2,6 +2,7 @@ package installtest
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -31,7 +32,7 @@ func benchmark(t *testing.T, user shell, patterns ...string) {
 
 func testFreshClone(t *testing.T, user shell) {
 	user = clone(t, user)
-	user.run(t, "go build ./cmd/...")
+	followReadme(t, user)
 	user.run(t, "make tidy; git diff --exit-code")
 	user.run(t, "GOPROXY=off go mod tidy -diff")
 
@@ -39,6 +40,26 @@ func testFreshClone(t *testing.T, user shell) {
 	const checkPin = "go test -vet=off -count=1 -run TestPin ./internal/lint"
 	user.run(t, "! "+checkPin, "pin of counters is stale", "run make pin")
 	user.run(t, "make pin; "+checkPin)
+}
+
+// followReadme runs the README's first block. A make goal in it must be one that CI runs, and
+// any other that the README names must exist.
+func followReadme(t *testing.T, user shell) {
+	readme, bin := read(t, user.dir, "README.md"), t.TempDir()
+	_, block, _ := strings.Cut(readme, "```sh\n")
+	block, _, _ = strings.Cut(block, "```")
+	inCI := strings.Fields(user.run(t, `sed -n 's/^for goal in \(.*\); do/\1/p' .ci/run; sed -n 's/^checks := //p' Makefile`))
+	for line := range strings.Lines(block) {
+		if words := strings.Fields(line); words[0] != "make" {
+			user.with("GOBIN="+bin).run(t, line)
+		} else if !slices.Contains(inCI, words[1]) {
+			t.Errorf("CI does not run make %s", words[1])
+		}
+	}
+	user.in(bin).run(t, "./msgpath --version; ./relaynode --version")
+	for _, named := range regexp.MustCompile("`make ([^`]+)`").FindAllStringSubmatch(readme, -1) {
+		user.run(t, "make -n "+named[1])
+	}
 }
 
 func testGoInstall(t *testing.T, user shell) {

@@ -1,0 +1,25 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestReadmeCommand(t *testing.T) {
+	readme, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	flags := regexp.MustCompile(`(?m)^go run ./examples/orders ([^#\n]*)`).FindSubmatch(readme)
+	if flags == nil {
+		t.Fatal("the README does not run this example")
+	}
+	args := append([]string{"-every", "25ms"}, strings.Fields(string(flags[1]))...) // the default; it makes TestMain call main
+	out, err := exec.CommandContext(t.Context(), os.Args[0], args...).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "0 orders lost, 0 billed twice") {
+		t.Errorf("%v:\n%s", err, out)
+	}
+}
