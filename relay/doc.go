@@ -85,13 +85,14 @@
 // limit counts for each identity; that one address brings few of them is up to the host.
 //
 // gossipsub keeps the bytes of each message for about five seconds. It knows a message for
-// SeenTTL and up to a minute more.
+// SeenTTL and about a minute more. On PathZerocopy a cache of at most 32 MiB has the messages
+// of the last 2 to 4 seconds: a copy that equals one of them is neither decoded nor hashed.
 //
 // A node that leaves a topic and joins it again, other than by a restart, may wait for
 // its mesh: peers that were told of the leave refuse its return for 10 seconds, and
 // each refusal adds a minute. Meanwhile it sends what it publishes, and gets messages up
 // to a second late.
 //
-// The package opens no connection, keeps no message and knows no database. It does not
+// The package opens no connection, stores no message and knows no database. It does not
 // recover a panic in a stage or validator.
 package relay

@@ -3,6 +3,7 @@ package relay
 import (
 	"context"
 	"io"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -49,6 +50,12 @@ func flood(t *testing.T, n *node, size int, valid bool) {
 	})
 }
 
+// floodCopies sends one valid message again and again.
+func floodCopies(t *testing.T, n *node) {
+	m := &pubsubpb.Message{Topic: proto.String(topicA), Data: encode(t, sample(0, 1000))}
+	keepSending(t, n, func(int) *pubsubpb.RPC { return &pubsubpb.RPC{Publish: slices.Repeat([]*pubsubpb.Message{m}, 500)} })
+}
+
 func floodControl(t *testing.T, n *node) {
 	keepSending(t, n, func(i int) *pubsubpb.RPC {
 		rpc, name := &pubsubpb.RPC{Control: new(pubsubpb.ControlMessage)}, topicA
@@ -92,6 +99,7 @@ func TestHonestPeers(t *testing.T) {
 	for name, attack := range map[string]func(*testing.T, *node){
 		"flood":            func(t *testing.T, n *node) { flood(t, n, 1000, true) },
 		"invalid messages": func(t *testing.T, n *node) { flood(t, n, 100, false) },
+		"copies":           floodCopies,
 		"control flood":    floodControl,
 		"silent peers":     silence,
 		"flood beside silent and slow peers": func(t *testing.T, n *node) {
@@ -109,7 +117,7 @@ func TestHonestPeers(t *testing.T) {
 				}
 				return nil
 			}
-			attacked, publisher, subscriber := start(t, Options{}), start(t, Options{}), start(t, Options{Stages: []Stage{honest}})
+			attacked, publisher, subscriber := start(t, Options{Path: PathZerocopy}), start(t, Options{}), start(t, Options{Stages: []Stage{honest}})
 			attack(t, attacked)
 			connect(t, publisher, attacked)
 			connect(t, attacked, subscriber) // so it reads no faster than a flood comes

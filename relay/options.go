@@ -74,7 +74,7 @@ type Options struct {
 
 	Topics     []string    // joined by Run
 	Validators []Validator // run in order on every topic, before those of Join
-	Observers  []Observer  // told of traffic, in gossipsub's event loop: must not block
+	Observers  []Observer  // told of traffic, one event at a time: must not block
 
 	// Accepted is called with each message that came by gossip or was published, before
 	// Store or the stages see it. It must not block. Nil: nothing is called.
