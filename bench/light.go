@@ -120,7 +120,7 @@ func readInPlace(s io.Reader, handle func(topic string, data []byte)) error {
 		}); err != nil {
 			return fmt.Errorf("bench: read push: %w", err)
 		}
-		handle(string(topic), data)
+		handle(string(topic), data) //msgpath:uncounted copies the topic, not a payload
 	}
 }
 

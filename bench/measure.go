@@ -74,7 +74,11 @@ func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause 
 		}
 	}
 	meter.settle()
-	if err := s.profile.during(func() error { return m.timeSlices(ctx, d, meter, pause) }); err != nil {
+	profile := &s.profile
+	if arm.IsLine() && !o.OnlyLines { // it would dilute the profile of the mesh
+		profile = new(cpuProfile)
+	}
+	if err := profile.during(func() error { return m.timeSlices(ctx, d, meter, pause) }); err != nil {
 		return err
 	}
 	if err := m.load(0, 0); err != nil { // the last slice is not part of the live heap

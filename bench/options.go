@@ -297,7 +297,7 @@ func (o Options) validateMesh() error {
 	}
 	errs := []error{checkTopology(o.Nodes, degree)}
 	if _, named := o.archiveFile(); named || o.Archive == Disk {
-		errs = append(errs, fmt.Errorf("--archive %s: the nodes of a mesh cannot share a file: want %s, memory or sqlite::memory:", o.Archive, Discard))
+		errs = append(errs, fmt.Errorf("--archive %s: the nodes of a mesh cannot share a file: want sqlite::memory:, memory or %s", o.Archive, Discard))
 	}
 	if o.LightPeers > 0 && !o.WithoutLight {
 		errs = append(errs, errors.New("--light-peers: a mesh has none: use micro or macro"))
