@@ -31,6 +31,4 @@
 // error codes and no keep-alive.
 //
 // A connection has two goroutines, which Close waits for. Streams have none.
-//
-//msgpath:uncounted a transport, whose copies are not counted, as yamux's are not
 package mplex
