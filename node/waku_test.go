@@ -329,6 +329,49 @@ func TestWakuPushesDuringOutage(t *testing.T) {
 	}
 }
 
+// An outbox hands its message to the archive, and gossip brings it too, before or after the commit.
+func TestWakuRecoveredMessageIsDeliveredOnce(t *testing.T) {
+	t.Parallel()
+	got, o := make(app, 10), wakuNode()
+	o.Sync, o.Relay.Stages = true, []relay.Stage{got.stage}
+	made, backend := faultyNode(t, o)
+	n := runNode(t, made)
+	t.Cleanup(func() {
+		go func() {
+			for {
+				select {
+				case backend.fault <- func() error { return nil }:
+				case <-n.ended:
+					return
+				}
+			}
+		}()
+	})
+	for i, committed := range []bool{true, false} {
+		m := stamped(i)
+		env, err := message.Seal(counters.Set{}, n.Format(), shard0, proto.CloneOf(m), siteTest)
+		if err == nil {
+			err = n.receive(t.Context(), env, fromOutbox)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !committed {
+			send(t, n, m)
+			got.take(t, 1)
+		}
+		backend.fault <- func() error { return nil }
+		if committed {
+			got.take(t, 1)
+			send(t, n, m)
+		}
+		eventually(t, "the second copy is handled", func() bool { return len(got) > 0 || n.Relay().Stats()[0].Known == uint64(i+1) })
+		if len(got) > 0 {
+			t.Fatalf("delivered twice; committed before gossip: %v", committed)
+		}
+	}
+}
+
 func TestWakuFailedInsertIsDelivered(t *testing.T) {
 	t.Parallel()
 	got, o := make(app, 1), wakuNode()

@@ -35,8 +35,11 @@ type sideArchive struct {
 	patience  time.Duration
 	committed []relay.Stage // the consumers that need a message to be stored
 
-	stuck   atomic.Bool                        // a message has waited in vain, and none was taken since
-	skipped *lru.Cache[message.Hash, struct{}] // delivered and not stored
+	stuck   atomic.Bool                    // a message has waited in vain, and none was taken since
+	skipped *lru.Cache[identity, struct{}] // delivered and not stored
+
+	// fetched has the recovered messages, and whether each was delivered. Gossip may still bring them.
+	fetched *lru.Cache[identity, *atomic.Bool]
 
 	untimely, behind, failed skips
 }
@@ -48,8 +51,35 @@ type skips struct {
 }
 
 func newSideArchive(n *Node) (*sideArchive, error) {
-	skipped, err := lru.New[message.Hash, struct{}](handledLength)
-	return &sideArchive{node: n, patience: archivePatience, skipped: skipped}, err
+	skipped, err := lru.New[identity, struct{}](handledLength)
+	if err != nil {
+		return nil, err
+	}
+	fetched, err := lru.New[identity, *atomic.Bool](handledLength)
+	return &sideArchive{node: n, patience: archivePatience, skipped: skipped, fetched: fetched}, err
+}
+
+// An identity tells apart messages with one Waku hash, which differ only in where their fields end.
+type identity struct {
+	hash                         message.Hash
+	topic, payload, contentTopic uint32 // lengths
+}
+
+// identityOf returns the identity of a message that the relay has decoded.
+func identityOf(env *message.Envelope) identity {
+	m, _ := env.Message(counters.Site{})
+	hash, _ := env.Hash(counters.Site{})
+	return identity{hash, uint32(len(env.Topic())), uint32(len(m.GetPayload())), uint32(len(m.GetContentTopic()))}
+}
+
+// claim reports whether a message is to be delivered. Of a recovered message and its copy by gossip,
+// only the first is.
+func (a *sideArchive) claim(env *message.Envelope) bool {
+	if a.fetched.Len() == 0 {
+		return true
+	}
+	delivered, ok := a.fetched.Peek(identityOf(env))
+	return !ok || !delivered.Swap(true)
 }
 
 // recovered reports whether a message came from a peer's archive or outbox, and not by the relay.
@@ -66,6 +96,7 @@ func (a *sideArchive) store(ctx context.Context, env *message.Envelope) error {
 // restore is the relay's Restore. Besides recovered messages it gets those published as bytes, by an outbox.
 func (a *sideArchive) restore(ctx context.Context, env *message.Envelope) error {
 	if recovered(env) { // only the archive knows whether it is new
+		a.fetched.ContainsOrAdd(identityOf(env), new(atomic.Bool))
 		return a.node.archive.Restore(ctx, env)
 	}
 	a.deliver(ctx, env, a.node.archive.Restore)
@@ -73,6 +104,10 @@ func (a *sideArchive) restore(ctx context.Context, env *message.Envelope) error 
 }
 
 func (a *sideArchive) deliver(ctx context.Context, env *message.Envelope, store relay.Stage) {
+	if !a.claim(env) {
+		a.node.relay.Stored(ctx, env, relay.ErrDuplicate)
+		return
+	}
 	a.node.relay.Stored(ctx, env, nil)
 	if err := a.offer(ctx, env, store); err != nil {
 		a.skip(env, err)
@@ -122,7 +157,7 @@ func (a *sideArchive) stored(ctx context.Context, env *message.Envelope, err err
 		}
 		return
 	}
-	if hash, hashErr := env.Hash(counters.Site{}); err == nil && hashErr == nil && a.skipped.Remove(hash) {
+	if err == nil && (!a.claim(env) || a.skipped.Remove(identityOf(env))) {
 		err = relay.ErrDuplicate
 	}
 	a.node.relay.Stored(ctx, env, err)
@@ -131,9 +166,7 @@ func (a *sideArchive) stored(ctx context.Context, env *message.Envelope, err err
 // skip counts and logs a message that was delivered and is not stored.
 func (a *sideArchive) skip(env *message.Envelope, err error) {
 	if a.node.options.Sync { // store-sync may bring it again
-		if hash, err := env.Hash(counters.Site{}); err == nil {
-			a.skipped.Add(hash, struct{}{})
-		}
+		a.skipped.Add(identityOf(env), struct{}{})
 	}
 	cause := &a.failed
 	if errors.Is(err, archive.ErrTimestamp) {
