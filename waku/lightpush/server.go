@@ -144,6 +144,9 @@ func (s *Server) respond(ctx context.Context, v version, in wire.Request) (r res
 	if err == nil {
 		req, err = v.decodeRequest(in.Body)
 	}
+	if rest := len(in.Body) - len(req.message); err == nil && rest > requestOverhead {
+		err = refuse(StatusBadRequest, "the request has %d bytes besides its message, at most %d", rest, requestOverhead)
+	}
 	if err == nil {
 		r.peers, err = s.publish(ctx, req)
 	}

@@ -119,6 +119,7 @@ func TestRefusals(t *testing.T) {
 	check("no id", f.ask(t, wiretest.Fields{}.Bytes(21, stamped("x"))), "N/A", 400, "no request id")
 	check("an empty id and no message", f.ask(t, wiretest.Fields{}.Text(1, "")), "", 400, "no message")
 	check("two messages", f.ask(t, v3(shard0, stamped("x")).Bytes(21, stamped("y"))), "id", 400, "second message")
+	check("padding", f.ask(t, v3(shard0, stamped("x")).Bytes(99, make([]byte, 4096))), "id", 400, "besides its message")
 	check("no shard", f.ask(t, withID.Bytes(21, content("plain"))), "id", 420, "no pubsub topic")
 	check("generation 1", f.ask(t, withID.Bytes(21, content("/1"+toychat))), "id", 500, "generation")
 	check("legacy, not protobuf", f.askLegacy(t, wiretest.Fields{0xff}), "N/A", 0, "malformed")
