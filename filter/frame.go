@@ -3,6 +3,7 @@ package filter
 import (
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -24,6 +25,7 @@ type frame struct {
 	hash             message.Hash // of the message, for the log
 	topics           criterion    // of the message
 	head, data, tail []byte
+	holders          atomic.Int32 // the queues that it waits in: see backlog
 }
 
 // newFrame returns the frame of an encoded message. Its bytes are the same as those of

@@ -17,7 +17,10 @@ type Options struct {
 	MaxTopics int // pairs of pubsub and content topic of one peer; 0: 1000
 	Queue     int // messages that wait for one peer; 0: 64
 
-	QueueBytes   int     // bytes of the messages that wait for one peer; 0: no bound but Queue
+	// QueueBytes bounds the messages that wait for one peer; 0: no bound but Queue. While 32 times as
+	// much waits for all peers together, each has a sixteenth of it.
+	QueueBytes int
+
 	RequestRate  float64 // requests a second of one peer; 0 or negative: no limit
 	RequestBurst int     // requests of one peer at once, with a RequestRate; 0: 500
 

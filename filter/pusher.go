@@ -30,6 +30,7 @@ func (s *Server) pushTo(ctx context.Context, sub *subscriber) {
 			for { // nothing is queued any more
 				select {
 				case f := <-sub.queue:
+					s.backlog.release(sub, f)
 					s.drop(sub, f, DropRemoved, nil)
 				default:
 					return
@@ -38,7 +39,7 @@ func (s *Server) pushTo(ctx context.Context, sub *subscriber) {
 		case <-p.out.endedByPeer():
 			p.streamEnded()
 		case f := <-sub.queue:
-			sub.queuedBytes.Add(-int64(len(f.data)))
+			s.backlog.release(sub, f)
 			s.mu.RLock()
 			subscribed := sub.criteria[f.topics]
 			s.mu.RUnlock()

@@ -25,6 +25,7 @@ type Server struct {
 	opts    Options
 	pushers sync.WaitGroup
 	window  *window
+	backlog backlog
 	tally   tallies
 
 	mu    sync.RWMutex
@@ -42,7 +43,7 @@ func New(h host.Host, o Options) (*Server, error) {
 	}
 	o = o.withDefaults()
 	return &Server{
-		life: lifecycle.New(), host: h, opts: o,
+		life: lifecycle.New(), host: h, opts: o, backlog: backlog{perPeer: int64(o.QueueBytes)},
 		window: newWindow(o.Window, o.WindowHashes),
 		table:  newTable(o.MaxPeers, o.MaxTopics),
 	}, nil
@@ -153,7 +154,7 @@ func (s *Server) Push(_ context.Context, env *message.Envelope) error {
 	defer s.mu.RUnlock()
 	for sub := range s.table.subscribers[topics] {
 		s.tally.copies.Add(1)
-		if !sub.enqueue(f, s.opts.QueueBytes) {
+		if !s.backlog.enqueue(sub, f) {
 			s.drop(sub, f, DropQueue, nil)
 		}
 	}

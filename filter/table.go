@@ -29,21 +29,6 @@ type subscriber struct {
 	queuedBytes atomic.Int64 // of the messages in queue
 }
 
-// enqueue reports whether the queue has taken f. It has room for maxBytes, 0 for any number, but
-// always for one message.
-func (s *subscriber) enqueue(f *frame, maxBytes int) bool {
-	size := int64(len(f.data))
-	if total := s.queuedBytes.Add(size); maxBytes == 0 || total <= int64(maxBytes) || total == size {
-		select {
-		case s.queue <- f:
-			return true
-		default:
-		}
-	}
-	s.queuedBytes.Add(-size)
-	return false
-}
-
 func newTable(maxPeers, maxTopics int) table {
 	return table{
 		maxPeers: maxPeers, maxTopics: maxTopics,
