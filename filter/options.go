@@ -39,9 +39,10 @@ type Options struct {
 }
 
 // ForWaku returns o with the defaults for a node in a Waku network, whose clients are strangers:
-// 50 requests a second, a Probe of 2 seconds, and a queue of 1024 messages for go-waku's slow pace, in
-// no more bytes than 64 large messages take. Options that are set stay.
+// 1000 peers as in nwaku, 50 requests a second, a Probe of 2 seconds, and a queue of 1024 messages for
+// go-waku's slow pace, in no more bytes than 64 large messages take. Options that are set stay.
 func (o Options) ForWaku() Options {
+	o.MaxPeers = cmp.Or(o.MaxPeers, 1000)
 	o.RequestRate = cmp.Or(o.RequestRate, wire.DefaultRate)
 	o.Probe = cmp.Or(o.Probe, 2*time.Second)
 	if o.Queue == 0 {

@@ -97,6 +97,9 @@ func TestWakuDefaults(t *testing.T) {
 	if n.Format().Hash != message.WakuSHA256 || n.Filter() == nil || n.options.Identity.Type() != crypto.Secp256k1 {
 		t.Errorf("hash %v, filter %v, key %v", n.Format().Hash, n.Filter(), n.options.Identity.Type())
 	}
+	if peers := n.options.Filter.MaxPeers; peers != 1000 {
+		t.Errorf("%d filter clients, want as many as nwaku serves", peers)
+	}
 	if n := run(t, options(shard0)); n.Waku() != nil || n.ENR() != "" || n.FilterClient() != nil || n.PeerShards(n.ID()) != nil ||
 		slices.Contains(n.Host().Mux().Protocols(), "/vac/waku/metadata/1.0.0") {
 		t.Error("a node without Options.Waku has parts of it")

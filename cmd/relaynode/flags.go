@@ -47,7 +47,8 @@ type flags struct {
 	Sync        bool          `help:"Enable store sync: reconcile the archive with peers that ask, and exchange missing messages. Requires --archive."`
 	SyncEvery   time.Duration `name:"sync-interval" placeholder:"TIME" help:"How often to start a sync with a peer, for example 5m. Requires --sync. Default: only answer peers."`
 	SyncRange   time.Duration `placeholder:"TIME" help:"With --sync, how far before the last completed sync to start, with a peer whose archive stays different and has no older changes. Default: 1h."`
-	Filter      bool          `help:"Push messages to up to 100 light clients that subscribe over the Waku filter protocol."`
+	Filter      bool          `help:"Push messages to light clients that subscribe over the Waku filter protocol."`
+	FilterPeers int           `placeholder:"N" help:"Maximum number of filter clients; each also counts against --max-conns. Default: 100, or 1000 with --network waku."`
 	Record      string        `placeholder:"FILE" help:"Record accepted messages in FILE in their wire format, for msgpath bench --corpus. Default: off."`
 	RecordSize  string        `default:"256MiB" placeholder:"SIZE" help:"Size at which the recording is rotated to FILE.1, FILE.2 and so on. Default: ${default}."`
 	RecordFiles int           `default:"4" placeholder:"N" help:"Number of recording files to keep, including FILE. Default: ${default}."`
@@ -93,14 +94,27 @@ func (f *flags) options() (node.Options, error) {
 	if o.SQLite.Interval = f.FsyncEvery; f.FsyncEvery == 0 {
 		o.SQLite.Sync = sqlite.SyncEach
 	}
-	if f.Filter {
-		o.Filter = new(filter.Options)
-	}
 	err := errors.Join(
-		f.setNetwork(&o), wrong("--path", errPath), wrong("--hash", errHash), wrong("--record-size", errSize),
+		f.setNetwork(&o), f.setFilter(&o), wrong("--path", errPath), wrong("--hash", errHash), wrong("--record-size", errSize),
 		f.setTLS(&o), f.limitMessages(&o), f.retain(&o), f.check(),
 	)
 	return o, errors.Join(err, validate(o))
+}
+
+// setFilter applies --filter and --filter-peers, after setNetwork.
+func (f flags) setFilter(o *node.Options) error {
+	if f.given["filter-peers"] {
+		if f.FilterPeers < 1 {
+			return fmt.Errorf("--filter-peers: %d: want at least 1", f.FilterPeers)
+		}
+		if w := o.Waku; !f.Filter && (w == nil || w.NoFilter || w.NoRelay) {
+			return errors.New("--filter-peers requires the filter: use --filter, or --network waku without --no-filter and --no-relay")
+		}
+	}
+	if f.Filter || f.given["filter-peers"] {
+		o.Filter = &filter.Options{MaxPeers: f.FilterPeers}
+	}
+	return nil
 }
 
 // Bounds of --max-message-size. No Waku network has larger messages, and go-waku reads no larger RPC.
