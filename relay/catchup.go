@@ -2,7 +2,6 @@ package relay
 
 import (
 	"encoding/binary"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -15,13 +14,6 @@ import (
 
 // recentTime is how long gossipsub is sure to keep a message for peers that ask for it.
 const recentTime = 4 * time.Second
-
-// Waku's peers hold a node to one id of each RPC with announcements, and heed only ten such RPCs in a
-// heartbeat. So a peer's announcements on all topics are gathered, and go no further back than gossip.
-const (
-	gatherTime     = 200 * time.Millisecond
-	wakuRecentTime = 3 * time.Second
-)
 
 // recent has the ids of a topic's latest messages. gossipsub announces messages only to peers
 // outside the mesh, so a peer that enters it would never hear of those since the last heartbeat.
@@ -44,26 +36,29 @@ func (r *recent) add(id string, at int64) {
 	r.ids = append(r.ids, recentID{id, at})
 }
 
-// since returns the newest ids from a time on, at most limit.
-func (r *recent) since(from time.Time, limit int) (ids []string) {
-	first := max(from.UnixNano(), time.Now().Add(-recentTime).UnixNano())
+// A period is when a peer may have missed messages. Without an end it lasts until now.
+type period struct{ from, to time.Time }
+
+// within returns those of the newest limit ids that are of a period.
+func (r *recent) within(p period, limit int) (ids []string) {
+	first := max(p.from.UnixNano(), time.Now().Add(-recentTime).UnixNano())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, m := range r.ids[max(0, len(r.ids)-limit):] {
-		if m.at >= first {
+		if m.at >= first && (p.to.IsZero() || m.at <= p.to.UnixNano()) {
 			ids = append(ids, m.id)
 		}
 	}
 	return ids
 }
 
-// haves returns the announcement of the topic's messages from a time on, nil if there are none.
-func (t *topic) haves(from time.Time) []*pubsubpb.ControlIHave {
-	if first := time.Now().Add(-wakuRecentTime); t.relay.opts.Network == NetworkWaku && from.Before(first) {
-		from = first
+// haves returns the announcement of the topic's messages of a period, nil if there are none.
+func (t *topic) haves(p period) []*pubsubpb.ControlIHave {
+	if first := time.Now().Add(-wakuRecentTime); t.relay.opts.Network == NetworkWaku && p.from.Before(first) {
+		p.from = first
 	}
 	fit := (t.relay.opts.MaxRPCSize - rpcOverhead) / (digestedID + 2)
-	ids := t.recent.since(from, min(fit, pubsub.GossipSubMaxIHaveLength))
+	ids := t.recent.within(p, min(fit, pubsub.GossipSubMaxIHaveLength))
 	if ids == nil {
 		return nil
 	}
@@ -77,51 +72,17 @@ func (t *topic) catchUp(p peer.ID) {
 	if conn == nil {
 		return
 	}
-	haves := t.haves(conn.Stat().Opened)
+	haves := t.haves(period{from: conn.Stat().Opened})
 	if haves == nil {
 		return
 	}
 	if t.relay.opts.Network != NetworkWaku {
 		t.relay.router.SendControl(p, &pubsubpb.ControlMessage{Ihave: haves})
 	} else if l := t.relay.outbound.linkTo(p); l != nil { // or else it is called again when there is one
-		l.gather(haves[0])
+		l.gather(t, period{conn.Stat().Opened, time.Now()})
 	}
 	if s := t.relay.streams.inboundOf(p); s != nil && s.account != nil { // a peer can ask for this again and again
 		s.account.charge(digestedID*len(haves[0].GetMessageIDs()), false)
-	}
-}
-
-// gather has an announcement written after gatherTime, in one RPC with those of other topics.
-func (l *link) gather(have *pubsubpb.ControlIHave) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.gathered == nil {
-		l.gathered = make(map[string]*pubsubpb.ControlIHave)
-		time.AfterFunc(gatherTime, l.writeGathered)
-	}
-	l.gathered[have.GetTopicID()] = have
-}
-
-// writeGathered writes nothing while the stream is replaced: the greeting makes up for that.
-func (l *link) writeGathered() {
-	due := time.Now()
-	l.writing.Lock()
-	defer l.writing.Unlock()
-	l.mu.Lock()
-	s, finished, haves := l.current, l.finished, slices.Collect(maps.Values(l.gathered))
-	l.gathered = nil
-	l.mu.Unlock()
-	if s == nil || finished {
-		return
-	}
-	if time.Since(due) > promiseTime { // behind an RPC that the peer was slow to read
-		for _, have := range haves {
-			l.relay.outbound.warnWithheld(l.peer, len(have.GetMessageIDs()))
-		}
-		return
-	}
-	if l.put(s, appendRPC(nil, &pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: haves}})) != nil {
-		l.fail(s)
 	}
 }
 
@@ -146,7 +107,7 @@ func (r *Relay) greeting(p peer.ID, from time.Time) (rpcs []byte) {
 		}
 		rpc := &pubsubpb.RPC{Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: &t.name, Subscribe: proto.Bool(true)}}}
 		if t.mesh.contains(p) {
-			rpc.Control = &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: &t.name}}, Ihave: t.haves(from)}
+			rpc.Control = &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: &t.name}}, Ihave: t.haves(period{from: from})}
 		}
 		if r.opts.Network == NetworkWaku {
 			proto.Merge(&gathered, rpc) //msgpath:uncounted copies control, no message

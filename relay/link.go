@@ -2,13 +2,14 @@ package relay
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multistream"
@@ -41,7 +42,7 @@ type link struct {
 	shedding bool               // queued RPCs are discarded
 	finished bool               // this node has ended the stream
 
-	gathered map[string]*pubsubpb.ControlIHave // by topic, for writeGathered
+	gathered map[*topic]period // what writeGathered announces
 }
 
 func newLink(r *Relay, first network.Stream, heard bool) *link {
@@ -102,7 +103,7 @@ func (l *link) Write(rpc []byte) (int, error) {
 // put writes length-prefixed RPCs to s, within the network's rules.
 func (l *link) put(s network.Stream, rpcs []byte) error {
 	limit, late := l.relay.outbound.writeLimit, l.late.Load()
-	if limit == 0 || len(rpcs) <= min(limit, maxControl) && !late {
+	if limit == 0 || len(rpcs) <= min(limit, maxControl) && !late && !isBatch(rpcs) {
 		_, err := s.Write(rpcs)
 		return err
 	}
@@ -111,8 +112,16 @@ func (l *link) put(s network.Stream, rpcs []byte) error {
 	if d.withheld > 0 {
 		l.relay.outbound.warnWithheld(l.peer, d.withheld)
 	}
-	_, err := d.out.WriteTo(s)
-	return err
+	for i, rpc := range d.out {
+		if i > 0 {
+			_ = pause(l.ctx, batchPause, nil)
+		}
+		frame := net.Buffers{binary.AppendUvarint(nil, uint64(len(rpc))), rpc}
+		if _, err := frame.WriteTo(s); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writable waits for a stream. It returns nil if the next RPC is to be discarded.

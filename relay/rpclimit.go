@@ -2,9 +2,8 @@ package relay
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
-	"net"
+	"time"
 
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -25,6 +24,26 @@ const (
 	// controlFraming is room for the tags and lengths around one topic's control entry.
 	controlFraming = 24
 )
+
+// go-waku puts all messages of an RPC into a queue of 32 at once, and drops the rest. So the answer to
+// an IWANT goes out in batches, with time for the queue in between.
+const (
+	batchMessages = 16
+	batchPause    = 2 * time.Millisecond
+)
+
+// isBatch reports whether a length-prefixed RPC begins with several messages.
+//
+//msgpath:uncounted reads the headers of an RPC's fields, and nothing of a message
+func isBatch(framed []byte) bool {
+	rpc, _ := protowire.ConsumeBytes(framed)
+	first, _, size := protowire.ConsumeField(rpc)
+	if first != publishField {
+		return false
+	}
+	second, _, _ := protowire.ConsumeTag(rpc[size:])
+	return second == publishField
+}
 
 // writeLimit returns the size of the largest RPC that may be written, 0 if that is up to gossipsub.
 func (o Options) writeLimit() int {
@@ -56,14 +75,14 @@ func (r *Relay) checkFits(m *pubsubpb.Message) error {
 		message.ErrTooLarge, len(m.GetData()), size, limit)
 }
 
-// A divider turns length-prefixed RPCs into RPCs of at most limit bytes that say the same. It
-// does not copy messages. It leaves out a part that is over the limit by itself: messages and
-// topics are checked before, so that can only be a request for an overlong id of a peer.
+// A divider turns length-prefixed RPCs into RPCs of at most limit bytes and batchMessages messages
+// that say the same. It does not copy messages. It leaves out a part that is over the limit by
+// itself: messages and topics are checked before, so that can only be a request for an overlong id.
 type divider struct {
 	limit    int
-	noHaves  bool // leave announcements out
-	withheld int  // ids of the announcements left out
-	out      net.Buffers
+	noHaves  bool     // leave announcements out
+	withheld int      // ids of the announcements left out
+	out      [][]byte // without their lengths
 }
 
 // divide takes RPCs that this node has encoded.
@@ -73,7 +92,7 @@ func (d *divider) divide(rpcs []byte) {
 	for len(rpcs) > 0 {
 		rpc, n := protowire.ConsumeBytes(rpcs)
 		rpcs = rpcs[n:]
-		for run := 0; len(rpc) > 0; { // rpc[:run] are fields that fit into one RPC
+		for run, messages := 0, 0; len(rpc) > 0; { // rpc[:run] are fields that fit into one RPC
 			number, _, size := protowire.ConsumeField(rpc[run:])
 			switch field := rpc[run : run+size]; {
 			case size > d.limit, number == controlField && (d.noHaves || size > maxControl):
@@ -81,15 +100,17 @@ func (d *divider) divide(rpcs []byte) {
 				if number == controlField {
 					d.divideControl(field)
 				}
-				rpc, run = rpc[run+size:], 0
-			case run+size > d.limit:
+				rpc, run, messages = rpc[run+size:], 0, 0
+			case run+size > d.limit, messages == batchMessages:
 				d.emit(rpc[:run])
-				rpc, run = rpc[run:], 0
+				rpc, run, messages = rpc[run:], 0, 0
 			case run+size == len(rpc):
 				d.emit(rpc)
 				rpc = nil
 			default:
-				run += size
+				if run += size; number == publishField {
+					messages++
+				}
 			}
 		}
 	}
@@ -97,7 +118,7 @@ func (d *divider) divide(rpcs []byte) {
 
 func (d *divider) emit(rpc []byte) {
 	if len(rpc) > 0 {
-		d.out = append(d.out, binary.AppendUvarint(nil, uint64(len(rpc))), rpc)
+		d.out = append(d.out, rpc)
 	}
 }
 

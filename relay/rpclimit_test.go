@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
@@ -93,13 +92,12 @@ func TestDivider(t *testing.T) {
 			return strings.HasPrefix(s, "want overlong") || d.noHaves && strings.HasPrefix(s, "have ")
 		})
 		d.divide(rpcs)
-		for out := bytes.Join(d.out, nil); len(out) > 0; {
-			data, n := protowire.ConsumeBytes(out)
+		for _, data := range d.out {
 			var rpc pubsubpb.RPC
-			if err := proto.Unmarshal(data, &rpc); err != nil || n < 0 || len(data) > d.limit {
-				t.Fatalf("RPC of %d bytes, prefix %d: %v", len(data), n, err)
+			if err := proto.Unmarshal(data, &rpc); err != nil || len(data) > d.limit {
+				t.Fatalf("RPC of %d bytes: %v", len(data), err)
 			}
-			out, got = out[n:], append(got, statements(&rpc)...)
+			got = append(got, statements(&rpc)...)
 		}
 		slices.Sort(want)
 		if slices.Sort(got); !slices.Equal(got, want) {
@@ -135,6 +133,29 @@ func TestWakuRPCLimit(t *testing.T) {
 		for _, w := range rpc.GetControl().GetIwant() {
 			left -= len(w.GetMessageIDs())
 		}
+		return left == 0
+	})
+}
+
+// TestWakuBatches: a peer that enters the mesh late is told again of what it has missed, and gets it
+// in RPCs that go-waku's queue of 32 messages has room for.
+func TestWakuBatches(t *testing.T) {
+	t.Parallel()
+	const messages = 100
+	n := start(t, Options{Network: NetworkWaku, AllowNoPeers: true})
+	l := listen(t, n)
+	n.burst(0, messages, 8)
+	l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: proto.String(topicA)}}}})
+	last := sha256ID(encode(t, sample(messages-1, 8)))
+	ids := l.awaitHave(last)
+	l.awaitHave(last)
+	l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{{MessageIDs: ids}}}})
+	left := len(ids)
+	l.await("answer", func(rpc *pubsubpb.RPC) bool {
+		if len(rpc.GetPublish()) > 32 {
+			t.Errorf("%d messages in one RPC", len(rpc.GetPublish()))
+		}
+		left -= len(rpc.GetPublish())
 		return left == 0
 	})
 }

@@ -97,13 +97,13 @@ func TestRecent(t *testing.T) {
 	now := time.Now()
 	r.add("expired", now.Add(-2*recentTime).UnixNano())
 	r.add("fresh", now.UnixNano())
-	if ids := r.since(time.Unix(0, 0), 10); len(ids) != 1 || ids[0] != "fresh" {
+	if ids := r.within(period{from: time.Unix(0, 0)}, 10); len(ids) != 1 || ids[0] != "fresh" {
 		t.Errorf("recent are %q", ids)
 	}
 	for range 50_000 {
 		r.add("many", now.UnixNano())
 	}
-	if kept, named := len(r.ids), len(r.since(now, 10)); kept > 10_000 || named != 10 {
+	if kept, named := len(r.ids), len(r.within(period{from: now}, 10)); kept > 10_000 || named != 10 {
 		t.Errorf("%d ids kept and %d named, want at most 10000 and 10", kept, named)
 	}
 }
