@@ -77,7 +77,13 @@ func (g guard) admit(w http.ResponseWriter, r *http.Request) bool {
 // ownHost reports whether the Host header names this server. The port is not compared, since
 // tunnels and containers change it.
 func (g guard) ownHost(r *http.Request) bool {
-	host := canonicalHost((&url.URL{Host: r.Host}).Hostname())
+	name := (&url.URL{Host: r.Host}).Hostname()
+	// These reach loopback too, but browsers send them no Sec-Fetch-Site, so that any page could
+	// make requests by an image. It cannot add a token to those.
+	if ip, err := netip.ParseAddr(name); err == nil && g.token == "" && (ip.IsUnspecified() || ip.Is4In6()) {
+		return slices.Contains(g.hosts, name)
+	}
+	host := canonicalHost(name)
 	if ip, err := netip.ParseAddr(host); err == nil {
 		local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 		if ip.IsLoopback() || ip.IsUnspecified() || ip == local.AddrPort().Addr().Unmap().WithZone("") {

@@ -27,6 +27,7 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 		a.do("GET", "/version", "", "Authorization: "+wrong).has(401)
 	}
 	a.do("GET", "/version", "", "Authorization: bearer "+token).is(200, "unknown")
+	a.do("GET", "/version", "", "Authorization: Bearer "+token, "Host: 0.0.0.0:8645").is(200, "unknown")
 	for path, want := range map[string]string{"/metrics": "msgpath_connected_peers 0", "/healthz": "ok", "/readyz": "ok"} {
 		a.do("GET", path, "", "Host: prometheus.example").has(200, want)
 		a.do("POST", path, "").has(405)
@@ -37,7 +38,8 @@ func TestHosts(t *testing.T) {
 	t.Parallel()
 	s := listen(t, plainNode(), Options{Hosts: []string{"Node.example", "[2001:db8::1]"}})
 	for host, want := range map[string]int{
-		"localhost": 200, "LOCALHOST.:80": 200, "127.0.0.1:1": 200, "[::1]:8645": 200, "0.0.0.0:8645": 200,
+		"localhost": 200, "LOCALHOST.:80": 200, "127.0.0.1:1": 200, "[::1]:8645": 200,
+		"0.0.0.0:8645": 403, "[::]:8645": 403, "[::ffff:7f00:1]:8645": 403,
 		"192.0.2.7:8645": 200, "node.example:443": 200, "[2001:DB8:0::1]:8645": 200,
 		"": 403, "192.0.2.8:8645": 403, "localhost.other.example": 403, "127.0.0.1.other.example": 403, "sub.node.example": 403,
 	} {
