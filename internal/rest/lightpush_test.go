@@ -1,9 +1,14 @@
 package rest
 
 import (
+	"io"
 	"strings"
 	"testing"
 
+	"github.com/libp2p/go-libp2p/core/network"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/waku/lightpush"
 )
 
@@ -45,4 +50,24 @@ func TestLightPush(t *testing.T) {
 	eventually(t, func() bool { return len(light.servers(lightpush.Protocol, "")) == 0 })
 	hash := light.do("POST", own, `{"message":`+text("hi", onShard0, 0)+`}`).has(200).all(`"messageHash":"(\w+)"`)[0]
 	stream.next().has(200, hash)
+}
+
+// refusePushes makes a node answer each light push with a status.
+func (a *api) refusePushes(code uint32, desc string) {
+	a.node.Host().SetStreamHandler(lightpush.Protocol, func(s network.Stream) {
+		_, _ = s.Write(protowire.AppendBytes(nil, wire.Status{RequestID: wire.UnknownID, Code: code, Desc: desc}.Append(nil)))
+		_ = s.CloseWrite()
+		_, _ = io.Copy(io.Discard, s)
+		_ = s.Close()
+	})
+}
+
+func TestPublishHasItsOwnStatusesOnALightClient(t *testing.T) {
+	t.Parallel()
+	light, server := start(t, lightNode(), Options{}), start(t, wakuNode(), Options{})
+	light.connect(server)
+	for code, want := range map[uint32]int{400: 400, 413: 400, 420: 400, 421: 412, 505: 412, 429: 429, 503: 503, 401: 500, 404: 500, 412: 500} {
+		server.refusePushes(code, "the reason")
+		light.do("POST", messagesPath, `{"message":`+text("hi", onShard0, 0)+`}`).has(want, "the reason")
+	}
 }

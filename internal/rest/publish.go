@@ -72,10 +72,21 @@ func (s *Server) pushAny(ctx context.Context, topic string, m *pb.WakuMessage) e
 	if errors.Is(err, errNoService) {
 		err = s.pushLegacy(ctx, topic, m)
 	}
-	if errors.Is(err, errNoService) || statusOf(err) == lightpush.StatusNoPeers {
-		return errorf(statusNoPeers, "%v", err)
+	if err == nil || errors.Is(err, errNoService) {
+		return noServiceAs(statusNoPeers, err)
 	}
-	return err
+	// The statuses are those of a relaying node. A peer's own could pass for a wrong token.
+	switch statusOf(err) {
+	case lightpush.StatusNoPeers:
+		return errorf(statusNoPeers, "%v", err)
+	case lightpush.StatusTopicNotServed:
+		return errorf(statusNoPeers, "the light push server does not relay %s: %v", topic, err)
+	case lightpush.StatusBadRequest, lightpush.StatusTooLarge, lightpush.StatusInvalidMessage:
+		return badRequest(err)
+	case lightpush.StatusTooManyRequests, lightpush.StatusUnavailable:
+		return err
+	}
+	return errorf(http.StatusInternalServerError, "%v", err)
 }
 
 // checkLimits refuses a message that is too large in the words that nwaku's clients look for.
