@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+
+	"github.com/msgpath/msgpath/internal/escape"
 )
 
 // A StatusError is an answer other than 200.
@@ -44,7 +46,8 @@ func peerStatus(code uint32) int {
 	return int(code)
 }
 
-func fail(w http.ResponseWriter, err error) { writeText(w, statusOf(err), err.Error()) }
+// fail answers an error. It may have a peer's words, which curl would hand to a terminal.
+func fail(w http.ResponseWriter, err error) { writeText(w, statusOf(err), escape.Text(err.Error())) }
 
 // succeed answers with success and no data, unless there is an error, which it returns.
 func succeed(w http.ResponseWriter, err error) error {

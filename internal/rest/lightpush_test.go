@@ -71,3 +71,11 @@ func TestPublishHasItsOwnStatusesOnALightClient(t *testing.T) {
 		light.do("POST", messagesPath, `{"message":`+text("hi", onShard0, 0)+`}`).has(want, "the reason")
 	}
 }
+
+func TestErrorsEscapeWhatAPeerSays(t *testing.T) {
+	t.Parallel()
+	light, server := start(t, lightNode(), Options{}), start(t, wakuNode(), Options{})
+	light.connect(server)
+	server.refusePushes(lightpush.StatusInternal, "\x1b[2J")
+	light.do("POST", messagesPath, `{"message":`+text("hi", onShard0, 0)+`}`).is(500, `\x1b[2J`)
+}
