@@ -33,6 +33,10 @@ const (
 	// patience is how long a Client waits for an answer, or for a sign of life on a stream.
 	patience = 4 * heartbeat
 
+	// The pauses after a status 429 double, and take 25 s together.
+	firstPause = 100 * time.Millisecond
+	lastPause  = firstPause << 7
+
 	maxPage  = 256 << 20 // bytes: 100 messages of more than 1 MiB in base64
 	maxError = 4 << 10   // bytes of an error's text
 )
@@ -168,11 +172,20 @@ func checkPage(p storePage, cursors map[string]bool) error {
 	return nil
 }
 
-// call makes a request and decodes the answer.
+// call makes a request and decodes the answer. It waits out a service node's rate limit, which a
+// long input or result would otherwise run into halfway.
 func call[T Published | storePage](ctx context.Context, c *Client, method, path string, request []byte) (answer T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	body, err := c.open(ctx, method, path, request)
+	for pause := firstPause; statusOf(err) == http.StatusTooManyRequests && pause <= lastPause; pause *= 2 {
+		select {
+		case <-time.After(pause):
+			body, err = c.open(ctx, method, path, request)
+		case <-ctx.Done():
+			return answer, err
+		}
+	}
 	if err != nil {
 		return answer, err
 	}
