@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/msgpath/msgpath/archive"
 )
@@ -70,6 +71,9 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Publish publishes e.Message. Without e.PubsubTopic the node chooses the topic.
 func (c *Client) Publish(ctx context.Context, e Entry) (Published, error) {
+	if topics := e.PubsubTopic + " " + e.Message.ContentTopic; !utf8.ValidString(topics) { // JSON would change them silently
+		return Published{}, errorf(http.StatusBadRequest, "topic %q is not valid UTF-8", strings.TrimSpace(topics))
+	}
 	body, err := json.Marshal(e)
 	if err != nil {
 		return Published{}, err
@@ -77,6 +81,9 @@ func (c *Client) Publish(ctx context.Context, e Entry) (Published, error) {
 	p, err := call[Published](ctx, c, http.MethodPost, messagesPath, body)
 	if err == nil && p.Hash == "" {
 		err = fmt.Errorf("%s: %w", c.base, ErrNoAPI)
+	}
+	if op, ok := errors.AsType[*net.OpError](err); errors.Is(err, ErrNoNode) && (!ok || op.Op != "dial") {
+		err = fmt.Errorf("%w; the message may have been published", err)
 	}
 	return p, err
 }

@@ -163,17 +163,10 @@ func TestStreamsAreBounded(t *testing.T) {
 
 // fake returns a client of a server that gives one answer to every request.
 func fake(t *testing.T, code int, body string) *Client {
-	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return clientOf(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Location", "/elsewhere")
 		writeText(w, code, body)
-	}))
-	t.Cleanup(web.Close)
-	c, err := NewClient(web.Listener.Addr().String(), "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
+	})
 }
 
 func lastError[T any](values func(func(T, error) bool)) (last error) {
@@ -185,7 +178,7 @@ func lastError[T any](values func(func(T, error) bool)) (last error) {
 func TestClientTakesNoFailureForSuccess(t *testing.T) {
 	t.Parallel()
 	ctx := p2ptest.Deadline(t)
-	publish := func(c *Client) error { _, err := c.Publish(ctx, Entry{}); return err }
+	publish := func(c *Client) error { _, err := c.Publish(ctx, entry); return err }
 	query := func(c *Client) error { return lastError(c.Query(ctx, Query{})) }
 	subscribe := func(c *Client) error { return lastError(c.Subscribe(ctx, nil, nil)) }
 	for _, tt := range []struct {
