@@ -116,6 +116,8 @@ func TestUnknownRoutesAndBodies(t *testing.T) {
 	a := start(t, plainNode("chat"), Options{})
 	a.get("/relay/v2/messages").has(404)
 	a.get("/store/v1/messages").has(404)
+	a.do("POST", "/relay/v1/messages//chat", text("hi", "t", 0)).has(404, "%2F")
+	a.get("/relay/v1/messages/waku/2/rs/3/0").has(404, "%2F")
 	a.get("/").has(400, "/openapi.json")
 	a.do("PUT", "/relay/v1/subscriptions", "[]").has(405)
 	a.do("HEAD", relayPath("chat"), "").has(405)

@@ -97,11 +97,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	group, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
-	if _, pattern := s.mux.Handler(r); pattern == "" && !slices.Contains(groups, group) {
+	_, topic, _ := strings.Cut(r.URL.EscapedPath(), "/messages/")
+	switch _, pattern := s.mux.Handler(r); {
+	case pattern == "" && !slices.Contains(groups, group):
 		fail(w, errorf(http.StatusBadRequest, "no such route: see /openapi.json"))
-		return
+	case strings.Contains(topic, "/"): // the mux would redirect "//", which curl and its like take for success
+		fail(w, errorf(http.StatusNotFound, "no such route: write each / of a topic as %%2F"))
+	default:
+		s.mux.ServeHTTP(w, r)
 	}
-	s.mux.ServeHTTP(w, r)
 }
 
 func (s *Server) newMux() *http.ServeMux {
