@@ -128,16 +128,20 @@ func (s *Server) serve(route route, w http.ResponseWriter, r *http.Request) erro
 	if err := s.check(route.needs); err != nil {
 		return err
 	}
-	if route.pattern == "GET "+messagesPath {
+	if route.needs == nothing || route.pattern == "GET "+messagesPath { // /health answers in every state
 		return route.serve(s, w, r)
+	}
+	slots := s.requests
+	if route.pattern == "GET "+storePath {
+		slots = s.queries
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTime)
 	defer cancel()
 	select {
-	case s.requests <- struct{}{}:
-		defer func() { <-s.requests }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
-		return errorf(http.StatusServiceUnavailable, "the node is busy with %d other requests", maxRequests)
+		return errorf(http.StatusServiceUnavailable, "the node is busy with %d other requests", cap(slots))
 	}
 	return route.serve(s, w, r.WithContext(ctx))
 }

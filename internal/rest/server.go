@@ -22,7 +22,8 @@ import (
 const (
 	peerTime     = 5 * time.Second  // of a request to another node, as in nwaku
 	requestTime  = 20 * time.Second // of all that one request makes the node do
-	maxRequests  = 128              // at once, streams aside; further ones wait
+	maxRequests  = 128              // at once, streams and queries aside; further ones wait
+	maxQueries   = 8                // at once: each holds up to 100 messages, and again as JSON
 	maxStranded  = 4096             // hashes
 	minBodyLimit = 4 << 20          // bytes; twice the largest message if that is more
 )
@@ -40,6 +41,7 @@ type Server struct {
 	mux      *http.ServeMux
 	status   http.Handler // the node's own routes
 	requests chan struct{}
+	queries  chan struct{}
 	stopping atomic.Bool
 	clock    clock
 
@@ -65,6 +67,7 @@ func New(o node.Options, api Options) (*Server, error) {
 		maxMessage: cmp.Or(o.Relay.Limits.MaxSize, message.DefaultMaxSize),
 		guard:      guard{token: api.Token, hosts: api.Hosts, origins: api.Origins},
 		requests:   make(chan struct{}, maxRequests),
+		queries:    make(chan struct{}, maxQueries),
 		relayed:    newCache(capacity),
 		pushed:     newCache(capacity),
 		feeds:      feeds{room: cmp.Or(api.streamBytes, streamBytes), open: make(map[*feed]bool)},
