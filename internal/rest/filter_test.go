@@ -137,3 +137,21 @@ func TestSubscriptionsMoveToAnotherServer(t *testing.T) {
 	stream.next().has(200, helloHash)
 	light.get("/filter/v2/messages/%2Fchat%2F1%2Froom%2Fproto").is(200, "["+hello+"]")
 }
+
+func TestSubscriptionMovesToAServerOfItsShard(t *testing.T) {
+	t.Parallel()
+	elsewhere := wakuNode()
+	elsewhere.Waku.Shards = []uint16{1}
+	light, wrong := start(t, lightNode(), Options{pingEvery: 100 * time.Millisecond}), start(t, elsewhere, Options{})
+	light.connect(wrong)
+	stream := light.open("contentTopic=" + onShard0)
+	stream.first.has(200, `"peers":0`)
+
+	server, sender := twoServers(t)
+	light.connect(server)
+	stream.next().has(200, `"gap"`, "did not relay the shard")
+	eventually(t, func() bool { return len(server.node.Filter().Subscriptions()) == 1 })
+	wrong.get("/admin/v1/filter/subscriptions").is(200, `[]`)
+	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
+	stream.next().has(200, "aGk=")
+}

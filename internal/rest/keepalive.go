@@ -76,6 +76,7 @@ func (c *filterClient) refresh(ctx context.Context, ping bool) (complete bool) {
 	}
 	complete = true
 	for pubsub, t := range c.topics {
+		c.leaveOtherShard(ctx, pubsub, t)
 		lost := t.server == ""
 		if err := c.confirm(ctx, pubsub, t); err != nil {
 			c.logger.Debug("filter subscriptions not renewed", "topic", pubsub, "error", err)
@@ -88,6 +89,24 @@ func (c *filterClient) refresh(ctx context.Context, ping bool) (complete bool) {
 		}
 	}
 	return complete
+}
+
+// leaveOtherShard takes t from a server that does not name its shard, once another does. Servers
+// accept subscriptions on any topic, so pings would go on succeeding while nothing arrives.
+func (c *filterClient) leaveOtherShard(ctx context.Context, pubsub string, t *filterTopic) {
+	server := t.server
+	if server == "" || c.namesShard(server, pubsub) {
+		return
+	}
+	if better := c.servers(filter.SubscribeProtocol, pubsub); len(better) == 0 || !c.namesShard(better[0], pubsub) {
+		return
+	}
+	c.detach(pubsub, t, "the filter server did not relay the shard")
+	for part := range slices.Chunk(t.unconfirmed(), filter.MaxContentTopics) {
+		_ = askFilter(ctx, func(ctx context.Context) error { // the client discards pushes that a server goes on sending
+			return c.node.FilterClient().Unsubscribe(ctx, server, pubsub, part...)
+		})
+	}
 }
 
 // confirm sends the subscriptions of t that are not confirmed.
@@ -151,23 +170,14 @@ func (c *filterClient) noticeDisconnects(ctx context.Context) {
 	}
 }
 
-// lose detaches the subscriptions from a server, so that keepAlive places them anew, and tells
-// their streams of the gap.
+// lose detaches all subscriptions from a server.
 func (c *filterClient) lose(ctx context.Context, server peer.ID, reason string) {
 	if server == "" || ctx.Err() != nil {
 		return
 	}
-	c.doubt(server)
 	for pubsub, t := range c.topics {
-		if t.server != server {
-			continue
-		}
-		t.server, t.conn = "", nil
-		c.logger.Warn("filter subscriptions lost", "topic", pubsub, "peer", server, "reason", reason)
-		for _, f := range c.feeds.all() {
-			if slices.Contains(f.pubsub, pubsub) {
-				f.addGap(Gap{Reason: reason})
-			}
+		if t.server == server {
+			c.detach(pubsub, t, reason)
 		}
 	}
 	// The client forgets the server without asking it. Otherwise it would deliver each message
@@ -175,4 +185,18 @@ func (c *filterClient) lose(ctx context.Context, server peer.ID, reason string) 
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	_ = askFilter(ended, func(ctx context.Context) error { return c.node.FilterClient().UnsubscribeAll(ctx, server) })
+}
+
+// detach leaves t without a server, so that keepAlive places it anew, and tells its streams of the gap.
+func (c *filterClient) detach(pubsub string, t *filterTopic, reason string) {
+	c.logger.Warn("filter subscriptions lost", "topic", pubsub, "peer", t.server, "reason", reason)
+	t.server, t.conn = "", nil
+	for _, sub := range t.content {
+		sub.confirmed = false
+	}
+	for _, f := range c.feeds.all() {
+		if slices.Contains(f.pubsub, pubsub) {
+			f.addGap(Gap{Reason: reason})
+		}
+	}
 }
