@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os/exec"
 	"regexp"
@@ -15,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/msgpath/msgpath/internal/rest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
@@ -82,6 +86,27 @@ func TestDevCurlLinesWork(t *testing.T) {
 		}
 		if !strings.Contains(got, `"statusCode":200`) {
 			t.Fatalf("%s: %s", lines[1], got)
+		}
+	}
+}
+
+// Nodes connect faster than curl starts, so only a look at the meshes shows that the command waits.
+func TestDevWaitsForTheMeshes(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(p2ptest.Deadline(t))
+	var running errgroup.Group
+	defer running.Wait()
+	defer cancel()
+	f := devFlags{NetworkShards: 8, FreePorts: true}
+	nodes, err := f.start(ctx, &running, rest.Options{}, slog.New(slog.DiscardHandler))
+	if err != nil || len(nodes) != 2 {
+		t.Fatalf("%d nodes, %v", len(nodes), err)
+	}
+	for i, n := range nodes {
+		for shard := range f.NetworkShards {
+			if peers := n.Relay().MeshPeers(fmt.Sprint("/waku/2/rs/0/", shard)); len(peers) != 1 {
+				t.Errorf("node %d has the mesh %v on shard %d", i+1, peers, shard)
+			}
 		}
 	}
 }
