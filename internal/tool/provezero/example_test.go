@@ -12,6 +12,6 @@ func ExampleOptions_Validate() {
 	fmt.Println(err)
 	fmt.Println("exit code", provezero.ExitCode(err))
 	// Output:
-	// provezero: wrong usage: a choice of packages proves nothing: it needs --code
+	// provezero: wrong usage: --packages requires --code: a subset is not a proof
 	// exit code 2
 }

@@ -45,8 +45,8 @@ var sourceMutants = []sourceMutant{
 	},
 	{
 		name: "the validator copies every message and nobody counts it", file: "relay/validate.go",
-		old:  "if _, err := env.Message(siteValidator); err != nil {",
-		new:  "if len(append([]byte(nil), env.Bytes()...)) == 0 {\n\t\treturn 0, nil\n\t}\n\tif _, err := env.Message(siteValidator); err != nil {",
+		old:  "m, err := env.Message(siteValidator)",
+		new:  "if len(append([]byte(nil), env.Bytes()...)) == 0 {\n\t\treturn 0, nil\n\t}\n\tm, err := env.Message(siteValidator)",
 		want: map[string]int{byMemory: failed}, // the budget is for the default workload
 	},
 	{
