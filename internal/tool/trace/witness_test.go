@@ -123,8 +123,10 @@ func isRPCDecode(c verdict.Chain) bool {
 		slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.Contains(frame, "(*PubSub).handleNewStream") })
 }
 
-// streamWrappers are the relay's functions between gossipsub and the transport.
-var streamWrappers = []string{"relay.(*link).Write", "relay.(*frames).Read", "relay.(*streams).SetStreamHandler"}
+// streamWrappers are the node's functions between gossipsub and the transport.
+var streamWrappers = []string{
+	"relay.(*link).put", "relay.(*frames).Read", "relay.(*frames).hold", "relay.(*streams).SetStreamHandler", "coalesce.(*conn).Write",
+}
 
 // checkPayloadCopies compares the copies of the lock with the payloads that the trace saw copied
 // below the node's functions, and logs who copies payloads. An encode writes the payload into the
@@ -147,6 +149,8 @@ func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series
 		switch {
 		case site.Library || inEncode(site.Chains[0][0]):
 		case slices.Contains(streamWrappers, site.Function) && payloads < 1.05: // libp2p's one copy below each
+		case site.Function == "relay.detach" && payloads < 1.05: // in place of the copy by gossipsub's RPC decoder
+		case site.Function == "coalesce.(*socket).Write" && payloads < 1.05: // of encrypted records, to save system calls
 		case site.Codec == "sqlite": // its pages, whose size does not depend on the payload
 		case site.Function == "segments.(*Dir).writeDirect" && payloads <= 1: // in place of the kernel's copy into the page cache
 		default:
