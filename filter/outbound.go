@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -15,6 +16,19 @@ type outbound struct {
 	ended  chan struct{} // closed when the peer has ended its side
 	closed bool          // the peer has closed its side and not reset the stream; set before ended is closed
 	forget func() bool   // ends the wait for the context
+
+	deadline time.Time // of writes
+}
+
+// allow gives the next write at least d. Each change of the deadline allocates a timer, so it is
+// set a little later than that, and serves all pushes of a burst.
+func (o *outbound) allow(d time.Duration) error {
+	least := time.Now().Add(d)
+	if !o.deadline.Before(least) {
+		return nil
+	}
+	o.deadline = least.Add(d / 16)
+	return o.stream.SetWriteDeadline(o.deadline)
 }
 
 // openStream opens a stream to a connected peer; it dials nobody. The stream is reset

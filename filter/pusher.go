@@ -112,7 +112,7 @@ func (p *pusher) attempt(ctx context.Context, f *frame) (Drop, error) {
 			return DropStream, err
 		}
 	}
-	err := p.out.stream.SetWriteDeadline(time.Now().Add(p.opts.Timeout))
+	err := p.out.allow(p.opts.Timeout)
 	if err == nil {
 		_, err = f.WriteTo(p.out.stream)
 	}
