@@ -1,8 +1,6 @@
 package node
 
 import (
-	"cmp"
-
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -19,7 +17,7 @@ import (
 // frame. It follows the options that name the security protocols.
 func coalesceWrites(o Options) libp2p.Option {
 	return func(cfg *libp2p.Config) error {
-		if cmp.Or(o.Relay.Path, o.Relay.Reach) < relay.PathZerocopy {
+		if o.Relay.Path < relay.PathZerocopy {
 			return nil
 		}
 		for i, s := range cfg.SecurityTransports {

@@ -168,7 +168,7 @@ func TestControlBesideCopy(t *testing.T) {
 	})
 	n.waitMesh(name, 1)
 	n.passed.wait(t, "deliveries", 2)
-	n.publish(name, sample(2, 8)) // needs a subscriber
+	poll(t, "the subscriber", func() bool { return slices.Contains(n.gossip.ListPeers(name), h.ID()) })
 	if s := n.on(name); s.Duplicates != 1 {
 		t.Errorf("want one duplicate: %+v", s)
 	}
