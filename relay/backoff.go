@@ -68,8 +68,6 @@ func newBackoffs(r *Relay) *backoffs {
 }
 
 // load reads the file. A node runs without it: all that is at stake is its score for a while.
-//
-//msgpath:uncounted decodes backoffs, no message
 func (b *backoffs) load() {
 	if b == nil {
 		return
@@ -158,8 +156,6 @@ func (b *backoffs) unsaved() (all []savedBackoff) {
 }
 
 // save replaces the file if a backoff is new. After the last call nothing is written any more.
-//
-//msgpath:uncounted encodes backoffs, no message
 func (b *backoffs) save(last bool) {
 	if b == nil {
 		return
