@@ -73,8 +73,14 @@ func TestBackoffOfOwnPrune(t *testing.T) {
 // that has. A PRUNE on it would put the node's next start into a backoff that it has not saved.
 func TestNoPruneAtStop(t *testing.T) {
 	t.Parallel()
+	for _, network := range []Network{NetworkMsgpath, NetworkWaku} {
+		t.Run(network.String(), func(t *testing.T) { requireNoPruneAtStop(t, network) })
+	}
+}
+
+func requireNoPruneAtStop(t *testing.T, network Network) {
 	g := newGate(t) // holds the node when it has left the topic
-	n := start(t, Options{Network: NetworkWaku, Stages: []Stage{g.pass}})
+	n := start(t, Options{Network: network, Stages: []Stage{g.pass}})
 	defer g.open()
 	slow := suspend(t, n)
 	n.publish(topicA, sample(0, 8))

@@ -23,11 +23,8 @@ const (
 func (r *Relay) drain() {
 	ctx, cancel := context.WithTimeout(r.ctx, drainTime)
 	defer cancel()
-	if r.opts.Network == NetworkWaku {
-		// gossipsub replaces the streams that end here, and would send the leave on the new ones.
-		// Peers with scores would then penalise the node's return.
-		defer r.outbound.muted.Store(true)
-	}
+	// gossipsub replaces the streams that end here, and would send the leave on the new ones.
+	defer r.outbound.muted.Store(true)
 	r.gossip.GetTopics() // a turn of the event loop: what it has accepted is queued now
 	links, again := r.outbound.flushing()
 	for again != nil && pause(ctx, idleTime/10, again) == nil {
