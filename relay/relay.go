@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p-pubsub/timecache"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -45,6 +46,7 @@ type Relay struct {
 	tallies map[string]*tallies // ever joined
 
 	foreign   atomic.Uint64
+	stranded  *lru.Cache[message.Hash, struct{}] // see isStranded
 	scores    scores
 	backoffs  *backoffs  // nil: none are kept
 	accepting sync.Mutex // makes an id and its topic one entry of accepted
@@ -91,6 +93,9 @@ func New(h host.Host, o Options) (*Relay, error) {
 		topics:   make(map[string]*topic),
 		tallies:  make(map[string]*tallies),
 		patience: defaultPatience,
+	}
+	if r.stranded, err = lru.New[message.Hash, struct{}](maxStranded); err != nil {
+		return nil, err
 	}
 	r.streams = &streams{Host: h, relay: r, inbound: make(map[peer.ID]*inbound)}
 	r.outbound = newOutbound(r)

@@ -21,9 +21,9 @@ func (r *Relay) Wrap(topic string, data []byte) *message.Envelope { return r.wra
 // env over.
 //
 // It returns the number of peers that the message is queued for: those that could be sent to both
-// before and after. That is 0 if the last of them has left meanwhile. The errors are Publish's, but
-// ErrNoPeers also with AllowNoPeers. With ErrDuplicate the number is of the peers that this node
-// relays the topic with.
+// before and after. The errors are Publish's, but ErrNoPeers also with AllowNoPeers, if the last
+// peer has left meanwhile, and for a retry of such a message. With ErrDuplicate the number is of
+// the peers that this node relays the topic with.
 func (r *Relay) Submit(ctx context.Context, env *message.Envelope) (peers int, err error) {
 	t := r.joined(env.Topic())
 	if t == nil || !t.intake.begin() {
@@ -35,18 +35,45 @@ func (r *Relay) Submit(ctx context.Context, env *message.Envelope) (peers int, e
 		t.publishNoPeers.Add(1)
 		return 0, fmt.Errorf("relay: submit on %q: %w", t.name, ErrNoPeers)
 	}
-	switch err := t.submit(ctx, env); {
+	switch err = t.submit(ctx, env); {
 	case errors.Is(err, ErrDuplicate):
-		return len(before), fmt.Errorf("relay: submit on %q: %w", t.name, err)
+		peers = len(before)
 	case err != nil:
 		return 0, fmt.Errorf("relay: submit on %q: %w", t.name, err)
-	}
-	for _, p := range t.recipients() {
-		if _, stayed := slices.BinarySearch(before, p); stayed {
-			peers++
+	default:
+		for _, p := range t.recipients() {
+			if _, stayed := slices.BinarySearch(before, p); stayed {
+				peers++
+			}
 		}
 	}
+	if r.isStranded(env, peers, err != nil) {
+		peers, err = 0, errStranded
+	}
+	if err != nil {
+		return peers, fmt.Errorf("relay: submit on %q: %w", t.name, err)
+	}
 	return peers, nil
+}
+
+// maxStranded is how many messages a Relay remembers whose peers all left while they were submitted.
+const maxStranded = 4096
+
+var errStranded = fmt.Errorf("%w: the last one left during this message, which gossip will not send again: give it a new timestamp", ErrNoPeers)
+
+// isStranded reports whether a submitted message has never left the node. gossipsub takes it for sent
+// all the same, so that a retry is a duplicate.
+func (r *Relay) isStranded(env *message.Envelope, peers int, duplicate bool) bool {
+	if peers > 0 && r.stranded.Len() == 0 {
+		return false
+	}
+	hash, _ := env.Hash(sitePublish) // a decoded message has no error
+	if peers == 0 || duplicate && r.stranded.Contains(hash) {
+		r.stranded.Add(hash, struct{}{})
+		return true
+	}
+	r.stranded.Remove(hash)
+	return false
 }
 
 func (t *topic) submit(ctx context.Context, env *message.Envelope) error {

@@ -25,3 +25,24 @@ func TestSubmitCountsRecipients(t *testing.T) {
 		t.Errorf("to a penalised peer: %d peers, %v", peers, err)
 	}
 }
+
+func TestStranded(t *testing.T) {
+	t.Parallel()
+	n := start(t, Options{})
+	for _, tt := range []struct {
+		name                string
+		message, peers      int
+		duplicate, stranded bool
+	}{
+		{"the last peer leaves meanwhile", 0, 0, false, true},
+		{"the retry is a duplicate that never left", 0, 1, true, true},
+		{"another duplicate", 1, 1, true, false},
+		{"gossipsub has forgotten it", 0, 1, false, false},
+		{"now it has left", 0, 1, true, false},
+	} {
+		env := n.Wrap(topicA, encode(t, sample(tt.message, 8)))
+		if got := n.isStranded(env, tt.peers, tt.duplicate); got != tt.stranded {
+			t.Errorf("%s: stranded is %v", tt.name, got)
+		}
+	}
+}

@@ -217,28 +217,27 @@ func (s *Server) relay(ctx context.Context, topic string, m *pb.WakuMessage, noP
 	if err := s.checkLimits(m); err != nil {
 		return hash, false, badRequest(err)
 	}
-	var peers int
-	env, err := message.Seal(s.counts, s.node.Relay().Format(), topic, m, siteRequest)
+	env, err := s.seal(topic, m)
 	if err == nil {
-		peers, err = s.node.Relay().Submit(ctx, env)
+		_, err = s.node.Relay().Submit(ctx, env)
 	}
 	if duplicate = errors.Is(err, relay.ErrDuplicate); err == nil || duplicate {
 		hash, err = env.Hash(siteAnswer)
 	}
 	switch {
-	case err == nil && (peers == 0 || duplicate && s.stranded.Contains(hash)):
-		s.stranded.Add(hash, struct{}{})
-		err = errorf(noPeers, "Failed to publish: the last peer on %s left during this message, which gossip will not send again: give it a new timestamp", topic)
 	case err == nil:
-		s.stranded.Remove(hash)
 	case errors.Is(err, relay.ErrNotJoined):
 		err = errorf(http.StatusBadRequest, "Failed to publish: Node not subscribed to topic: %.256s; %s", topic, describeJoined(s.node.Relay().Topics()))
 	case errors.Is(err, relay.ErrNoPeers):
-		err = errorf(noPeers, "Failed to publish: no peer is subscribed to %s", topic)
+		err = errorf(noPeers, "Failed to publish: %v", err)
 	case errors.Is(err, relay.ErrBusy), errors.Is(err, relay.ErrClosed), ctx.Err() != nil:
 		err = errorf(http.StatusInternalServerError, "Failed to publish: %v", err)
 	default: // a limit's or a validator's
 		err = errorf(http.StatusBadRequest, "Failed to publish: %v", err)
 	}
 	return hash, duplicate, err
+}
+
+func (s *Server) seal(topic string, m *pb.WakuMessage) (*message.Envelope, error) {
+	return message.Seal(s.counts, s.node.Relay().Format(), topic, m, siteRequest)
 }

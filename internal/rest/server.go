@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/counters"
@@ -20,12 +19,12 @@ import (
 )
 
 const (
-	peerTime     = 5 * time.Second  // of a request to another node, as in nwaku
-	requestTime  = 20 * time.Second // of all that one request makes the node do
-	maxRequests  = 128              // at once, streams and queries aside; further ones wait
-	maxQueries   = 8                // at once: each holds up to 100 messages, and again as JSON
-	maxStranded  = 4096             // hashes
-	minBodyLimit = 4 << 20          // bytes; twice the largest message if that is more
+	peerTime    = 5 * time.Second  // of a request to another node, as in nwaku
+	requestTime = 20 * time.Second // of all that one request makes the node do
+	maxRequests = 128              // at once, streams and queries aside; further ones wait
+	maxQueries  = 8                // at once: each holds up to 100 messages, and again as JSON
+
+	minBodyLimit = 4 << 20 // bytes; twice the largest message if that is more
 )
 
 // A Server is a node and its HTTP API.
@@ -51,7 +50,6 @@ type Server struct {
 	joining         sync.Mutex // orders changes of the relay's topics
 	static          sync.Map   // of peer.ID: configured, or added by a request
 
-	stranded *lru.Cache[message.Hash, struct{}] // published and sent to nobody, so that a retry is a duplicate
 }
 
 // New returns a Server for a new node with options o. It starts nothing.
@@ -75,9 +73,6 @@ func New(o node.Options, api Options) (*Server, error) {
 	s.filters = newFilterClient(s)
 	s.attach(&o)
 	var err error
-	if s.stranded, err = lru.New[message.Hash, struct{}](maxStranded); err != nil {
-		return nil, err
-	}
 	if s.node, err = node.New(o); err != nil {
 		return nil, err
 	}

@@ -35,26 +35,10 @@ func (s *Server) publish(ctx context.Context, req request) (peers int, err error
 		return 0, message.ErrNoPayload
 	}
 	peers, err = s.relay.Submit(ctx, env)
-	duplicate := errors.Is(err, relay.ErrDuplicate)
-	if err != nil && !duplicate {
-		return 0, err
-	}
-
-	// The relay takes a message for sent also if its last peer left meanwhile. Then a retry is a
-	// duplicate that has never left the node.
-	if peers > 0 && s.stranded.Len() == 0 {
+	if errors.Is(err, relay.ErrDuplicate) {
 		return peers, nil
 	}
-	hash, err := env.Hash(siteServer)
-	if err != nil {
-		return 0, err
-	}
-	if peers == 0 || duplicate && s.stranded.Contains(hash) {
-		s.stranded.Add(hash, struct{}{})
-		return 0, relay.ErrNoPeers
-	}
-	s.stranded.Remove(hash)
-	return peers, nil
+	return peers, err
 }
 
 // envelope returns the message of a request on its pubsub topic, with a timestamp, and not decoded:

@@ -8,7 +8,6 @@ import (
 	"io"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/msgpath/msgpath/internal/lifecycle"
@@ -23,8 +22,6 @@ const (
 	// requestOverhead is room in a request for the id, the topic and the framing, in bytes. It is small
 	// because a relayed message keeps its whole request in memory.
 	requestOverhead = 4096
-	// strandedLength is how many messages a Server remembers whose peers all left while it published.
-	strandedLength = 1024
 )
 
 // Options say how a Server works. The zero value means the defaults. Messages are bounded and
@@ -59,13 +56,12 @@ func (o Options) Validate() error {
 
 // A Server publishes the messages of light peers on a relay.
 type Server struct {
-	life     *lifecycle.Life
-	host     host.Host
-	relay    publisher
-	opts     Options
-	maxSize  int // of a message
-	stranded *lru.Cache[message.Hash, struct{}]
-	answers  wire.Tally
+	life    *lifecycle.Life
+	host    host.Host
+	relay   publisher
+	opts    Options
+	maxSize int // of a message
+	answers wire.Tally
 }
 
 // publisher is what a Server needs of a relay.Relay.
@@ -89,12 +85,8 @@ func NewServer(h host.Host, r *relay.Relay, o Options) (*Server, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	stranded, err := lru.New[message.Hash, struct{}](strandedLength)
-	if err != nil {
-		return nil, err
-	}
 	return &Server{
-		life: lifecycle.New(), host: h, relay: r, opts: o, stranded: stranded,
+		life: lifecycle.New(), host: h, relay: r, opts: o,
 		maxSize: cmp.Or(r.Format().Limits.MaxSize, message.DefaultMaxSize),
 	}, nil
 }

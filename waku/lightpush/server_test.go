@@ -174,11 +174,8 @@ func TestRelayOutcomes(t *testing.T) {
 		outcome
 		code uint64
 	}{
-		{"the last peer leaves meanwhile", "a", outcome{0, nil}, 505},
-		{"the retry is a duplicate that never left", "a", outcome{1, relay.ErrDuplicate}, 505},
-		{"another duplicate", "b", outcome{1, relay.ErrDuplicate}, 200},
-		{"the relay has forgotten it", "a", outcome{1, nil}, 200},
-		{"now it has left", "a", outcome{1, relay.ErrDuplicate}, 200},
+		{"no peer", "a", outcome{0, relay.ErrNoPeers}, 505},
+		{"a duplicate", "b", outcome{1, relay.ErrDuplicate}, 200},
 		{"busy", "c", outcome{0, relay.ErrBusy}, 503},
 	} {
 		outcomes <- tt.outcome
