@@ -10,13 +10,16 @@ import (
 
 // memory bounds the bytes of the pages that are being read or written. An eighth is for small pages,
 // so that they do not queue behind large ones whose peers read slowly.
-type memory struct{ small, large *pool }
+type memory struct {
+	small, large *pool
+	scans        *pool // lends no bytes, only each peer's turn
+}
 
 // smallPages is how many of the largest small pages fit into their pool.
 const smallPages = 32
 
 func newMemory(bytes int64) memory {
-	return memory{small: newPool(bytes / 8), large: newPool(bytes - bytes/8)}
+	return memory{small: newPool(bytes / 8), large: newPool(bytes - bytes/8), scans: newPool(0)}
 }
 
 // A reservation is the memory of one request.
@@ -25,6 +28,15 @@ type reservation struct {
 	peer   peer.ID
 	limit  int64  // bytes of a page that the peer reads
 	undo   func() // nil: nothing is held
+}
+
+// scan waits until no other request of the peer searches the archive: a search for a rare topic can
+// take long. A nil reservation does not wait.
+func (r *reservation) scan(ctx context.Context) (end func(), err error) {
+	if r == nil {
+		return func() {}, nil
+	}
+	return r.memory.scans.take(ctx, r.peer, 0)
 }
 
 // resize releases what r holds and waits for bytes.

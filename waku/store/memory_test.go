@@ -85,3 +85,25 @@ func TestUnreadPageHoldsItsMemory(t *testing.T) {
 		t.Errorf("after the reset: got %v", got)
 	}
 }
+
+func TestOneScanForEachPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(1 << 20)
+		scan := func(p peer.ID) (func(), error) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			return (&reservation{memory: m, peer: p}).scan(ctx)
+		}
+		end, _ := scan("a")
+		if _, err := scan("a"); err == nil {
+			t.Error("a peer runs two scans at once")
+		}
+		if _, err := scan("b"); err != nil {
+			t.Errorf("another peer: %v", err)
+		}
+		end()
+		if _, err := scan("a"); err != nil {
+			t.Errorf("after the first: %v", err)
+		}
+	})
+}

@@ -26,8 +26,13 @@ func (r Request) check() error {
 
 // A listing is the keys of a page, with sizes if the page is to have data.
 type listing struct {
-	rows []archive.Row // ascending
-	more bool          // further rows match in the request's direction
+	rows []listed // ascending
+	more bool     // further rows match in the request's direction
+}
+
+type listed struct {
+	key  message.Key
+	size int64
 }
 
 // list finds the page that r asks for, without reading a message.
@@ -57,15 +62,18 @@ func list(ctx context.Context, a *archive.Archive, r Request) (listing, error) {
 		if err != nil {
 			return listing{}, err
 		}
-		l.rows, l.more = append(l.rows, page.Rows...), l.more || page.Cursor != nil
+		for _, row := range page.Rows {
+			l.rows = append(l.rows, listed{row.Key, row.Size})
+		}
+		l.more = l.more || page.Cursor != nil
 	}
 	return l.cut(q.Limit, r.Forward), nil
 }
 
 // cut returns the first limit distinct rows of l in a direction.
 func (l listing) cut(limit int, forward bool) listing {
-	slices.SortFunc(l.rows, func(a, b archive.Row) int { return a.Key.Compare(b.Key) })
-	l.rows = slices.CompactFunc(l.rows, func(a, b archive.Row) bool { return a.Key == b.Key })
+	slices.SortFunc(l.rows, func(a, b listed) int { return a.key.Compare(b.key) })
+	l.rows = slices.Compact(l.rows)
 	switch {
 	case len(l.rows) <= limit:
 		return l
@@ -86,23 +94,27 @@ func (l listing) within(bytes int64, forward bool) listing {
 // size returns the memory that the messages of l take, in bytes.
 func (l listing) size() (bytes int64) {
 	for _, row := range l.rows {
-		bytes += row.Size
+		bytes += row.size
 	}
 	return bytes
 }
 
 // read returns the entries of l. With data, messages that were deleted since l was made are left out.
 func (l listing) read(ctx context.Context, a *archive.Archive, data bool) ([]Entry, error) {
-	rows := l.rows
-	if data && len(rows) > 0 {
-		hashes := make([]message.Hash, len(rows))
-		for i, row := range rows {
-			hashes[i] = row.Key.Hash
+	hashes := make([]message.Hash, len(l.rows))
+	for i, row := range l.rows {
+		hashes[i] = row.key.Hash
+	}
+	if !data || len(hashes) == 0 {
+		entries := make([]Entry, len(hashes))
+		for i, hash := range hashes {
+			entries[i].Hash = hash
 		}
-		var err error
-		if rows, err = a.Select(ctx, archive.Selection{Hashes: hashes, Data: true, Limit: len(hashes)}); err != nil {
-			return nil, err
-		}
+		return entries, nil
+	}
+	rows, err := a.Select(ctx, archive.Selection{Hashes: hashes, Data: true, Limit: len(hashes)})
+	if err != nil {
+		return nil, err
 	}
 	entries := make([]Entry, len(rows))
 	for i, row := range rows {
@@ -133,7 +145,12 @@ func page(ctx context.Context, a *archive.Archive, r Request, res *reservation) 
 		return Response{}, err
 	}
 	for {
+		endScan, err := res.scan(ctx)
+		if err != nil {
+			return Response{}, err
+		}
 		l, err := list(ctx, a, r)
+		endScan()
 		if err == nil && res != nil {
 			l = l.within(res.limit, r.Forward)
 			err = res.resize(ctx, l.size())
@@ -154,6 +171,6 @@ func page(ctx context.Context, a *archive.Archive, r Request, res *reservation) 
 		case len(entries) > 0:
 			return Response{Entries: entries, Cursor: new(last(entries, r.Forward).Hash)}, nil
 		}
-		r.Cursor = new(last(l.rows, r.Forward).Key.Hash) // js-waku takes an empty page for the end
+		r.Cursor = new(last(l.rows, r.Forward).key.Hash) // js-waku takes an empty page for the end
 	}
 }
