@@ -22,11 +22,21 @@ const (
 )
 
 // connLimits are the limits of Options, with defaults.
-type connLimits struct{ perIP, total int }
+type connLimits struct {
+	perIP, total int
+	requests     int // that a peer may have open in one protocol; 0: go-libp2p's limit
+}
+
+// wakuRequests lets a light client make a burst of requests at once, each on a stream of its own.
+const wakuRequests = 256
 
 func connLimitsOf(o Options) connLimits {
 	perIP := cmp.Or(o.ConnsPerIP, DefaultConnsPerIP)
-	return connLimits{perIP: perIP, total: cmp.Or(o.MaxConns, max(DefaultMaxConns, 2*perIP))}
+	l := connLimits{perIP: perIP, total: cmp.Or(o.MaxConns, max(DefaultMaxConns, 2*perIP))}
+	if o.Waku != nil {
+		l.requests = wakuRequests
+	}
+	return l
 }
 
 // option gives a host the limits, and reports what they refuse unless refused is nil.
@@ -81,6 +91,9 @@ func (l connLimits) scopes() rcmgr.ConcreteLimitConfig {
 	allowStreams(&c.SystemBaseLimit, 4*peers)
 	allowStreams(&c.TransientBaseLimit, 2*peers)
 	allowStreams(&c.ProtocolBaseLimit, peers)
+	allowStreams(&c.ProtocolPeerBaseLimit, l.requests)
+	allowStreams(&c.PeerBaseLimit, 2*l.requests)
+	c.PeerBaseLimit.Memory = max(c.PeerBaseLimit.Memory, int64(2*l.requests)*MinMuxerWindow)
 	service, proto := c.ServiceLimits[identify.ServiceName], c.ProtocolLimits[identify.ID]
 	allowStreams(&service.BaseLimit, peers)
 	allowStreams(&proto.BaseLimit, peers)

@@ -444,3 +444,28 @@ func TestWakuBesideAPeerWithoutOurProtocols(t *testing.T) {
 		t.Errorf("readiness %v, peer %v", err, n.Host().Network().Connectedness(h.ID()))
 	}
 }
+
+// A light client's requests that are open at once are not reset by either side's resource manager.
+func TestWakuBurstOfRequests(t *testing.T) {
+	t.Parallel()
+	server, light := run(t, wakuNode()), run(t, Options{Waku: &WakuOptions{NoRelay: true}})
+	join(t, light, server)
+	const held protocol.ID = "/test/held"
+	streams := make(chan network.Stream, wakuRequests)
+	server.Host().SetStreamHandler(held, func(s network.Stream) { streams <- s })
+	ctx := p2ptest.Deadline(t)
+	for i := range wakuRequests {
+		s, err := light.Host().NewStream(ctx, server.ID(), held)
+		if err == nil {
+			_, err = s.Write([]byte{0})
+		}
+		if err != nil {
+			t.Fatalf("request %d: %v", i, err)
+		}
+		select {
+		case <-streams:
+		case <-ctx.Done():
+			t.Fatalf("request %d has not arrived", i)
+		}
+	}
+}
