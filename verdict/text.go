@@ -142,7 +142,7 @@ func ExplainPaths(r Record) string {
 	for _, note := range []string{
 		"baseline: every consumer decodes and hashes for itself",
 		"envelope: the handler and all behind it share one decoded message",
-		"zerocopy: the whole node shares one, whose payload it never copies (this excludes libp2p's copies)",
+		"zerocopy: the whole node shares one, whose payload it never copies (this excludes transport copies)",
 		"raw: gossipsub alone",
 		"waku: with Waku's gossip ids, message hash, mesh parameters and scoring",
 		"line: the nodes of the mesh in a line, where each receives only the first copy",
@@ -156,7 +156,7 @@ func ExplainPaths(r Record) string {
 	return strings.Join(notes, "; ")
 }
 
-const copiesNote = "The count of copies excludes libp2p's copies, and those of the kernel and the database driver."
+const copiesNote = "The count of copies excludes transport copies, and those of the kernel and the database driver."
 
 // countsCopies reports whether r has copy counts of this project's node.
 func countsCopies(r Record) bool {

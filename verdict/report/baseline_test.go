@@ -38,7 +38,7 @@ func shows(t *testing.T, p Page, texts ...string) {
 func TestBaselineDocument(t *testing.T) {
 	p := session(t)
 	shows(t, p, "logos-messaging/logos-delivery at commit 2a4da679f2", "equal the published totals", "Medians in macro", "Medians in micro",
-		"4: relay.handler (relay/dispatch.go:", "The log level was error", "excludes libp2p")
+		"4: relay.handler (relay/dispatch.go:", "The log level was error", "excludes transport copies")
 	if text := string(written(t, WriteMarkdown, p)); strings.Count(text, "```csv\nscenario,msgs,") != 2 || strings.Contains(text, "Acceptance") {
 		t.Errorf("want two CSV blocks and no verdict on unchecked criteria:\n%s", text)
 	}

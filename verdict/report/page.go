@@ -220,7 +220,7 @@ func copiesNote(r *verdict.Record) string {
 	case r.IsTrace():
 		return "A trace of format 1 counts copies only in traced functions, such as bytes.Clone. A count of 0 excludes copy and append, and libp2p's copies made with them."
 	}
-	return "Copies are counted only at instrumented call sites. A count of 0 excludes libp2p's copies and those of the database and the kernel."
+	return "Copies are counted only at instrumented call sites. A count of 0 excludes transport copies and those of the database and the kernel."
 }
 
 // chartTitles returns the events that have a chart: of a trace all that happened.
