@@ -229,9 +229,15 @@ func TestNothingIsCommittedEarly(t *testing.T) {
 		"commits by a statement": exec("COMMIT"),
 		"rolls back and goes on": exec("ROLLBACK; INSERT INTO effects VALUES ('late')"),
 		"ignores that time was up": func(tx *sql.Tx) error {
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-			defer cancel()
-			_, _ = tx.ExecContext(ctx, `INSERT INTO effects WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n`)
+			// On a busy machine the time may be up before the statement begins. Then nothing is rolled back.
+			for timeout, effects := 10*time.Millisecond, 1; effects > 0 && timeout < 5*time.Second; timeout *= 2 {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				_, _ = tx.ExecContext(ctx, `INSERT INTO effects WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n`)
+				cancel()
+				if err := tx.QueryRow("SELECT count(*) FROM effects").Scan(&effects); err != nil {
+					return err
+				}
+			}
 			return exec("INSERT INTO effects VALUES ('late')")(tx)
 		},
 	} {
