@@ -43,7 +43,9 @@ func connect(b *testing.B) func() {
 	if err != nil {
 		b.Fatal(err)
 	}
-	server := grpc.NewServer()
+	// gRPC copies a message once more if flow control splits it, and its default windows grow by timing.
+	const window = 4 << 20
+	server := grpc.NewServer(grpc.InitialWindowSize(window), grpc.InitialConnWindowSize(window))
 	health.RegisterHealthServer(server, new(service))
 	go server.Serve(listener)
 	b.Cleanup(server.Stop)
