@@ -65,7 +65,8 @@ test-json:
 	cd counters; for tags in "" $(tag); do $$test -race -tags=$$tags ./... || status=1; done; \
 	exit $$status
 
-checks := test static compat vet prove-zero fuzz counts selftest crash drivers
+# prove-zero uses one CPU for most of its time, and fuzz runs for a fixed time.
+checks := test static compat vet "-k -j2 -O prove-zero fuzz" counts selftest crash drivers
 
 # With LONG= the storage fault proofs take only the samples that make test takes.
 LONG := 1
