@@ -149,7 +149,7 @@ func (o NodeOptions) bare() gossipOptions {
 
 // gossipID returns the id that the nodes' network gives an encoded message.
 func (o NodeOptions) gossipID(data []byte) string {
-	return o.Base.Relay.Network.GossipID(PubsubTopic, data) //msgpath:uncounted for the table of ids, outside the measurement
+	return o.Base.Relay.Network.GossipID(PubsubTopic, data)
 }
 
 // gossipIDs identifies the messages that bare gossipsub delivers.

@@ -135,6 +135,8 @@ func wakuMeshParams(o Options) pubsub.GossipSubParams {
 // GossipID returns the gossip message id of data on a topic in the network. That of NetworkWaku
 // is the SHA-256 of data and does not cover the topic: of equal bytes on two topics, a node
 // takes only the first.
+//
+//msgpath:uncounted for callers outside a node; the relay's own id functions count
 func (n Network) GossipID(topic string, data []byte) string {
 	if n == NetworkWaku {
 		return sha256ID(data)

@@ -185,8 +185,8 @@ func TestGossipIDAllocations(t *testing.T) {
 	}
 }
 
-// TestDuplicateCost: each copy received costs an id over all of its bytes; only
-// the one that is hashed as a message shares its pass.
+// TestDuplicateCost: each copy received costs an id over all of its bytes. On zerocopy only the
+// first does, and it shares its pass over the payload with the message's hash.
 func TestDuplicateCost(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
@@ -208,7 +208,7 @@ func TestDuplicateCost(t *testing.T) {
 			}
 			want := counters.Counts{IDHashes: copies, IDHashedBytes: uint64(copies * (len(topicA) + len(data)))}
 			if path == PathZerocopy {
-				want.IDHashedBytes -= uint64(len(m.Payload))
+				want = counters.Counts{IDHashes: 1, IDHashedBytes: uint64(len(topicA) + len(data) - len(m.Payload))}
 			}
 			if got := bySite(counters.Load(counts))["relay.gossip_id"]; counters.Enabled && got != want {
 				t.Errorf("%d copies cost %+v, want %+v", copies, got, want)
@@ -305,7 +305,7 @@ func TestPublishTwice(t *testing.T) {
 			}
 			if path == PathZerocopy {
 				want["relay.publish"] = counters.Counts{Encodes: 2, EncodedBytes: 2 * size, Hashes: 1, HashedBytes: 500}
-				want["relay.gossip_id"] = counters.Counts{IDHashes: 2, IDHashedBytes: 2*(size+uint64(len(topicA))) - 500}
+				want["relay.gossip_id"] = counters.Counts{IDHashes: 1, IDHashedBytes: size + uint64(len(topicA)) - 500}
 			}
 			got := bySite(counters.Load(counts))
 			for site, w := range want {

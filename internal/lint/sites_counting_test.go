@@ -10,6 +10,7 @@ import (
 	_ "github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
 	_ "github.com/msgpath/msgpath/filter"
+	_ "github.com/msgpath/msgpath/internal/rest"
 	"github.com/msgpath/msgpath/internal/tool/provezero"
 	_ "github.com/msgpath/msgpath/relay"
 	_ "github.com/msgpath/msgpath/storesync"

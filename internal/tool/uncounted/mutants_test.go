@@ -26,7 +26,7 @@ var mutants = []mutant{
 	{
 		file: "relay/observe.go", old: dataOf,
 		new:  "	_ = proto.Unmarshal(m.GetData(), new(pb.WakuMessage))\n" + dataOf,
-		want: "decode not counted: proto.Unmarshal in (*Relay).observe (called from tracer.DeliverMessage, tracer.RecvRPC, tracer.SendRPC):",
+		want: "decode not counted: proto.Unmarshal in (*Relay).observe (called from (*Relay).skipCopy, tracer.DeliverMessage, tracer.RecvRPC and 1 more):",
 	},
 	{
 		file: "relay/observe.go", old: "import (\n",
@@ -48,11 +48,7 @@ var mutants = []mutant{
 	},
 	{
 		file: "relay/gossip.go", old: "counters.IDHash(counts, siteGossipID, len(topic)+len(data))", new: "_ = siteGossipID",
-		want: "hash not counted: message.DigestPayload in GossipID (called from gossipID):",
-	},
-	{
-		file: "relay/gossip.go", old: "	return h.Sum(id)\n", new: "	return h.Sum(id)\n", // the other half of what the one above uncovers
-		want: "hash not counted: (*blake3.Hasher).Sum in (*idHasher).appendDigest (called from GossipID):",
+		want: "hash not counted: GossipID in gossipID (called from ",
 	},
 	{
 		file: "message/envelope.go", old: "counters.Encode(counts, site, len(data))", new: "_ = data",
