@@ -54,6 +54,5 @@
 // # Limits
 //
 // Version, ephemeral flag and proof of a message are not given to handlers, and Enqueue sets none.
-// Receipts are never deleted: each takes about 100 bytes in SQLite and 200 in PostgreSQL. With
-// Options.Tenant, a message has up to two.
+// Receipts are never deleted. With Options.Tenant, a message has up to two.
 package delivery
