@@ -60,15 +60,17 @@ test-json:
 	$$test $(production) || status=1; \
 	$$test -run='Alloc|Scripts' ./relay ./cmd/msgpath || status=1; \
 	$$test -tags=crashpoints -run='PowerLoss|FailedOperations|^TestPass$$' ./archive/sqlite ./internal/crashpoint || status=1; \
+	slow="$${MSGPATH_SLOW_TESTS:-}"; export MSGPATH_SLOW_TESTS="$${MSGPATH_LONG_TESTS:-}"; \
 	$$test $(withrace) -short $(race) || status=1; \
-	if test "$${MSGPATH_SLOW_TESTS:-}"; then $$test $(withrace) $(slowrace) || status=1; $$test $(withrace) -run=Counts ./bench || status=1; fi; \
+	if test "$$slow"; then $$test $(withrace) $(slowrace) || status=1; $$test $(withrace) -run=Counts ./bench || status=1; fi; \
 	cd counters; for tags in "" $(tag); do $$test -race -tags=$$tags ./... || status=1; done; \
 	exit $$status
 
 # prove-zero uses one CPU for most of its time, and fuzz runs for a fixed time.
 checks := test static compat vet "-k -j2 -O prove-zero fuzz" counts selftest crash drivers
 
-# With LONG= the storage fault proofs take only the samples that make test takes.
+# With LONG= the storage fault proofs take only the samples that make test takes, and slow tests
+# run only without the race detector.
 LONG := 1
 
 .PHONY: check
