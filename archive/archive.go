@@ -333,6 +333,9 @@ func (a *Archive) Ready() error {
 	return nil
 }
 
+// Started returns a channel that is closed when Run has begun. Before that, Ready returns an error.
+func (a *Archive) Started() <-chan struct{} { return a.life.Ready() }
+
 // Stats counts messages. At any moment,
 // Accepted = Stored + Duplicates + Failed + Ephemeral + Queued.
 type Stats struct {

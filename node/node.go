@@ -245,7 +245,7 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 		if err = n.openArchive(ctx, work); err != nil {
 			return parts, err
 		}
-		parts = append(parts, part{name: "archive", run: n.archive.Run, free: n.archive.Close})
+		parts = append(parts, part{name: "archive", run: n.archive.Run, ready: n.archive.Started(), free: n.archive.Close})
 	}
 	if n.options.Sync {
 		if err = n.fillSet(ctx); err != nil {
