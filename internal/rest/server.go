@@ -49,7 +49,6 @@ type Server struct {
 	filters         *filterClient
 	joining         sync.Mutex // orders changes of the relay's topics
 	static          sync.Map   // of peer.ID: configured, or added by a request
-
 }
 
 // New returns a Server for a new node with options o. It starts nothing.
