@@ -4,7 +4,7 @@
 //
 // There are three scenarios. In "micro" received bytes enter one node through relay.Inject,
 // without a network; in "macro" one node publishes and another, over loopback TCP, archives,
-// syncs and delivers; in "mesh" many nodes publish by turns and receive duplicates. All run the
+// syncs and delivers; in "mesh" many nodes publish round-robin and receive duplicates. All run the
 // nodes of package node, put together as in production. The path "raw" is bare gossipsub with
 // the same options. Anything else that can be driven is a [Target]. A [Plan] is a list of other
 // things to compare, and what their ratios should be: add an entry to [Plans] for something new.

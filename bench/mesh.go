@@ -52,7 +52,7 @@ type meshTarget struct {
 	options    NodeOptions
 	raw        bool
 	topology   topology
-	publishers int // the first so many nodes publish by turns
+	publishers int // the first so many nodes publish round-robin
 
 	members   []member
 	published int
