@@ -92,12 +92,13 @@ func hostOptions(o Options) []libp2p.Option {
 
 // newHost returns a host that listens on every configured address. libp2p.New
 // would succeed if one of them works, and leave goroutines behind if none does.
-func newHost(o Options, refused *refusals) (host.Host, error) {
+func newHost(o Options, refused *refusals, more ...libp2p.Option) (host.Host, error) {
 	listen := o.Listen
 	o.Listen = nil
 	// The default connection manager closes healthy connections from 192 on, and tells nobody.
 	// A leaf that it drops misses messages.
-	h, err := libp2p.New(append(hostOptions(o), coalesceWrites(o), connLimitsOf(o).option(refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))...)
+	options := append(hostOptions(o), coalesceWrites(o), connLimitsOf(o).option(refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))
+	h, err := libp2p.New(append(options, more...)...)
 	if err != nil {
 		return nil, fmt.Errorf("node: start host: %w", err)
 	}

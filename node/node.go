@@ -12,6 +12,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -19,6 +20,7 @@ import (
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/internal/identified"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
@@ -154,7 +156,11 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("node: run: %w", err)
 	}
 	defer end()
-	if n.host, err = newHost(n.options, n.refusals); err != nil {
+	var gate libp2p.Option
+	if n.options.Waku != nil {
+		gate = libp2p.ConnectionGater(startGate(n.Ready()))
+	}
+	if n.host, err = newHost(n.options, n.refusals, gate); err != nil {
 		return err
 	}
 	defer func() {
@@ -182,7 +188,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	for _, p := range parts {
 		stops = append(stops, p.start(work, n.life.Stop))
 	}
-	n.serve(ctx, parts)
+	err = n.serve(ctx, parts)
 	n.logger.Info("node is stopping", "peer", n.host.ID())
 	for _, stop := range slices.Backward(stops) {
 		err = errors.Join(err, stop())
@@ -281,7 +287,7 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 
 // serve waits for the parts, announces that the node is ready, keeps its peers
 // connected, and returns when ctx ends.
-func (n *Node) serve(ctx context.Context, parts []part) {
+func (n *Node) serve(ctx context.Context, parts []part) error {
 	for _, p := range parts {
 		if p.ready == nil {
 			continue
@@ -289,8 +295,14 @@ func (n *Node) serve(ctx context.Context, parts []part) {
 		select {
 		case <-p.ready:
 		case <-ctx.Done():
-			return
+			return nil
 		}
+	}
+	if err := identified.Await(ctx, n.host); err != nil {
+		return fmt.Errorf("node: %w", err)
+	}
+	if ctx.Err() != nil {
+		return nil
 	}
 	if n.options.Waku != nil {
 		n.logRecord()
@@ -307,6 +319,7 @@ func (n *Node) serve(ctx context.Context, parts []part) {
 	}
 	<-ctx.Done()
 	dialing.Wait()
+	return nil
 }
 
 // part is one part of the node that runs in a goroutine of its own.

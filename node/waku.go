@@ -57,8 +57,8 @@ func (n *Node) PeerShards(p peer.ID) []uint16 {
 // lightClient reports whether the node runs without a relay.
 func (n *Node) lightClient() bool { return n.options.Waku != nil && n.options.Waku.NoRelay }
 
-// shards returns the shards that the node relays now. Peers may ask before the relay has joined the
-// configured ones, and would not ask again.
+// shards returns the shards that the node relays now. The metadata service starts before the relay
+// has joined the configured ones.
 func (n *Node) shards() []uint16 {
 	if n.relay == nil || !closed(n.relay.Ready()) {
 		return n.options.Waku.Shards

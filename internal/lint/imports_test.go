@@ -81,7 +81,7 @@ var rules = map[string]rule{
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
-		"storesync/...", "filter", "delivery", "corpus", "waku/...", "internal/coalesce", "internal/enr", "internal/lifecycle", "internal/mplex",
+		"storesync/...", "filter", "delivery", "corpus", "waku/...", "internal/coalesce", "internal/enr", "internal/identified", "internal/lifecycle", "internal/mplex",
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
@@ -121,6 +121,7 @@ var rules = map[string]rule{
 	"internal/escape":     {},
 	"internal/evidence":   {may: []string{"verdict"}},
 	"internal/gotest":     {},
+	"internal/identified": {never: slices.Concat(noRoot, noSQL)},
 	"internal/interleave": {may: []string{"verdict"}},
 	"internal/lifecycle":  {never: slices.Concat(noLibp2p, noSQL)},
 	"internal/migrations": {never: noLibp2p},
@@ -156,7 +157,7 @@ var rules = map[string]rule{
 	"internal/postgrestest":         {may: []string{"internal/pgserver"}, never: noLibp2p},
 	"internal/testutil/browsertest": {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/testutil/golden":      {},
-	"internal/testutil/p2ptest":     {never: noSQL},
+	"internal/testutil/p2ptest":     {may: []string{"internal/identified"}, never: noSQL},
 	"internal/testutil/wiretest":    {may: []string{"internal/testutil/p2ptest"}, never: noSQL},
 	"internal/testutil/powerloss":   {never: noLibp2p},
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"github.com/multiformats/go-multiaddr"
 	"go.uber.org/goleak"
+
+	"github.com/msgpath/msgpath/internal/identified"
 )
 
 // Main runs the tests of a package and looks for goroutines left behind. Those of hosts end some time
@@ -62,9 +64,14 @@ func HostAt(t testing.TB, ip net.IP) host.Host {
 	return h
 }
 
-// Connect connects two hosts.
+// Connect connects two hosts. Each learns of all protocols that the other handles by now.
 func Connect(t testing.TB, from, to host.Host) {
 	t.Helper()
+	for _, h := range []host.Host{from, to} {
+		if err := identified.Await(Deadline(t), h); err != nil {
+			t.Fatal(err)
+		}
+	}
 	if err := from.Connect(Deadline(t), peer.AddrInfo{ID: to.ID(), Addrs: to.Addrs()}); err != nil {
 		t.Fatal(err)
 	}

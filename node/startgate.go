@@ -1,0 +1,24 @@
+package node
+
+import (
+	"github.com/libp2p/go-libp2p/core/control"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multiaddr"
+)
+
+// startGate closes inbound connections until the channel is closed. A node listens before it opens
+// its archive, which can take long. A Waku client that connected meanwhile would identify a node
+// without services.
+type startGate <-chan struct{}
+
+func (g startGate) InterceptAccept(network.ConnMultiaddrs) bool { return closed(g) }
+
+func (startGate) InterceptPeerDial(peer.ID) bool                      { return true }
+func (startGate) InterceptAddrDial(peer.ID, multiaddr.Multiaddr) bool { return true }
+
+func (startGate) InterceptSecured(network.Direction, peer.ID, network.ConnMultiaddrs) bool {
+	return true
+}
+
+func (startGate) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
