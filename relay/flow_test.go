@@ -354,6 +354,7 @@ func TestApplicationPublishes(t *testing.T) {
 	defer cancel()
 	n.publish(topicA, sample(0, 8))
 	n.passed.wait(t, "deliveries", messages)
+	_ = n.Close() // RunApplication must outlive Run, which may still be queueing the last message
 }
 
 // TestHandlerPublishes: a stage of the handler waits neither for subscribers, which may be waiting
