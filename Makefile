@@ -11,8 +11,10 @@ modules := . counters
 tool = "$$(GOWORK=off go tool -modfile=$(CURDIR)/tools/go.mod -n $(1))"
 # Packages whose goroutines share memory. Only the production build is tested with the
 # race detector: the atomics of the counters would hide races.
-race := ./message ./relay ./internal/mplex ./node ./filter ./archive ./archive/sqlite ./archive/segments ./storesync ./storesync/p2p ./corpus ./cmd/relaynode ./internal/lifecycle ./internal/interleave
-# Those that make check tests so: what they share is mostly the database's.
+race := ./message ./relay ./internal/mplex ./node ./filter ./archive ./archive/segments ./corpus ./internal/lifecycle ./internal/interleave
+# Those that only make check tests so, to save time: the tests of node run their code too.
+checksrace := ./archive/sqlite ./storesync ./storesync/p2p ./cmd/relaynode
+# Likewise, but without -short. What they share is mostly the database's.
 slowrace := ./archive/postgres ./delivery/...
 # Packages with tests that only the production build has, or that the race detector skips.
 production := ./message ./verdict/report ./crashlab/page ./internal/tool/commits ./internal/tool/selftest ./internal/tool/uncounted
@@ -61,8 +63,8 @@ test-json:
 	$$test -run='Alloc|Scripts' ./relay ./cmd/msgpath || status=1; \
 	$$test -tags=crashpoints -run='PowerLoss|FailedOperations|^TestPass$$' ./archive/sqlite ./internal/crashpoint || status=1; \
 	slow="$${MSGPATH_SLOW_TESTS:-}"; export MSGPATH_SLOW_TESTS="$${MSGPATH_LONG_TESTS:-}"; \
-	$$test $(withrace) -short $(race) || status=1; \
-	if test "$$slow"; then $$test $(withrace) $(slowrace) || status=1; $$test $(withrace) -run=Counts ./bench || status=1; fi; \
+	$$test $(withrace) -short $(race) $${slow:+$(checksrace)} || status=1; \
+	if test "$$slow"; then $$test $(withrace) $(slowrace) || status=1; MSGPATH_SLOW_TESTS=1 $$test $(withrace) -run=Counts ./bench || status=1; fi; \
 	cd counters; for tags in "" $(tag); do $$test -race -tags=$$tags ./... || status=1; done; \
 	exit $$status
 

@@ -133,8 +133,11 @@ func TestLockIsReproduced(t *testing.T) {
 }
 
 // No log level, hash, archive, state of memory or number of light peers changes a count. The
-// race detector watches these runs too: see "make test".
+// race detector watches these runs too: see "make check".
 func TestCountsDoNotDependOnSettings(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("set MSGPATH_SLOW_TESTS to run the benchmark with each of these settings")
+	}
 	file := filepath.Join(t.TempDir(), "bench.db")
 	for i, archive := range []string{"memory", DefaultArchive, "sqlite:" + file, Disk, Discard} {
 		t.Run(strings.TrimSuffix(archive, file), func(t *testing.T) {

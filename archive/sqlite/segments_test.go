@@ -90,6 +90,9 @@ func refuse(t *testing.T, d *Database, timestamp int) {
 }
 
 func TestSyncEach(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("set MSGPATH_SLOW_TESTS to repeat the conformance suite with an fsync for each batch")
+	}
 	single(t)
 	t.Parallel()
 	o := small

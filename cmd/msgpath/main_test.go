@@ -46,6 +46,12 @@ func TestScripts(t *testing.T) {
 		Dir:                 dir,
 		RequireExplicitExec: true,
 		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "record": record},
+		Condition: func(name string) (bool, error) {
+			if name != "slow" {
+				return false, errors.New("unknown condition")
+			}
+			return slow(), nil
+		},
 	})
 }
 
