@@ -44,6 +44,27 @@ func TestReadmeTracing(t *testing.T) {
 	r.follow(section(t, "README.md", "## Trace your own program"))
 }
 
+// TestTutorialDownloads runs the block that follow leaves out, on the tutorial's own go.mod.
+func TestTutorialDownloads(t *testing.T) {
+	if !slow() {
+		t.Skip("make check runs this: it needs the module proxy")
+	}
+	r, ran := &reader{T: t, dir: t.TempDir()}, false
+	for _, block := range codeBlock.FindAllStringSubmatch(section(t, "docs/trace.md", "### 1. Trace"), -1) {
+		if name := fileName.FindStringSubmatch(block[3]); name != nil {
+			if err := os.WriteFile(filepath.Join(r.dir, name[1]), []byte(block[3]), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		} else if block[2] == "download" {
+			r.run(block[3] + "GOPROXY=off go list -mod=readonly -deps -test .")
+			ran = true
+		}
+	}
+	if !ran {
+		t.Error("the tutorial downloads nothing")
+	}
+}
+
 func readPage(t *testing.T, name string) string {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join("../..", name))
