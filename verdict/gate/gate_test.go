@@ -3,6 +3,7 @@ package gate
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -335,6 +336,21 @@ func TestInitOfBenchmarkLines(t *testing.T) {
 	golden.Equal(t, "testdata/init.yaml", text)
 	if _, err := Init(verdict.Record{}); err == nil {
 		t.Error("a record without runs has a budget")
+	}
+}
+
+func TestInitOfFormatOneStatesItsLimits(t *testing.T) {
+	data, err := os.ReadFile("../../docs/examples/relay.trace")
+	if err != nil {
+		t.Fatal(err)
+	}
+	run, err := verdict.Read(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := Init(run)
+	if err != nil || !strings.Contains(string(text), "only bytes.Clone") || strings.Contains(string(text), "Counts are exact") {
+		t.Errorf("%v:\n%s", err, text)
 	}
 }
 

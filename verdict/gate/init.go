@@ -29,6 +29,12 @@ const firstLines = `# A budget for "msgpath gate --budget THIS-FILE RUN", writte
 #    change: 0%
 `
 
+const formatOneLines = `# A budget for "msgpath gate --budget THIS-FILE TRACE", written by "msgpath gate init".
+#
+# This trace has format 1, which counts only bytes.Clone as a copy, and whose counts may exceed a
+# limit by 0.25. Trace the program again for a budget that covers all copies.
+`
+
 const firstTraceLines = `# A budget for "msgpath gate --budget THIS-FILE TRACE", written by "msgpath gate init".
 #
 # traced holds the work per message as it is now, and fails when its steady count or its bytes
@@ -57,6 +63,8 @@ func Init(run verdict.Record) ([]byte, error) {
 		if events := run.Settings[verdict.SettingEvents]; events != "" {
 			fmt.Fprintf(&b, "  %s: %s\n", verdict.SettingEvents, scalar(events))
 		}
+	} else if run.IsTrace() {
+		b.WriteString(formatOneLines)
 	} else {
 		b.WriteString(firstLines)
 	}
