@@ -11,7 +11,7 @@ import (
 
 // ErrRepaired is the answer for a message that was stored before, was deleted because the disk had
 // damaged it, and is stored again. It wraps ErrDuplicate.
-var ErrRepaired = fmt.Errorf("%w: damaged since, and repaired", ErrDuplicate)
+var ErrRepaired = fmt.Errorf("%w: was corrupt, and is repaired", ErrDuplicate)
 
 const (
 	// damagedLength is how many damaged messages wait for a second look at most. Others are found

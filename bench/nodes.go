@@ -281,7 +281,7 @@ func (t *nodesTarget) Losses() (lines []string) {
 	}
 	for i, l := range t.lights {
 		if err := l.strange.Load(); err != nil {
-			lines = append(lines, fmt.Sprintf("light peer %d: %v", i+1, *err))
+			lines = append(lines, fmt.Sprintf("light client %d: %v", i+1, *err))
 		}
 	}
 	return lines

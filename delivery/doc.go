@@ -1,7 +1,8 @@
 // Package delivery is an outbox and an inbox in an application's own database. What a business
 // transaction wants to say to others is committed with it and then published; what others say
-// is accepted once, and its effect is committed together with its completion. So no crash and no
-// repeated message loses or doubles an effect.
+// is accepted once, and its effect is committed together with its completion. A crash or a
+// redelivery never duplicates an effect in the database. No message is lost if the sender's node has
+// an archive and a named peer confirms it; otherwise a message is completed when it is published.
 //
 //	d, err := delivery.New(sqlite.New(db), delivery.Options{Consumer: "billing"})
 //	err = d.Migrate(ctx)
@@ -19,7 +20,6 @@
 // them by their hash. Accepting is once: of equal messages the first stays, for ever. The
 // writes of a [Handler] are committed once. What a handler does elsewhere, as calling
 // another system, may happen again: pass on Message.Key there. There is no order among messages.
-// A node with an archive completes a published message when a named peer has stored it.
 //
 // # Identity
 //

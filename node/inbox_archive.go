@@ -199,7 +199,7 @@ func (b *inbox) acceptKeys(ctx context.Context, keys []message.Key) error {
 	}
 	var envs []*message.Envelope
 	var gone []message.Key
-	why := "the retention deleted them from the archive, or the disk damaged them, before they were accepted"
+	why := "the retention deleted them from the archive, or they were corrupt, before they were accepted"
 	for _, k := range keys {
 		r, ok := found[k]
 		if !ok {

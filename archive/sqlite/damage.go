@@ -135,7 +135,7 @@ const recountSQL = `UPDATE segments SET messages = ifnull(n, 0), bytes = ifnull(
 func (d *Database) deleteDamaged(ctx context.Context, keys []message.Key) error {
 	reindexed, err := d.deleteUnread(ctx, keys)
 	if err != nil {
-		return fmt.Errorf("sqlite: delete damaged rows: %w", err)
+		return fmt.Errorf("sqlite: delete corrupt rows: %w", err)
 	}
 	if reindexed {
 		d.options.Logger.Warn("archive made its indexes anew, since the disk had damaged them or a row")

@@ -66,7 +66,7 @@ limits:
     metric: decodes/msg
     equal: 1
     reason: the receiver's validator decodes, and everything after it shares the result
-  - name: no payload is copied on the zero-copy path (excludes libp2p's copies)
+  - name: no payload is copied on the zero-copy path (excludes transport copies)
     scenario: [micro, macro]
     path: zerocopy
     metric: copies/msg

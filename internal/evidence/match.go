@@ -149,7 +149,7 @@ func (c *Comparison) checkEvents(p Pair) []string {
 		c.gap(p.Series, verdict.ExitOK, naming("not compared, because a CSV has no such column", lost))
 	}
 	if _, added := split(is, was); len(was) > 0 && len(added) > 0 {
-		c.gap(p.Series, verdict.ExitOK, naming("not judged, because the baseline has no such count", added))
+		c.gap(p.Series, verdict.ExitOK, naming("not checked, because the baseline has no such count", added))
 	}
 	return both
 }

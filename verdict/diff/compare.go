@@ -161,7 +161,7 @@ func (c *comparison) reportTimes(times []Time, o Options) {
 		}
 	}
 	for _, metric := range c.unjudged(times) {
-		c.report(verdict.ExitOK, "not judged, but a budget can limit them", metric)
+		c.report(verdict.ExitOK, "not checked, but a budget can limit them", metric)
 	}
 }
 
@@ -177,12 +177,12 @@ func (c *comparison) requireVerdict(r Result, o Options) {
 	case !counted && slices.ContainsFunc(c.pairs, func(p *pair) bool { return p.Before[0].Messages > 0 }): // no benchmark of others
 		c.report(verdict.ExitUnusable, "neither side counted, build with -tags=msgpathcounters", "")
 	case !counted && len(judged) == 0:
-		c.report(verdict.ExitUnexamined, "no count is known, and no time could be judged", "")
+		c.report(verdict.ExitUnexamined, "no count is known, and no time could be compared", "")
 	case o.StrictTimes:
 		for _, p := range c.pairs {
 			timed := slices.ContainsFunc(verdict.Primary, func(metric string) bool { return len(c.values(p, metric)[0]) > 0 })
 			if !judged[p.Series] && (timed || len(r.Times) == 0) {
-				c.report(verdict.ExitUnexamined, "--strict-times is set, and the time could not be judged", p.Name())
+				c.report(verdict.ExitUnexamined, "--strict-times is set, and the time could not be compared", p.Name())
 			}
 		}
 	}

@@ -104,7 +104,7 @@ func TestCompareTexts(t *testing.T) {
 		{"the build did not count before", goBench("90 ns/op"), goBench("1 decodes/op 90 ns/op"), 3, []string{"UNUSABLE: nothing was counted before the change, build with -tags=msgpathcounters: Relay"}},
 		{"a benchmark failed", goBench("1 decodes/op"), goBench("1 decodes/op") + "--- FAIL: BenchmarkRelay\n", 3, nil},
 		{"nothing in common", goBench("1 decodes/op"), both, 4, []string{"NOTHING COMPARED: no scenario and path ran both before and after the change"}},
-		{"one time each", goBench("90 ns/op"), goBench("180 ns/op"), 4, []string{"NOTHING COMPARED: no count is known, and no time could be judged"}},
+		{"one time each", goBench("90 ns/op"), goBench("180 ns/op"), 4, []string{"NOTHING COMPARED: no count is known, and no time could be compared"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := Compare(parse(t, tt.before), parse(t, tt.after), Options{})

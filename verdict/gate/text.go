@@ -52,7 +52,11 @@ func WriteMarkdown(w io.Writer, r Report) error {
 		if x.Value != nil {
 			value = *x.Value
 		}
-		rows = append(rows, []string{string(x.Status), x.Limit, x.Figure(), verdict.FormatValue(x.Metric, value), x.Allowed})
+		status := string(x.Status)
+		if x.Status == Holds {
+			status = "passed"
+		}
+		rows = append(rows, []string{status, x.Limit, x.Figure(), verdict.FormatValue(x.Metric, value), x.Allowed})
 	}
 	fmt.Fprintf(&b, "\n<details><summary>Every limit</summary>\n\n%s\n</details>\n", verdict.Table(rows, 5, true))
 	_, err := io.WriteString(w, b.String())

@@ -44,7 +44,7 @@ func (q *Queues) RequeueAll(ctx context.Context, out *Output, reason string) err
 		total += requeued
 	}
 	if total == 0 {
-		fmt.Fprintln(out.Stdout, "No message is dead.")
+		fmt.Fprintln(out.Stdout, "No dead letters.")
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (q *Queues) Dead(ctx context.Context, out *Output, ids []int64) error {
 	switch {
 	case out.JSON:
 	case listed == 0:
-		fmt.Fprintln(out.Stdout, "No message is dead.")
+		fmt.Fprintln(out.Stdout, "No dead letters.")
 	default:
 		if total > listed {
 			fmt.Fprintf(out.Stdout, "… and %d more; --json lists all\n", total-listed)
