@@ -44,24 +44,26 @@ type outbox[Tx any] struct {
 	wait      time.Duration // until a message is published again; 0: it is completed when it is published
 	flight    *flight
 
-	warning   lifecycle.Warning
-	unguarded sync.Once // warns of a transport that does not confirm
+	warning   lifecycle.Warning // of messages that are not confirmed
+	unsent    lifecycle.Warning // of messages that are not published
+	unguarded sync.Once         // warns of a transport that does not confirm
 
 	mu          sync.Mutex
-	unpublished error           // of the last call of publish
-	unconfirmed error           // why the last sweep left messages
-	grounded    map[string]bool // topics with unconfirmed messages that are not in flight
+	unpublished error                // of the last call of publish
+	failing     map[string]time.Time // by topic, since when publish has failed
+	unconfirmed error                // why the last sweep left messages
+	grounded    map[string]bool      // topics with unconfirmed messages that are not in flight
 }
 
 func newOutbox[Tx any](d *Delivery[Tx], publish Publisher, t Transport, stopping <-chan struct{}) *outbox[Tx] {
 	b := &outbox[Tx]{
 		Delivery: d, publish: publish, transport: t, stopping: stopping, wait: d.options.Confirm,
-		flight: newFlight(d.options.InFlight), grounded: make(map[string]bool),
+		flight: newFlight(d.options.InFlight), grounded: make(map[string]bool), failing: make(map[string]time.Time),
 	}
 	if t.Confirms && !d.options.FireAndForget {
 		b.wait = cmp.Or(b.wait, DefaultConfirm)
 	}
-	b.warning.Interval = time.Minute
+	b.warning.Interval, b.unsent.Interval = time.Minute, time.Minute
 	return b
 }
 
@@ -80,9 +82,7 @@ func (b *outbox[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], error)
 		}
 	}()
 	err := b.publish(ctx, c.Topic, c.Data)
-	b.mu.Lock()
-	b.unpublished = err
-	b.mu.Unlock()
+	b.notePublished(c.Topic, err)
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +103,24 @@ func (b *outbox[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], error)
 		b.ground(c.Topic)
 	}
 	return nil, b.unconfirmedFate(c.Attempt)
+}
+
+// notePublished keeps the result of publishing for the status, and logs a node's failure that lasts.
+// A node postpones such messages, so they never become dead letters, which would be logged.
+func (b *outbox[Tx]) notePublished(topic string, err error) {
+	b.mu.Lock()
+	b.unpublished = err
+	since, failed := b.failing[topic]
+	if err == nil {
+		delete(b.failing, topic)
+	} else if !failed && b.transport.Reachable != nil {
+		b.failing[topic] = time.Now()
+	}
+	b.mu.Unlock()
+	if err != nil && failed && time.Since(since) > lostAfter && b.unsent.Due() > 0 { // a new connection takes a moment
+		cmp.Or(b.logger, b.transport.Logger, slog.Default()).Warn(
+			"messages are not published, and stay in the outbox", "consumer", b.options.Consumer, "cause", err)
+	}
 }
 
 // board takes a place in flight for a message, and waits briefly for one. While no peer can confirm it,

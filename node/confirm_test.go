@@ -240,6 +240,19 @@ func TestRefusedMessagesHoldUpNoOthers(t *testing.T) {
 	}
 }
 
+func TestSenderWarnsOfARelayOnAnotherTopic(t *testing.T) {
+	t.Parallel()
+	var log transcript
+	customer, ob := shopWith(t, delivery.Options{}), syncing("memory")
+	ob.Relay.Topics = []string{shard1}
+	oa := withArchive(customer, run(t, ob))
+	oa.Logger = log.logger()
+	run(t, oa)
+	customer.orders(t, 1)
+	log.await(t, "messages are not published")
+	log.await(t, "relaynode --topic")
+}
+
 func TestFireAndForget(t *testing.T) {
 	t.Parallel()
 	customer, b := shopWith(t, delivery.Options{FireAndForget: true}), run(t, options(shard0))

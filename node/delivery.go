@@ -60,7 +60,11 @@ func (n *Node) publish(ctx context.Context, topic string, data []byte) error {
 	switch {
 	case errors.Is(err, relay.ErrDuplicate):
 		return nil
-	case errors.Is(err, relay.ErrNoPeers), errors.Is(err, relay.ErrNotJoined), errors.Is(err, relay.ErrBusy):
+	case errors.Is(err, relay.ErrNoPeers):
+		return delivery.Later(publishAgain, fmt.Errorf("%w: connect to one that has joined it (relaynode --topic)", err))
+	case errors.Is(err, relay.ErrNotJoined):
+		return delivery.Later(publishAgain, fmt.Errorf("%w: add it to node.Options.Relay.Topics", err))
+	case errors.Is(err, relay.ErrBusy):
 		return delivery.Later(publishAgain, err)
 	}
 	return err
