@@ -22,8 +22,8 @@ var diffWriters = map[string]func(io.Writer, diff.Result) error{
 }
 
 type diffCommand struct {
-	Before string `arg:"" help:"Result from before the change: a bench.json or its directory, a bench.csv, Go benchmark lines, a trace, or msgpath.lock."`
-	After  string `arg:"" help:"Result from after the change."`
+	Before string   `arg:"" help:"Result from before the change: a bench.json or its directory, a bench.csv, Go benchmark lines, a trace, or msgpath.lock."`
+	After  []string `arg:"" help:"Results from after the change, such as the traces of several packages."`
 
 	MoreBefore  []string `name:"before" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
 	MoreAfter   []string `name:"after" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
@@ -37,7 +37,7 @@ func (d *diffCommand) Run(out *output) error {
 	if err != nil {
 		return err
 	}
-	after, err := readRuns(append([]string{d.After}, d.MoreAfter...))
+	after, err := readRuns(append(d.After, d.MoreAfter...))
 	if err != nil {
 		return err
 	}
