@@ -27,6 +27,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -42,7 +43,7 @@ import (
 )
 
 // topic is the pubsub topic of orders.
-const topic = "/waku/2/rs/0/0"
+const topic = "orders"
 
 // settings are the command's flags.
 type settings struct {
@@ -57,7 +58,7 @@ func main() {
 	var s settings
 	flag.DurationVar(&s.open, "open", 20*time.Second, "how long the shop takes orders, at least")
 	flag.IntVar(&s.kills, "kills", 0, "keep the shop open until there were so many kills")
-	flag.IntVar(&s.orders, "orders", 0, "keep the shop open until there are so many orders")
+	flag.IntVar(&s.orders, "orders", 0, "keep the shop open until there are so many orders; with -open 0 and -gap 0, take no more")
 	flag.DurationVar(&s.gap, "gap", time.Second, "average time between two kills; 0: no kills")
 	flag.DurationVar(&s.every, "every", 25*time.Millisecond, "pause between two orders")
 	flag.Uint64Var(&s.seed, "seed", 0, "decides who is killed, and when; 0: a new seed")
@@ -72,7 +73,7 @@ func main() {
 	case "":
 		err = demonstrate(ctx, s)
 	case "shop":
-		err = shop(ctx, flag.Arg(1), s.every)
+		err = shop(ctx, flag.Arg(1), s.every, openFor(s.orders))
 	case "relay":
 		err = forward(ctx, flag.Arg(1))
 	case "billing":
@@ -111,16 +112,20 @@ func demonstrate(ctx context.Context, s settings) (err error) {
 	}
 	s.seed = cmp.Or(s.seed, 1+random.Uint64N(1e6))
 	chance := random.New(random.NewPCG(s.seed, 0))
-	fmt.Fprintf(os.Stderr, "A shop takes orders, a relay forwards them, and billing writes an invoice for\n"+
-		"each. They are killed (SIGKILL) at random moments and started again. Seed %d.\n\n"+
-		"orders  invoices\n", s.seed)
+	fmt.Fprintln(os.Stderr, "A shop takes orders, a relay forwards them, and billing writes an invoice for each.")
+	limit := 0 // of orders; a shop that is restarted would begin to count again
+	if s.gap > 0 {
+		fmt.Fprintf(os.Stderr, "They are killed (SIGKILL) at random moments and started again. Seed %d.\n\norders  invoices\n", s.seed)
+	} else if s.open == 0 {
+		limit = s.orders
+	}
 
 	// 1. Start one after the other, each when the last has found its peer.
 	began := time.Now()
 	processes := []*process{{name: "relay"}, {name: "billing"}, {name: "shop"}}
 	for _, p := range processes {
 		p.command = func() *exec.Cmd {
-			cmd := exec.Command(program, "-every", s.every.String(), p.name, address)
+			cmd := exec.Command(program, "-every", s.every.String(), "-orders", strconv.Itoa(limit), p.name, address)
 			cmd.Dir, cmd.Stderr = dir, os.Stderr
 			return cmd
 		}
@@ -159,7 +164,7 @@ func demonstrate(ctx context.Context, s settings) (err error) {
 	if err := os.WriteFile(filepath.Join(dir, closedFile), nil, 0o600); err != nil {
 		return err
 	}
-	fmt.Fprintln(os.Stderr, "                  the shop is closed, the rest arrives")
+	fmt.Fprintln(os.Stderr, "The shop is closed. Waiting for the last invoices.")
 	if err := waitForFile(ctx, filepath.Join(dir, closedFile+readySuffix)); err != nil {
 		return err
 	}
@@ -254,13 +259,22 @@ const (
 // poll is the pause between two looks at a file or the books.
 const poll = 50 * time.Millisecond
 
-// isOpen reports whether the shop may take another order.
-func isOpen() bool {
-	if _, err := os.Stat(closedFile); err != nil {
-		return true
+// openFor returns a function that reports whether the shop may take another order. After limit orders,
+// unless that is 0, it waits for the shop to be closed.
+func openFor(limit int) func() bool {
+	taken := 0
+	return func() bool {
+		for ; ; time.Sleep(poll) {
+			if _, err := os.Stat(closedFile); err == nil {
+				_ = os.WriteFile(closedFile+readySuffix, nil, 0o600) // waitForFile reports that it is missing
+				return false
+			}
+			if limit == 0 || taken < limit {
+				taken++
+				return true
+			}
+		}
 	}
-	_ = os.WriteFile(closedFile+readySuffix, nil, 0o600) // waitForFile reports that it is missing
-	return false
 }
 
 func waitForFile(ctx context.Context, file string) error {

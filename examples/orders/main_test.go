@@ -35,7 +35,7 @@ func TestKillsLoseAndDoubleNothing(t *testing.T) {
 // docs/delivery.md shows functions as they are here.
 func TestDocumentShowsThisCode(t *testing.T) {
 	var code string
-	for _, name := range []string{"shop.go", "billing.go", "../../docs/delivery.md"} {
+	for _, name := range []string{"main.go", "shop.go", "billing.go", "../../docs/delivery.md"} {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
@@ -50,7 +50,7 @@ func TestDocumentShowsThisCode(t *testing.T) {
 		}
 		for _, b := range blocks {
 			if !strings.Contains(code, b[1]) {
-				t.Errorf("%s shows other code than shop.go and billing.go have:\n%s", name, b[1])
+				t.Errorf("%s shows other code than this example has:\n%s", name, b[1])
 			}
 		}
 	}

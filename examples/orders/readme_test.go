@@ -19,7 +19,7 @@ func TestReadmeCommand(t *testing.T) {
 	}
 	args := append([]string{"-every", "25ms"}, strings.Fields(string(flags[1]))...) // the default; it makes TestMain call main
 	out, err := exec.CommandContext(t.Context(), os.Args[0], args...).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "0 orders lost, 0 billed twice") {
+	if err != nil || !strings.Contains(string(out), "\n1 orders, 1 invoices, 0 kills") || !strings.Contains(string(out), "0 orders lost, 0 billed twice") {
 		t.Errorf("%v:\n%s", err, out)
 	}
 }

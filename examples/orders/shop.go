@@ -17,7 +17,7 @@ import (
 )
 
 // shop takes an order every so often for as long as it is open, and publishes it to the node at the address peer.
-func shop(ctx context.Context, peer string, every time.Duration) error {
+func shop(ctx context.Context, peer string, every time.Duration, isOpen func() bool) error {
 	db, err := sqlite.Open("shop.db")
 	if err != nil {
 		return err

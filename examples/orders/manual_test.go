@@ -1,0 +1,67 @@
+package main
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestDocumentedRelay delivers an order through the relaynode command that docs/delivery.md shows.
+func TestDocumentedRelay(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("builds relaynode; set MSGPATH_SLOW_TESTS=1")
+	}
+	page, err := os.ReadFile("../../docs/delivery.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := strings.Fields(string(regexp.MustCompile(`(?m)^relaynode .*`).Find(page)))
+	if len(args) == 0 {
+		t.Fatal("the page starts no relay")
+	}
+	dir := t.TempDir()
+	relaynode := filepath.Join(dir, "relaynode")
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s", "-o", relaynode, "../../cmd/relaynode").CombinedOutput(); err != nil {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+	relay := exec.CommandContext(t.Context(), relaynode, append(args[1:], "--listen=/ip4/127.0.0.1/tcp/0")...)
+	relay.Dir = dir
+	log, err := relay.StderrPipe()
+	if err == nil {
+		err = relay.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = relay.Wait() }) // the end of the test kills it
+	var address string
+	for lines := bufio.NewScanner(log); address == ""; {
+		if !lines.Scan() {
+			t.Fatalf("%s has ended", args)
+		}
+		address = regexp.MustCompile(`/ip4/\S+/p2p/\w+`).FindString(lines.Text())
+	}
+
+	for _, name := range []string{"billing", "shop"} {
+		p := &process{name: name, command: func() *exec.Cmd {
+			cmd := exec.Command(os.Args[0], "-every", "1ms", "-orders", "1", name, address)
+			cmd.Dir, cmd.Stderr = dir, os.Stderr
+			return cmd
+		}}
+		if err := p.start(); err != nil {
+			t.Fatal(err)
+		}
+		defer p.kill()
+		if err := waitForFile(t.Context(), filepath.Join(dir, name+readySuffix)); err != nil {
+			t.Fatalf("%s has no peer on its topic: %v", name, err)
+		}
+	}
+	want := books{orders: 1, invoices: 1, invoiced: 1}
+	if got, err := waitFor(t.Context(), dir, func(b books) bool { return b == want }); err != nil || got != want {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	}
+}
