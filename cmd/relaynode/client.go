@@ -132,7 +132,7 @@ func diagnose(err error, command string) (code int, remedy string) {
 	case errors.Is(err, rest.ErrToken):
 		return exitToken, "give the node's token with --rest-token-file or in RELAYNODE_REST_TOKEN"
 	case errors.Is(err, rest.ErrNoPeers):
-		return exitNoPeers, "start the node with --peer, or use relaynode dev for a local network"
+		return exitNoPeers, "start the node with a --peer that has this topic or service, or use relaynode dev for a local network"
 	case input, refused && (refusal.Code == http.StatusBadRequest || refusal.Code == http.StatusRequestEntityTooLarge):
 		return exitUsage, ""
 	}

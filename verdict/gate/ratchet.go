@@ -169,9 +169,21 @@ func (t *Traced) numbers() []*Number {
 // because it decides whether more copied bytes pass for a larger message.
 func (l Limit) tracedEdits(w evidence.Work) (edits []edit, err error) {
 	t := l.Traced
-	for number, to := range map[*Number]float64{t.Count: w.Count, t.Steady: w.Steady, t.Bytes: w.Bytes, t.Size: w.Size, t.Stacks: w.CopyStacks} {
-		if number != nil && number.Value != to {
-			edits = append(edits, number.edit(l.Name, to))
+	for _, f := range []struct {
+		name   string
+		number *Number
+		to     float64
+	}{
+		{"count", t.Count, w.Count},
+		{"steady", t.Steady, w.Steady},
+		{"bytes", t.Bytes, w.Bytes},
+		{"size", t.Size, w.Size},
+		{"stacks", t.Stacks, w.CopyStacks},
+	} {
+		if f.number != nil && f.number.Value != f.to {
+			e := f.number.edit(l.Name, f.to)
+			e.New = f.name + ": " + e.New
+			edits = append(edits, e)
 		}
 	}
 	var added []string

@@ -136,6 +136,9 @@ func newAnswer(p Page) (a answer) {
 	}
 	for _, c := range p.Run.Acceptance {
 		f := finding{Text: c.Outcome + ": " + c.Name, Lines: []string{c.Evidence}}
+		if c.Outcome == verdict.CriterionWarn || c.Outcome == verdict.CriterionFail {
+			f.Text = c.Outcome + ", criterion not met: " + c.Name
+		}
 		if c.Outcome == verdict.CriterionFail {
 			a.Failures = append(a.Failures, f)
 		} else if c.Outcome != verdict.CriterionPass {

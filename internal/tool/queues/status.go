@@ -105,7 +105,7 @@ func (q *Queues) Show(ctx context.Context, out *Output) error {
 	case dead > 0:
 		fmt.Fprintf(&advice, "\nSee why messages died:\n  msgpath delivery dead %s\n", q.name)
 	case advice.Len() == 0:
-		advice.WriteString("Nothing is wrong.\n")
+		advice.WriteString("No message is dead or stalled.\n")
 	}
 	if out.JSON {
 		return nil

@@ -55,8 +55,8 @@ func TestShow(t *testing.T) {
 		code       int
 		want       string
 	}{
-		"young":                 {delivery.Report{}, idle + silent, 0, "Nothing is wrong."},
-		"long queue that moves": {delivery.Report{Progressed: true}, old + idle, 0, "Nothing is wrong."},
+		"young":                 {delivery.Report{}, idle + silent, 0, "No message is dead or stalled."},
+		"long queue that moves": {delivery.Report{Progressed: true}, old + idle, 0, "No message is dead or stalled."},
 		"brief trouble":         {delivery.Report{Trouble: alone}, idle, 0, "shop out: no peers"},
 		"lasting trouble":       {delivery.Report{Trouble: alone}, old + idle, 1, "shop out: 1 stalled: no peers"},
 		"no progress":           {delivery.Report{}, old + idle, 1, "1 stalled: the application runs"},
