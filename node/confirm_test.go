@@ -177,7 +177,10 @@ func TestNobodyConfirms(t *testing.T) {
 				t.Errorf("got %+v, want 5 pending", out)
 			}
 			expect(t, a.Node, "/metrics", http.StatusOK, "msgpath_delivery_unconfirmed_messages 5\n")
-			expect(t, a.Node, "/metrics", http.StatusOK, `msgpath_delivery_stalled_messages{cause="unconfirmed",queue="outgoing"} 5`+"\n")
+			settled(t, "the metrics name the cause", func() bool { // a late heartbeat makes it no_process for a moment
+				_, metrics := get(a.Node, "/metrics")
+				return strings.Contains(metrics, `msgpath_delivery_stalled_messages{cause="unconfirmed",queue="outgoing"} 5`+"\n")
+			})
 		})
 	}
 }
