@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/internal/escape"
@@ -23,7 +24,7 @@ var diffWriters = map[string]func(io.Writer, diff.Result) error{
 
 type diffCommand struct {
 	Before string   `arg:"" help:"Result from before the change: a bench.json or its directory, a bench.csv, Go benchmark lines, a trace, or msgpath.lock."`
-	After  []string `arg:"" help:"Results from after the change, such as the traces of several packages."`
+	After  []string `arg:"" help:"Result from after the change. Several, such as the traces of all packages, may follow a lock file."`
 
 	MoreBefore  []string `name:"before" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
 	MoreAfter   []string `name:"after" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
@@ -36,6 +37,11 @@ func (d *diffCommand) Run(out *output) error {
 	before, err := readRuns(append([]string{d.Before}, d.MoreBefore...))
 	if err != nil {
 		return err
+	}
+	// Of "diff old/* new/*", all files but the first would be taken for the side after, and pass as new.
+	isLock := func(run verdict.Run) bool { return evidence.FormatOf(before.Index(), run) == evidence.Lock }
+	if len(d.After) > 1 && !slices.ContainsFunc(before.Runs, isLock) {
+		return fmt.Errorf("%s: several results may follow only a lock file: give further files with --before or --after", d.After[1])
 	}
 	after, err := readRuns(append(d.After, d.MoreAfter...))
 	if err != nil {
