@@ -12,7 +12,7 @@ tool = "$$(GOWORK=off go tool -modfile=$(CURDIR)/tools/go.mod -n $(1))"
 # Packages whose goroutines share memory. Only the production build is tested with the
 # race detector: the atomics of the counters would hide races.
 race := ./message ./relay ./internal/mplex ./node ./filter ./archive ./archive/segments ./corpus ./internal/lifecycle ./internal/interleave
-# Those that only make check tests so, to save time: the tests of node run their code too.
+# Those that only make check tests so, to save time.
 checksrace := ./archive/sqlite ./storesync ./storesync/p2p ./cmd/relaynode
 # Likewise, but without -short. What they share is mostly the database's.
 slowrace := ./archive/postgres ./delivery/...
@@ -47,7 +47,7 @@ build: need-go ## build bin/msgpath (instrumented) and bin/relaynode (production
 	@go build -buildvcs=auto -o bin/ ./cmd/relaynode
 
 .PHONY: test
-test: need-go need-gcc ## run the tests, with the race detector for concurrent packages
+test: need-go need-gcc ## run the quick tests, some with the race detector
 	@mkdir -p out; $(call tool,gotestsum) --format=pkgname --hide-summary=skipped --raw-command -- $(MAKE) -s test-json | tee out/tests.txt
 
 # The race detector makes code several times as slow, and nothing shares what SQLite has inside of a

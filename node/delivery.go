@@ -61,7 +61,7 @@ func (n *Node) publish(ctx context.Context, topic string, data []byte) error {
 	case errors.Is(err, relay.ErrDuplicate):
 		return nil
 	case errors.Is(err, relay.ErrNoPeers):
-		return delivery.Later(publishAgain, fmt.Errorf("%w: connect to one that has joined it (relaynode --topic)", err))
+		return delivery.Later(publishAgain, fmt.Errorf("%w: connect to one that has joined it (relaynode --topic, or --shards on Waku)", err))
 	case errors.Is(err, relay.ErrNotJoined):
 		return delivery.Later(publishAgain, fmt.Errorf("%w: add it to node.Options.Relay.Topics", err))
 	case errors.Is(err, relay.ErrBusy):

@@ -12,8 +12,8 @@ import (
 // TestRelaynode upgrades as an operator does: it starts the node on its old identity key and archive,
 // then verifies and backs up the archive.
 func TestRelaynode(t *testing.T) {
-	if !slow {
-		t.Skip("set MSGPATH_SLOW_TESTS to build relaynode")
+	if !slow && os.Getenv("MSGPATH_COMPAT_TESTS") == "" {
+		t.Skip("make compat and make check run this: it builds relaynode")
 	}
 	const peerID = "12D3KooWQpJy4t4CBLJ7qcBv5xmWPCcZS524TBiKfCvaWo7Auwnd" // as the release logged it
 	run := func(t *testing.T, program string, args ...string) string {
