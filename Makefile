@@ -11,13 +11,15 @@ modules := . counters
 tool = "$$(GOWORK=off go tool -modfile=$(CURDIR)/tools/go.mod -n $(1))"
 # Packages whose goroutines share memory. Only the production build is tested with the
 # race detector: the atomics of the counters would hide races.
-race := ./message ./relay ./internal/mplex ./node ./filter ./archive ./archive/segments ./corpus ./internal/lifecycle ./internal/interleave
+race := ./message ./relay ./internal/mplex ./archive/segments ./corpus ./internal/lifecycle ./internal/interleave
 # Those that only make check tests so, to save time.
-checksrace := ./archive/sqlite ./storesync ./storesync/p2p ./cmd/relaynode
+checksrace := ./node ./filter ./archive ./archive/sqlite ./storesync ./storesync/p2p ./cmd/relaynode
 # Likewise, but without -short. What they share is mostly the database's.
 slowrace := ./archive/postgres ./delivery/...
 # Packages with tests that only the production build has, or that the race detector skips.
-production := ./message ./verdict/report ./crashlab/page ./internal/tool/commits ./internal/tool/selftest ./internal/tool/uncounted
+production := ./message ./internal/tool/commits ./internal/tool/selftest ./internal/tool/uncounted
+# Likewise, but only in make check: they drive a browser.
+pages := ./verdict/report ./crashlab/page
 
 .PHONY: help
 help: ## list the targets
@@ -59,7 +61,7 @@ withrace := -race -gcflags=modernc.org/sqlite/lib=-race=false -gcflags=modernc.o
 test-json:
 	@status=0; export GORACE=atexit_sleep_ms=0; test="go test -json -vet=off -shuffle=on -p=4 -timeout=30m"; \
 	$$test -tags=$(tag) ./... || status=1; \
-	$$test $(production) || status=1; \
+	$$test $(production) $${MSGPATH_SLOW_TESTS:+$(pages)} || status=1; \
 	$$test -run='Alloc|Scripts' ./relay ./cmd/msgpath || status=1; \
 	$$test -tags=crashpoints -run='PowerLoss|FailedOperations|^TestPass$$' ./archive/sqlite ./internal/crashpoint || status=1; \
 	slow="$${MSGPATH_SLOW_TESTS:-}"; export MSGPATH_SLOW_TESTS="$${MSGPATH_LONG_TESTS:-}"; \

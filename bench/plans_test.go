@@ -27,7 +27,7 @@ func TestPlans(t *testing.T) {
 	before := settings()
 	for _, p := range Plans() {
 		t.Run(p.Name, func(t *testing.T) {
-			if len(p.Options.Arms) > 15 && os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+			if len(p.Options.Arms) > 3 && os.Getenv("MSGPATH_SLOW_TESTS") == "" {
 				t.Skip("many arms: make check runs them")
 			}
 			o := p.Options

@@ -91,6 +91,9 @@ func TestProve(t *testing.T) {
 }
 
 func TestProvePostgres(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("set MSGPATH_SLOW_TESTS to repeat the proof on PostgreSQL")
+	}
 	p := prepare(t, Options{Postgres: postgrestest.Database(t)})
 	for _, o := range prove(t, p, []order{plan(crashlab.Example), early()[5]}) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)

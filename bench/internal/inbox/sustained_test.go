@@ -2,6 +2,7 @@ package inbox
 
 import (
 	"bytes"
+	"os"
 	"testing"
 	"time"
 
@@ -52,6 +53,9 @@ func TestTenantsAndFailures(t *testing.T) {
 }
 
 func TestSustained(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("set MSGPATH_SLOW_TESTS to run a whole schedule")
+	}
 	onEach(t, func(t *testing.T, h Harness) {
 		o := Sustained{Harness: h, Seconds: 1, RecoverySeconds: 10, Retained: 50}
 		r, err := o.Run(t.Context())
