@@ -29,6 +29,9 @@ func TestRunThatCannotFitIsRefused(t *testing.T) {
 
 // The heap holds the payloads of a whole run only if it is asked to.
 func TestHarnessKeepsNoPayloads(t *testing.T) {
+	if ranAlone(t) {
+		return
+	}
 	o := DefaultOptions()
 	o.Scenarios, o.Paths, o.Archive, o.Runs, o.Cold, o.WarmupMicro = []string{Micro}, []string{"zerocopy"}, Discard, 1, true, minSlice
 	held := func(messages int) float64 {

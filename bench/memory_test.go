@@ -23,8 +23,26 @@ func valueOf(samples []verdict.Sample, metric string) float64 {
 	return samples[slices.IndexFunc(samples, func(s verdict.Sample) bool { return s.Metric == metric })].Value
 }
 
+// ranAlone runs a test of the heap in a new process, and returns false there. In this one, what earlier
+// tests have left may be freed during a measurement.
+func ranAlone(t *testing.T) bool {
+	const variable = "MSGPATH_TEST_ALONE"
+	if os.Getenv(variable) != "" {
+		return false
+	}
+	test := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	test.Env = append(os.Environ(), variable+"=1")
+	if out, err := test.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+		t.Errorf("%v:\n%s", err, out)
+	}
+	return true
+}
+
 // TestMeter allocates a known amount, of which a known part stays, and works without a pause.
 func TestMeter(t *testing.T) {
+	if ranAlone(t) {
+		return
+	}
 	const n, size, kept = 2000, 4096, 500
 	defer func() { sink = nil }()
 	sink = make([][]byte, 0, n)
