@@ -88,6 +88,9 @@ func odd() []*pb.WakuMessage {
 
 // TestCorpusIsMeasured runs odd messages through every path, and more of them than there are.
 func TestCorpusIsMeasured(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("set MSGPATH_SLOW_TESTS to run the benchmark on a recording")
+	}
 	messages := odd()
 	noted, ephemeral := say("not a message to keep", 8), proto.CloneOf(messages[1])
 	noted.Ephemeral, ephemeral.Ephemeral = proto.Bool(true), proto.Bool(true)

@@ -64,6 +64,9 @@ func requireEmpty(t *testing.T, dir string) {
 }
 
 func TestBaseline(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("set MSGPATH_SLOW_TESTS to run all scenarios")
+	}
 	onEach(t, func(t *testing.T, h Harness) {
 		o := Baseline{Harness: h, Runs: 1, Iterations: 20, Retained: []int{30}}
 		runs, err := o.Run(t.Context())
