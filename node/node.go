@@ -298,11 +298,11 @@ func (n *Node) serve(ctx context.Context, parts []part) error {
 			return nil
 		}
 	}
-	if err := identified.Await(ctx, n.host); err != nil {
-		return fmt.Errorf("node: %w", err)
-	}
-	if ctx.Err() != nil {
+	switch err := identified.Await(ctx, n.host); {
+	case ctx.Err() != nil:
 		return nil
+	case err != nil:
+		return fmt.Errorf("node: %w", err)
 	}
 	if n.options.Waku != nil {
 		n.logRecord()

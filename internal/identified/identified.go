@@ -19,8 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protodelim"
 )
 
-// Await waits until the host's identify response has all protocols that the host handles, or until
-// ctx ends, which is no error.
+// Await waits until the host's identify response has all protocols that the host handles.
 func Await(ctx context.Context, h host.Host) error {
 	for tick := time.Tick(time.Millisecond); ; {
 		named, err := protocols(h)
@@ -33,7 +32,7 @@ func Await(ctx context.Context, h host.Host) error {
 		select {
 		case <-tick:
 		case <-ctx.Done():
-			return nil
+			return ctx.Err()
 		}
 	}
 }

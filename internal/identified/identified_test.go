@@ -2,6 +2,7 @@ package identified
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -26,10 +27,10 @@ func TestAwait(t *testing.T) {
 	}
 	brief, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if err := Await(brief, h); err != nil {
+	if err = Await(brief, h); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
-	if named, _ = protocols(h); brief.Err() == nil && !slices.Contains(named, late) {
+	if named, _ = protocols(h); err == nil && !slices.Contains(named, late) {
 		t.Fatalf("the wait ended while the response has only %q", named)
 	}
 
