@@ -39,8 +39,7 @@ func (d *diffCommand) Run(out *output) error {
 		return err
 	}
 	// Of "diff old/* new/*", all files but the first would be taken for the side after, and pass as new.
-	isLock := func(run verdict.Run) bool { return evidence.FormatOf(before.Index(), run) == evidence.Lock }
-	if len(d.After) > 1 && !slices.ContainsFunc(before.Runs, isLock) {
+	if len(d.After) > 1 && !isLock(before) {
 		return fmt.Errorf("%s: several results may follow only a lock file: give further files with --before or --after", d.After[1])
 	}
 	after, err := readRuns(append(d.After, d.MoreAfter...))
@@ -48,6 +47,11 @@ func (d *diffCommand) Run(out *output) error {
 		return err
 	}
 	return out.compare(before, after, d.StrictTimes, d.Format)
+}
+
+func isLock(r verdict.Record) bool {
+	x := r.Index()
+	return slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return evidence.FormatOf(x, run) == evidence.Lock })
 }
 
 // compare prints what differs between two sides, and sets the exit code.
