@@ -11,13 +11,13 @@ modules := . counters
 tool = "$$(GOWORK=off go tool -modfile=$(CURDIR)/tools/go.mod -n $(1))"
 # Packages whose goroutines share memory. Only the production build is tested with the
 # race detector: the atomics of the counters would hide races.
-race := ./message ./relay ./internal/mplex ./archive/segments ./corpus ./internal/lifecycle ./internal/interleave
+race := ./message ./relay ./node/internal/mplex ./archive/segments ./corpus ./internal/lifecycle ./internal/interleave
 # Those that only make check tests so, to save time.
 checksrace := ./node ./filter ./archive ./archive/sqlite ./storesync ./storesync/p2p ./cmd/relaynode
 # Likewise, but without -short. What they share is mostly the database's.
 slowrace := ./archive/postgres ./delivery/...
 # Packages with tests that only the production build has, or that the race detector skips.
-production := ./message ./internal/tool/commits ./internal/tool/selftest ./internal/tool/uncounted
+production := ./message ./cmd/msgpath/internal/commits ./cmd/msgpath/internal/selftest ./cmd/msgpath/internal/uncounted
 # Likewise, but only in make check: they drive a browser.
 pages := ./verdict/report ./crashlab/page
 
@@ -93,13 +93,13 @@ released := go test -count=1 -vet=off -tags=$(tag) -run=TestReleasedCommandLines
 
 .PHONY: compat
 compat: need-go ## check the Go API, command lines, make targets and stored data of earlier releases
-	MSGPATH_COMPAT_TESTS=1 go test -count=1 -vet=off -tags=$(tag) ./internal/compat/...
+	MSGPATH_COMPAT_TESTS=1 go test -count=1 -vet=off -tags=$(tag) ./test/compat/...
 	$(released)
 
 .PHONY: record-release
 record-release: need-go ## add HEAD to the releases that make compat checks
 	@changes="$$(git status --porcelain)"; test -z "$$changes" || { echo "make: a release is a commit: commit or stash your changes" >&2; exit 1; }
-	git rev-parse --short HEAD >> internal/compat/releases.txt
+	git rev-parse --short HEAD >> internal/testutil/releases/releases.txt
 	MSGPATH_RECORD_RELEASE=$$(git rev-parse --short HEAD) $(released)
 
 .PHONY: vet
@@ -108,8 +108,8 @@ vet: build ## find message operations that no counter covers
 
 .PHONY: prove-zero
 prove-zero: build ## prove that production builds carry no counters, and that the proof can fail
-	go test -timeout=30m ./internal/tool/provezero
-	bin/msgpath prove-zero --sites internal/lint/sites.txt
+	go test -timeout=30m ./cmd/msgpath/internal/provezero
+	bin/msgpath prove-zero --sites test/lint/sites.txt
 
 .PHONY: selftest
 selftest: build ## mutation-test the gate and run A/A comparisons
@@ -117,19 +117,19 @@ selftest: build ## mutation-test the gate and run A/A comparisons
 
 .PHONY: timing-power
 timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; 40 minutes
-	go run -tags=$(tag) ./internal/tool/benchdiff/power
+	go run -tags=$(tag) ./cmd/msgpath/internal/benchdiff/power
 
 .PHONY: witness
 witness: need-go ## cross-check msgpath.lock against an independent trace
-	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./internal/tool/trace
+	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./cmd/msgpath/internal/trace
 
 .PHONY: trace-stability
 trace-stability: need-go ## trace unchanged gRPC and gossipsub benchmarks REPEATS=50 times and require no false failure
-	MSGPATH_SLOW_TESTS=1 MSGPATH_TRACE_REPEATS=$(or $(REPEATS),50) go test -count=1 -timeout=30m -run=TestStability -v ./internal/tool/trace
+	MSGPATH_SLOW_TESTS=1 MSGPATH_TRACE_REPEATS=$(or $(REPEATS),50) go test -count=1 -timeout=30m -run=TestStability -v ./cmd/msgpath/internal/trace
 
 .PHONY: trace-overhead
 trace-overhead: need-go ## measure the CPU time that tracing adds to a gossipsub message, in 60 interleaved pairs
-	go test -timeout=30m -run=NONE -bench=Overhead -benchtime=60x ./internal/tool/trace
+	go test -timeout=30m -run=NONE -bench=Overhead -benchtime=60x ./cmd/msgpath/internal/trace
 
 .PHONY: crash
 crash: build ## run every crash lab scenario with real processes and compare with the model
@@ -148,7 +148,7 @@ operations: export MSGPATH_OPERATIONS_SEEDS := $(or $(SEEDS),200)
 operations: export MSGPATH_OPERATIONS_FIRST := $(or $(FIRST),1)
 operations: export MSGPATH_OPERATIONS_PARALLEL := $(PARALLEL)
 operations: need-go ## run networks of real nodes through random faults: SEEDS=200 seeds from FIRST=1, PARALLEL=8 at once
-	go test -C internal/operations -count=1 -timeout=0 -run=TestOperations -v
+	go test -C test/operations -count=1 -timeout=0 -run=TestOperations -v
 
 .PHONY: fuzz
 fuzz: need-go ## run each fuzz test for a few seconds
@@ -168,12 +168,12 @@ vuln: need-go ## check for known vulnerabilities; VULNDB=<URL> selects another d
 
 .PHONY: dist
 dist: need-go ## build release archives and checksums in dist/; TARGETS="linux/amd64 ..." selects platforms
-	go run ./internal/tool/dist -o dist $(TARGETS)
+	go run ./cmd/msgpath/internal/dist -o dist $(TARGETS)
 
 .PHONY: test-install
 test-install: need-go ## test go install, go get, the release archives and the example GitHub workflow
 	$(call tool,actionlint) examples/github-actions/msgpath.yml
-	MSGPATH_INSTALL_TESTS=1 go test -count=1 -vet=off -timeout=30m -v ./internal/installtest
+	MSGPATH_INSTALL_TESTS=1 go test -count=1 -vet=off -timeout=30m -v ./test/install
 
 .PHONY: tidy
 tidy: need-go ## run go mod tidy, with the pinned counters module from this checkout's history

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 
-	"github.com/msgpath/msgpath/internal/coalesce"
+	"github.com/msgpath/msgpath/node/internal/coalesce"
 	"github.com/msgpath/msgpath/relay"
 )
 

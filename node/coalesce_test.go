@@ -5,7 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 
-	"github.com/msgpath/msgpath/internal/coalesce"
+	"github.com/msgpath/msgpath/node/internal/coalesce"
 	"github.com/msgpath/msgpath/relay"
 )
 

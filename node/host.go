@@ -16,7 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 	"github.com/multiformats/go-multiaddr"
 
-	"github.com/msgpath/msgpath/internal/mplex"
+	"github.com/msgpath/msgpath/node/internal/mplex"
 )
 
 // Protocols that secure a connection.

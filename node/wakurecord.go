@@ -8,7 +8,7 @@ import (
 
 	"github.com/multiformats/go-multiaddr"
 
-	"github.com/msgpath/msgpath/internal/enr"
+	"github.com/msgpath/msgpath/node/internal/enr"
 )
 
 // nodeRecord is the record that the node has signed last.

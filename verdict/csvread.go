@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
-	"github.com/msgpath/msgpath/internal/sheet"
+	"github.com/msgpath/msgpath/verdict/internal/sheet"
 )
 
 // retiredColumns followed ours in the CSV that came with schema 2. They are skipped there,

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/perf/benchfmt"
 	"golang.org/x/perf/benchunit"
 
-	"github.com/msgpath/msgpath/internal/gotest"
+	"github.com/msgpath/msgpath/verdict/internal/gotest"
 )
 
 // Keys of Environment and Settings that benchmark lines name.

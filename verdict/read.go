@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"github.com/msgpath/msgpath/internal/sheet"
 	"github.com/msgpath/msgpath/internal/textfile"
-	"github.com/msgpath/msgpath/internal/tool/trace/analysis"
+	"github.com/msgpath/msgpath/internal/trace/analysis"
 	"github.com/msgpath/msgpath/verdict/inbox"
+	"github.com/msgpath/msgpath/verdict/internal/sheet"
 )
 
 // ReadFiles reads files about the same code as one record, with their runs numbered on.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/tool/trace/analysis"
+	"github.com/msgpath/msgpath/internal/trace/analysis"
 )
 
 // Units of a traced run say what one of its messages is. Format 1 has none.

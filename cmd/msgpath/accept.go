@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/msgpath/msgpath/internal/tool/acceptance"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/acceptance"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/msgpath/msgpath/internal/tool/benchdiff"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/benchdiff"
 )
 
 type benchDiffCommand struct {

@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/annotate"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence"
-	"github.com/msgpath/msgpath/internal/tool/annotate"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/tool/queues"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/queues"
 )
 
 type deliveryCommand struct {

@@ -19,7 +19,7 @@ func TestDeprecatedBaselineLinksCharts(t *testing.T) {
 }
 
 func TestDeprecatedChecksPassOnFilesOfFirstRelease(t *testing.T) {
-	const dir = "../../internal/compat/stored/testdata/c9d9362/"
+	const dir = "../../test/compat/stored/testdata/c9d9362/"
 	for _, args := range [][]string{
 		{"lock", dir + "bench-2.json", "--check", dir + "msgpath.lock"},
 		{"gate", dir + "bench-2.json", "--strict", "--budget", "counts"},

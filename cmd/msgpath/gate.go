@@ -8,10 +8,10 @@ import (
 	"io"
 	"slices"
 
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/annotate"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/selftest"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/textfile"
-	"github.com/msgpath/msgpath/internal/tool/annotate"
-	"github.com/msgpath/msgpath/internal/tool/selftest"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/gate"
 )

@@ -20,7 +20,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/redact"
-	"github.com/msgpath/msgpath/internal/tool/trace/instrument"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )

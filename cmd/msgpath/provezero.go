@@ -8,7 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/msgpath/msgpath/internal/tool/provezero"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/provezero"
 )
 
 type proveZeroCommand struct {

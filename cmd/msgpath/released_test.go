@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/compat/commandline"
+	"github.com/msgpath/msgpath/internal/testutil/commandline"
 )
 
 func TestReleasedCommandLines(t *testing.T) {

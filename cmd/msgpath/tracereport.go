@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
 	"github.com/msgpath/msgpath/internal/textfile"
-	"github.com/msgpath/msgpath/internal/tool/trace"
-	"github.com/msgpath/msgpath/internal/tool/trace/analysis"
+	"github.com/msgpath/msgpath/internal/trace/analysis"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"
 )

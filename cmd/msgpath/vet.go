@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/tool/uncounted"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted"
 	"github.com/msgpath/msgpath/verdict"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
 	"github.com/msgpath/msgpath/internal/escape"
-	"github.com/msgpath/msgpath/internal/rest"
 )
 
 // Further exit codes of clientCommands.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/msgpath/msgpath/internal/rest"
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
 )
 
 type publishCommand struct {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/msgpath/msgpath/internal/compat/commandline"
+	"github.com/msgpath/msgpath/internal/testutil/commandline"
 )
 
 func TestReleasedCommandLines(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/rest"
 	"github.com/msgpath/msgpath/node"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/migrations"
+	"github.com/msgpath/msgpath/delivery/internal/migrations"
 )
 
 // minVersion is the first version of PostgreSQL that the tests run on.

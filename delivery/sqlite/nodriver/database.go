@@ -12,8 +12,8 @@ import (
 	"github.com/pressly/goose/v3"
 
 	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/delivery/internal/migrations"
 	schema "github.com/msgpath/msgpath/delivery/sqlite/migrations"
-	"github.com/msgpath/msgpath/internal/migrations"
 )
 
 // files has the migrations in a folder, as package migrations wants them.

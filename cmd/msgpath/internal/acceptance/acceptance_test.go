@@ -1,0 +1,203 @@
+package acceptance
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/report"
+)
+
+const root = "../../../.."
+
+func expect(t *testing.T, got result, outcome, evidence string) {
+	t.Helper()
+	if got.outcome != outcome || !strings.Contains(got.evidence, evidence) {
+		t.Errorf("got %s: %s\nwant %s with %q", got.outcome, got.evidence, outcome, evidence)
+	}
+}
+
+// example returns a real result of msgpath bench all.
+func example(t *testing.T, name string) *verdict.Record {
+	t.Helper()
+	r, err := verdict.ReadFiles(filepath.Join(root, "docs/examples", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &r
+}
+
+// newCheckout returns a tiny module that is laid out like msgpath.
+func newCheckout(t *testing.T) checkout {
+	t.Setenv("GOWORK", "off")
+	c := checkout(t.TempDir())
+	c.write(t, "go.mod", "module "+path.Dir(countersPackage)+"\n\ngo 1.26\n")
+	c.write(t, "msgpath.lock", "")
+	c.write(t, "cmd/relaynode/main.go", "package main\nimport \""+countersPackage+"\"\nfunc main() { counters.Decode() }\n")
+	return c
+}
+
+func (c checkout) write(t *testing.T, name, text string) {
+	t.Helper()
+	name = filepath.Join(string(c), name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRunTests(t *testing.T) {
+	c := newCheckout(t)
+	c.write(t, "p/p_test.go", `package p
+import "testing"
+func TestGood(t *testing.T) {}
+func TestBad(t *testing.T) { t.Fail() }
+func TestSkipped(t *testing.T) { t.Skip() }`)
+	run := func(tests ...string) result { return c.runTests(t.Context(), []suite{{"./p", tests}}) }
+	expect(t, run("TestGood"), verdict.CriterionPass, "1 in ./p")
+	expect(t, run("TestGood", "TestBad"), verdict.CriterionFail, "go test ./p -run TestBad")
+	expect(t, run("TestSkipped", "TestRenamed"), verdict.CriterionFail, "skipped or not found: TestSkipped, TestRenamed")
+	c.write(t, "p/p.go", "package p\nvar _ = missing")
+	expect(t, run("TestGood"), verdict.CriterionFail, "undefined: missing")
+}
+
+func TestRepresentativeTestsExist(t *testing.T) {
+	for _, s := range representativeTests {
+		files, _ := filepath.Glob(filepath.Join(root, s.pkg, "*_test.go"))
+		var source strings.Builder
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			source.Write(text)
+		}
+		for _, name := range s.tests {
+			if !strings.Contains(source.String(), "\nfunc "+name+"(") {
+				t.Errorf("%s has no %s", s.pkg, name)
+			}
+		}
+	}
+}
+
+func TestInspectProduction(t *testing.T) {
+	const empty, counting = "func Decode() {}", "var N int\nfunc Decode() { N++ }"
+	c := newCheckout(t)
+	t.Setenv("GOFLAGS", "-tags=msgpathcounters") // must not reach the production build
+	inspect := func(production, instrumented string) result {
+		c.write(t, "counters/off.go", "//go:build !msgpathcounters\n\npackage counters\n"+production)
+		c.write(t, "counters/on.go", "//go:build msgpathcounters\n\npackage counters\n"+instrumented)
+		return c.inspectProduction(t.Context())
+	}
+	expect(t, inspect(empty, counting), verdict.CriterionPass, "the instrumented build has 1")
+	expect(t, inspect(counting, counting), verdict.CriterionFail, "links counters.N")
+	expect(t, inspect(empty, empty), verdict.CriterionFail, "does not work")
+	expect(t, inspect("", counting), verdict.CriterionFail, "undefined: counters.Decode")
+}
+
+func TestRepeatability(t *testing.T) {
+	micro := func(rates ...float64) *verdict.Record {
+		var r verdict.Record
+		for i, rate := range rates {
+			r.Runs = append(r.Runs, verdict.Run{Series: microBaseline, Number: i + 1})
+			r.Samples = append(r.Samples, verdict.Sample{Series: microBaseline, Run: i + 1, Metric: verdict.WallTime, Value: 1 / rate})
+		}
+		return &r
+	}
+	// logos-delivery reports 4.03 % for these rates.
+	expect(t, repeatability(micro(1206.9, 1257.6)), verdict.CriterionPass, "4.03 % (1206.9 and 1257.6 msg/s); interleaved A/A: not measured")
+	expect(t, repeatability(micro(1000, 951, 500)), verdict.CriterionPass, "4.90 %")
+	expect(t, repeatability(micro(1000)), verdict.CriterionNotRun, "--runs 2")
+
+	r := micro(949, 1000, 1000, 990) // neither a later pair nor the twin rescues the first pair
+	for i, rate := range []float64{949, 990, 970} {
+		r.Samples = append(r.Samples, verdict.Sample{Series: microBaseline, Run: i + 1, Metric: verdict.TwinTime, Value: 1 / rate})
+	}
+	expect(t, repeatability(r), verdict.CriterionWarn, "pairs: 0.00 %, 1.00 %; interleaved A/A: median 1.00 %, maximum 3.00 %")
+	r.Runs[0].Unusable = "a message was lost"
+	expect(t, repeatability(r), verdict.CriterionNotRun, "valid runs 1 and 2")
+}
+
+func TestMacroCounts(t *testing.T) {
+	expect(t, macroCounts(example(t, "before.json")), verdict.CriterionPass, "6 decodes (4 on the receiver) and 5 hashes")
+	expect(t, macroCounts(new(verdict.Record)), verdict.CriterionNotRun, "needs counts")
+	for _, tt := range []struct {
+		event, want string
+		factor      float64
+	}{{"decode", "3 to 6 decodes", 0.5}, {"hash", "2.5 to 5 hashes", 0.5}, {"hash", "5 to 7.5 hashes", 1.5}} {
+		r := example(t, "before.json")
+		for i, f := range r.Facts {
+			if f.Run == 2 && f.Event == tt.event {
+				r.Facts[i].Count *= tt.factor
+			}
+		}
+		expect(t, macroCounts(r), verdict.CriterionFail, tt.want)
+	}
+	r := example(t, "before.json")
+	r.Runs = append(r.Runs, verdict.Run{Series: macroBaseline, Number: 99, Unusable: "a message was lost"})
+	expect(t, macroCounts(r), verdict.CriterionNotRun, "a message was lost")
+}
+
+func TestCompareDocument(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip(err)
+	}
+	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	c, run := newCheckout(t), example(t, "before.json")
+	commit := func() {
+		for _, args := range []string{"init", "add .", "-c user.name=test -c user.email=test@example.org commit -m test"} {
+			if _, err := c.run(t.Context(), "git", strings.Fields(args)...); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	generate := func(r verdict.Record) {
+		var text strings.Builder
+		if err := report.WriteMarkdown(&text, report.Page{Run: r}); err != nil {
+			t.Fatal(err)
+		}
+		c.write(t, document, text.String())
+	}
+	expect(t, c.compareDocument(t.Context(), run), verdict.CriterionNotRun, "no readable git history")
+	commit()
+	generate(*run)
+	expect(t, c.compareDocument(t.Context(), run), verdict.CriterionFail, "is not in HEAD")
+	commit()
+	expect(t, c.compareDocument(t.Context(), run), verdict.CriterionPass, "all 30 ")
+	expect(t, c.compareDocument(t.Context(), example(t, "after.json")), verdict.CriterionFail, "has 2 hashes/msg, but docs/baseline.md in HEAD says 1")
+
+	partial := run.Only(func(s verdict.Series, _ int) bool { return s.Path != "zerocopy" })
+	expect(t, c.compareDocument(t.Context(), &partial), verdict.CriterionNotRun, "zerocopy")
+	generate(partial)
+	commit()
+	expect(t, c.compareDocument(t.Context(), run), verdict.CriterionFail, "says n/a")
+	c.write(t, document, "# Baseline\n")
+	commit()
+	expect(t, c.compareDocument(t.Context(), run), verdict.CriterionFail, "no CSV block")
+}
+
+func TestChecksThatCannotRun(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	for dir, reason := range map[string]string{t.TempDir(): "checkout of msgpath", string(newCheckout(t)): "is not on PATH"} {
+		criteria, err := Check(t.Context(), dir, *example(t, "before.json"))
+		if err != nil || len(criteria) != 5 {
+			t.Fatalf("%v, %v", criteria, err)
+		}
+		for _, i := range []int{0, 1, 4} {
+			expect(t, result{criteria[i].Outcome, criteria[i].Evidence}, verdict.CriterionNotRun, reason)
+		}
+	}
+}
+
+func TestInterrupted(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if criteria, err := Check(ctx, string(newCheckout(t)), verdict.Record{}); criteria != nil || !errors.Is(err, context.Canceled) {
+		t.Errorf("%v, %v", criteria, err)
+	}
+}

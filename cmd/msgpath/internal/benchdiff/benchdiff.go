@@ -1,0 +1,169 @@
+package benchdiff
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/commits"
+	"github.com/msgpath/msgpath/internal/interleave"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// Defaults, sized to detect a slowdown of 5 % in micro and of 10 % in macro.
+const (
+	DefaultMessages    = 300
+	DefaultRoundsMicro = 24
+	DefaultRoundsMacro = 12
+)
+
+// Options say what to compare.
+type Options struct {
+	Scenario string   // micro, macro or all
+	Paths    []string // patterns, as msgpath bench takes them; nil: all
+	Messages int
+	Rounds   int       // 0: the scenario's default
+	AllCPUs  bool      // time macro on all CPUs
+	Out      string    // directory for before/bench.json and after/bench.json
+	Log      io.Writer // for progress and the early comparison of counts
+}
+
+// Results are the records from before and after the change.
+type Results [2]verdict.Record
+
+var sideNames = [2]string{"before", "after"}
+
+// Run builds two commits of the repository in the working directory and measures them.
+func Run(ctx context.Context, refs [2]string, o Options) (Results, error) {
+	var hashes, programs [2]string
+	var err error
+	for side, ref := range refs {
+		if hashes[side], err = commits.Resolve(ctx, "", ref); err != nil {
+			return Results{}, fmt.Errorf("benchdiff: find %s: %w", sideNames[side], err)
+		}
+	}
+	if commits.Dirty(ctx, "") {
+		fmt.Fprintln(o.Log, "msgpath: uncommitted changes are not measured")
+	}
+	tmp, err := os.MkdirTemp("", "msgpath-bench-diff-*")
+	if err != nil {
+		return Results{}, fmt.Errorf("benchdiff: %w", err)
+	}
+	defer os.RemoveAll(tmp)
+	for side, ref := range refs {
+		fmt.Fprintf(o.Log, "msgpath: building %s\n", ref)
+		programs[side] = filepath.Join(tmp, strconv.Itoa(side)+".exe")
+		// One tree for both: what did not change is compiled once.
+		build := commits.Build{Commit: hashes[side], Package: "./cmd/msgpath", Flags: []string{"-tags=msgpathcounters"}, Tree: filepath.Join(tmp, "tree"), Program: programs[side]}
+		if err := build.Run(ctx); err != nil {
+			return Results{}, fmt.Errorf("benchdiff: build %s %s: %w", sideNames[side], ref, err)
+		}
+	}
+	results, err := o.Measure(ctx, programs)
+	if err != nil {
+		return Results{}, err
+	}
+	for side := range results {
+		if results[side].Environment != nil {
+			results[side].Environment["commit"] = hashes[side]
+		}
+	}
+	return results, o.write(results)
+}
+
+// Measure compares two msgpath programs. If a counting run is invalid, nothing is timed.
+func (o Options) Measure(ctx context.Context, programs [2]string) (Results, error) {
+	counts, err := o.count(ctx, programs)
+	if err != nil {
+		return Results{}, err
+	}
+	compared := diff.Compare(counts[0], counts[1], diff.Options{})
+	if compared.Exit > verdict.ExitFailed {
+		return counts, nil
+	}
+	fmt.Fprintln(o.Log, "msgpath: exact counts; timing follows")
+	if err := diff.WriteText(o.Log, compared); err != nil {
+		return Results{}, err
+	}
+	timed, err := o.time(ctx, programs)
+	if err != nil {
+		return Results{}, err
+	}
+	for side := range timed { // series with light peers, or in one build only, are counted and not timed
+		series := timed[side].Series()
+		untimed := counts[side].Only(func(s verdict.Series, _ int) bool { return !slices.Contains(series, s) })
+		untimed.Limitations = nil
+		timed[side].Append(untimed)
+	}
+	return timed, nil
+}
+
+func (o Options) count(ctx context.Context, programs [2]string) (counts Results, err error) {
+	for side, program := range programs {
+		if counts[side], err = o.wholeRun(ctx, side, "counts", o.command(program, "--counts", "--cold", "--messages=20", "--warmup=4")); err != nil {
+			return Results{}, err
+		}
+		counts[side].Samples = nil
+	}
+	return counts, nil
+}
+
+// time uses slices if both programs have workers.
+func (o Options) time(ctx context.Context, programs [2]string) (Results, error) {
+	var workers, whole [2][]string
+	var offered [2][]verdict.Series
+	messages, sliced := "--messages="+strconv.Itoa(o.Messages), true
+	for side, program := range programs {
+		workers[side] = o.command(program, messages, "--worker", "--one-cpu="+strconv.FormatBool(!o.AllCPUs))
+		whole[side] = o.command(program, messages, "--whole-runs")
+		var err error
+		if offered[side], err = interleave.Offered(ctx, workers[side]); errors.Is(err, interleave.ErrUnsupported) {
+			fmt.Fprintf(o.Log, "msgpath: the build %s the change has no worker mode: timing whole runs, which is slower and detects only large changes\n", sideNames[side])
+			whole[side], sliced = o.command(program, messages), false
+		} else if err != nil {
+			return Results{}, fmt.Errorf("benchdiff: the build %s the change: %w", sideNames[side], err)
+		}
+	}
+	if !sliced {
+		return o.timeWholeRuns(ctx, whole)
+	}
+	common := slices.DeleteFunc(offered[0], func(s verdict.Series) bool { return !slices.Contains(offered[1], s) })
+	return o.TimeSlices(ctx, workers, common)
+}
+
+// command returns a call of msgpath bench.
+func (o Options) command(program string, flags ...string) []string {
+	command := []string{program, "bench", o.Scenario, "--runs=1"}
+	for _, pattern := range o.Paths {
+		command = append(command, "--path="+pattern)
+	}
+	return append(command, flags...)
+}
+
+func (o Options) rounds(scenario string) int {
+	switch {
+	case o.Rounds > 0:
+		return o.Rounds
+	case scenario == bench.Micro:
+		return DefaultRoundsMicro
+	}
+	return DefaultRoundsMacro
+}
+
+func (o Options) write(results Results) error {
+	var errs []error
+	for side, record := range results {
+		var text bytes.Buffer
+		errs = append(errs, verdict.WriteJSON(&text, record))
+		errs = append(errs, os.WriteFile(filepath.Join(o.Out, sideNames[side], "bench.json"), text.Bytes(), 0o644))
+	}
+	return errors.Join(errs...)
+}

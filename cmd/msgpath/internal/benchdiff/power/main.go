@@ -1,0 +1,199 @@
+// Command power measures how often bench-diff, with its default settings, detects a planted
+// slowdown, and how often it calls identical builds different. It prints a Markdown table and
+// exits with 1 if a goal is missed.
+//
+// The program is its own worker. A slowdown is extra hashing per message on the path zerocopy,
+// with the dose calibrated once before the trials. The other paths of such a trial are those
+// of the preceding A/A trial, since nothing is planted in them.
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"log"
+	"math"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/benchdiff"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/interleave"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+func main() {
+	trials := flag.Int("trials", 10, "trials of each slowdown; twice as many compare identical builds")
+	dose := flag.Int("worker", -1, "be a worker that computes so many extra hashes per message and node")
+	flag.Parse()
+	var err error
+	if *dose >= 0 {
+		err = serve(context.Background(), *dose)
+	} else {
+		err = study(context.Background(), *trials)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func serve(ctx context.Context, dose int) error {
+	o := bench.DefaultOptions()
+	o.Messages, o.OneCPU = benchdiff.DefaultMessages, true
+	o.Extra = func(string, counters.Set, []byte) {
+		var sum [sha256.Size]byte
+		for range dose {
+			sum = sha256.Sum256(sum[:]) //msgpath:uncounted only timing may notice it
+		}
+	}
+	return bench.Serve(ctx, o, os.Stdin, os.Stdout)
+}
+
+func worker(dose int) []string { return []string{os.Args[0], "-worker", strconv.Itoa(dose)} }
+
+// measure times series with a dose planted after the change.
+func measure(ctx context.Context, dose int, series ...verdict.Series) (benchdiff.Results, error) {
+	return benchdiff.Options{}.TimeSlices(ctx, [2][]string{worker(0), worker(dose)}, series)
+}
+
+// compare returns what bench-diff would print for all parts together.
+func compare(parts ...benchdiff.Results) ([]diff.Time, error) {
+	var all benchdiff.Results
+	for _, part := range parts {
+		all[0].Append(part[0])
+		all[1].Append(part[1])
+	}
+	result := diff.Compare(all[0], all[1], diff.Options{})
+	if result.Exit != verdict.ExitOK || len(result.Times) == 0 || slices.ContainsFunc(result.Times, func(t diff.Time) bool { return t.Answer == diff.NotJudged }) {
+		return nil, fmt.Errorf("invalid trial: %s %v %v", result.Verdict, result.Problems, result.Times)
+	}
+	return result.Times, nil
+}
+
+// A plant is a slowdown of one series, with the outcome of its trials.
+type plant struct {
+	verdict.Series
+	slowdown float64
+	dose     int
+
+	detected int
+	ratios   []float64 // as reported
+	seconds  []float64 // to time all paths of the scenario
+}
+
+// calibrate scales down a dose that is large enough to be measured precisely.
+func (p *plant) calibrate(ctx context.Context) error {
+	const large = 1000
+	results, err := measure(ctx, large, p.Series)
+	if err != nil {
+		return err
+	}
+	times, err := compare(results)
+	if err != nil {
+		return err
+	}
+	p.dose = int(math.Round(large * p.slowdown / (times[0].Ratio - 1)))
+	return nil
+}
+
+// try replaces the plant's series in the results of identical builds.
+func (p *plant) try(ctx context.Context, identical []benchdiff.Results) error {
+	planted, err := measure(ctx, p.dose, p.Series)
+	if err != nil {
+		return err
+	}
+	parts, others := []benchdiff.Results{planted}, func(s verdict.Series, _ int) bool { return s != p.Series }
+	for _, part := range identical {
+		parts = append(parts, benchdiff.Results{part[0].Only(others), part[1].Only(others)})
+	}
+	times, err := compare(parts...)
+	if err != nil {
+		return err
+	}
+	logTimes("planted", times[:1])
+	if p.ratios = append(p.ratios, times[0].Ratio); times[0].Answer == diff.Slower {
+		p.detected++
+	}
+	return nil
+}
+
+// identical times all paths of each plant's scenario with nothing planted.
+func identical(ctx context.Context, plants []*plant) (parts []benchdiff.Results, alarm bool, err error) {
+	for _, p := range plants {
+		series, err := interleave.Offered(ctx, worker(0))
+		if err != nil {
+			return nil, false, err
+		}
+		began := time.Now()
+		part, err := measure(ctx, 0, slices.DeleteFunc(series, func(s verdict.Series) bool { return s.Scenario != p.Scenario })...)
+		if err != nil {
+			return nil, false, err
+		}
+		parts, p.seconds = append(parts, part), append(p.seconds, time.Since(began).Seconds())
+		log.Printf("%s took %.0f s", p.Scenario, time.Since(began).Seconds())
+	}
+	times, err := compare(parts...)
+	logTimes("identical", times)
+	return parts, slices.ContainsFunc(times, func(t diff.Time) bool { return t.Answer != diff.NoChange }), err
+}
+
+func logTimes(trial string, times []diff.Time) {
+	for _, t := range times {
+		log.Printf("%s, %s: %s, %s: %s", trial, t.Name(), t.Change(), t.Answer, t.Reason)
+	}
+}
+
+func study(ctx context.Context, trials int) error {
+	if trials < 1 {
+		return fmt.Errorf("-trials must be at least 1, got %d", trials)
+	}
+	plants := []*plant{
+		{Series: verdict.Series{Scenario: bench.Micro, Path: "zerocopy"}, slowdown: 0.05},
+		{Series: verdict.Series{Scenario: bench.Macro, Path: "zerocopy"}, slowdown: 0.10},
+	}
+	for _, p := range plants {
+		if err := p.calibrate(ctx); err != nil {
+			return err
+		}
+	}
+	alarms := 0
+	for trial := range trials * len(plants) {
+		parts, alarm, err := identical(ctx, plants)
+		if err != nil {
+			return err
+		}
+		if alarm {
+			alarms++
+		}
+		if err := plants[trial%len(plants)].try(ctx, parts); err != nil {
+			return err
+		}
+	}
+	return report(plants, trials, alarms)
+}
+
+func report(plants []*plant, trials, alarms int) (missed error) {
+	rows := [][]string{{"trial", "goal", "measured", "outcome"}}
+	add := func(trial, goal, measured string, met bool) {
+		outcome := "met"
+		if !met {
+			outcome, missed = "MISSED", fmt.Errorf("missed: %s", trial)
+		}
+		rows = append(rows, []string{trial, goal, measured, outcome})
+	}
+	for _, p := range plants {
+		add(fmt.Sprintf("%.0f %% planted in %s", 100*p.slowdown, p.Name()), "slower in 9 of 10",
+			fmt.Sprintf("%d of %d; median change %+.1f %%", p.detected, trials, 100*(verdict.Median(p.ratios)-1)), 10*p.detected >= 9*trials)
+	}
+	add("identical builds, any scenario and path", "different in at most 1 of 20", fmt.Sprintf("%d of %d", alarms, trials*len(plants)), 20*alarms <= trials*len(plants))
+	for _, p := range plants {
+		add("time for all paths of "+p.Scenario, "at most 60 s", fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.seconds), slices.Max(p.seconds)), slices.Max(p.seconds) <= 60)
+	}
+	fmt.Print(verdict.Table(rows, len(rows[0]), true))
+	return missed
+}

@@ -1,0 +1,56 @@
+//go:build !msgpathcounters
+
+package provezero
+
+import (
+	"maps"
+	"testing"
+
+	"golang.org/x/tools/go/packages"
+)
+
+// TestCrashPointsLeaveNoCode: every package that has points at which the crash lab ends the
+// process has the same machine code in production as without them. As a control, the crash lab's
+// build must differ in each.
+func TestCrashPointsLeaveNoCode(t *testing.T) {
+	t.Parallel()
+	const module = "github.com/msgpath/msgpath/"
+	g := goTool{dir: "../../../..", tmp: t.TempDir()}
+	if err := g.findPrograms(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	// Generic functions of package delivery have code where they are used, as in the example.
+	pkgs := []string{module + "archive", module + "archive/segments", module + "relay", module + "examples/orders"}
+	sources, err := g.load(t.Context(), build{}, packages.NeedName|packages.NeedCompiledGoFiles|packages.NeedImports|
+		packages.NeedTypes|packages.NeedTypesSizes|packages.NeedSyntax|packages.NeedTypesInfo, append(pkgs, module+"delivery")...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	without := make(map[string][]byte)
+	for _, pkg := range sources {
+		files, _, err := strip(pkg, module+"internal/crashpoint")
+		if err != nil {
+			t.Fatal(err)
+		}
+		maps.Copy(without, files)
+	}
+
+	objects := func(b build) map[string]object {
+		all, err := g.objects(t.Context(), b, pkgs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all
+	}
+	reference, production, control := objects(build{overlay: without}), objects(build{}), objects(build{tags: "crashpoints"})
+	for _, pkg := range pkgs {
+		c := compare(production[pkg], reference[pkg])
+		t.Logf("%s: %d of %d functions differ, %d instructions", pkg, len(c.differences), c.functions, c.instructions)
+		for _, line := range c.lines() {
+			t.Errorf("%s: %s", pkg, line)
+		}
+		if len(compare(control[pkg], reference[pkg]).differences) == 0 {
+			t.Errorf("%s: the crash lab's build has no crash points either: the test proves nothing", pkg)
+		}
+	}
+}

@@ -1,0 +1,104 @@
+//go:build !msgpathcounters
+
+package provezero
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// otherModule writes a module with the counters package, the node and the
+// package of testdata, after edits of the named files.
+func otherModule(t *testing.T, edits map[string][2]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	const path = "example.org/other"
+	names := strings.NewReplacer(
+		"github.com/msgpath/msgpath/counters", path+"/counters",
+		"github.com/msgpath/msgpath/cmd/msgpath/internal/provezero/testdata", path)
+	write := func(name string, data []byte) {
+		if e, ok := edits[name]; ok {
+			if bytes.Count(data, []byte(e[0])) != 1 {
+				t.Fatalf("%s does not hold %q once", name, e[0])
+			}
+			data = bytes.Replace(data, []byte(e[0]), []byte(e[1]), 1)
+		}
+		to := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(to, []byte(names.Replace(string(data))), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("go.mod", []byte("module "+path+"\n\ngo 1.26\n"))
+	for _, from := range []string{"../../../../counters/counters.go", "../../../../counters/off.go", "../../../../counters/on.go", "../../../../counters/lines.go", "testdata/node/main.go", "testdata/traffic/traffic.go", "testdata/sites.txt"} {
+		data, err := os.ReadFile(from)
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(strings.TrimPrefix(strings.TrimPrefix(from, "../../../../"), "testdata/"), data)
+	}
+	return dir
+}
+
+// TestProductionCounts: a production build in which a function of counters does
+// something, or is called outside a guard, is found out by each trace that it leaves:
+// the functions that differ, a variable, the names of sites.
+func TestProductionCounts(t *testing.T) {
+	const (
+		receive = "traffic.(*receive).Receive: "
+		put     = "traffic.(*Shelf).Put: "
+	)
+	off := func(from, to string) map[string][2]string { return map[string][2]string{"counters/off.go": {from, to}} }
+	unguarded := func(edits map[string][2]string, call string) map[string][2]string {
+		edits["traffic/traffic.go"] = [2]string{"\tif counters.Enabled {\n\t\t" + call + "\n\t}\n", "\t" + call + "\n"}
+		return edits
+	}
+	printing := func() map[string][2]string {
+		return off("func Copy(Set, Site, int) {}", `func Copy(_ Set, _ Site, n int) { if n > 1<<20 { println("copied", n) } }`)
+	}
+	const copying, decoding = "counters.Copy(m.counts, siteStore, int(m.sum))", "counters.Decode(r.counts, r.site, n)"
+	for _, tt := range []struct {
+		name  string
+		edits map[string][2]string
+		all   bool // not the code alone
+		code  int
+		want  []string
+	}{
+		{"as it is", nil, true, 0, nil},
+		{"body", printing(), false, 1, []string{"counters.Copy: "}},
+		{"body and call, inlined", unguarded(printing(), copying), true, 1, []string{"counters.Copy: ", put, "production: counters symbols  host   0 of"}},
+		{"a function with a result", off("func New() Set { return", "func New() Set { println(); return"), false, 1, []string{"counters.New: "}},
+		{
+			"Decode counts", unguarded(off("func Decode(Set, Site, int) {}", "func Decode(Set, Site, int) { events++ }\n\nvar events int"), decoding),
+			true, 1,
+			[]string{receive, "  example.org/other/counters.events\n"},
+		},
+		{
+			"NewSite keeps the name", off("func NewSite(string) Site { return Site{} }", "func NewSite(name string) Site { names = append(names, name); return Site{} }\n\nvar names []string"),
+			true, 1,
+			[]string{"traffic.init: ", "  example.org/other/counters.names\n", "  traffic.receive\n", "  traffic.send\n", "  traffic.store\n"},
+		},
+		{"Enabled", off("const Enabled = false", "const Enabled = true"), false, 1, []string{receive, "traffic.(*Message).Send: "}},
+		{"a Set with a size", off("type Set struct{}", "type Set struct{ n int }"), false, 1, []string{"counters.Set has 8 bytes"}},
+		{"a Site with a size", off("type Site struct{}", "type Site struct{ n uint8 }"), false, 1, []string{"counters.Site has 1 bytes"}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			var out bytes.Buffer
+			err := Prove(t.Context(), Options{Dir: otherModule(t, tt.edits), Node: "./node", Sites: "sites.txt", CodeOnly: !tt.all, Arches: oneArch}, &out)
+			if code := ExitCode(err); code != tt.code {
+				t.Errorf("exit %d, want %d: %v\n%s", code, tt.code, err, &out)
+			}
+			for _, want := range tt.want {
+				if n := strings.Count(out.String(), want); n != 1 {
+					t.Errorf("%q is there %d times, want once\n%s", want, n, &out)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,210 @@
+package selftest
+
+import (
+	"context"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// unharmed makes the unharmed runs once for all tests.
+var unharmed = sync.OnceValues(func() (*selftest, error) {
+	s := &selftest{options: Options{Dir: "../../../.."}}
+	return s, s.begin(context.Background())
+})
+
+func begun(t *testing.T) *selftest {
+	t.Helper()
+	if !counters.Enabled {
+		t.Skip("this build does not count")
+	}
+	s, err := unharmed()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// Every judge notices each harm to an outcome, one more event of each kind, and minds no
+// harmless change. All of the work and the compiled mutants take minutes: make selftest.
+func TestJudgesNotice(t *testing.T) {
+	s := begun(t)
+	kinds := group{name: "work"}
+	for i, work := range s.work()[:len(extraWork)*len(extraWork)] {
+		if i%len(extraWork) == i/len(extraWork) { // another event and call site each time
+			kinds.mutants = append(kinds.mutants, work)
+		}
+	}
+	for _, tt := range []struct {
+		group
+		least int
+	}{
+		{group{"outcome", s.outcomes()}, 40},
+		{group{"limit", s.brokenLimits()[:5]}, 5},
+		{kinds, len(extraWork)},
+		{group{harmless, s.harmlessChanges()}, 7},
+	} {
+		r, err := s.try(t.Context(), tt.group, bench.NewProgress(nil, 0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.tried < tt.least || len(r.survived) > 0 {
+			t.Errorf("%s: %d tried, want at least %d; missed: %q", r.name, r.tried, tt.least, r.survived)
+		}
+	}
+}
+
+// There is a mutant for each event at each call site of each node, and for each path.
+func TestWorkCoversEverything(t *testing.T) {
+	if !counters.Enabled {
+		t.Skip("this build has no call sites")
+	}
+	names := make(map[string]bool)
+	var all strings.Builder
+	for _, m := range new(selftest).work() {
+		if names[m.name] {
+			t.Errorf("%s is there twice", m.name)
+		}
+		names[m.name] = true
+		all.WriteString(m.name + "\n")
+	}
+	if want := 3 * len(counters.Sites()) * len(extraWork); len(names) != want {
+		t.Errorf("%d mutants, want %d", len(names), want)
+	}
+	for _, scenario := range []string{bench.Micro, bench.Macro} {
+		for _, path := range pathsOf(scenario) {
+			if !strings.Contains(all.String(), ", "+scenario+" "+path+" node ") {
+				t.Errorf("no mutant runs %s %s", scenario, path)
+			}
+		}
+	}
+}
+
+// A mutant that a judge does not notice is reported, and fails.
+func TestMissedMutant(t *testing.T) {
+	s := begun(t)
+	blind := mutant{
+		name: "nothing is wrong", want: map[string]int{byDiff: failed, byLock: failed, byChange: failed}, reason: "lost",
+		run: func(context.Context) (verdict.Record, error) { return s.clean, nil },
+	}
+	tried, err := s.try(t.Context(), group{"work", []mutant{blind}}, bench.NewProgress(nil, 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := Report{groups: []result{tried}, alarms: alarms{compared: 1}}
+	var text strings.Builder
+	if err := r.WriteText(&text); err != nil || r.ExitCode() != verdict.ExitFailed {
+		t.Errorf("exit code %d, %v", r.ExitCode(), err)
+	}
+	want := `work: 1 tried, 0 got the expected verdict from each check that applies
+  MISSED nothing is wrong: diff gives exit code 0, want 1, lock gives exit code 0, want 1, gate, no rise gives exit code 0, want 1, no run is invalid with the reason "lost"
+`
+	if !strings.HasPrefix(text.String(), want) {
+		t.Errorf("report is\n%s\nwant it to begin with\n%s", &text, want)
+	}
+}
+
+func TestExitCode(t *testing.T) {
+	noticed := []result{{name: "work", tried: 3}}
+	for _, tt := range []struct {
+		name string
+		r    Report
+		want int
+	}{
+		{"all noticed", Report{noticed, alarms{compared: 1000, times: 10}}, verdict.ExitOK},
+		{"nothing tried", Report{}, verdict.ExitUnexamined},
+		{"nothing compared", Report{groups: noticed}, verdict.ExitUnexamined},
+		{"too many alarms", Report{noticed, alarms{compared: 1000, times: 20}}, verdict.ExitFailed},
+		{"no alarm in 100", Report{noticed, alarms{compared: 100}}, verdict.ExitOK},
+		{"3 alarms in 100", Report{noticed, alarms{compared: 100, times: 3}}, verdict.ExitUnexamined},
+		{"too few to bound the rate", Report{noticed, alarms{compared: 10}}, verdict.ExitUnexamined},
+		{"a count differs", Report{noticed, alarms{compared: 1000, counts: 1}}, verdict.ExitFailed},
+	} {
+		if got := tt.r.ExitCode(); got != tt.want {
+			t.Errorf("%s: exit code %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+// The interval is the exact one: values of Clopper and Pearson, "The use of confidence or
+// fiducial limits illustrated in the case of the binomial", Biometrika 1934, as their
+// formula gives them.
+func TestInterval(t *testing.T) {
+	for _, tt := range []struct {
+		times, compared int
+		low, high       float64
+	}{
+		{0, 1000, 0, 1 - math.Pow(0.025, 1.0/1000)},
+		{1000, 1000, math.Pow(0.025, 1.0/1000), 1},
+		{10, 1000, 0.004806, 0.018314},
+		{1, 10, 0.002529, 0.445016},
+	} {
+		low, high := alarms{times: tt.times, compared: tt.compared}.interval()
+		if math.Abs(low-tt.low) > 1e-6 || math.Abs(high-tt.high) > 1e-6 {
+			t.Errorf("%d of %d: %v to %v, want %v to %v", tt.times, tt.compared, low, high, tt.low, tt.high)
+		}
+	}
+}
+
+func TestFourBatchesAlwaysDecide(t *testing.T) {
+	for times := range 4*batch + 1 {
+		if a := (alarms{compared: 4 * batch, times: times}); a.exitCode() == verdict.ExitUnexamined {
+			t.Errorf("%+v is undecided", a)
+		}
+	}
+}
+
+func TestTwoRunsDetectNoSlowdown(t *testing.T) {
+	if s := begun(t); detectsSlowdown(s.clean, s.clean) {
+		t.Error("the control passes with too few runs for a timing verdict")
+	}
+}
+
+func TestCompareLike(t *testing.T) {
+	begun(t)
+	var a alarms
+	if err := a.compareLike(t.Context()); err != nil || a.compared != 1 || a.counts != 0 {
+		t.Errorf("%+v, %v", a, err)
+	}
+}
+
+// The source has the lines that the mutants change.
+func TestSourceMutantsApply(t *testing.T) {
+	for _, m := range sourceMutants {
+		source, err := os.ReadFile(filepath.Join("../../../..", m.file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := strings.Count(string(source), m.old); n != 1 {
+			t.Errorf("%s: %s has %q %d times, want once", m.name, m.file, m.old, n)
+		}
+	}
+	m := sourceMutants[0]
+	m.old = "not in the source"
+	if _, err := m.compile(t.Context(), "../../../..", t.TempDir()); err == nil || !strings.Contains(err.Error(), "0 times") {
+		t.Errorf("error %v", err)
+	}
+}
+
+func TestRefuses(t *testing.T) {
+	if _, err := Run(t.Context(), Options{}); err == nil {
+		t.Error("no comparisons: no error")
+	}
+	if counters.Enabled {
+		return
+	}
+	if _, err := Run(t.Context(), Options{Comparisons: 1}); err == nil || !strings.Contains(err.Error(), "does not count") {
+		t.Errorf("a build that does not count: error %v", err)
+	}
+}

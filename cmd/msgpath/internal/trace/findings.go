@@ -1,0 +1,60 @@
+package trace
+
+import (
+	"cmp"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/trace/analysis"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// MarkAccepted marks the findings that the settings accept.
+func (s Settings) MarkAccepted(findings []verdict.Finding) {
+	for i, f := range findings {
+		for _, a := range s.Accept {
+			if slices.Equal(strings.Fields(a.Finding), strings.Fields(f.ID)) {
+				findings[i].Accepted, findings[i].Why = true, cmp.Or(a.Reason, findings[i].Why)
+			}
+		}
+	}
+}
+
+// SourceLines returns the text of the lines that a trace's findings name, by line. It leaves out
+// a file that is missing or has changed since the program started: its lines may have moved.
+func SourceLines(t *analysis.Trace) map[string]string {
+	wanted, texts, files := make(map[string]bool), make(map[string]string), make(map[string][]string)
+	for _, run := range t.Runs {
+		for _, f := range run.Findings {
+			wanted[f.At.Line], wanted[f.Other.Line] = true, true
+		}
+		for _, c := range run.Chains {
+			for _, f := range c.Frames {
+				if !wanted[f.Line] {
+					continue
+				}
+				if _, tried := files[f.File]; !tried {
+					files[f.File] = linesOf(f.File, t)
+				}
+				if lines := files[f.File]; 1 <= f.Number && f.Number <= len(lines) {
+					texts[f.Line] = strings.TrimSpace(lines[f.Number-1])
+				}
+			}
+		}
+	}
+	return texts
+}
+
+func linesOf(name string, t *analysis.Trace) []string {
+	info, err := os.Stat(name)
+	if err != nil || !strings.HasSuffix(name, ".go") || !info.Mode().IsRegular() || info.ModTime().After(t.Start) {
+		return nil
+	}
+	text, err := textfile.Read(name)
+	if err != nil {
+		return nil
+	}
+	return strings.Split(string(text), "\n")
+}

@@ -1,0 +1,91 @@
+package trace
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/msgpath/msgpath/internal/textfile"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
+)
+
+// SettingsFile is the name under which a project commits its [Settings].
+const SettingsFile = "msgpath-trace.yaml"
+
+// Settings say what a project traces, and which findings it accepts.
+type Settings struct {
+	Per      string       // the function whose calls are the messages
+	Events   []string     // more events, in the form of [instrument.Events]
+	MinBytes int          `yaml:"min-bytes"` // size of the smallest event; 0 is the default
+	Accept   []Acceptance // findings that are intended
+}
+
+// Acceptance marks a finding as intended.
+type Acceptance struct {
+	Finding string // its id, as the report prints it
+	Reason  string
+}
+
+func (s Settings) config() instrument.Config {
+	return instrument.Config{Events: s.Events, Per: s.Per, MinBytes: s.MinBytes}
+}
+
+// FindSettings returns the nearest [SettingsFile] from dir up to the root of its repository,
+// or "" if there is none.
+func FindSettings(dir string) string {
+	dir, err := filepath.Abs(dir)
+	for ; err == nil; dir = filepath.Dir(dir) {
+		name := filepath.Join(dir, SettingsFile)
+		if _, err := os.Stat(name); err == nil {
+			return name
+		}
+		if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil || dir == filepath.Dir(dir) {
+			break
+		}
+	}
+	return ""
+}
+
+// ReadSettings reads a file of settings. Its errors name the file.
+func ReadSettings(name string) (s Settings, err error) {
+	data, err := textfile.Read(name)
+	if err != nil {
+		return s, err
+	}
+	if data, err = textfile.Decode(data); err == nil {
+		s, err = parseSettings(data)
+	}
+	if err != nil {
+		return s, fmt.Errorf("%s: %w", name, err)
+	}
+	return s, nil
+}
+
+var (
+	unknownField = regexp.MustCompile(`field (.+) not found in type \S+`)
+	onlyComments = regexp.MustCompile(`^(\s|#.*)*$`)
+)
+
+func parseSettings(text []byte) (s Settings, err error) {
+	if onlyComments.Match(text) {
+		return s, nil
+	}
+	if err := yaml.Load(text, &s, yaml.WithKnownFields()); err != nil {
+		cause := unknownField.ReplaceAllString(strings.TrimPrefix(err.Error(), "yaml: "), `unknown field "$1"`)
+		return s, fmt.Errorf("%s; want per, min-bytes, a list of events, and under accept a list with finding and reason", cause)
+	}
+	for i, a := range s.Accept {
+		if a.Finding == "" {
+			return s, fmt.Errorf("accept: entry %d has no finding: copy its id from msgpath trace report", i+1)
+		}
+	}
+	if err := s.config().Validate(); err != nil {
+		return s, errors.New(strings.NewReplacer("--per", "per", "--min-bytes", "min-bytes").Replace(err.Error()))
+	}
+	return s, nil
+}

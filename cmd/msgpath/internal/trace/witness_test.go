@@ -1,0 +1,188 @@
+package trace
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// TestWitness holds the counts of msgpath.lock to a trace of the same benchmark, which knows
+// nothing of the counters. Both nodes are in one process, so their counts are one sum.
+func TestWitness(t *testing.T) {
+	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		t.Skip("make witness and make check run this: it compiles everything once more")
+	}
+	root, err := filepath.Abs("../../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	program := filepath.Join(dir, "msgpath")
+	o := Options{Stdout: t.Output(), Stderr: t.Output()}
+	if code, err := Go(t.Context(), []string{"build", "-C", root, "-tags", "msgpathcounters", "-o", program, "./cmd/msgpath"}, o); err != nil || code != 0 {
+		t.Fatalf("go build: exit code %d, %v", code, err)
+	}
+	lock, err := verdict.ReadFiles(filepath.Join(root, "msgpath.lock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, flags := range []string{"--path=baseline", "--path=envelope", "--path=zerocopy", "--path=zerocopy --archive=disk"} {
+		t.Run(flags, func(t *testing.T) {
+			counted, traced := witness(t.Context(), t, program, flags)
+			compareWitness(t, lock, counted, traced)
+			checkPayloadCopies(t, lock, counted.Series()[0], traced)
+		})
+	}
+}
+
+// witnessed is the number of messages, with those of the warm-up. The program declares none, so
+// its chains are totals.
+const witnessed = 220
+
+// witness runs the benchmark's macro on one path. It returns what the counters saw and what
+// the trace saw. With BLAKE3, the message hash of a zerocopy node would reuse the digest of
+// the gossip id, and no second pass over the payload would be there to see.
+func witness(ctx context.Context, t *testing.T, program, flags string) (counted, traced verdict.Record) {
+	dir := t.TempDir()
+	run := exec.CommandContext(ctx, program, "bench", "macro", "--runs", "1", "--messages", "200", "--warmup", "20",
+		"--whole-runs", "--hash", "waku-sha256", "--out", dir, "--json", "-")
+	run.Args = append(run.Args, strings.Fields(flags)...)
+	run.Env = append(os.Environ(), "MSGPATH_TRACE="+dir)
+	if out, err := run.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	counted, err := verdict.ReadFiles(filepath.Join(dir, "bench.json"))
+	if err == nil {
+		traced, err = verdict.ReadFiles(Traces(dir)...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return counted, traced
+}
+
+// compareWitness compares the counts of a lock file with those of a trace, at each source
+// line where the code counts.
+func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
+	type place struct{ event, lines string }
+	want, sites, have := make(map[place]float64), make(map[place][]string), make(map[place]float64)
+	series := counted.Series()[0]
+	for _, f := range lock.Facts {
+		if f.Series == series && f.Event != "copy" { // a copy is a part of its decode
+			at := place{strings.TrimPrefix(f.Event, "id_"), strings.Join(counted.LinesAt(f.Place), " ")}
+			want[at] += f.Count
+			sites[at] = append(sites[at], f.Node+" "+f.Site)
+		}
+	}
+	for _, chain := range traced.Chains {
+		if chain.Event == "copy" || chain.Bytes < 1000*chain.Count { // the counters are about payloads
+			continue
+		}
+		if chain.Codec == "crc32" && chain.Site == "segments.Checksum" { // of a file archive, and no message hash
+			continue
+		}
+		chain.Count /= witnessed
+		at := slices.IndexFunc(chain.Frames, func(frame string) bool {
+			return slices.ContainsFunc(slices.Collect(maps.Keys(want)), func(p place) bool { return p.event == chain.Event && counts(p.lines, frame) })
+		})
+		if at >= 0 {
+			for p := range want {
+				if p.event == chain.Event && counts(p.lines, chain.Frames[at]) {
+					have[p] += chain.Count
+				}
+			}
+			continue
+		}
+		// What no counter counts: libraries, and the benchmark's own checks.
+		if !chain.Library && !isRPCDecode(chain) && !byHarness(chain) && chain.Count >= 0.1 {
+			t.Errorf("nothing counts that %s at %s happens %.2f times for each message", chain.Event, chain.Line, chain.Count)
+		}
+	}
+	for p, n := range want {
+		t.Logf("%s at %s (%s): %v times", p.event, p.lines, strings.Join(sites[p], ", "), have[p])
+		if fmt.Sprintf("%.3f", have[p]) != fmt.Sprintf("%.3f", n) {
+			t.Errorf("%s at %s: msgpath.lock says %v times, and the trace %v times", p.event, p.lines, n, have[p])
+		}
+	}
+}
+
+// isRPCDecode reports whether a chain is gossipsub's decode of an RPC. Its call site is the relay's
+// stream handler, which calls gossipsub's.
+func isRPCDecode(c verdict.Chain) bool {
+	return c.Event == "decode" && strings.HasPrefix(c.Line, "relay/streams.go:") &&
+		slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.Contains(frame, "(*PubSub).handleNewStream") })
+}
+
+// streamWrappers are the node's functions between gossipsub and the transport.
+var streamWrappers = []string{
+	"relay.(*link).put", "relay.(*frames).Read", "relay.(*frames).hold", "relay.(*streams).SetStreamHandler", "coalesce.(*conn).Write",
+}
+
+// checkPayloadCopies compares the copies of the lock with the payloads that the trace saw copied
+// below the node's functions, and logs who copies payloads. An encode writes the payload into the
+// wire message, which the lock has as an encode.
+func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series, traced verdict.Record) {
+	size := lock.Values(series, "encoded bytes/msg", verdict.Where{Site: "relay.publish"})
+	if len(size) != 1 || size[0] == 0 {
+		t.Fatalf("msgpath.lock has no encode at relay.publish: %v", size)
+	}
+	inEncode := func(c verdict.Chain) bool {
+		return slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.HasPrefix(frame, "proto.MarshalOptions.marshal ") })
+	}
+	own := 0.0
+	for _, site := range verdict.CallSites([]verdict.Record{traced}, verdict.Messages) {
+		payloads := site.Bytes[0] / witnessed / size[0]
+		if site.Event != "copy" || byHarness(site.Chains[0][0]) || payloads < 0.05 {
+			continue
+		}
+		t.Logf("%.2f payloads are copied at %s", payloads, site.Call)
+		switch {
+		case site.Library || inEncode(site.Chains[0][0]):
+		case slices.Contains(streamWrappers, site.Function) && payloads < 1.05: // libp2p's one copy below each
+		case site.Function == "relay.detach" && payloads < 1.05: // in place of the copy by gossipsub's RPC decoder
+		case site.Function == "coalesce.(*socket).Write" && payloads < 1.05: // of encrypted records, to save system calls
+		case site.Codec == "sqlite": // its pages, whose size does not depend on the payload
+		case site.Function == "segments.(*Dir).writeDirect" && payloads <= 1: // in place of the kernel's copy into the page cache
+		default:
+			own += payloads
+		}
+	}
+	if want := lock.Values(series, "copies/msg", verdict.Where{})[0]; math.Abs(own-want) > 0.05 {
+		t.Errorf("msgpath.lock says that the payload is copied %v times, and the trace %.2f times", want, own)
+	}
+}
+
+// byHarness reports whether the command or the benchmark did the work, itself or by package message.
+func byHarness(c verdict.Chain) bool {
+	for _, frame := range c.Frames[slices.Index(c.Frames, c.Site+" "+c.Line):] {
+		if _, line, _ := strings.Cut(frame, " "); !strings.HasPrefix(line, "message/") {
+			return strings.HasPrefix(line, "bench/") || strings.HasPrefix(line, "cmd/")
+		}
+	}
+	return false
+}
+
+// counts reports whether a counter at one of some lines counts the call of a frame. It may
+// stand up to three lines behind the call.
+func counts(lines, frame string) bool {
+	_, called, _ := strings.Cut(frame, " ")
+	file, number, _ := strings.Cut(called, ".go:")
+	n, _ := strconv.Atoi(number)
+	for _, line := range strings.Fields(lines) {
+		counter, at, _ := strings.Cut(line, ".go:")
+		if m, _ := strconv.Atoi(at); strings.HasSuffix("/"+file, "/"+counter) && m-3 <= n && n <= m {
+			return true
+		}
+	}
+	return false
+}

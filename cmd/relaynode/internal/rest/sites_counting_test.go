@@ -1,0 +1,32 @@
+//go:build msgpathcounters
+
+package rest_test
+
+import (
+	"slices"
+	"testing"
+
+	_ "github.com/msgpath/msgpath/archive"
+	_ "github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/counters"
+	_ "github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/internal/sitelist"
+	_ "github.com/msgpath/msgpath/relay"
+	_ "github.com/msgpath/msgpath/storesync"
+	_ "github.com/msgpath/msgpath/waku/lightpush"
+	_ "github.com/msgpath/msgpath/waku/store"
+)
+
+// TestDeclaredSites compares the committed list with the sites that exist when
+// the program runs. A package with sites must be imported above, and only tests below
+// cmd/relaynode can import this one.
+func TestDeclaredSites(t *testing.T) {
+	const sitesFile = "../../../../test/lint/sites.txt"
+	listed, err := sitelist.Read(sitesFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if declared := counters.Sites(); !slices.Equal(declared, listed) {
+		t.Errorf("declared at run time\n\t%v\n%s lists\n\t%v", declared, sitesFile, listed)
+	}
+}

@@ -1,7 +1,0 @@
-// Package installtest tests the installation in docs/reference.md from end to end against the
-// committed HEAD: go install and go get from a git URL, the release archives, and the example
-// GitHub workflow.
-//
-// The tests compile for three systems, so they run only with MSGPATH_INSTALL_TESTS set, as make
-// test-install does. They need Linux.
-package installtest

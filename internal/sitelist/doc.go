@@ -1,0 +1,2 @@
+// Package sitelist finds the counter sites that source declares, and reads a list of sites.
+package sitelist

@@ -1,0 +1,2 @@
+// Package releases lists msgpath's releases for the compatibility tests.
+package releases

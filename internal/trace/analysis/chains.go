@@ -1,0 +1,213 @@
+package analysis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/trace/recorder"
+)
+
+// resolve returns the chain of a stack without numbers, or nil if it is no event of its own.
+func (f *file) resolve(s *stack) *Chain {
+	if s.chain != nil || s.part {
+		return s.chain
+	}
+	c := &Chain{Event: s.label[0], Codec: printable(s.label[1])}
+	for _, pc := range s.pcs {
+		for _, call := range f.calls[pc] {
+			if len(c.Frames) < maxFrames && call.frame.Symbol != "runtime.goexit" {
+				c.Frames = append(c.Frames, call.frame)
+			}
+		}
+	}
+	c.moved = s.label[0] == recorder.CopyLabel && s.label[2] == ""
+	begins := slices.IndexFunc(c.Frames, func(frame Frame) bool {
+		if c.moved {
+			return !isRecorder(frame) && !strings.HasPrefix(frame.Symbol, "runtime.systemstack")
+		}
+		return plainSymbol(frame) == s.label[2] // behind the closures that run at its end
+	})
+	if c.Frames = c.Frames[max(begins, 0):]; len(c.Frames) == 0 {
+		c.Frames = []Frame{f.notes.frame("unknown", "unknown", 0)}
+	}
+	if at := slices.IndexFunc(c.Frames, func(f Frame) bool { return f.Symbol == "testing.(*B).runN" }); at > 0 {
+		c.Frames = c.Frames[:at] // the first run of a benchmark has other callers than the last
+	}
+	nested := false
+	if s.part, nested = f.isPart(c, slices.Contains(s.label[3:], "stream")); s.part || c.moved && isBookkeeping(c.Frames) {
+		s.part = true
+		return nil
+	}
+	c.attribute(f.libraryCaller(c))
+	c.InFormatOne = !nested && !slices.Contains(s.label[3:], "recent") && (!c.moved || c.Frames[0].Symbol == "bytes.Clone")
+	s.chain = c
+	return c
+}
+
+// maxFrames bounds the work on a corrupt file. The recorder's stacks are shorter.
+const maxFrames = 1000
+
+// isBookkeeping reports whether a copy is the recorder's own, or the runtime's: in its
+// goroutines, its timers or its allocator, which samples stacks for the heap profile.
+func isBookkeeping(frames []Frame) bool {
+	return !slices.ContainsFunc(frames, func(f Frame) bool { return f.pkg != "runtime" }) ||
+		slices.ContainsFunc(frames, func(f Frame) bool {
+			return isRecorder(f) || strings.HasPrefix(f.Symbol, "runtime.(*timers)") || strings.HasPrefix(f.Symbol, "runtime.mallocgc")
+		})
+}
+
+func isRecorder(f Frame) bool {
+	return strings.HasPrefix(f.Symbol, "runtime.msgpath_") || strings.HasPrefix(f.Symbol, "os.msgpath_")
+}
+
+func plainSymbol(f Frame) string { return strings.Replace(f.Symbol, "[...]", "", 1) }
+
+// isPart reports whether an event is a step of another one, as the decode of a nested message
+// or the hash inside of a signature. Hand-written code in between makes it an event of its own,
+// as in an UnmarshalJSON; it is nested then.
+func (f *file) isPart(c *Chain, stream bool) (part, nested bool) {
+	roleOf := func(event string, frame Frame) string { return f.notes.roles[[2]string{event, plainSymbol(frame)}] }
+	wrapper, handWritten := roleOf(c.Event, c.Frames[0]) == "wrapper", false
+	for i, frame := range c.Frames {
+		role := roleOf(c.Event, frame)
+		if c.Event == "hash" {
+			role = cmp.Or(role, roleOf("sign", frame), roleOf("verify", frame))
+		}
+		compresses := c.Event == "compress" || c.Event == "decompress"
+		switch {
+		case i == 0 && !c.moved: // the event's own function
+			continue
+		case role == "" || role == "wrapper" && !wrapper: // the recorder drops a wrapper that delegates
+		case compresses && stream && frame.pkg != c.Frames[0].pkg: // one stream feeds another
+		default:
+			return !handWritten, handWritten
+		}
+		source, _, _ := strings.Cut(frame.source, ":")
+		handWritten = handWritten || frame.Own && !f.notes.generated[source] && c.Event != "copy"
+	}
+	return false, false
+}
+
+// libraryCaller returns the call site among the frames of libraries: the first outside of the
+// standard library and of the codec that is at work.
+func (f *file) libraryCaller(c *Chain) int {
+	codec := -1 // its outermost frame
+	for i, frame := range c.Frames {
+		if slices.ContainsFunc(Events, func(event string) bool { return f.notes.roles[[2]string{event, plainSymbol(frame)}] == "codec" }) && (c.Event == "copy" || i == codec+1) {
+			codec = i
+		}
+	}
+	if c.Event != "copy" {
+		codec = max(codec, 0)
+	}
+	outside := func(frame Frame) bool { return codec < 0 || frame.pkg != c.Frames[codec].pkg }
+	for _, fits := range []func(Frame) bool{
+		func(frame Frame) bool { return !frame.standard() && outside(frame) },
+		func(frame Frame) bool { return frame.pkg != "runtime" && frame.pkg != "bytes" && outside(frame) },
+	} {
+		if at := slices.IndexFunc(c.Frames[codec+1:], fits); at >= 0 {
+			return codec + 1 + at
+		}
+	}
+	return 0
+}
+
+// attribute finds the call site: the nearest function of an own module, or else inLibrary.
+func (c *Chain) attribute(inLibrary int) {
+	from := 1 // behind the function of the event
+	if c.moved {
+		from = 0
+	}
+	c.Site, c.Library, c.inLibrary = inLibrary, true, inLibrary
+	if at := slices.IndexFunc(c.Frames[from:], func(f Frame) bool { return f.Own }); at >= 0 {
+		c.Site, c.Library = from+at, false
+	}
+	if at := slices.IndexFunc(c.Frames[c.Site:], func(f Frame) bool { return f.Own && f.Function != c.Frames[c.Site].Function }); at >= 0 {
+		c.Caller = c.Frames[c.Site+at].Location
+	}
+	if c.moved {
+		c.Codec = c.mechanism()
+	}
+}
+
+// mechanism names how the call site copies: "" by copy or append, else by what it calls.
+func (c *Chain) mechanism() string {
+	if c.Site == 0 {
+		return ""
+	}
+	called := c.Frames[c.Site-1]
+	switch {
+	case called.Symbol == "runtime.growslice":
+		return "growth"
+	case called.pkg == "runtime" && strings.Contains(called.Symbol, "string"):
+		return "string"
+	case called.pkg == "runtime" && isPlainMove(called):
+		return ""
+	}
+	return word(shortName(called.pkg))
+}
+
+// isDirect reports whether own code asked for exactly this copy: by copy, append, a conversion
+// or a helper of package bytes, strings or slices. Other copies depend on buffer growth, on
+// scheduling or on the content of the message.
+func (c *Chain) isDirect() bool {
+	return !c.Library && (c.Frames[0].Own || !c.moved || !slices.ContainsFunc(c.Frames[:c.Site], func(f Frame) bool { return !isPlainMove(f) }))
+}
+
+// isGrowth reports whether the copy moves the content of a buffer that grows.
+func (c *Chain) isGrowth() bool {
+	return c.moved && strings.Contains(strings.ToLower(strings.TrimPrefix(c.Frames[0].Symbol, c.Frames[0].pkg)), "grow")
+}
+
+func isPlainMove(f Frame) bool {
+	name := strings.ToLower(strings.TrimPrefix(f.Symbol, f.pkg+"."))
+	switch f.pkg {
+	case "bytes", "strings", "slices", "internal/stringslite":
+		return !strings.Contains(name, "grow")
+	case "runtime":
+		return slices.Contains([]string{"slicebytetostring", "stringtoslicebyte", "makeslicecopy", "slicecopy", "typedslicecopy"}, name) || strings.HasPrefix(name, "concat")
+	}
+	return false
+}
+
+// key identifies a chain by its source lines.
+func (c *Chain) key() string {
+	return c.Event + "\n" + c.Codec + "\n" + strings.Join(c.sources(), "\n")
+}
+
+// loopKey is the same for chains that differ only in the depth or the path of a recursion.
+func (c *Chain) loopKey() string {
+	return c.Event + "\n" + strings.Join(slices.Compact(slices.Sorted(slices.Values(c.sources()))), "\n")
+}
+
+func (c *Chain) sources() []string {
+	sources := make([]string, len(c.Frames))
+	for i, f := range c.Frames {
+		sources[i] = f.source
+	}
+	return sources
+}
+
+// chainsOf adds up the counters of a window by chain.
+func (f *file) chainsOf(w *window) (all []Chain) {
+	index := make(map[string]int)
+	for _, counter := range w.counters {
+		c := f.resolve(counter.stack)
+		if c == nil || counter.earlier != nil || counter.events == 0 || c.Event == "copy" && !f.countsCopies() {
+			continue
+		}
+		key := c.key()
+		i, known := index[key]
+		if !known {
+			i, all = len(all), append(all, *c)
+			index[key], all[i].first = i, counter.first
+		}
+		sum := &all[i]
+		sum.Count, sum.Bytes, sum.Seconds = sum.Count+counter.events, sum.Bytes+counter.bytes, sum.Seconds+counter.nanos/1e9
+		sum.last = max(sum.last, counter.last)
+	}
+	return all
+}
+
+func (f *file) countsCopies() bool { return f.header[recorder.HeaderCopies] == 1 }

@@ -1,0 +1,192 @@
+package analysis
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/trace/recorder"
+)
+
+// file is a trace of format 2 as it was written. Package recorder describes the layout.
+type file struct {
+	header   []uint64
+	notes    notes
+	calls    map[uint64][]call // by program counter
+	stacks   map[uint64]*stack // by index of the record, as all references
+	windows  map[uint64]*window
+	opened   []*window
+	results  []result
+	counters []counter
+}
+
+// call is a frame as it was recorded.
+type call struct {
+	symbol, file string
+	line         int
+	frame        Frame // set by describeCalls
+}
+
+type stack struct {
+	label []string // event, codec, symbol of the event's function, and flags
+	pcs   []uint64
+	chain *Chain // resolved on first use
+	part  bool   // of another event, or the recorder's own work
+}
+
+type window struct {
+	kind, clock uint64
+	cpu         float64 // seconds
+	name        string
+	counters    []counter
+}
+
+type counter struct {
+	window               uint64
+	stack, earlier       *stack // earlier only of repeats
+	sameGoroutine        bool
+	events, bytes, nanos float64
+	first, last          uint64
+}
+
+// benchmarkRun is one call of a benchmark function.
+type benchmarkRun struct {
+	window                           *window
+	iterations, outcome, clock, size uint64
+}
+
+// result is the calls of a benchmark function that led to one line of go test.
+type result struct {
+	name     string
+	runs     []benchmarkRun
+	resets   uint64 // of the timer, in all runs
+	reported bool   // else it failed, was skipped or is still running
+}
+
+// record is one record of the file. numbers[0] is its first word, so that the recorder's
+// constants index it.
+type record struct {
+	numbers       []uint64
+	first, second string
+}
+
+// numbersOf is the length of record.numbers for each type, at least.
+var numbersOf = map[uint64]int{
+	recorder.NoteRecord: 1, recorder.FrameRecord: 3, recorder.StackRecord: 1, recorder.WindowRecord: recorder.WindowDiscarded + 1,
+	recorder.CounterRecord: recorder.CounterLast + 1, recorder.RunRecord: recorder.RunBytes + 1, recorder.ResultRecord: 1,
+}
+
+func parse(data []byte) (*file, error) {
+	if len(data) < 8*recorder.HeaderWords {
+		return nil, fmt.Errorf("the file ends after %d bytes, within the header: copy the whole trace", len(data))
+	}
+	order := binary.ByteOrder(binary.LittleEndian)
+	if order.Uint64(data[8*recorder.HeaderOrder:]) != 1 {
+		order = binary.BigEndian
+	}
+	words := func(from, to uint64) (all []uint64) {
+		for i := from; i < to; i++ {
+			all = append(all, order.Uint64(data[8*i:]))
+		}
+		return all
+	}
+	f := &file{
+		header: words(0, recorder.HeaderWords), notes: newNotes(),
+		calls: make(map[uint64][]call), stacks: make(map[uint64]*stack), windows: make(map[uint64]*window),
+	}
+	used := f.header[recorder.HeaderUsed]
+	switch {
+	case f.header[recorder.HeaderOrder] != 1 || used > recorder.MaxSize/8:
+		return nil, errors.New("the header is corrupt: trace the program again")
+	case uint64(len(data)) < 8*used:
+		return nil, fmt.Errorf("the file ends after %d of %d bytes: copy the whole trace", len(data), 8*used)
+	}
+	for at := uint64(recorder.HeaderWords); at < used; {
+		head := order.Uint64(data[8*at:])
+		kind, texts := head&0xff, at+1+head>>recorder.NumbersShift&0xffff
+		first, second := head>>recorder.FirstShift&recorder.MaxText, head>>recorder.SecondShift
+		end := texts + (first+second+7)/8
+		err := errors.New("is malformed")
+		if end <= used && numbersOf[kind] > 0 && int(texts-at) >= numbersOf[kind] {
+			text := data[8*texts:]
+			err = f.add(kind, at, record{words(at, texts), string(text[:first]), string(text[first : first+second])})
+		}
+		if err != nil {
+			return nil, fmt.Errorf("byte %d: the record %w: the file is corrupt, so trace the program again", 8*at, err)
+		}
+		at = end
+	}
+	for _, c := range f.counters { // a counter may have moved to a later window
+		if w := f.windows[c.window]; w != nil {
+			w.counters = append(w.counters, c)
+		} else if c.window < used { // else the program opened it while the file was read
+			return nil, fmt.Errorf("a counter %w: the file is corrupt, so trace the program again", errReference)
+		}
+	}
+	if f.notes.program == "" || len(f.opened) == 0 {
+		return nil, errors.New("the program had not finished starting its trace: trace it again, and check that the disk has room")
+	}
+	return f, nil
+}
+
+var errReference = errors.New("refers to none")
+
+// add takes in the record at an index.
+func (f *file) add(kind, at uint64, r record) error {
+	n := r.numbers
+	switch kind {
+	case recorder.NoteRecord:
+		f.notes.parse(r.first)
+	case recorder.FrameRecord:
+		f.calls[n[1]] = append(f.calls[n[1]], call{symbol: r.first, file: r.second, line: int(int32(n[2]))})
+	case recorder.StackRecord:
+		label := append(strings.Split(r.first, "\t"), "", "")
+		if !slices.Contains(Events, label[0]) {
+			return fmt.Errorf("has the event %.40q", label[0])
+		}
+		f.stacks[at] = &stack{label: label, pcs: n[1:]}
+	case recorder.WindowRecord:
+		w := &window{kind: n[recorder.WindowKind], clock: n[recorder.WindowClock], cpu: float64(n[recorder.WindowCPU]) / 1e9, name: r.first}
+		f.windows[at], f.opened = w, append(f.opened, w)
+		if w.kind == recorder.BenchmarkWindow {
+			f.resultOf(w.name).resets++
+		}
+	case recorder.CounterRecord:
+		earlier := n[recorder.CounterEarlier]
+		c := counter{
+			window: n[recorder.CounterWindow], stack: f.stacks[n[recorder.CounterStack]], earlier: f.stacks[earlier>>1], sameGoroutine: earlier&1 == 1,
+			events: float64(n[recorder.CounterEvents]), bytes: float64(n[recorder.CounterBytes]), nanos: float64(n[recorder.CounterNanos]),
+			first: n[recorder.CounterFirst], last: n[recorder.CounterLast],
+		}
+		if c.stack == nil || earlier != 0 && c.earlier == nil {
+			return errReference
+		}
+		f.counters = append(f.counters, c)
+	case recorder.RunRecord:
+		run := benchmarkRun{f.windows[n[recorder.RunWindow]], n[recorder.RunIterations], n[recorder.RunOutcome], n[recorder.RunClock], n[recorder.RunBytes]}
+		if run.window == nil && n[recorder.RunWindow] != 0 { // 0 after sub-benchmarks
+			return errReference
+		}
+		result := f.resultOf(r.first)
+		result.runs = append(result.runs, run)
+	case recorder.ResultRecord:
+		f.resultOf(r.first).reported = true
+	}
+	return nil
+}
+
+// resultOf returns the result of a benchmark that is in progress, or begins one. Only the
+// latest ones can be: the benchmark itself and its parents.
+func (f *file) resultOf(name string) *result {
+	for i := len(f.results) - 1; i >= 0; i-- {
+		if r := &f.results[i]; r.name == name && !r.reported {
+			return r
+		} else if !strings.HasPrefix(r.name, name+"/") {
+			break
+		}
+	}
+	f.results = append(f.results, result{name: name})
+	return &f.results[len(f.results)-1]
+}

@@ -1,0 +1,131 @@
+package analysis
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/trace/recorder"
+)
+
+// Head begins every trace, followed by the number of its format.
+const Head = "msgpath trace "
+
+// Events are the kinds of events.
+var Events = []string{"decode", "hash", "encode", "copy", "sign", "verify", "compress", "decompress"}
+
+// Messages is the path of a run that is no benchmark.
+const Messages = "messages"
+
+// Units say what one message of a run is.
+const (
+	Iteration = "iteration" // of a benchmark
+	Call      = "call"      // of the function named by --per
+	Estimate  = "estimate"  // nothing was declared
+	Inferred  = ""          // format 1
+)
+
+// Sources of the size of a message.
+const (
+	Declared   = "declared" // by b.SetBytes
+	FromCopies = "copies"   // nothing else shows it, so it may change with the copies
+)
+
+// Trace is what one process recorded.
+type Trace struct {
+	Executable  string // name of its file
+	Command     string // import path of its main package; that of a test binary ends in .test
+	Start       time.Time
+	Build       map[string]string // settings of the go command, as GOOS
+	MinBytes    float64
+	Per         string   // as given to --per
+	Added       []string // from --event, without Unmatched
+	Unmatched   []string // from --event, and naming no function of the program
+	Counted     []string // events; any other is n/a
+	Limitations []string
+	Runs        []Run
+}
+
+// Run is one result of a benchmark, or else the whole process.
+type Run struct {
+	Scenario, Path string
+	Unit           string
+	Messages       int // 0 if none are declared
+	Estimated      int // messages where none are declared; 0 if there is no estimate
+	Invalid        string
+
+	Size       float64 // of a message in bytes; 0 if no work recurs
+	SizeFrom   string  // Declared, FromCopies, or "" for other events
+	CopyStacks float64 // call stacks that copy, per message and each at most once
+	CPU        float64 // seconds; 0 if unknown
+	Recording  float64 // seconds of CPU that format 1 took for itself
+	Chains     []Chain
+	Findings   []Finding
+}
+
+// Chain is one call stack that led to an event. Its numbers are totals of the run.
+type Chain struct {
+	Event, Codec          string
+	Count, Bytes, Seconds float64
+	Frames                []Frame  // from the event outwards
+	Site                  int      // the frame that the event is attributed to
+	Caller                Location // the next own function outwards, if there is one
+	Library               bool     // no frame is in an own module
+	Startup               bool     // it does not recur with the messages
+	InFormatOne           bool     // format 1 had such events
+
+	// Steady is Count without its dependence on sizes, buffer growth and scheduling.
+	Steady float64
+
+	moved       bool   // a call of memmove, not a function that --event names
+	inLibrary   int    // the call site if own code is disregarded
+	first, last uint64 // the recorder's clock
+}
+
+// Kinds of findings.
+const (
+	Repeated  = "repeated"
+	Reencoded = "encoded again"
+	ForHash   = "for a hash" // format 1 only
+	OneField  = "one field"
+)
+
+// Finding is redundant work. Its numbers are per message, or totals if the run declares none.
+type Finding struct {
+	Kind, Event, Codec    string
+	At, Other             Location
+	Did, Field            string
+	Library               bool
+	Count, Bytes, Seconds float64
+	SameGoroutine         float64 // share of Count
+}
+
+// ID names a finding by its functions, which outlast its lines. Those of a repeat are sorted,
+// because which of two goroutines comes first is chance.
+func (f Finding) ID() string {
+	if f.Kind == OneField {
+		return f.Event + " " + f.At.Function + " " + f.Field
+	}
+	functions := []string{f.At.Function, f.Other.Function}
+	slices.Sort(functions)
+	return f.Event + " " + strings.Join(slices.Compact(functions), " ")
+}
+
+// rare is the number of events per message below which they are no finding.
+const rare = 0.1
+
+// IsBinary reports whether data is a trace that must not be decoded as text.
+func IsBinary(data []byte) bool { return bytes.HasPrefix(data, []byte(recorder.Magic)) }
+
+// Read reads a trace of any format.
+func Read(data []byte) (*Trace, error) {
+	if !IsBinary(data) {
+		return readV1(data)
+	}
+	f, err := parse(data)
+	if err != nil {
+		return nil, err
+	}
+	return f.analyze(), nil
+}

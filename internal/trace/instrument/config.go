@@ -1,0 +1,75 @@
+package instrument
+
+import (
+	"crypto/sha256"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/trace/recorder"
+	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
+)
+
+// Config is what the tools of one traced build share.
+type Config struct {
+	Events   []string // more events, in the form of [Events]
+	Per      string   // the function whose calls are the messages, "" for none
+	MinBytes int      // size of the smallest event; 0 is the recorder's default
+	Progress string   // a file that gets a byte for each compiled package
+}
+
+const configVariable = "MSGPATH_TRACE_CONFIG"
+
+// Validate reports everything that is wrong with c.
+func (c Config) Validate() error {
+	_, eventsErr := parseEvents(c.Events)
+	_, perErr := parsePer(c.Per)
+	var sizeErr error
+	if c.MinBytes < 0 || c.MinBytes > 1<<30 {
+		sizeErr = fmt.Errorf("--min-bytes %d: want a number from 1 to %d", c.MinBytes, 1<<30)
+	}
+	return errors.Join(eventsErr, perErr, sizeErr)
+}
+
+// Environment returns the variable that passes c to [Tool].
+func (c Config) Environment() string {
+	text, _ := json.Marshal(c) // strings and a number always encode
+	return configVariable + "=" + string(text)
+}
+
+func readConfig() (c Config, err error) {
+	if err := json.Unmarshal([]byte(os.Getenv(configVariable)), &c); err != nil {
+		return c, errors.New("the go command calls this; you want: msgpath trace go build")
+	}
+	return c, c.Validate()
+}
+
+//go:embed *.go
+var ownSource embed.FS
+
+// digest changes with whatever changes the output of a tool.
+func (c Config) digest(tool string) ([]byte, error) {
+	sum := sha256.New()
+	fmt.Fprintf(sum, "%q %q %q", Events, c.Events, c.Per)
+	if tool == "link" {
+		fmt.Fprint(sum, c.MinBytes)
+	}
+	for _, files := range []fs.FS{ownSource, injectFiles, recorder.Source, tracefile.Source} {
+		err := fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() || strings.HasSuffix(name, "_test.go") {
+				return err
+			}
+			text, err := fs.ReadFile(files, name)
+			sum.Write(text)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return sum.Sum(nil)[:16], nil //msgpath:uncounted this tool's own files
+}

@@ -1,0 +1,213 @@
+package instrument
+
+import (
+	"bytes"
+	"embed"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/scanner"
+	"go/token"
+	"go/version"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/msgpath/msgpath/internal/trace/recorder"
+	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
+)
+
+//go:embed inject
+var injectFiles embed.FS
+
+func injected(name string) string {
+	text, err := injectFiles.ReadFile("inject/" + name)
+	if err != nil {
+		panic(err) // the name is a constant of this package
+	}
+	return string(text)
+}
+
+// prefix keeps injected names apart from those of their host.
+const prefix = "msgpath_"
+
+// hostNames are what the recorder uses of host.go, which inject/ replaces.
+var hostNames = []string{
+	"load", "store", "add", "swapIf", "yield", "reschedule", "clock", "onExit", "movesAreCounted",
+	"callStack", "frameAt", "goroutine", "fingerprint", "fingerprintValue", "typeName", "writeTo",
+}
+
+// guest is a package of ours that is compiled into another.
+type guest struct {
+	set   *token.FileSet
+	files []*source
+	names []string // declared at its top level
+}
+
+func loadGuest(files fs.FS, extraNames ...string) guest {
+	g := guest{set: token.NewFileSet(), names: extraNames}
+	entries, err := fs.ReadDir(files, ".")
+	for _, entry := range entries {
+		s := &source{name: entry.Name()}
+		if s.text, err = fs.ReadFile(files, s.name); err != nil {
+			break
+		}
+		if s.file, err = parser.ParseFile(g.set, s.name, s.text, parser.SkipObjectResolution); err != nil {
+			break
+		}
+		g.files, g.names = append(g.files, s), append(g.names, declaredIn(s.file)...)
+	}
+	if err != nil {
+		panic(err) // the files are embedded, and compile
+	}
+	return g
+}
+
+func declaredIn(file *ast.File) (names []string) {
+	for _, d := range file.Decls {
+		if f, ok := d.(*ast.FuncDecl); ok {
+			if f.Recv == nil {
+				names = append(names, f.Name.Name)
+			}
+			continue
+		}
+		for _, spec := range d.(*ast.GenDecl).Specs {
+			switch spec := spec.(type) {
+			case *ast.TypeSpec:
+				names = append(names, spec.Name.Name)
+			case *ast.ValueSpec:
+				for _, id := range spec.Names {
+					names = append(names, id.Name)
+				}
+			}
+		}
+	}
+	return names
+}
+
+var guestImport = regexp.MustCompile(`(?m)^\t"(os|.*/recorder)"$`)
+
+// into returns a file of the guest as a file of package host. Every identifier that is spelled
+// like a top-level name gets the prefix, which is harmless for fields and locals.
+func (g guest) into(host string, s *source) []byte {
+	text := guestImport.ReplaceAll(s.text, nil)
+	text = bytes.Replace(text, []byte("package "+s.file.Name.Name), []byte("package "+host), 1)
+	var tokens scanner.Scanner
+	file := token.NewFileSet().AddFile(s.name, -1, len(text))
+	tokens.Init(file, text, nil, 0)
+	var out []byte
+	done, qualifier := 0, ""
+	for {
+		pos, tok, name := tokens.Scan()
+		if tok == token.EOF {
+			return append(out, text[done:]...)
+		}
+		if tok != token.IDENT {
+			continue
+		}
+		at := file.Offset(pos)
+		qualifies := slices.Contains([]string{"os", "recorder", "unsafe", "syscall", "time"}, name) && text[at+len(name)] == '.'
+		switch {
+		case qualifies && (name == "os" || name == "recorder"):
+			out, done = append(out, text[done:at]...), at+len(name)+1
+		case qualifier == "recorder" || qualifier == "" && slices.Contains(g.names, name):
+			out, done = append(append(out, text[done:at]...), prefix...), at
+		}
+		if qualifier = ""; qualifies {
+			qualifier = name
+		}
+	}
+}
+
+var recorderGuest = sync.OnceValue(func() guest { return loadGuest(recorder.Source, hostNames...) })
+
+// exported calls do with the name and signature of each exported function of the recorder.
+func exported(do func(name, signature string)) {
+	for _, s := range recorderGuest().files {
+		for _, d := range s.file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.IsExported() {
+				signature := string(s.text[s.offset(f.Name.End()):s.offset(f.Body.Lbrace)])
+				// The host may be written in a version of Go without any.
+				do(prefix+f.Name.Name, strings.NewReplacer("WholeWords", strconv.Itoa(recorder.WholeWords), " any", " interface{}").Replace(signature))
+			}
+		}
+	}
+}
+
+// entryPoints declares the recorder's exported functions in a package other than runtime.
+// noescape keeps the compiler from moving to the heap what only the recorder sees.
+func entryPoints() string {
+	var text strings.Builder
+	exported(func(name, signature string) {
+		if name != prefix+"Start" && name != prefix+"Note" { // these keep their arguments
+			text.WriteString("//go:noescape\n")
+		}
+		fmt.Fprintf(&text, "//go:linkname %[1]s runtime.%[1]s\nfunc %[1]s%s\n\n", name, signature)
+	})
+	return text.String()
+}
+
+// runtimeFiles returns the files that package runtime gets or has changed.
+func (r *rewriting) runtimeFiles(countMoves bool) (map[string][]byte, error) {
+	at := slices.IndexFunc(r.files, func(s *source) bool { return s.structNamed("g") != nil })
+	if at < 0 {
+		return nil, errors.New("the runtime has no struct g")
+	}
+	s := r.files[at]
+	s.addField(s.structNamed("g"), "msgpath msgpath_local")
+	host := injected("runtime.go.txt")
+	exported(func(name, _ string) { host += "\n//go:linkname " + name + "\n" })
+	files := map[string][]byte{s.name: s.apply(), "msgpath_host.go": []byte(host), "msgpath_moves.go": []byte(injected("nomoves.go.txt"))}
+	if countMoves {
+		files["msgpath_moves.go"] = []byte(injected("moves.go.txt"))
+	}
+	for _, s := range recorderGuest().files {
+		files[prefix+s.name] = recorderGuest().into("runtime", s)
+	}
+	return files, nil
+}
+
+// osFiles returns the files that package os gets.
+func osFiles(goos string) map[string][]byte {
+	start := "package os\n\nimport _ \"unsafe\"\n\n" + entryPoints() + fmt.Sprintf(injected("os.go.txt"), recorder.MaxSize)
+	mapper := "map_unix.go"
+	switch goos {
+	case "windows":
+		mapper = "map_windows.go"
+	case "plan9", "js", "wasip1":
+		mapper, start = "", start+injected("nomap.go.txt")
+	}
+	files, g := map[string][]byte{"msgpath_start.go": []byte(start)}, loadGuest(tracefile.Source)
+	for _, s := range g.files {
+		if s.name == "open.go" || s.name == mapper {
+			files[prefix+s.name] = g.into("os", s)
+		}
+	}
+	return files
+}
+
+// Releases of Go whose runtime the recorder has been tested with. Later ones get no counting
+// memmove: a mistake there would corrupt the program instead of failing to compile.
+const (
+	Oldest = "go1.24"
+	newest = "go1.27"
+)
+
+var memmoveText = regexp.MustCompile(`(?m)^TEXT (runtime)?·memmove<ABIInternal>\(SB\)`)
+
+// countingMemmove returns the assembly that replaces the runtime's memmove_GOARCH.s, or nil if
+// copies cannot be counted for this release of Go and architecture.
+func countingMemmove(release, goarch, original string) []byte {
+	text, err := os.ReadFile(original)
+	tested := version.IsValid(release) && version.Compare(version.Lang(release), newest) <= 0
+	if err != nil || !tested || goarch != "amd64" && goarch != "arm64" || len(memmoveText.FindAll(text, -1)) != 1 {
+		return nil
+	}
+	text = memmoveText.ReplaceAllLiteral(text, []byte("TEXT runtime·msgpath_memmove<ABIInternal>(SB)"))
+	return append(text, injected("memmove_"+goarch+".s.txt")...)
+}

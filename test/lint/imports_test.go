@@ -1,0 +1,365 @@
+package lint
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A rule is what one package may import of ours, and what it never imports.
+// Paths are relative to the module; "x/..." stands for x and all below it.
+type rule struct {
+	may   []string
+	never []string // import paths
+}
+
+// Import paths that rules forbid.
+const (
+	libp2pAny  = "github.com/libp2p/..."
+	libp2pRoot = "github.com/libp2p/go-libp2p"
+	sql        = "database/sql/..."
+	goose      = "github.com/pressly/goose/..."
+	sqlite     = "modernc.org/sqlite/..."
+	pgx        = "github.com/jackc/pgx/..."
+)
+
+var (
+	noSQL    = []string{sql, goose, sqlite, pgx}
+	noLibp2p = []string{libp2pAny}
+	noRoot   = []string{libp2pRoot}
+	noIO     = []string{"os/...", "net/...", "syscall/..."}
+)
+
+// public are the packages that a program of somebody else would use. Examples use no others.
+var public = []string{
+	"archive/...", "corpus", "counters", "delivery/...", "filter", "message/...", "node", "relay", "storesync/...", "waku/...",
+}
+
+// rules is the map of the house. A package may be here before it exists.
+var rules = map[string]rule{
+	"message":    {may: []string{"counters", "message/pb"}, never: slices.Concat(noLibp2p, noSQL)},
+	"message/pb": {never: slices.Concat(noLibp2p, noSQL)},
+
+	"relay": {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
+
+	"archive":                    {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: noLibp2p},
+	"archive/segments":           {may: []string{"internal/crashpoint"}, never: slices.Concat(noLibp2p, noSQL)},
+	"archive/internal/migration": {may: []string{"archive", "message"}, never: slices.Concat(noLibp2p, []string{sqlite, pgx})},
+	"archive/sqlite":             {may: []string{"archive", "archive/internal/migration", "archive/segments", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{pgx})},
+	"archive/postgres":           {may: []string{"archive", "archive/internal/migration", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{sqlite})},
+	"archive/archivetest":        {may: []string{"archive", "counters", "message", "message/pb", "internal/crashpoint"}, never: noLibp2p},
+
+	"storesync":            {may: []string{"counters", "message", "message/pb", "storesync/negentropy"}, never: slices.Concat(noLibp2p, noSQL)},
+	"storesync/negentropy": {may: []string{"message"}, never: slices.Concat(noLibp2p, noSQL)},
+	"storesync/p2p":        {may: []string{"counters", "message", "message/pb", "storesync", "storesync/negentropy", "internal/address", "internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
+
+	"corpus": {may: []string{"internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
+
+	"filter": {may: []string{"counters", "message", "message/pb", "internal/address", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+
+	"waku":                        {never: slices.Concat(noRoot, noSQL)},
+	"waku/metadata":               {may: []string{"waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"waku/store":                  {may: []string{"archive", "counters", "message/...", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"waku/lightpush":              {may: []string{"counters", "message/...", "relay", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"internal/wire":               {never: slices.Concat(noRoot, noSQL)},
+	"node/internal/mplex":         {never: slices.Concat(noRoot, noSQL)},
+	"node/internal/enr":           {never: slices.Concat(noRoot, noSQL)},
+	"cmd/relaynode/internal/rest": {may: slices.Concat(public, []string{"internal/escape", "internal/textfile"}), never: noSQL},
+
+	"delivery":              {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
+	"delivery/sqlite":       {may: []string{"delivery/sqlite/nodriver"}, never: slices.Concat(noLibp2p, []string{pgx})},
+	"delivery/postgres":     {may: []string{"delivery", "delivery/internal/migrations"}, never: slices.Concat(noLibp2p, []string{sqlite})},
+	"delivery/deliverytest": {may: []string{"delivery", "counters", "message", "message/pb"}, never: noLibp2p},
+
+	"delivery/sqlite/migrations": {never: slices.Concat(noLibp2p, noSQL)},
+	"delivery/sqlite/nodriver":   {may: []string{"delivery", "delivery/sqlite/migrations", "delivery/internal/migrations"}, never: slices.Concat(noLibp2p, []string{pgx, sqlite})},
+
+	"node": {may: []string{
+		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
+		"storesync/...", "filter", "delivery", "corpus", "waku/...", "node/internal/coalesce", "node/internal/enr", "internal/identified", "internal/lifecycle", "node/internal/mplex",
+	}},
+	"bench": {may: []string{
+		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
+		"bench/internal/inbox", "internal/interleave", "internal/wire",
+	}},
+	"bench/internal/inbox": {may: []string{"delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
+
+	"bench/budgets":  {may: []string{""}},
+	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "verdict/internal/gotest", "verdict/internal/sheet", "internal/textfile", "internal/trace/analysis"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/diff":   {may: []string{"counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/gate":   {may: []string{"counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/inbox":  {never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/report": {may: []string{"verdict", "verdict/diff", "verdict/gate", "verdict/inbox", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"crashlab":       {never: slices.Concat(noLibp2p, noSQL, noIO)},
+	"crashlab/actor": {may: []string{
+		"counters", "crashlab", "delivery", "delivery/sqlite", "delivery/postgres", "internal/crashpoint", "message", "message/pb",
+	}, never: noLibp2p},
+	"crashlab/actor/files": {may: []string{"counters", "crashlab", "crashlab/actor", "delivery", "internal/crashpoint", "message"}, never: noLibp2p},
+	"crashlab/actor/nodes": {may: []string{"counters", "crashlab", "crashlab/actor", "delivery", "message", "node", "relay"}, never: noRoot},
+	"crashlab/proof":       {may: []string{"crashlab", "crashlab/actor", "internal/crashpoint", "internal/procgroup", "internal/selfbuild"}, never: noLibp2p},
+	"crashlab/page":        {may: []string{"", "crashlab"}, never: slices.Concat(noLibp2p, noSQL)},
+
+	"": {}, // embeds msgpath.lock, the budgets and the results of the crash lab
+	"cmd/msgpath": {may: []string{
+		"", "bench", "verdict/...", "counters", "message", "relay", "crashlab/...", "node", "delivery/...",
+		"internal/escape", "internal/evidence", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/trace/...", "cmd/msgpath/internal/...",
+	}},
+	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile"}},
+
+	"examples/orders": {may: public},
+
+	"internal/address":             {never: slices.Concat(noRoot, noSQL)},
+	"node/internal/coalesce":       {never: slices.Concat(noRoot, noSQL)},
+	"internal/crashpoint":          {},
+	"internal/escape":              {},
+	"internal/evidence":            {may: []string{"verdict"}},
+	"verdict/internal/gotest":      {},
+	"internal/identified":          {never: slices.Concat(noRoot, noSQL)},
+	"internal/interleave":          {may: []string{"verdict"}},
+	"internal/lifecycle":           {never: slices.Concat(noLibp2p, noSQL)},
+	"delivery/internal/migrations": {never: noLibp2p},
+	"internal/pgserver":            {may: []string{"internal/procgroup"}, never: noLibp2p},
+	"internal/procgroup":           {},
+	"internal/redact":              {},
+	"internal/selfbuild":           {},
+	"verdict/internal/sheet":       {},
+	"internal/sitelist":            {},
+	"internal/textfile":            {},
+
+	"cmd/msgpath/internal/acceptance":      {may: []string{"counters", "verdict"}},
+	"cmd/msgpath/internal/annotate":        {may: []string{"verdict/...", "internal/escape"}},
+	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/msgpath/internal/commits"}},
+	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/msgpath/internal/benchdiff"}},
+	"cmd/msgpath/internal/commits":         {},
+	"cmd/msgpath/internal/dist":            {},
+	"cmd/msgpath/internal/provezero":       {may: []string{"counters", "internal/sitelist"}, never: noSQL},
+	"cmd/msgpath/internal/queues":          {may: []string{"delivery/...", "message", "node", "verdict", "internal/redact"}},
+	"cmd/msgpath/internal/selftest":        {may: []string{"", "bench", "counters", "message", "message/pb", "relay", "verdict/..."}},
+	"cmd/msgpath/internal/uncounted":       {},
+
+	"cmd/msgpath/internal/trace":        {may: []string{"verdict", "internal/escape", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/trace/analysis":           {may: []string{"internal/trace/recorder"}},
+	"internal/trace/instrument":         {may: []string{"internal/trace/recorder/..."}},
+	"internal/trace/recorder":           {},
+	"internal/trace/recorder/tracefile": {may: []string{"internal/trace/recorder"}},
+
+	"test/compat":        {},
+	"test/compat/stored": {},
+	"test/install":       {},
+	"test/lint":          {},
+	"test/operations":    {},
+
+	"internal/testutil/commandline": {may: []string{"internal/testutil/releases"}},
+	"internal/testutil/releases":    {},
+	"internal/postgrestest":         {may: []string{"internal/pgserver"}, never: noLibp2p},
+	"internal/testutil/browsertest": {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/testutil/golden":      {},
+	"internal/testutil/p2ptest":     {may: []string{"internal/identified"}, never: noSQL},
+	"internal/testutil/wiretest":    {may: []string{"internal/testutil/p2ptest"}, never: noSQL},
+	"internal/testutil/powerloss":   {never: noLibp2p},
+}
+
+// pkg is what go list tells of a package.
+type pkg struct {
+	ImportPath   string
+	Dir          string
+	Imports      []string
+	TestImports  []string
+	XTestImports []string
+	GoFiles      []string
+	Standard     bool
+	Module       *struct{ Path string }
+}
+
+// tagSets are the builds that are looked at.
+var tagSets = []string{"", "msgpathcounters", "crashpoints"}
+
+// list returns the packages that pattern names in the module at dir.
+func list(t *testing.T, dir, tags string, args ...string) []pkg {
+	t.Helper()
+	cmd := exec.Command("go", append([]string{"list", "-json=ImportPath,Dir,Imports,TestImports,XTestImports,GoFiles,Standard,Module", "-tags=" + tags}, args...)...)
+	cmd.Dir = dir
+	out, err := cmd.Output()
+	if exit := new(exec.ExitError); errors.As(err, &exit) {
+		t.Fatalf("go list: %v\n%s", err, exit.Stderr)
+	} else if err != nil {
+		t.Fatalf("go list: %v", err)
+	}
+	var pkgs []pkg
+	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
+		var p pkg
+		if err := dec.Decode(&p); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			t.Fatalf("decode go list: %v", err)
+		}
+		pkgs = append(pkgs, p)
+	}
+	if len(pkgs) == 0 {
+		t.Fatal("go list: no package")
+	}
+	return pkgs
+}
+
+func TestImports(t *testing.T) {
+	for _, tags := range tagSets {
+		t.Run("tags="+tags, func(t *testing.T) {
+			for _, p := range list(t, root, tags, "./...") {
+				for _, err := range check(p) {
+					t.Error(err)
+				}
+			}
+		})
+	}
+}
+
+// TestSharedPackages: a package lives under its only user, so internal/ holds only what several
+// top-level folders or commands import, directly or through another package of internal/.
+func TestSharedPackages(t *testing.T) {
+	importers := make(map[string][]string)
+	for _, tags := range tagSets {
+		for _, p := range list(t, root, tags, "./...") {
+			name, _ := own(p.ImportPath)
+			for _, path := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
+				if imported, ours := own(path); ours && imported != name {
+					importers[imported] = append(importers[imported], name)
+				}
+			}
+		}
+	}
+	for _, err := range unshared(importers) {
+		t.Error(err)
+	}
+	lone := map[string][]string{"internal/a": {"node", "node/internal/b"}, "internal/c": {"cmd/x", "internal/d"}, "internal/d": {"cmd/y"}}
+	if errs := unshared(lone); len(errs) != 2 {
+		t.Errorf("unshared(%v) = %v, want internal/a and internal/d", lone, errs)
+	}
+}
+
+// unshared returns an error for each entry of internal/ that fewer than two users import.
+func unshared(importers map[string][]string) (errs []error) {
+	entry := func(name string) string {
+		parts := strings.Split(name, "/")
+		if parts[0] == "cmd" || parts[0] == "internal" {
+			return parts[0] + "/" + parts[1]
+		}
+		return parts[0]
+	}
+	shared := func(name string) bool { return strings.HasPrefix(name, "internal/") }
+	direct := make(map[string][]string)
+	for name, by := range importers {
+		for _, importer := range by {
+			direct[entry(name)] = append(direct[entry(name)], entry(importer))
+		}
+	}
+	for name := range direct {
+		if !shared(name) {
+			continue
+		}
+		reached := []string{name}
+		for i := 0; i < len(reached); i++ {
+			for _, user := range direct[reached[i]] {
+				if shared(reached[i]) && !slices.Contains(reached, user) {
+					reached = append(reached, user)
+				}
+			}
+		}
+		if users := slices.DeleteFunc(reached, shared); len(users) < 2 {
+			errs = append(errs, fmt.Errorf("%s is used only by %v: move it there", name, users))
+		}
+	}
+	return errs
+}
+
+// check returns how p breaks the map.
+func check(p pkg) (errs []error) {
+	name, _ := own(p.ImportPath)
+	r, ok := rules[name]
+	if !ok {
+		return []error{fmt.Errorf("%s is not in the map of imports: add it here and to docs/ARCHITECTURE.md", name)}
+	}
+	for _, path := range p.Imports {
+		ours, isOurs := own(path)
+		if isOurs && !matchAny(r.may, ours) {
+			errs = append(errs, fmt.Errorf("%s imports %s: it may import %v of ours", name, ours, r.may))
+		}
+		if !isOurs && matchAny(r.never, path) {
+			errs = append(errs, fmt.Errorf("%s imports %s: it must import none of %v", name, path, r.never))
+		}
+	}
+	return errs
+}
+
+// own returns a package's path within the module, "" for the root.
+func own(path string) (name string, ours bool) {
+	name, ours = strings.CutPrefix(path+"/", module+"/")
+	return strings.TrimSuffix(name, "/"), ours
+}
+
+func matchAny(patterns []string, path string) bool {
+	return slices.ContainsFunc(patterns, func(p string) bool { return match(p, path) })
+}
+
+func match(pattern, path string) bool {
+	prefix, below := strings.CutSuffix(pattern, "/...")
+	return path == prefix || below && strings.HasPrefix(path, prefix+"/")
+}
+
+// TestCheck shows that the map refuses what it must.
+func TestCheck(t *testing.T) {
+	tests := []struct {
+		name    string
+		pkg     string
+		imports []string
+		want    int
+	}{
+		{"allowed", "relay", []string{"fmt", module + "/message", libp2pRoot + "/core/peer"}, 0},
+		{"root libp2p", "relay", []string{libp2pRoot}, 1},
+		{"sql below", "message", []string{"database/sql/driver"}, 1},
+		{"ours, not allowed", "archive", []string{module + "/relay"}, 1},
+		{"libp2p core", "storesync", []string{libp2pRoot + "/core/host"}, 1},
+		{"bench from node", "node", []string{module + "/bench"}, 1},
+		{"verdict", "verdict", []string{module + "/message", module + "/counters"}, 1},
+		{"a name that begins alike", "node", []string{module + "/messages"}, 1},
+		{"the root from a node", "node", []string{module}, 1},
+		{"unknown", "util", nil, 1},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			errs := check(pkg{ImportPath: module + "/" + tt.pkg, Imports: tt.imports})
+			if len(errs) != tt.want {
+				t.Errorf("check(%s imports %v) = %v, want %d errors", tt.pkg, tt.imports, errs, tt.want)
+			}
+		})
+	}
+}
+
+// TestCounters: counters is a module of its own that requires nothing.
+func TestCounters(t *testing.T) {
+	out, err := exec.Command("go", "mod", "edit", "-json", root+"/counters/go.mod").Output()
+	if err != nil {
+		t.Fatalf("read counters/go.mod: %v", err)
+	}
+	var mod struct {
+		Module  struct{ Path string }
+		Require []struct{ Path string }
+	}
+	if err := json.Unmarshal(out, &mod); err != nil {
+		t.Fatalf("decode counters/go.mod: %v", err)
+	}
+	if mod.Module.Path != module+"/counters" || len(mod.Require) > 0 {
+		t.Errorf("counters/go.mod is module %s and requires %v, want %s/counters and nothing", mod.Module.Path, mod.Require, module)
+	}
+	for _, tags := range tagSets {
+		for _, p := range list(t, root+"/counters", tags, "-deps", ".") {
+			if !p.Standard && p.ImportPath != module+"/counters" {
+				t.Errorf("tags %q: counters depends on %s", tags, p.ImportPath)
+			}
+		}
+	}
+}
