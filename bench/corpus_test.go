@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/msgpath/msgpath/corpus"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -88,9 +89,7 @@ func odd() []*pb.WakuMessage {
 
 // TestCorpusIsMeasured runs odd messages through every path, and more of them than there are.
 func TestCorpusIsMeasured(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to run the benchmark on a recording")
-	}
+	testutil.Slow(t)
 	messages := odd()
 	noted, ephemeral := say("not a message to keep", 8), proto.CloneOf(messages[1])
 	noted.Ephemeral, ephemeral.Ephemeral = proto.Bool(true), proto.Bool(true)

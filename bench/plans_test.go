@@ -2,7 +2,6 @@ package bench
 
 import (
 	"math"
-	"os"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -27,8 +27,8 @@ func TestPlans(t *testing.T) {
 	before := settings()
 	for _, p := range Plans() {
 		t.Run(p.Name, func(t *testing.T) {
-			if len(p.Options.Arms) > 3 && os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-				t.Skip("many arms: make check runs them")
+			if len(p.Options.Arms) > 3 {
+				testutil.Slow(t)
 			}
 			o := p.Options
 			o.Runs, o.Messages, o.WarmupMicro, o.WarmupMacro, o.Profile = 1, 20, 2, 2, small().Profile

@@ -20,6 +20,7 @@ import (
 	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
@@ -135,9 +136,7 @@ func TestLockIsReproduced(t *testing.T) {
 // No log level, hash, archive, state of memory or number of light peers changes a count. The
 // race detector watches these runs too: see "make check".
 func TestCountsDoNotDependOnSettings(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to run the benchmark with each of these settings")
-	}
+	testutil.Slow(t)
 	file := filepath.Join(t.TempDir(), "bench.db")
 	for i, archive := range []string{"memory", DefaultArchive, "sqlite:" + file, Disk, Discard} {
 		t.Run(strings.TrimSuffix(archive, file), func(t *testing.T) {

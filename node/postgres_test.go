@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
@@ -83,9 +83,7 @@ func TestPostgresRestarts(t *testing.T) {
 
 // A node stops in seconds though its server is away, and counts the messages that it drops.
 func TestStopsWithoutPostgres(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to wait until a node gives up its database")
-	}
+	testutil.Slow(t)
 	server := postgrestest.Start(t)
 	log := make(p2ptest.Log, 100_000)
 	n, _ := stored(t, server.URL(), slog.New(log))

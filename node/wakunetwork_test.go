@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
@@ -229,9 +229,7 @@ func (n *mixedNetwork) awaitScores(d time.Duration) {
 // TestWakuNetwork: in a network of twelve with restarts, half of them plain peers with Waku's ids and
 // scoring, every connected member gets every message and no Node falls below the gossip threshold.
 func TestWakuNetwork(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to run twelve nodes over many heartbeats")
-	}
+	testutil.Slow(t)
 	t.Parallel()
 	n := newMixedNetwork(t)
 	n.start(0, 1, 2, 3, 5, 7, 9, 11)

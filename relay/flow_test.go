@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
@@ -76,8 +76,8 @@ const burstSize = 10_000
 
 // heavy marks a test with much traffic. It runs in parallel, and with -short only among the slow tests.
 func heavy(t *testing.T) {
-	if testing.Short() && os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("much traffic: set MSGPATH_SLOW_TESTS=1")
+	if testing.Short() {
+		testutil.Slow(t)
 	}
 	t.Parallel()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
 	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // small makes much happen with little: each payload goes to a segment, segments
@@ -90,9 +91,7 @@ func refuse(t *testing.T, d *Database, timestamp int) {
 }
 
 func TestSyncEach(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to repeat the conformance suite with an fsync for each batch")
-	}
+	testutil.Slow(t)
 	single(t)
 	t.Parallel()
 	o := small

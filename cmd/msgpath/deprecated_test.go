@@ -1,13 +1,13 @@
 package main
 
 import (
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func TestDeprecatedBaselineLinksCharts(t *testing.T) {
@@ -32,8 +32,9 @@ func TestDeprecatedChecksPassOnFilesOfFirstRelease(t *testing.T) {
 }
 
 func TestDeprecatedSuites(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" || !counters.Enabled {
-		t.Skip("runs in an instrumented build with MSGPATH_SLOW_TESTS=1")
+	testutil.Slow(t)
+	if !counters.Enabled {
+		t.Skip("needs the tag msgpathcounters")
 	}
 	testscript.Run(t, testscript.Params{
 		Files:               []string{"testdata/deprecated-suites.txtar"},

@@ -20,6 +20,7 @@ import (
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -50,7 +51,7 @@ func TestScripts(t *testing.T) {
 			if name != "slow" {
 				return false, errors.New("unknown condition")
 			}
-			return slow(), nil
+			return testutil.SlowEnabled(), nil
 		},
 	})
 }

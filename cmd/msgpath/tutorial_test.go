@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/mod/modfile"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 var (
@@ -19,24 +21,16 @@ var (
 	fileName = regexp.MustCompile(`^[^\n]* // ([\w.]+)\n`)
 )
 
-func slow() bool { return os.Getenv("MSGPATH_SLOW_TESTS") != "" }
-
-func skipUnlessSlow(t *testing.T) {
-	if !slow() {
-		t.Skip("make check runs this: it compiles programs")
-	}
-}
-
 func TestGatingPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/gating.md")) }
 
 func TestTracePage(t *testing.T) {
-	skipUnlessSlow(t)
+	testutil.Slow(t)
 	newReader(t).follow(readPage(t, "docs/trace.md"))
 }
 
 // The README's commands for tracing run on the relay of the tutorial.
 func TestReadmeTracing(t *testing.T) {
-	skipUnlessSlow(t)
+	testutil.Slow(t)
 	r := newReader(t)
 	for _, block := range codeBlock.FindAllStringSubmatch(section(t, "docs/trace.md", "### 1. Trace"), -1) {
 		r.save(block[3])
@@ -46,7 +40,7 @@ func TestReadmeTracing(t *testing.T) {
 
 // TestTutorialDownloads runs the block that follow leaves out, on the tutorial's own go.mod.
 func TestTutorialDownloads(t *testing.T) {
-	if !slow() {
+	if !testutil.SlowEnabled() {
 		t.Skip("make check runs this: it needs the module proxy")
 	}
 	r, ran := &reader{T: t, dir: t.TempDir()}, false
@@ -135,7 +129,7 @@ func (r *reader) follow(text string) {
 		switch language, mark, text := block[1], block[2], block[3]; {
 		case r.save(text):
 		case language == "sh":
-			if skipped = mark == "download" || mark == "slow" && !slow(); !skipped {
+			if skipped = mark == "download" || mark == "slow" && !testutil.SlowEnabled(); !skipped {
 				printed, ran = r.run(text), true
 			}
 		case !skipped:

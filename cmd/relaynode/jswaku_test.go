@@ -10,6 +10,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 const jsWakuDir = "testdata/jswaku"
@@ -17,8 +19,9 @@ const jsWakuDir = "testdata/jswaku"
 // TestJSWaku runs the real js-waku against "relaynode dev", with the options that the command prints.
 // Without Node.js it is skipped, but with MSGPATH_REQUIRE_NODE=1 it fails.
 func TestJSWaku(t *testing.T) {
-	if testing.Short() || os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("installs js-waku from npm; runs with MSGPATH_SLOW_TESTS and without -short")
+	testutil.Slow(t)
+	if testing.Short() {
+		t.Skip("installs js-waku from npm; runs without -short")
 	}
 	for _, program := range []string{"node", "npm"} {
 		if _, err := exec.LookPath(program); err == nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/crashlab"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(postgrestest.Main(m)) }
@@ -91,9 +92,7 @@ func TestProve(t *testing.T) {
 }
 
 func TestProvePostgres(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to repeat the proof on PostgreSQL")
-	}
+	testutil.Slow(t)
 	p := prepare(t, Options{Postgres: postgrestest.Database(t)})
 	for _, o := range prove(t, p, []order{plan(crashlab.Example), early()[5]}) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)
@@ -101,9 +100,7 @@ func TestProvePostgres(t *testing.T) {
 }
 
 func TestProveNodes(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to run relay nodes")
-	}
+	testutil.Slow(t)
 	p := prepare(t, Options{Nodes: true})
 	for _, o := range prove(t, p, every(t, 7, orders(true))) {
 		t.Errorf("%v: %s", o.Values(), o.Mismatch)

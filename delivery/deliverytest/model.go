@@ -4,13 +4,13 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // A model is a queue together with the messages that must be in it.
@@ -36,7 +36,7 @@ type modelled struct {
 // model after each step.
 func exerciseModel[Tx any](q *queue[Tx]) {
 	checks := flag.Lookup("rapid.checks")
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" && checks.Value.String() == checks.DefValue {
+	if !testutil.SlowEnabled() && checks.Value.String() == checks.DefValue {
 		q.check("do fewer checks", checks.Value.Set("12"))
 		defer func() { q.check("do all checks", checks.Value.Set(checks.DefValue)) }()
 	}

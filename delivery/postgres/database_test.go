@@ -2,7 +2,6 @@ package postgres_test
 
 import (
 	"context"
-	"os"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -13,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/delivery/deliverytest"
 	"github.com/msgpath/msgpath/delivery/postgres"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(postgrestest.Main(m)) }
@@ -38,15 +38,8 @@ func TestDatabase(t *testing.T) {
 }
 
 func TestSQLDatabase(t *testing.T) {
-	slow(t)
+	testutil.Slow(t)
 	exercise(t, viaSQL, postgrestest.Database)
-}
-
-func slow(t *testing.T) {
-	t.Helper()
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to run this slow test")
-	}
 }
 
 // exercise runs the whole of deliverytest on databases at the URLs that database returns.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/msgpath/msgpath/delivery/postgres"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 const (
@@ -75,13 +76,13 @@ func pgBouncerPrepared[Tx any](t *testing.T, c client[Tx], url string) {
 func TestPgBouncerStalls(t *testing.T) { onBoth(t, pgBouncerStalls, pgBouncerStalls) }
 
 func pgBouncerStalls[Tx any](t *testing.T, c client[Tx], url string) {
-	slow(t)
+	testutil.Slow(t)
 	ignoresContext(t, c, postgrestest.Pooled(t, url)+unprepared)
 	vanishedMachine(t, c, postgrestest.Pooled(t, postgrestest.Database(t))+unprepared)
 }
 
 func TestPgBouncerSuite(t *testing.T) {
-	slow(t)
+	testutil.Slow(t)
 	exercise(t, viaPgx, func(t testing.TB) string {
 		return postgrestest.Pooled(t, postgrestest.Database(t), roundRobin) + unprepared
 	})

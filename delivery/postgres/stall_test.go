@@ -16,6 +16,7 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/postgres"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func TestHandlerIgnoresContext(t *testing.T) { onBoth(t, ignoresContext, ignoresContext) }
@@ -137,7 +138,7 @@ func vanishedMachine[Tx any](t *testing.T, c client[Tx], url string) {
 
 // The server ends the transaction of a machine that vanishes while it sends a result.
 func TestVanishedWithinResult(t *testing.T) {
-	slow(t)
+	testutil.Slow(t)
 	postgrestest.Require(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("only servers on Linux have tcp_user_timeout")

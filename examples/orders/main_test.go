@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // TestMain is also the main function of the shop and of billing, which are this program.
@@ -24,9 +26,7 @@ func TestEachOrderHasOneInvoice(t *testing.T) {
 }
 
 func TestKillsLoseAndDoubleNothing(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("waits for default leases to expire; set MSGPATH_SLOW_TESTS=1")
-	}
+	testutil.Slow(t)
 	if err := demonstrate(t.Context(), settings{kills: 10, gap: time.Second, every: 10 * time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}

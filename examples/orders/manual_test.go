@@ -8,13 +8,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // TestDocumentedRelay delivers an order through the relaynode command that docs/delivery.md shows.
 func TestDocumentedRelay(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("builds relaynode; set MSGPATH_SLOW_TESTS=1")
-	}
+	testutil.Slow(t)
 	page, err := os.ReadFile("../../docs/delivery.md")
 	if err != nil {
 		t.Fatal(err)

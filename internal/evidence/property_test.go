@@ -3,11 +3,11 @@ package evidence_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -154,7 +154,7 @@ func verdicts(before verdict.Record, ownBudget bool) func(verdict.Record) []int 
 
 func TestDamageNeverMakesAFailurePass(t *testing.T) {
 	seeds := uint64(2)
-	if os.Getenv("MSGPATH_SLOW_TESTS") != "" {
+	if testutil.SlowEnabled() {
 		seeds = 24
 	}
 	units := []string{"decodes/op", "hashes/op", "decoded-B/op", "hashed-B/op"}

@@ -74,7 +74,7 @@ var rules = map[string]rule{
 	"delivery":              {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite":       {may: []string{"delivery/sqlite/nodriver"}, never: slices.Concat(noLibp2p, []string{pgx})},
 	"delivery/postgres":     {may: []string{"delivery", "delivery/internal/migrations"}, never: slices.Concat(noLibp2p, []string{sqlite})},
-	"delivery/deliverytest": {may: []string{"delivery", "counters", "message", "message/pb"}, never: noLibp2p},
+	"delivery/deliverytest": {may: []string{"delivery", "counters", "message", "message/pb", "internal/testutil"}, never: noLibp2p},
 
 	"delivery/sqlite/migrations": {never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite/nodriver":   {may: []string{"delivery", "delivery/sqlite/migrations", "delivery/internal/migrations"}, never: slices.Concat(noLibp2p, []string{pgx, sqlite})},
@@ -157,6 +157,7 @@ var rules = map[string]rule{
 	"internal/testutil/commandline": {may: []string{"internal/testutil/releases"}},
 	"internal/testutil/releases":    {},
 	"internal/postgrestest":         {may: []string{"internal/pgserver"}, never: noLibp2p},
+	"internal/testutil":             {},
 	"internal/testutil/browsertest": {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/testutil/golden":      {},
 	"internal/testutil/p2ptest":     {may: []string{"internal/identified"}, never: noSQL},

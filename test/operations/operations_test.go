@@ -12,6 +12,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
@@ -46,9 +47,7 @@ func chosenSeeds(t *testing.T) (seeds []uint64) {
 	if seeds != nil {
 		return seeds
 	}
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to run a few seeds on real nodes, or run make operations")
-	}
+	testutil.Slow(t)
 	return regularSeeds
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
@@ -64,9 +65,7 @@ func requireEmpty(t *testing.T, dir string) {
 }
 
 func TestBaseline(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to run all scenarios")
-	}
+	testutil.Slow(t)
 	onEach(t, func(t *testing.T, h Harness) {
 		o := Baseline{Harness: h, Runs: 1, Iterations: 20, Retained: []int{30}}
 		runs, err := o.Run(t.Context())

@@ -2,10 +2,10 @@ package inbox
 
 import (
 	"bytes"
-	"os"
 	"testing"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
@@ -53,9 +53,7 @@ func TestTenantsAndFailures(t *testing.T) {
 }
 
 func TestSustained(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to run a whole schedule")
-	}
+	testutil.Slow(t)
 	onEach(t, func(t *testing.T, h Harness) {
 		o := Sustained{Harness: h, Seconds: 1, RecoverySeconds: 10, Retained: 50}
 		r, err := o.Run(t.Context())

@@ -3,13 +3,14 @@ package mplex
 import (
 	"context"
 	"net"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	mux "github.com/libp2p/go-libp2p/p2p/muxer/testsuite"
 	"golang.org/x/net/nettest"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func TestLibp2pSuite(t *testing.T) {
@@ -21,7 +22,7 @@ func TestLibp2pSuite(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			heavy := strings.Contains(name, "Stress") && !strings.Contains(name, "1Conn1Stream")
-			if heavy && (testing.Short() || os.Getenv("MSGPATH_SLOW_TESTS") == "") {
+			if heavy && (testing.Short() || !testutil.SlowEnabled()) {
 				t.Skip("runs with MSGPATH_SLOW_TESTS and without -short")
 			}
 			test(t, Transport{})

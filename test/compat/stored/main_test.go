@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // root is the module's directory.
 const root = "../../.."
 
-var slow = os.Getenv("MSGPATH_SLOW_TESTS") != ""
+var slow = testutil.SlowEnabled()
 
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/tools/txtar"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // TestGoTool reads what the installed go command prints. Each case links a test binary, so
@@ -40,7 +42,7 @@ func TestGoTool(t *testing.T) {
 		{"", "./broken", "", "the build failed"},
 		{"", "./absent", "", "the setup failed"},
 	} {
-		if i > 0 && os.Getenv("MSGPATH_SLOW_TESTS") == "" {
+		if i > 0 && !testutil.SlowEnabled() {
 			break
 		}
 		for _, form := range []string{"", "-v", "-json"} {

@@ -15,18 +15,13 @@ import (
 
 	"golang.org/x/perf/benchmath"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-func skipUnlessSlow(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("make check runs this: it downloads and compiles the modules of testdata/libraries")
-	}
-}
-
 // TestCodecs: each way to use each covered library is one event with all its bytes.
 func TestCodecs(t *testing.T) {
-	skipUnlessSlow(t)
+	testutil.Slow(t)
 	r := traceBenchmarks(t, buildBenchmark(t, "libraries", "./codecs"), "N=20")
 	events := map[string][]string{"EncodeDecode": {"encode", "decode"}, "CompressDecompress": {"compress", "decompress"}, "Hash": {"hash"}}
 	for _, s := range r.Series() {
@@ -51,7 +46,7 @@ func TestCodecs(t *testing.T) {
 // TestStability traces unchanged gRPC and gossipsub benchmarks MSGPATH_TRACE_REPEATS times. Each
 // trace must pass against the first and against the one before it, and added work must not.
 func TestStability(t *testing.T) {
-	skipUnlessSlow(t)
+	testutil.Slow(t)
 	repeats, err := strconv.Atoi(cmp.Or(os.Getenv("MSGPATH_TRACE_REPEATS"), "3"))
 	if err != nil {
 		t.Fatal(err)

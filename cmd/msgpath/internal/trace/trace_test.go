@@ -13,6 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
@@ -133,7 +134,7 @@ func TestPrograms(t *testing.T) {
 		UpdateScripts:       *golden.Update,
 		Condition: func(name string) (bool, error) {
 			if name == "slow" {
-				return os.Getenv("MSGPATH_SLOW_TESTS") != "", nil
+				return testutil.SlowEnabled(), nil
 			}
 			return false, errors.New("unknown condition")
 		},

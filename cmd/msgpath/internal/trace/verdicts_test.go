@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -85,9 +86,7 @@ func checkVerdicts(t *testing.T, before, after verdict.Record, want int) {
 
 // TestVerdicts traces changes whose truth is known. A side is a list of WORK and other variables.
 func TestVerdicts(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("set MSGPATH_SLOW_TESTS to trace each of these changes")
-	}
+	testutil.Slow(t)
 	program := buildBenchmark(t, "verdicts", ".")
 	traces := make(map[string]verdict.Record)
 	traceOf := func(t *testing.T, side string) verdict.Record {

@@ -13,15 +13,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 )
 
 // TestWitness holds the counts of msgpath.lock to a trace of the same benchmark, which knows
 // nothing of the counters. Both nodes are in one process, so their counts are one sum.
 func TestWitness(t *testing.T) {
-	if os.Getenv("MSGPATH_SLOW_TESTS") == "" {
-		t.Skip("make witness and make check run this: it compiles everything once more")
-	}
+	testutil.Slow(t)
 	root, err := filepath.Abs("../../../..")
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,20 @@
+// Package testutil has what the tests of all packages share. The packages below it each serve one
+// kind of test.
+package testutil
+
+import (
+	"os"
+	"testing"
+)
+
+// Slow skips a test that takes more than a few seconds, unless [SlowEnabled].
+func Slow(t testing.TB) {
+	t.Helper()
+	if !SlowEnabled() {
+		t.Skip("slow test: run make check, or set MSGPATH_SLOW_TESTS=1")
+	}
+}
+
+// SlowEnabled reports whether MSGPATH_SLOW_TESTS is set, as in make check. It is for tests that
+// always run, and then try more cases.
+func SlowEnabled() bool { return os.Getenv("MSGPATH_SLOW_TESTS") != "" }
