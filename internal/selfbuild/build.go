@@ -1,7 +1,6 @@
 package selfbuild
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/command"
 )
 
 // findGo returns an error unless the go command is installed.
@@ -39,32 +40,23 @@ func (s Source) Build(ctx context.Context, pkg, tag, output string) error {
 	flags, env := s.inherited()
 	env = append(env, "GOTMPDIR="+work) // an interrupted go leaves its files behind
 	dir, mode := s.Dir, "-mod=readonly"
-	run := func(args ...string) error {
-		cmd := exec.CommandContext(ctx, "go", args...)
-		cmd.Dir = dir
-		cmd.Env = append(cmd.Environ(), env...)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return errors.Join(ctx.Err(), fmt.Errorf("%w\n%s", err, bytes.TrimSpace(out)))
-		}
-		return nil
-	}
 	if dir == "" {
 		dir, mode, env = filepath.Join(work, "module"), "-mod=mod", append(env, "GOWORK=off")
 		if s.downloaded {
 			// Its checksum is known. A private version is not in the checksum database, and
 			// GOPRIVATE may have been set for go install alone.
-			private, _ := exec.CommandContext(ctx, "go", "env", "GONOSUMDB").Output() // a broken go fails below
-			env = append(env, fmt.Sprintf("GONOSUMDB=%s,%s", modulePath, bytes.TrimSpace(private)))
+			private, _ := command.Text(ctx, "", nil, "go", "env", "GONOSUMDB") // a broken go fails below
+			env = append(env, fmt.Sprintf("GONOSUMDB=%s,%s", modulePath, private))
 		}
 		if err := s.writeModule(dir); err != nil {
 			return err
 		}
-		if err := run("list", mode, modulePath+"/"+pkg); err != nil {
+		if _, err := command.Output(ctx, dir, env, "go", "list", mode, modulePath+"/"+pkg); err != nil {
 			return fmt.Errorf("cannot download %s (check the network, GOPROXY and GOPRIVATE): %w", s, err)
 		}
 	}
-	args := append([]string{"build", mode, "-tags=" + tag, "-o", output}, flags...)
-	if err := run(append(args, modulePath+"/"+pkg)...); err != nil {
+	args := append([]string{"go", "build", mode, "-tags=" + tag, "-o", output}, flags...)
+	if _, err := command.Output(ctx, dir, env, append(args, modulePath+"/"+pkg)...); err != nil {
 		return fmt.Errorf("compile %s of %s: %w", pkg, s, err)
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -17,6 +16,8 @@ import (
 	"golang.org/x/mod/modfile"
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/semver"
+
+	"github.com/msgpath/msgpath/internal/command"
 )
 
 const modulePath = "github.com/msgpath/msgpath"
@@ -109,8 +110,6 @@ func (s Source) Revision(ctx context.Context) string {
 		commit, _ := module.PseudoVersionRev(s.version) // a release has none
 		return cmp.Or(commit, s.version)
 	}
-	describe := exec.CommandContext(ctx, "git", "describe", "--always", "--abbrev=12", "--exclude=*", "--dirty=+dirty")
-	describe.Dir = s.Dir
-	commit, _ := describe.Output() // the source may be in no repository
-	return strings.TrimSpace(string(commit))
+	commit, _ := command.Text(ctx, s.Dir, nil, "git", "describe", "--always", "--abbrev=12", "--exclude=*", "--dirty=+dirty") // the source may be in no repository
+	return commit
 }

@@ -1,14 +1,15 @@
 package acceptance
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
+
+	"github.com/msgpath/msgpath/internal/command"
 )
 
 // A checkout is the directory of msgpath's source.
@@ -27,19 +28,17 @@ func (c checkout) require(program string) error {
 	return nil
 }
 
-// run returns a program's standard output, also if it fails.
+// run returns a program's standard output, also if it fails. Its error is one line.
 func (c checkout) run(ctx context.Context, program string, args ...string) ([]byte, error) {
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Stderr = string(c), &stderr
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // lets go remove its temporary files
-	cmd.WaitDelay = 5 * time.Second
-	out, err := cmd.Output()
+	out, err := command.Output(ctx, string(c), nil, append([]string{program}, args...)...)
 	if err == nil {
 		return out, nil
 	}
-	if cause := firstError(stderr.String()); cause != "" {
-		err = fmt.Errorf("%w: %s", err, cause)
+	if failed, ok := errors.AsType[*command.Error](err); ok {
+		err = failed.Err
+		if cause := firstError(failed.Stderr); cause != "" {
+			err = fmt.Errorf("%w: %s", err, cause)
+		}
 	}
 	return out, fmt.Errorf("%s %s: %w", program, args[0], err)
 }

@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/msgpath/msgpath/bench"
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/commits"
+	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/interleave"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -68,13 +68,13 @@ func (o Options) timeWholeRuns(ctx context.Context, commands [2][]string) (resul
 
 // wholeRun runs msgpath bench to its end, in a directory of the side, and reads its result. The
 // exit code is ignored: a build that fails its own gate has still recorded what it measured.
-func (o Options) wholeRun(ctx context.Context, side int, name string, command []string) (verdict.Record, error) {
+func (o Options) wholeRun(ctx context.Context, side int, name string, args []string) (verdict.Record, error) {
 	dir := filepath.Join(o.Out, sideNames[side], name)
 	result := filepath.Join(dir, "bench.json")
 	if err := os.RemoveAll(result); err != nil {
 		return verdict.Record{}, fmt.Errorf("benchdiff: remove the previous result: %w", err)
 	}
-	_, failed := commits.Command(ctx, "", nil, append(command, "--out="+dir)...)
+	_, failed := command.Output(ctx, "", nil, append(args, "--out="+dir)...)
 	if ctx.Err() != nil {
 		return verdict.Record{}, ctx.Err()
 	}

@@ -1,17 +1,17 @@
 package provezero
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/tools/go/packages"
+
+	"github.com/msgpath/msgpath/internal/command"
 )
 
 // tag is the build tag of the counting build.
@@ -58,18 +58,11 @@ func (g goTool) flags(b build) []string {
 
 // run runs a program and returns what it prints.
 func (g goTool) run(ctx context.Context, b build, name string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.Env = g.dir, g.env(b)
-	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	err := cmd.Run()
-	if ctx.Err() != nil {
-		err = ctx.Err()
-	}
+	out, err := command.Output(ctx, g.dir, g.env(b), append([]string{name}, args...)...)
 	if err != nil {
-		return "", fmt.Errorf("provezero: run %s %s: %w\n%s", filepath.Base(name), strings.Join(args, " "), err, stderr.Bytes())
+		return "", fmt.Errorf("provezero: %w", err)
 	}
-	return strings.TrimSuffix(stdout.String(), "\n"), nil
+	return strings.TrimSuffix(string(out), "\n"), nil
 }
 
 // findPrograms finds objdump and nm.

@@ -1,19 +1,16 @@
 package selftest
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
-	"time"
 
+	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -84,7 +81,10 @@ func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program str
 		return "", err
 	}
 	program = filepath.Join(tmp, "mutant")
-	return program, command(ctx, dir, "go", "build", "-buildvcs=false", "-tags=msgpathcounters", "-overlay="+list, "-o", program, "./cmd/msgpath")
+	if _, err := command.Output(ctx, dir, nil, "go", "build", "-buildvcs=false", "-tags=msgpathcounters", "-overlay="+list, "-o", program, "./cmd/msgpath"); err != nil {
+		return "", fmt.Errorf("selftest: %w", err)
+	}
+	return program, nil
 }
 
 // sources returns the mutants that are compiled and run.
@@ -98,26 +98,14 @@ func (s *selftest) sources() (all []mutant) {
 			}
 			// The mutant's own verdict fails, as it should: the result tells whether it ran.
 			result := filepath.Join(s.tmp, "out", "bench.json")
-			ran := errors.Join(os.RemoveAll(result), command(ctx, s.tmp, program, arguments...))
+			removed := os.RemoveAll(result)
+			_, ran := command.Output(ctx, s.tmp, nil, append([]string{program}, arguments...)...)
 			run, err := verdict.ReadFiles(result)
 			if err != nil {
-				return run, fmt.Errorf("the mutant left no result: %w", errors.Join(ran, err))
+				return run, fmt.Errorf("the mutant left no result: %w", errors.Join(removed, ran, err))
 			}
 			return run, nil
 		}})
 	}
 	return all
-}
-
-func command(ctx context.Context, dir, name string, args ...string) error {
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir = dir
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGINT) }
-	cmd.WaitDelay = 10 * time.Second
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("selftest: %s %s: %w\n%s", filepath.Base(name), args[0], err, bytes.TrimSpace(stderr.Bytes()))
-	}
-	return nil
 }

@@ -1,0 +1,62 @@
+// Package command runs a program, such as go or git, to its end.
+//
+// When the context ends, the program is interrupted, so that go can remove its temporary files and
+// git its locks. It is killed if it has not ended 10 s later.
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+)
+
+const grace = 10 * time.Second // between the interrupt and the kill
+
+// An Error is the failure of a program.
+type Error struct {
+	Args   []string // with the program
+	Err    error    // an *exec.ExitError if the program has run
+	Stderr string
+}
+
+func (e *Error) Error() string {
+	return strings.TrimSpace(fmt.Sprintf("%s %s: %v\n%s", filepath.Base(e.Args[0]), strings.Join(e.Args[1:], " "), e.Err, e.Stderr))
+}
+
+func (e *Error) Unwrap() error { return e.Err }
+
+// Output runs args[0] in dir, with env added to the environment, and returns its standard output,
+// also if it fails. The error is that of ctx if ctx has ended, and otherwise an *Error.
+func Output(ctx context.Context, dir string, env []string, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), env...)
+	if runtime.GOOS != "windows" { // which can only kill
+		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	}
+	cmd.WaitDelay = grace
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	switch {
+	case ctx.Err() != nil:
+		return out, ctx.Err()
+	case err != nil:
+		return out, &Error{Args: args, Err: err, Stderr: strings.TrimSpace(stderr.String())}
+	}
+	return out, nil
+}
+
+// Text is [Output] without the white space around it, and "" after an error.
+func Text(ctx context.Context, dir string, env []string, args ...string) (string, error) {
+	out, err := Output(ctx, dir, env, args...)
+	if err != nil {
+		return "", err
+	}
+	return strings.TrimSpace(string(out)), nil
+}
