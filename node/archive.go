@@ -94,14 +94,15 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 			return errors.Join(err, backend.Close())
 		}
 	}
-	if n.options.Sync {
-		n.keeper = newSetKeeper(n, backend)
-	}
 	if n.options.Relay.Hash == message.WakuSHA256 {
 		n.collided, err = lru.New[message.Hash, struct{}](handledLength)
 		if err != nil {
 			return errors.Join(err, backend.Close())
 		}
+	}
+	var scanned <-chan struct{}
+	if n.inbox != nil {
+		scanned = n.inbox.FirstScan()
 	}
 	n.archive, err = archive.New(backend, archive.Options{
 		Queue:  n.options.ArchiveQueue,
@@ -117,15 +118,8 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 
 		Window:     n.options.ArchiveWindow,
 		Retention:  n.options.Retention,
-		PruneAfter: n.inbox.firstScan(),
-		Pruned: func(deleted []message.Key) {
-			n.inbox.pruned(deleted)
-			if n.set != nil {
-				for _, k := range deleted {
-					n.set.Delete(k)
-				}
-			}
-		},
+		PruneAfter: scanned,
+		Pruned:     n.pruned,
 		Damaged: func(deleted message.Key) { // the next session with a peer fetches it again
 			if n.set == nil {
 				return
@@ -139,10 +133,29 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 	if err != nil {
 		return errors.Join(err, backend.Close())
 	}
+	if n.options.Sync {
+		n.keeper = &setKeeper{archive: n.archive, backend: backend, shared: n.handled != nil, logger: n.logger, asked: make(chan chan struct{})}
+	}
 	if n.handled != nil {
 		context.AfterFunc(ctx, func() { n.giveUp(work, backend) })
 	}
 	return nil
+}
+
+// pruned tells the inbox and the sync set which messages the retention has deleted.
+func (n *Node) pruned(deleted []message.Key) {
+	var topicOf func(message.Key) (string, bool)
+	if n.set != nil {
+		topicOf = n.set.Topic
+	}
+	if n.inbox != nil {
+		n.inbox.Pruned(deleted, topicOf)
+	}
+	if n.set != nil {
+		for _, k := range deleted {
+			n.set.Delete(k)
+		}
+	}
 }
 
 // lastInserts is how long a node that stops waits for a database server that is away.

@@ -1,12 +1,8 @@
 package node
 
 import (
-	"bufio"
 	"bytes"
-	"context"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"path/filepath"
@@ -20,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/delivery/sqlite"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
-	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/node/internal/confirm"
 )
 
 // settled waits for a state of which nothing gives notice, as that of a database.
@@ -200,7 +196,7 @@ func TestConfirmPeers(t *testing.T) {
 func TestConfirmByComparison(t *testing.T) {
 	t.Parallel()
 	customer, b := newShop(t), run(t, syncing("memory"))
-	b.host.RemoveStreamHandler(confirmProtocol(message.Blake3))
+	b.host.RemoveStreamHandler(confirm.Protocol(message.Blake3))
 	o := withArchive(customer, b)
 	o.SyncOptions.Interval, o.SyncOptions.Settle = 200*time.Millisecond, time.Nanosecond
 	join(t, run(t, o), b, shard0)
@@ -281,41 +277,5 @@ func TestDeliveryOptions(t *testing.T) {
 	o.NoSync = true
 	if run(t, o).Syncer() != nil {
 		t.Error("the node syncs despite NoSync")
-	}
-}
-
-// A request outside the protocol ends its stream, and an oversized message is refused alone.
-func TestConfirmRequests(t *testing.T) {
-	t.Parallel()
-	ob := syncing("memory")
-	ob.Relay.Limits.MaxSize = 1 << 10
-	b := run(t, ob)
-	a := run(t, withArchive(newShop(t), b))
-	join(t, a, b, shard0)
-	for _, request := range [][]byte{{9}, {requestHeld, 0xff, 0xff, 0x7f}, {requestStore, 1, 5, 'a'}} {
-		stream, err := a.host.NewStream(p2ptest.Deadline(t), b.ID(), confirmProtocol(message.Blake3))
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _ = stream.Write(request)
-		_ = stream.CloseWrite()
-		if answer, err := io.ReadAll(stream); err == nil {
-			t.Errorf("request %x got the answer %x", request, answer)
-		}
-	}
-	var envs []*message.Envelope
-	for _, m := range []*pb.WakuMessage{{ContentTopic: "/a/1/b/c", Payload: make([]byte, 2<<10)}, stamped(1)} {
-		env, err := message.Seal(a.options.Relay.Counts, a.relay.Format(), shard0, m, siteTest)
-		if err != nil {
-			t.Fatal(err)
-		}
-		envs = append(envs, env)
-	}
-	stored, err := a.confirmers.resend(context.Background(), envs)
-	if stored[0] || !stored[1] || !errors.Is(err, delivery.ErrRefused) {
-		t.Errorf("got %v, %v, want only the second message stored", stored, err)
-	}
-	if _, _, err := readAnswer(bufio.NewReader(strings.NewReader("\x00\x01")), 2); err == nil {
-		t.Error("an answer for one message passes as one for two")
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/node/internal/confirm"
 	"github.com/msgpath/msgpath/relay"
 )
 
@@ -100,7 +101,7 @@ func TestConfirmNeedsTheTopic(t *testing.T) {
 	oa.Delivery, oa.Relay.Stages, oa.Relay.AllowNoPeers = customer, []relay.Stage{echo.stage}, true
 	oa.Relay.Topics, ob.Relay.Topics = []string{shard0, shard1}, []string{shard1}
 	b := run(t, ob)
-	b.host.RemoveStreamHandler(confirmProtocol(oa.Relay.Hash)) // as of an earlier release
+	b.host.RemoveStreamHandler(confirm.Protocol(oa.Relay.Hash)) // as of an earlier release
 	oa.ConfirmPeers = []string{b.ID().String()}
 	a := run(t, oa)
 	customer.order(t, delivery.Message{Payload: []byte("tea")})

@@ -7,10 +7,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/node/internal/inbox"
 	"github.com/msgpath/msgpath/relay"
 )
+
+var siteInbox = counters.NewSite("node.inbox")
 
 const publishAgain = 2 * time.Second // after nobody was there to publish to
 
@@ -28,30 +33,45 @@ type Delivery interface {
 	Status(context.Context) (in, out delivery.Status, err error)
 }
 
-// runDelivery publishes and handles messages once the relay has joined its topics, and accepts
-// those that reached the archive and not the inbox, before the last stop for example.
+// newInbox returns the feed of the Delivery.
+func (n *Node) newInbox() *inbox.Feed {
+	// The release that created a skipping consumer with HistoryAuto handled all that store-sync fetched.
+	h, ok := n.options.Delivery.(interface{ History() delivery.History })
+	synced := n.syncAsked && (!ok || h.History() == delivery.HistoryAuto)
+	return inbox.New(n.options.Delivery, inbox.Options{
+		Archived: n.open != nil, Logger: n.logger,
+		History: func(env *message.Envelope) bool { return !synced && env.Arrival() == fromArchive },
+	})
+}
+
+// A diagnosis is how a running Delivery explains the state of a queue.
+type diagnosis = func(context.Context, delivery.Status) (delivery.Health, error)
+
+// runDelivery publishes and handles messages, and accepts those that reached the archive and not the
+// inbox, before the last stop for example.
 func (n *Node) runDelivery(ctx context.Context) error {
-	select {
-	case <-n.relay.Ready():
-	case <-ctx.Done():
-		return nil
-	}
 	var accepting sync.WaitGroup
 	defer accepting.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if n.archive != nil {
-		accepting.Go(func() { n.inbox.follow(ctx) })
+		a := inbox.Archive{Topics: n.relay.Topics, Select: n.archive.Select, Encode: n.encode, Shared: n.handled != nil}
+		accepting.Go(func() { n.inbox.Follow(ctx, a) })
 	}
-	transport := n.confirmers.transport()
-	transport.InboxTrouble = n.inbox.trouble
-	transport.Attach = func(diagnose func(context.Context, delivery.Status) (delivery.Health, error)) {
-		n.inbox.diagnose.Store(&diagnose)
+	transport := delivery.Transport{
+		Confirms: n.archive != nil || len(n.options.ConfirmPeers) > 0, Logger: n.givenLogger,
+		Reachable: n.confirmers.Reachable, Held: n.confirmers.Held, Resend: n.confirmers.Resend,
+		InboxTrouble: n.inbox.Trouble, Attach: func(d diagnosis) { n.diagnose.Store(&d) },
 	}
-	if err := n.inbox.Run(delivery.WithTransport(ctx, transport), n.publish); err != nil {
+	if err := n.options.Delivery.Run(delivery.WithTransport(ctx, transport), n.publish); err != nil {
 		return fmt.Errorf("node: run delivery: %w", err)
 	}
 	return nil
+}
+
+// encode encodes an archived message for the inbox.
+func (n *Node) encode(r archive.Row) (*message.Envelope, error) {
+	return message.Seal(n.options.Relay.Counts, n.relay.Format(), r.Topic, r.Message, siteInbox)
 }
 
 // publish is the Delivery's Publisher.
@@ -68,22 +88,4 @@ func (n *Node) publish(ctx context.Context, topic string, data []byte) error {
 		return delivery.Later(publishAgain, err)
 	}
 	return err
-}
-
-// confirm completes published messages that store-sync has found in this node's archive and in that of
-// a named peer. Peers of an earlier release confirm in no other way.
-func (n *Node) confirm(ctx context.Context, held func(message.Key) bool) {
-	waiting, err := n.inbox.Unconfirmed(ctx)
-	var ids []int64
-	for key, id := range waiting {
-		if held(key) {
-			ids = append(ids, id)
-		}
-	}
-	if err == nil && len(ids) > 0 {
-		err = n.inbox.Confirm(ctx, ids)
-	}
-	if err != nil {
-		n.logger.Warn("published messages were not confirmed, and wait for the next store-sync", "error", err)
-	}
 }

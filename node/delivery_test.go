@@ -16,6 +16,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/node/internal/inbox"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/storesync/p2p"
 )
@@ -47,7 +48,7 @@ func openShop(t *testing.T, file string, o delivery.Options) *shop {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &shop{Delivery: d, file: file, db: db, handled: make(chan string, 10*inboxQueue)}
+	s := &shop{Delivery: d, file: file, db: db, handled: make(chan string, 10*inbox.Queue)}
 	d.Handle(shard0, func(ctx context.Context, tx *sql.Tx, m delivery.Message) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO effects VALUES (?)`, m.Payload)
 		s.handled <- string(m.Payload)
@@ -228,7 +229,7 @@ func TestInboxAfterCrash(t *testing.T) {
 // While the database is slow, more messages come than the inbox has room for. They are taken
 // from the archive as soon as it answers, or counted as lost if there is none.
 func TestInboxFull(t *testing.T) {
-	const messages = 2 * inboxQueue
+	const messages = 2 * inbox.Queue
 	for _, archive := range []string{"memory", ""} {
 		t.Run("archive="+archive, func(t *testing.T) {
 			merchant, slow, seen := newShop(t), make(chan struct{}), make(app, messages)
@@ -253,7 +254,7 @@ func TestInboxFull(t *testing.T) {
 			if archive != "" {
 				merchant.expectEffects(t, want...)
 			}
-			accepted, lost := merchant.Stats().Accepted, b.inbox.lost.Load()
+			accepted, lost := merchant.Stats().Accepted, b.inbox.Stats().Lost
 			if accepted+lost != messages || (lost == 0) != (archive != "") {
 				t.Errorf("%d accepted and %d lost of %d", accepted, lost, messages)
 			}

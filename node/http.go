@@ -71,7 +71,7 @@ func (n *Node) prepared() error {
 		return errStopping
 	case lifecycle.Running:
 		if n.archive != nil {
-			return errors.Join(n.archive.Ready(), n.waku.archive.ready(), n.clock.ready())
+			return errors.Join(n.archive.Ready(), n.waku.archive.ready(), n.clock.Ready())
 		}
 	}
 	return n.healthy()

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -37,7 +35,7 @@ func TestSkipHistory(t *testing.T) {
 	join(t, a, b, shard0)
 	settled(t, "the old message is fetched", func() bool {
 		_, _ = b.Syncer().Sync(t.Context(), a.ID())
-		return b.inbox.skipped.Load() == 1
+		return b.inbox.Stats().Skipped == 1
 	})
 	publish(t, a, shard0, 1, 2)
 	merchant.await(t, 1)
@@ -46,54 +44,12 @@ func TestSkipHistory(t *testing.T) {
 	merchant = openShop(t, merchant.file, delivery.Options{History: delivery.SkipHistory})
 	ob.Delivery = merchant
 	b = run(t, ob)
-	<-b.inbox.scanned
+	<-b.inbox.FirstScan()
 	if n := merchant.Stats().Accepted; n != 0 {
 		t.Errorf("the scan accepted %d messages", n)
 	}
 	b.stop(t)
 	merchant.expectEffects(t, "message 1")
-}
-
-// ordered is a Delivery that notes the timestamps of the messages that it is given, after a gate has opened.
-type ordered struct {
-	Delivery
-	gate chan struct{}
-
-	mu         sync.Mutex
-	timestamps []int64
-}
-
-func (o *ordered) AcceptEnvelopes(ctx context.Context, envs []*message.Envelope) ([]delivery.Receipt, error) {
-	<-o.gate
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, env := range envs {
-		m, _ := env.Message(siteTest)
-		o.timestamps = append(o.timestamps, m.GetTimestamp())
-	}
-	return o.Delivery.AcceptEnvelopes(ctx, envs)
-}
-
-func TestInboxKeepsArrivalOrder(t *testing.T) {
-	t.Parallel()
-	const messages = 2*inboxQueue + 150
-	merchant := newShop(t)
-	d := &ordered{Delivery: merchant, gate: make(chan struct{})}
-	o := withArchive(d)
-	o.Relay.AllowNoPeers = true
-	b := run(t, o)
-	<-b.inbox.scanned
-	var want []int64
-	for i := messages; i > 0; i-- { // each older than the one before
-		want = append(want, publish(t, b, shard0, i, i+1)[0].Timestamp)
-	}
-	settled(t, "all are archived", func() bool { return b.archive.Stats().Stored == messages })
-	close(d.gate)
-	settled(t, "all are accepted", func() bool { return merchant.Stats().Accepted == messages })
-	b.stop(t)
-	if !slices.Equal(d.timestamps, want) {
-		t.Errorf("accepted in the order %v", d.timestamps)
-	}
 }
 
 // The retention deletes messages while the database fails. They are counted, and the others accepted.
@@ -110,10 +66,10 @@ func TestPrunedBeforeAccepted(t *testing.T) {
 	}})
 	o.Relay.AllowNoPeers, o.Retention.Count, o.Logger = true, 2, log.logger()
 	b := run(t, o)
-	<-b.inbox.scanned
+	<-b.inbox.FirstScan()
 	publish(t, b, shard0, 0, 5)
-	settled(t, "all are refused", func() bool { return b.inbox.waiting() == 5 })
-	if err := b.inbox.trouble(); err == nil {
+	settled(t, "all are refused", func() bool { return b.inbox.Stats().Waiting == 5 })
+	if err := b.inbox.Trouble(); err == nil {
 		t.Error("the inbox reports no trouble")
 	}
 	if err := b.archive.Prune(t.Context()); err != nil {
@@ -132,7 +88,10 @@ type slowMissing struct {
 }
 
 func (s slowMissing) Missing(ctx context.Context, keys []message.Key) ([]int, error) {
-	signal(s.asked)
+	select {
+	case s.asked <- struct{}{}:
+	default:
+	}
 	<-s.answer
 	return s.Delivery.Missing(ctx, keys)
 }
@@ -171,7 +130,7 @@ func TestInboxOnSharedArchive(t *testing.T) {
 	if _, err := backend.Insert(p2ptest.Deadline(t), rows[:1]); err != nil {
 		t.Fatal(err)
 	}
-	<-run(t, o).inbox.scanned
+	<-run(t, o).inbox.FirstScan()
 	if _, err := backend.Insert(p2ptest.Deadline(t), rows[1:]); err != nil {
 		t.Fatal(err)
 	}
@@ -206,27 +165,12 @@ func TestUpgradedConsumerSyncs(t *testing.T) {
 			join(t, a, b, shard0)
 			settled(t, "the old message is fetched", func() bool {
 				_, _ = b.Syncer().Sync(t.Context(), a.ID())
-				return b.inbox.skipped.Load()+merchant.Stats().Accepted > 0
+				return b.inbox.Stats().Skipped+merchant.Stats().Accepted > 0
 			})
-			<-b.inbox.scanned
+			<-b.inbox.FirstScan()
 			merchant.await(t, len(c.want))
 			b.stop(t)
 			merchant.expectEffects(t, c.want...)
 		})
-	}
-}
-
-func TestUnencodableMessageIsLost(t *testing.T) {
-	t.Parallel()
-	rows := oldRows(0, 2, shard0)
-	rows[0].Message.Payload = make([]byte, message.DefaultMaxSize+1)
-	rows[0].Key.Hash = message.Blake3.Sum(shard0, rows[0].Message)
-	merchant, o := newShop(t), holding(rows, shard0)
-	o.Delivery = merchant
-	b := run(t, o)
-	merchant.await(t, 1)
-	<-b.inbox.scanned
-	if lost, err := b.inbox.lost.Load(), b.inbox.trouble(); lost != 1 || err == nil {
-		t.Errorf("%d lost, trouble %v, want 1 and its cause", lost, err)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/node/internal/clock"
+	"github.com/msgpath/msgpath/node/internal/inbox"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/storesync/p2p"
 )
@@ -20,16 +22,16 @@ import (
 // metrics has the node's metrics for Prometheus. A scrape reads the counts of the
 // node's parts; nothing here decodes or hashes a message.
 type metrics struct {
-	node      *Node
+	logger    *slog.Logger
 	registry  *prometheus.Registry
 	sizes     *prometheus.HistogramVec // by topic and direction
 	validated *prometheus.CounterVec   // by topic
 	inserts   prometheus.Histogram
 }
 
-func newMetrics(n *Node) *metrics {
+func newMetrics(logger *slog.Logger, parts scrape) *metrics {
 	m := &metrics{
-		node:     n,
+		logger:   logger,
 		registry: prometheus.NewRegistry(),
 		sizes: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "msgpath_message_size_bytes",
@@ -46,7 +48,7 @@ func newMetrics(n *Node) *metrics {
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 9), // 0.1 ms to 6.5 s
 		}),
 	}
-	m.registry.MustRegister(m, m.sizes, m.validated, m.inserts, collectors.NewGoCollector(),
+	m.registry.MustRegister(parts, m.sizes, m.validated, m.inserts, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
@@ -62,8 +64,8 @@ func (m *metrics) observe(o relay.Observation) {
 	case relay.Validated:
 		m.validated.WithLabelValues(topic).Inc()
 	}
-	if m.node.logger.Enabled(context.Background(), slog.LevelDebug) {
-		m.node.logger.Debug("message", "event", o.Event.String(), "topic", o.Topic, "peer", o.Peer, "size", o.Size)
+	if m.logger.Enabled(context.Background(), slog.LevelDebug) {
+		m.logger.Debug("message", "event", o.Event.String(), "topic", o.Topic, "peer", o.Peer, "size", o.Size)
 	}
 }
 
@@ -145,46 +147,51 @@ func (s sink) gauge(d *prometheus.Desc, v int, labels ...string) {
 	s <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
 }
 
+// A scrape is a prometheus.Collector that reads the counts of the node's parts.
+type scrape func(sink)
+
 // Describe sends nothing, so that Prometheus does not check the metrics: they depend on
 // the node's parts.
-func (m *metrics) Describe(chan<- *prometheus.Desc) {}
+func (scrape) Describe(chan<- *prometheus.Desc) {}
 
-// Collect reads the counts of the parts. Before the node is ready it has none.
-func (m *metrics) Collect(metrics chan<- prometheus.Metric) {
-	if !closed(m.node.Ready()) {
+func (s scrape) Collect(metrics chan<- prometheus.Metric) { s(metrics) }
+
+// collect is the node's scrape. Before the node is ready it has no counts.
+func (n *Node) collect(out sink) {
+	if !closed(n.Ready()) {
 		return
 	}
-	out := sink(metrics)
-	out.gauge(descPeers, len(m.node.host.Network().Peers()))
-	out.refusals(m.node.refusals)
-	out.waku(&m.node.waku)
-	if m.node.relay == nil {
+	out.gauge(descPeers, len(n.host.Network().Peers()))
+	out.refusals(n.refusals)
+	out.waku(&n.waku)
+	if n.relay == nil {
 		return
 	}
-	out.counter(descForeign, m.node.relay.Foreign())
-	for _, s := range m.node.relay.Stats() {
+	out.counter(descForeign, n.relay.Foreign())
+	for _, s := range n.relay.Stats() {
 		out.topic(label(s.Topic), s)
 	}
-	if m.node.archive != nil {
-		out.archive(m.node.archive.Stats())
+	if n.archive != nil {
+		out.archive(n.archive.Stats())
 	}
-	if m.node.clock.window > 0 {
-		out.clock(m.node.clock)
+	if n.window() > 0 {
+		out.clock(n.clock)
 	}
-	if m.node.set != nil {
-		out.gauge(descSyncSet, m.node.set.Len())
+	if n.set != nil {
+		out.gauge(descSyncSet, n.set.Len())
 	}
-	if m.node.recording != nil {
-		out.recording(m.node.recording.Stats(), m.node.recording.Err())
+	if n.recording != nil {
+		out.recording(n.recording.Stats(), n.recording.Err())
 	}
-	if m.node.filter != nil {
-		out.filter(m.node.filter.Stats())
+	if n.filter != nil {
+		out.filter(n.filter.Stats())
 	}
-	if m.node.inbox != nil {
-		out.delivery(m.node.inbox)
+	if n.inbox != nil {
+		n.collectQueues(out)
+		out.delivery(n.options.Delivery.Stats(), n.inbox.Stats())
 	}
-	if m.node.syncer != nil {
-		out.sync(m.node.syncer.Stats())
+	if n.syncer != nil {
+		out.sync(n.syncer.Stats())
 	}
 }
 
@@ -198,17 +205,18 @@ func (s sink) refusals(r *refusals) {
 	}
 }
 
-func (s sink) clock(w *clockWatch) {
-	s.counter(descUntimely, w.past.Load(), "past")
-	s.counter(descUntimely, w.future.Load(), "future")
-	skew, wrong := w.skew(), 0
-	if skew.wrong() {
+func (s sink) clock(w *clock.Watch) {
+	past, future := w.Untimely()
+	s.counter(descUntimely, past, "past")
+	s.counter(descUntimely, future, "future")
+	skew, wrong := w.Skew(), 0
+	if skew.Wrong() {
 		wrong = 1
 	} else {
-		skew.ahead = 0
+		skew.Ahead = 0
 	}
 	s.gauge(descClockWrong, wrong)
-	s.gauge(descClockOffset, int(skew.ahead.Round(time.Second).Seconds()))
+	s.gauge(descClockOffset, int(skew.Ahead.Round(time.Second).Seconds()))
 }
 
 func (s sink) recording(r corpus.Stats, failure error) {
@@ -244,29 +252,41 @@ func (s sink) filter(f filter.Stats) {
 	}
 }
 
-// delivery leaves out the queues if their database does not answer in a second.
-func (s sink) delivery(b *inbox) {
+// collectQueues leaves out the queues of the Delivery if their database does not answer in a second, and
+// what the Delivery cannot tell about them.
+func (n *Node) collectQueues(s sink) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	if in, out, err := b.Status(ctx); err != nil {
-		b.node.logger.Warn("metrics lack the queues of the delivery", "error", err)
-	} else {
-		for queue, q := range map[string]delivery.Status{"incoming": in, "outgoing": out} {
-			s.gauge(descDeliveryPending, q.Pending, queue)
-			s.gauge(descDeliveryRetried, q.Retries, queue)
-			s.gauge(descDeliveryDead, q.Dead, queue)
-			s.gauge(descDeliveryOldest, int(q.Oldest.Seconds()), queue)
-			s.health(ctx, b, queue, q)
+	in, out, err := n.options.Delivery.Status(ctx)
+	if err != nil {
+		n.logger.Warn("metrics lack the queues of the delivery", "error", err)
+		return
+	}
+	for queue, q := range map[string]delivery.Status{"incoming": in, "outgoing": out} {
+		s.gauge(descDeliveryPending, q.Pending, queue)
+		s.gauge(descDeliveryRetried, q.Retries, queue)
+		s.gauge(descDeliveryDead, q.Dead, queue)
+		s.gauge(descDeliveryOldest, int(q.Oldest.Seconds()), queue)
+		diagnose := n.diagnose.Load()
+		if diagnose == nil {
+			continue
+		}
+		if h, err := (*diagnose)(ctx, q); err != nil {
+			n.logger.Warn("metrics lack the stalled messages of the delivery", "error", err)
+		} else {
+			s.health(queue, q, h)
 		}
 	}
-	d := b.Stats()
+}
+
+func (s sink) delivery(d delivery.Stats, b inbox.Stats) {
 	s.counter(descDeliveryAccepted, d.Accepted, delivery.Accepted.String())
 	s.counter(descDeliveryAccepted, d.Duplicates, delivery.Duplicate.String())
 	s.counter(descDeliveryAccepted, d.Conflicts, delivery.Conflict.String())
-	s.counter(descDeliveryAccepted, b.lost.Load(), "lost")
-	s.counter(descDeliveryAccepted, b.unchecked.Load(), "unchecked")
-	s.counter(descDeliveryAccepted, b.skipped.Load(), "skipped")
-	s.gauge(descDeliveryBehind, b.waiting())
+	s.counter(descDeliveryAccepted, b.Lost, "lost")
+	s.counter(descDeliveryAccepted, b.Unchecked, "unchecked")
+	s.counter(descDeliveryAccepted, b.Skipped, "skipped")
+	s.gauge(descDeliveryBehind, b.Waiting)
 	s.gauge(descDeliveryHung, int(d.Hung))
 	s.counter(descDeliveryWork, d.Completed, "completed")
 	s.counter(descDeliveryWork, d.Failed, "failed")
@@ -274,17 +294,7 @@ func (s sink) delivery(b *inbox) {
 	s.counter(descDeliveryWork, d.Confirmed, "confirmed")
 }
 
-// health leaves out what the Delivery cannot tell.
-func (s sink) health(ctx context.Context, b *inbox, queue string, q delivery.Status) {
-	diagnose := b.diagnose.Load()
-	if diagnose == nil {
-		return
-	}
-	h, err := (*diagnose)(ctx, q)
-	if err != nil {
-		b.node.logger.Warn("metrics lack the stalled messages of the delivery", "error", err)
-		return
-	}
+func (s sink) health(queue string, q delivery.Status, h delivery.Health) {
 	if q.Outgoing {
 		s.gauge(descDeliveryUnconfirmed, h.Unconfirmed)
 	}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -23,6 +24,9 @@ import (
 	"github.com/msgpath/msgpath/internal/identified"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/node/internal/clock"
+	"github.com/msgpath/msgpath/node/internal/confirm"
+	"github.com/msgpath/msgpath/node/internal/inbox"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/storesync"
 	"github.com/msgpath/msgpath/storesync/p2p"
@@ -37,26 +41,28 @@ type Node struct {
 	metrics *metrics
 	life    *lifecycle.Life
 
-	refusals   *refusals
-	clock      *clockWatch
-	confirmers *confirmers
+	refusals *refusals
+	clock    *clock.Watch
 
 	// Set by Run before it is ready.
-	host      host.Host
-	relay     *relay.Relay
-	recording *corpus.Writer // nil: none
-	archive   *archive.Archive
-	handled   *lru.Cache[message.Hash, struct{}] // messages delivered lately; nil: the archive knows them, since no other node writes to it
-	collided  *lru.Cache[message.Hash, struct{}] // fingerprints of messages that are delivered and not stored, see collides; nil: the hash has no collisions
-	set       *storesync.Set
-	keeper    *setKeeper // of set
-	filter    *filter.Server
-	inbox     *inbox // nil: no Delivery
-	syncer    *p2p.Syncer
-	waku      wakuParts
+	host       host.Host
+	relay      *relay.Relay
+	recording  *corpus.Writer // nil: none
+	archive    *archive.Archive
+	handled    *lru.Cache[message.Hash, struct{}] // messages delivered lately; nil: the archive knows them, since no other node writes to it
+	collided   *lru.Cache[message.Hash, struct{}] // fingerprints of messages that are delivered and not stored, see collides; nil: the hash has no collisions
+	set        *storesync.Set
+	keeper     *setKeeper // of set
+	filter     *filter.Server
+	inbox      *inbox.Feed     // nil: no Delivery
+	confirmers *confirm.Client // nil: no Delivery
+	syncer     *p2p.Syncer
+	waku       wakuParts
 
-	syncAsked bool    // the program has set Options.Sync itself
-	disk      fsyncer // the archive's backend, or nil
+	givenLogger *slog.Logger              // Options.Logger, which may be nil
+	diagnose    atomic.Pointer[diagnosis] // set when the Delivery runs
+	syncAsked   bool                      // the program has set Options.Sync itself
+	disk        fsyncer                   // the archive's backend, or nil
 }
 
 // New returns a Node. It starts and opens nothing.
@@ -72,8 +78,7 @@ func New(o Options) (*Node, error) {
 			return nil, fmt.Errorf("node: make identity: %w", err)
 		}
 	}
-	n := &Node{peers: configuredPeers(o.Peers), open: o.Backend, life: lifecycle.New(), syncAsked: syncAsked}
-	n.confirmers = newConfirmers(n, o)
+	n := &Node{peers: configuredPeers(o.Peers), open: o.Backend, life: lifecycle.New(), syncAsked: syncAsked, givenLogger: o.Logger}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -88,19 +93,24 @@ func New(o Options) (*Node, error) {
 	}
 	n.options = o
 	n.refusals = newRefusals(o.Logger)
-	n.clock = newClockWatch(o.ArchiveWindow, o.Logger)
-	if n.open == nil {
-		n.clock.window = 0 // nothing is refused
-	}
-	n.clock.forwards = o.Waku != nil
+	n.clock = clock.New(n.window(), o.Logger)
+	n.clock.Forwards = o.Waku != nil
 	if o.Waku != nil && n.open != nil {
 		var err error
-		if n.waku.archive, err = newSideArchive(n); err != nil {
+		if n.waku.archive, err = newSideArchive(o); err != nil {
 			return nil, err
 		}
 	}
-	n.metrics = newMetrics(n)
+	n.metrics = newMetrics(o.Logger, n.collect)
 	return n, nil
+}
+
+// window returns how far a timestamp may lie from the present for the archive, 0 if none is refused.
+func (n *Node) window() time.Duration {
+	if n.open == nil {
+		return 0
+	}
+	return n.options.ArchiveWindow
 }
 
 // Ready returns a channel that is closed when the node listens and has joined
@@ -217,10 +227,10 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 			return parts, err
 		}
 	}
-	n.host.SetStreamHandler(clockProtocol, n.clock.tellTime)
-	if n.clock.window > 0 {
+	n.host.SetStreamHandler(clock.Protocol, n.clock.TellTime)
+	if n.window() > 0 {
 		parts = append(parts, part{name: "clock", run: func(ctx context.Context) error {
-			n.clock.run(ctx, func(ctx context.Context) []time.Duration { return askClocks(ctx, n.host, n.clock.now) })
+			n.clock.Run(ctx, n.host)
 			return nil
 		}})
 	}
@@ -241,8 +251,8 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 		parts = append(parts, part{name: "filter", run: n.filter.Run, ready: n.filter.Ready()})
 	}
 	if n.options.Delivery != nil {
-		n.inbox = newInbox(n)
-		parts = append(parts, part{name: "inbox", run: n.inbox.run})
+		n.inbox = n.newInbox()
+		parts = append(parts, part{name: "inbox", run: n.inbox.Run})
 	}
 	if len(n.options.Relay.Stages) > 0 {
 		parts = append(parts, part{name: "application", run: func(ctx context.Context) error { return n.relay.RunApplication(ctx) }})
@@ -265,6 +275,9 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 	if n.relay, err = relay.New(n.host, o); err != nil {
 		return parts, err
 	}
+	if side := n.waku.archive; side != nil {
+		side.archive, side.runStages = n.archive, n.relay.Stored
+	}
 	parts = append(parts, part{name: "relay", run: n.relay.Run, ready: n.relay.Ready()})
 	if n.options.Waku != nil {
 		servers, err := n.openWakuServers()
@@ -273,16 +286,30 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 		}
 	}
 	if n.inbox != nil {
-		parts = append(parts, part{name: "delivery", run: n.runDelivery})
+		n.confirmers = confirm.NewClient(n.host, o.Hash, n.options.confirmPeers(), n.relay.Peers)
+		parts = append(parts, part{name: "delivery", run: n.afterRelay(n.runDelivery)})
 	}
 	if n.options.Sync {
 		if n.syncer, err = n.newSyncer(); err != nil {
 			return parts, err
 		}
-		parts = append(parts, part{name: "store-sync", run: n.runSyncer, ready: n.syncer.Ready()})
-		parts = append(parts, newConfirmServer(n).part())
+		parts = append(parts, part{name: "store-sync", run: n.afterRelay(n.runSyncer), ready: n.syncer.Ready()})
+		server := n.newConfirmServer()
+		parts = append(parts, part{name: "confirmations", run: n.afterRelay(server.Run), ready: server.Ready()})
 	}
 	return parts, nil
+}
+
+// afterRelay delays a part until the relay has joined its topics: before that it would refuse every message.
+func (n *Node) afterRelay(run func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		select {
+		case <-n.relay.Ready():
+			return run(ctx)
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 // serve waits for the parts, announces that the node is ready, keeps its peers

@@ -17,6 +17,12 @@ import (
 	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
+// Arrivals of messages that gossip has not brought.
+var (
+	fromArchive = message.Arrival{From: "archive"} // by store-sync
+	fromOutbox  = message.Arrival{From: "outbox"}  // from a sender that waits for confirmation
+)
+
 // newSyncer returns the Syncer, which compares the node's archive with those of peers.
 func (n *Node) newSyncer() (*p2p.Syncer, error) {
 	o := n.options.SyncOptions
@@ -31,24 +37,18 @@ func (n *Node) newSyncer() (*p2p.Syncer, error) {
 		},
 	}
 	if n.inbox != nil {
-		store.Compared, store.Trusts = n.confirm, n.confirmers.names
+		store.Compared, store.Trusts = n.confirmCompared, n.confirmers.Names
 	}
 	return p2p.New(n.host, store, o)
 }
 
-// runSyncer runs the Syncer after the relay has joined its topics: before that the relay
-// would refuse every message.
+// runSyncer runs the Syncer, and keeps the sync set up to date for it.
 func (n *Node) runSyncer(ctx context.Context) error {
-	select {
-	case <-n.relay.Ready():
-	case <-ctx.Done():
-		return nil
-	}
 	var keeping sync.WaitGroup
 	defer keeping.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	keeping.Go(func() { n.keeper.run(ctx) })
+	keeping.Go(func() { n.keeper.run(ctx, n.relay.Topics) })
 	return n.syncer.Run(ctx)
 }
 
@@ -80,7 +80,7 @@ func (n *Node) Join(topic string, validators ...relay.Validator) error {
 		n.syncer.Reconsider()
 	}
 	if err == nil && n.inbox != nil && n.archive != nil {
-		n.inbox.rescan()
+		n.inbox.Rescan()
 	}
 	return err
 }

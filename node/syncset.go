@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -23,21 +24,21 @@ const (
 // messages of a topic that was joined later, and what others have done to a shared archive. They insert,
 // prune, and restore it from a backup.
 type setKeeper struct {
-	node    *Node
+	set     *storesync.Set
+	archive *archive.Archive
 	backend archive.Backend
+	shared  bool // other nodes write to the archive
+	logger  *slog.Logger
 	asked   chan chan struct{} // by sessions, each with a channel to close when the set is up to date
 
 	topics map[string]bool // whose keys have their topic in the set; nil: the last scan failed
 	rested time.Time       // before this, only a new topic is a reason to scan
 }
 
-func newSetKeeper(n *Node, b archive.Backend) *setKeeper {
-	return &setKeeper{node: n, backend: b, asked: make(chan chan struct{})}
-}
-
 // fillSet makes the sync set from the messages in the archive.
 func (n *Node) fillSet(ctx context.Context) error {
-	n.set = new(storesync.Set)
+	n.keeper.set = new(storesync.Set)
+	n.set = n.keeper.set
 	if err := n.keeper.scan(ctx, n.options.Relay.Topics); err != nil {
 		return fmt.Errorf("node: fill sync set: %w", err)
 	}
@@ -60,13 +61,13 @@ func (k *setKeeper) refresh(ctx context.Context) {
 	}
 }
 
-// run serves refresh until ctx ends.
-func (k *setKeeper) run(ctx context.Context) {
+// run serves refresh until ctx ends. joined returns the topics of the node.
+func (k *setKeeper) run(ctx context.Context, joined func() []string) {
 	for {
 		select {
 		case done := <-k.asked:
-			if err := k.update(ctx); err != nil && ctx.Err() == nil {
-				k.node.logger.Warn("archive cannot be compared with the sync set", "error", err)
+			if err := k.update(ctx, joined()); err != nil && ctx.Err() == nil {
+				k.logger.Warn("archive cannot be compared with the sync set", "error", err)
 			}
 			close(done)
 		case <-ctx.Done():
@@ -76,16 +77,15 @@ func (k *setKeeper) run(ctx context.Context) {
 }
 
 // update scans the archive if there is a reason to.
-func (k *setKeeper) update(ctx context.Context) error {
-	n := k.node
-	joined, rested := n.relay.Topics(), time.Now().After(k.rested)
-	due := k.lacks(joined) && slices.Contains(n.set.Topics(), "") && (rested || k.topics != nil)
-	if shared := n.handled != nil; shared && rested && !due {
+func (k *setKeeper) update(ctx context.Context, joined []string) error {
+	rested := time.Now().After(k.rested)
+	due := k.lacks(joined) && slices.Contains(k.set.Topics(), "") && (rested || k.topics != nil)
+	if k.shared && rested && !due {
 		size, err := k.backend.Size(ctx)
 		if err != nil {
 			return err
 		}
-		due = size.Messages != int64(n.set.Len())
+		due = size.Messages != int64(k.set.Len())
 	}
 	if !due {
 		return nil
@@ -105,22 +105,22 @@ func (k *setKeeper) lacks(topics []string) bool {
 
 // scan makes the set equal to the archive, with the topic of each key that is on one of these.
 func (k *setKeeper) scan(ctx context.Context, topics []string) error {
-	n, again := k.node, k.lacks(topics)
+	again := k.lacks(topics)
 	var page []message.Key // without a topic in the set
 	var unread error       // a damaged page of the database must not keep the node from starting
 	setTopics := func() {
-		found, err := n.archive.TopicsOf(ctx, page, topics)
+		found, err := k.archive.TopicsOf(ctx, page, topics)
 		for i, topic := range found {
-			n.set.SetTopic(topic, page[i])
+			k.set.SetTopic(topic, page[i])
 		}
 		page, unread = page[:0], cmp.Or(unread, err)
 	}
 	k.topics = nil
 	read := 0
-	err := n.readKeys(ctx, func(key message.Key) {
-		topic, known := n.set.Topic(key)
+	err := k.readKeys(ctx, func(key message.Key) {
+		topic, known := k.set.Topic(key)
 		if !known {
-			n.set.Insert(key)
+			k.set.Insert(key)
 		}
 		if !known || again && topic == "" {
 			page = append(page, key)
@@ -133,7 +133,7 @@ func (k *setKeeper) scan(ctx context.Context, topics []string) error {
 		return err
 	}
 	if setTopics(); unread != nil {
-		n.logger.Warn("some archived messages are left out of store-sync, since their topic cannot be read", "error", unread)
+		k.logger.Warn("some archived messages are left out of store-sync, since their topic cannot be read", "error", unread)
 		return ctx.Err()
 	}
 	k.topics = make(map[string]bool)
@@ -146,12 +146,12 @@ func (k *setKeeper) scan(ctx context.Context, topics []string) error {
 // readKeys calls each with the keys of the archive, and then takes those out of the sync set that the
 // archive has lost. The next comparison with a peer fetches them again. The application does not get
 // them twice.
-func (n *Node) readKeys(ctx context.Context, each func(message.Key)) error {
-	next, stop := iter.Pull(n.set.Keys())
+func (k *setKeeper) readKeys(ctx context.Context, each func(message.Key)) error {
+	next, stop := iter.Pull(k.set.Keys())
 	defer stop()
 	named, more := next() // before the archive is read: a key enters the set after its commit
 	lost := make(map[message.Key]bool)
-	for key, err := range n.archive.Keys(ctx) {
+	for key, err := range k.archive.Keys(ctx) {
 		if err != nil {
 			return err
 		}
@@ -165,8 +165,8 @@ func (n *Node) readKeys(ctx context.Context, each func(message.Key)) error {
 		lost[named] = true
 	}
 	for key := range lost {
-		if n.set.Delete(key) {
-			n.archive.Lost(key.Hash)
+		if k.set.Delete(key) {
+			k.archive.Lost(key.Hash)
 		}
 	}
 	return nil
@@ -177,7 +177,7 @@ func (n *Node) forgetLost() {
 	if n.set == nil {
 		return
 	}
-	if err := n.readKeys(context.Background(), func(message.Key) {}); err != nil {
+	if err := n.keeper.readKeys(context.Background(), func(message.Key) {}); err != nil {
 		n.logger.Error("archive cannot be compared with the sync set", "error", err)
 	}
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -101,17 +100,7 @@ func (n *Node) openWakuServers() (parts []part, err error) {
 		if n.waku.lightPush, err = lightpush.NewServer(n.host, n.relay, o); err != nil {
 			return nil, err
 		}
-		parts = append(parts, part{name: "light push", run: n.runLightPush, ready: n.waku.lightPush.Ready()})
+		parts = append(parts, part{name: "light push", run: n.afterRelay(n.waku.lightPush.Run), ready: n.waku.lightPush.Ready()})
 	}
 	return parts, nil
-}
-
-// runLightPush waits for the relay's topics: before that clients would be told that they are not served.
-func (n *Node) runLightPush(ctx context.Context) error {
-	select {
-	case <-n.relay.Ready():
-		return n.waku.lightPush.Run(ctx)
-	case <-ctx.Done():
-		return nil
-	}
 }

@@ -395,10 +395,15 @@ func TestWakuPeerTimeIsNotALightClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		w := &watched{clockWatch: n.clock}
-		w.see(t, aheadBy(0, -time.Hour), "")
-		if ahead := time.Until(w.peerTime()); ahead != 0 || w.past.Load() != 1 {
-			t.Errorf("peers are told a time %v ahead, %d messages count as old", ahead, w.past.Load())
+		env, err := message.Seal(counters.Set{}, n.Format(), shard0, aheadBy(0, -time.Hour), siteTest)
+		if err != nil {
+			t.Fatal(err)
+		}
+		env.SetArrival(message.Arrival{At: time.Now().UnixNano()})
+		n.clock.Observe(env)
+		past, _ := n.clock.Untimely()
+		if ahead := time.Until(n.clock.PeerTime()); ahead != 0 || past != 1 {
+			t.Errorf("peers are told a time %v ahead, %d messages count as old", ahead, past)
 		}
 	})
 }
@@ -434,8 +439,8 @@ func TestWakuBesideAPeerWithoutOurProtocols(t *testing.T) {
 	shop.await(t, 1)
 	awaitMetric(t, n, `metadata_requests_total{direction="out",outcome="unsupported"} 1`)
 	awaitMetric(t, n, "delivery_unconfirmed_messages 1")
-	if answers := askClocks(t.Context(), n.Host(), time.Now); len(answers) > 0 {
-		t.Errorf("times %v", answers)
+	if answers := n.clock.Ask(t.Context(), n.Host()).Answers; answers > 0 {
+		t.Errorf("%d peers tell the time", answers)
 	}
 	if _, err := n.Syncer().Sync(p2ptest.Deadline(t), h.ID()); err == nil {
 		t.Error("synced with a peer that has no store-sync")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -31,9 +32,15 @@ var errArchiveBehind = errors.New("the archive's queue is full and does not move
 // get what the archive refuses, and go on getting messages while its database is away. A slow archive still
 // slows the relay down. A stuck one misses messages, which store-sync can fetch later.
 type sideArchive struct {
-	node      *Node
-	patience  time.Duration
-	committed []relay.Stage // the consumers that need a message to be stored
+	queue    int  // Options.ArchiveQueue
+	syncs    bool // store-sync may bring a message again
+	patience time.Duration
+	logger   *slog.Logger
+
+	// Set before the relay runs.
+	archive   *archive.Archive
+	runStages func(context.Context, *message.Envelope, error) // Relay.Stored: with an error it only counts the message
+	committed []relay.Stage                                   // the consumers that need a message to be stored
 
 	stuck   atomic.Bool                    // a message has waited in vain, and none was taken since
 	skipped *lru.Cache[identity, struct{}] // delivered and not stored
@@ -50,13 +57,13 @@ type skips struct {
 	warning lifecycle.Warning
 }
 
-func newSideArchive(n *Node) (*sideArchive, error) {
+func newSideArchive(o Options) (*sideArchive, error) {
 	skipped, err := lru.New[identity, struct{}](handledLength)
 	if err != nil {
 		return nil, err
 	}
 	fetched, err := lru.New[identity, *atomic.Bool](handledLength)
-	return &sideArchive{node: n, patience: archivePatience, skipped: skipped, fetched: fetched}, err
+	return &sideArchive{queue: o.ArchiveQueue, syncs: o.Sync, patience: archivePatience, logger: o.Logger, skipped: skipped, fetched: fetched}, err
 }
 
 // An identity tells apart messages with one Waku hash, which differ only in where their fields end.
@@ -89,7 +96,7 @@ func recovered(env *message.Envelope) bool {
 
 // store is the relay's Store. It has the stages run before the archive gets the message.
 func (a *sideArchive) store(ctx context.Context, env *message.Envelope) error {
-	a.deliver(ctx, env, a.node.archive.Store)
+	a.deliver(ctx, env, a.archive.Store)
 	return nil
 }
 
@@ -97,18 +104,18 @@ func (a *sideArchive) store(ctx context.Context, env *message.Envelope) error {
 func (a *sideArchive) restore(ctx context.Context, env *message.Envelope) error {
 	if recovered(env) { // only the archive knows whether it is new
 		a.fetched.ContainsOrAdd(identityOf(env), new(atomic.Bool))
-		return a.node.archive.Restore(ctx, env)
+		return a.archive.Restore(ctx, env)
 	}
-	a.deliver(ctx, env, a.node.archive.Restore)
+	a.deliver(ctx, env, a.archive.Restore)
 	return nil
 }
 
 func (a *sideArchive) deliver(ctx context.Context, env *message.Envelope, store relay.Stage) {
 	if !a.claim(env) {
-		a.node.relay.Stored(ctx, env, relay.ErrDuplicate)
+		a.runStages(ctx, env, relay.ErrDuplicate)
 		return
 	}
-	a.node.relay.Stored(ctx, env, nil)
+	a.runStages(ctx, env, nil)
 	if err := a.offer(ctx, env, store); err != nil {
 		a.skip(env, err)
 	}
@@ -133,7 +140,7 @@ func (a *sideArchive) offer(ctx context.Context, env *message.Envelope, store re
 }
 
 func (a *sideArchive) isStuck() bool {
-	return a.stuck.Load() && a.node.archive.Stats().Queued >= uint64(a.node.options.ArchiveQueue)
+	return a.stuck.Load() && a.archive.Stats().Queued >= uint64(a.queue)
 }
 
 // ready returns an error while messages pass the archive by. a may be nil.
@@ -160,12 +167,12 @@ func (a *sideArchive) stored(ctx context.Context, env *message.Envelope, err err
 	if err == nil && (!a.claim(env) || a.skipped.Remove(identityOf(env))) {
 		err = relay.ErrDuplicate
 	}
-	a.node.relay.Stored(ctx, env, err)
+	a.runStages(ctx, env, err)
 }
 
 // skip counts and logs a message that was delivered and is not stored.
 func (a *sideArchive) skip(env *message.Envelope, err error) {
-	if a.node.options.Sync { // store-sync may bring it again
+	if a.syncs {
 		a.skipped.Add(identityOf(env), struct{}{})
 	}
 	cause := &a.failed
@@ -176,6 +183,6 @@ func (a *sideArchive) skip(env *message.Envelope, err error) {
 	}
 	cause.count.Add(1)
 	if messages := cause.warning.Due(); messages > 0 {
-		a.node.logger.Warn("message delivered and not archived", "topic", env.Topic(), "error", err, "messages", messages)
+		a.logger.Warn("message delivered and not archived", "topic", env.Topic(), "error", err, "messages", messages)
 	}
 }

@@ -6,7 +6,8 @@
 // requires.
 //
 // A stream carries one request and one response. [Serve] is the server's side and [Exchange] the
-// client's. A [Limiter] bounds the rate of each peer's requests.
+// client's. A [Limiter] bounds the rate of each peer's requests. The confirmation protocol has
+// frames of its own, and uses only that and [Streams].
 //
 // # Limits
 //

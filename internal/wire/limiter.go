@@ -2,6 +2,7 @@ package wire
 
 import (
 	"cmp"
+	"context"
 	"sync"
 	"time"
 
@@ -42,9 +43,18 @@ func NewLimiter(perSecond float64, burst int) *Limiter {
 
 // Allow reports whether p may make a request now, and counts the request if so.
 func (l *Limiter) Allow(p peer.ID, now time.Time) bool {
+	return l == nil || l.bucket(p).AllowN(now, 1)
+}
+
+// Wait waits until p may make n requests, at most the burst, and counts them.
+func (l *Limiter) Wait(ctx context.Context, p peer.ID, n int) error {
 	if l == nil {
-		return true
+		return ctx.Err()
 	}
+	return l.bucket(p).WaitN(ctx, n)
+}
+
+func (l *Limiter) bucket(p peer.ID) *rate.Limiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	bucket, ok := l.buckets.Get(p)
@@ -52,5 +62,5 @@ func (l *Limiter) Allow(p peer.ID, now time.Time) bool {
 		bucket = rate.NewLimiter(l.rate, l.burst)
 		l.buckets.Add(p, bucket)
 	}
-	return bucket.AllowN(now, 1)
+	return bucket
 }

@@ -1,8 +1,10 @@
 package wire
 
 import (
+	"errors"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -43,4 +45,14 @@ func TestLimiter(t *testing.T) {
 	if got := allowed("a", 0); got != 1000 {
 		t.Errorf("without a limit: %d requests", got)
 	}
+}
+
+func TestLimiterWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, start := NewLimiter(10, 5), time.Now()
+		err := errors.Join(l.Wait(t.Context(), "a", 5), l.Wait(t.Context(), "b", 5), l.Wait(t.Context(), "a", 5), NewLimiter(-1, 0).Wait(t.Context(), "a", 1e6))
+		if waited := time.Since(start); err != nil || waited != time.Second/2 {
+			t.Errorf("waited %v, %v, want half a second for the second burst of one peer", waited, err)
+		}
+	})
 }

@@ -67,7 +67,9 @@ var rules = map[string]rule{
 	"waku/store":                  {may: []string{"archive", "counters", "message/...", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
 	"waku/lightpush":              {may: []string{"counters", "message/...", "relay", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
 	"internal/wire":               {never: slices.Concat(noRoot, noSQL)},
+	"node/internal/inbox":         {may: []string{"archive", "counters", "delivery", "message", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 	"node/internal/mplex":         {never: slices.Concat(noRoot, noSQL)},
+	"node/internal/confirm":       {may: []string{"counters", "delivery", "message", "storesync/p2p", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
 	"node/internal/enr":           {never: slices.Concat(noRoot, noSQL)},
 	"cmd/relaynode/internal/rest": {may: slices.Concat(public, []string{"internal/escape", "internal/textfile"}), never: noSQL},
 
@@ -81,7 +83,7 @@ var rules = map[string]rule{
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
-		"storesync/...", "filter", "delivery", "corpus", "waku/...", "node/internal/coalesce", "node/internal/enr", "internal/identified", "internal/lifecycle", "node/internal/mplex",
+		"storesync/...", "filter", "delivery", "corpus", "waku/...", "node/internal/...", "internal/identified", "internal/lifecycle",
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
@@ -114,6 +116,7 @@ var rules = map[string]rule{
 	"examples/orders": {may: public},
 
 	"internal/address":             {never: slices.Concat(noRoot, noSQL)},
+	"node/internal/clock":          {may: []string{"counters", "message"}, never: slices.Concat(noRoot, noSQL)},
 	"node/internal/coalesce":       {never: slices.Concat(noRoot, noSQL)},
 	"internal/command":             {},
 	"internal/crashpoint":          {},

@@ -1,4 +1,4 @@
-package node
+package confirm
 
 import (
 	"bufio"
@@ -7,14 +7,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/message"
@@ -22,63 +23,50 @@ import (
 )
 
 const (
-	confirmRest = 3 * time.Second        // for which a peer is not asked after a failure, or ten times as long as that took
-	reachFresh  = 100 * time.Millisecond // for which it is remembered that a topic has a confirming peer
+	rest       = 3 * time.Second        // for which a peer is not asked after a failure, or ten times as long as that took
+	reachFresh = 100 * time.Millisecond // for which it is remembered that a topic has a confirming peer
 
-	confirmRemedy = "Name a peer with an archive and store-sync in node.Options.Peers or ConfirmPeers, " +
+	remedy = "Name a peer with an archive and store-sync in node.Options.Peers or ConfirmPeers, " +
 		"or set delivery.Options.FireAndForget to complete messages when they are published"
 )
 
-// confirmers are the peers whose archives store for the consumers. It is safe for concurrent use.
-type confirmers struct {
-	node   *Node
-	ids    []peer.ID
-	logger *slog.Logger // as it was given, which may be nil
+// A Client asks the peers whose archives store for the consumers. It is safe for concurrent use.
+type Client struct {
+	host        host.Host
+	protocol    protocol.ID
+	ids         []peer.ID
+	subscribers func(topic string) []peer.ID
 
 	mu       sync.Mutex
-	failures map[peer.ID]confirmFailure
-	reached  map[string]time.Time // when reachable last returned nil for a topic
+	failures map[peer.ID]peerFailure
+	reached  map[string]time.Time // when Reachable last returned nil for a topic
 }
 
-type confirmFailure struct {
+type peerFailure struct {
 	err   error
 	until time.Time
 }
 
-// newConfirmers takes options that Validate has passed.
-func newConfirmers(n *Node, o Options) *confirmers {
-	c := &confirmers{node: n, logger: o.Logger, failures: make(map[peer.ID]confirmFailure), reached: make(map[string]time.Time)}
-	named := o.ConfirmPeers
-	if len(named) == 0 {
-		named = o.Peers
-	}
-	for _, name := range named {
-		if id, err := parsePeerID(name); err == nil && !c.names(id) {
-			c.ids = append(c.ids, id)
-		}
-	}
-	return c
-}
-
-func (c *confirmers) names(p peer.ID) bool { return slices.Contains(c.ids, p) }
-
-func (c *confirmers) transport() delivery.Transport {
-	return delivery.Transport{
-		Confirms: c.node.archive != nil || len(c.node.options.ConfirmPeers) > 0, Logger: c.logger,
-		Reachable: c.reachable, Held: c.held, Resend: c.resend,
+// NewClient returns a Client that asks the peers with these ids, in this order. subscribers returns the
+// peers that have joined a topic.
+func NewClient(h host.Host, hash message.Algorithm, ids []peer.ID, subscribers func(topic string) []peer.ID) *Client {
+	return &Client{
+		host: h, protocol: Protocol(hash), ids: ids, subscribers: subscribers,
+		failures: make(map[peer.ID]peerFailure), reached: make(map[string]time.Time),
 	}
 }
+
+// Names reports whether p is one of the peers that c asks.
+func (c *Client) Names(p peer.ID) bool { return slices.Contains(c.ids, p) }
 
 // usable returns nil if a peer can be asked now, and else why not.
-func (c *confirmers) usable(p peer.ID) error {
-	h := c.node.host
-	if h.Network().Connectedness(p) != network.Connected {
+func (c *Client) usable(p peer.ID) error {
+	if c.host.Network().Connectedness(p) != network.Connected {
 		return errors.New("is not connected")
 	}
-	own := confirmProtocol(c.node.options.Relay.Hash)
-	if spoken, _ := h.Peerstore().SupportsProtocols(p, own, p2p.ID); len(spoken) == 0 {
+	if spoken, _ := c.host.Peerstore().SupportsProtocols(p, c.protocol, p2p.ID); len(spoken) == 0 {
 		return errors.New("has no archive with store-sync")
-	} else if !slices.Contains(spoken, own) {
+	} else if !slices.Contains(spoken, c.protocol) {
 		return errors.New("has another message hash, or is of an earlier release and confirms only by store-sync, which takes about a minute")
 	}
 	c.mu.Lock()
@@ -89,10 +77,11 @@ func (c *confirmers) usable(p peer.ID) error {
 	return nil
 }
 
-// reachable is called for each published message.
-func (c *confirmers) reachable(topic string) error {
+// Reachable returns nil if a peer can confirm messages on a topic, and else why none can. It is called
+// for each published message.
+func (c *Client) Reachable(topic string) error {
 	if len(c.ids) == 0 {
-		return errors.New("no peer is named to confirm messages. " + confirmRemedy)
+		return errors.New("no peer is named to confirm messages. " + remedy)
 	}
 	c.mu.Lock()
 	fresh := time.Since(c.reached[topic]) < reachFresh
@@ -103,7 +92,7 @@ func (c *confirmers) reachable(topic string) error {
 	var why []string
 	for _, p := range c.ids {
 		err := c.usable(p)
-		if err == nil && !slices.Contains(c.node.relay.Peers(topic), p) {
+		if err == nil && !slices.Contains(c.subscribers(topic), p) {
 			err = fmt.Errorf("has not joined topic %q", topic)
 		}
 		if err == nil {
@@ -118,17 +107,19 @@ func (c *confirmers) reachable(topic string) error {
 	if len(why) > shown {
 		why = append(why[:shown], fmt.Sprintf("and %d more", len(why)-shown))
 	}
-	return fmt.Errorf("%s. %s", strings.Join(why, "; "), confirmRemedy)
+	return fmt.Errorf("%s. %s", strings.Join(why, "; "), remedy)
 }
 
-func (c *confirmers) held(ctx context.Context, keys []message.Key) ([]bool, error) {
+// Held reports which of the messages a peer has stored.
+func (c *Client) Held(ctx context.Context, keys []message.Key) ([]bool, error) {
 	return c.each(ctx, len(keys), requestHeld, maxAsked, func(w *bufio.Writer, i int) error {
 		_, err := w.Write(appendKey(w.AvailableBuffer(), keys[i]))
 		return err
 	})
 }
 
-func (c *confirmers) resend(ctx context.Context, envs []*message.Envelope) ([]bool, error) {
+// Resend hands messages to the peers, and reports which of them one has stored.
+func (c *Client) Resend(ctx context.Context, envs []*message.Envelope) ([]bool, error) {
 	return c.each(ctx, len(envs), requestStore, maxResent, func(w *bufio.Writer, i int) error {
 		return errors.Join(writeField(w, []byte(envs[i].Topic())), writeField(w, envs[i].Bytes()))
 	})
@@ -136,7 +127,7 @@ func (c *confirmers) resend(ctx context.Context, envs []*message.Envelope) ([]bo
 
 // each makes requests about count messages to one peer after the other, until all are stored. A refusal
 // goes before other errors, since it concerns only some messages.
-func (c *confirmers) each(ctx context.Context, count int, kind byte, most int, write func(*bufio.Writer, int) error) ([]bool, error) {
+func (c *Client) each(ctx context.Context, count int, kind byte, most int, write func(*bufio.Writer, int) error) ([]bool, error) {
 	stored := make([]bool, count)
 	var refusal, failure error
 	for _, p := range c.ids {
@@ -154,7 +145,7 @@ func (c *confirmers) each(ctx context.Context, count int, kind byte, most int, w
 			answers, text, err := c.request(ctx, p, kind, page, write)
 			if err != nil {
 				c.mu.Lock()
-				c.failures[p] = confirmFailure{err, time.Now().Add(max(confirmRest, min(10*time.Since(began), time.Minute)))}
+				c.failures[p] = peerFailure{err, time.Now().Add(max(rest, min(10*time.Since(began), time.Minute)))}
 				c.mu.Unlock()
 				failure = fmt.Errorf("peer %v does not confirm: %w", p, err)
 				break
@@ -173,19 +164,19 @@ func (c *confirmers) each(ctx context.Context, count int, kind byte, most int, w
 	return stored, cmp.Or(refusal, failure)
 }
 
-func (c *confirmers) request(ctx context.Context, p peer.ID, kind byte, page []int, write func(*bufio.Writer, int) error) ([]bool, string, error) {
-	opening, cancel := context.WithTimeout(network.WithNoDial(ctx, "confirmation"), confirmStep)
+func (c *Client) request(ctx context.Context, p peer.ID, kind byte, page []int, write func(*bufio.Writer, int) error) ([]bool, string, error) {
+	opening, cancel := context.WithTimeout(network.WithNoDial(ctx, "confirmation"), step)
 	defer cancel()
-	stream, err := c.node.host.NewStream(opening, p, confirmProtocol(c.node.options.Relay.Hash))
+	stream, err := c.host.NewStream(opening, p, c.protocol)
 	if err != nil {
 		return nil, "", err
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })()
 	// A peer with a low PeerRate reads the messages from its buffers long after they were written.
-	patience := confirmStep
+	patience := step
 	if kind == requestStore {
-		patience += confirmStep
+		patience += step
 	}
 	_ = stream.SetDeadline(time.Now().Add(patience))
 	w := bufio.NewWriter(stream)

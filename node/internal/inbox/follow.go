@@ -1,4 +1,4 @@
-package node
+package inbox
 
 import (
 	"context"
@@ -16,12 +16,21 @@ const (
 	firstRetry = time.Second      // after the Delivery has refused messages; doubles
 	lastRetry  = 15 * time.Second // up to this
 	sharedScan = time.Second      // least pause between two scans of an archive that other nodes write to
+	scanPause  = 30               // and it is left alone for so many times as long as its last scan took
 )
 
-// follow accepts the messages that wait in the archive, until ctx ends. Those whose keys are not known,
+// Archive is what a Feed needs of the archive in which messages wait.
+type Archive struct {
+	Topics func() []string // that the node has joined
+	Select func(context.Context, archive.Selection) ([]archive.Row, error)
+	Encode func(archive.Row) (*message.Envelope, error)
+	Shared bool // other nodes write to it
+}
+
+// Follow accepts the messages that wait in the archive, until ctx ends. Those whose keys are not known,
 // as after a crash, it finds by a scan: it looks for the receipt of each archived message. That needs no
 // position in the archive, which would be wrong after a restore of either database.
-func (b *inbox) follow(ctx context.Context) {
+func (b *Feed) Follow(ctx context.Context, a Archive) {
 	ended := sync.OnceFunc(func() { close(b.scanned) })
 	var (
 		retry, shared <-chan time.Time
@@ -31,16 +40,16 @@ func (b *inbox) follow(ctx context.Context) {
 		again         bool // a scan is due that nobody has asked for
 	)
 	for {
-		b.acceptBacklog(ctx)
+		b.acceptBacklog(ctx, a)
 		b.mu.Lock()
 		scans := b.scans
 		b.mu.Unlock()
 		if (scans > 0 || again) && scanFailure == nil {
 			began := time.Now()
-			offered, scanFailure = b.scan(ctx, offered)
+			offered, scanFailure = b.scan(ctx, a, offered)
 			b.endScan(ctx, scans, scanFailure)
 			ended()
-			if again = scanFailure != nil; b.node.handled != nil { // others store messages that this node never receives
+			if again = scanFailure != nil; a.Shared { // others store messages that this node never receives
 				shared = time.After(max(sharedScan, scanPause*time.Since(began)))
 			}
 		}
@@ -56,7 +65,7 @@ func (b *inbox) follow(ctx context.Context) {
 		case <-b.changed:
 		case <-retry:
 			retry, scanFailure = nil, nil
-			b.acceptRefused(ctx)
+			b.acceptRefused(ctx, a)
 		case <-shared:
 			again = true
 		case <-ctx.Done():
@@ -66,40 +75,32 @@ func (b *inbox) follow(ctx context.Context) {
 }
 
 // endScan notes the result of a scan that began when so many were asked for.
-func (b *inbox) endScan(ctx context.Context, scans uint64, err error) {
+func (b *Feed) endScan(ctx context.Context, scans uint64, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err == nil {
 		b.scans -= scans
 	} else if ctx.Err() == nil {
 		b.failure = err
-		b.node.logger.Warn("inbox cannot look for archived messages, and tries again", "error", err)
+		b.options.Logger.Warn("inbox cannot look for archived messages, and tries again", "error", err)
 	}
 }
 
-// rescan has follow look at the whole archive.
-func (b *inbox) rescan() {
+// Rescan has Follow look at the whole archive.
+func (b *Feed) Rescan() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.scans++
 	signal(b.changed)
 }
 
-// firstScan returns a channel that is closed when the messages of before the start were looked at. It is
-// nil if the node has no inbox.
-func (b *inbox) firstScan() <-chan struct{} {
-	if b == nil {
-		return nil
-	}
-	return b.scanned
-}
+// FirstScan returns a channel that is closed when the messages of before the start were looked at.
+func (b *Feed) FirstScan() <-chan struct{} { return b.scanned }
 
-// pruned counts messages that the retention has deleted while only a scan could tell whether they were
-// accepted. Known ones are counted when they are not found. b may be nil.
-func (b *inbox) pruned(keys []message.Key) {
-	if b == nil {
-		return
-	}
+// Pruned counts messages that the retention has deleted while only a scan could tell whether they were
+// accepted. Known ones are counted when they are not found. topicOf returns a message's topic if it
+// knows it, and may be nil.
+func (b *Feed) Pruned(keys []message.Key, topicOf func(message.Key) (string, bool)) {
 	b.mu.Lock()
 	due := b.scans > 0
 	b.mu.Unlock()
@@ -109,8 +110,8 @@ func (b *inbox) pruned(keys []message.Key) {
 	n := 0
 	for _, k := range keys {
 		topic, known := "", false
-		if set := b.node.set; set != nil {
-			topic, known = set.Topic(k)
+		if topicOf != nil {
+			topic, known = topicOf(k)
 		}
 		if k.Timestamp >= b.since && (!known || b.Handles(topic)) {
 			n++
@@ -121,13 +122,13 @@ func (b *inbox) pruned(keys []message.Key) {
 	}
 	b.unchecked.Add(uint64(n))
 	if messages := b.pruneWarning.DueAfter(n); messages > 0 {
-		b.node.logger.Warn("retention deleted messages that the inbox may not have accepted", "messages", messages)
+		b.options.Logger.Warn("retention deleted messages that the inbox may not have accepted", "messages", messages)
 	}
 }
 
 // acceptBacklog accepts the backlog in its order. A page stays in it meanwhile, so that later messages do
 // not pass it by way of the queue.
-func (b *inbox) acceptBacklog(ctx context.Context) {
+func (b *Feed) acceptBacklog(ctx context.Context, a Archive) {
 	for pages := b.waiting()/archive.MaxHashes + 1; pages > 0 && ctx.Err() == nil; pages-- { // later arrivals signal
 		b.mu.Lock()
 		page := b.backlog[:min(len(b.backlog), archive.MaxHashes)]
@@ -136,7 +137,7 @@ func (b *inbox) acceptBacklog(ctx context.Context) {
 			return
 		}
 		b.acceptQueued(context.WithoutCancel(ctx))
-		if err := b.acceptKeys(ctx, page); err != nil && ctx.Err() == nil {
+		if err := b.acceptKeys(ctx, a, page); err != nil && ctx.Err() == nil {
 			b.refuse(page, err)
 		}
 		b.mu.Lock()
@@ -148,7 +149,7 @@ func (b *inbox) acceptBacklog(ctx context.Context) {
 }
 
 // acceptRefused makes another attempt for each refused message.
-func (b *inbox) acceptRefused(ctx context.Context) {
+func (b *Feed) acceptRefused(ctx context.Context, a Archive) {
 	b.mu.Lock()
 	all := b.refused
 	b.mu.Unlock()
@@ -157,7 +158,7 @@ func (b *inbox) acceptRefused(ctx context.Context) {
 		if err != nil { // the database is away: the rest would fail too
 			return
 		}
-		err = b.acceptKeys(ctx, keys)
+		err = b.acceptKeys(ctx, a, keys)
 		if ctx.Err() != nil {
 			return
 		}
@@ -170,7 +171,7 @@ func (b *inbox) acceptRefused(ctx context.Context) {
 	}
 }
 
-func (b *inbox) withoutReceipt(ctx context.Context, keys []message.Key) (missing []message.Key, err error) {
+func (b *Feed) withoutReceipt(ctx context.Context, keys []message.Key) (missing []message.Key, err error) {
 	indexes, err := b.Missing(ctx, keys)
 	for _, i := range indexes {
 		missing = append(missing, keys[i])
@@ -180,16 +181,15 @@ func (b *inbox) withoutReceipt(ctx context.Context, keys []message.Key) (missing
 
 // acceptKeys accepts up to archive.MaxHashes archived messages, in the order of keys. They are encoded
 // again: an archive keeps fields and not the bytes.
-func (b *inbox) acceptKeys(ctx context.Context, keys []message.Key) error {
+func (b *Feed) acceptKeys(ctx context.Context, a Archive, keys []message.Key) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	n := b.node
 	wanted := archive.Selection{Data: true, Limit: len(keys)}
 	for _, k := range keys {
 		wanted.Hashes = append(wanted.Hashes, k.Hash)
 	}
-	rows, err := n.archive.Select(ctx, wanted)
+	rows, err := a.Select(ctx, wanted)
 	if err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (b *inbox) acceptKeys(ctx context.Context, keys []message.Key) error {
 			gone = append(gone, k)
 			continue
 		}
-		env, err := message.Seal(n.options.Relay.Counts, n.relay.Format(), r.Topic, r.Message, siteInbox)
+		env, err := a.Encode(r)
 		if err != nil { // the limits were wider when it was stored
 			gone, why = append(gone, k), fmt.Sprintf("archived message %v cannot be encoded: %v", k.Hash, err)
 			continue
@@ -231,22 +231,22 @@ func (b *inbox) acceptKeys(ctx context.Context, keys []message.Key) error {
 
 // scan accepts the archived messages that have no receipt by their hash. With delivery.Options.Key none has,
 // so it returns those that it has offered, and leaves out those of the scan before.
-func (b *inbox) scan(ctx context.Context, before map[message.Hash]bool) (offered map[message.Hash]bool, err error) {
-	if b.node.handled != nil { // no other archive is scanned regularly
+func (b *Feed) scan(ctx context.Context, a Archive, before map[message.Hash]bool) (offered map[message.Hash]bool, err error) {
+	if a.Shared { // no other archive is scanned regularly
 		offered = make(map[message.Hash]bool)
 	}
-	for _, topic := range b.node.relay.Topics() {
+	for _, topic := range a.Topics() {
 		if b.Handles(topic) {
-			err = errors.Join(err, b.scanTopic(ctx, topic, before, offered))
+			err = errors.Join(err, b.scanTopic(ctx, a, topic, before, offered))
 		}
 	}
 	return offered, err
 }
 
-func (b *inbox) scanTopic(ctx context.Context, topic string, before, offered map[message.Hash]bool) error {
+func (b *Feed) scanTopic(ctx context.Context, a Archive, topic string, before, offered map[message.Hash]bool) error {
 	page := archive.Selection{Topic: topic, After: &message.Key{Timestamp: b.since}, Limit: archive.MaxHashes}
 	for {
-		rows, err := b.node.archive.Select(ctx, page)
+		rows, err := a.Select(ctx, page)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
@@ -264,9 +264,9 @@ func (b *inbox) scanTopic(ctx context.Context, topic string, before, offered map
 			}
 		}
 		keys = slices.DeleteFunc(keys, func(k message.Key) bool { return before[k.Hash] })
-		if err := b.acceptKeys(ctx, keys); err != nil && ctx.Err() == nil {
+		if err := b.acceptKeys(ctx, a, keys); err != nil && ctx.Err() == nil {
 			b.refuse(keys, err)
 		}
-		b.acceptBacklog(ctx) // a long scan must not hold up new messages
+		b.acceptBacklog(ctx, a) // a long scan must not hold up new messages
 	}
 }

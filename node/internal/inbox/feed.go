@@ -1,8 +1,9 @@
-package node
+package inbox
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -14,32 +15,38 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-var siteInbox = counters.NewSite("node.inbox")
-
 const (
-	inboxQueue   = 256       // messages that wait in memory to be accepted
-	inboxBacklog = 1 << 18   // keys of messages that wait in the archive, 10 MB; a scan finds further ones
-	lossShown    = time.Hour // how long a lost message is reported as trouble
+	Queue      = 256       // messages that wait in memory to be accepted
+	maxBacklog = 1 << 18   // keys of messages that wait in the archive, 10 MB; a scan finds further ones
+	lossShown  = time.Hour // how long a lost message is reported as trouble
 )
 
-// Arrivals of messages that gossip has not brought.
-var (
-	fromArchive = message.Arrival{From: "archive"} // by store-sync
-	fromOutbox  = message.Arrival{From: "outbox"}  // from a sender that waits for confirmation
-)
+// Delivery is what a Feed needs of a *delivery.Delivery.
+type Delivery interface {
+	Handles(topic string) bool
+	AcceptEnvelopes(context.Context, []*message.Envelope) ([]delivery.Receipt, error)
+	Since() time.Time
+	Missing(context.Context, []message.Key) ([]int, error)
+}
 
-// inbox gives messages to the node's Delivery, in the order in which the archive has committed them. No
-// stage waits for the Delivery's database: while it is slow or fails, the inbox keeps the keys of
-// messages, and follow reads them from the archive later.
-type inbox struct {
+// Options say where the messages of a Feed come from.
+type Options struct {
+	Archived bool // an archive has committed each message that is added, unless it is ephemeral
+
+	// History reports whether a message is skipped if it is older than the consumer.
+	History func(*message.Envelope) bool
+
+	Logger *slog.Logger
+}
+
+// A Feed gives messages to a Delivery. It is safe for concurrent use.
+type Feed struct {
 	Delivery
-	node     *Node
-	since    int64 // messages from archives with a lower timestamp are skipped
-	synced   bool  // except those that store-sync fetches
-	diagnose atomic.Pointer[func(context.Context, delivery.Status) (delivery.Health, error)]
+	options Options
+	since   int64 // messages from archives with a lower timestamp are skipped
 
 	queued    chan struct{} // holds a value when queue has grown
-	changed   chan struct{} // holds a value when follow has more to do
+	changed   chan struct{} // holds a value when Follow has more to do
 	scanned   chan struct{} // closed when the first scan has ended, or the database has failed it
 	accepting sync.Mutex    // held from taking the queue until it is accepted
 
@@ -52,24 +59,20 @@ type inbox struct {
 	lostAt  time.Time
 	lostWhy string
 
-	lost      atomic.Uint64 // not accepted, and not in the archive
-	unchecked atomic.Uint64 // pruned while a scan was due
-	skipped   atomic.Uint64 // older than since
+	lost, unchecked, skipped atomic.Uint64 // see Stats
 
 	lossWarning, pruneWarning, skipWarning, failWarning lifecycle.Warning
 }
 
-func newInbox(n *Node) *inbox {
-	b := &inbox{
-		Delivery: n.options.Delivery, node: n, since: math.MinInt64, scans: 1,
+// New returns a Feed. It starts nothing.
+func New(d Delivery, o Options) *Feed {
+	b := &Feed{
+		Delivery: d, options: o, since: math.MinInt64, scans: 1,
 		queued: make(chan struct{}, 1), changed: make(chan struct{}, 1), scanned: make(chan struct{}),
 	}
 	if since := b.Since(); !since.IsZero() {
 		b.since = since.UnixNano()
 	}
-	// The release that created a skipping consumer with HistoryAuto handled all that store-sync fetched.
-	h, ok := b.Delivery.(interface{ History() delivery.History })
-	b.synced = n.syncAsked && (!ok || h.History() == delivery.HistoryAuto)
 	b.skipWarning.Interval = time.Hour
 	return b
 }
@@ -81,14 +84,14 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// add is the relay's stage.
-func (b *inbox) add(_ context.Context, env *message.Envelope) error {
+// Add is the relay's stage.
+func (b *Feed) Add(_ context.Context, env *message.Envelope) error {
 	if !b.Handles(env.Topic()) || b.skips(env) {
 		return nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	room := len(b.queue) < inboxQueue
+	room := len(b.queue) < Queue
 	if !room || len(b.backlog) > 0 {
 		if key, ok := b.archived(env); ok {
 			b.backlog = b.keep(b.backlog, key)
@@ -105,8 +108,8 @@ func (b *inbox) add(_ context.Context, env *message.Envelope) error {
 }
 
 // skips reports whether a message is history that the consumer does not want.
-func (b *inbox) skips(env *message.Envelope) bool {
-	if b.since == math.MinInt64 || b.synced || env.Arrival() != fromArchive {
+func (b *Feed) skips(env *message.Envelope) bool {
+	if b.since == math.MinInt64 || !b.options.History(env) {
 		return false
 	}
 	if m, err := env.Message(counters.Site{}); err != nil || m.GetTimestamp() >= b.since { // decoded before
@@ -114,15 +117,15 @@ func (b *inbox) skips(env *message.Envelope) bool {
 	}
 	b.skipped.Add(1)
 	if messages := b.skipWarning.Due(); messages > 0 {
-		b.node.logger.Warn("inbox skips messages from before the consumer: set delivery.Options.History to HandleHistory to have them handled",
+		b.options.Logger.Warn("inbox skips messages from before the consumer: set delivery.Options.History to HandleHistory to have them handled",
 			"messages", messages, "before", b.Since())
 	}
 	return true
 }
 
-// unskip accepts an archived message that may have been skipped, since its sender waits for it. b may be nil.
-func (b *inbox) unskip(topic string, key message.Key) {
-	if b == nil || key.Timestamp >= b.since || !b.Handles(topic) {
+// Unskip accepts an archived message that may have been skipped, since its sender waits for it.
+func (b *Feed) Unskip(topic string, key message.Key) {
+	if key.Timestamp >= b.since || !b.Handles(topic) {
 		return
 	}
 	b.mu.Lock()
@@ -131,8 +134,8 @@ func (b *inbox) unskip(topic string, key message.Key) {
 }
 
 // archived returns the key of a message, unless the archive does not keep it.
-func (b *inbox) archived(env *message.Envelope) (message.Key, bool) {
-	if m, err := env.Message(counters.Site{}); err != nil || b.node.archive == nil || m.GetEphemeral() {
+func (b *Feed) archived(env *message.Envelope) (message.Key, bool) {
+	if m, err := env.Message(counters.Site{}); err != nil || !b.options.Archived || m.GetEphemeral() {
 		return message.Key{}, false
 	}
 	key, err := env.Key(counters.Site{}) // hashed for the archive
@@ -140,9 +143,9 @@ func (b *inbox) archived(env *message.Envelope) (message.Key, bool) {
 }
 
 // keep appends keys to backlog or refused, or leaves them to a scan if the list is full. The caller holds b.mu.
-func (b *inbox) keep(list []message.Key, keys ...message.Key) []message.Key {
+func (b *Feed) keep(list []message.Key, keys ...message.Key) []message.Key {
 	defer signal(b.changed)
-	if len(list)+len(keys) > inboxBacklog {
+	if len(list)+len(keys) > maxBacklog {
 		b.scans++
 		return list
 	}
@@ -150,16 +153,16 @@ func (b *inbox) keep(list []message.Key, keys ...message.Key) []message.Key {
 }
 
 // lose counts and logs messages that will never be handled. The caller holds b.mu.
-func (b *inbox) lose(messages int, why string) {
+func (b *Feed) lose(messages int, why string) {
 	b.lost.Add(uint64(messages))
 	b.lostAt, b.lostWhy = time.Now(), why
 	if messages := b.lossWarning.DueAfter(messages); messages > 0 {
-		b.node.logger.Error("inbox lost messages", "messages", messages, "cause", why)
+		b.options.Logger.Error("inbox lost messages", "messages", messages, "cause", why)
 	}
 }
 
-// run accepts queued messages, all that wait at once. When ctx ends it accepts the last ones.
-func (b *inbox) run(ctx context.Context) error {
+// Run accepts queued messages, all that wait at once. When ctx ends it accepts the last ones.
+func (b *Feed) Run(ctx context.Context) error {
 	for stopping := false; !stopping; {
 		select {
 		case <-b.queued:
@@ -172,7 +175,7 @@ func (b *inbox) run(ctx context.Context) error {
 }
 
 // acceptQueued returns when all messages that were in the queue are accepted or refused.
-func (b *inbox) acceptQueued(ctx context.Context) {
+func (b *Feed) acceptQueued(ctx context.Context) {
 	b.accepting.Lock()
 	defer b.accepting.Unlock()
 	b.mu.Lock()
@@ -200,13 +203,13 @@ func (b *inbox) acceptQueued(ctx context.Context) {
 	}
 }
 
-// refuse has follow try again with messages that were not accepted.
-func (b *inbox) refuse(keys []message.Key, err error) {
+// refuse has Follow try again with messages that were not accepted.
+func (b *Feed) refuse(keys []message.Key, err error) {
 	if len(keys) == 0 {
 		return
 	}
 	if messages := b.failWarning.DueAfter(len(keys)); messages > 0 {
-		b.node.logger.Warn("inbox did not accept messages, which wait in the archive", "messages", messages, "error", err)
+		b.options.Logger.Warn("inbox did not accept messages, which wait in the archive", "messages", messages, "error", err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -214,14 +217,14 @@ func (b *inbox) refuse(keys []message.Key, err error) {
 }
 
 // waiting returns how many messages are known to wait in the archive.
-func (b *inbox) waiting() int {
+func (b *Feed) waiting() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.backlog) + len(b.refused)
 }
 
-// trouble returns why messages do not reach the Delivery, or nil.
-func (b *inbox) trouble() error {
+// Trouble returns why messages do not reach the Delivery, or nil.
+func (b *Feed) Trouble() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
@@ -232,4 +235,17 @@ func (b *inbox) trouble() error {
 			b.lost.Load(), b.lostWhy)
 	}
 	return nil
+}
+
+// Stats count the messages that have not reached the Delivery.
+type Stats struct {
+	Waiting   int    // in the archive, as far as is known
+	Lost      uint64 // not accepted, and not in the archive
+	Unchecked uint64 // pruned while a scan was due
+	Skipped   uint64 // older than the consumer
+}
+
+// Stats returns the counts since the Feed was made.
+func (b *Feed) Stats() Stats {
+	return Stats{Waiting: b.waiting(), Lost: b.lost.Load(), Unchecked: b.unchecked.Load(), Skipped: b.skipped.Load()}
 }

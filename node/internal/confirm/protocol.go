@@ -1,4 +1,4 @@
-package node
+package confirm
 
 import (
 	"bufio"
@@ -29,16 +29,16 @@ const (
 	answerStored   = 0
 	answerDeclined = 1
 
-	maxAsked       = 4096 // keys in a request
-	maxResent      = 256  // messages in a request
-	maxConfirmText = 512  // bytes
-	maxTopicBytes  = 1024 // as in store-sync, by which a consumer fetches the message
+	maxAsked      = 4096 // keys in a request
+	maxResent     = 256  // messages in a request
+	maxText       = 512  // bytes
+	maxTopicBytes = 1024 // as in store-sync, by which a consumer fetches the message
 
-	confirmStep = 10 * time.Second // for a question and its answer, and for each message
+	step = 10 * time.Second // for a question and its answer, and for each message
 )
 
-// confirmProtocol names the hash, so that nodes that would not know each other's messages do not agree on it.
-func confirmProtocol(hash message.Algorithm) protocol.ID {
+// Protocol names the hash, so that nodes that would not know each other's messages do not agree on it.
+func Protocol(hash message.Algorithm) protocol.ID {
 	return protocol.ID("/msgpath/confirm/1.0.0/" + hash.String())
 }
 
@@ -96,14 +96,14 @@ func encodeAnswer(kind byte, stored []bool, why error) []byte {
 	}
 	if why != nil {
 		text := why.Error()
-		b = append(b, text[:min(len(text), maxConfirmText)]...)
+		b = append(b, text[:min(len(text), maxText)]...)
 	}
 	return b
 }
 
 // readAnswer returns the answer for count messages. The error is also that of a peer that has declined.
 func readAnswer(r io.Reader, count int) (stored []bool, text string, err error) {
-	b, err := io.ReadAll(io.LimitReader(r, int64(1+count+maxConfirmText)))
+	b, err := io.ReadAll(io.LimitReader(r, int64(1+count+maxText)))
 	switch {
 	case err != nil:
 		return nil, "", err

@@ -1,0 +1,6 @@
+// Package clock finds out whether a node's clock is why its archive refuses all messages.
+//
+// The messages alone cannot tell: they have no author, and those of one publisher with a wrong
+// clock come in through every neighbour. So refusals only raise the suspicion, and the neighbours
+// decide it by telling their own time over [Protocol]. A [Watch] keeps nothing about a peer.
+package clock

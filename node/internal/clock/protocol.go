@@ -1,0 +1,92 @@
+package clock
+
+import (
+	"context"
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+)
+
+// Protocol tells a peer the time. The side that accepts a stream writes Unix nanoseconds, as
+// 8 bytes, signed and big-endian, and closes it.
+const Protocol protocol.ID = "/msgpath/clock/1.0.0"
+
+const (
+	Timeout    = 3 * time.Second // of a stream
+	sampleSize = 16              // peers asked at once
+)
+
+// TellTime is the handler of Protocol.
+func (w *Watch) TellTime(s network.Stream) {
+	_ = s.SetDeadline(time.Now().Add(Timeout))
+	if err := binary.Write(s, binary.BigEndian, w.PeerTime().UnixNano()); err != nil {
+		_ = s.Reset()
+		return
+	}
+	_ = s.Close()
+}
+
+// Ask compares the clock with those of a random sample of h's peers. Peers that do not answer are
+// left out.
+func (w *Watch) Ask(ctx context.Context, h host.Host) Skew {
+	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "only neighbours tell the time"), Timeout)
+	defer cancel()
+	var ahead []time.Duration
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, p := range samplePeers(h) {
+		asking.Go(func() {
+			if d, err := askPeer(ctx, h, p, w.Now); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				ahead = append(ahead, d)
+			}
+		})
+	}
+	asking.Wait()
+	return skewOf(ahead, w.window)
+}
+
+// samplePeers samples the connected peers, and prefers those known to speak Protocol. The
+// others are tried too, since identify may have missed it.
+func samplePeers(h host.Host) []peer.ID {
+	peers := h.Network().Peers()
+	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	var known, others []peer.ID
+	for _, p := range peers {
+		if id, _ := h.Peerstore().FirstSupportedProtocol(p, Protocol); id != "" {
+			known = append(known, p)
+		} else {
+			others = append(others, p)
+		}
+	}
+	return slices.Concat(known, others)[:min(len(peers), sampleSize)]
+}
+
+// askPeer returns how far a clock is at least ahead of a peer's, or behind it if negative. The peer
+// read its own at some moment during the exchange, so a slow answer is no evidence.
+func askPeer(ctx context.Context, h host.Host, p peer.ID, now func() time.Time) (time.Duration, error) {
+	asked := now()
+	s, err := h.NewStream(ctx, p, Protocol)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = s.Reset() }()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	var nanoseconds int64
+	if err := binary.Read(s, binary.BigEndian, &nanoseconds); err != nil {
+		return 0, err
+	}
+	theirs := time.Unix(0, nanoseconds)
+	if theirs.Before(asked) {
+		return asked.Sub(theirs), nil
+	}
+	return min(now().Sub(theirs), 0), nil
+}
