@@ -9,21 +9,21 @@ tag := msgpathcounters
 modules := . counters
 # $(call tool,NAME) is the path of a program that tools/go.mod names. Only its build leaves the workspace.
 tool = "$$(GOWORK=off go tool -modfile=$(CURDIR)/tools/go.mod -n $(1))"
-# Packages whose goroutines share memory. Only the production build is tested with the
-# race detector: the atomics of the counters would hide races.
-race := ./message ./relay ./node/internal/mplex ./archive/segments ./corpus ./internal/lifecycle ./internal/interleave
-# Those that only make check tests so, to save time.
-checksrace := ./node ./filter ./archive ./archive/sqlite ./storesync ./storesync/p2p ./cmd/relaynode
-# Likewise, but without -short. What they share is mostly the database's.
-slowrace := ./archive/postgres ./delivery/...
-# Packages with tests that only the production build has, or that the race detector skips.
-production := ./message ./cmd/msgpath/internal/commits ./cmd/msgpath/internal/selftest ./cmd/msgpath/internal/uncounted
-# Likewise, but only in make check: they drive a browser.
-pages := ./verdict/report ./crashlab/page
+
+# Fewer garbage collections save the compiler and the linker a quarter of their time.
+build prove-zero dist: export GOGC ?= 400
+
+##@ Use
 
 .PHONY: help
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## / { printf "%-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+.PHONY: build
+build: need-go ## build bin/msgpath (instrumented) and bin/relaynode (production)
+	@test -x bin/msgpath || echo "compiling libp2p, about two minutes"
+	@go build -buildvcs=auto -tags=$(tag) -o bin/ ./cmd/msgpath
+	@go build -buildvcs=auto -o bin/ ./cmd/relaynode
 
 # Without git the acceptance verdict is INCOMPLETE (exit code 4), which does not fail the benchmark.
 .PHONY: bench-msgpath
@@ -42,65 +42,51 @@ counts: build ## compare event counts with msgpath.lock; takes seconds
 lock: build ## regenerate msgpath.lock
 	@bin/msgpath lock -o msgpath.lock
 
-.PHONY: build
-build: need-go ## build bin/msgpath (instrumented) and bin/relaynode (production)
-	@test -x bin/msgpath || echo "compiling libp2p, about two minutes"
-	@go build -buildvcs=auto -tags=$(tag) -o bin/ ./cmd/msgpath
-	@go build -buildvcs=auto -o bin/ ./cmd/relaynode
+.PHONY: clean
+clean: ## remove build output and results
+	rm -rf bin dist out
+
+##@ Check
 
 .PHONY: test
 test: need-go need-gcc ## run the quick tests, some with the race detector
-	@mkdir -p out; $(call tool,gotestsum) --format=pkgname --hide-summary=skipped --raw-command -- $(MAKE) -s test-json | tee out/tests.txt
+	@mkdir -p out; $(call tool,gotestsum) --format=pkgname --hide-summary=skipped --raw-command -- .ci/test | tee out/tests.txt
 
-# The race detector makes code several times as slow, and nothing shares what SQLite has inside of a
-# connection. With -short a test tries fewer random cases: the detector finds no more with many.
-withrace := -race -gcflags=modernc.org/sqlite/lib=-race=false -gcflags=modernc.org/libc=-race=false
-
-# A program under the race detector would sleep for a second at its exit.
 .PHONY: test-json
 test-json:
-	@status=0; export GORACE=atexit_sleep_ms=0; test="go test -json -vet=off -shuffle=on -p=4 -timeout=30m"; \
-	$$test -tags=$(tag) ./... || status=1; \
-	$$test $(production) $${MSGPATH_SLOW_TESTS:+$(pages)} || status=1; \
-	$$test -run='Alloc|Scripts' ./relay ./cmd/msgpath || status=1; \
-	$$test -tags=crashpoints -run='PowerLoss|FailedOperations|^TestPass$$' ./archive/sqlite ./internal/crashpoint || status=1; \
-	slow="$${MSGPATH_SLOW_TESTS:-}"; export MSGPATH_SLOW_TESTS="$${MSGPATH_LONG_TESTS:-}"; \
-	$$test $(withrace) -short $(race) $${slow:+$(checksrace)} || status=1; \
-	if test "$$slow"; then $$test $(withrace) $(slowrace) || status=1; MSGPATH_SLOW_TESTS=1 $$test $(withrace) -run=Counts ./bench || status=1; fi; \
-	cd counters; for tags in "" $(tag); do $$test -race -tags=$$tags ./... || status=1; done; \
-	exit $$status
+	@.ci/test
 
-# prove-zero uses one CPU for most of its time, and fuzz runs for a fixed time.
-checks := test static compat vet "-k -j2 -O prove-zero fuzz" counts selftest crash drivers
+# The goals of make check. .ci/check decides which of them run at the same time.
+checks := test static vet prove-zero counts crash drivers fuzz selftest
 
 # With LONG= the storage fault proofs take only the samples that make test takes, and slow tests
 # run only without the race detector.
 LONG := 1
 
+# With MSGPATH_COMPAT_TESTS, make test does all that make compat does.
 .PHONY: check
 check: export MSGPATH_SLOW_TESTS := 1
 check: export MSGPATH_LONG_TESTS := $(LONG)
-check: need-go ## run the tests, slow ones and long proofs included, then the linters and gates
-	@status=0; for goal in $(checks); do echo "== make $$goal"; $(MAKE) $$goal || status=1; done; exit $$status
+check: export MSGPATH_COMPAT_TESTS := 1
+check: need-go ## run the tests, slow ones and long proofs included, with the linters and gates
+	@.ci/check $(checks)
 
+# Few files depend on the tag crashpoints, so its build is checked only where they are.
 .PHONY: static
+static: export GOGC ?= 200
 static: need-go ## run go vet, staticcheck and gofumpt on every build
-	@for m in $(modules); do cd $(CURDIR)/$$m; for tags in "" $(tag) crashpoints; do go vet -tags=$$tags ./...; $(call tool,staticcheck) -tags=$$tags ./...; done; done
+	@analyse() { go vet "$$@"; $(call tool,staticcheck) "$$@"; }; \
+	analyse -tags=crashpoints ./internal/crashpoint ./archive/sqlite; \
+	for m in $(modules); do cd $(CURDIR)/$$m; analyse ./...; analyse -tags=$(tag) ./...; done
 	@GOWORK=off go vet -C bench/river .
 	@unformatted="$$($(call tool,gofumpt) -l .)"; test -z "$$unformatted" || { echo "not formatted (make fmt): $$unformatted"; exit 1; }
 
-released := go test -count=1 -vet=off -tags=$(tag) -run=TestReleasedCommandLines ./cmd/...
+released := go test -count=1 -vet=off -tags=$(tag) -run=TestReleasedCommandLines ./cmd/msgpath ./cmd/relaynode
 
 .PHONY: compat
 compat: need-go ## check the Go API, command lines, make targets and stored data of earlier releases
 	MSGPATH_COMPAT_TESTS=1 go test -count=1 -vet=off -tags=$(tag) ./test/compat/...
 	$(released)
-
-.PHONY: record-release
-record-release: need-go ## add HEAD to the releases that make compat checks
-	@changes="$$(git status --porcelain)"; test -z "$$changes" || { echo "make: a release is a commit: commit or stash your changes" >&2; exit 1; }
-	git rev-parse --short HEAD >> internal/testutil/releases/releases.txt
-	MSGPATH_RECORD_RELEASE=$$(git rev-parse --short HEAD) $(released)
 
 .PHONY: vet
 vet: build ## find message operations that no counter covers
@@ -115,9 +101,26 @@ prove-zero: build ## prove that production builds carry no counters, and that th
 selftest: build ## mutation-test the gate and run A/A comparisons
 	bin/msgpath gate --selftest
 
-.PHONY: timing-power
-timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; 40 minutes
-	go run -tags=$(tag) ./cmd/msgpath/internal/benchdiff/power
+.PHONY: crash
+crash: build ## run every crash lab scenario with real processes and compare with the model
+	bin/msgpath crashlab prove
+
+.PHONY: drivers
+drivers: need-go ## test delivery with lib/pq, GORM and sqlx
+	GOWORK=off go test -C delivery/postgres/drivers -count=1 ./...
+
+.PHONY: fuzz
+fuzz: need-go ## run each fuzz test for a few seconds
+	@.ci/fuzz
+
+.PHONY: test-install
+test-install: need-go ## test go install, go get, the release archives and the example GitHub workflow
+	$(call tool,actionlint) examples/github-actions/msgpath.yml
+	MSGPATH_INSTALL_TESTS=1 go test -count=1 -vet=off -timeout=30m -v ./test/install
+
+.PHONY: vuln
+vuln: need-go ## check for known vulnerabilities; VULNDB=<URL> selects another database
+	@.ci/vuln
 
 .PHONY: witness
 witness: need-go ## cross-check msgpath.lock against an independent trace
@@ -131,13 +134,9 @@ trace-stability: need-go ## trace unchanged gRPC and gossipsub benchmarks REPEAT
 trace-overhead: need-go ## measure the CPU time that tracing adds to a gossipsub message, in 60 interleaved pairs
 	go test -timeout=30m -run=NONE -bench=Overhead -benchtime=60x ./cmd/msgpath/internal/trace
 
-.PHONY: crash
-crash: build ## run every crash lab scenario with real processes and compare with the model
-	bin/msgpath crashlab prove
-
-.PHONY: drivers
-drivers: need-go ## test delivery with lib/pq, GORM and sqlx
-	GOWORK=off go test -C delivery/postgres/drivers -count=1 ./...
+.PHONY: timing-power
+timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; 40 minutes
+	go run -tags=$(tag) ./cmd/msgpath/internal/benchdiff/power
 
 .PHONY: soak
 soak: need-go ## run the orders example under load until KILLS=200 random kills, ORDERS=10000 orders and MINUTES=0 are reached
@@ -150,38 +149,7 @@ operations: export MSGPATH_OPERATIONS_PARALLEL := $(PARALLEL)
 operations: need-go ## run networks of real nodes through random faults: SEEDS=200 seeds from FIRST=1, PARALLEL=8 at once
 	go test -C test/operations -count=1 -timeout=0 -run=TestOperations -v
 
-.PHONY: fuzz
-fuzz: need-go ## run each fuzz test for a few seconds
-	@.ci/fuzz
-
-.PHONY: documents
-documents: build ## run the benchmark and regenerate the measured parts of the documents; see .ci/documents
-	.ci/documents
-
-.PHONY: benchmarks
-benchmarks: build ## benchmark the inbox on both databases and regenerate docs/benchmarks; 30 minutes
-	.ci/benchmarks
-
-.PHONY: vuln
-vuln: need-go ## check for known vulnerabilities; VULNDB=<URL> selects another database
-	@.ci/vuln
-
-.PHONY: dist
-dist: need-go ## build release archives and checksums in dist/; TARGETS="linux/amd64 ..." selects platforms
-	go run ./cmd/msgpath/internal/dist -o dist $(TARGETS)
-
-.PHONY: test-install
-test-install: need-go ## test go install, go get, the release archives and the example GitHub workflow
-	$(call tool,actionlint) examples/github-actions/msgpath.yml
-	MSGPATH_INSTALL_TESTS=1 go test -count=1 -vet=off -timeout=30m -v ./test/install
-
-.PHONY: tidy
-tidy: need-go ## run go mod tidy, with the pinned counters module from this checkout's history
-	.ci/tidy
-
-.PHONY: pin
-pin: need-go ## pin counters in go.mod to the last commit that changed it
-	.ci/tidy --pin
+##@ Maintain
 
 .PHONY: fmt
 fmt: need-go ## format the source
@@ -192,9 +160,31 @@ generate: need-go ## generate code from message/pb/*.proto; needs protoc
 	cd tools && GOWORK=off go build -o ../bin/protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go
 	protoc --plugin=protoc-gen-go=bin/protoc-gen-go --go_out=. --go_opt=paths=source_relative message/pb/*.proto
 
-.PHONY: clean
-clean: ## remove build output and results
-	rm -rf bin dist out
+.PHONY: tidy
+tidy: need-go ## run go mod tidy, with the pinned counters module from this checkout's history
+	.ci/tidy
+
+.PHONY: pin
+pin: need-go ## pin counters in go.mod to the last commit that changed it
+	.ci/tidy --pin
+
+.PHONY: record-release
+record-release: need-go ## add HEAD to the releases that make compat checks
+	@changes="$$(git status --porcelain)"; test -z "$$changes" || { echo "make: a release is a commit: commit or stash your changes" >&2; exit 1; }
+	git rev-parse --short HEAD >> internal/testutil/releases/releases.txt
+	MSGPATH_RECORD_RELEASE=$$(git rev-parse --short HEAD) $(released)
+
+.PHONY: documents
+documents: build ## run the benchmark and regenerate the measured parts of the documents; see .ci/documents
+	.ci/documents
+
+.PHONY: benchmarks
+benchmarks: build ## benchmark the inbox on both databases and regenerate docs/benchmarks; 30 minutes
+	.ci/benchmarks
+
+.PHONY: dist
+dist: need-go ## build release archives and checksums in dist/; TARGETS="linux/amd64 ..." selects platforms
+	go run ./cmd/msgpath/internal/dist -o dist $(TARGETS)
 
 .PHONY: need-go need-gcc
 need-go:

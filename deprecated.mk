@@ -15,7 +15,7 @@ bench-limits bench-scale bench-transport: build
 .PHONY: check-rest
 check-rest: need-go
 	$(call deprecated,make check)
-	@$(MAKE) check checks="$(filter-out test,$(checks))"
+	@$(MAKE) check checks="$(patsubst test,compat,$(checks))"
 
 .PHONY: example
 example: need-go

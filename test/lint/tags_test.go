@@ -6,6 +6,7 @@ import (
 	"go/build/constraint"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -70,17 +71,55 @@ func vet(overlay, tags string) (string, error) {
 	return string(out), err
 }
 
-// TestEveryFileIsVetted: each tracked Go file belongs to one of the builds in tagSets, and
-// make static vets these. A new tag, or a combination that no build has, fails.
-func TestEveryFileIsVetted(t *testing.T) {
-	makefile, err := os.ReadFile(filepath.Join(root, "Makefile"))
+// An analysis is one run of vet or staticcheck.
+type analysis struct {
+	module   string // its directory
+	tags     []string
+	patterns []string
+}
+
+// analyses returns what make static asks of vet and of staticcheck.
+func analyses(t *testing.T) map[string][]analysis {
+	t.Helper()
+	s := stub(t, "go", `if [[ $1 == tool ]]; then ln -sf go "$DIR/stubs/${*: -1}"; echo "$DIR/stubs/${*: -1}"; fi
+		[[ $1 != vet && $0 != */staticcheck ]] || echo "${0##*/} $call"`)
+	out, _, err := s.run(t, "make static")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("make static: %v\n%s", err, out)
 	}
-	if !strings.Contains(string(makefile), `for tags in "" $(tag) crashpoints; do go vet -tags=$$tags ./...`) {
-		t.Error("make static does not vet every build")
+	all := make(map[string][]analysis)
+	for line := range strings.Lines(out) {
+		words := strings.Fields(line)
+		a := analysis{module: path.Clean(words[1])}
+		for _, word := range words[2:] {
+			if tags, ok := strings.CutPrefix(word, "-tags="); ok {
+				a.tags = strings.Split(tags, ",")
+			} else if strings.HasPrefix(word, "./") {
+				a.patterns = append(a.patterns, word)
+			}
+		}
+		all[words[0]] = append(all[words[0]], a)
 	}
-	constrained := 0
+	return all
+}
+
+// reads reports whether the analysis has a file with a build constraint, if need be with the race detector.
+func (a analysis) reads(file string, x constraint.Expr) bool {
+	inCounters := strings.HasPrefix(file, "counters/") // ./... ends at another module
+	named := slices.ContainsFunc(a.patterns, func(p string) bool {
+		p = path.Join(a.module, p)
+		return p == "..." || match(p, path.Dir(file))
+	})
+	return named && inCounters == (a.module == "counters") && slices.ContainsFunc([]string{"", "race"}, func(race string) bool {
+		tags := append([]string{race, runtime.GOOS, runtime.GOARCH, "unix"}, a.tags...)
+		return x.Eval(func(tag string) bool { return slices.Contains(tags, tag) })
+	})
+}
+
+// TestEveryFileIsVetted: make static gives vet and staticcheck each file that has a build constraint.
+// A new tag fails, and so does a known one in a package that is not analysed with it.
+func TestEveryFileIsVetted(t *testing.T) {
+	all, constrained := analyses(t), 0
 	for name, f := range goFiles(t) {
 		for _, group := range f.Comments {
 			for _, c := range group.List {
@@ -88,8 +127,14 @@ func TestEveryFileIsVetted(t *testing.T) {
 					continue
 				}
 				constrained++
-				if err := vetted(c.Text); err != nil {
-					t.Errorf("%s: %v", name, err)
+				x, err := constraint.Parse(c.Text)
+				if err != nil {
+					t.Fatalf("%s: %v", name, err)
+				}
+				for _, program := range []string{"go", "staticcheck"} {
+					if !slices.ContainsFunc(all[program], func(a analysis) bool { return a.reads(name, x) }) {
+						t.Errorf("%s (%s): add its tags and its package to make static, which runs %s only on %+v", name, c.Text, program, all[program])
+					}
 				}
 			}
 		}
@@ -99,32 +144,32 @@ func TestEveryFileIsVetted(t *testing.T) {
 	}
 }
 
-// vetted returns an error unless one of tagSets satisfies a build constraint, with the race
-// detector or without.
-func vetted(line string) error {
-	x, err := constraint.Parse(line)
-	if err != nil {
-		return err
-	}
-	given := []string{runtime.GOOS, runtime.GOARCH, "unix"}
-	for _, set := range tagSets {
-		for _, race := range []string{"", "race"} {
-			tags := append([]string{set, race}, given...)
-			if x.Eval(func(tag string) bool { return slices.Contains(tags, tag) }) {
-				return nil
-			}
-		}
-	}
-	return fmt.Errorf("%s: no build has this file: %q", line, tagSets)
-}
-
-func TestVetted(t *testing.T) {
-	for line, ok := range map[string]bool{
-		"//go:build msgpathcounters": true, "//go:build !msgpathcounters": true, "//go:build race": true, "//go:build " + runtime.GOOS: true,
-		"//go:build other": false, "//go:build other && msgpathcounters": false, "//go:build ignore": false,
+func TestAnalysisReads(t *testing.T) {
+	everything := analysis{".", []string{"msgpathcounters"}, []string{"./..."}}
+	some := analysis{".", []string{"crashpoints"}, []string{"./archive/sqlite"}}
+	for _, tt := range []struct {
+		analysis         analysis
+		file, constraint string
+		want             bool
+	}{
+		{everything, "relay/a.go", "msgpathcounters", true},
+		{everything, "relay/a.go", "!msgpathcounters", false},
+		{everything, "relay/a.go", "race", true},
+		{everything, "relay/a.go", runtime.GOOS, true},
+		{everything, "relay/a.go", "other", false},
+		{everything, "relay/a.go", "other && msgpathcounters", false},
+		{everything, "relay/a.go", "ignore", false},
+		{everything, "counters/on.go", "msgpathcounters", false},
+		{analysis{"counters", nil, []string{"./..."}}, "counters/off.go", "!msgpathcounters", true},
+		{some, "archive/sqlite/a.go", "crashpoints", true},
+		{some, "archive/a.go", "crashpoints", false},
 	} {
-		if err := vetted(line); (err == nil) != ok {
-			t.Errorf("vetted(%q) = %v, want ok %v", line, err, ok)
+		x, err := constraint.Parse("//go:build " + tt.constraint)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := tt.analysis.reads(tt.file, x); got != tt.want {
+			t.Errorf("%+v reads %s with %s: %v, want %v", tt.analysis, tt.file, tt.constraint, got, tt.want)
 		}
 	}
 }
