@@ -299,7 +299,7 @@ func (a *Archive) Keys(ctx context.Context) iter.Seq2[message.Key, error] {
 // Checkpoint does now the work that a backend would leave to Close, as a SQLite file does,
 // so that a measured run pays for all that it stored. Messages may be stored meanwhile.
 func (a *Archive) Checkpoint(ctx context.Context) error {
-	if b, ok := a.backend.(interface{ Checkpoint(context.Context) error }); ok {
+	if b, ok := As[Checkpointer](a.backend); ok {
 		return b.Checkpoint(ctx)
 	}
 	return nil
@@ -322,7 +322,7 @@ func (a *Archive) Ready() error {
 	case a.failure != nil:
 		return fmt.Errorf("archive: not ready: last insert: %w", a.failure)
 	}
-	if b, ok := a.backend.(interface{ Ready() error }); ok {
+	if b, ok := As[ReadyReporter](a.backend); ok {
 		if err := b.Ready(); err != nil {
 			return fmt.Errorf("archive: not ready: %w", err)
 		}

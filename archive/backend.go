@@ -73,6 +73,9 @@ type Selection struct {
 // Backend keeps rows. It is safe for concurrent use, except that one Insert or
 // Delete runs at a time. After Close every method but Close returns an error that
 // wraps [ErrClosed]. Package archivetest proves a Backend.
+//
+// A Backend may also be an [Fsyncer], [Checkpointer], [ReadyReporter], [Checker], [Sharer], [Joiner] or
+// [PruneGate]. See [As] for wrappers.
 type Backend interface {
 	// Insert stores rows in one transaction and returns for each whether it was
 	// new: fresh has the length of rows. A hash that is present already, also

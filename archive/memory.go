@@ -143,6 +143,9 @@ func (b *Memory) Size(ctx context.Context) (Size, error) {
 	return Size{Messages: int64(len(b.rows)), Bytes: b.bytes}, nil
 }
 
+// Fsync implements Fsyncer. It does nothing: there is no disk.
+func (b *Memory) Fsync(context.Context) error { return nil }
+
 // Close implements Backend. It frees the rows.
 func (b *Memory) Close() error {
 	b.mu.Lock()

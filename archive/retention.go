@@ -131,9 +131,7 @@ func (a *Archive) Prune(ctx context.Context) error {
 
 // mayPrune asks a shared backend whether the retention may delete a batch now, or after wait.
 func (a *Archive) mayPrune(ctx context.Context) (wait time.Duration, err error) {
-	shared, ok := a.backend.(interface {
-		MayPrune(context.Context) (time.Duration, error)
-	})
+	shared, ok := As[PruneGate](a.backend)
 	if !ok || !a.options.Retention.binds() {
 		return 0, nil
 	}

@@ -110,4 +110,6 @@ func (d *discard) Size(context.Context) (archive.Size, error) {
 	return archive.Size{Messages: int64(len(d.keys))}, nil
 }
 
+func (d *discard) Fsync(context.Context) error { return nil }
+
 func (d *discard) Close() error { return nil }

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -17,11 +19,6 @@ import (
 
 // An opener opens the backend that an archive's name stands for.
 type opener func(context.Context) (archive.Backend, error)
-
-// An fsyncer is a backend that commits messages before they are on the disk.
-type fsyncer interface {
-	Fsync(context.Context) error
-}
 
 // handledLength is how many delivered messages a node remembers if other nodes write to
 // the same archive. They take up to about 10 MB.
@@ -84,11 +81,14 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 	if err := n.joinArchive(ctx, backend); err != nil {
 		return errors.Join(fmt.Errorf("node: open archive: %w", err), backend.Close())
 	}
-	if d, ok := backend.(*sqlite.Database); ok && d.Lost() > 0 {
+	if d, ok := archive.As[*sqlite.Database](backend); ok && d.Lost() > 0 {
 		n.logger.Warn("archive lost messages to a loss of power", "messages", d.Lost())
 	}
-	n.disk, _ = backend.(fsyncer)
-	if s, ok := backend.(interface{ Shared() bool }); ok && s.Shared() {
+	if n.disk, _ = archive.As[archive.Fsyncer](backend); n.disk == nil && n.options.Sync {
+		cmp.Or(n.givenLogger, slog.Default()).Warn("archive backend has no Fsync, so messages are confirmed as soon as Insert returns: implement archive.Fsyncer",
+			"backend", fmt.Sprintf("%T", backend))
+	}
+	if s, ok := archive.As[archive.Sharer](backend); ok && s.Shared() {
 		n.handled, err = lru.New[message.Hash, struct{}](handledLength)
 		if err != nil {
 			return errors.Join(err, backend.Close())
@@ -140,6 +140,15 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 		context.AfterFunc(ctx, func() { n.giveUp(work, backend) })
 	}
 	return nil
+}
+
+// joinArchive refuses an archive with another hash, and a shared one on which a node runs with another
+// retention.
+func (n *Node) joinArchive(ctx context.Context, backend archive.Backend) error {
+	if shared, ok := archive.As[archive.Joiner](backend); ok {
+		return shared.Join(ctx, n.options.Relay.Hash, n.options.Retention)
+	}
+	return archive.CheckHash(ctx, backend, n.options.Relay.Hash)
 }
 
 // pruned tells the inbox and the sync set which messages the retention has deleted.

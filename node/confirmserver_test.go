@@ -56,11 +56,14 @@ func (d lateDisk) Fsync(context.Context) error {
 	return nil
 }
 
+// The backend is behind a wrapper that has no Fsync of its own.
 func TestConfirmNeedsFsync(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Bool
 	o := holding(nil, shard0)
-	o.Backend = func(context.Context) (archive.Backend, error) { return lateDisk{archive.NewMemory(), &broken}, nil }
+	o.Backend = func(context.Context) (archive.Backend, error) {
+		return struct{ archive.Backend }{lateDisk{archive.NewMemory(), &broken}}, nil
+	}
 	b := run(t, o)
 	for i, r := range oldRows(0, 2, shard0) {
 		broken.Store(i == 0)
@@ -68,4 +71,20 @@ func TestConfirmNeedsFsync(t *testing.T) {
 			t.Errorf("with fsync failing %v: got %v, %v, %v", broken.Load(), stored, held, err)
 		}
 	}
+}
+
+// fiveMethods hides every optional method of a backend.
+type fiveMethods interface{ archive.Backend }
+
+// A backend that was written without Fsync confirms as before, and the node says so.
+func TestBackendWithoutFsync(t *testing.T) {
+	t.Parallel()
+	var log transcript
+	o := holding(nil, shard0)
+	o.Logger = log.logger()
+	o.Backend = func(context.Context) (archive.Backend, error) { return struct{ fiveMethods }{archive.NewMemory()}, nil }
+	if stored, held, err := handOver(t, run(t, o), oldRows(0, 1, shard0)[0]); !stored || !held {
+		t.Errorf("got %v, %v, %v, want a confirmation", stored, held, err)
+	}
+	log.await(t, "archive backend has no Fsync")
 }

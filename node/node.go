@@ -62,7 +62,7 @@ type Node struct {
 	givenLogger *slog.Logger              // Options.Logger, which may be nil
 	diagnose    atomic.Pointer[diagnosis] // set when the Delivery runs
 	syncAsked   bool                      // the program has set Options.Sync itself
-	disk        fsyncer                   // the archive's backend, or nil
+	disk        archive.Fsyncer           // the archive's backend, or nil
 }
 
 // New returns a Node. It starts and opens nothing.

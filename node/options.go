@@ -75,7 +75,8 @@ type Options struct {
 	SQLite sqlite.Options
 
 	// Backend opens an archive of the caller's own, in place of Archive, which is
-	// "" then. A wrapper of a *postgres.Database embeds it, for its Shared and Join. Nil: none.
+	// "" then. A wrapper embeds archive.Backend, or forwards the optional methods: see archive.As.
+	// Nil: none.
 	Backend func(context.Context) (archive.Backend, error)
 
 	ArchiveQueue int // messages accepted and not yet committed; 0: the archive's default

@@ -33,9 +33,7 @@ func VerifyArchive(ctx context.Context, name string, progress func(done, total i
 		return f, fmt.Errorf("node: verify archive: %w", err)
 	}
 	defer func() { err = errors.Join(err, backend.Close()) }()
-	if b, ok := backend.(interface {
-		Check(context.Context) ([]string, error)
-	}); ok {
+	if b, ok := archive.As[archive.Checker](backend); ok {
 		if f.Structure, err = b.Check(ctx); err != nil {
 			return f, err
 		}

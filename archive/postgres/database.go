@@ -61,6 +61,17 @@ func (o Options) Open(ctx context.Context, url string) (*Database, error) {
 	return d, nil
 }
 
+var _ interface {
+	archive.Fsyncer
+	archive.ReadyReporter
+	archive.Sharer
+	archive.Joiner
+	archive.PruneGate
+} = (*Database)(nil)
+
+// Fsync implements archive.Fsyncer. It does nothing: a commit is as durable as the server makes it.
+func (d *Database) Fsync(context.Context) error { return nil }
+
 // Shared reports that other nodes may have stored what Insert finds there already.
 func (d *Database) Shared() bool { return true }
 
