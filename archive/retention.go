@@ -9,6 +9,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/option"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -39,11 +40,11 @@ type Retention struct {
 func (r Retention) Validate() error {
 	var errs []error
 	for _, f := range []struct {
-		name  string
+		name  option.Field
 		value int64
 	}{{"Age", int64(r.Age)}, {"Count", r.Count}, {"Bytes", r.Bytes}, {"Interval", int64(r.Interval)}, {"Batch", int64(r.Batch)}} {
 		if f.value < 0 {
-			errs = append(errs, fmt.Errorf("archive: retention: %s is negative", f.name))
+			errs = append(errs, option.Errorf("archive: retention", f.name, "is negative"))
 		}
 	}
 	return errors.Join(errs...)

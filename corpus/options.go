@@ -3,9 +3,10 @@ package corpus
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/option"
 )
 
 // Defaults of [Options], and bounds of a [Writer].
@@ -36,15 +37,15 @@ type Options struct {
 // Validate reports everything wrong with o.
 func (o Options) Validate() error {
 	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("corpus: options: "+format, args...)) }
+	bad := option.Reporter(&errs, "corpus: options")
 	if o.Path == "" {
-		bad("no Path")
+		errs = append(errs, errors.New("corpus: options: no Path"))
 	}
 	if o.MaxBytes != 0 && o.MaxBytes < MinMaxBytes {
-		bad("MaxBytes %d: want at least %d", o.MaxBytes, MinMaxBytes)
+		bad("MaxBytes", "%d: want at least %d", o.MaxBytes, MinMaxBytes)
 	}
 	if o.Files < 0 {
-		bad("Files %d is negative", o.Files)
+		bad("Files", "%d is negative", o.Files)
 	}
 	return errors.Join(errs...)
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/msgpath/msgpath/internal/option"
 )
 
 // announce makes a host tell its peers these addresses and no others.
@@ -56,24 +58,24 @@ func isSecureWebSocket(address string) bool {
 // validateAddresses reports everything wrong with o.Announce and o.TLS.
 func (o Options) validateAddresses() error {
 	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("node: options: "+format, args...)) }
+	bad := option.Reporter(&errs, "node: options")
 	for i, address := range o.Announce {
 		if _, err := parseAnnounced(address); err != nil {
-			bad("Announce[%d] %q: %w", i, address, err)
+			bad(option.At("Announce", i), "%q: %w", address, err)
 		}
 	}
 	if len(o.Announce) > 0 && len(o.Listen) == 0 {
-		bad("Announce requires Listen")
+		bad("Announce", "requires %s", option.Field("Listen"))
 	}
 	secure := slices.IndexFunc(o.Listen, isSecureWebSocket)
 	switch {
 	case o.TLS == nil && secure >= 0:
-		bad("Listen[%d] %q: secure WebSocket requires TLS", secure, o.Listen[secure])
+		bad(option.At("Listen", secure), "%q: secure WebSocket requires %s", o.Listen[secure], option.Field("TLS"))
 	case o.TLS == nil:
 	case secure < 0:
-		bad("TLS requires a Listen address that ends in /wss")
+		bad("TLS", "requires a %s address that ends in /wss", option.Field("Listen"))
 	case len(o.TLS.Certificates) == 0 && o.TLS.GetCertificate == nil && o.TLS.GetConfigForClient == nil:
-		bad("TLS has no certificate") // the listener would fail without a word
+		bad("TLS", "has no certificate") // the listener would fail without a word
 	}
 	return errors.Join(errs...)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/internal/option"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/storesync/p2p"
 )
@@ -143,77 +144,77 @@ func (o Options) Validate() error {
 	errWaku := o.validateWaku()
 	o = o.withWaku().withSync()
 	errs := []error{errWaku, o.validateAddresses(), o.Relay.Validate(), o.SyncOptions.Validate(), o.SQLite.Validate()}
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("node: options: "+format, args...)) }
+	bad := option.Reporter(&errs, "node: options")
 	if o.Relay.Accepted != nil || o.Relay.Store != nil || o.Relay.Restore != nil || o.Relay.Application != nil {
-		bad("Relay.Accepted, Relay.Store, Relay.Restore or Relay.Application is set; the node sets them from Record, Archive and Stages")
+		errs = append(errs, errors.New("node: options: Relay.Accepted, Relay.Store, Relay.Restore or Relay.Application is set; the node sets them from Record, Archive and Stages"))
 	}
 	for i, l := range o.Listen {
 		if _, err := multiaddr.NewMultiaddr(l); err != nil {
-			bad("Listen[%d] %q: want a multiaddr such as /ip4/0.0.0.0/tcp/60000: %w", i, l, err)
+			bad(option.At("Listen", i), "%q: want a multiaddr such as /ip4/0.0.0.0/tcp/60000: %w", l, err)
 		}
 	}
 	for i, p := range o.Peers {
 		if _, err := parsePeer(p); err != nil {
-			bad("Peers[%d] %q: want an address that ends in /p2p/ID: %w", i, p, err)
+			bad(option.At("Peers", i), "%q: want an address that ends in /p2p/ID: %w", p, err)
 		}
 	}
 	for i, p := range o.ConfirmPeers {
 		if _, err := parsePeerID(p); err != nil {
-			bad("ConfirmPeers[%d] %q: want a peer id, or a multiaddr that ends with one: %w", i, p, err)
+			bad(option.At("ConfirmPeers", i), "%q: want a peer id, or a multiaddr that ends with one: %w", p, err)
 		}
 	}
 	if len(o.ConfirmPeers) > 0 && o.Delivery == nil {
-		bad("ConfirmPeers without a Delivery: there is nothing to confirm")
+		bad("ConfirmPeers", "without a Delivery: there is nothing to confirm")
 	}
 	if o.Sync && o.NoSync {
-		bad("Sync and NoSync: give one")
+		bad("Sync", "and NoSync: give one")
 	}
 	for i, s := range o.Security {
 		if securities[s] == nil {
-			bad("Security[%d] %q: want %s or %s", i, s, SecurityTLS, SecurityNoise)
+			bad(option.At("Security", i), "%q: want %s or %s", s, SecurityTLS, SecurityNoise)
 		}
 		if slices.Contains(o.Security[:i], s) {
-			bad("Security[%d] %q: named twice", i, s)
+			bad(option.At("Security", i), "%q: named twice", s)
 		}
 	}
 	if o.MuxerWindow != 0 && (o.MuxerWindow < MinMuxerWindow || o.MuxerWindow > MaxMuxerWindow) {
-		bad("MuxerWindow %d: want %d to %d bytes", o.MuxerWindow, MinMuxerWindow, MaxMuxerWindow)
+		bad("MuxerWindow", "%d: want %d to %d bytes", o.MuxerWindow, MinMuxerWindow, MaxMuxerWindow)
 	}
 	if o.ConnsPerIP < 0 || o.ConnsPerIP > MaxConnLimit {
-		bad("ConnsPerIP %d: want 1 to %d", o.ConnsPerIP, MaxConnLimit)
+		bad("ConnsPerIP", "%d: want 1 to %d", o.ConnsPerIP, MaxConnLimit)
 	}
 	if o.MaxConns < 0 || o.MaxConns > MaxConnLimit {
-		bad("MaxConns %d: want 1 to %d", o.MaxConns, MaxConnLimit)
+		bad("MaxConns", "%d: want 1 to %d", o.MaxConns, MaxConnLimit)
 	}
 	if _, err := parseArchive(o); err != nil {
-		bad("Archive %q: %w", shownArchive(o.Archive), err)
+		bad("Archive", "%q: %w", shownArchive(o.Archive), err)
 	}
 	if o.Backend != nil && o.Archive != "" {
-		bad("Archive %q and a Backend: give one", shownArchive(o.Archive))
+		bad("Archive", "%q and a Backend: give one", shownArchive(o.Archive))
 	}
 	if o.Sync && o.Archive == "" && o.Backend == nil {
-		bad("Sync requires Archive: the sync set names messages that are stored")
+		bad("Sync", "requires %s: the sync set names messages that are stored", option.Field("Archive"))
 	}
 	if o.Delivery != nil && (o.Delivery.Format().Hash != o.Relay.Hash || o.Delivery.Format().Limits != o.Relay.Limits) {
-		bad("Delivery has another Format.Hash or Format.Limits than Relay: messages would not be known by the same hash")
+		bad("Delivery", "has another Format.Hash or Format.Limits than Relay: messages would not be known by the same hash")
 	}
 	if o.Filter != nil {
 		errs = append(errs, o.Filter.Validate())
 	}
 	if !o.Sync && o.SyncOptions.Interval != 0 {
-		bad("SyncOptions.Interval requires Sync")
+		bad("SyncOptions.Interval", "requires %s", option.Field("Sync"))
 	}
 	if o.ArchiveQueue < 0 {
-		bad("ArchiveQueue %d is negative", o.ArchiveQueue)
+		bad("ArchiveQueue", "%d is negative", o.ArchiveQueue)
 	}
 	if o.ArchiveBatch < 0 {
-		bad("ArchiveBatch %d is negative", o.ArchiveBatch)
+		bad("ArchiveBatch", "%d is negative", o.ArchiveBatch)
 	}
 	if o.ArchiveWindow < 0 {
-		bad("ArchiveWindow %v is negative", o.ArchiveWindow)
+		bad("ArchiveWindow", "%v is negative", o.ArchiveWindow)
 	}
 	if err := o.Retention.Validate(); err != nil {
-		bad("Retention: %w", err)
+		errs = append(errs, fmt.Errorf("node: options: Retention: %w", err))
 	}
 	if o.Record.Path != "" {
 		errs = append(errs, o.Record.Validate())

@@ -3,13 +3,13 @@ package node
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/internal/option"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/waku"
@@ -109,34 +109,34 @@ func (o Options) validateWaku() error {
 		return nil
 	}
 	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("node: options: "+format, args...)) }
+	bad := option.Reporter(&errs, "node: options")
 	if w.Cluster == rlnCluster {
-		bad("Waku.Cluster 1: The Waku Network requires RLN, which this node does not implement")
+		bad("Waku.Cluster", "1: The Waku Network requires RLN, which this node does not implement")
 	}
 	if w.NetworkShards < 0 || w.NetworkShards > waku.MaxShards {
-		bad("Waku.NetworkShards %d: want 1 to %d", w.NetworkShards, waku.MaxShards)
+		bad("Waku.NetworkShards", "%d: want 1 to %d", w.NetworkShards, waku.MaxShards)
 	}
 	if w.RequestBurst < 0 {
-		bad("Waku.RequestBurst %d is negative", w.RequestBurst)
+		bad("Waku.RequestBurst", "%d is negative", w.RequestBurst)
 	}
 	for i, s := range w.Shards {
 		if s >= waku.MaxShards {
-			bad("Waku.Shards[%d] %d: want 0 to %d", i, s, waku.MaxShards-1)
+			bad(option.At("Waku.Shards", i), "%d: want 0 to %d", s, waku.MaxShards-1)
 		}
 	}
 	for i, topic := range o.Relay.Topics {
 		if s, err := waku.ParseTopic(topic); err == nil && s.Cluster != w.Cluster {
-			bad("Relay.Topics[%d] %q: not in Waku.Cluster %d", i, topic, w.Cluster)
+			bad(option.At("Relay.Topics", i), "%q: not in %s %d", topic, option.Field("Waku.Cluster"), w.Cluster)
 		}
 	}
 	if w.NoFilter && o.Filter != nil {
-		bad("Filter and Waku.NoFilter: give one")
+		bad("Filter", "and %s: give one", option.Field("Waku.NoFilter"))
 	}
 	if w.ArchiveAnyTime && o.ArchiveWindow != 0 {
-		bad("ArchiveWindow and Waku.ArchiveAnyTime: give one")
+		bad("ArchiveWindow", "and Waku.ArchiveAnyTime: give one")
 	}
 	for _, needs := range []struct {
-		name string
+		name option.Field
 		set  bool
 	}{
 		{"Waku.Shards", len(w.Shards) > 0},
@@ -148,7 +148,7 @@ func (o Options) validateWaku() error {
 		{"Delivery", o.Delivery != nil},
 	} {
 		if w.NoRelay && needs.set {
-			bad("%s and Waku.NoRelay: a light client relays, stores and serves nothing", needs.name)
+			bad(needs.name, "and %s: a light client relays, stores and serves nothing", option.Field("Waku.NoRelay"))
 		}
 	}
 	return errors.Join(errs...)

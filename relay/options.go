@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math"
 	"runtime"
@@ -14,6 +13,7 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/option"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -176,26 +176,26 @@ const rpcOverhead = 1024
 // Validate reports everything wrong with o.
 func (o Options) Validate() error {
 	errs := []error{message.Format{Hash: o.Hash, Limits: o.Limits}.Validate()}
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("relay: options: "+format, args...)) }
+	bad := option.Reporter(&errs, "relay: options")
 	if path := cmp.Or(o.Path, o.Reach); path > PathZerocopy {
-		bad("Path %d is unknown", uint8(path))
+		bad("Path", "%d is unknown", uint8(path))
 	} else if o.Reach != 0 && o.Reach != path {
-		bad("Path is %v and the deprecated Reach is %v: set only Path", path, o.Reach)
+		bad("Path", "is %v and the deprecated Reach is %v: set only Path", path, o.Reach)
 	}
 	if o.Network > NetworkWaku {
-		bad("Network %d is unknown", uint8(o.Network))
+		bad("Network", "%d is unknown", uint8(o.Network))
 	}
 	if o.Network == NetworkWaku && o.Limits.MaxMeta > message.DefaultMaxMeta {
-		bad("Limits.MaxMeta %d is more than Waku's nodes accept: want at most %d", o.Limits.MaxMeta, message.DefaultMaxMeta)
+		bad("Limits.MaxMeta", "%d is more than Waku's nodes accept: want at most %d", o.Limits.MaxMeta, message.DefaultMaxMeta)
 	}
 	if o.SeenTTL < 0 {
-		bad("SeenTTL %v is negative", o.SeenTTL)
+		bad("SeenTTL", "%v is negative", o.SeenTTL)
 	}
 	if o.ValidateInline < InlineAuto || o.ValidateInline > InlineNever {
-		bad("ValidateInline %d is none of InlineAuto, InlineAlways, InlineNever", o.ValidateInline)
+		bad("ValidateInline", "%d is none of InlineAuto, InlineAlways, InlineNever", o.ValidateInline)
 	}
 	for _, b := range []struct {
-		name  string
+		name  option.Field
 		value int
 	}{
 		{"OutboundQueue", o.OutboundQueue},
@@ -207,42 +207,42 @@ func (o Options) Validate() error {
 		{"PeerRate", o.PeerRate},
 	} {
 		if b.value < 0 {
-			bad("%s %d is negative", b.name, b.value)
+			bad(b.name, "%d is negative", b.value)
 		}
 	}
 	if t, least := o.withDefaults().IDontWantThreshold, minIDontWant(); t < least {
-		bad("IDontWantThreshold %d is less than a full mesh is told of one message: want %d or more", t, least)
+		bad("IDontWantThreshold", "%d is less than a full mesh is told of one message: want %d or more", t, least)
 	}
 	size := cmp.Or(o.Limits.MaxSize, message.DefaultMaxSize)
 	if rpc := o.withDefaults().MaxRPCSize; rpc >= 0 && rpc < size+rpcOverhead {
-		bad("MaxRPCSize %d holds no message of %d bytes, the largest allowed: want %d", rpc, size, size+rpcOverhead)
+		bad("MaxRPCSize", "%d holds no message of %d bytes, the largest allowed: want %d", rpc, size, size+rpcOverhead)
 	}
 	for i, t := range o.Topics {
 		if err := o.checkTopic(t); err != nil {
-			bad("Topics[%d] %q: %w", i, t, err)
+			bad(option.At("Topics", i), "%q: %w", t, err)
 		}
 		if slices.Contains(o.Topics[:i], t) {
-			bad("Topics[%d] %q: named twice", i, t)
+			bad(option.At("Topics", i), "%q: named twice", t)
 		}
 	}
 	for i, v := range o.Validators {
 		if v == nil {
-			bad("Validators[%d] is nil", i)
+			bad(option.At("Validators", i), "is nil")
 		}
 	}
 	for i, v := range o.Observers {
 		if v == nil {
-			bad("Observers[%d] is nil", i)
+			bad(option.At("Observers", i), "is nil")
 		}
 	}
 	for i, s := range o.Stages {
 		if s == nil {
-			bad("Stages[%d] is nil", i)
+			bad(option.At("Stages", i), "is nil")
 		}
 	}
 	for i, s := range o.Application {
 		if s == nil {
-			bad("Application[%d] is nil", i)
+			bad(option.At("Application", i), "is nil")
 		}
 	}
 	return errors.Join(errs...)

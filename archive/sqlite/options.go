@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/option"
 )
 
 // Sync says when inserted messages are on the disk, where a loss of power cannot take
@@ -100,13 +102,13 @@ type Options struct {
 // Validate reports what is wrong with o.
 func (o Options) Validate() error {
 	if o.Sync != SyncLater && o.Sync != SyncEach {
-		return fmt.Errorf("sqlite: options: Sync %d is neither SyncLater nor SyncEach", o.Sync)
+		return option.Errorf("sqlite: options", "Sync", "%d is neither SyncLater nor SyncEach", o.Sync)
 	}
 	if o.Interval < 0 {
-		return fmt.Errorf("sqlite: options: Interval %v is negative", o.Interval)
+		return option.Errorf("sqlite: options", "Interval", "%v is negative", o.Interval)
 	}
 	if o.RetainBytes < 0 {
-		return fmt.Errorf("sqlite: options: RetainBytes %d is negative", o.RetainBytes)
+		return option.Errorf("sqlite: options", "RetainBytes", "%d is negative", o.RetainBytes)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package p2p
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/option"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/storesync/negentropy"
@@ -151,22 +151,22 @@ func (o *Options) durations() []setting[time.Duration] {
 // Validate reports everything wrong with o.
 func (o Options) Validate() error {
 	errs := []error{o.Format.Validate()}
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("p2p: options: "+format, args...)) }
+	bad := option.Reporter(&errs, "p2p: options")
 	for _, s := range o.numbers() {
 		if *s.value < 0 {
-			bad("%s %d is negative", s.name, *s.value)
+			bad(option.Field(s.name), "%d is negative", *s.value)
 		}
 	}
 	for _, s := range o.durations() {
 		if *s.value < 0 {
-			bad("%s %v is negative", s.name, *s.value)
+			bad(option.Field(s.name), "%v is negative", *s.value)
 		}
 	}
 	if o.FrameBytes > 0 && o.FrameBytes < MinFrameBytes {
-		bad("FrameBytes %d is below %d", o.FrameBytes, MinFrameBytes)
+		bad("FrameBytes", "%d is below %d", o.FrameBytes, MinFrameBytes)
 	}
 	if o.Jitter > o.Interval {
-		bad("Jitter %v is more than Interval %v", o.Jitter, o.Interval)
+		bad("Jitter", "%v is more than Interval %v", o.Jitter, o.Interval)
 	}
 	return errors.Join(errs...)
 }

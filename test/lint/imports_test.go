@@ -45,20 +45,20 @@ var rules = map[string]rule{
 	"message":    {may: []string{"counters", "message/pb"}, never: slices.Concat(noLibp2p, noSQL)},
 	"message/pb": {never: slices.Concat(noLibp2p, noSQL)},
 
-	"relay": {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
+	"relay": {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: slices.Concat(noRoot, noSQL)},
 
-	"archive":                    {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: noLibp2p},
+	"archive":                    {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: noLibp2p},
 	"archive/segments":           {may: []string{"internal/crashpoint"}, never: slices.Concat(noLibp2p, noSQL)},
 	"archive/internal/migration": {may: []string{"archive", "message"}, never: slices.Concat(noLibp2p, []string{sqlite, pgx})},
-	"archive/sqlite":             {may: []string{"archive", "archive/internal/migration", "archive/segments", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{pgx})},
+	"archive/sqlite":             {may: []string{"archive", "archive/internal/migration", "archive/segments", "counters", "message", "message/pb", "internal/crashpoint", "internal/option"}, never: slices.Concat(noLibp2p, []string{pgx})},
 	"archive/postgres":           {may: []string{"archive", "archive/internal/migration", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{sqlite})},
 	"archive/archivetest":        {may: []string{"archive", "counters", "message", "message/pb", "internal/crashpoint"}, never: noLibp2p},
 
 	"storesync":            {may: []string{"counters", "message", "message/pb", "storesync/negentropy"}, never: slices.Concat(noLibp2p, noSQL)},
 	"storesync/negentropy": {may: []string{"message"}, never: slices.Concat(noLibp2p, noSQL)},
-	"storesync/p2p":        {may: []string{"counters", "message", "message/pb", "storesync", "storesync/negentropy", "internal/address", "internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
+	"storesync/p2p":        {may: []string{"counters", "message", "message/pb", "storesync", "storesync/negentropy", "internal/address", "internal/lifecycle", "internal/option"}, never: slices.Concat(noRoot, noSQL)},
 
-	"corpus": {may: []string{"internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
+	"corpus": {may: []string{"internal/lifecycle", "internal/option"}, never: slices.Concat(noLibp2p, noSQL)},
 
 	"filter": {may: []string{"counters", "message", "message/pb", "internal/address", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
 
@@ -83,7 +83,7 @@ var rules = map[string]rule{
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
-		"storesync/...", "filter", "delivery", "corpus", "waku/...", "node/internal/...", "internal/identified", "internal/lifecycle",
+		"storesync/...", "filter", "delivery", "corpus", "waku/...", "node/internal/...", "internal/identified", "internal/lifecycle", "internal/option",
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
@@ -111,7 +111,7 @@ var rules = map[string]rule{
 		"", "bench", "verdict/...", "counters", "message", "relay", "crashlab/...", "node", "delivery/...",
 		"internal/escape", "internal/evidence", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/trace/...", "cmd/msgpath/internal/...",
 	}},
-	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile"}},
+	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile", "internal/option"}},
 
 	"examples/orders": {may: public},
 
@@ -127,6 +127,7 @@ var rules = map[string]rule{
 	"internal/interleave":          {may: []string{"verdict"}},
 	"internal/lifecycle":           {never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/internal/migrations": {never: noLibp2p},
+	"internal/option":              {},
 	"internal/pgserver":            {may: []string{"internal/procgroup"}, never: noLibp2p},
 	"internal/procgroup":           {},
 	"internal/redact":              {},

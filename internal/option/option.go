@@ -1,0 +1,70 @@
+// Package option has the error that a Validate method returns for one of its options. The error
+// carries the names of the Go fields, so that a command can put its flags in their place.
+package option
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A Field is the name of an option, such as "Waku.Shards". The arguments of an error name other
+// options by this type.
+type Field string
+
+// At returns the Field for one element of a list.
+func At(list Field, i int) Field { return Field(fmt.Sprintf("%s[%d]", list, i)) }
+
+// An Error says what is wrong with one option.
+type Error struct {
+	Scope string // begins the text: "node: options"
+	Field Field  // without an index
+
+	format string
+	args   []any
+	err    error
+}
+
+// Errorf returns an *Error with the text "scope: field problem". format is as for fmt.Errorf.
+func Errorf(scope string, field Field, format string, args ...any) error {
+	name, _, _ := strings.Cut(string(field), "[")
+	err := fmt.Errorf("%s: %s %w", scope, field, fmt.Errorf(format, args...))
+	return &Error{Scope: scope, Field: Field(name), format: format, args: args, err: err}
+}
+
+// Reporter returns a function that appends the result of [Errorf] to errs.
+func Reporter(errs *[]error, scope string) func(field Field, format string, args ...any) {
+	return func(field Field, format string, args ...any) {
+		*errs = append(*errs, Errorf(scope, field, format, args...))
+	}
+}
+
+func (e *Error) Error() string { return e.err.Error() }
+func (e *Error) Unwrap() error { return e.err }
+
+// Problem returns the text after the field. Other options in it are replaced by their entries in names.
+func (e *Error) Problem(names map[Field]string) string {
+	args := slices.Clone(e.args)
+	for i, arg := range args {
+		if field, ok := arg.(Field); ok {
+			args[i] = cmp.Or(names[field], string(field))
+		}
+	}
+	return fmt.Errorf(e.format, args...).Error()
+}
+
+// All returns each *Error that err is, wraps or joins, in order.
+func All(err error) (all []*Error) {
+	switch err := err.(type) {
+	case *Error:
+		return []*Error{err}
+	case interface{ Unwrap() error }:
+		return All(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, part := range err.Unwrap() {
+			all = append(all, All(part)...)
+		}
+	}
+	return all
+}
