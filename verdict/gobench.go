@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -109,32 +110,50 @@ func readBench(text []byte) (r Record, err error) {
 		}
 	}
 
-	rows, runs, last := make([]row, len(out.Results)), make(map[string]int), make(map[Series]int)
+	rows, packages := make([]row, len(out.Results)), newPackageNames()
 	for i, result := range out.Results {
-		line := &rows[i]
-		if *line, err = names.row(result); err != nil {
+		if rows[i], err = names.row(result); err != nil {
 			return r, fmt.Errorf("line %d: %w", result.Line, err)
 		}
-		name := line.Name() + " " + line.role
-		runs[name]++
-		line.run, last[line.Series] = runs[name], max(last[line.Series], runs[name])
+		packages.add(Run{Series: rows[i].Series, Package: rows[i].pkg})
+	}
+	failed := make([]Run, len(out.Failures))
+	for i, failure := range out.Failures {
+		failed[i] = Run{Series: Series{Scenario: cmp.Or(failure.Package, "go-test")}, Unusable: failure.Reason}
+		if failure.Name != "" {
+			failed[i].Series, failed[i].Package = names.series(failure.Name), word(failure.Package)
+			packages.add(failed[i])
+		}
+	}
+	runs, last := make(map[nodeKey]int), make(map[Series]int)
+	for i := range rows {
+		line := &rows[i]
+		line.Series = packages.of(Run{Series: line.Series, Package: line.pkg})
+		key := nodeKey{runKey{Series: line.Series}, line.role}
+		runs[key]++
+		line.run, last[line.Series] = runs[key], max(last[line.Series], runs[key])
 	}
 	r.addRows(rows)
-	for _, failure := range out.Failures {
-		series := Series{Scenario: cmp.Or(failure.Package, "go-test")}
-		if failure.Name != "" {
-			series, _ = names.parse(failure.Package, failure.Name)
-		}
-		last[series]++
-		r.Runs = append(r.Runs, Run{Series: series, Number: last[series], Unusable: failure.Reason})
+	for _, run := range failed {
+		run.Series = packages.of(run)
+		last[run.Series]++
+		run.Number = last[run.Series]
+		r.Runs = append(r.Runs, run)
 	}
 	return r, nil
 }
 
+// word returns a name, or "" if it cannot stand in a record.
+func word(name string) string {
+	if noWord(name) {
+		return ""
+	}
+	return name
+}
+
 // benchNames maps the benchmark names of one file to series.
 type benchNames struct {
-	cores     string // such as "-8" if all names end with it; otherwise it is part of a name, as in size-8
-	qualified bool   // by their packages, of which there are several
+	cores string // such as "-8" if all names end with it; otherwise it is part of a name, as in size-8
 }
 
 func benchNamesOf(results []gotest.Result) (names benchNames) {
@@ -146,38 +165,33 @@ func benchNamesOf(results []gotest.Result) (names benchNames) {
 		if i > 0 && cores != names.cores {
 			cores = ""
 		}
-		names = benchNames{cores, names.qualified || result.Package != results[0].Package}
+		names.cores = cores
 	}
 	return names
 }
 
-func (n benchNames) parse(pkg, name string) (series Series, role string) {
-	var scenario []string
-	for part := range strings.SplitSeq(strings.TrimSuffix(name, n.cores), "/") {
-		if path, ok := strings.CutPrefix(part, "path="); ok {
-			series.Path = path
-		} else if cut, ok := strings.CutPrefix(part, "role="); ok {
-			role = cut
-		} else {
-			scenario = append(scenario, part)
-		}
+// series splits the first part of the form path=NAME off a name. All other parts are the scenario.
+func (n benchNames) series(name string) (s Series) {
+	parts := strings.Split(strings.TrimSuffix(name, n.cores), "/")
+	if i := slices.IndexFunc(parts, func(part string) bool { return strings.HasPrefix(part, "path=") && part != "path=" }); i >= 0 {
+		s.Path = strings.TrimPrefix(parts[i], "path=")
+		parts = slices.Delete(parts, i, i+1)
 	}
-	series.Scenario = cmp.Or(strings.Join(scenario, "/"), "Benchmark")
-	if role != "" {
-		series.Scenario = withFirst(unicode.ToLower, series.Scenario)
-	} else if n.qualified && pkg != "" {
-		series.Scenario = pkg + "." + series.Scenario
-	}
-	return series, role
+	s.Scenario = cmp.Or(strings.Join(parts, "/"), "Benchmark")
+	return s
 }
+
+// ownName matches the names that WriteBench writes.
+var ownName = regexp.MustCompile(`^(.+?)(?:/path=([^/]*))?/role=(all|publisher|receiver)$`)
 
 // row converts a result, except for the number of its run.
 func (n benchNames) row(result gotest.Result) (row, error) {
-	line := row{messages: result.Iterations, unusable: result.Invalid}
-	line.Series, line.role = n.parse(result.Package, result.Name)
-	ours := line.role != ""
-	if !ours { // go test chose the number of iterations
-		line.role, line.messages = RoleAll, 0
+	line := row{runKey: runKey{Series: n.series(result.Name)}, pkg: word(result.Package), role: RoleAll, unusable: result.Invalid}
+	// Only our own lines have roles, and a number of messages that go test did not choose.
+	m := ownName.FindStringSubmatch(strings.TrimSuffix(result.Name, n.cores))
+	ours := m != nil && !slices.ContainsFunc(result.Values, func(v gotest.Value) bool { return v.Unit == "ns/op" })
+	if ours {
+		line.Series, line.pkg, line.role, line.messages = Series{withFirst(unicode.ToLower, m[1]), m[2]}, "", m[3], result.Iterations
 	}
 	for _, v := range result.Values {
 		value, unit := benchunit.Tidy(v.Number, v.Unit)

@@ -74,6 +74,7 @@ func WriteLock(w io.Writer, r Record) error {
 	if traced {
 		text.WriteString(tracedHead + "\n")
 	}
+	text.WriteString(packageLines(r))
 	index, reached := r.Index(), make(map[string]bool)
 	if !traced {
 		text.WriteString(countedLines(index))
@@ -94,7 +95,7 @@ func WriteLock(w io.Writer, r Record) error {
 		if f.Bytes == 0 {
 			bytes = notAvailable
 		}
-		text.WriteString(strings.Join([]string{f.Scenario, cmp.Or(f.Path, "-"), f.Node, f.Site, f.Event, exactly(f.Count), bytes}, " ") + "\n")
+		text.WriteString(strings.Join([]string{lockName(f.Series), f.Node, f.Site, f.Event, exactly(f.Count), bytes}, " ") + "\n")
 		reached[place.Site] = true
 	}
 	for _, site := range r.Sites {
@@ -118,12 +119,15 @@ func countedLines(index *Index) string {
 			return !slices.ContainsFunc(of.Runs, func(run Run) bool { return slices.Contains(run.Counted, event) })
 		})
 		if len(events) > 0 && (len(of.Facts) == 0 || !slices.Equal(events, CounterEvents)) {
-			lines = append(lines, fmt.Sprintf("%s%s %s %s\n", countedHead, s.Scenario, cmp.Or(s.Path, "-"), strings.Join(events, " ")))
+			lines = append(lines, fmt.Sprintf("%s%s %s\n", countedHead, lockName(s), strings.Join(events, " ")))
 		}
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "")
 }
+
+// lockName returns the two words that name a series in a lock.
+func lockName(s Series) string { return s.Scenario + " " + cmp.Or(s.Path, "-") }
 
 // exactly prints a number with three decimals, and with more where it has more.
 func exactly(v float64) string {

@@ -57,6 +57,7 @@ func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) 
 			return Record{}, fmt.Errorf("only one of %s and %s comes from a trace of format 2: give files of one format", textfile.Name(names[0]), name)
 		}
 	}
+	keepPackagesApart(records)
 	for _, record := range withoutIdle(records) {
 		all.Append(record)
 	}
@@ -119,6 +120,9 @@ func readFormat(data []byte) (Record, format, error) {
 		if f, err = likelyFormat(trimmed); err == nil {
 			r, err = readers[f](text)
 		}
+	}
+	if f == formatLock {
+		r.readPackageLines(string(text))
 	}
 	if err == nil {
 		err = r.check()

@@ -99,6 +99,7 @@ type Sample struct {
 type Run struct {
 	Series
 	Number     int      `json:"run" jsonschema:"number of the run, from 1"`
+	Package    string   `json:"package,omitempty" jsonschema:"import path of a Go benchmark or a traced program"`
 	Messages   int      `json:"messages,omitempty" jsonschema:"measured messages; absent where not known"`
 	Nodes      []Node   `json:"nodes,omitempty" jsonschema:"the nodes, and what became of the messages there"`
 	Counted    []string `json:"counted,omitempty" jsonschema:"events that would have been counted; any other is n/a"`

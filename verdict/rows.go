@@ -9,6 +9,7 @@ import (
 // row is one line of a CSV or of benchmark output: sums over all nodes of a role in a run.
 type row struct {
 	runKey
+	pkg      string
 	messages int
 	role     string
 	unusable string
@@ -38,7 +39,7 @@ func (r *Record) addRows(rows []row) {
 		if !known {
 			i = len(r.Runs)
 			runs[line.runKey] = i
-			r.Runs = append(r.Runs, Run{Series: line.Series, Number: line.run, Messages: line.messages, Counted: line.counted})
+			r.Runs = append(r.Runs, Run{Series: line.Series, Number: line.run, Package: line.pkg, Messages: line.messages, Counted: line.counted})
 		}
 		run := &r.Runs[i]
 		if seen[nodeKey{line.runKey, line.role}] {

@@ -35,6 +35,7 @@ func writeTraceLock(w io.Writer, r Record) error {
 			text.WriteString(traceSettingHead + name + ": " + escape.Line(value) + "\n")
 		}
 	}
+	text.WriteString(packageLines(r))
 	index, all := r.Index(), r.Series()
 	slices.SortFunc(all, func(a, b Series) int { return ComparePlaces(Place{Series: a}, Place{Series: b}) })
 	for _, series := range all {

@@ -49,6 +49,9 @@ func (r *Record) check() error {
 	for i := range r.Runs {
 		run := &r.Runs[i]
 		names := []string{run.Scenario, run.Path}
+		if run.Package != "" {
+			names = append(names, run.Package)
+		}
 		for _, n := range run.Nodes {
 			names = append(names, n.Name)
 			nodes[nodeKey{runKey{run.Series, run.Number}, n.Name}] = true

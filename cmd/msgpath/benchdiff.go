@@ -8,6 +8,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/benchdiff"
+	"github.com/msgpath/msgpath/verdict/diff"
 )
 
 type benchDiffCommand struct {
@@ -45,5 +46,5 @@ func (b *benchDiffCommand) Run(ctx context.Context, out *output) error {
 	if err != nil {
 		return err
 	}
-	return out.compare(results[0], results[1], b.StrictTimes, b.Format)
+	return out.printDiff(diff.Compare(results[0], results[1], diff.Options{StrictTimes: b.StrictTimes}), b.Format)
 }

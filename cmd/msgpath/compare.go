@@ -26,10 +26,11 @@ type diffCommand struct {
 	Before string   `arg:"" help:"Result from before the change: a bench.json or its directory, a bench.csv, Go benchmark lines, a trace, or msgpath.lock."`
 	After  []string `arg:"" help:"Result from after the change. Several, such as the traces of all packages, may follow a lock file."`
 
-	MoreBefore  []string `name:"before" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
-	MoreAfter   []string `name:"after" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
-	Format      string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for GitHub Actions annotations."`
-	StrictTimes bool     `help:"Exit with 1 also if a scenario and path became slower, and with 4 if there are too few runs, or the times are not comparable."`
+	MoreBefore   []string `name:"before" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
+	MoreAfter    []string `name:"after" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
+	Format       string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for GitHub Actions annotations."`
+	StrictTimes  bool     `help:"Exit with 1 also if a scenario and path became slower, and with 4 if there are too few runs, or the times are not comparable."`
+	StrictAllocs bool     `help:"Exit with 1 also if allocations rose by more than 1 % or allocated bytes by more than 2 %, and with 4 if there are none to compare."`
 }
 
 // Run compares two sides.
@@ -46,7 +47,7 @@ func (d *diffCommand) Run(out *output) error {
 	if err != nil {
 		return err
 	}
-	return out.compare(before, after, d.StrictTimes, d.Format)
+	return out.printDiff(diff.Compare(before, after, diff.Options{StrictTimes: d.StrictTimes, StrictAllocs: d.StrictAllocs}), d.Format)
 }
 
 func isLock(r verdict.Record) bool {
@@ -54,9 +55,8 @@ func isLock(r verdict.Record) bool {
 	return slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return evidence.FormatOf(x, run) == evidence.Lock })
 }
 
-// compare prints what differs between two sides, and sets the exit code.
-func (out *output) compare(before, after verdict.Record, strictTimes bool, format string) error {
-	result := diff.Compare(before, after, diff.Options{StrictTimes: strictTimes})
+// printDiff prints a comparison, and sets the exit code.
+func (out *output) printDiff(result diff.Result, format string) error {
 	out.code = result.Exit
 	return diffWriters[format](out.stdout, result)
 }

@@ -90,3 +90,16 @@ func Sampled(x *verdict.Index, of verdict.Series) (metrics []string) {
 	slices.Sort(metrics)
 	return slices.Compact(metrics)
 }
+
+// Allocations are the metrics of allocated memory. Unlike times, they can be compared across machines.
+var Allocations = []string{verdict.Allocated, verdict.Allocations, "allocated bytes/op", "allocations/op"}
+
+// OtherWork returns the first setting that gave two records different work, "" if none did.
+func OtherWork(a, b *verdict.Record) string {
+	for _, name := range verdict.Conditions {
+		if x, y := a.Settings[name], b.Settings[name]; x != y && x != "" && y != "" {
+			return name
+		}
+	}
+	return ""
+}

@@ -37,7 +37,8 @@ type Gap struct {
 // Match checks both records, pairs their series and finds the gaps.
 func Match(before, after verdict.Record) Comparison {
 	before, after, formatOne := AlignFormats(before, after)
-	before, foreign := alignPaths(Check(before), after)
+	before, ambiguous := alignPackages(Check(before), after)
+	before, foreign := alignPaths(before, after)
 	after = Check(after)
 	was, is := before.Index(), after.Index()
 	expected := make(map[verdict.Series][]string) // events that happened in the baseline
@@ -65,6 +66,8 @@ func Match(before, after verdict.Record) Comparison {
 		case len(p.Before) > 0 && len(p.After) > 0:
 			c.add(p)
 		case c.After.Has(s): // an invalid run fails by itself
+		case ambiguous[s]:
+			c.missingRows(s, "several packages now have a benchmark of this name, and the baseline names no package, so regenerate it")
 		case traced && !after.HasUnits() && s.Path != verdict.Messages:
 			c.gap(s, verdict.ExitOK, "the program hardly worked on other buffers after the change")
 		case !required[s] && len(was.Of(s).Samples) == 0 && was.Of(s).Runs[0].Messages == 0: // in a lock

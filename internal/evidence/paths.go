@@ -25,22 +25,7 @@ func alignPaths(before, after verdict.Record) (verdict.Record, map[verdict.Serie
 			names[s], renamed[to] = to, true
 		}
 	}
-	if len(names) > 0 {
-		before.Runs = rename(before.Runs, names, func(r *verdict.Run) *verdict.Series { return &r.Series })
-		before.Facts = rename(before.Facts, names, func(f *verdict.Fact) *verdict.Series { return &f.Series })
-		before.Samples = rename(before.Samples, names, func(s *verdict.Sample) *verdict.Series { return &s.Series })
-	}
-	return before, renamed
-}
-
-func rename[T any](rows []T, names map[verdict.Series]verdict.Series, series func(*T) *verdict.Series) []T {
-	rows = slices.Clone(rows)
-	for i := range rows {
-		if to, ok := names[*series(&rows[i])]; ok {
-			*series(&rows[i]) = to
-		}
-	}
-	return rows
+	return before.Renamed(names), renamed
 }
 
 // IsSelection reports whether part is what remains of whole after choosing some scenarios and

@@ -29,7 +29,7 @@ func TestBytesAndVanishedMetrics(t *testing.T) {
 		{"a shorter session", goBench("1 decodes/op", "1 decodes/op"), goBench("1 decodes/op"), "SAME", "only 1 of the baseline's 2 runs"},
 	} {
 		r := Compare(parse(t, tt.before), parse(t, tt.after), Options{})
-		if r.Verdict != tt.verdict || !slices.ContainsFunc(r.lines(), func(l [2]string) bool { return strings.Contains(l[1], tt.says) }) {
+		if r.Verdict != tt.verdict || !slices.ContainsFunc(r.lines(), func(l Statement) bool { return strings.Contains(l.Sentence, tt.says) }) {
 			t.Errorf("%s: got %q, want %s and %q", tt.name, r.lines(), tt.verdict, tt.says)
 		}
 	}

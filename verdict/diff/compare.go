@@ -12,7 +12,7 @@ import (
 // Result is what a comparison found, in the order in which a reader wants it.
 type Result struct {
 	Exit     int       `json:"exit"`               // exit code of the process, as verdict.ExitFailed
-	Verdict  string    `json:"verdict"`            // WORSE, BETTER, SAME, UNUSABLE or NOTHING COMPARED
+	Verdict  string    `json:"verdict"`            // WORSE, COSTLIER, BETTER, SAME, UNUSABLE or NOTHING COMPARED
 	Causes   []Cause   `json:"causes,omitempty"`   // changes of the code, the worse first
 	Problems []Problem `json:"problems,omitempty"` // what vanished or proves nothing, the worst first
 	Notes    []string  `json:"notes,omitempty"`    // what was not compared and is no fault
@@ -21,6 +21,11 @@ type Result struct {
 	Others   []Time    `json:"others,omitempty"`   // metrics that are shown and never judged
 
 	Effects int `json:"effects,omitempty"` // how many of Equal are verdict.Effects
+
+	Counted  []string `json:"counted,omitempty"`  // events that both sides count, as "decodes"
+	Measured []string `json:"measured,omitempty"` // times and allocations that were compared, as "time/op"
+	Rises    []string `json:"rises,omitempty"`    // what is slower or allocates more, and does not fail the comparison
+	Falls    []string `json:"falls,omitempty"`    // what is faster or allocates less
 }
 
 // Problem is a reason to fail other than a changed count.
@@ -41,6 +46,10 @@ type Options struct {
 	// EveryChange fails the comparison for a change for the better too. It is for a lock file:
 	// what the lock still allows could come back unseen.
 	EveryChange bool
+
+	// StrictAllocs fails the comparison for more allocations or allocated bytes, and if no
+	// series has any to compare.
+	StrictAllocs bool
 }
 
 // comparison is the state of one call of Compare.
@@ -50,6 +59,8 @@ type comparison struct {
 	goneSites map[string]bool
 	remarks   []Problem      // those with verdict.ExitOK become notes
 	position  map[string]int // in remarks, by exit code and sentence
+
+	gatedAllocations bool // some were compared under StrictAllocs
 }
 
 // report records a problem or a note. Those with the same sentence are joined.
@@ -85,7 +96,7 @@ func Compare(before, after verdict.Record, o Options) Result {
 
 	changes, equal := c.compareFacts()
 	r := Result{Causes: causesOf(changes), Effects: c.compareEffects()}
-	r.Equal = equal + r.Effects
+	r.Equal, r.Counted = equal+r.Effects, c.counted(r.Effects > 0)
 	var named verdict.Record // paths that a reader meets
 	for _, change := range changes {
 		named.Runs = append(named.Runs, verdict.Run{Series: change.Series})
@@ -94,8 +105,8 @@ func Compare(before, after verdict.Record, o Options) Result {
 		c.report(verdict.ExitOK, explained, "")
 	}
 
-	r.Times, r.Others = compareTimes(c.Before.Record, c.After.Record, c.pairs)
-	c.reportTimes(r.Times, o)
+	r.Times, r.Others = compareTimes(c.Before, c.After, c.pairs)
+	c.reportCosts(&r, o)
 	if len(r.Causes) > 0 && (o.EveryChange || !r.Causes[0].Better) {
 		r.Exit = verdict.ExitFailed
 	} else if !c.failed() {
@@ -105,17 +116,14 @@ func Compare(before, after verdict.Record, o Options) Result {
 	slices.SortStableFunc(c.remarks, func(a, b Problem) int { return b.Exit - a.Exit })
 	for _, p := range c.remarks {
 		r.Exit = max(r.Exit, p.Exit) // an invalid run (3) outweighs a rise (1)
-		p.Sentence = strings.TrimSuffix(p.Sentence+": "+list(p.about), ": ")
+		p.Sentence = strings.TrimSuffix(p.Sentence+": "+list(abridge(p.about)), ": ")
 		if p.Exit == verdict.ExitOK {
 			r.Notes = append(r.Notes, p.Sentence)
 		} else {
 			r.Problems = append(r.Problems, p)
 		}
 	}
-	r.Verdict = verdictOf(r.Exit)
-	if len(r.Problems) == 0 && len(r.Causes) > 0 && r.Causes[0].Better {
-		r.Verdict = "BETTER"
-	}
+	r.Verdict = r.Headline()[0].Verdict
 	return r
 }
 
@@ -149,22 +157,6 @@ func (c *comparison) reportEvidence() {
 	}
 }
 
-// reportTimes reports what became slower, and which metrics have no verdict.
-func (c *comparison) reportTimes(times []Time, o Options) {
-	exit, sentence := verdict.ExitOK, "slower, which does not fail the comparison"
-	if o.StrictTimes {
-		exit, sentence = verdict.ExitFailed, "slower"
-	}
-	for _, t := range times {
-		if t.Answer == Slower {
-			c.report(exit, sentence, fmt.Sprintf("%s (%s %s)", t.Name(), t.Change(), t.Metric))
-		}
-	}
-	for _, metric := range c.unjudged(times) {
-		c.report(verdict.ExitOK, "not checked, but a budget can limit them", metric)
-	}
-}
-
 // requireVerdict fails a comparison that would pass only because nothing was decided.
 func (c *comparison) requireVerdict(r Result, o Options) {
 	judged := make(map[verdict.Series]bool)
@@ -176,7 +168,7 @@ func (c *comparison) requireVerdict(r Result, o Options) {
 	switch counted := r.Equal+len(r.Causes) > 0; {
 	case !counted && slices.ContainsFunc(c.pairs, func(p *pair) bool { return p.Before[0].Messages > 0 }): // no benchmark of others
 		c.report(verdict.ExitUnusable, "neither side counted, build with -tags=msgpathcounters", "")
-	case !counted && len(judged) == 0:
+	case !counted && len(judged) == 0 && !c.gatedAllocations:
 		c.report(verdict.ExitUnexamined, "no count is known, and no time could be compared", "")
 	case o.StrictTimes:
 		for _, p := range c.pairs {

@@ -63,8 +63,8 @@ func add(r verdict.Record, scenario, path, node, site, event string, lines ...st
 // sentences returns what a reader is told, without notes.
 func sentences(r Result) (all []string) {
 	for _, line := range r.lines() {
-		if line[0] != "Note" && line[0] != "SAME" {
-			all = append(all, line[0]+": "+line[1])
+		if line.Verdict != "Note" && line.Verdict != "SAME" {
+			all = append(all, line.Verdict+": "+line.Sentence)
 		}
 	}
 	return all
@@ -114,7 +114,7 @@ func TestCompareTexts(t *testing.T) {
 			if diff := cmp.Diff(tt.want, sentences(got)); diff != "" && (tt.want != nil || tt.exit == 0) {
 				t.Errorf("sentences differ (-want +got):\n%s", diff)
 			}
-			if first := got.lines()[0][0]; first != got.Verdict {
+			if first := got.lines()[0].Verdict; first != got.Verdict {
 				t.Errorf("the first line says %s, the verdict is %s", first, got.Verdict)
 			}
 		})

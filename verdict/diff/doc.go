@@ -9,7 +9,8 @@
 //   - 3: a run is invalid, all its counts fell to 0, or one side did not count
 //   - 4: nothing was compared
 //
-// Times only inform, unless [Options] say otherwise. One metric of each series is judged by
+// Times and allocations only inform, unless [Options] say otherwise, but [Result.Headline] states
+// each significant rise. One time metric of each series is judged by
 // a U test, and all series share one chance of 1 % for a false alarm.
 //
 // A record with counts alone, as msgpath.lock, is a side like any other. A series that only

@@ -3,7 +3,6 @@ package diff
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/msgpath/msgpath/internal/evidence"
@@ -32,31 +31,34 @@ func (c *comparison) compareEffects() (equal int) {
 	return equal
 }
 
-// unjudged names the sampled metrics that have no verdict among times. Outside the
-// message-path benchmarks, whose report shows them all, it adds the largest change of each.
-func (c *comparison) unjudged(times []Time) []string {
+// unjudged names the sampled metrics that have no verdict among times and are not among compared.
+// Outside the message-path benchmarks, whose report shows them all, it adds the largest change of
+// each for the worse or, if there is none, for the better.
+func (c *comparison) unjudged(times []Time, compared []string) []string {
 	judged := make(map[verdict.Series]string)
 	for _, t := range times {
 		judged[t.Series] = t.Metric
 	}
-	texts, largest := make(map[string]string), make(map[string]float64)
+	texts, largest := make(map[string]string), make(map[string]Time)
+	worse := func(t Time) bool { return t.After > t.Before != verdict.HigherIsBetter(t.Metric) }
 	for _, p := range c.pairs {
 		ours := p.After[0].Messages > 0
 		if ours && p.Formats[0] == evidence.Lock {
 			continue
 		}
 		for _, metric := range slices.Concat(evidence.Sampled(c.Before, p.Series), evidence.Sampled(c.After, p.Series)) {
-			if metric == judged[p.Series] {
+			if metric == judged[p.Series] || slices.Contains(compared, metric) {
 				continue
 			}
 			if texts[metric] == "" {
 				texts[metric] = metric
 			}
 			if v := c.values(p, metric); !ours && v.known() {
-				before, after := verdict.Median(v[0]), verdict.Median(v[1])
-				if change := math.Abs(after/before - 1); change > largest[metric] {
-					largest[metric] = change
-					texts[metric] = fmt.Sprintf("%s (%s to %s in %s)", metric, verdict.FormatValue(metric, before), verdict.FormatValue(metric, after), p.Name())
+				t := Time{Metric: metric, Before: verdict.Median(v[0]), After: verdict.Median(v[1])}
+				old, known := largest[metric]
+				if t.Before != t.After && (!known || worse(t) && !worse(old) || worse(t) == worse(old) && byChange(t, old) < 0) {
+					largest[metric] = t
+					texts[metric] = fmt.Sprintf("%s (%s to %s in %s)", metric, verdict.FormatValue(metric, t.Before), verdict.FormatValue(metric, t.After), p.Name())
 				}
 			}
 		}

@@ -61,8 +61,8 @@ var others = []string{verdict.Rate, verdict.Allocated, verdict.PeakHeap, "alloca
 
 // compareTimes judges the first metric of verdict.Primary that a series has, and compares
 // others without a judgement.
-func compareTimes(before, after *verdict.Record, pairs []*pair) (judged, shown []Time) {
-	was, is := before.Index(), after.Index()
+func compareTimes(was, is *verdict.Index, pairs []*pair) (judged, shown []Time) {
+	before, after := was.Record, is.Record
 	for _, p := range pairs {
 		paired := interleaved(before, after) && slices.EqualFunc(was.RunsOf(p.Series), is.RunsOf(p.Series), func(a, b verdict.Run) bool { return a.Number == b.Number })
 		for _, metric := range slices.Concat(verdict.Primary, others) {

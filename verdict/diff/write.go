@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/jedib0t/go-pretty/v6/text"
+	"unicode/utf8"
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
@@ -19,7 +19,7 @@ import (
 func WriteText(w io.Writer, r Result) error {
 	var out strings.Builder
 	for _, line := range r.lines() {
-		out.WriteString(verdict.Wrap(line[0]+": ", strings.Repeat(" ", len(line[0])+2), line[1]))
+		out.WriteString(verdict.Wrap(line.Verdict+": ", strings.Repeat(" ", len(line.Verdict)+2), line.Sentence))
 	}
 	for _, table := range r.tables(false) {
 		out.WriteString("\n" + table)
@@ -31,7 +31,7 @@ func WriteText(w io.Writer, r Result) error {
 func WriteMarkdown(w io.Writer, r Result) error {
 	var out strings.Builder
 	for _, line := range r.lines() {
-		fmt.Fprintf(&out, "- **%s**: %s\n", line[0], verdict.EscapeMarkdown(strings.Join(strings.Fields(line[1]), " ")))
+		fmt.Fprintf(&out, "- **%s**: %s\n", line.Verdict, verdict.EscapeMarkdown(strings.Join(strings.Fields(line.Sentence), " ")))
 	}
 	if tables := r.tables(true); len(tables) > 0 {
 		fmt.Fprintf(&out, "\n<details><summary>Times</summary>\n\n%s\n</details>\n", strings.Join(tables, "\n"))
@@ -58,6 +58,9 @@ func WriteCSV(w io.Writer, r Result) error {
 			rows = append(rows, []string{c.verdict(), p.Scenario, p.Path, p.Node, p.Site, metric, number(before), number(after), c.Sentence})
 		}
 	}
+	for _, sentence := range r.Rises {
+		rows = append(rows, []string{costlier, "", "", "", "", "", "", "", sentence})
+	}
 	for _, t := range slices.Concat(r.Times, r.Others) {
 		rows = append(rows, []string{t.Answer, t.Scenario, t.Path, "", "", t.Metric, number(t.Before), number(t.After), t.Reason})
 	}
@@ -83,41 +86,13 @@ func write(w io.Writer, document string) error {
 	return nil
 }
 
-// lines returns the answer as pairs of a verdict and a sentence: why a run proves nothing,
-// what got worse, what vanished, what got better, and how much is equal.
-func (r Result) lines() (all [][2]string) {
-	for _, c := range r.Causes {
-		all = append(all, [2]string{c.verdict(), c.Sentence})
-	}
-	for _, p := range r.Problems {
-		all = append(all, [2]string{verdictOf(p.Exit), p.Sentence})
-	}
-	order := []string{"UNUSABLE", "NOTHING COMPARED", "WORSE", "BETTER"}
-	slices.SortStableFunc(all, func(a, b [2]string) int { return slices.Index(order, a[0]) - slices.Index(order, b[0]) })
-	same := "nothing was counted, and times do not fail the comparison"
-	if r.Equal > 0 {
-		same = fmt.Sprintf("all counts of decodes, hashes, encodes and copies (%d)", r.Equal)
-	}
-	if r.Equal > 0 && r.Equal == r.Effects {
-		same = fmt.Sprintf("all counts of effects per message (%d)", r.Equal)
-	}
-	if len(r.Causes) > 0 {
-		same = strings.Replace(same, "all", "all other", 1)
-	}
-	if r.Equal > 0 || len(all) == 0 {
-		all = append(all, [2]string{"SAME", same})
-	}
+// lines returns the headline, followed by the notes.
+func (r Result) lines() []Statement {
+	all := r.Headline()
 	for _, note := range r.Notes {
-		all = append(all, [2]string{"Note", note})
+		all = append(all, Statement{Verdict: "Note", Sentence: note})
 	}
 	return all
-}
-
-func (c Cause) verdict() string {
-	if c.Better {
-		return "BETTER"
-	}
-	return "WORSE"
 }
 
 // tables returns a table with the judged metric of each series, and one of all others with a
@@ -164,10 +139,25 @@ func table(rows [][]string, words int, markdown bool) string {
 	}
 	wrapped := rows[:1:1]
 	for _, row := range rows[1:] {
-		for part := range strings.SplitSeq(text.WrapHard(escape.Line(row[0]), 32), "\n") {
+		for _, part := range breakName(escape.Line(row[0])) {
 			wrapped = append(wrapped, append([]string{part}, row[1:]...))
 			row = make([]string, len(row))
 		}
 	}
 	return verdict.Table(wrapped, words, false)
+}
+
+var namePart = regexp.MustCompile(`[^ /_.]*[ /_.]?`)
+
+// breakName splits a long name into lines, only after a separator.
+func breakName(name string) (lines []string) {
+	const width = 32
+	line := ""
+	for _, part := range namePart.FindAllString(name, -1) {
+		if line != "" && utf8.RuneCountInString(line+strings.TrimSpace(part)) > width {
+			lines, line = append(lines, strings.TrimSpace(line)), ""
+		}
+		line += part
+	}
+	return append(lines, line)
 }

@@ -37,7 +37,7 @@ func newSubject(run verdict.Record, base *verdict.Record) *subject {
 	}
 	s := &subject{
 		notes:     notes,
-		tolerance: run.Tolerance(), series: newCatalog(run.Series()), sites: siteNames(&run),
+		tolerance: run.Tolerance(), sites: siteNames(&run),
 		sitesOf: make(map[verdict.Series][]string), lost: make(map[verdict.Series]string), suggestions: make(map[string]string),
 	}
 	if base == nil {
@@ -46,6 +46,7 @@ func newSubject(run verdict.Record, base *verdict.Record) *subject {
 	} else {
 		s.setComparison(evidence.Match(*base, run))
 	}
+	s.series = newCatalog(run.Series(), s.run)
 	s.counting = make(map[verdict.Series]bool)
 	for _, r := range run.Runs {
 		s.counting[r.Series] = s.counting[r.Series] || !evidence.Silent(s.run, r)
@@ -65,7 +66,7 @@ func (s *subject) setComparison(c evidence.Comparison) {
 			s.lost[gap.Series] = "the base has " + gap.Name() + ", and the run has not"
 		}
 	}
-	s.incomplete = newCatalog(incomplete)
+	s.incomplete = newCatalog(incomplete, s.base)
 	if slices.ContainsFunc(c.Pairs, func(p evidence.Pair) bool { return p.Foreign }) {
 		s.note(evidence.PathsAligned)
 	}
@@ -106,12 +107,18 @@ type catalog struct {
 	all       []verdict.Series
 	scenarios []string         // sorted
 	positions map[string][]int // in all, by scenario
+	qualified map[string]bool  // scenarios that begin with an import path
 }
 
-func newCatalog(all []verdict.Series) catalog {
-	c := catalog{all: all, positions: make(map[string][]int)}
+// newCatalog lists some series of a record. Each is also found by its short and its full name.
+func newCatalog(all []verdict.Series, of *verdict.Index) catalog {
+	c := catalog{all: all, positions: make(map[string][]int), qualified: make(map[string]bool)}
 	for i, s := range all {
-		c.positions[s.Scenario] = append(c.positions[s.Scenario], i)
+		short, full := of.Of(s).Runs[0].Names()
+		c.qualified[full.Scenario] = full != short && full != s
+		for _, name := range sortedSet([]string{s.Scenario, short.Scenario, full.Scenario}) {
+			c.positions[name] = append(c.positions[name], i)
+		}
 	}
 	c.scenarios = slices.Sorted(maps.Keys(c.positions))
 	return c
@@ -125,6 +132,9 @@ func (c catalog) find(l Limit) (found, unmatched []verdict.Series) {
 		for _, path := range l.Path.or("*") {
 			before := len(positions)
 			for _, name := range matching(scenario, c.scenarios) {
+				if c.qualified[name] && !strings.ContainsAny(scenario, "./") { // *code* is not about package codec
+					continue
+				}
 				for _, i := range c.positions[name] {
 					if matches(path, c.all[i].Path) {
 						positions = append(positions, i)

@@ -15,8 +15,9 @@ type answer struct {
 	Class, Sign, Word string    // Class is pass, fail or open
 	Lead              string    // a sentence where nothing changed or failed
 	Work              []finding // of a trace: redundant work
-	Causes            []finding // changes for the worse or, where nothing failed, for the better
+	Causes            []finding // changes for the worse and, where nothing failed, for the better
 	Failures          []finding
+	Compared          []finding // the rest of a comparison's headline
 	Notes             []finding
 	Passed            string // how much, "" for nothing
 	Limits            grid   // that hold
@@ -67,7 +68,7 @@ func (p Page) ExitCode() int {
 // newAnswer puts together what a comparison and budgets say. A limit that fails at a source
 // line that caused a change is listed with that cause: one cause is one entry.
 func newAnswer(p Page) (a answer) {
-	var better []finding
+	var better, rises []finding
 	var passed []string
 	causeAt := make(map[string]int) // index in a.Causes by source line
 	for _, run := range p.Run.Runs {
@@ -76,29 +77,31 @@ func newAnswer(p Page) (a answer) {
 		}
 	}
 	if p.Diff != nil {
-		for _, c := range p.Diff.Causes {
-			if c.Better {
-				better = append(better, finding{Text: c.Sentence})
-			} else {
-				for _, line := range c.Lines {
+		for _, s := range p.Diff.Headline() {
+			f := finding{Text: s.Sentence}
+			switch {
+			case s.Verdict == "BETTER":
+				better = append(better, f)
+			case s.Verdict == "COSTLIER":
+				rises = append(rises, f)
+			case s.Verdict == "SAME" || s.Verdict == "CHEAPER":
+				a.Compared = append(a.Compared, finding{Text: s.Verdict[:1] + strings.ToLower(s.Verdict[1:]) + ": " + s.Sentence})
+			case s.Cause == nil:
+				a.Failures = append(a.Failures, f)
+			default:
+				for _, line := range s.Cause.Lines {
 					if _, taken := causeAt[line]; !taken {
 						causeAt[line] = len(a.Causes)
 					}
 				}
-				a.Causes = append(a.Causes, finding{Text: c.Sentence})
+				a.Causes = append(a.Causes, f)
 			}
-		}
-		for _, problem := range p.Diff.Problems {
-			a.Failures = append(a.Failures, finding{Text: problem.Sentence})
 		}
 		paths := verdict.ExplainPaths(p.Run)
 		for _, note := range p.Diff.Notes {
 			if first, _, _ := strings.Cut(note, "; "); !strings.Contains(paths, first) { // the page explains all paths
 				a.Notes = append(a.Notes, finding{Text: note})
 			}
-		}
-		if p.Diff.Equal > 0 {
-			passed = append(passed, plural(p.Diff.Equal, "count is as before", "counts are as before"))
 		}
 	}
 	if p.Gate != nil {
@@ -154,9 +157,9 @@ func newAnswer(p Page) (a answer) {
 		}
 	}
 	if len(a.Causes)+len(a.Failures) == 0 {
-		a.Causes = better
+		a.Causes = append(rises, better...)
 	} else {
-		a.Notes = append(better, a.Notes...)
+		a.Causes, a.Notes = append(a.Causes, rises...), append(better, a.Notes...)
 	}
 	a.Passed = strings.Join(passed, ", ")
 
@@ -172,14 +175,18 @@ func newAnswer(p Page) (a answer) {
 		a.Class, a.Sign, a.Word = "fail", "✕", "A goal was missed"
 	case exit == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "An acceptance criterion failed"
-	case exit == verdict.ExitUnexamined && (a.Passed != "" || len(p.Run.Acceptance) > 0):
+	case exit == verdict.ExitUnexamined && (a.Passed != "" || p.Diff != nil && p.Diff.Equal > 0 || len(p.Run.Acceptance) > 0):
 		a.Class, a.Sign, a.Word = "open", "?", "Not everything was examined"
 	case exit == verdict.ExitUnexamined:
 		a.Class, a.Sign, a.Word = "open", "?", "Nothing was examined"
+	case len(rises) > 0:
+		a.Class, a.Sign, a.Word = "open", "!", "Costlier than before"
 	case len(better) > 0:
 		a.Class, a.Sign, a.Word = "pass", "✓", "Better than before"
+	case p.Diff != nil && p.Diff.Equal > 0:
+		a.Class, a.Sign, a.Word = "pass", "✓", "Same counts as before"
 	case p.Diff != nil:
-		a.Class, a.Sign, a.Word = "pass", "✓", "As good as before"
+		a.Class, a.Sign, a.Word = "pass", "✓", "No rise shown"
 	case p.Gate != nil:
 		a.Class, a.Sign, a.Word = "pass", "✓", "All limits pass"
 	}

@@ -32,6 +32,12 @@ func (d *document) verdicts(v view, p Page) {
 	if v.Sign != "" {
 		d.block("**" + v.Word + ".**")
 	}
+	if p.Diff != nil {
+		d.include(func(w io.Writer) error { return diff.WriteMarkdown(w, *p.Diff) })
+		if p.Before != nil {
+			d.paragraphs("Compared: " + strings.Join(v.Names, " and then ") + ".")
+		}
+	}
 	d.paragraphs(v.Lead + " " + v.Noise)
 	if a := v.Acceptance; a != nil {
 		d.heading("Acceptance criteria")
@@ -53,13 +59,6 @@ func (d *document) verdicts(v view, p Page) {
 	if v.Work != nil {
 		d.heading("Redundant work")
 		d.findings(v.Work)
-	}
-	if p.Diff != nil {
-		d.heading("Before and after")
-		if p.Before != nil {
-			d.paragraphs("Compared: " + strings.Join(v.Names, " and then ") + ".")
-		}
-		d.include(func(w io.Writer) error { return diff.WriteMarkdown(w, *p.Diff) })
 	}
 	if p.Gate != nil {
 		d.heading("Limits")

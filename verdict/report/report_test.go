@@ -77,10 +77,11 @@ func regression() Page {
 	return Page{
 		Run: record(true), Before: &before, BeforeName: "msgpath.lock",
 		Diff: &diff.Result{
-			Exit: verdict.ExitFailed, Equal: 8,
+			Exit: verdict.ExitFailed, Equal: 8, Counted: []string{"decodes", "hashes"},
+			Rises:    []string{"CPU time/msg rose in macro zerocopy (200 µs to 220 µs, +10.0 %)"},
 			Causes:   []diff.Cause{{Sentence: "archive/archive.go:164 hashes every message once more, on zerocopy (macro B)", Lines: []string{"archive/archive.go:164"}}},
 			Problems: []diff.Problem{{Exit: verdict.ExitFailed, Sentence: "no longer measured: micro zerocopy"}},
-			Notes:    []string{verdict.ExplainPaths(record(true)), "slower, which does not fail the comparison: macro zerocopy"},
+			Notes:    []string{verdict.ExplainPaths(record(true))},
 			Times:    []diff.Time{{Series: series, Metric: verdict.CPUTime, Before: 200e-6, After: 220e-6, Answer: diff.Slower, Reason: "p = 0.0010"}},
 		},
 		Gate: &gate.Report{Results: []gate.Result{
@@ -182,7 +183,7 @@ func TestGolden(t *testing.T) {
 // A limit that fails at another line of the same file is an entry of its own.
 func TestCauseIsOneEntry(t *testing.T) {
 	a := newAnswer(regression())
-	if len(a.Causes) != 1 || !slices.Equal(a.Causes[0].Lines, []string{"This breaks a limit: a message is hashed twice"}) {
+	if len(a.Causes) != 2 || !strings.Contains(a.Causes[1].Text, "rose") || !slices.Equal(a.Causes[0].Lines, []string{"This breaks a limit: a message is hashed twice"}) {
 		t.Errorf("causes are %+v", a.Causes)
 	}
 	if len(a.Failures) != 1 || !strings.Contains(a.Failures[0].Text, "micro") {
@@ -198,7 +199,7 @@ func TestCauseIsOneEntry(t *testing.T) {
 // What got better did not cause a failure.
 func TestBetterIsNoCause(t *testing.T) {
 	p := regression()
-	p.Diff.Causes[0].Better = true
+	p.Diff.Causes[0].Better, p.Diff.Rises = true, nil
 	if a := newAnswer(p); len(a.Causes) != 0 || a.Notes[0].Text != p.Diff.Causes[0].Sentence {
 		t.Errorf("causes are %+v, notes %+v", a.Causes, a.Notes)
 	}
@@ -214,7 +215,9 @@ func TestHeading(t *testing.T) {
 		"Worse than before":           result(verdict.ExitFailed),
 		"Nothing was examined":        result(verdict.ExitUnexamined),
 		"Better than before":          result(verdict.ExitOK, diff.Cause{Better: true}),
-		"As good as before":           result(verdict.ExitOK),
+		"No rise shown":               result(verdict.ExitOK),
+		"Same counts as before":       {Diff: &diff.Result{Equal: 1}},
+		"Costlier than before":        {Diff: &diff.Result{Equal: 1, Rises: []string{"time/op rose"}, Causes: []diff.Cause{{Better: true}}}},
 		"Not everything was examined": {Diff: &diff.Result{Equal: 1}, Gate: &gate.Report{Results: []gate.Result{{Status: gate.Unexamined, Cause: "the run has no raw"}}}},
 		"A limit failed":              {Gate: regression().Gate},
 		"All limits pass":             {Gate: &gate.Report{Results: regression().Gate.Results[1:]}},

@@ -3,6 +3,7 @@ package annotate
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
@@ -11,25 +12,32 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// WriteDiff writes an error for each regression and problem, and one notice with the rest.
+// WriteDiff writes an error for each regression and problem, a warning for each rise that does not
+// fail, and one notice with the rest of the headline and the notes.
 func WriteDiff(w io.Writer, r diff.Result) error {
 	repo, err := findCheckout()
 	if err != nil {
 		return err
 	}
 	var out commands
-	for _, p := range r.Problems {
-		out.add("error", "msgpath diff", nil, p.Sentence)
-	}
-	summary := []string{fmt.Sprintf("%s; unchanged counts: %d", r.Verdict, r.Equal)}
-	for _, c := range r.Causes {
-		if c.Better { // its lines are those of the old code
-			summary = append(summary, "BETTER: "+c.Sentence)
-		} else {
-			out.add("error", "msgpath diff", repo.locate(c.Lines), c.Sentence)
+	var rest []string
+	for _, s := range r.Headline() {
+		switch s.Verdict {
+		case "BETTER", "SAME", "CHEAPER": // the lines of an improvement are those of the old code
+			rest = append(rest, s.Verdict+": "+s.Sentence)
+		case "COSTLIER":
+			out.add("warning", "msgpath diff", nil, s.Sentence)
+		default:
+			var at []location
+			if s.Cause != nil {
+				at = repo.locate(s.Cause.Lines)
+			}
+			out.add("error", "msgpath diff", at, s.Sentence)
 		}
 	}
-	out.add("notice", "msgpath diff", nil, append(summary, r.Notes...)...)
+	if rest = append(rest, r.Notes...); len(rest) > 0 {
+		out.add("notice", "msgpath diff", nil, rest...)
+	}
 	return out.flush(w)
 }
 
@@ -41,8 +49,8 @@ func WriteGate(w io.Writer, r gate.Report) error {
 		return err
 	}
 	var out commands
-	for _, why := range r.Unusable {
-		out.add("error", "msgpath gate: invalid run", nil, why)
+	for _, e := range (gate.Report{Unusable: r.Unusable}).Entries() {
+		out.add("error", "msgpath gate: invalid run", nil, e.Title)
 	}
 	passed := 0
 	var skipped []string
@@ -63,7 +71,7 @@ func WriteGate(w io.Writer, r gate.Report) error {
 			at = []location{{file, x.Line}}
 		}
 		for _, e := range (gate.Report{Results: []gate.Result{x}}).Entries() {
-			out.add(level, "msgpath gate: "+string(e.Status), at, append([]string{e.Title}, e.Lines...)...)
+			out.addOf(cause{x.File, x.Line, x.Status}, level, "msgpath gate: "+string(e.Status), at, append([]string{e.Title}, e.Lines...)...)
 		}
 	}
 	if r.ExitCode() == verdict.ExitUnexamined && len(skipped) == len(r.Results) {
@@ -81,25 +89,52 @@ var propertyEscaper = strings.NewReplacer("%", "%25", ":", "%3A", ",", "%2C")
 
 func property(value string) string { return propertyEscaper.Replace(escape.Line(value)) }
 
-// commands collects workflow commands, each on one line whatever its text contains.
-type commands struct{ strings.Builder }
+// cause is a limit with its outcome. One limit can fail for many figures.
+type cause struct {
+	file   string
+	line   int
+	status gate.Status
+}
 
+// commands collects workflow commands, each on one line whatever its text contains.
+type commands struct {
+	// GitHub shows only ten errors of a step, so each cause is written once before any is repeated.
+	rounds  [][]string
+	written map[cause]int
+}
+
+// add adds a message that is a cause of its own.
 func (c *commands) add(level, title string, at []location, lines ...string) {
+	delete(c.written, cause{})
+	c.addOf(cause{}, level, title, at, lines...)
+}
+
+func (c *commands) addOf(of cause, level, title string, at []location, lines ...string) {
+	if c.written == nil {
+		c.written = make(map[cause]int)
+	}
+	queue := func(command string) {
+		round := c.written[of]
+		if round == len(c.rounds) {
+			c.rounds = append(c.rounds, nil)
+		}
+		c.rounds[round], c.written[of] = append(c.rounds[round], command), round+1
+	}
 	var escaped []string
 	for _, line := range lines {
 		escaped = append(escaped, strings.ReplaceAll(escape.Line(line), "%", "%25"))
 	}
 	rest := "title=" + property(title) + "::" + strings.Join(escaped, "%0A")
 	if len(at) == 0 {
-		fmt.Fprintf(c, "::%s %s\n", level, rest)
+		queue(fmt.Sprintf("::%s %s\n", level, rest))
 	}
 	for _, l := range at[:min(len(at), maxLocations)] {
-		fmt.Fprintf(c, "::%s file=%s,line=%d,%s\n", level, property(l.file), l.line, rest)
+		queue(fmt.Sprintf("::%s file=%s,line=%d,%s\n", level, property(l.file), l.line, rest))
 	}
 }
 
 func (c *commands) flush(w io.Writer) error {
-	if _, err := io.WriteString(w, c.String()); err != nil {
+	if _, err := io.WriteString(w, strings.Join(slices.Concat(c.rounds...), "")); err != nil {
 		return fmt.Errorf("annotate: write annotations: %w", err)
 	}
 	return nil

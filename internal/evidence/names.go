@@ -1,0 +1,39 @@
+package evidence
+
+import "github.com/msgpath/msgpath/verdict"
+
+// alignPackages renames the series of before to those of after that are the same benchmark: by
+// its full name or else, if neither side has it twice, by its short name. That keeps a baseline
+// valid when a package gains a namesake, is moved, or was not recorded. It also returns the
+// series of before that could be several of after.
+func alignPackages(before, after verdict.Record) (_ verdict.Record, ambiguous map[verdict.Series]bool) {
+	_, twins := byName(before)
+	exact, candidates := byName(after)
+	was := setOf(before.Series())
+	names, ambiguous := make(map[verdict.Series]verdict.Series), make(map[verdict.Series]bool)
+	for _, run := range before.Runs {
+		short, full := run.Names()
+		to, found := exact[full]
+		if !found && len(twins[short]) == 1 && len(candidates[short]) == 1 {
+			to, found = candidates[short][0], true
+		}
+		if found && !was[to] {
+			names[run.Series] = to
+		}
+		ambiguous[run.Series] = !found && run.Package == "" && len(candidates[short]) > 1
+	}
+	return before.Renamed(names), ambiguous
+}
+
+// byName returns the series of a record by their full and by their short names.
+func byName(r verdict.Record) (byFull map[verdict.Series]verdict.Series, byShort map[verdict.Series][]verdict.Series) {
+	byFull, byShort = make(map[verdict.Series]verdict.Series), make(map[verdict.Series][]verdict.Series)
+	seen := make(map[verdict.Series]bool)
+	for _, run := range r.Runs {
+		short, full := run.Names()
+		if byFull[full] = run.Series; !seen[run.Series] {
+			seen[run.Series], byShort[short] = true, append(byShort[short], run.Series)
+		}
+	}
+	return byFull, byShort
+}

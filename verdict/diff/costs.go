@@ -1,0 +1,112 @@
+package diff
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Tolerances for allocations: a share of the baseline, and at least an amount per operation.
+// docs/gating.md states them.
+const (
+	allocationShare = 0.01
+	allocationSlack = 0.5
+	allocatedShare  = 0.02
+	allocatedSlack  = 16 // bytes: go test spreads a benchmark's set-up over its iterations
+)
+
+// reportCosts reports the times and allocations that changed. A rise fails only under a strict
+// option, and stands in the headline either way.
+func (c *comparison) reportCosts(r *Result, o Options) {
+	var slower, faster []Time
+	for _, t := range r.Times {
+		switch t.Answer {
+		case Slower:
+			slower = append(slower, t)
+		case Faster:
+			faster = append(faster, t)
+		}
+		if t.Answer != NotJudged {
+			r.Measured = append(r.Measured, t.Metric)
+		}
+	}
+	more, fewer, compared := c.compareAllocations(o)
+	r.Measured = unique(append(r.Measured, compared...))
+	c.gatedAllocations = o.StrictAllocs && len(compared) > 0
+
+	rise := func(changed []Time, strict bool) {
+		for _, sentence := range shifts("rose", changed) {
+			if strict {
+				c.report(verdict.ExitFailed, sentence, "")
+			} else {
+				r.Rises = append(r.Rises, sentence)
+			}
+		}
+	}
+	if o.StrictTimes {
+		for _, t := range slower {
+			c.report(verdict.ExitFailed, Slower, fmt.Sprintf("%s (%s %s)", t.Name(), t.Change(), t.Metric))
+		}
+	} else {
+		rise(slower, false)
+	}
+	rise(more, o.StrictAllocs)
+	r.Falls = append(r.Falls, shifts("fell", append(faster, fewer...))...)
+	for _, metric := range c.unjudged(r.Times, compared) {
+		c.report(verdict.ExitOK, "not checked, but a budget can limit them", metric)
+	}
+}
+
+// compareAllocations returns the allocation metrics that rose and fell, and the names of all that
+// were compared. They depend on the work and hardly on the machine.
+func (c *comparison) compareAllocations(o Options) (more, fewer []Time, compared []string) {
+	other := evidence.OtherWork(c.Before.Record, c.After.Record)
+	var lacking []string
+	for _, p := range c.pairs {
+		had := len(compared)
+		for _, metric := range evidence.Allocations {
+			v := c.values(p, metric)
+			if !v.known() || other != "" {
+				continue
+			}
+			compared = append(compared, metric)
+			t := Time{Series: p.Series, Metric: metric, Before: verdict.Median(v[0]), After: verdict.Median(v[1])}
+			tolerance := max(allocationShare*t.Before, allocationSlack)
+			if strings.Contains(metric, "bytes") {
+				tolerance = max(allocatedShare*t.Before, allocatedSlack)
+			}
+			// Medians ignore a cold first run. The second condition ignores a benchmark that scatters.
+			if t.After-t.Before > tolerance && slices.Min(v[1]) > t.Before {
+				more = append(more, t)
+			} else if t.Before-t.After > tolerance && slices.Max(v[1]) < t.Before {
+				fewer = append(fewer, t)
+			}
+		}
+		if len(compared) == had && !p.traced { // a trace counts allocations as events
+			lacking = append(lacking, p.Name())
+		}
+	}
+	if o.StrictAllocs {
+		exit, why := verdict.ExitOK, "a side has none, so run go test with -benchmem and give its output, not a lock"
+		if len(lacking) == len(c.pairs) {
+			exit = verdict.ExitUnexamined
+		}
+		if other != "" {
+			why = other + " differs"
+		}
+		for _, name := range lacking {
+			c.report(exit, "allocations could not be compared, because "+why, name)
+		}
+	}
+	return more, fewer, unique(compared)
+}
+
+// byChange orders times by the size of their change in either direction, the largest first.
+func byChange(a, b Time) int {
+	return cmp.Compare(math.Abs(math.Log(b.ratio())), math.Abs(math.Log(a.ratio())))
+}
