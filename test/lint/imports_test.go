@@ -75,11 +75,12 @@ var rules = map[string]rule{
 
 	"delivery":              {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite":       {may: []string{"delivery/sqlite/nodriver"}, never: slices.Concat(noLibp2p, []string{pgx})},
-	"delivery/postgres":     {may: []string{"delivery", "delivery/internal/migrations"}, never: slices.Concat(noLibp2p, []string{sqlite})},
+	"delivery/postgres":     {may: []string{"delivery", "delivery/internal/..."}, never: slices.Concat(noLibp2p, []string{sqlite, goose})},
 	"delivery/deliverytest": {may: []string{"delivery", "counters", "message", "message/pb", "internal/testutil"}, never: noLibp2p},
 
+	"delivery/internal/perpool":  {},
 	"delivery/sqlite/migrations": {never: slices.Concat(noLibp2p, noSQL)},
-	"delivery/sqlite/nodriver":   {may: []string{"delivery", "delivery/sqlite/migrations", "delivery/internal/migrations"}, never: slices.Concat(noLibp2p, []string{pgx, sqlite})},
+	"delivery/sqlite/nodriver":   {may: []string{"delivery", "delivery/sqlite/migrations", "delivery/internal/..."}, never: slices.Concat(noLibp2p, []string{pgx, sqlite})},
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
@@ -126,7 +127,7 @@ var rules = map[string]rule{
 	"internal/identified":          {never: slices.Concat(noRoot, noSQL)},
 	"internal/interleave":          {may: []string{"verdict"}},
 	"internal/lifecycle":           {never: slices.Concat(noLibp2p, noSQL)},
-	"delivery/internal/migrations": {never: noLibp2p},
+	"delivery/internal/migrations": {never: slices.Concat(noLibp2p, noSQL)},
 	"internal/option":              {},
 	"internal/pgserver":            {may: []string{"internal/procgroup"}, never: noLibp2p},
 	"internal/procgroup":           {},

@@ -1,14 +1,10 @@
 package migrations
 
 import (
-	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"io/fs"
 	"strings"
-
-	"github.com/pressly/goose/v3"
 )
 
 // VersionTable is the table in which goose keeps the version of the others.
@@ -17,36 +13,15 @@ const VersionTable = "delivery_version"
 // ErrLater is wrapped by the error for tables of a later program.
 var ErrLater = errors.New("use a later program")
 
-// Up runs the migrations that db lacks. The error wraps ErrLater if db has more than files.
-func Up(ctx context.Context, dialect goose.Dialect, db *sql.DB, files fs.FS) error {
-	folder, err := fs.Sub(files, "migrations")
-	if err != nil {
-		return err
-	}
-	p, err := goose.NewProvider(dialect, db, folder, goose.WithTableName(VersionTable),
-		goose.WithDisableGlobalRegistry(true), goose.WithLogger(goose.NopLogger()))
-	if err != nil {
-		return err
-	}
-	version, latest, err := p.GetVersions(ctx)
-	if err != nil {
-		return err
-	}
-	if version > latest {
-		return later(version, latest)
-	}
-	_, err = p.Up(ctx)
-	return err
-}
-
-func later(version, latest int64) error {
+// Later returns the error for tables of a version after the latest.
+func Later(version, latest int64) error {
 	return fmt.Errorf("the tables have version %d, this program knows %d: %w", version, latest, ErrLater)
 }
 
 // None is the version of a database without VersionTable.
 const None int64 = -1
 
-// SQL returns the statements of all migrations in files, after which Up finds nothing to do. columns are
+// SQL returns the statements of all migrations in files, after which goose finds nothing to do. columns are
 // those of VersionTable in the database's dialect.
 func SQL(files fs.FS, columns string) string {
 	text, _ := After(files, columns, None) // its error is of a later version
@@ -65,7 +40,7 @@ func After(files fs.FS, columns string, version int64) (string, error) {
 	}
 	names, _ := fs.Glob(files, "migrations/*.sql") // its error is of the pattern
 	if latest := int64(len(names)); version > latest {
-		return "", later(version, latest)
+		return "", Later(version, latest)
 	}
 	for i, name := range names {
 		if int64(i) < version {

@@ -55,7 +55,7 @@ func (d *Database) Migrate(ctx context.Context) error {
 	}
 	var err error
 	for range 5 { // a step fails if another process has just done it
-		err = migrations.Up(ctx, goose.DialectSQLite3, d.db, files)
+		err = d.upgrade(ctx)
 		if err == nil || errors.Is(err, migrations.ErrLater) || ctx.Err() != nil {
 			break
 		}
@@ -64,6 +64,24 @@ func (d *Database) Migrate(ctx context.Context) error {
 		return fmt.Errorf("sqlite: migrate: %w", err)
 	}
 	return nil
+}
+
+// upgrade runs the migrations that the database lacks. The error wraps migrations.ErrLater if it has more.
+func (d *Database) upgrade(ctx context.Context) error {
+	p, err := goose.NewProvider(goose.DialectSQLite3, d.db, schema.Files, goose.WithTableName(migrations.VersionTable),
+		goose.WithDisableGlobalRegistry(true), goose.WithLogger(goose.NopLogger()))
+	if err != nil {
+		return err
+	}
+	version, latest, err := p.GetVersions(ctx)
+	if err != nil {
+		return err
+	}
+	if version > latest {
+		return migrations.Later(version, latest)
+	}
+	_, err = p.Up(ctx)
+	return err
 }
 
 // checkSettings returns what is wrong with the settings of a connection.
