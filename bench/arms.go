@@ -3,6 +3,7 @@ package bench
 import (
 	"cmp"
 
+	"github.com/msgpath/msgpath/bench/internal/topology"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -84,12 +85,12 @@ func meshArm(path, suffix string) Arm {
 	a := Arm{Series: verdict.Series{Scenario: Mesh, Path: path + suffix}}
 	line := a.IsLine()
 	a.mesh = func(o Options, nodes NodeOptions) Target {
-		t := &meshTarget{options: nodes, raw: path == PathRaw, topology: newLine(o.Nodes), publishers: 1}
+		t := &meshTarget{options: nodes, raw: path == PathRaw, topology: topology.Line(o.Nodes), publishers: 1}
 		if !t.raw {
 			t.options.Path, _ = relay.ParsePath(path) // Validate has passed it
 		}
 		if !line {
-			t.topology, t.publishers = newRegular(o.Nodes, o.Degree, o.Seed), o.Nodes
+			t.topology, t.publishers = topology.Regular(o.Nodes, o.Degree, o.Seed), o.Nodes
 		}
 		return t
 	}

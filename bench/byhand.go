@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	_ "modernc.org/sqlite" // the driver "sqlite"
 
+	"github.com/msgpath/msgpath/bench/internal/bare"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/node"
@@ -87,11 +88,12 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 	}
 	t.sent = make(map[[sha256.Size]byte]bool, messages)
 	const queue = 1024
-	return t.start(ctx, messages, gossipOptions{
-		host: func() []libp2p.Option {
+	return t.start(ctx, messages, bare.Options{
+		Topic: PubsubTopic,
+		Host: func() []libp2p.Option {
 			return []libp2p.Option{libp2p.ListenAddrStrings(t.options.node(nil).Listen...)}
 		},
-		gossip: func(counters.Set) []pubsub.Option {
+		Gossip: func(counters.Set) []pubsub.Option {
 			return []pubsub.Option{
 				pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign), pubsub.WithNoAuthor(), pubsub.WithPeerOutboundQueueSize(queue),
 				pubsub.WithMessageIdFn(func(m *pubsubpb.Message) string {
@@ -100,12 +102,12 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 				}),
 			}
 		},
-		validator: func(_ context.Context, _ peer.ID, received *pubsub.Message) bool {
+		Validator: func(_ context.Context, _ peer.ID, received *pubsub.Message) bool {
 			const maxMeta = 64 // bytes, by RFC 14/WAKU2-MESSAGE
 			var m pb.WakuMessage
 			return proto.Unmarshal(received.Data, &m) == nil && m.GetContentTopic() != "" && len(m.GetMeta()) <= maxMeta
 		},
-		subscription: queue,
+		Subscription: queue,
 	}, func(ctx context.Context, received *pubsub.Message) {
 		if err := t.handle(ctx, received); err != nil {
 			t.failed.CompareAndSwap(nil, &err)

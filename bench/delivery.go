@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 
 	runner "github.com/msgpath/msgpath/bench/internal/inbox"
+	"github.com/msgpath/msgpath/bench/internal/machine"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
@@ -110,7 +112,7 @@ func validateDatabase(place string) error {
 }
 
 func inboxHarness(database string, progress io.Writer) runner.Harness {
-	environment := readEnvironment(Options{})
+	environment := machine.ReadEnvironment(nil, slog.LevelInfo)
 	return runner.Harness{
 		Database: database, Commit: cmp.Or(environment["commit"], "unknown"), CPU: environment["cpu"],
 		Progress: func(steps int) runner.Progress { return NewProgress(progress, steps) },

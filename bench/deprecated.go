@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/msgpath/msgpath/bench/internal/machine"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
@@ -114,17 +115,17 @@ func CheapID(_ string, data []byte) string { return cheapID(data) }
 // Warm maps goBytes of Go heap and frees them.
 //
 // Deprecated: [Run] prepares memory unless Options.Cold is set.
-func Warm(goBytes int) { warm(goBytes) }
+func Warm(goBytes int) { machine.Warm(goBytes) }
 
 // Cold returns the free Go heap to the kernel.
 //
 // Deprecated: Set Options.Cold.
-func Cold() { cold() }
+func Cold() { machine.Cold() }
 
 // ReservePages maps n pages for SQLite databases in memory.
 //
 // Deprecated: [Run] prepares memory unless Options.Cold is set.
-func ReservePages(pageSize, n int) error { return reservePages(pageSize, n) }
+func ReservePages(pageSize, n int) error { return machine.ReservePages(pageSize, n) }
 
 // Latencies is a histogram of durations from 0 to one hour.
 //

@@ -2,14 +2,9 @@ package bench
 
 import (
 	"fmt"
-	"io/fs"
-	"math"
-	"os"
-	"path"
-	"strconv"
-	"strings"
+	"iter"
 
-	"github.com/shirou/gopsutil/v4/mem"
+	"github.com/msgpath/msgpath/archive/sqlite"
 )
 
 // Parts of the estimate of a run's memory, in bytes.
@@ -67,32 +62,16 @@ func (a Arm) fits(o Options, available float64) error {
 	return nil
 }
 
-// availableMemory returns the bytes that the machine and this process's container can give.
-func availableMemory() float64 {
-	available := cgroupLimit(os.DirFS("/"))
-	if machine, err := mem.VirtualMemory(); err == nil {
-		available = min(available, float64(machine.Available))
-	}
-	return available
-}
-
-// cgroupLimit returns the tightest memory limit of this process's control group and its
-// parents, or infinity.
-func cgroupLimit(root fs.FS) float64 {
-	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"} // of a container: v2, v1
-	groups, _ := fs.ReadFile(root, "proc/self/cgroup")                                          // only Linux has it
-	for line := range strings.Lines(string(groups)) {
-		group, v2 := strings.CutPrefix(strings.TrimSpace(line), "0::")
-		for ; v2 && len(group) > 1; group = path.Dir(group) {
-			files = append(files, path.Join("sys/fs/cgroup", group, "memory.max"))
+// archivePages returns how many pages of an archive in memory have messages with such
+// payloads. Large payloads lie beside the pages.
+func archivePages(payloads iter.Seq2[int, int]) int {
+	const fixed, row = 256, 1024 // pages, and bytes of a row beside its payload
+	bytes := 0
+	for size, messages := range payloads {
+		bytes += row * messages
+		if size < sqlite.InlineBytes {
+			bytes += messages * size * 11 / 10
 		}
 	}
-	limit := math.Inf(1)
-	for _, file := range files {
-		text, _ := fs.ReadFile(root, file) // missing or "max": no limit
-		if bytes, err := strconv.ParseFloat(strings.TrimSpace(string(text)), 64); err == nil {
-			limit = min(limit, bytes)
-		}
-	}
-	return limit
+	return bytes/sqlite.MemoryPageBytes + fixed
 }

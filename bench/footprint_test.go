@@ -2,9 +2,10 @@ package bench
 
 import (
 	"math"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -49,15 +50,17 @@ func TestHarnessKeepsNoPayloads(t *testing.T) {
 	}
 }
 
-func TestCgroupLimit(t *testing.T) {
-	root := fstest.MapFS{}
-	if got := cgroupLimit(root); !math.IsInf(got, 1) {
-		t.Errorf("without cgroups: %v", got)
+// ranAlone runs a test of the heap in a new process, and returns false there. In this one, what earlier
+// tests have left may be freed during a measurement.
+func ranAlone(t *testing.T) bool {
+	const variable = "MSGPATH_TEST_ALONE"
+	if os.Getenv(variable) != "" {
+		return false
 	}
-	root["proc/self/cgroup"] = &fstest.MapFile{Data: []byte("1:cpu:/\n0::/ci/job\n")}
-	root["sys/fs/cgroup/ci/job/memory.max"] = &fstest.MapFile{Data: []byte("max\n")}
-	root["sys/fs/cgroup/ci/memory.max"] = &fstest.MapFile{Data: []byte("2000\n")}
-	if got := cgroupLimit(root); got != 2000 {
-		t.Errorf("got %v, want the parent's 2000", got)
+	test := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	test.Env = append(os.Environ(), variable+"=1")
+	if out, err := test.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+		t.Errorf("%v:\n%s", err, out)
 	}
+	return true
 }

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/msgpath/msgpath/bench/internal/machine"
 	"github.com/msgpath/msgpath/internal/interleave"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -66,25 +67,25 @@ func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause 
 	if err != nil {
 		return fmt.Errorf("warm-up: %w", err)
 	}
-	d, meter := newDriver(m.target, o.Messages, m.window), newMeter(o.Messages/heapEvery+2, len(s.ballast))
+	d, meter := newDriver(m.target, o.Messages, m.window), machine.NewMeter(o.Messages/heapEvery+2, len(s.ballast))
 	d.rate = o.Rate
 	d.delivered = func(delivered int) {
 		if delivered%heapEvery == 0 || delivered == o.Messages {
-			meter.sample(delivered)
+			meter.Sample(delivered)
 		}
 	}
-	meter.settle()
+	meter.Settle()
 	profile := &s.profile
 	if arm.IsLine() && !o.OnlyLines { // it would dilute the profile of the mesh
-		profile = new(cpuProfile)
+		profile = new(machine.Profile)
 	}
-	if err := profile.during(func() error { return m.timeSlices(ctx, d, meter, pause) }); err != nil {
+	if err := profile.During(func() error { return m.timeSlices(ctx, d, meter, pause) }); err != nil {
 		return err
 	}
 	if err := m.load(0, 0); err != nil { // the last slice is not part of the live heap
 		return err
 	}
-	samples := meter.samples(o.Messages) // at once: gossipsub's cache expires during a pause
+	samples := meter.Samples(o.Messages) // at once: gossipsub's cache expires during a pause
 	if err := pause(0); err != nil {
 		return err
 	}
@@ -142,10 +143,10 @@ func (m *measurement) start(ctx context.Context, warmup int) error {
 // the nodes have done so far.
 func (m *measurement) warmUp(ctx context.Context, warmup int) ([]Account, error) {
 	n := m.options.Messages
-	d, prepare := newDriver(m.target, n+warmup, m.window), cold
+	d, prepare := newDriver(m.target, n+warmup, m.window), machine.Cold
 	if !m.options.Cold {
-		empty := readHeap()
-		prepare = func() { warm(heapGrowth(empty, readHeap(), warmup, n, m.retained)) }
+		empty := machine.ReadHeap()
+		prepare = func() { machine.Warm(machine.HeapGrowth(empty, machine.ReadHeap(), warmup, n, m.retained)) }
 	}
 	for first := n; first < n+warmup; first += m.slice {
 		end := min(first+m.slice, n+warmup)
@@ -169,20 +170,20 @@ func (m *measurement) warmUp(ctx context.Context, warmup int) ([]Account, error)
 
 // timeSlices drives the measured messages. A slice ends when its last message has been
 // committed and delivered; the last slice includes the work that the archive has deferred.
-func (m *measurement) timeSlices(ctx context.Context, d *driver, meter *meter, pause interleave.Pause) error {
+func (m *measurement) timeSlices(ctx context.Context, d *driver, meter *machine.Meter, pause interleave.Pause) error {
 	n := m.options.Messages
 	for first := 0; first < n; first += m.slice {
 		if err := pause((n - first + m.slice - 1) / m.slice); err != nil {
 			return err
 		}
 		if first == 0 {
-			meter.start()
+			meter.Start()
 		}
 		end := min(first+m.slice, n)
-		if err := meter.exclude(func() error { return m.load(first, end) }); err != nil {
+		if err := meter.Exclude(func() error { return m.load(first, end) }); err != nil {
 			return err
 		}
-		err := meter.time(func() error {
+		err := meter.Time(func() error {
 			if err := d.drive(ctx, first, end); err != nil {
 				return err
 			}
@@ -195,7 +196,7 @@ func (m *measurement) timeSlices(ctx context.Context, d *driver, meter *meter, p
 			return err
 		}
 	}
-	meter.stop()
+	meter.Stop()
 	return nil
 }
 

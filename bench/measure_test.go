@@ -3,42 +3,14 @@ package bench
 import (
 	"bytes"
 	"regexp"
-	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/pprof/profile"
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/verdict"
 )
-
-// burn uses CPU time, however busy the machine is.
-func burn(d time.Duration) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	for end := threadCPU() + d; threadCPU() < end; {
-		newPayload(0, 0, 100)
-	}
-}
-
-func TestMeterChargesBackgroundWorkAndNotTheHarness(t *testing.T) {
-	m := newMeter(1, 0)
-	m.start()
-	_ = m.exclude(func() error {
-		done := make(chan struct{})
-		go func() { burn(20 * time.Millisecond); close(done) }()
-		<-done
-		burn(300 * time.Millisecond)
-		return nil
-	})
-	burn(20 * time.Millisecond) // between slices
-	m.stop()
-	if cpu := m.ended.cpu - m.began.cpu; cpu < 35*time.Millisecond || cpu > 300*time.Millisecond || m.wall != 0 {
-		t.Errorf("CPU time %v, wall time %v, want about 40 ms and none", cpu, m.wall)
-	}
-}
 
 func TestCPUProfileShowsTheMeasuredPath(t *testing.T) {
 	var data bytes.Buffer

@@ -9,6 +9,7 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/msgpath/msgpath/bench/internal/bare"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/verdict"
@@ -79,50 +80,51 @@ func (m *nodeMember) close() error { return m.stop() }
 
 // rawMember is bare gossipsub in a mesh.
 type rawMember struct {
-	*gossipNode
+	*bare.Node
 	ids     *gossipIDs
 	lobby   *pubsub.Subscription
 	deliver func(context.Context, *pubsub.Message)
 }
 
 func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
-	n, err := newGossipNode(ctx, memberName(i), verdict.RoleAll, t.options.bare())
+	n, err := bare.New(ctx, memberName(i), verdict.RoleAll, t.options.bare())
 	if err != nil {
 		return nil, err
 	}
-	m := &rawMember{gossipNode: n, ids: &t.ids, deliver: func(_ context.Context, msg *pubsub.Message) {
+	m := &rawMember{Node: n, ids: &t.ids, deliver: func(_ context.Context, msg *pubsub.Message) {
 		if number, ok := t.ids.number(msg.ID); ok {
 			t.note(i, Delivery{Index: number, At: time.Now()})
 		}
 	}}
-	lobby, err := n.router.Join(lobbyTopic)
+	lobby, err := n.Router.Join(lobbyTopic)
 	if err == nil {
 		m.lobby, err = lobby.Subscribe()
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("bench: start bare gossipsub: %w", err), n.stop())
+		return nil, errors.Join(fmt.Errorf("bench: start bare gossipsub: %w", err), n.Stop())
 	}
 	return m, nil
 }
 
-func (m *rawMember) inLobby() []peer.ID { return m.router.ListPeers(lobbyTopic) }
+func (m *rawMember) inLobby() []peer.ID { return m.Router.ListPeers(lobbyTopic) }
 
 func (m *rawMember) join() error {
 	defer m.lobby.Cancel()
-	return m.subscribe(m.deliver)
+	return m.Subscribe(m.deliver)
 }
 
 func (m *rawMember) publish(ctx context.Context, msg *pb.WakuMessage) error {
-	return m.encodeAndPublish(ctx, msg)
+	return encodeAndPublish(ctx, m.Node, msg)
 }
 
 func (m *rawMember) traffic() traffic {
-	m.router.ListPeers(PubsubTopic)
-	t := m.tracer
-	return traffic{grafted: int(t.grafted.Load()), sent: int(t.sent.Load()), received: int(t.received.Load()), duplicates: int(t.duplicates.Load())}
+	m.Router.ListPeers(PubsubTopic)
+	grafted, sent, received, duplicates := m.Traffic()
+	return traffic{grafted: grafted, sent: sent, received: received, duplicates: duplicates}
 }
 
-func (m *rawMember) settled(context.Context) (Account, error) { return m.account(), nil }
+func (m *rawMember) settled(context.Context) (Account, error) { return bareAccount(m.Node, true), nil }
+func (m *rawMember) losses() []string                         { return m.Losses() }
 func (m *rawMember) flush(context.Context) error              { return nil }
 func (m *rawMember) verify(context.Context) (int, error)      { return 0, m.ids.verify() }
-func (m *rawMember) close() error                             { return m.stop() }
+func (m *rawMember) close() error                             { return m.Stop() }

@@ -10,9 +10,13 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/msgpath/msgpath/bench/internal/topology"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
+
+// MaxNodes is the most nodes of a mesh.
+const MaxNodes = 128
 
 // lobbyTopic is what the nodes of a mesh are subscribed to until they join PubsubTopic.
 const lobbyTopic = "/waku/2/rs/0/1"
@@ -51,7 +55,7 @@ type meshTarget struct {
 	*gathering
 	options    NodeOptions
 	raw        bool
-	topology   topology
+	topology   topology.Graph
 	publishers int // the first so many nodes publish round-robin
 
 	members   []member

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/archive/postgres"
+	"github.com/msgpath/msgpath/bench/internal/topology"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/node"
 	"github.com/msgpath/msgpath/relay"
@@ -295,7 +296,7 @@ func (o Options) validateMesh() error {
 	if o.OnlyLines {
 		degree = 2 // which any number of nodes can have
 	}
-	errs := []error{checkTopology(o.Nodes, degree)}
+	errs := []error{topology.Check(o.Nodes, degree, MaxNodes)}
 	if _, named := o.archiveFile(); named || o.Archive == Disk {
 		errs = append(errs, fmt.Errorf("--archive %s: the nodes of a mesh cannot share a file: want sqlite::memory:, memory or %s", o.Archive, Discard))
 	}

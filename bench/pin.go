@@ -6,17 +6,9 @@ import (
 	"os"
 	"runtime"
 
+	"github.com/msgpath/msgpath/bench/internal/machine"
 	"github.com/msgpath/msgpath/internal/interleave"
 )
-
-// A pinner sets the CPU affinity of this process.
-type pinner struct {
-	pin   func(n int) error // to the nth allowed CPU, modulo their number
-	unpin func() error
-}
-
-// newPinner works on Linux.
-var newPinner = func() (pinner, error) { return pinner{}, errors.ErrUnsupported }
 
 // slicesPerCPU is how long workers stay on a CPU before they all move to the next.
 const slicesPerCPU = 4
@@ -28,9 +20,9 @@ const slicesPerCPU = 4
 // stay free to run in parallel.
 func (s *session) onOneCPU(pause interleave.Pause) interleave.Pause {
 	runtime.GOMAXPROCS(1)
-	p, err := newPinner()
+	p, err := machine.NewPinner()
 	if err == nil {
-		err = p.unpin() // fails where a sandbox forbids pinning
+		err = p.Unpin() // fails where a sandbox forbids pinning
 	}
 	if err != nil {
 		s.limit(fmt.Sprintf("Workers were not pinned to a CPU (%v): times include differences between CPUs.", err))
@@ -39,14 +31,14 @@ func (s *session) onOneCPU(pause interleave.Pause) interleave.Pause {
 	first, current := os.Getppid(), -1 // concurrent sessions start on different CPUs
 	return func(left int) error {
 		if left == 0 {
-			return errors.Join(pause(0), p.unpin())
+			return errors.Join(pause(0), p.Unpin())
 		}
 		cpu := first
 		if !s.options.OneCPU {
 			cpu += (left - 1) / slicesPerCPU
 		}
 		if cpu != current {
-			if err := p.pin(cpu); err != nil {
+			if err := p.Pin(cpu); err != nil {
 				return fmt.Errorf("bench: pin to a CPU: %w", err)
 			}
 			current = cpu

@@ -12,6 +12,7 @@ import (
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/bench/internal/bare"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/node"
@@ -25,27 +26,28 @@ var siteRaw = counters.NewSite("bench.raw")
 // this project.
 type gossipPair struct {
 	settling
-	publisher, receiver *gossipNode
+	publisher, receiver *bare.Node
+	counted             bool // the nodes count what they do
 	batch               atomic.Pointer[batch]
 	delivered           chan Delivery
 }
 
 // start starts and connects both nodes. receive is called for each message at B.
-func (p *gossipPair) start(ctx context.Context, messages int, o gossipOptions, receive func(context.Context, *pubsub.Message)) (err error) {
+func (p *gossipPair) start(ctx context.Context, messages int, o bare.Options, receive func(context.Context, *pubsub.Message)) (err error) {
 	p.settling, p.delivered = newSettling(messages), make(chan Delivery, messages)
 	own := func(context.Context, *pubsub.Message) { p.handled <- struct{}{} }
-	if p.publisher, err = startGossip(ctx, "A", verdict.RolePublisher, o, own); err != nil {
+	if p.publisher, err = bare.Start(ctx, "A", verdict.RolePublisher, o, own); err != nil {
 		return err
 	}
-	if p.receiver, err = startGossip(ctx, "B", verdict.RoleReceiver, o, receive); err != nil {
+	if p.receiver, err = bare.Start(ctx, "B", verdict.RoleReceiver, o, receive); err != nil {
 		return err
 	}
 	if err := p.publisher.Connect(ctx, p.receiver.AddrInfo()); err != nil {
 		return err
 	}
-	for _, n := range []*gossipNode{p.publisher, p.receiver} {
+	for _, n := range []*bare.Node{p.publisher, p.receiver} {
 		select {
-		case <-n.tracer.graft:
+		case <-n.Grafted():
 		case <-ctx.Done():
 			return fmt.Errorf("bench: wait for mesh of bare gossipsub: %w", ctx.Err())
 		}
@@ -54,7 +56,7 @@ func (p *gossipPair) start(ctx context.Context, messages int, o gossipOptions, r
 }
 
 func (p *gossipPair) publish(ctx context.Context, data []byte) error {
-	err := p.publisher.topic.Publish(ctx, data)
+	err := p.publisher.Topic.Publish(ctx, data)
 	if err == nil {
 		p.published++
 	}
@@ -73,13 +75,13 @@ func (p *gossipPair) Nodes(ctx context.Context) ([]Account, error) {
 	if err := p.wait(ctx); err != nil {
 		return nil, err
 	}
-	p.publisher.topic.ListPeers()
-	return []Account{p.publisher.account(), p.receiver.account()}, nil
+	p.publisher.Topic.ListPeers()
+	return []Account{bareAccount(p.publisher, p.counted), bareAccount(p.receiver, p.counted)}, nil
 }
 
-func (p *gossipPair) Losses() []string { return append(p.publisher.losses(), p.receiver.losses()...) }
+func (p *gossipPair) Losses() []string { return append(p.publisher.Losses(), p.receiver.Losses()...) }
 
-func (p *gossipPair) Close() error { return errors.Join(p.publisher.stop(), p.receiver.stop()) }
+func (p *gossipPair) Close() error { return errors.Join(p.publisher.Stop(), p.receiver.Stop()) }
 
 // gossipOnly is bare gossipsub with the options and the gossip id of this project's nodes, the
 // same messages encoded at publishing, and nothing else: the ceiling that the paths of
@@ -115,8 +117,9 @@ func (t *gossipOnly) load(b *batch) error {
 
 func (t *gossipOnly) open(ctx context.Context, messages int, _ []string) error {
 	o := t.options.bare()
-	if usual := o.gossip; t.cheapID {
-		o.counts, o.gossip = false, func(s counters.Set) []pubsub.Option {
+	t.counted = !t.cheapID
+	if usual := o.Gossip; t.cheapID {
+		o.Gossip = func(s counters.Set) []pubsub.Option {
 			return append(usual(s), pubsub.WithMessageIdFn(func(m *pubsubpb.Message) string { return cheapID(m.GetData()) }))
 		}
 	}
@@ -128,7 +131,7 @@ func (t *gossipOnly) open(ctx context.Context, messages int, _ []string) error {
 }
 
 func (t *gossipOnly) Publish(ctx context.Context, i int) error {
-	err := t.publisher.encodeAndPublish(ctx, t.batch.Load().message(i))
+	err := encodeAndPublish(ctx, t.publisher, t.batch.Load().message(i))
 	if err == nil {
 		t.published++
 	}
@@ -138,13 +141,35 @@ func (t *gossipOnly) Publish(ctx context.Context, i int) error {
 func (t *gossipOnly) Verify(context.Context) (int, error) { return 0, t.ids.verify() }
 
 // bare returns the options of bare gossipsub with the transport and the gossip id of the nodes.
-func (o NodeOptions) bare() gossipOptions {
+func (o NodeOptions) bare() bare.Options {
 	base := o.node(nil)
-	return gossipOptions{
-		host:         func() []libp2p.Option { return node.HostOptions(base) },
-		gossip:       func(s counters.Set) []pubsub.Option { return relay.GossipOptions(s, base.Relay) },
-		subscription: base.Relay.Subscription, extra: o.Extra, counts: true,
+	return bare.Options{
+		Host:   func() []libp2p.Option { return node.HostOptions(base) },
+		Gossip: func(s counters.Set) []pubsub.Option { return relay.GossipOptions(s, base.Relay) },
+		Topic:  PubsubTopic, Subscription: base.Relay.Subscription, Extra: o.Extra,
 	}
+}
+
+func encodeAndPublish(ctx context.Context, n *bare.Node, m *pb.WakuMessage) error {
+	if counters.Enabled {
+		defer counters.Label(n.Counts, siteRaw).End()
+	}
+	data, err := encode(m)
+	if err != nil {
+		return err
+	}
+	if counters.Enabled {
+		counters.Encode(n.Counts, siteRaw, len(data))
+	}
+	return n.Topic.Publish(ctx, data)
+}
+
+func bareAccount(n *bare.Node, counted bool) Account {
+	a := Account{Node: n.Account()}
+	if counted {
+		return a.counted(n.Counts)
+	}
+	return a
 }
 
 // gossipID returns the id that the nodes' network gives an encoded message.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/archive/sqlite"
+	"github.com/msgpath/msgpath/bench/internal/machine"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/interleave"
 	"github.com/msgpath/msgpath/verdict"
@@ -22,15 +23,20 @@ type session struct {
 	latest  []distribution // latencies of the last run, if it was an open loop
 	merged  []distribution // latencies of all usable runs of each series
 
-	profile       cpuProfile
+	profile       machine.Profile
 	ballast       []byte // see ballastBytes
 	archiveSuffix string // keeps the archive files of concurrent workers apart
 }
 
+// ballastBytes of Go heap stay allocated and untouched during sliced runs. They stand for the
+// state of a node that has been running for a while: with an empty heap, the garbage collector
+// would run for every few messages. Heap figures exclude them. Tests use less.
+var ballastBytes = 32 << 20
+
 func newSession(o Options) *session {
-	s := &session{options: o, logger: slog.New(slog.DiscardHandler), profile: cpuProfile{to: o.CPUProfile}, record: verdict.Record{
+	s := &session{options: o, logger: slog.New(slog.DiscardHandler), profile: machine.Profile{To: o.CPUProfile}, record: verdict.Record{
 		Kind: verdict.Kind, SchemaVersion: verdict.SchemaVersion, MeasuredAt: time.Now().UTC(),
-		Environment: readEnvironment(o), Settings: o.settings(), Limitations: o.limitations(counters.Enabled), Sites: counters.Sites(),
+		Environment: machine.ReadEnvironment(o.CommandLine, o.LogLevel), Settings: o.settings(), Limitations: o.limitations(counters.Enabled), Sites: counters.Sites(),
 		Runs: []verdict.Run{}, Facts: []verdict.Fact{}, Samples: []verdict.Sample{},
 	}}
 	if o.LogTo != nil {
@@ -58,7 +64,7 @@ func Run(ctx context.Context, o Options) (verdict.Record, error) {
 		}
 	}
 	s := newSession(o)
-	describeBranch(ctx, s.record.Environment)
+	machine.DescribeBranch(ctx, s.record.Environment)
 	run := s.runInProcess
 	if o.interleaved() {
 		run = s.runInWorkers
@@ -72,7 +78,7 @@ func Run(ctx context.Context, o Options) (verdict.Record, error) {
 // check reports, before anything runs, why the machine cannot make a run of the arm.
 func (a Arm) check(o Options) error {
 	o = a.options(o)
-	if err := a.fits(o, availableMemory()); err != nil {
+	if err := a.fits(o, machine.AvailableMemory()); err != nil {
 		return err
 	}
 	_, clean, err := o.claimArchive()
@@ -88,7 +94,7 @@ func (s *session) runInProcess(ctx context.Context, arms []Arm) (err error) {
 	s.prepareMemory(arms)
 	progress := NewProgress(s.options.Progress, len(arms)*s.options.Runs)
 	defer progress.Done()
-	defer func() { err = errors.Join(err, s.profile.write()) }()
+	defer func() { err = errors.Join(err, s.profile.Write()) }()
 	for number := 1; number <= s.options.Runs; number++ {
 		for _, arm := range arms {
 			progress.Step(fmt.Sprintf("run %d of %s", number, arm.Name()))
@@ -114,7 +120,7 @@ func (s *session) prepareMemory(arms []Arm) {
 		}
 	}
 	if !s.options.Cold && pages > 0 {
-		if err := reservePages(sqlite.MemoryPageBytes, pages); err != nil {
+		if err := machine.ReservePages(sqlite.MemoryPageBytes, pages); err != nil {
 			s.limit(fmt.Sprintf("Memory of the archive was not mapped beforehand: %v.", err))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/msgpath/msgpath/bench/internal/machine"
 	"github.com/msgpath/msgpath/internal/interleave"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
@@ -54,7 +55,7 @@ func (o Options) workerTiming() string {
 // runInWorkers makes all runs of micro, so that they follow each other directly, and then
 // those of the other scenarios.
 func (s *session) runInWorkers(ctx context.Context, arms []Arm) error {
-	groups := s.groups(arms, availableMemory())
+	groups := s.groups(arms, machine.AvailableMemory())
 	progress := NewProgress(s.options.Progress, len(groups)*s.options.Runs)
 	defer progress.Done()
 	for _, scenario := range []string{Micro, Macro, Mesh} {

@@ -88,9 +88,12 @@ var rules = map[string]rule{
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
-		"bench/internal/inbox", "internal/interleave", "internal/wire",
+		"bench/internal/...", "internal/interleave", "internal/wire",
 	}},
-	"bench/internal/inbox": {may: []string{"delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
+	"bench/internal/bare":     {may: []string{"counters", "relay", "verdict"}, never: noSQL},
+	"bench/internal/machine":  {may: []string{"counters", "verdict", "internal/command"}, never: noLibp2p},
+	"bench/internal/topology": {never: slices.Concat(noLibp2p, noSQL, noIO)},
+	"bench/internal/inbox":    {may: []string{"delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
 
 	"bench/budgets":  {may: []string{""}},
 	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "verdict/internal/gotest", "verdict/internal/sheet", "internal/textfile", "internal/trace/analysis"}, never: slices.Concat(noLibp2p, noSQL)},

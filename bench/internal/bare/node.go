@@ -1,4 +1,6 @@
-package bench
+// Package bare runs go-libp2p-pubsub without a node of this project, for the benchmarks that the node
+// is compared with.
+package bare
 
 import (
 	"cmp"
@@ -16,29 +18,29 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// gossipOptions say how a gossipNode is made.
-type gossipOptions struct {
-	host         func() []libp2p.Option
-	gossip       func(counters.Set) []pubsub.Option
-	validator    any // as pubsub takes it; nil: none
-	subscription int // room for messages; 0: relay.DefaultSubscription
-	extra        Work
-	counts       bool // whether the node counts what it does
+// Options say how a Node is made.
+type Options struct {
+	Topic        string
+	Host         func() []libp2p.Option
+	Gossip       func(counters.Set) []pubsub.Option
+	Validator    any                                                 // as pubsub takes it; nil: none
+	Subscription int                                                 // room for messages; 0: relay.DefaultSubscription
+	Extra        func(node string, counts counters.Set, wire []byte) // called for each message; may be nil
 }
 
-// gossipNode is a host with go-libp2p-pubsub on the benchmark's topic.
-type gossipNode struct {
+// Node is a host with go-libp2p-pubsub on one topic.
+type Node struct {
+	Counts counters.Set
+	Router *pubsub.PubSub
+	Topic  *pubsub.Topic // nil until Subscribe
+
 	name, role string
-	options    gossipOptions
-	counts     counters.Set
+	options    Options
 	host       host.Host
-	router     *pubsub.PubSub
-	topic      *pubsub.Topic // nil until subscribe
 	tracer     *gossipTracer
 	life       context.Context
 	cancel     context.CancelFunc
@@ -48,55 +50,57 @@ type gossipNode struct {
 	delivered  atomic.Int64
 }
 
-// startGossip joins the topic and calls handle for each message until the node is stopped.
-func startGossip(ctx context.Context, name, role string, o gossipOptions, handle func(context.Context, *pubsub.Message)) (*gossipNode, error) {
-	n, err := newGossipNode(ctx, name, role, o)
+// Start joins the topic and calls handle for each message until the node is stopped.
+func Start(ctx context.Context, name, role string, o Options, handle func(context.Context, *pubsub.Message)) (*Node, error) {
+	n, err := New(ctx, name, role, o)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.subscribe(handle); err != nil {
-		return nil, errors.Join(fmt.Errorf("bench: start bare gossipsub: %w", err), n.stop())
+	if err := n.Subscribe(handle); err != nil {
+		return nil, errors.Join(fmt.Errorf("bench: start bare gossipsub: %w", err), n.Stop())
 	}
 	return n, nil
 }
 
-// newGossipNode starts a node that has joined no topic.
-func newGossipNode(ctx context.Context, name, role string, o gossipOptions) (n *gossipNode, err error) {
-	n = &gossipNode{name: name, role: role, options: o, counts: counters.New(), tracer: &gossipTracer{graft: make(chan struct{})}}
+// New starts a node that has joined no topic.
+func New(ctx context.Context, name, role string, o Options) (n *Node, err error) {
+	n = &Node{name: name, role: role, options: o, Counts: counters.New(), tracer: &gossipTracer{topic: o.Topic, graft: make(chan struct{})}}
 	if counters.Enabled {
-		counters.Name(n.counts, name)
+		counters.Name(n.Counts, name)
 	}
-	if n.host, err = libp2p.New(o.host()...); err != nil {
+	if n.host, err = libp2p.New(o.Host()...); err != nil {
 		return nil, fmt.Errorf("bench: start bare host: %w", err)
 	}
 	n.life, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	if n.router, err = pubsub.NewGossipSub(n.life, n.host, append(o.gossip(n.counts), pubsub.WithRawTracer(n.tracer))...); err != nil {
-		return nil, errors.Join(fmt.Errorf("bench: start bare gossipsub: %w", err), n.stop())
+	if n.Router, err = pubsub.NewGossipSub(n.life, n.host, append(o.Gossip(n.Counts), pubsub.WithRawTracer(n.tracer))...); err != nil {
+		return nil, errors.Join(fmt.Errorf("bench: start bare gossipsub: %w", err), n.Stop())
 	}
 	return n, nil
 }
 
-func (n *gossipNode) AddrInfo() peer.AddrInfo { return *host.InfoFromHost(n.host) }
+// AddrInfo returns the peer id and the addresses that the node listens on.
+func (n *Node) AddrInfo() peer.AddrInfo { return *host.InfoFromHost(n.host) }
 
-func (n *gossipNode) Connect(ctx context.Context, to peer.AddrInfo) error {
+// Connect dials a peer once.
+func (n *Node) Connect(ctx context.Context, to peer.AddrInfo) error {
 	if err := n.host.Connect(ctx, to); err != nil {
 		return fmt.Errorf("bench: connect bare gossipsub: %w", err)
 	}
 	return nil
 }
 
-// subscribe joins the topic and calls handle for each message.
-func (n *gossipNode) subscribe(handle func(context.Context, *pubsub.Message)) (err error) {
+// Subscribe joins the topic and calls handle for each message.
+func (n *Node) Subscribe(handle func(context.Context, *pubsub.Message)) (err error) {
 	o := n.options
-	if o.validator != nil {
-		if err := n.router.RegisterTopicValidator(PubsubTopic, o.validator); err != nil {
+	if o.Validator != nil {
+		if err := n.Router.RegisterTopicValidator(o.Topic, o.Validator); err != nil {
 			return err
 		}
 	}
-	if n.topic, err = n.router.Join(PubsubTopic); err != nil {
+	if n.Topic, err = n.Router.Join(o.Topic); err != nil {
 		return err
 	}
-	sub, err := n.topic.Subscribe(pubsub.WithBufferSize(cmp.Or(o.subscription, relay.DefaultSubscription)))
+	sub, err := n.Topic.Subscribe(pubsub.WithBufferSize(cmp.Or(o.Subscription, relay.DefaultSubscription)))
 	if err != nil {
 		return err
 	}
@@ -107,8 +111,8 @@ func (n *gossipNode) subscribe(handle func(context.Context, *pubsub.Message)) (e
 				return
 			}
 			n.delivered.Add(1)
-			if o.extra != nil {
-				o.extra(n.name, n.counts, m.Data)
+			if o.Extra != nil {
+				o.Extra(n.name, n.Counts, m.Data)
 			}
 			handle(n.life, m)
 		}
@@ -116,40 +120,33 @@ func (n *gossipNode) subscribe(handle func(context.Context, *pubsub.Message)) (e
 	return nil
 }
 
-func (n *gossipNode) encodeAndPublish(ctx context.Context, m *pb.WakuMessage) error {
-	if counters.Enabled {
-		defer counters.Label(n.counts, siteRaw).End()
-	}
-	data, err := encode(m)
-	if err != nil {
-		return err
-	}
-	if counters.Enabled {
-		counters.Encode(n.counts, siteRaw, len(data))
-	}
-	return n.topic.Publish(ctx, data)
-}
-
-func (n *gossipNode) account() Account {
-	a := Account{Node: verdict.Node{
+// Account returns what became of the messages that have reached the node.
+func (n *Node) Account() verdict.Node {
+	return verdict.Node{
 		Name: n.name, Role: n.role, Delivered: int(n.delivered.Load()), Rejected: int(n.tracer.rejected.Load()),
 		Duplicates: int(n.tracer.duplicates.Load()), Dropped: int(n.tracer.dropped.Load()),
-	}}
-	if n.options.counts {
-		return a.counted(n.counts)
 	}
-	return a
 }
 
-func (n *gossipNode) losses() []string {
+// Grafted returns a channel that is closed when the topic's mesh has its first peer.
+func (n *Node) Grafted() <-chan struct{} { return n.tracer.graft }
+
+// Traffic returns how many peers have entered the topic's mesh, and counts of copies of messages.
+func (n *Node) Traffic() (grafted, sent, received, duplicates int) {
+	t := n.tracer
+	return int(t.grafted.Load()), int(t.sent.Load()), int(t.received.Load()), int(t.duplicates.Load())
+}
+
+// Losses describes the messages that were rejected or dropped, if any.
+func (n *Node) Losses() []string {
 	if rejected, dropped := n.tracer.rejected.Load(), n.tracer.dropped.Load(); rejected+dropped > 0 {
 		return []string{fmt.Sprintf("node %s: %d rejected, %d dropped", n.name, rejected, dropped)}
 	}
 	return nil
 }
 
-// stop stops the node; nil is stopped already.
-func (n *gossipNode) stop() error {
+// Stop stops the node; nil is stopped already.
+func (n *Node) Stop() error {
 	if n == nil {
 		return nil
 	}
@@ -163,6 +160,7 @@ func (n *gossipNode) stop() error {
 
 // gossipTracer notes when the mesh is there, and what became of the copies of messages.
 type gossipTracer struct {
+	topic                         string
 	once                          sync.Once
 	graft                         chan struct{}
 	dropped, rejected, duplicates atomic.Int64
@@ -172,7 +170,7 @@ type gossipTracer struct {
 var _ pubsub.RawTracer = (*gossipTracer)(nil)
 
 func (t *gossipTracer) Graft(_ peer.ID, topic string) {
-	if topic == PubsubTopic {
+	if topic == t.topic {
 		t.grafted.Add(1)
 		t.once.Do(func() { close(t.graft) })
 	}

@@ -1,4 +1,4 @@
-package bench
+package machine
 
 import (
 	"errors"
@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func init() { newPinner = newLinuxPinner }
+func init() { NewPinner = newLinuxPinner }
 
-func newLinuxPinner() (pinner, error) {
+func newLinuxPinner() (Pinner, error) {
 	var allowed unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &allowed); err != nil {
-		return pinner{}, err
+		return Pinner{}, err
 	}
 	var cpus []int
 	for cpu := 0; len(cpus) < allowed.Count(); cpu++ {
@@ -21,13 +21,13 @@ func newLinuxPinner() (pinner, error) {
 			cpus = append(cpus, cpu)
 		}
 	}
-	return pinner{
-		pin: func(n int) error {
+	return Pinner{
+		Pin: func(n int) error {
 			var one unix.CPUSet
 			one.Set(cpus[n%len(cpus)])
 			return setAffinity(&one)
 		},
-		unpin: func() error { return setAffinity(&allowed) },
+		Unpin: func() error { return setAffinity(&allowed) },
 	}, nil
 }
 

@@ -1,6 +1,7 @@
-package bench
+package machine
 
 import (
+	"log/slog"
 	"math"
 	"os"
 	"runtime"
@@ -20,7 +21,7 @@ func TestReadEnvironment(t *testing.T) {
 		debug.SetGCPercent(percent)
 		debug.SetMemoryLimit(limit)
 	}()
-	e := readEnvironment(Options{CommandLine: []string{"msgpath", "bench", "all"}})
+	e := ReadEnvironment([]string{"msgpath", "bench", "all"}, slog.LevelInfo)
 	want := map[string]string{
 		"go": runtime.Version(), "goos": runtime.GOOS, "cores": strconv.Itoa(runtime.NumCPU()),
 		"command": "msgpath bench all", "log level": "info", "gogc": "57", "gomemlimit": "1099511627776B",
@@ -38,7 +39,7 @@ func TestReadEnvironment(t *testing.T) {
 	}
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(math.MaxInt64)
-	if e := readEnvironment(Options{}); e["gogc"] != "off" || e["gomemlimit"] != "off" {
+	if e := ReadEnvironment(nil, slog.LevelInfo); e["gogc"] != "off" || e["gomemlimit"] != "off" {
 		t.Errorf("gogc %s, gomemlimit %s, want off", e["gogc"], e["gomemlimit"])
 	}
 }

@@ -1,4 +1,5 @@
-package bench
+// Package topology makes the graphs in which the nodes of a mesh benchmark are connected.
+package topology
 
 import (
 	"fmt"
@@ -6,17 +7,15 @@ import (
 	"slices"
 )
 
-// MaxNodes is the most nodes of a mesh.
-const MaxNodes = 128
+// A Graph lists the neighbours of each node, in ascending order.
+type Graph [][]int
 
-// A topology lists the neighbours of each node, in ascending order.
-type topology [][]int
-
-// checkTopology reports why no connected network has so many nodes with so many neighbours each.
-func checkTopology(nodes, degree int) error {
+// Check reports why no connected network has so many nodes with so many neighbours each, or
+// why they are more than most.
+func Check(nodes, degree, most int) error {
 	switch {
-	case nodes < 3 || nodes > MaxNodes:
-		return fmt.Errorf("--nodes %d: want 3 to %d", nodes, MaxNodes)
+	case nodes < 3 || nodes > most:
+		return fmt.Errorf("--nodes %d: want 3 to %d", nodes, most)
 	case degree < 2:
 		return fmt.Errorf("--degree %d: want at least 2, or the nodes do not form one network", degree)
 	case degree >= nodes:
@@ -27,22 +26,22 @@ func checkTopology(nodes, degree int) error {
 	return nil
 }
 
-// newLine returns nodes in a line, in which no node can receive a message twice.
-func newLine(nodes int) topology {
-	t := make(topology, nodes)
+// Line returns nodes in a line, in which no node can receive a message twice.
+func Line(nodes int) Graph {
+	t := make(Graph, nodes)
 	for i := 1; i < nodes; i++ {
 		t.link(i-1, i)
 	}
 	return t
 }
 
-// newRegular returns a connected random graph in which each node has degree neighbours. It
-// depends on its arguments alone, which checkTopology has passed.
+// Regular returns a connected random graph in which each node has degree neighbours. It
+// depends on its arguments alone, which Check has passed.
 //
 // It starts with a ring and regular chords, and then exchanges the ends of random pairs of
 // chords. That keeps every degree, and the ring keeps the graph connected.
-func newRegular(nodes, degree int, seed uint64) topology {
-	t := newLine(nodes)
+func Regular(nodes, degree int, seed uint64) Graph {
+	t := Line(nodes)
 	t.link(0, nodes-1)
 	var chords [][2]int
 	for i := range nodes {
@@ -77,9 +76,9 @@ func newRegular(nodes, degree int, seed uint64) topology {
 	return t
 }
 
-func (t topology) link(a, b int) { t[a], t[b] = append(t[a], b), append(t[b], a) }
+func (t Graph) link(a, b int) { t[a], t[b] = append(t[a], b), append(t[b], a) }
 
-func (t topology) unlink(a, b int) {
+func (t Graph) unlink(a, b int) {
 	t[a] = slices.DeleteFunc(t[a], func(n int) bool { return n == b })
 	t[b] = slices.DeleteFunc(t[b], func(n int) bool { return n == a })
 }

@@ -1,10 +1,10 @@
-package bench
+package machine
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math"
-	"os/exec"
 	"path"
 	"runtime"
 	"runtime/debug"
@@ -20,6 +20,7 @@ import (
 	"golang.org/x/mod/module"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/command"
 )
 
 // modules are dependencies. A record has their versions, under the last part of their path.
@@ -28,14 +29,14 @@ var modules = []string{
 	"github.com/zeebo/blake3", "google.golang.org/protobuf", "modernc.org/sqlite",
 }
 
-// readEnvironment describes the machine, the build and the settings of the runtime as they
+// ReadEnvironment describes the machine, the build and the settings of the runtime as they
 // are now. What cannot be found out is left out.
-func readEnvironment(o Options) map[string]string {
+func ReadEnvironment(commandLine []string, level slog.Level) map[string]string {
 	e := map[string]string{
 		"go": runtime.Version(), "goos": runtime.GOOS, "goarch": runtime.GOARCH,
 		"cores": strconv.Itoa(runtime.NumCPU()), "gomaxprocs": strconv.Itoa(runtime.GOMAXPROCS(0)),
 		"counting": strconv.FormatBool(counters.Enabled),
-		"command":  strings.Join(o.CommandLine, " "), "log level": strings.ToLower(o.LogLevel.String()),
+		"command":  strings.Join(commandLine, " "), "log level": strings.ToLower(level.String()),
 	}
 	if infos, err := cpu.Info(); err == nil && len(infos) > 0 {
 		e["cpu"] = infos[0].ModelName
@@ -69,14 +70,14 @@ func readEnvironment(o Options) map[string]string {
 	return e
 }
 
-// describeBranch adds the git branch, if the working directory is a checkout of the commit
+// DescribeBranch adds the git branch, if the working directory is a checkout of the commit
 // that was built.
-func describeBranch(ctx context.Context, e map[string]string) {
+func DescribeBranch(ctx context.Context, e map[string]string) {
 	if e["commit"] == "" {
 		return
 	}
-	out, err := exec.CommandContext(ctx, "git", "rev-parse", "HEAD", "--abbrev-ref", "HEAD").Output()
-	if head := strings.Fields(string(out)); err == nil && len(head) == 2 && strings.HasPrefix(e["commit"], head[0]) && head[1] != "HEAD" {
+	out, err := command.Text(ctx, "", nil, "git", "rev-parse", "HEAD", "--abbrev-ref", "HEAD")
+	if head := strings.Fields(out); err == nil && len(head) == 2 && strings.HasPrefix(e["commit"], head[0]) && head[1] != "HEAD" {
 		e["branch"] = head[1]
 	}
 }

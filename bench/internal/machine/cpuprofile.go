@@ -1,4 +1,4 @@
-package bench
+package machine
 
 import (
 	"bytes"
@@ -15,15 +15,15 @@ import (
 	"github.com/msgpath/msgpath/counters"
 )
 
-// cpuProfile collects a CPU profile of the measured part of each run.
-type cpuProfile struct {
-	to    io.Writer // nil: no profile is taken
+// Profile collects a CPU profile of the measured part of each run.
+type Profile struct {
+	To    io.Writer // nil: no profile is taken
 	parts []*profile.Profile
 }
 
-// during profiles measure, without the work that it passes to meter.exclude.
-func (p *cpuProfile) during(measure func() error) error {
-	if p.to == nil {
+// During profiles measure, without the work that it passes to Meter.Exclude.
+func (p *Profile) During(measure func() error) error {
+	if p.To == nil {
 		return measure()
 	}
 	var data bytes.Buffer
@@ -38,25 +38,25 @@ func (p *cpuProfile) during(measure func() error) error {
 	if err != nil {
 		return errors.Join(measured, fmt.Errorf("bench: read CPU profile: %w", err))
 	}
-	excluded := runtime.FuncForPC(reflect.ValueOf((*meter).exclude).Pointer()).Name()
+	excluded := runtime.FuncForPC(reflect.ValueOf((*Meter).Exclude).Pointer()).Name()
 	part.FilterSamplesByName(nil, regexp.MustCompile(regexp.QuoteMeta(excluded)), nil, nil)
 	p.parts = append(p.parts, part)
 	return measured
 }
 
-// write merges the profiles of all runs.
-func (p *cpuProfile) write() error {
-	if p.to == nil {
+// Write merges the profiles of all runs.
+func (p *Profile) Write() error {
+	if p.To == nil {
 		return nil
 	}
 	if len(p.parts) == 0 { // no run got that far: pprof still reads a profile without samples
-		if err := p.during(func() error { return nil }); err != nil {
+		if err := p.During(func() error { return nil }); err != nil {
 			return err
 		}
 	}
 	merged, err := profile.Merge(p.parts)
 	if err == nil {
-		err = merged.Write(p.to)
+		err = merged.Write(p.To)
 	}
 	if err != nil {
 		return fmt.Errorf("bench: write CPU profile: %w", err)

@@ -1,10 +1,9 @@
-package bench
+package machine
 
 import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"iter"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -12,8 +11,6 @@ import (
 
 	"modernc.org/libc"
 	sqlite3 "modernc.org/sqlite/lib"
-
-	"github.com/msgpath/msgpath/archive/sqlite"
 )
 
 // The first touch of a page of memory costs a fault, and on a virtual machine a fault costs
@@ -22,34 +19,30 @@ import (
 // databases in memory come out of memory that is mapped already. Cold: all that a run
 // allocates beyond what is live at its start is mapped on first touch.
 
-// warm maps n bytes of Go heap beyond what is live, by touching each page, and frees them.
+// Warm maps n bytes of Go heap beyond what is live, by touching each page, and frees them.
 // Call it immediately before the measured part: the runtime returns free pages beyond about
 // 1.1 times its heap goal in the background.
-func warm(n int) {
+func Warm(n int) {
 	touchHeap(n)
 	collect()
 }
 
-// ballastBytes of Go heap stay allocated and untouched during sliced runs. They stand for the
-// state of a node that has been running for a while: with an empty heap, the garbage collector
-// would run for every few messages. Heap figures exclude them. Tests use less.
-var ballastBytes = 32 << 20
+// HeapState is the Go heap after a collection.
+type HeapState struct{ live, allocated int64 }
 
-// heapState is the Go heap after a collection.
-type heapState struct{ live, allocated int64 }
-
-func readHeap() heapState {
+// ReadHeap collects garbage and returns the state of the heap.
+func ReadHeap() HeapState {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return heapState{int64(m.HeapAlloc), int64(m.TotalAlloc)}
+	return HeapState{int64(m.HeapAlloc), int64(m.TotalAlloc)}
 }
 
-// heapGrowth predicts how far n messages grow the heap, from its states around the warm-up:
+// HeapGrowth predicts how far n messages grow the heap, from its states around the warm-up:
 // by all that they allocate, but no further than the collector lets it. Garbage peaks at
 // the size of what was live in the previous cycle, about half of what the nodes retain in
 // the end.
-func heapGrowth(before, after heapState, warmup, n int, retained int64) int {
+func HeapGrowth(before, after HeapState, warmup, n int, retained int64) int {
 	if warmup == 0 {
 		return int(after.live + retained*3/2)
 	}
@@ -58,8 +51,8 @@ func heapGrowth(before, after heapState, warmup, n int, retained int64) int {
 	return int(min(after.live+retained*3/2, extrapolate(after.allocated-before.allocated)))
 }
 
-// cold returns all free memory of the Go heap to the kernel.
-func cold() {
+// Cold returns all free memory of the Go heap to the kernel.
+func Cold() {
 	runtime.GC()
 	debug.FreeOSMemory()
 }
@@ -89,13 +82,13 @@ var reserved struct {
 	pages int // 0: none yet
 }
 
-// reservePages maps memory for n database pages of pageSize bytes and gives it to SQLite,
+// ReservePages maps memory for n database pages of pageSize bytes and gives it to SQLite,
 // for the life of the process, as the place of its page caches. Databases in memory then
 // touch no fresh memory until they have more than n pages between them, however often they
 // are closed and opened again.
 //
 // SQLite accepts this only before the process opens its first database, and once.
-func reservePages(pageSize, n int) error {
+func ReservePages(pageSize, n int) error {
 	reserved.Lock()
 	defer reserved.Unlock()
 	if n <= reserved.pages {
@@ -141,18 +134,4 @@ func reservePages(pageSize, n int) error {
 	}
 	reserved.pages = n
 	return nil
-}
-
-// archivePages returns how many pages of an archive in memory have messages with such
-// payloads. Large payloads lie beside the pages.
-func archivePages(payloads iter.Seq2[int, int]) int {
-	const fixed, row = 256, 1024 // pages, and bytes of a row beside its payload
-	bytes := 0
-	for size, messages := range payloads {
-		bytes += row * messages
-		if size < sqlite.InlineBytes {
-			bytes += messages * size * 11 / 10
-		}
-	}
-	return bytes/sqlite.MemoryPageBytes + fixed
 }

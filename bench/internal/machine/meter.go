@@ -1,4 +1,4 @@
-package bench
+package machine
 
 import (
 	"runtime"
@@ -8,11 +8,11 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A meter measures what the process spends between start and stop, whichever goroutine does
+// A Meter measures what the process spends between start and stop, whichever goroutine does
 // the work. CPU time and allocations include the pauses between slices, where the garbage
 // collector and heartbeats go on; wall time is the sum of the slices. The meter stops the world
 // only between slices, and allocates nothing unless it takes more samples than it was made for.
-type meter struct {
+type Meter struct {
 	wall    time.Duration
 	began   usage // moved forward by excluded work
 	ended   usage
@@ -30,45 +30,48 @@ type usage struct {
 	collections    uint32
 }
 
-// newMeter returns a meter with room for so many samples of a heap that holds a ballast.
-func newMeter(samples, ballast int) *meter {
-	m := &meter{ballast: ballast, probe: []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}, heap: make([]verdict.Sample, 0, samples+1)}
+// NewMeter returns a meter with room for so many samples of a heap that holds a ballast.
+func NewMeter(samples, ballast int) *Meter {
+	m := &Meter{ballast: ballast, probe: []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}, heap: make([]verdict.Sample, 0, samples+1)}
 	metrics.Read(m.probe) // the first reading sets up the runtime's own tables
 	return m
 }
 
-func (m *meter) read() usage {
+func (m *Meter) read() usage {
 	runtime.ReadMemStats(&m.stats)
 	return usage{processCPU(), m.stats.TotalAlloc, m.stats.Mallocs, m.stats.NumGC}
 }
 
-func (m *meter) liveHeap() uint64 {
+func (m *Meter) liveHeap() uint64 {
 	collect()
 	runtime.ReadMemStats(&m.stats)
 	return m.stats.HeapAlloc
 }
 
-// settle collects the garbage of the set-up.
-func (m *meter) settle() {
+// Settle collects the garbage of the set-up.
+func (m *Meter) Settle() {
 	m.live = m.liveHeap()
-	m.sample(0)
+	m.Sample(0)
 }
 
-func (m *meter) start() { m.began = m.read() }
-func (m *meter) stop()  { m.ended = m.read() }
+// Start begins the measurement.
+func (m *Meter) Start() { m.began = m.read() }
 
-// time adds a slice to the wall time.
-func (m *meter) time(slice func() error) error {
+// Stop ends it.
+func (m *Meter) Stop() { m.ended = m.read() }
+
+// Time adds a slice to the wall time.
+func (m *Meter) Time(slice func() error) error {
 	began := time.Now()
 	err := slice()
 	m.wall += time.Since(began)
 	return err
 }
 
-// exclude does work of the harness without charging it to the run. Only this thread's CPU
-// time is deducted: what other threads do meanwhile is left over from the previous slice.
+// Exclude does work of the harness without charging it to the run. Only this thread's CPU
+// Time is deducted: what other threads do meanwhile is left over from the previous slice.
 // Allocations can be read only for the whole process, so the nodes must be idle.
-func (m *meter) exclude(work func() error) error {
+func (m *Meter) Exclude(work func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cpu, before := threadCPU(), m.read()
@@ -80,14 +83,14 @@ func (m *meter) exclude(work func() error) error {
 	return err
 }
 
-// sample records the heap. It takes a few microseconds and does not stop the world.
-func (m *meter) sample(delivered int) {
+// Sample records the heap. It takes a few microseconds and does not stop the world.
+func (m *Meter) Sample(delivered int) {
 	metrics.Read(m.probe)
 	m.heap = append(m.heap, verdict.Sample{Metric: verdict.HeapBytes, At: float64(delivered), Value: float64(m.probe[0].Value.Uint64()) - float64(m.ballast)})
 }
 
-// samples returns what a stopped run of so many messages has spent.
-func (m *meter) samples(messages int) []verdict.Sample {
+// Samples returns what a stopped run of so many messages has spent.
+func (m *Meter) Samples(messages int) []verdict.Sample {
 	n, peak := float64(messages), 0.0
 	for _, h := range m.heap {
 		peak = max(peak, h.Value)

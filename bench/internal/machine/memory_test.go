@@ -1,0 +1,112 @@
+package machine
+
+import (
+	"database/sql"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+
+	_ "modernc.org/sqlite"
+)
+
+// minorFaults returns how many pages the process has mapped on first touch.
+func minorFaults(t *testing.T) int64 {
+	t.Helper()
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		t.Fatal(err)
+	}
+	return u.Minflt
+}
+
+// TestWarmAndCold touches the same amount of memory in both states. A cold heap faults for
+// each page, a warm one for the few that the runtime has returned meanwhile.
+func TestWarmAndCold(t *testing.T) {
+	const amount = 64 << 20
+	live := make([]byte, amount) // as the workload of a run
+	defer runtime.KeepAlive(live)
+	touch := func() int64 {
+		before := minorFaults(t)
+		touchHeap(amount)
+		return minorFaults(t) - before
+	}
+	for range 5 { // on a busy machine the runtime has time to return pages between the two
+		Cold()
+		faults := touch()
+		Warm(amount)
+		saved := faults - touch()
+		pages := int64(amount / os.Getpagesize())
+		if faults < pages/2 {
+			pages = amount / (2 << 20) // the kernel hands out huge pages
+		}
+		if saved >= pages*3/4 {
+			return
+		}
+	}
+	t.Error("a warm heap saved less than three quarters of its faults in each of 5 attempts")
+}
+
+// reserveChild asks the test binary to play one part in a process of its own: what SQLite is
+// given to begin with stays for the life of a process.
+const reserveChild = "BENCH_TEST_RESERVE_CHILD"
+
+func TestReservePages(t *testing.T) {
+	const size = 16 << 20
+	data := make([]byte, 64<<10)
+	fill := func() int64 { // an in-memory database with size bytes, and drop it
+		before := minorFaults(t)
+		db, err := sql.Open("sqlite", ":memory:")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = db.Close() }()
+		db.SetMaxOpenConns(1) // each connection has a database of its own
+		if _, err := db.ExecContext(t.Context(), "CREATE TABLE scratch (data BLOB)"); err != nil {
+			t.Fatal(err)
+		}
+		for range size / len(data) {
+			if _, err := db.ExecContext(t.Context(), "INSERT INTO scratch (data) VALUES (?)", data); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return minorFaults(t) - before
+	}
+	const pages = size / 4096 * 5 / 4
+	switch os.Getenv(reserveChild) {
+	case "reserved":
+		if err := ReservePages(4096, pages); err != nil {
+			t.Fatal(err)
+		}
+		if err := ReservePages(4096, pages+1); err == nil || !strings.Contains(err.Error(), "are reserved") {
+			t.Errorf("second reservation: %v", err)
+		}
+		fill() // the driver, the schema, the allocator's own tables
+		if faults := fill(); faults > size/4096/5 {
+			t.Errorf("%d faults in a database of %d reserved pages", faults, size/4096)
+		}
+		return
+	case "too late":
+		fill()
+		if faults := fill(); faults < size/4096 { // else there is nothing to reserve pages for
+			t.Errorf("%d faults in a database of %d pages", faults, size/4096)
+		}
+		if err := ReservePages(4096, pages); err == nil || !strings.Contains(err.Error(), "opened a database before") {
+			t.Errorf("reservation after the first database: %v", err)
+		}
+		return
+	}
+	exe, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, part := range []string{"reserved", "too late"} {
+		child := exec.Command(exe, "-test.run=^TestReservePages$", "-test.v")
+		child.Env = append(os.Environ(), reserveChild+"="+part)
+		if out, err := child.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS") {
+			t.Errorf("%s: %v\n%s", part, err, out)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package machine
+
+import (
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+var sink [][]byte // what a test allocates, so that it is on the heap
+
+func valueOf(samples []verdict.Sample, metric string) float64 {
+	return samples[slices.IndexFunc(samples, func(s verdict.Sample) bool { return s.Metric == metric })].Value
+}
+
+// TestMeter allocates a known amount, of which a known part stays, and works without a pause.
+func TestMeter(t *testing.T) {
+	const n, size, kept = 2000, 4096, 500
+	defer func() { sink = nil }()
+	sink = make([][]byte, 0, n)
+	m, began := NewMeter(2, 0), time.Now()
+	m.Settle()
+	m.Start()
+	for range n {
+		sink = append(sink, make([]byte, size))
+	}
+	m.Sample(n)
+	clear(sink[kept:])
+	sink = sink[:kept]
+	for range 3 {
+		runtime.GC()
+	}
+	_ = m.Time(func() error {
+		for work := time.Now(); time.Since(work) < 50*time.Millisecond; {
+			runtime.KeepAlive(rand.Uint64())
+		}
+		return nil
+	})
+	m.Stop()
+	samples := m.Samples(n)
+	outer := time.Since(began).Seconds()
+	for metric, bounds := range map[string][2]float64{ // the runtime and other goroutines allocate a little as well
+		verdict.Allocations: {1, 1.1},
+		verdict.Allocated:   {size, size * 1.1},
+		verdict.LiveHeap:    {kept * size * 0.9, kept * size * 1.1},
+		verdict.PeakHeap:    {n * size, 1e9},
+		verdict.Collections: {3, 6}, // those of start and stop count nowhere
+		verdict.WallTime:    {0.05 / n, outer / n},
+		verdict.CPUTime:     {0.001 / n, (outer + 0.02) * float64(runtime.NumCPU()) / n},
+	} {
+		if v := valueOf(samples, metric); v < bounds[0] || v > bounds[1] {
+			t.Errorf("%s is %v, want %v", metric, v, bounds)
+		}
+	}
+	heap := slices.DeleteFunc(samples, func(s verdict.Sample) bool { return s.Metric != verdict.HeapBytes })
+	if len(heap) != 2 || heap[1].At != n || heap[1].Value < heap[0].Value+n*size*0.9 {
+		t.Errorf("heap went %+v over an allocation of %d", heap, n*size)
+	}
+}
+
+// TestMeterSampleAllocatesNothing guards what is measured against the measuring.
+func TestMeterSampleAllocatesNothing(t *testing.T) {
+	const samples = 20
+	m := NewMeter(samples+1, 0)
+	m.Start()
+	if n := testing.AllocsPerRun(samples, func() { m.Sample(1) }); n != 0 {
+		t.Errorf("a sample makes %v allocations", n)
+	}
+}
+
+// burn uses CPU time, however busy the machine is.
+func burn(d time.Duration) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	for end := threadCPU() + d; threadCPU() < end; {
+		runtime.KeepAlive(rand.Uint64())
+	}
+}
+
+func TestMeterChargesBackgroundWorkAndNotTheHarness(t *testing.T) {
+	m := NewMeter(1, 0)
+	m.Start()
+	_ = m.Exclude(func() error {
+		done := make(chan struct{})
+		go func() { burn(20 * time.Millisecond); close(done) }()
+		<-done
+		burn(300 * time.Millisecond)
+		return nil
+	})
+	burn(20 * time.Millisecond) // between slices
+	m.Stop()
+	if cpu := m.ended.cpu - m.began.cpu; cpu < 35*time.Millisecond || cpu > 300*time.Millisecond || m.wall != 0 {
+		t.Errorf("CPU time %v, wall time %v, want about 40 ms and none", cpu, m.wall)
+	}
+}

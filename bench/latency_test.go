@@ -1,0 +1,37 @@
+package bench
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// TestLatencies compares with the sorted values: a percentile is the value of that rank, or
+// at most 0.1 % more.
+func TestLatencies(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		values := rapid.SliceOfN(rapid.Int64Range(0, maxLatency.Nanoseconds()), 1, 300).Draw(t, "ns")
+		l := newLatencies()
+		for _, ns := range values {
+			l.Record(time.Duration(ns))
+		}
+		slices.Sort(values)
+		for _, percent := range []int{50, 99, 100} {
+			got, exact := l.At(float64(percent)).Nanoseconds(), values[max((len(values)*percent+99)/100, 1)-1]
+			if got < exact || got > exact+exact/1000+1 {
+				t.Fatalf("p%d of %d values is %d, want %d", percent, len(values), got, exact)
+			}
+		}
+	})
+	l := newLatencies()
+	if l.At(50) != 0 || l.Count() != 0 {
+		t.Errorf("empty: p50 %v, count %d", l.At(50), l.Count())
+	}
+	l.Record(-time.Second)
+	l.Record(2 * maxLatency)
+	if l.At(50) != 0 || l.At(100) < maxLatency || l.At(100) > maxLatency*1001/1000 {
+		t.Errorf("out of bounds: %v and %v, want 0 and 1 h", l.At(50), l.At(100))
+	}
+}
