@@ -10,6 +10,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/restclient"
 	"github.com/msgpath/msgpath/internal/escape"
 )
 
@@ -39,12 +40,12 @@ type connectFlags struct {
 
 func (connectFlags) Help() string { return clientExitCodes }
 
-func (f connectFlags) client() (*rest.Client, error) {
+func (f connectFlags) client() (*restclient.Client, error) {
 	token, err := readToken(f.Token, f.TokenFile)
 	if err != nil {
 		return nil, usageError{err}
 	}
-	c, err := rest.NewClient(f.HTTP, token)
+	c, err := restclient.New(f.HTTP, token)
 	if err != nil {
 		return nil, usageError{wrong("--http", err)}
 	}
@@ -59,9 +60,9 @@ type printFlags struct {
 
 func (f printFlags) print(w io.Writer, e rest.Entry) error {
 	if f.Format == "text" {
-		return rest.PrintText(w, e)
+		return restclient.PrintText(w, e)
 	}
-	return rest.PrintJSON(w, e)
+	return restclient.PrintJSON(w, e)
 }
 
 // usageError is an error in the command line.
@@ -118,20 +119,20 @@ func runClientCommand(ctx context.Context, args []string, con console) int {
 // diagnose returns the exit code for the error of a command, and what the user can do.
 func diagnose(err error, command string) (code int, remedy string) {
 	_, usage := errors.AsType[usageError](err)
-	_, input := errors.AsType[*rest.InputError](err)
+	_, input := errors.AsType[*restclient.InputError](err)
 	refusal, refused := errors.AsType[*rest.StatusError](err)
 	switch {
 	case usage:
 		return exitUsage, "see relaynode " + command + " --help"
-	case errors.Is(err, rest.ErrNotJSON):
+	case errors.Is(err, restclient.ErrNotJSON):
 		return exitUsage, "the input must be messages in JSON; for lines of plain text, give --content-topic"
-	case errors.Is(err, rest.ErrNoNode):
+	case errors.Is(err, restclient.ErrNoNode):
 		return exitNoNode, "start a node with --network waku or --rest, or give its address with --http"
-	case errors.Is(err, rest.ErrNoAPI):
+	case errors.Is(err, restclient.ErrNoAPI):
 		return exitNoNode, "start the node with --rest, or give the right address with --http"
-	case errors.Is(err, rest.ErrToken):
+	case errors.Is(err, restclient.ErrToken):
 		return exitToken, "give the node's token with --rest-token-file or in RELAYNODE_REST_TOKEN"
-	case errors.Is(err, rest.ErrNoPeers):
+	case errors.Is(err, restclient.ErrNoPeers):
 		return exitNoPeers, "start the node with a --peer that has this topic or service, or use relaynode dev for a local network"
 	case input, refused && (refusal.Code == http.StatusBadRequest || refusal.Code == http.StatusRequestEntityTooLarge):
 		return exitUsage, ""

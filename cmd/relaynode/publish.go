@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/restclient"
 )
 
 type publishCommand struct {
@@ -49,7 +50,7 @@ func (p publishCommand) run(ctx context.Context, con console) error {
 		if published++; answer.Duplicate {
 			known++
 		}
-		if err := rest.PrintJSON(con.stdout, answer.Entry); err != nil {
+		if err := restclient.PrintJSON(con.stdout, answer.Entry); err != nil {
 			return err
 		}
 	}
@@ -60,7 +61,7 @@ func (p publishCommand) run(ctx context.Context, con console) error {
 }
 
 // input returns the messages to publish.
-func (p publishCommand) input(con console) (iter.Seq2[rest.Line, error], error) {
+func (p publishCommand) input(con console) (iter.Seq2[restclient.Line, error], error) {
 	switch {
 	case p.Payload != nil && p.Format == "json":
 		return nil, errors.New("--format json is for standard input: an argument is always the payload")
@@ -69,21 +70,21 @@ func (p publishCommand) input(con console) (iter.Seq2[rest.Line, error], error) 
 	case p.Payload != nil && *p.Payload == "":
 		return nil, errors.New("the payload is empty")
 	case p.Payload != nil:
-		return func(yield func(rest.Line, error) bool) {
-			yield(rest.Line{Entry: rest.Entry{Message: &rest.Message{Payload: []byte(*p.Payload)}}}, nil)
+		return func(yield func(restclient.Line, error) bool) {
+			yield(restclient.Line{Entry: rest.Entry{Message: &rest.Message{Payload: []byte(*p.Payload)}}}, nil)
 		}, nil
 	case p.ContentTopic == "" || p.Format == "json":
-		return rest.JSONLines(con.stdin), nil
+		return restclient.JSONLines(con.stdin), nil
 	}
-	return rest.TextLines(con.stdin), nil
+	return restclient.TextLines(con.stdin), nil
 }
 
 var errAmbiguous = errors.New("this is a message in JSON: give --format json to publish that message under --content-topic, or --format text to publish the line as a payload")
 
-func (p publishCommand) publish(ctx context.Context, c *rest.Client, line rest.Line) (rest.Published, error) {
+func (p publishCommand) publish(ctx context.Context, c *restclient.Client, line restclient.Line) (rest.Published, error) {
 	m := line.Message
 	if p.Payload == nil && p.Format == "auto" && p.ContentTopic != "" && rest.IsEntry(m.Payload) {
-		return rest.Published{}, &rest.InputError{Line: line.Number, Err: errAmbiguous}
+		return rest.Published{}, &restclient.InputError{Line: line.Number, Err: errAmbiguous}
 	}
 	if p.ContentTopic != "" && p.ContentTopic != m.ContentTopic {
 		m.ContentTopic, line.PubsubTopic = p.ContentTopic, "" // the new content topic may be on another shard
@@ -98,12 +99,12 @@ func (p publishCommand) publish(ctx context.Context, c *rest.Client, line rest.L
 
 // interruptible ends lines with the error of ctx, since a read of standard input cannot be
 // cancelled. The reading goroutine then stays until the process ends.
-func interruptible(ctx context.Context, lines iter.Seq2[rest.Line, error]) iter.Seq2[rest.Line, error] {
+func interruptible(ctx context.Context, lines iter.Seq2[restclient.Line, error]) iter.Seq2[restclient.Line, error] {
 	type result struct {
-		line rest.Line
+		line restclient.Line
 		err  error
 	}
-	return func(yield func(rest.Line, error) bool) {
+	return func(yield func(restclient.Line, error) bool) {
 		results, done := make(chan result), make(chan struct{})
 		defer close(done)
 		go func() {
@@ -123,7 +124,7 @@ func interruptible(ctx context.Context, lines iter.Seq2[rest.Line, error]) iter.
 					return
 				}
 			case <-ctx.Done():
-				yield(rest.Line{}, ctx.Err())
+				yield(restclient.Line{}, ctx.Err())
 				return
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/restclient"
 )
 
 type queryCommand struct {
@@ -65,8 +66,8 @@ func (q queryCommand) run(ctx context.Context, con console) error {
 }
 
 // query returns the query that the flags describe, or the first thing wrong with them.
-func (q queryCommand) query(now time.Time) (query rest.Query, err error) {
-	query = rest.Query{Peer: q.Peer, PubsubTopic: q.Topic, ContentTopics: q.ContentTopic, Hashes: q.Hash, Reverse: q.Reverse}
+func (q queryCommand) query(now time.Time) (query restclient.Query, err error) {
+	query = restclient.Query{Peer: q.Peer, PubsubTopic: q.Topic, ContentTopics: q.ContentTopic, Hashes: q.Hash, Reverse: q.Reverse}
 	if query.Start, err = parseTime(q.Since, now); err != nil {
 		return query, wrong("--since", err)
 	}

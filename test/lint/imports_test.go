@@ -62,16 +62,17 @@ var rules = map[string]rule{
 
 	"filter": {may: []string{"counters", "message", "message/pb", "internal/address", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
 
-	"waku":                        {never: slices.Concat(noRoot, noSQL)},
-	"waku/metadata":               {may: []string{"waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
-	"waku/store":                  {may: []string{"archive", "counters", "message/...", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
-	"waku/lightpush":              {may: []string{"counters", "message/...", "relay", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
-	"internal/wire":               {never: slices.Concat(noRoot, noSQL)},
-	"node/internal/inbox":         {may: []string{"archive", "counters", "delivery", "message", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
-	"node/internal/mplex":         {never: slices.Concat(noRoot, noSQL)},
-	"node/internal/confirm":       {may: []string{"counters", "delivery", "message", "storesync/p2p", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
-	"node/internal/enr":           {never: slices.Concat(noRoot, noSQL)},
-	"cmd/relaynode/internal/rest": {may: slices.Concat(public, []string{"internal/escape", "internal/textfile"}), never: noSQL},
+	"waku":                              {never: slices.Concat(noRoot, noSQL)},
+	"waku/metadata":                     {may: []string{"waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"waku/store":                        {may: []string{"archive", "counters", "message/...", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"waku/lightpush":                    {may: []string{"counters", "message/...", "relay", "waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"internal/wire":                     {never: slices.Concat(noRoot, noSQL)},
+	"node/internal/inbox":               {may: []string{"archive", "counters", "delivery", "message", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
+	"node/internal/mplex":               {never: slices.Concat(noRoot, noSQL)},
+	"node/internal/confirm":             {may: []string{"counters", "delivery", "message", "storesync/p2p", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"node/internal/enr":                 {never: slices.Concat(noRoot, noSQL)},
+	"cmd/relaynode/internal/rest":       {may: slices.Concat(public, []string{"internal/escape", "internal/textfile"}), never: noSQL},
+	"cmd/relaynode/internal/restclient": {may: []string{"archive", "cmd/relaynode/internal/rest", "internal/escape", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 
 	"delivery":              {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite":       {may: []string{"delivery/sqlite/nodriver"}, never: slices.Concat(noLibp2p, []string{pgx})},
@@ -115,7 +116,7 @@ var rules = map[string]rule{
 		"", "bench", "verdict/...", "counters", "message", "relay", "crashlab/...", "node", "delivery/...",
 		"internal/escape", "internal/evidence", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/trace/...", "cmd/msgpath/internal/...",
 	}},
-	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile", "internal/option"}},
+	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile", "internal/option", "cmd/relaynode/internal/restclient"}},
 
 	"examples/orders": {may: public},
 

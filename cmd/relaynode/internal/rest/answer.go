@@ -30,8 +30,8 @@ func badRequest(err error) error {
 	return errorf(http.StatusBadRequest, "%v", err)
 }
 
-// statusOf returns the status of an answer, which is 500 for an error that has none.
-func statusOf(err error) int {
+// StatusOf returns the status of an answer, which is 500 for an error that has none.
+func StatusOf(err error) int {
 	if e, ok := errors.AsType[*StatusError](err); ok {
 		return e.Code
 	}
@@ -47,7 +47,7 @@ func peerStatus(code uint32) int {
 }
 
 // fail answers an error. It may have a peer's words, which curl would hand to a terminal.
-func fail(w http.ResponseWriter, err error) { writeText(w, statusOf(err), escape.Text(err.Error())) }
+func fail(w http.ResponseWriter, err error) { writeText(w, StatusOf(err), escape.Text(err.Error())) }
 
 // succeed answers with success and no data, unless there is an error, which it returns.
 func succeed(w http.ResponseWriter, err error) error {

@@ -1,5 +1,5 @@
-// Package rest is the HTTP API of a node, in nwaku's dialect, and a client of it. openapi.json
-// describes the routes.
+// Package rest is the HTTP API of a node, in nwaku's dialect. openapi.json describes the routes,
+// and package restclient uses them.
 //
 // [New] makes a node together with its [Server], because the server must see the node's messages
 // from the first one on. [Server.Run] runs the node. The caller listens, and gives the Server to an

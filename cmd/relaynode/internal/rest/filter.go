@@ -20,7 +20,7 @@ const unknownRequest = "unknown"
 // answerFilter answers in JSON, also an error.
 func answerFilter(w http.ResponseWriter, id string, err error) error {
 	if err = noServiceAs(http.StatusServiceUnavailable, err); err != nil {
-		writeJSON(w, statusOf(err), filterAnswer{id, err.Error()})
+		writeJSON(w, StatusOf(err), filterAnswer{id, err.Error()})
 	} else {
 		writeJSON(w, http.StatusOK, filterAnswer{id, "OK"})
 	}

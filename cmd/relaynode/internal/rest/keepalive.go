@@ -80,7 +80,7 @@ func (c *filterClient) refresh(ctx context.Context, ping bool) (complete bool) {
 		lost := t.server == ""
 		if err := c.confirm(ctx, pubsub, t); err != nil {
 			c.logger.Debug("filter subscriptions not renewed", "topic", pubsub, "error", err)
-			if statusOf(err) != http.StatusTooManyRequests {
+			if StatusOf(err) != http.StatusTooManyRequests {
 				c.lose(ctx, t.server, "the filter server did not renew the subscriptions")
 			}
 			complete = false
@@ -153,8 +153,8 @@ func (c *filterClient) doubt(server peer.ID) {
 func (c *filterClient) pingServer(ctx context.Context, server peer.ID) error {
 	err := askFilter(ctx, func(ctx context.Context) error { return c.node.FilterClient().Ping(ctx, server) })
 	switch {
-	case err == nil, ctx.Err() != nil, statusOf(err) == http.StatusTooManyRequests:
-	case statusOf(err) == http.StatusNotFound:
+	case err == nil, ctx.Err() != nil, StatusOf(err) == http.StatusTooManyRequests:
+	case StatusOf(err) == http.StatusNotFound:
 		c.lose(ctx, server, "the filter server had forgotten the subscriptions")
 	default:
 		c.lose(ctx, server, "the filter server did not answer a ping")

@@ -25,7 +25,7 @@ func (s *Server) lightPush(w http.ResponseWriter, r *http.Request) error {
 		peers, err = s.push(r.Context(), topic, m)
 	}
 	if err = noServiceAs(http.StatusServiceUnavailable, err); err != nil {
-		writeJSON(w, statusOf(err), pushAnswer{StatusDesc: err.Error()})
+		writeJSON(w, StatusOf(err), pushAnswer{StatusDesc: err.Error()})
 	} else {
 		writeJSON(w, http.StatusOK, pushAnswer{RelayPeers: peers})
 	}
@@ -37,7 +37,7 @@ func (s *Server) lightPushLegacy(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err = s.pushLegacy(r.Context(), topic, m); err != nil && statusOf(err) != http.StatusTooManyRequests {
+	if err = s.pushLegacy(r.Context(), topic, m); err != nil && StatusOf(err) != http.StatusTooManyRequests {
 		err = errorf(http.StatusServiceUnavailable, "%v", err)
 	}
 	return succeed(w, err)

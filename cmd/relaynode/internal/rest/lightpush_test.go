@@ -68,7 +68,7 @@ func TestPublishHasItsOwnStatusesOnALightClient(t *testing.T) {
 	light.connect(server)
 	for code, want := range map[uint32]int{400: 400, 413: 400, 420: 400, 421: 412, 505: 412, 429: 429, 503: 503, 401: 500, 404: 500, 412: 500} {
 		server.refusePushes(code, "the reason")
-		light.do("POST", messagesPath, `{"message":`+text("hi", onShard0, 0)+`}`).has(want, "the reason")
+		light.do("POST", MessagesPath, `{"message":`+text("hi", onShard0, 0)+`}`).has(want, "the reason")
 	}
 }
 
@@ -77,5 +77,5 @@ func TestErrorsEscapeWhatAPeerSays(t *testing.T) {
 	light, server := start(t, lightNode(), Options{}), start(t, wakuNode(), Options{})
 	light.connect(server)
 	server.refusePushes(lightpush.StatusInternal, "\x1b[2J")
-	light.do("POST", messagesPath, `{"message":`+text("hi", onShard0, 0)+`}`).is(500, `\x1b[2J`)
+	light.do("POST", MessagesPath, `{"message":`+text("hi", onShard0, 0)+`}`).is(500, `\x1b[2J`)
 }

@@ -3,6 +3,7 @@ package rest
 import (
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -133,6 +134,20 @@ func (e *Entry) read(object []byte) error {
 		"pubsubTopic": optional(into(&e.PubsubTopic, "a string")),
 		"message":     e.Message.read,
 	}, "message")
+}
+
+// IsEntry reports whether text is an Entry in JSON.
+func IsEntry(text []byte) bool { return json.Valid(text) && new(Entry).read(text) == nil }
+
+// ReadEntry returns the Entry in a JSON object, which may also be a Message alone.
+func ReadEntry(object []byte) (e Entry, err error) {
+	var members map[string]*skipped
+	_ = json.Unmarshal(object, &members) // read says what is wrong
+	if members["message"] != nil || members["messageHash"] != nil {
+		return e, e.read(object)
+	}
+	e.Message = new(Message)
+	return e, e.Message.read(object)
 }
 
 func base64Into(v *[]byte) field {

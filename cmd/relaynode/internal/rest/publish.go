@@ -14,9 +14,9 @@ import (
 	"github.com/msgpath/msgpath/waku/lightpush"
 )
 
-// statusNoPeers is the status of nwaku's store route without a peer. Our own routes use it too,
+// StatusNoPeers is the status of nwaku's store route without a peer. Our own routes use it too,
 // since 503 would not tell that from a node that is starting.
-const statusNoPeers = http.StatusPreconditionFailed
+const StatusNoPeers = http.StatusPreconditionFailed
 
 // Published is the answer for a message that has left the node.
 type Published struct {
@@ -35,7 +35,7 @@ func (s *Server) publish(w http.ResponseWriter, r *http.Request) error {
 	if s.noRelay {
 		hash, err = s.hash(topic, m), s.pushAny(r.Context(), topic, m)
 	} else {
-		hash, duplicate, err = s.relay(r.Context(), topic, m, statusNoPeers)
+		hash, duplicate, err = s.relay(r.Context(), topic, m, StatusNoPeers)
 	}
 	if err != nil {
 		return err
@@ -73,14 +73,14 @@ func (s *Server) pushAny(ctx context.Context, topic string, m *pb.WakuMessage) e
 		err = s.pushLegacy(ctx, topic, m)
 	}
 	if err == nil || errors.Is(err, errNoService) {
-		return noServiceAs(statusNoPeers, err)
+		return noServiceAs(StatusNoPeers, err)
 	}
 	// The statuses are those of a relaying node. A peer's own could pass for a wrong token.
-	switch statusOf(err) {
+	switch StatusOf(err) {
 	case lightpush.StatusNoPeers:
-		return errorf(statusNoPeers, "%v", err)
+		return errorf(StatusNoPeers, "%v", err)
 	case lightpush.StatusTopicNotServed:
-		return errorf(statusNoPeers, "the light push server does not relay %s: %v", topic, err)
+		return errorf(StatusNoPeers, "the light push server does not relay %s: %v", topic, err)
 	case lightpush.StatusBadRequest, lightpush.StatusTooLarge, lightpush.StatusInvalidMessage:
 		return badRequest(err)
 	case lightpush.StatusTooManyRequests, lightpush.StatusUnavailable:

@@ -8,9 +8,10 @@ import (
 	"strings"
 )
 
+// The routes that package restclient uses.
 const (
-	storePath    = "/store/v3/messages"
-	messagesPath = "/msgpath/v1/messages"
+	StorePath    = "/store/v3/messages"
+	MessagesPath = "/msgpath/v1/messages"
 )
 
 // A route answers a request, or returns an error to be answered in plain text.
@@ -41,7 +42,7 @@ var routes = []route{
 	{"GET /relay/v1/auto/messages/{contentTopic}", (*Server).pollContentTopic, autosharding},
 	{"POST /relay/v1/auto/messages", (*Server).publishOnShard, autosharding},
 
-	{"GET " + storePath, (*Server).queryStore, running},
+	{"GET " + StorePath, (*Server).queryStore, running},
 
 	{"POST /filter/v2/subscriptions", (*Server).subscribeFilter, wakuMode},
 	{"PUT /filter/v2/subscriptions", (*Server).subscribeFilter, wakuMode},
@@ -73,8 +74,8 @@ var routes = []route{
 	{"GET /admin/v1/filter/subscriptions", (*Server).filterSubscribers, running},
 	{"POST /admin/v1/log-level/{level}", (*Server).setLogLevel, nothing},
 
-	{"POST " + messagesPath, (*Server).publish, running},
-	{"GET " + messagesPath, (*Server).stream, running},
+	{"POST " + MessagesPath, (*Server).publish, running},
+	{"GET " + MessagesPath, (*Server).stream, running},
 	{"GET /openapi.json", (*Server).openAPI, nothing},
 }
 
@@ -128,11 +129,11 @@ func (s *Server) serve(route route, w http.ResponseWriter, r *http.Request) erro
 	if err := s.check(route.needs); err != nil {
 		return err
 	}
-	if route.needs == nothing || route.pattern == "GET "+messagesPath { // /health answers in every state
+	if route.needs == nothing || route.pattern == "GET "+MessagesPath { // /health answers in every state
 		return route.serve(s, w, r)
 	}
 	slots := s.requests
-	if route.pattern == "GET "+storePath {
+	if route.pattern == "GET "+StorePath {
 		slots = s.queries
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTime)

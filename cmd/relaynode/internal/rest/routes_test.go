@@ -33,8 +33,8 @@ func TestBusyServer(t *testing.T) {
 		a.ServeHTTP(w, httptest.NewRequestWithContext(impatient, "GET", "http://localhost"+path, nil))
 		answer{t, path, w.Code, w.Header(), w.Body.String()}.has(code, text)
 	}
-	occupy("GET "+storePath, 8)
-	expect(storePath, 503, "busy with 8 other")
+	occupy("GET "+StorePath, 8)
+	expect(StorePath, 503, "busy with 8 other")
 	occupy("GET /info", 128)
 	expect("/info", 503, "busy with 128 other")
 	expect("/health", 200, "READY")

@@ -14,7 +14,8 @@ import (
 	"github.com/msgpath/msgpath/waku/store"
 )
 
-type storePage struct {
+// A StorePage is the answer to a store query.
+type StorePage struct {
 	RequestID  string  `json:"requestId"`
 	StatusCode int     `json:"statusCode"`
 	StatusDesc string  `json:"statusDesc"`
@@ -35,7 +36,7 @@ func (s *Server) queryStore(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	page := storePage{StatusCode: http.StatusOK, StatusDesc: "OK", Messages: make([]Entry, len(response.Entries))}
+	page := StorePage{StatusCode: http.StatusOK, StatusDesc: "OK", Messages: make([]Entry, len(response.Entries))}
 	for i, e := range response.Entries {
 		page.Messages[i].Hash = formatHash(e.Hash)
 		if request.IncludeData && e.Message != nil {
@@ -121,7 +122,7 @@ func (s *Server) askStore(ctx context.Context, address string, r store.Request) 
 	if address == "" {
 		servers := s.servers(store.Protocol, r.PubsubTopic)
 		if len(servers) == 0 {
-			return store.Response{}, errorf(statusNoPeers, "the node has no archive, and %v", noService(store.Protocol))
+			return store.Response{}, errorf(StatusNoPeers, "the node has no archive, and %v", noService(store.Protocol))
 		}
 		p.ID = servers[0]
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	heartbeat = 10 * time.Second // the longest silence on a stream
+	Heartbeat = 10 * time.Second // the longest silence on a stream
 	stallTime = 10 * time.Minute // after which a subscriber that reads nothing is cut off
 	dropCheck = time.Second      // how often a stream looks for messages that the node has dropped
 )
@@ -58,7 +58,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) error {
 			out.write(Event{End: end})
 			break
 		}
-		if time.Since(out.last) >= heartbeat-dropCheck {
+		if time.Since(out.last) >= Heartbeat-dropCheck {
 			out.write(Event{})
 		}
 		out.flush()
@@ -124,7 +124,7 @@ func (s *Server) openFeed(r *http.Request) (f *feed, leave func(), err error) {
 	}
 	if err := s.filters.subscribe(ctx, f, wanted); err != nil {
 		leave()
-		return nil, nil, noServiceAs(statusNoPeers, err)
+		return nil, nil, noServiceAs(StatusNoPeers, err)
 	}
 	return f, leave, nil
 }

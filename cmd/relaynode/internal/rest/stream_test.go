@@ -3,9 +3,7 @@ package rest
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"net/http"
 	"net/http/httptest"
 	"strconv"
 	"strings"
@@ -159,47 +157,4 @@ func TestStreamsAreBounded(t *testing.T) {
 	}
 	a.open("")
 	a.get("/msgpath/v1/messages").has(429, "64 streams")
-}
-
-// fake returns a client of a server that gives one answer to every request.
-func fake(t *testing.T, code int, body string) *Client {
-	return clientOf(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Location", "/elsewhere")
-		writeText(w, code, body)
-	})
-}
-
-func lastError[T any](values func(func(T, error) bool)) (last error) {
-	for _, last = range values {
-	}
-	return last
-}
-
-func TestClientTakesNoFailureForSuccess(t *testing.T) {
-	t.Parallel()
-	ctx := p2ptest.Deadline(t)
-	publish := func(c *Client) error { _, err := c.Publish(ctx, entry); return err }
-	query := func(c *Client) error { return lastError(c.Query(ctx, Query{})) }
-	subscribe := func(c *Client) error { return lastError(c.Subscribe(ctx, nil, nil)) }
-	for _, tt := range []struct {
-		call       func(*Client) error
-		code       int
-		body, want string
-	}{
-		{publish, 200, `{}`, "no REST API"},
-		{publish, 200, `<html>`, "read the answer"},
-		{publish, 302, ``, "302 Found"},
-		{query, 200, `{"statusCode":300,"statusDesc":"BAD_RESPONSE","messages":[]}`, "status 300"},
-		{query, 200, `{"statusCode":200,"messages":[],"paginationCursor":"0x01"}`, "twice"},
-		{subscribe, 200, "{}\n", "broke off"},
-		{subscribe, 200, `{"messageHash":"0x`, "broke off"},
-		{subscribe, 200, `{"end":"why"}`, "ended the stream: why"},
-	} {
-		if err := tt.call(fake(t, tt.code, tt.body)); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("answer %d %s: error %v, want one with %q", tt.code, tt.body, err, tt.want)
-		}
-	}
-	if err := publish(fake(t, 412, "alone")); !errors.Is(err, ErrNoPeers) {
-		t.Errorf("answer 412: error %v, want ErrNoPeers", err)
-	}
 }

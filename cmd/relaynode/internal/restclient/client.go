@@ -1,4 +1,4 @@
-package rest
+package restclient
 
 import (
 	"bufio"
@@ -20,6 +20,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
 )
 
 // Errors of a Client on which a caller may branch. Other refusals are a *StatusError.
@@ -32,7 +33,7 @@ var (
 
 const (
 	// patience is how long a Client waits for an answer, or for a sign of life on a stream.
-	patience = 4 * heartbeat
+	patience = 4 * rest.Heartbeat
 
 	// The pauses after a status 429 double, and take 25 s together.
 	firstPause = 100 * time.Millisecond
@@ -49,8 +50,8 @@ type Client struct {
 	http  http.Client
 }
 
-// NewClient returns a Client of the node at address, which is HOST:PORT or a URL.
-func NewClient(address, token string) (*Client, error) {
+// New returns a Client of the node at address, which is HOST:PORT or a URL.
+func New(address, token string) (*Client, error) {
 	base := address
 	if host, port, err := net.SplitHostPort(address); err == nil && !strings.Contains(address, "://") {
 		base = "http://" + net.JoinHostPort(cmp.Or(host, "localhost"), port)
@@ -70,15 +71,15 @@ func NewClient(address, token string) (*Client, error) {
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Publish publishes e.Message. Without e.PubsubTopic the node chooses the topic.
-func (c *Client) Publish(ctx context.Context, e Entry) (Published, error) {
+func (c *Client) Publish(ctx context.Context, e rest.Entry) (rest.Published, error) {
 	if topics := e.PubsubTopic + " " + e.Message.ContentTopic; !utf8.ValidString(topics) { // JSON would change them silently
-		return Published{}, errorf(http.StatusBadRequest, "topic %q is not valid UTF-8", strings.TrimSpace(topics))
+		return rest.Published{}, &rest.StatusError{Code: http.StatusBadRequest, Text: fmt.Sprintf("topic %q is not valid UTF-8", strings.TrimSpace(topics))}
 	}
 	body, err := json.Marshal(e)
 	if err != nil {
-		return Published{}, err
+		return rest.Published{}, err
 	}
-	p, err := call[Published](ctx, c, http.MethodPost, messagesPath, body)
+	p, err := call[rest.Published](ctx, c, http.MethodPost, rest.MessagesPath, body)
 	if err == nil && p.Hash == "" {
 		err = fmt.Errorf("%s: %w", c.base, ErrNoAPI)
 	}
@@ -90,35 +91,35 @@ func (c *Client) Publish(ctx context.Context, e Entry) (Published, error) {
 
 // Subscribe yields the events of a stream, beginning with Subscribed. No topics mean all.
 // The last value is always an error, since a stream has no natural end.
-func (c *Client) Subscribe(ctx context.Context, pubsubTopics, contentTopics []string) iter.Seq2[Event, error] {
-	return func(yield func(Event, error) bool) {
+func (c *Client) Subscribe(ctx context.Context, pubsubTopics, contentTopics []string) iter.Seq2[rest.Event, error] {
+	return func(yield func(rest.Event, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		silence := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing for %v", patience)) })
 		defer silence.Stop()
 		query := url.Values{"pubsubTopic": pubsubTopics, "contentTopic": contentTopics}
-		body, err := c.open(ctx, http.MethodGet, messagesPath+"?"+query.Encode(), nil)
+		body, err := c.open(ctx, http.MethodGet, rest.MessagesPath+"?"+query.Encode(), nil)
 		if err != nil {
-			yield(Event{}, err)
+			yield(rest.Event{}, err)
 			return
 		}
 		defer body.Close()
 		lines := bufio.NewScanner(body)
 		for lines.Buffer(nil, maxLine); lines.Scan(); silence.Reset(patience) {
 			silence.Stop() // the caller may take its time
-			var e Event
+			var e rest.Event
 			if err = json.Unmarshal(lines.Bytes(), &e); err != nil {
 				break
 			}
 			if e.End != "" {
-				yield(Event{}, fmt.Errorf("the node ended the stream: %s", e.End))
+				yield(rest.Event{}, fmt.Errorf("the node ended the stream: %s", e.End))
 				return
 			}
-			if e != (Event{}) && !yield(e, nil) {
+			if e != (rest.Event{}) && !yield(e, nil) {
 				return
 			}
 		}
-		yield(Event{}, fmt.Errorf("the stream broke off, and its last messages may be lost: %w", cmp.Or(context.Cause(ctx), lines.Err(), err, io.ErrUnexpectedEOF)))
+		yield(rest.Event{}, fmt.Errorf("the stream broke off, and its last messages may be lost: %w", cmp.Or(context.Cause(ctx), lines.Err(), err, io.ErrUnexpectedEOF)))
 	}
 }
 
@@ -134,8 +135,8 @@ type Query struct {
 
 // Query yields the messages that q selects, following the cursors to the last page. It ends
 // after the first error. An Entry has no Message if a store node sent an invalid one.
-func (c *Client) Query(ctx context.Context, q Query) iter.Seq2[Entry, error] {
-	return func(yield func(Entry, error) bool) {
+func (c *Client) Query(ctx context.Context, q Query) iter.Seq2[rest.Entry, error] {
+	return func(yield func(rest.Entry, error) bool) {
 		v := url.Values{
 			"includeData": {"true"}, "pageSize": {strconv.Itoa(archive.MaxPage)}, "ascending": {strconv.FormatBool(!q.Reverse)},
 			"peerAddr": {q.Peer}, "pubsubTopic": {q.PubsubTopic},
@@ -143,12 +144,12 @@ func (c *Client) Query(ctx context.Context, q Query) iter.Seq2[Entry, error] {
 			"startTime": {strconv.FormatInt(q.Start, 10)}, "endTime": {strconv.FormatInt(q.End, 10)},
 		}
 		for cursors := make(map[string]bool); ; {
-			p, err := call[storePage](ctx, c, http.MethodGet, storePath+"?"+v.Encode(), nil)
+			p, err := call[rest.StorePage](ctx, c, http.MethodGet, rest.StorePath+"?"+v.Encode(), nil)
 			if err == nil {
 				err = checkPage(p, cursors)
 			}
 			if err != nil {
-				yield(Entry{}, err)
+				yield(rest.Entry{}, err)
 				return
 			}
 			if q.Reverse {
@@ -169,7 +170,7 @@ func (c *Client) Query(ctx context.Context, q Query) iter.Seq2[Entry, error] {
 }
 
 // checkPage refuses a page that would make a query endless or its result silently incomplete.
-func checkPage(p storePage, cursors map[string]bool) error {
+func checkPage(p rest.StorePage, cursors map[string]bool) error {
 	switch {
 	case p.StatusCode != http.StatusOK:
 		return fmt.Errorf("the store answered with status %d: %s", p.StatusCode, p.StatusDesc)
@@ -181,11 +182,11 @@ func checkPage(p storePage, cursors map[string]bool) error {
 
 // call makes a request and decodes the answer. It waits out a service node's rate limit, which a
 // long input or result would otherwise run into halfway.
-func call[T Published | storePage](ctx context.Context, c *Client, method, path string, request []byte) (answer T, err error) {
+func call[T rest.Published | rest.StorePage](ctx context.Context, c *Client, method, path string, request []byte) (answer T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	body, err := c.open(ctx, method, path, request)
-	for pause := firstPause; statusOf(err) == http.StatusTooManyRequests && pause <= lastPause; pause *= 2 {
+	for pause := firstPause; rest.StatusOf(err) == http.StatusTooManyRequests && pause <= lastPause; pause *= 2 {
 		select {
 		case <-time.After(pause):
 			body, err = c.open(ctx, method, path, request)
@@ -228,13 +229,13 @@ func (c *Client) open(ctx context.Context, method, path string, body []byte) (io
 	}
 	defer answer.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxError))
-	refusal := &StatusError{Code: answer.StatusCode, Text: cmp.Or(strings.TrimSpace(string(text)), answer.Status)}
+	refusal := &rest.StatusError{Code: answer.StatusCode, Text: cmp.Or(strings.TrimSpace(string(text)), answer.Status)}
 	switch refusal.Code {
 	case http.StatusUnauthorized:
 		return nil, fmt.Errorf("%s: %w", c.base, ErrToken)
 	case http.StatusNotFound:
 		return nil, fmt.Errorf("%s: %w", c.base, ErrNoAPI)
-	case statusNoPeers:
+	case rest.StatusNoPeers:
 		return nil, fmt.Errorf("%w: %w", ErrNoPeers, refusal)
 	}
 	return nil, refusal

@@ -1,4 +1,4 @@
-package rest
+package restclient
 
 import (
 	"bytes"
@@ -10,7 +10,11 @@ import (
 	"unicode"
 
 	utf16 "golang.org/x/text/encoding/unicode"
+
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
 )
+
+const hello = `{"payload":"aGVsbG8=","contentTopic":"/chat/1/room/proto","version":0,"timestamp":1767225600000000001,"meta":"AQI=","ephemeral":false}`
 
 // summary returns "NUMBER:TOPIC:PAYLOAD" for each line, and the error.
 func summary(lines iter.Seq2[Line, error]) string {
@@ -86,7 +90,7 @@ func FuzzPrint(f *testing.F) {
 	f.Fuzz(func(t *testing.T, payload []byte, topic string) {
 		summary(JSONLines(bytes.NewReader(payload))) // must not panic
 		topic = "/" + strings.ToValidUTF8(topic, "")
-		e := Entry{PubsubTopic: topic, Message: &Message{Payload: notNull(payload), ContentTopic: topic}}
+		e := rest.Entry{PubsubTopic: topic, Message: &rest.Message{Payload: append([]byte{}, payload...), ContentTopic: topic}}
 		var asJSON, asText strings.Builder
 		if PrintJSON(&asJSON, e) != nil || PrintText(&asText, e) != nil {
 			t.Fatal("not printed")

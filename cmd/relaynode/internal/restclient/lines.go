@@ -1,4 +1,4 @@
-package rest
+package restclient
 
 import (
 	"bufio"
@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
 	"github.com/msgpath/msgpath/internal/escape"
 )
 
@@ -21,7 +22,7 @@ const maxLine = 16 << 20
 // A Line is one message of publish's input.
 type Line struct {
 	Number int // where it begins, from 1
-	Entry
+	rest.Entry
 }
 
 // An InputError is a line that is no message.
@@ -43,7 +44,7 @@ func TextLines(r io.Reader) iter.Seq2[Line, error] {
 		lines.Buffer(nil, maxLine)
 		n := 1
 		for ; lines.Scan(); n++ {
-			if len(lines.Bytes()) > 0 && !yield(Line{n, Entry{Message: &Message{Payload: bytes.Clone(lines.Bytes())}}}, nil) {
+			if len(lines.Bytes()) > 0 && !yield(Line{n, rest.Entry{Message: &rest.Message{Payload: bytes.Clone(lines.Bytes())}}}, nil) {
 				return
 			}
 		}
@@ -54,9 +55,6 @@ func TextLines(r io.Reader) iter.Seq2[Line, error] {
 		}
 	}
 }
-
-// IsEntry reports whether text is a line that PrintJSON prints.
-func IsEntry(text []byte) bool { return json.Valid(text) && new(Entry).read(text) == nil }
 
 // JSONLines yields the messages in r, each as soon as it is complete. A value is an Entry, a
 // Message or a list of these, and may take several lines, as jq prints it. It ends after the
@@ -76,7 +74,7 @@ func JSONLines(r io.Reader) iter.Seq2[Line, error] {
 				ahead = bytes.TrimLeft(ahead, " \t\r\n")
 			}
 			n := 1 + in.newlines - bytes.Count(ahead, []byte("\n")) - bytes.Count(value, []byte("\n"))
-			var entries []Entry
+			var entries []rest.Entry
 			if err == nil {
 				entries, err = readEntries(value)
 			} else if _, ok := errors.AsType[*json.SyntaxError](err); ok || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -98,30 +96,20 @@ func JSONLines(r io.Reader) iter.Seq2[Line, error] {
 // ErrNotJSON is wrapped by the error for input that JSONLines cannot parse.
 var ErrNotJSON = errors.New("not JSON")
 
-func readEntries(value []byte) ([]Entry, error) {
+func readEntries(value []byte) ([]rest.Entry, error) {
 	var list []json.RawMessage
 	if value[0] != '[' || json.Unmarshal(value, &list) != nil {
-		e, err := readEntry(value)
-		return []Entry{e}, err
+		e, err := rest.ReadEntry(value)
+		return []rest.Entry{e}, err
 	}
-	entries := make([]Entry, len(list))
+	entries := make([]rest.Entry, len(list))
 	for i, element := range list {
 		var err error
-		if entries[i], err = readEntry(element); err != nil {
+		if entries[i], err = rest.ReadEntry(element); err != nil {
 			return nil, fmt.Errorf("element %d: %w", i+1, err)
 		}
 	}
 	return entries, nil
-}
-
-func readEntry(object []byte) (e Entry, err error) {
-	var members map[string]*skipped
-	_ = json.Unmarshal(object, &members) // read says what is wrong
-	if members["message"] != nil || members["messageHash"] != nil {
-		return e, e.read(object)
-	}
-	e.Message = new(Message)
-	return e, e.Message.read(object)
 }
 
 // lineReader hands over no more than a line at a time, and counts the lines.
@@ -166,7 +154,7 @@ type failingReader struct{ err error }
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
 // PrintJSON prints e as one line of JSON that is safe for a terminal.
-func PrintJSON(w io.Writer, e Entry) error {
+func PrintJSON(w io.Writer, e rest.Entry) error {
 	line, err := json.Marshal(e)
 	if err == nil {
 		_, err = fmt.Fprintln(w, escape.JSON(string(line)))
@@ -175,7 +163,7 @@ func PrintJSON(w io.Writer, e Entry) error {
 }
 
 // PrintText prints the payload of e as one line, with escapes for what a terminal would interpret.
-func PrintText(w io.Writer, e Entry) error {
+func PrintText(w io.Writer, e rest.Entry) error {
 	_, err := fmt.Fprintln(w, escape.Line(string(e.Message.Payload))) //msgpath:uncounted output of a command, outside any node
 	return err
 }

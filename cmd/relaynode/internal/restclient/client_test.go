@@ -1,0 +1,101 @@
+package restclient
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
+)
+
+var entry = rest.Entry{Message: &rest.Message{Payload: []byte("hi"), ContentTopic: "chat"}}
+
+func clientOf(t *testing.T, handler http.HandlerFunc) *Client {
+	web := httptest.NewServer(handler)
+	t.Cleanup(web.Close)
+	c, err := New(web.Listener.Addr().String(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+func TestClientWaitsOutARateLimit(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int32
+	c := clientOf(t, func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1)%3 != 0 {
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+		io.WriteString(w, `{"messageHash":"0x01","statusCode":200}`)
+	})
+	if _, err := c.Publish(t.Context(), entry); err != nil {
+		t.Error(err)
+	}
+	if err := lastError(c.Query(t.Context(), Query{})); err != nil || requests.Load() != 6 {
+		t.Errorf("error %v after %d requests, want none after 6", err, requests.Load())
+	}
+}
+
+func TestPublishRefusesATopicThatJSONWouldChange(t *testing.T) {
+	c := fake(t, 200, `{"messageHash":"0x01"}`)
+	if _, err := c.Publish(t.Context(), rest.Entry{Message: &rest.Message{ContentTopic: "caf\xe9"}}); rest.StatusOf(err) != 400 {
+		t.Errorf("error %v, want status 400", err)
+	}
+}
+
+func TestPublishSaysWhenTheOutcomeIsUnknown(t *testing.T) {
+	c := clientOf(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	if _, err := c.Publish(t.Context(), entry); err == nil || !strings.Contains(err.Error(), "may have been published") {
+		t.Errorf("error %v", err)
+	}
+}
+
+// fake returns a client of a server that gives one answer to every request.
+func fake(t *testing.T, code int, body string) *Client {
+	return clientOf(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Location", "/elsewhere")
+		w.WriteHeader(code)
+		io.WriteString(w, body)
+	})
+}
+
+func lastError[T any](values func(func(T, error) bool)) (last error) {
+	for _, last = range values {
+	}
+	return last
+}
+
+func TestClientTakesNoFailureForSuccess(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	publish := func(c *Client) error { _, err := c.Publish(ctx, entry); return err }
+	query := func(c *Client) error { return lastError(c.Query(ctx, Query{})) }
+	subscribe := func(c *Client) error { return lastError(c.Subscribe(ctx, nil, nil)) }
+	for _, tt := range []struct {
+		call       func(*Client) error
+		code       int
+		body, want string
+	}{
+		{publish, 200, `{}`, "no REST API"},
+		{publish, 200, `<html>`, "read the answer"},
+		{publish, 302, ``, "302 Found"},
+		{query, 200, `{"statusCode":300,"statusDesc":"BAD_RESPONSE","messages":[]}`, "status 300"},
+		{query, 200, `{"statusCode":200,"messages":[],"paginationCursor":"0x01"}`, "twice"},
+		{subscribe, 200, "{}\n", "broke off"},
+		{subscribe, 200, `{"messageHash":"0x`, "broke off"},
+		{subscribe, 200, `{"end":"why"}`, "ended the stream: why"},
+	} {
+		if err := tt.call(fake(t, tt.code, tt.body)); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("answer %d %s: error %v, want one with %q", tt.code, tt.body, err, tt.want)
+		}
+	}
+	if err := publish(fake(t, 412, "alone")); !errors.Is(err, ErrNoPeers) {
+		t.Errorf("answer 412: error %v, want ErrNoPeers", err)
+	}
+}
