@@ -9,6 +9,4 @@
 // temporary files.
 //
 // These servers are for data that may be lost: without Options.Sync nothing is fsynced.
-//
-// [Server.StartBouncer] puts a PgBouncer before a server, on a loopback port with the same password.
 package pgserver

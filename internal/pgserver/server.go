@@ -34,7 +34,7 @@ const role = "msgpath"
 // startTimeout bounds the wait for a server to answer or to end.
 const startTimeout = time.Minute
 
-// Server is one PostgreSQL server. Only URL, Create and StartBouncer are safe for concurrent use.
+// Server is one PostgreSQL server. Only URL, Create, Dir, Command and WriteFile are safe for concurrent use.
 type Server struct {
 	options  Options
 	binaries string   // folder
@@ -72,17 +72,15 @@ func (o Options) prepare(ctx context.Context) (*Server, error) {
 		return s, err
 	}
 	secret := filepath.Join(s.dir, "password")
-	if err := os.WriteFile(secret, []byte(s.password), 0o600); err != nil {
+	if err := s.WriteFile(secret, s.password); err != nil {
 		return s, err
 	}
 	if s.owner != nil {
-		for _, name := range []string{s.dir, secret} {
-			if err := os.Chown(name, int(s.owner.uid), int(s.owner.gid)); err != nil {
-				return s, err
-			}
+		if err := os.Chown(s.dir, int(s.owner.uid), int(s.owner.gid)); err != nil {
+			return s, err
 		}
 	}
-	initdb := s.command(ctx, "initdb", "--pgdata="+s.data(), "--username="+role, "--pwfile="+secret,
+	initdb := s.command(ctx, "initdb", "--pgdata="+s.Data(), "--username="+role, "--pwfile="+secret,
 		"--auth=scram-sha-256", "--encoding=UTF8", "--locale=C", "--no-sync", "--no-instructions")
 	if out, err := initdb.CombinedOutput(); err != nil {
 		return s, fmt.Errorf("initdb: %w\n%s", err, out)
@@ -90,16 +88,21 @@ func (o Options) prepare(ctx context.Context) (*Server, error) {
 	return s, nil
 }
 
-func (s *Server) data() string { return filepath.Join(s.dir, "data") }
-func (s *Server) log() string  { return filepath.Join(s.dir, "log") }
+// Dir returns the server's folder, which has its socket and its data.
+func (s *Server) Dir() string { return s.dir }
+
+// Data returns PostgreSQL's data directory.
+func (s *Server) Data() string { return filepath.Join(s.dir, "data") }
+
+func (s *Server) log() string { return filepath.Join(s.dir, "log") }
 
 // command returns one of PostgreSQL's programs, to run as the server's user.
 func (s *Server) command(ctx context.Context, name string, args ...string) *exec.Cmd {
-	return s.program(ctx, filepath.Join(s.binaries, name), args...)
+	return s.Command(ctx, filepath.Join(s.binaries, name), args...)
 }
 
-// program is command for a program anywhere.
-func (s *Server) program(ctx context.Context, path string, args ...string) *exec.Cmd {
+// Command returns a program to run as the server's user, in its folder.
+func (s *Server) Command(ctx context.Context, path string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir = s.dir
 	cmd.Env = []string{"LC_ALL=C", "PATH=" + os.Getenv("PATH"), "TZ=UTC"}
@@ -109,7 +112,7 @@ func (s *Server) program(ctx context.Context, path string, args ...string) *exec
 	return cmd
 }
 
-// Start starts the server again after Stop or Kill, and returns when it answers.
+// Start starts the server again after Stop or End, and returns when it answers.
 func (s *Server) Start(ctx context.Context) error {
 	log, err := os.OpenFile(s.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -120,7 +123,7 @@ func (s *Server) Start(ctx context.Context) error {
 	if s.options.Sync {
 		sync = "on"
 	}
-	args := []string{"-D", s.data(), "-k", s.dir, "-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100"}
+	args := []string{"-D", s.Data(), "-k", s.dir, "-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100"}
 	if s.options.Port != 0 {
 		args = append(args, "-h", "127.0.0.1", "-p", strconv.Itoa(s.options.Port))
 	}
@@ -208,33 +211,18 @@ func (s *Server) Create(ctx context.Context) (string, error) {
 }
 
 // Stop ends the server in order: it closes connections and rolls back open transactions.
-func (s *Server) Stop() error { return s.end(syscall.SIGINT) }
+func (s *Server) Stop() error { return s.End(syscall.SIGINT) }
 
-// Demote restarts the server as a standby without a primary, which answers queries and refuses to write.
-func (s *Server) Demote(ctx context.Context) error {
-	if err := s.Stop(); err != nil {
-		return err
-	}
-	signal := filepath.Join(s.data(), "standby.signal")
-	if err := s.writeFile(signal, ""); err != nil {
-		return fmt.Errorf("pgserver: demote: %w", err)
-	}
-	return s.Start(ctx)
-}
-
-// writeFile writes a file that only the server's user can read.
-func (s *Server) writeFile(name, text string) error {
+// WriteFile writes a file that only the server's user can read.
+func (s *Server) WriteFile(name, text string) error {
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil || s.owner == nil {
 		return err
 	}
 	return os.Chown(name, int(s.owner.uid), int(s.owner.gid))
 }
 
-// Kill kills the server's first process, and returns when the others have found out and ended. The
-// server recovers at the next Start.
-func (s *Server) Kill() error { return s.end(syscall.SIGKILL) }
-
-func (s *Server) end(how os.Signal) error {
+// End sends the server's first process a signal, and returns when all its processes have ended.
+func (s *Server) End(how os.Signal) error {
 	if s.ended == nil {
 		return nil
 	}
@@ -252,7 +240,7 @@ func (s *Server) end(how os.Signal) error {
 
 // Close ends the server, if it runs, and removes its folder. A second Close returns nil.
 func (s *Server) Close() error {
-	err := s.end(syscall.SIGQUIT)
+	err := s.End(syscall.SIGQUIT)
 	if s.dir != "" {
 		err = errors.Join(err, os.RemoveAll(s.dir))
 		s.dir = ""

@@ -5,5 +5,6 @@
 // gives a test a server of its own, to stop, kill and start. Both skip the test
 // where there is no PostgreSQL, and with MSGPATH_REQUIRE_POSTGRES=1 they fail it.
 //
-// [Pooled] puts a PgBouncer before a database. Its variable is MSGPATH_REQUIRE_PGBOUNCER.
+// [Pooled] puts a PgBouncer before a database, on a loopback port with the same password. Its
+// variable is MSGPATH_REQUIRE_PGBOUNCER.
 package postgrestest

@@ -5,8 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"testing"
-
-	"github.com/msgpath/msgpath/internal/pgserver"
 )
 
 // Pooled starts a PgBouncer in transaction mode that ends with t, and returns the URL through it of a
@@ -17,7 +15,7 @@ func Pooled(t testing.TB, direct string, settings ...string) string {
 	shared.Lock()
 	server := shared.server
 	shared.Unlock()
-	bouncer, err := server.StartBouncer(t.Context(), settings...)
+	bouncer, err := startBouncer(t.Context(), server, settings...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +44,7 @@ func PoolerPrepares(t testing.TB) bool {
 // requireBouncer returns the program. Without it, it skips t, or fails it with MSGPATH_REQUIRE_PGBOUNCER=1.
 func requireBouncer(t testing.TB) string {
 	t.Helper()
-	program, err := pgserver.FindBouncer()
+	program, err := findBouncer()
 	if err != nil && os.Getenv("MSGPATH_REQUIRE_PGBOUNCER") == "1" {
 		t.Fatalf("PgBouncer is required: %v", err)
 	} else if err != nil {

@@ -11,16 +11,13 @@ import (
 	"github.com/msgpath/msgpath/internal/pgserver"
 )
 
-// Aliases, so that a test needs only this import.
-type (
-	Server  = pgserver.Server
-	Options = pgserver.Options
-)
+// Options is an alias, so that a test needs only this import.
+type Options = pgserver.Options
 
 // shared is the server of the test binary.
 var shared struct {
 	sync.Mutex
-	server *Server
+	server *pgserver.Server
 	err    error
 }
 
@@ -43,22 +40,6 @@ func Database(t testing.TB) string {
 		t.Fatal(err)
 	}
 	return url
-}
-
-// Start returns a server of the test's own, which ends with it.
-func Start(t testing.TB) *Server {
-	t.Helper()
-	Require(t)
-	s, err := Options{}.Launch(context.Background())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return s
 }
 
 // Require skips t without PostgreSQL, or fails it with MSGPATH_REQUIRE_POSTGRES=1.

@@ -1,4 +1,4 @@
-package pgserver
+package postgrestest
 
 import (
 	"bufio"
@@ -11,13 +11,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/pgserver"
 )
 
 // errPortTaken means that another process has taken a free port before PgBouncer could.
 var errPortTaken = errors.New("the port is taken")
 
-// FindBouncer returns the program pgbouncer.
-func FindBouncer() (string, error) {
+// findBouncer returns the program pgbouncer.
+func findBouncer() (string, error) {
 	for _, name := range []string{"pgbouncer", "/usr/sbin/pgbouncer"} {
 		if program, err := exec.LookPath(name); err == nil {
 			return program, nil
@@ -26,29 +29,29 @@ func FindBouncer() (string, error) {
 	return "", errors.New("PgBouncer is not installed: no pgbouncer in PATH or /usr/sbin")
 }
 
-// Bouncer is a PgBouncer in transaction mode for all databases of a Server.
-type Bouncer struct {
+// A bouncer is a PgBouncer in transaction mode for all databases of a Server.
+type bouncer struct {
 	address string
 	kill    context.CancelFunc
 	ended   chan struct{}
 }
 
-// StartBouncer starts a Bouncer and returns when it listens. settings are further lines of its
+// startBouncer starts a bouncer and returns when it listens. settings are further lines of its
 // configuration. The caller closes it before s.
-func (s *Server) StartBouncer(ctx context.Context, settings ...string) (b *Bouncer, err error) {
+func startBouncer(ctx context.Context, s *pgserver.Server, settings ...string) (b *bouncer, err error) {
 	for range 3 {
-		if b, err = s.startBouncer(ctx, settings); !errors.Is(err, errPortTaken) {
+		if b, err = tryBouncer(ctx, s, settings); !errors.Is(err, errPortTaken) {
 			break
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("pgserver: start PgBouncer: %w", err)
+		return nil, fmt.Errorf("start PgBouncer: %w", err)
 	}
 	return b, nil
 }
 
-func (s *Server) startBouncer(ctx context.Context, settings []string) (*Bouncer, error) {
-	program, err := FindBouncer()
+func tryBouncer(ctx context.Context, s *pgserver.Server, settings []string) (*bouncer, error) {
+	program, err := findBouncer()
 	if err != nil {
 		return nil, err
 	}
@@ -60,14 +63,14 @@ func (s *Server) startBouncer(ctx context.Context, settings []string) (*Bouncer,
 	if err := free.Close(); err != nil {
 		return nil, err
 	}
-	config, err := s.configureBouncer(address.Port, settings)
+	config, err := configureBouncer(s, address.Port, settings)
 	if err != nil {
 		return nil, err
 	}
 
 	life, kill := context.WithCancel(context.WithoutCancel(ctx))
-	b := &Bouncer{address: address.String(), kill: kill, ended: make(chan struct{})}
-	process := s.program(life, program, config)
+	b := &bouncer{address: address.String(), kill: kill, ended: make(chan struct{})}
+	process := s.Command(life, program, config)
 	stderr, err := process.StderrPipe()
 	if err == nil {
 		err = process.Start()
@@ -92,7 +95,7 @@ func (s *Server) startBouncer(ctx context.Context, settings []string) (*Bouncer,
 		_ = process.Wait() // it was killed, or the log says why it ended
 	}()
 
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	select {
 	case <-up:
@@ -108,14 +111,19 @@ func (s *Server) startBouncer(ctx context.Context, settings []string) (*Bouncer,
 	return nil, fmt.Errorf("%w:\n%s", err, &log)
 }
 
-// configureBouncer writes the files of a Bouncer into the server's folder, and returns its configuration's name.
-func (s *Server) configureBouncer(port int, settings []string) (string, error) {
-	config := filepath.Join(s.dir, fmt.Sprintf("pgbouncer-%d.ini", port))
-	users := filepath.Join(s.dir, fmt.Sprintf("pgbouncer-%d.users", port))
+// configureBouncer writes the files of a bouncer into the server's folder, and returns its configuration's name.
+func configureBouncer(s *pgserver.Server, port int, settings []string) (string, error) {
+	server, err := url.Parse(s.URL())
+	if err != nil {
+		return "", errors.Unwrap(err) // without the password
+	}
+	password, _ := server.User.Password()
+	config := filepath.Join(s.Dir(), fmt.Sprintf("pgbouncer-%d.ini", port))
+	users := filepath.Join(s.Dir(), fmt.Sprintf("pgbouncer-%d.users", port))
 	for name, text := range map[string]string{
-		users: fmt.Sprintf("%q %q\n", role, s.password),
+		users: fmt.Sprintf("%q %q\n", server.User.Username(), password),
 		config: fmt.Sprintf(`[databases]
-* = host=%s port=%d
+* = host=%s port=%s
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = %d
@@ -124,9 +132,9 @@ auth_type = scram-sha-256
 auth_file = %s
 pool_mode = transaction
 %s
-`, s.dir, cmp.Or(s.options.Port, 5432), port, users, strings.Join(settings, "\n")),
+`, s.Dir(), cmp.Or(server.Query().Get("port"), "5432"), port, users, strings.Join(settings, "\n")),
 	} {
-		if err := s.writeFile(name, text); err != nil {
+		if err := s.WriteFile(name, text); err != nil {
 			return "", err
 		}
 	}
@@ -134,7 +142,7 @@ pool_mode = transaction
 }
 
 // URL returns the URL through b of the database that has the URL direct on its server.
-func (b *Bouncer) URL(direct string) (string, error) {
+func (b *bouncer) URL(direct string) (string, error) {
 	u, err := url.Parse(direct)
 	if err != nil {
 		return "", errors.Unwrap(err) // without the password
@@ -144,7 +152,7 @@ func (b *Bouncer) URL(direct string) (string, error) {
 }
 
 // Close ends b and all its connections.
-func (b *Bouncer) Close() {
+func (b *bouncer) Close() {
 	b.kill()
 	<-b.ended
 }
