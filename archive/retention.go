@@ -9,6 +9,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/internal/option"
 	"github.com/msgpath/msgpath/message"
 )
@@ -119,13 +120,7 @@ func (a *Archive) Prune(ctx context.Context) error {
 			}
 			wait = time.Since(start) // leaves half of the time to inserts
 		}
-		pause := time.NewTimer(wait)
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			pause.Stop()
-			err = ctx.Err()
-		}
+		err = lifecycle.Sleep(ctx, wait)
 	}
 	return fmt.Errorf("archive: prune: %w", err)
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
 // A driver publishes messages to a target and times them. A closed loop has at most window
@@ -229,9 +231,6 @@ func sleepUntil(ctx context.Context, at time.Time) error {
 		case sleepFinely != nil:
 			left -= finely / 2
 		}
-		select {
-		case <-time.After(left):
-		case <-ctx.Done():
-		}
+		_ = lifecycle.Sleep(ctx, left) // the loop looks at ctx
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/bench/internal/topology"
+	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -154,10 +155,8 @@ func (t *meshTarget) graft(ctx context.Context) error {
 // until polls for a state that gossipsub does not signal.
 func until(ctx context.Context, reached func() bool) error {
 	for !reached() {
-		select {
-		case <-time.After(time.Millisecond):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := lifecycle.Sleep(ctx, time.Millisecond); err != nil {
+			return err
 		}
 	}
 	return nil

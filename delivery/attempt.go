@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/crashpoint"
+	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
 // maxTries is how often in a row a worker begins a transaction that gives way. The pauses between double
@@ -157,7 +158,7 @@ func (w *workers[Tx]) commit(ctx context.Context, b batch, jobs []job[Tx]) (rest
 			o.Logger.Debug("message goes back to the queue", "consumer", o.Consumer, "id", jobs[0].ID, "error", err)
 			return giveBack(min(o.Backoff, maxPause)), false, true
 		case gaveWay:
-			sleep(ctx, rand.N(time.Millisecond<<try))
+			_ = lifecycle.Sleep(ctx, rand.N(time.Millisecond<<try))
 		case errors.Is(err, errLate):
 			margin += time.Since(began)
 		case ran:

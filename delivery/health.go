@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
 // stallLeases is after how many leases a message that does not advance is stalled. The first may
@@ -174,7 +176,7 @@ func (d *Delivery[Tx]) report(ctx context.Context, q Queue, progressed *atomic.B
 		}
 		cancel()
 	}
-	for running := true; running; running = sleep(ctx, d.options.Lease/3) {
+	for running := true; running; running = lifecycle.Sleep(ctx, d.options.Lease/3) == nil {
 		send(ctx, false)
 	}
 	if !q.Outgoing {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/crashpoint"
+	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
 const (
@@ -208,7 +209,7 @@ func (w *workers[Tx]) process(ctx context.Context, b batch) (next batch) {
 	// 3. What is left to write, together with the next claim.
 	next = w.conclude(ctx, b, rest, progress)
 	if !progress { // nobody to publish to, for example
-		sleep(ctx, w.delivery.options.Poll)
+		_ = lifecycle.Sleep(ctx, w.delivery.options.Poll)
 	}
 	return next
 }
@@ -274,7 +275,7 @@ func (w *workers[Tx]) settle(ctx context.Context, token int64, outcomes []Outcom
 		if err == nil {
 			return
 		}
-		if time.Since(began)-o.Timeout > o.Lease || !sleep(ctx, min(o.Backoff, maxPause)) {
+		if time.Since(began)-o.Timeout > o.Lease || lifecycle.Sleep(ctx, min(o.Backoff, maxPause)) != nil {
 			o.Logger.Warn("delivery leaves messages leased", "consumer", o.Consumer, "messages", len(outcomes), "error", err)
 			return
 		}
@@ -293,7 +294,7 @@ func (w *workers[Tx]) keepLease(token int64) (stop func()) {
 	}
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
-		for sleep(ctx, lease/3) {
+		for lifecycle.Sleep(ctx, lease/3) == nil {
 			w.tending.Add(1)
 			for again := true; again && ctx.Err() == nil; {
 				again = renew()
@@ -324,18 +325,8 @@ func (w *workers[Tx]) purge(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			o.Logger.Warn("delivery cannot delete old payloads", "consumer", o.Consumer, "error", err)
 		}
-		if n != purgeBatch && !sleep(ctx, purgeInterval) {
+		if n != purgeBatch && lifecycle.Sleep(ctx, purgeInterval) != nil {
 			return
 		}
-	}
-}
-
-// sleep waits for a time, and reports whether ctx has lasted.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

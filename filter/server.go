@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/identity"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message"
@@ -149,7 +150,7 @@ func (s *Server) Push(_ context.Context, env *message.Envelope) error {
 	if !wanted || !s.window.takeDue(id) {
 		return nil
 	}
-	f := newFrame(id.hash, topics, env.Bytes())
+	f := newFrame(id.Hash, topics, env.Bytes())
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for sub := range s.table.subscribers[topics] {
@@ -163,7 +164,7 @@ func (s *Server) Push(_ context.Context, env *message.Envelope) error {
 
 // wanted reports whether anybody is subscribed to a message, and returns its identity
 // only then.
-func (s *Server) wanted(env *message.Envelope, site counters.Site) (topics criterion, id identity, wanted bool, err error) {
+func (s *Server) wanted(env *message.Envelope, site counters.Site) (topics criterion, id identity.ID, wanted bool, err error) {
 	m, err := env.Message(site)
 	if err != nil {
 		return topics, id, false, err
@@ -176,7 +177,7 @@ func (s *Server) wanted(env *message.Envelope, site counters.Site) (topics crite
 		return topics, id, false, nil
 	}
 	hash, err := env.Hash(site)
-	return topics, identify(hash, env.Topic(), m), true, err
+	return topics, identity.Of(hash, env.Topic(), m), true, err
 }
 
 // drop counts a copy that does not reach its peer.

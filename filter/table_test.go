@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"pgregory.net/rapid"
 
+	"github.com/msgpath/msgpath/internal/identity"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -111,7 +112,7 @@ func TestTableIsASet(t *testing.T) {
 func TestWindow(t *testing.T) {
 	start := time.Unix(1000, 0)
 	at := func(s int) time.Time { return start.Add(time.Duration(s) * time.Second) }
-	h := func(i byte) identity { return identity{hash: message.Hash{i}} }
+	h := func(i byte) identity.ID { return identity.Of(message.Hash{i}, "", nil) }
 	w := newWindow(10*time.Second, 3)
 	if !w.markDue(h(1), at(0)) || w.markDue(h(1), at(1)) {
 		t.Error("a hash is due other than once")

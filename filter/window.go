@@ -4,21 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/msgpath/msgpath/message"
-	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/internal/identity"
 )
-
-// An identity tells messages apart also if their hashes collide. [message.WakuSHA256] joins
-// pubsub topic, payload, content topic and meta without their lengths, so messages with one
-// hash differ only in where these fields end. The length of meta follows from the others.
-type identity struct {
-	hash                         message.Hash
-	topic, payload, contentTopic uint32 // lengths
-}
-
-func identify(hash message.Hash, topic string, m *pb.WakuMessage) identity {
-	return identity{hash, uint32(len(topic)), uint32(len(m.GetPayload())), uint32(len(m.GetContentTopic()))}
-}
 
 // window remembers which messages became due to be pushed within a time, so that no
 // message is pushed twice. It remembers a bounded number of them.
@@ -27,23 +14,23 @@ type window struct {
 	most   int
 
 	mu        sync.Mutex
-	due       map[identity]bool // false once takeDue has returned the message
-	marked    []mark            // the messages of due, the oldest first
-	forgotten uint64            // messages forgotten early, because there were too many
+	due       map[identity.ID]bool // false once takeDue has returned the message
+	marked    []mark               // the messages of due, the oldest first
+	forgotten uint64               // messages forgotten early, because there were too many
 }
 
 type mark struct {
-	id identity
+	id identity.ID
 	at time.Time
 }
 
 func newWindow(length time.Duration, most int) *window {
-	return &window{length: length, most: most, due: make(map[identity]bool)}
+	return &window{length: length, most: most, due: make(map[identity.ID]bool)}
 }
 
 // markDue makes a message due. It returns false if the window remembers the message
 // already.
-func (w *window) markDue(id identity, now time.Time) bool {
+func (w *window) markDue(id identity.ID, now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.marked) > 0 && now.Sub(w.marked[0].at) >= w.length {
@@ -67,7 +54,7 @@ func (w *window) forgetOldest() {
 }
 
 // takeDue reports whether a message is due. The message is not due afterwards.
-func (w *window) takeDue(id identity) bool {
+func (w *window) takeDue(id identity.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.due[id] {

@@ -7,6 +7,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/sethvargo/go-retry"
+
+	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
 // A peer is dialed again after firstRedial, then after twice as long each time,
@@ -68,9 +70,7 @@ func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
 			pause = lastRedial
 			n.logger.Warn("configured peer is in another cluster", "peer", p.ID, "redial_in", pause)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if lifecycle.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

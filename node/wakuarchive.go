@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/identity"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
@@ -42,11 +43,11 @@ type sideArchive struct {
 	runStages func(context.Context, *message.Envelope, error) // Relay.Stored: with an error it only counts the message
 	committed []relay.Stage                                   // the consumers that need a message to be stored
 
-	stuck   atomic.Bool                    // a message has waited in vain, and none was taken since
-	skipped *lru.Cache[identity, struct{}] // delivered and not stored
+	stuck   atomic.Bool                       // a message has waited in vain, and none was taken since
+	skipped *lru.Cache[identity.ID, struct{}] // delivered and not stored
 
 	// fetched has the recovered messages, and whether each was delivered. Gossip may still bring them.
-	fetched *lru.Cache[identity, *atomic.Bool]
+	fetched *lru.Cache[identity.ID, *atomic.Bool]
 
 	untimely, behind, failed skips
 }
@@ -58,25 +59,19 @@ type skips struct {
 }
 
 func newSideArchive(o Options) (*sideArchive, error) {
-	skipped, err := lru.New[identity, struct{}](handledLength)
+	skipped, err := lru.New[identity.ID, struct{}](handledLength)
 	if err != nil {
 		return nil, err
 	}
-	fetched, err := lru.New[identity, *atomic.Bool](handledLength)
+	fetched, err := lru.New[identity.ID, *atomic.Bool](handledLength)
 	return &sideArchive{queue: o.ArchiveQueue, syncs: o.Sync, patience: archivePatience, logger: o.Logger, skipped: skipped, fetched: fetched}, err
 }
 
-// An identity tells apart messages with one Waku hash, which differ only in where their fields end.
-type identity struct {
-	hash                         message.Hash
-	topic, payload, contentTopic uint32 // lengths
-}
-
 // identityOf returns the identity of a message that the relay has decoded.
-func identityOf(env *message.Envelope) identity {
+func identityOf(env *message.Envelope) identity.ID {
 	m, _ := env.Message(counters.Site{})
 	hash, _ := env.Hash(counters.Site{})
-	return identity{hash, uint32(len(env.Topic())), uint32(len(m.GetPayload())), uint32(len(m.GetContentTopic()))}
+	return identity.Of(hash, env.Topic(), m)
 }
 
 // claim reports whether a message is to be delivered. Of a recovered message and its copy by gossip,

@@ -4,5 +4,5 @@
 //
 // A part holds a [Life] and calls it from its own Run, Ready and Close. The package
 // starts no goroutine and knows no error of a part: Run returns those. A [Warning] bounds what peers can
-// make a part log.
+// make a part log, and [Sleep] is a pause that ends with a context.
 package lifecycle

@@ -60,7 +60,7 @@ var rules = map[string]rule{
 
 	"corpus": {may: []string{"internal/lifecycle", "internal/option"}, never: slices.Concat(noLibp2p, noSQL)},
 
-	"filter": {may: []string{"counters", "message", "message/pb", "internal/address", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
+	"filter": {may: []string{"counters", "message", "message/pb", "internal/address", "internal/lifecycle", "internal/wire", "internal/identity"}, never: slices.Concat(noRoot, noSQL)},
 
 	"waku":                              {never: slices.Concat(noRoot, noSQL)},
 	"waku/metadata":                     {may: []string{"waku", "internal/lifecycle", "internal/wire"}, never: slices.Concat(noRoot, noSQL)},
@@ -81,15 +81,15 @@ var rules = map[string]rule{
 
 	"delivery/internal/perpool":  {},
 	"delivery/sqlite/migrations": {never: slices.Concat(noLibp2p, noSQL)},
-	"delivery/sqlite/nodriver":   {may: []string{"delivery", "delivery/sqlite/migrations", "delivery/internal/..."}, never: slices.Concat(noLibp2p, []string{pgx, sqlite})},
+	"delivery/sqlite/nodriver":   {may: []string{"delivery", "delivery/sqlite/migrations", "delivery/internal/...", "internal/lifecycle"}, never: slices.Concat(noLibp2p, []string{pgx, sqlite})},
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
-		"storesync/...", "filter", "delivery", "corpus", "waku/...", "node/internal/...", "internal/identified", "internal/lifecycle", "internal/option",
+		"storesync/...", "filter", "delivery", "corpus", "waku/...", "node/internal/...", "internal/identified", "internal/lifecycle", "internal/option", "internal/identity",
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
-		"bench/internal/...", "internal/interleave", "internal/wire",
+		"bench/internal/...", "internal/interleave", "internal/wire", "internal/lifecycle",
 	}},
 	"bench/internal/bare":     {may: []string{"counters", "relay", "verdict"}, never: noSQL},
 	"bench/internal/machine":  {may: []string{"counters", "verdict", "internal/command"}, never: noLibp2p},
@@ -129,6 +129,7 @@ var rules = map[string]rule{
 	"internal/evidence":            {may: []string{"verdict"}},
 	"verdict/internal/gotest":      {},
 	"internal/identified":          {never: slices.Concat(noRoot, noSQL)},
+	"internal/identity":            {may: []string{"message", "message/pb"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/interleave":          {may: []string{"verdict"}},
 	"internal/lifecycle":           {never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/internal/migrations": {never: slices.Concat(noLibp2p, noSQL)},
@@ -148,7 +149,7 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/commits":         {may: []string{"internal/command"}},
 	"cmd/msgpath/internal/dist":            {},
 	"cmd/msgpath/internal/provezero":       {may: []string{"counters", "internal/sitelist", "internal/command"}, never: noSQL},
-	"cmd/msgpath/internal/queues":          {may: []string{"delivery/...", "message", "node", "verdict", "internal/redact"}},
+	"cmd/msgpath/internal/queues":          {may: []string{"delivery/...", "message", "node", "verdict", "internal/redact", "internal/escape"}},
 	"cmd/msgpath/internal/selftest":        {may: []string{"", "bench", "counters", "message", "message/pb", "relay", "verdict/...", "internal/command"}},
 	"cmd/msgpath/internal/uncounted":       {},
 

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
 const (
@@ -99,7 +101,7 @@ func (d *Database) takeTurn(ctx context.Context) (pass func(), err error) {
 		used.since = time.Now()
 	}
 	if time.Since(used.since) >= spell {
-		if err := wait(ctx, breather); err != nil {
+		if err := lifecycle.Sleep(ctx, breather); err != nil {
 			pass()
 			return nil, err
 		}
@@ -157,7 +159,7 @@ func (d *Database) begin(ctx context.Context, conn *sql.Conn) (*sql.Tx, error) {
 		if code(err) != busyCode || time.Since(start) > busyTimeout {
 			return nil, err
 		}
-		if err := wait(ctx, pause); err != nil {
+		if err := lifecycle.Sleep(ctx, pause); err != nil {
 			return nil, err
 		}
 	}
@@ -175,15 +177,6 @@ func code(err error) int {
 		return e.Code() & 0xff
 	}
 	return 0
-}
-
-func wait(ctx context.Context, pause time.Duration) error {
-	select {
-	case <-time.After(pause):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // Savepoint implements delivery.Database.

@@ -18,6 +18,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -122,18 +123,10 @@ func (t tried) reason() string {
 	return "the reason is not known"
 }
 
-// printable returns s in one line, without characters that control a terminal.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case unicode.IsSpace(r):
-			return ' '
-		case unicode.IsPrint(r):
-			return r
-		}
-		return unicode.ReplacementChar
-	}, s)
-}
+var oneLine = strings.NewReplacer("\n", " ", "\r", " ", "\t", " ")
+
+// printable is escape.Line, except that the line breaks and tabs of an error become spaces.
+func printable(s string) string { return escape.Line(oneLine.Replace(s)) }
 
 // wrap returns s in lines that fit a terminal and begin with indent.
 func wrap(indent, s string) string {

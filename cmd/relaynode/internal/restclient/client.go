@@ -21,6 +21,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
+	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
 // Errors of a Client on which a caller may branch. Other refusals are a *StatusError.
@@ -187,12 +188,10 @@ func call[T rest.Published | rest.StorePage](ctx context.Context, c *Client, met
 	defer cancel()
 	body, err := c.open(ctx, method, path, request)
 	for pause := firstPause; rest.StatusOf(err) == http.StatusTooManyRequests && pause <= lastPause; pause *= 2 {
-		select {
-		case <-time.After(pause):
-			body, err = c.open(ctx, method, path, request)
-		case <-ctx.Done():
+		if lifecycle.Sleep(ctx, pause) != nil {
 			return answer, err
 		}
+		body, err = c.open(ctx, method, path, request)
 	}
 	if err != nil {
 		return answer, err
