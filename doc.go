@@ -1,5 +1,20 @@
-// Package msgpath embeds what a benchmark run of this project is judged by, which is the counts
-// of every path and the budgets, and the results of the crash lab.
+// Package msgpath is the root of a toolkit that counts how often a Go program decodes, hashes,
+// encodes and copies each message, per call site, and fails CI when a count rises. It includes an
+// instrumented gossipsub and Waku relay node, a transactional outbox and inbox, and a crash lab.
+//
+// # Where to start
+//
+//   - To trace your own program, or to run the benchmark and its gate, use the command
+//     [github.com/msgpath/msgpath/cmd/msgpath]. The README has the first steps.
+//   - To count at call sites of your choice, import [github.com/msgpath/msgpath/counters].
+//   - To run a relay, use the command [github.com/msgpath/msgpath/cmd/relaynode], or embed
+//     [github.com/msgpath/msgpath/node] in your program.
+//   - To send and handle messages in your database's transactions, import
+//     [github.com/msgpath/msgpath/delivery].
+//   - To read, compare and gate results from Go, import [github.com/msgpath/msgpath/verdict].
+//
+// docs/ARCHITECTURE.md describes the other packages. This one only embeds what the commands need of
+// the repository: the expected counts, the budgets and the results of the crash lab.
 package msgpath
 
 import "embed"
