@@ -1,7 +1,3 @@
-// Package command runs a program, such as go or git, to its end.
-//
-// When the context ends, the program is interrupted, so that go can remove its temporary files and
-// git its locks. It is killed if it has not ended 10 s later.
 package command
 
 import (
