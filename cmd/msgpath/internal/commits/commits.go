@@ -34,11 +34,11 @@ type Build struct {
 	Commit  string
 	Package string   // for example ./cmd/msgpath
 	Flags   []string // of go build
-	Tree    string   // absolute scratch directory, which is replaced; Tree.index is written too
+	Tree    string   // absolute scratch directory, which is replaced
 	Program string   // absolute path of the result
 }
 
-// Run checks the commit out, with an index of its own, and compiles it.
+// Run checks the commit out and compiles it.
 func (b Build) Run(ctx context.Context) error {
 	where, err := command.Text(ctx, b.Dir, nil, "git", "rev-parse", "--show-toplevel", "--show-prefix")
 	if err != nil {
@@ -48,11 +48,7 @@ func (b Build) Run(ctx context.Context) error {
 		return err
 	}
 	top, module, _ := strings.Cut(where, "\n")
-	index := []string{"GIT_INDEX_FILE=" + b.Tree + ".index"}
-	if _, err := command.Text(ctx, top, index, "git", "read-tree", b.Commit); err != nil {
-		return err
-	}
-	if _, err := command.Text(ctx, top, index, "git", "checkout-index", "--all", "--prefix="+b.Tree+"/"); err != nil {
+	if err := Checkout(ctx, top, b.Commit, b.Tree); err != nil {
 		return err
 	}
 	_, err = command.Text(ctx, filepath.Join(b.Tree, module), nil, slices.Concat([]string{"go", "build", "-buildvcs=false", "-o", b.Program}, b.Flags, []string{b.Package})...)

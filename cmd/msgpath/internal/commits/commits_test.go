@@ -17,6 +17,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/msgpath/msgpath/internal/command"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -93,7 +95,7 @@ func TestBuild(t *testing.T) {
 		if err := b.Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := Command(t.Context(), "", nil, b.Program); got != b.Commit {
+		if got, err := command.Text(t.Context(), "", nil, b.Program); got != b.Commit {
 			t.Errorf("the build of %s prints %q, %v", b.Commit, got, err)
 		}
 	}

@@ -1,5 +1,6 @@
-// Package commits builds a program as it is at a commit.
+// Package commits finds the commit that a change is based on, writes a commit's files, and builds
+// a program from them.
 //
-// The commit's files are written to a directory of the caller's and built there, so that
-// neither the working tree nor the repository changes.
+// The files go to a directory of the caller's, so that neither the working tree nor the
+// repository changes, even if the process is killed.
 package commits

@@ -1,0 +1,67 @@
+//go:build !msgpathcounters
+
+package commits
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestMergeBase(t *testing.T) {
+	top := filepath.Dir(repository(t, "one", "two", "three"))
+	git(t, top, "branch", "-M", "work")
+	for _, step := range []struct{ name, commands, want string }{
+		{"the only branch", "", "three"},
+		{"no default branch", "branch release one", "no default branch"},
+		{"a local one", "branch master one", "one"},
+		{"a remote copy that is ahead", "update-ref refs/remotes/origin/master two", "two"},
+		{"a local copy that is ahead", "update-ref refs/remotes/origin/master one; branch -f master two", "two"},
+		{"commits that are not pushed", "checkout -q master", "one"},
+		{"the remote's choice", "update-ref refs/remotes/origin/dev/x two; symbolic-ref refs/remotes/origin/HEAD refs/remotes/origin/dev/x", "two"},
+		{"a detached HEAD", "checkout -q three", "two"},
+		{"another history", "checkout -q --orphan lone; commit -qm lone", "no commit in common"},
+	} {
+		for line := range strings.SplitSeq(step.commands, ";") {
+			if line != "" {
+				git(t, top, strings.Fields(line)...)
+			}
+		}
+		got, _, err := MergeBase(t.Context(), top)
+		if err != nil {
+			got = err.Error()
+		} else {
+			got = git(t, top, "log", "-1", "--format=%s", got)
+		}
+		if !strings.Contains(got, step.want) {
+			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
+		}
+	}
+}
+
+// A submodule has its commit of that time, even if it has since been removed. Sparseness and hooks
+// belong to the user's own checkout.
+func TestCheckout(t *testing.T) {
+	inner, top := filepath.Dir(repository(t, "old", "new")), filepath.Dir(repository(t, "one"))
+	git(t, top, "-c", "protocol.file.allow=always", "submodule", "-q", "add", inner, "third party")
+	git(t, filepath.Join(top, "third party"), "checkout", "-q", "old")
+	git(t, top, "commit", "-qam", "add")
+	git(t, top, "rm", "-q", "third party")
+	git(t, top, "sparse-checkout", "set", "elsewhere")
+	hook, tree := filepath.Join(top, ".git/hooks/post-index-change"), t.TempDir()
+	write(t, hook, "#!/bin/sh\nrm \"$0\"\n")
+	if err := os.Chmod(hook, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := Checkout(t.Context(), top, "HEAD", tree); err != nil {
+		t.Fatal(err)
+	}
+	for file, want := range map[string]string{
+		filepath.Join(tree, "module/cmd/m/main.go"): `"one"`, filepath.Join(tree, "third party/module/cmd/m/main.go"): `"old"`, hook: "rm",
+	} {
+		if text, err := os.ReadFile(file); !strings.Contains(string(text), want) {
+			t.Errorf("%s has %q, %v, want %s", file, text, err, want)
+		}
+	}
+}
