@@ -51,7 +51,7 @@ func (r Result) same() string {
 		return "nothing was counted, and no rise is shown in " + list(r.Measured)
 	}
 	which := "all"
-	if len(r.Causes) > 0 {
+	if len(r.Causes) > 0 || r.acceptsRise() {
 		which = "all other"
 	}
 	return fmt.Sprintf("%s counts of %s (%d)", which, list(r.Counted), r.Equal)

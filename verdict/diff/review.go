@@ -1,0 +1,95 @@
+package diff
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Acceptance is a record of counts that are intended, even if they are higher than before.
+type Acceptance struct {
+	Counts verdict.Record
+	Reason string // follows "accepted, because" in a note
+}
+
+// Review is [Compare] for a change under review, whose sides are known to be of the same project.
+//
+// A rise passes, as one of [Result.Rises] and with a note, if wherever it shows an acceptance has
+// the count that was measured: one that is higher or lower excuses nothing. If the sides have no
+// series in common, those from before have vanished.
+func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Result {
+	r := Compare(before, after, o)
+	if r.Exit == verdict.ExitUnexamined && len(before.Runs) > 0 && len(evidence.Match(before, after).Pairs) == 0 {
+		r.Problems = []Problem{{Exit: verdict.ExitFailed, Sentence: "no longer measured: " + list(abridge(names(before.Series())))}}
+	}
+
+	reasons := make(map[seriesEvent]string)
+	for _, a := range slices.Backward(accepted) { // the first wins
+		for _, count := range agreeing(a.Counts, after, o) {
+			reasons[count] = a.Reason
+		}
+	}
+	var notes []string
+	excused := make(map[string][]string) // names of series, by note
+	r.Causes = slices.DeleteFunc(r.Causes, func(c Cause) bool {
+		if c.Better || slices.ContainsFunc(c.Places, func(p Change) bool { return reasons[seriesEvent{p.Series, p.Event}] == "" }) {
+			return false
+		}
+		for _, p := range c.Places {
+			note := acceptedNote + reasons[seriesEvent{p.Series, p.Event}]
+			notes, excused[note] = append(notes, note), append(excused[note], p.Name())
+		}
+		r.Rises = append(r.Rises, c.Sentence)
+		return true
+	})
+	for _, note := range unique(notes) {
+		r.Notes = append(r.Notes, note+": "+list(abridge(unique(excused[note]))))
+	}
+
+	r.Exit = verdict.ExitOK
+	if slices.ContainsFunc(r.Causes, func(c Cause) bool { return o.EveryChange || !c.Better }) {
+		r.Exit = verdict.ExitFailed
+	}
+	for _, p := range r.Problems {
+		r.Exit = max(r.Exit, p.Exit)
+	}
+	r.Verdict = r.Headline()[0].Verdict
+	return r
+}
+
+const acceptedNote = "accepted, because "
+
+// acceptsRise reports whether [Review] took a changed count out of the causes.
+func (r Result) acceptsRise() bool {
+	return slices.ContainsFunc(r.Notes, func(note string) bool { return strings.HasPrefix(note, acceptedNote) })
+}
+
+// seriesEvent is the count of one event in one series.
+type seriesEvent struct {
+	verdict.Series
+	event string
+}
+
+// agreeing returns the counts that both records have, and that do not differ.
+func agreeing(recorded, measured verdict.Record, o Options) (counts []seriesEvent) {
+	differs := make(map[seriesEvent]bool)
+	for _, cause := range Compare(recorded, measured, o).Causes {
+		for _, p := range cause.Places {
+			differs[seriesEvent{p.Series, p.Event}] = true
+		}
+	}
+	matched := evidence.Match(recorded, measured)
+	for _, p := range matched.Pairs {
+		if slices.ContainsFunc(matched.Gaps, func(g evidence.Gap) bool { return g.Series == p.Series && g.Exit != verdict.ExitOK }) {
+			continue
+		}
+		for _, event := range p.Events {
+			if count := (seriesEvent{p.Series, event}); !differs[count] {
+				counts = append(counts, count)
+			}
+		}
+	}
+	return counts
+}
