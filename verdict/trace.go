@@ -104,7 +104,7 @@ func readTrace(data []byte) (Record, error) {
 		series := Series{run.Scenario, run.Path}
 		numbers[series]++
 		r.addTracedRun(Run{
-			Series: series, Number: numbers[series], Messages: run.Messages, Unusable: run.Invalid, Traced: true, Unit: run.Unit, Estimated: run.Estimated,
+			Series: series, Number: numbers[series], Package: strings.TrimSuffix(t.Command, ".test"), Messages: run.Messages, Unusable: run.Invalid, Traced: true, Unit: run.Unit, Estimated: run.Estimated,
 			SizeFrom: run.SizeFrom, CopyStacks: run.CopyStacks,
 			Counted: t.Counted, Nodes: []Node{{Name: "-", Role: RoleAll, Delivered: run.Messages}},
 		}, run, facts)

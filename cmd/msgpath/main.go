@@ -43,11 +43,12 @@ func main() {
 
 // commands is what the command line may say.
 type commands struct {
-	Trace     traceCommand     `cmd:"" help:"Show how often any Go program decodes, hashes, encodes and copies each message."`
+	Check     checkCommand     `cmd:"" help:"Fail if a change makes a Go module's benchmarks do more work per message."`
 	Bench     benchCommand     `cmd:"" help:"Run a benchmark, check the results and write them."`
-	BenchDiff benchDiffCommand `cmd:"" help:"Build two commits and benchmark them against each other, interleaved."`
 	Diff      diffCommand      `cmd:"" help:"Compare results from before and after a change."`
 	Gate      gateCommand      `cmd:"" help:"Check results against budgets; create or tighten a budget."`
+	Trace     traceCommand     `cmd:"" help:"Show how often any Go program decodes, hashes, encodes and copies each message."`
+	BenchDiff benchDiffCommand `cmd:"" help:"Build two commits and benchmark them against each other, interleaved."`
 	Report    reportCommand    `cmd:"" help:"Show a run as an HTML page, a Markdown document or text."`
 	Lock      lockCommand      `cmd:"" help:"Write a lock file of exact counts, for version control."`
 	Vet       vetCommand       `cmd:"" help:"Find decodes, encodes, hashes and copies that nothing counts."`

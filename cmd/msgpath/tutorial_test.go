@@ -28,11 +28,20 @@ func TestTracePage(t *testing.T) {
 	newReader(t).follow(readPage(t, "docs/trace.md"))
 }
 
+// The README shows the check of the tutorial's edit.
+func TestReadmeCheck(t *testing.T) {
+	testutil.Slow(t)
+	r := newReader(t)
+	edit, _, _ := strings.Cut(section(t, "docs/trace.md", "### 1. Check a change"), "```sh slow\nmsgpath check")
+	r.follow(edit)
+	r.follow(section(t, "README.md", "## Check your own code"))
+}
+
 // The README's commands for tracing run on the relay of the tutorial.
 func TestReadmeTracing(t *testing.T) {
 	testutil.Slow(t)
 	r := newReader(t)
-	for _, block := range codeBlock.FindAllStringSubmatch(section(t, "docs/trace.md", "### 1. Trace"), -1) {
+	for _, block := range codeBlock.FindAllStringSubmatch(section(t, "docs/trace.md", "### 2. Trace"), -1) {
 		r.save(block[3])
 	}
 	r.follow(section(t, "README.md", "## Trace your own program"))
@@ -44,7 +53,7 @@ func TestTutorialDownloads(t *testing.T) {
 		t.Skip("make check runs this: it needs the module proxy")
 	}
 	r, ran := &reader{T: t, dir: t.TempDir()}, false
-	for _, block := range codeBlock.FindAllStringSubmatch(section(t, "docs/trace.md", "### 1. Trace"), -1) {
+	for _, block := range codeBlock.FindAllStringSubmatch(section(t, "docs/trace.md", "### 2. Trace"), -1) {
 		if name := fileName.FindStringSubmatch(block[3]); name != nil {
 			if err := os.WriteFile(filepath.Join(r.dir, name[1]), []byte(block[3]), 0o644); err != nil {
 				t.Fatal(err)
@@ -91,7 +100,10 @@ func newReader(t *testing.T) *reader {
 		t.Fatal(err)
 	}
 	t.Setenv("GOFLAGS", "-mod=mod")
-	t.Setenv("GOPROXY", "off")
+	for _, variable := range checkEnvironment(t, t.TempDir()) {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
 	r := &reader{T: t, root: root}
 	r.newDir()
 	return r

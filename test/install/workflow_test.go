@@ -2,7 +2,6 @@ package install
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,7 +10,6 @@ import (
 
 // workflow is the part of a GitHub workflow that the test runs.
 type workflow struct {
-	Env  map[string]string
 	Jobs map[string]struct{ Steps []step }
 }
 
@@ -21,20 +19,14 @@ type step struct {
 }
 
 // run does what a runner does for a pull request whose merge commit is the HEAD of origin.
-// It returns the log, the job summary and the exit code of the last step that ran.
-func (w workflow) run(t *testing.T, origin shell) (log, summary string, code int) {
+// It returns the log and the exit code of the last step that ran.
+func (w workflow) run(t *testing.T, origin shell) (log string, code int) {
 	t.Helper()
-	temp := t.TempDir()
-	runner := origin.in(t.TempDir())
-	runner = runner.with("ORIGIN="+origin.dir, "GITHUB_WORKSPACE="+runner.dir, "GITHUB_SHA="+origin.run(t, "git rev-parse HEAD"),
-		"RUNNER_TEMP="+temp, "GITHUB_STEP_SUMMARY="+filepath.Join(temp, "summary"))
-	runner.run(t, `touch "$GITHUB_STEP_SUMMARY"`)
-	for _, s := range w.Jobs["diff"].Steps {
+	runner := origin.in(t.TempDir()).with("ORIGIN=" + origin.dir)
+	for _, s := range w.Jobs["check"].Steps {
 		sh, script := runner, s.Run
-		for _, env := range []map[string]string{w.Env, s.Env} {
-			for name, value := range env {
-				sh = sh.with(name + "=" + value)
-			}
+		for name, value := range s.Env {
+			sh = sh.with(name + "=" + value)
 		}
 		switch {
 		case strings.HasPrefix(s.Uses, "actions/checkout@"):
@@ -51,7 +43,7 @@ func (w workflow) run(t *testing.T, origin shell) (log, summary string, code int
 			break
 		}
 	}
-	return log, read(t, temp, "summary"), code
+	return log, code
 }
 
 func testWorkflow(t *testing.T, user shell) {
@@ -62,11 +54,11 @@ func testWorkflow(t *testing.T, user shell) {
 	for _, tt := range []struct {
 		name, change string
 		code         int
-		log, summary string // patterns
+		log          string // a pattern
 	}{
-		{"lines move", `sed -i '1a // A comment.' notes/notes.go`, 0, "BenchmarkHandle", "SAME"},
-		{"second decode", `sed -i 's/return note, nil/return note, json.Unmarshal(data, note)/' notes/notes.go`, 1, `^::error file=notes/notes\.go,line=13,`, "WORSE"},
-		{"benchmark renamed away", `sed -i s/BenchmarkHandle/handle/ relay_test.go`, 3, "^::error.*no message is declared", "UNUSABLE"},
+		{"lines move", `sed -i '1a // A comment.' notes/notes.go`, 0, "^::notice.*SAME"},
+		{"second decode", `sed -i 's/return note, nil/return note, json.Unmarshal(data, note)/' notes/notes.go`, 1, `^::error file=notes/notes\.go,line=13,`},
+		{"benchmark renamed away", `sed -i s/BenchmarkHandle/handle/ relay_test.go`, 1, "^::error.*no longer measured"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			origin := user.in(t.TempDir())
@@ -77,12 +69,11 @@ func testWorkflow(t *testing.T, user shell) {
 				git init -q -b trunk; git add .; git commit -qm base
 				git checkout -qb change; `+tt.change+`; git commit -qam change
 				git checkout -qb merge trunk; git merge -q --no-ff -m merge change`)
-			log, summary, code := w.run(t, origin)
+			log, code := w.run(t, origin)
 			if code != tt.code || strings.Contains(log, "::error") != (code != 0) {
 				t.Errorf("exit code %d, want %d, and error annotations only on failure:\n%s", code, tt.code, log)
 			}
 			match(t, log, tt.log)
-			match(t, summary, tt.summary)
 		})
 	}
 }

@@ -146,6 +146,7 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/annotate":        {may: []string{"verdict/...", "internal/escape"}},
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/msgpath/internal/commits", "internal/command"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/msgpath/internal/benchdiff"}},
+	"cmd/msgpath/internal/check":           {may: []string{"verdict", "verdict/diff", "internal/command", "internal/escape", "internal/evidence", "internal/textfile", "cmd/msgpath/internal/commits", "cmd/msgpath/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
 	"cmd/msgpath/internal/commits":         {may: []string{"internal/command"}},
 	"cmd/msgpath/internal/dist":            {},
 	"cmd/msgpath/internal/provezero":       {may: []string{"counters", "internal/sitelist", "internal/command"}, never: noSQL},

@@ -23,7 +23,8 @@ import (
 // Options of a traced go command.
 type Options struct {
 	Settings
-	Folder string // for the traces of programs that the command runs; "" is for none
+	Folder string   // for the traces of programs that the command runs; "" is for none
+	Env    []string // added to the environment
 	Stdout io.Writer
 	Stderr io.Writer
 }
@@ -99,7 +100,7 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 	command := exec.CommandContext(ctx, "go", args...)
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, o.Stdout, o.Stderr
 	config.Progress = compiled.Name()
-	command.Env = append(os.Environ(), config.Environment())
+	command.Env = slices.Concat(os.Environ(), o.Env, []string{config.Environment()})
 	if o.Folder != "" {
 		folder, err := filepath.Abs(o.Folder) // the program may run elsewhere, as tests do
 		if err != nil {

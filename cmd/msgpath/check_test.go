@@ -1,0 +1,120 @@
+package main
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/testutil"
+)
+
+// TestCheckCommand runs testdata/check. Each script begins in a small module without a repository.
+func TestCheckCommand(t *testing.T) {
+	testscript.Run(t, testscript.Params{
+		Dir:                 "testdata/check",
+		RequireExplicitExec: true,
+		Setup: func(env *testscript.Env) error {
+			env.Vars, env.Cd = append(env.Vars, checkFixture(t, env.WorkDir)...), filepath.Join(env.WorkDir, "repo")
+			return nil
+		},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "checks": checks, "commit": commitAll},
+		Condition: func(name string) (bool, error) {
+			if name != "slow" {
+				return false, errors.New("unknown condition")
+			}
+			return testutil.SlowEnabled(), nil
+		},
+	})
+}
+
+// checkFixture writes the module into dir/repo, and returns the environment in which to check it.
+func checkFixture(t testing.TB, dir string) []string {
+	module, err := txtar.ParseFile("testdata/check-module.txtar")
+	if err == nil {
+		err = txtar.Write(module, dir)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+	return checkEnvironment(t, dir)
+}
+
+// checkEnvironment keeps the user's configuration of git and cached traces away from a test. It
+// shares the build cache.
+func checkEnvironment(t testing.TB, dir string) []string {
+	buildCache, err := command.Text(t.Context(), "", nil, "go", "env", "GOCACHE")
+	if err != nil {
+		t.Error(err)
+	}
+	return []string{
+		"GOCACHE=" + buildCache, "GOPROXY=off", "XDG_CACHE_HOME=" + filepath.Join(dir, ".cache"),
+		"GIT_CONFIG_GLOBAL=" + filepath.Join(dir, "gitconfig"), "GIT_CONFIG_NOSYSTEM=1", "GIT_ALLOW_PROTOCOL=file",
+		"GIT_AUTHOR_NAME=test", "GIT_AUTHOR_EMAIL=test@example.org", "GIT_COMMITTER_NAME=test", "GIT_COMMITTER_EMAIL=test@example.org",
+	}
+}
+
+// commit commits everything, on the branch main of a new repository if there is none here.
+func commitAll(ts *testscript.TestScript, _ bool, _ []string) {
+	if _, err := os.Stat(ts.MkAbs(".git")); err != nil {
+		ts.Check(ts.Exec("git", "init", "-q", "-b", "main"))
+	}
+	ts.Check(ts.Exec("git", "add", "-A"))
+	ts.Check(ts.Exec("git", "commit", "-q", "-m", "change"))
+}
+
+// checks CODE ARGS… runs msgpath check and wants its exit code. It must leave no temporary file,
+// and change no other, in git's directories either.
+func checks(ts *testscript.TestScript, neg bool, args []string) {
+	before := filesOf(ts)
+	exits(ts, neg, append([]string{args[0], "msgpath", "check"}, args[1:]...))
+	if changes := cmp.Diff(before, filesOf(ts)); changes != "" {
+		ts.Fatalf("msgpath check changed files (-before +after):\n%s", changes)
+	}
+}
+
+func filesOf(ts *testscript.TestScript) map[string]string {
+	files := make(map[string]string)
+	ts.Check(filepath.WalkDir(ts.Getenv("WORK"), func(name string, entry fs.DirEntry, err error) error {
+		if name == ts.Getenv("XDG_CACHE_HOME") {
+			return filepath.SkipDir
+		}
+		if files[name] = "no regular file"; err == nil && entry.Type().IsRegular() {
+			files[name] = fmt.Sprintf("%x", sha256.Sum256([]byte(ts.ReadFile(name))))
+		}
+		return err
+	}))
+	return files
+}
+
+// BenchmarkRepeatedCheck times a check of a small module after an edit, with the base's trace in
+// the cache. The goal is at most 10 s.
+func BenchmarkRepeatedCheck(b *testing.B) {
+	dir := b.TempDir()
+	env := checkFixture(b, dir)
+	shell := func(script string) string {
+		sh := exec.CommandContext(b.Context(), "sh", "-ec", script)
+		sh.Dir, sh.Env = filepath.Join(dir, "repo"), append(os.Environ(), env...)
+		out, err := sh.CombinedOutput()
+		if err != nil {
+			b.Fatalf("%s: %v\n%s", script, err, out)
+		}
+		return string(out)
+	}
+	shell("cp ../other_test.go codec; git init -q -b main; git add .; git commit -qm base; msgpath check")
+	for b.Loop() {
+		if out := shell(`echo "const _ = $$" >>codec/frame.go; msgpath check`); !strings.Contains(out, "reused 2 of") {
+			b.Fatalf("the base was traced again:\n%s", out)
+		}
+	}
+}

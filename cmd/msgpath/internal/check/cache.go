@@ -1,0 +1,117 @@
+package check
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"time"
+)
+
+// keepTraces is how long a trace that is not used stays in the cache.
+const keepTraces = 7 * 24 * time.Hour
+
+// A cache keeps the traces of a base. It only saves time, so it ignores a directory that cannot be
+// read or written.
+type cache struct {
+	dir       string // "" if the user has no cache directory
+	condition []byte // digest of what all of the base's traces depend on
+}
+
+func openCache(b *base) (cache, error) {
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return cache{}, nil
+	}
+	sum := sha256.New()
+	fmt.Fprintf(sum, "%s %q %d", b.commit, b.goEnv, runtime.NumCPU())
+	for _, name := range []string{"GOMAXPROCS", "GOGC", "GOMEMLIMIT", "GODEBUG"} {
+		fmt.Fprintf(sum, " %q", os.Getenv(name))
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return cache{}, err
+	}
+	files := []string{self}
+	if work := b.workspace(); work != "" {
+		files = append(files, work)
+	}
+	for _, name := range files {
+		if err := copyFile(sum, name); err != nil {
+			return cache{}, err
+		}
+	}
+	for _, module := range b.shared {
+		describeFiles(sum, module)
+	}
+	c := cache{dir: filepath.Join(dir, "msgpath", "check"), condition: sum.Sum(nil)} //msgpath:uncounted of settings, not a message
+	c.evict()
+	return c, nil
+}
+
+func copyFile(w io.Writer, name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.Copy(w, f)
+	return err
+}
+
+// describeFiles writes the name, size and time of each file below dir.
+func describeFiles(w io.Writer, dir string) {
+	_ = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil: // the go command cannot read it either
+		case entry.IsDir() && entry.Name() == ".git":
+			return filepath.SkipDir
+		case !entry.IsDir():
+			if info, err := os.Stat(name); err == nil {
+				fmt.Fprintf(w, " %q %d %d", name, info.Size(), info.ModTime().UnixNano())
+			}
+		}
+		return nil
+	})
+}
+
+func (c cache) file(key string) string {
+	return filepath.Join(c.dir, fmt.Sprintf("%x.trace", sha256.Sum256(fmt.Append(nil, c.condition, key)))) //msgpath:uncounted of settings, not a message
+}
+
+// get returns a trace, or nil.
+func (c cache) get(key string) []byte {
+	if c.dir == "" {
+		return nil
+	}
+	_ = os.Chtimes(c.file(key), time.Time{}, time.Now()) // for evict
+	data, err := os.ReadFile(c.file(key))
+	if err != nil {
+		return nil
+	}
+	return data
+}
+
+// put stores a trace. It appears by rename, so that no other check reads half of it.
+func (c cache) put(key string, data []byte) {
+	if c.dir == "" || os.MkdirAll(c.dir, 0o700) != nil {
+		return
+	}
+	partial := filepath.Join(c.dir, "partial-"+rand.Text())
+	if os.WriteFile(partial, data, 0o600) != nil || os.Rename(partial, c.file(key)) != nil {
+		_ = os.Remove(partial)
+	}
+}
+
+func (c cache) evict() {
+	entries, _ := os.ReadDir(c.dir)
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > keepTraces {
+			_ = os.Remove(filepath.Join(c.dir, entry.Name()))
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package check
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// The number of rounds is fixed before the first, as the paired test requires.
+const (
+	rounds       = 20
+	roundSeconds = 0.1 // of one side, without the benchmark's set-up
+	shortRun     = 2   // iterations; with 1, go test would call the benchmark function only once
+)
+
+// time measures the CPU time of the benchmarks behind runs, on untraced builds of the base and the
+// working tree. Each round is a pair of fresh processes, in the order A B, B A.
+func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (records [2]verdict.Record, err error) {
+	pairing := rand.Text()
+	for side := range records {
+		records[side].Environment = map[string]string{verdict.Pairing: pairing}
+	}
+	iterations := make([]int, len(runs))
+	for round := range rounds { // outermost, so that a noisy spell costs each benchmark one round
+		c.logf("timing, round %d of %d", round+1, rounds)
+		for i, of := range runs {
+			for _, side := range []int{round % 2, 1 - round%2} {
+				run := verdict.Run{Series: of.Series, Number: round + 1}
+				seconds, err := trees[side].cpuTime(ctx, of, &iterations[i])
+				if failed, ok := errors.AsType[*failure](err); ok {
+					c.logFailure(trees[side], benchmarkOf(of), failed)
+					run.Unusable = failed.why + " without tracing"
+					records[1-side].Runs, records[1-side].Samples = nil, nil
+					records[side].Runs, records[side].Samples = []verdict.Run{run}, nil
+					return records, nil
+				} else if err != nil {
+					return records, err
+				}
+				records[side].Runs = append(records[side].Runs, run)
+				records[side].Samples = append(records[side].Samples, verdict.Sample{Series: run.Series, Metric: verdict.CPUTime, Run: run.Number, Value: seconds})
+			}
+		}
+	}
+	return records, nil
+}
+
+// cpuTime returns the CPU time of one iteration. It chooses their number if that is 0.
+//
+// Only a process's total is known, so that of a short run is subtracted: it has the same start-up
+// and set-up. Each round has its own, or one error in it would bias all.
+func (t *tree) cpuTime(ctx context.Context, of verdict.Run, iterations *int) (seconds float64, err error) {
+	p, bench := program{of.Package, false}, exactly(fullName(of))
+	if *iterations == 0 {
+		printed, _, err := t.run(ctx, p, bench, fmt.Sprint(roundSeconds, "s"))
+		if err != nil {
+			return 0, err
+		}
+		*iterations = lengths[0].iterations
+		if each := slowest(printed); each > 0 {
+			*iterations = int(min(roundSeconds/each, 1e9)) + 1
+		}
+	}
+	var totals [2]float64
+	for i, n := range []int{shortRun, shortRun + *iterations} {
+		printed, cpu, err := t.run(ctx, p, bench, strconv.Itoa(n)+"x")
+		if err != nil {
+			return 0, err
+		}
+		if !bytes.Contains(printed, []byte(fullName(of))) {
+			return 0, &failure{"the benchmark did not run", string(printed)}
+		}
+		totals[i] = cpu.Seconds()
+	}
+	const least = 1e-6 // the ratio of a pair needs times above 0
+	return max(totals[1]-totals[0], least) / float64(*iterations), nil
+}

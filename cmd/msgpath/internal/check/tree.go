@@ -1,0 +1,174 @@
+package check
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/internal/command"
+)
+
+// A tree is one side of the comparison: the working tree, or a copy of the base.
+type tree struct {
+	name     string   // for messages
+	dir      string   // where the go command runs
+	env      []string // of the go command
+	scratch  string
+	settings trace.Settings
+	log      io.Writer
+
+	packages   map[string]*goPackage // by import path
+	benchmarks []benchmark
+	programs   map[program]built
+}
+
+// A program is the test binary of a package.
+type program struct {
+	pkg    string
+	traced bool
+}
+
+type built struct {
+	file string
+	err  error
+}
+
+// A failure is a benchmark that does not build or pass. It makes a run invalid, whereas any other
+// error ends the check.
+type failure struct{ why, output string }
+
+const doesNotBuild = "its package does not build"
+
+func (f *failure) Error() string { return f.why }
+
+func newTree(name, dir, scratch string, o Options) (*tree, error) {
+	t := &tree{name: name, dir: dir, scratch: scratch, settings: o.Settings, log: o.Log, packages: make(map[string]*goPackage), programs: make(map[program]built)}
+	return t, os.Mkdir(scratch, 0o700)
+}
+
+func (t *tree) has(b benchmark) bool { return slices.Contains(t.benchmarks, b) }
+
+// goEnvironment is the output of go env.
+type goEnvironment map[string]string
+
+func readGoEnvironment(ctx context.Context, dir string) (env goEnvironment, err error) {
+	out, err := command.Output(ctx, dir, nil, "go", "env", "-json")
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(out, &env); err != nil {
+		return nil, fmt.Errorf("read the output of go env: %w", err)
+	}
+	delete(env, "GOGCCFLAGS") // names a new temporary directory each time
+	// With -mod=mod the go command would edit go.mod.
+	env["GOFLAGS"] = modFlag.ReplaceAllString(env["GOFLAGS"], "-mod=readonly")
+	if env["GOWORK"] == "off" {
+		env["GOWORK"] = ""
+	}
+	if env["GOMOD"] == os.DevNull {
+		env["GOMOD"] = ""
+	}
+	if env["GOMOD"] == "" && env["GOWORK"] == "" {
+		return nil, fmt.Errorf("%s is in no Go module: run msgpath check in a directory with go.mod or go.work, or below one", dir)
+	}
+	return env, nil
+}
+
+var modFlag = regexp.MustCompile(`--?mod=(mod|readonly)\b`)
+
+// vendors reports whether the go command takes dependencies from the vendor directory in dir.
+func (env goEnvironment) vendors(dir string) bool {
+	return exists(filepath.Join(dir, "vendor", "modules.txt")) && !modFlag.MatchString(env["GOFLAGS"])
+}
+
+// build returns the file of a program, which it builds on first use.
+func (t *tree) build(ctx context.Context, p program) (string, error) {
+	b, done := t.programs[p]
+	if !done {
+		b.file, b.err = t.compile(ctx, p)
+		t.programs[p] = b
+	}
+	return b.file, b.err
+}
+
+func (t *tree) compile(ctx context.Context, p program) (string, error) {
+	dir, err := os.MkdirTemp(t.scratch, "build-")
+	if err != nil {
+		return "", err
+	}
+	file := filepath.Join(dir, filepath.Base(p.pkg)+".test")
+	if runtime.GOOS == "windows" {
+		file += ".exe"
+	}
+	args := []string{"test", "-C", t.dir, "-c", "-vet=off", "-o", file, p.pkg}
+	if !p.traced {
+		_, err := command.Output(ctx, "", t.env, append([]string{"go"}, args...)...)
+		if failed, ok := errors.AsType[*command.Error](err); ok {
+			err = &failure{doesNotBuild, failed.Stderr}
+		}
+		return file, err
+	}
+	code, err := trace.Go(ctx, args, trace.Options{Settings: t.settings, Env: t.env, Stdout: t.log, Stderr: t.log})
+	switch {
+	case ctx.Err() != nil:
+		return "", ctx.Err()
+	case err == nil && code != 0:
+		return "", &failure{why: doesNotBuild}
+	}
+	return file, err
+}
+
+// run runs the benchmarks of a program that a -bench pattern selects, as go test would. It returns
+// what they printed, and the CPU time of the process.
+func (t *tree) run(ctx context.Context, p program, bench, benchtime string, env ...string) ([]byte, time.Duration, error) {
+	file, err := t.build(ctx, p)
+	if err != nil {
+		return nil, 0, err
+	}
+	// A test binary has nothing to clean up, so it is killed when ctx ends.
+	binary := exec.CommandContext(ctx, file, "-test.paniconexit0", "-test.run=^$", "-test.bench="+bench, "-test.benchtime="+benchtime)
+	binary.Dir = t.packages[p.pkg].Dir
+	binary.Env = slices.Concat(binary.Environ(), t.env, env)
+	binary.WaitDelay = time.Second // for the output of a process that it left running
+	printed, err := binary.CombinedOutput()
+	switch {
+	case ctx.Err() != nil:
+		return nil, 0, ctx.Err()
+	case binary.ProcessState == nil:
+		return nil, 0, fmt.Errorf("start the test binary of %s: %w", p.pkg, err)
+	case !binary.ProcessState.Success():
+		return nil, 0, &failure{"the benchmark failed", string(printed) + binary.ProcessState.String()}
+	}
+	return printed, binary.ProcessState.UserTime() + binary.ProcessState.SystemTime(), nil
+}
+
+// enclosing returns the file with a name in dir or the nearest directory above, or "".
+func enclosing(dir, name string) string {
+	for ; !exists(filepath.Join(dir, name)); dir = filepath.Dir(dir) {
+		if dir == filepath.Dir(dir) {
+			return ""
+		}
+	}
+	return filepath.Join(dir, name)
+}
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
+}
+
+// relative returns a path relative to dir, and whether it is dir or within it.
+func relative(dir, path string) (string, bool) {
+	rest, err := filepath.Rel(dir, path)
+	return rest, err == nil && filepath.IsLocal(rest)
+}
