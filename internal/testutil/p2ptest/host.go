@@ -43,20 +43,31 @@ func Deadline(t testing.TB) context.Context {
 	return ctx
 }
 
-// Host returns a host on loopback TCP that ends with t.
-func Host(t testing.TB) host.Host {
+// Host returns a host that ends with t. It is on the test's Network under [Simulate], and otherwise
+// on loopback TCP.
+func Host(t testing.TB, options ...libp2p.Option) host.Host {
 	t.Helper()
-	return HostAt(t, nil)
+	if n := NetworkOf(t); n != nil {
+		return newHost(t, n.Option(), libp2p.ChainOptions(options...))
+	}
+	return newHost(t, dialingFrom(nil), libp2p.ChainOptions(options...))
 }
 
-// HostAt returns a Host that dials from an IP address; nil: from any.
+// HostAt returns a host on loopback TCP that dials from an IP address; nil: from any.
 func HostAt(t testing.TB, ip net.IP) host.Host {
 	t.Helper()
-	from := func(multiaddr.Multiaddr) (tcp.ContextDialer, error) {
+	return newHost(t, dialingFrom(ip))
+}
+
+func dialingFrom(ip net.IP) libp2p.Option {
+	return libp2p.Transport(tcp.NewTCPTransport, tcp.WithDialerForAddr(func(multiaddr.Multiaddr) (tcp.ContextDialer, error) {
 		return &net.Dialer{LocalAddr: &net.TCPAddr{IP: ip}}, nil
-	}
-	h, err := libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.Transport(tcp.NewTCPTransport, tcp.WithDialerForAddr(from)),
-		libp2p.DisableRelay(), libp2p.DisableMetrics())
+	}))
+}
+
+func newHost(t testing.TB, options ...libp2p.Option) host.Host {
+	t.Helper()
+	h, err := libp2p.New(append(options, libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableRelay(), libp2p.DisableMetrics())...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,5 +85,18 @@ func Connect(t testing.TB, from, to host.Host) {
 	}
 	if err := from.Connect(Deadline(t), peer.AddrInfo{ID: to.ID(), Addrs: to.Addrs()}); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// Poll waits for a state of which no event tells.
+func Poll(t testing.TB, what string, reached func() bool) {
+	t.Helper()
+	ctx := Deadline(t)
+	for tick := time.Tick(10 * time.Millisecond); !reached(); {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			t.Fatalf("waited in vain for %s", what)
+		}
 	}
 }

@@ -1,0 +1,108 @@
+package p2ptest
+
+import (
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// networks maps each test that runs under Simulate to its Network.
+var networks sync.Map
+
+// Simulate runs a test in virtual time (see [testing/synctest]) on a [Network] of its own, where
+// [Host] creates its hosts. Heartbeats and timeouts then cost no real time, and a busy machine
+// cannot make them expire early.
+//
+// Virtual time advances only while every goroutine of the test waits for a channel, a sync.Cond, a
+// sync.WaitGroup or a timer. So the test must not poll without sleeping, use real sockets, or wait for
+// a sync.Mutex whose holder waits for time to pass. It cannot call t.Run or t.Parallel either: call
+// Simulate inside each subtest.
+func Simulate(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	if raceEnabled {
+		defer useOneProcessor()()
+	}
+	var minutes atomic.Int64
+	defer watch(t.Name(), &minutes)()
+	synctest.Test(t, func(t *testing.T) {
+		networks.Store(testing.TB(t), newNetwork())
+		stop := every(time.Minute, func() { minutes.Add(1) })
+		t.Cleanup(func() { // runs last
+			stop()
+			networks.Delete(testing.TB(t))
+			// Time stops when the test returns, and some goroutines of closed hosts end on a timer.
+			time.Sleep(time.Minute)
+		})
+		test(t)
+	})
+}
+
+// NetworkOf returns the network of a test that runs under [Simulate], and nil for any other test.
+func NetworkOf(t testing.TB) *Network {
+	if n, ok := networks.Load(t); ok {
+		return n.(*Network)
+	}
+	return nil
+}
+
+// watch panics with all stacks if a simulation hangs, which go test would report only at its timeout.
+// synctest detects no deadlock here, because hosts always have a timer running.
+func watch(test string, minutes *atomic.Int64) (stop func()) {
+	const patience, longest = 5 * time.Minute, 7 * 24 * 60
+	last, changed := minutes.Load(), time.Now()
+	return every(time.Second, func() {
+		switch now := minutes.Load(); {
+		case now > longest:
+			debug.SetTraceback("all")
+			panic(test + " has not ended after a week of virtual time")
+		case now != last:
+			last, changed = now, time.Now()
+		case time.Since(changed) > patience:
+			debug.SetTraceback("all")
+			panic(test + ": virtual time stands still: look for a goroutine that runs, or waits for a mutex or a socket")
+		}
+	})
+}
+
+// every calls f periodically until stop is called.
+func every(period time.Duration, f func()) (stop func()) {
+	stopped := make(chan struct{})
+	go func() {
+		for tick := time.Tick(period); ; {
+			select {
+			case <-tick:
+				f()
+			case <-stopped:
+				return
+			}
+		}
+	}()
+	return func() { close(stopped) }
+}
+
+var oneProcessor struct {
+	sync.Mutex
+	users, before int
+}
+
+// useOneProcessor sets GOMAXPROCS to 1 until all its callers have called restore. The race detector
+// crashes when timers of one bubble fire on two threads: https://go.dev/issue/78156.
+func useOneProcessor() (restore func()) {
+	p := &oneProcessor
+	p.Lock()
+	defer p.Unlock()
+	if p.users++; p.users == 1 {
+		p.before = runtime.GOMAXPROCS(1)
+	}
+	return func() {
+		p.Lock()
+		defer p.Unlock()
+		if p.users--; p.users == 0 {
+			runtime.GOMAXPROCS(p.before)
+		}
+	}
+}
