@@ -74,35 +74,39 @@ func TestQueueFull(t *testing.T) {
 
 // TestThrottle: validations beyond the bound are dropped, and marked as seen.
 func TestThrottle(t *testing.T) {
-	g := newGate(t)
-	throttled := logged{"validation throttled", new(count)}
-	n := startImpatient(t, Options{Validations: 2, Validators: []Validator{g.pass}, RouterLogger: slog.New(throttled)})
-	dial(t, n).send(topicA, samples(t, 0, 10, 8)...)
-	throttled.wait(t, "throttled messages", 8)
-	g.open()
-	n.passed.wait(t, "deliveries", 2)
-	n.settle()
-	expectCauses(t, n.on(topicA), map[Cause]uint64{DropThrottle: 8})
+	p2ptest.Simulate(t, func(t *testing.T) {
+		g := newGate(t)
+		throttled := logged{"validation throttled", new(count)}
+		n := startImpatient(t, Options{Validations: 2, Validators: []Validator{g.pass}, RouterLogger: slog.New(throttled)})
+		dial(t, n).send(topicA, samples(t, 0, 10, 8)...)
+		throttled.wait(t, "throttled messages", 8)
+		g.open()
+		n.passed.wait(t, "deliveries", 2)
+		n.settle()
+		expectCauses(t, n.on(topicA), map[Cause]uint64{DropThrottle: 8})
+	})
 }
 
 // TestSlowHandler: a subscription that is full drops, and each dropped message is
 // counted once (filecoin-project/go-f3#759).
 func TestSlowHandler(t *testing.T) {
-	g := newGate(t)
-	n := startImpatient(t, Options{Subscription: 2, Stages: []Stage{g.pass}})
-	w := dial(t, n)
-	w.send(topicA, encode(t, sample(0, 8)))
-	g.waiting.wait(t, "messages in the stage", 1) // one is taken out, two more fit
-	const more = 9
-	w.send(topicA, samples(t, 1, 1+more, 8)...)
-	n.seen[Validated].wait(t, "accepted", 1+more)
-	n.sync(t) // the last is past the subscription too
-	expectCauses(t, n.on(topicA), map[Cause]uint64{DropSubscription: more - 2})
-	g.open()
-	n.settle()
-	if s := n.on(topicA); s.Delivered != 3 || s.Causes[DropSubscription] != more-2 {
-		t.Errorf("3 of %d fit: %+v", 1+more, s)
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		g := newGate(t)
+		n := startImpatient(t, Options{Subscription: 2, Stages: []Stage{g.pass}})
+		w := dial(t, n)
+		w.send(topicA, encode(t, sample(0, 8)))
+		g.waiting.wait(t, "messages in the stage", 1) // one is taken out, two more fit
+		const more = 9
+		w.send(topicA, samples(t, 1, 1+more, 8)...)
+		n.seen[Validated].wait(t, "accepted", 1+more)
+		n.sync(t) // the last is past the subscription too
+		expectCauses(t, n.on(topicA), map[Cause]uint64{DropSubscription: more - 2})
+		g.open()
+		n.settle()
+		if s := n.on(topicA); s.Delivered != 3 || s.Causes[DropSubscription] != more-2 {
+			t.Errorf("3 of %d fit: %+v", 1+more, s)
+		}
+	})
 }
 
 // sync returns after gossipsub's event loop has finished a turn: what it was seen

@@ -15,7 +15,9 @@ import (
 // overwriting them then changes what was handed out and nothing else.
 func TestAliasing(t *testing.T) {
 	for _, path := range paths {
-		t.Run(path.String(), func(t *testing.T) { testAliasing(t, path) })
+		t.Run(path.String(), func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) { testAliasing(t, path) })
+		})
 	}
 }
 

@@ -17,64 +17,67 @@ import (
 // TestBackoffOutlastsRestart: a node that was pruned before it crashed does not graft that peer, on a
 // configured topic or one joined later, and still heeds its announcements.
 func TestBackoffOutlastsRestart(t *testing.T) {
-	t.Parallel()
-	const later, other = topicB, "/waku/2/rs/0/2"
-	o := Options{Network: NetworkWaku, Topics: []string{topicA, later}, BackoffFile: filepath.Join(t.TempDir(), "backoffs")}
-	before := start(t, o)
-	h := p2ptest.Host(t)
-	listenOn(t, h, before).write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{
-		{TopicID: proto.String(topicA)}, {TopicID: proto.String(later), Backoff: proto.Uint64(600)},
-	}}})
-	poll(t, "the file", func() bool { _, err := os.Stat(o.BackoffFile); return err == nil })
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const later, other = topicB, "/waku/2/rs/0/2"
+		o := Options{Network: NetworkWaku, Topics: []string{topicA, later}, BackoffFile: filepath.Join(t.TempDir(), "backoffs")}
+		before := start(t, o)
+		h := p2ptest.Host(t)
+		listenOn(t, h, before).write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{
+			{TopicID: proto.String(topicA)}, {TopicID: proto.String(later), Backoff: proto.Uint64(600)},
+		}}})
+		p2ptest.Poll(t, "the file", func() bool { _, err := os.Stat(o.BackoffFile); return err == nil })
 
-	o.Topics = []string{topicA, other}
-	n := start(t, o) // the first has not stopped, and so has saved nothing at its end
-	l := listenOn(t, h, n)
-	l.write(&pubsubpb.RPC{Subscriptions: announcement(true, topicA, later)})
-	n.awaitPeers(1)
-	if err := n.Join(later); err != nil {
-		t.Fatal(err)
-	}
-	l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: proto.String(later), MessageIDs: []string{"id"}}}}})
-	l.subscribe(other) // the heartbeat that grafts this would graft the others
-	var said []string
-	l.await("IWANT, or no GRAFT", func(rpc *pubsubpb.RPC) bool {
-		said = append(said, statements(rpc)...)
-		return slices.Contains(said, "graft "+other) && slices.Contains(said, "want id")
+		o.Topics = []string{topicA, other}
+		n := start(t, o) // the first has not stopped, and so has saved nothing at its end
+		l := listenOn(t, h, n)
+		l.write(&pubsubpb.RPC{Subscriptions: announcement(true, topicA, later)})
+		n.awaitPeers(1)
+		if err := n.Join(later); err != nil {
+			t.Fatal(err)
+		}
+		l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: proto.String(later), MessageIDs: []string{"id"}}}}})
+		l.subscribe(other) // the heartbeat that grafts this would graft the others
+		var said []string
+		l.await("IWANT, or no GRAFT", func(rpc *pubsubpb.RPC) bool {
+			said = append(said, statements(rpc)...)
+			return slices.Contains(said, "graft "+other) && slices.Contains(said, "want id")
+		})
+		if slices.Contains(said, "graft "+topicA) || slices.Contains(said, "graft "+later) {
+			t.Errorf("grafted during a backoff: %q", said)
+		}
 	})
-	if slices.Contains(said, "graft "+topicA) || slices.Contains(said, "graft "+later) {
-		t.Errorf("grafted during a backoff: %q", said)
-	}
 }
 
 // TestBackoffOfOwnPrune: a peer holds a node to the backoff of the node's own PRUNE too.
 func TestBackoffOfOwnPrune(t *testing.T) {
-	t.Parallel()
-	log := make(p2ptest.Log, 100)
-	o := Options{Network: NetworkWaku, BackoffFile: filepath.Join(t.TempDir(), "backoffs"), Logger: slog.New(log)}
-	if err := os.WriteFile(o.BackoffFile, []byte("[{"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n := start(t, o)
-	log.Await(t, "mesh backoffs not read: peers may penalise this start")
-	l := listen(t, n)
-	l.graft(topicA)
-	l.send(topicA, garbage(1)...)
-	l.await("PRUNE", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetPrune()) > 0 })
-	n.settle()
+	p2ptest.Simulate(t, func(t *testing.T) {
+		log := make(p2ptest.Log, 100)
+		o := Options{Network: NetworkWaku, BackoffFile: filepath.Join(t.TempDir(), "backoffs"), Logger: slog.New(log)}
+		if err := os.WriteFile(o.BackoffFile, []byte("[{"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n := start(t, o)
+		log.Await(t, "mesh backoffs not read: peers may penalise this start")
+		l := listen(t, n)
+		l.graft(topicA)
+		l.send(topicA, garbage(1)...)
+		l.await("PRUNE", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetPrune()) > 0 })
+		n.settle()
 
-	after := start(t, o)
-	if after.backoffs.allows(l.host.ID(), topicA) {
-		t.Error("the backoff is forgotten")
-	}
+		after := start(t, o)
+		if after.backoffs.allows(l.host.ID(), topicA) {
+			t.Error("the backoff is forgotten")
+		}
+	})
 }
 
 // TestNoPruneAtStop: while a node waits for one peer to read, gossipsub opens a new stream to another
 // that has. A PRUNE on it would put the node's next start into a backoff that it has not saved.
 func TestNoPruneAtStop(t *testing.T) {
-	t.Parallel()
 	for _, network := range []Network{NetworkMsgpath, NetworkWaku} {
-		t.Run(network.String(), func(t *testing.T) { requireNoPruneAtStop(t, network) })
+		t.Run(network.String(), func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) { requireNoPruneAtStop(t, network) })
+		})
 	}
 }
 
@@ -93,16 +96,16 @@ func requireNoPruneAtStop(t *testing.T, network Network) {
 	again := <-l.streams
 	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).graft(topicA)
 	left := func() bool { return !n.joined(topicA).subscribed.Load() }
-	poll(t, "the GRAFT", func() bool { return left() || slices.Contains(n.MeshPeers(topicA), l.host.ID()) })
+	p2ptest.Poll(t, "the GRAFT", func() bool { return left() || slices.Contains(n.MeshPeers(topicA), l.host.ID()) })
 	slow.resume()
-	poll(t, "the leave", left)
+	p2ptest.Poll(t, "the leave", left)
 	n.sync(t)
-	poll(t, "empty queues", func() bool { _, more := n.outbound.flushing(); return more == nil })
+	p2ptest.Poll(t, "empty queues", func() bool { _, more := n.outbound.flushing(); return more == nil })
 	g.open()
 	if err := <-closed; err != nil {
 		t.Fatal(err)
 	}
-	poll(t, "the end of the stream", func() bool { return !slices.Contains(again.Conn().GetStreams(), again) })
+	p2ptest.Poll(t, "the end of the stream", func() bool { return !slices.Contains(again.Conn().GetStreams(), again) })
 	for len(l.rpcs) > 0 {
 		if rpc := <-l.rpcs; len(rpc.GetControl().GetPrune()) > 0 {
 			t.Errorf("sent at the stop: %v", rpc)

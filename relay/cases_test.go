@@ -305,37 +305,39 @@ func TestWitness(t *testing.T) {
 // TestLargeAnswerToIWant: libp2p/go-libp2p-pubsub#307. The messages that a peer asks for do not fit
 // into one RPC. All of them come, in RPCs that a peer with our limit can read.
 func TestLargeAnswerToIWant(t *testing.T) {
-	const messages, size, limit = 12, 140 << 10, 1 << 20
-	n := start(t, Options{AllowNoPeers: true, MaxRPCSize: limit})
-	want := make(map[string]bool)
-	iwant := new(pubsubpb.ControlIWant)
-	for i := range messages {
-		n.publish(topicA, sample(i, size))
-		id := GossipID(topicA, encode(t, sample(i, size)))
-		want[id] = true
-		iwant.MessageIDs = append(iwant.MessageIDs, id)
-	}
-	h, streams := p2ptest.Host(t), make(chan network.Stream, 1)
-	h.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) { streams <- s })
-	w := dialFrom(t, h, n, pubsub.GossipSubID_v11)
-	var answers *bufio.Reader
-	select {
-	case s := <-streams:
-		if err := s.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
-			t.Fatal(err)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const messages, size, limit = 12, 140 << 10, 1 << 20
+		n := start(t, Options{AllowNoPeers: true, MaxRPCSize: limit})
+		want := make(map[string]bool)
+		iwant := new(pubsubpb.ControlIWant)
+		for i := range messages {
+			n.publish(topicA, sample(i, size))
+			id := GossipID(topicA, encode(t, sample(i, size)))
+			want[id] = true
+			iwant.MessageIDs = append(iwant.MessageIDs, id)
 		}
-		answers = bufio.NewReader(s)
-	case <-p2ptest.Deadline(t).Done():
-		t.Fatal("the node opens no stream")
-	}
-	w.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{iwant}}})
-	for len(want) > 0 {
-		rpc := new(pubsubpb.RPC)
-		if err := (protodelim.UnmarshalOptions{MaxSize: limit}).UnmarshalFrom(answers, rpc); err != nil {
-			t.Fatalf("%d of %d messages are missing: %v", len(want), messages, err)
+		h, streams := p2ptest.Host(t), make(chan network.Stream, 1)
+		h.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) { streams <- s })
+		w := dialFrom(t, h, n, pubsub.GossipSubID_v11)
+		var answers *bufio.Reader
+		select {
+		case s := <-streams:
+			if err := s.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
+				t.Fatal(err)
+			}
+			answers = bufio.NewReader(s)
+		case <-p2ptest.Deadline(t).Done():
+			t.Fatal("the node opens no stream")
 		}
-		for _, m := range rpc.GetPublish() {
-			delete(want, GossipID(m.GetTopic(), m.GetData()))
+		w.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{iwant}}})
+		for len(want) > 0 {
+			rpc := new(pubsubpb.RPC)
+			if err := (protodelim.UnmarshalOptions{MaxSize: limit}).UnmarshalFrom(answers, rpc); err != nil {
+				t.Fatalf("%d of %d messages are missing: %v", len(want), messages, err)
+			}
+			for _, m := range rpc.GetPublish() {
+				delete(want, GossipID(m.GetTopic(), m.GetData()))
+			}
 		}
-	}
+	})
 }

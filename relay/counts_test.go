@@ -90,9 +90,13 @@ func bySite(sites []counters.SiteCounts) map[string]counters.Counts {
 func TestCountsPerSite(t *testing.T) {
 	for _, path := range paths {
 		for _, level := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
-			t.Run(fmt.Sprintf("%v/%v", path, level), func(t *testing.T) { testCounts(t, path, message.Blake3, level) })
+			t.Run(fmt.Sprintf("%v/%v", path, level), func(t *testing.T) {
+				p2ptest.Simulate(t, func(t *testing.T) { testCounts(t, path, message.Blake3, level) })
+			})
 		}
-		t.Run(fmt.Sprintf("%v/%v", path, message.WakuSHA256), func(t *testing.T) { testCounts(t, path, message.WakuSHA256, slog.LevelInfo) })
+		t.Run(fmt.Sprintf("%v/%v", path, message.WakuSHA256), func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) { testCounts(t, path, message.WakuSHA256, slog.LevelInfo) })
+		})
 	}
 }
 
@@ -193,32 +197,34 @@ func received(topic string, data []byte) *pubsub.Message {
 func TestObservations(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
-			type told struct {
-				Event         Event
-				Size          int
-				Message, Hash bool
-			}
-			seen := make(chan told, 16)
-			observe := func(o Observation) {
-				seen <- told{o.Event, o.Size, o.Message != nil, o.Hash != message.Hash{}}
-			}
-			a, b := pair(t, Options{Path: path, Observers: []Observer{observe}}, Options{Path: path, Observers: []Observer{observe}})
-			m := sample(0, 100)
-			a.publish(topicA, m)
-			b.passed.wait(t, "deliveries", 1)
-			a.seen[Sent].wait(t, "copies sent", 1)
-			size, stage := proto.Size(m), path == PathBaseline
-			want := map[Event]told{
-				Received:  {Received, size, stage, false},
-				Validated: {Validated, size, stage, stage},
-				Sent:      {Sent, size, stage, stage},
-			}
-			for range want {
-				got := <-seen
-				if got != want[got.Event] {
-					t.Errorf("observed %+v, want %+v", got, want[got.Event])
+			p2ptest.Simulate(t, func(t *testing.T) {
+				type told struct {
+					Event         Event
+					Size          int
+					Message, Hash bool
 				}
-			}
+				seen := make(chan told, 16)
+				observe := func(o Observation) {
+					seen <- told{o.Event, o.Size, o.Message != nil, o.Hash != message.Hash{}}
+				}
+				a, b := pair(t, Options{Path: path, Observers: []Observer{observe}}, Options{Path: path, Observers: []Observer{observe}})
+				m := sample(0, 100)
+				a.publish(topicA, m)
+				b.passed.wait(t, "deliveries", 1)
+				a.seen[Sent].wait(t, "copies sent", 1)
+				size, stage := proto.Size(m), path == PathBaseline
+				want := map[Event]told{
+					Received:  {Received, size, stage, false},
+					Validated: {Validated, size, stage, stage},
+					Sent:      {Sent, size, stage, stage},
+				}
+				for range want {
+					got := <-seen
+					if got != want[got.Event] {
+						t.Errorf("observed %+v, want %+v", got, want[got.Event])
+					}
+				}
+			})
 		})
 	}
 }

@@ -1,6 +1,10 @@
 package relay
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
 
 // TestCloseDrains: what Publish has answered with nil reaches the peer, though the node ends
 // at once.
@@ -21,13 +25,15 @@ func TestCloseDrains(t *testing.T) {
 // peer still needs its time.
 func TestCloseWaitsForSlowPeer(t *testing.T) {
 	heavy(t)
-	const rate = 400
-	messages := rate * int(leastReadTime.Seconds()+1)
-	a, b := pair(t, Options{}, Options{PeerRate: rate})
-	a.burst(0, messages, 8)
-	a.settle()
-	if err := a.host.Close(); err != nil {
-		t.Fatal(err)
-	}
-	b.passed.wait(t, "deliveries", messages)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const rate = 400
+		messages := rate * int(leastReadTime.Seconds()+1)
+		a, b := pair(t, Options{}, Options{PeerRate: rate})
+		a.burst(0, messages, 8)
+		a.settle()
+		if err := a.host.Close(); err != nil {
+			t.Fatal(err)
+		}
+		b.passed.wait(t, "deliveries", messages)
+	})
 }

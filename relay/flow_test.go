@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -74,18 +75,19 @@ func expectAll(t *testing.T, messages int, nodes ...*node) {
 // burstSize is many times what the queues inside a node hold.
 const burstSize = 10_000
 
-// heavy marks a test with much traffic. It runs in parallel, and with -short only among the slow tests.
+// heavy marks a test with much traffic. With -short it runs only among the slow tests.
 func heavy(t *testing.T) {
 	if testing.Short() {
 		testutil.Slow(t)
 	}
-	t.Parallel()
 }
 
 // TestBurst: with default options every node of a line gets all of a burst. The second node
-// reads twice as fast as the third, which has not dialed it.
+// reads twice as fast as the third, which has not dialed it. The sockets and the clock are real, so
+// that the time of the CPU counts.
 func TestBurst(t *testing.T) {
 	heavy(t)
+	t.Parallel()
 	a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
 	connect(t, b, a)
 	connect(t, b, c)
@@ -97,26 +99,31 @@ func TestBurst(t *testing.T) {
 // queues to the peers, also at a node that forwards and with many callers of Publish.
 func TestBurstBeyondQueues(t *testing.T) {
 	heavy(t)
-	const callers, each = 500, 6
-	o := Options{OutboundQueue: 600, Subscription: 128}
-	a, b, c := start(t, o), start(t, o), start(t, o)
-	connect(t, b, a)
-	connect(t, b, c)
-	var publishing sync.WaitGroup
-	for i := range callers {
-		publishing.Go(func() { a.burst(i*each, (i+1)*each, 2000) })
-	}
-	publishing.Wait()
-	expectAll(t, callers*each, a, b, c)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const callers, each = 500, 6
+		// A node slows its source when a queue is half full. What it has read by then must fit into the other half.
+		o := Options{OutboundQueue: 600, Subscription: 128, ValidateQueue: 128}
+		a, b, c := start(t, o), start(t, o), start(t, o)
+		connect(t, b, a)
+		connect(t, b, c)
+		var publishing sync.WaitGroup
+		for i := range callers {
+			publishing.Go(func() { a.burst(i*each, (i+1)*each, 2000) })
+		}
+		publishing.Wait()
+		expectAll(t, callers*each, a, b, c)
+	})
 }
 
-// sluggish is a stage or validator that takes a millisecond for each fourth message, one at a time.
-func sluggish() func(context.Context, *message.Envelope) error {
-	var mu sync.Mutex
-	calls := 0
+// A consumer is a stage or a validator.
+type consumer = func(context.Context, *message.Envelope) error
+
+// sluggish takes a millisecond for each fourth message, one at a time.
+func sluggish() consumer {
+	turn, calls := make(chan struct{}, 1), 0 // a goroutine that waits for a mutex stops virtual time
 	return func(ctx context.Context, _ *message.Envelope) error {
-		mu.Lock()
-		defer mu.Unlock()
+		turn <- struct{}{}
+		defer func() { <-turn }()
 		if calls++; calls%4 == 0 {
 			_ = pause(ctx, time.Millisecond, nil) // its work
 		}
@@ -129,25 +136,30 @@ func sluggish() func(context.Context, *message.Envelope) error {
 func TestSlowConsumers(t *testing.T) {
 	heavy(t)
 	const messages, peers = 3000, 2
-	for name, o := range map[string]Options{
-		"stage":            {Stages: []Stage{sluggish()}},
-		"inline validator": {Validators: []Validator{sluggish()}, ValidateInline: InlineAlways},
-		"validator":        {Validators: []Validator{sluggish()}, Validations: 1024},
+	for name, options := range map[string]func(consumer) Options{
+		"stage": func(slow consumer) Options { return Options{Stages: []Stage{slow}} },
+		"inline validator": func(slow consumer) Options {
+			return Options{Validators: []Validator{slow}, ValidateInline: InlineAlways}
+		},
+		"validator": func(slow consumer) Options { return Options{Validators: []Validator{slow}, Validations: 1024} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			o.PeerRate, o.AllowNoPeers = PeerRateOff, true
-			n := start(t, o)
-			var sending sync.WaitGroup
-			defer sending.Wait()
-			for i := range peers {
-				w := dial(t, n)
-				sending.Go(func() { w.send(topicA, samples(t, i*messages/peers, (i+1)*messages/peers, 8)...) })
-			}
-			if name == "stage" {
-				n.burst(messages, 2*messages, 8)
-				expectAll(t, 2*messages, n)
-			}
-			expectAll(t, messages, n)
+			p2ptest.Simulate(t, func(t *testing.T) {
+				o := options(sluggish())
+				o.PeerRate, o.AllowNoPeers = PeerRateOff, true
+				n := start(t, o)
+				var sending sync.WaitGroup
+				defer sending.Wait()
+				for i := range peers {
+					w := dial(t, n)
+					sending.Go(func() { w.send(topicA, samples(t, i*messages/peers, (i+1)*messages/peers, 8)...) })
+				}
+				if name == "stage" {
+					n.burst(messages, 2*messages, 8)
+					expectAll(t, 2*messages, n)
+				}
+				expectAll(t, messages, n)
+			})
 		})
 	}
 }
@@ -156,60 +168,66 @@ func TestSlowConsumers(t *testing.T) {
 // misses nothing.
 func TestSlowApplicationSlowsSources(t *testing.T) {
 	heavy(t)
-	const messages = 3000
-	var got count
-	n := start(t, Options{AllowNoPeers: true, Application: []Stage{sluggish(), func(context.Context, *message.Envelope) error {
-		got.add()
-		return nil
-	}}})
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { _ = n.RunApplication(ctx) })
-	n.burst(0, messages, 8)
-	expectAll(t, messages, n)
-	cancel()
-	running.Wait()
-	if got.load() != messages {
-		t.Errorf("the application got %d of %d", got.load(), messages)
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const messages = 3000
+		var got count
+		n := start(t, Options{AllowNoPeers: true, Application: []Stage{sluggish(), func(context.Context, *message.Envelope) error {
+			got.add()
+			return nil
+		}}})
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { _ = n.RunApplication(ctx) })
+		n.burst(0, messages, 8)
+		expectAll(t, messages, n)
+		cancel()
+		running.Wait()
+		if got.load() != messages {
+			t.Errorf("the application got %d of %d", got.load(), messages)
+		}
+	})
 }
 
 // TestStalledStoreStillForwards: a node whose store is away forwards all messages, counts and
 // logs those that it drops, and refuses its own.
 func TestStalledStoreStillForwards(t *testing.T) {
-	const messages, queue = 200, 128
-	g, dropped := newGate(t), logged{"message not delivered", new(count)}
-	a, c := start(t, Options{}), start(t, Options{})
-	b := startImpatient(t, Options{Subscription: queue, Stages: []Stage{g.pass}, Logger: slog.New(dropped)})
-	connect(t, a, b)
-	connect(t, c, b)
-	a.burst(0, messages, 8)
-	expectAll(t, messages, c)
-	dropped.wait(t, "warnings", 1)
-	if _, err := b.Publish(t.Context(), topicA, sample(messages, 8)); !errors.Is(err, ErrBusy) {
-		t.Errorf("publish into a full queue: %v, want ErrBusy", err)
-	}
-	g.open()
-	b.passed.wait(t, "deliveries", queue+1)
-	expectCauses(t, b.on(topicA), map[Cause]uint64{DropSubscription: messages - queue - 1})
-	b.publish(topicA, sample(messages, 8))
-	expectAll(t, messages+1, a, c)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const messages, queue = 200, 128
+		g, dropped := newGate(t), logged{"message not delivered", new(count)}
+		a, c := start(t, Options{}), start(t, Options{})
+		b := startImpatient(t, Options{Subscription: queue, Stages: []Stage{g.pass}, Logger: slog.New(dropped)})
+		connect(t, a, b)
+		connect(t, c, b)
+		a.burst(0, messages, 8)
+		expectAll(t, messages, c)
+		dropped.wait(t, "warnings", 1)
+		if _, err := b.Publish(t.Context(), topicA, sample(messages, 8)); !errors.Is(err, ErrBusy) {
+			t.Errorf("publish into a full queue: %v, want ErrBusy", err)
+		}
+		g.open()
+		b.passed.wait(t, "deliveries", queue+1)
+		expectCauses(t, b.on(topicA), map[Cause]uint64{DropSubscription: messages - queue - 1})
+		b.publish(topicA, sample(messages, 8))
+		expectAll(t, messages+1, a, c)
+	})
 }
 
 // TestReplyInBurst: a stage that publishes does not wait for the queue that it empties.
 func TestReplyInBurst(t *testing.T) {
-	const messages = 1000
-	var n *node
-	var replies atomic.Int64
-	reply := func(ctx context.Context, env *message.Envelope) (err error) {
-		if env.Arrival().From != "" {
-			_, err = n.Publish(ctx, topicA, sample(messages+int(replies.Add(1)), 8))
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const messages = 1000
+		var n *node
+		var replies atomic.Int64
+		reply := func(ctx context.Context, env *message.Envelope) (err error) {
+			if env.Arrival().From != "" {
+				_, err = n.Publish(ctx, topicA, sample(messages+int(replies.Add(1)), 8))
+			}
+			return err
 		}
-		return err
-	}
-	n = start(t, Options{AllowNoPeers: true, PeerRate: PeerRateOff, Subscription: 256, Stages: []Stage{sluggish(), reply}})
-	dial(t, n).send(topicA, samples(t, 0, messages, 8)...)
-	expectAll(t, 2*messages, n)
+		n = start(t, Options{AllowNoPeers: true, PeerRate: PeerRateOff, Subscription: 256, Stages: []Stage{sluggish(), reply}})
+		dial(t, n).send(topicA, samples(t, 0, messages, 8)...)
+		expectAll(t, 2*messages, n)
+	})
 }
 
 // suspended is a subscriber that reads nothing until it is resumed.
@@ -232,69 +250,71 @@ func suspend(t *testing.T, n *node) *suspended {
 	})
 	s.wire = dialFrom(t, h, n, pubsub.GossipSubID_v11)
 	s.graft(topicA)
-	for ctx := p2ptest.Deadline(t); !slices.Contains(n.Peers(topicA), h.ID()) || n.outbound.linkTo(h.ID()) == nil; {
-		if ctx.Err() != nil {
-			t.Fatal("the node does not know the subscriber")
-		}
-	}
+	p2ptest.Poll(t, "the subscriber", func() bool { return slices.Contains(n.Peers(topicA), h.ID()) && n.outbound.linkTo(h.ID()) != nil })
 	return s
 }
 
 // TestPublishWaitsForOnlySubscriber: Publish overflows no queue. It waits under its context,
 // gives up on a peer that takes nothing, and goes on when the peer does.
 func TestPublishWaitsForOnlySubscriber(t *testing.T) {
-	fill := func(ctx context.Context, n *node) (err error) {
-		for i := 0; err == nil && i < 1000; i++ {
-			_, err = n.Publish(ctx, topicA, sample(i, 10_000))
+	p2ptest.Simulate(t, func(t *testing.T) {
+		fill := func(ctx context.Context, n *node) (err error) {
+			for i := 0; err == nil && i < 1000; i++ {
+				_, err = n.Publish(ctx, topicA, sample(i, 10_000))
+			}
+			return err
 		}
-		return err
-	}
-	impatient := startImpatient(t, Options{OutboundQueue: 256, Subscription: 64})
-	suspend(t, impatient)
-	if err := fill(t.Context(), impatient); !errors.Is(err, ErrBusy) {
-		t.Errorf("publishing to a peer that takes nothing ended with %v, want ErrBusy", err)
-	}
+		impatient := startImpatient(t, Options{OutboundQueue: 256, Subscription: 64})
+		suspend(t, impatient)
+		if err := fill(t.Context(), impatient); !errors.Is(err, ErrBusy) {
+			t.Errorf("publishing to a peer that takes nothing ended with %v, want ErrBusy", err)
+		}
 
-	n := unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 256, Subscription: 64})
-	n.patience = time.Hour
-	only := suspend(t, n.run())
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if err := fill(ctx, n); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("publishing to a peer that takes nothing ended with %v, want the context's error", err)
-	}
-	only.resume()
-	n.burst(1000, 1300, 10_000)
-	n.settle()
-	if s := n.on(topicA); s.Written != s.Published || s.Published < 300 {
-		t.Errorf("not all that was published was written: %+v", s)
-	}
+		n := unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 256, Subscription: 64})
+		n.patience = time.Hour
+		only := suspend(t, n.run())
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		if err := fill(ctx, n); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("publishing to a peer that takes nothing ended with %v, want the context's error", err)
+		}
+		only.resume()
+		n.burst(1000, 1300, 10_000)
+		n.settle()
+		if s := n.on(topicA); s.Written != s.Published || s.Published < 300 {
+			t.Errorf("not all that was published was written: %+v", s)
+		}
+	})
 }
 
 // TestStuckPeer: a peer that takes nothing costs the others no message and the node a bounded
 // amount of memory. What it misses is counted and logged, and it is served again when it reads.
 func TestStuckPeer(t *testing.T) {
 	heavy(t)
-	const messages, size = 1000, 40_000
-	lost := logged{"message not sent", new(count)}
-	n := unstarted(t, p2ptest.Host(t), Options{Logger: slog.New(lost)})
-	n.outbound.maxBytes = messages * size * 3 / 4
-	healthy := start(t, Options{PeerRate: PeerRateOff})
-	connect(t, healthy, n.run())
-	stuck := suspend(t, n)
-	n.burst(0, messages, size)
-	expectAll(t, messages, healthy)
-	lost.wait(t, "warnings", 1)
-	stuck.resume()
-	stuck.streams.wait(t, "streams", 2)
-	n.outbound.mu.Lock()
-	n.outbound.queues[stuck.host.ID()].shed = time.Time{} // so that the node waits for it at its end
-	n.outbound.queues[stuck.host.ID()].moved = time.Now()
-	n.outbound.mu.Unlock()
-	n.settle()
-	if s := n.on(topicA); s.SendLost < messages/2 || s.Written <= messages+messages/10 || s.Sent != s.Written+s.SendLost {
-		t.Errorf("want most of the stuck peer's copies lost, and its last ones written: %+v", s)
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const messages, later, size = 1000, 100, 40_000
+		lost := logged{"message not sent", new(count)}
+		n := unstarted(t, p2ptest.Host(t), Options{Logger: slog.New(lost)})
+		n.outbound.maxBytes = messages * size * 3 / 4
+		healthy := start(t, Options{PeerRate: PeerRateOff})
+		connect(t, healthy, n.run())
+		stuck := suspend(t, n)
+		n.burst(0, messages, size)
+		expectAll(t, messages, healthy)
+		lost.wait(t, "warnings", 1)
+		synctest.Wait() // what is published while the queue is being discarded is lost too
+		n.burst(messages, messages+later, size)
+		expectAll(t, messages+later, healthy)
+		synctest.Wait()
+		before := n.on(topicA)
+		stuck.resume()
+		stuck.streams.wait(t, "streams", 2)
+		time.Sleep(time.Second)
+		s := n.on(topicA)
+		if s.SendLost < messages/2 || s.SendLost != before.SendLost || s.Written < before.Written+later || s.Sent != s.Written+s.SendLost {
+			t.Errorf("want most of the stuck peer's copies lost, and its last ones written; before it reads %+v, and after %+v", before, s)
+		}
+	})
 }
 
 // TestLagging: which queues slow a source.
@@ -332,57 +352,61 @@ func TestLagging(t *testing.T) {
 // TestApplicationPublishes: the application does not empty the handler's queue, so it waits for
 // room there like any caller.
 func TestApplicationPublishes(t *testing.T) {
-	const messages = 600
-	var n *node
-	first := true
-	n = start(t, Options{AllowNoPeers: true, Subscription: 64, Stages: []Stage{sluggish()}, Application: []Stage{
-		func(ctx context.Context, _ *message.Envelope) error {
-			for i := 1; first && i < messages; i++ {
-				if _, err := n.Publish(ctx, topicA, sample(i, 8)); err != nil {
-					t.Error(err)
-					break
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const messages = 600
+		var n *node
+		first := true
+		n = start(t, Options{AllowNoPeers: true, Subscription: 64, Stages: []Stage{sluggish()}, Application: []Stage{
+			func(ctx context.Context, _ *message.Envelope) error {
+				for i := 1; first && i < messages; i++ {
+					if _, err := n.Publish(ctx, topicA, sample(i, 8)); err != nil {
+						t.Error(err)
+						break
+					}
 				}
-			}
-			first = false
-			return nil
-		},
-	}})
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { _ = n.RunApplication(ctx) })
-	defer running.Wait()
-	defer cancel()
-	n.publish(topicA, sample(0, 8))
-	n.passed.wait(t, "deliveries", messages)
-	_ = n.Close() // RunApplication must outlive Run, which may still be queueing the last message
+				first = false
+				return nil
+			},
+		}})
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { _ = n.RunApplication(ctx) })
+		defer running.Wait()
+		defer cancel()
+		n.publish(topicA, sample(0, 8))
+		n.passed.wait(t, "deliveries", messages)
+		_ = n.Close() // RunApplication must outlive Run, which may still be queueing the last message
+	})
 }
 
 // TestHandlerPublishes: a stage of the handler waits neither for subscribers, which may be waiting
 // for it, nor for its own queue, and does not overflow that.
 func TestHandlerPublishes(t *testing.T) {
-	const queue = 128
-	var n *node
-	ended, first := make(chan error, 1), true
-	n = unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 2, Subscription: queue, Stages: []Stage{
-		func(ctx context.Context, _ *message.Envelope) (err error) {
-			if first {
-				for i := 1; err == nil; i++ {
-					_, err = n.Publish(ctx, topicA, sample(i, 10_000))
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const queue = 128
+		var n *node
+		ended, first := make(chan error, 1), true
+		n = unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 2, Subscription: queue, Stages: []Stage{
+			func(ctx context.Context, _ *message.Envelope) (err error) {
+				if first {
+					for i := 1; err == nil; i++ {
+						_, err = n.Publish(ctx, topicA, sample(i, 10_000))
+					}
+					ended <- err
 				}
-				ended <- err
-			}
-			first = false
-			return nil
-		},
-	}})
-	n.patience = time.Hour
-	suspend(t, n.run())
-	n.publish(topicA, sample(0, 8))
-	n.passed.wait(t, "deliveries", 1+queue)
-	if err := <-ended; !errors.Is(err, ErrBusy) {
-		t.Errorf("publishing without end: %v, want ErrBusy", err)
-	}
-	expectCauses(t, n.on(topicA), nil)
+				first = false
+				return nil
+			},
+		}})
+		n.patience = time.Hour
+		suspend(t, n.run())
+		n.publish(topicA, sample(0, 8))
+		n.passed.wait(t, "deliveries", 1+queue)
+		if err := <-ended; !errors.Is(err, ErrBusy) {
+			t.Errorf("publishing without end: %v, want ErrBusy", err)
+		}
+		expectCauses(t, n.on(topicA), nil)
+	})
 }
 
 // TestRecoveryIsProgress: after a stall the handler takes many messages before validation gets a

@@ -109,25 +109,26 @@ func TestHonestPeers(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var got count
-			honest := func(_ context.Context, env *message.Envelope) error {
-				if len(env.Bytes()) > honestSize {
-					got.add()
+			p2ptest.Simulate(t, func(t *testing.T) {
+				var got count
+				honest := func(_ context.Context, env *message.Envelope) error {
+					if len(env.Bytes()) > honestSize {
+						got.add()
+					}
+					return nil
 				}
-				return nil
-			}
-			attacked, publisher, subscriber := start(t, Options{Path: PathZerocopy}), start(t, Options{}), start(t, Options{Stages: []Stage{honest}})
-			attack(t, attacked)
-			connect(t, publisher, attacked)
-			connect(t, attacked, subscriber) // so it reads no faster than a flood comes
-			tick := time.NewTicker(interval)
-			defer tick.Stop()
-			for i := range messages {
-				<-tick.C
-				publisher.publish(topicA, sample(i, honestSize))
-			}
-			got.wait(t, "honest messages", messages*99/100)
+				attacked, publisher, subscriber := start(t, Options{Path: PathZerocopy}), start(t, Options{}), start(t, Options{Stages: []Stage{honest}})
+				attack(t, attacked)
+				connect(t, publisher, attacked)
+				connect(t, attacked, subscriber) // so it reads no faster than a flood comes
+				tick := time.NewTicker(interval)
+				defer tick.Stop()
+				for i := range messages {
+					<-tick.C
+					publisher.publish(topicA, sample(i, honestSize))
+				}
+				got.wait(t, "honest messages", messages*99/100)
+			})
 		})
 	}
 }

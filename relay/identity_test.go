@@ -244,7 +244,9 @@ func TestRefusedCost(t *testing.T) {
 func TestOneHash(t *testing.T) {
 	for _, hash := range []message.Algorithm{message.Blake3, message.WakuSHA256} {
 		for _, path := range paths {
-			t.Run(hash.String()+"/"+path.String(), func(t *testing.T) { testOneHash(t, path, hash) })
+			t.Run(hash.String()+"/"+path.String(), func(t *testing.T) {
+				p2ptest.Simulate(t, func(t *testing.T) { testOneHash(t, path, hash) })
+			})
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -87,11 +88,7 @@ func (l *listener) awaitHave(id string) (ids []string) {
 
 func (n *node) awaitPeers(peers int) {
 	n.t.Helper()
-	for ctx := p2ptest.Deadline(n.t); len(n.Peers(topicA)) != peers; {
-		if ctx.Err() != nil {
-			n.t.Fatalf("%d subscribers, want %d", len(n.Peers(topicA)), peers)
-		}
-	}
+	p2ptest.Poll(n.t, fmt.Sprint(peers, " subscribers"), func() bool { return len(n.Peers(topicA)) == peers })
 }
 
 // sameIdentity returns another host with the key of h, as after a restart.
@@ -162,16 +159,18 @@ func TestRestartKeepsMesh(t *testing.T) {
 // TestStreamIsReplaced: a peer that resets the node's stream stays a subscriber, also more often
 // than the four times after which gossipsub gives up, and is told the node's topics each time.
 func TestStreamIsReplaced(t *testing.T) {
-	n := start(t, Options{})
-	l := listen(t, n)
-	l.graft(topicA)
-	n.waitMesh(topicA, 1)
-	for range 5 {
-		_ = (<-l.streams).Reset()
-		l.awaitTopics()
-	}
-	n.publish(topicA, sample(0, 8))
-	l.await("message", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetPublish()) > 0 })
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := start(t, Options{})
+		l := listen(t, n)
+		l.graft(topicA)
+		n.waitMesh(topicA, 1)
+		for range 5 {
+			_ = (<-l.streams).Reset()
+			l.awaitTopics()
+		}
+		n.publish(topicA, sample(0, 8))
+		l.await("message", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetPublish()) > 0 })
+	})
 }
 
 // TestPeerBeginsAnew: plain gossipsub forgets the node's topics when its stream fails. They are
@@ -189,18 +188,20 @@ func TestPeerBeginsAnew(t *testing.T) {
 // TestForgottenPeerAnnouncesAgain: if gossipsub has forgotten the topics of a peer that is
 // connected, the peer's stream is ended, so that it announces them on a new one.
 func TestForgottenPeerAnnouncesAgain(t *testing.T) {
-	a, b := pair(t, Options{}, Options{})
-	first := a.streams.inboundOf(b.host.ID())
-	b.outbound.linkTo(a.host.ID()).greeting.Store(true) // as plain gossipsub, it ignores a new stream
-	a.outbound.linkTo(b.host.ID()).end()
-	select {
-	case <-first.ctx.Done():
-	case <-p2ptest.Deadline(t).Done():
-		t.Fatal("the peer's stream was not ended")
-	}
-	a.awaitPeers(1)
-	a.publish(topicA, sample(0, 8))
-	b.passed.wait(t, "deliveries", 1)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		a, b := pair(t, Options{}, Options{})
+		first := a.streams.inboundOf(b.host.ID())
+		b.outbound.linkTo(a.host.ID()).greeting.Store(true) // as plain gossipsub, it ignores a new stream
+		a.outbound.linkTo(b.host.ID()).end()
+		select {
+		case <-first.ctx.Done():
+		case <-p2ptest.Deadline(t).Done():
+			t.Fatal("the peer's stream was not ended")
+		}
+		a.awaitPeers(1)
+		a.publish(topicA, sample(0, 8))
+		b.passed.wait(t, "deliveries", 1)
+	})
 }
 
 // TestPeerReplacesStream: gossipsub leaves a peer out between two of its streams. The peer then
@@ -246,13 +247,14 @@ func (h *refusing) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID)
 
 // TestFirstStreamsFail: a node goes on trying to reach a peer that is connected.
 func TestFirstStreamsFail(t *testing.T) {
-	t.Parallel()
-	h := &refusing{Host: p2ptest.Host(t)}
-	h.refusals.Store(4)
-	a, b := startOn(t, h, Options{}), start(t, Options{})
-	connect(t, b, a)
-	a.publish(topicA, sample(0, 8))
-	b.passed.wait(t, "deliveries", 1)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		h := &refusing{Host: p2ptest.Host(t)}
+		h.refusals.Store(4)
+		a, b := startOn(t, h, Options{}), start(t, Options{})
+		connect(t, b, a)
+		a.publish(topicA, sample(0, 8))
+		b.passed.wait(t, "deliveries", 1)
+	})
 }
 
 // TestDepartedLeavesMesh: a peer that the node never had a stream to does not stay in the mesh.

@@ -18,35 +18,37 @@ import (
 func TestPublishBytes(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
-			counts := counters.New()
-			var got []byte
-			a, b := pair(t, Options{Path: path, Counts: counts}, Options{Path: path, Stages: []Stage{
-				func(_ context.Context, env *message.Envelope) error { got = env.Bytes(); return nil },
-			}})
-			m := sample(0, 500)
-			data := append(encode(t, &pb.WakuMessage{ContentTopic: m.ContentTopic, Timestamp: m.Timestamp}), encode(t, &pb.WakuMessage{Payload: m.Payload})...)
-			h, err := a.PublishBytes(p2ptest.Deadline(t), topicA, data)
-			if err != nil || h != message.Blake3.Sum(topicA, m) {
-				t.Errorf("hash %v, error %v", h, err)
-			}
-			b.passed.wait(t, "deliveries", 1)
-			a.passed.wait(t, "own deliveries", 1)
-			if !bytes.Equal(got, data) {
-				t.Error("other bytes arrived than were published")
-			}
-			if _, err := a.PublishBytes(p2ptest.Deadline(t), topicA, data); !errors.Is(err, ErrDuplicate) {
-				t.Errorf("published twice: %v", err)
-			}
-			a.settle()
-			want := counters.Counts{Decodes: 2, DecodedBytes: 2 * uint64(len(data)), Hashes: 2, HashedBytes: 2 * 500}
-			if path == PathZerocopy {
-				want.Hashes, want.HashedBytes = 1, 500
-			} else {
-				want.Copies, want.CopiedBytes = 2, 2*500
-			}
-			if got := bySite(counters.Load(counts))["relay.publish"]; counters.Enabled && got != want {
-				t.Errorf("relay.publish: %+v, want %+v", got, want)
-			}
+			p2ptest.Simulate(t, func(t *testing.T) {
+				counts := counters.New()
+				var got []byte
+				a, b := pair(t, Options{Path: path, Counts: counts}, Options{Path: path, Stages: []Stage{
+					func(_ context.Context, env *message.Envelope) error { got = env.Bytes(); return nil },
+				}})
+				m := sample(0, 500)
+				data := append(encode(t, &pb.WakuMessage{ContentTopic: m.ContentTopic, Timestamp: m.Timestamp}), encode(t, &pb.WakuMessage{Payload: m.Payload})...)
+				h, err := a.PublishBytes(p2ptest.Deadline(t), topicA, data)
+				if err != nil || h != message.Blake3.Sum(topicA, m) {
+					t.Errorf("hash %v, error %v", h, err)
+				}
+				b.passed.wait(t, "deliveries", 1)
+				a.passed.wait(t, "own deliveries", 1)
+				if !bytes.Equal(got, data) {
+					t.Error("other bytes arrived than were published")
+				}
+				if _, err := a.PublishBytes(p2ptest.Deadline(t), topicA, data); !errors.Is(err, ErrDuplicate) {
+					t.Errorf("published twice: %v", err)
+				}
+				a.settle()
+				want := counters.Counts{Decodes: 2, DecodedBytes: 2 * uint64(len(data)), Hashes: 2, HashedBytes: 2 * 500}
+				if path == PathZerocopy {
+					want.Hashes, want.HashedBytes = 1, 500
+				} else {
+					want.Copies, want.CopiedBytes = 2, 2*500
+				}
+				if got := bySite(counters.Load(counts))["relay.publish"]; counters.Enabled && got != want {
+					t.Errorf("relay.publish: %+v, want %+v", got, want)
+				}
+			})
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -28,40 +29,42 @@ func (n *node) recovered(i int) *message.Envelope {
 func TestReceive(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
-			var calls atomic.Int64
-			opts, store := withShelf(Options{Path: path, Validators: []Validator{func(_ context.Context, env *message.Envelope) error {
-				calls.Add(1)
-				if m, _ := env.Message(siteAsk); m.GetTimestamp()%10 == 3 {
-					return errRefused
+			p2ptest.Simulate(t, func(t *testing.T) {
+				var calls atomic.Int64
+				opts, store := withShelf(Options{Path: path, Validators: []Validator{func(_ context.Context, env *message.Envelope) error {
+					calls.Add(1)
+					if m, _ := env.Message(siteAsk); m.GetTimestamp()%10 == 3 {
+						return errRefused
+					}
+					return nil
+				}}})
+				a, b := pair(t, opts, Options{Path: path})
+				store.relay = a.Relay
+				for i := range 5 {
+					err := a.Receive(t.Context(), a.recovered(i))
+					if wrong := i == 3; wrong != errors.Is(err, ErrRejected) || !wrong && err != nil {
+						t.Errorf("message %d: %v", i, err)
+					}
 				}
-				return nil
-			}}})
-			a, b := pair(t, opts, Options{Path: path})
-			store.relay = a.Relay
-			for i := range 5 {
-				err := a.Receive(t.Context(), a.recovered(i))
-				if wrong := i == 3; wrong != errors.Is(err, ErrRejected) || !wrong && err != nil {
-					t.Errorf("message %d: %v", i, err)
+				if err := a.Receive(t.Context(), a.recovered(0)); err != nil {
+					t.Errorf("a message that the store has: %v", err)
 				}
-			}
-			if err := a.Receive(t.Context(), a.recovered(0)); err != nil {
-				t.Errorf("a message that the store has: %v", err)
-			}
-			b.publish(topicA, sample(4, 8)) // gossipsub does not know it: the store does
-			b.publish(topicA, sample(5, 8))
-			a.seen[Received].wait(t, "copies", 2)
-			a.passed.wait(t, "deliveries", 5)
-			a.drained(t, topicA)
-			a.settle()
-			b.settle()
-			s := a.on(topicA)
-			if s.Recovered != 6 || s.Delivered != 5 || s.Known != 2 || calls.Load() != 8 || len(store.stored) != 5 {
-				t.Errorf("%d stored, %d validations, %+v", len(store.stored), calls.Load(), s)
-			}
-			expectCauses(t, s, map[Cause]uint64{RejectValidator: 1})
-			if r := b.on(topicA).Received; r != 0 || s.Sent != 0 {
-				t.Errorf("%d forwarded, %d arrived", s.Sent, r)
-			}
+				b.publish(topicA, sample(4, 8)) // gossipsub does not know it: the store does
+				b.publish(topicA, sample(5, 8))
+				a.seen[Received].wait(t, "copies", 2)
+				a.passed.wait(t, "deliveries", 5)
+				a.drained(t, topicA)
+				a.settle()
+				b.settle()
+				s := a.on(topicA)
+				if s.Recovered != 6 || s.Delivered != 5 || s.Known != 2 || calls.Load() != 8 || len(store.stored) != 5 {
+					t.Errorf("%d stored, %d validations, %+v", len(store.stored), calls.Load(), s)
+				}
+				expectCauses(t, s, map[Cause]uint64{RejectValidator: 1})
+				if r := b.on(topicA).Received; r != 0 || s.Sent != 0 {
+					t.Errorf("%d forwarded, %d arrived", s.Sent, r)
+				}
+			})
 		})
 	}
 }

@@ -2,29 +2,25 @@ package relay
 
 import (
 	"errors"
-	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
-	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
 // TestSeen: libp2p/go-libp2p-pubsub#502. One message comes again and again from
 // another peer. It is handled once for as long as copies come within SeenTTL,
 // and when it was forgotten, which takes a sweep of gossipsub's cache, the store
-// knows it. Time is simulated, over a network in memory.
+// knows it.
 func TestSeen(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // timers of a bubble upset the race detector: golang/go#78156
-	synctest.Test(t, testSeen)
+	p2ptest.Simulate(t, testSeen)
 }
 
 func testSeen(t *testing.T) {
-	opts, store := withShelf(Options{SeenTTL: time.Second})
-	network := mocknet.New()
-	defer func() { _ = network.Close() }()
-	n, w := simulated(t, network, opts)
+	opts, store := withShelf(Options{SeenTTL: time.Second, AllowNoPeers: true})
+	n := start(t, opts)
+	w := dial(t, n)
 	store.relay = n.Relay
 	data := encode(t, sample(0, 8))
 	send := func(times int) {
@@ -54,27 +50,4 @@ func testSeen(t *testing.T) {
 		t.Errorf("published after it was forgotten: %+v", s)
 	}
 	n.settle()
-}
-
-// simulated returns a node and a peer of it on a network in memory.
-func simulated(t *testing.T, network mocknet.Mocknet, o Options) (*node, *wire) {
-	t.Helper()
-	ours, err := network.GenPeer()
-	if err != nil {
-		t.Fatal(err)
-	}
-	theirs, err := network.GenPeer()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(network.LinkAll(), network.ConnectAllButSelf()); err != nil {
-		t.Fatal(err)
-	}
-	o.AllowNoPeers = true
-	n := startOn(t, ours, o)
-	s, err := theirs.NewStream(t.Context(), ours.ID(), pubsub.GossipSubID_v11)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n, &wire{t: t, host: theirs, stream: s}
 }

@@ -3,9 +3,7 @@ package relay
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -13,52 +11,19 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
-	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
-	"github.com/multiformats/go-multiaddr"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
-// simulation is a network in memory, with simulated time.
-type simulation struct {
-	mocknet.Mocknet
-	t *testing.T
-}
-
-func simulate(t *testing.T, test func(*testing.T, simulation)) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // timers of a bubble upset the race detector: golang/go#78156
-	synctest.Test(t, func(t *testing.T) {
-		s := simulation{mocknet.New(), t}
-		t.Cleanup(func() { _ = s.Close() })
-		test(t, s)
-	})
-}
-
-// host returns a host with an address of its own: the score penalises peers that share one.
-func (s simulation) host() host.Host {
-	key, _, err := crypto.GenerateEd25519Key(nil)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	h, err := s.AddPeer(key, multiaddr.StringCast(fmt.Sprintf("/ip4/192.0.2.%d/tcp/1", 1+len(s.Peers()))))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return h
-}
-
-// peer returns a wire to n whose host speaks gossipsub, so that it has a score.
-func (s simulation) peer(n *node) *wire {
-	h := s.host()
+// scored returns a wire to n whose host speaks gossipsub, so that it has a score.
+func scored(t *testing.T, n *node) *wire {
+	h := p2ptest.Host(t)
 	h.SetStreamHandler(ProtocolWaku, func(stream network.Stream) { _, _ = io.Copy(io.Discard, stream) })
-	if _, err := s.LinkPeers(h.ID(), n.host.ID()); err != nil {
-		s.t.Fatal(err)
-	}
-	w := dialFrom(s.t, h, n, ProtocolWaku)
+	w := dialFrom(t, h, n, ProtocolWaku)
 	w.subscribe(topicA)
 	synctest.Wait()
 	return w
@@ -85,12 +50,12 @@ var zerocopyOnWaku = Options{Network: NetworkWaku, Path: PathZerocopy}
 // TestSkippedCopies: copies of a delivered message do not reach gossipsub, and still count for the
 // statistics, the observers and the peer's rate.
 func TestSkippedCopies(t *testing.T) {
-	simulate(t, func(t *testing.T, s simulation) {
+	p2ptest.Simulate(t, func(t *testing.T) {
 		const copies = 100
 		o, last := zerocopyOnWaku, new(atomic.Pointer[Observation])
 		o.PeerRate, o.Observers = copies, []Observer{func(o Observation) { last.Store(&o) }}
-		n := startOn(t, s.host(), o)
-		first, repeater, data := s.peer(n), s.peer(n), encode(t, sample(0, 8))
+		n := start(t, o)
+		first, repeater, data := scored(t, n), scored(t, n), encode(t, sample(0, 8))
 		first.send(topicA, data)
 		synctest.Wait()
 		began := time.Now()
@@ -113,11 +78,11 @@ func TestSkippedCopies(t *testing.T) {
 // TestRepeatedInvalid: every copy of an invalid message lowers its sender's score, also one that
 // arrives while the first is being validated.
 func TestRepeatedInvalid(t *testing.T) {
-	simulate(t, func(t *testing.T, s simulation) {
+	p2ptest.Simulate(t, func(t *testing.T) {
 		o, g := zerocopyOnWaku, newGate(t)
 		o.Validators = []Validator{g.pass, refuse(errRefused, new(atomic.Int64))}
-		n := startOn(t, s.host(), o)
-		first, early, late, data := s.peer(n), s.peer(n), s.peer(n), encode(t, sample(0, 2000))
+		n := start(t, o)
+		first, early, late, data := scored(t, n), scored(t, n), scored(t, n), encode(t, sample(0, 2000))
 		first.send(topicA, data)
 		synctest.Wait()
 		early.send(topicA, data)
@@ -139,9 +104,9 @@ func TestSkippedAnswer(t *testing.T) {
 	if p := wakuTopicScore(); p.MeshMessageDeliveriesWeight != 0 || p.MeshFailurePenaltyWeight != 0 {
 		t.Error("the score asks for deliveries in the mesh, and skipCopy hides them from it")
 	}
-	simulate(t, func(t *testing.T, s simulation) {
-		n, name := startOn(t, s.host(), zerocopyOnWaku), topicA
-		quick, honest, liar, all := s.peer(n), s.peer(n), s.peer(n), samples(t, 0, 2, 2000)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n, name := start(t, zerocopyOnWaku), topicA
+		quick, honest, liar, all := scored(t, n), scored(t, n), scored(t, n), samples(t, 0, 2, 2000)
 		for i, w := range []*wire{honest, liar} {
 			have := &pubsubpb.ControlIHave{TopicID: &name, MessageIDs: []string{NetworkWaku.GossipID(name, all[i])}}
 			w.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{have}}})
@@ -159,24 +124,25 @@ func TestSkippedAnswer(t *testing.T) {
 
 // plainNode is gossipsub with Waku's scoring, and without a Relay.
 type plainNode struct {
+	host     host.Host
 	topic    *pubsub.Topic
 	received atomic.Int64
 	scores   atomic.Pointer[map[peer.ID]float64]
 }
 
-func (s simulation) plain() *plainNode {
-	p, ctx := new(plainNode), s.t.Context()
+func startPlain(t *testing.T) *plainNode {
+	p, ctx := &plainNode{host: p2ptest.Host(t)}, t.Context()
 	inspect := pubsub.WithPeerScoreInspect(func(all map[peer.ID]float64) { p.scores.Store(&all) }, scorePeriod)
-	router, err := pubsub.NewGossipSub(ctx, s.host(), append(GossipOptions(counters.Set{}, Options{Network: NetworkWaku, Topics: []string{topicA}}), inspect)...)
+	router, err := pubsub.NewGossipSub(ctx, p.host, append(GossipOptions(counters.Set{}, Options{Network: NetworkWaku, Topics: []string{topicA}}), inspect)...)
 	if err == nil {
 		p.topic, err = router.Join(topicA)
 	}
 	if err != nil {
-		s.t.Fatal(err)
+		t.Fatal(err)
 	}
 	sub, err := p.topic.Subscribe()
 	if err != nil {
-		s.t.Fatal(err)
+		t.Fatal(err)
 	}
 	go func() {
 		for _, err := sub.Next(ctx); !errors.Is(err, context.Canceled); _, err = sub.Next(ctx) {
@@ -189,16 +155,22 @@ func (s simulation) plain() *plainNode {
 // TestMixedMesh: among Relays and plain gossipsub nodes, all with scoring, every node gets every
 // message once and no node thinks ill of another.
 func TestMixedMesh(t *testing.T) {
-	simulate(t, func(t *testing.T, s simulation) {
+	p2ptest.Simulate(t, func(t *testing.T) {
 		const each, rounds = 5, 4
-		s.SetLinkDefaults(mocknet.LinkOptions{Latency: 10 * time.Millisecond})
+		p2ptest.NetworkOf(t).SetDefault(p2ptest.Link{Delay: 10 * time.Millisecond})
 		var ours []*node
 		var theirs []*plainNode
 		for range each {
-			ours, theirs = append(ours, startOn(t, s.host(), zerocopyOnWaku)), append(theirs, s.plain())
+			ours, theirs = append(ours, start(t, zerocopyOnWaku)), append(theirs, startPlain(t))
 		}
-		if err := errors.Join(s.LinkAll(), s.ConnectAllButSelf()); err != nil {
-			t.Fatal(err)
+		var hosts []host.Host
+		for i := range each {
+			hosts = append(hosts, ours[i].host, theirs[i].host)
+		}
+		for i, from := range hosts {
+			for _, to := range hosts[:i] {
+				p2ptest.Connect(t, from, to)
+			}
 		}
 		time.Sleep(3 * time.Second)
 		for i := range each * rounds {

@@ -168,7 +168,7 @@ func TestControlBesideCopy(t *testing.T) {
 	})
 	n.waitMesh(name, 1)
 	n.passed.wait(t, "deliveries", 2)
-	poll(t, "the subscriber", func() bool { return slices.Contains(n.gossip.ListPeers(name), h.ID()) })
+	p2ptest.Poll(t, "the subscriber", func() bool { return slices.Contains(n.gossip.ListPeers(name), h.ID()) })
 	if s := n.on(name); s.Duplicates != 1 {
 		t.Errorf("want one duplicate: %+v", s)
 	}
@@ -203,20 +203,21 @@ func TestOneIDForAllCopies(t *testing.T) {
 // TestCopyOfDropped: a message whose first copy found the validation queue full is delivered
 // when it comes again.
 func TestCopyOfDropped(t *testing.T) {
-	t.Parallel()
-	g := newGate(t)
-	n := startImpatient(t, Options{Path: PathZerocopy, ValidateQueue: 1, ValidateWorkers: 1, ValidateInline: InlineAlways, Validators: []Validator{g.pass}})
-	n.standIns.originals.freeze()
-	w, all := dial(t, n), samples(t, 0, 3, 2000)
-	w.send(topicA, all[0])
-	g.waiting.wait(t, "validations", 1)
-	w.send(topicA, all[1:]...)
-	n.seen[Received].wait(t, "copies", 3)
-	n.sync(t)
-	g.open()
-	n.passed.wait(t, "deliveries", 2)
-	w.send(topicA, all[2])
-	n.passed.wait(t, "deliveries", 3)
-	n.settle()
-	expectCauses(t, n.on(topicA), map[Cause]uint64{DropQueue: 1})
+	p2ptest.Simulate(t, func(t *testing.T) {
+		g := newGate(t)
+		n := startImpatient(t, Options{Path: PathZerocopy, ValidateQueue: 1, ValidateWorkers: 1, ValidateInline: InlineAlways, Validators: []Validator{g.pass}})
+		n.standIns.originals.freeze()
+		w, all := dial(t, n), samples(t, 0, 3, 2000)
+		w.send(topicA, all[0])
+		g.waiting.wait(t, "validations", 1)
+		w.send(topicA, all[1:]...)
+		n.seen[Received].wait(t, "copies", 3)
+		n.sync(t)
+		g.open()
+		n.passed.wait(t, "deliveries", 2)
+		w.send(topicA, all[2])
+		n.passed.wait(t, "deliveries", 3)
+		n.settle()
+		expectCauses(t, n.on(topicA), map[Cause]uint64{DropQueue: 1})
+	})
 }

@@ -30,50 +30,54 @@ func star(t *testing.T, size int) (hub *node, leaves []*node) {
 // twice as many as gossipsub's default mesh holds.
 func TestHub(t *testing.T) {
 	heavy(t)
-	const messages = 300
-	_, leaves := star(t, 24)
-	leaves[0].burst(0, messages, 100)
-	expectAll(t, messages, leaves...)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const messages = 300
+		_, leaves := star(t, 24)
+		leaves[0].burst(0, messages, 100)
+		expectAll(t, messages, leaves...)
+	})
 }
 
 // TestOutsideMesh: every peer outside the mesh hears of every message, however many they are.
 func TestOutsideMesh(t *testing.T) {
 	heavy(t)
-	const peers = 24
-	n, name := start(t, Options{}), topicA
-	var listeners []*listener
-	for range peers {
-		l := listen(t, n)
-		l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{{TopicID: &name, Backoff: proto.Uint64(600)}}}})
-		l.subscribe(topicA)
-		listeners = append(listeners, l)
-	}
-	n.awaitPeers(peers)
-	data := encode(t, sample(0, 8))
-	dial(t, n).send(topicA, data)
-	for _, l := range listeners {
-		l.awaitHave(GossipID(topicA, data))
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const peers = 24
+		n, name := start(t, Options{}), topicA
+		var listeners []*listener
+		for range peers {
+			l := listen(t, n)
+			l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{{TopicID: &name, Backoff: proto.Uint64(600)}}}})
+			l.subscribe(topicA)
+			listeners = append(listeners, l)
+		}
+		n.awaitPeers(peers)
+		data := encode(t, sample(0, 8))
+		dial(t, n).send(topicA, data)
+		for _, l := range listeners {
+			l.awaitHave(GossipID(topicA, data))
+		}
+	})
 }
 
 // TestBurstOutsideMesh: a burst crosses a link that is in no mesh, as between two clusters.
 func TestBurstOutsideMesh(t *testing.T) {
 	heavy(t)
-	a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
-	connect(t, b, a)
-	connect(t, b, c)
-	if err := c.Leave(topicA); err != nil { // the two refuse each other for 10 s
-		t.Fatal(err)
-	}
-	if err := c.Join(topicA); err != nil {
-		t.Fatal(err)
-	}
-	for ctx := p2ptest.Deadline(t); b.on(topicA).Mesh != 1 && ctx.Err() == nil; {
-		b.sync(t)
-	}
-	b.awaitPeers(2)
-	a.burst(0, burstSize, 100)
-	expectAll(t, burstSize, a, b, c)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		a, b, c := start(t, Options{}), start(t, Options{}), start(t, Options{})
+		connect(t, b, a)
+		connect(t, b, c)
+		if err := c.Leave(topicA); err != nil { // the two refuse each other for 10 s
+			t.Fatal(err)
+		}
+		if err := c.Join(topicA); err != nil {
+			t.Fatal(err)
+		}
+		p2ptest.Poll(t, "the PRUNE", func() bool { return b.on(topicA).Mesh == 1 })
+		b.awaitPeers(2)
+		a.burst(0, burstSize, 100)
+		expectAll(t, burstSize, a, b, c)
+	})
 }
 
 // TestCatchUp: a peer that enters the mesh hears of the messages since it has connected, which

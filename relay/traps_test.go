@@ -223,24 +223,26 @@ func TestDropRPC(t *testing.T) {
 
 // TestOutboundOverflow: with AllowNoPeers a peer that grafts and then never reads is like none.
 func TestOutboundOverflow(t *testing.T) {
-	n := startImpatient(t, Options{OutboundQueue: 1, AllowNoPeers: true})
-	w := dialFrom(t, stalled(t), n, pubsub.GossipSubID_v11)
-	w.graft(topicA)
-	n.waitMesh(topicA, 1)
-	const sent = 64
-	for i := range sent {
-		n.publish(topicA, sample(i, 50_000))
-	}
-	n.passed.wait(t, "own deliveries", sent)
-	n.sync(t) // the last was handed to the peer's queue too
-	n.settle()
-	s := n.on(topicA)
-	if s.Published != sent || s.Delivered != sent || s.SendDropped == 0 {
-		t.Errorf("%d published to a peer that does not read: %+v", sent, s)
-	}
-	if s.Sent+s.SendDropped != sent || s.Written > s.Sent {
-		t.Errorf("sent and dropped do not make up %d: %+v", sent, s)
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := startImpatient(t, Options{OutboundQueue: 1, AllowNoPeers: true})
+		w := dialFrom(t, stalled(t), n, pubsub.GossipSubID_v11)
+		w.graft(topicA)
+		n.waitMesh(topicA, 1)
+		const sent = 64
+		for i := range sent {
+			n.publish(topicA, sample(i, 50_000))
+		}
+		n.passed.wait(t, "own deliveries", sent)
+		n.sync(t) // the last was handed to the peer's queue too
+		n.settle()
+		s := n.on(topicA)
+		if s.Published != sent || s.Delivered != sent || s.SendDropped == 0 {
+			t.Errorf("%d published to a peer that does not read: %+v", sent, s)
+		}
+		if s.Sent+s.SendDropped != sent || s.Written > s.Sent {
+			t.Errorf("sent and dropped do not make up %d: %+v", sent, s)
+		}
+	})
 }
 
 // stalled returns a host that accepts gossipsub's streams and never reads them.
@@ -263,17 +265,19 @@ func (w *wire) graft(name string) {
 
 // TestWritten: what was sent to a peer that reads is written.
 func TestWritten(t *testing.T) {
-	a, b := pair(t, Options{}, Options{})
-	for i := range 5 {
-		a.publish(topicA, sample(i, 100))
-	}
-	b.passed.wait(t, "deliveries", 5)
-	a.seen[Sent].wait(t, "copies sent", 5)
-	b.settle()
-	a.settle()
-	if s := a.on(topicA); s.Sent != 5 || s.SendDropped != 0 || s.Written > 5 || s.Written < 4 { // the last may be under way
-		t.Errorf("5 sent: %+v", s)
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		a, b := pair(t, Options{}, Options{})
+		for i := range 5 {
+			a.publish(topicA, sample(i, 100))
+		}
+		b.passed.wait(t, "deliveries", 5)
+		a.seen[Sent].wait(t, "copies sent", 5)
+		b.settle()
+		a.settle()
+		if s := a.on(topicA); s.Sent != 5 || s.SendDropped != 0 || s.Written > 5 || s.Written < 4 { // the last may be under way
+			t.Errorf("5 sent: %+v", s)
+		}
+	})
 }
 
 // TestRetention: gossipsub's cache keeps a message for several seconds. It must
@@ -375,11 +379,7 @@ func TestPublishBesideMesh(t *testing.T) {
 		Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: &name, Subscribe: proto.Bool(true)}},
 		Control:       &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{{TopicID: &name, Backoff: proto.Uint64(60)}}},
 	})
-	for ctx := p2ptest.Deadline(t); len(n.Peers(topicA)) == 0; {
-		if ctx.Err() != nil {
-			t.Fatal("the peer's subscription did not arrive")
-		}
-	}
+	n.awaitPeers(1)
 	n.publish(topicA, sample(0, 8))
 	select {
 	case m := <-got:

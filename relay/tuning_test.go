@@ -45,18 +45,20 @@ func TestIDontWantThreshold(t *testing.T) {
 		{"default", 0, 2}, {"above one", 5_000, 1}, {"off", IDontWantOff, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			n, b := start(t, Options{IDontWantThreshold: tt.threshold}), newBare(t, pubsub.GossipSubID_v12)
-			p2ptest.Connect(t, b.host, n.host)
-			n.waitMesh(topicA, 1)
-			for i, size := range []int{100, 2_000, 20_000, 100} { // the last comes after all that is told
-				n.publish(topicA, sample(i, size))
-				if _, err := b.sub.Next(p2ptest.Deadline(t)); err != nil {
-					t.Fatal(err)
+			p2ptest.Simulate(t, func(t *testing.T) {
+				n, b := start(t, Options{IDontWantThreshold: tt.threshold}), newBare(t, pubsub.GossipSubID_v12)
+				p2ptest.Connect(t, b.host, n.host)
+				n.waitMesh(topicA, 1)
+				for i, size := range []int{100, 2_000, 20_000, 100} { // the last comes after all that is told
+					n.publish(topicA, sample(i, size))
+					if _, err := b.sub.Next(p2ptest.Deadline(t)); err != nil {
+						t.Fatal(err)
+					}
 				}
-			}
-			if told := b.grafted.told.load(); told != tt.told {
-				t.Errorf("told of %d messages, want %d", told, tt.told)
-			}
+				if told := b.grafted.told.load(); told != tt.told {
+					t.Errorf("told of %d messages, want %d", told, tt.told)
+				}
+			})
 		})
 	}
 }
@@ -65,32 +67,34 @@ func TestIDontWantThreshold(t *testing.T) {
 // what comes after the one message that waits is dropped; a validator with a
 // goroutine of its own, as it has by itself, holds nobody.
 func TestValidateInline(t *testing.T) {
-	for mode, inline := range map[Inline]bool{InlineAlways: true, InlineAuto: false, InlineNever: false} {
-		g := newGate(t)
-		n := startImpatient(t, Options{
-			ValidateInline: mode, ValidateWorkers: 1, ValidateQueue: 1,
-			Validators: []Validator{func(ctx context.Context, env *message.Envelope) error { return g.pass(ctx, env) }},
-		})
-		w := dial(t, n)
-		want := uint64(0)
-		for i := range 3 {
-			w.send(topicA, encode(t, sample(i, 8)))
-			n.seen[Received].wait(t, "copies", i+1)
-			if i == 0 || !inline {
-				g.waiting.wait(t, "messages in validation", i+1)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		for mode, inline := range map[Inline]bool{InlineAlways: true, InlineAuto: false, InlineNever: false} {
+			g := newGate(t)
+			n := startImpatient(t, Options{
+				ValidateInline: mode, ValidateWorkers: 1, ValidateQueue: 1,
+				Validators: []Validator{func(ctx context.Context, env *message.Envelope) error { return g.pass(ctx, env) }},
+			})
+			w := dial(t, n)
+			want := uint64(0)
+			for i := range 3 {
+				w.send(topicA, encode(t, sample(i, 8)))
+				n.seen[Received].wait(t, "copies", i+1)
+				if i == 0 || !inline {
+					g.waiting.wait(t, "messages in validation", i+1)
+				}
+			}
+			if inline {
+				want = 1
+			}
+			n.sync(t) // the last is in the queue, or was dropped
+			g.open()
+			n.drained(t, topicA)
+			n.settle()
+			if s := n.on(topicA); s.Causes[DropQueue] != want || s.Delivered != 3-want {
+				t.Errorf("inline %v: want %d dropped of 3: %+v", mode, want, s)
 			}
 		}
-		if inline {
-			want = 1
-		}
-		n.sync(t) // the last is in the queue, or was dropped
-		g.open()
-		n.drained(t, topicA)
-		n.settle()
-		if s := n.on(topicA); s.Causes[DropQueue] != want || s.Delivered != 3-want {
-			t.Errorf("inline %v: want %d dropped of 3: %+v", mode, want, s)
-		}
-	}
+	})
 }
 
 // TestInlineAuto: only a topic without validators, of the options or of Join,

@@ -49,89 +49,82 @@ func TestWakuPair(t *testing.T) {
 	}
 }
 
-// poll waits for a state of which nothing tells.
-func poll(t *testing.T, what string, reached func() bool) {
-	t.Helper()
-	for ctx := p2ptest.Deadline(t); !reached(); {
-		if pause(ctx, 10*time.Millisecond, nil) != nil {
-			t.Fatalf("waited in vain for %s", what)
-		}
-	}
-}
-
 // TestWakuValidity: nothing that a peer would penalise is published or accepted, and only what
 // all of Waku's nodes reject counts against its sender. The topic is joined at run time.
 func TestWakuValidity(t *testing.T) {
-	t.Parallel()
-	with := func(change func(*pb.WakuMessage)) []byte {
-		m := sample(0, 8)
-		change(m)
-		return encode(t, m)
-	}
-	cases := []struct {
-		name      string
-		data      []byte
-		penalised bool
-		from      *listener
-	}{
-		{name: "empty payload", data: append(with(func(m *pb.WakuMessage) { m.Payload = nil }), 0x0a, 0)},
-		{name: "empty content topic", data: append(with(func(m *pb.WakuMessage) { m.ContentTopic = "" }), 0x12, 0)},
-		{name: "content topic not UTF-8", data: append(encode(t, sample(0, 8)), 0x12, 1, 0xff)},
-		{name: "too large", data: encode(t, exactly(t, message.DefaultMaxSize+1))},
-		{name: "long meta", data: with(func(m *pb.WakuMessage) { m.Meta = make([]byte, 65) }), penalised: true},
-		{name: "no message", data: []byte{0xff}, penalised: true},
-	}
-	n := start(t, Options{Network: NetworkWaku, AllowNoPeers: true})
-	if err := n.Join(topicB); err != nil {
-		t.Fatal(err)
-	}
-	for i, c := range cases {
-		cases[i].from = listen(t, n)
-		cases[i].from.send(topicB, c.data)
-		poll(t, "the refusal of "+c.name, func() bool { return n.on(topicB).Rejected() == uint64(i+1) })
-		if _, err := n.PublishBytes(t.Context(), topicB, c.data); err == nil || errors.Is(err, ErrDuplicate) {
-			t.Errorf("%s: publish: %v", c.name, err)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		with := func(change func(*pb.WakuMessage)) []byte {
+			m := sample(0, 8)
+			change(m)
+			return encode(t, m)
 		}
-	}
-	for _, c := range slices.Backward(cases) { // once the last has its penalty, the scores are new enough
-		poll(t, "the score for "+c.name, func() bool {
-			score, ok := n.Score(c.from.host.ID())
-			return ok && (score < 0) == c.penalised
-		})
-	}
+		cases := []struct {
+			name      string
+			data      []byte
+			penalised bool
+			from      *listener
+		}{
+			{name: "empty payload", data: append(with(func(m *pb.WakuMessage) { m.Payload = nil }), 0x0a, 0)},
+			{name: "empty content topic", data: append(with(func(m *pb.WakuMessage) { m.ContentTopic = "" }), 0x12, 0)},
+			{name: "content topic not UTF-8", data: append(encode(t, sample(0, 8)), 0x12, 1, 0xff)},
+			{name: "too large", data: encode(t, exactly(t, message.DefaultMaxSize+1))},
+			{name: "long meta", data: with(func(m *pb.WakuMessage) { m.Meta = make([]byte, 65) }), penalised: true},
+			{name: "no message", data: []byte{0xff}, penalised: true},
+		}
+		n := start(t, Options{Network: NetworkWaku, AllowNoPeers: true})
+		if err := n.Join(topicB); err != nil {
+			t.Fatal(err)
+		}
+		for i, c := range cases {
+			cases[i].from = listen(t, n)
+			cases[i].from.send(topicB, c.data)
+			p2ptest.Poll(t, "the refusal of "+c.name, func() bool { return n.on(topicB).Rejected() == uint64(i+1) })
+			if _, err := n.PublishBytes(t.Context(), topicB, c.data); err == nil || errors.Is(err, ErrDuplicate) {
+				t.Errorf("%s: publish: %v", c.name, err)
+			}
+		}
+		for _, c := range slices.Backward(cases) { // once the last has its penalty, the scores are new enough
+			p2ptest.Poll(t, "the score for "+c.name, func() bool {
+				score, ok := n.Score(c.from.host.ID())
+				return ok && (score < 0) == c.penalised
+			})
+		}
+	})
 }
 
 // TestWakuGraylist: a peer is cut off for far fewer invalid messages than the guard allows, and what
 // it sends meanwhile does not keep the node from stopping.
 func TestWakuGraylist(t *testing.T) {
-	t.Parallel()
-	const invalid = 24 // enough after a decay too
-	n := start(t, onWaku)
-	l := listen(t, n)
-	l.send(topicA, garbage(invalid)...)
-	poll(t, "the rejections", func() bool {
-		score, _ := n.Score(l.host.ID())
-		return n.on(topicA).Rejected() == invalid || score < graylistThreshold
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const invalid = 24 // enough after a decay too
+		n := start(t, onWaku)
+		l := listen(t, n)
+		l.send(topicA, garbage(invalid)...)
+		p2ptest.Poll(t, "the rejections", func() bool {
+			score, _ := n.Score(l.host.ID())
+			return n.on(topicA).Rejected() == invalid || score < graylistThreshold
+		})
+		_, _ = protodelim.MarshalTo(l.stream, &pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: proto.String(topicA), Data: []byte{0xff}}}})
+		l.cutOff("on the graylist")
+		if err := n.checkScore(l.host.ID(), new(pubsub.RPC)); !errors.Is(err, errGraylisted) {
+			t.Errorf("its next RPC: %v", err)
+		}
 	})
-	_, _ = protodelim.MarshalTo(l.stream, &pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: proto.String(topicA), Data: []byte{0xff}}}})
-	l.cutOff("on the graylist")
-	if err := n.checkScore(l.host.ID(), new(pubsub.RPC)); !errors.Is(err, errGraylisted) {
-		t.Errorf("its next RPC: %v", err)
-	}
 }
 
 // TestWakuPublishThreshold: a subscriber to which gossipsub would send nothing does not count.
 func TestWakuPublishThreshold(t *testing.T) {
-	t.Parallel()
-	n := start(t, onWaku)
-	l := listen(t, n)
-	l.graft(topicA)
-	n.waitMesh(topicA, 1)
-	l.send(topicA, garbage(8)...)
-	poll(t, "the penalty", func() bool { return !n.publishesTo(l.host.ID()) })
-	if _, err := n.Publish(t.Context(), topicA, sample(0, 8)); !errors.Is(err, ErrNoPeers) {
-		t.Errorf("publish: %v, want ErrNoPeers", err)
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := start(t, onWaku)
+		l := listen(t, n)
+		l.graft(topicA)
+		n.waitMesh(topicA, 1)
+		l.send(topicA, garbage(8)...)
+		p2ptest.Poll(t, "the penalty", func() bool { return !n.publishesTo(l.host.ID()) })
+		if _, err := n.Publish(t.Context(), topicA, sample(0, 8)); !errors.Is(err, ErrNoPeers) {
+			t.Errorf("publish: %v, want ErrNoPeers", err)
+		}
+	})
 }
 
 // TestWakuSameBytesOnTwoTopics: ErrDuplicate would tell the caller that the second topic has the message.
@@ -152,70 +145,76 @@ func TestWakuSameBytesOnTwoTopics(t *testing.T) {
 
 func TestWakuAllShards(t *testing.T) {
 	heavy(t)
-	o := onWaku
-	for shard := range 1024 {
-		o.Topics = append(o.Topics, fmt.Sprintf("/waku/2/rs/0/%d", shard))
-	}
-	a, b := pair(t, o, o)
-	for i, topic := range o.Topics {
-		a.waitMesh(topic, 1)
-		a.publish(topic, sample(i, 8))
-	}
-	expectAll(t, len(o.Topics), b)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		o := onWaku
+		for shard := range 1024 {
+			o.Topics = append(o.Topics, fmt.Sprintf("/waku/2/rs/0/%d", shard))
+		}
+		a, b := pair(t, o, o)
+		for i, topic := range o.Topics {
+			a.waitMesh(topic, 1)
+			a.publish(topic, sample(i, 8))
+		}
+		expectAll(t, len(o.Topics), b)
+	})
 }
 
 // TestWakuHub: most leaves find no place in the hub's mesh, and get every message by its announcement.
 func TestWakuHub(t *testing.T) {
 	heavy(t)
-	const size, messages = 24, 100
-	hub := start(t, onWaku)
-	var leaves []*node
-	for range size {
-		leaf := start(t, onWaku)
-		p2ptest.Connect(t, leaf.host, hub.host)
-		leaves = append(leaves, leaf)
-	}
-	hub.awaitPeers(size)
-	leaves[0].awaitPeers(1)
-	leaves[0].burst(0, messages, 100)
-	expectAll(t, messages, leaves...)
-	poll(t, "a mesh of Waku's size", func() bool { return len(hub.MeshPeers(topicA)) <= 8 })
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const size, messages = 24, 100
+		hub := start(t, onWaku)
+		var leaves []*node
+		for range size {
+			leaf := start(t, onWaku)
+			p2ptest.Connect(t, leaf.host, hub.host)
+			leaves = append(leaves, leaf)
+		}
+		hub.awaitPeers(size)
+		leaves[0].awaitPeers(1)
+		leaves[0].burst(0, messages, 100)
+		expectAll(t, messages, leaves...)
+		p2ptest.Poll(t, "a mesh of Waku's size", func() bool { return len(hub.MeshPeers(topicA)) <= 8 })
+	})
 }
 
 // TestWakuLatePeer: a peer that is seconds behind is not promised messages that would come too late,
 // and is told of them again when it has caught up.
 func TestWakuLatePeer(t *testing.T) {
-	t.Parallel()
-	log := make(p2ptest.Log, 100)
-	n := start(t, Options{Network: NetworkWaku, Logger: slog.New(log)})
-	s := suspend(t, n)
-	s.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{{TopicID: proto.String(topicA)}}}})
-	n.burst(0, 20, 100_000)
-	began := time.Now()
-	poll(t, "the queue to age", func() bool { return time.Since(began) > promiseTime })
-	s.resume()
-	log.Await(t, "messages not announced to a peer")
-	poll(t, "the end of the delay", func() bool { return !n.outbound.linkTo(s.host.ID()).late.Load() })
+	p2ptest.Simulate(t, func(t *testing.T) {
+		log := make(p2ptest.Log, 100)
+		n := start(t, Options{Network: NetworkWaku, Logger: slog.New(log)})
+		s := suspend(t, n)
+		s.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{{TopicID: proto.String(topicA)}}}})
+		n.burst(0, 20, 100_000)
+		began := time.Now()
+		p2ptest.Poll(t, "the queue to age", func() bool { return time.Since(began) > promiseTime })
+		s.resume()
+		log.Await(t, "messages not announced to a peer")
+		p2ptest.Poll(t, "the end of the delay", func() bool { return !n.outbound.linkTo(s.host.ID()).late.Load() })
+	})
 }
 
 // TestWakuCatchUp: a peer that enters the meshes of many topics, or replaces its stream, is told
 // of their messages in one RPC. Waku's nodes would heed only the first ten.
 func TestWakuCatchUp(t *testing.T) {
-	t.Parallel()
-	o, grafts := Options{Network: NetworkWaku, AllowNoPeers: true}, new(pubsubpb.ControlMessage)
-	for shard := range 12 {
-		o.Topics = append(o.Topics, fmt.Sprintf("/waku/2/rs/0/%d", shard))
-		grafts.Graft = append(grafts.Graft, &pubsubpb.ControlGraft{TopicID: proto.String(o.Topics[shard])})
-	}
-	n := start(t, o)
-	l := listen(t, n)
-	for i, topic := range o.Topics {
-		n.publish(topic, sample(i, 8))
-	}
-	l.write(&pubsubpb.RPC{Control: grafts})
-	l.await("IHAVE on all topics", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetIhave()) == len(o.Topics) })
-	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
-	l.await("greeting on all topics", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetGraft()) == len(o.Topics) })
+	p2ptest.Simulate(t, func(t *testing.T) {
+		o, grafts := Options{Network: NetworkWaku, AllowNoPeers: true}, new(pubsubpb.ControlMessage)
+		for shard := range 12 {
+			o.Topics = append(o.Topics, fmt.Sprintf("/waku/2/rs/0/%d", shard))
+			grafts.Graft = append(grafts.Graft, &pubsubpb.ControlGraft{TopicID: proto.String(o.Topics[shard])})
+		}
+		n := start(t, o)
+		l := listen(t, n)
+		for i, topic := range o.Topics {
+			n.publish(topic, sample(i, 8))
+		}
+		l.write(&pubsubpb.RPC{Control: grafts})
+		l.await("IHAVE on all topics", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetIhave()) == len(o.Topics) })
+		dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
+		l.await("greeting on all topics", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetGraft()) == len(o.Topics) })
+	})
 }
 
 func TestWakuOptions(t *testing.T) {
