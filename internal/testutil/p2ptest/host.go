@@ -47,10 +47,7 @@ func Deadline(t testing.TB) context.Context {
 // on loopback TCP.
 func Host(t testing.TB, options ...libp2p.Option) host.Host {
 	t.Helper()
-	if n := NetworkOf(t); n != nil {
-		return newHost(t, n.Option(), libp2p.ChainOptions(options...))
-	}
-	return newHost(t, dialingFrom(nil), libp2p.ChainOptions(options...))
+	return newHost(t, dialingFrom(nil), libp2p.ChainOptions(options...), Transport(t))
 }
 
 // HostAt returns a host on loopback TCP that dials from an IP address; nil: from any.

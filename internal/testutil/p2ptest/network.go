@@ -3,6 +3,7 @@ package p2ptest
 import (
 	"net"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
@@ -54,10 +55,15 @@ func (n *Network) SetLink(a, b peer.ID, l Link) {
 	n.links[route{a, b}], n.links[route{b, a}] = l, l
 }
 
-// Option returns the option that puts a host on the network. It replaces the transports of the options
-// before it. A listen address with port 0 gets the host's IP address and a free port.
-func (n *Network) Option() libp2p.Option {
+// Transport returns the option that puts a host on the test's Network. It replaces the transports of the
+// options before it, and gives a listen address with port 0 the host's IP address and a free port.
+// Outside of [Simulate] it does nothing.
+func Transport(t testing.TB) libp2p.Option {
+	n := NetworkOf(t)
 	return func(cfg *libp2p.Config) error {
+		if n == nil {
+			return nil
+		}
 		cfg.Transports = nil
 		return cfg.Apply(libp2p.Transport(n.newTransport))
 	}

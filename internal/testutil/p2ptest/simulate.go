@@ -20,7 +20,7 @@ var networks sync.Map
 // Virtual time advances only while every goroutine of the test waits for a channel, a sync.Cond, a
 // sync.WaitGroup or a timer. So the test must not poll without sleeping, use real sockets, or wait for
 // a sync.Mutex whose holder waits for time to pass. It cannot call t.Run or t.Parallel either: call
-// Simulate inside each subtest.
+// Simulate inside each subtest. The clock of a database stays real.
 func Simulate(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	if raceEnabled {
@@ -28,7 +28,9 @@ func Simulate(t *testing.T, test func(*testing.T)) {
 	}
 	var minutes atomic.Int64
 	defer watch(t.Name(), &minutes)()
+	today := time.Now()
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(today)) // so that timestamps from outside the test are not years ahead
 		networks.Store(testing.TB(t), newNetwork())
 		stop := every(time.Minute, func() { minutes.Add(1) })
 		t.Cleanup(func() { // runs last
