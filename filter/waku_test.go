@@ -35,7 +35,7 @@ type foreign struct {
 // newForeign subscribes a client with an agent string, which treats each stream of pushes with handle.
 func newForeign(t *testing.T, s server, agent string, handle func(*foreign, network.Stream)) *foreign {
 	t.Helper()
-	h, err := libp2p.New(libp2p.NoListenAddrs, libp2p.UserAgent(agent), libp2p.DisableRelay(), libp2p.DisableMetrics())
+	h, err := libp2p.New(libp2p.NoListenAddrs, libp2p.UserAgent(agent), libp2p.DisableRelay(), libp2p.DisableMetrics(), p2ptest.Transport(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,6 @@ func (f *foreign) burst(t *testing.T, s server, from, to int) {
 }
 
 func TestBurstReachesGoWaku(t *testing.T) {
-	t.Parallel()
 	for name, tt := range map[string]struct {
 		agent string
 		opts  Options
@@ -112,14 +111,15 @@ func TestBurstReachesGoWaku(t *testing.T) {
 		"by its first stream": {"status-go", Options{Probe: time.Hour}.ForWaku()},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := newServer(t, tt.opts)
-			f := newForeign(t, s, tt.agent, asGoWaku(rate.NewLimiter(15, 20).Allow))
-			f.burst(t, s, 0, 30)
-			s.awaitStats(t, func(got Stats) bool { return got.Pushed == 30 })
-			if tt.agent == "go-waku" && f.resets.Load() > 0 {
-				t.Errorf("%d streams came too fast", f.resets.Load())
-			}
+			p2ptest.Simulate(t, func(t *testing.T) {
+				s := newServer(t, tt.opts)
+				f := newForeign(t, s, tt.agent, asGoWaku(rate.NewLimiter(15, 20).Allow))
+				f.burst(t, s, 0, 30)
+				s.awaitStats(t, func(got Stats) bool { return got.Pushed == 30 })
+				if tt.agent == "go-waku" && f.resets.Load() > 0 {
+					t.Errorf("%d streams came too fast", f.resets.Load())
+				}
+			})
 		})
 	}
 }

@@ -58,111 +58,114 @@ func TestClockInNetworks(t *testing.T) {
 		"peers that do not tell the time": {links: star, publishers: []int{1, 2, 3}, ahead: -time.Minute, mute: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			ctx := p2ptest.Deadline(t)
-			log := make(p2ptest.Log, 10_000)
-			nodes := map[int]*running{}
-			for _, link := range c.links {
-				for _, i := range link {
-					if nodes[i] != nil {
-						continue
+			p2ptest.Simulate(t, func(t *testing.T) {
+				ctx := p2ptest.Deadline(t)
+				log := make(p2ptest.Log, 10_000)
+				nodes := map[int]*running{}
+				for _, link := range c.links {
+					for _, i := range link {
+						if nodes[i] != nil {
+							continue
+						}
+						o := options(shard0)
+						if i == 0 {
+							o.Archive, o.ArchiveWindow, o.Logger = "memory", testWindow, slog.New(log)
+						}
+						n, err := New(o)
+						if err != nil {
+							t.Fatal(err)
+						}
+						n.clock.Patience, n.clock.Repeat = 0, 50*time.Millisecond
+						if i != 0 && c.clocks && !slices.Contains(c.publishers, i) { // these tell the time of their messages
+							n.clock.Now = func() time.Time { return time.Now().Add(c.ahead) }
+						}
+						nodes[i] = runNode(t, n)
+						if c.mute {
+							n.host.RemoveStreamHandler(clock.Protocol)
+						}
 					}
-					o := options(shard0)
-					if i == 0 {
-						o.Archive, o.ArchiveWindow, o.Logger = "memory", testWindow, slog.New(log)
-					}
-					n, err := New(o)
-					if err != nil {
-						t.Fatal(err)
-					}
-					n.clock.Patience, n.clock.Repeat = 0, 50*time.Millisecond
-					if i != 0 && c.clocks && !slices.Contains(c.publishers, i) { // these tell the time of their messages
-						n.clock.Now = func() time.Time { return time.Now().Add(c.ahead) }
-					}
-					nodes[i] = runNode(t, n)
-					if c.mute {
-						n.host.RemoveStreamHandler(clock.Protocol)
-					}
-				}
-				if err := nodes[link[0]].Connect(ctx, nodes[link[1]].AddrInfo()); err != nil {
-					t.Fatal(err)
-				}
-			}
-			degree := map[int]int{}
-			for _, link := range c.links {
-				degree[link[0]]++
-				degree[link[1]]++
-			}
-			for i, n := range nodes {
-				if err := n.Relay().WaitMesh(ctx, shard0, degree[i]); err != nil {
-					t.Fatal(err)
-				}
-			}
-			const each = 10
-			for _, p := range c.publishers {
-				for i := range each {
-					if _, err := nodes[p].Relay().Publish(ctx, shard0, aheadBy(p*each+i, c.ahead)); err != nil {
+					if err := nodes[link[0]].Connect(ctx, nodes[link[1]].AddrInfo()); err != nil {
 						t.Fatal(err)
 					}
 				}
-			}
-			n := nodes[0]
+				degree := map[int]int{}
+				for _, link := range c.links {
+					degree[link[0]]++
+					degree[link[1]]++
+				}
+				for i, n := range nodes {
+					if err := n.Relay().WaitMesh(ctx, shard0, degree[i]); err != nil {
+						t.Fatal(err)
+					}
+				}
+				const each = 10
+				for _, p := range c.publishers {
+					for i := range each {
+						if _, err := nodes[p].Relay().Publish(ctx, shard0, aheadBy(p*each+i, c.ahead)); err != nil {
+							t.Fatal(err)
+						}
+					}
+				}
+				n := nodes[0]
 
-			if c.want == "" {
-				log.Await(t, logUndecided)
-				s := n.clock.Ask(ctx, n.host) // now that all have published
-				if s.Wrong() || c.mute && s.Answers > 0 {
-					t.Errorf("peers answer %+v", s)
+				if c.want == "" {
+					log.Await(t, logUndecided)
+					s := n.clock.Ask(ctx, n.host) // now that all have published
+					if s.Wrong() || c.mute && s.Answers > 0 {
+						t.Errorf("peers answer %+v", s)
+					}
+					expect(t, n.Node, "/readyz", http.StatusOK, "ok")
+					expect(t, n.Node, "/metrics", http.StatusOK, "msgpath_clock_wrong 0\n")
+					return
 				}
-				expect(t, n.Node, "/readyz", http.StatusOK, "ok")
-				expect(t, n.Node, "/metrics", http.StatusOK, "msgpath_clock_wrong 0\n")
-				return
-			}
-			log.Await(t, logWrong)
-			expect(t, n.Node, "/readyz", http.StatusServiceUnavailable, c.want)
-			expect(t, n.Node, "/healthz", http.StatusOK, "ok")
-			expect(t, n.Node, "/metrics", http.StatusOK, "msgpath_clock_wrong 1\n")
-			if got := n.clock.Skew().Ahead; (got + c.ahead).Abs() > 2*clock.Timeout {
-				t.Errorf("the clock is ahead by %v, want %v", got, -c.ahead)
-			}
+				log.Await(t, logWrong)
+				expect(t, n.Node, "/readyz", http.StatusServiceUnavailable, c.want)
+				expect(t, n.Node, "/healthz", http.StatusOK, "ok")
+				expect(t, n.Node, "/metrics", http.StatusOK, "msgpath_clock_wrong 1\n")
+				if got := n.clock.Skew().Ahead; (got + c.ahead).Abs() > 2*clock.Timeout {
+					t.Errorf("the clock is ahead by %v, want %v", got, -c.ahead)
+				}
+			})
 		})
 	}
 }
 
 // A node says by how much its clock is wrong, and is ready again with a message that it can store.
 func TestClockRecovers(t *testing.T) {
-	ctx := p2ptest.Deadline(t)
-	log := make(p2ptest.Log, 10_000)
-	o := options(shard0)
-	o.Archive, o.ArchiveWindow, o.Logger = "memory", testWindow, slog.New(log)
-	store, err := New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	store.clock.Patience, store.clock.Repeat = 0, 50*time.Millisecond
-	stopped := time.Now() // so that the offset is exact
-	store.clock.Now = func() time.Time { return stopped }
-	n, sender := runNode(t, store), run(t, options(shard0))
-	for _, p := range []*running{sender, run(t, options(shard0))} {
-		p.host.SetStreamHandler(clock.Protocol, func(s network.Stream) {
-			_ = binary.Write(s, binary.BigEndian, stopped.Add(time.Minute).UnixNano())
-			_ = s.Close()
-		})
-		join(t, p, n, shard0)
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		ctx := p2ptest.Deadline(t)
+		log := make(p2ptest.Log, 10_000)
+		o := options(shard0)
+		o.Archive, o.ArchiveWindow, o.Logger = "memory", testWindow, slog.New(log)
+		store, err := New(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		store.clock.Patience, store.clock.Repeat = 0, 50*time.Millisecond
+		stopped := time.Now() // so that the offset is exact
+		store.clock.Now = func() time.Time { return stopped }
+		n, sender := runNode(t, store), run(t, options(shard0))
+		for _, p := range []*running{sender, run(t, options(shard0))} {
+			p.host.SetStreamHandler(clock.Protocol, func(s network.Stream) {
+				_ = binary.Write(s, binary.BigEndian, stopped.Add(time.Minute).UnixNano())
+				_ = s.Close()
+			})
+			join(t, p, n, shard0)
+		}
 
-	if _, err := sender.Relay().Publish(ctx, shard0, aheadBy(0, time.Hour)); err != nil {
-		t.Fatal(err)
-	}
-	log.Await(t, logWrong)
-	expect(t, store, "/readyz", http.StatusServiceUnavailable, "the clock is 1m0s behind 2 of 2 peers")
-	expect(t, store, "/metrics", http.StatusOK, "msgpath_clock_offset_seconds -60\n")
-	expect(t, store, "/metrics", http.StatusOK, `msgpath_archive_untimely_messages_total{timestamp="future"} 1`+"\n")
+		if _, err := sender.Relay().Publish(ctx, shard0, aheadBy(0, time.Hour)); err != nil {
+			t.Fatal(err)
+		}
+		log.Await(t, logWrong)
+		expect(t, store, "/readyz", http.StatusServiceUnavailable, "the clock is 1m0s behind 2 of 2 peers")
+		expect(t, store, "/metrics", http.StatusOK, "msgpath_clock_offset_seconds -60\n")
+		expect(t, store, "/metrics", http.StatusOK, `msgpath_archive_untimely_messages_total{timestamp="future"} 1`+"\n")
 
-	if _, err := sender.Relay().Publish(ctx, shard0, aheadBy(1, 0)); err != nil {
-		t.Fatal(err)
-	}
-	log.Await(t, logRecovered)
-	expect(t, store, "/readyz", http.StatusOK, "ok")
-	expect(t, store, "/metrics", http.StatusOK, "msgpath_clock_offset_seconds 0\n")
+		if _, err := sender.Relay().Publish(ctx, shard0, aheadBy(1, 0)); err != nil {
+			t.Fatal(err)
+		}
+		log.Await(t, logRecovered)
+		expect(t, store, "/readyz", http.StatusOK, "ok")
+		expect(t, store, "/metrics", http.StatusOK, "msgpath_clock_offset_seconds 0\n")
+	})
 }

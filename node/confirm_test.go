@@ -19,19 +19,6 @@ import (
 	"github.com/msgpath/msgpath/node/internal/confirm"
 )
 
-// settled waits for a state of which nothing gives notice, as that of a database.
-func settled(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	ctx, tick := p2ptest.Deadline(t), time.Tick(5*time.Millisecond)
-	for !ok() {
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
-
 // transcript is a log that a test can search.
 type transcript struct {
 	mu   sync.Mutex
@@ -48,7 +35,7 @@ func (l *transcript) logger() *slog.Logger { return slog.New(slog.NewTextHandler
 
 func (l *transcript) await(t *testing.T, text string) {
 	t.Helper()
-	settled(t, fmt.Sprintf("%q is logged", text), func() bool {
+	p2ptest.Poll(t, fmt.Sprintf("%q is logged", text), func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return strings.Contains(l.text.String(), text)
@@ -90,7 +77,7 @@ func (s *shop) outgoing(t *testing.T) delivery.Status {
 
 func (s *shop) awaitConfirmed(t *testing.T, n int) {
 	t.Helper()
-	settled(t, "the orders are confirmed", func() bool { return s.Stats().Confirmed == uint64(n) })
+	p2ptest.Poll(t, "the orders are confirmed", func() bool { return s.Stats().Confirmed == uint64(n) })
 	if out := s.outgoing(t); out.Pending+out.Dead != 0 {
 		t.Errorf("the outbox is not empty: %+v", out)
 	}
@@ -130,6 +117,7 @@ func TestConsumerCatchesUp(t *testing.T) {
 // Where no named peer can confirm, more than InFlight messages are published, none is completed or
 // dies, and the log, the diagnosis and the metrics say why.
 func TestNobodyConfirms(t *testing.T) {
+	t.Parallel()
 	otherTopic := syncing("memory")
 	otherTopic.Relay.Topics = []string{shard1}
 	noSync := options(shard0)
@@ -159,13 +147,13 @@ func TestNobodyConfirms(t *testing.T) {
 			join(t, a, bystander, shard0)
 			customer.orders(t, 5)
 			seen.take(t, 5)
-			settled(t, "a comparison with the bystander ends", func() bool {
+			p2ptest.Poll(t, "a comparison with the bystander ends", func() bool {
 				_, err := a.Syncer().Sync(t.Context(), bystander.ID())
 				return err == nil
 			})
 			log.await(t, c.want)
 			log.await(t, "FireAndForget")
-			settled(t, "the messages are stalled", func() bool {
+			p2ptest.Poll(t, "the messages are stalled", func() bool {
 				h, err := delivery.Diagnose(t.Context(), sqlite.New(customer.db), customer.outgoing(t))
 				return err == nil && h.Stalled == 5 && h.Unconfirmed == 5 && strings.Contains(h.Trouble.Detail, c.want)
 			})
@@ -173,7 +161,7 @@ func TestNobodyConfirms(t *testing.T) {
 				t.Errorf("got %+v, want 5 pending", out)
 			}
 			expect(t, a.Node, "/metrics", http.StatusOK, "msgpath_delivery_unconfirmed_messages 5\n")
-			settled(t, "the metrics name the cause", func() bool { // a late heartbeat makes it no_process for a moment
+			p2ptest.Poll(t, "the metrics name the cause", func() bool { // a late heartbeat makes it no_process for a moment
 				_, metrics := get(a.Node, "/metrics")
 				return strings.Contains(metrics, `msgpath_delivery_stalled_messages{cause="unconfirmed",queue="outgoing"} 5`+"\n")
 			})
@@ -232,7 +220,7 @@ func TestRefusedMessagesHoldUpNoOthers(t *testing.T) {
 	join(t, run(t, oa), b, shard0)
 	customer.order(t, delivery.Message{Payload: []byte("tea"), Timestamp: time.Now().Add(time.Hour).UnixNano()})
 	customer.orders(t, 1)
-	settled(t, "the second order is confirmed", func() bool { return customer.Stats().Confirmed == 1 })
+	p2ptest.Poll(t, "the second order is confirmed", func() bool { return customer.Stats().Confirmed == 1 })
 	log.await(t, archive.ErrTimestamp.Error())
 	if out := customer.outgoing(t); out.Pending != 1 {
 		t.Errorf("got %+v, want the refused order pending", out)
@@ -257,7 +245,7 @@ func TestFireAndForget(t *testing.T) {
 	customer, b := shopWith(t, delivery.Options{FireAndForget: true}), run(t, options(shard0))
 	join(t, run(t, withArchive(customer, b)), b, shard0)
 	customer.orders(t, 1)
-	settled(t, "the order is completed", func() bool { return customer.outgoing(t).Pending == 0 })
+	p2ptest.Poll(t, "the order is completed", func() bool { return customer.outgoing(t).Pending == 0 })
 }
 
 func TestDeliveryOptions(t *testing.T) {

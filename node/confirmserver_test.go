@@ -8,6 +8,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -16,7 +17,7 @@ func handOver(t *testing.T, b *running, r archive.Row) (stored, held bool, err e
 	t.Helper()
 	a := run(t, withArchive(newShop(t), b))
 	join(t, a, b, shard0)
-	settled(t, "the peer is known to confirm", func() bool { return a.confirmers.Reachable(shard0) == nil })
+	p2ptest.Poll(t, "the peer is known to confirm", func() bool { return a.confirmers.Reachable(shard0) == nil })
 	env, err := message.Seal(a.options.Relay.Counts, a.relay.Format(), r.Topic, r.Message, siteTest)
 	if err != nil {
 		t.Fatal(err)

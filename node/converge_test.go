@@ -49,26 +49,28 @@ func TestSyncBesideOtherTopic(t *testing.T) {
 
 // A node that comes back with its key and an empty or restored archive is refilled, whoever begins.
 func TestSyncRefillsNewArchive(t *testing.T) {
-	rows := oldRows(0, 100, shard0)
-	full, first := run(t, holding(rows, shard0)), run(t, holding(nil, shard0))
-	key := first.host.Peerstore().PrivKey(first.ID())
-	converge(t, full, first, 100, 100)
-	for _, kept := range []int{0, 60} {
-		for _, answers := range []bool{true, false} {
-			converge(t, full, first, 100, 100) // nothing moves: the peer has seen that they are equal
-			first.stop(t)
-			if err := full.host.Network().ClosePeer(first.ID()); err != nil {
-				t.Fatal(err)
-			}
-			o := holding(rows[:kept], shard0)
-			o.Identity = key
-			if first = run(t, o); answers {
-				converge(t, full, first, 100, 100)
-			} else {
-				converge(t, first, full, 100, 100)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		rows := oldRows(0, 100, shard0)
+		full, first := run(t, holding(rows, shard0)), run(t, holding(nil, shard0))
+		key := first.host.Peerstore().PrivKey(first.ID())
+		converge(t, full, first, 100, 100)
+		for _, kept := range []int{0, 60} {
+			for _, answers := range []bool{true, false} {
+				converge(t, full, first, 100, 100) // nothing moves: the peer has seen that they are equal
+				first.stop(t)
+				if err := full.host.Network().ClosePeer(first.ID()); err != nil {
+					t.Fatal(err)
+				}
+				o := holding(rows[:kept], shard0)
+				o.Identity = key
+				if first = run(t, o); answers {
+					converge(t, full, first, 100, 100)
+				} else {
+					converge(t, first, full, 100, 100)
+				}
 			}
 		}
-	}
+	})
 }
 
 // Old messages travel along a line of nodes whose neighbours were equal before.
@@ -123,15 +125,16 @@ func TestConfirmNeedsTheTopic(t *testing.T) {
 
 // Run catches up with a peer that connects, however long the interval is.
 func TestSyncAfterConnect(t *testing.T) {
-	t.Parallel()
-	seen := make(app, 10)
-	oa, ob := holding(oldRows(0, 10, shard0), shard0), holding(nil, shard0)
-	oa.SyncOptions.Interval, ob.Relay.Stages = time.Hour, []relay.Stage{seen.stage}
-	a := run(t, oa)
-	for range 2 { // the first may get the session that a node tries soon after its start
-		if err := run(t, ob).Connect(p2ptest.Deadline(t), a.AddrInfo()); err != nil {
-			t.Fatal(err)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		seen := make(app, 10)
+		oa, ob := holding(oldRows(0, 10, shard0), shard0), holding(nil, shard0)
+		oa.SyncOptions.Interval, ob.Relay.Stages = time.Hour, []relay.Stage{seen.stage}
+		a := run(t, oa)
+		for range 2 { // the first may get the session that a node tries soon after its start
+			if err := run(t, ob).Connect(p2ptest.Deadline(t), a.AddrInfo()); err != nil {
+				t.Fatal(err)
+			}
+			seen.take(t, 10)
 		}
-		seen.take(t, 10)
-	}
+	})
 }

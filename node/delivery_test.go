@@ -21,7 +21,8 @@ import (
 	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
-// shop is an application with its database. Each order has one effect: a row.
+// shop is an application with its database. Each order has one effect: a row. Its leases and retries follow
+// the clock of the database, so tests with a shop cannot run in virtual time.
 type shop struct {
 	*delivery.Delivery[*sql.Tx]
 	file    string
@@ -155,6 +156,7 @@ func shopOptions(d Delivery) Options {
 
 // An order is written while nobody is there, is published when somebody comes, and has one effect.
 func TestOrder(t *testing.T) {
+	t.Parallel()
 	customer, merchant := newShop(t), newShop(t)
 	alone := make(chan error, 1)
 	a := run(t, shopOptions(hooked{Delivery: customer, published: func(err error) {
@@ -192,6 +194,7 @@ func TestOrder(t *testing.T) {
 // A node stops after its archive has committed messages that the inbox did not accept. The next
 // start accepts them, whatever their timestamps, but none on other topics.
 func TestInboxAfterCrash(t *testing.T) {
+	t.Parallel()
 	const messages = 2*100 + 1 // more than two pages of keys
 	dir := t.TempDir()
 	merchant := openShop(t, filepath.Join(dir, "shop.db"), delivery.Options{})
@@ -229,6 +232,7 @@ func TestInboxAfterCrash(t *testing.T) {
 // While the database is slow, more messages come than the inbox has room for. They are taken
 // from the archive as soon as it answers, or counted as lost if there is none.
 func TestInboxFull(t *testing.T) {
+	t.Parallel()
 	const messages = 2 * inbox.Queue
 	for _, archive := range []string{"memory", ""} {
 		t.Run("archive="+archive, func(t *testing.T) {
@@ -264,6 +268,7 @@ func TestInboxFull(t *testing.T) {
 
 // An order that has waited for longer than archives take messages by gossip arrives by store-sync.
 func TestLateOrder(t *testing.T) {
+	t.Parallel()
 	customer, merchant, echo := newShop(t), newShop(t), make(app, 1)
 	oa, ob := syncing("memory"), syncing("memory")
 	oa.ArchiveWindow, ob.ArchiveWindow = time.Minute, time.Minute

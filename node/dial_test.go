@@ -34,26 +34,28 @@ func key(t *testing.T) (crypto.PrivKey, peer.ID) {
 // enters the mesh at once is gossipsub's, which lets a peer that has left back in
 // after a while only.
 func TestKeepConnected(t *testing.T) {
-	first := options()
-	first.Identity, _ = key(t)
-	a := run(t, first)
-	address := a.AddrInfo().Addrs[0].String()
+	p2ptest.Simulate(t, func(t *testing.T) {
+		first := options()
+		first.Identity, _ = key(t)
+		a := run(t, first)
+		address := a.AddrInfo().Addrs[0].String()
 
-	log := make(p2ptest.Log, 1000)
-	o := options()
-	o.Logger = slog.New(log)
-	o.Peers = []string{fmt.Sprintf("%s/p2p/%v", address, a.ID())}
-	b := run(t, o)
-	log.Await(t, "peer connected")
-	a.stop(t)
-	log.Await(t, "peer lost")
+		log := make(p2ptest.Log, 1000)
+		o := options()
+		o.Logger = slog.New(log)
+		o.Peers = []string{fmt.Sprintf("%s/p2p/%v", address, a.ID())}
+		b := run(t, o)
+		log.Await(t, "peer connected")
+		a.stop(t)
+		log.Await(t, "peer lost")
 
-	first.Listen = []string{address}
-	run(t, first)
-	log.Await(t, "peer connected")
-	if c := b.host.Network().Connectedness(a.ID()); c != network.Connected {
-		t.Errorf("peer is %v", c)
-	}
+		first.Listen = []string{address}
+		run(t, first)
+		log.Await(t, "peer connected")
+		if c := b.host.Network().Connectedness(a.ID()); c != network.Connected {
+			t.Errorf("peer is %v", c)
+		}
+	})
 }
 
 // A stop does not wait for a dial that hangs, nor for the pause before the next.

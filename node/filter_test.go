@@ -34,7 +34,7 @@ func newLight(t *testing.T, to *running) (*filter.Client, app) {
 
 func newLightWith(t *testing.T, to *running, o filter.ClientOptions) *filter.Client {
 	t.Helper()
-	h, err := libp2p.New(HostOptions(Options{})...)
+	h, err := libp2p.New(append(HostOptions(Options{}), p2ptest.Transport(t))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,40 +62,42 @@ func newLightWith(t *testing.T, to *running, o filter.ClientOptions) *filter.Cli
 func TestFilter(t *testing.T) {
 	for path := relay.PathBaseline; path <= relay.PathZerocopy; path++ {
 		t.Run(path.String(), func(t *testing.T) {
-			const n = 10
-			oa, ob := options(shard0, shard1), options(shard0, shard1)
-			oa.Relay.Path, ob.Relay.Path = path, path
-			ob.Archive, ob.Sync, ob.Filter = "memory", true, new(filter.Options)
-			a, b := run(t, oa), run(t, ob)
-			join(t, a, b, shard0, shard1)
-			light, got := newLight(t, b)
-			if err := light.Subscribe(p2ptest.Deadline(t), b.ID(), shard0, "/test/1/node/proto"); err != nil {
-				t.Fatal(err)
-			}
-			publish(t, a, shard1, n, 2*n) // to which it did not subscribe
-			want := publish(t, a, shard0, 0, n)
-			if diff := cmp.Diff(want, got.take(t, n)); diff != "" {
-				t.Errorf("pushed (-want +got):\n%s", diff)
-			}
-			for _, text := range []string{
-				"msgpath_filter_subscribers 1\n",
-				"msgpath_filter_topics 1\n",
-				"msgpath_filter_queue_messages 0\n",
-				`msgpath_filter_messages_total{outcome="due"} 10` + "\n",
-				`msgpath_filter_pushes_total{outcome="queue"} 0` + "\n",
-				`msgpath_filter_requests_total{outcome="accepted"} 1` + "\n",
-				`msgpath_filter_removed_total{cause="expired"} 0` + "\n",
-			} {
-				expect(t, b.Node, "/metrics", http.StatusOK, text)
-			}
-			b.stop(t)
-			expect(t, b.Node, "/metrics", http.StatusOK, `msgpath_filter_pushes_total{outcome="pushed"} 10`+"\n")
-			if s := b.Filter().Stats(); s.Removed[filter.RemoveStopped] != 1 {
-				t.Errorf("%+v", s)
-			}
-			if a.Filter() != nil {
-				t.Error("A was asked for no filter and has one")
-			}
+			p2ptest.Simulate(t, func(t *testing.T) {
+				const n = 10
+				oa, ob := options(shard0, shard1), options(shard0, shard1)
+				oa.Relay.Path, ob.Relay.Path = path, path
+				ob.Archive, ob.Sync, ob.Filter = "memory", true, new(filter.Options)
+				a, b := run(t, oa), run(t, ob)
+				join(t, a, b, shard0, shard1)
+				light, got := newLight(t, b)
+				if err := light.Subscribe(p2ptest.Deadline(t), b.ID(), shard0, "/test/1/node/proto"); err != nil {
+					t.Fatal(err)
+				}
+				publish(t, a, shard1, n, 2*n) // to which it did not subscribe
+				want := publish(t, a, shard0, 0, n)
+				if diff := cmp.Diff(want, got.take(t, n)); diff != "" {
+					t.Errorf("pushed (-want +got):\n%s", diff)
+				}
+				for _, text := range []string{
+					"msgpath_filter_subscribers 1\n",
+					"msgpath_filter_topics 1\n",
+					"msgpath_filter_queue_messages 0\n",
+					`msgpath_filter_messages_total{outcome="due"} 10` + "\n",
+					`msgpath_filter_pushes_total{outcome="queue"} 0` + "\n",
+					`msgpath_filter_requests_total{outcome="accepted"} 1` + "\n",
+					`msgpath_filter_removed_total{cause="expired"} 0` + "\n",
+				} {
+					expect(t, b.Node, "/metrics", http.StatusOK, text)
+				}
+				b.stop(t)
+				expect(t, b.Node, "/metrics", http.StatusOK, `msgpath_filter_pushes_total{outcome="pushed"} 10`+"\n")
+				if s := b.Filter().Stats(); s.Removed[filter.RemoveStopped] != 1 {
+					t.Errorf("%+v", s)
+				}
+				if a.Filter() != nil {
+					t.Error("A was asked for no filter and has one")
+				}
+			})
 		})
 	}
 }

@@ -33,7 +33,7 @@ func TestSkipHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	join(t, a, b, shard0)
-	settled(t, "the old message is fetched", func() bool {
+	p2ptest.Poll(t, "the old message is fetched", func() bool {
 		_, _ = b.Syncer().Sync(t.Context(), a.ID())
 		return b.inbox.Stats().Skipped == 1
 	})
@@ -68,7 +68,7 @@ func TestPrunedBeforeAccepted(t *testing.T) {
 	b := run(t, o)
 	<-b.inbox.FirstScan()
 	publish(t, b, shard0, 0, 5)
-	settled(t, "all are refused", func() bool { return b.inbox.Stats().Waiting == 5 })
+	p2ptest.Poll(t, "all are refused", func() bool { return b.inbox.Stats().Waiting == 5 })
 	if err := b.inbox.Trouble(); err == nil {
 		t.Error("the inbox reports no trouble")
 	}
@@ -111,7 +111,7 @@ func TestScanComesBeforeRetention(t *testing.T) {
 		t.Fatalf("%d messages were pruned before the scan", pruned)
 	}
 	merchant.await(t, 5)
-	settled(t, "the retention runs", func() bool { return b.archive.Stats().Pruned == 4 })
+	p2ptest.Poll(t, "the retention runs", func() bool { return b.archive.Stats().Pruned == 4 })
 }
 
 // sharedBackend is an archive that others write to.
@@ -163,7 +163,7 @@ func TestUpgradedConsumerSyncs(t *testing.T) {
 			o.Delivery, o.Sync = merchant, c.sync
 			a, b := run(t, holding(rows, shard0)), run(t, o)
 			join(t, a, b, shard0)
-			settled(t, "the old message is fetched", func() bool {
+			p2ptest.Poll(t, "the old message is fetched", func() bool {
 				_, _ = b.Syncer().Sync(t.Context(), a.ID())
 				return b.inbox.Stats().Skipped+merchant.Stats().Accepted > 0
 			})

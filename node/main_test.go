@@ -48,6 +48,7 @@ func run(t *testing.T, o Options) *running {
 // the test has taken its result.
 func runNode(t *testing.T, n *Node) *running {
 	t.Helper()
+	n.transport = p2ptest.Transport(t)
 	r := &running{Node: n, ended: make(chan error, 1)}
 	go func() { r.ended <- n.Run(context.Background()); close(r.ended) }()
 	t.Cleanup(func() { r.stop(t) })

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/relay"
 )
 
@@ -48,19 +49,21 @@ func workload(t *testing.T, level slog.Level, scrape bool, set func(*Options)) (
 func TestLogAndScrapesCountNothing(t *testing.T) {
 	for path := relay.PathBaseline; path <= relay.PathZerocopy; path++ {
 		t.Run(path.String(), func(t *testing.T) {
-			set := func(o *Options) { o.Relay.Path = path }
-			plainA, plainB := workload(t, slog.LevelError, false, set)
-			want := [2][]counters.SiteCounts{counters.Load(plainA.options.Relay.Counts), counters.Load(plainB.options.Relay.Counts)}
-			if counters.Enabled && counters.Total(want[1]).Decodes == 0 {
-				t.Fatal("the receiver decoded nothing: nothing is compared")
-			}
-			for _, level := range []slog.Level{slog.LevelWarn, slog.LevelInfo, slog.LevelDebug} {
-				a, b := workload(t, level, true, set)
-				got := [2][]counters.SiteCounts{counters.Load(a.options.Relay.Counts), counters.Load(b.options.Relay.Counts)}
-				if diff := cmp.Diff(want, got); diff != "" {
-					t.Errorf("%v with scrapes (-error level without +got):\n%s", level, diff)
+			p2ptest.Simulate(t, func(t *testing.T) {
+				set := func(o *Options) { o.Relay.Path = path }
+				plainA, plainB := workload(t, slog.LevelError, false, set)
+				want := [2][]counters.SiteCounts{counters.Load(plainA.options.Relay.Counts), counters.Load(plainB.options.Relay.Counts)}
+				if counters.Enabled && counters.Total(want[1]).Decodes == 0 {
+					t.Fatal("the receiver decoded nothing: nothing is compared")
 				}
-			}
+				for _, level := range []slog.Level{slog.LevelWarn, slog.LevelInfo, slog.LevelDebug} {
+					a, b := workload(t, level, true, set)
+					got := [2][]counters.SiteCounts{counters.Load(a.options.Relay.Counts), counters.Load(b.options.Relay.Counts)}
+					if diff := cmp.Diff(want, got); diff != "" {
+						t.Errorf("%v with scrapes (-error level without +got):\n%s", level, diff)
+					}
+				}
+			})
 		})
 	}
 }

@@ -44,6 +44,8 @@ type Node struct {
 	refusals *refusals
 	clock    *clock.Watch
 
+	transport libp2p.Option // set by tests, to put the host on a simulated network
+
 	// Set by Run before it is ready.
 	host       host.Host
 	relay      *relay.Relay
@@ -170,7 +172,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	if n.options.Waku != nil {
 		gate = libp2p.ConnectionGater(startGate(n.Ready()))
 	}
-	if n.host, err = newHost(n.options, n.refusals, gate); err != nil {
+	if n.host, err = newHost(n.options, n.refusals, gate, n.transport); err != nil {
 		return err
 	}
 	defer func() {

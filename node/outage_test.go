@@ -13,6 +13,7 @@ import (
 // Messages that arrive in time are stored after an outage that is longer than the window, though
 // they have waited in front of the archive's queue.
 func TestOutageDoesNotAgeMessages(t *testing.T) {
+	t.Parallel()
 	const n, window = 20, 500 * time.Millisecond
 	server := postgrestest.Start(t)
 	log, delivered := make(p2ptest.Log, 10_000), make(app, n)

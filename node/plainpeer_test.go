@@ -22,6 +22,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message/pb"
 )
 
@@ -122,7 +123,7 @@ func startPlainPeer(t *testing.T, o plainOptions) *plainPeer {
 		}
 	}
 	h, err := libp2p.New(libp2p.Identity(o.identity), libp2p.ListenAddrStrings(loopback), libp2p.Transport(tcp.NewTCPTransport),
-		libp2p.Security(noise.ID, noise.New), libp2p.DisableRelay(), libp2p.DisableMetrics())
+		libp2p.Security(noise.ID, noise.New), libp2p.DisableRelay(), libp2p.DisableMetrics(), p2ptest.Transport(t))
 	must(err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var readers sync.WaitGroup

@@ -33,7 +33,9 @@ func syncing(archive string) Options {
 func TestSyncAfterAbsence(t *testing.T) {
 	for path := relay.PathBaseline; path <= relay.PathZerocopy; path++ {
 		for _, hash := range []message.Algorithm{message.Blake3, message.WakuSHA256} {
-			t.Run(fmt.Sprint(path, " ", hash), func(t *testing.T) { syncAfterAbsence(t, path, hash) })
+			t.Run(fmt.Sprint(path, " ", hash), func(t *testing.T) {
+				p2ptest.Simulate(t, func(t *testing.T) { syncAfterAbsence(t, path, hash) })
+			})
 		}
 	}
 }

@@ -68,23 +68,9 @@ func send(t *testing.T, n *running, messages ...*pb.WakuMessage) (keys []message
 	return keys
 }
 
-// eventually waits for a state of which the node gives no notice.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	ctx, tick := p2ptest.Deadline(t), time.NewTicker(5*time.Millisecond)
-	defer tick.Stop()
-	for !holds() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("not true in time: %s", what)
-		}
-	}
-}
-
 func awaitMetric(t *testing.T, n *running, line string) {
 	t.Helper()
-	eventually(t, line, func() bool { _, body := get(n.Node, "/metrics"); return strings.Contains(body, "msgpath_"+line+"\n") })
+	p2ptest.Poll(t, line, func() bool { _, body := get(n.Node, "/metrics"); return strings.Contains(body, "msgpath_"+line+"\n") })
 }
 
 func TestWakuDefaults(t *testing.T) {
@@ -122,29 +108,30 @@ func TestWakuOptionsAreChecked(t *testing.T) {
 }
 
 func TestWakuShardsFollowTopics(t *testing.T) {
-	t.Parallel()
-	n := run(t, wakuNode())
-	light, _ := wakuLight(t, n)
-	named := func(want ...uint16) {
-		t.Helper()
-		eventually(t, fmt.Sprint("shards ", want), func() bool { return slices.Equal(light.PeerShards(n.ID()), want) })
-		record, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(n.ENR(), "enr:"))
-		rs := []byte{0x82, 'r', 's', byte(0x83 + 2*len(want)), 0, 0, byte(len(want))} // RLP of the key and its value
-		for _, s := range want {
-			rs = append(rs, byte(s>>8), byte(s))
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := run(t, wakuNode())
+		light, _ := wakuLight(t, n)
+		named := func(want ...uint16) {
+			t.Helper()
+			p2ptest.Poll(t, fmt.Sprint("shards ", want), func() bool { return slices.Equal(light.PeerShards(n.ID()), want) })
+			record, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(n.ENR(), "enr:"))
+			rs := []byte{0x82, 'r', 's', byte(0x83 + 2*len(want)), 0, 0, byte(len(want))} // RLP of the key and its value
+			for _, s := range want {
+				rs = append(rs, byte(s>>8), byte(s))
+			}
+			if err != nil || !strings.Contains(string(record), string(rs)) {
+				t.Errorf("record %x lacks %x: %v", record, rs, err)
+			}
 		}
-		if err != nil || !strings.Contains(string(record), string(rs)) {
-			t.Errorf("record %x lacks %x: %v", record, rs, err)
+		named(0)
+		if first := n.ENR(); first != n.ENR() {
+			t.Error("the record changes without a reason")
 		}
-	}
-	named(0)
-	if first := n.ENR(); first != n.ENR() {
-		t.Error("the record changes without a reason")
-	}
-	if err := errors.Join(n.Join("/waku/2/rs/0/1000"), n.Join("/waku/2/rs/0/9"), n.Join("/waku/2/rs/5/2"), n.Join("named"), n.Relay().Leave(shard0)); err != nil {
-		t.Fatal(err)
-	}
-	named(9, 1000)
+		if err := errors.Join(n.Join("/waku/2/rs/0/1000"), n.Join("/waku/2/rs/0/9"), n.Join("/waku/2/rs/5/2"), n.Join("named"), n.Relay().Leave(shard0)); err != nil {
+			t.Fatal(err)
+		}
+		named(9, 1000)
+	})
 }
 
 func TestWakuLightClient(t *testing.T) {
@@ -171,58 +158,64 @@ func TestWakuLightClient(t *testing.T) {
 
 // A message goes by light push to the shard of its content topic, and comes back from another node's store.
 func TestWakuServices(t *testing.T) {
-	t.Parallel()
-	const topic = "/waku/2/rs/3/15" // of the content topic below, among 16 shards
-	o := Options{Waku: &WakuOptions{Cluster: 3, NetworkShards: 16, Shards: []uint16{15}, RequestRate: 0.001, RequestBurst: 1}, Listen: []string{loopback}}
-	entry := run(t, o)
-	o.Archive = "memory"
-	keeper := run(t, o)
-	join(t, entry, keeper, topic)
-	light := run(t, Options{Waku: &WakuOptions{Cluster: 3, NoRelay: true}})
-	join(t, light, entry)
-	join(t, light, keeper)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const topic = "/waku/2/rs/3/15" // of the content topic below, among 16 shards
+		o := Options{Waku: &WakuOptions{Cluster: 3, NetworkShards: 16, Shards: []uint16{15}, RequestRate: 0.001, RequestBurst: 1}, Listen: []string{loopback}}
+		entry := run(t, o)
+		o.Archive = "memory"
+		keeper := run(t, o)
+		join(t, entry, keeper, topic)
+		light := run(t, Options{Waku: &WakuOptions{Cluster: 3, NoRelay: true}})
+		join(t, light, entry)
+		join(t, light, keeper)
 
-	ctx, m := p2ptest.Deadline(t), &pb.WakuMessage{Payload: []byte("hello"), ContentTopic: "/app/20/sometopic/someencoding"}
-	if peers, err := lightpush.Push(ctx, light.Host(), entry.ID(), "", m, lightpush.ClientOptions{}); peers != 1 || err != nil {
-		t.Fatalf("pushed to %d peers: %v", peers, err)
-	}
-	awaitMetric(t, keeper, `archive_messages_total{outcome="stored"} 1`)
-	page, err := store.Query(ctx, light.Host(), keeper.ID(), store.Request{IncludeData: true}, store.ClientOptions{Format: light.Format()})
-	if err != nil || len(page.Entries) != 1 || page.Entries[0].PubsubTopic != topic || string(page.Entries[0].Message.GetPayload()) != "hello" {
-		t.Errorf("page %v, error %v", page, err)
-	}
-	if _, err := store.Query(ctx, light.Host(), keeper.ID(), store.Request{}, store.ClientOptions{}); err == nil {
-		t.Error("a query beyond the burst was answered")
-	}
-	awaitMetric(t, entry, `lightpush_requests_total{status="200"} 1`)
-	awaitMetric(t, keeper, `store_requests_total{status="200"} 1`)
-	awaitMetric(t, keeper, `store_requests_total{status="429"} 1`)
-
-	o.Waku = &WakuOptions{NoStore: true, NoLightPush: true, NoFilter: true}
-	for n, bits := range map[*running]byte{keeper: 0b1111, entry: 0b1101, run(t, o): 0b0001, light: 0} {
-		record, _ := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(n.ENR(), "enr:"))
-		if !strings.HasSuffix(string(record), "waku2"+string(bits)) {
-			t.Errorf("record %x does not end with the services %04b", record, bits)
+		ctx, m := p2ptest.Deadline(t), &pb.WakuMessage{Payload: []byte("hello"), ContentTopic: "/app/20/sometopic/someencoding"}
+		if peers, err := lightpush.Push(ctx, light.Host(), entry.ID(), "", m, lightpush.ClientOptions{}); peers != 1 || err != nil {
+			t.Fatalf("pushed to %d peers: %v", peers, err)
 		}
-		for bit, id := range []protocol.ID{"/vac/waku/relay/2.0.0", store.Protocol, filter.SubscribeProtocol, lightpush.Protocol} {
-			if served := slices.Contains(n.Host().Mux().Protocols(), id); served != (bits>>bit&1 == 1) {
-				t.Errorf("services %04b, and %s is served: %v", bits, id, served)
+		awaitMetric(t, keeper, `archive_messages_total{outcome="stored"} 1`)
+		page, err := store.Query(ctx, light.Host(), keeper.ID(), store.Request{IncludeData: true}, store.ClientOptions{Format: light.Format()})
+		if err != nil || len(page.Entries) != 1 || page.Entries[0].PubsubTopic != topic || string(page.Entries[0].Message.GetPayload()) != "hello" {
+			t.Errorf("page %v, error %v", page, err)
+		}
+		if _, err := store.Query(ctx, light.Host(), keeper.ID(), store.Request{}, store.ClientOptions{}); err == nil {
+			t.Error("a query beyond the burst was answered")
+		}
+		awaitMetric(t, entry, `lightpush_requests_total{status="200"} 1`)
+		awaitMetric(t, keeper, `store_requests_total{status="200"} 1`)
+		awaitMetric(t, keeper, `store_requests_total{status="429"} 1`)
+
+		o.Waku = &WakuOptions{NoStore: true, NoLightPush: true, NoFilter: true}
+		for n, bits := range map[*running]byte{keeper: 0b1111, entry: 0b1101, run(t, o): 0b0001, light: 0} {
+			record, _ := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(n.ENR(), "enr:"))
+			if !strings.HasSuffix(string(record), "waku2"+string(bits)) {
+				t.Errorf("record %x does not end with the services %04b", record, bits)
+			}
+			for bit, id := range []protocol.ID{"/vac/waku/relay/2.0.0", store.Protocol, filter.SubscribeProtocol, lightpush.Protocol} {
+				if served := slices.Contains(n.Host().Mux().Protocols(), id); served != (bits>>bit&1 == 1) {
+					t.Errorf("services %04b, and %s is served: %v", bits, id, served)
+				}
 			}
 		}
-	}
+	})
 }
 
+// A configured peer in another cluster is not dialed again before the longest pause has passed.
 func TestWakuOtherClusterIsNotRedialled(t *testing.T) {
-	t.Parallel()
-	foreign := run(t, Options{Waku: &WakuOptions{Cluster: 2, NoRelay: true}, Listen: []string{loopback}})
-	log, o := make(p2ptest.Log, 1000), wakuNode()
-	o.Logger, o.Peers = slog.New(log), []string{fmt.Sprintf("%v/p2p/%v", foreign.AddrInfo().Addrs[0], foreign.ID())}
-	n := run(t, o)
-	log.Await(t, "configured peer is in another cluster")
-	for _, side := range []*running{n, foreign} {
-		awaitMetric(t, side, "metadata_dropped_peers_total 1")
-		awaitMetric(t, side, "connected_peers 0")
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		foreign := run(t, Options{Waku: &WakuOptions{Cluster: 2, NoRelay: true}, Listen: []string{loopback}})
+		log, o := make(p2ptest.Log, 1000), wakuNode()
+		o.Logger, o.Peers = slog.New(log), []string{fmt.Sprintf("%v/p2p/%v", foreign.AddrInfo().Addrs[0], foreign.ID())}
+		n := run(t, o)
+		log.Await(t, "configured peer is in another cluster")
+		for dials, after := range []time.Duration{lastRedial - time.Second, 2 * time.Second} {
+			time.Sleep(after)
+			for _, side := range []*running{n, foreign} {
+				expect(t, side.Node, "/metrics", http.StatusOK, fmt.Sprintf("msgpath_metadata_dropped_peers_total %d\n", 1+dials))
+				expect(t, side.Node, "/metrics", http.StatusOK, "msgpath_connected_peers 0\n")
+			}
+		}
+	})
 }
 
 func TestWakuKeyWithoutRecord(t *testing.T) {
@@ -237,38 +230,39 @@ func TestWakuKeyWithoutRecord(t *testing.T) {
 }
 
 func TestWakuDeliversWhatIsNotArchived(t *testing.T) {
-	t.Parallel()
-	for _, path := range []relay.Path{relay.PathBaseline, relay.PathZerocopy} {
-		got, o := make(app, 100), wakuNode()
-		o.Archive, o.Sync = "memory", true
-		o.Relay = relay.Options{Path: path, Stages: []relay.Stage{got.stage}, CheckSharing: true}
-		n, sender := run(t, o), run(t, wakuNode())
-		join(t, sender, n, shard0)
-		light, pushed := wakuLight(t, n)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		for _, path := range []relay.Path{relay.PathBaseline, relay.PathZerocopy} {
+			got, o := make(app, 100), wakuNode()
+			o.Archive, o.Sync = "memory", true
+			o.Relay = relay.Options{Path: path, Stages: []relay.Stage{got.stage}, CheckSharing: true}
+			n, sender := run(t, o), run(t, wakuNode())
+			join(t, sender, n, shard0)
+			light, pushed := wakuLight(t, n)
 
-		ephemeral, undated := stamped(0), numbered(1)
-		ephemeral.Ephemeral, undated.Timestamp = proto.Bool(true), nil
-		want := send(t, sender, ephemeral, undated, aheadBy(2, -time.Minute), aheadBy(3, time.Hour))
-		old := aheadBy(4, -time.Minute)
-		hash := message.WakuSHA256.Sum(shard0, old)
-		if _, err := lightpush.Push(p2ptest.Deadline(t), light.Host(), n.ID(), shard0, old, lightpush.ClientOptions{}); err != nil {
-			t.Fatal(err)
+			ephemeral, undated := stamped(0), numbered(1)
+			ephemeral.Ephemeral, undated.Timestamp = proto.Bool(true), nil
+			want := send(t, sender, ephemeral, undated, aheadBy(2, -time.Minute), aheadBy(3, time.Hour))
+			old := aheadBy(4, -time.Minute)
+			hash := message.WakuSHA256.Sum(shard0, old)
+			if _, err := lightpush.Push(p2ptest.Deadline(t), light.Host(), n.ID(), shard0, old, lightpush.ClientOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			timely := send(t, sender, stamped(5))
+			want = slices.SortedFunc(slices.Values(append(want, timely[0], message.Key{Timestamp: old.GetTimestamp(), Hash: hash})), message.Key.Compare)
+			if a, p := got.take(t, 6), pushed.take(t, 6); !slices.Equal(a, want) || !slices.Equal(p, want) {
+				t.Errorf("%v: application got %v, subscriber %v; want %v", path, a, p, want)
+			}
+			awaitMetric(t, n, "storesync_messages 1")
+			awaitMetric(t, n, `archive_skipped_messages_total{cause="timestamp"} 4`)
+			awaitMetric(t, n, `delivered_total{topic="/waku/2/rs/0/0"} 6`)
+			if kept := archived(t, n.Archive().Keys(t.Context())); !slices.Equal(kept, timely) {
+				t.Errorf("%v: archived %v, want %v", path, kept, timely)
+			}
+			if err := errors.Join(n.Readiness(), n.Relay().SharingError()); err != nil {
+				t.Error(err)
+			}
 		}
-		timely := send(t, sender, stamped(5))
-		want = slices.SortedFunc(slices.Values(append(want, timely[0], message.Key{Timestamp: old.GetTimestamp(), Hash: hash})), message.Key.Compare)
-		if a, p := got.take(t, 6), pushed.take(t, 6); !slices.Equal(a, want) || !slices.Equal(p, want) {
-			t.Errorf("%v: application got %v, subscriber %v; want %v", path, a, p, want)
-		}
-		awaitMetric(t, n, "storesync_messages 1")
-		awaitMetric(t, n, `archive_skipped_messages_total{cause="timestamp"} 4`)
-		awaitMetric(t, n, `delivered_total{topic="/waku/2/rs/0/0"} 6`)
-		if kept := archived(t, n.Archive().Keys(t.Context())); !slices.Equal(kept, timely) {
-			t.Errorf("%v: archived %v, want %v", path, kept, timely)
-		}
-		if err := errors.Join(n.Readiness(), n.Relay().SharingError()); err != nil {
-			t.Error(err)
-		}
-	}
+	})
 }
 
 // While the database hangs, subscribers get every message and the node is not ready. Afterwards store-sync
@@ -319,7 +313,7 @@ func TestWakuPushesDuringOutage(t *testing.T) {
 	expect(t, n.Node, "/readyz", http.StatusServiceUnavailable, "queue is full")
 
 	close(back)
-	eventually(t, "ready", func() bool { return n.Readiness() == nil })
+	p2ptest.Poll(t, "ready", func() bool { return n.Readiness() == nil })
 	awaitMetric(t, n, fmt.Sprintf("storesync_messages %d", queue))
 	awaitMetric(t, sender, fmt.Sprintf("storesync_messages %d", total))
 	if _, err := n.Syncer().Sync(p2ptest.Deadline(t), sender.ID()); err != nil {
@@ -368,7 +362,7 @@ func TestWakuRecoveredMessageIsDeliveredOnce(t *testing.T) {
 			got.take(t, 1)
 			send(t, n, m)
 		}
-		eventually(t, "the second copy is handled", func() bool { return len(got) > 0 || n.Relay().Stats()[0].Known == uint64(i+1) })
+		p2ptest.Poll(t, "the second copy is handled", func() bool { return len(got) > 0 || n.Relay().Stats()[0].Known == uint64(i+1) })
 		if len(got) > 0 {
 			t.Fatalf("delivered twice; committed before gossip: %v", committed)
 		}

@@ -105,7 +105,7 @@ func (n *mixedNetwork) locked(f func()) {
 
 func (n *mixedNetwork) await(what string, reached func() bool) {
 	n.t.Helper()
-	settled(n.t, what, func() (ok bool) {
+	p2ptest.Poll(n.t, what, func() (ok bool) {
 		n.locked(func() { ok = reached() })
 		return ok
 	})
@@ -164,7 +164,7 @@ func (n *mixedNetwork) start(members ...int) {
 	}
 	for _, l := range n.links() {
 		for _, topic := range n.topics {
-			settled(n.t, "neighbours know each other", func() bool {
+			p2ptest.Poll(n.t, "neighbours know each other", func() bool {
 				return slices.Contains(l[0].subscribers(topic), l[1].id) && slices.Contains(l[1].subscribers(topic), l[0].id)
 			})
 		}
@@ -182,7 +182,7 @@ func (n *mixedNetwork) stop(members ...int) {
 		}
 		m.node, m.plain = nil, nil
 		for _, other := range n.members {
-			settled(n.t, "a stop is noticed", func() bool {
+			p2ptest.Poll(n.t, "a stop is noticed", func() bool {
 				return !other.up() || len(other.host().Network().ConnsToPeer(m.id)) == 0 && !slices.Contains(other.subscribers(n.topics[0]), m.id)
 			})
 		}
@@ -230,31 +230,32 @@ func (n *mixedNetwork) awaitScores(d time.Duration) {
 // scoring, every connected member gets every message and no Node falls below the gossip threshold.
 func TestWakuNetwork(t *testing.T) {
 	testutil.Slow(t)
-	t.Parallel()
-	n := newMixedNetwork(t)
-	n.start(0, 1, 2, 3, 5, 7, 9, 11)
-	n.awaitScores(time.Second)
-	n.start(4, 6, 8, 10) // these find the hubs' meshes nearly full
-	n.exchange("at the start")
-	n.await("a Node is in backoffs, which a restart puts at risk", func() bool {
-		return n.pruned[n.members[4].id]+n.pruned[n.members[6].id]+n.pruned[n.members[8].id]+n.pruned[n.members[10].id] > 0
-	})
-	for _, restarting := range [][]int{{4, 6, 8, 10}, {0, 5, 9}, {2, 4, 8}, {1, 6, 10}} {
-		n.stop(restarting...)
-		n.exchange(fmt.Sprint("without ", restarting))
-		n.start(restarting...)
-		n.exchange(fmt.Sprint("after the return of ", restarting))
-		n.awaitScores(time.Second) // a heartbeat, in which they graft
-	}
-	n.awaitScores(4 * time.Second) // a promise is broken at the first heartbeat after 3 s
-	n.locked(func() {
-		for i := 0; i < mixedSize; i += 2 {
-			id := n.members[i].id
-			lowest, scored := n.lowest[id]
-			t.Logf("member %d: lowest score %v, %d PRUNEs with plain peers", i, lowest, n.pruned[id])
-			if !scored || lowest < -100 {
-				t.Errorf("member %d: lowest score %v (scored: %v), want at least the gossip threshold of -100", i, lowest, scored)
-			}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := newMixedNetwork(t)
+		n.start(0, 1, 2, 3, 5, 7, 9, 11)
+		n.awaitScores(time.Second)
+		n.start(4, 6, 8, 10) // these find the hubs' meshes nearly full
+		n.exchange("at the start")
+		n.await("a Node is in backoffs, which a restart puts at risk", func() bool {
+			return n.pruned[n.members[4].id]+n.pruned[n.members[6].id]+n.pruned[n.members[8].id]+n.pruned[n.members[10].id] > 0
+		})
+		for _, restarting := range [][]int{{4, 6, 8, 10}, {0, 5, 9}, {2, 4, 8}, {1, 6, 10}} {
+			n.stop(restarting...)
+			n.exchange(fmt.Sprint("without ", restarting))
+			n.start(restarting...)
+			n.exchange(fmt.Sprint("after the return of ", restarting))
+			n.awaitScores(time.Second) // a heartbeat, in which they graft
 		}
+		n.awaitScores(4 * time.Second) // a promise is broken at the first heartbeat after 3 s
+		n.locked(func() {
+			for i := 0; i < mixedSize; i += 2 {
+				id := n.members[i].id
+				lowest, scored := n.lowest[id]
+				t.Logf("member %d: lowest score %v, %d PRUNEs with plain peers", i, lowest, n.pruned[id])
+				if !scored || lowest < -100 {
+					t.Errorf("member %d: lowest score %v (scored: %v), want at least the gossip threshold of -100", i, lowest, scored)
+				}
+			}
+		})
 	})
 }

@@ -190,22 +190,24 @@ func TestHostileBegins(t *testing.T) {
 		}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, h := start(t, shelfOf(10, 20), Options{}), newHostile(t)
-			w, _ := h.open(b)
-			c.play(w)
-			_ = w.flush()
-			_, _ = io.Copy(io.Discard, w.in) // until the good side ends the stream
-			endSession(t, b)
-			s := b.Stats()
-			if got := s.Sessions[Answered][Faulted] == 1; got != c.fault {
-				t.Errorf("fault %v, want %v: %+v", got, c.fault, s)
-			}
-			if len(b.accepted()) != 0 || len(b.ledger.slots) != 0 {
-				t.Errorf("accepted %d, %d claims left", len(b.accepted()), len(b.ledger.slots))
-			}
-			if c.fault && !b.roster.shunned(h.host.ID()) {
-				t.Error("the peer is not shunned")
-			}
+			p2ptest.Simulate(t, func(t *testing.T) {
+				b, h := start(t, shelfOf(10, 20), Options{}), newHostile(t)
+				w, _ := h.open(b)
+				c.play(w)
+				_ = w.flush()
+				_, _ = io.Copy(io.Discard, w.in) // until the good side ends the stream
+				endSession(t, b)
+				s := b.Stats()
+				if got := s.Sessions[Answered][Faulted] == 1; got != c.fault {
+					t.Errorf("fault %v, want %v: %+v", got, c.fault, s)
+				}
+				if len(b.accepted()) != 0 || len(b.ledger.slots) != 0 {
+					t.Errorf("accepted %d, %d claims left", len(b.accepted()), len(b.ledger.slots))
+				}
+				if c.fault && !b.roster.shunned(h.host.ID()) {
+					t.Error("the peer is not shunned")
+				}
+			})
 		})
 	}
 }

@@ -176,26 +176,27 @@ func TestShardsOfPeers(t *testing.T) {
 }
 
 func TestAsksEveryPeerAndTellsChanges(t *testing.T) {
-	t.Parallel()
-	answer := []byte{cluster, 3, packed, 1, 7}
-	own := p2ptest.Host(t)
-	earlier, toEarlier := answering(t, answer)
-	dialled, toDialled := answering(t, answer)
-	dialling, toDialling := answering(t, answer)
-	p2ptest.Connect(t, earlier, own)
-	var index atomic.Uint32
-	s := start(t, own, metadata.Options{Cluster: 3, Shards: func() []uint16 { return []uint16{uint16(index.Load())} }})
-	p2ptest.Connect(t, own, dialled)
-	p2ptest.Connect(t, dialling, own)
-	all := []<-chan []byte{toEarlier, toDialled, toDialling}
-	for _, requests := range all {
-		expect(t, requests, cluster, 3, shard, 0, packed, 1, 0)
-	}
-	until(t, "the answer is noted", func() bool { got, _ := s.Shards(dialled.ID()); return slices.Equal(got, []uint16{7}) })
-	index.Store(2)
-	for _, requests := range all {
-		expect(t, requests, cluster, 3, shard, 2, packed, 1, 2)
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		answer := []byte{cluster, 3, packed, 1, 7}
+		own := p2ptest.Host(t)
+		earlier, toEarlier := answering(t, answer)
+		dialled, toDialled := answering(t, answer)
+		dialling, toDialling := answering(t, answer)
+		p2ptest.Connect(t, earlier, own)
+		var index atomic.Uint32
+		s := start(t, own, metadata.Options{Cluster: 3, Shards: func() []uint16 { return []uint16{uint16(index.Load())} }})
+		p2ptest.Connect(t, own, dialled)
+		p2ptest.Connect(t, dialling, own)
+		all := []<-chan []byte{toEarlier, toDialled, toDialling}
+		for _, requests := range all {
+			expect(t, requests, cluster, 3, shard, 0, packed, 1, 0)
+		}
+		until(t, "the answer is noted", func() bool { got, _ := s.Shards(dialled.ID()); return slices.Equal(got, []uint16{7}) })
+		index.Store(2)
+		for _, requests := range all {
+			expect(t, requests, cluster, 3, shard, 2, packed, 1, 2)
+		}
+	})
 }
 
 func TestOtherClusterIsDropped(t *testing.T) {
