@@ -41,8 +41,15 @@ func TestProgressOnATerminal(t *testing.T) {
 	})
 }
 
+// Without a writer a step is counted and not written, also when a line is due.
 func TestNoProgress(t *testing.T) {
-	p := NewProgress(nil, 0)
-	p.Step("one")
-	p.Done()
+	synctest.Test(t, func(t *testing.T) {
+		p := NewProgress(nil, 0)
+		time.Sleep(logEvery)
+		p.Step("one")
+		p.Done()
+		if p.started != 1 || !p.logged.Equal(p.began) {
+			t.Errorf("%d steps and a line after %v, want 1 and none", p.started, p.logged.Sub(p.began))
+		}
+	})
 }
