@@ -178,7 +178,10 @@ func TestSlowApplicationSlowsSources(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { _ = n.RunApplication(ctx) })
-		n.burst(0, messages, 8)
+		for i := range messages { // what waits for the handler is not seen to lag, and could overflow the application's queue
+			n.publish(topicA, sample(i, 8))
+			n.passed.wait(t, "messages past the handler", i+1)
+		}
 		expectAll(t, messages, n)
 		cancel()
 		running.Wait()
