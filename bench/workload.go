@@ -111,10 +111,6 @@ func shuffledSizes(seed uint64, p Profile, n, firstIndex int) []int {
 	return sizes
 }
 
-func newPayload(seed uint64, index, size int) []byte {
-	return fillPayload(seed, index, make([]byte, size))
-}
-
 // fillPayload gives each message a stream of its own, so that its bytes do not
 // depend on the sizes of those before it.
 func fillPayload(seed uint64, index int, payload []byte) []byte {
