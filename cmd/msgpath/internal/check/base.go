@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -76,7 +77,12 @@ func (c *check) openBase(ctx context.Context) (*base, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &base{commit: commit, relocation: relocation{from: top, to: filepath.Join(c.scratch, "checkout"), goEnv: c.env}}
+	dir := nameAsLongAs(top, filepath.Dir(c.scratch))
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return nil, err
+	}
+	c.checkout = dir
+	b := &base{commit: commit, relocation: relocation{from: top, to: dir, goEnv: c.env}}
 	if err := commits.Checkout(ctx, top, commit, b.to); err != nil {
 		return nil, fmt.Errorf("check out %.7s: %w", commit, err)
 	}
@@ -101,6 +107,15 @@ func (c *check) openBase(ctx context.Context) (*base, error) {
 	}
 	b.cache, err = openCache(b)
 	return b, err
+}
+
+// nameAsLongAs returns a random name in dir that has the length of another path, if there is room.
+// Code that logs its callers copies and allocates the names of its source files.
+func nameAsLongAs(other, dir string) string {
+	const leastRandom, longestName = 6, 255
+	length := min(max(len(other)-len(dir)-1, leastRandom), longestName)
+	name := strings.Repeat("msgpath-", length) + rand.Text()[:leastRandom]
+	return filepath.Join(dir, name[:length-leastRandom]+name[len(name)-leastRandom:])
 }
 
 // configure makes the go command build the base as it builds the working tree.
@@ -152,11 +167,7 @@ func (b *base) useOwnEvents() bool {
 func (b *base) adopt(head *tree, benchmarks []benchmark) (adopted []benchmark, err error) {
 	for _, added := range benchmarks {
 		from, to := head.packages[added.pkg], b.packages[added.pkg]
-		if to == nil {
-			continue
-		}
-		dir, _ := filepath.EvalSymlinks(to.Dir) // fails for a package that go list did not find
-		if _, inside := relative(b.to, dir); !inside {
+		if to == nil || to.Dir == "" || !b.owns(to.Dir) {
 			continue
 		}
 		file := from.files[added.function]
@@ -164,7 +175,7 @@ func (b *base) adopt(head *tree, benchmarks []benchmark) (adopted []benchmark, e
 		if err != nil {
 			return nil, err
 		}
-		if err := overwrite(filepath.Join(dir, file), text); err != nil {
+		if err := overwrite(filepath.Join(to.Dir, file), text); err != nil {
 			return nil, err
 		}
 		to.adopted, to.variables = append(to.adopted, string(text)), append(to.variables, from.variables...)

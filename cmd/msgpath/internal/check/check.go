@@ -49,13 +49,14 @@ func BenchmarkHandle(b *testing.B) {
 // check is the state of one call of Run.
 type check struct {
 	Options
-	bench   pattern
-	env     goEnvironment // of the working tree
-	scratch string
-	head    *tree
-	lock    lock // of the working tree
-	outcome Outcome
-	notes   []string
+	bench    pattern
+	env      goEnvironment // of the working tree
+	scratch  string
+	checkout string // temporary directory of the base, once it exists
+	head     *tree
+	lock     lock // of the working tree
+	outcome  Outcome
+	notes    []string
 }
 
 // Run checks the module or workspace around the working directory. A benchmark that fails is an
@@ -67,6 +68,7 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 	}
 	defer os.RemoveAll(scratch)
 	c := &check{Options: o}
+	defer func() { _ = os.RemoveAll(c.checkout) }()
 	if c.scratch, err = realPath(scratch); err == nil {
 		err = c.run(ctx)
 	}

@@ -14,17 +14,24 @@ import (
 // Without it a relative path out of the repository would lead nowhere, and an absolute path into
 // it would make the base use the changed code.
 type relocation struct {
-	from, to string // roots of the working tree and of the copy; equal for the working tree itself
+	from, to string // roots of the working tree and of the copy; both "" for the working tree itself
 	goEnv    goEnvironment
 	shared   []string // modules that the copy lacks, so that both sides use the same files
 }
 
 // copyOf returns where a file of the working tree is in the copy, or "" if it is not there.
 func (r *relocation) copyOf(name string) string {
-	if rest, inside := relative(r.from, name); inside && exists(filepath.Join(r.to, rest)) {
+	if rest, inside := relative(r.from, name); inside && r.owns(filepath.Dir(filepath.Join(r.to, rest))) && exists(filepath.Join(r.to, rest)) {
 		return filepath.Join(r.to, rest)
 	}
 	return ""
+}
+
+// owns reports whether a directory exists in the copy, and no symbolic link leads out to it.
+func (r *relocation) owns(dir string) bool {
+	resolved, err := filepath.EvalSymlinks(dir)
+	_, inside := relative(r.to, resolved)
+	return err == nil && inside
 }
 
 // module returns the directory to use for a path that is written in a file.
@@ -75,7 +82,7 @@ func (r *relocation) goMod(dir string) error {
 // goWork writes a redirected go.work into the directory scratch, and returns its name. The go
 // command maintains go.work.sum beside it, so this also keeps that out of the working tree.
 func (r *relocation) goWork(file, scratch string) (string, error) {
-	if _, inside := relative(r.to, file); (inside || r.from == r.to) && r.goEnv.vendors(filepath.Dir(file)) {
+	if _, inside := relative(r.to, file); (inside || r.to == "") && r.goEnv.vendors(filepath.Dir(file)) {
 		return file, nil // vendor/modules.txt must agree with it
 	}
 	text, err := os.ReadFile(file)
@@ -90,7 +97,7 @@ func (r *relocation) goWork(file, scratch string) (string, error) {
 	for _, use := range work.Use {
 		dir := r.module(file, use.Path)
 		use.Syntax.Token[len(use.Syntax.Token)-1] = modfile.AutoQuote(dir)
-		if _, inside := relative(r.to, dir); inside && r.from != r.to {
+		if r.owns(dir) {
 			if err := r.goMod(dir); err != nil {
 				return "", err
 			}

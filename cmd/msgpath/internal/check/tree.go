@@ -95,6 +95,12 @@ func (env goEnvironment) vendors(dir string) bool {
 func (t *tree) build(ctx context.Context, p program) (string, error) {
 	b, done := t.programs[p]
 	if !done {
+		for other, b := range t.programs { // packages are traced one after another, and a binary is large
+			if other.traced {
+				_ = os.Remove(b.file)
+				delete(t.programs, other)
+			}
+		}
 		b.file, b.err = t.compile(ctx, p)
 		t.programs[p] = b
 	}
