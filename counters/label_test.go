@@ -3,32 +3,12 @@
 package counters_test
 
 import (
-	"runtime/pprof"
-	"strings"
 	"testing"
 
 	"github.com/msgpath/msgpath/counters"
 )
 
 var siteLabelled = counters.NewSite("test.labelled")
-
-// labelsHere returns what a profile of goroutines says of the labels of the test's
-// own, "" for none. No other test runs meanwhile.
-func labelsHere(t *testing.T) string {
-	t.Helper()
-	var b strings.Builder
-	if err := pprof.Lookup("goroutine").WriteTo(&b, 1); err != nil {
-		t.Fatal(err)
-	}
-	for stack := range strings.SplitSeq(b.String(), "\n\n") {
-		_, rest, labelled := strings.Cut(stack, "# labels: ")
-		if labelled && strings.Contains(stack, "labelsHere") {
-			line, _, _ := strings.Cut(rest, "\n")
-			return line
-		}
-	}
-	return ""
-}
 
 func TestLabel(t *testing.T) {
 	set := counters.New()

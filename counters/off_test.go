@@ -3,6 +3,8 @@
 package counters_test
 
 import (
+	"context"
+	"runtime/pprof"
 	"testing"
 	"unsafe"
 
@@ -39,9 +41,18 @@ func TestNewSiteKeepsNothing(t *testing.T) {
 	}
 }
 
+// The profiler labels of a program are neither replaced nor removed.
 func TestLabelDoesNothing(t *testing.T) {
 	counters.Labelling(true)
-	counters.Name(counters.New(), "B")
-	counters.Label(counters.New(), counters.Site{}).End()
-	counters.Labelling(false)
+	defer counters.Labelling(false)
+	set := counters.New()
+	counters.Name(set, "B")
+	pprof.Do(t.Context(), pprof.Labels("own", "label"), func(context.Context) {
+		labelled := counters.Label(set, counters.Site{})
+		during := labelsHere(t)
+		labelled.End()
+		if after, want := labelsHere(t), `{"own":"label"}`; during != want || after != want {
+			t.Errorf("labels %s before End and %s after it, want %s", during, after, want)
+		}
+	})
 }

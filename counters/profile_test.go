@@ -1,0 +1,25 @@
+package counters_test
+
+import (
+	"runtime/pprof"
+	"strings"
+	"testing"
+)
+
+// labelsHere returns what a profile of goroutines says of the labels of the test's
+// own, "" for none. No other test runs meanwhile.
+func labelsHere(t *testing.T) string {
+	t.Helper()
+	var b strings.Builder
+	if err := pprof.Lookup("goroutine").WriteTo(&b, 1); err != nil {
+		t.Fatal(err)
+	}
+	for stack := range strings.SplitSeq(b.String(), "\n\n") {
+		_, rest, labelled := strings.Cut(stack, "# labels: ")
+		if labelled && strings.Contains(stack, "labelsHere") {
+			line, _, _ := strings.Cut(rest, "\n")
+			return line
+		}
+	}
+	return ""
+}
