@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -192,10 +193,17 @@ type pkg struct {
 // tagSets are the builds that are looked at.
 var tagSets = []string{"", "msgpathcounters", "crashpoints"}
 
+// listed keeps the results of list, since several tests ask for the same packages.
+var listed sync.Map
+
 // list returns the packages that pattern names in the module at dir.
 func list(t *testing.T, dir, tags string, args ...string) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", append([]string{"list", "-json=ImportPath,Dir,Imports,TestImports,XTestImports,GoFiles,Standard,Module", "-tags=" + tags}, args...)...)
+	key := fmt.Sprintf("%q %q %q", dir, tags, args)
+	if pkgs, ok := listed.Load(key); ok {
+		return pkgs.([]pkg)
+	}
+	cmd := exec.Command("go", append([]string{"list", "-buildvcs=false", "-json=ImportPath,Dir,Imports,TestImports,XTestImports,GoFiles,Standard,Module", "-tags=" + tags}, args...)...)
 	cmd.Dir = dir
 	out, err := cmd.Output()
 	if exit := new(exec.ExitError); errors.As(err, &exit) {
@@ -216,6 +224,7 @@ func list(t *testing.T, dir, tags string, args ...string) []pkg {
 	if len(pkgs) == 0 {
 		t.Fatal("go list: no package")
 	}
+	listed.Store(key, pkgs)
 	return pkgs
 }
 
