@@ -4,7 +4,6 @@ import (
 	"encoding/csv"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -17,8 +16,8 @@ import (
 const publishedColumns = 13
 
 // columns are the columns of the baseline that was published for a Nim relay
-// (logos-messaging/logos-delivery), in its order and number formats. Path, role and run
-// follow in our files.
+// (logos-messaging/logos-delivery), in its order and number formats. Path, role, run and
+// the other events follow in our files.
 var columns = []struct {
 	name, metric string  // a column without a metric is no measurement
 	factor       float64 // of the metric's base unit
@@ -41,6 +40,12 @@ var columns = []struct {
 	{name: "path"},
 	{name: "role"},
 	{name: "run"},
+	{"id_hashes_per_msg", "id hashes/msg", 1, false, 3},
+	{"encodes_per_msg", "encodes/msg", 1, false, 3},
+	{"copies_per_msg", "copies/msg", 1, false, 3},
+	{"id_hashed_MB", "id-hashed bytes/msg", 1e-6, true, 6},
+	{"encoded_MB", "encoded bytes/msg", 1e-6, true, 6},
+	{"copied_MB", "copied bytes/msg", 1e-6, true, 6},
 }
 
 // columnNames returns the names of the first n columns.
@@ -102,8 +107,8 @@ func csvRow(r *Index, run Run, role string) []string {
 	return cells
 }
 
-// WriteCSV writes the columns of the published baseline, and path, role and run: a row for
-// each usable run and role.
+// WriteCSV writes the columns of the published baseline, then path, role, run and the other
+// events: a row for each usable run and role.
 func WriteCSV(w io.Writer, r Record) error {
 	var rows [][]string
 	index := r.Index()
@@ -138,58 +143,6 @@ func WriteSeedCSV(w io.Writer, r Record, path string) error {
 func writeCSV(w io.Writer, width int, rows [][]string) error {
 	if err := csv.NewWriter(w).WriteAll(slices.Insert(escape.Cells(rows), 0, columnNames(width))); err != nil {
 		return fmt.Errorf("verdict: write CSV: %w", err)
-	}
-	return nil
-}
-
-// WriteSites writes what each site of each node counted in each usable run, as totals of
-// the run. A node that was not counted has one line with n/a.
-func WriteSites(w io.Writer, r Record) error {
-	rows := [][]string{{
-		"scenario", "path", "node", "site", "decodes", "decoded_bytes", "hashes", "hashed_bytes",
-		"id_hashes", "id_hashed_bytes", "encodes", "encoded_bytes", "copies", "copied_bytes",
-	}}
-	facts := make(map[nodeKey][]Fact)
-	for _, f := range r.Facts {
-		key := nodeKey{runKey{f.Series, f.Run}, f.Node}
-		facts[key] = append(facts[key], f)
-	}
-	for _, run := range r.Runs {
-		if run.Unusable != "" {
-			continue
-		}
-		for _, node := range run.Nodes {
-			sites, nothing := make(map[string][]string), []string{}
-			for _, event := range CounterEvents {
-				total := notAvailable
-				if slices.Contains(run.Counted, event) {
-					total = "0"
-				}
-				nothing = append(nothing, total, total)
-			}
-			if len(run.Counted) == 0 {
-				sites[notAvailable] = nothing
-			}
-			for _, f := range facts[nodeKey{runKey{run.Series, run.Number}, node.Name}] {
-				column := 2 * slices.Index(CounterEvents, f.Event)
-				if column < 0 {
-					continue
-				}
-				if sites[f.Site] == nil {
-					sites[f.Site] = slices.Clone(nothing)
-				}
-				for i, perMessage := range []float64{f.Count, f.Bytes} {
-					total := math.Round(perMessage * float64(run.Messages))
-					sites[f.Site][column+i] = strconv.FormatFloat(total, 'f', 0, 64)
-				}
-			}
-			for _, site := range slices.Sorted(maps.Keys(sites)) {
-				rows = append(rows, append([]string{runName(run), run.Path, node.Name, site}, sites[site]...))
-			}
-		}
-	}
-	if err := csv.NewWriter(w).WriteAll(escape.Cells(rows)); err != nil {
-		return fmt.Errorf("verdict: write sites: %w", err)
 	}
 	return nil
 }

@@ -27,10 +27,11 @@ type csvReader struct {
 	unknown  []int
 }
 
-// readCSV finds columns by name. Bytes are rounded in a CSV, so they become samples, as do the
+// readCSV finds columns by name. Bytes are rounded in a CSV, so they are samples too, as are the
 // numbers in unknown columns.
 func readCSV(text []byte) (r Record, err error) {
-	in, err := newCSVReader(string(text))
+	table, ofHarness := harnessTable(string(text))
+	in, err := newCSVReader(table)
 	if err != nil {
 		return r, err
 	}
@@ -49,6 +50,9 @@ func readCSV(text []byte) (r Record, err error) {
 		delete(r.Settings, "profile")
 	}
 	r.addRows(rows)
+	if ofHarness {
+		r.markHarnessFailures(string(text))
+	}
 	return r, nil
 }
 
@@ -59,13 +63,16 @@ func newCSVReader(text string) (*csvReader, error) {
 	}
 	in := &csvReader{Table: table, known: make(map[string]int)}
 	names := columnNames(len(columns))
-	if !slices.ContainsFunc(retiredColumns, func(name string) bool { return table.Column(name) < 0 }) {
+	retired := !slices.ContainsFunc(retiredColumns, func(name string) bool { return table.Column(name) < 0 })
+	if retired {
 		names = append(names, retiredColumns...)
 	}
 	taken := make(map[int]bool)
 	for _, name := range names {
 		if i := table.Column(name); i >= 0 {
-			in.known[name], taken[i] = i, true
+			if taken[i] = true; !retired || !slices.Contains(retiredColumns, name) || name == "verified" {
+				in.known[name] = i
+			}
 		}
 	}
 	for i, name := range table.Header.Cells {
@@ -75,8 +82,8 @@ func newCSVReader(text string) (*csvReader, error) {
 	}
 	numeric := []int{in.known["msgs"]}
 	for _, c := range columns {
-		if c.metric != "" {
-			numeric = append(numeric, in.known[c.name])
+		if i, ok := in.known[c.name]; ok && c.metric != "" {
+			numeric = append(numeric, i)
 		}
 	}
 	in.notation, err = table.Notation(numeric)
@@ -129,6 +136,7 @@ func (in *csvReader) identify(source sheet.Row) (line row, err error) {
 
 // measurements adds the counts and samples of a row.
 func (in *csvReader) measurements(source sheet.Row, line *row) error {
+	var samples []Sample
 	for _, c := range columns {
 		cell := in.cell(source, c.name)
 		if c.metric == "" || c.metric == Rate || sheet.IsMissing(cell) {
@@ -144,10 +152,16 @@ func (in *csvReader) measurements(source sheet.Row, line *row) error {
 		}
 		if m := eventMetrics[c.metric]; IsExact(c.metric) && !m.bytes {
 			line.count(m.event, v)
-		} else if line.role == RoleAll {
+		} else {
 			name, at := cutPercentile(c.metric)
-			line.samples = append(line.samples, Sample{Metric: name, At: at, Value: v})
+			samples = append(samples, Sample{Metric: name, At: at, Value: v})
 		}
+	}
+	for _, s := range samples {
+		line.takeBytes(s)
+	}
+	if line.role == RoleAll {
+		line.samples = samples
 	}
 	for _, i := range in.unknown {
 		metric := strings.Join(strings.Fields(strings.ToLower(escape.TrimCell(in.Header.Cells[i]))), "_")

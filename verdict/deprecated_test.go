@@ -80,8 +80,8 @@ func TestDeprecatedNames(t *testing.T) {
 	}
 	for file, header := range map[string][]string{"bench.csv": Header(), "published.csv": SeedHeader(), "sites.csv": SitesHeader()} {
 		text, err := os.ReadFile("testdata/" + file)
-		if err != nil || !strings.HasPrefix(string(text), strings.Join(header, ",")+"\n") {
-			t.Errorf("%s does not begin with %v (%v)", file, header, err)
+		if first, _, _ := strings.Cut(string(text), "\n"); err != nil || !strings.HasPrefix(strings.Join(header, ",")+",", first+",") {
+			t.Errorf("%v does not begin with the columns of %s (%v)", header, file, err)
 		}
 	}
 }

@@ -110,6 +110,15 @@ func readBench(text []byte) (r Record, err error) {
 		}
 	}
 
+	for unit, better := range out.Better {
+		if metric, _ := (Run{}).MetricOf(unit); HigherIsBetter(metric) != (better == "higher") {
+			if r.Better == nil {
+				r.Better = make(map[string]string)
+			}
+			r.Better[metric] = better
+		}
+	}
+
 	rows, packages := make([]row, len(out.Results)), newPackageNames()
 	for i, result := range out.Results {
 		if rows[i], err = names.row(result); err != nil {
@@ -193,7 +202,14 @@ func (n benchNames) row(result gotest.Result) (row, error) {
 	if ours {
 		line.Series, line.pkg, line.role, line.messages = Series{withFirst(unicode.ToLower, m[1]), m[2]}, "", m[3], result.Iterations
 	}
+	var sites []Fact
 	for _, v := range result.Values {
+		if m := siteUnit.FindStringSubmatch(v.Unit); m != nil {
+			if metric, _ := metricOfUnit(m[2]); IsExact(metric) && checkNumber(metric, v.Number) == nil {
+				sites = addAtSite(sites, m[1], metric, v.Number)
+				continue
+			}
+		}
 		value, unit := benchunit.Tidy(v.Number, v.Unit)
 		metric, percentile := metricOfUnit(unit)
 		if ours && retiredUnits[unit] != "" {
@@ -211,19 +227,49 @@ func (n benchNames) row(result gotest.Result) (row, error) {
 			line.samples = append(line.samples, Sample{Metric: metric, At: percentile, Value: value})
 		}
 	}
-	if ours { // go test divides bytes by another number of iterations each time
-		line.samples = slices.DeleteFunc(line.samples, line.takeBytes)
-	}
+	// Bytes stay samples too where they are not exact: go test divides them by another number of
+	// iterations each time.
+	line.samples = slices.DeleteFunc(line.samples, func(s Sample) bool { return line.takeBytes(s) && ours })
+	line.splitBySite(sites)
 	return line, nil
 }
 
-// takeBytes reports whether a sample has the bytes of a counted event, and adds them to its fact.
-func (line *row) takeBytes(s Sample) bool {
-	event := eventMetrics[s.Metric].event
-	if i := slices.IndexFunc(line.facts, func(f Fact) bool { return f.Event == event }); i >= 0 {
-		line.facts[i].Bytes = s.Value
+// siteUnit matches what counterstest.PerOp reports for one call site: relay.validator:copies/op.
+var siteUnit = regexp.MustCompile(`^([\w/-]+\.[\w/-]+|\?):(\S+/op)$`)
+
+func addAtSite(sites []Fact, site, metric string, value float64) []Fact {
+	place := Place{Site: site, Event: eventMetrics[metric].event}
+	i := slices.IndexFunc(sites, func(f Fact) bool { return f.Place == place })
+	if i < 0 {
+		i, sites = len(sites), append(sites, Fact{Place: place})
 	}
-	return slices.Contains(line.counted, event)
+	if eventMetrics[metric].bytes {
+		sites[i].Bytes = value
+	} else {
+		sites[i].Count = value
+	}
+	return sites
+}
+
+// splitBySite replaces the totals of a row with the facts of its call sites, if these add up to
+// them. Both are printed with four digits, and the totals decide.
+func (line *row) splitBySite(sites []Fact) {
+	var split []Fact
+	for _, total := range line.facts {
+		parts := slices.DeleteFunc(slices.Clone(sites), func(f Fact) bool { return f.Event != total.Event })
+		sum := 0.0
+		for _, f := range parts {
+			sum += f.Count
+		}
+		if math.Abs(sum/total.Count-1) > 0.01 {
+			return
+		}
+		for _, f := range parts {
+			f.Count *= total.Count / sum
+			split = append(split, f)
+		}
+	}
+	line.facts = split
 }
 
 // WriteBench writes a Go benchmark line for each usable run and role, which
@@ -267,7 +313,7 @@ func WriteBench(w io.Writer, r Record) error {
 				}
 				result.Values = append(result.Values, benchfmt.Value{Value: value, Unit: unit})
 				about := "Unit " + unit + " better=lower"
-				if HigherIsBetter(metric) {
+				if r.HigherIsBetter(metric) {
 					about = "Unit " + unit + " better=higher"
 				}
 				if IsExact(metric) {

@@ -11,10 +11,21 @@ import (
 type Index struct {
 	*Record
 	parts   map[Series]*Record
-	facts   map[siteKey][]Fact
-	samples map[sampleKey]float64
+	ofRun   map[runKey]runRows
+	facts   map[siteKey][]Fact    // of runs with more than fewRows
+	samples map[sampleKey]float64 // likewise
 	lines   map[Place][]string
 }
+
+// runRows are the facts and samples of one run.
+type runRows struct {
+	facts   []Fact
+	samples []Sample
+}
+
+// fewRows are scanned instead of indexed. A file of thousands of benchmarks has only such runs,
+// and an entry for each row would take more memory than the record.
+const fewRows = 32
 
 // siteKey selects the facts of an event in a run: at one site, or at all if site is "".
 type siteKey struct {
@@ -40,8 +51,8 @@ type lookup interface {
 // Index builds an index of r in linear time.
 func (r *Record) Index() *Index {
 	x := &Index{
-		Record: r, parts: make(map[Series]*Record), facts: make(map[siteKey][]Fact, len(r.Facts)),
-		samples: make(map[sampleKey]float64, len(r.Samples)), lines: make(map[Place][]string, len(r.Lines)),
+		Record: r, parts: make(map[Series]*Record), ofRun: make(map[runKey]runRows, len(r.Runs)),
+		facts: make(map[siteKey][]Fact), samples: make(map[sampleKey]float64), lines: make(map[Place][]string, len(r.Lines)),
 	}
 	part := func(s Series) *Record {
 		if x.parts[s] == nil {
@@ -49,31 +60,54 @@ func (r *Record) Index() *Index {
 		}
 		return x.parts[s]
 	}
-	for _, run := range r.Runs {
+	for i, run := range r.Runs {
 		p := part(run.Series)
-		p.Runs = append(p.Runs, run)
+		p.Runs = extend(p.Runs, r.Runs, i)
 	}
-	for _, f := range r.Facts {
-		p := part(f.Series)
-		p.Facts = append(p.Facts, f)
-		key := siteKey{f.Series, f.Run, f.Event, ""}
-		x.facts[key] = append(x.facts[key], f)
-		if key.site = f.Site; f.Site != "" {
-			x.facts[key] = append(x.facts[key], f)
-		}
+	for i, f := range r.Facts {
+		p, rows := part(f.Series), x.ofRun[runKey{f.Series, f.Run}]
+		p.Facts, rows.facts = extend(p.Facts, r.Facts, i), extend(rows.facts, r.Facts, i)
+		x.ofRun[runKey{f.Series, f.Run}] = rows
 	}
-	for _, s := range r.Samples {
-		p := part(s.Series)
-		p.Samples = append(p.Samples, s)
+	for i, s := range r.Samples {
+		p, rows := part(s.Series), x.ofRun[runKey{s.Series, s.Run}]
+		p.Samples, rows.samples = extend(p.Samples, r.Samples, i), extend(rows.samples, r.Samples, i)
+		x.ofRun[runKey{s.Series, s.Run}] = rows
 	}
-	// Backwards, so that the first of duplicates wins, as it does in a scan.
-	for _, s := range slices.Backward(r.Samples) {
-		x.samples[sampleKey{s.Series, s.Run, s.Metric, s.At}] = s.Value
+	for _, rows := range x.ofRun {
+		x.indexLong(rows)
 	}
 	for _, l := range slices.Backward(r.Lines) {
 		x.lines[l.Place] = l.At
 	}
 	return x
+}
+
+// extend appends all[i] to part, without a copy as long as part is a stretch of all.
+func extend[T any](part, all []T, i int) []T {
+	if n := len(part); n == 0 || &part[n-1] == &all[i-1] {
+		return all[i-n : i+1 : i+1]
+	}
+	return append(part, all[i])
+}
+
+// indexLong indexes the rows of a run that are too many to scan.
+func (x *Index) indexLong(rows runRows) {
+	if len(rows.facts) > fewRows {
+		for _, f := range rows.facts {
+			key := siteKey{f.Series, f.Run, f.Event, ""}
+			x.facts[key] = append(x.facts[key], f)
+			if key.site = f.Site; f.Site != "" {
+				x.facts[key] = append(x.facts[key], f)
+			}
+		}
+	}
+	if len(rows.samples) > fewRows {
+		// Backwards, so that the first of duplicates wins, as it does in a scan.
+		for _, s := range slices.Backward(rows.samples) {
+			x.samples[sampleKey{s.Series, s.Run, s.Metric, s.At}] = s.Value
+		}
+	}
 }
 
 // header returns r without anything that belongs to a series.
@@ -95,7 +129,13 @@ func (x *Index) Of(s Series) *Record {
 }
 
 // RunsOf is [Record.RunsOf].
-func (x *Index) RunsOf(of Series) []Run { return x.Of(of).RunsOf(of) }
+func (x *Index) RunsOf(of Series) []Run {
+	part := x.Of(of)
+	if slices.ContainsFunc(part.Runs, func(run Run) bool { return run.Unusable != "" }) {
+		return part.RunsOf(of)
+	}
+	return slices.Clip(part.Runs)
+}
 
 // Values is [Record.Values].
 func (x *Index) Values(of Series, metric string, where Where) []float64 {
@@ -108,6 +148,9 @@ func (x *Index) value(run Run, metric string, where Where) float64 {
 
 // Sample is [Record.Sample].
 func (x *Index) Sample(run Run, metric string, at float64) float64 {
+	if few := x.ofRun[runKey{run.Series, run.Number}].samples; len(few) <= fewRows {
+		return (&Record{Samples: few}).Sample(run, metric, at)
+	}
 	if v, ok := x.samples[sampleKey{run.Series, run.Number, metric, at}]; ok {
 		return v
 	}
@@ -116,6 +159,9 @@ func (x *Index) Sample(run Run, metric string, at float64) float64 {
 
 // FactsBehind is [Record.FactsBehind].
 func (x *Index) FactsBehind(run Run, metric string, where Where) (facts []Fact, known bool) {
+	if few := x.ofRun[runKey{run.Series, run.Number}].facts; len(few) <= fewRows {
+		return selectFacts(few, run, metric, where)
+	}
 	key := siteKey{run.Series, run.Number, eventMetrics[metric].event, where.Site}
 	candidates := x.facts[key]
 	if where.Site != "" && where.Site != "-" {

@@ -49,16 +49,25 @@ func WriteLock(w io.Writer, r Record) error {
 			run, other, place.Name(), place.Node, place.Site, place.Event)
 	}
 	traced, tolerance := r.IsTrace(), r.Tolerance()
+	rounded := make(map[Series]bool) // has the bytes of go test or a CSV, which differ between runs
+	for _, s := range r.Samples {
+		if IsExact(s.Metric) {
+			rounded[s.Series] = true
+		}
+	}
 	for _, f := range r.Facts {
 		if traced { // of whatever messages: their sizes are no fact of the code
 			f.Bytes = 0
 		}
 		first, known := facts[f.Place]
-		if known && (math.Abs(f.Count-first.Count) > tolerance || f.Bytes != first.Bytes) {
-			return disagree(f.Place, first.Run, f.Run)
-		}
-		if !known {
+		switch {
+		case !known:
 			facts[f.Place] = f
+		case math.Abs(f.Count-first.Count) > tolerance || f.Bytes != first.Bytes && !rounded[f.Series]:
+			return disagree(f.Place, first.Run, f.Run)
+		case math.Abs(f.Bytes-first.Bytes) > first.Bytes/100: // half the tolerance of diff; such bytes would fail at random
+			first.Bytes = 0
+			facts[f.Place] = first
 		}
 		happened[placeInRun{f.Place, f.Run}] = true
 	}
@@ -200,7 +209,7 @@ func readLock(text []byte) (r Record, err error) {
 		run := runOf(f.Series)
 		if key := (nodeKey{runKey{f.Series, 1}, f.Node}); !nodes[key] {
 			nodes[key] = true
-			run.Nodes = append(run.Nodes, Node{Name: f.Node})
+			run.Nodes = append(run.Nodes, Node{Name: f.Node, Role: roleOf(f.Series, f.Node)})
 		}
 	}
 	for i, run := range r.Runs {

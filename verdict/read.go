@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -65,9 +66,10 @@ func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) 
 }
 
 // Read reads a result of msgpath in JSON, also of bench inbox and bench sustained, its CSV or
-// the CSV of the published baseline, a lock file, a trace, or the output of any go test -bench,
-// in UTF-8 or UTF-16 and up to 64 MiB. An invalid run is marked as unusable: it lost or
-// duplicated a message, appears twice, did not count, or its test binary did not finish.
+// sites.csv, the CSV of the published baseline or the output of its harness, a lock file, a trace,
+// or the output of any go test -bench, in UTF-8 or UTF-16 and up to 64 MiB. An invalid run is
+// marked as unusable: it lost or duplicated a message, appears twice, did not count, or its test
+// binary did not finish.
 func Read(text []byte) (r Record, err error) {
 	r, _, err = readFormat(text)
 	return r, err
@@ -80,13 +82,14 @@ const (
 	formatJSON     format = "JSON"
 	formatDelivery format = "a result of bench inbox or sustained"
 	formatCSV      format = "CSV"
+	formatSites    format = "a table of call sites"
 	formatLock     format = "a lock file"
 	formatTrace    format = "a trace"
 	formatBench    format = "benchmark output"
 )
 
 var readers = map[format]func(text []byte) (Record, error){
-	formatJSON: readJSON, formatDelivery: readDelivery, formatCSV: readCSV,
+	formatJSON: readJSON, formatDelivery: readDelivery, formatCSV: readCSV, formatSites: readSites,
 	formatLock: readLock, formatTrace: readTrace, formatBench: readBench,
 }
 
@@ -145,10 +148,21 @@ func evidentFormat(text []byte) format {
 		return formatDelivery
 	case text[0] == '{' && json.Valid(text):
 		return formatJSON
-	case sheet.HeaderLine(string(text[:min(len(text), titleAndHeader)]), columnNames(publishedColumns)) > 0 && !bytes.Contains(text, []byte(" ns/op")):
-		return formatCSV
+	case !bytes.Contains(text, []byte(" ns/op")):
+		return cmp.Or(tableFormat(string(text[:min(len(text), titleAndHeader)])), formatBench)
 	}
 	return formatBench
+}
+
+// tableFormat recognizes a table by its header, and returns "" if the text has none.
+func tableFormat(text string) format {
+	switch {
+	case sheet.HeaderLine(text, append([]string{"node", "site"}, siteTotals...)) > 0 && sheet.HeaderLine(text, columnNames(publishedColumns)[2:]) == 0:
+		return formatSites
+	case sheet.HeaderLine(text, columnNames(publishedColumns)) > 0:
+		return formatCSV
+	}
+	return ""
 }
 
 var testsPassed = regexp.MustCompile(`\bPASS\b|ok  \t|\[no test files\]`)
@@ -156,9 +170,9 @@ var testsPassed = regexp.MustCompile(`\bPASS\b|ok  \t|\[no test files\]`)
 // likelyFormat chooses the reader for a text without benchmark results.
 func likelyFormat(text []byte) (format, error) {
 	first, _, _ := bytes.Cut(text, []byte("\n"))
-	switch {
-	case sheet.HeaderLine(string(text), columnNames(publishedColumns)) > 0:
-		return formatCSV, nil
+	switch table := tableFormat(string(text)); {
+	case table != "":
+		return table, nil
 	case testsPassed.Match(text):
 		return "", errors.New("go test ran no benchmark: give it a -bench pattern that matches one")
 	case text[0] == '{':

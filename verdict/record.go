@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -24,6 +25,7 @@ type Record struct {
 	Environment   map[string]string `json:"environment" jsonschema:"the machine and the build: goos, goarch, cpu and go as in Go benchmark output, cores, gomaxprocs, gogc, gomemlimit, tags, load, commit and more"`
 	Settings      map[string]string `json:"settings" jsonschema:"what all runs share; workload says which messages they had"`
 	Limitations   []string          `json:"limitations,omitempty" jsonschema:"what this result does not show, one sentence each"`
+	Better        map[string]string `json:"better,omitempty" jsonschema:"higher or lower, for the metrics whose Unit lines contradict their names"`
 	Sites         []string          `json:"sites,omitempty" jsonschema:"every call site that the code declares; absent where it is not known"`
 	Lines         []Line            `json:"lines,omitempty" jsonschema:"source lines behind the facts"`
 	Runs          []Run             `json:"runs" jsonschema:"what was run, in order"`
@@ -208,9 +210,6 @@ func OtherCondition(a, b *Record) string {
 	}
 	return ""
 }
-
-// HigherIsBetter reports whether more of a metric is better.
-func HigherIsBetter(metric string) bool { return metric == Rate || strings.HasSuffix(metric, "/s") }
 
 // IsExact reports whether a metric is a sum of facts: equal in every run of the same code.
 func IsExact(metric string) bool {
@@ -496,6 +495,12 @@ func (r *Record) Append(more Record) {
 	} else if more.HasUnits() {
 		r.Settings = joinEvents(r.Settings, more.Settings)
 	}
+	if len(more.Better) > 0 {
+		better := maps.Clone(more.Better)
+		maps.Copy(better, r.Better)
+		r.Better = better
+	}
+	r.Runs, r.Facts, r.Samples = slices.Grow(r.Runs, len(more.Runs)), slices.Grow(r.Facts, len(more.Facts)), slices.Grow(r.Samples, len(more.Samples))
 	last := make(map[Series]int)
 	for _, run := range r.Runs {
 		last[run.Series] = max(last[run.Series], run.Number)

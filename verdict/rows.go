@@ -14,7 +14,7 @@ type row struct {
 	role     string
 	unusable string
 	counted  []string
-	facts    []Fact // only Event, Count and Bytes
+	facts    []Fact // only Event, Count, Bytes and, if known, Site
 	samples  []Sample
 }
 
@@ -26,14 +26,28 @@ func (line *row) count(event string, count float64) {
 	}
 }
 
+// takeBytes reports whether a sample has the bytes of a counted event, and adds them to its fact.
+func (line *row) takeBytes(s Sample) bool {
+	event := eventMetrics[s.Metric].event
+	if i := slices.IndexFunc(line.facts, func(f Fact) bool { return f.Event == event }); i >= 0 {
+		line.facts[i].Bytes = s.Value
+	}
+	return slices.Contains(line.counted, event)
+}
+
 // addRows adds runs whose facts are sums over nodes. Sums over all nodes are left out
 // where a run has sums by role.
 func (r *Record) addRows(rows []row) {
 	hasRoles, runs := make(map[runKey]bool), make(map[runKey]int)
 	seen := make(map[nodeKey]bool)
+	facts, samples := 0, 0
 	for _, line := range rows {
-		hasRoles[line.runKey] = hasRoles[line.runKey] || line.role != RoleAll
+		if line.role != RoleAll {
+			hasRoles[line.runKey] = true
+		}
+		facts, samples = facts+len(line.facts), samples+len(line.samples)
 	}
+	r.Runs, r.Facts, r.Samples = slices.Grow(r.Runs, len(rows)), slices.Grow(r.Facts, facts), slices.Grow(r.Samples, samples)
 	for _, line := range rows {
 		i, known := runs[line.runKey]
 		if !known {
@@ -66,20 +80,19 @@ func (r *Record) addRows(rows []row) {
 		}
 		run.Nodes = append(run.Nodes, node)
 		for _, f := range line.facts {
-			f.Place, f.Run = Place{line.Series, node.Name, "-", f.Event}, line.run
+			f.Place, f.Run = Place{line.Series, node.Name, cmp.Or(f.Site, "-"), f.Event}, line.run
 			r.Facts = append(r.Facts, f)
 		}
 	}
-	for key := range incompleteRuns(rows) {
-		if run := &r.Runs[runs[key]]; hasRoles[key] {
-			run.Unusable = cmp.Or(run.Unusable, "role all counts more than publisher and receiver together: a row is missing or was edited")
-		}
+	for key := range incompleteRuns(rows, hasRoles) {
+		run := &r.Runs[runs[key]]
+		run.Unusable = cmp.Or(run.Unusable, "role all counts more than publisher and receiver together: a row is missing or was edited")
 	}
 }
 
 // incompleteRuns finds runs whose roles counted less than their total. Facts come from the
 // roles, so the difference would go unseen.
-func incompleteRuns(rows []row) map[runKey]bool {
+func incompleteRuns(rows []row, hasRoles map[runKey]bool) map[runKey]bool {
 	const rounding = 0.002 // of three figures with three decimals
 	type eventKey struct {
 		runKey
@@ -87,6 +100,9 @@ func incompleteRuns(rows []row) map[runKey]bool {
 	}
 	excess := make(map[eventKey]float64)
 	for _, line := range rows {
+		if !hasRoles[line.runKey] {
+			continue
+		}
 		for _, f := range line.facts {
 			if line.role != RoleAll {
 				f.Count = -f.Count

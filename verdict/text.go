@@ -16,6 +16,7 @@ import (
 	"golang.org/x/perf/benchunit"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/verdict/internal/abridge"
 )
 
 // notAvailable stands for what was not measured.
@@ -40,7 +41,7 @@ func FormatValue(metric string, v float64) string {
 	switch {
 	case strings.Contains(metric, "bytes"):
 		unit = " B"
-	case strings.Contains(metric, "time") || strings.Contains(metric, "latency") || strings.Contains(metric, "commit"):
+	case InSeconds(metric):
 		unit = " s"
 	}
 	if unit != "" || !IsExact(metric) && math.Abs(v) < 1000 {
@@ -287,10 +288,14 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 	if !counted && slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unusable == "" }) {
 		paragraph("This build does not count decodes, hashes and copies: build with -tags msgpathcounters.")
 	}
+	var invalid []string
 	for _, run := range r.Runs {
 		if run.Unusable != "" {
-			paragraph(fmt.Sprintf("Run %d of %s is invalid: %s.", run.Number, run.Name(), run.Unusable))
+			invalid = append(invalid, fmt.Sprintf("Run %d of %s is invalid: %s.", run.Number, run.Name(), run.Unusable))
 		}
+	}
+	for _, sentence := range abridge.List(invalid, "%d more runs are invalid.") {
+		paragraph(sentence)
 	}
 	if noise := Noise(r); noise != "" && !markdown { // a document begins with it
 		paragraph(noise)
@@ -310,10 +315,8 @@ func (x *Index) Counts(series []Series) [][]string {
 	for _, s := range series {
 		rows[0] = append(rows[0], s.Label())
 		for _, run := range x.RunsOf(s) {
-			for _, event := range Events {
-				for _, f := range x.facts[siteKey{s, run.Number, event, ""}] {
-					places[Place{Node: f.Node, Site: f.Site, Event: event}] = true
-				}
+			for _, f := range x.ofRun[runKey{s, run.Number}].facts {
+				places[Place{Node: f.Node, Site: f.Site, Event: f.Event}] = true
 			}
 		}
 	}

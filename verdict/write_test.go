@@ -16,12 +16,12 @@ import (
 )
 
 // The program before there was a Record wrote bench.csv (here without its later columns)
-// and sites.csv for the run in schema2.json, and the repository's lock.
+// and sites.csv for the run in schema2.json, and the repository's lock. New columns follow theirs.
 func TestFilesAreAsBefore(t *testing.T) {
 	r := read(t, "schema2.json")
 	for file, got := range map[string]string{
-		"testdata/bench.csv":    written(t, WriteCSV, r),
-		"testdata/sites.csv":    written(t, WriteSites, r),
+		"testdata/bench.csv":    firstColumns(16, written(t, WriteCSV, r)),
+		"testdata/sites.csv":    firstColumns(14, written(t, WriteSites, r)),
 		"testdata/schema2.lock": written(t, WriteLock, r),
 	} {
 		want := string(must(os.ReadFile(file)))
@@ -224,4 +224,11 @@ func TestSummaryOfUnlikeRuns(t *testing.T) {
 	if text := written(t, func(w io.Writer, r Record) error { return WriteSummary(w, r, false) }, r); !strings.Contains(text, "with 10 to 1,000 messages each") {
 		t.Error(text)
 	}
+}
+
+func firstColumns(n int, table string) (cut string) {
+	for line := range strings.Lines(table) {
+		cut += strings.Join(strings.Split(line, ",")[:n], ",") + "\n"
+	}
+	return cut
 }

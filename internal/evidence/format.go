@@ -39,17 +39,20 @@ const (
 	Full    Format = iota // bench.json and the delivery benchmarks
 	Lock                  // no samples
 	Trace                 // approximate counts
-	CSV                   // decodes and hashes only, bytes rounded to 0.01 MB per run
+	CSV                   // at least decodes and hashes, bytes rounded to 0.01 MB per run
 	GoBench               // benchmark lines
+	Sites                 // sites.csv: exact totals, no samples
 )
 
 // FormatOf infers the format from the shape of a run, since a record need not come from a file.
 func FormatOf(x *verdict.Index, run verdict.Run) Format {
 	switch {
-	case run.Messages == 0 && len(run.Nodes) > 0 && run.Nodes[0].Role == "":
+	case run.Messages == 0 && len(run.Nodes) > 0 && run.Nodes[0].Role != verdict.RoleAll:
 		return Lock
 	case run.Traced:
 		return Trace
+	case run.Messages > 0 && len(x.Environment)+len(x.Settings) == 0 && hasSites(x, run.Series):
+		return Sites
 	case DetailOf(run) == ByNode:
 		return Full
 	case run.Messages > 0 && len(x.Environment) == 0:
@@ -58,8 +61,14 @@ func FormatOf(x *verdict.Index, run verdict.Run) Format {
 	return GoBench
 }
 
-// counts reports whether the format has room for an event.
-func (f Format) counts(event string) bool { return f != CSV || event == "decode" || event == "hash" }
+// hasSites reports whether the facts of a series name call sites, and not only totals.
+func hasSites(x *verdict.Index, of verdict.Series) bool {
+	facts := x.Of(of).Facts
+	return len(facts) > 0 && facts[0].Site != "-"
+}
+
+// isTable reports whether a format may lack the columns of some events.
+func (f Format) isTable() bool { return f == CSV || f == Sites }
 
 var exactMetrics = verdict.ExactMetrics()
 

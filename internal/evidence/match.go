@@ -22,7 +22,7 @@ type Pair struct {
 	Formats       [2]Format // before and after
 	Events        []string  // counted in every run
 	GoneNodes     []string  // in every run before, and missing in a run after
-	Totals        bool      // the sides differ in Detail, so only totals can be compared
+	Totals        bool      // the sides differ in Detail or only one has sites, so only totals can be compared
 	Foreign       bool      // one side has no path: it is from another implementation
 }
 
@@ -67,7 +67,7 @@ func Match(before, after verdict.Record) Comparison {
 			c.add(p)
 		case c.After.Has(s): // an invalid run fails by itself
 		case ambiguous[s]:
-			c.missingRows(s, "several packages now have a benchmark of this name, and the baseline names no package, so regenerate it")
+			c.missingRows(s, Ambiguous)
 		case traced && !after.HasUnits() && s.Path != verdict.Messages:
 			c.gap(s, verdict.ExitOK, "the program hardly worked on other buffers after the change")
 		case !required[s] && len(was.Of(s).Samples) == 0 && was.Of(s).Runs[0].Messages == 0: // in a lock
@@ -106,7 +106,8 @@ func (c *Comparison) missingRows(s verdict.Series, what string) {
 // add completes a pair and records what its second side lacks.
 func (c *Comparison) add(p Pair) {
 	p.Formats = [2]Format{FormatOf(c.Before, p.Before[0]), FormatOf(c.After, p.After[0])}
-	p.Totals = DetailOf(p.Before[0]) != DetailOf(p.After[0])
+	counting := len(c.Before.Of(p.Series).Facts) > 0 && len(c.After.Of(p.Series).Facts) > 0
+	p.Totals = DetailOf(p.Before[0]) != DetailOf(p.After[0]) || counting && hasSites(c.Before, p.Series) != hasSites(c.After, p.Series)
 	if p.Foreign {
 		c.gap(p.Series, verdict.ExitOK, PathsAligned)
 	}
@@ -126,7 +127,7 @@ func (c *Comparison) add(p Pair) {
 		c.gap(p.Series, verdict.ExitUnusable, "the baseline lacks the rows of role all, from which bytes and times are read")
 	}
 	verified := func(run verdict.Run) bool { return run.SharedRead > 0 }
-	if !p.Totals && slices.ContainsFunc(p.Before, verified) && !slices.ContainsFunc(p.After, verified) {
+	if !p.Totals && p.Formats[1] == Full && slices.ContainsFunc(p.Before, verified) && !slices.ContainsFunc(p.After, verified) {
 		c.gap(p.Series, verdict.ExitFailed, "it is no longer checked that consumers leave shared messages unaltered")
 	}
 	c.Pairs = append(c.Pairs, p)
@@ -143,7 +144,7 @@ func (c *Comparison) checkEvents(p Pair) []string {
 	case len(was) > 0 && len(is) == 0:
 		c.gap(p.Series, verdict.ExitUnusable, "nothing was counted after the change, build with -tags=msgpathcounters")
 	case len(lost) == 0:
-	case p.Formats[0] == p.Formats[1] || len(both) == 0 || slices.ContainsFunc(lost, p.Formats[1].counts):
+	case len(both) == 0 || !p.mayLack(lost):
 		c.gap(p.Series, verdict.ExitUnusable, naming("not counted after the change", lost))
 		if p.Formats[0] == Lock && DetailOf(p.Before[0]) != ByNode && slices.Equal(was, verdict.CounterEvents) {
 			c.gap(p.Series, verdict.ExitOK, "a lock from an older msgpath expects all five events, so regenerate it if these were never reported")
@@ -155,6 +156,16 @@ func (c *Comparison) checkEvents(p Pair) []string {
 		c.gap(p.Series, verdict.ExitOK, naming("not checked, because the baseline has no such count", added))
 	}
 	return both
+}
+
+// mayLack reports whether the second side can be complete without some events of the first. A
+// table of another implementation has the columns that it has. So has a CSV of an earlier release,
+// which always had decodes and hashes.
+func (p Pair) mayLack(events []string) bool {
+	if p.Formats[1] == CSV && (slices.Contains(events, "decode") || slices.Contains(events, "hash")) {
+		return false
+	}
+	return p.Foreign && p.Formats[1].isTable() || p.Formats[1] == CSV && p.Formats[0] != CSV
 }
 
 // checkTraceSettings records settings with which the second trace sees other events than the first.
@@ -171,7 +182,7 @@ func (c *Comparison) checkTraceSettings(p Pair) {
 // checkMetrics records the metrics other than counts that vanished.
 func (c *Comparison) checkMetrics(p Pair) {
 	required := []string{verdict.Effects}
-	// The lock of a trace, a CSV or go test output has no bytes.
+	// The lock of a trace has no bytes, nor has an older one of a CSV or of go test output.
 	hasBytes := p.Formats[1] != Lock || DetailOf(p.After[0]) == ByNode && !p.After[0].Traced || p.Formats[0] == Lock && !p.Totals
 	for _, event := range verdict.Events {
 		count, bytes := MetricsOf(event)
@@ -212,7 +223,7 @@ func (c *Comparison) checkRepetitions() {
 			continue
 		}
 		what := fmt.Sprintf("only %d of the baseline's %d runs", is, was)
-		if !p.Foreign && (kept && is < most || p.Formats == [2]Format{CSV, CSV}) {
+		if !p.Foreign && (kept && is < most || p.Formats[0] == p.Formats[1] && p.Formats[0].isTable()) {
 			c.missingRows(p.Series, what)
 		} else {
 			c.gap(p.Series, verdict.ExitOK, what)

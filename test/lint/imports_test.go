@@ -98,11 +98,11 @@ var rules = map[string]rule{
 	"bench/internal/inbox":    {may: []string{"delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
 
 	"bench/budgets":  {may: []string{""}},
-	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "verdict/internal/gotest", "verdict/internal/sheet", "internal/textfile", "internal/trace/analysis"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/diff":   {may: []string{"counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/gate":   {may: []string{"counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "verdict/internal/abridge", "verdict/internal/gotest", "verdict/internal/sheet", "internal/textfile", "internal/trace/analysis"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/diff":   {may: []string{"verdict/internal/abridge", "counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/gate":   {may: []string{"verdict/internal/abridge", "counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/inbox":  {never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/report": {may: []string{"verdict", "verdict/diff", "verdict/gate", "verdict/inbox", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/report": {may: []string{"verdict/internal/abridge", "verdict", "verdict/diff", "verdict/gate", "verdict/inbox", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
 	"crashlab":       {never: slices.Concat(noLibp2p, noSQL, noIO)},
 	"crashlab/actor": {may: []string{
 		"counters", "crashlab", "delivery", "delivery/sqlite", "delivery/postgres", "internal/crashpoint", "message", "message/pb",
@@ -128,6 +128,7 @@ var rules = map[string]rule{
 	"internal/crashpoint":          {},
 	"internal/escape":              {},
 	"internal/evidence":            {may: []string{"verdict"}},
+	"verdict/internal/abridge":     {},
 	"verdict/internal/gotest":      {},
 	"internal/identified":          {never: slices.Concat(noRoot, noSQL)},
 	"internal/identity":            {may: []string{"message", "message/pb"}, never: slices.Concat(noLibp2p, noSQL)},

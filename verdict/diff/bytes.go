@@ -46,7 +46,33 @@ func (c *comparison) exactBytes(p *pair) bool {
 			return false
 		}
 	}
-	return !p.Totals && !p.traced && c.Before.Settings["workload"] == c.After.Settings["workload"]
+	return !p.Totals && !p.traced && !c.roundedLock(p, 0) && !c.roundedLock(p, 1) && c.Before.Settings["workload"] == c.After.Settings["workload"]
+}
+
+// roundedLock reports whether a side is the lock of go test output or of a CSV.
+func (c *comparison) roundedLock(p *pair, side int) bool {
+	run, settings := p.Before[0], c.Before.Settings
+	if side == 1 {
+		run, settings = p.After[0], c.After.Settings
+	}
+	return p.Formats[side] == evidence.Lock && evidence.DetailOf(run) != evidence.ByNode && settings["workload"] == ""
+}
+
+// sitesBehind returns a change of bytes at the call sites that account for it, if both sides have any.
+func (c *comparison) sitesBehind(p *pair, total Change) (changes []Change) {
+	for place, at := range c.amountsOf(p) {
+		change := total
+		change.Place, change.BytesBefore, change.BytesAfter = place, slices.Max(at.bytes[0]), slices.Max(at.bytes[1])
+		change.Before, change.After = slices.Max(at.count[1]), slices.Max(at.count[1])
+		share := (change.BytesAfter - change.BytesBefore) / (total.BytesAfter - total.BytesBefore)
+		if place.Event == total.Event && place.Site != "-" && !p.traced && share >= 0.1 {
+			changes = append(changes, change)
+		}
+	}
+	if len(changes) == 0 {
+		return []Change{total}
+	}
+	return changes
 }
 
 // compareByteTotals compares the bytes of each event where they are not exact. It leaves out
@@ -78,7 +104,7 @@ func (c *comparison) compareByteTotals(p *pair, counts []Change) (changes []Chan
 		if n := c.values(p, count); n.known() {
 			change.Before, change.After = slices.Max(n[1]), slices.Max(n[1])
 		}
-		changes = append(changes, change)
+		changes = append(changes, c.sitesBehind(p, change)...)
 	}
 	return changes
 }
@@ -95,6 +121,12 @@ func (c *comparison) byteTolerance(p *pair, bytes float64) (tolerance float64) {
 	for side, n := range messages {
 		if p.Formats[side] == evidence.GoBench && n == 0 {
 			return goTestTolerance * bytes
+		}
+		if c.roundedLock(p, side) { // with the rounding of each role's row
+			tolerance += goTestTolerance * bytes
+			if p.Formats[1-side] == evidence.CSV {
+				tolerance += 2 * csvRounding / messages[1-side]
+			}
 		}
 		if p.Formats[side] == evidence.CSV {
 			tolerance += csvRounding / n

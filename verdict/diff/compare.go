@@ -2,11 +2,13 @@ package diff
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
+	short "github.com/msgpath/msgpath/verdict/internal/abridge"
 )
 
 // Result is what a comparison found, in the order in which a reader wants it.
@@ -138,7 +140,8 @@ func (c *comparison) reportEvidence() {
 			c.report(verdict.ExitUnusable, fmt.Sprintf("a run %s the change is invalid, %s", side, run.Unusable), fmt.Sprintf("%s run %d", run.Name(), run.Number))
 		}
 	}
-	if len(c.pairs) == 0 && !c.failed() { // nothing vanished from files that have nothing in common
+	ambiguous := slices.ContainsFunc(c.Gaps, func(g evidence.Gap) bool { return g.What == evidence.Ambiguous })
+	if len(c.pairs) == 0 && !c.failed() && !ambiguous { // nothing vanished from files that have nothing in common
 		c.report(verdict.ExitUnexamined, "no scenario and path ran both before and after the change", "")
 		c.report(verdict.ExitOK, "measured only before the change", list(abridge(names(c.Before.Series()))))
 	} else {
@@ -197,9 +200,28 @@ type pair struct {
 func newPair(matched evidence.Pair, tolerance float64) *pair {
 	p := &pair{Pair: matched, rounding: tolerance, traced: matched.After[0].Traced}
 	if p.Totals || evidence.DetailOf(p.After[0]) != evidence.ByNode {
-		p.rounding = max(tolerance, 0.0009) // CSV and benchmark lines have three decimals
+		p.rounding = max(tolerance, 0.9/p.resolution())
 	}
 	return p
+}
+
+// resolution returns among how many messages one event shows in rounded counts. Benchmark lines
+// and the CSV of another implementation have three decimals, and ours as many as its runs need.
+func (p *pair) resolution() float64 {
+	const threeDecimals = 1000
+	if p.Foreign || slices.Contains(p.Formats[:], evidence.GoBench) {
+		return threeDecimals
+	}
+	least := math.Inf(1)
+	for _, n := range []int{p.Before[0].Messages, p.After[0].Messages} {
+		if n > 0 {
+			least = min(least, float64(n))
+		}
+	}
+	if math.IsInf(least, 1) {
+		return threeDecimals
+	}
+	return max(least, threeDecimals)
 }
 
 func names(all []verdict.Series) (names []string) {
@@ -230,13 +252,7 @@ func unique(words []string) (all []string) {
 }
 
 // abridge replaces the end of a long list with its length.
-func abridge(words []string) []string {
-	const shown = 20
-	if len(words) <= shown+1 {
-		return words
-	}
-	return append(words[:shown:shown], fmt.Sprintf("%d more", len(words)-shown))
-}
+func abridge(words []string) []string { return short.List(words, "%d more") }
 
 // list joins words as a sentence does: "a, b and c".
 func list(words []string) string {

@@ -40,7 +40,7 @@ func (c *comparison) unjudged(times []Time, compared []string) []string {
 		judged[t.Series] = t.Metric
 	}
 	texts, largest := make(map[string]string), make(map[string]Time)
-	worse := func(t Time) bool { return t.After > t.Before != verdict.HigherIsBetter(t.Metric) }
+	worse := func(t Time) bool { return t.After > t.Before != c.After.HigherIsBetter(t.Metric) }
 	for _, p := range c.pairs {
 		ours := p.After[0].Messages > 0
 		if ours && p.Formats[0] == evidence.Lock {

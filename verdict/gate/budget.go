@@ -38,6 +38,7 @@ type Limit struct {
 	Max      *Number
 	Equal    *Number
 	Change   *Number // the most by which the figure may be worse than in the base
+	Better   string  // higher or lower: which change is worse; absent: as the run says
 	Traced   *Traced // in place of these: no more work than an earlier trace had
 	Warn     bool    // a figure outside is a warning and no failure
 	Reason   string
@@ -47,7 +48,7 @@ type Limit struct {
 }
 
 // Names are the names that a limit is for, one or a list. In each of them * stands for
-// any characters.
+// any characters, and \* for a star.
 type Names []string
 
 // Number is a number as it stands in a budget.
@@ -140,10 +141,17 @@ func (l *Limit) UnmarshalYAML(n *yaml.Node) error {
 	} else if l.Min == nil && l.Max == nil && l.Equal == nil && l.Change == nil {
 		failf("the limit has none of min, max, equal, change")
 	}
+	if l.Better != "" && (l.Better != "higher" && l.Better != "lower" || l.Change == nil) {
+		failf("better is higher or lower, and only for a limit with change")
+	}
 	if l.Equal != nil && (l.Min != nil || l.Max != nil) {
 		failf("equal cannot be combined with min or max")
 	}
-	if l.Min != nil && l.Max != nil && l.Min.Value > l.Max.Value {
+	crossed := func(written string) bool {
+		_, factor := verdict.Run{}.MetricOf(written)
+		return l.Min.in(factor) > l.Max.in(factor)
+	}
+	if l.Min != nil && l.Max != nil && slices.ContainsFunc(l.Metric.or(""), crossed) {
 		failf("min %s is above max %s", l.Min.Text, l.Max.Text)
 	}
 	for _, number := range []*Number{l.Min, l.Max, l.Equal, l.Change} {
@@ -153,10 +161,11 @@ func (l *Limit) UnmarshalYAML(n *yaml.Node) error {
 		if number.Percent && number != l.Change {
 			failf("%s stands under min, max or equal: only change takes %%", number.Text)
 		}
-		for _, metric := range l.Metric {
+		for _, written := range l.Metric {
+			metric, _ := verdict.Run{}.MetricOf(written)
 			inBytes := units[number.unit].bytes
 			if !number.Percent && (inBytes != strings.Contains(metric, "bytes") || verdict.IsExact(metric) && !inBytes) {
-				failf("%s is no number of %s", number.Text, metric)
+				failf("%s is no number of %s", number.Text, written)
 			}
 		}
 	}
@@ -178,6 +187,15 @@ func (names *Names) UnmarshalYAML(n *yaml.Node) error {
 	}
 	*names = list
 	return nil
+}
+
+// in returns the number in base units. One without a unit is in that of its metric as written,
+// which factor converts.
+func (q *Number) in(factor float64) float64 {
+	if q.unit == "" && !q.Percent {
+		return q.Value * factor
+	}
+	return q.Value
 }
 
 // units may stand behind a number.

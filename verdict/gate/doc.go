@@ -13,6 +13,7 @@
 //	    metric: decodes/msg      # of counts, memory or times, as "latency p99"
 //	    max: 1                   # or min, or both, or equal
 //	    change: 2%               # how much worse than in the base, also as a number
+//	    better: higher           # for change; absent: lower, except for rates and by Unit lines
 //	    traced: {count: 4, steady: 1, bytes: 9 kB, size: 4 kB}  # in place of these, see [Traced]
 //	    warn: true               # say so and do not fail
 //	    optional: true           # skip the limit where it matches nothing
@@ -28,7 +29,8 @@
 //	    metric: [decodes/msg, hashes/msg, id hashes/msg, encodes/msg, copies/msg]
 //	    change: 0%
 //
-// Numbers take B, kB, MB, GB (powers of 1000), ns, µs, ms and s.
+// Numbers take B, kB, MB, GB (powers of 1000), ns, µs, ms and s. A metric may also be a unit as go
+// test prints it, such as allocs/op or p99-ns, and a bare number is then in that unit.
 //
 // A count must hold in every single run, because it is exact; memory and times in the
 // median. A figure that was not counted or measured never passes. A limit that matches

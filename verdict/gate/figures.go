@@ -165,11 +165,13 @@ func (s *subject) figures(b Budget, l Limit) (all []Result) {
 			}
 		}
 		nodes, sites := l.Node.among(sortedSet(nodes)), s.sitesIn(series, l)
-		for _, metric := range l.Metric {
+		for _, written := range l.Metric {
+			metric, factor := s.metricOf(series, written)
 			for _, node := range nodes {
 				for _, site := range sites {
 					r := b.result(l)
 					r.Series, r.Node, r.Site, r.Metric = series, node, site, metric
+					r.written, r.factor = written, factor
 					all = append(all, r)
 				}
 			}
@@ -195,6 +197,27 @@ func (s *subject) figures(b Budget, l Limit) (all []Result) {
 		all = append(all, r)
 	}
 	return all
+}
+
+// metricOf returns the metric that a budget names, possibly as go test prints it, and the factor
+// that converts its numbers.
+func (s *subject) metricOf(series verdict.Series, written string) (string, float64) {
+	runs := s.run.RunsOf(series)
+	if len(runs) == 0 || len(s.run.Values(series, written, verdict.Where{})) > 0 {
+		return written, 1
+	}
+	return runs[0].MetricOf(written)
+}
+
+// higherIsBetter returns the direction of a limit on a change.
+func (s *subject) higherIsBetter(l Limit, metric string) bool {
+	switch {
+	case l.Better != "":
+		return l.Better == "higher"
+	case s.run.Better[metric] == "": // a Unit line of the base is as good
+		return s.base.HigherIsBetter(metric)
+	}
+	return s.run.HigherIsBetter(metric)
 }
 
 // checkNames sets the Cause of a figure whose site, node or metric the run does not have.

@@ -56,7 +56,7 @@ func relayed() verdict.Record {
 }
 
 func TestParseReportsEverythingAtOnce(t *testing.T) {
-	const all = "name, scenario, path, node, site, metric, min, max, equal, change, traced, warn, reason, optional"
+	const all = "name, scenario, path, node, site, metric, min, max, equal, change, better, traced, warn, reason, optional"
 	for name, test := range map[string]struct {
 		text string
 		want []string

@@ -43,9 +43,6 @@ const firstTraceLines = `# A budget for "msgpath gate --budget THIS-FILE TRACE",
 # Give a limit a name and a reason: both are printed when it fails.
 `
 
-// allocations are samples that scatter little enough for a first budget.
-var allocations = []string{verdict.Allocated, verdict.Allocations, "allocated bytes/op", "allocations/op"}
-
 // Init writes a first budget: what the run counted and allocated is the most that is
 // allowed. It is an error if the run has neither, or is invalid. For a delivery benchmark it
 // limits effects and throughput.
@@ -82,7 +79,7 @@ func Init(run verdict.Record) ([]byte, error) {
 	for _, r := range run.Runs {
 		hasPaths[r.Scenario] = hasPaths[r.Scenario] || r.Path != ""
 	}
-	metrics := slices.Concat(verdict.ExactMetrics()[:len(verdict.Events)], allocations)
+	metrics := slices.Concat(verdict.ExactMetrics()[:len(verdict.Events)], evidence.Allocations)
 	if slices.ContainsFunc(run.Samples, func(s verdict.Sample) bool { return s.Metric == verdict.Effects }) {
 		metrics = append(metrics, verdict.Effects, verdict.Rate)
 	}
@@ -92,9 +89,9 @@ func Init(run verdict.Record) ([]byte, error) {
 			if len(values) == 0 || len(values) < len(x.RunsOf(series)) {
 				continue
 			}
-			fmt.Fprintf(&b, "  - scenario: %s\n", scalar(series.Scenario))
+			fmt.Fprintf(&b, "  - scenario: %s\n", scalar(literal(series.Scenario)))
 			if hasPaths[series.Scenario] {
-				fmt.Fprintf(&b, "    path: %s\n", scalar(series.Path))
+				fmt.Fprintf(&b, "    path: %s\n", scalar(literal(series.Path)))
 			}
 			fmt.Fprintf(&b, "    metric: %s\n    %s\n", metric, cmp.Or(firstTracedBound(x, series, metric), firstBound(x.Of(series), metric, values)))
 		}
@@ -105,18 +102,19 @@ func Init(run verdict.Record) ([]byte, error) {
 	return []byte(b.String()), nil
 }
 
-// firstBound returns the line of a limit that bounds the values of a metric.
+// firstBound returns the line of a limit that bounds the values of a metric, by the statistic
+// that Judge uses: every run of a count, and the median of anything else.
 func firstBound(run *verdict.Record, metric string, values []float64) string {
 	text := func(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 	switch {
 	case metric == verdict.Effects:
 		return "equal: 1"
 	case metric == verdict.Rate:
-		return "min: " + text(math.Floor(50*slices.Min(values))/100) + " # half the slowest run; depends on the machine"
+		return "min: " + text(math.Floor(50*verdict.Median(values))/100) + " # half the median; depends on the machine"
 	case verdict.IsExact(metric):
 		return "max: " + text(run.RoundCount(slices.Max(values)))
 	}
-	return "max: " + text(math.Ceil(1.1*slices.Max(values)))
+	return "max: " + text(math.Ceil(1.1*verdict.Median(values)))
 }
 
 // scalar returns a text as one line of YAML, in quotes where it needs them.

@@ -51,9 +51,12 @@ type Result struct {
 	Runs    int      `json:"runs,omitempty"`    // that were judged one by one
 	Outside int      `json:"outside,omitempty"` // runs that do not hold a limit of counts
 	At      []string `json:"at,omitempty"`      // sites and source lines behind a count that failed
-	Cause   string   `json:"cause,omitempty"`   // why there is no value, or none that can be judged
+	Cause   string   `json:"cause,omitempty"`   // why there is no value, or none that can be judged; or a warning about the limit
 	Nearest string   `json:"nearest,omitempty"` // names in the run that resemble one that matches nothing
 	Sources []string `json:"sources,omitempty"` // the source lines in At
+
+	written string  // Metric as the budget names it
+	factor  float64 // from that unit to the unit of Metric
 }
 
 // Judge compares a run with budgets. Limits of a change need the base that the run is
@@ -173,15 +176,15 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 	low, high := math.Inf(-1), math.Inf(1)
 	var allowed []string
 	if l.Equal != nil {
-		low, high = l.Equal.Value, l.Equal.Value
+		low, high = l.Equal.in(r.factor), l.Equal.in(r.factor)
 		allowed = append(allowed, "exactly "+verdict.FormatValue(r.Metric, low))
 	}
 	if l.Min != nil {
-		low = l.Min.Value
+		low = l.Min.in(r.factor)
 		allowed = append(allowed, "at least "+verdict.FormatValue(r.Metric, low))
 	}
 	if l.Max != nil {
-		high = l.Max.Value
+		high = l.Max.in(r.factor)
 		allowed = append(allowed, "at most "+verdict.FormatValue(r.Metric, high))
 	}
 	unjudged := Status("") // of the change
@@ -189,11 +192,11 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 		unjudged, cause = r.before(run, base)
 	}
 	if l.Change != nil && cause == "" {
-		by := l.Change.Value
+		by := l.Change.in(r.factor)
 		if l.Change.Percent {
 			by *= *r.Base / 100
 		}
-		if verdict.HigherIsBetter(r.Metric) {
+		if s.higherIsBetter(l, r.Metric) {
 			low = max(low, *r.Base-by)
 			allowed = append(allowed, fmt.Sprintf("at least %s (%s less than before)", verdict.FormatValue(r.Metric, *r.Base-by), l.Change.Text))
 		} else {
@@ -223,7 +226,9 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 		r.Status, r.Cause = unjudged, cause
 		return
 	case r.Outside == 0:
-		r.Status = Holds
+		if r.Status, r.Cause = Holds, r.bareTime(l); r.Cause != "" {
+			r.Status = Warning
+		}
 		return
 	case l.Warn:
 		r.Status = Warning
@@ -231,6 +236,17 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 		r.Status = Failed
 	}
 	r.At, r.Sources = r.behind(run, base)
+}
+
+// bareTime returns a warning if the limit gives a time without a unit. Whoever writes max: 500
+// beside the output of go test means nanoseconds.
+func (r *Result) bareTime(l Limit) string {
+	for _, q := range []*Number{l.Min, l.Max, l.Equal, l.Change} {
+		if q != nil && q.Text != "" && q.unit == "" && q.Value != 0 && r.factor == 1 && verdict.InSeconds(r.Metric) {
+			return fmt.Sprintf("%s:%d: %s has no unit, and was read as %[3]s seconds: write %[3]s s, %[3]s ms or %[3]s ns", r.File, q.line, q.Text)
+		}
+	}
+	return ""
 }
 
 // isExact reports whether a limit on a metric must hold in every run.
@@ -270,7 +286,9 @@ func (r *Result) before(run, base *verdict.Index) (Status, string) {
 		return NotKnown, strings.Join(changes, "; ")
 	}
 	other := "" // a count may be compared with any run
-	if !isExact(r.Metric) {
+	if slices.Contains(evidence.Allocations, r.Metric) || r.Metric == verdict.Unexplained {
+		other = evidence.OtherWork(run.Record, base.Record)
+	} else if !isExact(r.Metric) {
 		other = verdict.OtherCondition(run.Record, base.Record)
 	} else if strings.Contains(r.Metric, "bytes") && run.Settings["workload"] != base.Settings["workload"] {
 		other = "workload"

@@ -6,16 +6,33 @@ import (
 	"strings"
 )
 
+// literalStar is how a pattern writes a * that is part of a name.
+const literalStar = `\*`
+
+// literal returns the pattern that matches only a name.
+func literal(name string) string { return strings.ReplaceAll(name, "*", literalStar) }
+
+// cutWildcard splits a pattern at its first wildcard, and returns the text before it as in a name.
+func cutWildcard(pattern string) (before, after string, found bool) {
+	for i := range len(pattern) {
+		if pattern[i] == '*' && !strings.HasSuffix(pattern[:i+1], literalStar) {
+			pattern, after, found = pattern[:i], pattern[i+1:], true
+			break
+		}
+	}
+	return strings.ReplaceAll(pattern, literalStar, "*"), after, found
+}
+
 // matches reports whether name fits a pattern in which * stands for any characters.
 func matches(pattern, name string) bool {
-	prefix, pattern, wild := strings.Cut(pattern, "*")
+	prefix, pattern, wild := cutWildcard(pattern)
 	name, ok := strings.CutPrefix(name, prefix)
 	if !ok || !wild {
 		return ok && name == ""
 	}
 	for {
 		var part string
-		if part, pattern, wild = strings.Cut(pattern, "*"); !wild {
+		if part, pattern, wild = cutWildcard(pattern); !wild {
 			return strings.HasSuffix(name, part)
 		}
 		if _, name, ok = strings.Cut(name, part); !ok {
@@ -26,7 +43,7 @@ func matches(pattern, name string) bool {
 
 // matching returns the sorted names that fit a pattern.
 func matching(pattern string, sorted []string) (found []string) {
-	prefix, _, wild := strings.Cut(pattern, "*")
+	prefix, _, wild := cutWildcard(pattern)
 	first, _ := slices.BinarySearch(sorted, prefix)
 	for _, name := range sorted[first:] {
 		if !strings.HasPrefix(name, prefix) || !wild && name != prefix {

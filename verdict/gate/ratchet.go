@@ -70,7 +70,7 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 		for _, r := range s.results(b, l) {
 			values, _ := r.values(s.run)
 			series, counts = r.Series, append(counts, values...)
-			known = known && r.Cause == "" && verdict.IsExact(r.Metric)
+			known = known && r.Cause == "" && verdict.IsExact(r.Metric) && cmp.Or(r.factor, 1) == 1
 		}
 		to := bound.Value
 		if known && (l.Equal == nil || slices.Min(counts) == slices.Max(counts)) {

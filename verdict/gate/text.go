@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/internal/abridge"
 )
 
 // WriteText writes the report for a terminal: what failed and why, then warnings, then how
@@ -91,7 +92,7 @@ type Entry struct {
 
 // Entries returns what a reader must know, the worst first.
 func (r Report) Entries() (all []Entry) {
-	for _, why := range r.Unusable {
+	for _, why := range abridge.List(r.Unusable, "%d more runs") {
 		all = append(all, Entry{Status: "invalid run", Title: oneLine(why)})
 	}
 	for _, status := range []Status{Failed, NotKnown, Unexamined, Warning, Skipped} {
@@ -106,12 +107,31 @@ func (r Report) Entries() (all []Entry) {
 				about[key] = append(about[key], x)
 			}
 		}
-		for _, key := range keys {
-			all = append(all, entryOf(about[key]))
+		entries, lines := make([]Entry, len(keys)), 0
+		for i, key := range keys {
+			entries[i] = entryOf(about[key])
+			lines += 1 + len(entries[i].Lines)
 		}
+		if status == Skipped && lines > maxSkippedLines {
+			title := entries[0].Title
+			if len(entries) > 1 {
+				title += fmt.Sprintf(" (1 of %d causes; --format json lists all)", len(entries))
+			}
+			entries = []Entry{{Status: status, Title: title}}
+		}
+		if more := len(entries) - maxEntries; more > 1 {
+			entries = append(entries[:maxEntries], Entry{Status: status, Title: fmt.Sprintf("%d more, which --format json lists", more)})
+		}
+		all = append(all, entries...)
 	}
 	return all
 }
+
+// Bounds on what a reader gets. The tables of the other formats have every result.
+const (
+	maxSkippedLines = 4
+	maxEntries      = 20 // of one status
+)
 
 // entryOf describes the results of one limit, or those with one cause.
 func entryOf(results []Result) Entry {
@@ -127,6 +147,9 @@ func entryOf(results []Result) Entry {
 		if len(x.At) > 0 {
 			add("at " + strings.Join(x.At, ", "))
 		}
+	}
+	if first.Cause == "" {
+		e.Lines = abridge.List(e.Lines, "and %d more lines")
 	}
 	if first.Cause == "" && first.Reason != "" {
 		add("reason: " + first.Reason)
@@ -195,5 +218,5 @@ func (x Result) id() string { return fmt.Sprintf("%s:%d:%s", x.File, x.Line, x.L
 // Figure names what was judged, as "macro zerocopy, node B: decodes/msg".
 func (x Result) Figure() string {
 	places := slices.DeleteFunc([]string{x.Name(), x.Node, x.Site}, func(s string) bool { return s == "" })
-	return strings.TrimPrefix(strings.Join(places, ", ")+": "+x.Metric, ": ")
+	return strings.TrimPrefix(strings.Join(places, ", ")+": "+cmp.Or(x.written, x.Metric), ": ")
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/gate"
+	"github.com/msgpath/msgpath/verdict/internal/abridge"
 )
 
 // answer is the top of the page: the verdict, what caused it, and what is fine.
@@ -71,10 +72,14 @@ func newAnswer(p Page) (a answer) {
 	var better, rises []finding
 	var passed []string
 	causeAt := make(map[string]int) // index in a.Causes by source line
+	var invalid []string
 	for _, run := range p.Run.Runs {
 		if run.Unusable != "" && p.Diff == nil && p.Gate == nil {
-			a.Failures = append(a.Failures, finding{Text: fmt.Sprintf("Run %d of %s is invalid: %s", run.Number, run.Name(), run.Unusable)})
+			invalid = append(invalid, fmt.Sprintf("Run %d of %s is invalid: %s", run.Number, run.Name(), run.Unusable))
 		}
+	}
+	for _, sentence := range abridge.List(invalid, "%d more runs are invalid") {
+		a.Failures = append(a.Failures, finding{Text: sentence})
 	}
 	if p.Diff != nil {
 		for _, s := range p.Diff.Headline() {

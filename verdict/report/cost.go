@@ -49,7 +49,7 @@ func newCosts(run, before *verdict.Index, all []verdict.Series) (costs []cost) {
 	}
 	for _, metric := range distinct(metrics) {
 		c := cost{Metric: metric, Hint: "lower is better"}
-		if verdict.HigherIsBetter(metric) {
+		if run.HigherIsBetter(metric) {
 			c.Hint = "higher is better"
 		}
 		for _, series := range having[metric] {

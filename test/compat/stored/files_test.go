@@ -33,6 +33,8 @@ var files = []struct {
 	{"c9d9362/bench-2.json", all(checkFacts, checkTotals), `"relay.handler"`, `"relay.other"`},
 	{"c9d9362/msgpath.lock", checkFacts, "65046.750", "65046.000"},
 	{"c9d9362/bench.csv", checkTotals, ",41.857,", ",41.000,"},
+	{"all-events/bench.csv", all(checkTotals, checkCopies), ",0.000,4.000,", ",0.000,3.000,"},
+	{"all-events/sites.csv", checkFacts, "relay.handler", "relay.other"},
 	{"c9d9362/budget.yaml", checkBudget("c9d9362/bench-2.json"), "equal: 4", "equal: 5"},
 	{"a993f02/budget.yaml", checkBudget("a993f02/bench-3.json"), "max: 2\n", "max: 1\n"},
 	{"a993f02/bench-3.json", survives(rewriteRecord), `"limitations"`, `"unknown"`},
@@ -136,6 +138,11 @@ func checkTotals(_ *testing.T, data []byte) error {
 		"macro baseline": {6, 5, 133004}, "macro envelope": {3, 3, 99758}, "macro zerocopy": {1, 2, 74254},
 		"macro raw": {0, 0, 58157},
 	}))
+}
+
+func checkCopies(_ *testing.T, data []byte) error {
+	r, err := verdict.Read(data)
+	return errors.Join(err, same(r.Values(verdict.Series{Scenario: "macro", Path: "baseline"}, "copies/msg", verdict.Where{}), []float64{6}))
 }
 
 func checkTrace(_ *testing.T, data []byte) error {

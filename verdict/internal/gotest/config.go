@@ -74,3 +74,16 @@ func (b *binary) copyConfig(to map[string]string, bare bool) {
 		}
 	}
 }
+
+// unitLine is not anchored: a benchmark that prints it may do so after go test has printed its name.
+var unitLine = regexp.MustCompile(`(?:^|\s)Unit\s+(\S+)(?:\s+\S+=\S+)*?\s+better=(higher|lower)(?:\s|$)`)
+
+// scanUnit notes the direction that a line such as "Unit hit-ratio better=higher" declares.
+func (s *scanner) scanUnit(line string) {
+	if !strings.Contains(line, "better=") {
+		return
+	}
+	if m := unitLine.FindStringSubmatch(line); m != nil {
+		s.out.Better[m[1]] = m[2]
+	}
+}

@@ -11,6 +11,7 @@ type Output struct {
 	Results  []Result
 	Failures []Failure         // those that no Result carries
 	Config   map[string]string // goos, cpu and other configuration lines, except pkg
+	Better   map[string]string // higher or lower, by unit, as Unit lines declare
 }
 
 // Result is one benchmark line.
@@ -36,7 +37,7 @@ type Failure struct{ Package, Name, Reason string }
 
 // Parse reads text with LF line endings. A malformed result is an error with its line number.
 func Parse(text string) (Output, error) {
-	out := Output{Config: make(map[string]string)}
+	out := Output{Config: make(map[string]string), Better: make(map[string]string)}
 	plain, events := scanner{out: &out}, demux{out: &out}
 	number := 0
 	for line := range strings.Lines(strings.ReplaceAll(text, "\u00a0", " ")) { // as copied from a web page

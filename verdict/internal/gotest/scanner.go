@@ -78,6 +78,7 @@ func (s *scanner) scan(number int, raw string) {
 		s.binary.failure = truncated
 		return
 	}
+	s.scanUnit(line)
 	line = s.scanResult(number, raw)
 	if line != "" && !s.scanStatus(line) {
 		s.scanConfig(line)

@@ -1,0 +1,201 @@
+package verdict
+
+import (
+	"cmp"
+	"encoding/csv"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/verdict/internal/sheet"
+)
+
+// Columns of sites.csv, which msgpath writes and which a program in any language can print.
+var (
+	siteNames    = []string{"scenario", "path", "node", "site"}
+	siteRequired = append(slices.Clip(siteNames), "msgs")
+
+	// siteTotals has the count and the bytes of each of CounterEvents.
+	siteTotals = []string{
+		"decodes", "decoded_bytes", "hashes", "hashed_bytes", "id_hashes", "id_hashed_bytes",
+		"encodes", "encoded_bytes", "copies", "copied_bytes",
+	}
+)
+
+// WriteSites writes what each site of each node counted in each usable run, as totals of
+// the run. A node at which nothing was counted has one line with the site n/a.
+func WriteSites(w io.Writer, r Record) error {
+	rows := [][]string{slices.Concat(siteNames, siteTotals, []string{"msgs"})}
+	facts := make(map[nodeKey][]Fact)
+	for _, f := range r.Facts {
+		key := nodeKey{runKey{f.Series, f.Run}, f.Node}
+		facts[key] = append(facts[key], f)
+	}
+	for _, run := range r.Runs {
+		if run.Unusable != "" {
+			continue
+		}
+		for _, node := range run.Nodes {
+			sites, nothing := make(map[string][]string), []string{}
+			for _, event := range CounterEvents {
+				total := notAvailable
+				if slices.Contains(run.Counted, event) {
+					total = "0"
+				}
+				nothing = append(nothing, total, total)
+			}
+			for _, f := range facts[nodeKey{runKey{run.Series, run.Number}, node.Name}] {
+				column := 2 * slices.Index(CounterEvents, f.Event)
+				if column < 0 {
+					continue
+				}
+				if sites[f.Site] == nil {
+					sites[f.Site] = slices.Clone(nothing)
+				}
+				for i, perMessage := range []float64{f.Count, f.Bytes} {
+					total := math.Round(perMessage * float64(run.Messages))
+					sites[f.Site][column+i] = strconv.FormatFloat(total, 'f', 0, 64)
+				}
+			}
+			if len(sites) == 0 {
+				sites[notAvailable] = nothing
+			}
+			for _, site := range slices.Sorted(maps.Keys(sites)) {
+				rows = append(rows, slices.Concat([]string{runName(run), run.Path, node.Name, site}, sites[site], []string{strconv.Itoa(run.Messages)}))
+			}
+		}
+	}
+	if err := csv.NewWriter(w).WriteAll(escape.Cells(rows)); err != nil {
+		return fmt.Errorf("verdict: write sites: %w", err)
+	}
+	return nil
+}
+
+// sitesReader turns the rows of a sites.csv into runs.
+type sitesReader struct {
+	csvReader
+	record Record
+	runs   map[runKey]int // positions in record.Runs
+	lines  map[runKey]map[Place]int
+}
+
+// readSites reads what WriteSites wrote. Any of the totals may be absent, and is n/a then.
+func readSites(text []byte) (Record, error) {
+	table, err := sheet.Read(string(text), siteRequired)
+	if err != nil {
+		return Record{}, err
+	}
+	in := sitesReader{csvReader: csvReader{Table: table, known: make(map[string]int)}, runs: make(map[runKey]int), lines: make(map[runKey]map[Place]int)}
+	var numeric []int
+	for _, name := range slices.Concat(siteRequired, siteTotals) {
+		if i := table.Column(name); i >= 0 {
+			if in.known[name] = i; !slices.Contains(siteNames, name) {
+				numeric = append(numeric, i)
+			}
+		}
+	}
+	if !slices.ContainsFunc(siteTotals, func(name string) bool { return table.Column(name) >= 0 }) {
+		return Record{}, fmt.Errorf("line %d: the header names no event: add decodes, hashes, id_hashes, encodes or copies", table.Header.Line)
+	}
+	if in.notation, err = table.Notation(numeric); err != nil {
+		return Record{}, err
+	}
+	for _, source := range table.Rows {
+		if err := in.add(source); err != nil {
+			return Record{}, fmt.Errorf("line %d: %w", source.Line, err)
+		}
+	}
+	return in.record, nil
+}
+
+func (in *sitesReader) add(source sheet.Row) error {
+	series, number := seriesOf(in.cell(source, "scenario"), in.cell(source, "path"))
+	place := Place{Series: series, Node: in.cell(source, "node"), Site: in.cell(source, "site")}
+	if series.Scenario == "" || place.Node == "" || place.Site == "" || noWord(series.Scenario+series.Path+place.Node+place.Site) {
+		return fmt.Errorf("scenario %q, path %q, node %q, site %q: want names without spaces, of which only the path may be empty", series.Scenario, series.Path, place.Node, place.Site)
+	}
+	messages, err := in.positiveInteger(source, "msgs")
+	if err != nil {
+		return err
+	}
+	counted, facts, err := in.totals(source, float64(messages))
+	if err != nil {
+		return err
+	}
+	key := runKey{series, number}
+	if in.lines[key] == nil {
+		in.runs[key], in.lines[key] = len(in.record.Runs), make(map[Place]int)
+		in.record.Runs = append(in.record.Runs, Run{Series: series, Number: number, Messages: messages, Counted: counted})
+	}
+	run := &in.record.Runs[in.runs[key]]
+	switch {
+	case in.lines[key][place] > 0:
+		return fmt.Errorf("node %s and site %s are on line %d too: add the rows up, or call a second run %s_run%d", place.Node, place.Site, in.lines[key][place], series.Scenario, number+1)
+	case run.Messages != messages:
+		return fmt.Errorf("msgs is %d, and %d in an earlier row of %s: give the number of messages of the whole run", messages, run.Messages, series.Name())
+	case !slices.Equal(run.Counted, counted): // an empty cell would pass for a count of 0
+		return fmt.Errorf("the row counts %v, and an earlier row of %s counts %v: write 0 for an event that did not happen", counted, series.Name(), run.Counted)
+	}
+	in.lines[key][place] = source.Line
+	if !slices.ContainsFunc(run.Nodes, func(n Node) bool { return n.Name == place.Node }) {
+		run.Nodes = append(run.Nodes, Node{Name: place.Node, Role: roleOf(series, place.Node), Delivered: messages})
+	}
+	for _, f := range facts {
+		place.Event = f.Event
+		f.Place, f.Run = place, number
+		in.record.Facts = append(in.record.Facts, f)
+	}
+	return nil
+}
+
+// totals returns the events of a row that have a number, and per message those that happened.
+func (in *sitesReader) totals(source sheet.Row, messages float64) (counted []string, facts []Fact, err error) {
+	for i, event := range CounterEvents {
+		count, errCount := in.total(source, siteTotals[2*i])
+		bytes, errBytes := in.total(source, siteTotals[2*i+1])
+		switch {
+		case errCount != nil || errBytes != nil:
+			return nil, nil, cmp.Or(errCount, errBytes)
+		case bytes > 0 && !(count > 0):
+			return nil, nil, fmt.Errorf("column %s has bytes, and column %s has no event", siteTotals[2*i+1], siteTotals[2*i])
+		case math.IsNaN(count):
+			continue
+		case math.IsNaN(bytes):
+			bytes = 0 // n/a in a fact
+		}
+		if counted = append(counted, event); count > 0 {
+			facts = append(facts, Fact{Place: Place{Event: event}, Count: count / messages, Bytes: bytes / messages})
+		}
+	}
+	return counted, facts, nil
+}
+
+// total returns the number in a column, NaN if there is none.
+func (in *sitesReader) total(source sheet.Row, column string) (float64, error) {
+	if sheet.IsMissing(in.cell(source, column)) {
+		return math.NaN(), nil
+	}
+	v, err := in.notation.Parse(in.cell(source, column))
+	if err = cmp.Or(err, checkNumber(Events[0], v)); err != nil {
+		return 0, fmt.Errorf("column %s: %w", column, err)
+	}
+	return v, nil
+}
+
+// roleOf returns the role of a node in a format that has only its name, "" if that does not tell.
+func roleOf(s Series, node string) string {
+	switch {
+	case node == RolePublisher || s.Scenario == "macro" && node == "A":
+		return RolePublisher
+	case node == RoleReceiver || s.Scenario == "macro" && (node == "B" || lightPeer.MatchString(node)):
+		return RoleReceiver
+	}
+	return ""
+}
+
+var lightPeer = regexp.MustCompile(`^P\d+$`)
