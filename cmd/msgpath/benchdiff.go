@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/benchdiff"
+	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
+	"github.com/msgpath/msgpath/verdict/gate"
 )
 
 type benchDiffCommand struct {
@@ -42,9 +45,45 @@ func (b *benchDiffCommand) Run(ctx context.Context, out *output) error {
 	if o.Messages < 1 {
 		return fmt.Errorf("--messages must be at least 1, got %d", o.Messages)
 	}
-	results, err := benchdiff.Run(ctx, [2]string{b.Before, b.After}, o)
+	results, memory, err := benchdiff.Run(ctx, [2]string{b.Before, b.After}, o)
 	if err != nil {
 		return err
 	}
-	return out.printDiff(diff.Compare(results[0], results[1], diff.Options{StrictTimes: b.StrictTimes}), b.Format)
+	compared := diff.Compare(results[0], results[1], diff.Options{StrictTimes: b.StrictTimes})
+	if len(memory.Runs) > 0 {
+		if err := applyMemoryBudget(&compared, memory); err != nil {
+			return err
+		}
+	}
+	return out.printDiff(compared, b.Format)
+}
+
+// applyMemoryBudget adds the verdict of the built-in memory budget to a comparison. It is what
+// fails a copy that no counter covers.
+func applyMemoryBudget(compared *diff.Result, run verdict.Record) error {
+	budgets, err := readBudgets([]string{"memory"})
+	if err != nil {
+		return err
+	}
+	limits := gate.Judge(budgets, run, nil)
+	skipUnselected(&limits)
+	exit := limits.ExitCode()
+	if exit == verdict.ExitUnexamined {
+		compared.Notes = append(compared.Notes, "the built-in memory budget was not applied: "+limits.Results[0].Cause)
+		return nil
+	}
+	if exit == verdict.ExitOK {
+		compared.Notes = append(compared.Notes, "the built-in memory budget holds")
+	}
+	for _, e := range limits.Entries() {
+		if e.Status != gate.Skipped {
+			sentence := e.Title
+			if e.Status == gate.Failed {
+				sentence = strings.Join(e.Lines, "; ")
+			}
+			compared.Problems = append(compared.Problems, diff.Problem{Exit: exit, Sentence: "built-in memory budget: " + sentence})
+		}
+	}
+	compared.Exit, compared.Verdict = max(compared.Exit, exit), compared.Headline()[0].Verdict
+	return nil
 }

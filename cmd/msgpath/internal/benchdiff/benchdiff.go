@@ -25,6 +25,9 @@ const (
 	DefaultRoundsMacro = 12
 )
 
+// memoryRuns are enough for a median that one disturbed run does not decide.
+const memoryRuns = 3
+
 // Options say what to compare.
 type Options struct {
 	Scenario string   // micro, macro or all
@@ -41,13 +44,14 @@ type Results [2]verdict.Record
 
 var sideNames = [2]string{"before", "after"}
 
-// Run builds two commits of the repository in the working directory and measures them.
-func Run(ctx context.Context, refs [2]string, o Options) (Results, error) {
+// Run builds two commits of the repository in the working directory and measures them. It also
+// returns runs of the second with the default settings, which the built-in memory budget is for.
+// There are none of a mesh, or if nothing could be timed.
+func Run(ctx context.Context, refs [2]string, o Options) (results Results, memory verdict.Record, err error) {
 	var hashes, programs [2]string
-	var err error
 	for side, ref := range refs {
 		if hashes[side], err = commits.Resolve(ctx, "", ref); err != nil {
-			return Results{}, fmt.Errorf("benchdiff: find %s: %w", sideNames[side], err)
+			return results, memory, fmt.Errorf("benchdiff: find %s: %w", sideNames[side], err)
 		}
 	}
 	if commits.Dirty(ctx, "") {
@@ -55,7 +59,7 @@ func Run(ctx context.Context, refs [2]string, o Options) (Results, error) {
 	}
 	tmp, err := os.MkdirTemp("", "msgpath-bench-diff-*")
 	if err != nil {
-		return Results{}, fmt.Errorf("benchdiff: %w", err)
+		return results, memory, fmt.Errorf("benchdiff: %w", err)
 	}
 	defer os.RemoveAll(tmp)
 	for side, ref := range refs {
@@ -64,19 +68,23 @@ func Run(ctx context.Context, refs [2]string, o Options) (Results, error) {
 		// One tree for both: what did not change is compiled once.
 		build := commits.Build{Commit: hashes[side], Package: "./cmd/msgpath", Flags: []string{"-tags=msgpathcounters"}, Tree: filepath.Join(tmp, "tree"), Program: programs[side]}
 		if err := build.Run(ctx); err != nil {
-			return Results{}, fmt.Errorf("benchdiff: build %s %s: %w", sideNames[side], ref, err)
+			return results, memory, fmt.Errorf("benchdiff: build %s %s: %w", sideNames[side], ref, err)
 		}
 	}
-	results, err := o.Measure(ctx, programs)
-	if err != nil {
-		return Results{}, err
+	if results, err = o.Measure(ctx, programs); err != nil {
+		return results, memory, err
 	}
 	for side := range results {
 		if results[side].Environment != nil {
 			results[side].Environment["commit"] = hashes[side]
 		}
 	}
-	return results, o.write(results)
+	if err := o.write(results); err != nil || len(results[1].Samples) == 0 || o.Scenario == bench.Mesh {
+		return results, memory, err
+	}
+	fmt.Fprintln(o.Log, "msgpath: measuring memory with the default settings")
+	memory, err = o.wholeRun(ctx, 1, "memory", append(o.command(programs[1]), "--runs="+strconv.Itoa(memoryRuns)))
+	return results, memory, err
 }
 
 // Measure compares two msgpath programs. If a counting run is invalid, nothing is timed.
