@@ -126,6 +126,7 @@ func newParser(ctx context.Context, c *commands, out *output) (*kong.Kong, error
 		kong.Writers(out.stdout, out.stderr),
 		kong.Exit(func(code int) { panic(exit(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
+		kong.Help(printHelp),
 		kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.Bind(out, c),
 		benchVars(), benchDiffVars(), proveZeroVars(),
