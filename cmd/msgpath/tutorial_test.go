@@ -99,7 +99,6 @@ func newReader(t *testing.T) *reader {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("GOFLAGS", "-mod=mod")
 	for _, variable := range checkEnvironment(t, t.TempDir()) {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
@@ -124,7 +123,10 @@ func (r *reader) save(text string) bool {
 	}
 	if name[1] == "go.mod" {
 		r.newDir()
-		text = withVersions(r.T, r.root, r.dir, text)
+		if !strings.Contains(text, "msgpath/counters") { // which needs nothing else
+			text = withVersions(r.T, r.root, r.dir, text)
+			r.Setenv("GOFLAGS", "-mod=mod") // in place of go mod tidy, which TestTutorialDownloads runs
+		}
 	}
 	if err := os.WriteFile(filepath.Join(r.dir, name[1]), []byte(text), 0o644); err != nil {
 		r.Fatal(err)
