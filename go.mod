@@ -123,7 +123,7 @@ require (
 	github.com/libp2p/go-libp2p v0.52.0
 	github.com/libp2p/go-libp2p-pubsub v0.19.0
 	github.com/mattn/go-isatty v0.0.24
-	github.com/msgpath/msgpath/counters v0.0.0-20261226115436-2576cbb4ceca
+	github.com/msgpath/msgpath/counters v0.0.0-20261226115530-e731f53f209e
 	github.com/multiformats/go-multiaddr v0.16.1
 	github.com/multiformats/go-multistream v0.6.1
 	github.com/multiformats/go-varint v0.1.0
