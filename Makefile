@@ -57,7 +57,7 @@ test-json:
 	@.ci/test
 
 # The goals of make check. .ci/check decides which of them run at the same time.
-checks := test static vet prove-zero counts crash drivers fuzz selftest
+checks := test static vet prove-zero counts crash drivers examples fuzz selftest
 
 # With LONG= the storage fault proofs take only the samples that make test takes, and slow tests
 # run only without the race detector.
@@ -79,6 +79,7 @@ static: need-go ## run go vet, staticcheck and gofumpt on every build
 	analyse -tags=crashpoints ./internal/crashpoint ./archive/sqlite; \
 	for m in $(modules); do cd $(CURDIR)/$$m; analyse ./...; analyse -tags=$(tag) ./...; done
 	@GOWORK=off go vet -C bench/river .
+	@GOWORK=off go vet -C examples/nats .
 	@unformatted="$$($(call tool,gofumpt) -l .)"; test -z "$$unformatted" || { echo "not formatted (make fmt): $$unformatted"; exit 1; }
 
 released := go test -count=1 -vet=off -tags=$(tag) -run=TestReleasedCommandLines ./cmd/msgpath ./cmd/relaynode
@@ -108,6 +109,10 @@ crash: build ## run every crash lab scenario with real processes and compare wit
 .PHONY: drivers
 drivers: need-go ## test delivery with lib/pq, GORM and sqlx
 	GOWORK=off go test -C delivery/postgres/drivers -count=1 ./...
+
+.PHONY: examples
+examples: need-go ## test examples/nats against a real nats-server, with kills
+	GOWORK=off go test -C examples/nats -count=1 -v .
 
 .PHONY: fuzz
 fuzz: need-go ## run each fuzz test for a few seconds

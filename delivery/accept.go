@@ -1,11 +1,9 @@
 package delivery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/msgpath/msgpath/counters"
@@ -31,8 +29,9 @@ var (
 // error is that of message.Limits for a message that no node would take.
 //
 // If a message with m's topic, Tenant and Key was enqueued before, Enqueue returns its id and stores
-// nothing. If payload or content topic differ, the error wraps ErrConflict, and tx can be used further. The Key
-// is not sent: receivers tell messages apart by time and hash, or by their Options.Key.
+// nothing. If payload or content topic differ, the error wraps ErrConflict, and tx can be used further. A node
+// does not send the Key: its receivers tell messages apart by time and hash, or by their Options.Key. A
+// Publisher of [PublishWith] gets it.
 func (d *Delivery[Tx]) Enqueue(ctx context.Context, tx Tx, m Message) (id int64, err error) {
 	q := d.queues.Load()
 	if q == nil {
@@ -53,7 +52,7 @@ func (d *Delivery[Tx]) Enqueue(ctx context.Context, tx Tx, m Message) (id int64,
 			return 0, fmt.Errorf("delivery: enqueue: %w", err)
 		}
 		if !stamped { // a new timestamp makes it no copy of a stored message
-			e.Aliases = nil
+			e.Aliases, e.Exact = nil, Alias{}
 		}
 		receipts, err := d.db.Put(ctx, tx, q.out.ID, []Entry{e})
 		if err != nil {
@@ -228,7 +227,7 @@ func (d *Delivery[Tx]) acceptGroup() {
 	d.in.wakeUp()
 }
 
-// answer counts a receipt, and logs a conflict. Its message is dropped, so even a program without a logger hears of it.
+// answer counts a receipt, and logs a conflict.
 func (d *Delivery[Tx]) answer(a *acceptance) {
 	r, e := &a.receipt, &a.entry
 	if r.Answer == Conflict && a.hashed { // earlier releases chose the fingerprint's formula by their options
@@ -239,7 +238,7 @@ func (d *Delivery[Tx]) answer(a *acceptance) {
 		return
 	}
 	if n := d.conflicts.Due(); n > 0 {
-		cmp.Or(d.logger, d.transportLog.Load(), slog.Default()).Warn(
+		d.log().Warn(
 			"messages are not handled, because one with the same identity and other content was accepted before",
 			"consumer", d.options.Consumer, "messages", n, "topic", e.Topic, "tenant", e.Tenant, "firstID", r.ID)
 	}

@@ -18,54 +18,32 @@ import (
 // from a millisecond, and after the last the message goes back to the queue.
 const maxTries = 8
 
-// errLate ends a transaction that took so long to begin that its handler would not have the whole Timeout.
-var errLate = errors.New("the transaction began too late")
-
-// job is a message that is prepared, and has something to write.
-type job[Tx any] struct {
-	Claimed
-	effect effect[Tx]
-}
-
 // attempt gives the messages of b to the application. It returns the outcomes that are not written
 // yet, and whether any message got further.
-func (w *workers[Tx]) attempt(ctx context.Context, b batch) (rest []Outcome, progress bool) {
+func (w *workers[Tx]) attempt(ctx context.Context, b batch[Tx]) (rest []Outcome, progress bool) {
 	o := w.delivery.options
 	share, allowed := o.Batch > 1, overtime
 	if share {
 		allowed = spell
 	}
-	var jobs []job[Tx]
-	commit := func() (reached bool) {
-		left, wrote, reached := w.commit(ctx, b, jobs)
-		rest, progress, jobs = append(rest, left...), progress || wrote, nil
-		return reached
-	}
-	began, tried, reached := time.Now(), 0, true
-	for _, c := range b.messages {
-		if c.Abandoned && c.Attempt > o.Attempts && !w.spares(c) {
-			rest = append(rest, Outcome{ID: c.ID, Action: Bury, Reason: fmt.Sprintf("the lease expired in the last of %d attempts", c.Attempt-1)})
-			continue
-		}
-		if ctx.Err() != nil || !reached || tried > 0 && time.Since(began) > allowed {
-			rest = append(rest, release(c))
-			continue
-		}
-		tried++
-		switch effect, err := w.prepareOne(b, c); {
-		case err != nil:
-			rest = append(rest, w.outcome(c, err))
-		case effect == nil:
-			rest = append(rest, Outcome{ID: c.ID})
+	h := &hand[Tx]{batch: b, waiting: b.messages, ready: b.jobs}
+	began, tried := time.Now(), 0
+	for len(h.waiting) > 0 {
+		c := h.waiting[0]
+		h.waiting = h.waiting[1:]
+		switch {
+		case c.Abandoned && c.Attempt > o.Attempts && !w.spares(c):
+			h.outcomes = append(h.outcomes, w.outcome(c, Dead(fmt.Errorf("the lease expired in the last of %d attempts", c.Attempt-1))))
+		case ctx.Err() != nil || tried > 0 && time.Since(began) > allowed:
+			h.outcomes = append(h.outcomes, release(c))
 		default:
-			if jobs = append(jobs, job[Tx]{c, effect}); !share {
-				reached = commit()
+			tried++
+			if w.prepareOne(h, c); !share {
+				w.commitReady(ctx, h)
 			}
 		}
 	}
-	if len(jobs) > 0 {
-		commit()
-	}
+	w.commitReady(ctx, h)
 	switch {
 	case tried == 0:
 	case share: // the time of a commit does not grow with the batch
@@ -73,208 +51,157 @@ func (w *workers[Tx]) attempt(ctx context.Context, b batch) (rest []Outcome, pro
 	default:
 		w.learn(time.Since(began) / time.Duration(tried))
 	}
-	return rest, progress || slices.ContainsFunc(rest, advances)
+	return h.outcomes, h.progress || slices.ContainsFunc(h.outcomes, advances)
 }
 
 // advances reports whether o follows an attempt that counts.
 func advances(o Outcome) bool { return o.Action != Release }
 
 // prepareOne does the part of a message's work that needs no transaction.
-func (w *workers[Tx]) prepareOne(b batch, c Claimed) (effect[Tx], error) {
+func (w *workers[Tx]) prepareOne(h *hand[Tx], c Claimed) {
 	ctx, cancel := context.WithTimeout(w.work, w.delivery.options.Timeout)
 	defer cancel()
+	costly, stop := w.costly(c.Topic), func() {}
+	if costly {
+		stop = watch(func(returned <-chan struct{}) { w.relieve(h, returned) })
+	}
 	e, err := await(ctx, w.delivery, func() (e effect[Tx], err error) {
-		err = w.guard(b, c, func() (err error) {
+		err = w.guard(h.took, c, func() (err error) {
 			e, err = w.prepare(ctx, c)
 			return err
 		})
 		return e, err
 	})
+	stop()
 	if errors.Is(err, errNoAnswer) {
 		err = w.abandon(c)
 	}
-	return e, err
+	switch {
+	case err != nil:
+		h.outcomes = append(h.outcomes, w.outcome(c, err))
+	case e == nil:
+		h.outcomes = append(h.outcomes, Outcome{ID: c.ID})
+	default:
+		h.ready = append(h.ready, job[Tx]{c, e, costly})
+	}
 }
 
 // abandon logs that the application has not returned from the work on c, and returns the failure.
 func (w *workers[Tx]) abandon(c Claimed) error {
 	o := w.delivery.options
-	o.Logger.Error("delivery abandons a handler or publisher that ignores its context", "consumer", o.Consumer,
+	w.delivery.log().Error("delivery abandons a handler or publisher that ignores its context", "consumer", o.Consumer,
 		"id", c.ID, "topic", c.Topic, "timeout", o.Timeout)
 	return &overdue{c.ID, o.Timeout}
 }
 
-// guard runs a piece of the application, and returns its panic as an error.
-func (w *workers[Tx]) guard(b batch, c Claimed, run func() error) (err error) {
+// guard runs a piece of the application, and returns its panic as an error. It adds its time to took.
+func (w *workers[Tx]) guard(took *atomic.Int64, c Claimed, run func() error) (err error) {
 	began := time.Now()
 	defer func() {
-		b.took.Add(int64(time.Since(began)))
+		took.Add(int64(time.Since(began)))
 		if p := recover(); p != nil {
-			w.delivery.options.Logger.Error("delivery's handler panicked", "id", c.ID, "topic", c.Topic, "panic", p, "stack", string(debug.Stack()))
+			w.delivery.log().Error("delivery's handler panicked", "id", c.ID, "topic", c.Topic, "panic", p, "stack", string(debug.Stack()))
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
 	return run()
 }
 
-// commit runs the effects of jobs in one transaction, which completes their messages. If that fails after an
-// effect has run, each job has a transaction of its own, and a failure of that one is the message's fault.
-// It returns the outcomes that are not written, whether others are, and whether the database was reached.
-func (w *workers[Tx]) commit(ctx context.Context, b batch, jobs []job[Tx]) (rest []Outcome, wrote, reached bool) {
-	o := w.delivery.options
-	giveBack := func(after time.Duration) []Outcome {
-		for _, j := range jobs {
-			back := release(j.Claimed)
-			back.After = after
-			rest = append(rest, back)
+// commitReady commits the jobs that are ready.
+func (w *workers[Tx]) commitReady(ctx context.Context, h *hand[Tx]) {
+	for len(h.ready) > 0 {
+		n := len(h.ready)
+		if h.apart {
+			n = 1
 		}
-		return rest
+		jobs := h.ready[:n:n]
+		h.ready = h.ready[n:]
+		w.commit(ctx, h, jobs)
 	}
+}
+
+// commit runs the effects of jobs in one transaction, which completes their messages. If that fails after an
+// effect has run, each job is left to a transaction of its own, and a failure of that one is the message's fault.
+// After ctx has ended only costly jobs are committed.
+func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
+	o := w.delivery.options
 	margin := o.margin()
-	for try := 0; ctx.Err() == nil; try++ {
-		began := time.Now()
-		written, ran, err := w.transact(ctx, b, jobs, margin)
+	for try := 0; ; try++ {
+		if ctx.Err() != nil {
+			if jobs = h.sift(jobs); len(jobs) == 0 {
+				return
+			}
+		}
+		t := &transaction[Tx]{workers: w, run: ctx, token: h.token, took: h.took, jobs: jobs, margin: margin, began: time.Now()}
+		written, slow, err := w.transactWatched(h, t)
+		if slow != nil {
+			jobs = slow
+		}
 		hung, isHung := errors.AsType[*overdue](err)
-		switch gaveWay := errors.Is(err, ErrGaveWay); {
+		switch gaveWay, late := errors.Is(err, ErrGaveWay), errors.Is(err, errLate); {
 		case err == nil:
 			if crashpoint.Enabled {
 				crashpoint.Pass("delivery.completed")
 			}
 			w.count(written)
-			return nil, slices.ContainsFunc(written, advances), true
+			h.progress = h.progress || slices.ContainsFunc(written, advances)
+			h.ready = append(h.ready, t.left...)
+			return
 		case isHung:
-			i := slices.IndexFunc(jobs, func(j job[Tx]) bool { return j.ID == hung.id })
-			failure := w.outcome(jobs[i].Claimed, w.abandon(jobs[i].Claimed))
-			jobs = slices.Delete(slices.Clone(jobs), i, i+1)
-			return append(giveBack(0), failure), false, true
-		case len(jobs) > 1 && (ran || gaveWay):
+			failed, others := split(jobs, hung.id)
+			for _, j := range failed {
+				h.outcomes = append(h.outcomes, w.outcome(j.Claimed, w.abandon(j.Claimed)))
+			}
+			h.ready = append(h.ready, h.sift(others)...)
+			return
+		case slow != nil: // runs again, alone
+		case len(jobs) > 1 && (t.ran.Load() || gaveWay):
 			if gaveWay {
 				w.mu.Lock()
 				w.gaveWay = time.Now()
 				w.mu.Unlock()
 			}
-			return w.commitEach(ctx, b, jobs)
-		case (gaveWay || errors.Is(err, errLate)) && try == maxTries-1:
-			o.Logger.Debug("message goes back to the queue", "consumer", o.Consumer, "id", jobs[0].ID, "error", err)
-			return giveBack(min(o.Backoff, maxPause)), false, true
+			h.ready, h.apart = append(h.ready, jobs...), true
+			return
+		case (gaveWay || late) && try >= maxTries-1:
+			// As a postponement it costs no attempt, but shows as stalled if it goes on.
+			if n := w.contended.Due(); n > 0 {
+				w.delivery.log().Warn("messages go back to the queue, because their transactions keep failing", "consumer", o.Consumer,
+					"times", n, "id", jobs[0].ID, "error", err)
+			}
+			for _, j := range jobs {
+				back := w.outcome(j.Claimed, Later(min(o.Backoff, maxPause), err))
+				back.Abandoned = j.Abandoned
+				h.outcomes = append(h.outcomes, back)
+			}
+			return
 		case gaveWay:
-			_ = lifecycle.Sleep(ctx, rand.N(time.Millisecond<<try))
-		case errors.Is(err, errLate):
-			margin += time.Since(began)
-		case ran:
-			return []Outcome{w.outcome(jobs[0].Claimed, err)}, false, true
+			_ = lifecycle.Sleep(w.work, rand.N(time.Millisecond<<try))
+		case late:
+			margin += time.Since(t.began)
+		case t.ran.Load():
+			h.outcomes = append(h.outcomes, w.outcome(jobs[0].Claimed, err))
+			return
 		default:
-			o.Logger.Warn("delivery cannot write", "consumer", o.Consumer, "error", err)
-			return giveBack(0), false, false
+			w.delivery.log().Warn("delivery cannot write", "consumer", o.Consumer, "error", err)
+			h.giveBack(slices.Concat(jobs, h.ready))
+			h.ready = nil
+			h.releaseWaiting()
+			return
 		}
 	}
-	return giveBack(0), false, true
 }
 
-// commitEach is commit with a transaction for each job.
-func (w *workers[Tx]) commitEach(ctx context.Context, b batch, jobs []job[Tx]) (rest []Outcome, wrote, reached bool) {
-	reached = true
-	for i, j := range jobs {
-		if !reached {
-			rest = append(rest, release(j.Claimed))
-			continue
-		}
-		left, written, ok := w.commit(ctx, b, jobs[i:i+1])
-		rest, wrote, reached = append(rest, left...), wrote || written, ok
-	}
-	return rest, wrote, reached
-}
-
-// transact is one transaction of commit, which may last for Timeout and margin. It returns the outcomes that
-// it has written, and whether an effect has run. After the end of run it begins no further effect.
-func (w *workers[Tx]) transact(run context.Context, b batch, jobs []job[Tx], margin time.Duration) (written []Outcome, ran bool, err error) {
-	d, o := w.delivery, w.delivery.options
-	began := time.Now()
-	limited, cancel := context.WithTimeout(w.work, o.Timeout+margin)
+// transactWatched runs t. If a handler is so slow that the worker is relieved of t's other jobs, it returns
+// that handler's job as slow.
+func (w *workers[Tx]) transactWatched(h *hand[Tx], t *transaction[Tx]) (written []Outcome, slow []job[Tx], err error) {
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	ctx, end := context.WithCancelCause(limited)
-	defer end(nil)
-	var entered atomic.Bool
-	apply := func(j job[Tx], tx Tx) error {
-		if time.Since(began) > margin-o.grace() {
-			return errLate
-		}
-		entered.Store(true)
-		handler, cancel := context.WithTimeout(ctx, o.Timeout)
-		defer cancel()
-		defer time.AfterFunc(o.Timeout+o.grace(), func() { end(&overdue{j.ID, o.Timeout}) }).Stop()
-		return w.guard(b, j.Claimed, func() error { return j.effect(handler, tx) })
-	}
-	written, err = await(ctx, d, func() ([]Outcome, error) {
-		if db, ok := d.db.(Completer[Tx]); ok && len(jobs) == 1 {
-			return w.complete(ctx, db, b.token, jobs[0], apply)
-		}
-		return w.share(ctx, run, b.token, jobs, apply)
+	stop := watch(func(returned <-chan struct{}) {
+		w.relieve(h, returned)
+		slow = w.evict(h, t, cancel, returned)
 	})
-	if hung, ok := errors.AsType[*overdue](context.Cause(ctx)); ok && err != nil {
-		err = hung
-	}
-	return written, entered.Load(), err
-}
-
-// complete applies one job in a transaction of a Completer.
-func (w *workers[Tx]) complete(ctx context.Context, db Completer[Tx], token int64, j job[Tx], apply func(job[Tx], Tx) error) (written []Outcome, err error) {
-	var failure error
-	err = db.TransactMessage(ctx, token, j.ID, func(tx Tx) error {
-		if failure = apply(j, tx); failure == nil {
-			written = []Outcome{{ID: j.ID}}
-		}
-		if crashpoint.Enabled {
-			crashpoint.Pass("delivery.handled")
-		}
-		return failure
-	})
-	if failure != nil && !errors.Is(err, ErrGaveWay) {
-		err = failure // as the handler has put it, for the history
-	}
-	return written, err
-}
-
-// share applies jobs in one transaction, each within a savepoint, and writes what became of them.
-func (w *workers[Tx]) share(ctx, run context.Context, token int64, jobs []job[Tx], apply func(job[Tx], Tx) error) (written []Outcome, err error) {
-	db := w.delivery.db
-	ids := make([]int64, len(jobs))
-	for i, j := range jobs {
-		ids[i] = j.ID
-	}
-	err = db.Transact(ctx, func(tx Tx) error {
-		held, err := db.Hold(ctx, tx, token, ids)
-		if err != nil {
-			return err
-		}
-		slices.Sort(held)
-		began, ran := time.Now(), false
-		for _, j := range jobs {
-			if _, mine := slices.BinarySearch(held, j.ID); !mine {
-				continue // its lease has expired, and it is another worker's
-			}
-			if run.Err() != nil || ran && time.Since(began) > spell {
-				written = append(written, release(j.Claimed))
-				continue
-			}
-			switch err := db.Savepoint(ctx, tx, func(tx Tx) error { return apply(j, tx) }); {
-			case ctx.Err() != nil:
-				return errors.Join(err, ctx.Err())
-			case err == nil:
-				written = append(written, Outcome{ID: j.ID})
-			case errors.Is(err, errLate) && ran:
-				written = append(written, release(j.Claimed))
-			case errors.Is(err, errLate), errors.Is(err, ErrGaveWay):
-				return err
-			default:
-				written = append(written, w.outcome(j.Claimed, err))
-			}
-			ran = true
-		}
-		if crashpoint.Enabled && ran {
-			crashpoint.Pass("delivery.handled")
-		}
-		return db.Settle(ctx, tx, token, written)
-	})
-	return written, err
+	written, err = t.transact(ctx)
+	stop()
+	return written, slow, err
 }

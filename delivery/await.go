@@ -58,7 +58,7 @@ func await[T, Tx any](ctx context.Context, d *Delivery[Tx], call func() (T, erro
 		}
 	}
 	if d.stats.hung.Add(1) == maxHung {
-		d.options.Logger.Error("delivery claims no messages until hanging calls return: make handlers and publishers obey their context, and restart",
+		d.log().Error("delivery claims no messages until hanging calls return: make handlers and publishers obey their context, and restart",
 			"consumer", d.options.Consumer, "calls", maxHung)
 	}
 	go func() { <-done; d.stats.hung.Add(-1) }()

@@ -33,9 +33,9 @@ func TestHangingPublisher(t *testing.T) {
 		u := &unreliable{messages: []delivery.Claimed{outgoing(1), outgoing(2)}}
 		d := u.delivery(t, delivery.Options{Workers: 1})
 		runFor(t, d, time.Second, func(context.Context, string, []byte) error { <-t.Context().Done(); return nil })
-		if len(u.settled) != 2 || u.settled[0].Action != delivery.Retry || !strings.Contains(u.settled[0].Reason, "Options.Timeout") ||
-			u.settled[1] != (delivery.Outcome{ID: 2, Action: delivery.Release}) {
-			t.Errorf("got outcomes %+v, want a failure that names Options.Timeout, and a release", u.settled)
+		if len(u.settled) != 2 || u.settled[1].Action != delivery.Retry || !strings.Contains(u.settled[1].Reason, "Options.Timeout") ||
+			u.settled[0] != (delivery.Outcome{ID: 2, Action: delivery.Release}) {
+			t.Errorf("got outcomes %+v, want a release, and a failure that names Options.Timeout", u.settled)
 		}
 		if s := d.Stats(); s.Hung != 1 || s.Failed != 1 {
 			t.Errorf("got stats %+v", s)
@@ -145,7 +145,8 @@ func TestAlwaysGivingWay(t *testing.T) {
 		if len(runs) < 2 || len(runs) > 10 || !runs[len(runs)-1].After(runs[0]) {
 			t.Errorf("the handler ran at %v", runs)
 		}
-		if want := []delivery.Outcome{{ID: 1, Action: delivery.Release, After: time.Second}}; !slices.Equal(db.settled, want) {
+		postponed := delivery.Outcome{ID: 1, Action: delivery.Release, After: time.Second, Note: "postponed", Reason: delivery.ErrGaveWay.Error()}
+		if want := []delivery.Outcome{postponed}; !slices.Equal(db.settled, want) {
 			t.Errorf("got outcomes %+v, want %+v", db.settled, want)
 		}
 	})

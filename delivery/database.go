@@ -105,7 +105,7 @@ type Operator interface {
 	Complete(ctx context.Context, queue int64, ids []int64) (int, error)
 	// Missing returns the indexes of identities that the queue has for no tenant.
 	Missing(ctx context.Context, queue int64, identities []Identity) ([]int, error)
-	// Purge deletes the payloads and the histories of up to limit completed messages that came in
+	// Purge deletes the payloads and the histories of up to limit messages that were completed
 	// longer than age ago. Their receipts stay. It returns how many it has deleted.
 	Purge(ctx context.Context, queue int64, age time.Duration, limit int) (int, error)
 }
@@ -145,10 +145,21 @@ type Entry struct {
 	// Reserve gives a new entry with a Tenant a second, reserved receipt for the tenant "", unless there is
 	// one. By this a process without Options.Tenant knows the message.
 	Reserve bool
+
+	// Exact, unless it is zero, is the receipt that an exact copy of the message has without key and tenant.
+	// If the queue has it, even as a reserved one, the entry is a Duplicate of that. If not, it is reserved for
+	// the message, unless the entry is a Conflict. By this a process without the key knows the message.
+	Exact Alias
+	// ChosenKey is the Message.Key that the caller of Enqueue or Accept has set. Exact copies with different
+	// ones are different messages. So what such an entry reserves as Exact does not count for another that has
+	// a ChosenKey, nor as anybody's alias.
+	ChosenKey string
 }
 
-// Plain reports whether e has none of Key, Aliases and Reserve, so that only its own receipt matters.
-func (e *Entry) Plain() bool { return e.Key == Identity{} && len(e.Aliases) == 0 && !e.Reserve }
+// Plain reports whether only e's own receipt matters, and nothing is stored beside its message.
+func (e *Entry) Plain() bool {
+	return e.Key == Identity{} && len(e.Aliases) == 0 && !e.Reserve && e.Exact == Alias{} && e.ChosenKey == ""
+}
 
 // Alias describes a receipt.
 type Alias struct {
@@ -163,9 +174,10 @@ type Claim struct {
 	Limit int
 	After string // tenant that had the last turn
 	Lease time.Duration
+	Keys  bool // whether the ChosenKey of the messages is needed
 }
 
-// Claimed is a message that a claim has leased. Its Fingerprint is not set.
+// Claimed is a message that a claim has leased. Of its Entry, only Tenant, Identity, Topic, Data and ChosenKey are set.
 type Claimed struct {
 	Entry
 	ID        int64
@@ -210,6 +222,6 @@ type Stuck struct {
 type Event struct {
 	At      time.Time
 	Attempt int
-	What    string // "failed", "lease expired", "dead", "postponed", "published", "requeued" or "replayed"
+	What    string // "failed", "lease expired", "dead", "postponed", "published", or of an operator "requeued", "replayed", "retried" or "discarded"
 	Reason  string
 }

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,9 @@ import (
 
 var siteHandle = counters.NewSite("delivery.handle")
 
+// slowMigration is when Migrate logs that it has not finished.
+const slowMigration = 10 * time.Second
+
 // Handler does the work of one message with tx, in which the message is completed too: both
 // are committed, or neither is. After an error or a panic the message is tried again, unless the
 // error was made by [Dead]. It must not end tx, nor use it after it has returned. With Options.Batch,
@@ -28,7 +32,8 @@ type Handler[Tx any] func(ctx context.Context, tx Tx, m Message) error
 type Preparer[Tx any] func(ctx context.Context, m Message) (Handler[Tx], error)
 
 // Publisher sends the encoded message data on a pubsub topic. Nil means that it was sent, now
-// or before; an error made by [Later] that nobody was there to send it to.
+// or before; an error made by [Later] that nobody was there to send it to. data is a WakuMessage in
+// protobuf, for a node or for AcceptBytes. For a broker of your own, see [PublishWith].
 type Publisher func(ctx context.Context, topic string, data []byte) error
 
 // Delivery is the outbox and the inbox of one application. All its methods but Handle and
@@ -37,8 +42,8 @@ type Delivery[Tx any] struct {
 	db       Database[Tx]
 	options  Options
 	handlers map[string]Preparer[Tx]
+	prepares map[string]bool // topics whose Preparer is the application's
 	life     *lifecycle.Life
-	logger   *slog.Logger // Options.Logger as it was given, which may be nil
 
 	queues  atomic.Pointer[queues] // nil before Migrate
 	group   group
@@ -67,15 +72,25 @@ func New[Tx any](db Database[Tx], o Options) (*Delivery[Tx], error) {
 	}
 	d := &Delivery[Tx]{
 		db: db, options: o.withDefaults(), handlers: make(map[string]Preparer[Tx]),
-		life: lifecycle.New(), logger: o.Logger, group: group{writers: db.Writers()},
+		prepares: make(map[string]bool), life: lifecycle.New(), group: group{writers: db.Writers()},
 	}
-	d.in, d.out = newWorkers(d, d.prepare), newWorkers(d, nil)
+	d.in = newWorkers(d, d.prepare, func(topic string) bool { return d.prepares[topic] })
+	d.out = newWorkers(d, nil, func(string) bool { return true })
 	return d, nil
 }
 
+// log returns where warnings go. A program that has set no logger must hear of them too.
+func (d *Delivery[Tx]) log() *slog.Logger {
+	return cmp.Or(d.options.Logger, d.transportLog.Load(), slog.Default())
+}
+
 // Migrate creates or updates the tables, and the consumer's queues. Call it first, also where the
-// tables are there already.
+// tables are there already. It waits for transactions that have locked them, such as a backup, until ctx ends.
 func (d *Delivery[Tx]) Migrate(ctx context.Context) error {
+	defer time.AfterFunc(slowMigration, func() {
+		d.log().Warn("delivery is still migrating: the tables are large, or a long transaction such as a backup has locked them",
+			"consumer", d.options.Consumer, "after", slowMigration)
+	}).Stop()
 	if err := d.db.Migrate(ctx); err != nil {
 		return fmt.Errorf("delivery: migrate: %w", err)
 	}
@@ -115,19 +130,23 @@ func (d *Delivery[Tx]) Handle(topic string, h Handler[Tx]) {
 		panic(fmt.Sprintf("delivery: the handler of topic %q is nil: its messages would be completed without effect", topic))
 	}
 	d.Prepare(topic, func(context.Context, Message) (Handler[Tx], error) { return h, nil })
+	delete(d.prepares, topic)
 }
 
 // Prepare is Handle for slow work: p runs while no transaction is open. On SQLite, where one
-// transaction writes at a time, slow handlers would hold up every other writer.
-func (d *Delivery[Tx]) Prepare(topic string, p Preparer[Tx]) { d.handlers[topic] = p }
+// transaction writes at a time, slow handlers would hold up every other writer. When Run is stopped, it
+// still commits the handlers of the preparers that have begun.
+func (d *Delivery[Tx]) Prepare(topic string, p Preparer[Tx]) {
+	d.handlers[topic], d.prepares[topic] = p, true
+}
 
 // Handles reports whether messages of a pubsub topic have a handler.
 func (d *Delivery[Tx]) Handles(topic string) bool { return d.handlers[topic] != nil }
 
 // Run publishes and handles messages until ctx ends, and then returns nil as soon as the
 // handlers at work have returned or timed out. It leaves no lease behind, unless the database does not answer: then
-// it returns after Options.Timeout and 10 s. Without a Publisher, messages wait for another process
-// of the same consumer. A Delivery runs once. See [WithTransport] for how messages are confirmed.
+// it returns after Options.Timeout, or twice that with a Preparer, and 10 s. Without a Publisher, messages wait
+// for another process of the same consumer. A Delivery runs once. See [WithTransport] for how messages are confirmed.
 func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 	q := d.queues.Load()
 	if q == nil {
@@ -152,7 +171,7 @@ func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 	transport := transportOf(ctx)
 	d.transportLog.Store(transport.Logger)
 	if transport.Attach != nil {
-		transport.Attach(func(ctx context.Context, s Status) (Health, error) { return Diagnose(ctx, d.db, s) })
+		transport.Attach(d.Diagnose)
 	}
 	if len(d.handlers) > 0 {
 		start(d.in)
@@ -167,7 +186,11 @@ func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 		running.Go(func() { d.report(ctx, q.out, &d.out.progressed, out.trouble) })
 	}
 	<-ctx.Done()
-	defer time.AfterFunc(d.options.Timeout+farewell, cut).Stop()
+	patience := d.options.Timeout + farewell
+	if len(d.prepares) > 0 { // a handler follows its preparer
+		patience += d.options.Timeout
+	}
+	defer time.AfterFunc(patience, cut).Stop()
 	running.Wait()
 	return nil
 }
@@ -206,7 +229,7 @@ func (d *Delivery[Tx]) Since() time.Time {
 }
 
 // Missing returns the indexes of messages that have no receipt by their time and hash. With Options.Key, some
-// have one by their key: AcceptEnvelopes tells them apart.
+// may have one by their key: AcceptEnvelopes tells them apart.
 func (d *Delivery[Tx]) Missing(ctx context.Context, keys []message.Key) ([]int, error) {
 	q := d.queues.Load()
 	if q == nil {

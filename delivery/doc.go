@@ -12,7 +12,7 @@
 //	err = d.Run(ctx, publish)                                             // until ctx ends
 //
 // Packages sqlite and postgres have the databases. A node publishes and accepts by itself: see
-// node.Options.Delivery.
+// node.Options.Delivery. For another broker, such as NATS or Kafka, see [PublishWith] and package metrics.
 //
 // # What is promised
 //
@@ -26,7 +26,8 @@
 // Messages with the same time and content are one message. A key decides instead where there is one: Message.Key
 // as given to Enqueue or Accept, or else Options.Key. Each topic and tenant has its own keys. A known key with
 // another payload or content topic is a conflict: Enqueue returns [ErrConflict], and Accept answers [Conflict],
-// counts it and logs it. A key given to Enqueue is not sent to receivers.
+// counts it and logs it. A node does not send a key given to Enqueue. Exact copies are one message unless
+// callers have given them different keys, so keys and tenants can be added and removed while processes run.
 //
 // # A handler's transaction
 //
@@ -39,7 +40,11 @@
 // Its writes are rolled back, and it is tried again after a pause that doubles, up to
 // Options.Attempts times. Then the message is dead: it stays with its history until somebody
 // requeues it ("msgpath delivery"). A worker that dies with a message in hand counts as a failed
-// attempt once its lease has expired. Neither holds up other messages.
+// attempt once its lease has expired. Neither holds up other messages. Failures are logged, to slog.Default()
+// if Options has no Logger.
+//
+// A worker claims several messages at once. When a call has lasted for 200 ms, the others go to idle workers. A
+// handler that keeps others in a shared transaction for another second or two is rolled back, and runs again alone.
 //
 // After Options.Timeout the context of a Handler, Preparer or Publisher ends. If it has not returned a
 // moment later, one second at most, its transaction is rolled back, the attempt has failed, and the worker
@@ -54,5 +59,5 @@
 // # Limits
 //
 // Version, ephemeral flag and proof of a message are not given to handlers, and Enqueue sets none.
-// Receipts are never deleted. With Options.Tenant, a message has up to two.
+// Receipts are never deleted. A message has one, a second with a key, and another with Options.Tenant.
 package delivery

@@ -137,6 +137,11 @@ func Diagnose(ctx context.Context, db Operator, s Status) (Health, error) {
 	return h, err
 }
 
+// Diagnose is [Diagnose] on the Delivery's database.
+func (d *Delivery[Tx]) Diagnose(ctx context.Context, s Status) (Health, error) {
+	return Diagnose(ctx, d.db, s)
+}
+
 // lastFailure returns why the last attempt of a message did not complete it.
 func lastFailure(ctx context.Context, db Operator, queue, id int64) (Trouble, error) {
 	stuck, err := db.Stuck(ctx, queue, false, id-1, 1)
@@ -171,7 +176,7 @@ func (d *Delivery[Tx]) report(ctx context.Context, q Queue, progressed *atomic.B
 		}
 		write, cancel := context.WithTimeout(ctx, d.options.Timeout)
 		if err := m.Report(write, q.ID, r); err != nil { // the workers warn of a database that fails
-			d.options.Logger.Debug("delivery cannot report", "consumer", q.Consumer, "error", err)
+			d.log().Debug("delivery cannot report", "consumer", q.Consumer, "error", err)
 			progressed.CompareAndSwap(false, r.Progressed)
 		}
 		cancel()

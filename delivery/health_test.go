@@ -97,3 +97,33 @@ func TestUnguardedWarning(t *testing.T) {
 		t.Errorf("got error %v and log %q", err, &logged)
 	}
 }
+
+// A program without a logger hears that its own publisher fails, long before a message dies, and not for each failure.
+func TestFailuresAreLogged(t *testing.T) {
+	defer log.SetOutput(log.Writer())
+	down := errors.New("broker is down")
+	for _, c := range []struct {
+		failure  error
+		attempts int
+		want     string
+	}{
+		{down, 0, "WARN message was not delivered"},
+		{delivery.Later(time.Second, down), 0, "WARN messages are not published"},
+		{down, 1, "ERROR message was not delivered"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var logged strings.Builder
+			log.SetOutput(&logged) // where slog.Default writes
+			u := new(unreliable)
+			u.claimed = func() { u.change(func() { u.messages = append(u.messages, outgoing(1)) }) }
+			u.claimed()
+			runFor(t, u.delivery(t, delivery.Options{Workers: 1, Attempts: c.attempts}), 5*time.Second, func(context.Context, string, []byte) error {
+				time.Sleep(100 * time.Millisecond)
+				return c.failure
+			})
+			if n := strings.Count(logged.String(), c.want); n == 0 || n > 1 && c.attempts == 0 || !strings.Contains(logged.String(), down.Error()) {
+				t.Errorf("want %q with the cause, got the log:\n%s", c.want, &logged)
+			}
+		})
+	}
+}

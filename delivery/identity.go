@@ -49,7 +49,8 @@ func (d *Delivery[Tx]) outgoing(env *message.Envelope, m Message) (Entry, error)
 	e.Aliases = []Alias{{Tenant: e.Tenant, Identity: e.Identity, Fingerprint: key.Hash}}
 	e.Fingerprint = d.fingerprint(m, siteEnqueue)
 	if m.Key != "" {
-		e.Identity = identifyKey(m.Topic, m.Key).within(m.Tenant)
+		e.Exact = d.exact(e.Tenant, key, e.Fingerprint)
+		e.Identity, e.ChosenKey = identifyKey(m.Topic, m.Key).within(m.Tenant), m.Key
 	}
 	return e, nil
 }
@@ -117,7 +118,18 @@ func (d *Delivery[Tx]) incoming(env *message.Envelope, chosen, tenant string) (e
 	if !hashed && (o.Tenant != nil || e.Tenant != "") {
 		e.Key = e.Identity.within(e.Tenant)
 	}
+	if len(e.Aliases) > 0 {
+		e.Exact, e.ChosenKey = d.exact("", key, e.Fingerprint), chosen
+	}
 	return e, hashed, nil
+}
+
+// exact returns the receipt that a message has without a key. fingerprint is that of its content.
+func (d *Delivery[Tx]) exact(tenant string, key message.Key, fingerprint [32]byte) Alias {
+	if d.options.Format.Hash == message.Blake3 {
+		fingerprint = key.Hash
+	}
+	return Alias{Tenant: tenant, Identity: identify(key), Fingerprint: fingerprint}
 }
 
 // identifyKey returns the Identity of a message with a key of the application's. Each topic has its own keys.

@@ -13,7 +13,7 @@ type Message struct {
 	ID int64 // of its receipt, for handlers
 
 	// Key has two uses. A caller of Enqueue or Accept may set it to any text, as a request's id: messages with
-	// one topic, tenant and Key are then the same message. It is not sent to receivers.
+	// one topic, tenant and Key are then the same message. A node does not send it to receivers.
 	//
 	// A handler gets 64 hexadecimal digits that are equal for all copies and attempts, and differ between
 	// messages: an idempotency key for other systems. Enqueue and Accept ignore that value, so

@@ -53,22 +53,22 @@ type Options struct {
 
 	// Key returns the application's own identity of a message, as an order number: a second
 	// message on the same topic with the same key has no effect. Where it returns "", and where it
-	// is nil, time and hash of the message are the identity. A message that was accepted without a key stays
-	// a duplicate. One that comes again with another key is a new one. A Message.Key given to Accept comes first.
+	// is nil, time and hash of the message are the identity. An exact copy of an accepted message stays a duplicate
+	// when Key is added, changed or removed. A Message.Key given to Accept comes first.
 	Key func(Message) string
 	// Tenant returns whose message it is. Tenants take turns, and have keys of their own. Nil: all
 	// messages are of one tenant. It can be added later: a message that was accepted without a tenant
 	// is a duplicate for every tenant, if its content is the same.
 	Tenant func(Message) string
 
-	Workers  int           // handlers that run at once; 0: DefaultWorkers
+	Workers  int           // handlers that run at once, if the pool has more connections than that; 0: DefaultWorkers
 	Batch    int           // most messages whose handlers share a transaction; 0: each has its own, and up to DefaultBatch are claimed together
 	Attempts int           // after which a message is dead; 0: DefaultAttempts
 	Backoff  time.Duration // after the first failure; doubles with each further one, up to MaxBackoff; 0: DefaultBackoff
 	Lease    time.Duration // after which the messages of a worker that died are taken over; 0: DefaultLease
 	Timeout  time.Duration // after which a handler's context ends, and a moment later its transaction; 0: DefaultTimeout
 	Poll     time.Duration // between two looks for messages to publish or to try again; 0: DefaultPoll
-	Keep     time.Duration // age at which the payloads of completed messages are deleted; 0: DefaultKeep; negative: never
+	Keep     time.Duration // after their completion, until the payloads of messages are deleted; 0: DefaultKeep; negative: never
 
 	// Confirm is how long a published message waits for its confirmation before it is published
 	// again. The wait doubles each time, up to a day, and the message never dies of it. 0:
@@ -85,7 +85,7 @@ type Options struct {
 
 	Counts counters.Set   // the node's counters; the zero Set counts nothing
 	Format message.Format // the node's
-	Logger *slog.Logger   // nil: discarded
+	Logger *slog.Logger   // nil: the node's logger, or else slog.Default()
 }
 
 // Validate reports everything wrong with o.
@@ -127,8 +127,5 @@ func (o Options) withDefaults() Options {
 	o.Poll = cmp.Or(o.Poll, DefaultPoll)
 	o.Keep = cmp.Or(o.Keep, DefaultKeep)
 	o.InFlight = cmp.Or(o.InFlight, DefaultInFlight)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
 	return o
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -81,7 +80,7 @@ func (b *outbox[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], error)
 			b.flight.remove(c.ID)
 		}
 	}()
-	err := b.publish(ctx, c.Topic, c.Data)
+	err := b.publish(b.withOutgoing(ctx, c), c.Topic, c.Data)
 	b.notePublished(c.Topic, err)
 	if err != nil {
 		return nil, err
@@ -93,7 +92,7 @@ func (b *outbox[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], error)
 	if b.wait == 0 {
 		if b.transport.Reachable != nil && !b.options.FireAndForget {
 			b.unguarded.Do(func() {
-				cmp.Or(b.logger, b.transport.Logger, slog.Default()).Warn("messages are completed when they are published, and may be lost on their way: "+
+				b.log().Warn("messages are completed when they are published, and may be lost on their way: "+
 					"set node.Options.Archive to have them confirmed, or delivery.Options.FireAndForget", "consumer", b.options.Consumer)
 			})
 		}
@@ -105,20 +104,20 @@ func (b *outbox[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], error)
 	return nil, b.unconfirmedFate(c.Attempt)
 }
 
-// notePublished keeps the result of publishing for the status, and logs a node's failure that lasts.
-// A node postpones such messages, so they never become dead letters, which would be logged.
+// notePublished keeps the result of publishing for the status, and logs a failure that lasts. A Publisher
+// may postpone its messages, and then no attempt fails, which would be logged.
 func (b *outbox[Tx]) notePublished(topic string, err error) {
 	b.mu.Lock()
 	b.unpublished = err
 	since, failed := b.failing[topic]
 	if err == nil {
 		delete(b.failing, topic)
-	} else if !failed && b.transport.Reachable != nil {
+	} else if !failed {
 		b.failing[topic] = time.Now()
 	}
 	b.mu.Unlock()
 	if err != nil && failed && time.Since(since) > lostAfter && b.unsent.Due() > 0 { // a new connection takes a moment
-		cmp.Or(b.logger, b.transport.Logger, slog.Default()).Warn(
+		b.log().Warn(
 			"messages are not published, and stay in the outbox", "consumer", b.options.Consumer, "cause", err)
 	}
 }
@@ -205,11 +204,10 @@ func (b *outbox[Tx]) trouble() error {
 	return nil
 }
 
-// warn logs why messages are not confirmed. A program that had no need for a logger before its
-// messages waited for confirmation must hear of it too.
+// warn logs why messages are not confirmed.
 func (b *outbox[Tx]) warn(why error) {
 	if b.warning.Due() > 0 {
-		cmp.Or(b.logger, b.transport.Logger, slog.Default()).Warn(
+		b.log().Warn(
 			"published messages are not confirmed, and stay in the outbox", "consumer", b.options.Consumer, "cause", why)
 	}
 }

@@ -58,12 +58,17 @@ func (w *workers[Tx]) outcome(c Claimed, err error) Outcome {
 			result.Action, result.Note = Release, notePostponed
 		}
 	}
-	level := slog.LevelDebug
-	if result.Action == Bury {
+	level, failures := slog.LevelDebug, 1
+	switch {
+	case result.Action == Bury:
 		level = slog.LevelError
+	case result.Action == Retry && !errors.Is(err, errUnconfirmed):
+		if n := w.failing.Due(); n > 0 { // one line for all failures since the last
+			level, failures = slog.LevelWarn, n
+		}
 	}
-	o.Logger.Log(context.Background(), level, "message was not delivered", "consumer", o.Consumer,
-		"id", c.ID, "topic", c.Topic, "attempt", c.Attempt, "dead", result.Action == Bury, "error", err)
+	w.delivery.log().Log(context.Background(), level, "message was not delivered", "consumer", o.Consumer,
+		"id", c.ID, "topic", c.Topic, "attempt", c.Attempt, "dead", result.Action == Bury, "failures", failures, "error", err)
 	return result
 }
 

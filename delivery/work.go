@@ -21,7 +21,12 @@ const (
 
 	// overtime is how long a worker keeps messages that have a transaction each. It gives back those that it has
 	// not reached by then. Claims are sized for a spell, so this is rare unless handlers have become slower.
+	// A single call that lasts so long is slow: see relieve.
 	overtime = 4 * spell
+
+	// crowding is how much longer a slow handler may keep other messages in its transaction. Ending that costs a
+	// connection, and the work of all its handlers.
+	crowding = time.Second
 
 	// maxPause bounds how long a worker rests after the database has failed, or no message could be
 	// handled, however long the pauses are that Options set for a message.
@@ -53,6 +58,10 @@ type workers[Tx any] struct {
 	work     context.Context // for the database and the application: it ends some time after that of Run
 	turn     chan struct{}   // holds a value while an idle worker looks for messages
 	wake     chan struct{}   // holds a value when there may be some
+	handover chan batch[Tx]  // from a worker in a slow call to an idle one
+
+	costly             func(topic string) bool // whether prepare calls the application
+	failing, contended lifecycle.Warning       // of failed attempts, and of transactions that keep giving way
 
 	spares     func(Claimed) bool // whether a message lives on when its attempts are used up; Run replaces it for the outbox
 	progressed atomic.Bool        // a message was completed since the last report
@@ -68,10 +77,10 @@ type workers[Tx any] struct {
 	gaveWay time.Time     // when a shared transaction last gave way
 }
 
-func newWorkers[Tx any](d *Delivery[Tx], prepare preparer[Tx]) *workers[Tx] {
+func newWorkers[Tx any](d *Delivery[Tx], prepare preparer[Tx], costly func(topic string) bool) *workers[Tx] {
 	return &workers[Tx]{
-		delivery: d, prepare: prepare, spares: func(Claimed) bool { return false },
-		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		delivery: d, prepare: prepare, costly: costly, spares: func(Claimed) bool { return false },
+		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), handover: make(chan batch[Tx]),
 	}
 }
 
@@ -83,23 +92,29 @@ func (w *workers[Tx]) wakeUp() {
 	}
 }
 
-// batch is the messages of one claim.
-type batch struct {
+// batch is the messages of one claim, or the jobs that another worker has prepared of its claim.
+type batch[Tx any] struct {
 	token    int64
 	messages []Claimed
+	jobs     []job[Tx]
 	began    time.Time
 	took     *atomic.Int64 // nanoseconds in the application
 }
 
+func (b batch[Tx]) empty() bool { return len(b.messages)+len(b.jobs) == 0 }
+
+// abandoned reports whether the last attempt of b's first message has no outcome.
+func (b batch[Tx]) abandoned() bool { return len(b.messages) > 0 && b.messages[0].Abandoned }
+
 // run works until ctx ends.
 func (w *workers[Tx]) run(ctx context.Context) {
-	var b batch
-	for ctx.Err() == nil || len(b.messages) > 0 {
-		if len(b.messages) == 0 {
+	var b batch[Tx]
+	for ctx.Err() == nil || !b.empty() {
+		if b.empty() {
 			b = w.wait(ctx)
 			continue
 		}
-		if b = w.process(ctx, b); len(b.messages) == 0 {
+		if b = w.process(ctx, b); b.empty() {
 			w.delivery.working.Add(-1)
 		}
 	}
@@ -107,22 +122,25 @@ func (w *workers[Tx]) run(ctx context.Context) {
 
 // wait returns the next claim that has messages, with this worker counted as working, or an empty one
 // when ctx ends. One idle worker looks for messages, and the others wait for their turn.
-func (w *workers[Tx]) wait(ctx context.Context) batch {
+func (w *workers[Tx]) wait(ctx context.Context) batch[Tx] {
 	select {
 	case w.turn <- struct{}{}:
 		defer func() { <-w.turn }()
+	case b := <-w.handover:
+		w.delivery.working.Add(1)
+		return b
 	case <-ctx.Done():
-		return batch{}
+		return batch[Tx]{}
 	}
 	o := w.delivery.options
 	for ctx.Err() == nil {
 		pause := o.Poll
 		w.delivery.working.Add(1)
 		if w.mayClaim() {
-			b, err := w.exchange(0, nil, func(ctx context.Context, tx Tx) (batch, error) { return w.claim(ctx, tx, false) })
+			b, err := w.exchange(0, nil, func(ctx context.Context, tx Tx) (batch[Tx], error) { return w.claim(ctx, tx, false) })
 			switch {
 			case err != nil && ctx.Err() == nil:
-				o.Logger.Warn("delivery cannot look for messages", "consumer", o.Consumer, "error", err)
+				w.delivery.log().Warn("delivery cannot look for messages", "consumer", o.Consumer, "error", err)
 				pause = max(pause, min(o.Backoff, maxPause))
 			case err == nil && len(b.messages) > 0:
 				return b
@@ -132,10 +150,13 @@ func (w *workers[Tx]) wait(ctx context.Context) batch {
 		select {
 		case <-time.After(pause):
 		case <-w.wake:
+		case b := <-w.handover:
+			w.delivery.working.Add(1)
+			return b
 		case <-ctx.Done():
 		}
 	}
-	return batch{}
+	return batch[Tx]{}
 }
 
 // mayClaim reports whether this process can take on more messages.
@@ -145,9 +166,9 @@ func (w *workers[Tx]) mayClaim() bool {
 
 // claim leases as many messages as can be handled in a spell, or one after an
 // abandoned message: after a crash more of these follow, and each is tried alone.
-func (w *workers[Tx]) claim(ctx context.Context, tx Tx, one bool) (b batch, err error) {
+func (w *workers[Tx]) claim(ctx context.Context, tx Tx, one bool) (b batch[Tx], err error) {
 	if w.tending.Load() > 0 {
-		return batch{}, nil
+		return batch[Tx]{}, nil
 	}
 	o := w.delivery.options
 	w.mu.Lock()
@@ -159,10 +180,10 @@ func (w *workers[Tx]) claim(ctx context.Context, tx Tx, one bool) (b batch, err 
 		limit = 1
 	}
 	w.mu.Unlock()
-	b = batch{token: 1 + rand.Int64N(math.MaxInt64), began: time.Now(), took: new(atomic.Int64)}
-	b.messages, err = w.delivery.db.Claim(ctx, tx, w.queue, Claim{Token: b.token, Limit: limit, After: after, Lease: o.Lease})
+	b = batch[Tx]{token: 1 + rand.Int64N(math.MaxInt64), began: time.Now(), took: new(atomic.Int64)}
+	b.messages, err = w.delivery.db.Claim(ctx, tx, w.queue, Claim{Token: b.token, Limit: limit, After: after, Lease: o.Lease, Keys: w == w.delivery.out})
 	if err != nil || len(b.messages) == 0 {
-		return batch{}, err
+		return batch[Tx]{}, err
 	}
 	w.delivery.stats.claims.Add(1)
 	w.mu.Lock()
@@ -172,7 +193,7 @@ func (w *workers[Tx]) claim(ctx context.Context, tx Tx, one bool) (b batch, err 
 }
 
 // process handles the messages of b and returns the next claim, which may be empty.
-func (w *workers[Tx]) process(ctx context.Context, b batch) (next batch) {
+func (w *workers[Tx]) process(ctx context.Context, b batch[Tx]) (next batch[Tx]) {
 	if crashpoint.Enabled {
 		crashpoint.Pass("delivery.claimed")
 	}
@@ -190,10 +211,11 @@ func (w *workers[Tx]) process(ctx context.Context, b batch) (next batch) {
 	}
 	// After a second such attempt no other worker should have a message meanwhile: a third death costs
 	// no other message an attempt. But others wait no longer than a handler may take.
-	if d, c := w.delivery, b.messages[0]; c.Abandoned && c.Attempt > 2 {
+	if b.abandoned() && b.messages[0].Attempt > 2 {
+		d, c := w.delivery, b.messages[0]
 		if !d.suspect.CompareAndSwap(0, c.ID) {
 			w.settle(ctx, b.token, []Outcome{{ID: c.ID, Action: Release, After: d.options.Poll, Abandoned: true}})
-			return batch{}
+			return batch[Tx]{}
 		}
 		acquit := func() { d.suspect.CompareAndSwap(c.ID, 0) }
 		defer acquit()
@@ -216,14 +238,14 @@ func (w *workers[Tx]) process(ctx context.Context, b batch) (next batch) {
 
 // conclude writes the outcomes that no handler's transaction has written, and returns the next claim if
 // more is set.
-func (w *workers[Tx]) conclude(ctx context.Context, b batch, outcomes []Outcome, more bool) batch {
+func (w *workers[Tx]) conclude(ctx context.Context, b batch[Tx], outcomes []Outcome, more bool) batch[Tx] {
 	switch {
 	case len(outcomes) > 0 && time.Since(b.began) > w.delivery.options.Lease/2:
 		w.tending.Add(1)
 		defer w.tending.Add(-1)
 	case more && ctx.Err() == nil && w.mayClaim():
-		one := b.messages[0].Abandoned
-		next, err := w.exchange(b.token, outcomes, func(ctx context.Context, tx Tx) (batch, error) { return w.claim(ctx, tx, one) })
+		one := b.abandoned()
+		next, err := w.exchange(b.token, outcomes, func(ctx context.Context, tx Tx) (batch[Tx], error) { return w.claim(ctx, tx, one) })
 		if err == nil {
 			return next
 		}
@@ -231,12 +253,12 @@ func (w *workers[Tx]) conclude(ctx context.Context, b batch, outcomes []Outcome,
 	if len(outcomes) > 0 {
 		w.settle(ctx, b.token, outcomes)
 	}
-	return batch{}
+	return batch[Tx]{}
 }
 
 // exchange writes outcomes and then calls claim, unless that is nil, in a transaction without a handler.
 // Run's end does not cut it off, which might leave leases.
-func (w *workers[Tx]) exchange(token int64, outcomes []Outcome, claim func(context.Context, Tx) (batch, error)) (batch, error) {
+func (w *workers[Tx]) exchange(token int64, outcomes []Outcome, claim func(context.Context, Tx) (batch[Tx], error)) (batch[Tx], error) {
 	d := w.delivery
 	transact := d.db.Transact
 	if own, ok := d.db.(Bookkeeper[Tx]); ok {
@@ -244,7 +266,7 @@ func (w *workers[Tx]) exchange(token int64, outcomes []Outcome, claim func(conte
 	}
 	ctx, cancel := context.WithTimeout(w.work, d.options.Timeout+d.options.margin())
 	defer cancel()
-	next, err := await(ctx, d, func() (next batch, err error) {
+	next, err := await(ctx, d, func() (next batch[Tx], err error) {
 		err = transact(ctx, func(tx Tx) (err error) {
 			if len(outcomes) > 0 {
 				err = d.db.Settle(ctx, tx, token, outcomes)
@@ -257,7 +279,7 @@ func (w *workers[Tx]) exchange(token int64, outcomes []Outcome, claim func(conte
 		return next, err
 	})
 	if err != nil {
-		return batch{}, err
+		return batch[Tx]{}, err
 	}
 	if crashpoint.Enabled && slices.ContainsFunc(outcomes, advances) {
 		crashpoint.Pass("delivery.completed")
@@ -276,7 +298,7 @@ func (w *workers[Tx]) settle(ctx context.Context, token int64, outcomes []Outcom
 			return
 		}
 		if time.Since(began)-o.Timeout > o.Lease || lifecycle.Sleep(ctx, min(o.Backoff, maxPause)) != nil {
-			o.Logger.Warn("delivery leaves messages leased", "consumer", o.Consumer, "messages", len(outcomes), "error", err)
+			w.delivery.log().Warn("delivery leaves messages leased", "consumer", o.Consumer, "messages", len(outcomes), "error", err)
 			return
 		}
 	}
@@ -323,7 +345,7 @@ func (w *workers[Tx]) purge(ctx context.Context) {
 		n, err := await(call, w.delivery, func() (int, error) { return w.delivery.db.Purge(call, w.queue, o.Keep, purgeBatch) })
 		cancel()
 		if err != nil && ctx.Err() == nil {
-			o.Logger.Warn("delivery cannot delete old payloads", "consumer", o.Consumer, "error", err)
+			w.delivery.log().Warn("delivery cannot delete old payloads", "consumer", o.Consumer, "error", err)
 		}
 		if n != purgeBatch && lifecycle.Sleep(ctx, purgeInterval) != nil {
 			return

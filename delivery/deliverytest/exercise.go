@@ -55,6 +55,9 @@ func Exercise[Tx any](t *testing.T, b Backend[Tx]) {
 		{"Status", exerciseStatus[Tx]},
 		{"Missing", exerciseMissing[Tx]},
 		{"Purge", exercisePurge[Tx]},
+		{"PurgeFromCompletion", exercisePurgeFromCompletion[Tx]},
+		{"Retry", exerciseRetry[Tx]},
+		{"Discard", exerciseDiscard[Tx]},
 		{"Model", exerciseModel[Tx]},
 		{"CompletedOnce", exerciseCompletedOnce[Tx]},
 	} {

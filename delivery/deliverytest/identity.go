@@ -30,9 +30,6 @@ func keyed(m delivery.Message, key string, timestamp int64) delivery.Message {
 // inbox returns a process that accepts orders and does not run yet.
 func (q *queue[Tx]) inbox(o delivery.Options) *process[Tx] {
 	q.Helper()
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
 	p := q.process(o)
 	p.d.Handle(orders, q.effect)
 	return p

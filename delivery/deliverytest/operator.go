@@ -2,6 +2,7 @@ package deliverytest
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -224,6 +225,92 @@ func exercisePurge[Tx any](q *queue[Tx]) {
 	}
 	if _, claimed := q.claim(10, long); len(claimed) != 1 || claimed[0].ID != pending || string(claimed[0].Data) != "message 7" {
 		q.Errorf("claimed %+v after the purge", claimed)
+	}
+}
+
+// exercisePurgeFromCompletion keeps messages that came in long ago, or were completed long ago and again just now.
+func exercisePurgeFromCompletion[Tx any](q *queue[Tx]) {
+	replayed := q.complete(entry("a", 1))
+	confirmed := q.bury(entry("a", 2))
+	q.putIDs(entry("a", 3))
+	<-time.After(2 * short)
+	began := time.Now()
+	_, err := q.db.Replay(q.Context(), q.id, replayed, "again")
+	q.check("replay", err)
+	token, claimed := q.await(2, long)
+	q.settle(token, delivery.Outcome{ID: claimed[0].ID}, delivery.Outcome{ID: claimed[1].ID})
+	q.completeNow(q.id, confirmed)
+	age := time.Since(began) + short
+	if n := q.purge(age, 10); n != 0 && time.Since(began) < age-pause { // or the machine has been too slow to tell
+		q.Errorf("purged %d messages that were just completed", n)
+	} else if q.nextInstant(); n+q.purge(0, 10) != 3 {
+		q.Error("not all messages were purged in the end")
+	}
+}
+
+// repairer is a Database with what "msgpath delivery" needs beyond delivery.Operator.
+type repairer interface {
+	Retry(ctx context.Context, queue int64, ids []int64, reason string) (int, error)
+	Discard(ctx context.Context, queue int64, ids []int64, reason string) (int, error)
+	Completed(ctx context.Context, queue int64) (all, kept int64, err error)
+}
+
+// inEachState stores a completed, a dead, a postponed, a failed, a leased and a due message. It skips the test
+// if the database is no repairer.
+func (q *queue[Tx]) inEachState() (repairer, []int64) {
+	r, ok := q.db.(repairer)
+	if !ok {
+		q.Skip("the database has no Retry, Discard and Completed")
+	}
+	var all []int64
+	for i, action := range []delivery.Action{delivery.Done, delivery.Bury, delivery.Release, delivery.Retry} {
+		all = append(all, q.attempt(delivery.Outcome{Action: action, After: time.Hour, Reason: "busy"}, entry("a", i))...)
+	}
+	all = append(all, q.putIDs(entry("a", 4))...)
+	q.claim(1, long)
+	due := entry("a", 5)
+	due.Reserve = true
+	return r, append(all, q.putIDs(due)...)
+}
+
+func exerciseRetry[Tx any](q *queue[Tx]) {
+	r, all := q.inEachState()
+	for queue, want := range map[int64]int{q.clock: 0, q.id: 2} {
+		if n, err := r.Retry(q.Context(), queue, all, "is back"); n != want || err != nil {
+			q.Errorf("retried %d messages, want %d; %v", n, want, err)
+		}
+	}
+	if s, want := q.stuck(false)[0], []string{"failed 1: busy", "retried: is back"}; !slices.Equal(q.lines(s.History), want) || s.Attempts != 1 {
+		q.Errorf("got %+v, want one attempt and the history %q", s, want)
+	}
+	if _, claimed := q.claim(10, long); !slices.Equal(ids(claimed), []int64{all[2], all[3], all[5]}) {
+		q.Errorf("claimed %v of %v", ids(claimed), all)
+	}
+}
+
+func exerciseDiscard[Tx any](q *queue[Tx]) {
+	r, all := q.inEachState()
+	requireCompleted := func(wantAll, wantKept int64) {
+		q.Helper()
+		if all, kept, err := r.Completed(q.Context(), q.id); all != wantAll || kept != wantKept || err != nil {
+			q.Errorf("%d messages are completed and %d kept, want %d and %d; %v", all, kept, wantAll, wantKept, err)
+		}
+	}
+	requireCompleted(1, 1)
+	for queue, want := range map[int64]int{q.clock: 0, q.id: 1} {
+		if n, err := r.Discard(q.Context(), queue, all, "malformed"); n != want || err != nil {
+			q.Errorf("discarded %d messages, want %d; %v", n, want, err)
+		}
+	}
+	if s := q.status(); s.Dead != 0 || s.Pending != 4 {
+		q.Errorf("got status %+v", s)
+	}
+	requireCompleted(2, 2)
+	q.nextInstant()
+	q.purge(0, 10)
+	requireCompleted(2, 0)
+	if s := q.state(entry("a", 1)); s != delivery.StateCompleted {
+		q.Errorf("a copy of the discarded message is %v", s)
 	}
 }
 

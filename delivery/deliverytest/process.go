@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +27,9 @@ const (
 
 var errKilled = errors.New("the process was killed")
 
+// quiet is the logger of processes, whose failures are intended.
+var quiet = slog.New(slog.DiscardHandler)
+
 // process is one process of an application. All processes of a test share its consumer.
 type process[Tx any] struct {
 	*queue[Tx] // of messages that come in
@@ -46,7 +50,7 @@ func (q *queue[Tx]) process(o delivery.Options) *process[Tx] {
 	q.Helper()
 	p := &process[Tx]{queue: q, died: make(chan struct{}), fail: func(string, []delivery.Entry) error { return nil }}
 	o.Consumer, o.Poll, o.Backoff = q.Name(), pause, pause
-	o.Batch = cmp.Or(o.Batch, q.batch)
+	o.Batch, o.Logger = cmp.Or(o.Batch, q.batch), cmp.Or(o.Logger, quiet)
 	var err error
 	c := &connection[Tx]{q.db, p}
 	var db delivery.Database[Tx] = c

@@ -3,6 +3,7 @@ package deliverytest
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -44,6 +45,38 @@ func exerciseEnqueue[Tx any](q *queue[Tx]) {
 	}
 	if slices.Sort(payloads); !slices.Equal(payloads, []string{"stamped", "twice", "twice"}) {
 		q.Errorf("published %q", payloads)
+	}
+}
+
+// exercisePublishWith fails the first attempt of each message. Both attempts get what was enqueued, and one id.
+func exercisePublishWith[Tx any](q *queue[Tx]) {
+	p := q.process(delivery.Options{Workers: 1})
+	ofTenant := keyed(reply("tea"), "order\x007", 1)
+	ofTenant.Tenant = "anna"
+	q.transact(func(tx Tx) {
+		for _, m := range []delivery.Message{reply("tea"), reply("tea"), keyed(reply("tea"), ofTenant.Key, 1), ofTenant} {
+			m.Meta = []byte("meta")
+			_, err := p.d.Enqueue(q.Context(), tx, m)
+			q.check("enqueue", err)
+		}
+	})
+	keys := make(map[string][]string) // by id
+	p.run(delivery.PublishWith(func(_ context.Context, m delivery.Outgoing) error {
+		keys[m.ID] = append(keys[m.ID], m.Key)
+		if want := reply("tea"); m.Topic != want.Topic || m.ContentTopic != want.ContentTopic || string(m.Payload) != "tea" ||
+			string(m.Meta) != "meta" || m.Timestamp == 0 || len(m.ID) != 64 || m.Attempt != len(keys[m.ID]) {
+			q.Errorf("the publisher got %+v", m)
+		}
+		if m.Attempt == 1 {
+			return errors.New("no route")
+		}
+		return nil
+	}))
+	q.waitUntilDone()
+	p.stop()
+	got := slices.SortedFunc(maps.Values(keys), slices.Compare)
+	if want := [][]string{{"", ""}, {"", ""}, {ofTenant.Key, ofTenant.Key}, {ofTenant.Key, ofTenant.Key}}; !slices.EqualFunc(got, want, slices.Equal) {
+		q.Errorf("the ids have the keys %q, want %q", got, want)
 	}
 }
 

@@ -271,7 +271,7 @@ func (q *queue[Tx]) lines(history []delivery.Event) (lines []string) {
 			q.Errorf("event %q was at %v", e.What, e.At)
 		}
 		line := e.What
-		if e.What != "requeued" && e.What != "replayed" {
+		if e.Attempt != 0 { // not of an operator
 			line += fmt.Sprint(" ", e.Attempt)
 		}
 		if e.Reason != "" {

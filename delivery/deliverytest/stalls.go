@@ -3,6 +3,7 @@ package deliverytest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,7 +17,7 @@ func (q *queue[Tx]) monitored(o delivery.Options) (*delivery.Delivery[Tx], deliv
 	if !ok {
 		q.Skip("the database is no Monitor")
 	}
-	o.Consumer, o.Poll = q.Name(), pause
+	o.Consumer, o.Poll, o.Logger = q.Name(), pause, quiet
 	d, err := delivery.New(q.db, o)
 	q.check("new", err)
 	q.check("migrate", d.Migrate(q.Context()))
@@ -79,6 +80,28 @@ func exerciseStarvedTopic[Tx any](q *queue[Tx]) {
 	q.check("stuck", err)
 	if len(stuck) != 1 || len(stuck[0].History) != 2 || stuck[0].History[0].What != "postponed" || stuck[0].Attempts != 1 {
 		q.Errorf("got %+v, want one postponement and one failure", stuck)
+	}
+}
+
+// exerciseEndlessGivingWay finds a message whose transaction always loses against another, in a queue that moves.
+func exerciseEndlessGivingWay[Tx any](q *queue[Tx]) {
+	d, m := q.monitored(delivery.Options{Lease: long, Backoff: long})
+	d.Handle(orders, func(context.Context, Tx, delivery.Message) error {
+		return fmt.Errorf("update stock: %w", delivery.ErrGaveWay)
+	})
+	_, err := d.Accept(q.Context(), order("tea"))
+	q.check("accept", err)
+	q.runOn(d, delivery.Transport{}, nil)
+	var h delivery.Health
+	q.until("the message is stalled", func() bool {
+		s := q.status()
+		s.Oldest = 0
+		h, err = delivery.Diagnose(q.Context(), moving{q.db, m}, s)
+		q.check("diagnose", err)
+		return h.Stalled == 1
+	})
+	if !strings.Contains(h.Trouble.Detail, "update stock") || d.Stats().Failed != 0 {
+		q.Errorf("got health %+v and stats %+v, want the error and no failed attempt", h, d.Stats())
 	}
 }
 

@@ -21,6 +21,8 @@ const planSQL = "SET LOCAL plan_cache_mode = force_custom_plan"
 // pgxClient is the client for a pool of pgx.
 type pgxClient struct{ pool *pgxpool.Pool }
 
+func (c pgxClient) size() int { return int(c.pool.Stat().MaxConns()) }
+
 func (c pgxClient) transact(ctx context.Context, o opening, write func(pgx.Tx) error) (err error) {
 	pooled, err := c.pool.Acquire(ctx)
 	if err != nil {

@@ -19,6 +19,8 @@ import (
 // sqlClient is the client for a pool of database/sql.
 type sqlClient struct{ db *sql.DB }
 
+func (c sqlClient) size() int { return c.db.Stats().MaxOpenConnections }
+
 func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) error) (err error) {
 	conn, err := c.db.Conn(ctx)
 	if err != nil {

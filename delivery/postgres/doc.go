@@ -27,8 +27,13 @@
 // With Options.Batch of package delivery, handlers share a transaction, each with a savepoint. A handler then
 // resets what it sets with SET LOCAL, such as a role, because the next handler and the completion follow it.
 //
-// Each worker keeps a connection while its handlers write. If they use the pool too, it needs more
-// connections than there are workers.
+// Each worker keeps a connection while its handlers write. All handlers on a pool together leave one of its
+// connections free, so they may also read through the pool, one connection at a time.
+//
+// # Migrations
+//
+// Running processes queue behind a migration that waits for the lock of a table. So Migrate gives up within a
+// second, and tries again after a pause, until its context ends.
 //
 // # Timeouts and failover
 //

@@ -16,6 +16,7 @@ const (
 	failedTransaction  = "25P02"
 	unknownStatement   = "26000"
 	duplicateStatement = "42P05"
+	lockTimeout        = "55P03"
 	leaseLost          = "MP001" // raised by delivery_take
 )
 

@@ -43,24 +43,27 @@ const (
 	)
 	INSERT INTO delivery_history (message, attempt, what, reason) SELECT id, 0, 'replayed', $3::text FROM replayed RETURNING message`
 
+	retrySQL = `WITH retried AS (
+		UPDATE delivery_work SET ready = TRUE, available_at = clock_timestamp()
+		WHERE queue = $1::bigint AND id = ANY ($2::bigint[]) AND NOT ready AND fence = 0 AND available_at < 'infinity' RETURNING id
+	)
+	INSERT INTO delivery_history (message, attempt, what, reason) SELECT id, 0, 'retried', $3::text FROM retried RETURNING message`
+
+	discardSQL = `WITH discarded AS (
+		DELETE FROM delivery_work WHERE queue = $1::bigint AND id = ANY ($2::bigint[]) AND available_at = 'infinity' RETURNING id
+	)
+	INSERT INTO delivery_history (message, attempt, what, reason) SELECT id, 0, 'discarded', $3::text FROM discarded RETURNING message`
+
+	countSQL = `SELECT (SELECT count(*) FROM delivery_receipts WHERE queue = $1::bigint AND NOT reserved) - count(*),
+		(SELECT count(*) FROM delivery_messages WHERE queue = $1::bigint) - count(*) FROM delivery_work WHERE queue = $1::bigint`
+
 	removeSQL = `DELETE FROM delivery_work WHERE id IN (
 		SELECT id FROM delivery_work WHERE queue = $1::bigint AND id = ANY ($2::bigint[]) ORDER BY id FOR UPDATE) RETURNING id`
 
 	missingSQL = `SELECT n - 1 FROM unnest($2::bytea[]) WITH ORDINALITY AS i (identity, n)
 		WHERE NOT EXISTS (SELECT FROM delivery_receipts r WHERE r.queue = $1::bigint AND r.identity = i.identity) ORDER BY n`
 
-	// Ids are in the order of time, nearly: if the first completed messages are too young, so are the rest.
-	purgeSQL = `WITH purged AS (
-		DELETE FROM delivery_messages WHERE queue = $1::bigint AND id IN (
-			SELECT id FROM (
-				SELECT id, at FROM delivery_messages m
-				WHERE queue = $1::bigint AND NOT EXISTS (SELECT FROM delivery_work w WHERE w.id = m.id) ORDER BY id LIMIT $3::bigint
-			) AS first WHERE at < clock_timestamp() - $2::interval
-		) RETURNING id
-	), forgotten AS (
-		DELETE FROM delivery_history WHERE message IN (SELECT id FROM purged)
-	)
-	SELECT count(*) FROM purged`
+	purgeSQL = `SELECT delivery_purge($1::bigint, clock_timestamp() - $2::interval, least($3::bigint, 1e9)::integer)`
 )
 
 // Status implements delivery.Operator.
@@ -125,6 +128,25 @@ func (d *store[Tx]) Requeue(ctx context.Context, queue int64, ids []int64, reaso
 // Replay implements delivery.Operator.
 func (d *store[Tx]) Replay(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
 	return d.change(ctx, "replay", replaySQL, queue, ids, reason)
+}
+
+// Retry makes messages due that wait for their next attempt, and returns how many of ids did.
+func (d *store[Tx]) Retry(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
+	return d.change(ctx, "retry", retrySQL, queue, ids, reason)
+}
+
+// Discard completes dead messages without effect, and returns how many of ids were dead. Their receipts stay.
+func (d *store[Tx]) Discard(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
+	return d.change(ctx, "discard", discardSQL, queue, ids, reason)
+}
+
+// Completed counts the completed messages of a queue, and those of them that still have their payload. It
+// reads all receipts of the queue.
+func (d *store[Tx]) Completed(ctx context.Context, queue int64) (all, kept int64, err error) {
+	if err := d.queryAlone(ctx, statement{sql: countSQL, args: []any{queue}, into: []any{&all, &kept}}); err != nil {
+		return 0, 0, fmt.Errorf("postgres: count completed: %w", explain(err))
+	}
+	return all, kept, nil
 }
 
 // Complete implements delivery.Operator.

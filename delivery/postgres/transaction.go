@@ -61,16 +61,17 @@ func limits(ctx context.Context, idle time.Duration) string {
 // Transact implements delivery.Database. An error of the commit leaves open whether the
 // transaction is committed.
 func (d *store[Tx]) Transact(ctx context.Context, write func(Tx) error) error {
-	return d.transact(ctx, opening{sql: limits(ctx, 0)}, write)
+	return d.finish(ctx, d.transactSeated(ctx, func() opening { return opening{sql: limits(ctx, 0)} }, write))
 }
 
 // TransactOwn implements delivery.Bookkeeper.
 func (d *store[Tx]) TransactOwn(ctx context.Context, write func(Tx) error) error {
-	return d.transact(ctx, opening{own: true, sql: limits(ctx, maxIdle)}, write)
+	return d.finish(ctx, d.client.transact(ctx, opening{own: true, sql: limits(ctx, maxIdle)}, write))
 }
 
-func (d *store[Tx]) transact(ctx context.Context, o opening, write func(Tx) error) error {
-	if err := d.client.transact(ctx, o, write); err != nil {
+// finish explains the error of a transaction, or vacuums if that is due.
+func (d *store[Tx]) finish(ctx context.Context, err error) error {
+	if err != nil {
 		return fmt.Errorf("postgres: transaction: %w", explain(err))
 	}
 	if n := d.completed.Load(); n >= vacuumAfter && d.completed.CompareAndSwap(n, 0) {
@@ -86,13 +87,15 @@ func (d *store[Tx]) TransactMessage(ctx context.Context, token, id int64, write 
 	if err := d.locateAlone(ctx); err != nil {
 		return fmt.Errorf("postgres: transaction: %w", explain(err))
 	}
-	var limit int64
-	if _, ok := ctx.Deadline(); ok {
-		limit = remaining(ctx)
+	take := func() opening {
+		var limit int64
+		if _, ok := ctx.Deadline(); ok {
+			limit = remaining(ctx)
+		}
+		return opening{sql: fmt.Sprintf("SELECT %s(%d, %d, %d)", d.qualify("delivery_take"), token, id, limit)}
 	}
 	held := false
-	take := opening{sql: fmt.Sprintf("SELECT %s(%d, %d, %d)", d.qualify("delivery_take"), token, id, limit)}
-	err := d.client.transact(ctx, take, func(tx Tx) error {
+	err := d.transactSeated(ctx, take, func(tx Tx) error {
 		held = true
 		return d.client.handle(tx, write)
 	})

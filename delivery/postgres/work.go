@@ -13,10 +13,11 @@ import (
 const (
 	putSQL = `SELECT id, at, fingerprint, dead
 		FROM delivery_put($1::bigint, $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[], $6::bytea[])`
-	putAliasedSQL = `SELECT id, at, fingerprint, dead
-		FROM delivery_put_aliased($1::bigint, $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[], $6::bytea[],
-			$7::bytea[], $8::boolean[], $9::bigint[], $10::bytea[], $11::bytea[], $12::bytea[])`
-	claimSQL = `SELECT id, tenant, identity, topic, data, attempt, abandoned
+	putEntriesSQL = `SELECT id, at, fingerprint, dead
+		FROM delivery_put_entries($1::bigint, $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[], $6::bytea[],
+			$7::bytea[], $8::boolean[], $9::bigint[], $10::bytea[], $11::bytea[], $12::bytea[],
+			$13::bytea[], $14::bytea[], $15::bytea[], $16::bytea[])`
+	claimSQL = `SELECT id, tenant, identity, topic, data, attempt, abandoned, CASE WHEN $6::boolean THEN delivery_chosen_key($1::bigint, id) END
 		FROM delivery_claim($1::bigint, $2::bigint, $3::integer, $4::bytea, $5::interval)`
 	holdSQL     = `SELECT delivery_hold($1::bigint, $2::bigint[])`
 	completeSQL = `SELECT delivery_complete($1::bigint, $2::bigint[])`
@@ -83,7 +84,7 @@ func put(queue int64, entries []delivery.Entry, receipts *[]delivery.Receipt) st
 	var dead *bool
 	sql, args := putSQL, []any{queue, columns[0], columns[1], columns[2], columns[3], columns[4]}
 	if slices.ContainsFunc(entries, func(e delivery.Entry) bool { return !e.Plain() }) {
-		sql, args = putAliasedSQL, append(args, aliasArgs(entries)...)
+		sql, args = putEntriesSQL, append(args, entryArgs(entries)...)
 	}
 	return statement{sql: sql, args: args, into: []any{&r.ID, &r.At, &fingerprint, &dead}, each: func() {
 		switch {
@@ -106,8 +107,8 @@ func put(queue int64, entries []delivery.Entry, receipts *[]delivery.Receipt) st
 	}}
 }
 
-// aliasArgs returns the arguments that delivery_put_aliased has beyond those of delivery_put.
-func aliasArgs(entries []delivery.Entry) []any {
+// entryArgs returns the arguments that delivery_put_entries has beyond those of delivery_put.
+func entryArgs(entries []delivery.Entry) []any {
 	orEmpty := func(sum [32]byte) []byte {
 		if sum == [32]byte{} {
 			return []byte{}
@@ -116,26 +117,33 @@ func aliasArgs(entries []delivery.Entry) []any {
 	}
 	keys, reserves, ends := make([][]byte, len(entries)), make([]bool, len(entries)), make([]int64, len(entries))
 	identities, tenants, fingerprints := [][]byte{}, [][]byte{}, [][]byte{}
+	var exact [4][][]byte // identities, tenants and fingerprints, and the chosen keys
 	for i, e := range entries {
+		if e.Plain() {
+			e.Exact = delivery.Alias{Tenant: e.Tenant, Identity: e.Identity, Fingerprint: e.Fingerprint}
+		}
+		for c, value := range [][]byte{orEmpty(e.Exact.Identity), []byte(e.Exact.Tenant), e.Exact.Fingerprint[:], []byte(e.ChosenKey)} {
+			exact[c] = append(exact[c], value)
+		}
 		for _, a := range e.Aliases {
 			identities, tenants = append(identities, a.Identity[:]), append(tenants, []byte(a.Tenant))
 			fingerprints = append(fingerprints, orEmpty(a.Fingerprint))
 		}
 		keys[i], reserves[i], ends[i] = orEmpty(e.Key), e.Reserve, int64(len(identities))
 	}
-	return []any{keys, reserves, ends, identities, tenants, fingerprints}
+	return []any{keys, reserves, ends, identities, tenants, fingerprints, exact[0], exact[1], exact[2], exact[3]}
 }
 
 // Claim implements delivery.Database.
 func (d *store[Tx]) Claim(ctx context.Context, tx Tx, queue int64, c delivery.Claim) ([]delivery.Claimed, error) {
 	var claimed []delivery.Claimed
 	var m delivery.Claimed
-	var tenant, identity, topic []byte
+	var tenant, identity, topic, key []byte
 	if err := d.query(ctx, tx, statement{
-		sql: claimSQL, args: []any{queue, c.Token, c.Limit, []byte(c.After), c.Lease},
-		into: []any{&m.ID, &tenant, &identity, &topic, &m.Data, &m.Attempt, &m.Abandoned},
+		sql: claimSQL, args: []any{queue, c.Token, c.Limit, []byte(c.After), c.Lease, c.Keys},
+		into: []any{&m.ID, &tenant, &identity, &topic, &m.Data, &m.Attempt, &m.Abandoned, &key},
 		each: func() {
-			m.Tenant, m.Topic = string(tenant), string(topic)
+			m.Tenant, m.Topic, m.ChosenKey = string(tenant), string(topic), string(key)
 			copy(m.Identity[:], identity)
 			claimed = append(claimed, m)
 		},

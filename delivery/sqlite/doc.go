@@ -2,10 +2,13 @@
 // modernc.org/sqlite, which needs no C compiler. Importing it registers the driver "sqlite": a program
 // that has another driver of that name imports package nodriver instead.
 //
-// SQLite has one writer at a time. Deliveries of one process queue for their turn, and now and then
-// they leave the database to the application's other writers for a moment. A transaction of the
-// application that reads before it writes may find that another has written meanwhile: [Open]
-// makes each transaction wait for its turn when it begins.
+// SQLite has one writer at a time. Deliveries on one pool queue for their turn, Accept before the workers.
+// After about 50 ms, or one longer handler, they leave the database to the application's other writers for
+// about 25 ms, and for longer while these go on writing. A transaction of the application that reads before it
+// writes may find that another has written meanwhile: [Open] makes each transaction wait for its turn when it begins.
+//
+// A handler may read through the pool. If that is bounded, and the application's writers fill it while they wait
+// for the handler, the handler's transaction is rolled back and it runs again at no cost in attempts.
 //
 // A handler writes with its transaction alone: another connection would wait for the end of that
 // transaction in vain, and so would Delivery.Accept. Commit hooks that the application has registered

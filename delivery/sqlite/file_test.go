@@ -21,7 +21,7 @@ import (
 // openWith opens a database file as an application may do it.
 func openWith(t *testing.T, file, settings string) *sql.DB {
 	t.Helper()
-	db, err := sql.Open("sqlite", "file:"+file+"?"+settings)
+	db, err := sql.Open("sqlite", "file:"+file+"?_pragma=fullfsync(1)&"+settings)
 	if err != nil {
 		t.Fatal(err)
 	}

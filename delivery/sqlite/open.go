@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"strings"
 
 	_ "modernc.org/sqlite" // the driver "sqlite", on which importers rely too
 
@@ -18,8 +19,7 @@ type Database struct{ *database }
 
 type database = nodriver.Database
 
-// New returns a Database in db, which the application closes. All deliveries of a process should
-// share it, as they queue for their turn to write in it.
+// New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
 func New(db *sql.DB) *Database { return &Database{nodriver.New(db)} }
 
 // Open opens an application's database file, which is created if it does not exist. Its connections
@@ -29,14 +29,7 @@ func Open(file string) (*sql.DB, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: open %q: %w", file, err)
 	}
-	// 8 MB of cache and 16 MB of log: new receipts change pages all over their table, which a larger
-	// log writes to the file less often.
-	settings := url.Values{
-		"_txlock": {"immediate"}, "_busy_timeout": {"10000"},
-		"_journal_mode": {"WAL"}, "_synchronous": {"FULL"}, "_pragma": {"cache_size(-8192)", "wal_autocheckpoint(4096)"},
-	}
-	uri := url.URL{Scheme: "file", Path: filepath.ToSlash(path), RawQuery: settings.Encode()}
-	db, err := sql.Open("sqlite", uri.String())
+	db, err := sql.Open("sqlite", dataSource(filepath.ToSlash(path)))
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: open %q: %w", file, err)
 	}
@@ -45,4 +38,18 @@ func Open(file string) (*sql.DB, error) {
 		return nil, errors.Join(fmt.Errorf("sqlite: open %q: %w", file, err), db.Close())
 	}
 	return db, nil
+}
+
+// dataSource returns the URI of the file at an absolute path with slashes.
+func dataSource(path string) string {
+	// 8 MB of cache and 16 MB of log: new receipts change pages all over their table, which a larger
+	// log writes to the file less often. Without fullfsync, macOS leaves a commit in the drive's cache.
+	settings := url.Values{
+		"_txlock": {"immediate"}, "_busy_timeout": {"10000"}, "_journal_mode": {"WAL"}, "_synchronous": {"FULL"},
+		"_pragma": {"cache_size(-8192)", "wal_autocheckpoint(4096)", "fullfsync(1)"},
+	}
+	if !strings.HasPrefix(path, "/") { // a drive of Windows would be taken for a host
+		path = "/" + path
+	}
+	return (&url.URL{Scheme: "file", Path: path, RawQuery: settings.Encode()}).String()
 }

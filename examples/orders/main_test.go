@@ -32,26 +32,23 @@ func TestKillsLoseAndDoubleNothing(t *testing.T) {
 	}
 }
 
-// docs/delivery.md shows functions as they are here.
+// docs/delivery.md shows only code that a test runs, whatever its indentation is.
 func TestDocumentShowsThisCode(t *testing.T) {
-	var code string
-	for _, name := range []string{"main.go", "shop.go", "billing.go", "../../docs/delivery.md"} {
+	read := func(name string) string {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.HasSuffix(name, ".go") {
-			code += string(text)
-			continue
-		}
-		blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(text), -1)
-		if len(blocks) == 0 {
-			t.Errorf("%s shows no code", name)
-		}
-		for _, b := range blocks {
-			if !strings.Contains(code, b[1]) {
-				t.Errorf("%s shows other code than this example has:\n%s", name, b[1])
-			}
+		return strings.ReplaceAll(string(text), "\t", "")
+	}
+	code := read("shop.go") + read("billing.go") + read("../nats/main.go") + read("../../delivery/example_test.go")
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("../../docs/delivery.md"), -1)
+	if len(blocks) == 0 {
+		t.Error("the page shows no code")
+	}
+	for _, b := range blocks {
+		if !strings.Contains(code, b[1]) {
+			t.Errorf("the page shows other code than the examples have:\n%s", b[1])
 		}
 	}
 }

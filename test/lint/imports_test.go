@@ -77,9 +77,10 @@ var rules = map[string]rule{
 
 	"delivery":              {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite":       {may: []string{"delivery/sqlite/nodriver"}, never: slices.Concat(noLibp2p, []string{pgx})},
-	"delivery/postgres":     {may: []string{"delivery", "delivery/internal/..."}, never: slices.Concat(noLibp2p, []string{sqlite, goose})},
+	"delivery/postgres":     {may: []string{"delivery", "delivery/internal/...", "internal/lifecycle"}, never: slices.Concat(noLibp2p, []string{sqlite, goose})},
 	"delivery/deliverytest": {may: []string{"delivery", "counters", "message", "message/pb", "internal/testutil"}, never: noLibp2p},
 
+	"delivery/metrics":           {may: []string{"delivery"}, never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/internal/perpool":  {},
 	"delivery/sqlite/migrations": {never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite/nodriver":   {may: []string{"delivery", "delivery/sqlite/migrations", "delivery/internal/...", "internal/lifecycle"}, never: slices.Concat(noLibp2p, []string{pgx, sqlite})},

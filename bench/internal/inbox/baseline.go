@@ -310,6 +310,14 @@ func (faultLog) Enabled(_ context.Context, level slog.Level) bool { return level
 
 // Handle implements slog.Handler.
 func (l faultLog) Handle(_ context.Context, r slog.Record) error {
-	l.faults.add(errors.New(r.Message))
+	intended := false
+	r.Attrs(func(a slog.Attr) bool {
+		err, _ := a.Value.Any().(error)
+		intended = errors.Is(err, errIntended)
+		return !intended
+	})
+	if !intended {
+		l.faults.add(errors.New(r.Message))
+	}
 	return nil
 }

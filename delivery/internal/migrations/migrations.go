@@ -10,6 +10,9 @@ import (
 // VersionTable is the table in which goose keeps the version of the others.
 const VersionTable = "delivery_version"
 
+// VersionSQL returns the version of the tables.
+const VersionSQL = "SELECT coalesce(max(version_id), 0) FROM " + VersionTable
+
 // ErrLater is wrapped by the error for tables of a later program.
 var ErrLater = errors.New("use a later program")
 
@@ -24,12 +27,21 @@ const None int64 = -1
 // SQL returns the statements of all migrations in files, after which goose finds nothing to do. columns are
 // those of VersionTable in the database's dialect.
 func SQL(files fs.FS, columns string) string {
-	text, _ := After(files, columns, None) // its error is of a later version
+	text, _ := Between(files, columns, None, Latest(files)) // its error is of a later version
 	return text
 }
 
-// After is SQL for a database that has version already. The error wraps ErrLater if that is more than files have.
-func After(files fs.FS, columns string, version int64) (string, error) {
+// Latest returns the version after all migrations in files.
+func Latest(files fs.FS) int64 { return int64(len(list(files))) }
+
+func list(files fs.FS) []string {
+	names, _ := fs.Glob(files, "migrations/*.sql") // its error is of the pattern
+	return names
+}
+
+// Between is SQL for a database that has version already, up to the version target. The error wraps ErrLater if
+// version is more than files have.
+func Between(files fs.FS, columns string, version, target int64) (string, error) {
 	var text strings.Builder
 	applied := func(version int) {
 		fmt.Fprintf(&text, "INSERT INTO %s (version_id, is_applied) VALUES (%d, TRUE);\n", VersionTable, version)
@@ -38,12 +50,12 @@ func After(files fs.FS, columns string, version int64) (string, error) {
 		fmt.Fprintf(&text, "CREATE TABLE %s (\n%s\n);\n", VersionTable, columns)
 		applied(0)
 	}
-	names, _ := fs.Glob(files, "migrations/*.sql") // its error is of the pattern
+	names := list(files)
 	if latest := int64(len(names)); version > latest {
 		return "", Later(version, latest)
 	}
 	for i, name := range names {
-		if int64(i) < version {
+		if int64(i) < version || int64(i) >= target {
 			continue
 		}
 		file, _ := fs.ReadFile(files, name) // is embedded

@@ -57,7 +57,7 @@ func TestGlebarezBesideNode(t *testing.T) {
 
 func openGlebarez(t *testing.T) (*gorm.DB, *delivery.Delivery[*sql.Tx]) {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "app.db") + "?_journal_mode=WAL&_synchronous=FULL&_busy_timeout=10000&_txlock=immediate"
+	file := filepath.Join(t.TempDir(), "app.db") + "?_journal_mode=WAL&_synchronous=FULL&_busy_timeout=10000&_txlock=immediate&_pragma=fullfsync(1)"
 	orm, err := gorm.Open(glebarez.Open(file), &gorm.Config{Logger: logger.Discard, TranslateError: true})
 	check(t, err)
 	db, err := orm.DB()

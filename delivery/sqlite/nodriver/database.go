@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/pressly/goose/v3"
@@ -31,26 +33,23 @@ func (folder) Open(name string) (fs.File, error) {
 // Database keeps receipts and work in the tables delivery_* of an SQLite database.
 type Database struct {
 	db       *sql.DB
-	turn     chan usage                           // holds a value unless a transaction is at work
+	turns    *turns
+	patience sync.Map                             // of transactHandler, by the id of a message whose last transaction gave way
 	prepared atomic.Pointer[map[string]*sql.Stmt] // the frequent statements; nil before the first transaction with tables
 }
 
 var (
-	_ delivery.Database[*sql.Tx]  = (*Database)(nil)
-	_ delivery.Completer[*sql.Tx] = (*Database)(nil)
+	_ delivery.Database[*sql.Tx]   = (*Database)(nil)
+	_ delivery.Bookkeeper[*sql.Tx] = (*Database)(nil)
+	_ delivery.Completer[*sql.Tx]  = (*Database)(nil)
 )
 
-// New returns a Database in db, which the application closes. All deliveries of a process should
-// share it, as they queue for their turn to write in it.
-func New(db *sql.DB) *Database {
-	d := &Database{db: db, turn: make(chan usage, 1)}
-	d.turn <- usage{}
-	return d
-}
+// New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
+func New(db *sql.DB) *Database { return &Database{db: db, turns: turnsOf(db)} }
 
 // Migrate implements delivery.Operator. It refuses connections that may lose what they have committed.
 func (d *Database) Migrate(ctx context.Context) error {
-	if err := d.checkSettings(ctx); err != nil {
+	if err := d.checkSettings(ctx, runtime.GOOS); err != nil {
 		return fmt.Errorf("sqlite: migrate: %w", err)
 	}
 	var err error
@@ -84,8 +83,8 @@ func (d *Database) upgrade(ctx context.Context) error {
 	return err
 }
 
-// checkSettings returns what is wrong with the settings of a connection.
-func (d *Database) checkSettings(ctx context.Context) error {
+// checkSettings returns what is wrong with the settings of a connection on an operating system.
+func (d *Database) checkSettings(ctx context.Context, system string) error {
 	conn, err := d.db.Conn(ctx)
 	if err != nil {
 		return err
@@ -109,7 +108,25 @@ func (d *Database) checkSettings(ctx context.Context) error {
 		return fmt.Errorf("with journal_mode %s and synchronous %s, a power failure would lose accepted messages: %s",
 			journal, [...]string{"OFF", "NORMAL", "FULL"}[synchronous], remedy)
 	}
+	if system == "darwin" { // whose fsync leaves the data in the drive's cache
+		var full bool
+		if err := conn.QueryRowContext(ctx, "PRAGMA fullfsync").Scan(&full); err != nil {
+			return err
+		}
+		if !full {
+			return errors.New("on macOS, a power failure would lose accepted messages without fullfsync: " +
+				"open the database with sqlite.Open, or add _pragma=fullfsync(1) to its data source name")
+		}
+	}
 	return nil
+}
+
+// Version returns the version of the tables, and the one to which Migrate brings them.
+func (d *Database) Version(ctx context.Context) (version, latest int64, err error) {
+	if err := d.db.QueryRowContext(ctx, migrations.VersionSQL).Scan(&version); err != nil {
+		return 0, 0, fmt.Errorf("sqlite: version: %w", err)
+	}
+	return version, migrations.Latest(files), nil
 }
 
 // SQL implements delivery.Operator.

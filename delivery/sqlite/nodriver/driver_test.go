@@ -46,7 +46,7 @@ func TestEarlyCommitWithoutHook(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	connector, err := sqlite.NewConnector("file:" + filepath.Join(t.TempDir(), "app.db") + "?_journal_mode=WAL&_synchronous=FULL")
+	connector, err := sqlite.NewConnector("file:" + filepath.Join(t.TempDir(), "app.db") + "?_journal_mode=WAL&_synchronous=FULL&_pragma=fullfsync(1)")
 	must(err)
 	db := sql.OpenDB(plain{connector})
 	defer db.Close()

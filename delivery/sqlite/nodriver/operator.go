@@ -57,24 +57,35 @@ const (
 	againSQL = `INSERT INTO delivery_history (message, at, attempt, what, reason)
 		SELECT value, ` + now + `, 0, ?, ? FROM json_each(?)`
 
+	retrySQL = `UPDATE delivery_work SET state = 0, available_at = ` + now + `
+		WHERE queue = ? AND state = 2 AND id IN (SELECT value FROM json_each(?)) RETURNING id`
+
+	discardSQL = `DELETE FROM delivery_work WHERE queue = ? AND state = 3 AND id IN (SELECT value FROM json_each(?)) RETURNING id`
+
+	countSQL = `SELECT count(*), (SELECT count(*) FROM delivery_completed WHERE queue = ?1) FROM delivery_receipts r
+		WHERE queue = ?1 AND NOT reserved AND NOT EXISTS (SELECT 1 FROM delivery_work w WHERE w.id = r.id)`
+
 	removeSQL = `DELETE FROM delivery_work WHERE queue = ? AND id IN (SELECT value FROM json_each(?)) RETURNING id`
 
-	removedSQL = `INSERT INTO delivery_completed (queue, id) SELECT ?, value FROM json_each(?)`
+	removedSQL = `INSERT INTO delivery_completed (queue, id, at) SELECT ?, value, ` + now + ` FROM json_each(?)`
 
 	missingSQL = `SELECT key FROM json_each(?2) WHERE NOT EXISTS (
 		SELECT 1 FROM delivery_receipts WHERE queue = ?1 AND identity = unhex(value))`
 
-	// Ids are in the order of time: if the first completed messages are too young, so are the rest.
+	// Earlier releases note no time of completion, so it may have been just now.
+	dateSQL = `UPDATE delivery_completed SET at = ` + now + ` WHERE queue = ?1 AND id IN (
+		SELECT id FROM delivery_completed WHERE queue = ?1 AND at = 0 LIMIT ?2) RETURNING id`
+
 	oldSQL = `DELETE FROM delivery_completed WHERE queue = ?1 AND id IN (
-		SELECT id FROM (
-			SELECT c.id, m.at FROM delivery_completed c CROSS JOIN delivery_messages m USING (id)
-			WHERE c.queue = ?1 ORDER BY c.id LIMIT ?2
-		) WHERE at <= ` + now + ` - ?3) RETURNING id`
+		SELECT id FROM delivery_completed WHERE queue = ?1 AND at BETWEEN 1 AND ` + now + ` - ?3 ORDER BY at LIMIT ?2) RETURNING id`
 
 	purgeSQL = `DELETE FROM delivery_messages WHERE id IN (SELECT value FROM json_each(?))`
 
 	forgetSQL = `DELETE FROM delivery_history WHERE message IN (SELECT value FROM json_each(?))`
 )
+
+// datedAtOnce bounds how long a purge keeps the write lock for the completions of earlier releases.
+const datedAtOnce = 5000
 
 // Queue implements delivery.Operator.
 func (d *Database) Queue(ctx context.Context, consumer string, outgoing bool) (delivery.Queue, error) {
@@ -180,6 +191,26 @@ func (d *Database) Replay(ctx context.Context, queue int64, ids []int64, reason 
 	return d.change(ctx, "replay", step{uncompleteSQL, []any{queue, jsonOf(ids)}}, step{replaySQL, nil}, step{againSQL, []any{"replayed", reason}})
 }
 
+// Retry makes messages due that wait for their next attempt, and returns how many of ids did.
+func (d *Database) Retry(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
+	return d.change(ctx, "retry", step{retrySQL, []any{queue, jsonOf(ids)}}, step{againSQL, []any{"retried", reason}})
+}
+
+// Discard completes dead messages without effect, and returns how many of ids were dead. Their receipts stay.
+func (d *Database) Discard(ctx context.Context, queue int64, ids []int64, reason string) (int, error) {
+	return d.change(ctx, "discard", step{discardSQL, []any{queue, jsonOf(ids)}},
+		step{removedSQL, []any{queue}}, step{againSQL, []any{"discarded", reason}})
+}
+
+// Completed counts the completed messages of a queue, and those of them that still have their payload. It
+// reads all receipts of the queue.
+func (d *Database) Completed(ctx context.Context, queue int64) (all, kept int64, err error) {
+	if err := d.db.QueryRowContext(ctx, countSQL, queue).Scan(&all, &kept); err != nil {
+		return 0, 0, fmt.Errorf("sqlite: count completed: %w", err)
+	}
+	return all, kept, nil
+}
+
 // Complete implements delivery.Operator.
 func (d *Database) Complete(ctx context.Context, queue int64, ids []int64) (int, error) {
 	return d.change(ctx, "complete", step{removeSQL, []any{queue, jsonOf(ids)}}, step{removedSQL, []any{queue}})
@@ -187,6 +218,9 @@ func (d *Database) Complete(ctx context.Context, queue int64, ids []int64) (int,
 
 // Purge implements delivery.Operator.
 func (d *Database) Purge(ctx context.Context, queue int64, age time.Duration, limit int) (int, error) {
+	if _, err := d.change(ctx, "purge", step{dateSQL, []any{queue, datedAtOnce}}); err != nil {
+		return 0, err
+	}
 	return d.change(ctx, "purge", step{oldSQL, []any{queue, limit, milliseconds(age)}}, step{purgeSQL, nil}, step{forgetSQL, nil})
 }
 

@@ -1,8 +1,6 @@
 package nodriver
 
 import (
-	"database/sql"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,22 +10,18 @@ import (
 
 // TestPlans requires that no statement reads a whole table, and that none of a batch sorts.
 func TestPlans(t *testing.T) {
-	db, err := sql.Open("sqlite", "file:"+filepath.Join(t.TempDir(), "app.db")+"?_journal_mode=WAL&_synchronous=FULL")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = db.Close() }()
+	db := open(t, "&_pragma=fullfsync(1)")
 	if err := New(db).Migrate(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	inOrder := false // whether a claim finds a tenant's next message without a search
 	for i, query := range slices.Concat(frequent, []string{
 		expiredSQL, eventSQL, settleSQL, renewSQL, stuckSQL, requeueSQL, uncompleteSQL, replaySQL,
-		removeSQL, missingSQL, statusSQL, oldSQL, purgeSQL, forgetSQL,
+		removeSQL, missingSQL, statusSQL, retrySQL, discardSQL, countSQL, dateSQL, oldSQL, purgeSQL, forgetSQL,
 	}) {
 		var id, parent, unused int
 		var detail string
-		rows, err := db.QueryContext(t.Context(), "EXPLAIN QUERY PLAN "+query, make([]any, 8)...)
+		rows, err := db.QueryContext(t.Context(), "EXPLAIN QUERY PLAN "+query, make([]any, 9)...)
 		if err != nil {
 			t.Fatalf("%s: %v", query, err)
 		}

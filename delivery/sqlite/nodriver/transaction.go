@@ -17,23 +17,20 @@ const (
 	busyTimeout = 10 * time.Second // how long a transaction waits for writers elsewhere
 	errorCode   = 1                // SQLite's code for a statement that is wrong
 	busyCode    = 5                // and for a lock that another connection has
-
-	// SQLite looks for a free lock every 100 ms at worst. Writers that do not queue here find it
-	// free for that long after each spell of transactions without a break.
-	spell      = 3 * time.Second
-	breather   = 100 * time.Millisecond
-	shortBreak = 10 * time.Millisecond
 )
-
-// usage is when transactions have used the write lock.
-type usage struct {
-	since time.Time // when transactions began to follow each other without a break
-	last  time.Time // when the last one ended
-}
 
 // Transact implements delivery.Database. The transaction has the write lock from its beginning.
 func (d *Database) Transact(ctx context.Context, write func(*sql.Tx) error) error {
-	if err := d.transact(ctx, write); err != nil {
+	return ofTransaction(d.transactHandler(ctx, 0, write))
+}
+
+// TransactOwn implements delivery.Bookkeeper.
+func (d *Database) TransactOwn(ctx context.Context, write func(*sql.Tx) error) error {
+	return ofTransaction(d.transact(ctx, write))
+}
+
+func ofTransaction(err error) error {
+	if err != nil {
 		return fmt.Errorf("sqlite: transaction: %w", err)
 	}
 	return nil
@@ -42,22 +39,26 @@ func (d *Database) Transact(ctx context.Context, write func(*sql.Tx) error) erro
 // TransactMessage implements delivery.Completer. The message is completed before write runs: if a driver
 // lets write commit too early, its effect is not repeated.
 func (d *Database) TransactMessage(ctx context.Context, token, id int64, write func(*sql.Tx) error) error {
-	return d.Transact(ctx, func(tx *sql.Tx) error {
+	return ofTransaction(d.transactHandler(ctx, id, func(tx *sql.Tx) error {
 		if n, err := d.complete(context.WithoutCancel(ctx), tx, token, []int64{id}); n == 0 || err != nil {
 			return err
 		}
 		return d.Savepoint(ctx, tx, write)
-	})
+	}))
 }
 
 func (d *Database) transact(ctx context.Context, write func(*sql.Tx) error) error {
-	pass, err := d.takeTurn(ctx)
+	return d.transactAs(ctx, background, write)
+}
+
+func (d *Database) transactAs(ctx context.Context, u urgency, write func(*sql.Tx) error) error {
+	pass, err := d.takeTurn(ctx, u)
 	if err != nil {
 		return err
 	}
 	conn, err := d.connect(ctx)
 	if err != nil {
-		pass()
+		pass(time.Now())
 		return err
 	}
 	var complete atomic.Bool
@@ -68,13 +69,14 @@ func (d *Database) transact(ctx context.Context, write func(*sql.Tx) error) erro
 		return refused
 	})
 	tx, err := d.begin(ctx, conn)
+	locked := time.Now()
 	end := sync.OnceFunc(func() {
 		if tx != nil {
 			_ = tx.Rollback() // does nothing after Commit
 		}
 		unhook()
 		_ = conn.Close()
-		pass()
+		pass(locked)
 	})
 	defer end()
 	if err != nil {
@@ -86,28 +88,6 @@ func (d *Database) transact(ctx context.Context, write func(*sql.Tx) error) erro
 	}
 	complete.Store(true)
 	return tx.Commit()
-}
-
-// takeTurn waits until no other transaction of d is at work. The next one begins after pass.
-func (d *Database) takeTurn(ctx context.Context) (pass func(), err error) {
-	var used usage
-	select {
-	case used = <-d.turn:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	pass = func() { used.last = time.Now(); d.turn <- used }
-	if time.Since(used.last) >= shortBreak {
-		used.since = time.Now()
-	}
-	if time.Since(used.since) >= spell {
-		if err := lifecycle.Sleep(ctx, breather); err != nil {
-			pass()
-			return nil, err
-		}
-		used.since = time.Now()
-	}
-	return pass, nil
 }
 
 // connect returns a connection. The frequent statements are prepared first, as a pool may have only one.

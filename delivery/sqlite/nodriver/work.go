@@ -1,6 +1,7 @@
 package nodriver
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -51,7 +52,7 @@ const (
 				AND (available_at, id) > (t.available_at, +t.id) ORDER BY available_at, id LIMIT 1)
 		ORDER BY 1, 2, 3 LIMIT ?3
 	)
-	SELECT w.id, w.tenant, m.identity, m.topic, m.data, w.attempts + 1, w.fence
+	SELECT w.id, w.tenant, m.identity, m.topic, m.data, m.chosen_key, w.attempts + 1, w.fence
 	FROM turn t CROSS JOIN delivery_work w USING (id) CROSS JOIN delivery_messages m USING (id)`
 
 	expiredSQL = `INSERT INTO delivery_history (message, at, attempt, what, reason)
@@ -63,8 +64,8 @@ const (
 
 	holdSQL = `SELECT id FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
 
-	completedSQL = `INSERT INTO delivery_completed (queue, id)
-		SELECT queue, id FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
+	completedSQL = `INSERT INTO delivery_completed (queue, id, at)
+		SELECT queue, id, ` + now + ` FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
 
 	doneSQL = `DELETE FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
 
@@ -131,10 +132,11 @@ func (d *Database) Put(ctx context.Context, tx *sql.Tx, queue int64, entries []d
 		if inserted > 0 {
 			accepted++
 			r = delivery.Receipt{ID: id, At: time.UnixMilli(at)}
-			if e.Key == (delivery.Identity{}) {
+			if e.Plain() {
 				_, err = exec(ctx, putMessage, id, queue, at, tenant, e.Identity[:], topic, data)
 			} else {
-				_, err = d.exec(ctx, tx, keyedMessageSQL, id, queue, at, tenant, e.Key[:], topic, data, e.Identity[:])
+				key := cmp.Or(e.Key, e.Identity)
+				_, err = d.exec(ctx, tx, keyedMessageSQL, id, queue, at, tenant, key[:], topic, data, e.Identity[:], []byte(e.ChosenKey))
 			}
 		}
 		if err != nil {
@@ -155,11 +157,13 @@ func (d *Database) Put(ctx context.Context, tx *sql.Tx, queue int64, entries []d
 
 // Accept implements delivery.Database.
 func (d *Database) Accept(ctx context.Context, queue int64, take func() []delivery.Entry) (receipts []delivery.Receipt, err error) {
-	err = d.Transact(ctx, func(tx *sql.Tx) error {
+	if err := d.transactAs(ctx, awaited, func(tx *sql.Tx) error {
 		receipts, err = d.Put(ctx, tx, queue, take())
 		return err
-	})
-	return receipts, err
+	}); err != nil {
+		return nil, fmt.Errorf("sqlite: accept: %w", err)
+	}
+	return receipts, nil
 }
 
 // Writers implements delivery.Database.
@@ -174,12 +178,12 @@ func (d *Database) Claim(ctx context.Context, tx *sql.Tx, queue int64, c deliver
 	var claimed []delivery.Claimed
 	var ids []int64
 	var m delivery.Claimed
-	var tenant, identity, topic sql.RawBytes
+	var tenant, identity, topic, key sql.RawBytes
 	var fence int64
 	expired := false
 	if err := d.each(ctx, tx, claimSQL, []any{queue, []byte(c.After), c.Limit},
-		[]any{&m.ID, &tenant, &identity, &topic, &m.Data, &m.Attempt, &fence}, func() {
-			m.Tenant, m.Topic, m.Abandoned = string(tenant), string(topic), fence != 0
+		[]any{&m.ID, &tenant, &identity, &topic, &m.Data, &key, &m.Attempt, &fence}, func() {
+			m.Tenant, m.Topic, m.ChosenKey, m.Abandoned = string(tenant), string(topic), string(key), fence != 0
 			copy(m.Identity[:], identity)
 			expired = expired || fence > 0
 			claimed, ids = append(claimed, m), append(ids, m.ID)

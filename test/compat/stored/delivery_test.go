@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"google.golang.org/protobuf/proto"
@@ -16,7 +17,10 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-var deliveries = []string{"a993f02/delivery-1.db", "a993f02/delivery-1.sql", "identity/delivery-3.db", "identity/delivery-4.sql"}
+var deliveries = []string{
+	"a993f02/delivery-1.db", "a993f02/delivery-1.sql", "identity/delivery-3.db", "identity/delivery-4.sql",
+	"deploys/delivery-4.db", "deploys/delivery-7.sql",
+}
 
 // checkDelivery opens d and checks its receipts, history and remaining work.
 func checkDelivery(t *testing.T, fixture string, d database) error {
@@ -78,12 +82,18 @@ func checkQueues[Tx any](t *testing.T, db delivery.Database[Tx], skipped bool) e
 		}))
 	}
 
+	// Earlier releases noted no time of completion. The payload is deleted in the end nevertheless.
+	purged, err := db.Purge(ctx, in.ID, -100*365*24*time.Hour, 10) // whatever the writer's clock was
+	must(t, err)
+	note("purged: %d", purged)
+
 	slices.Sort(got)
 	if want := []string{
 		"completed: duplicate, completed",
 		"dead: dead, no such customer", "dead: duplicate, dead",
 		"outgoing: attempt 1 on orders",
 		"pending: attempt 1 on orders", "pending: duplicate, pending",
+		"purged: 1",
 		"retried: attempt 2 on orders", "retried: duplicate, pending", "retried: failed, timeout",
 	}; !slices.Equal(got, want) {
 		return fmt.Errorf("found %q, want %q", got, want)

@@ -101,7 +101,10 @@ func TestUpgradeRepeatsNoEffect(t *testing.T) {
 }
 
 func TestUpgradeKeepsKeys(t *testing.T) {
-	fixtures := []string{"a993f02/keys-1.db", "a993f02/keys-1.sql", "identity/delivery-3.db", "identity/delivery-4.sql"}
+	fixtures := []string{
+		"a993f02/keys-1.db", "a993f02/keys-1.sql", "identity/delivery-3.db", "identity/delivery-4.sql",
+		"deploys/delivery-4.db", "deploys/delivery-7.sql",
+	}
 	eachDatabase(t, fixtures, func(t *testing.T, _ string, d database) {
 		checkIdentities(t, d, "keys", []delivery.Options{{Key: word(1), Tenant: word(0)}}, []delivery.Message{
 			storedOrder("anna 1", ""), storedOrder("anna 2", ""), storedOrder("bert 2", ""), storedOrder("anna 3", ""), storedOrder("anna 4", "event-4"),

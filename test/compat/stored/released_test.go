@@ -58,7 +58,7 @@ func TestMigrationCheckCanFail(t *testing.T) {
 }
 
 // passedThrough are versions that were released together with a later one, so that no release wrote them.
-var passedThrough = []string{"delivery-2.db", "delivery-2.sql", "delivery-3.sql"}
+var passedThrough = []string{"delivery-2.db", "delivery-2.sql", "delivery-3.sql", "delivery-5.sql", "delivery-6.sql"}
 
 func TestEverySchemaHasAFixture(t *testing.T) {
 	names, err := fs.Glob(os.DirFS(root), migrationFiles)

@@ -1,0 +1,84 @@
+package deliverytest
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/msgpath/msgpath/delivery"
+)
+
+// aroundSlow are the messages of one claim, of which one is slow.
+var aroundSlow = []string{"a", "b", "slow", "c", "d"}
+
+// awaitAllButSlow requires that the other messages are completed while the slow one waits at a gate.
+func (p *process[Tx]) awaitAllButSlow(g gate) {
+	p.Helper()
+	receive(p.queue, g.reached)
+	p.until("all messages but the slow one are completed", func() bool { return p.d.Stats().Completed == uint64(len(aroundSlow)-1) })
+	close(g.open)
+	p.waitUntilDone()
+	if p.stop(); p.d.Stats().Failed != 0 {
+		p.Errorf("got stats %+v, want no failed attempt", p.d.Stats())
+	}
+}
+
+func exerciseSlowPreparer[Tx any](q *queue[Tx]) {
+	slow := newGate(q)
+	var prepared atomic.Int64
+	p := q.process(delivery.Options{})
+	p.d.Prepare(orders, func(ctx context.Context, m delivery.Message) (delivery.Handler[Tx], error) {
+		if prepared.Add(1); string(m.Payload) == "slow" {
+			return q.effect, slow.pass(ctx)
+		}
+		return q.effect, nil
+	})
+	p.accept(aroundSlow...)
+	p.run(nil)
+	p.awaitAllButSlow(slow)
+	if q.requireEffects(slices.Clone(aroundSlow)...); int(prepared.Load()) != len(aroundSlow) {
+		q.Errorf("%d messages were prepared %d times", len(aroundSlow), prepared.Load())
+	}
+}
+
+// exerciseSlowHandler has a handler that is slow and ignores its context. It never runs beside itself.
+func exerciseSlowHandler[Tx any](q *queue[Tx]) {
+	if q.backend.Serial {
+		q.Skip("one transaction at a time")
+	}
+	slow := newGate(q)
+	var running atomic.Int64
+	p := q.process(delivery.Options{})
+	p.d.Handle(orders, func(ctx context.Context, tx Tx, m delivery.Message) error {
+		if string(m.Payload) == "slow" {
+			if running.Add(1) > 1 {
+				q.Error("the slow message is handled twice at once")
+			}
+			defer running.Add(-1)
+			_ = slow.pass(q.Context())
+		}
+		return q.effect(ctx, tx, m)
+	})
+	p.accept(aroundSlow...)
+	p.run(nil)
+	p.awaitAllButSlow(slow)
+	q.requireEffects(slices.Clone(aroundSlow)...)
+}
+
+func exerciseSlowPublisher[Tx any](q *queue[Tx]) {
+	slow := newGate(q)
+	p := q.process(delivery.Options{})
+	for _, payload := range aroundSlow {
+		p.enqueue(payload)
+	}
+	p.run(delivery.PublishWith(func(ctx context.Context, m delivery.Outgoing) error {
+		if string(m.Payload) == "slow" {
+			return slow.pass(ctx)
+		}
+		return nil
+	}))
+	p.awaitAllButSlow(slow)
+	if n := p.d.Stats().Published; int(n) != len(aroundSlow) {
+		q.Errorf("%d messages were published %d times", len(aroundSlow), n)
+	}
+}

@@ -1,0 +1,71 @@
+package metrics_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/delivery/metrics"
+)
+
+var _ metrics.Delivery = (*delivery.Delivery[*sql.Tx])(nil)
+
+// troubled is a Delivery with a different number in each field.
+type troubled struct{ status, diagnose error }
+
+func (troubled) Stats() delivery.Stats {
+	return delivery.Stats{Accepted: 1, Duplicates: 2, Conflicts: 3, Completed: 4, Failed: 5, Published: 6, Confirmed: 7, Hung: 8}
+}
+
+func (d troubled) Status(context.Context) (in, out delivery.Status, err error) {
+	return delivery.Status{Pending: 9, Retries: 10, Dead: 11, Oldest: 12e9}, delivery.Status{Queue: delivery.Queue{Outgoing: true}}, d.status
+}
+
+func (d troubled) Diagnose(context.Context, delivery.Status) (delivery.Health, error) {
+	return delivery.Health{Unconfirmed: 13, Stalled: 14, Trouble: delivery.Trouble{Cause: delivery.CauseFailing}}, d.diagnose
+}
+
+func TestCollector(t *testing.T) {
+	counts := []string{
+		`accepted_total{answer="accepted"} 1`, `accepted_total{answer="duplicate"} 2`, `accepted_total{answer="conflict"} 3`,
+		`work_total{outcome="completed"} 4`, `work_total{outcome="failed"} 5`, `work_total{outcome="published"} 6`,
+		`work_total{outcome="confirmed"} 7`, `hung_calls 8`,
+	}
+	queues := []string{
+		`pending_messages{queue="incoming"} 9`, `retried_messages{queue="incoming"} 10`, `dead_messages{queue="incoming"} 11`,
+		`oldest_seconds{queue="incoming"} 12`, `pending_messages{queue="outgoing"} 0`,
+	}
+	health := []string{
+		`unconfirmed_messages 13`, `stalled_messages{cause="failing",queue="incoming"} 14`, `stalled_messages{cause="no_process",queue="incoming"} 0`,
+	}
+	away := errors.New("database is away")
+	for _, c := range []struct {
+		delivery troubled
+		groups   int // of counts, queues and health that are there
+		warns    bool
+	}{{troubled{}, 3, false}, {troubled{diagnose: errors.ErrUnsupported}, 2, false}, {troubled{diagnose: away}, 2, true}, {troubled{status: away}, 1, true}} {
+		var log strings.Builder
+		registry, page := prometheus.NewPedanticRegistry(), httptest.NewRecorder()
+		registry.MustRegister(metrics.Collector{Delivery: c.delivery, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		for i, group := range [][]string{counts, queues, health} {
+			for _, line := range group {
+				if got := strings.Contains(page.Body.String(), "\nmsgpath_delivery_"+line+"\n"); got != (i < c.groups) {
+					t.Errorf("%+v: %s is there: %v", c.delivery, line, got)
+				}
+			}
+		}
+		if strings.Contains(log.String(), away.Error()) != c.warns {
+			t.Errorf("%+v: got the log %q", c.delivery, &log)
+		}
+	}
+}

@@ -1,0 +1,193 @@
+package postgres_test
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/delivery/postgres"
+	"github.com/msgpath/msgpath/internal/postgrestest"
+)
+
+// tablesOf creates the tables in a version of an earlier release, with the queue 1.
+func (a *app[Tx]) tablesOf(version int) {
+	applied := fmt.Sprintf("VALUES (%d, TRUE);", version)
+	statements, _, _ := strings.Cut(a.db.SQL(), applied)
+	a.run(statements + applied + "INSERT INTO delivery_queues (consumer, outgoing) VALUES ('test', FALSE)")
+}
+
+// documentedGrants returns the statements that the manual gives for the role billing_app.
+func documentedGrants(t *testing.T) string {
+	page, err := os.ReadFile("../../docs/delivery.md")
+	check(t, err)
+	grants := regexp.MustCompile(`(?m)^GRANT .*`).FindAllString(string(page), -1)
+	if len(grants) == 0 {
+		t.Fatal("the manual has no GRANT")
+	}
+	return strings.Join(grants, "\n")
+}
+
+// oldPut is how every earlier release stores a message without a key.
+const oldPut = `SELECT delivery_put(1, ARRAY[sha256(random()::text::bytea)], '{""}', '{a}', '{orders}', '{a}')`
+
+func TestMigrateBesideBackup(t *testing.T) { onBoth(t, besideBackup, besideBackup) }
+
+func besideBackup[Tx any](t *testing.T, c client[Tx], url string) {
+	a, ctx := c.open(t, url, postgres.Options{}, nil), patient(t)
+	a.tablesOf(1)
+	backup, err := connect(t, url).Begin(ctx)
+	check(t, err)
+	defer backup.Rollback(ctx)
+	_, err = backup.Exec(ctx, "LOCK TABLE delivery_messages, delivery_work IN ACCESS SHARE MODE") // as pg_dump does
+	check(t, err)
+	migrated := make(chan error, 1)
+	go func() { migrated <- a.db.Migrate(ctx) }()
+	_, err = backup.Exec(ctx, awaitWaiter)
+	check(t, err)
+	a.run(oldPut) // would wait for the backup, behind Migrate
+	a.require("SELECT max(version_id)::text FROM delivery_version", "[1]")
+	check(t, errors.Join(backup.Rollback(ctx), <-migrated))
+	a.require("SELECT count(*)::text FROM delivery_messages WHERE chosen_key IS NULL", "[1]")
+}
+
+// Processes of the last release, with the documented privileges, go on beside and after the migration. Some store
+// messages, and some lock the tables in the other order, as a handler that enqueues does.
+func TestMigrateBesideBusyProcesses(t *testing.T) {
+	t.Parallel()
+	url, role := postgrestest.Database(t), `"app `+rand.Text()+`"`
+	a, ctx := viaPgx.open(t, url, postgres.Options{}, nil), patient(t)
+	a.run("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
+	a.tablesOf(4)
+	a.run("CREATE ROLE " + role + ";" + strings.ReplaceAll(documentedGrants(t), "billing_app", role))
+	old := connect(t, url)
+	asOld := func(sql string) error {
+		_, err := old.Exec(ctx, "SET LOCAL ROLE "+role+"; "+sql)
+		return err
+	}
+	const complete = `SELECT delivery_complete(7, ARRAY(SELECT id FROM delivery_claim(1, 7, 1, '', '1 min')));`
+	check(t, asOld(oldPut+";"+complete))
+	busy, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	for _, sql := range []string{oldPut + "; SELECT pg_sleep(0.01)", complete + "SELECT pg_sleep(0.01);" + oldPut} {
+		running.Go(func() {
+			for busy.Err() == nil {
+				if err := asOld(sql); err != nil {
+					t.Errorf("a running process: %v", err)
+					return
+				}
+			}
+		})
+	}
+	err := a.db.Migrate(ctx)
+	stop()
+	running.Wait()
+	check(t, errors.Join(err, asOld(complete)))
+
+	// An exact copy with another key is not lost where this release has accepted the first.
+	keyed := entry(1)
+	keyed.ChosenKey, keyed.Exact = "a", delivery.Alias{Identity: delivery.Identity{31: 9}}
+	_, err = a.db.Accept(ctx, 1, func() []delivery.Entry { return []delivery.Entry{keyed} })
+	check(t, errors.Join(err, asOld(fmt.Sprintf(`SELECT delivery_put_aliased(1, '{b}', '{""}', '{b}', '{other}', '{b}',
+		'{""}', '{f}', '{1}', ARRAY['\x%s'::bytea], '{""}', '{""}')`, keyed.Exact.Identity))))
+	a.require("SELECT count(*)::text FROM delivery_messages WHERE topic = 'other'", "[1]")
+
+	// Whenever a message was completed, it is purged.
+	check(t, asOld("SELECT delivery_purge(1, clock_timestamp(), 1000000)"))
+	a.require("SELECT count(*)::text FROM delivery_messages WHERE id NOT IN (SELECT id FROM delivery_work)", "[0]")
+}
+
+// A role with the documented privileges can do all that a process does, once the owner has migrated.
+func TestDocumentedGrants(t *testing.T) {
+	t.Parallel()
+	url, role := postgrestest.Database(t), "app_"+strings.ToLower(rand.Text())
+	viaPgx.start(t, url).run("CREATE ROLE " + role + ";" + strings.ReplaceAll(documentedGrants(t), "billing_app", role))
+	a := viaPgx.start(t, url+"&role="+role)
+	a.require("SELECT current_user::text", "["+role+"]")
+	id := a.lease(1)
+	check(t, a.db.TransactOwn(t.Context(), func(tx pgx.Tx) error {
+		return a.db.Settle(t.Context(), tx, token, []delivery.Outcome{{ID: id, Action: delivery.Retry}})
+	}))
+	a.complete(a.lease(2))
+	if n, err := a.db.Purge(t.Context(), a.queue, 0, 10); n != 1 || err != nil {
+		t.Errorf("purged %d messages, %v", n, err)
+	}
+}
+
+func TestHandlersReadThroughPool(t *testing.T) { onBoth(t, readThroughPool, readThroughPool) }
+
+// Two consumers with default options share a pool of two connections.
+func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
+	const messages = 4
+	a := c.start(t, url+"&pool_max_conns=2")
+	ctx, stop := context.WithCancel(patient(t))
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	read := make(chan error, 2*messages)
+	for _, consumer := range []string{"billing", "shipping"} {
+		d, err := delivery.New(a.db, delivery.Options{Consumer: consumer, Batch: 1})
+		check(t, err)
+		check(t, d.Migrate(ctx))
+		d.Handle("orders", func(ctx context.Context, tx Tx, _ delivery.Message) error {
+			err := a.exec(ctx, tx, "SELECT pg_sleep(0.02)") // so that the others begin
+			if err == nil {
+				_, err = a.db.Status(ctx)
+			}
+			read <- err
+			return err
+		})
+		for n := range byte(messages) {
+			_, err := d.Accept(ctx, delivery.Message{Topic: "orders", ContentTopic: "order", Payload: []byte{n}})
+			check(t, err)
+		}
+		running.Go(func() { _ = d.Run(ctx, nil) })
+	}
+	for range cap(read) {
+		select {
+		case err := <-read:
+			check(t, err)
+		case <-ctx.Done():
+			t.Fatal("the handlers are deadlocked on the pool")
+		}
+	}
+}
+
+// At REPEATABLE READ, a handler always loses a row to a faster writer.
+func TestEndlessSerializationFailure(t *testing.T) {
+	t.Parallel()
+	url, ctx := postgrestest.Database(t), patient(t)
+	faster := connect(t, url)
+	a := viaPgx.start(t, url+"&default_transaction_isolation=repeatable%20read")
+	a.run("CREATE TABLE stock AS SELECT 0 AS n")
+	d, err := delivery.New(a.db, delivery.Options{Consumer: "test", Logger: slog.New(slog.DiscardHandler)})
+	check(t, err)
+	check(t, d.Migrate(ctx))
+	d.Handle("orders", func(ctx context.Context, tx pgx.Tx, _ delivery.Message) error {
+		_, err := faster.Exec(ctx, "UPDATE stock SET n = n + 1")
+		return errors.Join(err, a.exec(ctx, tx, "UPDATE stock SET n = n - 1"))
+	})
+	_, err = d.Accept(ctx, delivery.Message{Topic: "orders", ContentTopic: "order"})
+	check(t, err)
+	ctx, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { _ = d.Run(ctx, nil) })
+	for tick := time.Tick(10 * time.Millisecond); ; <-tick {
+		tried, err := a.db.(delivery.Monitor).Attempted(ctx, a.queue, "", 0)
+		if check(t, err); tried.Overdue == 1 && strings.Contains(tried.Postponed, "40001") {
+			return
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package nodriver
+
+import (
+	"database/sql"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func open(t *testing.T, settings string) *sql.DB {
+	t.Helper()
+	db, err := sql.Open("sqlite", "file:"+filepath.Join(t.TempDir(), "app.db")+"?_journal_mode=WAL&_synchronous=FULL"+settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+func TestMacOSNeedsFullFsync(t *testing.T) {
+	const remedy = "_pragma=fullfsync(1)"
+	if err := New(open(t, "")).checkSettings(t.Context(), "darwin"); err == nil || !strings.Contains(err.Error(), remedy) {
+		t.Errorf("got error %v, want %s", err, remedy)
+	}
+	if err := New(open(t, "&"+remedy)).checkSettings(t.Context(), "darwin"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestDatabasesOfOnePoolTakeTurns(t *testing.T) {
+	db := open(t, "")
+	if first := New(db); New(db).turns != first.turns || New(open(t, "")).turns == first.turns {
+		t.Error("want one queue for each pool")
+	}
+}
+
+// SQLite's busy handler tries after 0, 1, 3, 8, 18, 33, 53, 78, 103, 128, 178 and 228 ms, and then every 100 ms.
+func TestPause(t *testing.T) {
+	for held, want := range map[time.Duration]time.Duration{0: 1, 20: 15, 45: 20, 53: 25, 130: 50, 5000: 100} {
+		if got := pause(held*time.Millisecond) - wakeUp; got != want*time.Millisecond {
+			t.Errorf("after %d ms the pause is %v, want %d ms", held, got, want)
+		}
+	}
+}

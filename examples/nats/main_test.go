@@ -1,0 +1,222 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"database/sql"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/msgpath/msgpath/delivery/sqlite"
+)
+
+// TestMain runs the program itself in the processes that the tests start.
+func TestMain(m *testing.M) {
+	if slices.Contains(os.Args, "-nats") {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// start starts a server in dir, and returns the address that follows marker in its log.
+func start(t *testing.T, dir, marker, program string, args ...string) (*exec.Cmd, string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir = dir
+	log, err := cmd.StderrPipe()
+	check(t, err)
+	check(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test kills it
+	var seen strings.Builder
+	for lines := bufio.NewScanner(log); lines.Scan(); fmt.Fprintln(&seen, lines.Text()) {
+		if _, address, found := strings.Cut(lines.Text(), marker); found {
+			go io.Copy(io.Discard, log)
+			return cmd, address
+		}
+	}
+	t.Fatalf("%s has ended:\n%s", program, &seen)
+	return nil, ""
+}
+
+func manual(t *testing.T) string {
+	page, err := os.ReadFile("../../docs/delivery.md")
+	check(t, err)
+	return string(page)
+}
+
+// system is the program, its database and its broker.
+type system struct {
+	*testing.T
+	dir, broker, address string
+	program              *exec.Cmd
+	db                   *sql.DB
+	conn                 *nats.Conn
+}
+
+// newSystem starts the manual's nats-server on a free port, and the program.
+func newSystem(t *testing.T) *system {
+	server, err := exec.LookPath("nats-server")
+	if err != nil {
+		server, err = exec.LookPath("/usr/sbin/nats-server") // Debian's
+	}
+	if err != nil && os.Getenv("MSGPATH_REQUIRE_NATS") == "" {
+		t.Skip("SKIPPED: install nats-server to run this test")
+	}
+	check(t, err)
+	s := &system{T: t, dir: t.TempDir()}
+	args := strings.Fields(regexp.MustCompile(`(?m)^nats-server ([^&\n]*)`).FindStringSubmatch(manual(t))[1])
+	_, s.broker = start(t, s.dir, "Listening for client connections on ", server, append(args, "-p", "-1")...)
+	s.conn, err = nats.Connect(s.broker)
+	check(t, err)
+	t.Cleanup(s.conn.Close)
+	s.restart()
+	s.db, err = sqlite.Open(filepath.Join(s.dir, "billing.db"))
+	check(t, err)
+	t.Cleanup(func() { _ = s.db.Close() })
+	return s
+}
+
+func (s *system) restart() {
+	program, err := os.Executable()
+	check(s.T, err)
+	s.program, s.address = start(s.T, s.dir, "listening on ", program, "-nats", s.broker, "-listen", "127.0.0.1:0")
+}
+
+func (s *system) request(method, path, key, body string) (string, error) {
+	r, err := http.NewRequestWithContext(s.Context(), method, "http://"+s.address+path, strings.NewReader(body))
+	check(s.T, err)
+	r.Header.Set("Idempotency-Key", key)
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	return fmt.Sprint(response.StatusCode, " ", string(text)), err
+}
+
+func (s *system) number(query string) (n int) {
+	check(s.T, s.db.QueryRow(query).Scan(&n))
+	return n
+}
+
+// announced waits until nothing is pending, and returns the payloads in the stream.
+func (s *system) announced() (payloads []string) {
+	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
+	defer cancel()
+	for tick := time.Tick(10 * time.Millisecond); s.number("SELECT count(*) FROM delivery_work") > 0; <-tick {
+		check(s.T, ctx.Err())
+	}
+	js, err := jetstream.New(s.conn)
+	check(s.T, err)
+	stream, err := js.Stream(ctx, "INVOICES")
+	check(s.T, err)
+	for i := range stream.CachedInfo().State.Msgs {
+		m, err := stream.GetMsg(ctx, i+1)
+		check(s.T, err)
+		payloads = append(payloads, string(m.Data))
+	}
+	return payloads
+}
+
+// TestManual requires that docs/delivery.md shows this program, and runs its request.
+func TestManual(t *testing.T) {
+	program, err := os.ReadFile("main.go")
+	check(t, err)
+	if !strings.Contains(manual(t), "```go\n"+string(program)+"```") {
+		t.Error("docs/delivery.md does not show main.go as it is")
+	}
+	s := newSystem(t)
+	curl := strings.ReplaceAll(regexp.MustCompile(`(?m)^curl .*`).FindString(manual(t)), "127.0.0.1:8080", s.address)
+	for _, want := range []string{"accepted\n", "duplicate\n"} {
+		if got, err := exec.Command("sh", "-c", curl).Output(); err != nil || string(got) != want {
+			t.Errorf("%s: got %q, %v, want %q", curl, got, err, want)
+		}
+	}
+	for key, want := range map[string]string{"order-1": "409", "": "400"} {
+		if got, err := s.request("POST", "/orders", key, "{}"); !strings.HasPrefix(got, want) {
+			t.Errorf("another order with the key %q: got %q, %v, want %s", key, got, err, want)
+		}
+	}
+	if got := s.announced(); !slices.Equal(got, []string{`{"order": 1}`}) {
+		t.Errorf("the stream has %q", got)
+	}
+	if page, err := s.request("GET", "/metrics", "", ""); !strings.Contains(page, `msgpath_delivery_work_total{outcome="published"} 1`) {
+		t.Errorf("got the metrics %s, %v", page, err)
+	}
+	check(t, s.program.Process.Signal(syscall.SIGTERM))
+	check(t, s.program.Wait())
+}
+
+// TestKilled kills the program as soon as the broker has received the invoice of the last order, which the outbox
+// has seldom noted by then. It goes on until some invoices were published twice.
+func TestKilled(t *testing.T) {
+	s := newSystem(t)
+	published, err := s.conn.SubscribeSync("invoices") // sees what JetStream drops too
+	check(t, err)
+	check(t, s.conn.Flush())
+	var want []string
+	seen, repeated := make(map[string]bool), 0
+	next := func() {
+		m, err := published.NextMsg(time.Minute)
+		check(t, err)
+		if seen[string(m.Data)] {
+			repeated++
+		}
+		seen[string(m.Data)] = true
+	}
+	for round := 0; round < 5 || repeated == 0; round++ {
+		if round == 100 {
+			t.Fatal("no kill has hit between a publication and its commit")
+		}
+		first := len(want)
+		post := func(answer string) {
+			for n := first; n < first+20; n++ {
+				if got, err := s.request("POST", "/orders", fmt.Sprint(n), fmt.Sprintf(`{"number": %d}`, n)); got != answer {
+					t.Fatalf("order %d: got %q, %v, want %q", n, got, err, answer)
+				}
+			}
+		}
+		for n := range 20 {
+			want = append(want, fmt.Sprintf(`{"order": %d}`, first+n))
+		}
+		post("200 accepted\n")
+		for !seen[want[len(want)-1]] {
+			next()
+		}
+		check(t, s.program.Process.Kill())
+		_ = s.program.Wait()
+		_, err := s.db.Exec("UPDATE delivery_work SET available_at = 0") // instead of a minute's wait for the leases
+		check(t, err)
+		s.restart()
+		post("200 duplicate\n")
+	}
+	if got := s.announced(); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
+		t.Errorf("the stream has %d invoices, want each of %d once: %q", len(got), len(want), got)
+	}
+	if all, different := s.number("SELECT count(*) FROM invoices"), s.number("SELECT count(DISTINCT number) FROM invoices"); all != len(want) || different != all {
+		t.Errorf("%d orders have %d invoices, of which %d differ", len(want), all, different)
+	}
+	t.Logf("%d orders, %d publications repeated", len(want), repeated)
+}
