@@ -9,10 +9,13 @@ import (
 )
 
 type deliveryCommand struct {
-	Status  deliveryStatusCommand  `cmd:"" help:"Show all queues and their problems. Exit code 1 if there are any."`
-	Dead    deliveryDeadCommand    `cmd:"" help:"List dead letters, which are no longer retried. With an id, show history and payload."`
-	Requeue deliveryRequeueCommand `cmd:"" help:"Retry dead letters."`
-	Replay  deliveryReplayCommand  `cmd:"" help:"Handle or publish completed messages again."`
+	Status    deliveryStatusCommand    `cmd:"" help:"Show all queues and their problems. Exit code 1 if there are any."`
+	Dead      deliveryDeadCommand      `cmd:"" help:"List dead letters, which are no longer retried. With an id, show history and payload."`
+	Requeue   deliveryRequeueCommand   `cmd:"" help:"Retry dead letters."`
+	Replay    deliveryReplayCommand    `cmd:"" help:"Handle or publish completed messages again."`
+	Retry     deliveryRetryCommand     `cmd:"" help:"Retry messages now that wait for their next attempt."`
+	Discard   deliveryDiscardCommand   `cmd:"" help:"Give up dead letters. Later copies of them are still duplicates."`
+	Completed deliveryCompletedCommand `cmd:"" help:"Count completed messages, including discarded ones. Reads all receipts."`
 }
 
 // deliveryDatabase is an application's database, as the command line names it.
@@ -29,7 +32,7 @@ func (d deliveryDatabase) use(ctx context.Context, out *output, json bool, run f
 	}
 	defer q.Close()
 	result := queues.Output{Stdout: out.stdout, Stderr: out.stderr, JSON: json}
-	err = run(q, &result)
+	err = q.Run(&result, run)
 	out.code = result.Code
 	return err
 }
@@ -95,4 +98,36 @@ type deliveryReplayCommand struct {
 // Run makes completed messages due.
 func (c *deliveryReplayCommand) Run(ctx context.Context, out *output) error {
 	return c.use(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Replay(ctx, o, c.IDs, string(c.Reason)) })
+}
+
+type deliveryRetryCommand struct {
+	deliveryDatabase
+	IDs    []int64 `arg:"" name:"id" help:"Ids of messages that have failed or were postponed."`
+	Reason why     `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
+}
+
+// Run ends the backoff of messages.
+func (c *deliveryRetryCommand) Run(ctx context.Context, out *output) error {
+	return c.use(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Retry(ctx, o, c.IDs, string(c.Reason)) })
+}
+
+type deliveryDiscardCommand struct {
+	deliveryDatabase
+	IDs    []int64 `arg:"" name:"id" help:"Ids of dead letters."`
+	Reason why     `required:"" placeholder:"WHY" help:"Kept in the history of each message."`
+}
+
+// Run completes dead messages without effect.
+func (c *deliveryDiscardCommand) Run(ctx context.Context, out *output) error {
+	return c.use(ctx, out, false, func(q *queues.Queues, o *queues.Output) error { return q.Discard(ctx, o, c.IDs, string(c.Reason)) })
+}
+
+type deliveryCompletedCommand struct {
+	deliveryDatabase
+	JSON bool `name:"json" help:"Write JSON, an object for each queue."`
+}
+
+// Run counts the completed messages.
+func (c *deliveryCompletedCommand) Run(ctx context.Context, out *output) error {
+	return c.use(ctx, out, c.JSON, func(q *queues.Queues, o *queues.Output) error { return q.CountCompleted(ctx, o) })
 }

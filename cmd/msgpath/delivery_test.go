@@ -57,8 +57,8 @@ func runDeliveryScript(t *testing.T, database, shown string) {
 	})
 }
 
-// bill has a consumer accept five messages: 1 is completed and its payload deleted, 2 is completed, 3
-// and 4 are dead, and 5 has failed once.
+// bill has a consumer accept seven messages: 1 is completed and its payload deleted, 2 is completed, 3,
+// 4 and 6 are dead, and 5 and 7 have failed once.
 func bill[Tx any](t *testing.T, db delivery.Database[Tx]) {
 	ctx := t.Context()
 	check := func(err error) {
@@ -78,6 +78,8 @@ func bill[Tx any](t *testing.T, db delivery.Database[Tx]) {
 		{Action: delivery.Done},
 		{Action: delivery.Bury, Reason: "no customer 4711\nin \x1b[31mtable customers"},
 		{Action: delivery.Bury, Reason: strings.Repeat("connection refused ", 10)},
+		{Action: delivery.Retry, Reason: "tax table is locked", After: time.Hour},
+		{Action: delivery.Bury, Reason: "not JSON"},
 		{Action: delivery.Retry, Reason: "tax table is locked", After: time.Hour},
 	} {
 		order := delivery.Message{Topic: "orders", ContentTopic: "/shop/1/order/json", Payload: fmt.Appendf(nil, `{"number": %d}`, i+1)}

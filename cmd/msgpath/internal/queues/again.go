@@ -11,12 +11,22 @@ import (
 
 // Requeue makes dead messages due.
 func (q *Queues) Requeue(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.again(ctx, out, ids, reason, q.Operator.Requeue, "requeued", "it is completed or due already, or does not exist")
+	return q.again(ctx, out, ids, reason, q.Database.Requeue, "requeued", "it is completed or pending, or does not exist")
+}
+
+// Retry makes messages due that wait for their next attempt.
+func (q *Queues) Retry(ctx context.Context, out *Output, ids []int64, reason string) error {
+	return q.again(ctx, out, ids, reason, q.Database.Retry, "retried", "it is completed, due or being attempted, or does not exist")
+}
+
+// Discard completes dead messages without effect.
+func (q *Queues) Discard(ctx context.Context, out *Output, ids []int64, reason string) error {
+	return q.again(ctx, out, ids, reason, q.Database.Discard, "discarded", "it is completed or pending, or does not exist")
 }
 
 // Replay makes completed messages due.
 func (q *Queues) Replay(ctx context.Context, out *Output, ids []int64, reason string) error {
-	return q.again(ctx, out, ids, reason, q.Operator.Replay, "replayed", "its payload is deleted, or it is due already, or does not exist")
+	return q.again(ctx, out, ids, reason, q.Database.Replay, "replayed", "its payload is deleted, or it is pending, or does not exist")
 }
 
 // RequeueAll makes all dead messages due.
@@ -32,7 +42,7 @@ func (q *Queues) RequeueAll(ctx context.Context, out *Output, reason string) err
 		}
 		requeued := 0
 		for page := range slices.Chunk(ids, pageSize) {
-			n, err := q.Operator.Requeue(ctx, s.ID, page, reason)
+			n, err := q.Database.Requeue(ctx, s.ID, page, reason)
 			if err != nil {
 				return err
 			}
@@ -49,7 +59,7 @@ func (q *Queues) RequeueAll(ctx context.Context, out *Output, reason string) err
 	return nil
 }
 
-// again calls act, which is Requeue or Replay, for each message, and prints done or why not. The
+// again calls act for each message, and prints done or why not. The
 // exit code is 1 if act refused a message; unknown says why if nothing is stuck.
 func (q *Queues) again(ctx context.Context, out *Output, ids []int64, reason string,
 	act func(ctx context.Context, queue int64, ids []int64, reason string) (int, error), done, unknown string,
@@ -73,10 +83,16 @@ func (q *Queues) again(ctx context.Context, out *Output, ids []int64, reason str
 			return err
 		}
 		because := "it is dead: requeue it"
-		if t.ID == 0 {
+		switch {
+		case t.ID == 0:
 			because = unknown
-		} else if !t.Due.IsZero() {
-			because = "it will be retried anyway, at " + t.Due.Local().Format(time.DateTime)
+		case t.Due.IsZero():
+		case done == "retried":
+			because = "it is due or being attempted already"
+		case done == "discarded":
+			because = "it is not dead, and will be retried at " + t.Due.Local().Format(time.DateTime)
+		default:
+			because = "it will be retried anyway, at " + t.Due.Local().Format(time.DateTime) + `; "msgpath delivery retry" does it now`
 		}
 		fmt.Fprintf(out.Stdout, "%d: not %s: %s\n", id, done, because)
 	}

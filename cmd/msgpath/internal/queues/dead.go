@@ -18,7 +18,7 @@ func (q *Queues) Dead(ctx context.Context, out *Output, ids []int64) error {
 			return err
 		case t.ID == 0:
 			out.Code = verdict.ExitFailed
-			fmt.Fprintf(out.Stderr, "msgpath: message %d is not dead, but completed or due, or does not exist\n", id)
+			fmt.Fprintf(out.Stderr, "msgpath: message %d is not dead, but completed or pending, or does not exist\n", id)
 		case out.JSON:
 			err = t.writeJSON(out.Stdout)
 		default:
@@ -63,7 +63,8 @@ func (q *Queues) Dead(ctx context.Context, out *Output, ids []int64) error {
 			fmt.Fprintf(out.Stdout, "… and %d more; --json lists all\n", total-listed)
 		}
 		fmt.Fprintf(out.Stdout, "\nHistory and payload of one:\n  msgpath delivery dead %s %d\n"+
-			"When the cause is repaired, try them again:\n  msgpath delivery requeue %[1]s --all --reason \"…\"\n", q.name, first)
+			"When the cause is repaired, try them again:\n  msgpath delivery requeue %[1]s --all --reason \"…\"\n"+
+			"Or give one up:\n  msgpath delivery discard %[1]s %[2]d --reason \"…\"\n", q.name, first)
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ func direction(q delivery.Queue) string {
 // reason returns why the last attempt failed.
 func (t tried) reason() string {
 	for _, e := range slices.Backward(t.History) {
-		if reason := cmp.Or(e.Reason, e.What); e.What != "requeued" && e.What != "replayed" {
+		if reason := cmp.Or(e.Reason, e.What); e.Attempt != 0 { // not of an operator
 			return printable(reason)
 		}
 	}
