@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
@@ -91,44 +92,60 @@ func trickle(t *testing.T, n *node) {
 	dialFrom(t, h, n, pubsub.GossipSubID_v11).graft(topicA)
 }
 
+var attacks = map[string]func(*testing.T, *node){
+	"flood":            func(t *testing.T, n *node) { flood(t, n, 1000, true) },
+	"invalid messages": func(t *testing.T, n *node) { flood(t, n, 100, false) },
+	"copies":           floodCopies,
+	"control flood":    floodControl,
+	"silent peers":     silence,
+	"flood beside silent and slow peers": func(t *testing.T, n *node) {
+		silence(t, n)
+		trickle(t, n)
+		flood(t, n, 1000, true)
+	},
+}
+
 // TestHonestPeers: a publisher and a subscriber know only one node. While others attack that
 // node, the subscriber gets at least 99 % of the messages.
 func TestHonestPeers(t *testing.T) {
 	heavy(t)
-	const messages, honestSize, interval = 200, 2000, 10 * time.Millisecond
-	for name, attack := range map[string]func(*testing.T, *node){
-		"flood":            func(t *testing.T, n *node) { flood(t, n, 1000, true) },
-		"invalid messages": func(t *testing.T, n *node) { flood(t, n, 100, false) },
-		"copies":           floodCopies,
-		"control flood":    floodControl,
-		"silent peers":     silence,
-		"flood beside silent and slow peers": func(t *testing.T, n *node) {
-			silence(t, n)
-			trickle(t, n)
-			flood(t, n, 1000, true)
-		},
-	} {
+	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
-			p2ptest.Simulate(t, func(t *testing.T) {
-				var got count
-				honest := func(_ context.Context, env *message.Envelope) error {
-					if len(env.Bytes()) > honestSize {
-						got.add()
-					}
-					return nil
-				}
-				attacked, publisher, subscriber := start(t, Options{Path: PathZerocopy}), start(t, Options{}), start(t, Options{Stages: []Stage{honest}})
-				attack(t, attacked)
-				connect(t, publisher, attacked)
-				connect(t, attacked, subscriber) // so it reads no faster than a flood comes
-				tick := time.NewTicker(interval)
-				defer tick.Stop()
-				for i := range messages {
-					<-tick.C
-					publisher.publish(topicA, sample(i, honestSize))
-				}
-				got.wait(t, "honest messages", messages*99/100)
-			})
+			p2ptest.Simulate(t, func(t *testing.T) { requireHonestDeliveries(t, attack) })
 		})
 	}
+}
+
+// TestHonestPeersInRealTime: in virtual time an attack cannot take the CPU from honest peers.
+func TestHonestPeersInRealTime(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	for name, attack := range attacks {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			requireHonestDeliveries(t, attack)
+		})
+	}
+}
+
+func requireHonestDeliveries(t *testing.T, attack func(*testing.T, *node)) {
+	const messages, honestSize, interval = 200, 2000, 10 * time.Millisecond
+	var got count
+	honest := func(_ context.Context, env *message.Envelope) error {
+		if len(env.Bytes()) > honestSize {
+			got.add()
+		}
+		return nil
+	}
+	attacked, publisher, subscriber := start(t, Options{Path: PathZerocopy}), start(t, Options{}), start(t, Options{Stages: []Stage{honest}})
+	attack(t, attacked)
+	connect(t, publisher, attacked)
+	connect(t, attacked, subscriber) // so it reads no faster than a flood comes
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for i := range messages {
+		<-tick.C
+		publisher.publish(topicA, sample(i, honestSize))
+	}
+	got.wait(t, "honest messages", messages*99/100)
 }
