@@ -145,7 +145,9 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 			}
 			w.count(written)
 			h.progress = h.progress || slices.ContainsFunc(written, advances)
-			h.ready = append(h.ready, t.left...)
+			if slow == nil { // or the hand has them already, and a job that is twice in a transaction would have two effects
+				h.ready = append(h.ready, t.left...)
+			}
 			return
 		case isHung:
 			failed, others := split(jobs, hung.id)

@@ -208,7 +208,7 @@ func (m mode) drainDelivery(b *testing.B, pool *pgxpool.Pool) float64 {
 	if err := <-stopped; err != nil {
 		b.Fatal(err)
 	}
-	m.verify(b, pool, &handled, "delivery_messages, delivery_receipts, delivery_work")
+	m.verify(b, pool, &handled, "delivery_messages, delivery_receipts, delivery_work, delivery_completions")
 	return float64(m.backlog) / took.Seconds()
 }
 
