@@ -132,8 +132,8 @@ witness: need-go ## cross-check msgpath.lock against an independent trace
 	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./cmd/msgpath/internal/trace
 
 .PHONY: trace-stability
-trace-stability: need-go ## trace unchanged gRPC and gossipsub benchmarks REPEATS=50 times and require no false failure
-	MSGPATH_SLOW_TESTS=1 MSGPATH_TRACE_REPEATS=$(or $(REPEATS),50) go test -count=1 -timeout=30m -run=TestStability -v ./cmd/msgpath/internal/trace
+trace-stability: need-go ## trace unchanged gRPC, gossipsub, fasthttp and connect-go benchmarks REPEATS=50 times and require no false failure
+	MSGPATH_SLOW_TESTS=1 MSGPATH_TRACE_REPEATS=$(or $(REPEATS),50) go test -count=1 -timeout=60m -run=TestStability -v ./cmd/msgpath/internal/trace
 
 .PHONY: trace-overhead
 trace-overhead: need-go ## measure the CPU time that tracing adds to a gossipsub message, in 60 interleaved pairs

@@ -36,7 +36,7 @@ func (r *Record) Headline(path string) string {
 		what += " at " + path
 	}
 	if run.Unit != UnitEstimate || len(r.Chains) == 0 {
-		return name + ": " + what + x.workOnEach(run) + "."
+		return name + ": " + what + x.workOnEach(run) + "." + x.costsOfEach(run)
 	}
 	text := name + ": in total " + r.totals(run) + "."
 	if run.Estimated > 0 {
@@ -52,7 +52,7 @@ func (x *Index) workOnEach(run Run) string {
 	for i, event := range Events {
 		count := math.Round(100*Median(x.Values(run.Series, exactMetrics[i], Where{}))) / 100
 		switch {
-		case !(count > 0):
+		case !(count > 0) || isCost(event):
 		case event == "copy" && run.Unit != "": // most copies are of a part of a message
 			bytes := Median(x.Values(run.Series, "copied bytes/msg", Where{}))
 			copies = fmt.Sprintf(" with %s in %s", FormatValue("bytes", bytes), counted(count, "copy", "copies"))
@@ -75,6 +75,26 @@ func (x *Index) workOnEach(run Run) string {
 		return ", with no event"
 	}
 	return ""
+}
+
+// costsOfEach returns " Each takes 7 allocations (4.32 kB) and 1 write.", or "" if there are none.
+func (x *Index) costsOfEach(run Run) string {
+	var costs []string
+	for i, event := range Events {
+		count := math.Round(100*Median(x.Values(run.Series, exactMetrics[i], Where{}))) / 100
+		switch {
+		case !(count > 0) || !isCost(event):
+		case event == "alloc":
+			bytes := Median(x.Values(run.Series, exactMetrics[len(Events)+i], Where{}))
+			costs = append(costs, counted(count, "allocation", "allocations")+" ("+FormatValue("bytes", bytes)+")")
+		default:
+			costs = append(costs, counted(count, event, event+"s"))
+		}
+	}
+	if len(costs) == 0 {
+		return ""
+	}
+	return " Each takes " + sentenceList(costs) + "."
 }
 
 // totals returns "1.00 MB decoded (500 events) and 300 B copied (2 events)" for a run without messages.

@@ -18,6 +18,7 @@ var Verbs = map[string][2]string{
 	"decode": {"decodes", "decoded"}, "hash": {"hashes", "hashed"}, "id_hash": {"computes the gossip id of", "hashed for the gossip id"},
 	"encode": {"encodes", "encoded"}, "copy": {"copies", "copied"}, "sign": {"signs", "signed"}, "verify": {"verifies", "verified"},
 	"compress": {"compresses", "compressed"}, "decompress": {"decompresses", "decompressed"},
+	"alloc": {"allocates for", "allocated"}, "read": {"reads", "read"}, "write": {"writes", "written"},
 }
 
 // ShortLine returns a source line with the last folder alone, as relay/validate.go:86. It skips
@@ -124,7 +125,7 @@ func (l *ledger) tells(path string) bool {
 }
 
 // shownFindings and shownMinor are how many lines fit a screen with the rest: of findings, and
-// each of own copies and of events in libraries.
+// each of own copies, of own allocations, and of allocations and other events in libraries.
 const shownFindings, shownMinor = 12, 10
 
 // rare is the number of events per message below which a call site is hidden.
@@ -244,7 +245,7 @@ func (l *ledger) writeSeries(series string) {
 	sites, hidden := l.shownSites(series)
 	for _, c := range sites {
 		group, note := strings.TrimSpace(c.Event+" "+c.Codec), ""
-		if c.Event == "copy" {
+		if c.Event == "copy" || isCost(c.Event) {
 			group, note = c.Event, c.Codec
 		}
 		if c.Library {
@@ -319,7 +320,7 @@ func (l *ledger) addTotals(t *groupedTable, path string) {
 func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 	sites = CallSites(l.traces, path)
 	if !l.all {
-		least, shown := rare, make(map[bool]int) // by whether in libraries
+		least, shown := rare, make(map[[2]bool]int)
 		if runs := l.traces[0].runsWith(path); len(runs) > 0 {
 			least *= float64(max(runs[0].Estimated, 1))
 		}
@@ -327,20 +328,21 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 		sites = nil
 		for _, c := range all {
 			small := slices.Max(c.Count) < least && slices.Max(c.Bytes) < slices.Max(all[0].Bytes)/100
-			if small || (c.Library || c.Event == "copy") && shown[c.Library] >= shownMinor {
+			minor, group := c.Library || c.Event == "copy" || c.Event == "alloc", [2]bool{c.Library, c.Event == "alloc"}
+			if small || minor && shown[group] >= shownMinor {
 				hidden++
 				continue
 			}
-			if sites = append(sites, c); c.Library || c.Event == "copy" {
-				shown[c.Library]++
+			if sites = append(sites, c); minor {
+				shown[group]++
 			}
 		}
 	}
 	order := func(c CallSite) string {
-		if c.Event == "copy" {
+		if c.Event == "copy" || isCost(c.Event) {
 			c.Codec = ""
 		}
-		return fmt.Sprint(c.Library, slices.Index(Events, c.Event), c.Codec)
+		return fmt.Sprintf("%t %t %02d %s", isCost(c.Event), c.Library, slices.Index(Events, c.Event), c.Codec)
 	}
 	slices.SortStableFunc(sites, func(a, b CallSite) int { return cmp.Compare(order(a), order(b)) })
 	return sites, hidden
@@ -360,7 +362,7 @@ func (l *ledger) writeChains(chains []Chain, factor float64, when string) {
 // writeStartup says how much work of a single trace is in no figure per message.
 func (l *ledger) writeStartup(path string) {
 	run := l.traces[0].runsWith(path)[0]
-	chains := slices.DeleteFunc(slices.Clone(l.traces[0].Startup), func(c Chain) bool { return c.Series != run.Series || c.Run != run.Number })
+	chains := slices.DeleteFunc(slices.Clone(l.traces[0].Startup), func(c Chain) bool { return c.Series != run.Series || c.Run != run.Number || isCost(c.Event) && !l.all })
 	count, bytes, messages := 0.0, 0.0, float64(run.Messages)
 	for _, c := range chains {
 		count, bytes = count+c.Count*messages, bytes+c.Bytes*messages

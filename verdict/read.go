@@ -55,7 +55,7 @@ func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) 
 			return Record{}, fmt.Errorf("%s has %s %s and %s has %s: give files of runs under the same conditions", textfile.Name(names[0]), other, records[0].Condition(other), name, record.Condition(other))
 		}
 		if record.HasUnits() != records[0].HasUnits() {
-			return Record{}, fmt.Errorf("only one of %s and %s comes from a trace of format 2: give files of one format", textfile.Name(names[0]), name)
+			return Record{}, fmt.Errorf("only one of %s and %s comes from a trace of format 2 or later: give files of one format", textfile.Name(names[0]), name)
 		}
 	}
 	keepPackagesApart(records)
@@ -93,6 +93,8 @@ var readers = map[format]func(text []byte) (Record, error){
 	formatLock: readLock, formatTrace: readTrace, formatBench: readBench,
 }
 
+var convertedTrace = regexp.MustCompile(`^\x{feff}?` + analysis.Head + `[23]\r`)
+
 var trailingSpaces = regexp.MustCompile(`(?m) +$`)
 
 func readFormat(data []byte) (Record, format, error) {
@@ -103,7 +105,7 @@ func readFormat(data []byte) (Record, format, error) {
 		}
 		return r, formatTrace, err
 	}
-	if bytes.HasPrefix(bytes.TrimPrefix(data, []byte("\ufeff")), []byte(analysis.Head+"2\r")) {
+	if convertedTrace.Match(data) {
 		return Record{}, "", errors.New("line 1: this trace is binary and was converted as text: copy the original unchanged")
 	}
 	text, err := textfile.Decode(data)

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/trace/analysis"
 )
 
 // Kind and SchemaVersion mark a Record in JSON.
@@ -67,7 +69,7 @@ type Place struct {
 	Series
 	Node  string `json:"node" jsonschema:"name of the node, as A"`
 	Site  string `json:"site" jsonschema:"declared call site, as relay.validator; in a trace a function, as relay.(*Topic).validate"`
-	Event string `json:"event" jsonschema:"decode, hash, id_hash, encode, copy, sign, verify, compress or decompress"`
+	Event string `json:"event" jsonschema:"decode, hash, id_hash, encode, copy, sign, verify, compress, decompress, alloc, read or write"`
 }
 
 // Fact is how often an event happened in one run, and with how many bytes, both for each
@@ -79,7 +81,8 @@ type Fact struct {
 	Count float64 `json:"count" jsonschema:"events for each message"`
 	Bytes float64 `json:"bytes" jsonschema:"bytes for each message"`
 
-	Steady float64 `json:"steady,omitempty" jsonschema:"of a trace: count without its dependence on sizes, buffer growth and scheduling"`
+	Steady      float64 `json:"steady,omitempty" jsonschema:"of a trace: count without its dependence on sizes, buffer growth and scheduling; of allocations only those of own code"`
+	SteadyBytes float64 `json:"steadyBytes,omitempty" jsonschema:"of a trace's allocations: bytes of those that every message makes"`
 }
 
 // Line names the source lines that caused the events of a place.
@@ -113,6 +116,8 @@ type Run struct {
 
 	SizeFrom   string  `json:"sizeFrom,omitempty" jsonschema:"of a trace: declared if b.SetBytes gives the size of a message, copies if only they show it"`
 	CopyStacks float64 `json:"copyStacks,omitempty" jsonschema:"of a trace: call stacks that copy, per message and each at most once"`
+
+	Source Source `json:"-"` // of a trace, since format 3
 }
 
 // Node is one node of a run.
@@ -133,14 +138,14 @@ const (
 )
 
 // Events are what is counted, in the order in which tables show them.
-var Events = []string{"decode", "hash", "id_hash", "encode", "copy", "sign", "verify", "compress", "decompress"}
+var Events = []string{"decode", "hash", "id_hash", "encode", "copy", "sign", "verify", "compress", "decompress", "alloc", "read", "write"}
 
 // CounterEvents are the events that package counters counts.
 var CounterEvents = Events[:5:5]
 
-// TraceEvents are the events that msgpath trace counts. To a trace, a gossip id is a hash
-// like any other.
-var TraceEvents = slices.DeleteFunc(slices.Clone(Events), func(event string) bool { return event == "id_hash" })
+// TraceEvents are the kinds of work on a message that msgpath trace counts. To a trace, a gossip id
+// is a hash like any other. Since format 3 it also counts heap allocations and system calls.
+var TraceEvents = slices.Clone(analysis.Events)
 
 // eventMetrics are the sums of facts that can be asked for as metrics: how often an event
 // happened, and with how many bytes.
@@ -157,6 +162,9 @@ var eventMetrics = map[string]struct {
 	"signature checks/msg": {"verify", false}, "verified bytes/msg": {"verify", true},
 	"compressions/msg": {"compress", false}, "compressed bytes/msg": {"compress", true},
 	"decompressions/msg": {"decompress", false}, "decompressed bytes/msg": {"decompress", true},
+	"heap allocations/msg": {"alloc", false}, "heap-allocated bytes/msg": {"alloc", true},
+	"read syscalls/msg": {"read", false}, "syscall-read bytes/msg": {"read", true},
+	"write syscalls/msg": {"write", false}, "syscall-written bytes/msg": {"write", true},
 }
 
 // Metrics of samples that msgpath measures itself. A Go benchmark brings its own.

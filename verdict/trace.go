@@ -28,6 +28,15 @@ type Call struct {
 	Line     string `json:"line" jsonschema:"as import/path/file.go:12"`
 }
 
+// Source is what a trace knows about the program's own source, as it was compiled.
+type Source struct {
+	Texts        map[string]string // of the lines that are in call stacks, as "codec/frame.go:23"
+	Fingerprints map[string]string // by file, as "codec/frame.go": four characters for each line
+}
+
+// isCost reports whether an event is an allocation or a system call.
+func isCost(event string) bool { return slices.Contains(analysis.Costs, event) }
+
 // Chain is one call stack by which a traced program came to an event. Its numbers times the
 // Messages of its run, or 1 if that has none, are exact totals.
 type Chain struct {
@@ -43,6 +52,10 @@ type Chain struct {
 
 	Caller    Call `json:"caller,omitzero" jsonschema:"the next function of the program's own modules that leads to the call site"`
 	InFormat1 bool `json:"inFormat1,omitempty" jsonschema:"traces of format 1 had such events too, so it is compared with their locks"`
+	NewCodec  bool `json:"newCodec,omitempty" jsonschema:"traces of format 2 did not cover the codec, so it is not compared with them"`
+
+	Steady      float64 `json:"steady,omitempty" jsonschema:"its part of the steady count of a fact"`
+	SteadyBytes float64 `json:"steadyBytes,omitempty" jsonschema:"its part of the steady bytes of a fact"`
 }
 
 // Kinds of findings.
@@ -99,14 +112,22 @@ func readTrace(data []byte) (Record, error) {
 	for _, settings := range []map[string]string{r.Environment, r.Settings} {
 		maps.DeleteFunc(settings, func(_, value string) bool { return value == "" })
 	}
+	var source Source
+	if len(t.Fingerprints) > 0 {
+		source = Source{t.Texts, t.Fingerprints}
+	}
 	numbers, facts := make(map[Series]int), newFactSums()
+	pkg := strings.TrimSuffix(t.Command, ".test")
+	if pkg == "command-line-arguments" || noWord(pkg) { // of go run FILE
+		pkg = ""
+	}
 	for _, run := range t.Runs {
 		series := Series{run.Scenario, run.Path}
 		numbers[series]++
 		r.addTracedRun(Run{
-			Series: series, Number: numbers[series], Package: strings.TrimSuffix(t.Command, ".test"), Messages: run.Messages, Unusable: run.Invalid, Traced: true, Unit: run.Unit, Estimated: run.Estimated,
-			SizeFrom: run.SizeFrom, CopyStacks: run.CopyStacks,
-			Counted: t.Counted, Nodes: []Node{{Name: "-", Role: RoleAll, Delivered: run.Messages}},
+			Series: series, Number: numbers[series], Messages: run.Messages, Unusable: run.Invalid, Traced: true, Unit: run.Unit, Estimated: run.Estimated,
+			SizeFrom: run.SizeFrom, CopyStacks: run.CopyStacks, Package: pkg, Source: source,
+			Counted: run.Counted, Nodes: []Node{{Name: "-", Role: RoleAll, Delivered: run.Messages}},
 		}, run, facts)
 	}
 	for _, chains := range [][]Chain{r.Chains, r.Startup} {
@@ -134,6 +155,7 @@ func (r *Record) addTracedRun(run Run, of analysis.Run, facts *factSums) {
 		chain := Chain{
 			Place: Place{run.Series, "-", site.Function, c.Event}, Run: run.Number, Codec: c.Codec, Library: c.Library, Line: site.Line,
 			Count: c.Count / divisor, Bytes: c.Bytes / divisor, Seconds: c.Seconds / divisor, Caller: Call(c.Caller), InFormat1: c.InFormatOne,
+			NewCodec: c.NewCodec, Steady: c.Steady / divisor, SteadyBytes: c.SteadyBytes / divisor,
 		}
 		for _, frame := range c.Frames {
 			chain.Frames = append(chain.Frames, frame.Function+" "+frame.Line)
@@ -144,7 +166,7 @@ func (r *Record) addTracedRun(run Run, of analysis.Run, facts *factSums) {
 			r.Chains = append(r.Chains, chain)
 		}
 		if !c.Startup && messages > 0 {
-			facts.add(Fact{Place: chain.Place, Run: run.Number, Count: c.Count, Bytes: c.Bytes, Steady: c.Steady}, messages, chain)
+			facts.add(Fact{Place: chain.Place, Run: run.Number, Count: c.Count, Bytes: c.Bytes, Steady: c.Steady, SteadyBytes: c.SteadyBytes}, messages, chain)
 		}
 	}
 	for _, f := range of.Findings {
@@ -169,7 +191,7 @@ func newFactSums() *factSums {
 func (s *factSums) add(total Fact, messages float64, c Chain) {
 	key := Fact{Place: total.Place, Run: total.Run}
 	sum := s.totals[key]
-	s.totals[key] = Fact{total.Place, total.Run, sum.Count + total.Count, sum.Bytes + total.Bytes, sum.Steady + total.Steady}
+	s.totals[key] = Fact{total.Place, total.Run, sum.Count + total.Count, sum.Bytes + total.Bytes, sum.Steady + total.Steady, sum.SteadyBytes + total.SteadyBytes}
 	s.messages[runKey{total.Series, total.Run}] = messages
 	if s.callers[c.Place] == nil {
 		s.callers[c.Place] = make(map[string][]string)
@@ -182,7 +204,7 @@ func (s *factSums) add(total Fact, messages float64, c Chain) {
 func (s *factSums) result() (facts []Fact, lines []Line) {
 	for _, f := range s.totals {
 		n := s.messages[runKey{f.Series, f.Run}]
-		facts = append(facts, Fact{f.Place, f.Run, f.Count / n, f.Bytes / n, f.Steady / n})
+		facts = append(facts, Fact{f.Place, f.Run, f.Count / n, f.Bytes / n, f.Steady / n, f.SteadyBytes / n})
 	}
 	slices.SortFunc(facts, func(a, b Fact) int { return cmp.Or(ComparePlaces(a.Place, b.Place), cmp.Compare(a.Run, b.Run)) })
 	distinct := func(all []string) []string {

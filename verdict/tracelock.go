@@ -21,12 +21,15 @@ const (
 
 var sizeMarks = map[string]string{SizeDeclared: "=", SizeFromCopies: "~"}
 
-// writeTraceLock is WriteLock for traces of format 2. Each series has a line with its unit, the
+// writeTraceLock is WriteLock for traces of format 2 and later. Each series has a line with its unit, the
 // size of its messages (after = if declared, ~ if only copies show it), its copying stacks and the counted events,
 // so that one without events is locked too:
 //
 //	# run: orders Order iteration 4120 1.00 decode hash encode copy
 //	orders Order - orders.handle copy 1.000 4120.000 1.000
+//	orders Order - orders.handle alloc 1.000 4864.000 1.000 4864.000
+//
+// The last number of an allocation is its steady bytes.
 func writeTraceLock(w io.Writer, r Record) error {
 	var text strings.Builder
 	text.WriteString(lockHead + traceLockHead)
@@ -47,9 +50,14 @@ func writeTraceLock(w io.Writer, r Record) error {
 		fmt.Fprintf(&text, "%s%s %s %s %s%.0f %.2f %s\n", traceRunHead, series.Scenario, series.Path, run.Unit,
 			sizeMarks[run.SizeFrom], size, run.CopyStacks, strings.Join(run.Counted, " "))
 		for _, f := range facts {
-			if f.Bytes >= 0.5 || f.Count >= 0.005 { // the rest would change with every run
-				fmt.Fprintf(&text, "%s %s - %s %s %.3f %.3f %.3f\n", f.Scenario, f.Path, f.Site, f.Event, f.Count, f.Bytes, f.Steady)
+			if f.Bytes < 0.5 && f.Count < 0.005 || isCost(f.Event) && f.Count < 0.05 && f.SteadyBytes == 0 {
+				continue // it would change with every run
 			}
+			fmt.Fprintf(&text, "%s %s - %s %s %.3f %.3f %.3f", f.Scenario, f.Path, f.Site, f.Event, f.Count, f.Bytes, f.Steady)
+			if f.Event == "alloc" {
+				fmt.Fprintf(&text, " %.3f", f.SteadyBytes)
+			}
+			text.WriteString("\n")
 		}
 	}
 	if _, err := io.WriteString(w, text.String()); err != nil {
@@ -71,7 +79,7 @@ func heaviestFacts(x *Index, series Series) (all []Fact, err error) {
 			for _, f := range facts {
 				bytes, steady[j] = bytes+f.Bytes, steady[j]+f.Steady
 			}
-			if math.Abs(steady[j]-steady[0]) > x.Tolerance() {
+			if math.Abs(steady[j]-steady[0]) > x.Tolerance() && !isCost(event) {
 				return nil, fmt.Errorf("runs %d and %d of %s disagree: %.2f and %.2f events %s per message: give traces of the same code", runs[0].Number, run.Number, series.Name(), steady[0], steady[j], event)
 			}
 			if bytes > most {
@@ -106,6 +114,7 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 		return v
 	}
 	words := strings.Fields(strings.TrimPrefix(line, traceRunHead))
+	last := line[strings.LastIndexAny(line, " \t")+1:]
 	switch setting, isSetting := strings.CutPrefix(line, traceSettingHead); {
 	case isSetting:
 		name, value, _ := strings.Cut(setting, ": ")
@@ -127,12 +136,15 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 		}
 		r.Runs, r.Samples = append(r.Runs, run), append(r.Samples, Sample{Series: run.Series, Metric: MessageSize, Run: 1, Value: number(size)})
 	case line == "" || strings.HasPrefix(line, "#"):
-	case len(words) != 8:
+	case len(words) > 4 && words[4] == "alloc" && len(words) != 9:
+		return fmt.Errorf("has %d words, not scenario, path, node, site, event, count, bytes, steady count and steady bytes", len(words))
+	case len(words) < 8 || len(words) > 8 && words[4] != "alloc":
 		return fmt.Errorf("has %d words, not scenario, path, node, site, event, count, bytes and steady count", len(words))
-	case !terminated && !strings.Contains(words[7][:max(0, len(words[7])-3)], "."):
-		return fmt.Errorf("the file ends within the number %.40q", words[7])
+	case !terminated && !strings.Contains(last[:max(0, len(last)-3)], "."):
+		return fmt.Errorf("the file ends within the number %.40q", last)
 	default:
-		r.Facts = append(r.Facts, Fact{Place{Series{words[0], words[1]}, words[2], words[3], words[4]}, 1, number(words[5]), number(words[6]), number(words[7])})
+		words = append(words, "0")
+		r.Facts = append(r.Facts, Fact{Place{Series{words[0], words[1]}, words[2], words[3], words[4]}, 1, number(words[5]), number(words[6]), number(words[7]), number(words[8])})
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
@@ -60,14 +61,18 @@ func readResults(names []string) (verdict.Record, *deliveryResults, error) {
 	return evidence.Check(run), nil, err
 }
 
-// inputFiles replaces each directory with the bench.json in it.
-func inputFiles(names []string) []string {
-	files := make([]string, len(names))
-	for i, name := range names {
-		files[i] = name
-		if info, err := os.Stat(name); err == nil && info.IsDir() && name != textfile.Stdin {
-			files[i] = filepath.Join(name, "bench.json")
+// inputFiles replaces each directory with the bench.json in it or, if it has none, with its traces.
+func inputFiles(names []string) (files []string) {
+	for _, name := range names {
+		if info, err := os.Stat(name); err != nil || !info.IsDir() || name == textfile.Stdin {
+			files = append(files, name)
+			continue
 		}
+		result, traces := filepath.Join(name, "bench.json"), trace.Traces(name)
+		if _, err := os.Stat(result); err == nil || len(traces) == 0 {
+			traces = []string{result}
+		}
+		files = append(files, traces...)
 	}
 	return files
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"
@@ -21,12 +23,13 @@ import (
 type traceCommand struct {
 	Per      string     `placeholder:"FUNCTION" help:"Count per call of this function, for example main.handle or relay.(*Topic).validate. Benchmarks need none: there a message is an iteration."`
 	Event    []string   `placeholder:"EVENT=FUNCTION" sep:"none" help:"Count one more function, for example decode=example.org/x.(*Block).UnmarshalSSZ. Repeat for more."`
-	MinBytes int        `placeholder:"N" help:"Ignore events smaller than N bytes, except signatures and their checks. Default: 64."`
+	MinBytes int        `placeholder:"N" help:"Ignore events smaller than N bytes, except signatures, their checks, allocations and system calls. Default: 64."`
 	Accept   []string   `placeholder:"FINDING" sep:"none" help:"Mark a finding as intended, by the id that the report prints. Repeat for more."`
-	Settings string     `placeholder:"FILE" help:"Read per, events, min-bytes and accept from this file; flags override it or add to it. Default: the nearest msgpath-trace.yaml, up to the repository's root."`
+	Settings string     `placeholder:"FILE" help:"Read per, events, min-bytes, allocations and accept from this file; flags override it or add to it. Default: the nearest msgpath-trace.yaml, up to the repository's root."`
 	Events   eventsFlag `help:"List what is counted."`
 
-	Go     traceGo     `cmd:"" passthrough:"" help:"Run go build, install, run or test so that the programs are traced. Such a program writes NAME.PID.trace into its working directory, or into the directory MSGPATH_TRACE; off turns that off."`
+	Go     traceGo     `cmd:"" passthrough:"" help:"Run go build, install, run or test so that the programs are traced. Such a program writes NAME.PID.trace into its working directory, or into the directory MSGPATH_TRACE; off turns that off. Other go commands run unchanged."`
+	Make   traceMake   `cmd:"" passthrough:"" help:"Run make so that the go commands in its recipes are traced, through GOFLAGS."`
 	Report traceReport `cmd:"" help:"Show what traced programs did to their messages, and which work is redundant."`
 }
 
@@ -60,13 +63,31 @@ type traceGo struct {
 
 // Run runs the go command. If that runs programs, their reports follow.
 func (g *traceGo) Run(ctx context.Context, all *commands, out *output) error {
-	settings, err := all.Trace.settings()
+	shown := out.stdout
+	if trace.PrintsJSON(g.Args, os.Getenv("GOFLAGS")) {
+		shown = out.stderr
+	}
+	return all.Trace.run(out, shown, trace.RunsPrograms(g.Args), func(o trace.Options) (int, error) { return trace.Go(ctx, g.Args, o) })
+}
+
+type traceMake struct {
+	Args []string `arg:"" optional:"" name:"target" help:"The arguments of make."`
+}
+
+// Run runs make, and reports on the programs that it ran.
+func (m *traceMake) Run(ctx context.Context, all *commands, out *output) error {
+	return all.Trace.run(out, out.stdout, true, func(o trace.Options) (int, error) { return trace.Make(ctx, m.Args, o) })
+}
+
+// run runs a traced command. If that runs programs, it writes their reports to shown.
+func (t *traceCommand) run(out *output, shown io.Writer, runsPrograms bool, command func(trace.Options) (int, error)) error {
+	settings, err := t.settings()
 	if err != nil {
 		return err
 	}
 	options := trace.Options{Settings: settings, Stdout: out.stdout, Stderr: out.stderr}
 	switch folder := os.Getenv("MSGPATH_TRACE"); {
-	case !trace.RunsPrograms(g.Args) || folder == "off":
+	case !runsPrograms || folder == "off":
 	case folder == "":
 		folder, err := os.MkdirTemp("", "msgpath-traces-")
 		if err != nil {
@@ -81,19 +102,20 @@ func (g *traceGo) Run(ctx context.Context, all *commands, out *output) error {
 		options.Folder = folder
 	}
 	earlier := trace.Traces(options.Folder)
-	if out.code, err = trace.Go(ctx, g.Args, options); err != nil || options.Folder == "" {
+	if out.code, err = command(options); err != nil || options.Folder == "" {
 		return err
 	}
 	files := slices.DeleteFunc(trace.Traces(options.Folder), func(file string) bool { return slices.Contains(earlier, file) })
 	if len(files) == 0 && out.code == 0 {
 		fmt.Fprintf(out.stderr, "msgpath: there is no report: %s\n", noTrace)
 	}
-	return showTraces(out, files, settings)
+	return showTraces(out, shown, files, settings)
 }
 
 // showTraces prints the report of each trace. Beside traces with declared messages it omits the
-// test binaries without any. Those that only copy are of packages without benchmarks, and are removed.
-func showTraces(out *output, files []string, settings trace.Settings) error {
+// test binaries without any. Those that only copy, allocate and print are of packages without
+// benchmarks, and are removed.
+func showTraces(out *output, shown io.Writer, files []string, settings trace.Settings) error {
 	traces, err := readTraces(files, settings)
 	declares := func(t tracedFile) bool {
 		return t.record.Runs[0].Unit == verdict.UnitIteration || t.record.Runs[0].Messages > 0
@@ -102,9 +124,9 @@ func showTraces(out *output, files []string, settings trace.Settings) error {
 		isTest := strings.HasSuffix(t.record.Settings["program"], ".test")
 		if declares(t) || !isTest || !slices.ContainsFunc(traces, declares) {
 			out.code = cmp.Or(out.code, report.Page{Run: t.record}.ExitCode())
-			fmt.Fprintln(out.stdout)
-			err = errors.Join(err, verdict.WriteLedger(out.stdout, []string{t.name}, []verdict.Record{t.record}, false))
-		} else if !slices.ContainsFunc(t.record.Chains, func(c verdict.Chain) bool { return c.Event != "copy" }) {
+			fmt.Fprintln(shown)
+			err = errors.Join(err, verdict.WriteLedger(shown, []string{t.name}, []verdict.Record{t.record}, false))
+		} else if !slices.ContainsFunc(t.record.Chains, func(c verdict.Chain) bool { return c.Event != "copy" && !evidence.IsCost(c.Event) }) {
 			err = errors.Join(err, os.Remove(files[i]))
 		}
 	}

@@ -60,7 +60,7 @@ func (t tracedFile) analyze() (*analysis.Trace, error) {
 
 // traceReport shows what traced programs did to their messages.
 type traceReport struct {
-	Traces []string `arg:"" name:"trace" help:"Files that traced programs wrote, or are still writing. Several stand side by side: nodes, or before and after a change."`
+	Traces []string `arg:"" name:"trace" help:"Files that traced programs wrote, or are still writing, or directories of them. Several stand side by side: nodes, or before and after a change."`
 	Chains bool     `help:"Print the call stacks too, and leave nothing out."`
 	JSON   bool     `xor:"format" help:"Print the result in JSON, as msgpath schema describes it."`
 	Bench  bool     `xor:"format" help:"Print Go benchmark lines, for benchstat."`
@@ -77,7 +77,7 @@ func (t *traceReport) Run(all *commands, out *output) error {
 	if err != nil {
 		return err
 	}
-	traces, err := readTraces(t.Traces, settings)
+	traces, err := readTraces(inputFiles(t.Traces), settings)
 	if err != nil {
 		return err
 	}

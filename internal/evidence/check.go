@@ -53,18 +53,57 @@ func Require(r verdict.Record) error {
 
 // Caveats returns what a verdict on the traces of r does not establish.
 func Caveats(r verdict.Record) (notes []string) {
+	var short, idle, crowded []string
+	works := make(map[verdict.Series]bool)
+	for _, f := range r.Facts {
+		works[f.Series] = works[f.Series] || !IsCost(f.Event)
+	}
 	for _, run := range r.Runs {
+		if run.Unit != "" && run.Unusable == "" && run.Messages > 0 {
+			if run.Messages < fewMessages {
+				short = append(short, run.Name())
+			}
+			if !works[run.Series] {
+				idle = append(idle, run.Name())
+			}
+			if !isFormatTwo(run) && !slices.Contains(run.Counted, "alloc") {
+				crowded = append(crowded, run.Name())
+			}
+		}
 		if run.Unit == verdict.UnitEstimate && run.Unusable == "" {
 			notes = append(notes, run.Scenario+" declares no message, so its counts per message are estimates: trace a benchmark, or rebuild with --per FUNCTION")
 		}
-		if run.Unit != "" && !slices.Contains(run.Counted, "copy") {
+		if run.Unit != "" && run.Unusable == "" && !slices.Contains(run.Counted, "copy") {
 			notes = append(notes, "copies are n/a on the platform or release of Go of "+run.Scenario)
 		}
 	}
 	for event := range strings.FieldsSeq(r.Settings[verdict.SettingUnmatched]) {
 		notes = append(notes, "--event "+event+" names no function of the traced programs, so it counts nothing")
 	}
+	notes = append(notes, about(fmt.Sprintf("with fewer than %d messages, start-up work cannot be told from work on a few of them, so trace a longer run", fewMessages), short)...)
+	notes = append(notes, about(fmt.Sprintf("no decode, encode, hash or copy of %s or more was counted, so lower --min-bytes if the messages are smaller", r.Settings[verdict.SettingMinBytes]), idle)...)
+	notes = append(notes, about("allocations are n/a, because the trace had no room for them or this release of Go is not supported", crowded)...)
+	for _, text := range r.Limitations {
+		// An event that one program lacks may be in another; those that are in none are named above.
+		if gap, ok := strings.CutPrefix(text, "Not traced: "); ok && r.HasUnits() && !strings.HasSuffix(gap, "is in no package of this program.") {
+			notes = append(notes, "not traced: "+strings.TrimSuffix(gap, "."))
+		}
+	}
 	return slices.Compact(notes)
+}
+
+// fewMessages is the length of a traced run below which its counts are unreliable.
+const fewMessages = 20
+
+// about returns a note with the first names that it applies to, or none if there are no names.
+func about(note string, names []string) []string {
+	const shown = 10
+	if names = slices.Compact(names); len(names) == 0 {
+		return nil
+	} else if len(names) > shown+1 {
+		names = append(names[:shown], fmt.Sprintf("and %d more", len(names)-shown))
+	}
+	return []string{note + ": " + strings.Join(names, ", ")}
 }
 
 // Silent reports whether a run has counts and all of them are 0.

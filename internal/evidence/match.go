@@ -39,7 +39,7 @@ func Match(before, after verdict.Record) Comparison {
 	before, after, formatOne := AlignFormats(before, after)
 	before, ambiguous := alignPackages(Check(before), after)
 	before, foreign := alignPaths(before, after)
-	after = Check(after)
+	before, after, formatTwo := alignCodecs(before, Check(after))
 	was, is := before.Index(), after.Index()
 	expected := make(map[verdict.Series][]string) // events that happened in the baseline
 	for _, f := range before.Facts {
@@ -58,6 +58,9 @@ func Match(before, after verdict.Record) Comparison {
 
 	if formatOne {
 		c.gap(verdict.Series{}, verdict.ExitOK, FormatOneHint)
+	}
+	if formatTwo {
+		c.gap(verdict.Series{}, verdict.ExitOK, FormatTwoHint)
 	}
 	traced, required := after.IsTrace(), setOf(before.SeriesFor(&after))
 	for _, s := range before.Series() {
@@ -138,6 +141,10 @@ func (c *Comparison) checkEvents(p Pair) []string {
 	counted := func(run verdict.Run) []string { return run.Counted }
 	was, is := inAll(p.Before, counted), inAll(p.After, counted)
 	both, lost := split(was, is)
+	if costs := slices.DeleteFunc(slices.Clone(lost), func(event string) bool { return !IsCost(event) }); len(costs) > 0 {
+		c.gap(p.Series, verdict.ExitOK, naming("not checked, because only the baseline has such a count", costs))
+		lost = slices.DeleteFunc(lost, IsCost)
+	}
 	switch {
 	case len(was) == 0 && len(is) > 0:
 		c.gap(p.Series, verdict.ExitUnusable, "nothing was counted before the change, build with -tags=msgpathcounters")

@@ -10,6 +10,7 @@ import (
 // so that renamed or moved work is the same work.
 type Work struct {
 	Count, Steady, Bytes float64
+	SteadyBytes          float64 // of allocations
 	Size                 float64 // of a message
 
 	// As in [verdict.Run].
@@ -27,6 +28,7 @@ func WorkOf(x *verdict.Index, run verdict.Run, event string, where verdict.Where
 	facts, _ := x.FactsBehind(run, count, where)
 	for _, f := range facts {
 		w.Count, w.Steady, w.Bytes = w.Count+f.Count, w.Steady+f.Steady, w.Bytes+f.Bytes
+		w.SteadyBytes += f.SteadyBytes
 	}
 	return w
 }
@@ -105,21 +107,30 @@ const (
 	BySteady
 	ByCount
 	ByBytes
+	BySteadyBytes
 )
+
+// InBytes reports whether the figure is a number of bytes.
+func (m Measure) InBytes() bool { return m == ByBytes || m == BySteadyBytes }
 
 // Of returns the figure.
 func (m Measure) Of(w Work) float64 {
-	return map[Measure]float64{Unchanged: w.Count, BySteady: w.Steady, ByCount: w.Count, ByBytes: w.Bytes}[m]
+	return map[Measure]float64{Unchanged: w.Count, BySteady: w.Steady, ByCount: w.Count, ByBytes: w.Bytes, BySteadyBytes: w.SteadyBytes}[m]
 }
 
 // Since returns the measure by which there is more work than before, or Unchanged. It is the one
 // rule behind diff and gate, and with the sides swapped it finds improvements.
 func (w Work) Since(before Work, event string) Measure {
+	if IsCost(event) {
+		return w.costSince(before)
+	}
 	low, high := before.ByteRange(w)
 	events, bytes := w.Count-before.Count, w.Bytes-before.Bytes
 	if steady := w.Steady - before.Steady; steady > countTolerance {
-		// The same events can become steady: own code takes a copy over from a library.
-		same := math.Abs(events) <= countTolerance && math.Abs(bytes) < smallestEvent/2*steady
+		// The same bytes can become steady: own code takes a copy over from a library, or a stream of
+		// small messages, which look like parts of the large ones, is handled in smaller batches.
+		batched := event != "sign" && event != "verify"
+		same := (batched || math.Abs(events) <= countTolerance) && math.Abs(bytes) < smallestEvent/2*steady
 		if replaces := event == "copy" && w.Bytes < low; !same && !replaces {
 			return BySteady
 		}

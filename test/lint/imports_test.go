@@ -157,7 +157,7 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/selftest":        {may: []string{"", "bench", "counters", "message", "message/pb", "relay", "verdict/...", "internal/command"}},
 	"cmd/msgpath/internal/uncounted":       {},
 
-	"cmd/msgpath/internal/trace":        {may: []string{"verdict", "internal/escape", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"cmd/msgpath/internal/trace":        {may: []string{"verdict", "internal/command", "internal/escape", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/trace/analysis":           {may: []string{"internal/trace/recorder"}},
 	"internal/trace/instrument":         {may: []string{"internal/trace/recorder/..."}},
 	"internal/trace/recorder":           {},

@@ -1,31 +1,39 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
 // causeKey narrows the search for the cause of a change.
 type causeKey struct {
 	site, line string // "" for bytes
+	cost       string // an allocation or a system call shares no sentence with other events
 	size       int    // of the change, in steps of 2 %: like changes are at most one step apart
 }
 
 func (c Change) keys() (keys []causeKey) {
 	delta, ofBytes := c.delta()
 	size := int(math.Floor(50 * math.Log(math.Abs(delta))))
+	cost := ""
+	if evidence.IsCost(c.Event) {
+		cost = c.Event
+	}
 	if ofBytes {
-		return []causeKey{{size: size}}
+		return []causeKey{{cost: cost, size: size}}
 	}
 	if len(c.lines) == 0 {
-		return []causeKey{{site: c.Site, size: size}}
+		return []causeKey{{site: c.Site, cost: cost, size: size}}
 	}
 	for _, line := range c.lines {
-		keys = append(keys, causeKey{c.Site, line, size})
+		keys = append(keys, causeKey{c.Site, line, cost, size})
 	}
 	return keys
 }
@@ -41,7 +49,7 @@ func causesOf(changes []Change) (causes []Cause) {
 		i := len(causes)
 		for _, key := range c.keys() {
 			for size := key.size - 1; size <= key.size+1; size++ {
-				for _, j := range candidates[causeKey{key.site, key.line, size}] {
+				for _, j := range candidates[causeKey{key.site, key.line, key.cost, size}] {
 					if j < i && causes[j].Places[0].like(c) && (key.line == "" || len(shared(causes[j])) > 0) {
 						i = j
 					}
@@ -65,13 +73,18 @@ func causesOf(changes []Change) (causes []Cause) {
 	}
 	for i := range causes {
 		causes[i].Sites, causes[i].Lines = unique(causes[i].Sites), unique(causes[i].Lines)
-		causes[i].Sentence = causes[i].sentence()
+		causes[i].Sentence, causes[i].Source = causes[i].sentence(), causes[i].source()
 	}
 	slices.SortStableFunc(causes, func(a, b Cause) int {
 		if a.Better != b.Better {
 			return map[bool]int{false: -1, true: 1}[a.Better]
 		}
-		return len(b.Places) - len(a.Places)
+		// Of one line in a trace, a decode says more than the bytes that it copies.
+		vague := func(c Cause) int {
+			_, ofBytes := c.Places[0].delta()
+			return map[bool]int{true: 1}[ofBytes && c.Places[0].traced]
+		}
+		return cmp.Or(vague(a)-vague(b), len(b.Places)-len(a.Places))
 	})
 	return causes
 }
@@ -84,7 +97,13 @@ func (c Cause) sentence() string {
 	if n := len(c.Lines); n > 4 {
 		lines = fmt.Sprintf("%s and %d more lines", strings.Join(c.Lines[:3], ", "), n-3)
 	}
+	first, candidates := c.Places[0], ""
+	if first.unsure && len(c.Lines) > 1 {
+		candidates, lines = lines, ""
+	}
 	switch {
+	case subject == "-" && len(c.Lines) == 1 && first.traced:
+		subject = lines
 	case subject == "-" && lines != "":
 		subject = "the code at " + lines
 	case subject == "-":
@@ -106,7 +125,13 @@ func (c Cause) sentence() string {
 	}
 
 	var text string
-	if ofBytes {
+	switch {
+	case ofBytes && first.Event == "alloc":
+		text = fmt.Sprintf("%s allocates %s %s per message, %s", subject, verdict.FormatValue("bytes", math.Abs(delta)), map[bool]string{true: "less", false: "more"}[c.Better], where(c.Places))
+	case evidence.IsCost(first.Event):
+		does := map[string]string{"alloc": "allocates", "read": "makes a read system call", "write": "makes a write system call"}[first.Event]
+		text = fmt.Sprintf("%s %s %s per message%s, %s", subject, does, strings.TrimSuffix(change, " on average"), c.size(), where(c.Places))
+	case ofBytes:
 		done := "processed at " + subject
 		if slices.Equal(c.Sites, []string{"-"}) {
 			var verbs []string
@@ -117,7 +142,7 @@ func (c Cause) sentence() string {
 		}
 		text = fmt.Sprintf("%s %s of every message is %s, %s",
 			verdict.FormatValue("hashed bytes/msg", math.Abs(delta)), map[bool]string{true: "less", false: "more"}[c.Better], done, where(c.Places))
-	} else {
+	default:
 		// Events that changed at the same places share a clause.
 		var at []string
 		does := make(map[string][]string)
@@ -130,7 +155,7 @@ func (c Cause) sentence() string {
 				does[w] = append(does[w], verdict.Verbs[event][0])
 			}
 		}
-		text = fmt.Sprintf("%s %s every message %s, %s", subject, list(does[at[0]]), change, at[0])
+		text = fmt.Sprintf("%s %s every message %s%s, %s", subject, list(does[at[0]]), change, c.size(), at[0])
 		for _, w := range at[1:] {
 			text += fmt.Sprintf(", and %s it, %s", list(does[w]), w)
 		}
@@ -138,16 +163,74 @@ func (c Cause) sentence() string {
 	if p := c.Places[0]; p.Runs < p.Of {
 		text += fmt.Sprintf(", in %d of %d runs", p.Runs, p.Of)
 	}
+	if candidates != "" {
+		text += "; it is not known which line is new, and the candidates are " + candidates
+	}
 	return text
+}
+
+// size returns " (4.10 kB)" for the bytes by which a trace's count changed, and "" if they are not known.
+func (c Cause) size() string {
+	var sizes []float64
+	for _, p := range c.Places {
+		if bytes := p.BytesAfter - p.BytesBefore; p.traced && math.Abs(bytes) >= 0.5 && bytes < 0 == c.Better {
+			sizes = append(sizes, math.Round(math.Abs(bytes)))
+		}
+	}
+	if len(sizes) == 0 {
+		return ""
+	}
+	return " (" + cmp.Or(verdict.FormatRange("bytes", sizes), verdict.FormatValue("bytes", sizes[0])) + ")"
+}
+
+// source returns the value of [Cause.Source].
+func (c Cause) source() (texts map[string]string) {
+	for _, p := range c.Places {
+		for _, line := range c.Lines {
+			if text := p.texts[line]; text != "" && slices.Contains(p.lines, line) {
+				if texts == nil {
+					texts = make(map[string]string)
+				}
+				texts[line] = text
+			}
+		}
+	}
+	return texts
+}
+
+// quoted returns the first source lines of a cause with their numbers, as "23 |  spare = bytes.Clone(wire)".
+// Lines of several files have the files' names.
+func (c *Cause) quoted() (lines []string) {
+	if c == nil || len(c.Source) == 0 {
+		return nil
+	}
+	file, _, _ := strings.Cut(c.Lines[0], ":")
+	oneFile := !slices.ContainsFunc(c.Lines, func(line string) bool { return !strings.HasPrefix(line, file+":") })
+	for _, line := range c.Lines {
+		if text := c.Source[line]; text != "" && len(lines) < mostParts {
+			if oneFile {
+				line = line[len(file)+1:]
+			}
+			lines = append(lines, escape.Line(line+" |  "+text))
+		}
+	}
+	return lines
 }
 
 // where names places by path: "on envelope and zerocopy (macro B, micro node)".
 func where(places []Change) string {
-	var paths, groups []string
+	var paths, groups, benchmarks []string
 	at := make(map[string][]string) // scenarios and nodes of each path
 	for _, p := range places {
+		if p.benchmark != "" {
+			benchmarks = append(benchmarks, p.benchmark)
+			continue
+		}
 		paths = append(paths, p.Path)
 		at[p.Path] = append(at[p.Path], strings.TrimSuffix(p.Scenario+" "+p.Node, " -"))
+	}
+	if len(benchmarks) > 0 {
+		groups = append(groups, "in "+list(abridge(unique(benchmarks))))
 	}
 	var order []string
 	alike := make(map[string][]string) // paths, by their scenarios and nodes

@@ -62,6 +62,10 @@ type comparison struct {
 	remarks   []Problem      // those with verdict.ExitOK become notes
 	position  map[string]int // in remarks, by exit code and sentence
 
+	changed map[string]bool                       // events of traces
+	advice  []Change                              // of a trace's costs that do not decide the exit code
+	chains  [2]map[verdict.Series][]verdict.Chain // cache of stacksOf
+
 	gatedAllocations bool // some were compared under StrictAllocs
 }
 
@@ -86,7 +90,7 @@ func (c *comparison) failed() bool {
 func Compare(before, after verdict.Record, o Options) Result {
 	before.AlignSites(&after)
 	after.AlignSites(&before)
-	c := comparison{Comparison: evidence.Match(before, after), goneSites: make(map[string]bool), position: make(map[string]int)}
+	c := comparison{Comparison: evidence.Match(before, after), goneSites: make(map[string]bool), position: make(map[string]int), changed: make(map[string]bool)}
 	tolerance := c.After.Tolerance()
 	for _, p := range c.Pairs {
 		c.pairs = append(c.pairs, newPair(p, tolerance))
@@ -96,7 +100,7 @@ func Compare(before, after verdict.Record, o Options) Result {
 		c.report(verdict.ExitOK, note, "")
 	}
 
-	changes, equal := c.compareFacts()
+	changes, equal := c.compareFacts(o)
 	r := Result{Causes: causesOf(changes), Effects: c.compareEffects()}
 	r.Equal, r.Counted = equal+r.Effects, c.counted(r.Effects > 0)
 	var named verdict.Record // paths that a reader meets
@@ -108,6 +112,7 @@ func Compare(before, after verdict.Record, o Options) Result {
 	}
 
 	r.Times, r.Others = compareTimes(c.Before, c.After, c.pairs)
+	c.reportAdvice(&r)
 	c.reportCosts(&r, o)
 	if len(r.Causes) > 0 && (o.EveryChange || !r.Causes[0].Better) {
 		r.Exit = verdict.ExitFailed

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -15,6 +17,8 @@ type Cause struct {
 	Sites    []string `json:"sites"`           // call sites, "-" where only totals are known
 	Lines    []string `json:"lines,omitempty"` // source lines, as archive/archive.go:164
 	Places   []Change `json:"places"`
+
+	Source map[string]string `json:"source,omitempty"` // text of Lines, where a trace has recorded it
 }
 
 // Change is the change of one fact. Its numbers are for each message.
@@ -28,6 +32,12 @@ type Change struct {
 	Of          int     `json:"of"`   // runs after the change
 
 	lines []string
+
+	// Of a trace of format 2 or later:
+	traced    bool
+	benchmark string            // as BenchmarkHandle
+	unsure    bool              // only some of the lines are the cause
+	texts     map[string]string // by line
 }
 
 // delta returns by how much a count changed, or its bytes where only these did or only
@@ -49,10 +59,10 @@ func (c Change) like(other Change) bool {
 
 // compareFacts compares the facts of series that ran on both sides. It returns those that
 // changed, in the order of their places, and the number of all others.
-func (c *comparison) compareFacts() (changes []Change, equal int) {
+func (c *comparison) compareFacts(o Options) (changes []Change, equal int) {
 	for _, p := range c.pairs {
 		if p.Before[0].Unit != "" && p.After[0].Unit != "" {
-			changed, same := c.compareWork(p)
+			changed, same := c.compareWork(p, o)
 			changes, equal = append(changes, changed...), equal+same
 			continue
 		}
@@ -192,13 +202,26 @@ func (s sides) compare(rounding float64) (before, after float64, runs int) {
 
 // changedLines returns the source lines behind a change: of a rise those after it, of a
 // fall those before it. If the other side has all but some of them, these are the cause.
-// If each side has lines of its own, code may only have moved, and all are returned.
+// If each side has lines of its own, code may only have moved, and all are returned. A line
+// shortly above an added one is returned too: a new line may have taken its number and pushed it down.
 func changedLines(before, after []string, delta float64) []string {
 	if delta < 0 {
 		before, after = after, before
 	}
 	if added := without(after, before); len(before) > 0 && len(added) > 0 && len(without(before, after)) == 0 {
-		return added
+		return slices.DeleteFunc(slices.Clone(after), func(line string) bool {
+			return !slices.ContainsFunc(added, func(other string) bool { return isJustAbove(line, other) })
+		})
 	}
 	return after
+}
+
+// isJustAbove reports whether a source line is the other, or one of the few before it.
+func isJustAbove(line, other string) bool {
+	const inserted = 10 // lines
+	file, number, _ := strings.Cut(line, ":")
+	otherFile, otherNumber, _ := strings.Cut(other, ":")
+	a, _ := strconv.Atoi(number) // lines without a number are all equal
+	b, _ := strconv.Atoi(otherNumber)
+	return file == otherFile && a <= b && b <= a+inserted
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -64,10 +65,11 @@ func (c Cause) verdict() string {
 	return verdictOf(verdict.ExitFailed)
 }
 
-// counted names the events that both sides of some pair count.
+// counted names the events that both sides of some pair count, except costs that changed, which need not be
+// among the causes.
 func (c *comparison) counted(effects bool) (names []string) {
 	for i, event := range verdict.Events {
-		if slices.ContainsFunc(c.pairs, func(p *pair) bool { return slices.Contains(p.Events, event) }) {
+		if !(evidence.IsCost(event) && c.changed[event]) && slices.ContainsFunc(c.pairs, func(p *pair) bool { return slices.Contains(p.Events, event) }) {
 			names = append(names, strings.TrimSuffix(verdict.ExactMetrics()[i], "/msg"))
 		}
 	}

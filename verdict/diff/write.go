@@ -20,6 +20,9 @@ func WriteText(w io.Writer, r Result) error {
 	var out strings.Builder
 	for _, line := range r.lines() {
 		out.WriteString(verdict.Wrap(line.Verdict+": ", strings.Repeat(" ", len(line.Verdict)+2), line.Sentence))
+		for _, source := range line.Cause.quoted() {
+			out.WriteString("  " + source + "\n")
+		}
 	}
 	for _, table := range r.tables(false) {
 		out.WriteString("\n" + table)
@@ -32,6 +35,9 @@ func WriteMarkdown(w io.Writer, r Result) error {
 	var out strings.Builder
 	for _, line := range r.lines() {
 		fmt.Fprintf(&out, "- **%s**: %s\n", line.Verdict, verdict.EscapeMarkdown(strings.Join(strings.Fields(line.Sentence), " ")))
+		if source := line.Cause.quoted(); len(source) > 0 { // an indented block, which no text can end
+			out.WriteString("\n      " + strings.Join(source, "\n      ") + "\n\n")
+		}
 	}
 	if tables := r.tables(true); len(tables) > 0 {
 		fmt.Fprintf(&out, "\n<details><summary>Times</summary>\n\n%s\n</details>\n", strings.Join(tables, "\n"))

@@ -23,6 +23,7 @@ type Budget struct {
 	Limits   []Limit
 
 	generated bool `yaml:"-"`
+	formatTwo bool `yaml:"-"` // generated for a trace of that format
 }
 
 // Limit bounds one figure, or each figure that its patterns match.
@@ -66,7 +67,7 @@ func Parse(file string, text []byte) (Budget, error) {
 	if b, versioned, err := parseVersioned(file, text); versioned {
 		return b, err
 	}
-	b := Budget{File: file, generated: isGenerated(text)}
+	b := Budget{File: file, generated: isGenerated(text), formatTwo: isOfFormatTwo(text)}
 	err := yaml.Load(text, &b, yaml.WithKnownFields())
 	if err == nil && len(b.Limits) == 0 {
 		return b, fmt.Errorf("%s:1: there is no limit", file)

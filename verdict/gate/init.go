@@ -41,6 +41,11 @@ const firstTraceLines = `# A budget for "msgpath gate --budget THIS-FILE TRACE",
 # rise. To allow more, raise count, steady and bytes, or replace it with max: a count that may be
 # exceeded by 0.1. When the code gets better, "msgpath gate ratchet" lowers the limits.
 # Give a limit a name and a reason: both are printed when it fails.
+#
+` + costsComment
+
+const costsComment = `# Allocations and system calls vary with scheduling, so choose their max yourself. Their metrics
+# are heap allocations/msg, heap-allocated bytes/msg, read syscalls/msg and write syscalls/msg.
 `
 
 // Init writes a first budget: what the run counted and allocated is the most that is
@@ -86,7 +91,7 @@ func Init(run verdict.Record) ([]byte, error) {
 	for _, series := range run.Series() {
 		for _, metric := range metrics {
 			values := x.Values(series, metric, verdict.Where{})
-			if len(values) == 0 || len(values) < len(x.RunsOf(series)) {
+			if len(values) == 0 || len(values) < len(x.RunsOf(series)) || evidence.IsCost(eventOf(metric)) {
 				continue
 			}
 			fmt.Fprintf(&b, "  - scenario: %s\n", scalar(literal(series.Scenario)))

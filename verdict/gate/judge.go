@@ -72,6 +72,9 @@ func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
 		if b.isForFormatOne(run) {
 			of = newFormatOneSubject(run, base)
 			s.note(b.File + ": " + evidence.FormatOneHint)
+		} else if old, changed := evidence.AsFormatTwo(run, func(verdict.Series) bool { return b.formatTwo }); changed {
+			of = newSubject(old, base)
+			s.note(b.File + ": " + evidence.FormatTwoHint)
 		}
 		for _, l := range b.Limits {
 			report.Results = append(report.Results, of.results(b, l)...)

@@ -56,6 +56,8 @@ func (l *Limit) checkTraced() string {
 		return "traced cannot be combined with min, max, equal or change: write two limits"
 	case len(l.Metric) > 1 || len(l.Metric) == 1 && eventOf(l.Metric[0]) == "":
 		return "traced needs one metric that is a count, as copies/msg"
+	case len(l.Metric) == 1 && evidence.IsCost(eventOf(l.Metric[0])):
+		return "traced does not apply to allocations and system calls: limit them with max"
 	}
 	return ""
 }
@@ -76,7 +78,7 @@ func (r *Result) works(x *verdict.Index) []evidence.Work {
 // judgeTraced compares a figure with a limit that has traced.
 func (r *Result) judgeTraced(l Limit, s *subject) {
 	if !s.run.HasUnits() {
-		r.Status, r.Cause = NotKnown, "the limit is for a trace of format 2, and the run is none"
+		r.Status, r.Cause = NotKnown, "the limit is for a trace of format 2 or later, and the run is none"
 		return
 	}
 	before, event, works := l.Traced.work(), eventOf(r.Metric), r.works(s.run)
@@ -157,7 +159,13 @@ func (b Budget) isForFormatOne(run verdict.Record) bool {
 	return (b.generated || !hasMessages) && slices.ContainsFunc(b.Limits, func(l Limit) bool { return slices.Contains(l.Path, verdict.Messages) })
 }
 
-// isGenerated reports whether a budget has the comment that Init writes for all but traces of format 2.
+// isOfFormatTwo reports whether a budget has the comment that Init wrote for traces of format 2.
+func isOfFormatTwo(text []byte) bool {
+	later, _, _ := strings.Cut(costsComment, ",")
+	return strings.Contains(string(text), "# traced holds the work per message") && !strings.Contains(string(text), later)
+}
+
+// isGenerated reports whether a budget has the comment that Init writes for all but traces of format 2 and later.
 func isGenerated(text []byte) bool {
 	return strings.Contains(string(text), "# Counts are exact: one event more")
 }

@@ -124,7 +124,7 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 		}
 		return all
 	}
-	for _, event := range verdict.TraceEvents {
+	for _, event := range verdict.Events {
 		count, bytes := make([]float64, len(traces)), make([]float64, len(traces))
 		for _, site := range sites {
 			for i := range traces {
@@ -142,10 +142,16 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	for _, t := range traces {
 		s.Rest.Head = append(s.Rest.Head, strings.TrimSpace(t.Name+" bytes"), strings.TrimSpace(t.Name+" count"))
 	}
-	for i, site := range sites {
-		most := slices.Max(sites[0].Bytes)
+	most := 0.0
+	for _, site := range sites {
+		processes := slices.Contains(verdict.TraceEvents, site.Event)
+		if processes {
+			most = max(most, slices.Max(site.Bytes)) // that of the first
+		} else {
+			s.Rest.Caption = "Smaller call sites, allocations and system calls"
+		}
 		row := siteRow{Event: site.Event, Codec: site.Codec, Call: site.Call, Library: site.Library, Bars: bars(site.Count, site.Bytes, most, site.Event)}
-		if i < shownSites && slices.Max(site.Bytes) >= most/1000 {
+		if processes && len(s.Sites) < shownSites && slices.Max(site.Bytes) >= most/1000 {
 			if site.Caller.Line != "" {
 				row.Caller = site.Caller.String()
 			}

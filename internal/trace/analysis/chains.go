@@ -23,8 +23,8 @@ func (f *file) resolve(s *stack) *Chain {
 	}
 	c.moved = s.label[0] == recorder.CopyLabel && s.label[2] == ""
 	begins := slices.IndexFunc(c.Frames, func(frame Frame) bool {
-		if c.moved {
-			return !isRecorder(frame) && !strings.HasPrefix(frame.Symbol, "runtime.systemstack")
+		if c.inRuntime() {
+			return !isRecorder(frame) && !strings.HasPrefix(frame.Symbol, "runtime.systemstack") && (c.moved || !isAllocator(frame))
 		}
 		return plainSymbol(frame) == s.label[2] // behind the closures that run at its end
 	})
@@ -35,26 +35,38 @@ func (f *file) resolve(s *stack) *Chain {
 		c.Frames = c.Frames[:at] // the first run of a benchmark has other callers than the last
 	}
 	nested := false
-	if s.part, nested = f.isPart(c, slices.Contains(s.label[3:], "stream")); s.part || c.moved && isBookkeeping(c.Frames) {
+	if s.part, nested = f.isPart(c, slices.Contains(s.label[3:], "stream")); s.part || (c.moved || c.isCost()) && isBookkeeping(c.Frames) {
 		s.part = true
 		return nil
 	}
 	c.attribute(f.libraryCaller(c))
-	c.InFormatOne = !nested && !slices.Contains(s.label[3:], "recent") && (!c.moved || c.Frames[0].Symbol == "bytes.Clone")
+	// In place of a codec that it did not cover, format 2 counted a method that wraps it.
+	c.NewCodec = !c.isCost() && slices.Contains(s.label[3:], "format3") &&
+		!slices.ContainsFunc(c.Frames, func(frame Frame) bool { return f.notes.roles[[2]string{c.Event, plainSymbol(frame)}] == "wrapper" })
+	c.InFormatOne = !nested && !c.isCost() && !slices.Contains(s.label[3:], "recent") && (!c.moved || c.Frames[0].Symbol == "bytes.Clone")
 	s.chain = c
 	return c
 }
 
+// inRuntime reports whether the runtime has counted the event, and not an instrumented function.
+func (c *Chain) inRuntime() bool { return c.moved || c.Event == recorder.AllocLabel }
+
+func (c *Chain) isCost() bool { return slices.Contains(Costs, c.Event) }
+
 // maxFrames bounds the work on a corrupt file. The recorder's stacks are shorter.
 const maxFrames = 1000
 
-// isBookkeeping reports whether a copy is the recorder's own, or the runtime's: in its
+// isBookkeeping reports whether an event is the recorder's own, or the runtime's: in its
 // goroutines, its timers or its allocator, which samples stacks for the heap profile.
 func isBookkeeping(frames []Frame) bool {
 	return !slices.ContainsFunc(frames, func(f Frame) bool { return f.pkg != "runtime" }) ||
 		slices.ContainsFunc(frames, func(f Frame) bool {
-			return isRecorder(f) || strings.HasPrefix(f.Symbol, "runtime.(*timers)") || strings.HasPrefix(f.Symbol, "runtime.mallocgc")
+			return isRecorder(f) || strings.HasPrefix(f.Symbol, "runtime.(*timers)") || isAllocator(f)
 		})
+}
+
+func isAllocator(f Frame) bool {
+	return f.pkg == "runtime" && strings.Contains(strings.ToLower(f.Symbol), "malloc")
 }
 
 func isRecorder(f Frame) bool {
@@ -94,11 +106,11 @@ func (f *file) isPart(c *Chain, stream bool) (part, nested bool) {
 func (f *file) libraryCaller(c *Chain) int {
 	codec := -1 // its outermost frame
 	for i, frame := range c.Frames {
-		if slices.ContainsFunc(Events, func(event string) bool { return f.notes.roles[[2]string{event, plainSymbol(frame)}] == "codec" }) && (c.Event == "copy" || i == codec+1) {
+		if slices.ContainsFunc(Events, func(event string) bool { return f.notes.roles[[2]string{event, plainSymbol(frame)}] == "codec" }) && (c.Event == "copy" || c.inRuntime() || i == codec+1) {
 			codec = i
 		}
 	}
-	if c.Event != "copy" {
+	if c.Event != "copy" && !c.inRuntime() {
 		codec = max(codec, 0)
 	}
 	outside := func(frame Frame) bool { return codec < 0 || frame.pkg != c.Frames[codec].pkg }
@@ -116,7 +128,7 @@ func (f *file) libraryCaller(c *Chain) int {
 // attribute finds the call site: the nearest function of an own module, or else inLibrary.
 func (c *Chain) attribute(inLibrary int) {
 	from := 1 // behind the function of the event
-	if c.moved {
+	if c.inRuntime() {
 		from = 0
 	}
 	c.Site, c.Library, c.inLibrary = inLibrary, true, inLibrary
@@ -126,12 +138,12 @@ func (c *Chain) attribute(inLibrary int) {
 	if at := slices.IndexFunc(c.Frames[c.Site:], func(f Frame) bool { return f.Own && f.Function != c.Frames[c.Site].Function }); at >= 0 {
 		c.Caller = c.Frames[c.Site+at].Location
 	}
-	if c.moved {
+	if c.inRuntime() {
 		c.Codec = c.mechanism()
 	}
 }
 
-// mechanism names how the call site copies: "" by copy or append, else by what it calls.
+// mechanism names how the call site copies or allocates: "" by itself, else by what it calls.
 func (c *Chain) mechanism() string {
 	if c.Site == 0 {
 		return ""
@@ -142,7 +154,9 @@ func (c *Chain) mechanism() string {
 		return "growth"
 	case called.pkg == "runtime" && strings.Contains(called.Symbol, "string"):
 		return "string"
-	case called.pkg == "runtime" && isPlainMove(called):
+	case strings.HasPrefix(called.Symbol, "runtime.map") || strings.HasPrefix(called.Symbol, "runtime.makemap") || called.pkg == "internal/runtime/maps":
+		return "map"
+	case called.pkg == "runtime" && (isPlainMove(called) || !c.moved):
 		return ""
 	}
 	return word(shortName(called.pkg))
@@ -191,10 +205,10 @@ func (c *Chain) sources() []string {
 
 // chainsOf adds up the counters of a window by chain.
 func (f *file) chainsOf(w *window) (all []Chain) {
-	index := make(map[string]int)
+	index, counted := make(map[string]int), f.counted(w)
 	for _, counter := range w.counters {
 		c := f.resolve(counter.stack)
-		if c == nil || counter.earlier != nil || counter.events == 0 || c.Event == "copy" && !f.countsCopies() {
+		if c == nil || counter.earlier != nil || counter.events == 0 || !slices.Contains(counted, c.Event) {
 			continue
 		}
 		key := c.key()
@@ -208,6 +222,21 @@ func (f *file) chainsOf(w *window) (all []Chain) {
 		sum.last = max(sum.last, counter.last)
 	}
 	return all
+}
+
+// counted returns the events of which a window has all.
+func (f *file) counted(w *window) []string {
+	return slices.DeleteFunc(slices.Clone(allEvents), func(event string) bool {
+		switch event {
+		case "copy":
+			return !f.countsCopies()
+		case recorder.AllocLabel:
+			return !w.allocations
+		case "read", "write":
+			return f.notes.roles[[2]string{"write", "syscall.write"}] == "" // as on Windows
+		}
+		return false
+	})
 }
 
 func (f *file) countsCopies() bool { return f.header[recorder.HeaderCopies] == 1 }

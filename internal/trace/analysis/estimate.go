@@ -59,7 +59,7 @@ func suggestPer(chains []Chain) []string {
 	}
 	scores := make(map[string]score)
 	for _, c := range chains {
-		if c.Startup {
+		if c.Startup || c.isCost() {
 			continue
 		}
 		seen := make(map[string]bool)

@@ -42,7 +42,7 @@ func (f *file) findingsOf(r *Run, numbered *window) []Finding {
 	if numbered != nil {
 		recurs := make(map[string]bool)
 		for _, c := range r.Chains {
-			if !c.Startup {
+			if !c.Startup && !c.isCost() {
 				recurs[c.key()] = true
 			}
 		}

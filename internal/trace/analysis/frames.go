@@ -117,6 +117,12 @@ func (b *build) frame(symbol, file string, line int) Frame {
 	if f.pkg == "main" || f.pkg == "command-line-arguments" {
 		f.Own, f.pkg = true, b.command
 	}
+	b.locate(&f)
+	return f
+}
+
+// locate names the line of a frame by its package, and tells from the modules whether it is own.
+func (b *build) locate(f *Frame) {
 	module := f.pkg // or a parent directory
 	for _, known := b.modules[module]; !known && module != ""; _, known = b.modules[module] {
 		module = module[:max(0, strings.LastIndexByte(module, '/'))]
@@ -124,12 +130,34 @@ func (b *build) frame(symbol, file string, line int) Frame {
 	if module != "" {
 		f.Own = b.modules[module]
 	}
-	f.source = printable(path.Join(f.pkg, file[strings.LastIndexAny(file, `/\`)+1:])) + ":" + strconv.Itoa(line)
+	f.source = printable(path.Join(f.pkg, f.File[strings.LastIndexAny(f.File, `/\`)+1:])) + ":" + strconv.Itoa(f.Number)
 	f.Line = strings.TrimPrefix(f.source, "command-line-arguments/") // of go run FILE
 	if module != "" && module == b.main {
 		f.Line = strings.TrimPrefix(strings.TrimPrefix(f.source, module), "/")
 	}
+}
+
+// inOwnFile corrects a frame whose file the build has noted as own. The modules do not always tell:
+// the build information of a test binary lists only the main module.
+func (n *notes) inOwnFile(f Frame) Frame {
+	if file, own := n.files[printable(f.File)]; own {
+		f.pkg = file.pkg
+		n.locate(&f)
+		f.Own = true
+	}
 	return f
+}
+
+// source returns the values of [Trace.Texts] and [Trace.Fingerprints].
+func (f *file) source() (texts, fingerprints map[string]string) {
+	texts, fingerprints = make(map[string]string), make(map[string]string)
+	for at, text := range f.texts {
+		texts[f.notes.inOwnFile(Frame{File: at.file, Number: at.line}).Line] = text
+	}
+	for name, file := range f.notes.files {
+		fingerprints[strings.TrimSuffix(f.notes.inOwnFile(Frame{File: name}).Line, ":0")] = file.fingerprints
+	}
+	return texts, fingerprints
 }
 
 // named replaces a major version in the function's name, as in v4.(*Reader).Read, with the name of
@@ -147,11 +175,12 @@ func (f *file) describeCalls() {
 	standard, mine := "", make(map[string]bool) // the directory above runtime; directories of own functions
 	for _, calls := range f.calls {
 		for i, c := range calls {
-			calls[i].frame = f.notes.frame(c.symbol, c.file, c.line).named()
+			calls[i].frame = f.notes.inOwnFile(f.notes.frame(c.symbol, c.file, c.line).named())
 			if c.symbol == "runtime.goexit" || c.symbol == "runtime.main" {
 				standard = strings.TrimSuffix(path.Dir(c.file), "runtime")
 			}
-			mine[path.Dir(c.file)] = mine[path.Dir(c.file)] || calls[i].frame.Own && !calls[i].frame.literal
+			_, noted := f.notes.files[printable(c.file)]
+			mine[path.Dir(c.file)] = mine[path.Dir(c.file)] || noted || calls[i].frame.Own && !calls[i].frame.literal
 		}
 	}
 	for _, calls := range f.calls {

@@ -16,6 +16,8 @@ type notes struct {
 	minBytes        float64
 	roles           map[[2]string]string // of functions, by event and symbol: codec, wrapper or stream
 	generated       map[string]bool      // files, as example.org/relay/x.pb.go
+	inlinable       map[string]bool      // symbols that would perhaps be inlined if they were not instrumented
+	files           map[string]ownFile   // by the name that the compiler gave them
 	fields          onlyFields
 	added, untraced []string          // events
 	wanted          []string          // added events that count only if they matched a function
@@ -26,11 +28,18 @@ type notes struct {
 }
 
 // candidate is a function that looks like a codec's and is not covered.
-type candidate struct{ name, event string }
+type candidate struct {
+	name, event string
+	delegates   bool // its package also uses a covered codec of that kind
+}
+
+// ownFile is a source file of an own module.
+type ownFile struct{ pkg, fingerprints string }
 
 func newNotes() notes {
 	return notes{
 		build: newBuild(), roles: make(map[[2]string]string), generated: make(map[string]bool), fields: make(onlyFields),
+		inlinable: make(map[string]bool), files: make(map[string]ownFile),
 		matched: make(map[string]string), imported: make(map[string]bool), called: make(map[string]bool), candidates: make(map[string][]candidate),
 	}
 }
@@ -47,7 +56,7 @@ func (n *notes) parse(text string) {
 			n.parseLine(fields)
 			continue
 		}
-		switch fields = append(fields, "", "", ""); fields[0] {
+		switch fields = append(fields, "", "", "", ""); fields[0] {
 		case "program":
 			n.program = word(fields[1])
 		case "per":
@@ -61,6 +70,10 @@ func (n *notes) parse(text string) {
 			n.roles[[2]string{fields[1], fields[2]}] = fields[3]
 		case "generated":
 			n.generated[fields[1]] = true
+		case "inlinable":
+			n.inlinable[fields[1]] = true
+		case "file":
+			n.files[fields[1]] = ownFile{strings.TrimSuffix(fields[2], "_test"), fields[3]}
 		case "only":
 			n.fields[fields[1]] = fields[2]
 		case "added":
@@ -76,7 +89,7 @@ func (n *notes) parse(text string) {
 		case "calls":
 			n.called[fields[1]] = true
 		case "codec":
-			n.candidates[fields[1]] = append(n.candidates[fields[1]], candidate{fields[2], fields[3]})
+			n.candidates[fields[1]] = append(n.candidates[fields[1]], candidate{fields[2], fields[3], fields[4] == "delegates"})
 		}
 	}
 }
@@ -104,9 +117,36 @@ func (n *notes) addedEvents() (added, unmatched []string) {
 	return added, unmatched
 }
 
+// activity is what a trace shows of packages.
+type activity struct {
+	working map[string]bool    // they copy or allocate for the messages
+	leadTo  map[[2]string]bool // by package and event: they are in the call stack of one
+}
+
+func activityOf(runs []Run) activity {
+	a := activity{make(map[string]bool), make(map[[2]string]bool)}
+	for _, r := range runs {
+		for _, c := range r.Chains {
+			if c.Startup || c.Count < rare*float64(max(r.Messages, r.Estimated, 1)) {
+				continue
+			}
+			if !c.isCost() {
+				a.working[c.Frames[0].pkg] = true
+			} else if f := c.Frames[c.allocator()]; !f.standard() {
+				a.working[f.pkg] = true
+			}
+			for _, f := range c.Frames {
+				a.leadTo[[2]string{f.pkg, c.Event}] = true
+			}
+		}
+	}
+	return a
+}
+
 // gaps says what the trace does not cover. Of the packages that look like codecs it names those
-// that own code imports, and those that were seen at work on messages.
-func (n *notes) gaps(working map[string]bool) (sentences []string) {
+// that were seen at work on messages, and the dependencies that own code imports. One that may
+// delegate to a covered codec is named only if it was seen at work and did not.
+func (n *notes) gaps(seen activity) (sentences []string) {
 	_, unmatched := n.addedEvents()
 	for _, event := range unmatched {
 		sentences = append(sentences, "Not traced: "+event+" is in no package of this program.")
@@ -115,13 +155,15 @@ func (n *notes) gaps(working map[string]bool) (sentences []string) {
 		sentences = append(sentences, "Not traced: "+what+".")
 	}
 	for _, pkg := range slices.Sorted(maps.Keys(n.candidates)) {
-		if !n.imported[pkg] && !working[pkg] {
+		if !seen.working[pkg] && (!n.imported[pkg] || Frame{pkg: pkg}.standard()) {
 			continue
 		}
 		// Of each kind, the functions that own code calls by name, or else the first.
 		var flags []string
 		for _, kind := range Events {
-			all := slices.DeleteFunc(slices.Clone(n.candidates[pkg]), func(c candidate) bool { return !strings.HasPrefix(c.event, kind+"=") })
+			all := slices.DeleteFunc(slices.Clone(n.candidates[pkg]), func(c candidate) bool {
+				return !strings.HasPrefix(c.event, kind+"=") || c.delegates && (!seen.working[pkg] || seen.leadTo[[2]string{pkg, kind}])
+			})
 			chosen := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !n.called[c.name] && c.name != "Write" })
 			if len(chosen) == 0 {
 				chosen = all[:min(1, len(all))]
@@ -130,7 +172,9 @@ func (n *notes) gaps(working map[string]bool) (sentences []string) {
 				flags = append(flags, "--event '"+c.event+"'")
 			}
 		}
-		sentences = append(sentences, fmt.Sprintf("Not traced: %s looks like a codec. To count it, add %s", pkg, strings.Join(flags, " ")))
+		if len(flags) > 0 {
+			sentences = append(sentences, fmt.Sprintf("Not traced: %s looks like a codec. To count it, add %s", pkg, strings.Join(flags, " ")))
+		}
 	}
 	return sentences
 }

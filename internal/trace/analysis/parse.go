@@ -10,16 +10,23 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
-// file is a trace of format 2 as it was written. Package recorder describes the layout.
+// file is a trace of format 2 or 3 as it was written. Package recorder describes the layout.
 type file struct {
 	header   []uint64
 	notes    notes
 	calls    map[uint64][]call // by program counter
+	texts    map[position]string
 	stacks   map[uint64]*stack // by index of the record, as all references
 	windows  map[uint64]*window
 	opened   []*window
 	results  []result
 	counters []counter
+}
+
+// position is a source line as the compiler named it.
+type position struct {
+	file string
+	line int
 }
 
 // call is a frame as it was recorded.
@@ -40,6 +47,7 @@ type window struct {
 	kind, clock uint64
 	cpu         float64 // seconds
 	name        string
+	allocations bool // all are counted
 	counters    []counter
 }
 
@@ -75,7 +83,7 @@ type record struct {
 // numbersOf is the length of record.numbers for each type, at least.
 var numbersOf = map[uint64]int{
 	recorder.NoteRecord: 1, recorder.FrameRecord: 3, recorder.StackRecord: 1, recorder.WindowRecord: recorder.WindowDiscarded + 1,
-	recorder.CounterRecord: recorder.CounterLast + 1, recorder.RunRecord: recorder.RunBytes + 1, recorder.ResultRecord: 1,
+	recorder.CounterRecord: recorder.CounterLast + 1, recorder.RunRecord: recorder.RunBytes + 1, recorder.ResultRecord: 1, recorder.TextRecord: 2,
 }
 
 func parse(data []byte) (*file, error) {
@@ -94,7 +102,7 @@ func parse(data []byte) (*file, error) {
 	}
 	f := &file{
 		header: words(0, recorder.HeaderWords), notes: newNotes(),
-		calls: make(map[uint64][]call), stacks: make(map[uint64]*stack), windows: make(map[uint64]*window),
+		calls: make(map[uint64][]call), texts: make(map[position]string), stacks: make(map[uint64]*stack), windows: make(map[uint64]*window),
 	}
 	used := f.header[recorder.HeaderUsed]
 	switch {
@@ -141,14 +149,17 @@ func (f *file) add(kind, at uint64, r record) error {
 		f.notes.parse(r.first)
 	case recorder.FrameRecord:
 		f.calls[n[1]] = append(f.calls[n[1]], call{symbol: r.first, file: r.second, line: int(int32(n[2]))})
+	case recorder.TextRecord:
+		f.texts[position{r.first, int(int32(n[1]))}] = printable(strings.TrimSpace(strings.ReplaceAll(r.second, "\t", " ")))
 	case recorder.StackRecord:
 		label := append(strings.Split(r.first, "\t"), "", "")
-		if !slices.Contains(Events, label[0]) {
+		if !slices.Contains(allEvents, label[0]) {
 			return fmt.Errorf("has the event %.40q", label[0])
 		}
 		f.stacks[at] = &stack{label: label, pcs: n[1:]}
 	case recorder.WindowRecord:
 		w := &window{kind: n[recorder.WindowKind], clock: n[recorder.WindowClock], cpu: float64(n[recorder.WindowCPU]) / 1e9, name: r.first}
+		w.allocations = len(n) > recorder.WindowAllocations && n[recorder.WindowAllocations] == 1
 		f.windows[at], f.opened = w, append(f.opened, w)
 		if w.kind == recorder.BenchmarkWindow {
 			f.resultOf(w.name).resets++

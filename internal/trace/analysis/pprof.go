@@ -9,13 +9,13 @@ import (
 
 // WriteProfile writes the totals of traces by call stack, for go tool pprof. Start-up work is
 // left out where messages are declared. Each event has a count and bytes as sample types of its
-// own, and the samples have the labels event, codec and run.
+// own; the first two types add up all but the [Costs]. The samples have the labels event, codec and run.
 func WriteProfile(w io.Writer, traces []*Trace) error {
 	p := &profile.Profile{
 		SampleType:        []*profile.ValueType{{Type: "events", Unit: "count"}, {Type: "bytes", Unit: "bytes"}},
 		DefaultSampleType: "bytes",
 	}
-	for _, event := range Events {
+	for _, event := range allEvents {
 		p.SampleType = append(p.SampleType, &profile.ValueType{Type: event + "_count", Unit: "count"}, &profile.ValueType{Type: event + "_bytes", Unit: "bytes"})
 	}
 	locations, functions := make(map[Frame]*profile.Location), make(map[[2]string]*profile.Function)
@@ -42,8 +42,9 @@ func WriteProfile(w io.Writer, traces []*Trace) error {
 				if c.Codec != "" {
 					sample.Label["codec"] = []string{c.Codec}
 				}
-				for _, at := range []int{0, 2 + 2*slices.Index(Events, c.Event)} {
-					sample.Value[at], sample.Value[at+1] = int64(c.Count), int64(c.Bytes)
+				at := 2 + 2*slices.Index(allEvents, c.Event)
+				if sample.Value[at], sample.Value[at+1] = int64(c.Count), int64(c.Bytes); !c.isCost() {
+					copy(sample.Value, sample.Value[at:at+2])
 				}
 				for _, f := range c.Frames {
 					sample.Location = append(sample.Location, locate(f))

@@ -20,11 +20,11 @@ func (f *file) analyze() *Trace {
 	f.describeCalls()
 	n := &f.notes
 	t := &Trace{
-		Executable: n.program, Command: n.mainPackage(), Start: time.Unix(0, n.start).UTC(), Build: n.settings, MinBytes: n.minBytes, Per: n.per, Counted: Events,
+		Executable: n.program, Command: n.mainPackage(), Start: time.Unix(0, n.start).UTC(), Build: n.settings, MinBytes: n.minBytes, Per: n.per,
 	}
 	t.Added, t.Unmatched = n.addedEvents()
+	t.Texts, t.Fingerprints = f.source()
 	if !f.countsCopies() {
-		t.Counted = slices.DeleteFunc(slices.Clone(Events), func(event string) bool { return event == "copy" })
 		t.Limitations = append(t.Limitations, "Copies are n/a: they are counted on amd64 and arm64, with the releases of Go that this msgpath supports.")
 	}
 	for _, r := range f.results {
@@ -45,23 +45,21 @@ func (f *file) analyze() *Trace {
 		t.Limitations = append(t.Limitations, declarationHint(t.Runs[0]))
 	}
 
-	working, short := make(map[string]bool), false // packages
+	short := false
 	for i := range t.Runs {
 		r := &t.Runs[i]
 		if r.Scenario = f.scenario(); f.header[recorder.HeaderLost] > 0 {
 			r.Invalid = fmt.Sprintf("%d events were not recorded: the disk was full, or the trace reached its limit of %d MiB or its number of call stacks", f.header[recorder.HeaderLost], recorder.MaxSize>>20)
 		}
 		short = short || r.Invalid == "" && r.Messages > 0 && r.Messages < fewMessages
-		for _, c := range r.Chains {
-			if !c.Startup && c.Count >= rare*float64(max(r.Messages, r.Estimated, 1)) {
-				working[c.Frames[0].pkg] = true
-			}
+		if messages := cmp.Or(r.Messages, r.Estimated); messages > 0 {
+			r.setSteadyAllocations(float64(messages), n.inlinable)
 		}
 	}
 	if short {
 		t.Limitations = append(t.Limitations, fmt.Sprintf("With fewer than %d messages, start-up work cannot be told from work on a few of them: trace a longer run.", fewMessages))
 	}
-	t.Limitations = append(t.Limitations, n.gaps(working)...)
+	t.Limitations = append(t.Limitations, n.gaps(activityOf(t.Runs))...)
 	return t
 }
 
@@ -100,6 +98,7 @@ func (f *file) benchmark(result result) Run {
 		return r
 	}
 	r.Messages, r.CPU, r.Chains = int(min(run.iterations, math.MaxInt32)), run.window.cpu, f.chainsOf(run.window)
+	r.Counted = f.counted(run.window)
 	turns := run.clock - run.window.clock // of the loop over b.N; 0 if that is elsewhere
 	numbered := run.window
 	if turns+1 < run.iterations {
@@ -132,11 +131,12 @@ func (r *Run) separateConstant(probe []Chain, late uint64) {
 		c := &r.Chains[i]
 		first := once[c.key()]
 		constant := math.Round(first.Count - (c.Count-first.Count)/(n-1))
+		c.grows = first.Count > 0 && (c.Count > first.Count*n/4 || c.Bytes > first.Bytes*n/4)
 		switch {
 		// Set-up varies a little. A stream that is never closed is one event in any run, but its bytes grow.
 		case c.Count <= first.Count+math.Floor(n/fewMessages) && c.Bytes <= max(4, n/fewMessages)*first.Bytes:
 			c.Startup = true
-		case c.last < late && c.Count <= first.Count*n/4:
+		case c.last < late && first.Count > 0 && !c.grows:
 			c.Startup = true
 		case constant > max(1, n/fewMessages) && constant < c.Count: // a warm-up through the same stack
 			setUp, share := *c, constant/c.Count
@@ -149,10 +149,11 @@ func (r *Run) separateConstant(probe []Chain, late uint64) {
 
 // markEarly marks the chains that did not run after the first quarter of the messages: lazy
 // initialization, connections, and caches that fill. first is the clock when they began. A chain
-// that ended before any message and ran scaled times or more may have run once for each.
+// that ended before any message and ran scaled times or more may have run once for each. So has one
+// that grows with b.N: a worker may handle all messages while the loop waits for the first.
 func (r *Run) markEarly(first uint64, scaled float64) {
 	for i, c := range r.Chains {
-		if r.Messages > 1 && c.last < first+uint64(max(1, r.Messages/4)) && (c.last > first || c.Count < scaled) {
+		if r.Messages > 1 && !c.grows && c.last < first+uint64(max(1, r.Messages/4)) && (c.last > first || c.Count < scaled) {
 			r.Chains[i].Startup = true
 		}
 	}
@@ -160,11 +161,12 @@ func (r *Run) markEarly(first uint64, scaled float64) {
 
 // service returns the run whose messages are the calls of a function.
 func (f *file) service(before, calls *window) Run {
-	r := Run{Path: Messages, Unit: Call, Messages: int(min(max(f.header[recorder.HeaderCalls], 1), math.MaxInt32)), CPU: calls.cpu, Chains: f.chainsOf(calls)}
+	r := Run{Path: Messages, Unit: Call, Messages: int(min(max(f.header[recorder.HeaderCalls], 1), math.MaxInt32)), Counted: f.counted(calls), CPU: calls.cpu, Chains: f.chainsOf(calls)}
 	r.markEarly(calls.clock, math.Inf(1))
 	for _, c := range f.chainsOf(before) {
-		c.Startup = true
-		r.Chains = append(r.Chains, c)
+		if c.Startup = true; !c.isCost() { // those of initializing packages have thousands of call stacks
+			r.Chains = append(r.Chains, c)
+		}
 	}
 	r.setSteady(float64(r.Messages), 0)
 	r.Findings = f.findingsOf(&r, calls)
@@ -173,7 +175,7 @@ func (f *file) service(before, calls *window) Run {
 
 // undeclared returns the run of a program that declares no message.
 func (f *file) undeclared(process *window) Run {
-	r := Run{Path: Messages, Unit: Estimate, CPU: process.cpu, Chains: f.chainsOf(process)}
+	r := Run{Path: Messages, Unit: Estimate, Counted: f.counted(process), CPU: process.cpu, Chains: f.chainsOf(process)}
 	if r.Estimated = estimateMessages(r.Chains); r.Estimated > 0 {
 		r.setSteady(float64(r.Estimated), 0)
 	}

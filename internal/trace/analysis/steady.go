@@ -14,12 +14,12 @@ type loop struct {
 
 func (l loop) isCopy() bool { return l.chains[0].Event == "copy" }
 
-// loopsOf groups the chains that are not start-up work.
+// loopsOf groups the chains that are neither start-up work nor costs.
 func loopsOf(chains []Chain) (all []loop) {
 	index := make(map[string]int)
 	for i := range chains {
 		c := &chains[i]
-		if c.Startup {
+		if c.Startup || c.isCost() {
 			continue
 		}
 		key := c.loopKey()

@@ -12,8 +12,14 @@ import (
 // Head begins every trace, followed by the number of its format.
 const Head = "msgpath trace "
 
-// Events are the kinds of events.
+// Events are the kinds of work on the bytes of a message.
 var Events = []string{"decode", "hash", "encode", "copy", "sign", "verify", "compress", "decompress"}
+
+// Costs are the other kinds of events: heap allocations and system calls, of any size. Format 3
+// added them. They say nothing about the number or the size of the messages.
+var Costs = []string{recorder.AllocLabel, "read", "write"}
+
+var allEvents = slices.Concat(Events, Costs)
 
 // Messages is the path of a run that is no benchmark.
 const Messages = "messages"
@@ -42,9 +48,12 @@ type Trace struct {
 	Per         string   // as given to --per
 	Added       []string // from --event, without Unmatched
 	Unmatched   []string // from --event, and naming no function of the program
-	Counted     []string // events; any other is n/a
 	Limitations []string
 	Runs        []Run
+
+	// Of own code, since format 3:
+	Texts        map[string]string // of the lines in call stacks, by [Location.Line]
+	Fingerprints map[string]string // of all lines, four characters each, by the file of a Location.Line
 }
 
 // Run is one result of a benchmark, or else the whole process.
@@ -54,6 +63,7 @@ type Run struct {
 	Messages       int // 0 if none are declared
 	Estimated      int // messages where none are declared; 0 if there is no estimate
 	Invalid        string
+	Counted        []string // events; any other is n/a
 
 	Size       float64 // of a message in bytes; 0 if no work recurs
 	SizeFrom   string  // Declared, FromCopies, or "" for other events
@@ -74,10 +84,15 @@ type Chain struct {
 	Library               bool     // no frame is in an own module
 	Startup               bool     // it does not recur with the messages
 	InFormatOne           bool     // format 1 had such events
+	NewCodec              bool     // format 2 did not cover the codec
 
 	// Steady is Count without its dependence on sizes, buffer growth and scheduling.
+	// Of allocations it has only those of own code.
 	Steady float64
+	// SteadyBytes are the bytes of the allocations that every message makes, in any code.
+	SteadyBytes float64
 
+	grows       bool   // with b.N
 	moved       bool   // a call of memmove, not a function that --event names
 	inLibrary   int    // the call site if own code is disregarded
 	first, last uint64 // the recorder's clock
@@ -116,7 +131,9 @@ func (f Finding) ID() string {
 const rare = 0.1
 
 // IsBinary reports whether data is a trace that must not be decoded as text.
-func IsBinary(data []byte) bool { return bytes.HasPrefix(data, []byte(recorder.Magic)) }
+func IsBinary(data []byte) bool {
+	return bytes.HasPrefix(data, []byte(recorder.Magic)) || bytes.HasPrefix(data, []byte(Head+"2\n"))
+}
 
 // Read reads a trace of any format.
 func Read(data []byte) (*Trace, error) {

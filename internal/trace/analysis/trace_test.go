@@ -60,7 +60,7 @@ func TestCopiesThatAreNotCountedAreNotZero(t *testing.T) {
 	data := example(t)
 	binary.LittleEndian.PutUint64(data[8*recorder.HeaderCopies:], 0)
 	trace, err := Read(data)
-	if err != nil || slices.Contains(trace.Counted, "copy") || !slices.Contains(trace.Counted, "hash") {
+	if err != nil || slices.Contains(trace.Runs[0].Counted, "copy") || !slices.Contains(trace.Runs[0].Counted, "hash") {
 		t.Errorf("got %+v, %v", trace, err)
 	}
 }
@@ -77,7 +77,7 @@ func TestEventsOfEarlierBuilds(t *testing.T) {
 	n := newNotes()
 	n.parse("added\tdecode=main.F\nadded\tdecode=x.G\nuntraced\tdecode=x.G\tis in no package of this program\n")
 	added, unmatched := n.addedEvents()
-	if gaps := n.gaps(nil); !slices.Equal(added, []string{"decode=main.F", "decode=x.G"}) || len(unmatched) > 0 || len(gaps) != 1 {
+	if gaps := n.gaps(activity{}); !slices.Equal(added, []string{"decode=main.F", "decode=x.G"}) || len(unmatched) > 0 || len(gaps) != 1 {
 		t.Errorf("added %q, unmatched %q, gaps %q", added, unmatched, gaps)
 	}
 }
@@ -165,7 +165,7 @@ func FuzzRead(f *testing.F) {
 		}
 		for _, run := range trace.Runs {
 			for _, c := range run.Chains {
-				if site := c.Frames[c.Site]; site.Function == "" || site.Function != word(site.Function) || !slices.Contains(Events, c.Event) {
+				if site := c.Frames[c.Site]; site.Function == "" || site.Function != word(site.Function) || !slices.Contains(allEvents, c.Event) {
 					t.Errorf("a chain has the event %q at %q", c.Event, site.Function)
 				}
 			}

@@ -33,7 +33,7 @@ func readV1(text []byte) (*Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	trace := &Trace{Executable: t.program, Command: t.command, Start: time.Unix(0, int64(t.start)).UTC(), Build: t.settings, MinBytes: t.smallest, Counted: Events}
+	trace := &Trace{Executable: t.program, Command: t.command, Start: time.Unix(0, int64(t.start)).UTC(), Build: t.settings, MinBytes: t.smallest}
 	if t.lost > 0 {
 		trace.Limitations = append(trace.Limitations, fmt.Sprintf("%.0f events were not recorded: there were too many call chains.", t.lost))
 	}
@@ -45,14 +45,14 @@ func readV1(text []byte) (*Trace, error) {
 	messages, others := t.families()
 	if messages == nil {
 		trace.Runs = []Run{{
-			Scenario: t.program, Path: Messages,
+			Scenario: t.program, Path: Messages, Counted: Events,
 			Invalid: fmt.Sprintf("the program worked on fewer than %d different buffers of %.0f bytes or more: send it some messages", fewBuffers, t.smallest),
 		}}
 		return trace, nil
 	}
 	all := append([]*family{messages}, others...)
 	for _, f := range all {
-		trace.Runs = append(trace.Runs, Run{Scenario: t.program, Path: f.path, Messages: int(f.buffers), Size: f.bytes / f.buffers, Chains: f.chains()})
+		trace.Runs = append(trace.Runs, Run{Scenario: t.program, Path: f.path, Counted: Events, Messages: int(f.buffers), Size: f.bytes / f.buffers, Chains: f.chains()})
 	}
 	trace.Runs[0].CPU, trace.Runs[0].Recording = t.cpu/1e9, t.cost/1e9
 	shared := false

@@ -55,15 +55,40 @@ func (r *rewriting) noteImports() {
 	}
 }
 
+// usedCodecs returns the imports of which the package uses a constructor or a function that looks
+// like a codec's. A drop-in replacement imports the original only for its types.
+func (r *rewriting) usedCodecs() map[string]bool {
+	used := make(map[string]bool)
+	for _, s := range r.files {
+		paths := make(map[string]string) // by name
+		for _, i := range s.file.Imports {
+			path := strings.Trim(i.Path.Value, "\"`")
+			name := strings.TrimPrefix(shortName(path), "go-")
+			if i.Name != nil {
+				name = i.Name.Name
+			}
+			paths[name] = path
+		}
+		for n := range ast.Preorder(s.file) {
+			if use, ok := n.(*ast.SelectorExpr); ok && (strings.HasPrefix(use.Sel.Name, "New") || kindByName(use.Sel.Name) != "") {
+				if pkg, ok := use.X.(*ast.Ident); ok {
+					used[paths[pkg.Name]] = true
+				}
+			}
+		}
+	}
+	return used
+}
+
 // noteCodecs notes the --event lines that would cover a package which looks like a codec. A
-// package that imports a covered one of the same kind is taken to delegate to it.
+// package that uses a codec function of a covered one may delegate to it, which the note says.
 func (r *rewriting) noteCodecs(events []event) {
 	if r.name == "main" || r.pkg == "encoding/binary" || strings.Contains("/"+r.pkg+"/", "/internal/") && !r.own {
 		return
 	}
-	covered, imports := make(map[string]bool), r.imports()
-	for _, e := range events {
-		covered[e.kind] = covered[e.kind] || slices.Contains(r.found, e) || slices.ContainsFunc(imports, func(path string) bool { return e.pkg != "*" && e.mayBeIn(path, "") })
+	covered := make(map[string]bool)
+	for _, e := range r.found {
+		covered[e.kind] = true
 	}
 	methods := make(map[function]bool)
 	r.functions(func(_ *source, f *ast.FuncDecl) { methods[function{recv: receiver(f), name: f.Name.Name}] = true })
@@ -73,6 +98,13 @@ func (r *rewriting) noteCodecs(events []event) {
 			found = append(found, e)
 		}
 	})
+	if len(found) == 0 {
+		return
+	}
+	delegates, used := make(map[string]bool), r.usedCodecs()
+	for _, e := range events {
+		delegates[e.kind] = delegates[e.kind] || used[e.pkg]
+	}
 	has := func(kind string) bool {
 		return slices.ContainsFunc(found, func(e event) bool { return e.kind == kind })
 	}
@@ -80,7 +112,7 @@ func (r *rewriting) noteCodecs(events []event) {
 		if e.kind == "decode" && !has("encode") || e.kind == "encode" && !has("decode") {
 			continue
 		}
-		r.note("codec", r.pkg, e.name, strings.TrimSuffix(e.String()+":"+e.data, ":"))
+		r.note("codec", r.pkg, e.name, strings.TrimSuffix(e.String()+":"+e.data, ":"), map[bool]string{true: "delegates"}[delegates[e.kind]])
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 )
@@ -21,9 +23,13 @@ func (c *invocation) compile() error {
 	if err != nil {
 		return err
 	}
-	r := u.parse()
-	if r == nil {
-		return c.run(c.args)
+	r, syntaxErr := u.parse()
+	if syntaxErr != nil {
+		if err := c.run(c.args); err != nil {
+			return err // the compiler has reported it better
+		}
+		// The package would be missing from the trace, and less work passes for an improvement.
+		return fmt.Errorf("%v: the compiler accepts this, but msgpath was built with %s and cannot parse it: reinstall msgpath with the release of Go that builds this program", syntaxErr, runtime.Version())
 	}
 	var files map[string][]byte
 	switch c.pkg {
@@ -44,11 +50,15 @@ func (c *invocation) compile() error {
 	return nil
 }
 
-// readUnit reads the files, which come last. An import path may end in .go too, as github.com/nats-io/nats.go.
+// isFile reports whether an argument is a source file, provided that all later ones are. An import
+// path may end in .go too, as github.com/nats-io/nats.go.
+func (c *invocation) isFile(i int) bool { return strings.HasSuffix(c.args[i], ".go") }
+
+// readUnit reads the files, which come last.
 func (c *invocation) readUnit() (u unit, err error) {
 	u = unit{pkg: c.pkg, linked: c.flag("-p"), own: !slices.Contains(c.args, "-std"), texts: make(map[string][]byte)}
-	for _, arg := range slices.Backward(c.args) {
-		if !strings.HasSuffix(arg, ".go") {
+	for i, arg := range slices.Backward(c.args) {
+		if !c.isFile(i) {
 			break
 		}
 		text, err := os.ReadFile(arg)
@@ -56,10 +66,19 @@ func (c *invocation) readUnit() (u unit, err error) {
 			return u, err
 		}
 		u.texts[arg] = bytes.TrimPrefix(text, []byte("\ufeff")) // allowed only at the very start
-		path, _ := filepath.Abs(arg)
-		u.own = u.own && !strings.Contains(path, "@v") && !strings.Contains(filepath.ToSlash(path), "/vendor/")
+		u.own = u.own && isOwn(originalOf(arg, text), c.pkg)
 	}
 	return u, nil
+}
+
+var lineDirective = regexp.MustCompile(`(?m)\A(?:(?://.*)?\n)*?//line (.+\.go):1:1$`)
+
+// originalOf returns the file of which cgo or -cover has made an altered copy, and else name.
+func originalOf(name string, text []byte) string {
+	if m := lineDirective.FindSubmatch(text); m != nil && filepath.IsAbs(string(m[1])) {
+		return string(m[1])
+	}
+	return name
 }
 
 // compileEvents instruments and compiles a package. An event's expression may not fit the
@@ -81,7 +100,7 @@ func (c *invocation) compileEvents(r *rewriting) error {
 		return err // the package's own fault
 	}
 	without := func(broken []event) error {
-		again := r.parse()
+		again, _ := r.parse() // as before
 		if err := again.instrument(events, broken, per); err != nil {
 			return err
 		}
@@ -104,13 +123,17 @@ func (c *invocation) compileEvents(r *rewriting) error {
 
 // compileWith runs the compiler with some files replaced or added. Its error has the compiler's output.
 func (c *invocation) compileWith(files map[string][]byte) error {
-	args := slices.Clone(c.args)
+	args, firstFile := slices.Clone(c.args), len(c.args)
+	for firstFile > 0 && c.isFile(firstFile-1) {
+		firstFile--
+	}
 	for i, name := range slices.Sorted(maps.Keys(files)) {
 		copied, text := filepath.Join(c.dir, fmt.Sprintf("%d_%s", i, filepath.Base(name))), files[name]
 		if at := slices.Index(args, name); at >= 0 {
 			args[at] = copied
 		} else { // seems to stand beside the package's files, so that -trimpath covers it
-			args, name = append(args, copied), filepath.Join(filepath.Dir(c.args[len(c.args)-1]), name)
+			// It comes first, so that its variables are initialized before the package runs any code.
+			args, name = slices.Insert(args, firstFile, copied), filepath.Join(filepath.Dir(c.args[len(c.args)-1]), name)
 		}
 		original, err := filepath.Abs(name)
 		if err != nil {

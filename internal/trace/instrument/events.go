@@ -16,11 +16,11 @@ import (
 //go:embed events.txt
 var Events string
 
-// formatOneEnds is the comment in Events behind the last event that format 1 had.
-const formatOneEnds = "# Traces of format 1 lack the rest"
+// formatEnds is the comment in Events behind the last event that a format of traces had.
+var formatEnds = regexp.MustCompile(`^# Traces of format \d+ lack the rest`)
 
 // kinds are the events that a trace may have.
-var kinds = []string{"decode", "encode", "hash", "copy", "sign", "verify", "compress", "decompress"}
+var kinds = []string{"decode", "encode", "hash", "copy", "sign", "verify", "compress", "decompress", "read", "write"}
 
 // meter is the kind of a line that adds to $metered and is no event itself.
 const meter = "meter"
@@ -39,7 +39,7 @@ type event struct {
 	data     string // expression for the bytes, "" for the default
 	optional bool   // only some versions of the package have it
 	user     bool   // from --event
-	recent   bool   // format 1 lacked it
+	since    int    // the first format of traces that had it
 }
 
 var eventForm = regexp.MustCompile(`^(\??)(\w+)=(\*|[^\s:()=]+)\.(?:\((\*?\w*|\*)\)\.)?(\w+)(?::(.+))?$`)
@@ -66,15 +66,17 @@ func parseEvent(text string) (event, error) {
 // parseEvents reads a user's additions, which come first, and the built-in list.
 func parseEvents(added []string) (all []event, err error) {
 	var errs []error
-	recent := false
+	since := 1
 	for i, text := range slices.Concat(added, strings.Split(Events, "\n")) {
 		user := i < len(added)
 		if !user && (text == "" || strings.HasPrefix(text, "#")) {
-			recent = recent || strings.HasPrefix(text, formatOneEnds)
+			if formatEnds.MatchString(text) {
+				since++
+			}
 			continue
 		}
 		e, err := parseEvent(text)
-		e.user, e.recent = user, recent
+		e.user, e.since = user, since
 		all, errs = append(all, e), append(errs, err)
 	}
 	return all, errors.Join(errs...)
@@ -95,6 +97,16 @@ func (e event) in(pkg string) event {
 // inPieces reports whether the method is fed a piece at a time.
 func (e event) inPieces() bool {
 	return e.recv != "" && e.data == "" && (e.name == "Write" || e.name == "Read") && e.kind != "decode" && e.kind != "encode"
+}
+
+// isUpdate reports whether f advances a running checksum, which is its first parameter and its result.
+func (e event) isUpdate(f *ast.FuncDecl) bool {
+	if e.kind != "hash" || e.name != "Update" || e.data != "" || f.Body == nil || firstParameter(f) == "" || f.Type.Results.NumFields() != 1 {
+		return false
+	}
+	return slices.ContainsFunc([]string{"uint32", "uint64"}, func(name string) bool {
+		return isIdent(f.Type.Params.List[0].Type, name) && isIdent(f.Type.Results.List[0].Type, name)
+	})
 }
 
 // isMeasured reports whether only the number of the event's bytes is known.

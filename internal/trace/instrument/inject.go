@@ -39,7 +39,7 @@ const prefix = "msgpath_"
 // hostNames are what the recorder uses of host.go, which inject/ replaces.
 var hostNames = []string{
 	"load", "store", "add", "swapIf", "yield", "reschedule", "clock", "onExit", "movesAreCounted",
-	"callStack", "frameAt", "goroutine", "fingerprint", "fingerprintValue", "typeName", "writeTo",
+	"countAllocations", "callerFile", "callStack", "frameAt", "goroutine", "fingerprint", "fingerprintValue", "typeName", "writeTo",
 }
 
 // guest is a package of ours that is compiled into another.
@@ -144,7 +144,7 @@ func exported(do func(name, signature string)) {
 func entryPoints() string {
 	var text strings.Builder
 	exported(func(name, signature string) {
-		if name != prefix+"Start" && name != prefix+"Note" { // these keep their arguments
+		if name != prefix+"Start" && name != prefix+"Note" && name != prefix+"OwnFile" { // these keep their arguments
 			text.WriteString("//go:noescape\n")
 		}
 		fmt.Fprintf(&text, "//go:linkname %[1]s runtime.%[1]s\nfunc %[1]s%s\n\n", name, signature)
@@ -163,6 +163,13 @@ func (r *rewriting) runtimeFiles(countMoves bool) (map[string][]byte, error) {
 	host := injected("runtime.go.txt")
 	exported(func(name, _ string) { host += "\n//go:linkname " + name + "\n" })
 	files := map[string][]byte{s.name: s.apply(), "msgpath_host.go": []byte(host), "msgpath_moves.go": []byte(injected("nomoves.go.txt"))}
+	files["msgpath_allocs.go"] = []byte(injected("noallocs.go.txt"))
+	r.functions(func(s *source, f *ast.FuncDecl) {
+		if localName(f) == "preMallocgcDebug" && firstParameter(f) == "size" {
+			s.prepend(f.Body, "msgpath_allocating(size)")
+			files[s.name], files["msgpath_allocs.go"] = s.apply(), []byte(injected("allocs.go.txt"))
+		}
+	})
 	if countMoves {
 		files["msgpath_moves.go"] = []byte(injected("moves.go.txt"))
 	}

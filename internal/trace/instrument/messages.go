@@ -62,6 +62,7 @@ func (r *rewriting) messages(per function) {
 		if r.declares(per, f) {
 			s.prepend(f.Body, "defer msgpath_Return(msgpath_Call())")
 			r.note(perMark, r.pkg+"."+localName(f))
+			r.noteInlinable(f)
 		}
 		if code := testingHooks[localName(f)]; r.pkg == "testing" && code != "" {
 			s.prepend(f.Body, code)

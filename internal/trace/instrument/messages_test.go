@@ -18,7 +18,10 @@ func TestPerNames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := unit{pkg: "example.org/go-relay/v2", own: true, texts: map[string][]byte{"relay.go": []byte(text)}}.parse()
+		r, err := unit{pkg: "example.org/go-relay/v2", own: true, texts: map[string][]byte{"relay.go": []byte(text)}}.parse()
+		if err != nil {
+			t.Fatal(err)
+		}
 		r.messages(f)
 		got := slices.Clone(r.notes)
 		for i := range got {

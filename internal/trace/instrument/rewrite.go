@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"go/ast"
 	"go/parser"
+	"go/scanner"
 	"go/token"
 	"maps"
 	"path"
@@ -38,17 +39,19 @@ type rewriting struct {
 // hookFile is the file through which an instrumented package reaches the recorder.
 const hookFile = "msgpath_hook.go"
 
-// parse returns nil for a package with a syntax error, which the compiler reports better.
-func (u unit) parse() *rewriting {
+// parse reads the package's files. Its error is the first syntax error.
+func (u unit) parse() (*rewriting, error) {
 	r := &rewriting{unit: u, set: token.NewFileSet()}
 	for _, name := range slices.Sorted(maps.Keys(u.texts)) {
-		file, err := parser.ParseFile(r.set, name, u.texts[name], parser.SkipObjectResolution|parser.ParseComments)
-		if err != nil {
-			return nil
+		file, err := parser.ParseFile(r.set, name, u.texts[name], parser.SkipObjectResolution|parser.ParseComments|parser.AllErrors)
+		list, _ := errors.AsType[scanner.ErrorList](err)
+		// Before Go 1.27 the parser rejects generic methods, but its tree of them is complete.
+		if at := slices.IndexFunc(list, func(e *scanner.Error) bool { return e.Msg != "method must have no type parameters" }); at >= 0 {
+			return nil, list[at]
 		}
 		r.files, r.name = append(r.files, &source{name: name, text: u.texts[name], file: file}), file.Name.Name
 	}
-	return r
+	return r, nil
 }
 
 // instrument edits the package for all events but the broken ones.
@@ -103,6 +106,7 @@ func (r *rewriting) instrument(events, broken []event, per function) error {
 	if r.own {
 		r.onlyField(events)
 		r.noteImports()
+		r.noteFiles()
 	}
 	r.noteCodecs(events)
 	return nil
@@ -116,7 +120,7 @@ func (r *rewriting) changed() map[string][]byte {
 			files[s.name] = s.apply()
 		}
 	}
-	if len(files)+len(r.notes) == 0 {
+	if len(files)+len(r.notes)+len(r.directives) == 0 {
 		return files
 	}
 	hook := "package " + r.name + "\n\nimport \"unsafe\"\n\n" + entryPoints() + injected("hook.go.txt") + strings.Join(r.directives, "")
@@ -157,11 +161,15 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		symbol = r.symbol("msgpath_" + f.Name.Name)
 	}
 	r.note("event", e.kind, symbol, role)
+	r.noteInlinable(f)
 	if data == "none" {
 		return true
 	}
 
-	flags := map[string]int{"decode": recorder.Decode, "encode": recorder.Encode, "sign": recorder.AnySize, "verify": recorder.AnySize, "copy": recorder.NoRepeat}[e.kind]
+	flags := map[string]int{
+		"decode": recorder.Decode, "encode": recorder.Encode, "sign": recorder.AnySize, "verify": recorder.AnySize, "copy": recorder.NoRepeat,
+		"read": recorder.AnySize, "write": recorder.AnySize,
+	}[e.kind]
 	if wrapper {
 		flags |= recorder.Wrapper
 	}
@@ -177,6 +185,9 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		data, capture = strings.ReplaceAll(data, "$in", "msgpathIn"), "msgpathIn := "+firstParameter(f)+"; "
 	}
 	switch expr := strings.ReplaceAll(data[1:], "$metered", "msgpath_Metered()"); {
+	case e.isUpdate(f):
+		code = atExit(fmt.Sprintf("msgpathCall, msgpathBytes, msgpathKey, msgpathFrom := %s, %s, uint64(%s), uint64(%s)", begin, data, e.keyOf(f, data), firstParameter(f)),
+			fmt.Sprintf("msgpath_EndUpdate(msgpathCall, %s, msgpathBytes, msgpathKey, msgpathFrom, uint64($0))", label))
 	case data[0] == '+':
 		code = atExit("msgpathCall, msgpathBefore := "+begin+", int64("+expr+")", end("msgpathCall", "int(int64("+expr+")-msgpathBefore)", "nil", "0"))
 		if strings.Contains(data, "$metered") {
@@ -199,6 +210,22 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		s.prepend(f.Body, s.nameResults(f, code))
 	}
 	return true
+}
+
+// noteInlinable notes a function that returns a value and may be small enough to be inlined.
+// Instrumented it never is, so the value may be on the heap only because of tracing.
+func (r *rewriting) noteInlinable(f *ast.FuncDecl) {
+	const budget = 100 // nodes; the compiler's is 80, of a more compact tree
+	if f.Body == nil || f.Type.Results.NumFields() == 0 || isIdent(f.Type.Results.List[0].Type, "error") {
+		return
+	}
+	nodes := 0
+	for range ast.Preorder(f.Body) {
+		nodes++
+	}
+	if nodes <= budget {
+		r.note("inlinable", r.symbol(localName(f)))
+	}
 }
 
 // atExit returns code that runs now, and defers more. The deferred function has no parameters,
@@ -276,8 +303,11 @@ func (r *rewriting) label(e event, symbol string) string {
 	if e.inPieces() || e.isMeasured() {
 		fields = append(fields, "stream")
 	}
-	if e.recent {
+	if e.since > 1 {
 		fields = append(fields, "recent")
+	}
+	if e.since > 2 {
+		fields = append(fields, "format3")
 	}
 	return strconv.Quote(strings.Join(fields, "\t"))
 }

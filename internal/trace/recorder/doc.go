@@ -6,10 +6,10 @@
 // top-level name, and replaces host.go with the runtime's internals. That has consequences:
 //
 //   - The files import only unsafe, and nothing in them may escape to the heap.
-//   - [Move] and whatever systemstack runs must not allocate, block or store a pointer.
+//   - [Move], [Allocate] and whatever systemstack runs must not allocate, block or store a pointer.
 //   - Instrumented packages call the exported functions without importing anything, so their
 //     signatures have only predeclared types.
 //
-// Memory is bounded: [MaxSize] of file, and about 2 MiB of tables. An event that finds no room
+// Memory is bounded: [MaxSize] of file, and about 4 MiB of tables. An event that finds no room
 // is counted as lost. format.go describes the file.
 package recorder

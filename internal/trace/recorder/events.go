@@ -36,29 +36,29 @@ func Begin(flags int) (call [2]int64) {
 }
 
 // End counts an event of n bytes at the current call stack. data is those bytes, or nil where
-// they are not in one piece. key identifies all other input, see [Key].
-func End(call [2]int64, label string, flags, n int, data []byte, key uint64) {
+// they are not in one piece. key identifies all other input, see [Key]. It returns the
+// event's counter, or 0.
+func End(call [2]int64, label string, flags, n int, data []byte, key uint64) (counter uint64) {
 	if call[0] == 0 {
-		return
+		return 0
 	}
 	g, kind := goroutine(), flags&(Decode|Encode)
 	g.depth[kind]--
-	if n < minimum && (flags&AnySize == 0 || n == 0) {
-		return
+	if n < minimum && (flags&AnySize == 0 || n <= 0) {
+		return 0
 	}
 	nanos := clock() - call[0]
 	if flags&Wrapper == 0 {
 		g.covered[kind] += int64(n)
 	} else if 2*(g.covered[kind]-call[1]) >= int64(n) {
-		return // what it called has been counted
+		return 0 // what it called has been counted
 	}
-	counter := countHere(label, n)
-	if counter == 0 {
-		return
+	if counter = countHere(label, n); counter == 0 {
+		return 0
 	}
 	charge(counter, n, nanos)
 	if len(data) == 0 || flags&NoRepeat != 0 || load(&phase) == ProcessWindow {
-		return
+		return counter
 	}
 	content := fingerprint(key, data)
 	e := work{counter: counter, memory: addressOf(data), bytes: n, nanos: nanos}
@@ -72,6 +72,7 @@ func End(call [2]int64, label string, flags, n int, data []byte, key uint64) {
 	case !e.repeats(decoded):
 		e.remember(encoded)
 	}
+	return counter
 }
 
 // countHere counts an event other than a copy, and returns its counter or 0.

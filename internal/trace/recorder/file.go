@@ -27,6 +27,9 @@ func Start(memory []byte, size int, fd uintptr, minBytes int, cpu func() int64, 
 		Note(text)
 	}
 	earlyNotes = nil
+	if countAllocations() {
+		allocations = 1
+	}
 	open(ProcessWindow, "")
 	if movesAreCounted() {
 		words[HeaderCopies] = 1

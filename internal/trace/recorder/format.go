@@ -3,8 +3,9 @@ package recorder
 // A trace is an array of 64-bit words in the byte order of the traced program: a header, then
 // records. Records are only appended, and refer to each other by the index of their first word.
 
-// Magic fills the first two words.
-const Magic = "msgpath trace 2\n"
+// Magic fills the first two words. Format 2 has the same layout, without allocations, system calls,
+// TextRecord and WindowAllocations.
+const Magic = "msgpath trace 3\n"
 
 // MaxSize is the largest size of a trace, in bytes.
 const MaxSize = 60 << 20
@@ -47,14 +48,17 @@ const (
 	RunRecord
 	// ResultRecord names the benchmark whose last run is the one that go test reports.
 	ResultRecord
+	// TextRecord has the number of a line of own code, its file and its text.
+	TextRecord
 )
 
 // Numbers of a WindowRecord, counted from the record's first word.
 const (
-	WindowKind      = 1 + iota
-	WindowClock     // when it began
-	WindowCPU       // nanoseconds; 0 if the process did not exit
-	WindowDiscarded // 1 if it is in no result, so that its counters may move to a later window
+	WindowKind        = 1 + iota
+	WindowClock       // when it began
+	WindowCPU         // nanoseconds; 0 if the process did not exit
+	WindowDiscarded   // 1 if it is in no result, so that its counters may move to a later window
+	WindowAllocations // 1 if all its allocations are counted
 )
 
 // Kinds of windows.
@@ -92,5 +96,8 @@ const (
 	RunSkipped // or only the parent of other benchmarks
 )
 
-// CopyLabel is the label of the stacks that [Move] counts. Other labels are chosen by callers.
-const CopyLabel = "copy"
+// Labels of the stacks that [Move] and [Allocate] count. Other labels are chosen by callers.
+const (
+	CopyLabel  = "copy"
+	AllocLabel = "alloc"
+)

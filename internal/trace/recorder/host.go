@@ -42,6 +42,15 @@ func onExit(f func()) { exitHooks = append(exitHooks, f) }
 // movesAreCounted reports whether memmove calls [Move].
 func movesAreCounted() bool { return true }
 
+// countAllocations makes the allocator call [Allocate], and reports whether it could.
+func countAllocations() bool { return true }
+
+// callerFile returns the file from which its caller was called, as [frameAt] names it.
+func callerFile() string {
+	_, file, _, _ := runtime.Caller(2)
+	return file
+}
+
 // callStack fills pcs with the goroutine's return addresses, and returns their number.
 func callStack(pcs *[maxDepth]uint64) int {
 	var native [maxDepth]uintptr

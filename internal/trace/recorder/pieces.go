@@ -87,3 +87,27 @@ func Reset(whole *[WholeWords]uint64) {
 		*whole = [WholeWords]uint64{}
 	}
 }
+
+// EndUpdate is [End] for a function that advances a checksum from one value to another, as
+// crc32.Update. A call that goes on from the result of an earlier one is a piece of that event.
+func EndUpdate(call [2]int64, label string, piece []byte, key, from, to uint64) {
+	if call[0] == 0 {
+		return
+	}
+	const running = 3 // keeps these keys apart from those of repeats
+	from, to, fresh := mix(mix(0, from), running), mix(mix(0, to), running), from == 0
+	counter := recall(from)
+	if fresh || counter == 0 || load(&words[counter+CounterWindow]) != load(&recording) {
+		counter = End(call, label, 0, len(piece), piece, key)
+	} else {
+		goroutine().depth[0]--
+		store(entry(from), 0) // a second use of the value is a seed
+		if Wanted(len(piece)) {
+			count(counter, 0, len(piece))
+			charge(counter, len(piece), clock()-call[0])
+		}
+	}
+	if counter != 0 {
+		store(entry(to), to>>stackBits<<stackBits|counter)
+	}
+}

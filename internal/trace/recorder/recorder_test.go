@@ -255,8 +255,11 @@ func tree(depth int) {
 
 func TestRecursionDoesNotFillTheTable(t *testing.T) {
 	start(t, MaxSize)
-	tree(17)
-	expect(t, map[string][2]uint64{CopyLabel: {slotCount, 64 * slotCount}})
+	tree(16)
+	expect(t, map[string][2]uint64{CopyLabel: {1 << 16, 64 << 16}})
+	if slotsUsed > slotCount/6 {
+		t.Errorf("%d of %d slots are used", slotsUsed, slotCount)
+	}
 	if lost := words[HeaderLost]; lost != 0 {
 		t.Errorf("%d events are lost", lost)
 	}
@@ -298,5 +301,38 @@ func TestUnread(t *testing.T) {
 	got := []string{string(Unread(reader)), string(Unread(bytes.NewBufferString("gh"))), string(Unread([]byte("i"))), string(Unread(strings.NewReader("j"))), string(Unread(nil)), string(Unread(struct{ *bytes.Buffer }{bytes.NewBufferString("k")}))}
 	if want := []string{"cdef", "gh", "i", "", "", ""}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAllocationsYieldTheLastRoom(t *testing.T) {
+	start(t, 1<<16)
+	for i := 0; words[current+WindowAllocations] == 1; i++ {
+		if i > 1000 {
+			t.Fatal("allocations are still counted")
+		}
+		Note(strings.Repeat("n", 1000))
+		Allocate(1)
+	}
+	Move(64)
+	if got := totals()[CopyLabel]; got != [2]uint64{1, 64} || words[HeaderLost] != 0 {
+		t.Errorf("the copy is %v, and %d events are lost", got, words[HeaderLost])
+	}
+}
+
+func TestRunningChecksum(t *testing.T) {
+	start(t, 1<<20)
+	// Two streams take turns, and then a third begins with a value that the first had.
+	for _, step := range [][2]uint64{{0, 1}, {0, 7}, {1, 2}, {7, 8}, {2, 3}, {1, 9}} {
+		EndUpdate(Begin(0), "hash", make([]byte, 100), 0, step[0], step[1])
+	}
+	expect(t, map[string][2]uint64{"hash": {3, 600}})
+}
+
+func TestLineOf(t *testing.T) {
+	ownFiles = nil
+	file := OwnFile("one\n\nthree\n" + strings.Repeat("x", 2*maxLine))
+	got := []string{lineOf(file, 1), lineOf(file, 2), lineOf(file, 3), lineOf(file, 4), lineOf(file, 5), lineOf("other.go", 1)}
+	if want := []string{"one", "", "three", strings.Repeat("x", maxLine), "", ""}; !slices.Equal(got, want) || filepath.Base(file) != "recorder_test.go" {
+		t.Errorf("%s has the lines %q", file, got)
 	}
 }

@@ -2,7 +2,7 @@ package recorder
 
 const (
 	maxDepth  = 96      // physical frames of a stack
-	slotCount = 1 << 17 // for stacks, program counters and pairs of repeats
+	slotCount = 1 << 18 // for stacks, program counters and pairs of repeats
 	maxProbes = 64
 )
 
@@ -11,12 +11,28 @@ type slot struct{ key, counter uint64 }
 
 var (
 	slots     [slotCount]slot
-	slotsUsed int // guarded by the lock
+	slotsUsed uint64 // written under the lock
 )
 
 // Move counts a copy of n bytes by the current goroutine. It runs on the system stack.
 func Move(n int) {
 	if counter := counterOfStack(CopyLabel); counter != 0 {
+		count(counter, 1, n)
+	}
+}
+
+// Allocate counts a heap allocation of n bytes by the current goroutine. It runs on the system stack.
+//
+// Allocations have far more call stacks than all other events. When the trace fills up they yield
+// the remaining room: the window stops counting them, and the other events stay complete.
+func Allocate(n int) {
+	window := load(&recording)
+	if window == 0 || load(&words[window+WindowAllocations]) == 0 {
+		return
+	}
+	if load(&slotsUsed) > slotCount/2 || load(&words[HeaderUsed]) > uint64(len(words))/4*3 {
+		store(&words[window+WindowAllocations], 0)
+	} else if counter := counterOfStack(AllocLabel); counter != 0 {
 		count(counter, 1, n)
 	}
 }
@@ -41,7 +57,7 @@ func counterOfStack(label string) uint64 {
 		return counter
 	}
 	acquire()
-	if slotsUsed > slotCount/4 { // a recursive descent has a stack for each path through its tree
+	if slotsUsed > slotCount/8 { // a recursive descent has a stack for each path through its tree
 		pcs = withoutRecursion(pcs)
 		key = keyOf(pcs)
 	}
@@ -119,6 +135,9 @@ func describe(pcs []uint64) bool {
 			if appendRecord(FrameRecord, []uint64{pc, uint64(line)}, function, file) == 0 {
 				return false
 			}
+			if text := lineOf(file, line); text != "" && appendRecord(TextRecord, []uint64{uint64(line)}, file, text) == 0 {
+				return false
+			}
 		}
 		s.claim(key)
 	}
@@ -138,7 +157,7 @@ func slotFor(key uint64) *slot {
 
 func (s *slot) claim(key uint64) {
 	if s.key == 0 {
-		slotsUsed++
+		add(&slotsUsed, 1)
 		store(&s.key, key)
 	}
 }

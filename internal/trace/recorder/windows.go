@@ -11,6 +11,8 @@ var (
 	cpuTime   func() int64
 	cpuSince  int64
 
+	allocations uint64 // 1 if the allocator calls Allocate
+
 	minimum     = never // bytes of the smallest event
 	minimumMove = never // the same while recording; memmove reads it
 )
@@ -18,7 +20,7 @@ var (
 // open begins a window.
 func open(kind uint64, name string) {
 	store(&phase, kind)
-	store(&current, write(WindowRecord, []uint64{kind, load(&words[HeaderClock]), 0, 0}, name))
+	store(&current, write(WindowRecord, []uint64{kind, load(&words[HeaderClock]), 0, 0, allocations}, name))
 }
 
 func resume() {

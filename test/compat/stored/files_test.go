@@ -46,6 +46,8 @@ var files = []struct {
 	{"trace-2/benchmark-2.trace", checkTrace2, "inbox.parse", "inbox.other"},
 	{"trace-2/msgpath.lock", checkTrace2, "4042.000", "4041.000"},
 	{"trace-2/budget.yaml", checkBudget("trace-2/benchmark-2.trace"), "bytes: 8", "bytes: 4"},
+	{"trace-3/benchmark-3.trace", all(checkTrace3, checkSource), "sha256.Sum256(wire)", "sha256.Sum224(wire)"},
+	{"trace-3/msgpath.lock", checkTrace3, "4042.000", "4041.000"},
 }
 
 func TestFiles(t *testing.T) {
@@ -161,6 +163,30 @@ func checkTrace2(_ *testing.T, data []byte) error {
 		"inbox Receive - inbox.receive copy 10.000 4042.000\n",
 		"inbox Receive - inbox.receive hash 1.000 2021.000\n",
 	}))
+}
+
+func checkTrace3(_ *testing.T, data []byte) error {
+	r, err := verdict.Read(data)
+	if err != nil {
+		return err
+	}
+	return errors.Join(same(r.Facts[0].SteadyBytes, 4404), same(factLines(r), []string{
+		"inbox Receive - inbox.parse alloc 12.000 4404.000\n",
+		"inbox Receive - inbox.parse copy 2.000 4000.000\n",
+		"inbox Receive - inbox.parse decode 2.000 4042.000\n",
+		"inbox Receive - inbox.receive alloc 9.000 4776.000\n",
+		"inbox Receive - inbox.receive copy 10.000 4042.000\n",
+		"inbox Receive - inbox.receive hash 1.000 2021.000\n",
+	}))
+}
+
+func checkSource(_ *testing.T, data []byte) error {
+	r, err := verdict.Read(data)
+	if err != nil {
+		return err
+	}
+	source := r.Runs[0].Source
+	return errors.Join(same(source.Texts["inbox_test.go:22"], "sha256.Sum256(wire)"), same(len(source.Fingerprints["inbox_test.go"]), 4*36))
 }
 
 func judge(t *testing.T, budget []byte, result string) (gate.Report, error) {

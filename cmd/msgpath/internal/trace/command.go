@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"go/version"
 	"io"
 	"os"
 	"os/exec"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/mattn/go-isatty"
 
+	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/procgroup"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
@@ -29,51 +29,67 @@ type Options struct {
 	Stderr io.Writer
 }
 
-// traced are the go commands that compile.
-var traced = []string{"build", "install", "run", "test"}
-
-// RunsPrograms reports whether a go command runs what it builds.
-func RunsPrograms(args []string) bool {
-	at := commandIn(args)
-	return at >= 0 && (args[at] == "run" || args[at] == "test" && !slices.Contains(args, "-c"))
-}
-
-// commandIn returns where the command's name stands in the arguments of go, behind -C DIR.
-func commandIn(args []string) int {
-	return slices.IndexFunc(args, func(arg string) bool { return slices.Contains(traced, arg) })
-}
-
 // Go runs the go command with args, as build -o relay ./cmd/relay, so that what it builds
-// is traced. It returns the command's exit code.
+// is traced. A command that builds no program, as mod or vet, runs unchanged, so that a script can
+// use this in place of go. It returns the command's exit code.
 func Go(ctx context.Context, args []string, o Options) (code int, err error) {
-	at := commandIn(args)
-	if at < 0 {
-		return 0, fmt.Errorf("go %s: want go build, go install, go run or go test", strings.Join(args, " "))
+	g := parseGo(args)
+	if !g.builds() {
+		return o.run(ctx, "go", args)
 	}
-	config := o.config()
-	if err := config.Validate(); err != nil {
+	toolexec, _, err := o.prepare(ctx, g)
+	if err != nil {
 		return 0, err
 	}
-	setup, err := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOFLAGS").Output()
+	added := []string{toolexec}
+	if g.name == "test" {
+		added = append(added, uncached)
+	}
+	return o.run(ctx, "go", slices.Concat(g.chdir, []string{g.name}, added, g.rest))
+}
+
+// Make runs make so that the go commands below it are traced. It returns make's exit code.
+func Make(ctx context.Context, args []string, o Options) (code int, err error) {
+	toolexec, flags, err := o.prepare(ctx, goCommand{})
+	if err == nil {
+		toolexec, err = quote(toolexec)
+	}
 	if err != nil {
-		return 0, fmt.Errorf("go env: %w", err)
+		return 0, err
 	}
-	release, flags, _ := strings.Cut(string(setup), "\n")
-	if version.Compare(release, instrument.Oldest) < 0 {
-		return 0, fmt.Errorf("this is %s: tracing needs %s or later", release, instrument.Oldest)
+	o.Env = append(slices.Clip(o.Env), "GOFLAGS="+strings.Join([]string{toolexec, uncached, flags}, " "))
+	return o.run(ctx, "make", args)
+}
+
+// uncached is needed because a result from the cache has no trace. A -count of the user's wins.
+const uncached = "-count=1"
+
+// prepare checks that a go command can be traced. It returns the flag that does so, and GOFLAGS.
+func (o Options) prepare(ctx context.Context, g goCommand) (toolexec, flags string, err error) {
+	if err := o.config().Validate(); err != nil {
+		return "", "", err
 	}
-	for _, arg := range append(strings.Fields(flags), args...) {
-		if name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "="); name == "toolexec" && strings.HasPrefix(arg, "-") {
-			return 0, fmt.Errorf("%s: a traced build needs -toolexec for itself: remove it from the command, or from GOFLAGS", arg)
-		}
-		if arg == "--args" || arg == "-args" {
-			break
-		}
+	// The directory decides which release of Go runs.
+	setup, err := command.Text(ctx, "", o.Env, slices.Concat([]string{"go"}, g.chdir, []string{"env", "GOVERSION", "GOFLAGS"})...)
+	if err != nil {
+		return "", "", err
+	}
+	release, flags, _ := strings.Cut(setup, "\n")
+	if isTooOld(release) {
+		return "", "", fmt.Errorf("this is %s: tracing needs %s or later", release, instrument.Oldest)
+	}
+	if arg := findFlag(append(strings.Fields(flags), g.rest...), "toolexec"); arg != "" {
+		return "", "", fmt.Errorf("%s: a traced build needs -toolexec for itself: remove it from the command, or from GOFLAGS", arg)
 	}
 	self, err := os.Executable()
-	if err != nil {
-		return 0, err
+	if err == nil {
+		self, err = quote(self)
 	}
+	return "-toolexec=" + self + " " + instrument.ToolCommand, flags, err
+}
+
+// run runs a program with the environment that the tools of a traced build need.
+func (o Options) run(ctx context.Context, program string, args []string) (code int, err error) {
 	compiled, err := os.CreateTemp("", "msgpath-trace-*")
 	if err != nil {
 		return 0, err
@@ -81,23 +97,8 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 	defer os.Remove(compiled.Name())
 	defer compiled.Close()
 
-	// -C must stay the first flag.
-	flag := at + 1
-	if flag < len(args) {
-		switch name, _, joined := strings.Cut(args[flag], "="); {
-		case name != "-C" && name != "--C":
-		case joined:
-			flag++
-		default:
-			flag += 2
-		}
-	}
-	added := []string{fmt.Sprintf("-toolexec='%s' %s", self, instrument.ToolCommand)}
-	if args[at] == "test" {
-		added = append(added, "-count=1") // a result from the cache has no trace; a -count of the user's wins
-	}
-	args = slices.Insert(slices.Clone(args), min(flag, len(args)), added...)
-	command := exec.CommandContext(ctx, "go", args...)
+	config := o.config()
+	command := exec.CommandContext(ctx, program, args...)
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, o.Stdout, o.Stderr
 	config.Progress = compiled.Name()
 	command.Env = slices.Concat(os.Environ(), o.Env, []string{config.Environment()})

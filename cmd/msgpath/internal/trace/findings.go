@@ -22,8 +22,9 @@ func (s Settings) MarkAccepted(findings []verdict.Finding) {
 	}
 }
 
-// SourceLines returns the text of the lines that a trace's findings name, by line. It leaves out
-// a file that is missing or has changed since the program started: its lines may have moved.
+// SourceLines returns the text of the lines that a trace's findings name, by line. A trace has those
+// of own code since format 3. Of the others it leaves out a file that is missing or has changed since
+// the program started: its lines may have moved.
 func SourceLines(t *analysis.Trace) map[string]string {
 	wanted, texts, files := make(map[string]bool), make(map[string]string), make(map[string][]string)
 	for _, run := range t.Runs {
@@ -33,6 +34,10 @@ func SourceLines(t *analysis.Trace) map[string]string {
 		for _, c := range run.Chains {
 			for _, f := range c.Frames {
 				if !wanted[f.Line] {
+					continue
+				}
+				if text, recorded := t.Texts[f.Line]; recorded {
+					texts[f.Line] = text
 					continue
 				}
 				if _, tried := files[f.File]; !tried {

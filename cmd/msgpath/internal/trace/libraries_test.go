@@ -2,10 +2,12 @@ package trace
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,8 +17,11 @@ import (
 
 	"golang.org/x/perf/benchmath"
 
+	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+	"github.com/msgpath/msgpath/verdict/gate"
 )
 
 // TestCodecs: each way to use each covered library is one event with all its bytes.
@@ -38,37 +43,119 @@ func TestCodecs(t *testing.T) {
 			}
 		}
 	}
-	if len(r.Runs) < 25 || slices.ContainsFunc(r.Limitations, func(text string) bool { return strings.Contains(text, "version") }) {
+	checkAgainstFormatTwo(t, only(r, "EncodeDecode/sonic"))
+	if len(r.Runs) < 32 || slices.ContainsFunc(r.Limitations, func(text string) bool { return strings.Contains(text, "version") }) {
 		t.Errorf("%d benchmarks ran, with these limitations: %q", len(r.Runs), r.Limitations)
 	}
 }
 
-// TestStability traces unchanged gRPC and gossipsub benchmarks MSGPATH_TRACE_REPEATS times. Each
-// trace must pass against the first and against the one before it, and added work must not.
-func TestStability(t *testing.T) {
-	testutil.Slow(t)
-	repeats, err := strconv.Atoi(cmp.Or(os.Getenv("MSGPATH_TRACE_REPEATS"), "3"))
+// checkAgainstFormatTwo compares a trace of sonic with the lock and the budget that format 2 gave,
+// which did not cover it.
+func checkAgainstFormatTwo(t *testing.T, r verdict.Record) {
+	lock, err := verdict.ReadFiles("testdata/libraries/format2.lock")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pkg, extras := range map[string][]string{"grpc": {"copy", "gzip"}, "gossip": {"copy"}} {
-		program := buildBenchmark(t, "libraries", "./"+pkg)
-		for _, size := range []string{"BYTES=200", "BYTES=13300"} {
-			t.Run(pkg+"/"+size, func(t *testing.T) {
-				first := traceBenchmarks(t, program, size, "N=200")
-				previous := first
-				for range repeats {
-					next := traceBenchmarks(t, program, size, "N=200")
-					checkVerdicts(t, first, next, verdict.ExitOK)
-					checkVerdicts(t, previous, next, verdict.ExitOK)
-					previous = next
-				}
-				checkVerdicts(t, first, traceBenchmarks(t, program, "BYTES=50000", "N=100"), verdict.ExitOK)
-				for _, extra := range extras {
-					checkVerdicts(t, first, traceBenchmarks(t, program, size, "N=200", "EXTRA="+extra), verdict.ExitFailed)
-				}
-			})
+	if result, text := compare(t, lock, r, diff.Options{EveryChange: true, StrictAllocs: true}); result.Exit != 0 || !strings.Contains(text, "did not cover") {
+		t.Errorf("the lock of format 2: %s", text)
+	}
+	text, err := os.ReadFile("testdata/libraries/format2.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, handWritten, _ := strings.Cut(string(text), "\n\n")
+	for want, text := range []string{string(text), handWritten} {
+		budget, err := gate.Parse("format2.yaml", []byte(text))
+		if err != nil {
+			t.Fatal(err)
 		}
+		if report := gate.Judge([]gate.Budget{budget}, r, nil); report.ExitCode() != want {
+			t.Errorf("the budget of format 2: exit code %d, want %d: %+v", report.ExitCode(), want, report.Entries())
+		}
+	}
+}
+
+// checkRepeats traces an unchanged program MSGPATH_TRACE_REPEATS more times, and returns the first
+// trace. Each must pass against the first and against the one before it, allocations included.
+func checkRepeats(t *testing.T, program string, variables ...string) verdict.Record {
+	repeats, err := strconv.Atoi(cmp.Or(os.Getenv("MSGPATH_TRACE_REPEATS"), "2"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	strict, first := diff.Options{StrictAllocs: true}, traceBenchmarks(t, program, variables...)
+	if len(first.Runs) == 0 || !slices.Contains(first.Runs[0].Counted, "alloc") {
+		t.Fatalf("no allocations are counted: %+v", first.Runs)
+	}
+	previous, remarked := first, 0
+	for i := range repeats {
+		next := traceBenchmarks(t, program, variables...)
+		if checkVerdicts(t, first, next, strict, verdict.ExitOK); i > 0 {
+			checkVerdicts(t, previous, next, strict, verdict.ExitOK)
+		}
+		if result := diff.Compare(previous, next, strict); result.Verdict != "SAME" {
+			remarked++
+			t.Log(result.Verdict, result.Headline()[0].Sentence)
+		}
+		previous = next
+	}
+	t.Logf("%d of %d comparisons are other than SAME", remarked, repeats)
+	return first
+}
+
+// TestStability: unchanged gRPC and gossipsub benchmarks pass, and added work does not.
+func TestStability(t *testing.T) {
+	testutil.Slow(t)
+	for pkg, extras := range map[string][]string{"grpc": {"copy", "gzip", "alloc"}, "gossip": {"copy", "alloc"}} {
+		t.Run(pkg, func(t *testing.T) {
+			program := buildBenchmark(t, "libraries", "./"+pkg)
+			for _, size := range []string{"BYTES=200", "BYTES=13300"} {
+				first := checkRepeats(t, program, size, "N=200")
+				checkVerdicts(t, first, traceBenchmarks(t, program, "BYTES=50000", "N=100"), diff.Options{}, verdict.ExitOK)
+				for _, extra := range extras {
+					more := traceBenchmarks(t, program, size, "N=200", "EXTRA="+extra)
+					if extra != "alloc" {
+						checkVerdicts(t, first, more, diff.Options{}, verdict.ExitFailed)
+						continue
+					}
+					for _, series := range first.Series() {
+						if result, text := compare(t, only(first, series.Path), only(more, series.Path), diff.Options{StrictAllocs: true}); result.Exit != verdict.ExitFailed {
+							t.Errorf("%s, %s: one more allocation passes: %s", series.Name(), size, text)
+						}
+					}
+				}
+			}
+		})
+	}
+}
+
+// TestStabilityOfPublicModules runs the benchmarks of public modules as their authors would: in a
+// copy of the module, so that all its code is own code.
+func TestStabilityOfPublicModules(t *testing.T) {
+	if os.Getenv("MSGPATH_TRACE_REPEATS") == "" {
+		t.Skip("make trace-stability runs this: it downloads and compiles fasthttp and connect-go")
+	}
+	for module, runs := range map[string][][]string{
+		"github.com/valyala/fasthttp@v1.81.0": {{"BENCH=PipelineClient10$", "N=1000"}, {"BENCH=PipelineClient10$", "N=20000"}},
+		"connectrpc.com/connect@v1.21.1":      {{"BENCH=BenchmarkConnect/^(connect|grpc)$/small|BenchmarkConnect/^connect$/stream", "N=200"}, {"BENCH=BenchmarkConnect/^connect$/big", "N=40"}},
+	} {
+		t.Run(path.Base(module), func(t *testing.T) {
+			dir := t.TempDir()
+			var downloaded struct{ Dir string }
+			out, err := command.Output(t.Context(), dir, []string{"GOWORK=off"}, "go", "mod", "download", "-json", module)
+			if err == nil {
+				err = json.Unmarshal(out, &downloaded)
+			}
+			if err == nil {
+				err = os.CopyFS(dir, os.DirFS(downloaded.Dir))
+			}
+			if err != nil {
+				t.Fatal(err, string(out))
+			}
+			program := buildBenchmark(t, dir, ".")
+			for _, variables := range runs {
+				checkRepeats(t, program, variables...)
+			}
+		})
 	}
 }
 

@@ -111,7 +111,9 @@ func TestRenamedEventFails(t *testing.T) {
 		"renamed in one":       {[]string{orders, bills}, []string{orders, renamed}, verdict.ExitUnusable},
 		"never in one of them": {[]string{orders, renamed}, []string{renamed, orders}, verdict.ExitOK},
 	} {
-		t.Run(name, func(t *testing.T) { checkVerdicts(t, readAll(t, test.before...), readAll(t, test.after...), test.want) })
+		t.Run(name, func(t *testing.T) {
+			checkVerdicts(t, readAll(t, test.before...), readAll(t, test.after...), diff.Options{}, test.want)
+		})
 	}
 
 	alone, beside := readAll(t, renamed), readAll(t, renamed, orders)

@@ -23,7 +23,12 @@ type Settings struct {
 	Events   []string     // more events, in the form of [instrument.Events]
 	MinBytes int          `yaml:"min-bytes"` // size of the smallest event; 0 is the default
 	Accept   []Acceptance // findings that are intended
+
+	Allocations string // "strict", the default, or "advisory"
 }
+
+// StrictAllocs reports whether more allocations fail msgpath check.
+func (s Settings) StrictAllocs() bool { return s.Allocations != "advisory" }
 
 // Acceptance marks a finding as intended.
 type Acceptance struct {
@@ -77,7 +82,10 @@ func parseSettings(text []byte) (s Settings, err error) {
 	}
 	if err := yaml.Load(text, &s, yaml.WithKnownFields()); err != nil {
 		cause := unknownField.ReplaceAllString(strings.TrimPrefix(err.Error(), "yaml: "), `unknown field "$1"`)
-		return s, fmt.Errorf("%s; want per, min-bytes, a list of events, and under accept a list with finding and reason", cause)
+		return s, fmt.Errorf("%s; want per, min-bytes, allocations, a list of events, and under accept a list with finding and reason", cause)
+	}
+	if s.Allocations != "" && s.Allocations != "strict" && s.Allocations != "advisory" {
+		return s, fmt.Errorf("allocations: %q: want strict or advisory", s.Allocations)
 	}
 	for i, a := range s.Accept {
 		if a.Finding == "" {

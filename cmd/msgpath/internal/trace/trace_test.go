@@ -88,6 +88,9 @@ func ledgerMain() {
 func describe(run analysis.Run, copies []string) (lines []string) {
 	fmt.Fprintf(os.Stderr, "run %s %s: %d of unit %s, estimated %d %s\n", run.Scenario, run.Path, run.Messages, run.Unit, run.Estimated, run.Invalid)
 	for _, c := range run.Chains {
+		if slices.Contains(analysis.Costs, c.Event) {
+			continue
+		}
 		var own []string
 		for _, f := range c.Frames {
 			if f.Own {

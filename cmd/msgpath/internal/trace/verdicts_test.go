@@ -16,12 +16,16 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// buildBenchmark returns the traced test binary of a package in a module below testdata.
+// buildBenchmark returns the traced test binary of a package in a module, whose directory is
+// absolute or below testdata.
 func buildBenchmark(t testing.TB, module, pkg string) string {
 	t.Helper()
 	t.Setenv("GOWORK", "off")
 	program := filepath.Join(t.TempDir(), "benchmark.test")
-	args := []string{"test", "-C", filepath.Join("testdata", module), "-c", "-vet=off", "-o", program, pkg}
+	if !filepath.IsAbs(module) {
+		module = filepath.Join("testdata", module)
+	}
+	args := []string{"test", "-C", module, "-c", "-vet=off", "-o", program, pkg}
 	if code, err := Go(t.Context(), args, Options{Stdout: t.Output(), Stderr: t.Output()}); err != nil || code != 0 {
 		t.Fatalf("go %s: exit code %d, %v", args, code, err)
 	}
@@ -29,16 +33,18 @@ func buildBenchmark(t testing.TB, module, pkg string) string {
 }
 
 // traceBenchmarks runs all benchmarks of a program with some variables, of which N is the number
-// of iterations.
+// of iterations, and BENCH selects benchmarks.
 func traceBenchmarks(t testing.TB, program string, variables ...string) verdict.Record {
 	t.Helper()
-	dir, iterations := t.TempDir(), "100"
+	dir, iterations, pattern := t.TempDir(), "100", "."
 	for _, v := range variables {
 		if n, ok := strings.CutPrefix(v, "N="); ok {
 			iterations = n
+		} else if p, ok := strings.CutPrefix(v, "BENCH="); ok {
+			pattern = p
 		}
 	}
-	run := exec.CommandContext(t.Context(), program, "-test.run=NONE", "-test.bench=.", "-test.benchtime="+iterations+"x")
+	run := exec.CommandContext(t.Context(), program, "-test.run=NONE", "-test.bench="+pattern, "-test.benchtime="+iterations+"x")
 	run.Env = slices.Concat(os.Environ(), variables, []string{"MSGPATH_TRACE=" + dir})
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -50,23 +56,28 @@ func traceBenchmarks(t testing.TB, program string, variables ...string) verdict.
 	return r
 }
 
+func lockOf(t *testing.T, r verdict.Record) verdict.Record {
+	t.Helper()
+	var text bytes.Buffer
+	if err := verdict.WriteLock(&text, r); err != nil {
+		t.Fatal(err)
+	}
+	lock, err := verdict.Read(text.Bytes())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lock
+}
+
 // checkVerdicts requires an exit code for each benchmark: of diff against the earlier trace and
 // against its lock, and of gate with the budget made from it.
-func checkVerdicts(t *testing.T, before, after verdict.Record, want int) {
+func checkVerdicts(t *testing.T, before, after verdict.Record, o diff.Options, want int) {
 	t.Helper()
 	for _, series := range before.Series() {
 		only := func(s verdict.Series, _ int) bool { return s == series }
 		before, after := before.Only(only), after.Only(only)
-		var text bytes.Buffer
-		if err := verdict.WriteLock(&text, before); err != nil {
-			t.Fatal(err)
-		}
-		lock, err := verdict.Read(text.Bytes())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for name, baseline := range map[string]verdict.Record{"trace": before, "lock": lock} {
-			if result := diff.Compare(baseline, after, diff.Options{}); result.Exit != want {
+		for name, baseline := range map[string]verdict.Record{"trace": before, "lock": lockOf(t, before)} {
+			if result := diff.Compare(baseline, after, o); result.Exit != want {
 				t.Errorf("%s: diff with the %s: exit code %d, want %d: %+v %+v", series.Name(), name, result.Exit, want, result.Causes, result.Problems)
 			}
 		}
@@ -97,7 +108,7 @@ func TestVerdicts(t *testing.T) {
 		return traces[side]
 	}
 	check := func(before, after string, want int) {
-		t.Run(before+" to "+after, func(t *testing.T) { checkVerdicts(t, traceOf(t, before), traceOf(t, after), want) })
+		t.Run(before+" to "+after, func(t *testing.T) { checkVerdicts(t, traceOf(t, before), traceOf(t, after), diff.Options{}, want) })
 	}
 
 	for _, added := range strings.Fields("decode encode hash small-hash gzip clone copy small-copy append string buffer readall printf grow chunks far-copy far-hash") {

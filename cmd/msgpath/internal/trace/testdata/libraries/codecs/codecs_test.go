@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/bytedance/sonic"
 	"github.com/cespare/xxhash/v2"
 	"github.com/fxamacker/cbor/v2"
 	goccy "github.com/goccy/go-json"
@@ -18,6 +19,9 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+	segmentio "github.com/segmentio/encoding/json"
+	segmentproto "github.com/segmentio/encoding/proto"
+	"github.com/segmentio/encoding/thrift"
 	"github.com/vmihailenco/msgpack/v5"
 	"github.com/zeebo/blake3"
 	"golang.org/x/crypto/blake2b"
@@ -73,6 +77,17 @@ func BenchmarkEncodeDecode(b *testing.B) {
 	serializer("cbor", cbor.Marshal, cbor.Unmarshal, func(w io.Writer) encoder { return cbor.NewEncoder(w) }, func(r io.Reader) decoder { return cbor.NewDecoder(r) })
 	serializer("goccy", goccy.Marshal, goccy.Unmarshal, func(w io.Writer) encoder { return goccy.NewEncoder(w) }, func(r io.Reader) decoder { return goccy.NewDecoder(r) })
 	serializer("jsoniter", jsoniter.Marshal, jsoniter.Unmarshal, func(w io.Writer) encoder { return jsoniter.NewEncoder(w) }, func(r io.Reader) decoder { return jsoniter.NewDecoder(r) })
+	serializer("segmentio", segmentio.Marshal, segmentio.Unmarshal, func(w io.Writer) encoder { return segmentio.NewEncoder(w) }, func(r io.Reader) decoder { return segmentio.NewDecoder(r) })
+	serializer("sonic", sonic.Marshal, sonic.Unmarshal, func(w io.Writer) encoder { return sonic.ConfigStd.NewEncoder(w) }, func(r io.Reader) decoder { return sonic.ConfigStd.NewDecoder(r) })
+	each(b, "sonic-string", func() { ok(0, sonic.UnmarshalString(ok(sonic.MarshalString(value)), new(note))) })
+	each(b, "segmentio-proto", func() { ok(0, segmentproto.Unmarshal(ok(segmentproto.Marshal(value)), new(note))) })
+	each(b, "segmentio-thrift", func() {
+		type text struct {
+			Text string `thrift:"1"`
+		}
+		protocol := new(thrift.CompactProtocol)
+		ok(0, thrift.Unmarshal(protocol, ok(thrift.Marshal(protocol, text{value.Text})), new(text)))
+	})
 	each(b, "jsoniter-string", func() { ok(0, jsoniter.UnmarshalFromString(ok(jsoniter.MarshalToString(value)), new(note))) })
 	each(b, "protobuf", func() {
 		ok(0, proto.Unmarshal(ok(proto.Marshal(wrapperspb.Bytes(payload))), new(wrapperspb.BytesValue)))

@@ -69,6 +69,8 @@ func relay(b *testing.B, window int) {
 		must(sender.notes.Next(b.Context()))
 		if m := must(receiver.notes.Next(b.Context())); extra == "copy" && i%5 == 4 {
 			kept = bytes.Clone(m.Data)
+		} else if extra == "alloc" {
+			kept = make([]byte, 16)
 		}
 	}
 	b.ResetTimer()

@@ -34,6 +34,9 @@ func (s *service) Check(_ context.Context, request *health.HealthCheckRequest) (
 	if s.calls.Add(1)%5 == 0 && extra == "copy" {
 		s.kept.Store(new(strings.Clone(request.Service)))
 	}
+	if extra == "alloc" {
+		s.kept.Store(new(string))
+	}
 	return &health.HealthCheckResponse{Status: health.HealthCheckResponse_SERVING}, nil
 }
 

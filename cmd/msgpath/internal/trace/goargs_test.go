@@ -1,0 +1,51 @@
+package trace
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestParseGo(t *testing.T) {
+	for args, want := range map[string]string{
+		"-C test build .":  "{[-C test] build [.]}",
+		"build -C=run -v":  "{[-C=run] build [-v]}",
+		"--C build test x": "{[--C build] test [x]}",
+		"mod why test":     "{[] mod [why test]}",
+		"-C":               "{[-C]  []}",
+	} {
+		if got := fmt.Sprint(parseGo(strings.Fields(args))); got != want {
+			t.Errorf("%s: got %s, want %s", args, got, want)
+		}
+	}
+}
+
+func TestPrintsJSON(t *testing.T) {
+	for args, want := range map[string]bool{"test -json": true, "test --json=true .": true, "test -json=false": false, "test -args -json": false, "run . -json": false} {
+		if PrintsJSON(strings.Fields(args), "") != want {
+			t.Errorf("%s: want %v", args, want)
+		}
+	}
+	if !PrintsJSON([]string{"test"}, "-mod=mod -json") {
+		t.Error("GOFLAGS is ignored")
+	}
+}
+
+func TestReleasesOfDistributions(t *testing.T) {
+	for release, want := range map[string]bool{
+		"go1.25.3 X:nodwarf5": false, "go1.26.2 (Red Hat 1.26.2-1.el9)": false, "go1.26.0-X:nodwarf5": false, "devel go1.28-0123abc Mon": false,
+		"go1.23.9": true, "go1.22.1 X:boringcrypto": true,
+	} {
+		if isTooOld(release) != want {
+			t.Errorf("%s: want %v", release, want)
+		}
+	}
+}
+
+func TestQuote(t *testing.T) {
+	for path, want := range map[string]string{`/o'brien/m`: `/o'brien/m`, `/a b/m`: `'/a b/m'`, `/pat o'brien/m`: `"/pat o'brien/m"`, `/a "b" c's`: ""} {
+		if got, err := quote(path); got != want || (err != nil) != (want == "") {
+			t.Errorf("%s: got %s, %v", path, got, err)
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package evidence
+
+import (
+	"slices"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// FormatTwoHint is the note for a comparison that leaves out codecs.
+const FormatTwoHint = "the baseline comes from a trace of format 2, which did not cover segmentio/encoding and sonic, so their events are not compared. " +
+	"Regenerate it from a new trace"
+
+// isFormatTwo reports whether a run comes from a trace of format 2.
+func isFormatTwo(run verdict.Run) bool {
+	return run.Unit != "" && !slices.ContainsFunc(run.Counted, IsCost)
+}
+
+// alignCodecs leaves out of each record the codecs that the other did not cover.
+func alignCodecs(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
+	oldIn := func(r verdict.Record) func(verdict.Series) bool {
+		old := make(map[verdict.Series]bool)
+		for _, run := range r.Runs {
+			old[run.Series] = old[run.Series] || isFormatTwo(run)
+		}
+		return func(s verdict.Series) bool { return old[s] }
+	}
+	was, first := AsFormatTwo(before, oldIn(after))
+	is, second := AsFormatTwo(after, oldIn(before))
+	return was, is, first || second
+}
+
+// AsFormatTwo returns r without the events of codecs that format 2 did not cover, in some series.
+// It reports whether there were any.
+func AsFormatTwo(r verdict.Record, in func(verdict.Series) bool) (_ verdict.Record, changed bool) {
+	type key struct {
+		verdict.Place
+		run int
+	}
+	drop := func(c verdict.Chain) bool { return c.NewCodec && in(c.Series) }
+	dropped := make(map[key][]verdict.Chain)
+	for _, c := range r.Chains {
+		if drop(c) {
+			dropped[key{c.Place, c.Run}] = append(dropped[key{c.Place, c.Run}], c)
+		}
+	}
+	if len(dropped) == 0 {
+		return r, false
+	}
+	r.Chains, r.Facts = slices.DeleteFunc(slices.Clone(r.Chains), drop), slices.Clone(r.Facts)
+	for i := range r.Facts {
+		f := &r.Facts[i]
+		for _, c := range dropped[key{f.Place, f.Run}] {
+			run := r.Runs[slices.IndexFunc(r.Runs, func(run verdict.Run) bool { return run.Series == f.Series && run.Number == f.Run })]
+			n := float64(max(run.Estimated, 1))
+			f.Count, f.Bytes, f.Steady = max(0, f.Count-c.Count/n), max(0, f.Bytes-c.Bytes/n), max(0, f.Steady-c.Steady/n)
+		}
+	}
+	return r, true
+}

@@ -1,0 +1,82 @@
+package analysis
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/trace/recorder"
+)
+
+// setSteadyAllocations separates the allocations that every message makes from those that depend
+// on scheduling and garbage collection: a pool's misses, the growth of a reused buffer or of a
+// map that outlives the messages, a goroutine that has to wait.
+//
+// Call stacks cannot tell them apart, because many pools have no function New. The rate does: a
+// line that allocates for every message does so a whole number of times. Only that number is steady.
+func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) {
+	type place struct{ site, allocator, how string }
+	places := make(map[place][]*Chain) // which caller comes by may be chance too
+	for i := range r.Chains {
+		if c := &r.Chains[i]; c.Event == recorder.AllocLabel && !c.Startup {
+			at := place{c.Frames[c.Site].source, c.Frames[c.allocator()].source, c.Frames[0].Symbol}
+			places[at] = append(places[at], c)
+		}
+	}
+	for _, chains := range places {
+		count := 0.0
+		for _, c := range chains {
+			count += c.Count
+		}
+		share := steadyRate(count/messages, chains[0].refillsPool()) * messages / count
+		for _, c := range chains {
+			if c.SteadyBytes = share * c.Bytes; !c.isOwnAllocation(inlinable) {
+				continue
+			}
+			if c.Steady = share * c.Count; c.growsContainer() { // in a number of steps that depends on sizes
+				c.Steady = min(c.Steady, messages)
+			}
+		}
+	}
+}
+
+// steadyRate returns the whole part of a number of allocations per message. A run begins and ends
+// within a few messages, so a rate just below a whole number rises to it, and without a jump that
+// chance could cross. A pool's misses count only if it always misses.
+func steadyRate(rate float64, pool bool) float64 {
+	const from, to, always = 0.75, 0.95, 0.02
+	if pool && math.Abs(rate-math.Round(rate)) > always {
+		return 0
+	}
+	whole, fraction := math.Modf(rate)
+	return min(rate, whole+min(1, max(0, (fraction-from)/(to-from))))
+}
+
+// allocator returns the innermost frame outside of the runtime.
+func (c *Chain) allocator() int {
+	return max(0, slices.IndexFunc(c.Frames, func(f Frame) bool { return f.pkg != "runtime" && !strings.HasPrefix(f.pkg, "internal/runtime/") }))
+}
+
+// refillsPool reports whether the allocation is a miss of a sync.Pool or of one of the runtime's.
+func (c *Chain) refillsPool() bool {
+	return slices.ContainsFunc(c.Frames, func(f Frame) bool {
+		return strings.HasPrefix(f.Symbol, "sync.(*Pool).") || f.Symbol == "runtime.acquireSudog" || f.Symbol == "runtime.newdefer"
+	})
+}
+
+// growsContainer reports whether the allocation is the growth of a slice, a buffer or a map.
+func (c *Chain) growsContainer() bool {
+	return slices.ContainsFunc(c.Frames[:c.Site], func(f Frame) bool {
+		return strings.Contains(strings.ToLower(f.Symbol), "grow") || strings.HasSuffix(f.Symbol, ".rehash") || f.Symbol == "io.ReadAll"
+	})
+}
+
+// isOwnAllocation reports whether own code allocates, by itself or through the standard library.
+// What a function allocates that tracing has kept from being inlined might otherwise be on the stack.
+func (c *Chain) isOwnAllocation(inlinable map[string]bool) bool {
+	fixedSize := c.allocator() == 0 || c.Frames[0].Symbol == "runtime.newobject" || c.Frames[0].Symbol == "runtime.makeslice"
+	if fixedSize && inlinable[plainSymbol(c.Frames[c.allocator()])] {
+		return false
+	}
+	return !c.Library && !slices.ContainsFunc(c.Frames[:c.Site], func(f Frame) bool { return !f.standard() })
+}

@@ -1,0 +1,45 @@
+package recorder
+
+// A traced program carries its own source, and the trace gets the lines that are in its call
+// stacks. The source may be edited or gone by the time the trace is read.
+
+// ownFile is a source file of the program's own modules.
+type ownFile struct{ name, text string }
+
+var ownFiles []ownFile // written under the lock
+
+// maxLine is the number of bytes that are kept of a line.
+const maxLine = 400
+
+// OwnFile takes the text of the file from which it is called, and returns that file's name.
+// Packages call it while they are initialized, so never concurrently.
+func OwnFile(text string) (name string) {
+	name = callerFile()
+	all := append(ownFiles, ownFile{name, text})
+	systemstack(func() {
+		acquire()
+		ownFiles = all
+		release()
+	})
+	return name
+}
+
+// lineOf returns the text of a line, or "" if it is not in an own file. It needs the lock.
+func lineOf(file string, line int) string {
+	for _, f := range ownFiles {
+		if f.name != file {
+			continue
+		}
+		start := 0
+		for i := 0; i <= len(f.text); i++ {
+			if i < len(f.text) && f.text[i] != '\n' {
+				continue
+			}
+			if line--; line == 0 {
+				return f.text[start:min(i, start+maxLine)]
+			}
+			start = i + 1
+		}
+	}
+	return ""
+}
