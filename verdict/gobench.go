@@ -252,24 +252,23 @@ func addAtSite(sites []Fact, site, metric string, value float64) []Fact {
 }
 
 // splitBySite replaces the totals of a row with the facts of its call sites, if these add up to
-// them. Both are printed with four digits, and the totals decide.
+// them. Each is printed with four digits, so a total stays as a sample, which a limit then reads.
 func (line *row) splitBySite(sites []Fact) {
-	var split []Fact
+	var totals []Sample
 	for _, total := range line.facts {
-		parts := slices.DeleteFunc(slices.Clone(sites), func(f Fact) bool { return f.Event != total.Event })
 		sum := 0.0
-		for _, f := range parts {
-			sum += f.Count
+		for _, f := range sites {
+			if f.Event == total.Event {
+				sum += f.Count
+			}
 		}
 		if math.Abs(sum/total.Count-1) > 0.01 {
 			return
 		}
-		for _, f := range parts {
-			f.Count *= total.Count / sum
-			split = append(split, f)
-		}
+		totals = append(totals, Sample{Metric: exactMetrics[slices.Index(Events, total.Event)], Value: total.Count})
 	}
-	line.facts = split
+	line.facts = slices.DeleteFunc(sites, func(f Fact) bool { return !slices.Contains(line.counted, f.Event) })
+	line.samples = append(line.samples, totals...)
 }
 
 // WriteBench writes a Go benchmark line for each usable run and role, which

@@ -65,8 +65,8 @@ func WriteLock(w io.Writer, r Record) error {
 			facts[f.Place] = f
 		case math.Abs(f.Count-first.Count) > tolerance || f.Bytes != first.Bytes && !rounded[f.Series]:
 			return disagree(f.Place, first.Run, f.Run)
-		case math.Abs(f.Bytes-first.Bytes) > first.Bytes/100: // half the tolerance of diff; such bytes would fail at random
-			first.Bytes = 0
+		default:
+			first.Bytes = max(first.Bytes, f.Bytes)
 			facts[f.Place] = first
 		}
 		happened[placeInRun{f.Place, f.Run}] = true
@@ -216,6 +216,10 @@ func readLock(text []byte) (r Record, err error) {
 		if len(run.Nodes) == 0 { // all its counts are 0
 			r.Runs[i].Nodes = []Node{{Name: "-"}}
 		}
+	}
+	r.Sites = slices.DeleteFunc(r.Sites, func(site string) bool { return site == "-" })
+	if len(r.Sites) == 0 || r.Settings["workload"] == "" && !strings.Contains(string(text), "\n"+unreached) {
+		r.Sites = nil // its source did not know which sites the code declares
 	}
 	slices.Sort(r.Sites)
 	r.Sites = slices.Compact(r.Sites)

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict/internal/sheet"
@@ -82,6 +83,7 @@ type sitesReader struct {
 	record Record
 	runs   map[runKey]int // positions in record.Runs
 	lines  map[runKey]map[Place]int
+	filled map[string]bool // cache of hasNumbers
 }
 
 // readSites reads what WriteSites wrote. Any of the totals may be absent, and is n/a then.
@@ -90,7 +92,10 @@ func readSites(text []byte) (Record, error) {
 	if err != nil {
 		return Record{}, err
 	}
-	in := sitesReader{csvReader: csvReader{Table: table, known: make(map[string]int)}, runs: make(map[runKey]int), lines: make(map[runKey]map[Place]int)}
+	in := sitesReader{
+		csvReader: csvReader{Table: table, known: make(map[string]int)},
+		runs:      make(map[runKey]int), lines: make(map[runKey]map[Place]int), filled: make(map[string]bool),
+	}
 	var numeric []int
 	for _, name := range slices.Concat(siteRequired, siteTotals) {
 		if i := table.Column(name); i >= 0 {
@@ -104,6 +109,14 @@ func readSites(text []byte) (Record, error) {
 	}
 	if in.notation, err = table.Notation(numeric); err != nil {
 		return Record{}, err
+	}
+	for i, name := range table.Header.Cells { // a misspelled event would be n/a on both sides
+		if len(table.Rows) == 0 || slices.Contains(slices.Collect(maps.Values(in.known)), i) {
+			continue
+		}
+		if _, err := in.notation.Parse(table.Rows[0].Cells[i]); err == nil {
+			return Record{}, fmt.Errorf("line %d: unknown column %q: remove it, or name it one of %s", table.Header.Line, name, strings.Join(siteTotals, ", "))
+		}
 	}
 	for _, source := range table.Rows {
 		if err := in.add(source); err != nil {
@@ -165,6 +178,8 @@ func (in *sitesReader) totals(source sheet.Row, messages float64) (counted []str
 			return nil, nil, fmt.Errorf("column %s has bytes, and column %s has no event", siteTotals[2*i+1], siteTotals[2*i])
 		case math.IsNaN(count):
 			continue
+		case math.IsNaN(bytes) && count > 0 && in.hasNumbers(siteTotals[2*i+1]):
+			return nil, nil, fmt.Errorf("column %s is empty here and not in other rows: give the bytes of every site or of none", siteTotals[2*i+1])
 		case math.IsNaN(bytes):
 			bytes = 0 // n/a in a fact
 		}
@@ -173,6 +188,15 @@ func (in *sitesReader) totals(source sheet.Row, messages float64) (counted []str
 		}
 	}
 	return counted, facts, nil
+}
+
+func (in *sitesReader) hasNumbers(column string) bool {
+	has, known := in.filled[column]
+	if !known {
+		has = slices.ContainsFunc(in.Rows, func(source sheet.Row) bool { return !sheet.IsMissing(in.cell(source, column)) })
+		in.filled[column] = has
+	}
+	return has
 }
 
 // total returns the number in a column, NaN if there is none.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict/internal/abridge"
+	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
 // notAvailable stands for what was not measured.
@@ -37,22 +38,22 @@ func FormatValue(metric string, v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return notAvailable
 	}
-	unit := ""
+	suffix := ""
 	switch {
-	case strings.Contains(metric, "bytes"):
-		unit = " B"
-	case InSeconds(metric):
-		unit = " s"
+	case unit.IsBytes(metric):
+		suffix = " B"
+	case unit.Seconds(metric) == 1:
+		suffix = " s"
 	}
-	if unit != "" || !IsExact(metric) && math.Abs(v) < 1000 {
+	if suffix != "" || !IsExact(metric) && math.Abs(v) < 1000 {
 		v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
 	}
-	if unit == " s" && v != 0 || unit == " B" && math.Abs(v) >= 1000 {
+	if suffix == " s" && v != 0 || suffix == " B" && math.Abs(v) >= 1000 {
 		scale := benchunit.CommonScale([]float64{v}, benchunit.Decimal) // for four digits
-		return strconv.FormatFloat(v/scale.Factor, 'f', max(0, scale.Prec-1), 64) + " " + scale.Prefix + unit[1:]
+		return strconv.FormatFloat(v/scale.Factor, 'f', max(0, scale.Prec-1), 64) + " " + scale.Prefix + suffix[1:]
 	}
 	if math.Abs(v) < 1000 {
-		return strconv.FormatFloat(math.Round(v*1e6)/1e6, 'f', -1, 64) + unit
+		return strconv.FormatFloat(math.Round(v*1e6)/1e6, 'f', -1, 64) + suffix
 	}
 	digits := strconv.FormatFloat(v, 'f', 0, 64)
 	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {

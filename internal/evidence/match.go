@@ -13,6 +13,8 @@ type Comparison struct {
 	Before, After *verdict.Index // with invalid runs marked and paths aligned
 	Pairs         []Pair
 	Gaps          []Gap
+
+	counted map[string]bool // events that any run after the change counts
 }
 
 // Pair is a series with valid runs on both sides.
@@ -54,7 +56,12 @@ func Match(before, after verdict.Record) Comparison {
 		}
 		return ""
 	})
-	c := Comparison{Before: was, After: checked.Index()}
+	c := Comparison{Before: was, After: checked.Index(), counted: make(map[string]bool)}
+	for _, run := range after.Runs {
+		for _, event := range run.Counted {
+			c.counted[event] = true
+		}
+	}
 
 	if formatOne {
 		c.gap(verdict.Series{}, verdict.ExitOK, FormatOneHint)
@@ -151,7 +158,7 @@ func (c *Comparison) checkEvents(p Pair) []string {
 	case len(was) > 0 && len(is) == 0:
 		c.gap(p.Series, verdict.ExitUnusable, "nothing was counted after the change, build with -tags=msgpathcounters")
 	case len(lost) == 0:
-	case len(both) == 0 || !p.mayLack(lost):
+	case len(both) == 0 || !p.mayLack(lost) || slices.ContainsFunc(lost, func(event string) bool { return c.counted[event] }):
 		c.gap(p.Series, verdict.ExitUnusable, naming("not counted after the change", lost))
 		if p.Formats[0] == Lock && DetailOf(p.Before[0]) != ByNode && slices.Equal(was, verdict.CounterEvents) {
 			c.gap(p.Series, verdict.ExitOK, "a lock from an older msgpath expects all five events, so regenerate it if these were never reported")

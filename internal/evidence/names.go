@@ -1,6 +1,11 @@
 package evidence
 
-import "github.com/msgpath/msgpath/verdict"
+import (
+	"path"
+	"slices"
+
+	"github.com/msgpath/msgpath/verdict"
+)
 
 // Ambiguous is the gap of a series whose short name is no longer enough.
 const Ambiguous = "several packages now have a benchmark of this name, and the baseline names no package, so regenerate it"
@@ -12,13 +17,16 @@ const Ambiguous = "several packages now have a benchmark of this name, and the b
 func alignPackages(before, after verdict.Record) (_ verdict.Record, ambiguous map[verdict.Series]bool) {
 	_, twins := byName(before)
 	exact, candidates := byName(after)
-	was := setOf(before.Series())
+	was, lone := setOf(before.Series()), onePackage(before) && onePackage(after)
 	names, ambiguous := make(map[verdict.Series]verdict.Series), make(map[verdict.Series]bool)
 	for _, run := range before.Runs {
 		short, full := run.Names()
 		to, found := exact[full]
 		if !found && len(twins[short]) == 1 && len(candidates[short]) == 1 {
-			to, found = candidates[short][0], true
+			other := candidates[short][0]
+			if to, found = other.Series, lone || mayHaveMoved(run.Package, other.Package); !found {
+				names[run.Series] = full // it must not meet its namesake
+			}
 		}
 		if found && !was[to] {
 			names[run.Series] = to
@@ -28,14 +36,21 @@ func alignPackages(before, after verdict.Record) (_ verdict.Record, ambiguous ma
 	return before.Renamed(names), ambiguous
 }
 
+func onePackage(r verdict.Record) bool {
+	return !slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return run.Package != r.Runs[0].Package })
+}
+
+// mayHaveMoved reports whether two import paths can be of one package, in another directory or module.
+func mayHaveMoved(a, b string) bool { return a == "" || b == "" || path.Base(a) == path.Base(b) }
+
 // byName returns the series of a record by their full and by their short names.
-func byName(r verdict.Record) (byFull map[verdict.Series]verdict.Series, byShort map[verdict.Series][]verdict.Series) {
-	byFull, byShort = make(map[verdict.Series]verdict.Series), make(map[verdict.Series][]verdict.Series)
+func byName(r verdict.Record) (byFull map[verdict.Series]verdict.Series, byShort map[verdict.Series][]verdict.Run) {
+	byFull, byShort = make(map[verdict.Series]verdict.Series), make(map[verdict.Series][]verdict.Run)
 	seen := make(map[verdict.Series]bool)
 	for _, run := range r.Runs {
 		short, full := run.Names()
 		if byFull[full] = run.Series; !seen[run.Series] {
-			seen[run.Series], byShort[short] = true, append(byShort[short], run.Series)
+			seen[run.Series], byShort[short] = true, append(byShort[short], run)
 		}
 	}
 	return byFull, byShort

@@ -99,11 +99,11 @@ var rules = map[string]rule{
 	"bench/internal/inbox":    {may: []string{"delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
 
 	"bench/budgets":  {may: []string{""}},
-	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "verdict/internal/abridge", "verdict/internal/gotest", "verdict/internal/sheet", "internal/textfile", "internal/trace/analysis"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/diff":   {may: []string{"verdict/internal/abridge", "counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/gate":   {may: []string{"verdict/internal/abridge", "counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "verdict/internal/...", "internal/textfile", "internal/trace/analysis"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/diff":   {may: []string{"verdict/internal/...", "counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/gate":   {may: []string{"verdict/internal/...", "counters", "verdict", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/inbox":  {never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/report": {may: []string{"verdict/internal/abridge", "verdict", "verdict/diff", "verdict/gate", "verdict/inbox", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/report": {may: []string{"verdict/internal/...", "verdict", "verdict/diff", "verdict/gate", "verdict/inbox", "internal/escape", "internal/evidence"}, never: slices.Concat(noLibp2p, noSQL)},
 	"crashlab":       {never: slices.Concat(noLibp2p, noSQL, noIO)},
 	"crashlab/actor": {may: []string{
 		"counters", "crashlab", "delivery", "delivery/sqlite", "delivery/postgres", "internal/crashpoint", "message", "message/pb",
@@ -129,6 +129,7 @@ var rules = map[string]rule{
 	"internal/crashpoint":          {},
 	"internal/escape":              {},
 	"internal/evidence":            {may: []string{"verdict"}},
+	"verdict/internal/unit":        {},
 	"verdict/internal/abridge":     {},
 	"verdict/internal/gotest":      {},
 	"internal/identified":          {never: slices.Concat(noRoot, noSQL)},

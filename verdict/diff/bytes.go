@@ -58,21 +58,19 @@ func (c *comparison) roundedLock(p *pair, side int) bool {
 	return p.Formats[side] == evidence.Lock && evidence.DetailOf(run) != evidence.ByNode && settings["workload"] == ""
 }
 
-// sitesBehind returns a change of bytes at the call sites that account for it, if both sides have any.
-func (c *comparison) sitesBehind(p *pair, total Change) (changes []Change) {
+// bytesByPlace returns the bytes of an event in each run: at each call site if both sides know
+// that, else in total.
+func (c *comparison) bytesByPlace(p *pair, event string, total sides) map[verdict.Place]sides {
+	all := make(map[verdict.Place]sides)
 	for place, at := range c.amountsOf(p) {
-		change := total
-		change.Place, change.BytesBefore, change.BytesAfter = place, slices.Max(at.bytes[0]), slices.Max(at.bytes[1])
-		change.Before, change.After = slices.Max(at.count[1]), slices.Max(at.count[1])
-		share := (change.BytesAfter - change.BytesBefore) / (total.BytesAfter - total.BytesBefore)
-		if place.Event == total.Event && place.Site != "-" && !p.traced && share >= 0.1 {
-			changes = append(changes, change)
+		if place.Event == event && place.Site != "-" && !p.traced {
+			all[place] = at.bytes
 		}
 	}
-	if len(changes) == 0 {
-		return []Change{total}
+	if len(all) == 0 {
+		all[verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: event}] = total
 	}
-	return changes
+	return all
 }
 
 // compareByteTotals compares the bytes of each event where they are not exact. It leaves out
@@ -94,19 +92,30 @@ func (c *comparison) compareByteTotals(p *pair, counts []Change) (changes []Chan
 			}
 			continue
 		}
-		change := Change{Place: verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: event}, Of: len(p.After)}
-		change.BytesBefore, change.BytesAfter, change.Runs = bytes.compare(c.byteTolerance(p, slices.Max(bytes[0])))
-		rose := change.BytesAfter > change.BytesBefore
-		explains := func(other Change) bool { return other.Event == event && (other.After > other.Before) == rose }
-		if change.Runs == 0 || slices.ContainsFunc(counts, explains) || !rose && len(p.GoneNodes) > 0 {
-			continue
+		for place, bytes := range c.bytesByPlace(p, event, bytes) {
+			change := Change{Place: place, Of: len(p.After)}
+			change.BytesBefore, change.BytesAfter, change.Runs = bytes.compare(c.byteTolerance(p, slices.Max(bytes[0])))
+			rose := change.BytesAfter > change.BytesBefore
+			explains := func(other Change) bool {
+				return other.Event == event && (place.Site == "-" || other.Place == place) && (other.After > other.Before) == rose
+			}
+			if change.Runs == 0 || slices.ContainsFunc(counts, explains) || !rose && (len(p.GoneNodes) > 0 || c.goneSites[place.Site]) {
+				continue
+			}
+			if n := c.After.Values(p.Series, count, whereOf(place)); len(n) > 0 {
+				change.Before, change.After = slices.Max(n), slices.Max(n)
+			}
+			changes = append(changes, change)
 		}
-		if n := c.values(p, count); n.known() {
-			change.Before, change.After = slices.Max(n[1]), slices.Max(n[1])
-		}
-		changes = append(changes, c.sitesBehind(p, change)...)
 	}
 	return changes
+}
+
+func whereOf(place verdict.Place) verdict.Where {
+	if place.Site == "-" {
+		return verdict.Where{}
+	}
+	return verdict.Where{Node: place.Node, Site: place.Site}
 }
 
 // byteTolerance returns by how much bytes per message may differ without a change of the code.

@@ -214,6 +214,9 @@ func newPair(matched evidence.Pair, tolerance float64) *pair {
 // and the CSV of another implementation have three decimals, and ours as many as its runs need.
 func (p *pair) resolution() float64 {
 	const threeDecimals = 1000
+	if p.Totals && p.Before[0].Messages+p.After[0].Messages == 0 && slices.Contains(p.Formats[:], evidence.GoBench) {
+		return threeDecimals / 10 // go test prints four digits, so the sites may not add up to an earlier total
+	}
 	if p.Foreign || slices.Contains(p.Formats[:], evidence.GoBench) {
 		return threeDecimals
 	}

@@ -67,11 +67,12 @@ func (c *comparison) reportCosts(r *Result, o Options) {
 func (c *comparison) compareAllocations(o Options) (more, fewer []Time, compared []string) {
 	other := evidence.OtherWork(c.Before.Record, c.After.Record)
 	var lacking []string
+	oneSided := false
 	for _, p := range c.pairs {
 		had := len(compared)
 		for _, metric := range evidence.Allocations {
 			v := c.values(p, metric)
-			if !v.known() || other != "" {
+			if oneSided = oneSided || (len(v[0]) > 0) != (len(v[1]) > 0); !v.known() || other != "" {
 				continue
 			}
 			compared = append(compared, metric)
@@ -80,10 +81,10 @@ func (c *comparison) compareAllocations(o Options) (more, fewer []Time, compared
 			if strings.Contains(metric, "bytes") {
 				tolerance = max(allocatedShare*t.Before, allocatedSlack)
 			}
-			// Medians ignore a cold first run. The second condition ignores a benchmark that scatters.
-			if t.After-t.Before > tolerance && slices.Min(v[1]) > t.Before {
+			// Medians ignore a cold first run, and the quartiles a benchmark that only scatters.
+			if t.After-t.Before > tolerance && mostlyAbove(v[1], v[0]) {
 				more = append(more, t)
-			} else if t.Before-t.After > tolerance && slices.Max(v[1]) < t.Before {
+			} else if t.Before-t.After > tolerance && mostlyAbove(v[0], v[1]) {
 				fewer = append(fewer, t)
 			}
 		}
@@ -93,7 +94,7 @@ func (c *comparison) compareAllocations(o Options) (more, fewer []Time, compared
 	}
 	if o.StrictAllocs {
 		exit, why := verdict.ExitOK, "a side has none, so run go test with -benchmem and give its output, not a lock"
-		if len(lacking) == len(c.pairs) {
+		if oneSided || len(lacking) == len(c.pairs) {
 			exit = verdict.ExitUnexamined
 		}
 		if other != "" {
@@ -104,6 +105,12 @@ func (c *comparison) compareAllocations(o Options) (more, fewer []Time, compared
 		}
 	}
 	return more, fewer, unique(compared)
+}
+
+// mostlyAbove reports whether the lower quartile of some runs is above the upper quartile of others.
+func mostlyAbove(runs, others []float64) bool {
+	runs, others = slices.Sorted(slices.Values(runs)), slices.Sorted(slices.Values(others))
+	return runs[len(runs)/4] > others[len(others)-1-(len(others)+1)/4]
 }
 
 // byChange orders times by the size of their change in either direction, the largest first.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
 // Budget is one file of limits.
@@ -149,8 +150,8 @@ func (l *Limit) UnmarshalYAML(n *yaml.Node) error {
 		failf("equal cannot be combined with min or max")
 	}
 	crossed := func(written string) bool {
-		_, factor := verdict.Run{}.MetricOf(written)
-		return l.Min.in(factor) > l.Max.in(factor)
+		metric, factor := verdict.Run{}.MetricOf(written)
+		return l.Min.in(metric, factor) > l.Max.in(metric, factor)
 	}
 	if l.Min != nil && l.Max != nil && slices.ContainsFunc(l.Metric.or(""), crossed) {
 		failf("min %s is above max %s", l.Min.Text, l.Max.Text)
@@ -165,7 +166,7 @@ func (l *Limit) UnmarshalYAML(n *yaml.Node) error {
 		for _, written := range l.Metric {
 			metric, _ := verdict.Run{}.MetricOf(written)
 			inBytes := units[number.unit].bytes
-			if !number.Percent && (inBytes != strings.Contains(metric, "bytes") || verdict.IsExact(metric) && !inBytes) {
+			if !number.Percent && (inBytes != unit.IsBytes(metric) || verdict.IsExact(metric) && !inBytes) {
 				failf("%s is no number of %s", number.Text, written)
 			}
 		}
@@ -190,13 +191,16 @@ func (names *Names) UnmarshalYAML(n *yaml.Node) error {
 	return nil
 }
 
-// in returns the number in base units. One without a unit is in that of its metric as written,
-// which factor converts.
-func (q *Number) in(factor float64) float64 {
-	if q.unit == "" && !q.Percent {
+// in returns the number as a value of a metric. One without a unit is in that of the metric as
+// the budget writes it, which factor converts.
+func (q *Number) in(metric string, factor float64) float64 {
+	switch {
+	case q.Percent:
+		return q.Value
+	case q.unit == "":
 		return q.Value * factor
 	}
-	return q.Value
+	return q.Value / cmp.Or(unit.Seconds(metric), 1)
 }
 
 // units may stand behind a number.
@@ -218,10 +222,10 @@ func (q *Number) UnmarshalYAML(n *yaml.Node) error {
 		return wrong
 	}
 	value, err := strconv.ParseFloat(m[1], 64)
-	unit, known := units[m[2]]
+	suffix, known := units[m[2]]
 	if err != nil || !known {
 		return wrong
 	}
-	*q = Number{Value: value * unit.scale, Percent: m[2] == "%", Text: n.Value, unit: m[2], line: n.Line, column: n.Column}
+	*q = Number{Value: value * suffix.scale, Percent: m[2] == "%", Text: n.Value, unit: m[2], line: n.Line, column: n.Column}
 	return nil
 }

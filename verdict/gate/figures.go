@@ -107,14 +107,17 @@ type catalog struct {
 	all       []verdict.Series
 	scenarios []string         // sorted
 	positions map[string][]int // in all, by scenario
-	qualified map[string]bool  // scenarios that begin with an import path
+	qualified map[string]bool  // full names of series that the record knows by their short ones
+	packages  map[string]bool
 }
 
 // newCatalog lists some series of a record. Each is also found by its short and its full name.
 func newCatalog(all []verdict.Series, of *verdict.Index) catalog {
-	c := catalog{all: all, positions: make(map[string][]int), qualified: make(map[string]bool)}
+	c := catalog{all: all, positions: make(map[string][]int), qualified: make(map[string]bool), packages: make(map[string]bool)}
 	for i, s := range all {
-		short, full := of.Of(s).Runs[0].Names()
+		run := of.Of(s).Runs[0]
+		short, full := run.Names()
+		c.packages[run.Package] = true
 		c.qualified[full.Scenario] = full != short && full != s
 		for _, name := range sortedSet([]string{s.Scenario, short.Scenario, full.Scenario}) {
 			c.positions[name] = append(c.positions[name], i)
@@ -132,7 +135,8 @@ func (c catalog) find(l Limit) (found, unmatched []verdict.Series) {
 		for _, path := range l.Path.or("*") {
 			before := len(positions)
 			for _, name := range matching(scenario, c.scenarios) {
-				if c.qualified[name] && !strings.ContainsAny(scenario, "./") { // *code* is not about package codec
+				// With one package, *code* is not about package codec.
+				if c.qualified[name] && len(c.packages) == 1 && (strings.HasPrefix(scenario, "*") || !strings.ContainsAny(scenario, "./")) {
 					continue
 				}
 				for _, i := range c.positions[name] {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
 // Status is what came of a limit at one place.
@@ -179,15 +180,15 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 	low, high := math.Inf(-1), math.Inf(1)
 	var allowed []string
 	if l.Equal != nil {
-		low, high = l.Equal.in(r.factor), l.Equal.in(r.factor)
+		low, high = l.Equal.in(r.Metric, r.factor), l.Equal.in(r.Metric, r.factor)
 		allowed = append(allowed, "exactly "+verdict.FormatValue(r.Metric, low))
 	}
 	if l.Min != nil {
-		low = l.Min.in(r.factor)
+		low = l.Min.in(r.Metric, r.factor)
 		allowed = append(allowed, "at least "+verdict.FormatValue(r.Metric, low))
 	}
 	if l.Max != nil {
-		high = l.Max.in(r.factor)
+		high = l.Max.in(r.Metric, r.factor)
 		allowed = append(allowed, "at most "+verdict.FormatValue(r.Metric, high))
 	}
 	unjudged := Status("") // of the change
@@ -195,7 +196,7 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 		unjudged, cause = r.before(run, base)
 	}
 	if l.Change != nil && cause == "" {
-		by := l.Change.in(r.factor)
+		by := l.Change.in(r.Metric, r.factor)
 		if l.Change.Percent {
 			by *= *r.Base / 100
 		}
@@ -245,7 +246,7 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 // beside the output of go test means nanoseconds.
 func (r *Result) bareTime(l Limit) string {
 	for _, q := range []*Number{l.Min, l.Max, l.Equal, l.Change} {
-		if q != nil && q.Text != "" && q.unit == "" && q.Value != 0 && r.factor == 1 && verdict.InSeconds(r.Metric) {
+		if q != nil && q.Text != "" && q.unit == "" && q.Value != 0 && r.factor == 1 && unit.Seconds(r.Metric) == 1 {
 			return fmt.Sprintf("%s:%d: %s has no unit, and was read as %[3]s seconds: write %[3]s s, %[3]s ms or %[3]s ns", r.File, q.line, q.Text)
 		}
 	}

@@ -192,6 +192,8 @@ func newAnswer(p Page) (a answer) {
 		a.Class, a.Sign, a.Word = "pass", "✓", "Same counts as before"
 	case p.Diff != nil:
 		a.Class, a.Sign, a.Word = "pass", "✓", "No rise shown"
+	case p.Gate != nil && slices.ContainsFunc(p.Gate.Results, func(r gate.Result) bool { return r.Status == gate.Warning }):
+		a.Class, a.Sign, a.Word = "open", "!", "A limit warns"
 	case p.Gate != nil:
 		a.Class, a.Sign, a.Word = "pass", "✓", "All limits pass"
 	}
