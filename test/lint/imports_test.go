@@ -143,6 +143,7 @@ var rules = map[string]rule{
 	"internal/redact":              {},
 	"internal/selfbuild":           {may: []string{"internal/command"}},
 	"verdict/internal/sheet":       {},
+	"internal/slowlink":            {never: slices.Concat(noLibp2p, noSQL)},
 	"internal/sitelist":            {},
 	"internal/textfile":            {},
 
@@ -176,7 +177,7 @@ var rules = map[string]rule{
 	"internal/testutil":             {},
 	"internal/testutil/browsertest": {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/testutil/golden":      {},
-	"internal/testutil/p2ptest":     {may: []string{"internal/identified"}, never: noSQL},
+	"internal/testutil/p2ptest":     {may: []string{"internal/identified", "internal/slowlink"}, never: noSQL},
 	"internal/testutil/wiretest":    {may: []string{"internal/testutil/p2ptest"}, never: noSQL},
 	"internal/testutil/powerloss":   {never: noLibp2p},
 }

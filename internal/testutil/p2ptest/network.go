@@ -4,10 +4,11 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
 // A Network connects hosts by simulated TCP. Only the sockets are replaced: security, yamux with its
@@ -19,17 +20,14 @@ type Network struct {
 	mu        sync.Mutex
 	standard  Link
 	links     map[route]Link
-	busy      map[route]time.Time // until when earlier bytes occupy a route
+	lines     map[route]*slowlink.Line // of the routes that were used
 	listeners map[string]*listener
 	hosts     int
 	ports     int
 }
 
 // A Link is the path between two hosts. The zero Link is infinitely fast.
-type Link struct {
-	Delay         time.Duration // one way
-	BitsPerSecond int           // in each direction, for all connections between the two; 0: no limit
-}
+type Link = slowlink.Link
 
 // A route is one direction of a link.
 type route struct{ from, to peer.ID }
@@ -37,7 +35,7 @@ type route struct{ from, to peer.ID }
 func (r route) back() route { return route{r.to, r.from} }
 
 func newNetwork() *Network {
-	return &Network{links: make(map[route]Link), busy: make(map[route]time.Time), listeners: make(map[string]*listener)}
+	return &Network{links: make(map[route]Link), lines: make(map[route]*slowlink.Line), listeners: make(map[string]*listener)}
 }
 
 // SetDefault sets the link between all hosts for which SetLink was not called.
@@ -45,6 +43,7 @@ func (n *Network) SetDefault(l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.standard = l
+	n.update()
 }
 
 // SetLink sets the link between two peers. It applies to all bytes that are written from now on, also
@@ -53,6 +52,18 @@ func (n *Network) SetLink(a, b peer.ID, l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.links[route{a, b}], n.links[route{b, a}] = l, l
+	n.update()
+}
+
+// update gives each line its link. The caller holds n.mu.
+func (n *Network) update() {
+	for r, line := range n.lines {
+		l, ok := n.links[r]
+		if !ok {
+			l = n.standard
+		}
+		line.Set(l)
+	}
 }
 
 // Transport returns the option that puts a host on the test's Network. It replaces the transports of the
@@ -69,37 +80,27 @@ func Transport(t testing.TB) libp2p.Option {
 	}
 }
 
-func (n *Network) link(r route) Link {
+// ShareLink is SetLink between a peer and several others that all use the peer's one line in each direction.
+// It must be called before they connect.
+func (n *Network) ShareLink(p peer.ID, l Link, others ...peer.ID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if l, ok := n.links[r]; ok {
-		return l
+	up, down := slowlink.NewLine(l), slowlink.NewLine(l)
+	for _, other := range others {
+		r := route{p, other}
+		n.links[r], n.links[r.back()] = l, l
+		n.lines[r], n.lines[r.back()] = up, down
 	}
-	return n.standard
 }
 
-// transmit queues bytes on a route. It returns when the last of them leaves, and when it arrives.
-func (n *Network) transmit(r route, bytes int) (leaves, arrives time.Time) {
-	l, leaves := n.link(r), time.Now()
-	if l.BitsPerSecond > 0 {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		if n.busy[r].After(leaves) {
-			leaves = n.busy[r]
-		}
-		leaves = leaves.Add(time.Duration(8*bytes) * time.Second / time.Duration(l.BitsPerSecond))
-		n.busy[r] = leaves
+func (n *Network) line(r route) *slowlink.Line {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.lines[r] == nil {
+		n.lines[r] = new(slowlink.Line)
+		n.update()
 	}
-	return leaves, leaves.Add(l.Delay)
-}
-
-// window returns how many bytes a connection takes before its writer blocks. Like a kernel, it grows
-// the buffers of the sockets to what a round trip holds.
-func (l Link) window() int {
-	if l.BitsPerSecond == 0 {
-		return 4 << 20
-	}
-	return 128<<10 + int(2*l.Delay.Seconds()*float64(l.BitsPerSecond)/8)
+	return n.lines[r]
 }
 
 func (n *Network) newIP() net.IP {

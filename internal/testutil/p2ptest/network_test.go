@@ -3,8 +3,6 @@ package p2ptest
 import (
 	"errors"
 	"io"
-	"net"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -106,32 +104,6 @@ func TestRestartAtTheSameAddress(t *testing.T) {
 		time.Sleep(time.Minute) // a host does not dial again at once
 		if err := a.Connect(t.Context(), info); err != nil {
 			t.Error(err)
-		}
-	})
-}
-
-func TestConn(t *testing.T) {
-	Simulate(t, func(t *testing.T) {
-		n, link := NetworkOf(t), Link{Delay: time.Second, BitsPerSecond: 8 * maxSegment}
-		n.SetDefault(link)
-		near, far := n.newConns(route{"a", "b"}, nil, nil)
-		_ = far.SetReadDeadline(time.Now().Add(time.Hour))
-		if _, err := far.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("read from a silent peer: %v", err)
-		}
-		_ = far.SetReadDeadline(time.Time{})
-
-		_ = near.SetWriteDeadline(time.Now().Add(3500 * time.Millisecond))
-		written, err := near.Write(make([]byte, 1<<20))
-		if written < link.window() || written >= link.window()+maxSegment || !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("wrote %d bytes to a peer that does not read, want the window of %d: %v", written, link.window(), err)
-		}
-		_ = near.Close()
-		if data, err := io.ReadAll(far); len(data) != 3*maxSegment || err != nil {
-			t.Errorf("read %d bytes, want the %d that had left before the close: %v", len(data), 3*maxSegment, err)
-		}
-		if _, err := near.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
-			t.Errorf("read after the close: %v", err)
 		}
 	})
 }

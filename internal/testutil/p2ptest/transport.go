@@ -13,6 +13,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
 // simulatedTCP is the libp2p transport of one host on a Network.
@@ -75,7 +77,7 @@ func (t *simulatedTCP) connect(ctx context.Context, to multiaddr.Multiaddr, r ro
 	}
 	n := t.network
 	select {
-	case <-time.After(2 * n.link(r).Delay):
+	case <-time.After(2 * n.line(r).Link().Delay):
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -85,7 +87,7 @@ func (t *simulatedTCP) connect(ctx context.Context, to multiaddr.Multiaddr, r ro
 	if l == nil {
 		return nil, syscall.ECONNREFUSED
 	}
-	near, far := n.newConns(r, n.newAddr(t.ip), addr)
+	near, far := slowlink.Pipe(n.line(r), n.line(r.back()), n.newAddr(t.ip), addr)
 	select {
 	case l.accepted <- far:
 		return near, nil

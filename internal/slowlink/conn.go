@@ -1,4 +1,4 @@
-package p2ptest
+package slowlink
 
 import (
 	"bytes"
@@ -16,9 +16,10 @@ type conn struct {
 	local, remote net.Addr
 }
 
-func (n *Network) newConns(r route, from, to net.Addr) (near, far net.Conn) {
-	forth, back := n.newPipe(r), n.newPipe(r.back())
-	return &conn{in: back, out: forth, local: from, remote: to}, &conn{in: forth, out: back, local: to, remote: from}
+// Pipe returns the ends of a connection from one address to another. near writes to forth, and far to back.
+func Pipe(forth, back *Line, from, to net.Addr) (near, far net.Conn) {
+	out, in := newPipe(forth), newPipe(back)
+	return &conn{in: in, out: out, local: from, remote: to}, &conn{in: out, out: in, local: to, remote: from}
 }
 
 func (c *conn) LocalAddr() net.Addr         { return c.local }
@@ -49,8 +50,7 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 
 // A pipe is one direction of a connection.
 type pipe struct {
-	network *Network
-	route   route
+	line *Line
 
 	mu                          sync.Mutex
 	changed                     sync.Cond
@@ -69,8 +69,8 @@ type segment struct {
 // maxSegment holds a TLS record, of which the reader can use nothing before it has all.
 const maxSegment = 17 << 10
 
-func (n *Network) newPipe(r route) *pipe {
-	p := &pipe{network: n, route: r}
+func newPipe(l *Line) *pipe {
+	p := &pipe{line: l}
 	p.changed.L = &p.mu
 	return p
 }
@@ -132,11 +132,11 @@ func (p *pipe) write(b []byte) (int, error) {
 			return written, os.ErrDeadlineExceeded
 		case written == len(b), p.readerClosed: // this end learns of that by reading, after the link's delay
 			return len(b), nil
-		case p.buffered >= p.network.link(p.route).window():
+		case p.buffered >= p.line.Link().window():
 			p.wait(p.writeDeadline)
 		default:
 			s := segment{data: bytes.Clone(b[written:min(len(b), written+maxSegment)])}
-			s.leaves, s.arrives = p.network.transmit(p.route, len(s.data))
+			s.leaves, s.arrives = p.line.transmit(len(s.data))
 			p.segments, p.buffered, written = append(p.segments, s), p.buffered+len(s.data), written+len(s.data)
 			p.changed.Broadcast()
 		}
@@ -152,5 +152,5 @@ func (p *pipe) closeWriter() {
 	if unsent := slices.IndexFunc(p.segments, func(s segment) bool { return !passed(s.leaves) }); unsent >= 0 {
 		p.segments = p.segments[:unsent]
 	}
-	p.segments = append(p.segments, segment{arrives: time.Now().Add(p.network.link(p.route).Delay)})
+	p.segments = append(p.segments, segment{arrives: time.Now().Add(p.line.Link().Delay)})
 }

@@ -1,0 +1,86 @@
+package slowlink
+
+import (
+	"io"
+	"net"
+	"sync"
+	"time"
+)
+
+// A Link describes the path between two hosts. The zero Link is infinitely fast.
+type Link struct {
+	Delay         time.Duration // one way
+	BitsPerSecond int           // in each direction, for all connections between the two; 0: no limit
+}
+
+// window returns how many bytes a connection takes before its writer blocks. Like a kernel, it grows
+// the buffers of the sockets to what a round trip holds.
+func (l Link) window() int {
+	if l.BitsPerSecond == 0 {
+		return 4 << 20
+	}
+	return 128<<10 + int(2*l.Delay.Seconds()*float64(l.BitsPerSecond)/8)
+}
+
+// A Line is one direction of a link. The connections that use it share its bandwidth. The zero Line is
+// infinitely fast.
+type Line struct {
+	mu    sync.Mutex
+	link  Link
+	busy  time.Time // until when earlier bytes occupy it
+	bytes uint64
+}
+
+// NewLine returns a Line of a link.
+func NewLine(l Link) *Line { return &Line{link: l} }
+
+// Set changes the link for all bytes that are written from now on.
+func (l *Line) Set(link Link) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.link = link
+}
+
+// Link returns the link that the line has now.
+func (l *Line) Link() Link {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.link
+}
+
+// Bytes returns how many bytes were written to the line.
+func (l *Line) Bytes() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.bytes
+}
+
+// transmit queues bytes. It returns when the last of them leaves, and when it arrives.
+func (l *Line) transmit(bytes int) (leaves, arrives time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bytes += uint64(bytes)
+	leaves = time.Now()
+	if l.link.BitsPerSecond > 0 {
+		if l.busy.After(leaves) {
+			leaves = l.busy
+		}
+		leaves = leaves.Add(time.Duration(8*bytes) * time.Second / time.Duration(l.link.BitsPerSecond))
+		l.busy = leaves
+	}
+	return leaves, leaves.Add(l.link.Delay)
+}
+
+// Splice carries the bytes of a to b over forth, and those of b to a over back. When either connection
+// ends, it closes both and returns.
+func Splice(a, b net.Conn, forth, back *Line) {
+	near, far := Pipe(forth, back, a.RemoteAddr(), b.RemoteAddr())
+	var copying sync.WaitGroup
+	for _, pair := range [][2]net.Conn{{a, near}, {near, a}, {b, far}, {far, b}} {
+		copying.Go(func() {
+			_, _ = io.Copy(pair[1], pair[0])
+			_ = pair[1].Close()
+		})
+	}
+	copying.Wait()
+}
