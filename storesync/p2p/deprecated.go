@@ -2,7 +2,8 @@ package p2p
 
 import "time"
 
-// Defaults of the fields of [Options].
+// Defaults of the fields of [Options]. DefaultBatch and DefaultPending are those of earlier releases, and
+// make store sync slow on links with a long round trip.
 //
 // Deprecated: Leave a field zero to get its default.
 const (

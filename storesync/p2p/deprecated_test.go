@@ -12,7 +12,6 @@ func TestDeprecatedDefaultsAreInEffect(t *testing.T) {
 		"Rounds":        got.Rounds == DefaultRounds,
 		"Claims":        got.Claims == DefaultClaims,
 		"Ask":           got.Ask == DefaultAsk,
-		"Batch":         got.Batch == DefaultBatch,
 		"ServeMessages": got.ServeMessages == DefaultServeMessages,
 		"ServeBytes":    got.ServeBytes == DefaultServeBytes,
 		"StepTime":      got.StepTime == DefaultStepTime,
@@ -21,7 +20,6 @@ func TestDeprecatedDefaultsAreInEffect(t *testing.T) {
 		"PeerRate":      got.PeerRate == DefaultPeerRate,
 		"PeerPeriod":    got.PeerPeriod == DefaultPeerPeriod,
 		"ShunTime":      got.ShunTime == DefaultShunTime,
-		"Pending":       got.Pending == DefaultPending,
 		"Refusals":      got.Refusals == DefaultRefusals,
 		"RefusalTTL":    got.RefusalTTL == DefaultRefusalTTL,
 	} {

@@ -50,7 +50,9 @@
 //	offers  = (B:offer (A:want (B:message | B:absent)*)* (A:want-of-none | A:done))*
 //
 // With a want of no ids A has what it wants of an offer; with done it wants no more
-// offers. Whoever fails in between resets the stream.
+// offers. Whoever fails in between resets the stream. A side may write further wants before it has
+// read the answers to earlier ones: it asks for up to 2,048 messages ahead, and for at most a quarter
+// of Options.Pending and of Options.Refusals.
 //
 // # Limits
 //
@@ -65,7 +67,7 @@
 // waited for its peer for 2 seconds in all, where 4 KiB of traffic make up for one second, or
 // a session from an IP address with at least two places more than the newcomer's.
 //
-// A session holds a snapshot, the ids that differ, and one batch of messages. A Syncer
+// A session holds a snapshot, the ids that differ, and one message. A Syncer
 // remembers 1024 peers, and the refused messages of 32.
 //
 // # What is compared

@@ -89,7 +89,7 @@ type Options struct {
 	Rounds        int           // frames of Negentropy from one side; 0: 1,024
 	Claims        int           // ids that a peer may say or offer it has; 0: 131,072
 	Ask           int           // messages to ask for; 0: 16,384
-	Batch         int           // ids asked for or offered at once; 0: 64
+	Batch         int           // ids asked for or offered at once; 0: 2,000
 	ServeMessages int           // messages to look for and send; 0: 16,384
 	ServeBytes    int           // bytes of messages to send; 0: 256 MiB
 	StepTime      time.Duration // for each frame to come or go; 0: 30 s
@@ -100,7 +100,7 @@ type Options struct {
 	PeerRate   int           // sessions that a peer may begin in PeerPeriod; 0: 30
 	PeerPeriod time.Duration // 0: 10 minutes
 	ShunTime   time.Duration // how long a peer that broke the protocol is kept out; 0: 10 minutes
-	Pending    int           // messages that were asked for and are not stored yet; 0: 1,024
+	Pending    int           // messages that were asked for and are not stored yet; 0: 8,192
 	Refusals   int           // refused messages of one peer; then it is asked for no new ones until RefusalTTL; 0: 16,384
 	RefusalTTL time.Duration // from a peer's first refused message until all of them are forgotten; 0: 1 h
 
@@ -123,12 +123,12 @@ func (o *Options) numbers() []setting[int] {
 		{"Rounds", &o.Rounds, 1 << 10},
 		{"Claims", &o.Claims, 1 << 17},
 		{"Ask", &o.Ask, 1 << 14},
-		{"Batch", &o.Batch, 64},
+		{"Batch", &o.Batch, 2000},
 		{"ServeMessages", &o.ServeMessages, 1 << 14},
 		{"ServeBytes", &o.ServeBytes, 256 << 20},
 		{"Sessions", &o.Sessions, 8},
 		{"PeerRate", &o.PeerRate, 30},
-		{"Pending", &o.Pending, 1 << 10},
+		{"Pending", &o.Pending, flightShare * maxFlight},
 		{"Refusals", &o.Refusals, 1 << 14},
 	}
 }

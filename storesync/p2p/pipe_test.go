@@ -4,12 +4,20 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
 // duplexPipe is one end of a stream in memory.
 type duplexPipe = net.Conn
 
+// pipe returns a stream without a buffer: a write lasts until the peer has read it.
 func pipe() (near, far duplexPipe) { return net.Pipe() }
+
+// pipeOver returns a stream that takes bytes before they are read, as libp2p's streams do.
+func pipeOver(l slowlink.Link) (near, far duplexPipe) {
+	return slowlink.Pipe(slowlink.NewLine(l), slowlink.NewLine(l), nil, nil)
+}
 
 // offline returns a Syncer over a shelf that is not run: its sessions are, over
 // streams in memory.

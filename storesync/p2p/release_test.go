@@ -18,7 +18,7 @@ func sessionBytes(t *testing.T, a, b *shelf) string {
 	synctest.Test(t, func(t *testing.T) { // whose clock always begins at the same time
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		began, answered, rec := converse(ctx, offline(t, a, Options{}), offline(t, b, Options{ServeMessages: 2}), nil, Began)
+		began, answered, rec := converse(ctx, offline(t, a, Options{Batch: DefaultBatch}), offline(t, b, Options{Batch: DefaultBatch, ServeMessages: 2}), nil, Began)
 		if began.err != nil || answered.err != nil {
 			t.Fatal(began.err, answered.err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/multiformats/go-varint"
 
+	"github.com/msgpath/msgpath/internal/slowlink"
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
@@ -99,7 +100,7 @@ type ending struct {
 // side writes is changed.
 func converse(ctx context.Context, a, b *Syncer, change func([]byte) []byte, changed Side) (began, answered ending, rec *recorder) {
 	rec = new(recorder)
-	near, far := pipe()
+	near, far := pipeOver(slowlink.Link{})
 	ends := [sides]tapped{{near, Began, rec, nil}, {far, Answered, rec, nil}}
 	ends[changed].change = change
 	scoped := a.store.Topics != nil && b.store.Topics != nil
@@ -158,17 +159,25 @@ func (r *recorder) text(t *testing.T) *bytes.Buffer {
 	return out
 }
 
-// frames takes what was written apart.
+// frames takes what was written apart. Both sides write while wants are under way, so a turn may end inside a frame.
 func (r *recorder) frames(t *testing.T, each func(Side, kind, []byte)) {
 	t.Helper()
+	var unread [sides][]byte
 	for _, turn := range r.turns {
-		for rest := turn.bytes; len(rest) > 0; {
+		rest := append(unread[turn.by], turn.bytes...)
+		for {
 			n, size, err := varint.FromUvarint(rest)
 			if err != nil || n == 0 || int(n) > len(rest)-size {
-				t.Fatalf("%v wrote no frame: %x", turn.by, rest)
+				break
 			}
 			each(turn.by, kind(rest[size]), rest[size+kindSize:size+int(n)])
 			rest = rest[size+int(n):]
+		}
+		unread[turn.by] = rest
+	}
+	for by, rest := range unread {
+		if len(rest) > 0 {
+			t.Fatalf("%v wrote no frame: %x", Side(by), rest)
 		}
 	}
 }

@@ -18,41 +18,79 @@ var (
 	siteSend    = counters.NewSite("p2p.send")
 )
 
+// A session asks for further messages while earlier ones are under way, or each batch would cost a round trip.
+const (
+	// maxFlight is how many messages a session has asked for and not received, at most. It writes wants
+	// without reading, so their ids must fit into the window of a stream, of which 128 KiB are sure.
+	maxFlight = 2048
+	// They are at most one part in flightShare of Options.Pending, which other sessions need too, and of
+	// Options.Refusals, which they may all exceed. They are asked for in flightBatches or more.
+	flightShare   = 4
+	flightBatches = 4
+)
+
 // fetch asks for the wanted ones of the ids, in batches, and receives the answers in the same
 // order. It ends early when a limit of either side is reached.
 func (s *session) fetch(ctx context.Context, ids []message.Hash) error {
-	for len(ids) > 0 && !s.fetched {
-		batch, rest, err := s.claim(ctx, ids)
-		if err == nil && len(batch) > 0 {
-			err = s.write(kindWant, appendIDs(nil, batch))
+	var flight [][]message.Hash // the batches that are not answered yet
+	defer func() {
+		for _, batch := range flight {
+			s.ledger.release(&s.report, batch)
 		}
-		for i := 0; i < len(batch) && err == nil; i++ {
-			var k kind
-			var body []byte
-			if k, body, err = s.read(messageTop + s.opts.Format.Limits.MaxSize); err != nil {
+	}()
+	most := min(maxFlight, s.opts.Pending/flightShare, s.opts.Refusals/flightShare)
+	size := max(1, min(s.batch, most/flightBatches))
+	for {
+		for len(ids) > 0 && !s.fetched && len(flight) < max(1, most/size) {
+			batch, rest, err := s.claim(ctx, ids, size, len(flight) == 0)
+			if len(batch) > 0 {
+				flight = append(flight, batch)
+			}
+			if err != nil {
+				return err
+			}
+			if ids = rest; len(batch) == 0 {
 				break
 			}
-			switch k {
-			case kindMessage:
-				err = s.receive(ctx, batch[i], body)
-			case kindAbsent:
-				err = s.receiveAbsence(batch[i], body)
-			default:
-				err = unexpected(k, kindMessage, kindAbsent)
+			if err := s.write(kindWant, appendIDs(nil, batch)); err != nil {
+				return err
 			}
 		}
-		s.ledger.release(&s.report, batch)
+		if len(flight) == 0 {
+			s.incomplete = s.incomplete || len(ids) > 0
+			return nil
+		}
+		if err := s.receiveBatch(ctx, flight[0]); err != nil {
+			return err
+		}
+		s.ledger.release(&s.report, flight[0])
+		flight = flight[1:]
+	}
+}
+
+// receiveBatch receives the answer for each id of a want.
+func (s *session) receiveBatch(ctx context.Context, batch []message.Hash) error {
+	for _, id := range batch {
+		k, body, err := s.read(messageTop + s.opts.Format.Limits.MaxSize)
+		switch {
+		case err != nil:
+		case k == kindMessage:
+			err = s.receive(ctx, id, body)
+		case k == kindAbsent:
+			err = s.receiveAbsence(id, body)
+		default:
+			err = unexpected(k, kindMessage, kindAbsent)
+		}
 		if err != nil {
 			return err
 		}
-		ids = rest
 	}
-	s.incomplete = s.incomplete || len(ids) > 0
 	return nil
 }
 
-// claim claims the next batch of ids to ask for, and returns it and the ids behind it.
-func (s *session) claim(ctx context.Context, ids []message.Hash) (batch, rest []message.Hash, err error) {
+// claim claims the next batch of up to size ids to ask for, and returns it and the ids behind it. Only an idle
+// session, which has no answers to read, waits for room among the pending messages.
+func (s *session) claim(ctx context.Context, ids []message.Hash, size int, idle bool) (batch, rest []message.Hash, err error) {
 	wait, cancel := context.WithTimeout(ctx, s.opts.StepTime/2) // the peer waits meanwhile
 	defer cancel()
 	for i, id := range ids {
@@ -60,7 +98,7 @@ func (s *session) claim(ctx context.Context, ids []message.Hash) (batch, rest []
 		case s.asked >= s.opts.Ask:
 			s.fetched = true
 			return batch, ids[i:], nil
-		case len(batch) == s.batch:
+		case len(batch) == size:
 			return batch, ids[i:], nil
 		}
 		if has, err := s.store.Has(ctx, id); err != nil {
@@ -69,13 +107,13 @@ func (s *session) claim(ctx context.Context, ids []message.Hash) (batch, rest []
 			s.noteStored()
 			continue
 		}
-		status, claimed := s.ledger.claim(wait, peerCopy{s.peer, id}, &s.report, len(batch) == 0)
+		status, claimed := s.ledger.claim(wait, peerCopy{s.peer, id}, &s.report, idle && len(batch) == 0)
 		switch {
 		case claimed:
 			batch = append(batch, id)
 			s.asked++
 		case status == wanted: // too many messages are pending
-			s.fetched = len(batch) == 0
+			s.fetched = idle && len(batch) == 0
 			return batch, ids[i:], ctx.Err()
 		case status == pending, status == failing:
 			s.incomplete = true

@@ -1,0 +1,100 @@
+package p2p
+
+import (
+	"fmt"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/msgpath/msgpath/internal/slowlink"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
+
+// far is a link of 50 Mbit/s with a round trip of 300 ms.
+var far = slowlink.Link{Delay: 150 * time.Millisecond, BitsPerSecond: 50_000_000}
+
+// startUnequal starts two nodes, of which one lacks all of the other's messages, with payloads of 100 bytes.
+func startUnequal(t testing.TB, messages int, empty Side, answering Options) (began, answered *node) {
+	shelves := [sides]*shelf{newShelf(), newShelf()}
+	for i := range messages {
+		m := numbered(i)
+		m.Payload = fmt.Appendf(nil, "%100d", i)
+		shelves[1-empty].put(m)
+	}
+	return start(t, shelves[Began], Options{}), start(t, shelves[Answered], answering)
+}
+
+// TestRoundTrips: messages do not cost a round trip for each few, in either direction, and not
+// with a peer that takes only the 64 ids at once of earlier releases.
+func TestRoundTrips(t *testing.T) {
+	const messages, most = 4000, 14 // with 64 at a time, 70 to fetch and 130 to offer
+	for name, c := range map[string]struct {
+		empty Side
+		peer  Options
+	}{"fetch": {Began, Options{}}, "offer": {Answered, Options{}}, "fetch in small batches": {Began, Options{Batch: 64}}} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				p2ptest.NetworkOf(t).SetDefault(far)
+				a, b := startUnequal(t, messages, c.empty, c.peer)
+				p2ptest.Connect(t, a.host, b.host)
+				began := time.Now()
+				a.syncBeside(t, b)
+				if trips := time.Since(began) / (2 * far.Delay); trips > most {
+					t.Errorf("%d round trips, want at most %d", int(trips), most)
+				}
+				same(t, a.shelf, b.shelf)
+			})
+		})
+	}
+}
+
+// BenchmarkFarPeer measures a whole session over sockets and the link far. The goal is 2,000 messages a second.
+func BenchmarkFarPeer(b *testing.B) {
+	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
+		b.Run(name, func(b *testing.B) {
+			messages := defaults.Ask
+			for range b.N {
+				b.StopTimer()
+				began, answered := startUnequal(b, messages, empty, Options{})
+				connectFar(b, began, answered)
+				b.StartTimer()
+				if r, err := began.Sync(b.Context(), answered.host.ID()); err != nil || r.Received+r.Served != messages {
+					b.Fatalf("%+v: %v", r, err)
+				}
+			}
+			b.ReportMetric(float64(b.N*messages)/b.Elapsed().Seconds(), "msgs/s")
+		})
+	}
+}
+
+func connectFar(b *testing.B, from, to *node) {
+	l, err := manet.Listen(multiaddr.StringCast("/ip4/127.0.0.1/tcp/0"))
+	if err != nil {
+		b.Fatal(err)
+	}
+	var splicing sync.WaitGroup
+	b.Cleanup(func() {
+		_, _ = l.Close(), from.host.Close()
+		splicing.Wait()
+	})
+	splicing.Go(func() {
+		var near, other net.Conn
+		near, err := l.Accept()
+		if err == nil {
+			other, err = manet.Dial(to.host.Addrs()[0])
+		}
+		if err != nil {
+			b.Error(err)
+			return
+		}
+		slowlink.Splice(near, other, slowlink.NewLine(far), slowlink.NewLine(far))
+	})
+	if err := from.host.Connect(b.Context(), peer.AddrInfo{ID: to.host.ID(), Addrs: []multiaddr.Multiaddr{l.Multiaddr()}}); err != nil {
+		b.Fatal(err)
+	}
+}
