@@ -78,7 +78,8 @@
 // # Limits
 //
 // Every queue is bounded: see [Options]. Messages are bounded by message.Limits. A
-// peer may announce 256 topics; further ones are ignored. gossipsub ends the stream of
+// peer may announce 256 topics of up to 512 bytes on each stream; others are ignored and logged.
+// gossipsub ends the stream of
 // a peer whose RPC is malformed, over MaxRPCSize, or has more than 512 KiB of control.
 //
 // One peer cannot take the time that the node has for all: see Options.PeerRate. The

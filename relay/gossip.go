@@ -49,17 +49,18 @@ func wakuFeature(f pubsub.GossipSubFeature, p protocol.ID) bool {
 // bare gossipsub with a Relay uses them too. Each call is for one router.
 func GossipOptions(counts counters.Set, o Options) []pubsub.Option {
 	o.OutboundQueue = cmp.Or(o.OutboundQueue, bareOutboundQueue)
-	options := unscoredOptions(counts, o.withDefaults())
+	o = o.withDefaults()
+	options := unscoredOptions(counts, o, newAnnounced(o.Network.peerTopics(), o.Logger))
 	if o.Network == NetworkWaku {
 		options = append(options, wakuScoring(o.Topics, graylistThreshold))
 	}
 	return options
 }
 
-func unscoredOptions(counts counters.Set, o Options) []pubsub.Option {
-	speak, params, topics := pubsub.WithGossipSubProtocols(protocols, feature), meshParams(o), maxPeerTopics
+func unscoredOptions(counts counters.Set, o Options, topics *announced) []pubsub.Option {
+	speak, params := pubsub.WithGossipSubProtocols(protocols, feature), meshParams(o)
 	if o.Network == NetworkWaku {
-		speak, params, topics = pubsub.WithGossipSubProtocols(wakuProtocols, wakuFeature), wakuMeshParams(o), maxWakuPeerTopics
+		speak, params = pubsub.WithGossipSubProtocols(wakuProtocols, wakuFeature), wakuMeshParams(o)
 	}
 	return []pubsub.Option{
 		speak,
@@ -75,7 +76,7 @@ func unscoredOptions(counts counters.Set, o Options) []pubsub.Option {
 		pubsub.WithFloodPublish(true), // a subscriber outside the mesh gets this node's own messages at once too
 		pubsub.WithSeenMessagesTTL(o.SeenTTL),
 		pubsub.WithSeenMessagesStrategy(o.seenStrategy()),
-		pubsub.WithSubscriptionFilter(newAnnounced(topics)),
+		pubsub.WithSubscriptionFilter(topics),
 		pubsub.WithLogger(o.RouterLogger),
 	}
 }

@@ -217,6 +217,9 @@ func (o Options) Validate() error {
 	if rpc := o.withDefaults().MaxRPCSize; rpc >= 0 && rpc < size+rpcOverhead {
 		bad("MaxRPCSize", "%d holds no message of %d bytes, the largest allowed: want %d", rpc, size, size+rpcOverhead)
 	}
+	if most := o.Network.peerTopics(); len(o.Topics) > most {
+		bad("Topics", "has %d topics, and peers ignore more than %d", len(o.Topics), most)
+	}
 	for i, t := range o.Topics {
 		if err := o.checkTopic(t); err != nil {
 			bad(option.At("Topics", i), "%q: %w", t, err)

@@ -47,6 +47,7 @@ type Relay struct {
 
 	foreign   atomic.Uint64
 	stranded  *lru.Cache[message.Hash, struct{}] // see isStranded
+	announced *announced
 	scores    scores
 	backoffs  *backoffs  // nil: none are kept
 	accepting sync.Mutex // makes an id and its topic one entry of accepted
@@ -97,6 +98,7 @@ func New(h host.Host, o Options) (*Relay, error) {
 	if r.stranded, err = lru.New[message.Hash, struct{}](maxStranded); err != nil {
 		return nil, err
 	}
+	r.announced = newAnnounced(o.Network.peerTopics(), o.Logger)
 	r.streams = &streams{Host: h, relay: r, inbound: make(map[peer.ID]*inbound)}
 	r.outbound = newOutbound(r)
 	r.backoffs = newBackoffs(r)

@@ -33,6 +33,7 @@ func (h *streams) SetStreamHandler(id protocol.ID, handle network.StreamHandler)
 		}
 		p, s := stream.Conn().RemotePeer(), h.relay.newInbound(stream, a)
 		defer s.cancel()
+		h.relay.announced.forget(p)
 		h.mu.Lock()
 		previous := h.inbound[p]
 		h.inbound[p] = s

@@ -2,12 +2,16 @@ package relay
 
 import (
 	"fmt"
+	"log/slog"
 	"runtime"
 	"strings"
 	"testing"
 
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
 func announcement(subscribe bool, topics ...string) (subs []*pubsubpb.RPC_SubOpts) {
@@ -18,7 +22,7 @@ func announcement(subscribe bool, topics ...string) (subs []*pubsubpb.RPC_SubOpt
 }
 
 func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
-	a := newAnnounced(maxPeerTopics)
+	a := newAnnounced(maxPeerTopics, slog.New(slog.DiscardHandler))
 	pass := func(p peer.ID, subs []*pubsubpb.RPC_SubOpts) int {
 		t.Helper()
 		within, err := a.FilterIncomingSubscriptions(p, subs)
@@ -63,7 +67,7 @@ func TestDepartedPeersTakeLittleMemory(t *testing.T) {
 		return m.HeapAlloc
 	}
 	const peers = 100
-	a := newAnnounced(maxPeerTopics)
+	a := newAnnounced(maxPeerTopics, slog.New(slog.DiscardHandler))
 	before := heap()
 	for p := range peers {
 		var long []string
@@ -78,4 +82,43 @@ func TestDepartedPeersTakeLittleMemory(t *testing.T) {
 		t.Errorf("%d bytes stay of each peer", each)
 	}
 	runtime.KeepAlive(a)
+}
+
+func numberedTopics(n int) (topics []string) {
+	for i := range n {
+		topics = append(topics, fmt.Sprint("t", i))
+	}
+	return topics
+}
+
+// TestTopicsCountForOneStream: a topic beyond the limit is logged, and is heard after the peer's restart.
+func TestTopicsCountForOneStream(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		log := make(p2ptest.Log, 10)
+		n := start(t, Options{Logger: slog.New(log)})
+		l := listen(t, n)
+		l.write(&pubsubpb.RPC{Subscriptions: announcement(true, append(numberedTopics(maxPeerTopics), topicA)...)})
+		log.Await(t, "topic of a peer ignored")
+		if peers := n.Peers(topicA); len(peers) > 0 {
+			t.Fatalf("a topic beyond the limit has the subscribers %v", peers)
+		}
+		dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
+		n.awaitPeers(1)
+	})
+}
+
+func TestTopicsThatPeersIgnore(t *testing.T) {
+	longest := strings.Repeat("x", maxTopicLength)
+	for want, topics := range map[string][]string{
+		"":               append(numberedTopics(maxPeerTopics-1), longest),
+		"has 513 bytes":  {longest + "x"},
+		"has 257 topics": numberedTopics(maxPeerTopics + 1),
+	} {
+		if err := (Options{Topics: topics}).Validate(); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+	if err := start(t, Options{Topics: numberedTopics(maxPeerTopics)}).Join(topicA); !strings.Contains(fmt.Sprint(err), "more than 256") {
+		t.Errorf("joining one topic too many: %v", err)
+	}
 }

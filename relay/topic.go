@@ -48,6 +48,8 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 		return ErrJoined
 	case slices.ContainsFunc(validators, func(v Validator) bool { return v == nil }):
 		return errors.New("a validator is nil")
+	case len(r.Topics()) >= r.opts.Network.peerTopics():
+		return fmt.Errorf("peers ignore more than %d topics of a node", r.opts.Network.peerTopics())
 	}
 	if err := r.opts.checkTopic(name); err != nil {
 		return err
@@ -100,6 +102,8 @@ func (o Options) checkTopic(name string) error {
 		return errors.New("topic is empty")
 	case !utf8.ValidString(name):
 		return errors.New("topic is not valid UTF-8")
+	case len(name) > maxTopicLength:
+		return fmt.Errorf("topic has %d bytes, and peers ignore one with more than %d", len(name), maxTopicLength)
 	}
 	return checkTopicFits(name, o.writeLimit())
 }
