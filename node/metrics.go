@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/delivery"
+	deliverymetrics "github.com/msgpath/msgpath/delivery/metrics"
 	"github.com/msgpath/msgpath/filter"
 	"github.com/msgpath/msgpath/node/internal/clock"
 	"github.com/msgpath/msgpath/node/internal/inbox"
@@ -117,16 +119,9 @@ var (
 	descFilterRequests = desc("filter_requests_total", "Requests of light clients, by outcome: accepted, or why not.", "outcome")
 	descFilterRemoved  = desc("filter_removed_total", "Light clients that are no longer subscribed, by cause.", "cause")
 
-	descDeliveryPending     = desc("delivery_pending_messages", "Messages of the application's outbox and inbox that are not completed, by queue.", "queue")
-	descDeliveryRetried     = desc("delivery_retried_messages", "Pending messages that were attempted before.", "queue")
-	descDeliveryDead        = desc("delivery_dead_messages", "Messages that wait for a person, since their attempts are used up.", "queue")
-	descDeliveryOldest      = desc("delivery_oldest_seconds", "Age of the oldest pending message.", "queue")
-	descDeliveryAccepted    = desc("delivery_accepted_total", "Messages that the inbox was given, by its answer; lost ones were not accepted and are not in the archive, unchecked ones were deleted by the retention before the inbox had looked for their receipts, skipped ones came from a peer's archive and are older than the consumer.", "answer")
-	descDeliveryUnconfirmed = desc("delivery_unconfirmed_messages", "Published messages that no peer has confirmed yet.")
-	descDeliveryStalled     = desc("delivery_stalled_messages", "Pending messages that have not advanced for three leases, by queue and cause.", "queue", "cause")
-	descDeliveryBehind      = desc("delivery_unaccepted_messages", "Messages that wait in the archive for the inbox's database.")
-	descDeliveryHung        = desc("delivery_hung_calls", "Calls of handlers that have outlasted their timeout and not returned.")
-	descDeliveryWork        = desc("delivery_work_total", "Messages that this process completed, published and saw confirmed, and attempts that failed.", "outcome")
+	// Package delivery/metrics has the other answers. A scrape fails unless both have the same help.
+	descDeliveryAccepted = desc("delivery_accepted_total", "Messages that the inbox was given, by its answer. On a node, lost ones were not accepted and are not in the archive, unchecked ones were deleted by the retention before the inbox had looked for their receipts, and skipped ones came from a peer's archive and are older than the consumer.", "answer")
+	descDeliveryBehind   = desc("delivery_unaccepted_messages", "Messages that wait in the archive for the inbox's database.")
 
 	descSyncSessions  = desc("storesync_sessions_total", "Sessions of store-sync that ended, by the side that began them and by outcome.", "side", "outcome")
 	descSyncRunning   = desc("storesync_sessions", "Sessions of store-sync that are on.")
@@ -187,8 +182,8 @@ func (n *Node) collect(out sink) {
 		out.filter(n.filter.Stats())
 	}
 	if n.inbox != nil {
-		n.collectQueues(out)
-		out.delivery(n.options.Delivery.Stats(), n.inbox.Stats())
+		deliverymetrics.Collector{Delivery: diagnosed{n.options.Delivery, n.diagnose.Load()}, Logger: n.logger}.Collect(out)
+		out.inbox(n.inbox.Stats())
 	}
 	if n.syncer != nil {
 		out.sync(n.syncer.Stats())
@@ -252,59 +247,24 @@ func (s sink) filter(f filter.Stats) {
 	}
 }
 
-// collectQueues leaves out the queues of the Delivery if their database does not answer in a second, and
-// what the Delivery cannot tell about them.
-func (n *Node) collectQueues(s sink) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	in, out, err := n.options.Delivery.Status(ctx)
-	if err != nil {
-		n.logger.Warn("metrics lack the queues of the delivery", "error", err)
-		return
-	}
-	for queue, q := range map[string]delivery.Status{"incoming": in, "outgoing": out} {
-		s.gauge(descDeliveryPending, q.Pending, queue)
-		s.gauge(descDeliveryRetried, q.Retries, queue)
-		s.gauge(descDeliveryDead, q.Dead, queue)
-		s.gauge(descDeliveryOldest, int(q.Oldest.Seconds()), queue)
-		diagnose := n.diagnose.Load()
-		if diagnose == nil {
-			continue
-		}
-		if h, err := (*diagnose)(ctx, q); err != nil {
-			n.logger.Warn("metrics lack the stalled messages of the delivery", "error", err)
-		} else {
-			s.health(queue, q, h)
-		}
-	}
+// diagnosed is the node's Delivery, which can be diagnosed once it runs.
+type diagnosed struct {
+	Delivery
+	diagnose *diagnosis // may be nil
 }
 
-func (s sink) delivery(d delivery.Stats, b inbox.Stats) {
-	s.counter(descDeliveryAccepted, d.Accepted, delivery.Accepted.String())
-	s.counter(descDeliveryAccepted, d.Duplicates, delivery.Duplicate.String())
-	s.counter(descDeliveryAccepted, d.Conflicts, delivery.Conflict.String())
+func (d diagnosed) Diagnose(ctx context.Context, s delivery.Status) (delivery.Health, error) {
+	if d.diagnose == nil {
+		return delivery.Health{}, errors.ErrUnsupported
+	}
+	return (*d.diagnose)(ctx, s)
+}
+
+func (s sink) inbox(b inbox.Stats) {
 	s.counter(descDeliveryAccepted, b.Lost, "lost")
 	s.counter(descDeliveryAccepted, b.Unchecked, "unchecked")
 	s.counter(descDeliveryAccepted, b.Skipped, "skipped")
 	s.gauge(descDeliveryBehind, b.Waiting)
-	s.gauge(descDeliveryHung, int(d.Hung))
-	s.counter(descDeliveryWork, d.Completed, "completed")
-	s.counter(descDeliveryWork, d.Failed, "failed")
-	s.counter(descDeliveryWork, d.Published, "published")
-	s.counter(descDeliveryWork, d.Confirmed, "confirmed")
-}
-
-func (s sink) health(queue string, q delivery.Status, h delivery.Health) {
-	if q.Outgoing {
-		s.gauge(descDeliveryUnconfirmed, h.Unconfirmed)
-	}
-	for _, cause := range delivery.Causes() {
-		stalled := 0
-		if cause == h.Trouble.Cause {
-			stalled = h.Stalled
-		}
-		s.gauge(descDeliveryStalled, stalled, queue, string(cause))
-	}
 }
 
 func (s sink) archive(a archive.Stats) {

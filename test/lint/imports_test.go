@@ -87,7 +87,7 @@ var rules = map[string]rule{
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
-		"storesync/...", "filter", "delivery", "corpus", "waku/...", "node/internal/...", "internal/identified", "internal/lifecycle", "internal/option", "internal/identity",
+		"storesync/...", "filter", "delivery", "delivery/metrics", "corpus", "waku/...", "node/internal/...", "internal/identified", "internal/lifecycle", "internal/option", "internal/identity",
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
