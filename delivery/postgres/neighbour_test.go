@@ -75,14 +75,20 @@ func TestMigrateBesideBusyProcesses(t *testing.T) {
 		_, err := old.Exec(ctx, "SET LOCAL ROLE "+role+"; "+sql)
 		return err
 	}
-	const complete = `SELECT delivery_complete(7, ARRAY(SELECT id FROM delivery_claim(1, 7, 1, '', '1 min')));`
-	check(t, asOld(oldPut+";"+complete))
+	handle := func(handler string) error { // a claim has a transaction of its own
+		return errors.Join(asOld("SELECT delivery_claim(1, 7, 1, '', '1 min')"),
+			asOld("SELECT delivery_complete(7, ARRAY(SELECT id FROM delivery_work WHERE fence = 7));"+handler))
+	}
+	check(t, errors.Join(asOld(oldPut), handle("")))
 	busy, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	for _, sql := range []string{oldPut + "; SELECT pg_sleep(0.01)", complete + "SELECT pg_sleep(0.01);" + oldPut} {
+	for _, step := range []func() error{
+		func() error { return asOld(oldPut + "; SELECT pg_sleep(0.01)") },
+		func() error { return handle("SELECT pg_sleep(0.01);" + oldPut) },
+	} {
 		running.Go(func() {
 			for busy.Err() == nil {
-				if err := asOld(sql); err != nil {
+				if err := step(); err != nil {
 					t.Errorf("a running process: %v", err)
 					return
 				}
@@ -92,7 +98,7 @@ func TestMigrateBesideBusyProcesses(t *testing.T) {
 	err := a.db.Migrate(ctx)
 	stop()
 	running.Wait()
-	check(t, errors.Join(err, asOld(complete)))
+	check(t, errors.Join(err, handle("")))
 
 	// An exact copy with another key is not lost where this release has accepted the first.
 	keyed := entry(1)
