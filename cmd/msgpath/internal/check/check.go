@@ -136,7 +136,14 @@ func (c *check) openWorkingTree(ctx context.Context) (err error) {
 	}
 	for i, p := range c.Packages {
 		if filepath.IsAbs(p) { // it would name the working tree in the base too
-			rest, _ := relative(dir, p)
+			target, wildcard := strings.CutSuffix(filepath.ToSlash(p), "/...")
+			if resolved, err := realPath(target); err == nil {
+				target = resolved
+			}
+			rest, _ := relative(dir, target)
+			if wildcard {
+				rest += "/..."
+			}
 			c.Packages[i] = "./" + filepath.ToSlash(rest)
 		}
 	}
@@ -168,13 +175,13 @@ func (c *check) againstBase(ctx context.Context, base *base) error {
 	existing := evidence.Match(before, after)
 	var timed [2]verdict.Record
 	if c.Times {
-		var runs []verdict.Run
-		for _, p := range existing.Pairs {
-			if base.has(benchmarkOf(p.After[0])) {
-				runs = append(runs, p.After[0])
-			}
+		both := only(after, func(run verdict.Run) bool {
+			return !isInvalid(run) && existing.Before.Has(run.Series) && base.has(benchmarkOf(run))
+		})
+		if len(both.Runs) < len(after.Runs) {
+			c.note("only benchmarks that the base has in the same package are timed: %d of %d", len(both.Runs), len(after.Runs))
 		}
-		if timed, err = c.time(ctx, [2]*tree{base.tree, c.head}, runs); err != nil {
+		if timed, err = c.time(ctx, [2]*tree{base.tree, c.head}, both.Runs); err != nil {
 			return err
 		}
 	}

@@ -21,6 +21,9 @@ const (
 // time measures the CPU time of the benchmarks behind runs, on untraced builds of the base and the
 // working tree. Each round is a pair of fresh processes, in the order A B, B A.
 func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (records [2]verdict.Record, err error) {
+	if len(runs) == 0 {
+		return records, nil
+	}
 	pairing := rand.Text()
 	for side := range records {
 		records[side].Environment = map[string]string{verdict.Pairing: pairing}
