@@ -341,7 +341,7 @@ func (c *check) update(before, after verdict.Record, base string) (err error) {
 }
 
 func (c *check) diffOptions() diff.Options {
-	return diff.Options{}
+	return diff.Options{StrictAllocs: c.Settings.StrictAllocs()}
 }
 
 func (c *check) judge(before, after verdict.Record, accepted ...diff.Acceptance) {
