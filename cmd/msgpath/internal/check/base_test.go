@@ -8,7 +8,7 @@ import (
 )
 
 func TestCheckoutHasTheLengthOfTheWorkingTree(t *testing.T) {
-	for top, want := range map[string]int{"/home/someone/src/shop": 22, "/src": 11, strings.Repeat("/long", 100): 260} {
+	for top, want := range map[string]int{"/projects/orders/relay": 22, "/src": 11, strings.Repeat("/long", 100): 260} {
 		if got := nameAsLongAs(top, "/tmp"); len(got) != want || got == nameAsLongAs(top, "/tmp") {
 			t.Errorf("%s: got %s, want a random name of %d bytes", top, got, want)
 		}

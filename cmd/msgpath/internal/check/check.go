@@ -207,6 +207,10 @@ func (c *check) againstBase(ctx context.Context, base *base) error {
 	c.judge(before, after,
 		diff.Acceptance{Counts: c.lock.recordedSince(old), Reason: "this change records it in " + lockFile},
 		diff.Acceptance{Counts: added, Reason: "the benchmark is new"})
+	changed := changedFiles(base.tree, c.head)
+	if r := c.outcome.Result; r.Exit == verdict.ExitOK && len(r.Causes)+len(r.Rises) == 0 && len(changed) > 0 && !worksIn(before, changed) && !worksIn(after, changed) {
+		c.note("no benchmark did counted work in a changed file, such as %s, so perhaps none runs the change", changed[0])
+	}
 	if c.Times && len(timed[0].Runs)+len(timed[1].Runs) > 0 {
 		c.addTimes(diff.Compare(timed[0], timed[1], diff.Options{}))
 	}

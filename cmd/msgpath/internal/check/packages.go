@@ -28,9 +28,9 @@ func (b benchmark) String() string { return b.function + " in " + b.pkg }
 
 // A goPackage is what go list says of a package, and what its test files contain.
 type goPackage struct {
-	ImportPath, Dir           string
-	TestGoFiles, XTestGoFiles []string
-	Error                     *struct{ Err string }
+	ImportPath, Dir                    string
+	GoFiles, TestGoFiles, XTestGoFiles []string
+	Error                              *struct{ Err string }
 
 	files     map[string]string // by the benchmark function that they declare
 	variables []string          // of the environment, as NAME=value, whose names are strings in the test files
@@ -52,7 +52,7 @@ func (t *tree) list(ctx context.Context, patterns []string, bench pattern) (miss
 			}
 		}
 	}
-	out, err := command.Output(ctx, t.dir, t.env, append([]string{"go", "list", "-e", "-find", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles,Error", "--"}, patterns...)...)
+	out, err := command.Output(ctx, t.dir, t.env, append([]string{"go", "list", "-e", "-find", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles,Error", "--"}, patterns...)...)
 	if err != nil {
 		return nil, err
 	}
