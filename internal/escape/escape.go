@@ -32,7 +32,9 @@ func Line(s string) string {
 	return out.String()
 }
 
-func isControl(c rune) bool { return !unicode.IsGraphic(c) }
+// isControl exempts the zero-width non-joiner and joiner, which are part of Persian and Indic words
+// and of emoji. They change only how their neighbours are drawn.
+func isControl(c rune) bool { return !unicode.IsGraphic(c) && !unicode.Is(unicode.Join_Control, c) }
 
 // Text is [Line] for text with a layout of its own: it keeps newlines and tabs.
 func Text(s string) string {

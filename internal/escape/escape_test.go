@@ -14,6 +14,7 @@ func TestNamesStayText(t *testing.T) {
 		{escape.Line, "134\u00a0µs 名前 \ufffd", "134\u00a0µs 名前 \ufffd"},
 		{escape.Line, "\x1b[31m\r\n\t\u009b\x9b", `\x1b[31m\r\n\t\u009b\x9b`},
 		{escape.Line, "a\u202eb\u2066c\u2028", `a\u202eb\u2066c\u2028`},
+		{escape.Line, "می\u200cروم 👩\u200d🔬 a\u200bb", "می\u200cروم 👩\u200d🔬 a\\u200bb"},
 		{escape.Text, "a\x1b\n\tb\r", "a\\x1b\n\tb\\r"},
 		{escape.Markdown, "id_hash __a__ _b_ ~~c~~", `id_hash \_\_a\_\_ \_b\_ \~\~c\~\~`},
 		{escape.Markdown, "[a](b)<b>&lt;`c`$d$", "\\[a](b)&lt;b>&amp;lt;\\`c\\`\\$d\\$"},
