@@ -12,6 +12,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
@@ -24,6 +25,7 @@ type Service struct {
 	MaxRequest int           // bytes
 	Timeout    time.Duration // for each of: reading the request, Respond's context, writing the response
 	Limiter    *Limiter      // nil: no limit
+	MaxDelay   time.Duration // a request over the limit waits for its turn if that comes within this time
 
 	// Respond writes one frame to w, also for a request with an error. If it returns an error, the
 	// stream is reset. It is called concurrently.
@@ -70,7 +72,7 @@ const maxDiscard = 2 << 20
 // first: nwaku and go-waku do that after the response.
 func (s *server) answer(ctx context.Context, st network.Stream) error {
 	r := bufio.NewReader(st)
-	req, err := s.read(st, r)
+	req, err := s.read(ctx, st, r)
 	if err != nil {
 		return err
 	}
@@ -87,13 +89,14 @@ func (s *server) answer(ctx context.Context, st network.Stream) error {
 }
 
 // read returns the request of a stream. An error means that the stream is lost or too slow.
-func (s *server) read(st network.Stream, r *bufio.Reader) (Request, error) {
+func (s *server) read(ctx context.Context, st network.Stream, r *bufio.Reader) (Request, error) {
 	if err := s.await(st, r); err != nil && !errors.Is(err, io.EOF) {
 		return Request{}, err
 	}
-	_ = st.SetReadDeadline(time.Now().Add(s.Timeout)) // fails only on a stream that has ended, which the read reports
 	req := Request{Conn: st.Conn()}
-	if !s.Limiter.Allow(req.Conn.RemotePeer(), time.Now()) {
+	admitted := s.admit(ctx, req.Conn.RemotePeer())
+	_ = st.SetReadDeadline(time.Now().Add(s.Timeout)) // fails only on a stream that has ended, which the read reports
+	if !admitted {
 		req.Err = ErrRateLimited
 		return req, nil
 	}
@@ -105,6 +108,16 @@ func (s *server) read(st network.Stream, r *bufio.Reader) (Request, error) {
 		return Request{}, req.Err
 	}
 	return req, nil
+}
+
+// admit waits for a peer's turn, and reports whether it has come.
+func (s *server) admit(ctx context.Context, p peer.ID) bool {
+	if s.Limiter.Allow(p, time.Now()) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.MaxDelay)
+	defer cancel()
+	return s.Limiter.Wait(ctx, p, 1) == nil // it fails at once if the turn comes after the deadline
 }
 
 // await waits for the first byte of a request. js-waku opens a stream long before it has a request,

@@ -27,10 +27,10 @@ const defaultTimeout = 30 * time.Second
 type Options struct {
 	Counts counters.Set // the node's counters; the zero Set counts nothing
 
-	RequestRate  float64       // requests a second of one peer; 0: 50; negative: no limit
+	RequestRate  float64       // requests a second of one peer, to which a faster one is slowed; 0: 50; negative: no limit
 	RequestBurst int           // requests of one peer at once; 0: 500
 	Memory       int64         // bytes of the pages that are being served; 0: 128 MiB
-	Timeout      time.Duration // to read a request, to find its page, and to write it; 0: 30 seconds
+	Timeout      time.Duration // to wait for a turn under RequestRate, to read a request, to find its page, and to write it; 0: 30 seconds
 
 	Logger *slog.Logger // nil: discarded
 }
@@ -87,6 +87,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer wire.Serve(ctx, s.host, wire.Service{
 		Protocol: Protocol, MaxRequest: maxRequest, Timeout: s.opts.Timeout,
 		Limiter: wire.NewLimiter(s.opts.RequestRate, s.opts.RequestBurst), Respond: s.respond,
+		MaxDelay: s.opts.Timeout, // js-waku gives up a whole query at one refused page
 	})()
 	s.life.SetReady()
 	<-ctx.Done()

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/internal/testutil/wiretest"
 	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message"
@@ -188,6 +189,18 @@ func FuzzRequest(f *testing.F) {
 		}
 		if againID, again, err := decodeRequest(encodeRequest(id, r)); err != nil || againID != id || !reflect.DeepEqual(again, r) {
 			t.Fatalf("%q %+v came back as %q %+v, %v", id, r, againID, again, err)
+		}
+	})
+}
+
+func TestFastPagingIsSlowedAndNotRefused(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		f, begun := start(t, rows(1, 1), Options{}), time.Now()
+		for range 600 {
+			f.page(t, backward)
+		}
+		if took, got := time.Since(begun), f.Stats().Requests; took < 2*time.Second || !maps.Equal(got, map[uint32]uint64{200: 600}) {
+			t.Errorf("answers %v in %v, want 500 at once and 50 a second", got, took)
 		}
 	})
 }
