@@ -112,7 +112,7 @@ func (c *Client) Close() error {
 }
 
 // Subscribe asks a peer to push also the messages on a pubsub topic with one of these
-// 1 to 100 content topics. A topic has at most [MaxTopicBytes]. It may be called once Ready's
+// 1 to 100 content topics. See [MaxTopicBytes] and [MaxContentTopicBytes]. It may be called once Ready's
 // channel is closed. The error is a [StatusError] if the peer refused.
 func (c *Client) Subscribe(ctx context.Context, p peer.ID, pubsubTopic string, contentTopics ...string) error {
 	if err := c.check(pubsubTopic, contentTopics); err != nil {

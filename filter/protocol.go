@@ -18,9 +18,10 @@ const (
 
 // Limits of the protocol.
 const (
-	MaxContentTopics = 100     // content topics of one request, as go-waku and nwaku have it
-	MaxTopicBytes    = 256     // bytes of a topic: /waku/2/rs/65535/65535 has 22, a content topic named by 64 bytes in hex about 150
-	maxRequest       = 1 << 16 // bytes of a request, and of an answer to one
+	MaxContentTopics     = 100     // content topics of one request, as go-waku and nwaku have it
+	MaxTopicBytes        = 256     // bytes of a pubsub topic, and on average of the content topics that a peer has room for
+	MaxContentTopicBytes = 1024    // nwaku's tests use 1,000; a content topic named by 64 bytes in hex has about 150
+	maxRequest           = 1 << 17 // bytes of a request, and of an answer to one
 )
 
 // The call sites to which this package charges its work on messages.
@@ -66,8 +67,8 @@ func checkCriteria(pubsub string, content []string) error {
 		return fmt.Errorf("pubsub topic of %d bytes, at most %d", len(pubsub), MaxTopicBytes)
 	}
 	for _, c := range content {
-		if len(c) > MaxTopicBytes {
-			return fmt.Errorf("content topic of %d bytes, at most %d", len(c), MaxTopicBytes)
+		if len(c) > MaxContentTopicBytes {
+			return fmt.Errorf("content topic of %d bytes, at most %d", len(c), MaxContentTopicBytes)
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func TestRequests(t *testing.T) {
 	s, peer := newServer(t, Options{MaxTopics: 150}), p2ptest.Host(t)
 	p2ptest.Connect(t, peer, s.host)
 	a := proto.String(topicA)
-	long := strings.Repeat("x", 256)
+	long, longer := strings.Repeat("x", 256), strings.Repeat("x", 1024)
 	for i, tt := range []struct {
 		name    string
 		kind    pb.FilterSubscribeRequest_FilterSubscribeType
@@ -61,7 +61,7 @@ func TestRequests(t *testing.T) {
 		{"no content topic", subscribe, a, nil, 400, "no content topic", 0},
 		{"an empty content topic", subscribe, a, []string{"x", ""}, 400, "content topic is empty", 0},
 		{"a pubsub topic of 257 bytes", subscribe, proto.String(long + "x"), topics(1), 400, "pubsub topic of 257 bytes, at most 256", 0},
-		{"a content topic of 257 bytes", subscribe, a, []string{"x", long + "x"}, 400, "content topic of 257 bytes, at most 256", 0},
+		{"a content topic of 1,025 bytes", subscribe, a, []string{"x", longer + "x"}, 400, "content topic of 1025 bytes, at most 1024", 0},
 		{"101 content topics", subscribe, a, topics(101), 400, "101 content topics, at most 100", 0},
 		{"100 content topics", subscribe, a, topics(100), 200, "OK", 100},
 		{"the same", subscribe, a, topics(100), 200, "OK", 100},
@@ -78,9 +78,9 @@ func TestRequests(t *testing.T) {
 		{"unsubscribe all again", unsubscribeAll, nil, nil, 404, "no subscriptions", 0},
 		{"subscribe anew", subscribe, a, topics(1), 200, "OK", 1},
 		{"unsubscribe from the last", unsubscribe, a, topics(1), 200, "OK", 0},
-		{"topics of 256 bytes", subscribe, &long, []string{long}, 200, "OK", 1},
-		{"unsubscribe from longer ones", unsubscribe, &long, []string{long + "x"}, 400, "content topic of 257 bytes", 1},
-		{"unsubscribe from them", unsubscribe, &long, []string{long}, 200, "OK", 0},
+		{"the longest topics", subscribe, &long, []string{longer}, 200, "OK", 1},
+		{"unsubscribe from longer ones", unsubscribe, &long, []string{longer + "x"}, 400, "content topic of 1025 bytes", 1},
+		{"unsubscribe from them", unsubscribe, &long, []string{longer}, 200, "OK", 0},
 		{"ping of nobody again", ping, nil, nil, 404, "no subscriptions", 0},
 	} {
 		id := fmt.Sprint("request ", i)
@@ -107,7 +107,7 @@ func TestMalformedRequestsAreAnswered(t *testing.T) {
 		{"not protobuf", "\x02\xff\xff", "malformed"},
 		{"request id not UTF-8", "\x04\x0a\x02\xc0\x80", "malformed"},
 		{"cut", "\x09\x0a", "ends after 1"},
-		{"too long", "\xff\xff\xff\xff\x07", "at most 65536"},
+		{"too long", "\xff\xff\xff\xff\x07", "at most 131072"},
 	} {
 		resp := request(t, peer, s.host, []byte(tt.bytes))
 		if resp.GetStatusCode() != 400 || !strings.Contains(resp.GetStatusDesc(), tt.desc) {

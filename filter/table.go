@@ -21,6 +21,7 @@ type table struct {
 type subscriber struct {
 	peer      peer.ID
 	criteria  map[criterion]bool // not empty while the peer is in the table
+	bytes     int                // of the content topics in criteria
 	refreshed time.Time          // of the last subscribe or ping
 
 	queue chan *frame
@@ -41,14 +42,18 @@ func (t *table) checkRoom(sub *subscriber, to []criterion) error {
 	if t.peers[sub.peer] == nil && len(t.peers) >= t.maxPeers {
 		return fmt.Errorf("%d peers are subscribed", len(t.peers))
 	}
-	added := make(map[criterion]bool)
+	added, bytes := make(map[criterion]bool), sub.bytes
 	for _, c := range to {
-		if !sub.criteria[c] {
+		if !sub.criteria[c] && !added[c] {
 			added[c] = true
+			bytes += len(c.content)
 		}
 	}
 	if n := len(sub.criteria) + len(added); n > t.maxTopics {
 		return fmt.Errorf("that were %d topics of one peer, at most %d", n, t.maxTopics)
+	}
+	if most := max(t.maxTopics*MaxTopicBytes, maxRequest); bytes > most { // or long topics would take four times the memory
+		return fmt.Errorf("the content topics of one peer would have %d bytes, at most %d", bytes, most)
 	}
 	return nil
 }
@@ -57,6 +62,9 @@ func (t *table) checkRoom(sub *subscriber, to []criterion) error {
 func (t *table) subscribe(sub *subscriber, to []criterion) {
 	t.peers[sub.peer] = sub
 	for _, c := range to {
+		if !sub.criteria[c] {
+			sub.bytes += len(c.content)
+		}
 		sub.criteria[c] = true
 		if t.subscribers[c] == nil {
 			t.subscribers[c] = make(map[*subscriber]bool)
@@ -73,6 +81,7 @@ func (t *table) unsubscribe(sub *subscriber, from []criterion) (n int) {
 			continue
 		}
 		n++
+		sub.bytes -= len(c.content)
 		delete(sub.criteria, c)
 		if delete(t.subscribers[c], sub); len(t.subscribers[c]) == 0 {
 			delete(t.subscribers, c)

@@ -183,3 +183,24 @@ func TestNames(t *testing.T) {
 		t.Error("the log goes to the default logger")
 	}
 }
+
+// Long content topics take the room of several short ones.
+func TestTableBoundsBytes(t *testing.T) {
+	table := newTable(1, 1000)
+	sub := &subscriber{criteria: make(map[criterion]bool)}
+	long := func(i int) []criterion { return []criterion{{"p", fmt.Sprintf("%01024d", i)}} }
+	for i := range 250 {
+		if err := table.checkRoom(sub, long(i)); err != nil {
+			t.Fatal(err)
+		}
+		table.subscribe(sub, long(i))
+		table.subscribe(sub, long(i))
+	}
+	if err := table.checkRoom(sub, long(250)); err == nil {
+		t.Error("no limit")
+	}
+	table.unsubscribe(sub, long(0))
+	if err := table.checkRoom(sub, long(250)); err != nil {
+		t.Error(err)
+	}
+}
