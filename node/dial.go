@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -41,6 +42,7 @@ func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
 	}}
 	n.host.Network().Notify(notifiee)
 	defer n.host.Network().StopNotify(notifiee)
+	var lostAt time.Time // zero: it was never connected
 	for pauses := redials(); ; {
 		// The host refuses to dial a peer soon after a failure; "force" passes over that,
 		// since the pauses here do the same.
@@ -49,7 +51,11 @@ func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
 			return
 		}
 		if err != nil {
-			n.logger.Warn("peer not reached", "peer", p.ID, "error", err)
+			level := slog.LevelWarn
+			if time.Since(lostAt) < lastRedial { // it may be restarting
+				level = slog.LevelInfo
+			}
+			n.logger.Log(ctx, level, "peer not reached", "peer", p.ID, "error", err)
 		} else {
 			n.logger.Info("peer connected", "peer", p.ID)
 			since := time.Now()
@@ -60,7 +66,8 @@ func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
 					return
 				}
 			}
-			n.logger.Warn("peer lost", "peer", p.ID)
+			n.logger.Info("peer lost", "peer", p.ID)
+			lostAt = time.Now()
 			if time.Since(since) >= lastRedial {
 				pauses = redials()
 			}

@@ -3,8 +3,11 @@ package node
 import (
 	"crypto/rand"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -129,4 +132,47 @@ func TestConfiguredPeersMerge(t *testing.T) {
 	if !got[0].Addrs[0].Equal(tcp(1)) || !got[0].Addrs[1].Equal(tcp(3)) || len(got[1].Addrs) != 1 {
 		t.Errorf("addresses %v", got)
 	}
+}
+
+// A peer that stops in order, in the middle of traffic, is no fault.
+func TestPeerThatLeavesIsNoFault(t *testing.T) {
+	for _, base := range []func() Options{wakuNode, func() Options { return options(shard0) }} {
+		p2ptest.Simulate(t, func(t *testing.T) {
+			p2ptest.NetworkOf(t).SetDefault(p2ptest.Link{Delay: 20 * time.Millisecond, BitsPerSecond: 10e6})
+			leaving, staying := run(t, base()), run(t, base())
+			var warnings warningCount
+			o := base()
+			o.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(&warnings, t.Output()), &slog.HandlerOptions{Level: slog.LevelWarn}))
+			o.Peers = []string{fmt.Sprintf("%s/p2p/%v", leaving.AddrInfo().Addrs[0], leaving.ID())}
+			n := run(t, o)
+			join(t, n, leaving, shard0)
+			join(t, n, staying, shard0)
+			var stopping sync.WaitGroup
+			for i := range 200 {
+				if i == 100 {
+					stopping.Go(func() { _ = leaving.Close() })
+				}
+				m := numbered(i)
+				m.Payload = make([]byte, 20<<10) // more than the link carries, so that copies wait
+				send(t, n, m)
+				time.Sleep(10 * time.Millisecond)
+			}
+			stopping.Wait()
+			time.Sleep(30 * time.Second)
+			if s := n.Relay().Stats()[0]; s.SendLost+s.SendDropped+s.Dropped() > 0 || warnings.Load() > 0 {
+				t.Errorf("%d warnings, %+v", warnings.Load(), s)
+			}
+			time.Sleep(2 * lastRedial)
+			if warnings.Load() == 0 {
+				t.Error("no warning for a configured peer that stays away")
+			}
+		})
+	}
+}
+
+type warningCount struct{ atomic.Int64 }
+
+func (c *warningCount) Write(line []byte) (int, error) {
+	c.Add(1)
+	return len(line), nil
 }

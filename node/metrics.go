@@ -159,12 +159,11 @@ func (n *Node) collect(out sink) {
 	out.gauge(descPeers, len(n.host.Network().Peers()))
 	out.refusals(n.refusals)
 	out.waku(&n.waku)
-	if n.relay == nil {
-		return
-	}
-	out.counter(descForeign, n.relay.Foreign())
-	for _, s := range n.relay.Stats() {
-		out.topic(label(s.Topic), s)
+	if n.relay != nil {
+		out.counter(descForeign, n.relay.Foreign())
+		for _, s := range n.relay.Stats() {
+			out.topic(label(s.Topic), s)
+		}
 	}
 	if n.archive != nil {
 		out.archive(n.archive.Stats())

@@ -97,7 +97,7 @@ func New(o Options) (*Node, error) {
 	n.refusals = newRefusals(o.Logger)
 	n.clock = clock.New(n.window(), o.Logger)
 	n.clock.Forwards = o.Waku != nil
-	if o.Waku != nil && n.open != nil {
+	if o.Waku != nil && !o.Waku.NoRelay && n.open != nil {
 		var err error
 		if n.waku.archive, err = newSideArchive(o); err != nil {
 			return nil, err
@@ -109,7 +109,7 @@ func New(o Options) (*Node, error) {
 
 // window returns how far a timestamp may lie from the present for the archive, 0 if none is refused.
 func (n *Node) window() time.Duration {
-	if n.open == nil {
+	if n.open == nil || n.lightClient() {
 		return 0
 	}
 	return n.options.ArchiveWindow
@@ -225,11 +225,13 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 	parts = append(parts, part{name: "connections", run: stale.run})
 	if n.options.Waku != nil {
 		client, err := n.openWakuClient()
-		if parts = append(parts, client...); err != nil || n.lightClient() {
+		if parts = append(parts, client...); err != nil {
 			return parts, err
 		}
 	}
-	n.host.SetStreamHandler(clock.Protocol, n.clock.TellTime)
+	if !n.lightClient() {
+		n.host.SetStreamHandler(clock.Protocol, n.clock.TellTime)
+	}
 	if n.window() > 0 {
 		parts = append(parts, part{name: "clock", run: func(ctx context.Context) error {
 			n.clock.Run(ctx, n.host)
@@ -256,7 +258,7 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 		n.inbox = n.newInbox()
 		parts = append(parts, part{name: "inbox", run: n.inbox.Run})
 	}
-	if len(n.options.Relay.Stages) > 0 {
+	if len(n.options.Relay.Stages) > 0 && !n.lightClient() {
 		parts = append(parts, part{name: "application", run: func(ctx context.Context) error { return n.relay.RunApplication(ctx) }})
 	}
 	if n.open != nil {
@@ -264,6 +266,10 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 			return parts, err
 		}
 		parts = append(parts, part{name: "archive", run: n.archive.Run, ready: n.archive.Started(), free: n.archive.Close})
+	}
+	if n.lightClient() {
+		servers, err := n.openWakuServers()
+		return append(parts, servers...), err
 	}
 	if n.options.Sync {
 		if err = n.fillSet(ctx); err != nil {

@@ -21,7 +21,7 @@ func (n *Node) stored(ctx context.Context, env *message.Envelope, err error) {
 	}
 	if side := n.waku.archive; side != nil {
 		side.stored(ctx, env, n.relayError(env, err))
-	} else {
+	} else if n.relay != nil { // without one, only the program itself stores messages
 		n.relay.Stored(ctx, env, n.relayError(env, err))
 	}
 	if n.syncer == nil {

@@ -95,7 +95,7 @@ func (n *Node) openWakuServers() (parts []part, err error) {
 		}
 		parts = append(parts, part{name: "store", run: n.waku.store.Run, ready: n.waku.store.Ready()})
 	}
-	if !w.NoLightPush {
+	if !w.NoLightPush && !w.NoRelay {
 		o := lightpush.Options{Cluster: w.Cluster, NetworkShards: w.NetworkShards, RequestRate: w.RequestRate, RequestBurst: w.RequestBurst}
 		if n.waku.lightPush, err = lightpush.NewServer(n.host, n.relay, o); err != nil {
 			return nil, err

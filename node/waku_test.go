@@ -98,7 +98,7 @@ func TestWakuOptionsAreChecked(t *testing.T) {
 		"Waku.Shards[1] 1024":           {Waku: &WakuOptions{Shards: []uint16{0, 1024}}},
 		"Waku.NetworkShards -1":         {Waku: &WakuOptions{NetworkShards: -1}},
 		"not in Waku.Cluster 3":         {Waku: &WakuOptions{Cluster: 3}, Relay: relay.Options{Topics: []string{shard0}}},
-		"Archive and Waku.NoRelay":      {Waku: &WakuOptions{NoRelay: true}, Archive: "memory"},
+		"Sync and Waku.NoRelay":         {Waku: &WakuOptions{NoRelay: true}, Archive: "memory", Sync: true},
 		"and Waku.ArchiveAnyTime: give": {Waku: &WakuOptions{ArchiveAnyTime: true}, ArchiveWindow: time.Second},
 	} {
 		if _, err := New(o); err == nil || !strings.Contains(err.Error(), want) {
@@ -467,4 +467,12 @@ func TestWakuBurstOfRequests(t *testing.T) {
 			t.Fatalf("request %d has not arrived", i)
 		}
 	}
+}
+
+func TestRecordWithoutAnIPAddressIsReported(t *testing.T) {
+	log := make(p2ptest.Log, 1000)
+	o := wakuNode()
+	o.Logger, o.Announce = slog.New(log), []string{"/dns4/node.example.org/tcp/60000"}
+	run(t, o)
+	log.Await(t, "node record has no IP address with a TCP port, which older versions of nwaku need to dial it: announce one too")
 }

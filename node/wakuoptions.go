@@ -35,7 +35,9 @@ type WakuOptions struct {
 	// NetworkShards is the number of shards among which autosharding chooses; 0: waku.DefaultShards.
 	NetworkShards int
 
-	// NoRelay makes the node a light client: it runs no gossipsub and no server, and names no shards.
+	// NoRelay makes the node a light client: it runs no gossipsub and names no shards. As in nwaku, it
+	// can still serve store from an Archive, which other nodes or earlier runs have filled, and accept
+	// subscriptions with a Filter, although it has nothing to push. Light push needs the relay.
 	NoRelay bool
 
 	NoStore     bool // do not serve the archive by the store protocol
@@ -66,6 +68,9 @@ func (o Options) withWaku() Options {
 	o.Relay.Network, o.Relay.Hash = relay.NetworkWaku, message.WakuSHA256
 	w.NetworkShards = cmp.Or(w.NetworkShards, waku.DefaultShards)
 	if w.NoRelay {
+		if o.Filter != nil {
+			o.Filter = new(o.Filter.ForWaku())
+		}
 		return o
 	}
 	o.ArchiveQueue = cmp.Or(o.ArchiveQueue, wakuArchiveQueue)
@@ -141,14 +146,12 @@ func (o Options) validateWaku() error {
 	}{
 		{"Waku.Shards", len(w.Shards) > 0},
 		{"Relay.Topics", len(o.Relay.Topics) > 0},
-		{"Archive", o.Archive != ""},
-		{"Backend", o.Backend != nil},
-		{"Filter", o.Filter != nil},
+		{"Sync", o.Sync},
 		{"Record", o.Record.Path != ""},
 		{"Delivery", o.Delivery != nil},
 	} {
 		if w.NoRelay && needs.set {
-			bad(needs.name, "and %s: a light client relays, stores and serves nothing", option.Field("Waku.NoRelay"))
+			bad(needs.name, "and %s: that needs the relay", option.Field("Waku.NoRelay"))
 		}
 	}
 	return errors.Join(errs...)

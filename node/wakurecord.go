@@ -44,6 +44,9 @@ func (n *Node) signRecord() (string, error) {
 	if len(omitted) > 0 {
 		n.logger.Warn("node record has no room for some addresses", "omitted", omitted)
 	}
+	if len(now.Addrs) > 0 && !slices.ContainsFunc(now.Addrs, enr.IsPlainTCP) {
+		n.logger.Warn("node record has no IP address with a TCP port, which older versions of nwaku need to dial it: announce one too")
+	}
 	r.content, r.text = now, text
 	return text, nil
 }

@@ -24,10 +24,20 @@ func (t *topic) handle(ctx context.Context, m *pubsub.Message) {
 
 	// 1. Take over from the validator.
 	env, store := t.takeOver(m)
+	if !t.claim(m.ID) { // it was submitted while there was no peer
+		t.known.Add(1)
+		return
+	}
+	t.dispatch(ctx, env, m.ReceivedFrom, store)
+}
+
+// dispatch is the rest of handle.
+func (t *topic) dispatch(ctx context.Context, env *message.Envelope, from peer.ID, store Stage) {
+	r := t.relay
 
 	// 2. Decode, and hash once for all consumers that share the Envelope.
 	if _, err := env.Message(siteHandler); err != nil { // somebody has changed the bytes since they were validated
-		r.drop(t.tallies, DropStage, m.ReceivedFrom, fmt.Errorf("relay: handle message: %w", err))
+		r.drop(t.tallies, DropStage, from, fmt.Errorf("relay: handle message: %w", err))
 		return
 	}
 	if r.opts.Path >= PathEnvelope {
@@ -41,7 +51,7 @@ func (t *topic) handle(ctx context.Context, m *pubsub.Message) {
 	if r.opts.Accepted != nil {
 		r.opts.Accepted(env)
 	}
-	_ = t.store(ctx, env, m.ReceivedFrom, store) // counted and logged
+	_ = t.store(ctx, env, from, store) // counted and logged
 }
 
 // takeOver takes the validator's Envelope out of m, which gossipsub keeps for seconds, and

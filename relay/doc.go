@@ -63,7 +63,8 @@
 //
 // Of Sent copies, which entered the peers' outbound queues, Written copies were
 // written to the peers' streams. The others are queued, or SendLost: discarded with the
-// queue of a peer that was gone or too far behind. SendDropped copies found no queue or a
+// queue of a peer that was unreachable or too far behind, or SendLeft if it disconnected while it
+// kept reading. SendDropped copies found no queue or a
 // full one. A stream that fails or is discarded also loses copies that were written, and so
 // does a peer that has not read them when Run returns, which is logged.
 //

@@ -147,13 +147,23 @@ func (o *outbound) remove(q *peerQueue) {
 func (o *outbound) empty(q *peerQueue) {
 	for count, n := range q.messages {
 		if n > 0 {
-			count.sendLost.Add(uint64(n))
-			o.warn(count, q.peer, n, errGone)
+			o.lose(q, count, n, errGone)
 		}
 	}
 	clear(q.messages)
 	q.rpcs, q.bytes = 0, 0
 	o.shrunk(q)
+}
+
+// lose counts copies that are discarded from a queue. A peer that kept reading until it
+// disconnected has merely left: it does not miss these any more than later ones.
+func (o *outbound) lose(q *peerQueue, count *tallies, copies int, err error) {
+	if q.moves() && o.relay.streams.connTo(q.peer) == nil {
+		count.sendLeft.Add(uint64(copies))
+		return
+	}
+	count.sendLost.Add(uint64(copies))
+	o.warn(count, q.peer, copies, err)
 }
 
 // warn logs copies that a peer does not get.
@@ -213,8 +223,7 @@ func (o *outbound) taken(p peer.ID, rpc *pubsub.RPC) (written bool) {
 	} else {
 		for _, m := range rpc.GetPublish() {
 			if count := o.relay.tallied(m.GetTopic()); count != nil {
-				count.sendLost.Add(1)
-				o.warn(count, p, 1, errBehind)
+				o.lose(q, count, 1, errBehind)
 			}
 		}
 	}

@@ -48,6 +48,7 @@ type Relay struct {
 	foreign   atomic.Uint64
 	stranded  *lru.Cache[message.Hash, struct{}] // see isStranded
 	announced *announced
+	lastKept  atomic.Int64                       // Unix time in nanoseconds of the last call of keep; 0: none
 	scores    scores
 	backoffs  *backoffs  // nil: none are kept
 	accepting sync.Mutex // makes an id and its topic one entry of accepted

@@ -60,20 +60,21 @@ type Stats struct {
 	Received, ReceivedBytes uint64 // copies that came in
 	Duplicates              uint64 // copies of a message known already
 	Sent, SentBytes         uint64 // copies handed to peers' outbound queues
-	Written                 uint64 // copies of Sent written to peers' streams; the others are queued or SendLost
-	SendLost                uint64 // copies of Sent that were discarded, because their peer was gone or too far behind
+	Written                 uint64 // copies of Sent written to peers' streams; the others are queued, SendLost or SendLeft
+	SendLost                uint64 // copies of Sent that were discarded, because their peer was unreachable or too far behind
+	SendLeft                uint64 // copies of Sent whose peer disconnected in good health before they were written
 	SendDropped             uint64 // copies for a peer whose outbound queue was full or gone
 	Unforwarded             uint64 // accepted messages that no RPC within the limit of NetworkWaku can hold
 
 	Recovered, RecoveredBytes uint64 // messages handed to Receive
 
-	Published, PublishedBytes uint64 // accepted by Publish
+	Published, PublishedBytes uint64 // accepted by Publish, or by Submit for this node alone
 	PublishDuplicates         uint64 // Publish answered ErrDuplicate
 	PublishNoPeers            uint64 // Publish answered ErrNoPeers
 	PublishRefused            uint64 // Publish answered another error
 
 	Delivered uint64         // passed every stage
-	Known     uint64         // accepted and not delivered, because the store had them already
+	Known     uint64         // accepted and not delivered, because the store or the stages had them already
 	Causes    [causes]uint64 // rejected or dropped, by Cause
 }
 
@@ -96,7 +97,7 @@ func (s Stats) sum(rejects bool) (n uint64) {
 type tallies struct {
 	topic                                                                        string
 	received, receivedBytes, duplicates                                          atomic.Uint64
-	sent, sentBytes, written, sendDropped, sendLost, unforwarded                 atomic.Uint64
+	sent, sentBytes, written, sendDropped, sendLost, sendLeft, unforwarded       atomic.Uint64
 	recovered, recoveredBytes                                                    atomic.Uint64
 	published, publishedBytes, publishDuplicates, publishNoPeers, publishRefused atomic.Uint64
 	delivered, known                                                             atomic.Uint64
@@ -110,7 +111,7 @@ func (t *tallies) load() Stats {
 		Topic:    t.topic,
 		Received: t.received.Load(), ReceivedBytes: t.receivedBytes.Load(), Duplicates: t.duplicates.Load(),
 		Sent: t.sent.Load(), SentBytes: t.sentBytes.Load(), SendDropped: t.sendDropped.Load(),
-		Written: t.written.Load(), SendLost: t.sendLost.Load(), Unforwarded: t.unforwarded.Load(),
+		Written: t.written.Load(), SendLost: t.sendLost.Load(), SendLeft: t.sendLeft.Load(), Unforwarded: t.unforwarded.Load(),
 		Recovered: t.recovered.Load(), RecoveredBytes: t.recoveredBytes.Load(),
 		Published: t.published.Load(), PublishedBytes: t.publishedBytes.Load(),
 		PublishDuplicates: t.publishDuplicates.Load(), PublishNoPeers: t.publishNoPeers.Load(),

@@ -21,17 +21,33 @@ func (r *Relay) Wrap(topic string, data []byte) *message.Envelope { return r.wra
 // env over.
 //
 // It returns the number of peers that the message is queued for: those that could be sent to both
-// before and after. The errors are Publish's, but ErrNoPeers also with AllowNoPeers, if the last
-// peer has left meanwhile, and for a retry of such a message. With ErrDuplicate the number is of
-// the peers that this node relays the topic with.
+// before and after. The errors are Publish's. With ErrDuplicate the number is of the peers that
+// this node relays the topic with.
+//
+// Without a peer the error is ErrNoPeers, also with AllowNoPeers, but this node's store and stages
+// get the message, once within SeenTTL. A retry sends it to the peers that have come since, unless
+// the last peer left during the first call.
+//
+// With NetworkWaku a message on a topic that is not joined goes to that topic's subscribers, after
+// the validators of the options. The error is ErrNotJoined only if there is none.
 func (r *Relay) Submit(ctx context.Context, env *message.Envelope) (peers int, err error) {
 	t := r.joined(env.Topic())
-	if t == nil || !t.intake.begin() {
+	if t == nil {
+		if peers, err = r.submitUnjoined(ctx, env); err != nil {
+			err = fmt.Errorf("relay: submit on %q: %w", env.Topic(), err)
+		}
+		return peers, err
+	}
+	if !t.intake.begin() {
 		return 0, fmt.Errorf("relay: submit on %q: %w", env.Topic(), ErrNotJoined)
 	}
 	defer t.intake.end()
 	before := t.recipients()
 	if len(before) == 0 {
+		if err = t.keep(ctx, env); err != nil {
+			t.publishRefused.Add(1)
+			return 0, fmt.Errorf("relay: submit on %q: %w", t.name, err)
+		}
 		t.publishNoPeers.Add(1)
 		return 0, fmt.Errorf("relay: submit on %q: %w", t.name, ErrNoPeers)
 	}
@@ -41,11 +57,7 @@ func (r *Relay) Submit(ctx context.Context, env *message.Envelope) (peers int, e
 	case err != nil:
 		return 0, fmt.Errorf("relay: submit on %q: %w", t.name, err)
 	default:
-		for _, p := range t.recipients() {
-			if _, stayed := slices.BinarySearch(before, p); stayed {
-				peers++
-			}
-		}
+		peers = t.stillThere(before)
 	}
 	if r.isStranded(env, peers, err != nil) {
 		peers, err = 0, errStranded
@@ -96,9 +108,19 @@ func (t *topic) submit(ctx context.Context, env *message.Envelope) error {
 
 // recipients returns, in ascending order, the peers that gossipsub sends this node's own messages to.
 func (t *topic) recipients() []peer.ID {
-	peers := slices.DeleteFunc(t.gossip.ListPeers(), func(p peer.ID) bool {
+	peers := slices.DeleteFunc(t.relay.gossip.ListPeers(t.name), func(p peer.ID) bool {
 		return !t.relay.publishesTo(p) || !t.relay.outbound.serves(p)
 	})
 	slices.Sort(peers)
+	return peers
+}
+
+// stillThere returns how many of an earlier result of recipients are recipients now.
+func (t *topic) stillThere(before []peer.ID) (peers int) {
+	for _, p := range t.recipients() {
+		if _, stayed := slices.BinarySearch(before, p); stayed {
+			peers++
+		}
+	}
 	return peers
 }

@@ -3,6 +3,7 @@ package relay
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
@@ -47,5 +48,51 @@ func TestStranded(t *testing.T) {
 		if got := n.isStranded(env, tt.peers, tt.duplicate); got != tt.stranded {
 			t.Errorf("%s: stranded is %v", tt.name, got)
 		}
+	}
+}
+
+// Without a peer the node's own consumers get a message once, however it comes again.
+func TestSubmitWithoutPeers(t *testing.T) {
+	for _, network := range []Network{NetworkMsgpath, NetworkWaku} {
+		p2ptest.Simulate(t, func(t *testing.T) {
+			a, b := start(t, Options{Network: network}), start(t, Options{Network: network})
+			submit := func(n *node, i int, want error) {
+				t.Helper()
+				if _, err := n.Submit(t.Context(), n.Wrap(topicA, encode(t, sample(i, 8)))); !errors.Is(err, want) {
+					t.Errorf("%v: message %d: %v, want %v", network, i, err, want)
+				}
+			}
+			expect := func(when string, atA, atB int) {
+				t.Helper()
+				synctest.Wait()
+				if gotA, gotB := len(a.delivered()), len(b.delivered()); gotA != atA || gotB != atB {
+					t.Errorf("%v: %s: %d and %d delivered, want %d and %d", network, when, gotA, gotB, atA, atB)
+				}
+			}
+			if _, err := a.Publish(t.Context(), topicA, sample(9, 8)); !errors.Is(err, ErrNoPeers) {
+				t.Errorf("%v: Publish: %v", network, err)
+			}
+			for _, i := range []int{0, 0, 1} {
+				submit(a, i, ErrNoPeers)
+			}
+			if _, err := a.Submit(t.Context(), a.Wrap(topicA, []byte("garbage"))); err == nil || errors.Is(err, ErrNoPeers) {
+				t.Errorf("%v: garbage: %v", network, err)
+			}
+			expect("alone", 2, 0)
+
+			p2ptest.Connect(t, a.host, b.host)
+			a.waitMesh(topicA, 1)
+			b.waitMesh(topicA, 1)
+			submit(a, 0, nil)
+			submit(b, 1, nil)
+			submit(b, 2, nil)
+			p2ptest.Poll(t, "the messages", func() bool { return a.on(topicA).Received >= 2 && b.on(topicA).Received >= 1 })
+			expect("after retries at either node", 3, 3)
+
+			_ = a.host.Network().ClosePeer(b.host.ID())
+			p2ptest.Poll(t, "the peer's end", func() bool { return len(b.Peers(topicA)) == 0 })
+			submit(b, 2, ErrNoPeers)
+			expect("alone again", 3, 3)
+		})
 	}
 }

@@ -26,7 +26,7 @@ const clientExitCodes = "Exit codes: 0 done, 1 failed or incomplete, 2 wrong usa
 
 // clientCommands are the commands that use the REST API of a running node.
 type clientCommands struct {
-	Publish   publishCommand   `cmd:"" help:"Publish a payload, or the lines of standard input, through a running node. Prints the hash of each message as a JSON line."`
+	Publish   publishCommand   `cmd:"" help:"Publish a payload, a file or the lines of standard input, through a running node. Prints the hash of each message as a JSON line."`
 	Subscribe subscribeCommand `cmd:"" help:"Print the messages that a running node receives, one per line. Missed messages are reported on stderr and by the exit code."`
 	Query     queryCommand     `cmd:"" help:"Print stored messages, oldest first, one per line."`
 }
@@ -126,6 +126,8 @@ func diagnose(err error, command string) (code int, remedy string) {
 		return exitUsage, "see relaynode " + command + " --help"
 	case errors.Is(err, restclient.ErrNotJSON):
 		return exitUsage, "the input must be messages in JSON; for lines of plain text, give --content-topic"
+	case errors.Is(err, restclient.ErrNotText):
+		return exitUsage, "give --file - to publish all input as one message, or --format text to publish its lines all the same"
 	case errors.Is(err, restclient.ErrNoNode):
 		return exitNoNode, "start a node with --network waku or --rest, or give its address with --http"
 	case errors.Is(err, restclient.ErrNoAPI):

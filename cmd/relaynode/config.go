@@ -65,6 +65,9 @@ func (s *settings) add(key string, value *unstable.Node, origin string, flags ma
 		if meant := strings.ToLower(strings.ReplaceAll(strings.TrimLeft(key, "-"), "_", "-")); flags[meant] != nil {
 			return fmt.Errorf("unknown key %q: did you mean %q?", key, meant)
 		}
+		if advice := nwakuAdvice(key); advice != "" {
+			return fmt.Errorf("%.64q is a key of nwaku: %s", key, advice)
+		}
 		return fmt.Errorf("unknown key %.64q: want the name of a flag", key)
 	}
 	if first, ok := s.byFlag[key]; ok {

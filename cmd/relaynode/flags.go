@@ -52,7 +52,7 @@ type flags struct {
 	Record      string        `placeholder:"FILE" help:"Record accepted messages in FILE in their wire format, for msgpath bench --corpus. Default: off."`
 	RecordSize  string        `default:"256MiB" placeholder:"SIZE" help:"Size at which the recording is rotated to FILE.1, FILE.2 and so on. Default: ${default}."`
 	RecordFiles int           `default:"4" placeholder:"N" help:"Number of recording files to keep, including FILE. Default: ${default}."`
-	Identity    string        `placeholder:"FILE" help:"File with the node's private key in libp2p's protobuf format; created if missing. Default: a new key at each start."`
+	Identity    string        `placeholder:"FILE" help:"File with the node's private key in libp2p's protobuf format, or in 64 hexadecimal digits as nwaku's node key; created if missing. Default: a new key at each start."`
 	HTTP        string        `name:"http" placeholder:"HOST:PORT" help:"Serve /metrics, /healthz, /readyz and the REST API on this address. It must be a loopback address, unless the API is on and has a token. Default: 127.0.0.1:8645 with the API, otherwise off."`
 	GOGC        string        `name:"gogc" placeholder:"PERCENT" help:"Heap growth that triggers garbage collection, or off, which requires a memory limit. Default: environment variable GOGC, or 100."`
 	MemoryLimit string        `placeholder:"SIZE" help:"Soft memory limit of the Go runtime, for example 512MiB or 2GiB, or off. Default: environment variable GOMEMLIMIT, or off."`

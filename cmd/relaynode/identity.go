@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -9,8 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/msgpath/msgpath/internal/textfile"
 )
 
 // maxIdentity is the largest identity file in bytes. The largest key, RSA of 8192 bits,
@@ -41,14 +46,42 @@ func identity(name string, keyType int, logger *slog.Logger) (crypto.PrivKey, er
 // permissions.
 func loadIdentity(name string) (crypto.PrivKey, fs.FileMode, error) {
 	data, mode, err := readIdentity(name)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) && hexKey(name) != nil { // the key would become the name of a file with another key
+		return nil, 0, errors.New("this is a key and not a file name: write it into a file, and name that")
+	} else if err != nil {
 		return nil, 0, fmt.Errorf("read identity file %q: %w", name, err)
 	}
-	key, err := crypto.UnmarshalPrivateKey(data)
+	key, err := parseKey(data)
 	if err != nil {
-		return nil, 0, fmt.Errorf("read identity file %q: not a libp2p private key: %w", name, err)
+		return nil, 0, fmt.Errorf("read identity file %q: not a libp2p private key, nor a secp256k1 key in 64 hexadecimal digits: %w", name, err)
 	}
 	return key, mode.Perm(), nil
+}
+
+// parseKey reads libp2p's protobuf format, or the value of nwaku's --nodekey.
+func parseKey(data []byte) (crypto.PrivKey, error) {
+	text, _ := textfile.Decode(data) // protobuf need not be text
+	raw := hexKey(string(text))      //msgpath:uncounted a key, not a message
+	if raw == nil {
+		return crypto.UnmarshalPrivateKey(data)
+	}
+	key, err := crypto.UnmarshalSecp256k1PrivateKey(raw)
+	if err != nil {
+		return nil, err
+	}
+	if reduced, _ := key.Raw(); !bytes.Equal(reduced, raw) || bytes.Count(raw, []byte{0}) == len(raw) {
+		return nil, errors.New("the number is outside the range of the curve")
+	}
+	return key, nil
+}
+
+// hexKey returns the bytes of 64 hexadecimal digits with an optional 0x, and nil for other text.
+func hexKey(text string) []byte {
+	raw, err := hex.DecodeString(strings.TrimPrefix(strings.TrimSpace(text), "0x"))
+	if err != nil || len(raw) != 32 {
+		return nil
+	}
+	return raw
 }
 
 func readIdentity(name string) ([]byte, fs.FileMode, error) {

@@ -25,6 +25,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,7 +132,7 @@ func configure(f *flags, args []string, stdout, stderr io.Writer) (node.Options,
 	}
 	parsed, err := parser.Parse(args)
 	if err != nil {
-		return node.Options{}, f.settings.locate(err)
+		return node.Options{}, cmp.Or(refuseNwakuFlags(args), f.settings.locate(err))
 	}
 	f.given = make(map[string]bool)
 	for _, p := range parsed.Path {

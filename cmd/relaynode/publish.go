@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
+	"os"
 
 	"github.com/msgpath/msgpath/cmd/relaynode/internal/rest"
 	"github.com/msgpath/msgpath/cmd/relaynode/internal/restclient"
@@ -14,7 +16,8 @@ import (
 type publishCommand struct {
 	connectFlags
 
-	Payload      *string `arg:"" optional:"" help:"The payload of one message. Without it, messages are read from standard input."`
+	Payload      *string `arg:"" optional:"" help:"The payload of one message, or - for all of standard input. Without it, standard input has a message on each line."`
+	File         string  `placeholder:"FILE" help:"Publish the bytes of FILE unchanged as one message; - is standard input."`
 	ContentTopic string  `short:"c" placeholder:"TOPIC" help:"Content topic, such as /chat/1/room/plain. Required for text; it replaces that of JSON input."`
 	Topic        string  `placeholder:"TOPIC" help:"Pubsub topic; it replaces that of JSON input. Default: the content topic's shard in Waku mode, otherwise the node's only topic."`
 	Format       string  `default:"auto" enum:"auto,json,text" placeholder:"FORMAT" help:"What standard input has. text: a payload on each line. json: what relaynode subscribe and query print, or messages of the REST API. Default: text with --content-topic, otherwise json."`
@@ -22,6 +25,9 @@ type publishCommand struct {
 }
 
 func (p publishCommand) run(ctx context.Context, con console) error {
+	if p.Payload != nil && *p.Payload == "-" && p.File == "" {
+		p.Payload, p.File = nil, "-"
+	}
 	lines, err := p.input(con)
 	if err != nil {
 		return usageError{err}
@@ -39,6 +45,9 @@ func (p publishCommand) run(ctx context.Context, con console) error {
 	}()
 	for line, err := range interruptible(ctx, lines) {
 		var answer rest.Published
+		if line.Altered != "" {
+			con.say("%s; --file publishes input unchanged as one message", line.Altered)
+		}
 		if err == nil {
 			answer, err = p.publish(ctx, c, line)
 		}
@@ -63,27 +72,63 @@ func (p publishCommand) run(ctx context.Context, con console) error {
 // input returns the messages to publish.
 func (p publishCommand) input(con console) (iter.Seq2[restclient.Line, error], error) {
 	switch {
+	case p.File != "" && (p.Payload != nil || p.Format != "auto"):
+		return nil, errors.New("--file and - publish their bytes as one message: give no further payload and no --format")
 	case p.Payload != nil && p.Format == "json":
 		return nil, errors.New("--format json is for standard input: an argument is always the payload")
-	case p.ContentTopic == "" && (p.Payload != nil || p.Format == "text"):
+	case p.ContentTopic == "" && (!p.byLine() || p.Format == "text"):
 		return nil, errors.New("a payload needs --content-topic, for example --content-topic /chat/1/room/plain")
 	case p.Payload != nil && *p.Payload == "":
 		return nil, errors.New("the payload is empty")
 	case p.Payload != nil:
-		return func(yield func(restclient.Line, error) bool) {
-			yield(restclient.Line{Entry: rest.Entry{Message: &rest.Message{Payload: []byte(*p.Payload)}}}, nil)
-		}, nil
+		return single(func() ([]byte, error) { return []byte(*p.Payload), nil }), nil
+	case p.File != "":
+		return single(func() ([]byte, error) { return readPayload(p.File, con.stdin) }), nil
 	case p.ContentTopic == "" || p.Format == "json":
 		return restclient.JSONLines(con.stdin), nil
 	}
-	return restclient.TextLines(con.stdin), nil
+	return restclient.TextLines(con.stdin, p.Format == "text"), nil
+}
+
+// byLine reports whether the input is divided into messages.
+func (p publishCommand) byLine() bool { return p.Payload == nil && p.File == "" }
+
+// single yields one message.
+func single(read func() ([]byte, error)) iter.Seq2[restclient.Line, error] {
+	return func(yield func(restclient.Line, error) bool) {
+		payload, err := read()
+		yield(restclient.Line{Entry: rest.Entry{Message: &rest.Message{Payload: payload}}}, err)
+	}
+}
+
+// readPayload returns the bytes of a file, or of stdin for "-".
+func readPayload(name string, stdin io.Reader) ([]byte, error) {
+	in, shown := stdin, "standard input"
+	if name != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, usageError{wrong("--file", err)}
+		}
+		defer f.Close()
+		in, shown = f, name
+	}
+	payload, err := io.ReadAll(io.LimitReader(in, maxMessageSize+1))
+	switch {
+	case err != nil:
+		return nil, usageError{err}
+	case len(payload) == 0:
+		return nil, usageError{fmt.Errorf("%s is empty", shown)}
+	case len(payload) > maxMessageSize:
+		return nil, usageError{fmt.Errorf("%s has more than %d MiB, which no node takes in one message", shown, maxMessageSize>>20)}
+	}
+	return payload, nil
 }
 
 var errAmbiguous = errors.New("this is a message in JSON: give --format json to publish that message under --content-topic, or --format text to publish the line as a payload")
 
 func (p publishCommand) publish(ctx context.Context, c *restclient.Client, line restclient.Line) (rest.Published, error) {
 	m := line.Message
-	if p.Payload == nil && p.Format == "auto" && p.ContentTopic != "" && rest.IsEntry(m.Payload) {
+	if p.byLine() && p.Format == "auto" && p.ContentTopic != "" && rest.IsEntry(m.Payload) {
 		return rest.Published{}, &restclient.InputError{Line: line.Number, Err: errAmbiguous}
 	}
 	if p.ContentTopic != "" && p.ContentTopic != m.ContentTopic {
@@ -91,7 +136,7 @@ func (p publishCommand) publish(ctx context.Context, c *restclient.Client, line 
 	}
 	m.Ephemeral = m.Ephemeral || p.Ephemeral
 	answer, err := c.Publish(ctx, rest.Entry{PubsubTopic: cmp.Or(p.Topic, line.PubsubTopic), Message: m})
-	if err != nil && p.Payload == nil {
+	if err != nil && p.byLine() {
 		err = fmt.Errorf("line %d: %w", line.Number, err)
 	}
 	return answer, err

@@ -18,7 +18,7 @@ type wakuFlags struct {
 	Cluster       int      `placeholder:"N" help:"Cluster of the network. Peers of another cluster are disconnected. Cluster 1 is refused: it requires RLN. Default: 0."`
 	Shards        []string `sep:"," placeholder:"N" help:"Shards to relay, from 0 to 1023, for example 0,1,4-7; repeatable. Default: all --network-shards."`
 	NetworkShards int      `default:"8" placeholder:"N" help:"Number of shards among which autosharding chooses; the same on all nodes and clients. Default: ${default}."`
-	NoRelay       bool     `help:"Run as a light client of --peer: no gossipsub, no servers and no shards."`
+	NoRelay       bool     `help:"Run as a light client of --peer: no gossipsub, no shards and no light push server. It serves store only with --archive, and filter only with --filter."`
 	NoStore       bool     `help:"Do not serve --archive over the store protocol."`
 	NoLightPush   bool     `name:"no-lightpush" help:"Do not publish messages for light clients."`
 	NoFilter      bool     `help:"Do not push messages to light clients."`

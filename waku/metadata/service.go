@@ -244,6 +244,7 @@ func (s *Service) answer(ctx context.Context, st network.Stream) {
 // learn notes what a peer has told, and reports whether it may stay.
 func (s *Service) learn(conn network.Conn, theirs info) (stays bool) {
 	p := conn.RemotePeer()
+	s.opts.Logger.Debug("peer has named its cluster", "peer", p, "cluster", theirs.cluster, "shards", theirs.shards)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if theirs.cluster == uint64(s.opts.Cluster) {

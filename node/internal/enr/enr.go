@@ -105,7 +105,7 @@ func (p pairs) setShards(cluster uint16, shards []uint16) error {
 
 // addAddr replaces values and never changes one, so it leaves a clone of p as it is.
 func (p pairs) addAddr(a multiaddr.Multiaddr) {
-	if isPlainTCP(a) {
+	if IsPlainTCP(a) {
 		ip, port := "ip", "tcp"
 		if a[0].Code() == multiaddr.P_IP6 {
 			ip, port = "ip6", "tcp6"
@@ -175,6 +175,7 @@ func transportRank(a multiaddr.Multiaddr) int {
 	return 2
 }
 
-func isPlainTCP(a multiaddr.Multiaddr) bool {
+// IsPlainTCP reports whether a is of the kind that the keys ip and tcp hold, which every client reads.
+func IsPlainTCP(a multiaddr.Multiaddr) bool {
 	return len(a) == 2 && (a[0].Code() == multiaddr.P_IP4 || a[0].Code() == multiaddr.P_IP6) && a[1].Code() == multiaddr.P_TCP
 }

@@ -28,7 +28,7 @@ func (s *Server) connectPeers(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return badRequest(err)
 		}
-		s.static.Store(p.ID, true)
+		s.addStatic(p)
 	}
 	return succeed(w, nil)
 }

@@ -36,11 +36,12 @@ type cache struct {
 	mu       sync.Mutex
 	messages []received          // ascending by key
 	watched  map[selector]uint64 // with the messages dropped since its last poll
+	joined   map[string]bool     // pubsub topics whose messages are kept although they are not watched
 	dropped  uint64
 }
 
 func newCache(capacity int) *cache {
-	return &cache{capacity: capacity, watched: make(map[selector]uint64)}
+	return &cache{capacity: capacity, watched: make(map[selector]uint64), joined: make(map[string]bool)}
 }
 
 // watch makes the cache keep the messages of s, and reports whether it did not before.
@@ -62,6 +63,18 @@ func (c *cache) unwatch(s selector) {
 	c.messages = slices.DeleteFunc(c.messages, func(m received) bool { return !c.wants(m) })
 }
 
+// setJoined says whether to keep all messages of a pubsub topic, for polls by content topic.
+func (c *cache) setJoined(pubsub string, joined bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if joined {
+		c.joined[pubsub] = true
+		return
+	}
+	delete(c.joined, pubsub)
+	c.messages = slices.DeleteFunc(c.messages, func(m received) bool { return !c.wants(m) })
+}
+
 func (c *cache) selectors() []selector {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +87,7 @@ func (c *cache) wants(m received) bool {
 			return true
 		}
 	}
-	return false
+	return c.joined[m.topic]
 }
 
 func (c *cache) add(m received) {
@@ -100,15 +113,14 @@ func (c *cache) add(m received) {
 	c.messages = c.messages[1:]
 }
 
-// take removes and returns the messages of s, and says how many of them were dropped since the
-// last take. ok is false if s is not watched.
-func (c *cache) take(s selector) (messages []received, dropped uint64, ok bool) {
+// take removes and returns the messages of s. If s is watched, it also says how many of them were
+// dropped since the last take.
+func (c *cache) take(s selector) (messages []received, dropped uint64, watched bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if dropped, ok = c.watched[s]; !ok {
-		return nil, 0, false
+	if dropped, watched = c.watched[s]; watched {
+		c.watched[s] = 0
 	}
-	c.watched[s] = 0
 	c.messages = slices.DeleteFunc(c.messages, func(m received) bool {
 		of := m.selectors()
 		if s != of[0] && s != of[1] {
@@ -117,7 +129,7 @@ func (c *cache) take(s selector) (messages []received, dropped uint64, ok bool) 
 		messages = append(messages, m)
 		return true
 	})
-	return messages, dropped, true
+	return messages, dropped, watched
 }
 
 func (c *cache) stats() (held int, dropped uint64) {

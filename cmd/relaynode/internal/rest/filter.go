@@ -96,7 +96,7 @@ func (s *Server) criteriaFor(pubsub, content []string) (criteria, error) {
 	}
 	wanted := make(criteria)
 	for _, c := range content {
-		if err := checkName("content topic", c); err != nil {
+		if err := checkContentTopic(c); err != nil {
 			return nil, err
 		}
 		for _, named := range pubsub {

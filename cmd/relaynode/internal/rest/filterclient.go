@@ -56,6 +56,7 @@ func (c *filterClient) unlock() { <-c.turn }
 
 // subscribe subscribes for a holder. After an error it may hold the content topics of some pubsub topics.
 func (c *filterClient) subscribe(ctx context.Context, holder *feed, wanted criteria) error {
+	c.reach(ctx, filter.SubscribeProtocol, "")
 	if err := c.lock(ctx); err != nil {
 		return err
 	}
@@ -226,6 +227,7 @@ func (c *filterClient) unwatchUnheld() {
 
 // ping pings the servers for a request.
 func (c *filterClient) ping(ctx context.Context) error {
+	c.reach(ctx, filter.SubscribeProtocol, "")
 	if err := c.lock(ctx); err != nil {
 		return err
 	}

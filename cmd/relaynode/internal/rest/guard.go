@@ -107,8 +107,19 @@ func (g guard) allowsOrigin(origin string) bool {
 			port, ok := strings.CutPrefix(origin, site+":")
 			return origin == site || ok && strings.Trim(port, "0123456789") == ""
 		}
-		return allowed == "*" || allowed == origin
+		return allowed == "*" || withoutDefaultPort(allowed) == withoutDefaultPort(origin)
 	})
+}
+
+// withoutDefaultPort returns an origin as browsers send it (RFC 6454, 6.2).
+func withoutDefaultPort(origin string) string {
+	switch scheme, _, _ := strings.Cut(origin, ":"); scheme {
+	case "http":
+		return strings.TrimSuffix(origin, ":80")
+	case "https":
+		return strings.TrimSuffix(origin, ":443")
+	}
+	return origin
 }
 
 // allowCrossOrigin adds the CORS headers, and answers a preflight request, which has no token.

@@ -55,9 +55,10 @@ func TestHosts(t *testing.T) {
 
 func TestOrigins(t *testing.T) {
 	t.Parallel()
-	a := listen(t, plainNode(), Options{Token: token, Origins: []string{"https://App.example/", "http://localhost:*"}})
+	a := listen(t, plainNode(), Options{Token: token, Origins: []string{"https://App.example/", "http://localhost:*", "https://a.example:443", "http://b.example:80", "http://c.example:443"}})
 	for origin, allowed := range map[string]bool{
 		"https://app.example": true, "http://localhost": true, "http://localhost:5173": true,
+		"https://a.example": true, "http://b.example": true, "http://c.example:443": true, "http://c.example": false,
 		"http://app.example": false, "https://app.example:444": false, "https://app.example.other.example": false,
 		"http://localhost.other.example": false, "http://localhost:1.other.example": false, "null": false,
 	} {

@@ -61,7 +61,7 @@ func (s *Server) pushLegacy(ctx context.Context, topic string, m *pb.WakuMessage
 // If all do, the error is that of the preferred one.
 func (s *Server) tryPushServers(ctx context.Context, p protocol.ID, topic string, push func(context.Context, peer.ID) error) error {
 	var first error
-	for _, server := range s.servers(p, topic) {
+	for server := range s.candidates(ctx, p, topic) {
 		err := ask(ctx, func(ctx context.Context) error { return push(ctx, server) })
 		refusal, refused := errors.AsType[*lightpush.StatusError](err)
 		if !refused {

@@ -78,7 +78,7 @@ func (s *Server) pushAny(ctx context.Context, topic string, m *pb.WakuMessage) e
 	// The statuses are those of a relaying node. A peer's own could pass for a wrong token.
 	switch StatusOf(err) {
 	case lightpush.StatusNoPeers:
-		return errorf(StatusNoPeers, "%v", err)
+		return errorf(StatusNoPeers, "no peer got the message from the light push server, which may have stored and pushed it itself: %v", err)
 	case lightpush.StatusTopicNotServed:
 		return errorf(StatusNoPeers, "the light push server does not relay %s: %v", topic, err)
 	case lightpush.StatusBadRequest, lightpush.StatusTooLarge, lightpush.StatusInvalidMessage:

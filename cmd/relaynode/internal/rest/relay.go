@@ -75,7 +75,7 @@ func (s *Server) readTopics(w http.ResponseWriter, r *http.Request) (map[selecto
 	list, err := s.readList(w, r)
 	topics := make(map[selector]string)
 	for _, topic := range list {
-		if err := s.checkTopic(topic); err != nil && !slices.Contains(s.node.Relay().Topics(), topic) {
+		if err := s.checkTopic(topic); err != nil && !s.relays(topic) {
 			return nil, badRequest(err)
 		}
 		topics[selector{pubsub: topic}] = topic
@@ -92,7 +92,7 @@ func (s *Server) readContentTopics(w http.ResponseWriter, r *http.Request) (map[
 		if err != nil {
 			return nil, err // 500, as in nwaku
 		}
-		if err := checkName("content topic", topic); err != nil {
+		if err := checkContentTopic(topic); err != nil {
 			return nil, badRequest(err)
 		}
 		topics[selector{content: topic}] = shard
@@ -100,12 +100,12 @@ func (s *Server) readContentTopics(w http.ResponseWriter, r *http.Request) (map[
 	return topics, err
 }
 
-// pubsubOf returns the pubsub topic that a watched selector needs.
+// pubsubOf returns the pubsub topic that a selector needs, "" for a content topic without a shard.
 func (s *Server) pubsubOf(topic selector) string {
 	if topic.pubsub != "" {
 		return topic.pubsub
 	}
-	shard, _ := s.shardOf(topic.content) // it had one when it was subscribed
+	shard, _ := s.shardOf(topic.content)
 	return shard
 }
 
@@ -130,6 +130,7 @@ func (s *Server) join(topics map[selector]string) error {
 			}
 			return err
 		}
+		s.relayed.setJoined(pubsub, true)
 	}
 	return nil
 }
@@ -139,6 +140,7 @@ func (s *Server) leave(pubsub string) error {
 	if err := s.node.Relay().Leave(pubsub); err != nil && !errors.Is(err, relay.ErrNotJoined) {
 		return err
 	}
+	s.relayed.setJoined(pubsub, false)
 	for _, topic := range s.relayed.selectors() {
 		if s.pubsubOf(topic) == pubsub {
 			s.relayed.unwatch(topic)
@@ -162,23 +164,38 @@ func (s *Server) pollContentTopic(w http.ResponseWriter, r *http.Request) error 
 
 // poll answers with the cached messages of a topic, or with the status notSubscribed.
 func (s *Server) poll(w http.ResponseWriter, c *cache, topic selector, proof proofRule, notSubscribed int) error {
-	taken, dropped, ok := c.take(topic)
-	if !ok {
+	taken, dropped, watched := c.take(topic)
+	if watched {
+		w.Header().Set(droppedHeader, strconv.FormatUint(dropped, 10))
+	} else if len(taken) == 0 && (c != s.relayed || !s.relays(s.pubsubOf(topic))) {
 		return errorf(notSubscribed, "Not subscribed to topic: %.256s", topic.pubsub+topic.content)
 	}
 	messages := make([]*Message, len(taken))
 	for i, m := range taken {
 		messages[i] = s.answerMessage(m.message, proof)
 	}
-	w.Header().Set(droppedHeader, strconv.FormatUint(dropped, 10))
 	writeJSON(w, http.StatusOK, messages)
 	return nil
 }
 
+func (s *Server) relays(pubsub string) bool { return slices.Contains(s.node.Relay().Topics(), pubsub) }
+
+func (s *Server) notSubscribed(pubsub string) error {
+	return errorf(http.StatusBadRequest, "Failed to publish: Node not subscribed to topic: %.256s; %s", pubsub, describeJoined(s.node.Relay().Topics()))
+}
+
+// publishOnTopic follows nwaku: the node must relay the topic, and it needs no peer.
 func (s *Server) publishOnTopic(w http.ResponseWriter, r *http.Request) error {
+	topic := r.PathValue("pubsubTopic")
 	m, err := s.readMessage(w, r)
-	if err == nil {
-		_, _, err = s.relay(r.Context(), r.PathValue("pubsubTopic"), m, http.StatusServiceUnavailable)
+	if err != nil {
+		return err
+	}
+	if !s.relays(topic) {
+		return s.notSubscribed(topic)
+	}
+	if _, _, err = s.relay(r.Context(), topic, m, StatusNoPeers); StatusOf(err) == StatusNoPeers {
+		err = nil
 	}
 	return succeed(w, err)
 }
@@ -227,9 +244,11 @@ func (s *Server) relay(ctx context.Context, topic string, m *pb.WakuMessage, noP
 	switch {
 	case err == nil:
 	case errors.Is(err, relay.ErrNotJoined):
-		err = errorf(http.StatusBadRequest, "Failed to publish: Node not subscribed to topic: %.256s; %s", topic, describeJoined(s.node.Relay().Topics()))
+		err = s.notSubscribed(topic)
+	case errors.Is(err, relay.ErrNoPeers) && s.relays(topic):
+		err = errorf(noPeers, "Failed to publish: no peer got the message, only this node's own archive and subscribers: %v", err)
 	case errors.Is(err, relay.ErrNoPeers):
-		err = errorf(noPeers, "Failed to publish: %v", err)
+		err = errorf(noPeers, "Failed to publish: no peer got the message: %v", err)
 	case errors.Is(err, relay.ErrBusy), errors.Is(err, relay.ErrClosed), ctx.Err() != nil:
 		err = errorf(http.StatusInternalServerError, "Failed to publish: %v", err)
 	default: // a limit's or a validator's

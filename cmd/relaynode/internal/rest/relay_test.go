@@ -22,9 +22,6 @@ func TestRelay(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, wakuNode(), Options{}), start(t, wakuNode(), Options{})
 	const path = "/relay/v1/messages/%2Fwaku%2F2%2Frs%2F3%2F0"
-	a.do("POST", path, hello).has(503, "no peer")
-	a.get(path).is(200, `[]`)
-
 	a.connect(b, shard0)
 	atA, atB := a.open(""), b.open("")
 	a.do("POST", path, hello).is(200, "OK")
@@ -186,10 +183,10 @@ func TestNoSuccessIfTheLastPeerLeavesDuringAPublish(t *testing.T) {
 	}}
 	a = start(t, o, Options{})
 	a.connect(b, "chat")
-	a.do("POST", relayPath("chat"), hello).has(503, "new timestamp")
+	a.do("POST", MessagesPath, `{"message":`+hello+`}`).has(412, "new timestamp")
 	a.connect(start(t, plainNode("chat"), Options{}), "chat")
-	a.do("POST", relayPath("chat"), hello).has(503, "new timestamp")
-	a.do("POST", relayPath("chat"), text("hello", "t", 0)).is(200, "OK")
+	a.do("POST", MessagesPath, `{"message":`+hello+`}`).has(412, "new timestamp")
+	a.do("POST", MessagesPath, `{"message":`+text("hello", "t", 0)+`}`).has(200)
 }
 
 func TestClockNeverRepeats(t *testing.T) {
@@ -202,4 +199,49 @@ func TestClockNeverRepeats(t *testing.T) {
 	if got := c.next(); got > time.Now().UnixNano() {
 		t.Errorf("timestamp %d ignores that the system clock was corrected", got)
 	}
+}
+
+func TestPublishOnAShardThatOnlyAPeerRelays(t *testing.T) {
+	t.Parallel()
+	const auto, shard3 = "/relay/v1/auto/messages", "/waku/2/rs/3/3"
+	o := wakuNode()
+	o.Waku.Shards = []uint16{0, 3}
+	near, far, light := start(t, wakuNode(), Options{}), start(t, o, Options{}), start(t, lightNode(), Options{})
+	near.do("POST", auto, text("hi", onShard3, 1)).has(400, "not subscribed")
+	near.connect(far, shard0)
+	light.connect(near)
+	stream := far.open("pubsubTopic=" + shard3)
+	near.do("POST", auto, text("hi", onShard3, 1)).is(200, "OK")
+	stream.next().has(200, `"timestamp":1,`)
+	light.do("POST", "/lightpush/v3/message", `{"message":`+text("hi", onShard3, 2)+`}`).is(200, `{"relayPeerCount":1}`)
+	stream.next().has(200, `"timestamp":2,`)
+
+	near.do("POST", relayPath(shard3), text("hi", onShard3, 3)).has(400, "not subscribed")
+	near.do("POST", relayPath(shard0), text("hi", onShard3, 1)).has(400, "another topic")
+	near.do("POST", auto, `{"payload":"aGk=","contentTopic":"`+onShard3+`","meta":"`+strings.Repeat("A", 88)+`"}`).has(400, "meta")
+	if got := near.node.Relay().Topics(); !slices.Equal(got, []string{shard0}) {
+		t.Errorf("the node relays %v", got)
+	}
+	near.do("POST", "/relay/v1/subscriptions", `["`+shard3+`"]`).is(200, "OK")
+}
+
+func TestPollFindsEveryContentTopicOfARelayedShard(t *testing.T) {
+	t.Parallel()
+	a := start(t, wakuNode(), Options{})
+	a.do("POST", "/relay/v1/auto/subscriptions", `["`+onShard3+`"]`).is(200, "OK")
+	stream := a.open("")
+	for content, pubsub := range map[string]string{onShard0: shard0, "/toychat/2/other/proto": "/waku/2/rs/3/3"} {
+		poll := "/relay/v1/auto/messages/" + url.PathEscape(content)
+		a.get(poll).is(200, `[]`)
+		a.do("POST", relayPath(pubsub), text("hi", content, 0)).is(200, "OK")
+		stream.skip(1)
+		if got := a.get(poll).has(200, content); got.header.Get("Msgpath-Dropped") != "" {
+			t.Errorf("%s: the poll claims to know its drops", content)
+		}
+		a.get(poll).is(200, `[]`)
+	}
+	a.do("POST", relayPath("/waku/2/rs/3/3"), text("hi", "/toychat/2/other/proto", 0)).is(200, "OK")
+	stream.skip(1)
+	a.do("DELETE", "/relay/v1/auto/subscriptions", `["`+onShard3+`"]`).is(200, "OK")
+	a.get("/relay/v1/auto/messages/" + url.PathEscape("/toychat/2/other/proto")).has(404)
 }

@@ -48,7 +48,7 @@ type Server struct {
 	feeds           feeds
 	filters         *filterClient
 	joining         sync.Mutex // orders changes of the relay's topics
-	static          sync.Map   // of peer.ID: configured, or added by a request
+	static          sync.Map   // of peer.ID to peer.AddrInfo: configured, or added by a request
 }
 
 // New returns a Server for a new node with options o. It starts nothing.
@@ -80,7 +80,7 @@ func New(o node.Options, api Options) (*Server, error) {
 	}
 	for _, address := range o.Peers {
 		if p, err := peer.AddrInfoFromString(address); err == nil { // the node has checked it
-			s.static.Store(p.ID, true)
+			s.addStatic(*p)
 		}
 	}
 	s.mux, s.status = s.newMux(), s.node.Handler()

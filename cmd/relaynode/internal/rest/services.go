@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"slices"
 
@@ -48,6 +49,64 @@ func (s *Server) servers(p protocol.ID, topic string) []peer.ID {
 	slices.Sort(peers)
 	slices.SortStableFunc(peers, func(a, b peer.ID) int { return rank[a] - rank[b] })
 	return peers
+}
+
+// addStatic notes a peer that the operator chose. Its former addresses stay, up to a bound.
+func (s *Server) addStatic(p peer.AddrInfo) {
+	const maxAddrs = 16
+	if known, ok := s.static.Load(p.ID); ok {
+		for _, a := range known.(peer.AddrInfo).Addrs {
+			if len(p.Addrs) < maxAddrs && !slices.ContainsFunc(p.Addrs, a.Equal) {
+				p.Addrs = append(p.Addrs, a)
+			}
+		}
+	}
+	s.static.Store(p.ID, p)
+}
+
+// candidates yields the servers for a request: the connected ones, and then the peers that the
+// operator chose and that are not connected, as they answer a dial. The node's own redial of a
+// peer that is back can be a minute away.
+func (s *Server) candidates(ctx context.Context, p protocol.ID, topic string) iter.Seq[peer.ID] {
+	return func(yield func(peer.ID) bool) {
+		tried := make(map[peer.ID]bool)
+		yieldNew := func() bool {
+			for _, id := range s.servers(p, topic) {
+				if !tried[id] {
+					if tried[id] = true; !yield(id) {
+						return false
+					}
+				}
+			}
+			return true
+		}
+		if !yieldNew() {
+			return
+		}
+		ctx, cancel := context.WithTimeout(ctx, peerTime)
+		defer cancel()
+		var chosen []peer.AddrInfo
+		for _, info := range s.static.Range {
+			chosen = append(chosen, info.(peer.AddrInfo))
+		}
+		dialed := make(chan error, len(chosen))
+		for _, info := range chosen { // for a connected one this only waits until it has named its protocols
+			go func() { dialed <- s.dial(ctx, info) }()
+		}
+		for range chosen {
+			if <-dialed == nil && !yieldNew() {
+				return
+			}
+		}
+	}
+}
+
+// reach returns the preferred server of a protocol, "" if there is none. It dials if none is connected.
+func (s *Server) reach(ctx context.Context, p protocol.ID, topic string) peer.ID {
+	for id := range s.candidates(ctx, p, topic) {
+		return id
+	}
+	return ""
 }
 
 func (s *Server) namesShard(id peer.ID, topic string) bool {

@@ -120,11 +120,9 @@ func (s *Server) askStore(ctx context.Context, address string, r store.Request) 
 		return own.Query(ctx, r)
 	}
 	if address == "" {
-		servers := s.servers(store.Protocol, r.PubsubTopic)
-		if len(servers) == 0 {
+		if p.ID = s.reach(ctx, store.Protocol, r.PubsubTopic); p.ID == "" {
 			return store.Response{}, errorf(StatusNoPeers, "the node has no archive, and %v", noService(store.Protocol))
 		}
-		p.ID = servers[0]
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTime)
 	defer cancel()

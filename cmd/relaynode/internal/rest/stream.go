@@ -41,6 +41,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) error {
 	defer leave()
 	drops := s.drops(f)
 	out := &eventWriter{control: http.NewResponseController(w), encoder: json.NewEncoder(w)}
+	w.Header().Set("X-Accel-Buffering", "no") // or nginx holds the lines back until it has a buffer full
 	writeHeader(w, http.StatusOK, "application/x-ndjson")
 	out.write(Event{Subscribed: &Subscribed{PubsubTopics: f.pubsub, Peers: s.sources(f.pubsub)}})
 	reportDrops := func() {
@@ -143,8 +144,12 @@ func streamTopics(rawQuery string) (pubsub, content []string, err error) {
 		if len(topics) > filter.MaxContentTopics {
 			return nil, nil, errorf(http.StatusBadRequest, "%s is given %d times: want at most %d", name, len(topics), filter.MaxContentTopics)
 		}
+		maxBytes := filter.MaxTopicBytes
+		if name == "contentTopic" {
+			maxBytes = filter.MaxContentTopicBytes
+		}
 		for _, topic := range topics {
-			if err := checkName(name, topic); err != nil {
+			if err := checkName(name, topic, maxBytes); err != nil {
 				return nil, nil, err
 			}
 		}

@@ -31,7 +31,7 @@ func configuredTopics(o node.Options, w *node.WakuOptions) []string {
 func (s *Server) checkTopic(topic string) error {
 	w := s.node.Waku()
 	if w == nil {
-		return checkName("pubsub topic", topic)
+		return checkName("pubsub topic", topic, filter.MaxTopicBytes)
 	}
 	shard, err := waku.ParseTopic(topic)
 	if err == nil && shard.Cluster != w.Cluster {
@@ -40,9 +40,13 @@ func (s *Server) checkTopic(topic string) error {
 	return err
 }
 
-func checkName(kind, topic string) error {
-	if strings.TrimSpace(topic) == "" || len(topic) > filter.MaxTopicBytes || !utf8.ValidString(topic) {
-		return fmt.Errorf("%s %.64q: want 1 to %d bytes of UTF-8, not blank", kind, topic, filter.MaxTopicBytes)
+func checkContentTopic(topic string) error {
+	return checkName("content topic", topic, filter.MaxContentTopicBytes)
+}
+
+func checkName(kind, topic string, maxBytes int) error {
+	if strings.TrimSpace(topic) == "" || len(topic) > maxBytes || !utf8.ValidString(topic) {
+		return fmt.Errorf("%s %.64q: want 1 to %d bytes of UTF-8, not blank", kind, topic, maxBytes)
 	}
 	return nil
 }

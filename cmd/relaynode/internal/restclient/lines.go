@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
+	"strings"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -23,6 +25,10 @@ const maxLine = 16 << 20
 type Line struct {
 	Number int // where it begins, from 1
 	rest.Entry
+
+	// Altered says how the payload differs from the input, besides the newline. Only the first line
+	// with each difference has it.
+	Altered string
 }
 
 // An InputError is a line that is no message.
@@ -36,17 +42,42 @@ func (e *InputError) Unwrap() error { return e.Err }
 
 var errLongLine = fmt.Errorf("longer than %d MiB", maxLine>>20)
 
+// ErrNotText is wrapped by the error for input that TextLines takes for binary data.
+var ErrNotText = errors.New("binary data, which would be cut at each newline")
+
 // TextLines yields each line of r that is not empty as a payload, as soon as it is complete.
-// It ends after the first error, which is an *InputError.
-func TextLines(r io.Reader) iter.Seq2[Line, error] {
+// It ends after the first error, which is an *InputError. Unless anyBytes is set, it refuses binary
+// data as soon as it has read any, so that the start of such a file is not published either.
+func TextLines(r io.Reader, anyBytes bool) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
-		lines := bufio.NewScanner(withoutBOM(r))
+		in, marked := withoutBOM(r)
+		var altered []string
+		if marked {
+			altered = append(altered, "the input has a byte order mark, and is published as UTF-8 without it")
+		}
+		n, sawCR := 1, false
+		lines := bufio.NewScanner(in)
 		lines.Buffer(nil, maxLine)
-		n := 1
+		checked := 0 // bytes at the start of the scanner's data
+		lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+			if i := slices.IndexFunc(data[checked:], isBinary); i >= 0 && !anyBytes {
+				n += bytes.Count(data[:checked+i], []byte("\n"))
+				return 0, nil, ErrNotText
+			}
+			advance, line, err := bufio.ScanLines(data, atEOF)
+			if checked = len(data) - advance; !sawCR && advance > len(line) && data[len(line)] == '\r' {
+				altered, sawCR = append(altered, "carriage returns at the ends of lines are not published"), true
+			}
+			return advance, line, err
+		})
 		for ; lines.Scan(); n++ {
-			if len(lines.Bytes()) > 0 && !yield(Line{n, rest.Entry{Message: &rest.Message{Payload: bytes.Clone(lines.Bytes())}}}, nil) {
+			if len(lines.Bytes()) == 0 {
+				continue
+			}
+			if !yield(Line{n, rest.Entry{Message: &rest.Message{Payload: bytes.Clone(lines.Bytes())}}, strings.Join(altered, "; ")}, nil) {
 				return
 			}
+			altered = nil
 		}
 		if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
 			yield(Line{}, &InputError{n, errLongLine})
@@ -56,12 +87,17 @@ func TextLines(r io.Reader) iter.Seq2[Line, error] {
 	}
 }
 
+// isBinary reports whether b is a control character that no text has, in any ASCII-based encoding. Logs
+// have those from bell to carriage return, and escape.
+func isBinary(b byte) bool { return b < ' ' && (b < '\a' || b > '\r') && b != 0x1b }
+
 // JSONLines yields the messages in r, each as soon as it is complete. A value is an Entry, a
 // Message or a list of these, and may take several lines, as jq prints it. It ends after the
 // first error, which is an *InputError.
 func JSONLines(r io.Reader) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
-		in := &lineReader{from: bufio.NewReader(withoutBOM(r))}
+		text, _ := withoutBOM(r) // payloads are in base64, and stay as they are
+		in := &lineReader{from: bufio.NewReader(text)}
 		for d := json.NewDecoder(in); ; {
 			var value json.RawMessage
 			in.room = maxLine
@@ -85,7 +121,7 @@ func JSONLines(r io.Reader) iter.Seq2[Line, error] {
 				return
 			}
 			for _, e := range entries {
-				if !yield(Line{n, e}, nil) {
+				if !yield(Line{Number: n, Entry: e}, nil) {
 					return
 				}
 			}
@@ -137,16 +173,22 @@ func (r *lineReader) Read(p []byte) (int, error) {
 
 // withoutBOM drops a byte order mark and converts the UTF-16 that PowerShell writes. It waits
 // for a second byte only if the first can begin a mark, so that a short line is not held back.
-func withoutBOM(r io.Reader) io.Reader {
+func withoutBOM(r io.Reader) (text io.Reader, marked bool) {
 	in := bufio.NewReader(r)
 	first, err := in.Peek(1)
 	if err != nil {
-		return failingReader{err} // a terminal reports its end only once
+		return failingReader{err}, false // a terminal reports its end only once
 	}
-	if first[0] == 0xef || first[0] >= 0xfe {
-		return transform.NewReader(in, unicode.BOMOverride(transform.Nop))
+	for _, mark := range []string{"\ufeff", "\xff\xfe", "\xfe\xff"} {
+		if first[0] != mark[0] {
+			continue
+		}
+		if start, _ := in.Peek(len(mark)); string(start) == mark {
+			return transform.NewReader(in, unicode.BOMOverride(transform.Nop)), true
+		}
+		break
 	}
-	return in
+	return in, false
 }
 
 type failingReader struct{ err error }

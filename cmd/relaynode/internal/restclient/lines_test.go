@@ -55,7 +55,7 @@ func TestJSONLines(t *testing.T) {
 
 func TestTextLines(t *testing.T) {
 	for input, want := range map[string]string{"": "", "a\n\n b \r\n\xff\x00": "1::a 3:: b  4::\xff\x00", "\ufeffa": "1::a", "\xffab": "1::\xffab"} {
-		if got := summary(TextLines(strings.NewReader(input))); got != want {
+		if got := summary(TextLines(strings.NewReader(input), true)); got != want {
 			t.Errorf("%q: got %q, want %q", input, got, want)
 		}
 	}
@@ -67,7 +67,8 @@ func (endless) Read(p []byte) (int, error) { return copy(p, bytes.Repeat([]byte(
 
 func TestLinesAreBoundedAndPrompt(t *testing.T) {
 	t.Parallel()
-	for line, read := range map[string]func(io.Reader) iter.Seq2[Line, error]{"a\n": TextLines, hello + "\n": JSONLines} {
+	textLines := func(r io.Reader) iter.Seq2[Line, error] { return TextLines(r, false) }
+	for line, read := range map[string]func(io.Reader) iter.Seq2[Line, error]{"a\n": textLines, hello + "\n": JSONLines} {
 		if !testing.Short() { // 16 MiB take seconds under the race detector
 			if got := summary(read(endless{})); got != "line 1: longer than 16 MiB" {
 				t.Errorf("an endless line: %.100s", got)
@@ -104,4 +105,24 @@ func FuzzPrint(f *testing.F) {
 			t.Errorf("read back %q, want %q", got, want)
 		}
 	})
+}
+
+func TestTextLinesAlterNothingSilently(t *testing.T) {
+	for input, want := range map[string]string{
+		"caf\xe9\n\x1b[1m\tb\n": "[ ]",
+		"a\nb\n\x00":            "[line 3: binary data, which would be cut at each newline]",
+		"a\nb\r\nc\r\n":         "[ carriage returns at the ends of lines are not published ]",
+		"\xff\xfea\x00":         "[the input has a byte order mark, and is published as UTF-8 without it]",
+	} {
+		var said []string
+		for line, err := range TextLines(strings.NewReader(input), false) {
+			if err != nil {
+				line.Altered = err.Error()
+			}
+			said = append(said, line.Altered)
+		}
+		if got := fmt.Sprint(said); got != want {
+			t.Errorf("%q: got %s, want %s", input, got, want)
+		}
+	}
 }

@@ -1,0 +1,106 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/message"
+)
+
+// keep takes a submitted message for which there is no peer to this node's own consumers, unless they
+// have it. It bypasses gossipsub, which would take the message for sent and ignore a retry.
+func (t *topic) keep(ctx context.Context, env *message.Envelope) error {
+	r := t.relay
+	if counters.Enabled {
+		defer counters.Label(r.opts.Counts, sitePublish).End()
+	}
+	if err := t.checkOwn(ctx, env); err != nil {
+		return err
+	}
+	if t.acceptedElsewhere(env.Bytes()) {
+		return ErrOtherTopic
+	}
+	if err := t.handling.take(ctx); err != nil { // before the claim, so that a retry is delivered
+		return fmt.Errorf("%w: this node's store or stages take no message", ErrBusy)
+	}
+	defer t.handling.done()
+
+	// From here on the handler claims its messages too, so that only one of us delivers a message that
+	// gossip brings meanwhile.
+	r.lastKept.Store(time.Now().UnixNano())
+	id := gossipID(r.opts.Counts, r.opts.Network)(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
+	if r.accepted.Has(id) || !t.claim(id) {
+		return nil
+	}
+	t.published.Add(1)
+	t.publishedBytes.Add(uint64(len(env.Bytes())))
+	env.SetArrival(message.Arrival{At: time.Now().UnixNano()})
+	t.dispatch(inHandler.context(r.ctx), env, "", r.opts.Store) // a client that hangs up must not cut this short
+	return nil
+}
+
+// checkOwn refuses what Publish would refuse, for a message that does not pass the topic's validator.
+func (t *topic) checkOwn(ctx context.Context, env *message.Envelope) error {
+	cause, err := t.check(ctx, env)
+	switch {
+	case cause == DropLeft:
+		return fmt.Errorf("%w: the validators have not answered", ErrBusy)
+	case err != nil:
+		return err
+	}
+	return t.relay.checkFits(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
+}
+
+// claim reports whether the message with a gossip id is new to the consumers, and notes that they
+// get it. While keep is not in use, gossipsub's cache answers that alone.
+func (t *topic) claim(id string) bool {
+	r := t.relay
+	last := r.lastKept.Load()
+	if last == 0 || id == "" || time.Since(time.Unix(0, last)) > r.opts.SeenTTL { // an injected message has no id
+		return true
+	}
+	return r.accepted.Add("delivered " + id + t.name)
+}
+
+// submitUnjoined sends a message to the subscribers of a topic that this node has not joined. This
+// node's consumers do not get it. The number is that of Submit.
+func (r *Relay) submitUnjoined(ctx context.Context, env *message.Envelope) (peers int, err error) {
+	t := &topic{name: env.Topic(), relay: r, validators: r.opts.Validators}
+	select {
+	case <-r.Ready():
+	default:
+		return 0, ErrNotJoined
+	}
+	if r.opts.Network != NetworkWaku || len(t.recipients()) == 0 {
+		return 0, ErrNotJoined
+	}
+	if err := t.checkOwn(ctx, env); err != nil {
+		return 0, err
+	}
+	if t.acceptedElsewhere(env.Bytes()) {
+		return 0, ErrOtherTopic
+	}
+	r.joining.Lock() // gossipsub allows one handle for a topic
+	defer r.joining.Unlock()
+	if r.ended {
+		return 0, ErrNotJoined
+	}
+	handle, err := r.gossip.Join(t.name)
+	if err != nil {
+		return 0, fmt.Errorf("%w: the topic is being joined", ErrBusy)
+	}
+	before := t.recipients()
+	if err := errors.Join(handle.Publish(ctx, env.Bytes()), handle.Close()); err != nil {
+		return 0, err
+	}
+	t.acceptOnce(wakuGossipID(r.opts.Counts)(&pubsubpb.Message{Data: env.Bytes()})) // for acceptedElsewhere
+	if peers = t.stillThere(before); peers == 0 {
+		return 0, errStranded
+	}
+	return peers, nil
+}
