@@ -57,7 +57,7 @@ test-json:
 	@.ci/test
 
 # The goals of make check. .ci/check decides which of them run at the same time.
-checks := test static vet prove-zero counts crash drivers examples fuzz selftest
+checks := test static vet prove-zero counts crash drivers test-nats fuzz selftest
 
 # With LONG= the storage fault proofs take only the samples that make test takes, and slow tests
 # run only without the race detector.
@@ -110,8 +110,8 @@ crash: build ## run every crash lab scenario with real processes and compare wit
 drivers: need-go ## test delivery with lib/pq, GORM and sqlx
 	GOWORK=off go test -C delivery/postgres/drivers -count=1 ./...
 
-.PHONY: examples
-examples: need-go ## test examples/nats against a real nats-server, with kills
+.PHONY: test-nats
+test-nats: need-go ## test examples/nats against a real nats-server, with kills
 	GOWORK=off go test -C examples/nats -count=1 -v .
 
 .PHONY: fuzz

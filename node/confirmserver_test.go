@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/delivery"
@@ -25,6 +26,24 @@ func handOver(t *testing.T, b *running, r archive.Row) (stored, held bool, err e
 	answers, err := a.confirmers.Resend(t.Context(), []*message.Envelope{env})
 	again, _ := a.confirmers.Held(t.Context(), []message.Key{r.Key})
 	return answers[0], again[0], err
+}
+
+// A relay does not confirm what no consumer can fetch yet. A consumer that has accepted it does.
+func TestFutureMessage(t *testing.T) {
+	t.Parallel()
+	r := oldRows(0, 1, shard0)[0]
+	*r.Message.Timestamp = time.Now().Add(time.Hour).UnixNano()
+	r.Key = message.Key{Timestamp: r.Message.GetTimestamp(), Hash: message.Blake3.Sum(shard0, r.Message)}
+	if stored, held, err := handOver(t, run(t, syncing("memory")), r); stored || held || !errors.Is(err, delivery.ErrRefused) {
+		t.Errorf("the relay answers %v, %v, %v, want a refusal", stored, held, err)
+	}
+	merchant, o := newShop(t), holding([]archive.Row{r}, shard0)
+	o.Delivery = merchant
+	b := run(t, o)
+	merchant.await(t, 1)
+	if stored, held, err := handOver(t, b, r); !stored || !held {
+		t.Errorf("the consumer answers %v, %v, %v, want a confirmation", stored, held, err)
+	}
 }
 
 // A consumer that skips history handles what a sender hands over, also if its archive has it already.

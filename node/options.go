@@ -123,7 +123,7 @@ type Options struct {
 	// not dialed. None: those in Peers.
 	ConfirmPeers []string
 
-	Logger *slog.Logger // nil: discarded; at debug level every message is logged
+	Logger *slog.Logger // nil: discarded, except for a missing Fsync; at debug level every message is logged
 }
 
 // DefaultSyncInterval is the SyncOptions.Interval of a node with a Delivery. With the sessions for new

@@ -21,6 +21,7 @@ import (
 
 // TestCheckCommand runs testdata/check. Each script begins in a small module without a repository.
 func TestCheckCommand(t *testing.T) {
+	testutil.NeedGit(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/check",
 		RequireExplicitExec: true,

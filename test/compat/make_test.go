@@ -28,6 +28,9 @@ func lostTargets(t *testing.T, released fs.FS, dir string) (lost []string) {
 	if err != nil {
 		t.Fatalf("make: %v\n%.1000s", err, rules)
 	}
+	if clash := regexp.MustCompile(`.*overriding recipe.*`).Find(rules); clash != nil {
+		t.Errorf("a new target has the name of a released one: %s", clash)
+	}
 	for _, target := range targets {
 		if !regexp.MustCompile(`(?m)^` + target[1] + `:( [^=\n]+$|\n(#.*\n)*\t)`).Match(rules) {
 			lost = append(lost, target[1])

@@ -19,6 +19,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/msgpath/msgpath/internal/command"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -49,6 +51,7 @@ func repository(t *testing.T, versions ...string) string {
 
 func git(t *testing.T, dir string, args ...string) string {
 	t.Helper()
+	testutil.NeedGit(t)
 	cmd := exec.CommandContext(t.Context(), "git", append([]string{"-c", "user.name=t", "-c", "user.email=t@example.org"}, args...)...)
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
