@@ -132,8 +132,12 @@ func (c *invocation) compileWith(files map[string][]byte) error {
 		if at := slices.Index(args, name); at >= 0 {
 			args[at] = copied
 		} else { // seems to stand beside the package's files, so that -trimpath covers it
-			// It comes first, so that its variables are initialized before the package runs any code.
-			args, name = slices.Insert(args, firstFile, copied), filepath.Join(filepath.Dir(c.args[len(c.args)-1]), name)
+			// The hook's variables are initialized before the package runs any code. The file
+			// that opens the trace comes last, because it needs os.Args.
+			if at = len(args); name == hookFile {
+				at = firstFile
+			}
+			args, name = slices.Insert(args, at, copied), filepath.Join(filepath.Dir(c.args[len(c.args)-1]), name)
 		}
 		original, err := filepath.Abs(name)
 		if err != nil {
