@@ -73,6 +73,33 @@ func CallSites(traces []Record, path string) []CallSite {
 	return sites
 }
 
+// SplitByPackage returns the traces once for each package whose series with a path must be shown on
+// its own, because one record has several. Otherwise it returns them once, as they are: the
+// programs of different traces stand side by side.
+func SplitByPackage(traces []Record, path string) (parts [][]Record) {
+	var scenarios []string
+	several := false
+	for _, r := range traces {
+		runs := r.runsWith(path)
+		for _, run := range runs {
+			if several = several || run.Scenario != runs[0].Scenario; !slices.Contains(scenarios, run.Scenario) {
+				scenarios = append(scenarios, run.Scenario)
+			}
+		}
+	}
+	if !several {
+		return [][]Record{traces}
+	}
+	for _, scenario := range scenarios {
+		var part []Record
+		for _, r := range traces {
+			part = append(part, r.Only(func(s Series, _ int) bool { return s.Scenario == scenario }))
+		}
+		parts = append(parts, part)
+	}
+	return parts
+}
+
 // sharedHelpers returns the events and functions that have a line with several callers.
 func sharedHelpers(traces []Record, path string) map[[2]string]bool {
 	shared := make(map[[2]string]bool)

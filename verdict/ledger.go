@@ -93,20 +93,10 @@ func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 			hidden++
 			continue
 		}
-		for j, r := range traces {
-			if headline := r.Headline(path); len(traces) == 1 {
-				l.out.WriteString(Wrap("", "  ", headline) + "\n")
-			} else if headline != "" {
-				l.out.WriteString(Wrap("", "  ", "["+names[j]+"] "+headline))
-			}
-		}
-		if len(traces) > 1 {
-			l.out.WriteString("\n")
-		}
-		l.writeFindings(path)
-		l.writeSeries(path)
-		if len(traces) == 1 {
-			l.writeStartup(path)
+		for _, part := range SplitByPackage(l.traces, path) {
+			one := ledger{names: names, traces: part, all: all}
+			one.writePath(path)
+			l.out.WriteString(one.out.String())
 		}
 	}
 	if hidden > 0 {
@@ -115,6 +105,25 @@ func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 	l.writeLimits()
 	_, err := io.WriteString(w, l.out.String())
 	return err
+}
+
+// writePath writes everything about one series.
+func (l *ledger) writePath(path string) {
+	for i, r := range l.traces {
+		if headline := r.Headline(path); len(l.traces) == 1 {
+			l.out.WriteString(Wrap("", "  ", headline) + "\n")
+		} else if headline != "" {
+			l.out.WriteString(Wrap("", "  ", "["+l.names[i]+"] "+headline))
+		}
+	}
+	if len(l.traces) > 1 {
+		l.out.WriteString("\n")
+	}
+	l.writeFindings(path)
+	l.writeSeries(path)
+	if len(l.traces) == 1 {
+		l.writeStartup(path)
+	}
 }
 
 // tells reports whether a series is worth showing. The other buffers of format 1 need a finding.

@@ -466,6 +466,9 @@ func (r *Record) Only(keep func(of Series, run int) bool) Record {
 	out.Runs = slices.DeleteFunc(slices.Clone(r.Runs), func(x Run) bool { return !keep(x.Series, x.Number) })
 	out.Facts = slices.DeleteFunc(slices.Clone(r.Facts), func(x Fact) bool { return !keep(x.Series, x.Run) })
 	out.Samples = slices.DeleteFunc(slices.Clone(r.Samples), func(x Sample) bool { return !keep(x.Series, x.Run) })
+	out.Findings = slices.DeleteFunc(slices.Clone(r.Findings), func(x Finding) bool { return !keep(x.Series, x.Run) })
+	out.Chains = slices.DeleteFunc(slices.Clone(r.Chains), func(x Chain) bool { return !keep(x.Series, x.Run) })
+	out.Startup = slices.DeleteFunc(slices.Clone(r.Startup), func(x Chain) bool { return !keep(x.Series, x.Run) })
 	return out
 }
 

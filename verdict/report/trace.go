@@ -89,8 +89,16 @@ func newTracedSeries(traces []Trace) (all []tracedSeries) {
 	}
 	for _, r := range records {
 		for _, run := range r.Runs {
-			if run.Unusable == "" && !slices.Contains(paths, run.Path) {
-				paths, all = append(paths, run.Path), append(all, newTraced(traces, run, verdict.CallSites(records, run.Path)))
+			if run.Unusable != "" || slices.Contains(paths, run.Path) {
+				continue
+			}
+			paths = append(paths, run.Path)
+			for _, part := range verdict.SplitByPackage(records, run.Path) {
+				shown := slices.Clone(traces)
+				for i := range shown {
+					shown[i].Record = part[i]
+				}
+				all = append(all, newTraced(shown, run, verdict.CallSites(part, run.Path)))
 			}
 		}
 	}
