@@ -16,6 +16,10 @@ type Work struct {
 	// As in [verdict.Run].
 	SizeFrom   string
 	CopyStacks float64
+
+	// Of allocations:
+	facts          []verdict.Fact
+	copies, copied float64 // of the same run
 }
 
 // WorkOf returns the work of a run at the places that where selects.
@@ -26,6 +30,10 @@ func WorkOf(x *verdict.Index, run verdict.Run, event string, where verdict.Where
 	}
 	count, _ := MetricsOf(event)
 	facts, _ := x.FactsBehind(run, count, where)
+	if event == "alloc" {
+		copies := WorkOf(x, run, "copy", verdict.Where{})
+		w.facts, w.copies, w.copied = facts, copies.Count, copies.Bytes
+	}
 	for _, f := range facts {
 		w.Count, w.Steady, w.Bytes = w.Count+f.Count, w.Steady+f.Steady, w.Bytes+f.Bytes
 		w.SteadyBytes += f.SteadyBytes
@@ -42,7 +50,10 @@ const (
 	growthFactor   = 2    // a buffer's growth moves between one and two, or two and four, times its size
 	morePasses     = 2    // over a message that outgrows a buffer: into pieces, and to join them
 	headerRatio    = 20   // a copy that is so much smaller was probably of a header
+	manyPieces     = 50   // events per message
 )
+
+func isWhole(count, tolerance float64) bool { return math.Abs(count-math.Round(count)) < tolerance }
 
 // isPlain reports whether the count alone describes the work: it has no pieces, batches or moves
 // of libraries.
@@ -131,11 +142,13 @@ func (w Work) Since(before Work, event string) Measure {
 		// small messages, which look like parts of the large ones, is handled in smaller batches.
 		batched := event != "sign" && event != "verify"
 		same := (batched || math.Abs(events) <= countTolerance) && math.Abs(bytes) < smallestEvent/2*steady
-		if replaces := event == "copy" && w.Bytes < low; !same && !replaces {
+		// A stream that is cut into a varying number of pieces has no steady count, only bytes.
+		streamed := before.Steady > manyPieces && !(isWhole(before.Steady, 0.01) && isWhole(w.Steady, 0.01)) && w.Bytes <= high
+		if replaces := event == "copy" && w.Bytes < low; !same && !replaces && !streamed {
 			return BySteady
 		}
 	}
-	switch whole := math.Abs(before.Count-math.Round(before.Count)) < countTolerance/2; {
+	switch whole := isWhole(before.Count, countTolerance/2); {
 	case event != "copy" && whole && before.sameSize(w) && events > countTolerance && bytes > smallestEvent/2*events:
 		return ByCount // more turns of a loop, not the same bytes in more pieces
 	case w.Bytes <= high:

@@ -44,6 +44,9 @@ func (c Change) keys() (keys []causeKey) {
 func causesOf(changes []Change) (causes []Cause) {
 	candidates := make(map[causeKey][]int)
 	for _, c := range changes {
+		if c.implied {
+			continue
+		}
 		delta, ofBytes := c.delta()
 		shared := func(old Cause) []string { return without(c.lines, without(c.lines, old.Lines)) }
 		i := len(causes)
@@ -74,6 +77,15 @@ func causesOf(changes []Change) (causes []Cause) {
 	for i := range causes {
 		causes[i].Sites, causes[i].Lines = unique(causes[i].Sites), unique(causes[i].Lines)
 		causes[i].Sentence, causes[i].Source = causes[i].sentence(), causes[i].source()
+	}
+	for _, c := range changes {
+		if c.implied { // it joins the cause that explains it, whose sentence stays as it is
+			shows := func(cause Cause) bool {
+				return !cause.Better && slices.ContainsFunc(cause.Places, func(p Change) bool { return p.Series == c.Series && c.isExplainedBy([]Change{p}) })
+			}
+			i := slices.IndexFunc(causes, shows)
+			causes[i].Places = append(causes[i].Places, c)
+		}
 	}
 	slices.SortStableFunc(causes, func(a, b Cause) int {
 		if a.Better != b.Better {

@@ -37,6 +37,7 @@ type Change struct {
 	traced    bool
 	benchmark string            // as BenchmarkHandle
 	unsure    bool              // only some of the lines are the cause
+	implied   bool              // the allocation of a new copy or decode, which goes without saying
 	texts     map[string]string // by line
 }
 

@@ -58,8 +58,8 @@ func (c *comparison) compareWork(p *pair, o Options) (changes []Change, equal in
 			continue
 		}
 		explained := c.explain(total, before[0], is, by)
-		if event == "alloc" && len(worse) > 0 { // a new copy or decode allocates, which goes without saying
-			explained = slices.DeleteFunc(explained, func(alloc Change) bool { return alloc.isExplainedBy(changes) })
+		for i, change := range explained {
+			explained[i].implied = event == "alloc" && len(worse) > 0 && change.isExplainedBy(changes)
 		}
 		c.changed[event] = true
 		// A lock that allows more allocations is stale only if they are enforced.
@@ -67,7 +67,7 @@ func (c *comparison) compareWork(p *pair, o Options) (changes []Change, equal in
 		if !evidence.IsCost(event) || enforced && by != evidence.ByCount {
 			changes = append(changes, explained...)
 		} else {
-			c.advice = append(c.advice, explained...)
+			c.advice = append(c.advice, slices.DeleteFunc(explained, func(change Change) bool { return change.implied })...)
 		}
 	}
 	return changes, equal

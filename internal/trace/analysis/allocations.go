@@ -13,7 +13,7 @@ import (
 // map that outlives the messages, a goroutine that has to wait.
 //
 // Call stacks cannot tell them apart, because many pools have no function New. The rate does: a
-// line that allocates for every message does so a whole number of times. Only that number is steady.
+// line that allocates for every message does so a whole number of times.
 func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) {
 	type place struct{ site, allocator, how string }
 	places := make(map[place][]*Chain) // which caller comes by may be chance too
@@ -28,7 +28,7 @@ func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) 
 		for _, c := range chains {
 			count += c.Count
 		}
-		share := steadyRate(count/messages, chains[0].refillsPool()) * messages / count
+		share := steadyRate(count/messages, chains[0].refillsPool() || chains[0].growsContainer()) * messages / count
 		for _, c := range chains {
 			if c.SteadyBytes = share * c.Bytes; !c.isOwnAllocation(inlinable) {
 				continue
@@ -40,16 +40,19 @@ func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) 
 	}
 }
 
-// steadyRate returns the whole part of a number of allocations per message. A run begins and ends
-// within a few messages, so a rate just below a whole number rises to it, and without a jump that
-// chance could cross. A pool's misses count only if it always misses.
-func steadyRate(rate float64, pool bool) float64 {
-	const from, to, always = 0.75, 0.95, 0.02
-	if pool && math.Abs(rate-math.Round(rate)) > always {
+// steadyRate returns how many of a line's allocations per message would be there in any run: all of
+// a whole number. Any other number depends on chance or on the content, and stands for one per
+// message, or for none if it is well below 1 or the memory may be reused. In between there is no jump
+// that chance could cross.
+func steadyRate(rate float64, reused bool) float64 {
+	const from, to, inFlight = 0.75, 0.95, 0.045
+	switch whole := math.Round(rate); {
+	case whole > 0 && math.Abs(rate-whole) < inFlight:
+		return min(rate, whole)
+	case reused:
 		return 0
 	}
-	whole, fraction := math.Modf(rate)
-	return min(rate, whole+min(1, max(0, (fraction-from)/(to-from))))
+	return min(rate, 1, max(0, (rate-from)/(to-from)))
 }
 
 // allocator returns the innermost frame outside of the runtime.

@@ -158,6 +158,9 @@ func (n *notes) gaps(seen activity) (sentences []string) {
 		if !seen.working[pkg] && (!n.imported[pkg] || Frame{pkg: pkg}.standard()) {
 			continue
 		}
+		if strings.HasPrefix(pkg, "crypto/") { // its hashes are covered, and it wraps them in interfaces
+			continue
+		}
 		// Of each kind, the functions that own code calls by name, or else the first.
 		var flags []string
 		for _, kind := range Events {

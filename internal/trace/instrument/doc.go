@@ -4,7 +4,8 @@
 //
 //   - The functions listed in [Events], the function named by --per, package testing and the
 //     loops over b.N call the recorder.
-//   - Package runtime gets the recorder, and a memmove and an allocator that count.
+//   - Package runtime gets the recorder, and a memmove and an allocator that count. It keeps
+//     the contents of pools during a benchmark.
 //   - Packages of own modules get their source as text.
 //   - Package os gets the code that creates the trace file.
 //

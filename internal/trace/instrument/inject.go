@@ -165,9 +165,13 @@ func (r *rewriting) runtimeFiles(countMoves bool) (map[string][]byte, error) {
 	files := map[string][]byte{s.name: s.apply(), "msgpath_host.go": []byte(host), "msgpath_moves.go": []byte(injected("nomoves.go.txt"))}
 	files["msgpath_allocs.go"] = []byte(injected("noallocs.go.txt"))
 	r.functions(func(s *source, f *ast.FuncDecl) {
-		if localName(f) == "preMallocgcDebug" && firstParameter(f) == "size" {
+		switch name := localName(f); {
+		case name == "preMallocgcDebug" && firstParameter(f) == "size":
 			s.prepend(f.Body, "msgpath_allocating(size)")
 			files[s.name], files["msgpath_allocs.go"] = s.apply(), []byte(injected("allocs.go.txt"))
+		case name == "clearpools":
+			s.prepend(f.Body, "poolcleanup := msgpath_unlessBenchmark(poolcleanup)")
+			files[s.name] = s.apply()
 		}
 	})
 	if countMoves {

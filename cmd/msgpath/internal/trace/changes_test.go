@@ -119,6 +119,7 @@ func TestChanges(t *testing.T) {
 		"LibraryBytes":       {1, `WORSE: {Marshal(4100)} allocates 4.00 kB more per message`, 1},
 		"LibraryCount":       {0, `COSTLIER: {Marshal(8)} allocates once more`, 0},
 		"PoolNeverFilled":    {1, `WORSE: {var buffers} allocates once more per message \(32.8 kB\)`, 1},
+		"Collections":        {0, ``, 0},
 		"Chance":             {0, ``, 0},
 		"LinesThatTookTurns": {0, `SAME`, 0},
 		"Inlined":            {0, ``, 0},
@@ -171,6 +172,13 @@ func TestChanges(t *testing.T) {
 			if result, text := compare(t, lockOf(t, after), before, diff.Options{EveryChange: true, StrictAllocs: enforced}); (result.Exit == 1) != enforced {
 				t.Errorf("a stale lock, strict %v: %s", enforced, text)
 			}
+		}
+	})
+
+	t.Run("the allocation of a new copy is among its places", func(t *testing.T) {
+		result, text := compare(t, only(before, "TwoAbove"), only(after, "TwoAbove"), strict)
+		if len(result.Causes) != 1 || len(result.Causes[0].Places) != 2 || result.Causes[0].Places[1].Event != "alloc" {
+			t.Errorf("%s: %+v", text, result.Causes)
 		}
 	})
 

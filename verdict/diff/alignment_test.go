@@ -1,0 +1,23 @@
+package diff
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestCommonLines(t *testing.T) {
+	for _, test := range [][3]string{ // a character for each line; the second text with its new lines in capitals
+		{"abc", "axbc", "aXbc"},
+		{"ab", "aab", "aAb"},
+		{"xaby", "zabaw", "ZabAW"},
+		{"abcd", "cdab", "cdAB"},
+		{"", "ab", "AB"},
+		{"ab", "", ""},
+	} {
+		got := []byte(strings.ToUpper(test[1]))
+		commonLines(strings.Split(test[0], ""), strings.Split(test[1], ""), func(i, j int) { got[j] = test[0][i] })
+		if string(got) != test[2] {
+			t.Errorf("%q: got %s", test, got)
+		}
+	}
+}
