@@ -29,12 +29,16 @@ func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (r
 		records[side].Environment = map[string]string{verdict.Pairing: pairing}
 	}
 	iterations := make([]int, len(runs))
+	for i, of := range runs {
+		// The slower side decides, so that a large regression does not make the rounds long.
+		iterations[i] = min(trees[0].iterationsPerRound(ctx, of), trees[1].iterationsPerRound(ctx, of))
+	}
 	for round := range rounds { // outermost, so that a noisy spell costs each benchmark one round
 		c.logf("timing, round %d of %d", round+1, rounds)
 		for i, of := range runs {
 			for _, side := range []int{round % 2, 1 - round%2} {
 				run := verdict.Run{Series: of.Series, Number: round + 1}
-				seconds, err := trees[side].cpuTime(ctx, of, &iterations[i])
+				seconds, err := trees[side].cpuTime(ctx, of, iterations[i])
 				if failed, ok := errors.AsType[*failure](err); ok {
 					c.logFailure(trees[side], benchmarkOf(of), failed)
 					run.Unusable = failed.why + " without tracing"
@@ -52,24 +56,22 @@ func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (r
 	return records, nil
 }
 
-// cpuTime returns the CPU time of one iteration. It chooses their number if that is 0.
+func (t *tree) iterationsPerRound(ctx context.Context, of verdict.Run) int {
+	printed, _, _ := t.run(ctx, program{of.Package, false}, exactly(fullName(of)), fmt.Sprint(roundSeconds, "s")) // the first round reports a failure
+	if each := slowest(printed); each > 0 {
+		return int(min(roundSeconds/each, 1e9)) + 1
+	}
+	return lengths[0].iterations
+}
+
+// cpuTime returns the CPU time of one iteration.
 //
 // Only a process's total is known, so that of a short run is subtracted: it has the same start-up
 // and set-up. Each round has its own, or one error in it would bias all.
-func (t *tree) cpuTime(ctx context.Context, of verdict.Run, iterations *int) (seconds float64, err error) {
+func (t *tree) cpuTime(ctx context.Context, of verdict.Run, iterations int) (seconds float64, err error) {
 	p, bench := program{of.Package, false}, exactly(fullName(of))
-	if *iterations == 0 {
-		printed, _, err := t.run(ctx, p, bench, fmt.Sprint(roundSeconds, "s"))
-		if err != nil {
-			return 0, err
-		}
-		*iterations = lengths[0].iterations
-		if each := slowest(printed); each > 0 {
-			*iterations = int(min(roundSeconds/each, 1e9)) + 1
-		}
-	}
 	var totals [2]float64
-	for i, n := range []int{shortRun, shortRun + *iterations} {
+	for i, n := range []int{shortRun, shortRun + iterations} {
 		printed, cpu, err := t.run(ctx, p, bench, strconv.Itoa(n)+"x")
 		if err != nil {
 			return 0, err
@@ -80,5 +82,5 @@ func (t *tree) cpuTime(ctx context.Context, of verdict.Run, iterations *int) (se
 		totals[i] = cpu.Seconds()
 	}
 	const least = 1e-6 // the ratio of a pair needs times above 0
-	return max(totals[1]-totals[0], least) / float64(*iterations), nil
+	return max(totals[1]-totals[0], least) / float64(iterations), nil
 }
