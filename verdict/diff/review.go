@@ -72,17 +72,18 @@ type seriesEvent struct {
 	event string
 }
 
-// agreeing returns the counts that both records have, and that do not differ.
+// agreeing returns the counts that both records have, and that do not differ. A series in which
+// anything rose has none: one cause can stand for several events, as a copy does for its allocation.
 func agreeing(recorded, measured verdict.Record, o Options) (counts []seriesEvent) {
-	differs := make(map[seriesEvent]bool)
+	differs, rose := make(map[seriesEvent]bool), make(map[verdict.Series]bool)
 	for _, cause := range Compare(recorded, measured, o).Causes {
 		for _, p := range cause.Places {
-			differs[seriesEvent{p.Series, p.Event}] = true
+			differs[seriesEvent{p.Series, p.Event}], rose[p.Series] = true, rose[p.Series] || !cause.Better
 		}
 	}
 	matched := evidence.Match(recorded, measured)
 	for _, p := range matched.Pairs {
-		if slices.ContainsFunc(matched.Gaps, func(g evidence.Gap) bool { return g.Series == p.Series && g.Exit != verdict.ExitOK }) {
+		if rose[p.Series] || slices.ContainsFunc(matched.Gaps, func(g evidence.Gap) bool { return g.Series == p.Series && g.Exit != verdict.ExitOK }) {
 			continue
 		}
 		for _, event := range p.Events {

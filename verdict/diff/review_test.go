@@ -29,6 +29,13 @@ func TestReview(t *testing.T) {
 	blind.Runs[0].Counted, blind.Facts = []string{"decode"}, nil
 	invalid.Runs[1].Unusable = "the benchmark failed"
 	otherSettings.Settings[verdict.SettingMinBytes] = "1 B"
+	decoding := func(counts int) verdict.Record { // and copying
+		r := copies(counts)
+		decode := r.Facts[0]
+		decode.Event, decode.Count, decode.Steady, decode.Bytes = "decode", 1, 1, 1000
+		r.Facts = append(r.Facts, decode)
+		return r
+	}
 	for _, tt := range []struct {
 		name                    string
 		before, after, accepted verdict.Record
@@ -41,6 +48,7 @@ func TestReview(t *testing.T) {
 		{"an accepted rise", copies(1), copies(2), copies(2), 0, "COSTLIER"},
 		{"less is accepted", copies(1), copies(3), copies(2), 1, "WORSE"},
 		{"more is accepted", copies(1), copies(2), copies(3), 1, "WORSE"},
+		{"another count exceeds the acceptance", decoding(1), decoding(2), copies(2), 1, "WORSE"},
 		{"accepted in one of two benchmarks", copies(1, 1), copies(2, 2), copies(2), 1, "WORSE"},
 		{"the acceptance does not count the event", copies(1), copies(2), blind, 1, "WORSE"},
 		{"the acceptance has other settings", copies(1), copies(2), otherSettings, 1, "WORSE"},
