@@ -34,7 +34,7 @@ func (folder) Open(name string) (fs.File, error) {
 type Database struct {
 	db       *sql.DB
 	turns    *turns
-	patience sync.Map                             // of transactHandler, by the id of a message whose last transaction gave way
+	patience *sync.Map                            // of transactHandler, by the id of a message whose last transaction gave way
 	prepared atomic.Pointer[map[string]*sql.Stmt] // the frequent statements; nil before the first transaction with tables
 }
 
@@ -45,7 +45,7 @@ var (
 )
 
 // New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
-func New(db *sql.DB) *Database { return &Database{db: db, turns: turnsOf(db)} }
+func New(db *sql.DB) *Database { return &Database{db: db, turns: turnsOf(db), patience: new(sync.Map)} }
 
 // Migrate implements delivery.Operator. It refuses connections that may lose what they have committed.
 func (d *Database) Migrate(ctx context.Context) error {
