@@ -22,9 +22,6 @@ func (t *topic) keep(ctx context.Context, env *message.Envelope) error {
 	if err := t.checkOwn(ctx, env); err != nil {
 		return err
 	}
-	if t.acceptedElsewhere(env.Bytes()) {
-		return ErrOtherTopic
-	}
 	if err := t.handling.take(ctx); err != nil { // before the claim, so that a retry is delivered
 		return fmt.Errorf("%w: this node's store or stages take no message", ErrBusy)
 	}
@@ -34,7 +31,10 @@ func (t *topic) keep(ctx context.Context, env *message.Envelope) error {
 	// gossip brings meanwhile.
 	r.lastKept.Store(time.Now().UnixNano())
 	id := gossipID(r.opts.Counts, r.opts.Network)(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
-	if r.accepted.Has(id) || !t.claim(id) {
+	switch known := r.accepted.Has(id); {
+	case known && t.acceptedElsewhere(env.Bytes()):
+		return ErrOtherTopic
+	case known, !t.claim(id):
 		return nil
 	}
 	t.published.Add(1)

@@ -30,7 +30,7 @@ func TestNodeWithoutARelayPeer(t *testing.T) {
 		alone      int
 	}{
 		{server, relayPath(shard0), text("hi", long, 1), 200},
-		{server, "/relay/v1/auto/messages", text("hi", long, 2), 400},
+		{server, "/relay/v1/auto/messages", text("hi", long, 2), 200},
 		{server, MessagesPath, `{"message":` + text("hi", long, 3) + `}`, 412},
 		{light, "/lightpush/v3/message", `{"message":` + text("hi", long, 4) + `}`, 505},
 		{light, "/lightpush/v1/message", `{"message":` + text("hi", long, 5) + `}`, 503},

@@ -35,7 +35,7 @@ func (s *Server) publish(w http.ResponseWriter, r *http.Request) error {
 	if s.noRelay {
 		hash, err = s.hash(topic, m), s.pushAny(r.Context(), topic, m)
 	} else {
-		hash, duplicate, err = s.relay(r.Context(), topic, m, StatusNoPeers)
+		hash, duplicate, err = s.relay(r.Context(), topic, m)
 	}
 	if err != nil {
 		return err

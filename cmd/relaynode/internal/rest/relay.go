@@ -54,6 +54,7 @@ func (s *Server) leaveContentTopics(w http.ResponseWriter, r *http.Request) erro
 	defer s.joining.Unlock()
 	for topic := range topics {
 		s.relayed.unwatch(topic)
+		s.unsubscribed.Add(topic, struct{}{})
 	}
 	needed := make(map[string]bool)
 	for _, topic := range s.relayed.selectors() {
@@ -131,6 +132,7 @@ func (s *Server) join(topics map[selector]string) error {
 			return err
 		}
 		s.relayed.setJoined(pubsub, true)
+		s.unsubscribed.Remove(topic)
 	}
 	return nil
 }
@@ -159,7 +161,11 @@ func (s *Server) pollTopic(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) pollContentTopic(w http.ResponseWriter, r *http.Request) error {
-	return s.poll(w, s.relayed, selector{content: r.PathValue("contentTopic")}, proofAlways, http.StatusNotFound)
+	topic := selector{content: r.PathValue("contentTopic")}
+	if s.unsubscribed.Contains(topic) { // although the node may still relay its shard
+		return errorf(http.StatusNotFound, "Not subscribed to topic: %.256s", topic.content)
+	}
+	return s.poll(w, s.relayed, topic, proofAlways, http.StatusNotFound)
 }
 
 // poll answers with the cached messages of a topic, or with the status notSubscribed.
@@ -184,7 +190,7 @@ func (s *Server) notSubscribed(pubsub string) error {
 	return errorf(http.StatusBadRequest, "Failed to publish: Node not subscribed to topic: %.256s; %s", pubsub, describeJoined(s.node.Relay().Topics()))
 }
 
-// publishOnTopic follows nwaku: the node must relay the topic, and it needs no peer.
+// publishOnTopic requires, as nwaku does, that the node relays the topic.
 func (s *Server) publishOnTopic(w http.ResponseWriter, r *http.Request) error {
 	topic := r.PathValue("pubsubTopic")
 	m, err := s.readMessage(w, r)
@@ -194,10 +200,7 @@ func (s *Server) publishOnTopic(w http.ResponseWriter, r *http.Request) error {
 	if !s.relays(topic) {
 		return s.notSubscribed(topic)
 	}
-	if _, _, err = s.relay(r.Context(), topic, m, StatusNoPeers); StatusOf(err) == StatusNoPeers {
-		err = nil
-	}
-	return succeed(w, err)
+	return succeed(w, s.relayAsNwaku(r.Context(), topic, m))
 }
 
 func (s *Server) publishOnShard(w http.ResponseWriter, r *http.Request) error {
@@ -209,8 +212,21 @@ func (s *Server) publishOnShard(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return badRequest(err)
 	}
-	_, _, err = s.relay(r.Context(), shard, m, http.StatusBadRequest)
-	return succeed(w, err)
+	return succeed(w, s.relayAsNwaku(r.Context(), shard, m))
+}
+
+// relayAsNwaku is relay for nwaku's routes, which succeed if only the node itself has got the message.
+// Since 0.38 nwaku answers 400 for that on the route with autosharding, but the suites of both nwaku
+// and js-waku expect the earlier 200.
+func (s *Server) relayAsNwaku(ctx context.Context, topic string, m *pb.WakuMessage) error {
+	_, _, err := s.relay(ctx, topic, m)
+	switch {
+	case StatusOf(err) != StatusNoPeers:
+		return err
+	case s.relays(topic):
+		return nil
+	}
+	return badRequest(err)
 }
 
 func (s *Server) readMessage(w http.ResponseWriter, r *http.Request) (*pb.WakuMessage, error) {
@@ -228,9 +244,12 @@ func (s *Server) readMessage(w http.ResponseWriter, r *http.Request) (*pb.WakuMe
 	return s.wireMessage(&m), nil
 }
 
-// relay publishes m, and fails with the status noPeers if it went to no peer. A duplicate is no
+// failedNoPeers has the words that nwaku's clients look for.
+const failedNoPeers = "Failed to publish: NoPeersToPublish"
+
+// relay publishes m, and fails with StatusNoPeers if it went to no peer. A duplicate is no
 // error: the network has it, and a client may repeat a request whose answer it missed.
-func (s *Server) relay(ctx context.Context, topic string, m *pb.WakuMessage, noPeers int) (hash message.Hash, duplicate bool, err error) {
+func (s *Server) relay(ctx context.Context, topic string, m *pb.WakuMessage) (hash message.Hash, duplicate bool, err error) {
 	if err := s.checkLimits(m); err != nil {
 		return hash, false, badRequest(err)
 	}
@@ -243,12 +262,14 @@ func (s *Server) relay(ctx context.Context, topic string, m *pb.WakuMessage, noP
 	}
 	switch {
 	case err == nil:
-	case errors.Is(err, relay.ErrNotJoined):
+	case errors.Is(err, relay.ErrNotJoined) && s.node.Waku() == nil:
 		err = s.notSubscribed(topic)
+	case errors.Is(err, relay.ErrNotJoined):
+		err = errorf(StatusNoPeers, "%s: no peer relays %.256s, and %s", failedNoPeers, topic, describeJoined(s.node.Relay().Topics()))
 	case errors.Is(err, relay.ErrNoPeers) && s.relays(topic):
-		err = errorf(noPeers, "Failed to publish: no peer got the message, only this node's own archive and subscribers: %v", err)
+		err = errorf(StatusNoPeers, "%s: no peer got the message, only this node's own archive and subscribers: %v", failedNoPeers, err)
 	case errors.Is(err, relay.ErrNoPeers):
-		err = errorf(noPeers, "Failed to publish: no peer got the message: %v", err)
+		err = errorf(StatusNoPeers, "%s: no peer got the message: %v", failedNoPeers, err)
 	case errors.Is(err, relay.ErrBusy), errors.Is(err, relay.ErrClosed), ctx.Err() != nil:
 		err = errorf(http.StatusInternalServerError, "Failed to publish: %v", err)
 	default: // a limit's or a validator's

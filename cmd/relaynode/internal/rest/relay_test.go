@@ -113,7 +113,6 @@ func TestAutosharding(t *testing.T) {
 	for _, side := range []*api{a, b} {
 		side.do("POST", "/relay/v1/auto/subscriptions", fmt.Sprintf(`[%q,%q,%q]`, onShard3, sibling, onShard0)).is(200, "OK")
 	}
-	a.do("POST", "/relay/v1/auto/messages", text("hi", onShard3, 0)).has(400, "no peer")
 
 	a.connect(b, shard0, shard3)
 	stream := b.open("")
@@ -207,7 +206,8 @@ func TestPublishOnAShardThatOnlyAPeerRelays(t *testing.T) {
 	o := wakuNode()
 	o.Waku.Shards = []uint16{0, 3}
 	near, far, light := start(t, wakuNode(), Options{}), start(t, o, Options{}), start(t, lightNode(), Options{})
-	near.do("POST", auto, text("hi", onShard3, 1)).has(400, "not subscribed")
+	near.do("POST", auto, text("hi", onShard3, 1)).has(400, "NoPeersToPublish", "no peer relays "+shard3)
+	near.do("POST", MessagesPath, `{"message":`+text("hi", onShard3, 1)+`}`).has(412)
 	near.connect(far, shard0)
 	light.connect(near)
 	stream := far.open("pubsubTopic=" + shard3)
@@ -244,4 +244,11 @@ func TestPollFindsEveryContentTopicOfARelayedShard(t *testing.T) {
 	stream.skip(1)
 	a.do("DELETE", "/relay/v1/auto/subscriptions", `["`+onShard3+`"]`).is(200, "OK")
 	a.get("/relay/v1/auto/messages/" + url.PathEscape("/toychat/2/other/proto")).has(404)
+
+	// Shard 0 is configured, and stays.
+	poll := "/relay/v1/auto/messages/" + url.PathEscape(onShard0)
+	a.do("DELETE", "/relay/v1/auto/subscriptions", `["`+onShard0+`"]`).is(200, "OK")
+	a.get(poll).has(404)
+	a.do("POST", "/relay/v1/auto/subscriptions", `["`+onShard0+`"]`).is(200, "OK")
+	a.get(poll).is(200, `[]`)
 }

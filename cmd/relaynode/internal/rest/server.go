@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/counters"
@@ -45,6 +46,7 @@ type Server struct {
 	clock    clock
 
 	relayed, pushed *cache
+	unsubscribed    *lru.Cache[selector, struct{}] // the content topics that were left last
 	feeds           feeds
 	filters         *filterClient
 	joining         sync.Mutex // orders changes of the relay's topics
@@ -72,6 +74,9 @@ func New(o node.Options, api Options) (*Server, error) {
 	s.filters = newFilterClient(s)
 	s.attach(&o)
 	var err error
+	if s.unsubscribed, err = lru.New[selector, struct{}](maxSubscriptions); err != nil {
+		return nil, err
+	}
 	if s.node, err = node.New(o); err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ func TestPublishAndStream(t *testing.T) {
 	b.get(relayPath(shard0)).has(200, "aGVsbG8=", "aGk=")
 
 	a.do("POST", path, `{"message":`+text("hi", "chat", 0)+`}`).has(400, "name the pubsub topic")
-	a.do("POST", path, `{"message":`+text("hi", onShard3, 0)+`}`).has(400, "/waku/2/rs/3/3", "the node relays /waku/2/rs/3/0")
+	a.do("POST", path, `{"message":`+text("hi", onShard3, 0)+`}`).has(412, "/waku/2/rs/3/3", "the node relays /waku/2/rs/3/0")
 	b.get(path+"?contentTopic="+onShard3).has(400, "/waku/2/rs/3/3", "the node relays /waku/2/rs/3/0")
 	b.get(path+"?contentTopics="+onShard0).has(400, "unknown parameter")
 	b.get(path+"?contentTopic=").has(400, "blank")
