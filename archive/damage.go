@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"unsafe"
 
+	"github.com/msgpath/msgpath/archive/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -92,7 +93,7 @@ func (a *Archive) Lost(h message.Hash) { a.missing.Add(h, struct{}{}) }
 
 // repair calls deleteDamaged, and logs the first of several errors.
 func (a *Archive) repair(ctx context.Context, key message.Key) {
-	err := a.deleteDamaged(ctx, key)
+	err := a.deleteDamaged(upkeep.Mark(ctx), key)
 	if err != nil && a.stuck == nil {
 		a.options.Logger.Error("archive cannot delete a damaged message", "hash", key.Hash, "error", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/msgpath/msgpath/archive/internal/upkeep"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/internal/option"
 	"github.com/msgpath/msgpath/message"
@@ -103,6 +104,7 @@ func (a *Archive) pruneRegularly(ctx context.Context) {
 // one batch at most. A backend that several nodes share may refuse, or make Prune wait, while
 // another of them may have another retention.
 func (a *Archive) Prune(ctx context.Context) error {
+	ctx = upkeep.Mark(ctx)
 	limit, err := a.ageLimit(ctx)
 	for err == nil {
 		start := time.Now()
@@ -173,6 +175,7 @@ func (a *Archive) makeRoom(ctx context.Context) error {
 		return nil
 	}
 	a.grown = Size{}
+	ctx = upkeep.Mark(ctx)
 	size, err := a.size(ctx)
 	if err != nil || size.Bytes <= r.Bytes {
 		return err

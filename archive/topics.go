@@ -9,7 +9,7 @@ import (
 )
 
 // fewTopics is the number of topics up to which one pass over the rows for each is cheaper than reading
-// their messages. No backend has an index by topic.
+// their messages. No backend has an index by pubsub topic alone.
 const fewTopics = 16
 
 // TopicsOf returns the pubsub topic of each of the keys, which are in ascending order. It returns ""

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 	"time"
 
@@ -33,11 +34,18 @@ func parseArchive(o Options) (opener, error) {
 	if name == "memory" {
 		return func(context.Context) (archive.Backend, error) { return archive.NewMemory(), nil }, nil
 	}
-	if file, ok := strings.CutPrefix(name, "sqlite:"); ok && file != "" {
+	if file, former := sqliteFile(name); file != "" {
 		if err := sqlite.CheckName(file); err != nil {
 			return nil, err
 		}
-		return func(ctx context.Context) (archive.Backend, error) { return o.SQLite.Open(ctx, file) }, nil
+		o.SQLite.Pruned = o.Retention.Age > 0 || o.Retention.Count > 0
+		return func(ctx context.Context) (archive.Backend, error) {
+			if former {
+				cmp.Or(o.Logger, slog.Default()).Warn("archive names a relative path, but is opened at the absolute path where an earlier release created it",
+					"archive", name, "file", file, "remedy", "write sqlite://"+file+", or move the files to the working directory")
+			}
+			return o.SQLite.Open(ctx, file)
+		}, nil
 	}
 	if postgres.IsURL(name) {
 		if err := postgres.Check(name); err != nil {
@@ -47,6 +55,23 @@ func parseArchive(o Options) (opener, error) {
 		return func(ctx context.Context) (archive.Backend, error) { return options.Open(ctx, name) }, nil
 	}
 	return nil, errors.New("want memory, sqlite::memory:, sqlite:FILE or postgres://USER@HOST/DATABASE")
+}
+
+// sqliteFile returns the file of a SQLite archive, "" for another name. As in nwaku, sqlite://PATH is a
+// relative path unless a third slash follows. Earlier releases took it for /PATH: if that file exists,
+// it is returned, and former is true.
+func sqliteFile(name string) (file string, former bool) {
+	file, ok := strings.CutPrefix(name, "sqlite:")
+	if !ok {
+		return "", false
+	}
+	file, ok = strings.CutPrefix(file, "//")
+	if ok && !strings.HasPrefix(file, "/") {
+		if info, err := os.Stat("/" + file); err == nil && info.Mode().IsRegular() {
+			return "/" + file, true
+		}
+	}
+	return file, false
 }
 
 // shownArchive returns the name of an archive for an error message. A name that may
@@ -64,8 +89,8 @@ func ArchiveFile(name string) (string, error) {
 	if _, err := parseArchive(Options{Archive: name}); err != nil {
 		return "", fmt.Errorf("node: archive %q: %w", shownArchive(name), err)
 	}
-	file, ok := strings.CutPrefix(name, "sqlite:")
-	if !ok || file == sqlite.Memory {
+	file, _ := sqliteFile(name)
+	if file == sqlite.Memory {
 		return "", nil
 	}
 	return file, nil

@@ -15,7 +15,8 @@ import (
 type Database struct {
 	options Options
 	writer  *pgxpool.Pool // one connection
-	reader  *pgxpool.Pool
+	reader  *pgxpool.Pool // for queries
+	upkeep  *pgxpool.Pool // one connection that reads for the retention, so that it waits for no query
 	outage  outage
 	claim   atomic.Pointer[claim] // nil until Join
 
@@ -47,7 +48,7 @@ func (o Options) Open(ctx context.Context, url string) (*Database, error) {
 		return nil, fmt.Errorf("postgres: open: %w", err)
 	}
 	o = o.withDefaults()
-	if err := o.migrate(ctx, o.pool(base, 1)); err != nil {
+	if err := o.migrate(ctx, o.connection(base, 0)); err != nil {
 		return nil, fmt.Errorf("postgres: open: migrate: %w", err)
 	}
 	d := &Database{options: o, closing: make(chan struct{})}
@@ -56,6 +57,11 @@ func (o Options) Open(ctx context.Context, url string) (*Database, error) {
 	}
 	if d.reader, err = pgxpool.NewWithConfig(ctx, o.pool(base, o.Readers)); err != nil {
 		d.writer.Close()
+		return nil, fmt.Errorf("postgres: open: %w", err)
+	}
+	if d.upkeep, err = pgxpool.NewWithConfig(ctx, o.pool(base, 1)); err != nil {
+		d.writer.Close()
+		d.reader.Close()
 		return nil, fmt.Errorf("postgres: open: %w", err)
 	}
 	return d, nil
@@ -88,6 +94,7 @@ func (d *Database) Close() error {
 		}
 		d.writer.Close()
 		d.reader.Close()
+		d.upkeep.Close()
 	}
 	return nil
 }

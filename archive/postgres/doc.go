@@ -7,7 +7,8 @@
 // Errors and log lines never show a password. The tables are created in the first schema of
 // the search path (?search_path=…). Open refuses a table messages of another program, and
 // the tables of a newer release. It migrates those of an earlier release. From version 2 that is one
-// transaction, which locks them and needs space for a second copy. There is no downgrade.
+// transaction, which locks them and needs space for a second copy. The index of version 5 is built
+// while other nodes go on. There is no downgrade.
 //
 // # When the server is away
 //
@@ -34,15 +35,16 @@
 // node runs, and an archive.Archive deletes only while its claim stands: see [Database.MayPrune].
 //
 // The table messages_size has the size of the archive, in 16 rows: archive.SizeOf of each message. On
-// the server's disk a message of 100 bytes took 420 and not 303, and deleted rows take space until
+// the server's disk a small message takes more than that, and deleted rows take space until
 // autovacuum has run, which is a minute or more. Whoever changes messages
 // by hand must change it too, or else Size and the retention are wrong.
 //
 // # Connections
 //
-// One connection writes, and up to Options.Readers read. They are opened when needed, and
-// closed after 30 minutes without use. A pooler in between must pool sessions, because
-// migrations and claims hold advisory locks. There is no Run: pgx has a goroutine for each of the two
+// One connection writes, one reads for the retention, and up to Options.Readers answer queries. They
+// are opened when needed, and closed after 30 minutes without use. A pooler in between must pool sessions,
+// because each connection has settings, and migrations and claims hold advisory locks. PgBouncer needs no
+// further configuration. There is no Run: pgx has a goroutine for each of the three
 // pools, from Open to Close, and Join adds a connection and a goroutine. Close waits for the calls
 // at work, except for inserts that wait for the server: these give up.
 //
@@ -50,6 +52,7 @@
 //
 // The driver copies a batch into one message to the server, and each value that is read.
 // Payloads are not compressed, and those over 2 kB lie outside their rows, so that selecting
-// keys and sizes does not read them. There is no limit on the size of the database, and
+// keys and sizes does not read them. A selection by content topic reads its limit of rows for each pair of
+// content and pubsub topic. There is no limit on the size of the database, and
 // autovacuum cleans up deleted rows.
 package postgres

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/lock"
@@ -21,7 +21,7 @@ const minVersion = 13
 const (
 	oldestSchema = 2
 	readSchema   = 3 // the oldest that ReadOnly accepts
-	latestSchema = 4
+	latestSchema = 5
 )
 
 //go:embed migrations/*.sql
@@ -29,9 +29,8 @@ var migrations embed.FS
 
 // migrate creates the tables of a new database, under an advisory lock, and upgrades those
 // of an earlier release. With ReadOnly it changes nothing, and refuses tables that it cannot read.
-func (o Options) migrate(ctx context.Context, c *pgxpool.Config) (err error) {
-	c.ConnConfig.RuntimeParams["statement_timeout"] = "0" // a migration may have much to do
-	db := stdlib.OpenDB(*c.ConnConfig)
+func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
+	db := stdlib.OpenDB(*c)
 	defer func() { err = errors.Join(err, db.Close()) }()
 	var server int
 	if err := db.QueryRowContext(ctx, "SELECT current_setting('server_version_num')::int / 10000").Scan(&server); err != nil {
@@ -55,7 +54,7 @@ func (o Options) migrate(ctx context.Context, c *pgxpool.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	locker, err := lock.NewPostgresSessionLocker(lock.WithLockTimeout(1, 300), lock.WithUnlockTimeout(1, 60)) // s, times
+	locker, err := lock.NewPostgresSessionLocker(lock.WithLockTimeout(1, 86400), lock.WithUnlockTimeout(1, 60)) // s, times
 	if err != nil {
 		return err
 	}
@@ -72,9 +71,12 @@ func (o Options) migrate(ctx context.Context, c *pgxpool.Config) (err error) {
 		return err
 	}
 	if version == 2 {
-		if err := migrateV2(ctx, c.ConnConfig, o.Logger); err != nil {
+		if err := migrateV2(ctx, c, o.Logger); err != nil {
 			return fmt.Errorf("from version 2: %w", err)
 		}
+	}
+	if version > 0 && version < latestSchema {
+		o.Logger.Info("archive builds its index by content topic, once the server's older transactions have ended", "to", latestSchema)
 	}
 	applied, err := p.Up(ctx)
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == "42501" && version > 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/internal/migration"
+	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message/pb"
 )
 
@@ -35,18 +36,17 @@ const (
 	renamesSQL = `SELECT format('ALTER TABLE messages RENAME CONSTRAINT %I TO %I;', conname, conname || '_v2')
 	FROM pg_constraint WHERE conrelid = 'messages'::regclass`
 
-	// The settings keep copyV2SQL from scanning the whole table, or being compiled, for each batch.
 	retireV2SQL = `DROP TABLE messages_size; ALTER TABLE messages RENAME TO messages_v2;
 	DECLARE v2 NO SCROLL CURSOR FOR SELECT ctid, timestamp, hash, stamped, ephemeral, version,
-		topic, content_topic, meta, rate_limit_proof, payload FROM messages_v2;
-	SET LOCAL enable_seqscan = off; SET LOCAL jit = off;`
+		topic, content_topic, meta, rate_limit_proof, payload FROM messages_v2;`
 
+	// The settings of Options.connection keep this from scanning the whole table for each batch.
 	copyV2SQL = `INSERT INTO messages SELECT timestamp, hash, stamped, ephemeral, version, batch.size, batch.checksum,
 		topic, content_topic, meta, rate_limit_proof, payload
 	FROM unnest($1::tid[], $2::bigint[], $3::bigint[]) AS batch (id, size, checksum) JOIN messages_v2 ON ctid = batch.id`
 
 	// The history becomes that of a new database, which a version 2 program refuses to open.
-	finishV3SQL = `CLOSE v2; DROP TABLE messages_v2; RESET enable_seqscan; ANALYZE messages;
+	finishV3SQL = `CLOSE v2; DROP TABLE messages_v2; ANALYZE messages;
 	UPDATE messages_size SET (messages, bytes) = (SELECT count(*), coalesce(sum(size), 0) FROM messages) WHERE shard = 0;
 	DELETE FROM messages_version WHERE version_id > 0;
 	INSERT INTO messages_version (version_id, is_applied) VALUES (3, TRUE);`
@@ -59,15 +59,26 @@ func migrateV2(ctx context.Context, config *pgx.ConnConfig, logger *slog.Logger)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close(ctx) }() // rolls back unless committed
+	defer func() { _ = conn.Close(ctx) }()
+	logger.Info("archive needs a migration, acquiring its lock")
+	// The holder may be in CREATE INDEX CONCURRENTLY, which would wait for a transaction that waits here.
+	for locked := false; !locked; {
+		err := conn.QueryRow(ctx, "SELECT pg_try_advisory_lock($1)", lock.DefaultLockID).Scan(&locked)
+		if err == nil && !locked {
+			err = lifecycle.Sleep(ctx, firstWait)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	tx, err := conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
 	if err != nil {
 		return err
 	}
-	logger.Info("archive needs a migration, acquiring its lock")
-	if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", lock.DefaultLockID); err != nil {
-		return err
-	}
+	defer func() { // Close would not wait for the server to release the lock
+		_ = tx.Rollback(ctx) // does nothing after the commit
+		_, _ = conn.Exec(ctx, "SELECT pg_advisory_unlock($1)", lock.DefaultLockID)
+	}()
 	var version int64
 	if err := tx.QueryRow(ctx, "SELECT max(version_id) FROM messages_version").Scan(&version); err != nil {
 		return err

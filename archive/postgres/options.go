@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
@@ -35,7 +37,7 @@ type Options struct {
 	// [Database.Join]. 0: DefaultTimeout.
 	Timeout time.Duration
 
-	Readers int // most connections that read, beside the one that writes; 0: DefaultReaders
+	Readers int // most connections for queries, beside one for writes and one for the retention; 0: DefaultReaders
 
 	// ReadOnly opens tables that exist, and changes nothing: Insert and Delete fail.
 	ReadOnly bool
@@ -128,14 +130,41 @@ func withoutSecrets(err error) error {
 func (o Options) pool(base *pgxpool.Config, n int) *pgxpool.Config {
 	c := base.Copy()
 	c.MaxConns, c.MinConns, c.MinIdleConns = int32(n), 0, 0
-	if c.ConnConfig.ConnectTimeout == 0 {
-		c.ConnConfig.ConnectTimeout = connectTimeout
+	c.ConnConfig = o.connection(base, o.Timeout)
+	return c
+}
+
+// connection returns the settings of a connection whose statements end after limit; 0: never.
+func (o Options) connection(base *pgxpool.Config, limit time.Duration) *pgx.ConnConfig {
+	c := base.ConnConfig.Copy()
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
+	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "msgpath")
+
+	// PgBouncer refuses these as startup parameters, so they are set after connecting.
+	settings := map[string]string{
+		"statement_timeout":                   strconv.FormatInt(limit.Milliseconds(), 10),
+		"idle_in_transaction_session_timeout": strconv.FormatInt(o.Timeout.Milliseconds(), 10),
+		// These scans read all rows of a topic, or of the table, to return one page. The planner chooses
+		// them for a topic that it takes for rare.
+		"enable_seqscan":    "off",
+		"enable_bitmapscan": "off",
+		"jit":               "off", // compiling takes longer than any of these statements
 	}
-	set := c.ConnConfig.RuntimeParams
-	if set["application_name"] == "" {
-		set["application_name"] = "msgpath"
+	if path, ok := c.RuntimeParams["search_path"]; ok {
+		settings["search_path"] = path
 	}
-	limit := strconv.FormatInt(o.Timeout.Milliseconds(), 10)
-	set["statement_timeout"], set["idle_in_transaction_session_timeout"] = limit, limit
+	var calls []string
+	var args [][]byte
+	for name, value := range settings {
+		delete(c.RuntimeParams, name)
+		args = append(args, []byte(value))
+		calls = append(calls, fmt.Sprintf("set_config('%s', $%d, FALSE)", name, len(args)))
+	}
+	set, timeout := "SELECT "+strings.Join(calls, ", "), c.ConnectTimeout
+	c.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return conn.ExecParams(ctx, set, args, nil, nil, nil).Read().Err
+	}
 	return c
 }

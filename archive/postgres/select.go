@@ -8,15 +8,24 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/archive/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
 
 // dataColumns are what a selection may ask for beside keys and sizes.
 const dataColumns = "stamped, ephemeral, version, topic, content_topic, meta, rate_limit_proof, payload, checksum"
+
+// The expressions of the index messages_by_topics.
+const (
+	contentDigest = "substr(sha256(content_topic), 1, 7)"
+	topicDigest   = "substr(sha256(topic), 1, 7)"
+	indexedTime   = "timestamp + 0"
+)
 
 // statement returns the SQL of a selection, and its arguments.
 func statement(s archive.Selection) (query string, args []any) {
@@ -25,20 +34,30 @@ func statement(s archive.Selection) (query string, args []any) {
 		args = append(args, v)
 		return "$" + strconv.Itoa(len(args))
 	}
+	byTopics, timestamp := len(s.ContentTopics) > 0 && len(s.Hashes) == 0, "timestamp"
+	if byTopics {
+		timestamp = indexedTime
+	}
 	if s.After != nil {
-		where = append(where, "(timestamp, hash) > ("+arg(s.After.Timestamp)+", "+arg(s.After.Hash[:])+")")
+		where = append(where, "("+timestamp+", hash) > ("+arg(s.After.Timestamp)+", "+arg(s.After.Hash[:])+")")
 	}
 	if s.Before != nil {
-		where = append(where, "(timestamp, hash) < ("+arg(s.Before.Timestamp)+", "+arg(s.Before.Hash[:])+")")
+		where = append(where, "("+timestamp+", hash) < ("+arg(s.Before.Timestamp)+", "+arg(s.Before.Hash[:])+")")
 	}
+	var topic, contentTopics string // parameters
 	if s.Topic != "" {
-		where = append(where, "topic = "+arg([]byte(s.Topic)))
+		topic = arg([]byte(s.Topic))
+		where = append(where, "topic = "+topic)
 	}
 	if len(s.ContentTopics) > 0 {
-		where = append(where, "content_topic = ANY("+arg(values(s.ContentTopics))+")")
+		contentTopics = arg(values(s.ContentTopics))
+		where = append(where, "content_topic = ANY("+contentTopics+")")
 	}
 	if len(s.Hashes) > 0 {
 		where = append(where, "hash = ANY("+arg(values(s.Hashes))+")")
+	}
+	if byTopics {
+		where = append(where, contentDigest+" = c", topicDigest+" = t")
 	}
 	query = "SELECT timestamp, hash"
 	if s.Sizes {
@@ -51,12 +70,27 @@ func statement(s archive.Selection) (query string, args []any) {
 	if len(where) > 0 {
 		query += " WHERE " + strings.Join(where, " AND ")
 	}
-	order := " ORDER BY timestamp, hash LIMIT "
+	order := ", hash LIMIT "
 	if s.Descending {
-		order = " ORDER BY timestamp DESC, hash DESC LIMIT "
+		order = " DESC, hash DESC LIMIT "
 	}
-	query += order + arg(s.Limit)
+	order += arg(s.Limit)
+	query += " ORDER BY " + timestamp + order
+	if byTopics { // a page from each pair of topics, and the first page of these
+		query = pairsSQL(contentTopics, topic) + " SELECT page.* FROM pairs, LATERAL (" + query + ") AS page ORDER BY timestamp" + order
+	}
 	return query, args
+}
+
+// pairsSQL defines the table pairs, with the digests c of content topics and t of pubsub topics, from the
+// names of two parameters. Without topic, it jumps through the index to find those of each content topic.
+func pairsSQL(contentTopics, topic string) string {
+	wanted := "(SELECT DISTINCT " + contentDigest + " AS c FROM unnest(" + contentTopics + "::bytea[]) AS content_topic) AS wanted"
+	if topic != "" {
+		return "WITH pairs (c, t) AS (SELECT c, substr(sha256(" + topic + "), 1, 7) FROM " + wanted + ")"
+	}
+	next := "(SELECT " + topicDigest + " FROM messages WHERE " + contentDigest + " = c AND " + topicDigest + " > t ORDER BY 1 LIMIT 1)"
+	return "WITH RECURSIVE pairs (c, t) AS (SELECT c, ''::bytea FROM " + wanted + " UNION ALL SELECT c, " + next + " FROM pairs WHERE t IS NOT NULL)"
 }
 
 // values returns topics or hashes as the driver takes them.
@@ -79,8 +113,12 @@ func (d *Database) Select(ctx context.Context, s archive.Selection) (found []arc
 	}
 	defer d.mu.RUnlock()
 	query, args := statement(s)
-	err = d.read(ctx, func(ctx context.Context) error {
-		rows, err := d.reader.Query(ctx, query, args...)
+	pool := d.reader
+	if upkeep.Marked(ctx) {
+		pool = d.upkeep
+	}
+	err = d.read(ctx, pool, func(ctx context.Context) error {
+		rows, err := pool.Query(ctx, query, args...)
 		if err != nil {
 			return err
 		}
@@ -100,14 +138,14 @@ func (d *Database) Select(ctx context.Context, s archive.Selection) (found []arc
 	return found, nil
 }
 
-// read calls query, and once more if the server has ended the connection since it was last
+// read calls query, and once more if the server has ended the connection of pool since it was last
 // used, as a restart does to all connections.
-func (d *Database) read(ctx context.Context, query func(context.Context) error) error {
+func (d *Database) read(ctx context.Context, pool *pgxpool.Pool, query func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*d.options.Timeout)
 	defer cancel()
 	err := query(ctx)
 	if err != nil && ctx.Err() == nil && isTransient(err) {
-		d.reader.Reset()
+		pool.Reset()
 		err = query(ctx)
 	}
 	return err
@@ -162,8 +200,8 @@ func (d *Database) Size(ctx context.Context) (size archive.Size, err error) {
 		return size, fmt.Errorf("postgres: size: %w", err)
 	}
 	defer d.mu.RUnlock()
-	err = d.read(ctx, func(ctx context.Context) error {
-		return d.reader.QueryRow(ctx, sizeSQL).Scan(&size.Messages, &size.Bytes)
+	err = d.read(ctx, d.upkeep, func(ctx context.Context) error {
+		return d.upkeep.QueryRow(ctx, sizeSQL).Scan(&size.Messages, &size.Bytes)
 	})
 	if err != nil {
 		return size, fmt.Errorf("postgres: size: %w", err)

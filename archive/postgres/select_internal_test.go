@@ -45,7 +45,7 @@ func TestPlans(t *testing.T) {
 		"keys after":     {archive.Selection{After: key, Limit: 512}, "Index Only Scan using messages_pkey"},
 		"sizes":          {archive.Selection{Sizes: true, Limit: 512}, "Index Only Scan using messages_pkey"},
 		"newest first":   {archive.Selection{Before: key, Descending: true, Data: true, Limit: 20}, "Index Scan Backward using messages_pkey"},
-		"content topics": {archive.Selection{ContentTopics: []string{"/archivetest/1/numbered/proto"}, After: key, Data: true, Limit: 20}, "Index Scan using messages_pkey"},
+		"content topics": {archive.Selection{ContentTopics: []string{"/archivetest/1/numbered/proto"}, After: key, Data: true, Limit: 20}, "Index Scan using messages_by_topics"},
 		"one hash":       {archive.Selection{Hashes: make([]message.Hash, 1), Data: true, Limit: 1}, "Index Scan using messages_hash"},
 		"hashes":         {archive.Selection{Hashes: make([]message.Hash, 50), Data: true, Limit: 50}, "messages_hash"},
 	} {

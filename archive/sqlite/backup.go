@@ -20,7 +20,8 @@ const copyPages = 1024
 // Backup copies an archive into a new file and its folder of payloads, also while a node uses it. The
 // copy has every message whose Insert had returned when Backup began, except for those that the node
 // deletes meanwhile. progress is called with the number of copied bytes and with their total. After an
-// error, and when ctx ends, nothing is left of the copy.
+// error, and when ctx ends, nothing is left of the copy. The copy has the permissions of the archive's
+// file, less the umask.
 //
 // The node is not held up. Its write-ahead log grows while its file is copied: SQLite keeps for a reader
 // what was there when that began.
@@ -46,7 +47,10 @@ func Backup(ctx context.Context, from, to string, progress func(done, total int6
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, d.Close()) }()
+	defer func() {
+		d.frozen = nil // checked below, while the copy can still be given up
+		err = errors.Join(err, d.Close())
+	}()
 	source, err := os.Stat(d.file)
 	if err != nil {
 		return err
@@ -54,17 +58,25 @@ func Backup(ctx context.Context, from, to string, progress func(done, total int6
 
 	// 1. The new folder keeps a second backup out. The file gets its name when all is there.
 	part := to + ".part"
-	if err := os.Mkdir(PayloadDir(to), 0o755); err != nil {
+	mode := source.Mode().Perm() | 0o600
+	if err := os.Mkdir(PayloadDir(to), searchable(mode)); err != nil {
 		return err
+	}
+	removePart := func() {
+		for _, suffix := range []string{"", "-journal", "-wal", "-shm"} {
+			_ = os.Remove(part + suffix)
+		}
 	}
 	defer func() {
 		if err != nil {
 			_ = os.RemoveAll(PayloadDir(to))
 		}
-		for _, suffix := range []string{"", "-journal", "-wal", "-shm"} {
-			_ = os.Remove(part + suffix)
-		}
+		removePart()
 	}()
+	removePart()                                          // of a killed backup
+	if err := os.WriteFile(part, nil, mode); err != nil { // SQLite keeps the mode, also for its log
+		return err
+	}
 
 	// 2. From here on the connection reads the database as it is now.
 	conn, err := d.reader.Conn(ctx)
@@ -86,12 +98,19 @@ func Backup(ctx context.Context, from, to string, progress func(done, total int6
 	if err := c.segments(ctx, d, conn, segments.New(PayloadDir(to))); err != nil {
 		return err
 	}
+	if err := restrict(PayloadDir(to), mode); err != nil {
+		return err
+	}
 
 	// 4. Copy the file, delete the rows whose payloads were deleted meanwhile, and mark it.
 	if err := c.pages(ctx, conn, part); err != nil {
 		return err
 	}
-	if err := finishCopy(ctx, part, d.file); err != nil {
+	original := fileURI(d.file) + "?mode=ro"
+	if d.frozen != nil {
+		original += "&immutable=1"
+	}
+	if err := errors.Join(finishCopy(ctx, part, original), d.checkFrozen()); err != nil {
 		return err
 	}
 	if now, err := os.Stat(d.file); err != nil || !os.SameFile(source, now) || exists(restoringDir(d.file)) {
@@ -109,6 +128,22 @@ func Backup(ctx context.Context, from, to string, progress func(done, total int6
 		return errors.Join(err, os.Remove(to))
 	}
 	return nil
+}
+
+// searchable returns the mode of a folder for files with this mode: who may read may search.
+func searchable(mode fs.FileMode) fs.FileMode { return mode | mode&0o444>>2 }
+
+// restrict takes from the files in a folder the permissions that mode lacks.
+func restrict(folder string, mode fs.FileMode) error {
+	entries, err := os.ReadDir(folder)
+	for _, e := range entries {
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		_ = os.Chmod(filepath.Join(folder, e.Name()), info.Mode().Perm()&mode) // some file systems have no modes
+	}
+	return err
 }
 
 // copying counts the bytes of a backup.
@@ -180,14 +215,14 @@ func (c *copying) pages(ctx context.Context, conn *sql.Conn, to string) error {
 }
 
 // finishCopy deletes rows of a copy whose payloads the node has deleted since: the copy may lack these
-// payloads. Then it marks the copy as a backup. Nobody else may use the copy.
+// payloads. Then it marks the copy as a backup. Nobody else may use the copy. original is a URI.
 func finishCopy(ctx context.Context, file, original string) (err error) {
 	db, err := pool(fileURI(file), 1, Options{}.connection(file))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	if _, err := db.ExecContext(ctx, "ATTACH ? AS original", fileURI(original)+"?mode=ro"); err != nil {
+	if _, err := db.ExecContext(ctx, "ATTACH ? AS original", original); err != nil {
 		return err
 	}
 	_, err = db.ExecContext(ctx, `DELETE FROM messages WHERE segment IS NOT NULL AND NOT EXISTS (SELECT 1 FROM original.messages AS o

@@ -104,7 +104,7 @@ func (d *Database) listsAny(ctx context.Context, keys []message.Key) (bool, erro
 			return false, fmt.Errorf("sqlite: delete: %w", err)
 		}
 	}
-	rows, err := d.reader.QueryContext(ctx, "SELECT timestamp, hash FROM messages WHERE +timestamp IN (SELECT value FROM json_each(?))", string(list))
+	rows, err := d.upkeep.QueryContext(ctx, "SELECT timestamp, hash FROM messages WHERE +timestamp IN (SELECT value FROM json_each(?))", string(list))
 	if err != nil {
 		return false, fmt.Errorf("sqlite: delete: %w", err)
 	}
@@ -133,7 +133,17 @@ const recountSQL = `UPDATE segments SET messages = ifnull(n, 0), bytes = ifnull(
 // deleteDamaged deletes rows that delete did not find by their keys, or could not read or count. If need be it
 // makes the indexes anew, for which inserts wait: a second for each million rows or so.
 func (d *Database) deleteDamaged(ctx context.Context, keys []message.Key) error {
+	if err := d.useSynced(ctx); err != nil {
+		return fmt.Errorf("sqlite: delete corrupt rows: %w", err)
+	}
 	reindexed, err := d.deleteUnread(ctx, keys)
+	if isCorrupt(err) {
+		if err = d.dropUnindexable(ctx); err == nil {
+			reindexed = true
+			_, err = d.deleteUnread(ctx, keys)
+		}
+	}
+	d.mu.RUnlock()
 	if err != nil {
 		return fmt.Errorf("sqlite: delete corrupt rows: %w", err)
 	}
@@ -145,10 +155,6 @@ func (d *Database) deleteDamaged(ctx context.Context, keys []message.Key) error 
 }
 
 func (d *Database) deleteUnread(ctx context.Context, keys []message.Key) (reindexed bool, err error) {
-	if err := d.useSynced(ctx); err != nil {
-		return false, err
-	}
-	defer d.mu.RUnlock()
 	ctx = context.WithoutCancel(ctx) // see statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
@@ -156,7 +162,7 @@ func (d *Database) deleteUnread(ctx context.Context, keys []message.Key) (reinde
 	}
 	defer func() { _ = tx.Rollback() }() // does nothing after the commit
 
-	// 1. Delete the rows without reading more of them than their keys.
+	// 1. Delete the rows without reading more of them than the indexes have.
 	remove := func() (missing int, err error) {
 		for _, k := range keys {
 			result, err := tx.ExecContext(ctx, "DELETE FROM messages WHERE timestamp = ? AND hash = ?", k.Timestamp, k.Hash[:])
@@ -171,7 +177,7 @@ func (d *Database) deleteUnread(ctx context.Context, keys []message.Key) (reinde
 	}
 	missing, err := remove()
 
-	// 2. If an index does not agree with the rows, make both anew. Then each row is found by the key that
+	// 2. If an index does not agree with the rows, make all anew. Then each row is found by the key that
 	// it has, unless that is none.
 	if isCorrupt(err) || err == nil && missing > 0 {
 		reindexed = true

@@ -23,8 +23,11 @@ import (
 // Memory is the name of a database that lives in memory and ends with Close.
 const Memory = ":memory:"
 
-// readers bounds the connections that read a file at one time.
-const readers = 4
+// The connections that read a file at one time.
+const (
+	readers       = 4 // for queries
+	upkeepReaders = 2 // for the retention and for fsyncs, so that neither waits for a query
+)
 
 // Database is an archive backend in one SQLite database. Large payloads are not in rows
 // but in segments: for a file these lie beside it, see package segments.
@@ -32,11 +35,14 @@ type Database struct {
 	name    string // as Open was given it
 	file    string // Memory, or an absolute path without links
 	options Options
-	lock    *os.File // see Options.Exclusive; nil: none
+	lock    *os.File    // see Options.Exclusive; nil: none
+	frozen  fs.FileInfo // of a file that is read without locks, see freezeIfUnwritable; else nil
 
 	*connections // reopen replaces them
 	flusher      flusher
-	lost         int // rows that recover deleted
+	queries      *gate
+	lost         int          // rows that recover deleted
+	stored       atomic.Int64 // bytes of all messages, without the changes of other processes since open
 
 	checkpoints atomic.Int64 // counts the beginning and the end of each
 	markedAt    int64        // checkpoints at the last advanceMark; belongs to whoever holds the writer
@@ -51,7 +57,8 @@ type Database struct {
 type connections struct {
 	log          string  // path of the write-ahead log; "" in memory
 	writer       *sql.DB // exactly one connection
-	reader       *sql.DB // the same as writer in memory
+	reader       *sql.DB // for queries; the same as writer in memory
+	upkeep       *sql.DB // reads for all but queries; the same as writer in memory
 	checkpointer *sql.DB // one connection; nil in memory
 
 	payloads payloadStore     // dir or memory
@@ -65,7 +72,7 @@ type connections struct {
 
 	deleted []segments.Place // deleted payloads whose space was not freed yet
 
-	selects selects // of the reader
+	selects selects // of reader and upkeep
 }
 
 // payloadStore keeps payloads at places that the caller chooses.
@@ -86,7 +93,8 @@ func Open(ctx context.Context, name string) (*Database, error) { return Options{
 // of them with Options.Exclusive. After a loss
 // of power, Open deletes rows without a payload, see [Database.Lost]. It refuses a file
 // that was moved without its payloads or lies beside the log of another file, and one written
-// by a newer release. A file of an earlier release is migrated, or refused with Options.ReadOnly.
+// by a newer release. A file of an earlier release is migrated; Options.ReadOnly reads it as it is,
+// or refuses it.
 func (o Options) Open(ctx context.Context, name string) (*Database, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -94,7 +102,10 @@ func (o Options) Open(ctx context.Context, name string) (*Database, error) {
 	if err := checkSystem(); err != nil && name != Memory {
 		return nil, fmt.Errorf("sqlite: %w", err)
 	}
-	d := &Database{name: name, file: name, options: o.withDefaults()}
+	d := &Database{name: name, file: name, options: o.withDefaults(), queries: newGate(readers)}
+	if name == Memory { // an insert then waits for one statement at most
+		d.queries = newGate(1)
+	}
 	err := CheckName(name)
 	if err == nil && name != Memory {
 		err = d.admit(ctx)
@@ -129,8 +140,10 @@ func (d *Database) admit(ctx context.Context) (err error) {
 	if err := checkNotRestoring(d.file); err != nil {
 		return err
 	}
-	if _, err := os.Stat(d.file); err != nil && d.options.ReadOnly {
-		return err
+	if d.options.ReadOnly {
+		if err := d.freezeIfUnwritable(ctx); err != nil {
+			return err
+		}
 	}
 	if err := checkLog(ctx, d.file, d.options.Logger); err != nil {
 		return err
@@ -140,13 +153,21 @@ func (d *Database) admit(ctx context.Context) (err error) {
 
 // open connects to the database, creates its tables, and makes rows and payloads agree.
 func (d *Database) open(ctx context.Context) error {
-	c, err := connect(d.file, d.options)
+	c, err := connect(d.file, d.options, d.frozen != nil)
 	if err != nil {
 		return err
 	}
 	d.connections = c
-	if err = d.migrate(ctx); err == nil && d.dir != nil && !d.options.ReadOnly {
-		err = d.takeOver(ctx)
+	version, err := d.migrate(ctx, readSchema)
+	if err == nil && d.dir != nil && !d.options.ReadOnly {
+		if err = d.takeOver(ctx); err == nil && version < latestSchema {
+			err = d.addIndexes(ctx, version)
+		}
+	}
+	if err == nil { // also opens a connection for fsyncs, while there are file descriptors
+		var bytes int64
+		err = d.upkeep.QueryRowContext(ctx, "SELECT ifnull(sum(bytes), 0) FROM segments").Scan(&bytes)
+		d.stored.Store(bytes)
 	}
 	if err == nil { // also opens a reader, see release
 		err = d.reader.QueryRowContext(ctx, latestPartitionSQL, d.options.partition).Scan(&d.partitionRows)
@@ -180,21 +201,25 @@ const latestPartitionSQL = `SELECT count(*) FROM
 // symbolic link.
 func PayloadDir(file string) string { return file + ".payloads" }
 
-func connect(file string, o Options) (c *connections, err error) {
+func connect(file string, o Options, frozen bool) (c *connections, err error) {
 	c = new(connections)
 	if file == Memory {
 		c.writer, err = pool(Memory, 1, o.connection(Memory))
 		c.reader, c.memory, c.next = c.writer, segments.NewMemory(), segments.Place{Segment: 1}
-		c.payloads = c.memory
+		c.payloads, c.upkeep = c.memory, c.writer
 		return c, err
 	}
 	c.log, c.dir = file+"-wal", segments.New(PayloadDir(file))
 	c.payloads = c.dir
 	readOnly := o.connection(file, "query_only(1)")
 	readOnly.Set("mode", "ro")
+	readOnly.Del("_journal_mode") // a copy by VACUUM INTO has another, and only a writer can change it
+	if frozen {
+		readOnly.Set("immutable", "1")
+	}
 	if o.ReadOnly {
 		c.reader, err = pool(fileURI(file), readers, readOnly)
-		c.writer, c.checkpointer = c.reader, c.reader
+		c.writer, c.upkeep, c.checkpointer = c.reader, c.reader, c.reader
 		return c, err
 	}
 	// After a failed fsync, the page cache may have what the disk has not.
@@ -208,6 +233,7 @@ func connect(file string, o Options) (c *connections, err error) {
 	}{
 		{&c.writer, 1, o.connection(file)},
 		{&c.reader, readers, readOnly},
+		{&c.upkeep, upkeepReaders, readOnly},
 		{&c.checkpointer, 1, o.connection(file)},
 	} {
 		if *p.pool, err = pool(fileURI(file), p.connections, p.setup); err != nil {
@@ -293,7 +319,7 @@ func (d *Database) Close() error {
 	if err == nil && d.dir != nil && !d.options.ReadOnly {
 		err = d.flush(context.Background(), "TRUNCATE")
 	}
-	err = errors.Join(err, d.release(!errors.Is(err, segments.ErrUnsynced)), d.unlock())
+	err = errors.Join(err, d.release(!errors.Is(err, segments.ErrUnsynced)), d.unlock(), d.checkFrozen())
 	if err != nil {
 		return fmt.Errorf("sqlite: close %q: %w", d.name, err)
 	}
@@ -329,11 +355,11 @@ func (c *connections) release(moveLog bool) error {
 	}
 	if c.dir != nil {
 		if moveLog {
-			err = errors.Join(err, c.reader.Close())
+			err = errors.Join(err, c.reader.Close(), c.upkeep.Close())
 		}
 		err = errors.Join(err, c.checkpointer.Close())
 	}
-	return errors.Join(err, c.writer.Close(), c.reader.Close(), c.payloads.Close())
+	return errors.Join(err, c.writer.Close(), c.reader.Close(), c.upkeep.Close(), c.payloads.Close())
 }
 
 // use reserves d for the caller, who calls d.mu.RUnlock unless it fails.

@@ -1,9 +1,10 @@
 // Package sqlite is an archive backend in one SQLite database, in memory or in a file,
 // through modernc.org/sqlite, which needs no C compiler.
 //
-// A database in memory is one connection and ends with [Database.Close]. A file has one
-// connection that writes, four that read and one that checkpoints, in write-ahead log
-// mode: readers and the writer do not wait for each other. Several processes may have one
+// A database in memory is one connection, on which an insert waits for one statement of a query at
+// most. It ends with [Database.Close]. A file has one
+// connection that writes, one that checkpoints, four for queries and two that read for the retention
+// and for fsyncs, in write-ahead log mode: nothing but a query waits for a query. Several processes may have one
 // file open, and a writer waits up to 10 s for the others. But a file is the archive of
 // one node: a second node would take the first one's messages for its own and not deliver
 // them. So a node opens its file with Options.Exclusive, which a second node cannot do, while
@@ -32,11 +33,14 @@
 // stays because of a few messages, Linux gets the space of the others back; on other systems the
 // files can take up to twice as much after store-sync has fetched many old messages.
 //
+// Options.Pruned sizes the log and the segments in the same way by what the archive holds. When the
+// log has reached its size, new queries wait until the running ones have ended and it can restart.
+//
 // Beside a long reader, as [Backup] and [Database.Check] are, this bound does not hold: the log FILE-wal grows
 // with every insert and delete until the reader ends. Later inserts cut the log off again.
 //
-// Open migrates a file of an earlier release in one transaction, which reads every message and
-// needs free space of up to 1.5 times the size of FILE. There is no downgrade.
+// Open migrates a file of an earlier release, with one transaction for each version. That reads every
+// row and needs free space of up to 1.5 times the size of FILE. There is no downgrade.
 //
 // # Durability
 //
@@ -59,7 +63,9 @@
 // # Costs
 //
 // An insert costs the same however many rows there are. A look-up by hash takes one step
-// for each 32,768 rows. The size of the archive is kept in a table, not counted.
+// for each 32,768 rows. A selection by content topic reads its limit of rows for each pair of content
+// and pubsub topic, and all rows that share the timestamp of the last one. A selection by pubsub topic alone
+// passes over the rows of other topics. The size of the archive is kept in a table, not counted.
 //
 // SQLite copies what is stored in a row, on its way in and out. A payload in a segment is
 // written from the message's own memory, and a batch of 256 KiB or more through one buffer

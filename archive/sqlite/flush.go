@@ -70,6 +70,19 @@ func (f *flusher) start(next job) {
 	}
 }
 
+// startNext starts a job when the running one has ended, and returns a channel that is closed when it
+// ends. It returns nil if no job may start, or if that is left to the timer.
+func (f *flusher) startNext(next job) (done <-chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.idle()
+	if f.stopped || f.err != nil || f.broken != nil {
+		return nil
+	}
+	f.start(next)
+	return f.done
+}
+
 // finish ends the running job. What a failed job has not done stays due.
 func (f *flusher) finish(err error) {
 	f.mu.Lock()
@@ -205,11 +218,11 @@ func (d *Database) flushInBackground(n, segment int64) {
 	if d.dir == nil {
 		return
 	}
-	syncAt := d.options.checkpoint
+	syncAt := d.limits().checkpoint
 	if segment > 0 && d.options.Sync == SyncLater {
 		syncAt = d.options.fsync
 	}
-	next, started := d.flusher.add(n, syncAt, d.options.checkpoint)
+	next, started := d.flusher.add(n, syncAt, d.limits().checkpoint)
 	if started {
 		go d.run(next, segment)
 	}
@@ -235,7 +248,7 @@ func (d *Database) flushOnTime() {
 	f.timer = nil
 	f.idle()
 	next := syncAll
-	if f.waiting[checkpoint] >= d.options.checkpoint {
+	if f.waiting[checkpoint] >= d.limits().checkpoint {
 		next = checkpoint
 	}
 	broken := f.broken != nil
@@ -284,7 +297,8 @@ func (d *Database) run(next job, segment int64) {
 }
 
 // Checkpoint fsyncs all payloads and moves the write-ahead log into the file, as Close
-// does. It does nothing for a database in memory.
+// does. To empty the log it lets the running queries end first; inserts go on meanwhile. It does
+// nothing for a database in memory.
 func (d *Database) Checkpoint(ctx context.Context) error {
 	if err := d.useSynced(ctx); err != nil {
 		return fmt.Errorf("sqlite: checkpoint: %w", err)
@@ -302,6 +316,10 @@ func (d *Database) flushAll(ctx context.Context) error {
 	if d.dir == nil {
 		return nil
 	}
+	if err := d.queries.exclude(ctx); err != nil { // SQLite would wait for them with the write lock
+		return err
+	}
+	defer d.queries.admit()
 	f := &d.flusher
 	f.mu.Lock()
 	f.idle()
@@ -338,9 +356,12 @@ func (d *Database) flush(ctx context.Context, mode string) error {
 	defer cancel()
 	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
 		busy, pages, moved, err := d.moveLog(ctx, d.checkpointer, mode)
-		if err == nil && mode == "PASSIVE" && pages*pageBytes >= d.options.log {
-			// SQLite appends to the log until all of it was moved. Inserts wait while the rest is.
-			busy, pages, moved, err = d.moveLog(context.WithoutCancel(ctx), d.writer, mode)
+		if err == nil && mode == "PASSIVE" && pages*pageBytes >= d.limits().log {
+			// SQLite appends to the log until all of it was moved and nobody reads it. Inserts and
+			// queries wait while the rest is moved.
+			if !d.queries.ifIdle(func() { busy, pages, moved, err = d.moveLog(context.WithoutCancel(ctx), d.writer, mode) }) {
+				d.checkpointAfterQueries()
+			}
 		}
 		switch {
 		case err != nil:
@@ -383,13 +404,13 @@ func (d *Database) moveLog(ctx context.Context, on *sql.DB, mode string) (busy b
 // syncPayloads fsyncs the payloads of all rows. The table synced knows those in front of from;
 // to is behind the last.
 func (d *Database) syncPayloads(ctx context.Context) (from, to segments.Place, err error) {
-	if from, err = synced(ctx, d.reader); err == nil {
-		to, err = scanPlace(d.reader.QueryRowContext(ctx, endSQL))
+	if from, err = synced(ctx, d.upkeep); err == nil {
+		to, err = scanPlace(d.upkeep.QueryRowContext(ctx, endSQL))
 	}
 	if err != nil || from == to {
 		return from, to, err
 	}
-	numbers, err := integers(ctx, d.reader, segmentsSQL, from.Segment, to.Segment)
+	numbers, err := integers(ctx, d.upkeep, segmentsSQL, from.Segment, to.Segment)
 	for _, n := range numbers {
 		if err == nil {
 			err = d.syncSegment(ctx, n)
@@ -408,7 +429,7 @@ func (d *Database) syncSegment(ctx context.Context, n int64) error {
 		err := d.dir.Sync(n)
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrClosed) {
 			var held []int64
-			if held, lookErr = integers(ctx, d.reader, segmentsSQL, n, n); lookErr != nil || len(held) == 0 {
+			if held, lookErr = integers(ctx, d.upkeep, segmentsSQL, n, n); lookErr != nil || len(held) == 0 {
 				return nil
 			}
 		}

@@ -39,7 +39,7 @@ type header struct {
 	previous mark   // application_id: the mark before the last change, or the same as mark
 	cookie   uint32 // schema_version: it never falls within one file, and VACUUM INTO adds 1 in the copy
 	pages    uint32 // size of the database; a transaction that changes it writes page 1
-	migrated bool   // Open would not change the tables; known of a file only
+	migrated bool   // Open would not change the tables before it sets a mark; known of a file only
 }
 
 // kinship is how well a log fits a file.
@@ -216,7 +216,7 @@ func fileHeader(ctx context.Context, file string) (h header, ok bool) {
 	err = db.QueryRowContext(ctx, `SELECT user_version, schema_version, page_count FROM pragma_user_version, pragma_schema_version, pragma_page_count
 		WHERE EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'messages')`).Scan(&h.mark, &h.cookie, &h.pages)
 	var version int64
-	h.migrated = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= latestSchema
+	h.migrated = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= readSchema
 	return h, err == nil
 }
 

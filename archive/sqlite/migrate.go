@@ -5,6 +5,7 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
+	"time"
 
 	"github.com/pressly/goose/v3"
 )
@@ -12,7 +13,8 @@ import (
 // The schema versions that Open accepts.
 const (
 	oldestSchema = 4
-	latestSchema = 5
+	readSchema   = 5 // the oldest that ReadOnly accepts; later ones only add indexes
+	latestSchema = 6
 )
 
 const versionSQL = "SELECT max(version_id) FROM goose_db_version"
@@ -30,7 +32,7 @@ func checkVersion(version int64, readOnly bool) error {
 		remedy = "use the newer release that wrote the file"
 	case version < oldestSchema:
 		remedy = "move the file away, or use the program that made it"
-	case readOnly:
+	case readOnly && version < readSchema:
 		remedy = "start a node on the file once to migrate it"
 	default:
 		return nil
@@ -53,34 +55,60 @@ func probeVersion(ctx context.Context, file string, readOnly bool) error {
 	return checkVersion(version, readOnly)
 }
 
-// migrate creates the tables of a new database and upgrades those of an earlier release. With
-// Options.ReadOnly, both cases are errors.
-func (d *Database) migrate(ctx context.Context) error {
+// migrate creates the tables of a new database, or upgrades those of an earlier release up to
+// target, and returns their version. With Options.ReadOnly it only checks the version.
+func (d *Database) migrate(ctx context.Context, target int64) (version int64, err error) {
 	files, err := fs.Sub(migrations, "migrations")
 	if err != nil {
-		return err
+		return 0, err
 	}
 	p, err := goose.NewProvider(goose.DialectSQLite3, d.writer, files,
 		goose.WithDisableGlobalRegistry(true), goose.WithLogger(goose.NopLogger()))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	for range 5 { // a step fails if another process has just done it
-		var version int64
 		if version, _, err = p.GetVersions(ctx); err != nil {
 			continue
 		}
 		if err := checkVersion(version, d.options.ReadOnly); err != nil || d.options.ReadOnly {
-			return err
+			return version, err
 		}
-		if version == 4 {
+		switch version {
+		case 0:
+			target = latestSchema
+		case 4:
 			if err := d.migrateV4(ctx); err != nil {
-				return fmt.Errorf("migrate from version 4: %w", withRemedy(err))
+				return 0, fmt.Errorf("migrate from version 4: %w", withRemedy(err))
 			}
 		}
-		if _, err = p.Up(ctx); err == nil {
-			return nil
+		if _, err = p.UpTo(ctx, target); err == nil {
+			return max(version, target), nil
+		}
+		if isCorrupt(err) {
+			break
 		}
 	}
-	return fmt.Errorf("create tables: %w", err)
+	return 0, fmt.Errorf("create tables: %w", err)
+}
+
+// addIndexes migrates a file from readSchema on. It follows takeOver, which may refuse the file and
+// must be the first to write to a backup.
+func (d *Database) addIndexes(ctx context.Context, from int64) error {
+	start := time.Now()
+	d.options.Logger.Info("archive builds its index by content topic", "from", from, "to", latestSchema)
+	_, err := d.migrate(ctx, latestSchema)
+	if isCorrupt(err) {
+		if err = d.dropUnindexable(ctx); err == nil {
+			_, err = d.migrate(ctx, latestSchema)
+		}
+	}
+	if err == nil {
+		_, _, _, err = d.moveLog(ctx, d.checkpointer, "TRUNCATE") // the WAL is as large as the index
+	}
+	if err != nil {
+		return fmt.Errorf("migrate from version %d: %w", from, withRemedy(err))
+	}
+	d.options.Logger.Info("archive has built its index by content topic", "took", time.Since(start))
+	return nil
 }

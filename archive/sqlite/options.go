@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -78,13 +79,18 @@ type Options struct {
 	// log of a small archive are small then, so that the files do not take much more. 0: no bound.
 	RetainBytes int64
 
+	// Pruned says that a retention by age or count deletes messages. The segments and the log are then
+	// sized by what the archive holds at the moment, as RetainBytes sizes them by what it may hold.
+	Pruned bool
+
 	// Exclusive refuses a file that another process, or this one, has open with Exclusive.
 	// A node sets it: two of them would share the messages between them. The lock is on
 	// FILE.lock and ends with the process.
 	Exclusive bool
 
 	// ReadOnly opens a file that exists, and changes nothing: Insert and Delete fail. A node may use
-	// the file meanwhile. If none does, an empty log stays beside the file.
+	// the file meanwhile. If none does, an empty log stays beside the file. In a read-only directory
+	// the file is read without locks, and Close returns an error if it has changed.
 	ReadOnly bool
 
 	Logger *slog.Logger // logs migrations, when the disk fails, and when it works again; nil: slog.Default()
@@ -125,12 +131,27 @@ func (o Options) withDefaults() Options {
 	o.fsync = cmp.Or(o.fsync, PartBytes)
 	o.partition = cmp.Or(o.partition, partitionRows)
 	o.log = cmp.Or(o.log, logBytes)
-	if o.RetainBytes > 0 { // a segment and the log together take an eighth at most, with what inserts add beside a checkpoint
-		part := max(o.RetainBytes, 16<<20) / 16
-		o.segment, o.log, o.checkpoint = min(o.segment, part), min(o.log, part/4), min(o.checkpoint, part/8)
-	}
 	return o
 }
+
+// limits are the sizes in bytes that bound what the files take beyond their messages. See segmentBytes,
+// logBytes and checkpointBytes.
+type limits struct{ segment, log, checkpoint int64 }
+
+// limits returns the limits of an archive whose messages have stored bytes.
+func (o *Options) limits(stored int64) limits {
+	size := int64(math.MaxInt64)
+	if o.RetainBytes > 0 {
+		size = max(o.RetainBytes, 16<<20)
+	}
+	if o.Pruned { // nobody has asked for a bound, so smaller limits are not worth their fsyncs
+		size = min(size, max(stored, 128<<20))
+	}
+	part := size / 16 // a segment and the log together take an eighth at most, with what inserts add beside a checkpoint
+	return limits{segment: min(o.segment, part), log: min(o.log, part/4), checkpoint: min(o.checkpoint, part/8)}
+}
+
+func (d *Database) limits() limits { return d.options.limits(d.stored.Load()) }
 
 // connection returns the settings of a connection. The driver sets _busy_timeout (ms)
 // first, since the change to WAL may find the file locked. SQLite checkpoints nothing by
@@ -143,7 +164,9 @@ func (o Options) connection(name string, pragmas ...string) url.Values {
 		settings.Set("_busy_timeout", strconv.FormatInt(busyTimeout.Milliseconds(), 10))
 		settings.Set("_journal_mode", "WAL")
 		// The limit cuts the log off again that has grown beside a long reader.
-		pragmas = append(pragmas, "wal_autocheckpoint(0)", fmt.Sprintf("journal_size_limit(%d)", 2*o.log), "synchronous(NORMAL)")
+		pragmas = append(pragmas, "wal_autocheckpoint(0)", fmt.Sprintf("journal_size_limit(%d)", 2*o.limits(0).log))
+		// Without fullfsync, macOS leaves the data in the drive's cache. Other systems ignore it.
+		pragmas = append(pragmas, "fullfsync(1)", "synchronous(NORMAL)")
 		if o.Sync == SyncEach {
 			pragmas[len(pragmas)-1] = "synchronous(FULL)"
 		}

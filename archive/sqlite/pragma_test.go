@@ -24,12 +24,13 @@ func TestEveryConnectionIsSet(t *testing.T) {
 	}()
 	want := map[string]string{
 		"journal_mode": "wal", "synchronous": "1", "busy_timeout": "10000",
-		"wal_autocheckpoint": "0", "query_only": "0", "page_size": "4096",
+		"wal_autocheckpoint": "0", "query_only": "0", "page_size": "4096", "fullfsync": "1",
 	}
 	requirePragmas(t, d.writer, 1, want)
 	requirePragmas(t, d.checkpointer, 1, want)
 	want["query_only"] = "1"
 	requirePragmas(t, d.reader, readers, want)
+	requirePragmas(t, d.upkeep, upkeepReaders, want)
 }
 
 func TestOptionsSetTheConnections(t *testing.T) {
@@ -101,8 +102,7 @@ func TestReadsUseTheirIndex(t *testing.T) {
 		{archive.Selection{}, "SCAN messages USING COVERING INDEX sqlite_autoindex_messages_1"},
 		{archive.Selection{Descending: true, Topic: "t"}, "SCAN messages USING INDEX sqlite_autoindex_messages_1"},
 		{archive.Selection{After: &key}, "SEARCH messages USING COVERING INDEX sqlite_autoindex_messages_1 ((timestamp,hash)>(?,?))"},
-		{archive.Selection{After: &key, Before: &key, ContentTopics: []string{"a", "b"}, Data: true}, "SEARCH messages USING INDEX sqlite_autoindex_messages_1 ((timestamp,hash)>(?,?) AND (timestamp,hash)<(?,?))"},
-		{archive.Selection{ContentTopics: slices.Repeat([]string{"a"}, 100), Data: true}, "SCAN messages USING INDEX sqlite_autoindex_messages_1"},
+		{archive.Selection{After: &key, Before: &key, Topic: "t", Data: true}, "SEARCH messages USING INDEX sqlite_autoindex_messages_1 ((timestamp,hash)>(?,?) AND (timestamp,hash)<(?,?))"},
 		{archive.Selection{Before: &key, Descending: true, Sizes: true}, "SEARCH messages USING INDEX sqlite_autoindex_messages_1 ((timestamp,hash)<(?,?))"},
 	} {
 		query, args := statement(c.selection)

@@ -293,7 +293,7 @@ func (r *restoration) keepAccess() error {
 		}
 		mode := former.Mode().Perm() | 0o600
 		if e.IsDir() {
-			mode |= mode & 0o444 >> 2 // who may read may search
+			mode = searchable(mode)
 		}
 		_ = os.Chmod(name, mode) // some file systems have no modes
 		if chownLike != nil {

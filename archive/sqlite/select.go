@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"errors"
@@ -30,6 +31,13 @@ func statement(s archive.Selection) (query string, args []any) {
 	add := func(condition string, values ...any) {
 		where, args = append(where, condition), append(args, values...)
 	}
+	from := " FROM messages"
+	if len(s.ContentTopics) > 0 && len(s.Hashes) == 0 {
+		condition, values := topicsCondition(s)
+		add(condition, values...)
+		from += " NOT INDEXED"
+		s.After, s.Before, s.Topic, s.ContentTopics = nil, nil, "", nil
+	}
 	if s.After != nil {
 		add("(timestamp, hash) > (?, ?)", s.After.Timestamp, s.After.Hash[:])
 	}
@@ -46,7 +54,6 @@ func statement(s archive.Selection) (query string, args []any) {
 		}
 		add("content_topic IN (?"+strings.Repeat(", ?", n-1)+")", topics...)
 	}
-	from := " FROM messages"
 	if n := len(s.Hashes); n > 0 {
 		hashes, prefixes := make([]any, n), make([]any, n) // the index has the first 8 bytes
 		for i := range s.Hashes {
@@ -68,11 +75,15 @@ func statement(s archive.Selection) (query string, args []any) {
 	if len(where) > 0 {
 		query += " WHERE " + strings.Join(where, " AND ")
 	}
-	order := " ORDER BY timestamp, hash LIMIT ?"
+	return query + orderBy(s, "timestamp", "hash"), append(args, s.Limit)
+}
+
+// orderBy returns the end of a statement, whose last argument is the limit.
+func orderBy(s archive.Selection, timestamp, hash string) string {
 	if s.Descending {
-		order = " ORDER BY timestamp DESC, hash DESC LIMIT ?"
+		return " ORDER BY " + timestamp + " DESC, " + hash + " DESC LIMIT ?"
 	}
-	return query + order, append(args, s.Limit)
+	return " ORDER BY " + timestamp + ", " + hash + " LIMIT ?"
 }
 
 // selections is how often Select repeats a query because rows were deleted before their
@@ -82,7 +93,7 @@ const selections = 3
 // Select implements archive.Backend. It holds no connection while it reads segments. If
 // rows are deleted meanwhile it selects again. After the last attempt it continues
 // behind the rows that it found, so the result is from more than one moment but as long
-// as if nothing had been deleted.
+// as if nothing had been deleted. So is that of a long search by pubsub topic alone.
 func (d *Database) Select(ctx context.Context, s archive.Selection) (found []archive.Row, err error) {
 	if err := d.use(); err != nil {
 		return nil, fmt.Errorf("sqlite: select: %w", err)
@@ -116,7 +127,7 @@ func (d *Database) Select(ctx context.Context, s archive.Selection) (found []arc
 // selectOnce returns rows with their payloads, also damaged ones. If some rows were deleted
 // before their payload was read, it leaves them out and returns the last key of the query.
 func (d *Database) selectOnce(ctx context.Context, s archive.Selection) (whole []archive.Row, last *message.Key, err error) {
-	rows, places, err := d.queryRows(ctx, s)
+	rows, places, err := d.queryInSteps(ctx, s)
 	if isCorrupt(err) {
 		rows, places, err = d.queryEachRow(ctx, s, err)
 	}
@@ -133,9 +144,12 @@ func (d *Database) selectOnce(ctx context.Context, s archive.Selection) (whole [
 				if d.dir != nil {
 					_ = d.dir.Uncache(at.Segment) // the next read sees the disk
 				}
-				held, lookErr := integers(ctx, d.reader,
-					`SELECT 1 FROM messages WHERE timestamp = ? AND hash = ? AND segment = ? AND "offset" = ?`,
-					row.Key.Timestamp, row.Key.Hash[:], at.Segment, at.Offset)
+				var held []int64
+				lookErr := d.read(ctx, func(db *sql.DB) (err error) {
+					held, err = integers(ctx, db, `SELECT 1 FROM messages WHERE timestamp = ? AND hash = ? AND segment = ? AND "offset" = ?`,
+						row.Key.Timestamp, row.Key.Hash[:], at.Segment, at.Offset)
+					return err
+				})
 				switch {
 				case lookErr != nil: // nobody knows whether the row is damaged
 					err = lookErr
@@ -153,14 +167,74 @@ func (d *Database) selectOnce(ctx context.Context, s archive.Selection) (whole [
 	return whole, last, nil
 }
 
+// stepRows is how many rows one statement passes over in search of a pubsub topic.
+const stepRows = 1024
+
+// lastHash sorts after all others.
+var lastHash = message.Hash(bytes.Repeat([]byte{0xff}, len(message.Hash{})))
+
+// queryInSteps is queryRows in short statements, since the log cannot restart during one. Only a
+// selection by pubsub topic alone has no index and needs several.
+func (d *Database) queryInSteps(ctx context.Context, s archive.Selection) (found []archive.Row, places []segments.Place, err error) {
+	if s.Topic == "" || len(s.ContentTopics) > 0 || len(s.Hashes) > 0 {
+		return d.queryRows(ctx, s)
+	}
+	for {
+		keys := archive.Selection{After: s.After, Before: s.Before, Descending: s.Descending, Limit: 1}
+		query, args := statement(keys)
+		edge, _, err := d.query(ctx, keys, query+" OFFSET ?", append(args, stepRows))
+		if err != nil {
+			return nil, nil, err
+		}
+		step, last := s, true
+		if len(edge) > 0 && !edge[0].Damaged {
+			// The steps meet between two timestamps. A damaged index may return a key outside the bounds.
+			ends, begins := edge[0].Key.Timestamp, edge[0].Key.Timestamp+1
+			if s.Descending {
+				ends, begins = ends-1, ends
+			}
+			below, above := message.Key{Timestamp: ends, Hash: lastHash}, message.Key{Timestamp: begins}
+			last = ends > begins || s.After != nil && s.After.Compare(below) >= 0 || s.Before != nil && s.Before.Compare(above) <= 0
+			switch {
+			case last:
+			case s.Descending:
+				step.After, s.Before = &below, &above
+			default:
+				step.Before, s.After = &above, &below
+			}
+		}
+		rows, at, err := d.queryRows(ctx, step)
+		if err != nil {
+			return nil, nil, err
+		}
+		found, places = append(found, rows...), append(places, at...)
+		if s.Limit -= len(rows); last || s.Limit == 0 {
+			return found, places, nil
+		}
+	}
+}
+
 // queryRows returns rows without the payloads that are in segments, and the places of
 // those.
 func (d *Database) queryRows(ctx context.Context, s archive.Selection) (found []archive.Row, places []segments.Place, err error) {
 	query, args := statement(s)
-	rows, err := d.selects.query(ctx, d.reader, query, args)
-	if err != nil {
-		return nil, nil, err
-	}
+	return d.query(ctx, s, query, args)
+}
+
+// query runs a statement that has the columns of s.
+func (d *Database) query(ctx context.Context, s archive.Selection, query string, args []any) (found []archive.Row, places []segments.Place, err error) {
+	err = d.read(ctx, func(db *sql.DB) error {
+		rows, err := d.selects.query(ctx, db, query, args)
+		if err == nil {
+			found, places, err = scanRows(rows, s)
+		}
+		return err
+	})
+	return found, places, err
+}
+
+// scanRows scans the columns of s and closes rows.
+func scanRows(rows *sql.Rows, s archive.Selection) (found []archive.Row, places []segments.Place, err error) {
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	for rows.Next() {
 		var row archive.Row
@@ -245,19 +319,25 @@ const (
 	maxPrepared = 64
 	// maxPreparedArgs bounds the arguments of such a query: a list of topics or hashes
 	// hardly ever comes again with the same length.
-	maxPreparedArgs = 8
+	maxPreparedArgs = 12
 )
 
 // selects keeps queries prepared from their first use on: SQLite takes longer to prepare
 // one than to read a row.
 type selects struct {
 	mu     sync.Mutex
-	byText map[string]*sql.Stmt
+	byText map[prepared]*sql.Stmt
+}
+
+// prepared names a query of one pool.
+type prepared struct {
+	in   *sql.DB
+	text string
 }
 
 func (s *selects) query(ctx context.Context, in *sql.DB, text string, args []any) (*sql.Rows, error) {
 	s.mu.Lock()
-	stmt, full := s.byText[text], len(s.byText) >= maxPrepared
+	stmt, full := s.byText[prepared{in, text}], len(s.byText) >= maxPrepared
 	s.mu.Unlock()
 	if stmt == nil {
 		if full || len(args) > maxPreparedArgs {
@@ -278,13 +358,13 @@ func (s *selects) prepare(ctx context.Context, in *sql.DB, text string) (*sql.St
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if first := s.byText[text]; first != nil { // another goroutine was faster
+	if first := s.byText[prepared{in, text}]; first != nil { // another goroutine was faster
 		return first, stmt.Close()
 	}
 	if s.byText == nil {
-		s.byText = make(map[string]*sql.Stmt)
+		s.byText = make(map[prepared]*sql.Stmt)
 	}
-	s.byText[text] = stmt
+	s.byText[prepared{in, text}] = stmt
 	return stmt, nil
 }
 
@@ -311,7 +391,7 @@ func (d *Database) Size(ctx context.Context) (size archive.Size, err error) {
 		return size, fmt.Errorf("sqlite: size: %w", err)
 	}
 	defer d.mu.RUnlock()
-	err = d.reader.QueryRowContext(ctx, sizeSQL).Scan(&size.Messages, &size.Bytes)
+	err = d.upkeep.QueryRowContext(ctx, sizeSQL).Scan(&size.Messages, &size.Bytes)
 	if err != nil {
 		return archive.Size{}, fmt.Errorf("sqlite: size: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/archive/internal/upkeep"
 	"github.com/msgpath/msgpath/archive/segments"
 	"github.com/msgpath/msgpath/message"
 )
@@ -81,7 +82,7 @@ func (d *Database) insert(ctx context.Context, rows []archive.Row, stay bool) (f
 	}
 	defer d.mu.RUnlock()
 	b := batch{Database: d, rows: rows, fresh: make([]bool, len(rows)), stay: stay}
-	err = d.flusher.waitForRoom(ctx, 4*d.options.checkpoint)
+	err = d.flusher.waitForRoom(ctx, 4*d.limits().checkpoint)
 	if err == nil {
 		err = d.transact(ctx, func() error { return b.insert(ctx) })
 	}
@@ -96,6 +97,7 @@ func (d *Database) insert(ctx context.Context, rows []archive.Row, stay bool) (f
 	}
 	for _, c := range b.changes {
 		d.partitionRows += c.messages
+		d.stored.Add(c.bytes)
 	}
 	d.flushInBackground(b.placedBytes+d.statements.logged, b.end.Segment)
 	return b.fresh, nil
@@ -229,7 +231,7 @@ func (b *batch) findEnd() error {
 			b.end.Offset = (b.end.Offset + segments.Block - 1) / segments.Block * segments.Block
 		}
 	}
-	if b.end.Offset >= b.options.segment && !b.stay {
+	if b.end.Offset >= b.limits().segment && !b.stay {
 		b.end = segments.Place{Segment: b.end.Segment + 1}
 	}
 	return nil
@@ -260,7 +262,7 @@ func (d *Database) Delete(ctx context.Context, keys []message.Key) error {
 	deleted, err := d.delete(ctx, keys)
 	damaged := isCorrupt(err) || errors.Is(err, errMiscounted)
 	if err == nil && deleted < len(keys) && d.dir != nil {
-		damaged, err = d.listsAny(ctx, keys)
+		damaged, err = d.listsAny(upkeep.Mark(ctx), keys)
 	}
 	if damaged && d.dir != nil {
 		err = d.deleteDamaged(ctx, keys)
@@ -276,10 +278,10 @@ func (d *Database) delete(ctx context.Context, keys []message.Key) (deleted int,
 	defer d.mu.RUnlock()
 	var freed []segments.Place // places of the deleted payloads
 	var emptied []int64        // segments
+	var changes []change
 	err = d.removeEmptied()
 	if err == nil {
 		err = d.transact(ctx, func() error {
-			var changes []change
 			misplaced := false // a row names a place that its payload never had
 			note := func(row []int64) {
 				deleted++
@@ -313,6 +315,9 @@ func (d *Database) delete(ctx context.Context, keys []message.Key) (deleted int,
 	if err != nil {
 		return 0, fmt.Errorf("sqlite: delete %d rows: %w", len(keys), err)
 	}
+	for _, c := range changes {
+		d.stored.Add(c.bytes)
+	}
 	if d.dir == nil {
 		d.memory.Forget(freed...)
 		return deleted, nil
@@ -341,7 +346,7 @@ func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 		bytes += p.Length
 	}
 	// The log first: otherwise a loss of power could bring back rows without their payloads.
-	if bytes > d.options.segment && d.syncLog() == nil {
+	if bytes > d.limits().segment && d.syncLog() == nil {
 		_ = d.dir.Free(d.deleted...) // what is not freed goes with its segment
 		d.deleted = nil
 	}

@@ -190,8 +190,8 @@ func TestSessionEnds(t *testing.T) {
 	}
 	if err := attempt(func(tx pgx.Tx) error {
 		check(t, effect(t.Context(), tx))
-		if _, err := pool.Exec(t.Context(), "SELECT pg_terminate_backend($1, 10000)", tx.Conn().PgConn().PID()); err != nil {
-			t.Error(err)
+		for alive := true; alive; { // PostgreSQL 13 cannot wait for the end
+			check(t, pool.QueryRow(t.Context(), "SELECT pg_terminate_backend($1)", tx.Conn().PgConn().PID()).Scan(&alive))
 		}
 		return nil
 	}); err == nil {

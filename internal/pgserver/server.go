@@ -81,7 +81,7 @@ func (o Options) prepare(ctx context.Context) (*Server, error) {
 		}
 	}
 	initdb := s.command(ctx, "initdb", "--pgdata="+s.Data(), "--username="+role, "--pwfile="+secret,
-		"--auth=scram-sha-256", "--encoding=UTF8", "--locale=C", "--no-sync", "--no-instructions")
+		"--auth=scram-sha-256", "--encoding=UTF8", "--locale=C", "--no-sync")
 	if out, err := initdb.CombinedOutput(); err != nil {
 		return s, fmt.Errorf("initdb: %w\n%s", err, out)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Pooled starts a PgBouncer in transaction mode that ends with t, and returns the URL through it of a
-// database from [Database]. settings are further lines of its configuration.
+// database from [Database]. settings are further lines of its configuration, and may set another pool_mode.
 func Pooled(t testing.TB, direct string, settings ...string) string {
 	t.Helper()
 	requireBouncer(t)

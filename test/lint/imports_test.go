@@ -48,11 +48,13 @@ var rules = map[string]rule{
 
 	"relay": {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: slices.Concat(noRoot, noSQL)},
 
-	"archive":                    {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: noLibp2p},
+	"archive":                    {may: []string{"archive/internal/upkeep", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: noLibp2p},
 	"archive/segments":           {may: []string{"internal/crashpoint"}, never: slices.Concat(noLibp2p, noSQL)},
 	"archive/internal/migration": {may: []string{"archive", "message"}, never: slices.Concat(noLibp2p, []string{sqlite, pgx})},
-	"archive/sqlite":             {may: []string{"archive", "archive/internal/migration", "archive/segments", "counters", "message", "message/pb", "internal/crashpoint", "internal/option"}, never: slices.Concat(noLibp2p, []string{pgx})},
-	"archive/postgres":           {may: []string{"archive", "archive/internal/migration", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{sqlite})},
+	"archive/internal/upkeep":    {never: slices.Concat(noLibp2p, noSQL)},
+	"archive/internal/topictest": {may: []string{"archive", "message", "message/pb"}, never: slices.Concat(noLibp2p, noSQL)},
+	"archive/sqlite":             {may: []string{"archive", "archive/internal/upkeep", "archive/internal/migration", "archive/segments", "counters", "message", "message/pb", "internal/crashpoint", "internal/option"}, never: slices.Concat(noLibp2p, []string{pgx})},
+	"archive/postgres":           {may: []string{"archive", "archive/internal/upkeep", "internal/lifecycle", "archive/internal/migration", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{sqlite})},
 	"archive/archivetest":        {may: []string{"archive", "counters", "message", "message/pb", "internal/crashpoint"}, never: noLibp2p},
 
 	"storesync":            {may: []string{"counters", "message", "message/pb", "storesync/negentropy"}, never: slices.Concat(noLibp2p, noSQL)},

@@ -25,13 +25,14 @@ const (
 	sqlite4, postgres2 = "c9d9362/archive-4.db", "c9d9362/archive-2.sql"
 	sqlite5, postgres3 = "a993f02/archive-5.db", "a993f02/archive-3.sql"
 	postgres4          = "postgres-4/archive-4.sql"
+	sqlite6, postgres5 = "topics/archive-6.db", "topics/archive-5.sql"
 
 	fixtureMessages = 20
 )
 
 var (
 	oldArchives = []string{sqlite4, postgres2}
-	archives    = []string{sqlite4, postgres2, sqlite5, postgres3, postgres4}
+	archives    = []string{sqlite4, postgres2, sqlite5, postgres3, postgres4, sqlite6, postgres5}
 )
 
 func (d database) open(ctx context.Context, readOnly bool) (archive.Backend, error) {
@@ -61,12 +62,16 @@ func (d database) backend(t *testing.T) archive.Backend {
 func (d database) versionTable() string { return d.dialect("goose_db_version", "messages_version") }
 
 // checkAnswers opens d and compares its query results with those of the release that wrote the fixture.
-func checkAnswers(ctx context.Context, fixture string, d database) (err error) {
+func checkAnswers(ctx context.Context, fixture string, d database) error {
+	return checkAnswersOf(ctx, fixture, d, false)
+}
+
+func checkAnswersOf(ctx context.Context, fixture string, d database, readOnly bool) (err error) {
 	answers, err := os.ReadFile(filepath.Join("testdata", filepath.Dir(fixture), "answers.jsonl"))
 	if err != nil {
 		return err
 	}
-	b, err := d.open(ctx, false)
+	b, err := d.open(ctx, readOnly)
 	if err != nil {
 		return err
 	}

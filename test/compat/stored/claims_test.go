@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/archive"
-	"github.com/msgpath/msgpath/archive/archivetest"
 	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/message"
 )
@@ -24,7 +23,9 @@ func (d database) join(t *testing.T, hash message.Algorithm) error {
 // The hash of an archive of any release is recorded, and outlasts its messages.
 func TestHashIsKept(t *testing.T) {
 	eachDatabase(t, []string{postgres2, postgres3, postgres4}, func(t *testing.T, fixture string, d database) {
-		if fixture != postgres4 {
+		if fixture == postgres4 { // it has recorded its hash
+			must(t, d.openAndClose(t.Context(), false))
+		} else {
 			must(t, d.join(t, message.Blake3))
 		}
 		d.exec(t, "DELETE FROM messages")
@@ -32,7 +33,8 @@ func TestHashIsKept(t *testing.T) {
 	})
 }
 
-// Version 4 only adds tables. So version 3 is read as it is, and its nodes go on after the migration.
+// Later versions only add tables and an index. So version 3 is read as it is, and its nodes go on during
+// and after the migration.
 func TestRollingUpgrade(t *testing.T) {
 	eachDatabase(t, []string{postgres3}, func(t *testing.T, _ string, d database) {
 		before := d.snapshot(t)
@@ -46,18 +48,24 @@ func TestRollingUpgrade(t *testing.T) {
 
 		db := d.connect(t)
 		defer db.Close()
-		old, err := db.Begin() // the migration must not wait for it
+		const insert = `INSERT INTO messages (timestamp, hash, stamped, size, checksum, topic, content_topic, payload)
+			VALUES (0, sha256($1), FALSE, 0, 0, '', '', '')`
+		old, err := db.Begin() // the build of the index waits for it, and so is still under way below
 		must(t, err)
-		insert, err := old.Prepare(`INSERT INTO messages (timestamp, hash, stamped, size, checksum, topic, content_topic, payload)
-			VALUES (0, $1, FALSE, 0, 0, '', '', '')`)
+		_, err = old.Exec(insert, []byte("before"))
 		must(t, err)
-		for i := range uint64(2) {
-			hash := archivetest.Numbered(i, 0, 8).Key.Hash
-			_, err = insert.Exec(hash[:])
-			must(t, err)
-			must(t, d.join(t, message.Blake3))
+		joined := make(chan error, 1)
+		go func() { joined <- d.join(t, message.Blake3) }()
+		for waits := false; !waits && len(joined) == 0; {
+			must(t, db.QueryRow(`SELECT EXISTS (SELECT FROM pg_stat_activity
+				WHERE datname = current_database() AND wait_event_type = 'Lock')`).Scan(&waits))
 		}
+		_, err = db.Exec(insert, []byte("meanwhile"))
+		must(t, err)
 		must(t, old.Commit())
+		must(t, <-joined)
+		_, err = db.Exec(insert, []byte("after"))
+		must(t, err)
 	})
 }
 

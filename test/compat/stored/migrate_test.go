@@ -3,8 +3,10 @@ package stored
 import (
 	"bytes"
 	"crypto/rand"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,8 +30,9 @@ func TestReadOnlyDoesNotMigrate(t *testing.T) {
 }
 
 func TestConcurrentMigrations(t *testing.T) {
-	eachDatabase(t, oldArchives, func(t *testing.T, fixture string, d database) {
-		next := d.query(t, "SELECT max(id) + "+d.dialect("1", "2")+" FROM "+d.versionTable()) // one for each later version
+	laterVersions := map[string]string{sqlite4: "2", sqlite5: "1", postgres2: "3", postgres4: "1"}
+	eachDatabase(t, slices.Collect(maps.Keys(laterVersions)), func(t *testing.T, fixture string, d database) {
+		next := d.query(t, "SELECT max(id) + "+laterVersions[fixture]+" FROM "+d.versionTable())
 		var nodes errgroup.Group
 		for range 4 {
 			nodes.Go(func() error { return checkAnswers(t.Context(), fixture, d) })

@@ -1,0 +1,123 @@
+package topictest
+
+import (
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+const shard0, shard1, shard2 = "/waku/2/rs/0/0", "/waku/2/rs/0/1", "/waku/2/rs/0/2"
+
+func room(i int) string { return fmt.Sprintf("/chat/1/room%d/proto", i) }
+
+// long is a content topic that does not fit into a page of an index, not even compressed.
+var long = func() string {
+	var text strings.Builder
+	for text.Len() < 10_000 {
+		text.WriteString(rand.Text())
+	}
+	return text.String()
+}()
+
+// Fill inserts the rows from number from up to to into each backend. They are in 10 rooms on two shards, and
+// three have each timestamp. Rare topics have only a few of the first rows.
+func Fill(t testing.TB, from, to int, backends ...archive.Backend) {
+	t.Helper()
+	for ; from < to; from += 5000 {
+		var rows []archive.Row
+		for i := from; i < min(from+5000, to); i++ {
+			topic, m := [...]string{shard0, shard1}[i/10%2], &pb.WakuMessage{
+				Payload: fmt.Appendf(nil, "%200d", i), ContentTopic: room(i % 10), Timestamp: new(int64(i / 3)),
+			}
+			switch {
+			case i < 3:
+				m.ContentTopic = "/rare"
+			case i == 3:
+				m.ContentTopic = long
+			case i < 7:
+				topic = shard2
+			}
+			rows = append(rows, archive.Row{Key: message.Key{Timestamp: m.GetTimestamp(), Hash: message.Blake3.Sum(topic, m)}, Topic: topic, Message: m})
+		}
+		for _, b := range backends {
+			if _, err := b.Insert(t.Context(), rows); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+// Selections returns selections by content topic, by name. Each has the same number of rows in every
+// archive of 2,000 rows or more.
+func Selections() map[string]archive.Selection {
+	all := map[string]archive.Selection{
+		"absent":       {Topic: shard0, ContentTopics: []string{"/absent"}},
+		"rare":         {Topic: shard0, ContentTopics: []string{"/rare"}},
+		"long":         {ContentTopics: []string{long}},
+		"common":       {Topic: shard0, ContentTopics: []string{room(4)}},
+		"wrong-shard":  {Topic: shard2, ContentTopics: []string{room(4)}},
+		"any-shard":    {ContentTopics: []string{room(4)}},
+		"several":      {ContentTopics: []string{room(4), "/rare", room(5), "/absent", room(4)}},
+		"between-keys": {ContentTopics: []string{room(4)}, After: &message.Key{Timestamp: 300, Hash: message.Hash{0x80}}, Before: &message.Key{Timestamp: 330}},
+	}
+	both := make(map[string]archive.Selection)
+	for name, s := range all {
+		s.Data, s.Limit = true, archive.DefaultPage+1
+		both[name+"/forward"] = s
+		s.Descending = true
+		both[name+"/backward"] = s
+	}
+	return both
+}
+
+// RequireSame fails unless b selects the same keys as model.
+func RequireSame(t *testing.T, b, model archive.Backend, s archive.Selection) {
+	t.Helper()
+	got, err := b.Select(t.Context(), s)
+	want, modelErr := model.Select(t.Context(), s)
+	if err != nil || modelErr != nil || !slices.EqualFunc(got, want, func(a, b archive.Row) bool { return a.Key == b.Key && !a.Damaged }) {
+		t.Errorf("%.200v: %d rows, %v, which differ from the model's %d, %v", s, len(got), err, len(want), modelErr)
+	}
+}
+
+// RequireCostOfPage fills b, and fails if a selection returns wrong rows, or reads more than twice as
+// many pages at ten times as many rows. pages returns what one selection reads.
+func RequireCostOfPage(t *testing.T, b archive.Backend, pages func(archive.Selection) int) {
+	const small = 2000
+	model, before := archive.NewMemory(), make(map[string]int)
+	Fill(t, 0, small, b, model)
+	for name, s := range Selections() {
+		before[name] = pages(s)
+	}
+	Fill(t, small, 10*small, b, model)
+	for name, s := range Selections() {
+		RequireSame(t, b, model, s)
+		if after := pages(s); after == 0 || after > 2*before[name] {
+			t.Errorf("%s read %d pages of %d rows and %d pages of ten times as many", name, before[name], small, after)
+		}
+	}
+}
+
+// Benchmark measures each selection at 100,000 and at 1,000,000 rows.
+func Benchmark(b *testing.B, backend archive.Backend) {
+	filled := 0
+	for _, rows := range []int{100_000, 1_000_000} {
+		Fill(b, filled, rows, backend)
+		filled = rows
+		for name, s := range Selections() {
+			b.Run(fmt.Sprintf("%s/rows=%d", name, rows), func(b *testing.B) {
+				for b.Loop() {
+					if _, err := backend.Select(b.Context(), s); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,15 @@
+// Package upkeep marks the reads that an archive makes for itself, for retention and repair. Inserts
+// wait for these reads, so a backend must not queue them behind the queries of clients.
+//
+// The mark is in the context, so that it passes through every wrapper of a backend.
+package upkeep
+
+import "context"
+
+type key struct{}
+
+// Mark returns ctx with the mark.
+func Mark(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, key{}) }
+
+// Marked reports whether ctx has the mark.
+func Marked(ctx context.Context) bool { return ctx.Value(key{}) != nil }

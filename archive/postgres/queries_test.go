@@ -1,0 +1,135 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/archive/internal/topictest"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func opened(t testing.TB, o Options, url string) *Database {
+	t.Helper()
+	d, err := o.Open(t.Context(), url)
+	noError(t, err)
+	t.Cleanup(func() { noError(t, d.Close()) })
+	return d
+}
+
+// Queries that never end have every connection, and 24 clients wait behind them. The archive stores and
+// applies its retention all the same. Afterwards each client gets its answer.
+func TestQueriesForRareTopics(t *testing.T) {
+	const messages, size, retained = 200, 5000, 50 * 5000
+	d := opened(t, Options{Timeout: time.Hour}, postgrestest.Database(t))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only ends a test that has failed
+	defer cancel()
+	a, err := archive.New(d, archive.Options{Retention: archive.Retention{Bytes: retained, Age: time.Hour}, PruneAfter: make(chan struct{})})
+	noError(t, err)
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer cancel()
+	for range DefaultReaders {
+		query, err := d.reader.Begin(ctx)
+		noError(t, err)
+		defer func() { _ = query.Rollback(t.Context()) }()
+		_, err = query.Exec(ctx, "SELECT FROM messages")
+		noError(t, err)
+	}
+	all.Go(func() { _ = a.Run(ctx) })
+	for i := range 24 {
+		all.Go(func() {
+			page, err := a.Query(t.Context(), archive.Query{Topic: archivetest.Topic, ContentTopics: []string{fmt.Sprint("/rare/", i)}})
+			if err != nil || len(page.Rows) > 0 {
+				t.Errorf("client %d: %v, %v", i, page, err)
+			}
+		})
+	}
+
+	for i := range int64(messages) {
+		m := &pb.WakuMessage{Payload: make([]byte, size), ContentTopic: "/common", Timestamp: &i}
+		env, err := message.Seal(counters.Set{}, message.Format{}, archivetest.Topic, m, counters.Site{})
+		noError(t, err)
+		noError(t, a.Store(ctx, env))
+	}
+	noError(t, a.Flush(ctx))
+	if s := a.Stats(); s.Stored != messages || s.Pruned == 0 {
+		t.Errorf("%+v, want all stored, and room made for them", s)
+	}
+	noError(t, a.Prune(ctx))
+	if kept, err := d.Size(ctx); err != nil || kept.Bytes > retained {
+		t.Errorf("kept %+v, %v, want at most %d bytes", kept, err, retained)
+	}
+}
+
+// The cost must not depend on what the planner knows about the topics.
+func TestQueryCostsItsPage(t *testing.T) {
+	for name, prepare := range map[string]string{"without statistics": "", "with statistics": "ANALYZE messages"} {
+		t.Run(name, func(t *testing.T) {
+			d := opened(t, Options{Timeout: time.Hour}, postgrestest.Database(t))
+			_, err := d.writer.Exec(t.Context(), "ALTER TABLE messages SET (autovacuum_enabled = FALSE)")
+			noError(t, err)
+			analyzed := archive.Size{}
+			topictest.RequireCostOfPage(t, d, func(s archive.Selection) int {
+				size, err := d.Size(t.Context())
+				noError(t, err)
+				if size != analyzed {
+					_, err = d.writer.Exec(t.Context(), prepare)
+					noError(t, err)
+					analyzed = size
+				}
+				var plans []struct {
+					Plan struct {
+						Hit  int `json:"Shared Hit Blocks"`
+						Read int `json:"Shared Read Blocks"`
+					}
+				}
+				query, args := statement(s)
+				noError(t, d.reader.QueryRow(t.Context(), "EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) "+query, args...).Scan(&plans))
+				return plans[0].Plan.Hit + plans[0].Plan.Read
+			})
+		})
+	}
+}
+
+func BenchmarkTopics(b *testing.B) {
+	topictest.Benchmark(b, opened(b, Options{}, postgrestest.Database(b)))
+}
+
+// PgBouncer, with its default settings but for the mode, refuses most startup parameters.
+func TestSessionPooler(t *testing.T) {
+	direct := postgrestest.Database(t)
+	_, err := opened(t, Options{}, direct).writer.Exec(t.Context(), "CREATE SCHEMA other")
+	noError(t, err)
+	url := postgrestest.Pooled(t, direct, "pool_mode = session") + "&search_path=other"
+	for range 2 { // the second node gets the server connections of the first
+		d, model := opened(t, Options{}, url), archive.NewMemory()
+		noError(t, d.Join(t.Context(), message.Blake3, archive.Retention{Count: 1000}))
+		topictest.Fill(t, 0, 100, d, model)
+		topictest.RequireSame(t, d, model, topictest.Selections()["several/forward"])
+		if wait, err := d.MayPrune(t.Context()); wait != 0 || err != nil {
+			t.Errorf("may prune after %v, %v", wait, err)
+		}
+		var settings string
+		noError(t, d.writer.QueryRow(t.Context(), `SELECT concat_ws(' ', current_schema(), current_setting('statement_timeout'),
+			current_setting('idle_in_transaction_session_timeout'))`).Scan(&settings))
+		if want := "other 10s 10s"; settings != want {
+			t.Errorf("settings %q, want %q", settings, want)
+		}
+		noError(t, d.Close())
+	}
+}

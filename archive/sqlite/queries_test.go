@@ -1,0 +1,159 @@
+package sqlite
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// holdQuery begins a query that reads the database until end is called.
+func holdQuery(t *testing.T, d *Database) (end func()) {
+	t.Helper()
+	began, ending, ended := make(chan error, 1), make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		began <- d.read(t.Context(), func(db *sql.DB) error {
+			rows, err := db.Query("SELECT number FROM partitions")
+			if err != nil {
+				return err
+			}
+			began <- nil
+			<-ending
+			return rows.Close()
+		})
+	}()
+	must(t, <-began)
+	end = sync.OnceFunc(func() { close(ending); <-ended })
+	t.Cleanup(end)
+	return end
+}
+
+// Queries that never end have every connection, and 24 clients wait behind them. The archive stores,
+// fsyncs, checkpoints and applies its retention all the same. Afterwards each client gets its answer.
+func TestQueriesForRareTopics(t *testing.T) {
+	t.Parallel()
+	const messages, size, retained = 200, 5000, 50 * 5000
+	d := openFile(t, Options{checkpoint: 64 << 10, log: 64 << 10}, newName(t))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only ends a test that has failed
+	defer cancel()
+	a, err := archive.New(d, archive.Options{Retention: archive.Retention{Bytes: retained, Age: time.Hour}, PruneAfter: make(chan struct{})})
+	must(t, err)
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer cancel()
+	for range readers {
+		defer holdQuery(t, d)()
+	}
+	all.Go(func() { _ = a.Run(ctx) })
+	for i := range 24 {
+		all.Go(func() {
+			page, err := a.Query(t.Context(), archive.Query{Topic: archivetest.Topic, ContentTopics: []string{fmt.Sprint("/rare/", i)}})
+			if err != nil || len(page.Rows) > 0 {
+				t.Errorf("client %d: %v, %v", i, page, err)
+			}
+		})
+	}
+
+	before := d.checkpoints.Load()
+	for i := range int64(messages) {
+		m := &pb.WakuMessage{Payload: make([]byte, size), ContentTopic: "/common", Timestamp: &i}
+		env, err := message.Seal(counters.Set{}, message.Format{}, archivetest.Topic, m, counters.Site{})
+		must(t, err)
+		must(t, a.Store(ctx, env))
+	}
+	must(t, a.Flush(ctx))
+	must(t, d.Fsync(ctx))
+	if s := a.Stats(); s.Stored != messages || s.Pruned == 0 || d.checkpoints.Load() == before {
+		t.Errorf("%+v and %d checkpoints, want all stored, room made for them, and checkpoints", s, (d.checkpoints.Load()-before)/2)
+	}
+	must(t, a.Prune(ctx))
+	if kept, err := d.Size(ctx); err != nil || kept.Bytes > retained {
+		t.Errorf("kept %+v, %v, want at most %d bytes", kept, err, retained)
+	}
+}
+
+// Each query begins before the one before it ends, as with a few busy clients. SQLite alone would never
+// restart the log.
+func TestLogBesideOverlappingQueries(t *testing.T) {
+	t.Parallel()
+	const limit = 256 << 10
+	d := openFile(t, Options{log: limit, checkpoint: limit / 2}, newName(t))
+	end, most := holdQuery(t, d), int64(0)
+	for i := range 200 { // about 20 times the limit
+		mustInsert(t, d, []archive.Row{archivetest.Numbered(uint64(i), int64(i), 100)})
+		must(t, d.flusher.wait())
+		most = max(most, onDisk(t, d.log))
+		if d.queries.wanted.Load() { // the next query would wait
+			for end(); d.queries.wanted.Load(); {
+				runtime.Gosched()
+			}
+		}
+		next := holdQuery(t, d)
+		end()
+		end = next
+	}
+	if most > 2*limit {
+		t.Errorf("the log took %d bytes, want at most %d", most, 2*limit)
+	}
+}
+
+// Checkpoint has to outlast the running queries, but must not hold the write lock meanwhile.
+func TestInsertBesideCheckpointAndQuery(t *testing.T) {
+	d := openFile(t, Options{}, newName(t))
+	end, done := holdQuery(t, d), make(chan error, 1)
+	go func() { done <- d.Checkpoint(t.Context()) }()
+	for len(done) == 0 && d.queries.running.TryAcquire(1) { // until it waits
+		d.queries.running.Release(1)
+		runtime.Gosched()
+	}
+	mustInsert(t, d, placed(3))
+	must(t, d.Fsync(t.Context()))
+	end()
+	must(t, <-done)
+}
+
+// With a retention by count or age, the files shrink and grow with the messages that are kept.
+func TestFilesOfAPrunedArchive(t *testing.T) {
+	single(t)
+	t.Parallel()
+	const size, kept, batch = 150_000, 100, 10 // 15 MB
+	name := newName(t)
+	d := openFile(t, Options{Pruned: true}, name)
+	a, err := archive.New(d, archive.Options{Retention: archive.Retention{Count: kept}})
+	must(t, err)
+	most, row := int64(0), archivetest.Numbered(0, 0, size)
+	for i := range 4 * kept / batch {
+		rows := make([]archive.Row, batch)
+		for j := range rows {
+			row.Key.Timestamp++
+			row.Key.Hash[0], row.Key.Hash[1] = byte(i), byte(j)
+			rows[j] = row
+		}
+		mustInsert(t, d, rows)
+		must(t, d.flusher.wait())
+		must(t, a.Prune(t.Context()))
+		most = max(most, onDisk(t, filepath.Dir(name)))
+	}
+	if most > 2*kept*size {
+		t.Errorf("%d bytes of messages took %d on the disk, want at most twice as many", kept*size, most)
+	}
+	stored, err := d.Size(t.Context())
+	must(t, err)
+	if again := openFile(t, Options{}, name); d.stored.Load() != stored.Bytes || again.stored.Load() != stored.Bytes {
+		t.Errorf("the limits are for %d bytes, and %d after Open, want %d", d.stored.Load(), again.stored.Load(), stored.Bytes)
+	}
+	if got, want := d.options.limits(10<<30), (limits{segmentBytes, logBytes, checkpointBytes}); got != want {
+		t.Errorf("limits of a large archive: %+v, want %+v", got, want)
+	}
+}

@@ -1,0 +1,97 @@
+package sqlite
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"testing"
+
+	"github.com/msgpath/msgpath/archive/archivetest"
+)
+
+// large has its payload in a segment.
+var large = archivetest.Numbered(100, 100, InlineBytes)
+
+// withoutWriting calls work while dir is read-only. Root could write there, so its thread accesses files
+// as nobody meanwhile.
+func withoutWriting(t *testing.T, dir string, work func()) {
+	t.Helper()
+	must(t, os.Chmod(filepath.Dir(dir), 0o755))
+	must(t, os.Chmod(dir, 0o555))
+	defer func() { must(t, os.Chmod(dir, 0o755)) }()
+	if os.Geteuid() == 0 {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		must(t, syscall.Setfsuid(65534))
+		defer func() { must(t, syscall.Setfsuid(0)) }()
+	}
+	if os.WriteFile(filepath.Join(dir, "probe"), nil, 0o600) == nil {
+		t.Fatal("the directory can be written")
+	}
+	work()
+}
+
+func TestReadOnlyDirectory(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0o022))
+	live, copied, rows := newName(t), newName(t), append(mixed(1, 9), large)
+	d := openFile(t, Options{}, live)
+	mustInsert(t, d, rows)
+	backup, crashed := backupOf(t, live), copyOf(t, live)
+	must(t, os.Chmod(filepath.Dir(copied), 0o777))
+	var reader *Database
+	withoutWriting(t, filepath.Dir(backup), func() {
+		must(t, Backup(t.Context(), backup, copied, noProgress))
+		reader = openFile(t, Options{ReadOnly: true}, backup)
+		if n := len(requireIntact(t, reader)); n != len(rows) {
+			t.Errorf("%d messages, want %d", n, len(rows))
+		}
+	})
+	requireRows(t, copied, rows)
+
+	mustInsert(t, openFile(t, Options{}, backup), mixed(10, 1)) // its owner starts a node
+	requireError(t, reader.Close(), "was changed while it was read")
+
+	must(t, os.Chmod(crashed, 0o644))
+	must(t, os.Chmod(crashed+"-wal", 0o644))
+	must(t, os.RemoveAll(crashed+"-shm"))
+	withoutWriting(t, filepath.Dir(crashed), func() { // without its log the file lacks messages
+		_, err := Options{ReadOnly: true}.Open(t.Context(), crashed)
+		requireError(t, err, "copy the archive to a writable one")
+	})
+}
+
+// VACUUM INTO writes a file that is not in WAL mode.
+func TestReadOnlyVacuumedCopy(t *testing.T) {
+	vacuumed := newName(t)
+	d := openFile(t, Options{}, newName(t))
+	insertInRows(t, d, 0, 1)
+	copiers["VACUUM INTO"](t, d, vacuumed)
+	requireUnchanged(t, vacuumed, func() {
+		for _, name := range []string{vacuumed, backupOf(t, vacuumed)} {
+			reader := openFile(t, Options{ReadOnly: true}, name)
+			if got, want := len(requireIntact(t, reader)), len(requireIntact(t, d)); got != want || got == 0 {
+				t.Errorf("%d messages, want %d", got, want)
+			}
+			must(t, reader.Close())
+		}
+	})
+}
+
+func TestBackupKeepsPermissions(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0o022))
+	live := newName(t)
+	mustInsert(t, openFile(t, Options{}, live), append(mixed(1, 9), large))
+	for file, folder := range map[fs.FileMode]fs.FileMode{0o600: 0o700, 0o640: 0o750, 0o644: 0o755} {
+		must(t, os.Chmod(live, file))
+		backup := backupOf(t, live)
+		for name, want := range map[string]fs.FileMode{backup: file, PayloadDir(backup): folder, PayloadDir(backup) + "/00000001": file} {
+			info, err := os.Stat(name)
+			must(t, err)
+			if got := info.Mode().Perm(); got != want {
+				t.Errorf("%s has mode %v, want %v", name, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package sqlite
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"strings"
+
+	"github.com/msgpath/msgpath/archive"
+)
+
+// topicsCondition returns the condition for the rows of a selection with content topics, and its
+// arguments. It takes a page from each pair of topics in messages_by_topics, and the first page of these.
+// Without a pubsub topic, it jumps through the index to find those of each content topic.
+//
+// Topics are compared once more in the row itself, since the disk may have damaged the index.
+func topicsCondition(s archive.Selection) (condition string, args []any) {
+	for _, t := range s.ContentTopics {
+		args = append(args, t)
+	}
+	pairs := `SELECT column1, (SELECT min(topic) FROM messages WHERE content_topic = column1) FROM wanted
+	UNION ALL SELECT c, (SELECT min(topic) FROM messages WHERE content_topic = c AND topic > t) FROM pairs WHERE t IS NOT NULL`
+	if s.Topic != "" {
+		pairs, args = "SELECT column1, ? FROM wanted", append(args, s.Topic)
+	}
+	var bounds string
+	if k := s.After; k != nil {
+		bounds += " AND entry.timestamp >= ? AND (stored.timestamp, stored.hash) > (?, ?)"
+		args = append(args, k.Timestamp, k.Timestamp, k.Hash[:])
+	}
+	if k := s.Before; k != nil {
+		bounds += " AND entry.timestamp <= ? AND (stored.timestamp, stored.hash) < (?, ?)"
+		args = append(args, k.Timestamp, k.Timestamp, k.Hash[:])
+	}
+	return `rowid IN (WITH RECURSIVE wanted AS (SELECT DISTINCT column1 FROM (VALUES (?)` + strings.Repeat(", (?)", len(s.ContentTopics)-1) + `)),
+	pairs (c, t) AS (` + pairs + `)
+	SELECT page.rowid FROM pairs CROSS JOIN messages AS page NOT INDEXED ON page.rowid IN (
+		SELECT entry.rowid FROM messages AS entry CROSS JOIN messages AS stored NOT INDEXED ON stored.rowid = entry.rowid
+		WHERE entry.content_topic = c AND entry.topic = t AND +stored.content_topic = c AND +stored.topic = t` + bounds +
+		orderBy(s, "entry.timestamp", "stored.hash") + `)` + orderBy(s, "page.timestamp", "page.hash") + `)`, append(args, s.Limit, s.Limit)
+}
+
+// dropUnindexable deletes the rows whose topics SQLite cannot read. Such a row can neither enter
+// messages_by_topics nor be deleted from it, so that index, if it exists, is made anew.
+func (d *Database) dropUnindexable(ctx context.Context) error {
+	ctx = context.WithoutCancel(ctx) // see statements
+	rowids, err := unindexable(ctx, d.upkeep)
+	if err != nil || len(rowids) == 0 {
+		return err
+	}
+	tx, err := d.writer.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }() // does nothing after the commit
+	var create string
+	err = tx.QueryRow("SELECT sql FROM sqlite_schema WHERE name = 'messages_by_topics'").Scan(&create)
+	if err != nil && !errors.Is(err, sql.ErrNoRows) {
+		return err
+	}
+	if _, err := tx.Exec("DROP INDEX IF EXISTS messages_by_topics"); err != nil {
+		return err
+	}
+	for _, rowid := range rowids {
+		if _, err := tx.Exec("DELETE FROM messages WHERE rowid = ?", rowid); err != nil {
+			return err
+		}
+	}
+	if create != "" {
+		if _, err := tx.Exec(create); err != nil {
+			return err
+		}
+	}
+	if _, err := tx.Exec(recountSQL); err != nil && !isCorrupt(err) { // see deleteUnread
+		return err
+	}
+	if err := tx.Commit(); err != nil {
+		return d.flusher.note(err)
+	}
+	d.options.Logger.Warn("archive deleted rows whose topics the disk has made unreadable", "rows", len(rowids))
+	return nil
+}
+
+// unindexable returns the rows whose topics SQLite cannot read.
+func unindexable(ctx context.Context, db *sql.DB) (rowids []int64, err error) {
+	for last := int64(0); ; rowids = append(rowids, last) {
+		rows, err := db.QueryContext(ctx, "SELECT rowid FROM messages NOT INDEXED WHERE rowid > ? AND topic || content_topic || 'x' <> ''", last)
+		if err == nil {
+			for err == nil && rows.Next() {
+				err = rows.Scan(&last)
+			}
+			err = errors.Join(err, rows.Err(), rows.Close())
+		}
+		if !isCorrupt(err) {
+			return rowids, err
+		}
+		// This fails too if a page is corrupt and not just one record.
+		if err := db.QueryRowContext(ctx, "SELECT min(rowid) FROM messages WHERE rowid > ?", last).Scan(&last); err != nil {
+			return nil, err
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package sqlite
+
+import (
+	"bytes"
+	"os"
+	"testing"
+
+	"modernc.org/sqlite"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/archive/internal/topictest"
+	"github.com/msgpath/msgpath/message"
+)
+
+func TestQueryCostsItsPage(t *testing.T) {
+	single(t)
+	t.Parallel()
+	d := openFile(t, Options{}, newName(t))
+	d.reader.SetMaxOpenConns(1)
+	pagesSinceLastCall := func() (pages int) {
+		conn, err := d.reader.Conn(t.Context())
+		must(t, err)
+		defer func() { _ = conn.Close() }()
+		for _, counter := range []sqlite.DBStatusOp{sqlite.DBStatusCacheHit, sqlite.DBStatusCacheMiss} {
+			must(t, conn.Raw(func(c any) error {
+				n, _, err := c.(sqlite.DBStatus).Status(counter, true)
+				pages += n
+				return err
+			}))
+		}
+		return pages
+	}
+	topictest.RequireCostOfPage(t, d, func(s archive.Selection) int {
+		pagesSinceLastCall()
+		_, err := d.Select(t.Context(), s)
+		must(t, err)
+		return pagesSinceLastCall()
+	})
+}
+
+func BenchmarkTopics(b *testing.B) {
+	d, err := Open(b.Context(), b.TempDir()+"/archive.db")
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer func() { _ = d.Close() }()
+	topictest.Benchmark(b, d)
+}
+
+// No row is missed or repeated where two steps meet, also among equal timestamps.
+func TestSearchInSteps(t *testing.T) {
+	t.Parallel()
+	d, model := openFile(t, Options{}, Memory), archive.NewMemory()
+	topictest.Fill(t, 0, 3*stepRows, d, model)
+	for _, topic := range []string{"/waku/2/rs/0/0", "/waku/2/rs/0/2", "/absent"} {
+		for _, s := range []archive.Selection{
+			{Limit: 3 * stepRows},
+			{Limit: stepRows},
+			{Limit: 3 * stepRows, After: &message.Key{Timestamp: 1, Hash: message.Hash{0x80}}, Before: &message.Key{Timestamp: 900, Hash: message.Hash{0x80}}},
+		} {
+			for _, s.Descending = range []bool{false, true} {
+				s.Topic = topic
+				topictest.RequireSame(t, d, model, s)
+			}
+		}
+	}
+}
+
+// A row whose topics cannot be read stops neither the retention nor the migration that adds the index.
+func TestUnreadableTopics(t *testing.T) {
+	for name, statements := range map[string]string{
+		"delete":  "VACUUM", // removes stale copies of records
+		"migrate": "DROP INDEX messages_by_topics; DELETE FROM goose_db_version WHERE version_id = 6; VACUUM",
+	} {
+		t.Run(name, func(t *testing.T) {
+			file, rows := newName(t), []archive.Row{archivetest.Numbered(1, 1, 8), archivetest.Numbered(2, 2, 8), archivetest.Numbered(3, 3, 8)}
+			d := openFile(t, Options{}, file)
+			mustInsert(t, d, rows)
+			must(t, d.Close())
+			asEarlierRelease(t, file, statements)()
+			data, err := os.ReadFile(file)
+			must(t, err)
+			const hashType, zeroType, topicType = 12 + 2*32, 8, 13 + 2*len(archivetest.Topic) // serial types in a record's header
+			header := []byte{hashType, zeroType, byte(topicType)}
+			if n := bytes.Count(data, header); n != len(rows) {
+				t.Fatalf("found %d records", n)
+			}
+			at := bytes.Index(data, header)   // of the last row: a page fills from its end
+			data[at+2], data[at+3] = 127, 127 // both topics together are longer than the record
+			must(t, os.WriteFile(file, data, 0o600))
+
+			d = openFile(t, Options{}, file)
+			if name == "delete" {
+				mustDelete(t, d, rows[2:])
+			}
+			requireHolds(t, d, rows[:2])
+			indexes, err := integers(t.Context(), d.reader, "SELECT 1 FROM sqlite_schema WHERE name = 'messages_by_topics'")
+			must(t, err)
+			if findings, err := d.Check(t.Context()); err != nil || len(findings) > 0 || len(indexes) != 1 {
+				t.Errorf("findings %q, %v, and %d indexes by topics", findings, err, len(indexes))
+			}
+		})
+	}
+}
