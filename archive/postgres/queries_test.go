@@ -12,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/archive/internal/topictest"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -80,6 +81,9 @@ func TestQueriesForRareTopics(t *testing.T) {
 func TestQueryCostsItsPage(t *testing.T) {
 	for name, prepare := range map[string]string{"without statistics": "", "with statistics": "ANALYZE messages"} {
 		t.Run(name, func(t *testing.T) {
+			if prepare == "" {
+				testutil.Slow(t)
+			}
 			d := opened(t, Options{Timeout: time.Hour}, postgrestest.Database(t))
 			_, err := d.writer.Exec(t.Context(), "ALTER TABLE messages SET (autovacuum_enabled = FALSE)")
 			noError(t, err)
