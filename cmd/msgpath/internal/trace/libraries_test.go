@@ -117,10 +117,10 @@ func TestStability(t *testing.T) {
 						checkVerdicts(t, first, more, diff.Options{}, verdict.ExitFailed)
 						continue
 					}
-					for _, series := range first.Series() {
-						if result, text := compare(t, only(first, series.Path), only(more, series.Path), diff.Options{StrictAllocs: true}); result.Exit != verdict.ExitFailed {
-							t.Errorf("%s, %s: one more allocation passes: %s", series.Name(), size, text)
-						}
+					if result, text := compare(t, first, more, diff.Options{StrictAllocs: true}); result.Exit != verdict.ExitFailed {
+						t.Errorf("%s: one more allocation passes: %s", size, text)
+					} else {
+						t.Log(result.Causes[0].Sentence)
 					}
 				}
 			}
