@@ -101,13 +101,13 @@ func (r *Result) judgeTraced(l Limit, s *subject) {
 		return
 	case evidence.ByBytes:
 		_, r.Metric = evidence.MetricsOf(event)
-		r.Allowed = "at most " + verdict.FormatValue(r.Metric, high)
+		r.written, r.Allowed = "", "at most "+verdict.FormatValue(r.Metric, high)
 	default:
 		r.Allowed = "at most " + count(by.Of(before))
 	}
 	r.At, r.Sources = r.behind(s.run, s.base)
 	if by == evidence.BySteady && math.Abs(worst.Count-worst.Steady) > 0.01 {
-		r.Metric = "steady " + r.Metric
+		r.Metric, r.written = "steady "+r.Metric, ""
 	}
 	if r.Status = Failed; l.Warn {
 		r.Status = Warning
