@@ -169,8 +169,8 @@ func TestManual(t *testing.T) {
 	check(t, s.program.Wait())
 }
 
-// TestKilled kills the program as soon as the broker has received the invoice of the last order, which the outbox
-// has seldom noted by then. It goes on until some invoices were published twice.
+// TestKilled kills the program as soon as the broker has received the invoice of the last order, whatever the outbox
+// has noted by then. In the first round triggers keep it from noting any, so that all are published twice.
 func TestKilled(t *testing.T) {
 	s := newSystem(t)
 	published, err := s.conn.SubscribeSync("invoices") // sees what JetStream drops too
@@ -186,10 +186,11 @@ func TestKilled(t *testing.T) {
 		}
 		seen[string(m.Data)] = true
 	}
-	for round := 0; round < 5 || repeated == 0; round++ {
-		if round == 100 {
-			t.Fatal("no kill has hit between a publication and its commit")
-		}
+	const ifOutgoing = ".queue IN (SELECT id FROM delivery_queues WHERE outgoing) BEGIN SELECT RAISE(IGNORE); END;"
+	_, err = s.db.Exec("CREATE TRIGGER keep BEFORE DELETE ON delivery_work WHEN OLD" + ifOutgoing +
+		"CREATE TRIGGER forget BEFORE INSERT ON delivery_completed WHEN NEW" + ifOutgoing)
+	check(t, err)
+	for range 5 {
 		first := len(want)
 		post := func(answer string) {
 			for n := first; n < first+20; n++ {
@@ -202,15 +203,19 @@ func TestKilled(t *testing.T) {
 			want = append(want, fmt.Sprintf(`{"order": %d}`, first+n))
 		}
 		post("200 accepted\n")
-		for !seen[want[len(want)-1]] {
+		for len(seen) < 20 || !seen[want[len(want)-1]] {
 			next()
 		}
 		check(t, s.program.Process.Kill())
 		_ = s.program.Wait()
-		_, err := s.db.Exec("UPDATE delivery_work SET available_at = 0") // instead of a minute's wait for the leases
+		// The update saves a minute's wait for the leases.
+		_, err := s.db.Exec("DROP TRIGGER IF EXISTS keep; DROP TRIGGER IF EXISTS forget; UPDATE delivery_work SET available_at = 0")
 		check(t, err)
 		s.restart()
 		post("200 duplicate\n")
+	}
+	for repeated < 20 {
+		next()
 	}
 	if got := s.announced(); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
 		t.Errorf("the stream has %d invoices, want each of %d once: %q", len(got), len(want), got)
