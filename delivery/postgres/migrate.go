@@ -26,9 +26,8 @@ const (
 	lockPatience    = 300 * time.Millisecond
 	maxMigratePause = 5 * time.Second // between two tries to get the locks
 
-	// together is the last version that shares a transaction with those before it. Each later one has its own:
-	// a put locks the receipts and then the work, and a handler that enqueues does it the other way round, so
-	// a transaction that needs both would never get them beside busy processes.
+	// together is the last version that shares a transaction with those before it. Each later one has its own,
+	// so that the tables are not locked while it reads all messages.
 	together = 5
 )
 
@@ -57,7 +56,8 @@ func (d *store[Tx]) Migrate(ctx context.Context) error {
 			return fmt.Errorf("postgres: migrate: %w", explain(err))
 		}
 		if lifecycle.Sleep(ctx, pause) != nil {
-			return fmt.Errorf("postgres: migrate: wait for a transaction that has locked the tables, such as a backup (see pg_locks): %w: %w", ctx.Err(), err)
+			return fmt.Errorf("postgres: migrate: wait for transactions that have locked the tables (see pg_locks): "+
+				"let a backup finish, or pause the workers if slow handlers enqueue: %w: %w", ctx.Err(), err)
 		}
 		pause = min(2*pause, maxMigratePause)
 	}

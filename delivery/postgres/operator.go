@@ -49,16 +49,22 @@ const (
 	)
 	INSERT INTO delivery_history (message, attempt, what, reason) SELECT id, 0, 'retried', $3::text FROM retried RETURNING message`
 
-	discardSQL = `WITH discarded AS (
+	// noteCompletedSQL follows a common table expression called completed, with ids of the queue $1.
+	noteCompletedSQL = `, noted AS (
+		INSERT INTO delivery_completions (queue, ids) SELECT $1::bigint, array_agg(id ORDER BY id) FROM completed HAVING count(*) > 0
+	) `
+
+	discardSQL = `WITH completed AS (
 		DELETE FROM delivery_work WHERE queue = $1::bigint AND id = ANY ($2::bigint[]) AND available_at = 'infinity' RETURNING id
-	)
-	INSERT INTO delivery_history (message, attempt, what, reason) SELECT id, 0, 'discarded', $3::text FROM discarded RETURNING message`
+	)` + noteCompletedSQL + `
+	INSERT INTO delivery_history (message, attempt, what, reason) SELECT id, 0, 'discarded', $3::text FROM completed RETURNING message`
 
 	countSQL = `SELECT (SELECT count(*) FROM delivery_receipts WHERE queue = $1::bigint AND NOT reserved) - count(*),
 		(SELECT count(*) FROM delivery_messages WHERE queue = $1::bigint) - count(*) FROM delivery_work WHERE queue = $1::bigint`
 
-	removeSQL = `DELETE FROM delivery_work WHERE id IN (
-		SELECT id FROM delivery_work WHERE queue = $1::bigint AND id = ANY ($2::bigint[]) ORDER BY id FOR UPDATE) RETURNING id`
+	removeSQL = `WITH completed AS (DELETE FROM delivery_work WHERE id IN (
+		SELECT id FROM delivery_work WHERE queue = $1::bigint AND id = ANY ($2::bigint[]) ORDER BY id FOR UPDATE) RETURNING id
+	)` + noteCompletedSQL + `SELECT id FROM completed`
 
 	missingSQL = `SELECT n - 1 FROM unnest($2::bytea[]) WITH ORDINALITY AS i (identity, n)
 		WHERE NOT EXISTS (SELECT FROM delivery_receipts r WHERE r.queue = $1::bigint AND r.identity = i.identity) ORDER BY n`

@@ -104,7 +104,8 @@ CREATE FUNCTION public.delivery_complete(token bigint, ids bigint[]) RETURNS voi
     SET search_path TO 'public', 'pg_temp'
     AS $$
 BEGIN
-    DELETE FROM delivery_work WHERE id = ANY (ids) AND fence = token;
+    WITH done AS (DELETE FROM delivery_work WHERE id = ANY (ids) AND fence = token RETURNING queue, id)
+    INSERT INTO delivery_completions (queue, ids) SELECT queue, array_agg(id ORDER BY id) FROM done GROUP BY queue;
 END
 $$;
 CREATE FUNCTION public.delivery_hold(token bigint, ids bigint[]) RETURNS SETOF bigint
@@ -119,15 +120,6 @@ CREATE FUNCTION public.delivery_hold(token bigint, ids bigint[]) RETURNS SETOF b
 BEGIN
     -- All transactions that wait for locks take them in the order of ids, and so cannot deadlock.
     RETURN QUERY SELECT id FROM delivery_work WHERE id = ANY (ids) AND fence = token ORDER BY id FOR UPDATE;
-END
-$$;
-CREATE FUNCTION public.delivery_note_completions() RETURNS trigger
-    LANGUAGE plpgsql
-    SET search_path TO 'public', 'pg_temp'
-    AS $$
-BEGIN
-    INSERT INTO delivery_completions (queue, ids) SELECT queue, array_agg(id) FROM completed GROUP BY queue;
-    RETURN NULL;
 END
 $$;
 CREATE FUNCTION public.delivery_open(VARIADIC functions regproc[]) RETURNS void
@@ -191,7 +183,17 @@ BEGIN
         room := room - least(cardinality(old), room);
         EXIT WHEN room = 0;
     END LOOP;
-    RETURN most - room;
+    -- Earlier versions complete some messages without a row: those that a peer confirms, and those whose handler
+    -- ran during the migration. Such a message is recognised once no row has an id as low as its own. Its age
+    -- counts from its arrival, as it does in those versions.
+    old := ARRAY(SELECT m.id FROM delivery_messages m
+        WHERE m.queue = of_queue AND m.at < before
+            AND m.id < coalesce((SELECT ids[1] FROM delivery_completions WHERE queue = of_queue ORDER BY ids[1] LIMIT 1), 9223372036854775807)
+            AND (SELECT TRUE FROM delivery_work w WHERE w.id = m.id) IS NULL
+        ORDER BY m.id LIMIT room FOR UPDATE SKIP LOCKED);
+    DELETE FROM delivery_messages WHERE queue = of_queue AND id = ANY (old);
+    DELETE FROM delivery_history WHERE message = ANY (old);
+    RETURN most - room + cardinality(old);
 END
 $$;
 CREATE FUNCTION public.delivery_put(of_queue bigint, identities bytea[], tenants bytea[], fingerprints bytea[], topics bytea[], datas bytea[]) RETURNS TABLE(id bigint, at timestamp with time zone, fingerprint bytea, dead boolean)
@@ -393,7 +395,8 @@ BEGIN
             result := set_config('tcp_user_timeout', milliseconds::TEXT, TRUE);
         END IF;
     END IF;
-    DELETE FROM delivery_work WHERE id = message AND fence = token;
+    WITH done AS (DELETE FROM delivery_work WHERE id = message AND fence = token RETURNING queue)
+    INSERT INTO delivery_completions (queue, ids) SELECT queue, ARRAY[message] FROM done;
     IF NOT FOUND THEN
         RAISE 'message % is no longer leased to this worker', message USING ERRCODE = 'MP001';
     END IF;
@@ -496,60 +499,60 @@ CREATE TABLE public.delivery_work (
     tenant bytea NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000', autovacuum_vacuum_cost_delay='0');
-INSERT INTO public.delivery_completions VALUES (1, '2026-12-26 11:41:48.828841+00', '{1}');
-INSERT INTO public.delivery_history OVERRIDING SYSTEM VALUE VALUES (2, 1, '2026-12-26 11:41:48.83035+00', 1, 'dead', 'no such customer');
-INSERT INTO public.delivery_history OVERRIDING SYSTEM VALUE VALUES (3, 2, '2026-12-26 11:41:48.830595+00', 1, 'failed', 'timeout');
-INSERT INTO public.delivery_messages VALUES (1, 1, '2026-12-26 11:41:48.795242+00', '\x17979cfe362a00006d15ec24975228372c6833405b09b489a42467aa66049c3a', '\x6f7264657273', '\x0a09636f6d706c6574656412122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
-INSERT INTO public.delivery_messages VALUES (1, 2, '2026-12-26 11:41:48.801635+00', '\x17979cfe362a000003eedc658bad4dbec3388bb7334c79cdfcbdf5c37715a175', '\x6f7264657273', '\x0a046465616412122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
-INSERT INTO public.delivery_messages VALUES (1, 3, '2026-12-26 11:41:48.805897+00', '\x17979cfe362a0000f6fd22c2e0a76c3fde5d56d312ccf2c75b9e4c493216d026', '\x6f7264657273', '\x0a077265747269656412122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
-INSERT INTO public.delivery_messages VALUES (1, 4, '2026-12-26 11:41:48.807465+00', '\x17979cfe362a00004d0ff387fcc30aca1b2cc0324fc62258c8d4ed365ed55d99', '\x6f7264657273', '\x0a0770656e64696e6712122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
-INSERT INTO public.delivery_messages VALUES (2, 5, '2026-12-26 11:41:48.811397+00', '\x17979cfe362a000075e5f44bd834f958652157be6acdb0eaa943eecf047a79df', '\x6f7264657273', '\x0a086f7574676f696e6712122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
-INSERT INTO public.delivery_messages VALUES (4, 6, '2026-12-26 11:41:48.872319+00', '\xd8289d9bc34a30a1833a32a31d5dedced61a57d5c7731ae4b2a0e24fa0783d72', '\x6f7264657273', '\x0a06616e6e61203112122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
-INSERT INTO public.delivery_messages VALUES (4, 7, '2026-12-26 11:41:48.884455+00', '\x34e2339d0b9ec3dfe796501018c33235d2caa94d3186b49c30ede996ae93ab8d', '\x6f7264657273', '\x0a06616e6e61203212122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', NULL);
-INSERT INTO public.delivery_messages VALUES (4, 8, '2026-12-26 11:41:48.892129+00', '\x5d6ba58e5c0319cfb255058e3a5ad6cebd71f5456e34badd7e5a3d51cc9327d5', '\x6f7264657273', '\x0a0662657274203212122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', NULL);
-INSERT INTO public.delivery_messages VALUES (4, 9, '2026-12-26 11:41:48.900279+00', '\x17979cfe362a00003a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', '\x6f7264657273', '\x0a06616e6e61203312122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
-INSERT INTO public.delivery_messages VALUES (4, 10, '2026-12-26 11:41:48.906221+00', '\x6f9550560148299fa9ac720ffa1e60b68b0d06517850956fb4b4167b06db718c', '\x6f7264657273', '\x0a06616e6e61203412122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, '\x6576656e742d34');
-INSERT INTO public.delivery_messages VALUES (5, 11, '2026-12-26 11:41:48.908115+00', '\x07800fee98402ae578e0398e7cebe4b66c8b3f82067dab5bcc79787c802b6b19', '\x6f7264657273', '\x0a06616e6e61203512122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, '\x726571756573742d35');
-INSERT INTO public.delivery_queues OVERRIDING SYSTEM VALUE VALUES (1, 'billing', false, '2026-12-26 11:41:48.78894+00', false, '00:00:00', '2026-12-26 11:41:48.788785+00', '2026-12-26 11:41:48.788785+00', '2026-12-26 11:41:48.788785+00', '', '');
-INSERT INTO public.delivery_queues OVERRIDING SYSTEM VALUE VALUES (2, 'billing', true, '2026-12-26 11:41:48.791754+00', false, '00:00:00', '2026-12-26 11:41:48.791685+00', '2026-12-26 11:41:48.791685+00', '2026-12-26 11:41:48.791685+00', '', '');
-INSERT INTO public.delivery_queues OVERRIDING SYSTEM VALUE VALUES (4, 'keys', false, '2026-12-26 11:41:48.866752+00', false, '00:00:00', '2026-12-26 11:41:48.866577+00', '2026-12-26 11:41:48.866577+00', '2026-12-26 11:41:48.866577+00', '', '');
-INSERT INTO public.delivery_queues OVERRIDING SYSTEM VALUE VALUES (5, 'keys', true, '2026-12-26 11:41:48.869055+00', false, '00:00:00', '2026-12-26 11:41:48.868994+00', '2026-12-26 11:41:48.868994+00', '2026-12-26 11:41:48.868994+00', '', '');
-INSERT INTO public.delivery_receipts VALUES (1, '\x17979cfe362a00006d15ec24975228372c6833405b09b489a42467aa66049c3a', '\x', '\x49d1326bb2d7550a6d15ec24975228372c6833405b09b489a42467aa66049c3a', 1, '2026-12-26 11:41:48.795242+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (1, '\x17979cfe362a000003eedc658bad4dbec3388bb7334c79cdfcbdf5c37715a175', '\x', '\x5bb7b8f54dcb323c03eedc658bad4dbec3388bb7334c79cdfcbdf5c37715a175', 2, '2026-12-26 11:41:48.801635+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (1, '\x17979cfe362a0000f6fd22c2e0a76c3fde5d56d312ccf2c75b9e4c493216d026', '\x', '\x6fbdf8640ef44555f6fd22c2e0a76c3fde5d56d312ccf2c75b9e4c493216d026', 3, '2026-12-26 11:41:48.805897+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (1, '\x17979cfe362a00004d0ff387fcc30aca1b2cc0324fc62258c8d4ed365ed55d99', '\x', '\x9580cf36e37aab894d0ff387fcc30aca1b2cc0324fc62258c8d4ed365ed55d99', 4, '2026-12-26 11:41:48.807465+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (2, '\x17979cfe362a000075e5f44bd834f958652157be6acdb0eaa943eecf047a79df', '\x6f7264657273', '\x67b392edac75993475e5f44bd834f958652157be6acdb0eaa943eecf047a79df', 5, '2026-12-26 11:41:48.811397+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a000051af0f18ffa1237d301df937ddd1b885ff7aa25901014069', '\x', '\x20bb8481d35979e251af0f18ffa1237d301df937ddd1b885ff7aa25901014069', 6, '2026-12-26 11:41:48.872319+00', true, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\xd8289d9bc34a30a1833a32a31d5dedced61a57d5c7731ae4b2a0e24fa0783d72', '\x', '\xce6186aaab933306b41c238ca151988f32affc1826ff0f05dfc5abde63f9c93a', 6, '2026-12-26 11:41:48.872319+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a000035872f22f50eb849f39a133e37cc43383207c44e70ce552a', '\x', '\xb0875c4cd54acad035872f22f50eb849f39a133e37cc43383207c44e70ce552a', 7, '2026-12-26 11:41:48.884455+00', true, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', '\x', '\xb816f9e6a1749df141fbaf294f2e63f35160430ae447d230d93c97257fe7f65e', 7, '2026-12-26 11:41:48.884455+00', true, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', '\x616e6e61', '\xb816f9e6a1749df141fbaf294f2e63f35160430ae447d230d93c97257fe7f65e', 7, '2026-12-26 11:41:48.884455+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a00004a34ed8acb2eca8b823b6ac16afd56b12cc0486510c183ce', '\x', '\x0bfdb5dc28776dc34a34ed8acb2eca8b823b6ac16afd56b12cc0486510c183ce', 8, '2026-12-26 11:41:48.892129+00', true, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', '\x62657274', '\x3cb24e535ab8434ef708285aa1317aa9d0d87569e6df943f2763ed46718b0faa', 8, '2026-12-26 11:41:48.892129+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a00003a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', '\x', '\x33a2efff041eb0ee3a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', 9, '2026-12-26 11:41:48.900279+00', true, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a00003a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', '\x616e6e61', '\x33a2efff041eb0ee3a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', 9, '2026-12-26 11:41:48.900279+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a00003014cb2fbbd6b0040d0ed0859986421c9fed10b51bbe02d8', '\x', '\x7c7f2591cb1ef5f23014cb2fbbd6b0040d0ed0859986421c9fed10b51bbe02d8', 10, '2026-12-26 11:41:48.906221+00', true, true);
-INSERT INTO public.delivery_receipts VALUES (4, '\x6f9550560148299fa9ac720ffa1e60b68b0d06517850956fb4b4167b06db718c', '\x', '\x525f0ea6e5000abe9d39cd122374b5bac605d3efbca1eb6f8a602cca937048f7', 10, '2026-12-26 11:41:48.906221+00', false, false);
-INSERT INTO public.delivery_receipts VALUES (5, '\x17979cfe362a000003966c977bba628fe08122d5b5cc871775d9a5453e9cec0e', '\x6f7264657273', '\x78cd542a780c670603966c977bba628fe08122d5b5cc871775d9a5453e9cec0e', 11, '2026-12-26 11:41:48.908115+00', true, true);
-INSERT INTO public.delivery_receipts VALUES (5, '\x07800fee98402ae578e0398e7cebe4b66c8b3f82067dab5bcc79787c802b6b19', '\x6f7264657273', '\x4601b7eeec2f70e851a0a78eec0dba964b3b4f7ed6dae689df9b4615133411d6', 11, '2026-12-26 11:41:48.908115+00', false, false);
-INSERT INTO public.delivery_version VALUES (1, 0, true, '2026-12-26 11:41:48.650899');
-INSERT INTO public.delivery_version VALUES (2, 1, true, '2026-12-26 11:41:48.650899');
-INSERT INTO public.delivery_version VALUES (3, 2, true, '2026-12-26 11:41:48.650899');
-INSERT INTO public.delivery_version VALUES (4, 3, true, '2026-12-26 11:41:48.650899');
-INSERT INTO public.delivery_version VALUES (5, 4, true, '2026-12-26 11:41:48.650899');
-INSERT INTO public.delivery_version VALUES (6, 5, true, '2026-12-26 11:41:48.650899');
-INSERT INTO public.delivery_version VALUES (7, 6, true, '2026-12-26 11:41:48.650899');
-INSERT INTO public.delivery_version VALUES (8, 7, true, '2026-12-26 11:41:48.650899');
-INSERT INTO public.delivery_work VALUES (4, 1, '2026-12-26 11:41:48.807465+00', 0, 0, true, false, '\x');
-INSERT INTO public.delivery_work VALUES (5, 2, '2026-12-26 11:41:48.811397+00', 0, 0, true, false, '\x6f7264657273');
+INSERT INTO public.delivery_completions VALUES (1, '2026-12-26 12:47:40.066251+00', '{1}');
+INSERT INTO public.delivery_history OVERRIDING SYSTEM VALUE VALUES (2, 1, '2026-12-26 12:47:40.06925+00', 1, 'dead', 'no such customer');
+INSERT INTO public.delivery_history OVERRIDING SYSTEM VALUE VALUES (3, 2, '2026-12-26 12:47:40.069534+00', 1, 'failed', 'timeout');
+INSERT INTO public.delivery_messages VALUES (1, 1, '2026-12-26 12:47:40.02375+00', '\x17979cfe362a00006d15ec24975228372c6833405b09b489a42467aa66049c3a', '\x6f7264657273', '\x0a09636f6d706c6574656412122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
+INSERT INTO public.delivery_messages VALUES (1, 2, '2026-12-26 12:47:40.032498+00', '\x17979cfe362a000003eedc658bad4dbec3388bb7334c79cdfcbdf5c37715a175', '\x6f7264657273', '\x0a046465616412122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
+INSERT INTO public.delivery_messages VALUES (1, 3, '2026-12-26 12:47:40.0348+00', '\x17979cfe362a0000f6fd22c2e0a76c3fde5d56d312ccf2c75b9e4c493216d026', '\x6f7264657273', '\x0a077265747269656412122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
+INSERT INTO public.delivery_messages VALUES (1, 4, '2026-12-26 12:47:40.037545+00', '\x17979cfe362a00004d0ff387fcc30aca1b2cc0324fc62258c8d4ed365ed55d99', '\x6f7264657273', '\x0a0770656e64696e6712122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
+INSERT INTO public.delivery_messages VALUES (2, 5, '2026-12-26 12:47:40.039347+00', '\x17979cfe362a000075e5f44bd834f958652157be6acdb0eaa943eecf047a79df', '\x6f7264657273', '\x0a086f7574676f696e6712122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
+INSERT INTO public.delivery_messages VALUES (4, 6, '2026-12-26 12:47:40.237192+00', '\xd8289d9bc34a30a1833a32a31d5dedced61a57d5c7731ae4b2a0e24fa0783d72', '\x6f7264657273', '\x0a06616e6e61203112122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
+INSERT INTO public.delivery_messages VALUES (4, 7, '2026-12-26 12:47:40.286118+00', '\x34e2339d0b9ec3dfe796501018c33235d2caa94d3186b49c30ede996ae93ab8d', '\x6f7264657273', '\x0a06616e6e61203212122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', NULL);
+INSERT INTO public.delivery_messages VALUES (4, 8, '2026-12-26 12:47:40.300413+00', '\x5d6ba58e5c0319cfb255058e3a5ad6cebd71f5456e34badd7e5a3d51cc9327d5', '\x6f7264657273', '\x0a0662657274203212122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', NULL);
+INSERT INTO public.delivery_messages VALUES (4, 9, '2026-12-26 12:47:40.331088+00', '\x17979cfe362a00003a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', '\x6f7264657273', '\x0a06616e6e61203312122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, NULL);
+INSERT INTO public.delivery_messages VALUES (4, 10, '2026-12-26 12:47:40.39448+00', '\x6f9550560148299fa9ac720ffa1e60b68b0d06517850956fb4b4167b06db718c', '\x6f7264657273', '\x0a06616e6e61203412122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, '\x6576656e742d34');
+INSERT INTO public.delivery_messages VALUES (5, 11, '2026-12-26 12:47:40.396857+00', '\x07800fee98402ae578e0398e7cebe4b66c8b3f82067dab5bcc79787c802b6b19', '\x6f7264657273', '\x0a06616e6e61203512122f73686f702f312f6f726465722f6a736f6e508080d0e2c6bfce972f', NULL, '\x726571756573742d35');
+INSERT INTO public.delivery_queues OVERRIDING SYSTEM VALUE VALUES (1, 'billing', false, '2026-12-26 12:47:40.006261+00', false, '00:00:00', '2026-12-26 12:47:40.006147+00', '2026-12-26 12:47:40.006147+00', '2026-12-26 12:47:40.006147+00', '', '');
+INSERT INTO public.delivery_queues OVERRIDING SYSTEM VALUE VALUES (2, 'billing', true, '2026-12-26 12:47:40.01167+00', false, '00:00:00', '2026-12-26 12:47:40.011558+00', '2026-12-26 12:47:40.011558+00', '2026-12-26 12:47:40.011558+00', '', '');
+INSERT INTO public.delivery_queues OVERRIDING SYSTEM VALUE VALUES (4, 'keys', false, '2026-12-26 12:47:40.218933+00', false, '00:00:00', '2026-12-26 12:47:40.218806+00', '2026-12-26 12:47:40.218806+00', '2026-12-26 12:47:40.218806+00', '', '');
+INSERT INTO public.delivery_queues OVERRIDING SYSTEM VALUE VALUES (5, 'keys', true, '2026-12-26 12:47:40.219714+00', false, '00:00:00', '2026-12-26 12:47:40.219675+00', '2026-12-26 12:47:40.219675+00', '2026-12-26 12:47:40.219675+00', '', '');
+INSERT INTO public.delivery_receipts VALUES (1, '\x17979cfe362a00006d15ec24975228372c6833405b09b489a42467aa66049c3a', '\x', '\x49d1326bb2d7550a6d15ec24975228372c6833405b09b489a42467aa66049c3a', 1, '2026-12-26 12:47:40.02375+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (1, '\x17979cfe362a000003eedc658bad4dbec3388bb7334c79cdfcbdf5c37715a175', '\x', '\x5bb7b8f54dcb323c03eedc658bad4dbec3388bb7334c79cdfcbdf5c37715a175', 2, '2026-12-26 12:47:40.032498+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (1, '\x17979cfe362a0000f6fd22c2e0a76c3fde5d56d312ccf2c75b9e4c493216d026', '\x', '\x6fbdf8640ef44555f6fd22c2e0a76c3fde5d56d312ccf2c75b9e4c493216d026', 3, '2026-12-26 12:47:40.0348+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (1, '\x17979cfe362a00004d0ff387fcc30aca1b2cc0324fc62258c8d4ed365ed55d99', '\x', '\x9580cf36e37aab894d0ff387fcc30aca1b2cc0324fc62258c8d4ed365ed55d99', 4, '2026-12-26 12:47:40.037545+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (2, '\x17979cfe362a000075e5f44bd834f958652157be6acdb0eaa943eecf047a79df', '\x6f7264657273', '\x67b392edac75993475e5f44bd834f958652157be6acdb0eaa943eecf047a79df', 5, '2026-12-26 12:47:40.039347+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a000051af0f18ffa1237d301df937ddd1b885ff7aa25901014069', '\x', '\x20bb8481d35979e251af0f18ffa1237d301df937ddd1b885ff7aa25901014069', 6, '2026-12-26 12:47:40.237192+00', true, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\xd8289d9bc34a30a1833a32a31d5dedced61a57d5c7731ae4b2a0e24fa0783d72', '\x', '\xce6186aaab933306b41c238ca151988f32affc1826ff0f05dfc5abde63f9c93a', 6, '2026-12-26 12:47:40.237192+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a000035872f22f50eb849f39a133e37cc43383207c44e70ce552a', '\x', '\xb0875c4cd54acad035872f22f50eb849f39a133e37cc43383207c44e70ce552a', 7, '2026-12-26 12:47:40.286118+00', true, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', '\x', '\xb816f9e6a1749df141fbaf294f2e63f35160430ae447d230d93c97257fe7f65e', 7, '2026-12-26 12:47:40.286118+00', true, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', '\x616e6e61', '\xb816f9e6a1749df141fbaf294f2e63f35160430ae447d230d93c97257fe7f65e', 7, '2026-12-26 12:47:40.286118+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a00004a34ed8acb2eca8b823b6ac16afd56b12cc0486510c183ce', '\x', '\x0bfdb5dc28776dc34a34ed8acb2eca8b823b6ac16afd56b12cc0486510c183ce', 8, '2026-12-26 12:47:40.300413+00', true, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\x9e50f94c287e0c52d5b8a33912d6d2547c6860170aae7c0f23e425731bc16c0a', '\x62657274', '\x3cb24e535ab8434ef708285aa1317aa9d0d87569e6df943f2763ed46718b0faa', 8, '2026-12-26 12:47:40.300413+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a00003a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', '\x', '\x33a2efff041eb0ee3a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', 9, '2026-12-26 12:47:40.331088+00', true, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a00003a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', '\x616e6e61', '\x33a2efff041eb0ee3a4a8baaf9e3cb86e532ae4ad41fb7e38fc2c2ee00d05e48', 9, '2026-12-26 12:47:40.331088+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (4, '\x17979cfe362a00003014cb2fbbd6b0040d0ed0859986421c9fed10b51bbe02d8', '\x', '\x7c7f2591cb1ef5f23014cb2fbbd6b0040d0ed0859986421c9fed10b51bbe02d8', 10, '2026-12-26 12:47:40.39448+00', true, true);
+INSERT INTO public.delivery_receipts VALUES (4, '\x6f9550560148299fa9ac720ffa1e60b68b0d06517850956fb4b4167b06db718c', '\x', '\x525f0ea6e5000abe9d39cd122374b5bac605d3efbca1eb6f8a602cca937048f7', 10, '2026-12-26 12:47:40.39448+00', false, false);
+INSERT INTO public.delivery_receipts VALUES (5, '\x17979cfe362a000003966c977bba628fe08122d5b5cc871775d9a5453e9cec0e', '\x6f7264657273', '\x78cd542a780c670603966c977bba628fe08122d5b5cc871775d9a5453e9cec0e', 11, '2026-12-26 12:47:40.396857+00', true, true);
+INSERT INTO public.delivery_receipts VALUES (5, '\x07800fee98402ae578e0398e7cebe4b66c8b3f82067dab5bcc79787c802b6b19', '\x6f7264657273', '\x4601b7eeec2f70e851a0a78eec0dba964b3b4f7ed6dae689df9b4615133411d6', 11, '2026-12-26 12:47:40.396857+00', false, false);
+INSERT INTO public.delivery_version VALUES (1, 0, true, '2026-12-26 12:47:39.872489');
+INSERT INTO public.delivery_version VALUES (2, 1, true, '2026-12-26 12:47:39.872489');
+INSERT INTO public.delivery_version VALUES (3, 2, true, '2026-12-26 12:47:39.872489');
+INSERT INTO public.delivery_version VALUES (4, 3, true, '2026-12-26 12:47:39.872489');
+INSERT INTO public.delivery_version VALUES (5, 4, true, '2026-12-26 12:47:39.872489');
+INSERT INTO public.delivery_version VALUES (6, 5, true, '2026-12-26 12:47:39.872489');
+INSERT INTO public.delivery_version VALUES (7, 6, true, '2026-12-26 12:47:39.872489');
+INSERT INTO public.delivery_version VALUES (8, 7, true, '2026-12-26 12:47:39.872489');
+INSERT INTO public.delivery_work VALUES (4, 1, '2026-12-26 12:47:40.037545+00', 0, 0, true, false, '\x');
+INSERT INTO public.delivery_work VALUES (5, 2, '2026-12-26 12:47:40.039347+00', 0, 0, true, false, '\x6f7264657273');
 INSERT INTO public.delivery_work VALUES (2, 1, 'infinity', 0, 1, false, false, '\x');
-INSERT INTO public.delivery_work VALUES (3, 1, '2026-12-26 11:41:48.830564+00', 0, 1, true, false, '\x');
-INSERT INTO public.delivery_work VALUES (6, 4, '2026-12-26 11:41:48.872319+00', 0, 0, true, false, '\x');
-INSERT INTO public.delivery_work VALUES (7, 4, '2026-12-26 11:41:48.884455+00', 0, 0, true, false, '\x616e6e61');
-INSERT INTO public.delivery_work VALUES (8, 4, '2026-12-26 11:41:48.892129+00', 0, 0, true, false, '\x62657274');
-INSERT INTO public.delivery_work VALUES (9, 4, '2026-12-26 11:41:48.900279+00', 0, 0, true, false, '\x616e6e61');
-INSERT INTO public.delivery_work VALUES (10, 4, '2026-12-26 11:41:48.906221+00', 0, 0, true, false, '\x');
-INSERT INTO public.delivery_work VALUES (11, 5, '2026-12-26 11:41:48.908115+00', 0, 0, true, false, '\x6f7264657273');
+INSERT INTO public.delivery_work VALUES (3, 1, '2026-12-26 12:47:40.069506+00', 0, 1, true, false, '\x');
+INSERT INTO public.delivery_work VALUES (6, 4, '2026-12-26 12:47:40.237192+00', 0, 0, true, false, '\x');
+INSERT INTO public.delivery_work VALUES (7, 4, '2026-12-26 12:47:40.286118+00', 0, 0, true, false, '\x616e6e61');
+INSERT INTO public.delivery_work VALUES (8, 4, '2026-12-26 12:47:40.300413+00', 0, 0, true, false, '\x62657274');
+INSERT INTO public.delivery_work VALUES (9, 4, '2026-12-26 12:47:40.331088+00', 0, 0, true, false, '\x616e6e61');
+INSERT INTO public.delivery_work VALUES (10, 4, '2026-12-26 12:47:40.39448+00', 0, 0, true, false, '\x');
+INSERT INTO public.delivery_work VALUES (11, 5, '2026-12-26 12:47:40.396857+00', 0, 0, true, false, '\x6f7264657273');
 SELECT pg_catalog.setval('public.delivery_history_n_seq', 2, true);
 SELECT pg_catalog.setval('public.delivery_ids', 11, true);
 SELECT pg_catalog.setval('public.delivery_queues_id_seq', 13, true);
@@ -569,6 +572,6 @@ ALTER TABLE ONLY public.delivery_version
 ALTER TABLE ONLY public.delivery_work
     ADD CONSTRAINT delivery_work_pkey PRIMARY KEY (id);
 CREATE INDEX delivery_completions_at ON public.delivery_completions USING btree (queue, at);
+CREATE INDEX delivery_completions_first ON public.delivery_completions USING btree (queue, (ids[1]));
 CREATE INDEX delivery_work_ready ON public.delivery_work USING btree (queue, tenant, available_at, id) WHERE ready;
 CREATE INDEX delivery_work_waiting ON public.delivery_work USING btree (queue, available_at) WHERE (NOT ready);
-CREATE TRIGGER delivery_completed AFTER DELETE ON public.delivery_work REFERENCING OLD TABLE AS completed FOR EACH STATEMENT EXECUTE FUNCTION public.delivery_note_completions();
