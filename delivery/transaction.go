@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/internal/crashpoint"
 )
 
@@ -51,11 +52,12 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 		defer time.AfterFunc(o.Timeout+o.grace(), func() { giveUp(&overdue{j.ID, o.Timeout}) }).Stop()
 		return t.guard(t.took, j.Claimed, func() error { return j.effect(handler, tx) })
 	}
+	marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: rollBack})
 	written, err = await(patient, d, func() ([]Outcome, error) {
 		if db, ok := d.db.(Completer[Tx]); ok && len(t.jobs) == 1 {
-			return t.complete(ctx, db, apply)
+			return t.complete(marked, db, apply)
 		}
-		return t.share(ctx, apply)
+		return t.share(marked, apply)
 	})
 	if hung, ok := errors.AsType[*overdue](context.Cause(patient)); ok && err != nil {
 		err = hung

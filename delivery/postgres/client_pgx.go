@@ -7,6 +7,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/msgpath/msgpath/delivery/internal/perpool"
 )
 
 // cancelTimeout bounds the request that cancels the statement of an abandoned connection.
@@ -21,7 +23,10 @@ const planSQL = "SET LOCAL plan_cache_mode = force_custom_plan"
 // pgxClient is the client for a pool of pgx.
 type pgxClient struct{ pool *pgxpool.Pool }
 
-func (c pgxClient) size() int { return int(c.pool.Stat().MaxConns()) }
+func (c pgxClient) usage() perpool.Usage {
+	s := c.pool.Stat()
+	return perpool.Usage{Size: int(s.MaxConns()), InUse: int(s.AcquiredConns()), Waits: perpool.Unknown, Served: s.AcquireCount()}
+}
 
 func (c pgxClient) transact(ctx context.Context, o opening, write func(pgx.Tx) error) (err error) {
 	pooled, err := c.pool.Acquire(ctx)

@@ -14,12 +14,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/msgpath/msgpath/delivery/internal/perpool"
 )
 
 // sqlClient is the client for a pool of database/sql.
 type sqlClient struct{ db *sql.DB }
 
-func (c sqlClient) size() int { return c.db.Stats().MaxOpenConnections }
+func (c sqlClient) usage() perpool.Usage { return perpool.UsageOf(c.db) }
 
 func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) error) (err error) {
 	conn, err := c.db.Conn(ctx)

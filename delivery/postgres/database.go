@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/delivery/internal/perpool"
 )
 
 // Options say where the tables are. The zero value holds the defaults.
@@ -41,18 +42,21 @@ func NewSQL(db *sql.DB) *SQLDatabase { return Options{}.NewSQL(db) }
 
 // New is [New] with options.
 func (o Options) New(pool *pgxpool.Pool) *Database {
-	return &Database{store[pgx.Tx]{client: pgxClient{pool}, seats: seatsOfPgx.Share(pool, new(seats)), options: o, names: new(sync.Map)}}
+	c := pgxClient{pool}
+	return &Database{store[pgx.Tx]{client: c, watch: watchOf(c), seats: seatsOfPgx.Share(pool, new(seats)), options: o, names: new(sync.Map)}}
 }
 
 // NewSQL is [NewSQL] with options.
 func (o Options) NewSQL(db *sql.DB) *SQLDatabase {
-	return &SQLDatabase{store[*sql.Tx]{client: sqlClient{db}, seats: seatsOfSQL.Share(db, new(seats)), options: o, names: new(sync.Map)}}
+	c := sqlClient{db}
+	return &SQLDatabase{store[*sql.Tx]{client: c, watch: watchOf(c), seats: seatsOfSQL.Share(db, new(seats)), options: o, names: new(sync.Map)}}
 }
 
 // store is all that does not depend on the client library.
 type store[Tx any] struct {
 	client    client[Tx]
 	seats     *seats
+	watch     *perpool.Watch[Tx]
 	options   Options
 	schema    atomic.Pointer[string] // quoted; nil until the tables are found
 	names     *sync.Map              // a statement's text with qualified names, by its text without
@@ -61,8 +65,8 @@ type store[Tx any] struct {
 
 // client is what differs between pgx and database/sql. It drops a connection to a read-only server.
 type client[Tx any] interface {
-	// size returns the most connections of the pool, or 0 if it is unbounded.
-	size() int
+	// usage returns the state of the pool.
+	usage() perpool.Usage
 	// transact is Transact of delivery.Database, with the statements of o before write.
 	transact(ctx context.Context, o opening, write func(Tx) error) error
 	// savepoint is Savepoint of delivery.Database.

@@ -28,12 +28,15 @@
 // resets what it sets with SET LOCAL, such as a role, because the next handler and the completion follow it.
 //
 // Each worker keeps a connection while its handlers write. All handlers on a pool together leave one of its
-// connections free, so they may also read through the pool, one connection at a time.
+// connections free, so they may also read through the pool, one connection at a time. If the application takes that
+// connection too, and none becomes free for a second, it may be waiting for a handler's lock. The handler's context
+// then ends, its transaction is rolled back, and it runs again with twice the patience and at no cost in attempts.
 //
 // # Migrations
 //
 // Running processes queue behind a migration that waits for the lock of a table. So Migrate gives up within a
-// second, and tries again after a pause, until its context ends.
+// second, and tries again after a pause, until its context ends. It does not wait for a
+// handler that has enqueued nothing.
 //
 // # Timeouts and failover
 //

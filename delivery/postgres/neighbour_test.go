@@ -197,3 +197,111 @@ func TestEndlessSerializationFailure(t *testing.T) {
 		}
 	}
 }
+
+// A handler of the last release is at work throughout the migration, and that release confirms a message afterwards.
+func TestMigrateBesideHandler(t *testing.T) {
+	t.Parallel()
+	url, ctx := postgrestest.Database(t), patient(t)
+	a := viaPgx.open(t, url, postgres.Options{}, nil)
+	a.tablesOf(4)
+	a.run(strings.Repeat(oldPut+";", 6) + "SELECT delivery_claim(1, 7, 6, '', '1 min')")
+	handler, err := connect(t, url).Begin(ctx)
+	check(t, err)
+	defer handler.Rollback(ctx)
+	_, err = handler.Exec(ctx, "SELECT delivery_take(7, 6, 0)")
+	check(t, err)
+	check(t, a.db.Migrate(ctx))
+	check(t, handler.Commit(ctx))
+	a.run("DELETE FROM delivery_work WHERE id = 1; UPDATE delivery_messages SET at = at - interval '2 hours'")
+	a.run("SELECT delivery_take(7, 2, 0), delivery_complete(7, '{3}')")
+	_, err = a.db.Complete(ctx, 1, []int64{4})
+	check(t, err)
+	a.require("SELECT ids::text FROM delivery_completions ORDER BY 1", "[{2} {3} {4}]")
+	for _, c := range []struct {
+		keep   time.Duration
+		purged int
+		left   string
+	}{{3 * time.Hour, 0, "[1 2 3 4 5 6]"}, {time.Hour, 1, "[2 3 4 5 6]"}, {0, 4, "[5]"}} {
+		if n, err := a.db.Purge(ctx, 1, c.keep, 10); n != c.purged || err != nil {
+			t.Errorf("with a Keep of %v, purged %d messages, %v, want %d", c.keep, n, err, c.purged)
+		}
+		a.require("SELECT id::text FROM delivery_messages ORDER BY 1", c.left)
+	}
+}
+
+// drain has h handle some messages of db with default options, and waits until they are completed without a failure.
+func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h delivery.Handler[Tx]) {
+	t.Helper()
+	ctx, stop := context.WithCancel(patient(t))
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	d, err := delivery.New(db, delivery.Options{Consumer: "test"})
+	check(t, err)
+	check(t, d.Migrate(ctx))
+	d.Handle("orders", h)
+	for n := range messages {
+		_, err := d.Accept(ctx, delivery.Message{Topic: "orders", ContentTopic: "order", Payload: []byte{n}})
+		check(t, err)
+	}
+	running.Go(func() { _ = d.Run(ctx, nil) })
+	for tick := time.Tick(5 * time.Millisecond); d.Stats().Completed < uint64(messages) && ctx.Err() == nil; <-tick {
+	}
+	if s := d.Stats(); ctx.Err() != nil || s.Failed != 0 {
+		t.Errorf("got stats %+v, %v", s, ctx.Err())
+	}
+}
+
+func TestApplicationWaitsForHandler(t *testing.T) { onBoth(t, waitsForHandler, waitsForHandler) }
+
+// The application takes the free connection and waits for a handler's row. Then the handler reads through the pool.
+func waitsForHandler[Tx any](t *testing.T, c client[Tx], url string) {
+	a := c.start(t, url+"&pool_max_conns=2")
+	a.run("CREATE TABLE stock AS SELECT 0 AS n")
+	wrote := make(chan error, 1)
+	var once sync.Once
+	drain(t, a.db, 1, func(ctx context.Context, tx Tx, _ delivery.Message) error {
+		err := a.exec(ctx, tx, "UPDATE stock SET n = n + 1")
+		once.Do(func() {
+			go func() {
+				wrote <- a.begin(func(tx Tx) error { return a.exec(t.Context(), tx, "UPDATE stock SET n = n + 10") })
+			}()
+			err = errors.Join(err, a.exec(ctx, tx, awaitWaiter))
+		})
+		if err == nil {
+			_, err = a.db.Status(ctx)
+		}
+		return err
+	})
+	check(t, <-wrote)
+	a.require("SELECT n::text FROM stock", "[11]")
+}
+
+func TestHandlerCallsTransact(t *testing.T) { onBoth(t, callsTransact, callsTransact) }
+
+// The only seat is the handler's. A wrapper that embeds the interface claims through Transact too.
+func callsTransact[Tx any](t *testing.T, c client[Tx], url string) {
+	a := c.start(t, url+"&pool_max_conns=2")
+	type wrapper struct{ delivery.Database[Tx] }
+	drain(t, wrapper{a.db}, 1, func(ctx context.Context, _ Tx, _ delivery.Message) error {
+		return a.db.Transact(ctx, func(tx Tx) error { return a.exec(ctx, tx, "SELECT 1") })
+	})
+}
+
+func TestSlowHandlerInPoolOfThree(t *testing.T) { onBoth(t, poolOfThree, poolOfThree) }
+
+func poolOfThree[Tx any](t *testing.T, c client[Tx], url string) {
+	other := make(chan struct{})
+	ran := sync.OnceFunc(func() { close(other) })
+	drain(t, c.start(t, url+"&pool_max_conns=3").db, 2, func(ctx context.Context, _ Tx, m delivery.Message) error {
+		if m.Payload[0] == 1 {
+			ran()
+		}
+		select {
+		case <-other:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
+}

@@ -4,11 +4,21 @@ import (
 	"context"
 	"database/sql"
 	"sync"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/delivery/internal/perpool"
 )
+
+// poolPatience is how long a bounded pool may stand still before a handler gives way for the first time. It is as
+// long as the server waits by default before it looks for a deadlock.
+const poolPatience = time.Second
+
+func watchOf[Tx any](c client[Tx]) *perpool.Watch[Tx] {
+	return &perpool.Watch[Tx]{Usage: c.usage, Patience: poolPatience}
+}
 
 // seats bound the transactions in which handlers run, so that they leave one connection of their pool free.
 // Handlers that had all of them, and read through the pool, would wait for each other until their Timeout.
@@ -22,15 +32,16 @@ var (
 	seatsOfSQL perpool.Map[sql.DB, seats]
 )
 
-// transactSeated is client.transact for write that may use the pool. It calls o when it has a seat.
+// transactSeated is client.transact for write that may use the pool. A handler's transaction waits for a seat
+// before it calls o, and gives way if the application takes the free connection and waits for it.
 func (d *store[Tx]) transactSeated(ctx context.Context, o func() opening, write func(Tx) error) error {
 	s := d.seats
 	s.counted.Do(func() { // not in NewSQL: the application may bound its pool afterwards
-		if size := d.client.size(); size > 0 {
+		if size := d.client.usage().Size; size > 0 {
 			s.taken = make(chan struct{}, max(size-1, 1))
 		}
 	})
-	if s.taken != nil {
+	if _, handler := handling.Of(ctx); handler && s.taken != nil {
 		select {
 		case s.taken <- struct{}{}:
 		case <-ctx.Done():
@@ -40,5 +51,5 @@ func (d *store[Tx]) transactSeated(ctx context.Context, o func() opening, write 
 		defer leave()
 		defer context.AfterFunc(ctx, leave)() // write may never return
 	}
-	return d.client.transact(ctx, o(), write)
+	return d.watch.Transact(ctx, func(ctx context.Context, write func(Tx) error) error { return d.client.transact(ctx, o(), write) }, write)
 }

@@ -8,7 +8,7 @@
 // writes may find that another has written meanwhile: [Open] makes each transaction wait for its turn when it begins.
 //
 // A handler may read through the pool. If that is bounded, and the application's writers fill it while they wait
-// for the handler, the handler's transaction is rolled back and it runs again at no cost in attempts.
+// for the handler, the handler's context ends, its transaction is rolled back, and it runs again at no cost in attempts.
 //
 // A handler writes with its transaction alone: another connection would wait for the end of that
 // transaction in vain, and so would Delivery.Accept. Commit hooks that the application has registered

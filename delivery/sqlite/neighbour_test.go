@@ -149,6 +149,26 @@ func TestSlowHandlerInFullPool(t *testing.T) {
 	}
 }
 
+// The application's own transaction is not a handler's, and may take its time while others wait for the pool.
+func TestTransactInFullPool(t *testing.T) {
+	db := open(t, filepath.Join(t.TempDir(), "app.db"))
+	db.SetMaxOpenConns(2)
+	d, _ := queue(t, db)
+	other, err := db.Conn(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	if err := d.Transact(t.Context(), func(tx *sql.Tx) error {
+		go db.PingContext(t.Context())
+		<-time.After(300 * time.Millisecond) // thrice a handler's patience
+		_, err := tx.Exec("CREATE TABLE mine (n INTEGER)")
+		return err
+	}); err != nil {
+		t.Error(err)
+	}
+}
+
 // A running process of version 3 takes a message for a duplicate if its hash has a receipt whose id is not 0.
 func TestChosenKeyHidesFromEarlierRelease(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))

@@ -77,13 +77,14 @@ var rules = map[string]rule{
 	"cmd/relaynode/internal/rest":       {may: slices.Concat(public, []string{"internal/escape", "internal/textfile"}), never: noSQL},
 	"cmd/relaynode/internal/restclient": {may: []string{"archive", "cmd/relaynode/internal/rest", "internal/escape", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 
-	"delivery":              {may: []string{"counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
+	"delivery":              {may: []string{"counters", "delivery/internal/handling", "message", "message/pb", "internal/crashpoint", "internal/lifecycle"}, never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite":       {may: []string{"delivery/sqlite/nodriver"}, never: slices.Concat(noLibp2p, []string{pgx})},
 	"delivery/postgres":     {may: []string{"delivery", "delivery/internal/...", "internal/lifecycle"}, never: slices.Concat(noLibp2p, []string{sqlite, goose})},
 	"delivery/deliverytest": {may: []string{"delivery", "counters", "message", "message/pb", "internal/testutil"}, never: noLibp2p},
 
 	"delivery/metrics":           {may: []string{"delivery"}, never: slices.Concat(noLibp2p, noSQL)},
-	"delivery/internal/perpool":  {},
+	"delivery/internal/handling": {},
+	"delivery/internal/perpool":  {may: []string{"delivery", "delivery/internal/handling", "internal/lifecycle"}},
 	"delivery/sqlite/migrations": {never: slices.Concat(noLibp2p, noSQL)},
 	"delivery/sqlite/nodriver":   {may: []string{"delivery", "delivery/sqlite/migrations", "delivery/internal/...", "internal/lifecycle"}, never: slices.Concat(noLibp2p, []string{pgx, sqlite})},
 

@@ -1,3 +1,4 @@
-// Package perpool keeps one value for each pool of connections, so that limits on a pool hold however many
-// Databases an application makes of it.
+// Package perpool keeps handlers from deadlocking on the application's pool of connections. It has one value for
+// each pool, so that limits hold however many Databases an application makes of it, and a watch for a pool that
+// stands still.
 package perpool

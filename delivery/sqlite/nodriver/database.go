@@ -8,13 +8,13 @@ import (
 	"io/fs"
 	"runtime"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/pressly/goose/v3"
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/internal/migrations"
+	"github.com/msgpath/msgpath/delivery/internal/perpool"
 	schema "github.com/msgpath/msgpath/delivery/sqlite/migrations"
 )
 
@@ -34,7 +34,7 @@ func (folder) Open(name string) (fs.File, error) {
 type Database struct {
 	db       *sql.DB
 	turns    *turns
-	patience *sync.Map                            // of transactHandler, by the id of a message whose last transaction gave way
+	watch    *perpool.Watch[*sql.Tx]
 	prepared atomic.Pointer[map[string]*sql.Stmt] // the frequent statements; nil before the first transaction with tables
 }
 
@@ -45,7 +45,10 @@ var (
 )
 
 // New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
-func New(db *sql.DB) *Database { return &Database{db: db, turns: turnsOf(db), patience: new(sync.Map)} }
+func New(db *sql.DB) *Database {
+	watch := &perpool.Watch[*sql.Tx]{Usage: func() perpool.Usage { return perpool.UsageOf(db) }, Patience: poolPatience}
+	return &Database{db: db, turns: turnsOf(db), watch: watch}
+}
 
 // Migrate implements delivery.Operator. It refuses connections that may lose what they have committed.
 func (d *Database) Migrate(ctx context.Context) error {

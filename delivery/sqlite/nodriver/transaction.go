@@ -19,9 +19,12 @@ const (
 	busyCode    = 5                // and for a lock that another connection has
 )
 
+// poolPatience is how long a bounded pool may stand still before a handler gives way for the first time.
+const poolPatience = 100 * time.Millisecond
+
 // Transact implements delivery.Database. The transaction has the write lock from its beginning.
 func (d *Database) Transact(ctx context.Context, write func(*sql.Tx) error) error {
-	return ofTransaction(d.transactHandler(ctx, 0, write))
+	return ofTransaction(d.watch.Transact(ctx, d.transact, write))
 }
 
 // TransactOwn implements delivery.Bookkeeper.
@@ -39,7 +42,7 @@ func ofTransaction(err error) error {
 // TransactMessage implements delivery.Completer. The message is completed before write runs: if a driver
 // lets write commit too early, its effect is not repeated.
 func (d *Database) TransactMessage(ctx context.Context, token, id int64, write func(*sql.Tx) error) error {
-	return ofTransaction(d.transactHandler(ctx, id, func(tx *sql.Tx) error {
+	return ofTransaction(d.watch.Transact(ctx, d.transact, func(tx *sql.Tx) error {
 		if n, err := d.complete(context.WithoutCancel(ctx), tx, token, []int64{id}); n == 0 || err != nil {
 			return err
 		}

@@ -1,0 +1,23 @@
+package handling
+
+import "context"
+
+// Transaction is a transaction in which workers run handlers.
+type Transaction struct {
+	Message   int64  // id of its first message
+	Interrupt func() // ends the context of the handlers
+}
+
+type key struct{}
+
+// Mark returns the context with which t is begun. Handlers must not inherit it: a transaction that they
+// begin is the application's.
+func Mark(ctx context.Context, t Transaction) context.Context {
+	return context.WithValue(ctx, key{}, t)
+}
+
+// Of returns the mark of ctx, if it has one.
+func Of(ctx context.Context) (Transaction, bool) {
+	t, ok := ctx.Value(key{}).(Transaction)
+	return t, ok
+}
