@@ -204,7 +204,7 @@ func TestMigrateBesideHandler(t *testing.T) {
 	url, ctx := postgrestest.Database(t), patient(t)
 	a := viaPgx.open(t, url, postgres.Options{}, nil)
 	a.tablesOf(4)
-	a.run(strings.Repeat(oldPut+";", 6) + "SELECT delivery_claim(1, 7, 6, '', '1 min')")
+	a.run(strings.Repeat(oldPut+";", 7) + "SELECT delivery_claim(1, 7, 6, '', '1 min')")
 	handler, err := connect(t, url).Begin(ctx)
 	check(t, err)
 	defer handler.Rollback(ctx)
@@ -216,12 +216,15 @@ func TestMigrateBesideHandler(t *testing.T) {
 	a.run("SELECT delivery_take(7, 2, 0), delivery_complete(7, '{3}')")
 	_, err = a.db.Complete(ctx, 1, []int64{4})
 	check(t, err)
-	a.require("SELECT ids::text FROM delivery_completions ORDER BY 1", "[{2} {3} {4}]")
+	a.run("UPDATE delivery_work SET available_at = 'infinity' WHERE id = 7")
+	_, err = a.db.(*postgres.Database).Discard(ctx, 1, []int64{7}, "")
+	check(t, err)
+	a.require("SELECT ids::text FROM delivery_completions ORDER BY 1", "[{2} {3} {4} {7}]")
 	for _, c := range []struct {
 		keep   time.Duration
 		purged int
 		left   string
-	}{{3 * time.Hour, 0, "[1 2 3 4 5 6]"}, {time.Hour, 1, "[2 3 4 5 6]"}, {0, 4, "[5]"}} {
+	}{{3 * time.Hour, 0, "[1 2 3 4 5 6 7]"}, {time.Hour, 1, "[2 3 4 5 6 7]"}, {0, 5, "[5]"}} {
 		if n, err := a.db.Purge(ctx, 1, c.keep, 10); n != c.purged || err != nil {
 			t.Errorf("with a Keep of %v, purged %d messages, %v, want %d", c.keep, n, err, c.purged)
 		}
