@@ -12,8 +12,8 @@ import (
 )
 
 // Handler serves GET /metrics for Prometheus, /healthz (200 while Run runs) and
-// /readyz (200 while the node has joined its topics, its archive stores, and its clock
-// is not known to be wrong).
+// /readyz (200 while the node has joined its topics, its archive stores, its clock
+// is not known to be wrong, and its messages do not arrive too late).
 // Otherwise the latter two answer 503 and the reason. Handler may be served before,
 // during and after Run. It has no authentication: serve it on a loopback address.
 func (n *Node) Handler() http.Handler {

@@ -90,7 +90,8 @@ var (
 	descDelivered   = desc("delivered_total", "Messages that passed every stage.", "topic")
 	descKnown       = desc("known_total", "Messages accepted that the archive held already.", "topic")
 	descRejected    = desc("rejected_total", "Messages that validation rejected or ignored, by cause.", "topic", "cause")
-	descDropped     = desc("dropped_total", "Messages dropped after they were received or accepted, and copies dropped on their way out (outbound_queue: not queued; outbound_lost: queued for a peer that was gone or too far behind; outbound_too_large: too large to forward to any peer), by cause.", "topic", "cause")
+	descPeerDropped = desc("peer_dropped_total", "Copies that were dropped on their way to a connected peer, since it connected. Only peers that have missed some are listed.", "peer")
+	descDropped     = desc("dropped_total", "Messages dropped after they were received or accepted, and copies dropped on their way out (outbound_queue: not queued; outbound_lost: queued for a peer that was unreachable or too far behind; outbound_too_large: too large to forward to any peer), by cause.", "topic", "cause")
 	descMesh        = desc("mesh_peers", "Peers in the topic's mesh.", "topic")
 	descPeers       = desc("connected_peers", "Peers connected.")
 	descArchive     = desc("archive_messages_total", "Messages that the archive accepted and answered, by outcome.", "outcome")
@@ -108,6 +109,7 @@ var (
 	descResourcesRefused = desc("resources_refused_total", "Other requests that libp2p's resource manager refused: one more connection of a peer, a stream, or memory.", "resource")
 
 	descUntimely    = desc("archive_untimely_messages_total", "Messages of peers with a timestamp outside the archive's window, by its side.", "timestamp")
+	descLate        = desc("messages_late", "1 while the node is not ready because most messages reach it too late for its archive, else 0.")
 	descClockWrong  = desc("clock_wrong", "1 while the node is not ready because of its clock, else 0.")
 	descClockOffset = desc("clock_offset_seconds", "How far the node's clock is ahead of its peers' while msgpath_clock_wrong is 1, negative if it is behind; else 0.")
 
@@ -161,6 +163,9 @@ func (n *Node) collect(out sink) {
 	out.waku(&n.waku)
 	if n.relay != nil {
 		out.counter(descForeign, n.relay.Foreign())
+		for p, copies := range n.relay.PeerDrops() {
+			out.counter(descPeerDropped, copies, p.String())
+		}
 		for _, s := range n.relay.Stats() {
 			out.topic(label(s.Topic), s)
 		}
@@ -210,6 +215,7 @@ func (s sink) clock(w *clock.Watch) {
 		skew.Ahead = 0
 	}
 	s.gauge(descClockWrong, wrong)
+	s.gauge(descLate, int(min(w.Late(), 1)))
 	s.gauge(descClockOffset, int(skew.Ahead.Round(time.Second).Seconds()))
 }
 

@@ -170,20 +170,11 @@ func TestBadMessages(t *testing.T) {
 func (n *node) drained(t *testing.T, name string) {
 	t.Helper()
 	in := n.joined(name).intake
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	p2ptest.Poll(t, "an outcome for each copy", func() bool {
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		for in.underway > 0 {
-			in.idle.Wait()
-		}
-	}()
-	select {
-	case <-done:
-	case <-p2ptest.Deadline(t).Done():
-		t.Fatal("copies without an outcome")
-	}
+		return in.underway+len(in.waiting) == 0
+	})
 }
 
 // TestDuplicates: copies after the first are duplicates, whoever sends them.

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
@@ -39,7 +41,12 @@ func TestBackoffOutlastsRestart(t *testing.T) {
 		l.subscribe(other) // the heartbeat that grafts this would graft the others
 		var said []string
 		l.await("IWANT, or no GRAFT", func(rpc *pubsubpb.RPC) bool {
-			said = append(said, statements(rpc)...)
+			for _, graft := range rpc.GetControl().GetGraft() {
+				said = append(said, "graft "+graft.GetTopicID())
+			}
+			for _, want := range rpc.GetControl().GetIwant() {
+				said = append(said, "want "+want.GetMessageIDs()[0])
+			}
 			return slices.Contains(said, "graft "+other) && slices.Contains(said, "want id")
 		})
 		if slices.Contains(said, "graft "+topicA) || slices.Contains(said, "graft "+later) {
@@ -89,23 +96,20 @@ func requireNoPruneAtStop(t *testing.T, network Network) {
 	n.publish(topicA, sample(0, 8))
 	g.waiting.wait(t, "messages", 1)
 	l := listen(t, n)
-	<-l.streams
+	l.graft(topicA)
+	n.waitMesh(topicA, 2)
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
-	l.awaitTopics()
-	again := <-l.streams
+	synctest.Wait() // the stream to l has ended, and the node waits for the other
 	dialFrom(t, l.host, n, pubsub.GossipSubID_v11).graft(topicA)
-	left := func() bool { return !n.joined(topicA).subscribed.Load() }
-	p2ptest.Poll(t, "the GRAFT", func() bool { return left() || slices.Contains(n.MeshPeers(topicA), l.host.ID()) })
+	time.Sleep(time.Second)
 	slow.resume()
-	p2ptest.Poll(t, "the leave", left)
-	n.sync(t)
-	p2ptest.Poll(t, "empty queues", func() bool { _, more := n.outbound.flushing(); return more == nil })
+	p2ptest.Poll(t, "the leave", func() bool { return !n.joined(topicA).subscribed.Load() })
+	time.Sleep(time.Second)
 	g.open()
 	if err := <-closed; err != nil {
 		t.Fatal(err)
 	}
-	p2ptest.Poll(t, "the end of the stream", func() bool { return !slices.Contains(again.Conn().GetStreams(), again) })
 	for len(l.rpcs) > 0 {
 		if rpc := <-l.rpcs; len(rpc.GetControl().GetPrune()) > 0 {
 			t.Errorf("sent at the stop: %v", rpc)

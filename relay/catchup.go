@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
@@ -65,10 +64,9 @@ func (t *topic) haves(p period) []*pubsubpb.ControlIHave {
 	return []*pubsubpb.ControlIHave{{TopicID: &t.name, MessageIDs: ids}}
 }
 
-// catchUp tells a peer in the mesh of the messages since it has connected. It must be called
-// in gossipsub's event loop.
+// catchUp tells a peer in the mesh of the messages since it has connected.
 func (t *topic) catchUp(p peer.ID) {
-	conn := t.relay.streams.connTo(p)
+	conn := t.relay.streams.ConnTo(p)
 	if conn == nil {
 		return
 	}
@@ -77,53 +75,38 @@ func (t *topic) catchUp(p peer.ID) {
 		return
 	}
 	if t.relay.opts.Network != NetworkWaku {
-		t.relay.router.SendControl(p, &pubsubpb.ControlMessage{Ihave: haves})
-	} else if l := t.relay.outbound.linkTo(p); l != nil { // or else it is called again when there is one
-		l.gather(t, period{conn.Stat().Opened, time.Now()})
+		t.relay.streams.Send(p, &pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: haves}})
+	} else {
+		t.relay.gather(p, t, period{conn.Stat().Opened, time.Now()})
 	}
-	if s := t.relay.streams.inboundOf(p); s != nil && s.account != nil { // a peer can ask for this again and again
-		s.account.charge(digestedID*len(haves[0].GetMessageIDs()), false)
+	if g := t.relay.guard; g != nil { // a peer can ask for this again and again
+		g.account(p).charge(digestedID*len(haves[0].GetMessageIDs()), false)
 	}
 }
 
 // announced notes that a peer joins or leaves the topic. A peer in the mesh that joins has replaced
 // its stream, and meanwhile gossipsub has left it out. It must be called in gossipsub's event loop.
 func (t *topic) announced(p peer.ID, joins bool) {
-	if s := t.relay.streams.inboundOf(p); s != nil {
-		s.setSubscribed(t, joins)
-	}
+	t.relay.streams.SetSubscribed(p, t.name, joins)
 	if joins && t.mesh.contains(p) {
 		t.catchUp(p)
 	}
 }
 
-// greeting returns encoded RPCs that tell a peer all that it must know of this node: its
-// topics, the meshes that the peer is in, and their messages from a time on.
-func (r *Relay) greeting(p peer.ID, from time.Time) (rpcs []byte) {
-	var gathered pubsubpb.RPC
+// greeting returns all that a peer must know of this node: its topics, the meshes that the peer
+// is in, and their messages from a time on.
+func (r *Relay) greeting(p peer.ID, from time.Time) *pubsubpb.RPC {
+	rpc, control := new(pubsubpb.RPC), new(pubsubpb.ControlMessage)
 	for _, t := range r.joinedAll() {
 		if !t.subscribed.Load() || t.intake.isClosed() {
 			continue
 		}
-		rpc := &pubsubpb.RPC{Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: &t.name, Subscribe: proto.Bool(true)}}}
+		rpc.Subscriptions = append(rpc.Subscriptions, &pubsubpb.RPC_SubOpts{Topicid: &t.name, Subscribe: proto.Bool(true)})
 		if t.mesh.contains(p) {
-			rpc.Control = &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: &t.name}}, Ihave: t.haves(period{from: from})}
-		}
-		if r.opts.Network == NetworkWaku {
-			proto.Merge(&gathered, rpc) //msgpath:uncounted copies control, no message
-		} else {
-			rpcs = appendRPC(rpcs, rpc)
+			control.Graft = append(control.Graft, &pubsubpb.ControlGraft{TopicID: &t.name})
+			control.Ihave = append(control.Ihave, t.haves(period{from: from})...)
+			rpc.Control = control
 		}
 	}
-	if len(gathered.GetSubscriptions()) > 0 {
-		return appendRPC(nil, &gathered)
-	}
-	return rpcs
-}
-
-// appendRPC appends an RPC without messages, after its length.
-func appendRPC(rpcs []byte, rpc *pubsubpb.RPC) []byte {
-	rpcs = binary.AppendUvarint(rpcs, uint64(proto.Size(rpc)))
-	rpcs, _ = proto.MarshalOptions{}.MarshalAppend(rpcs, rpc) //msgpath:uncounted encodes control, no message; it cannot fail
-	return rpcs
+	return rpc
 }

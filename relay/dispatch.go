@@ -12,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/crashpoint"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // handle is the topic's handler. It takes one accepted message, of a peer or of this
@@ -78,7 +79,7 @@ func (t *topic) takeOver(m *pubsub.Message) (env *message.Envelope, store Stage)
 		m.ValidatorData = nil
 	}
 	if env == nil {
-		env = r.wrap(t.name, m.GetData())
+		env = r.wrap(t.name, peerio.Data(m.Message))
 		env.SetArrival(arrival)
 	}
 	return env, store

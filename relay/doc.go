@@ -31,20 +31,20 @@
 //
 // # Flow control
 //
-// gossipsub drops what finds a queue full, so the sources wait instead: Publish blocks, and
-// a peer's stream is read one message at a time, when there is room for it.
+// A slow peer costs only itself. Each peer has a queue of its own, in which control goes before
+// messages. A copy is dropped when it has waited there for 10 s, or when the queue holds
+// Options.OutboundQueue messages or the bytes of 1,024 of the largest (by default 150 MiB). A node
+// that forwards never slows a source for the sake of another peer.
 //
-// Sources wait for validation and for a topic's handler as long as these make progress.
-// After 5 s without progress, Publish returns [ErrBusy], and peers' messages are forwarded
+// Publish waits until the link to one subscriber can carry the message in time: until less waits
+// for it than it has lately carried in 2 s. If that takes 5 s, Publish returns [ErrBusy]. Slower
+// subscribers lose their copies. A stage that publishes does not wait, and gets ErrBusy only when
+// all links are 5 s behind. An application that lags slows Publish, down to a quarter of
+// Options.PeerRate, and does not slow peers.
+//
+// Publish and the peers' streams wait for validation and for a topic's handler as long as these make
+// progress. After 5 s without progress, Publish returns ErrBusy, and peers' messages are forwarded
 // and dropped: a node whose database is away still relays.
-//
-// A peer or an application that lags slows each source of its messages, down to a quarter
-// of Options.PeerRate and no further. A peer that has made no room for 3 s slows nobody; it
-// makes room when it has read half of its stream's window, usually 128 KiB. Publish waits
-// longer only while all subscribers lag. A peer loses messages if it falls behind by the bytes
-// of 1,024 messages of the largest size, each message counting 4 KiB more than it has (by
-// default 150 MiB, or 37,000 small messages). Its queue and what it has not read of its
-// stream are then discarded, and it is served from the next message on.
 //
 // The mesh takes every peer that asks (but see Waku), and every other subscriber is told of every message.
 // A peer that connects again is served on the new connection at once, although the old one
@@ -62,10 +62,9 @@
 // returns [ErrDuplicate] and [ErrNoPeers] where gossipsub returns nil.
 //
 // Of Sent copies, which entered the peers' outbound queues, Written copies were
-// written to the peers' streams. The others are queued, or SendLost: discarded with the
-// queue of a peer that was unreachable or too far behind, or SendLeft if it disconnected while it
-// kept reading. SendDropped copies found no queue or a
-// full one. A stream that fails or is discarded also loses copies that were written, and so
+// written to the peers' streams. The others are queued, SendLost or, if their peer has left in good health, SendLeft.
+// SendDropped copies found a queue full. [Relay.PeerDrops] has the losses of each peer. A stream that
+// fails, or is reset after a minute without progress, also loses copies that were written, and so
 // does a peer that has not read them when Run returns, which is logged.
 //
 // # Waku
@@ -94,6 +93,9 @@
 // its mesh: peers that were told of the leave refuse its return for 10 seconds, and
 // each refusal adds a minute. Meanwhile it sends what it publishes, and gets messages up
 // to a second late.
+//
+// Two optimisations rely on the internals of go-libp2p-pubsub. Built with another version of it than this
+// module requires, a Relay runs without them, and logs a warning.
 //
 // The package opens no connection, stores no message and knows no database. It does not
 // recover a panic in a stage or validator.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // TestCloseDrains: what Publish has answered with nil reaches the peer, though the node ends
@@ -27,7 +28,7 @@ func TestCloseWaitsForSlowPeer(t *testing.T) {
 	heavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const rate = 400
-		messages := rate * int(leastReadTime.Seconds()+1)
+		messages := rate * int(peerio.LeastReadTime.Seconds()+1)
 		a, b := pair(t, Options{}, Options{PeerRate: rate})
 		a.burst(0, messages, 8)
 		a.settle()

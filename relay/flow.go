@@ -5,25 +5,25 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
-// Flow control. gossipsub drops what finds a queue full, so the sources of messages, which
-// are Publish and the peers' streams, wait before that happens:
+// Flow control. A source of messages waits only for this node itself, and Publish also for the fastest link:
 //
-//   - for validation, which waits for the topic's handler, as long as these make progress;
-//   - for a peer or the application that lags, but only for a short pause per message. One of
-//     them can slow a source to a quarter of PeerRate and no further, so that neither a slow
-//     reader nor a cycle of waiting nodes stops the traffic. A peer's queue takes up the rest;
-//   - Publish also while every subscriber lags, because then nobody is held up.
+//   - The peers' streams wait for validation, which waits for the topic's handler, as long as these make
+//     progress. They never wait for another peer: a link that is behind drops its own copies.
+//   - Publish waits for the handler likewise, and until the link to one subscriber can carry the message in
+//     time. It pauses briefly while the application lags.
 
 // defaultPatience is how long sources wait for a consumer that makes no progress.
 const defaultPatience = 5 * time.Second
 
-// slowdown is the factor by which a consumer that lags may slow a source, from PeerRate.
+// slowdown is the factor by which an application that lags may slow Publish, from PeerRate.
 const slowdown = 4
 
 // A caller is where a call of Publish comes from, by a value in its context. A stage that
@@ -42,8 +42,7 @@ func (c caller) context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// lagPause returns how long a source pauses for a message of size bytes that goes to a
-// consumer that lags.
+// lagPause returns how long Publish pauses for a message of size bytes while the application lags.
 func (r *Relay) lagPause(size int) time.Duration {
 	rate := r.opts.PeerRate
 	if rate == PeerRateOff {
@@ -52,42 +51,54 @@ func (r *Relay) lagPause(size int) time.Duration {
 	return slowdown * time.Second * time.Duration(messageCost+size) / time.Duration(rate*messageCost)
 }
 
-// lagging reports whether a message of the topic goes to a consumer that lags and is worth
-// waiting for. relief, if not nil, is closed when that consumer has caught up.
-func (t *topic) lagging(from peer.ID) (relief <-chan struct{}, lags bool) {
-	if relief := t.relay.outbound.lagging(t.tallies, from); relief != nil {
-		return relief, true
-	}
-	return nil, t.relay.applicationLags()
-}
-
-// applicationLags reports whether the application's queue is half full. An application that
-// has missed messages is too slow to wait for, until its queue is empty again.
-func (r *Relay) applicationLags() bool {
+// applicationLags reports whether the application's queue is half full, with the messages that are on their way
+// to it. An application that has missed messages is too slow to wait for, until its queue is empty again.
+func (t *topic) applicationLags() bool {
+	r := t.relay
 	waiting := len(r.application)
 	if waiting == 0 && r.applicationMissed.Load() {
 		r.applicationMissed.Store(false)
 	}
-	return waiting > cap(r.application)/2 && !r.applicationMissed.Load()
+	return waiting > 0 && waiting+len(t.handling.taken) > cap(r.application)/2 && !r.applicationMissed.Load()
 }
 
-// enter waits until a peer's accepted message has a place in the handler's queue, and slows the
-// peer's stream if a consumer of the message lags.
-func (t *topic) enter(ctx context.Context, m *pubsub.Message) {
-	if t.handling.take(ctx) != nil { // a node whose database is away still forwards
-		t.handling.force()
+// ahead counts the messages of this node's own that are admitted and have not reached the links yet.
+type ahead struct {
+	relief chan struct{} // holds a token when there may be more room
+
+	mu   sync.Mutex
+	load peerio.Load
+}
+
+func (a *ahead) add(size int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.load.Messages++
+	a.load.Bytes += size
+}
+
+func (a *ahead) remove(size int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.load.Messages--
+	a.load.Bytes -= size
+	select {
+	case a.relief <- struct{}{}:
+	default:
 	}
-	if relief, lags := t.lagging(m.ReceivedFrom); lags {
-		if s := t.relay.streams.inboundOf(m.ReceivedFrom); s != nil {
-			s.slow(t.relay.lagPause(len(m.GetData())), relief)
-		}
-	}
+}
+
+func (a *ahead) get() peerio.Load {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.load
 }
 
 // admit blocks until there is room for a message of this node's own, and counts it into the
-// handler's queue.
-func (t *topic) admit(ctx context.Context, size int) error {
+// handler's queue and the links'. If the message is not sent, withdraw must follow.
+func (t *topic) admit(ctx context.Context, size int) (err error) {
 	from, _ := ctx.Value(callerKey{}).(caller)
+	began := time.Now()
 	if from != inHandler { // one caller at a time, or thousands would find the same room
 		select {
 		case t.turnstile <- struct{}{}:
@@ -96,11 +107,16 @@ func (t *topic) admit(ctx context.Context, size int) error {
 			return context.Cause(ctx)
 		}
 	}
-	if err := t.waitForSubscribers(ctx, from); err != nil {
+	defer func() {
+		if err == nil {
+			t.ahead.add(size)
+		}
+	}()
+	if err := t.waitForLink(ctx, from, began); err != nil {
 		return err
 	}
-	if relief, lags := t.lagging(""); lags && (relief != nil || from == outside) {
-		if err := pause(ctx, t.relay.lagPause(size), relief); err != nil {
+	if from == outside && t.applicationLags() {
+		if err := pause(ctx, t.relay.lagPause(size), nil); err != nil {
 			return err
 		}
 	}
@@ -110,48 +126,64 @@ func (t *topic) admit(ctx context.Context, size int) error {
 		}
 		return nil
 	}
-	err := t.handling.take(ctx)
+	err = t.handling.take(ctx)
 	if errors.Is(err, errStalled) {
 		return fmt.Errorf("%w: this node's store or stages have taken no message for %v", ErrBusy, t.handling.patience)
 	}
 	return err
 }
 
-// hasSubscriber reports whether a peer is known to be subscribed and to have a queue, without
-// the turn of gossipsub's event loop that a list of peers takes.
-func (t *topic) hasSubscriber() bool {
+func (t *topic) withdraw(size int) {
+	t.handling.withdraw()
+	t.ahead.remove(size)
+}
+
+// meshHasRoom reports whether a peer in the mesh is known to be subscribed and its link has room, without
+// the turn of gossipsub's event loop that a list of all subscribers takes.
+func (t *topic) meshHasRoom() bool {
+	r, ahead := t.relay, t.ahead.get()
 	return t.mesh.has(func(p peer.ID) bool {
-		s := t.relay.streams.inboundOf(p)
-		return s != nil && s.subscribed(t) && t.relay.outbound.serves(p) && t.relay.publishesTo(p)
+		b, ok := r.streams.Backlog(p, nil)
+		return ok && b.HasRoom(ahead) && max(b.Wait, b.Stalled) <= r.patience &&
+			r.streams.Subscribed(p, t.name) && r.streams.Serves(p) && r.publishesTo(p)
 	})
 }
 
-// waitForSubscribers blocks while the queues of all subscribers are crowded. It returns
-// ErrNoPeers if there is no subscriber. The handler does not wait: the subscribers may be
-// waiting for it.
-func (t *topic) waitForSubscribers(ctx context.Context, from caller) error {
+// waitForLink blocks until the link to a subscriber can carry one more message in time. It returns ErrNoPeers if
+// there is no subscriber, and gives up when the call has begun too long ago: the message has its timestamp already.
+// The handler does not wait, because the subscribers may be waiting for it.
+func (t *topic) waitForLink(ctx context.Context, from caller, began time.Time) error {
 	const recheck = 100 * time.Millisecond // for subscribers that are new
 	r := t.relay
-	for {
-		if !r.outbound.crowded(t.tallies) && (r.opts.AllowNoPeers || t.hasSubscriber()) {
-			return nil
-		}
+	for !t.meshHasRoom() && (!r.opts.AllowNoPeers || !r.streams.Alone()) {
 		subscribers := slices.DeleteFunc(t.gossip.ListPeers(), func(p peer.ID) bool { return !r.publishesTo(p) })
-		relief, moved := r.outbound.allCrowded(subscribers)
-		stalled := time.Since(moved) > r.patience
+		ahead := t.ahead.get()
+		var moving, hopeful bool
+		for _, p := range subscribers {
+			b, linked := r.streams.Backlog(p, t.ahead.relief)
+			if b.Stalled > r.patience {
+				continue
+			}
+			if b.Wait <= r.patience && (!linked || b.HasRoom(ahead) || from == inHandler) { // a link begins with its first RPC
+				return nil
+			}
+			moving = true
+			hopeful = hopeful || from != inHandler && (time.Since(began) < r.patience || b.Wait <= r.patience && b.HasRoom(peerio.Load{}))
+		}
 		switch {
-		case len(subscribers) == 0 && !r.opts.AllowNoPeers:
-			return ErrNoPeers
-		case relief == nil, stalled && r.opts.AllowNoPeers, !stalled && from == inHandler:
+		case !moving && r.opts.AllowNoPeers: // a peer that takes nothing is like none
 			return nil
-		case stalled:
+		case len(subscribers) == 0:
+			return ErrNoPeers
+		case !hopeful:
 			slices.Sort(subscribers)
-			return fmt.Errorf("%w: no subscriber has made room for %v: %v", ErrBusy, r.patience, subscribers[:min(len(subscribers), 3)])
+			return fmt.Errorf("%w: no link to a subscriber can carry it in time: %v", ErrBusy, subscribers[:min(len(subscribers), 3)])
 		case t.intake.isClosed():
 			return errLeft
 		}
-		if err := pause(ctx, recheck, relief); err != nil {
+		if err := pause(ctx, recheck, t.ahead.relief); err != nil {
 			return err
 		}
 	}
+	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // startImpatient starts a node that soon takes a consumer for stalled.
@@ -95,15 +96,16 @@ func TestBurst(t *testing.T) {
 	expectAll(t, burstSize, a, b, c)
 }
 
-// TestBurstBeyondQueues: the sources slow down, so that a burst may be far longer than the
-// queues to the peers, also at a node that forwards and with many callers of Publish.
+// TestBurstBeyondQueues: Publish slows down, so that a burst may be far longer than the queue to its
+// subscriber, also with many callers. A node that forwards needs a queue for what its next peer lags.
 func TestBurstBeyondQueues(t *testing.T) {
 	heavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const callers, each = 500, 6
-		// A node slows its source when a queue is half full. What it has read by then must fit into the other half.
-		o := Options{OutboundQueue: 600, Subscription: 128, ValidateQueue: 128}
-		a, b, c := start(t, o), start(t, o), start(t, o)
+		o := Options{Subscription: 128, ValidateQueue: 128}
+		b, c := start(t, o), start(t, o)
+		o.OutboundQueue = 64
+		a := start(t, o)
 		connect(t, b, a)
 		connect(t, b, c)
 		var publishing sync.WaitGroup
@@ -164,9 +166,9 @@ func TestSlowConsumers(t *testing.T) {
 	}
 }
 
-// TestSlowApplicationSlowsSources: an application that takes more than a quarter of PeerRate
+// TestSlowApplicationSlowsPublish: an application that takes more than a quarter of PeerRate
 // misses nothing.
-func TestSlowApplicationSlowsSources(t *testing.T) {
+func TestSlowApplicationSlowsPublish(t *testing.T) {
 	heavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
 		const messages = 3000
@@ -178,10 +180,7 @@ func TestSlowApplicationSlowsSources(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { _ = n.RunApplication(ctx) })
-		for i := range messages { // what waits for the handler is not seen to lag, and could overflow the application's queue
-			n.publish(topicA, sample(i, 8))
-			n.passed.wait(t, "messages past the handler", i+1)
-		}
+		n.burst(0, messages, 8)
 		expectAll(t, messages, n)
 		cancel()
 		running.Wait()
@@ -237,7 +236,8 @@ func TestReplyInBurst(t *testing.T) {
 type suspended struct {
 	*wire
 	resume  func()
-	streams count // that it has begun to read
+	streams count        // that it has begun to read
+	bytes   atomic.Int64 // of those that have ended
 }
 
 func suspend(t *testing.T, n *node) *suspended {
@@ -248,12 +248,13 @@ func suspend(t *testing.T, n *node) *suspended {
 	h.SetStreamHandler(pubsub.GossipSubID_v11, func(stream network.Stream) {
 		<-resumed
 		s.streams.add()
-		_, _ = io.Copy(io.Discard, stream)
+		read, _ := io.Copy(io.Discard, stream)
+		s.bytes.Add(read)
 		_ = stream.Close()
 	})
 	s.wire = dialFrom(t, h, n, pubsub.GossipSubID_v11)
 	s.graft(topicA)
-	p2ptest.Poll(t, "the subscriber", func() bool { return slices.Contains(n.Peers(topicA), h.ID()) && n.outbound.linkTo(h.ID()) != nil })
+	p2ptest.Poll(t, "the subscriber", func() bool { return slices.Contains(n.Peers(topicA), h.ID()) && n.streams.Serves(h.ID()) })
 	return s
 }
 
@@ -290,66 +291,69 @@ func TestPublishWaitsForOnlySubscriber(t *testing.T) {
 	})
 }
 
-// TestStuckPeer: a peer that takes nothing costs the others no message and the node a bounded
-// amount of memory. What it misses is counted and logged, and it is served again when it reads.
+// TestStuckPeer: a peer that takes nothing costs the others neither messages nor time. What it misses is
+// counted and logged, and it is served again when it reads.
 func TestStuckPeer(t *testing.T) {
-	heavy(t)
 	p2ptest.Simulate(t, func(t *testing.T) {
-		const messages, later, size = 1000, 100, 40_000
+		const messages, later, size = 200, 100, 40_000
 		lost := logged{"message not sent", new(count)}
-		n := unstarted(t, p2ptest.Host(t), Options{Logger: slog.New(lost)})
-		n.outbound.maxBytes = messages * size * 3 / 4
-		healthy := start(t, Options{PeerRate: PeerRateOff})
-		connect(t, healthy, n.run())
+		source, healthy := start(t, Options{PeerRate: PeerRateOff}), start(t, Options{PeerRate: PeerRateOff})
+		n := start(t, Options{PeerRate: PeerRateOff, Logger: slog.New(lost)})
+		connect(t, source, n)
+		connect(t, healthy, n)
 		stuck := suspend(t, n)
-		n.burst(0, messages, size)
-		expectAll(t, messages, healthy)
+		n.waitMesh(topicA, 3)
+		began := time.Now()
+		source.burst(0, messages, size)
+		if expectAll(t, messages, healthy); time.Since(began) > 0 {
+			t.Errorf("the healthy peer has waited for %v", time.Since(began))
+		}
+		time.Sleep(peerio.MaxWait + 2*time.Second)
 		lost.wait(t, "warnings", 1)
-		synctest.Wait() // what is published while the queue is being discarded is lost too
-		n.burst(messages, messages+later, size)
-		expectAll(t, messages+later, healthy)
-		synctest.Wait()
 		before := n.on(topicA)
+		if drops := n.PeerDrops(); before.SendLost < messages*9/10 || len(drops) != 1 || drops[stuck.host.ID()] != before.SendLost {
+			t.Errorf("want most of the stuck peer's copies lost: %v, %+v", drops, before)
+		}
+		source.burst(messages, messages+later, size)
+		expectAll(t, messages+later, healthy)
 		stuck.resume()
-		stuck.streams.wait(t, "streams", 2)
-		time.Sleep(time.Second)
-		s := n.on(topicA)
-		if s.SendLost < messages/2 || s.SendLost != before.SendLost || s.Written < before.Written+later || s.Sent != s.Written+s.SendLost {
-			t.Errorf("want most of the stuck peer's copies lost, and its last ones written; before it reads %+v, and after %+v", before, s)
+		synctest.Wait()
+		if s := n.on(topicA); s.SendLost != before.SendLost || s.Written < before.Written+2*later || s.Sent != s.Written+s.SendLost {
+			t.Errorf("want the stuck peer's last copies written; before it reads %+v, and after %+v", before, s)
 		}
 	})
 }
 
-// TestLagging: which queues slow a source.
-func TestLagging(t *testing.T) {
-	r, err := New(p2ptest.Host(t), Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, b, rpc := r.tally(topicA), r.tally(topicB), new(pubsub.RPC)
-	rpc.Publish = append(rpc.Publish, received(topicA, nil).Message)
-	for range crowdedRPCs {
-		if r.outbound.lagging(a, "") != nil {
-			t.Fatal("a queue with room lags")
+// TestStalledStreamIsReset: a peer that wakes up after minutes does not find old messages in its stream.
+func TestStalledStreamIsReset(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := start(t, Options{})
+		stuck := suspend(t, n)
+		n.waitMesh(topicA, 1)
+		dial(t, n).send(topicA, samples(t, 0, 10, 40_000)...)
+		time.Sleep(90 * time.Second)
+		stuck.resume()
+		if synctest.Wait(); stuck.bytes.Load() > 0 || stuck.streams.load() != 2 {
+			t.Errorf("the peer has read %d bytes from %d streams, want none from the first", stuck.bytes.Load(), stuck.streams.load())
 		}
-		r.outbound.queued("slow", rpc)
-	}
-	if r.outbound.lagging(a, "source") == nil {
-		t.Error("a crowded queue does not lag")
-	}
-	if r.outbound.lagging(b, "source") != nil || r.outbound.lagging(a, "slow") != nil {
-		t.Error("a crowded queue slows another topic, or its own peer")
-	}
-	q := r.outbound.queues["slow"]
-	if q.shed = time.Now(); r.outbound.lagging(a, "source") != nil {
-		t.Error("a peer whose queue was just discarded slows the source")
-	}
-	if q.shed, q.moved = (time.Time{}), time.Now().Add(-idleTime); r.outbound.lagging(a, "source") != nil {
-		t.Error("a peer that takes nothing slows the source")
-	}
-	if got := r.lagPause(0); got != 2*time.Millisecond {
-		t.Errorf("a pause of %v for each message, want a quarter of 2000 a second", got)
-	}
+	})
+}
+
+// TestPeerLeaves: copies for a peer that has disconnected are no loss, and cause no warning.
+func TestPeerLeaves(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		lost := logged{"message not sent to a peer", new(count)}
+		n := start(t, Options{Logger: slog.New(lost)})
+		leaves := suspend(t, n)
+		n.waitMesh(topicA, 1)
+		dial(t, n).send(topicA, samples(t, 0, 10, 40_000)...)
+		synctest.Wait()
+		_ = leaves.host.Close()
+		synctest.Wait()
+		if s := n.on(topicA); s.SendLeft == 0 || s.Sent != s.Written+s.SendLeft || s.SendLost+s.SendDropped > 0 || lost.load() > 0 {
+			t.Errorf("%d warnings: %+v", lost.load(), s)
+		}
+	})
 }
 
 // TestApplicationPublishes: the application does not empty the handler's queue, so it waits for
@@ -389,7 +393,7 @@ func TestHandlerPublishes(t *testing.T) {
 		const queue = 128
 		var n *node
 		ended, first := make(chan error, 1), true
-		n = unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 2, Subscription: queue, Stages: []Stage{
+		n = unstarted(t, p2ptest.Host(t), Options{Subscription: queue, Stages: []Stage{
 			func(ctx context.Context, _ *message.Envelope) (err error) {
 				if first {
 					for i := 1; err == nil; i++ {

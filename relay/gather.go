@@ -1,10 +1,12 @@
 package relay
 
 import (
+	"sync"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 // Catching up in a Waku network. Its peers hold a node to one id of each RPC with announcements, and
@@ -15,51 +17,38 @@ const (
 	wakuRecentTime = 3 * time.Second
 )
 
+// gathered has, for each peer, the periods of which it is still to be told.
+type gathered struct {
+	mu     sync.Mutex
+	missed map[peer.ID]map[*topic]period
+}
+
 // gather has a topic's messages of a period announced after gatherTime, or with the next repetition.
-func (l *link) gather(t *topic, missed period) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.gathered == nil {
-		l.gathered = make(map[*topic]period)
-		time.AfterFunc(gatherTime, l.writeGathered)
+func (r *Relay) gather(p peer.ID, t *topic, missed period) {
+	g := &r.gathered
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.missed[p] == nil {
+		g.missed[p] = make(map[*topic]period)
+		time.AfterFunc(gatherTime, func() { r.sendGathered(p) })
 	}
-	l.gathered[t] = missed
+	g.missed[p][t] = missed
 }
 
-// stillGathered returns the announcements without the messages that have become too old, and has
-// writeGathered called again if any is left. The caller holds l.mu.
-func (l *link) stillGathered() (haves []*pubsubpb.ControlIHave, ids int) {
-	for t, missed := range l.gathered {
-		have := t.haves(missed)
-		if have == nil {
-			delete(l.gathered, t)
-			continue
-		}
-		haves, ids = append(haves, have...), ids+len(have[0].GetMessageIDs())
+// sendGathered announces the messages that have not become too old, and repeats that while any is left.
+func (r *Relay) sendGathered(p peer.ID) {
+	g, control := &r.gathered, new(pubsubpb.ControlMessage)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for t, missed := range g.missed[p] {
+		control.Ihave = append(control.Ihave, t.haves(missed)...)
 	}
-	if haves == nil || l.ctx.Err() != nil {
-		l.gathered = nil
-		return nil, 0
+	if control.Ihave == nil || r.ctx.Err() != nil {
+		delete(g.missed, p)
+		return
 	}
-	time.AfterFunc(pubsub.GossipSubHeartbeatInterval, l.writeGathered)
-	return haves, ids
-}
-
-func (l *link) writeGathered() {
-	due := time.Now()
-	l.writing.Lock()
-	defer l.writing.Unlock()
-	l.mu.Lock()
-	haves, ids := l.stillGathered()
-	s, finished := l.current, l.finished
-	l.mu.Unlock()
-	score, _ := l.relay.Score(l.peer)
-	switch {
-	case haves == nil, s == nil, finished:
-	case score < gossipThreshold: // gossipsub would not answer its IWANT
-	case time.Since(due) > promiseTime: // behind an RPC that the peer was slow to read
-		l.relay.outbound.warnWithheld(l.peer, ids)
-	case l.put(s, appendRPC(nil, &pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: haves}})) != nil:
-		l.fail(s)
+	time.AfterFunc(pubsub.GossipSubHeartbeatInterval, func() { r.sendGathered(p) })
+	if score, _ := r.Score(p); score >= gossipThreshold { // or gossipsub would not answer its IWANT
+		r.streams.Send(p, &pubsubpb.RPC{Control: control})
 	}
 }

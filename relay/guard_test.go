@@ -17,6 +17,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // recorded is a stream whose bytes have all arrived.
@@ -33,9 +34,9 @@ func (s recorded) Write(b []byte) (int, error) { return s.bytes.Write(b) }
 func TestGuardPaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{PeerRate: 1000}.withDefaults()
-		r := &Relay{opts: o, ctx: t.Context(), unvalidated: newBacklog(1, 0), validating: newBacklog(1, 0)}
+		r := &Relay{opts: o, unvalidated: newBacklog(1, 0), validating: newBacklog(1, 0)}
 		w := &wire{t: t, stream: recorded{bytes: new(bytes.Buffer)}}
-		in := bufio.NewReader(r.newInbound(w.stream, newGuard(nil, o).account("peer")))
+		in := bufio.NewReader(peerio.Frames(t.Context(), w.stream, o.MaxRPCSize, r.reader("peer", newGuard(nil, o).account("peer"))))
 		read := func(messages, size int) time.Duration {
 			t.Helper()
 			w.send(topicA, slices.Repeat([][]byte{make([]byte, size)}, messages)...)

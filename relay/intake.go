@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 )
 
 // intake knows which messages a topic has begun to work on and not yet handed to its
@@ -15,12 +16,13 @@ type intake struct {
 	idle     sync.Cond
 	opened   bool
 	closed   bool
-	underway int                          // peers' copies without an outcome, and calls of Publish, Receive and Inject
-	accepted map[*pubsub.Message]struct{} // accepted and not yet queued in the subscription
+	underway int                            // validations of peers' copies, and calls of Publish, Receive and Inject
+	waiting  map[*pubsubpb.Message]struct{} // peers' copies that gossipsub has neither refused nor given to the validator
+	accepted map[*pubsub.Message]struct{}   // accepted and not yet queued in the subscription
 }
 
 func newIntake() *intake {
-	in := &intake{accepted: make(map[*pubsub.Message]struct{})}
+	in := &intake{waiting: make(map[*pubsubpb.Message]struct{}), accepted: make(map[*pubsub.Message]struct{})}
 	in.idle.L = &in.mu
 	return in
 }
@@ -57,11 +59,35 @@ func (in *intake) begin() bool {
 	return true
 }
 
-// beginCopy begins the work on one copy from a peer, and end ends it.
-func (in *intake) beginCopy() {
+// expect notes a peer's copy that gossipsub has received.
+func (in *intake) expect(m *pubsubpb.Message) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	in.waiting[m] = struct{}{}
+}
+
+// claim begins the validation of an expected copy, and end ends it. It returns false, and end is not called, if
+// takeAccepted has given the copy up.
+func (in *intake) claim(m *pubsubpb.Message) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	_, found := in.waiting[m]
+	if !found && in.closed {
+		return false
+	}
+	delete(in.waiting, m)
 	in.underway++
+	return true
+}
+
+// settle ends an expected copy that gossipsub has refused, and calls count unless it was claimed or given up.
+func (in *intake) settle(m *pubsubpb.Message, count func()) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if _, found := in.waiting[m]; found {
+		delete(in.waiting, m)
+		count()
+	}
 }
 
 func (in *intake) end() {
@@ -115,8 +141,9 @@ func (in *intake) waitQueued(ctx context.Context) {
 
 // takeAccepted waits until nothing is under way, and empties the accepted set. The
 // intake is closed and the topic unsubscribed: gossipsub will queue none of the
-// returned messages.
-func (in *intake) takeAccepted() (all []*pubsub.Message) {
+// returned messages. It gives up the copies that still wait in gossipsub, and returns their number: to
+// wait for them would be to rely on a report of each.
+func (in *intake) takeAccepted() (all []*pubsub.Message, givenUp int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for in.underway > 0 {
@@ -125,6 +152,8 @@ func (in *intake) takeAccepted() (all []*pubsub.Message) {
 	for m := range in.accepted {
 		all = append(all, m)
 	}
+	givenUp = len(in.waiting)
+	clear(in.waiting)
 	clear(in.accepted)
-	return all
+	return all, givenUp
 }

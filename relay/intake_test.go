@@ -26,7 +26,7 @@ func TestIntake(t *testing.T) {
 		t.Error("a closed intake accepts messages")
 	}
 	in.end()
-	if all := in.takeAccepted(); len(all) != 1 || all[0] != left {
+	if all, _ := in.takeAccepted(); len(all) != 1 || all[0] != left {
 		t.Errorf("%d messages were left, want 1", len(all))
 	}
 	if in.markQueued(left) {

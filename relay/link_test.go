@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -189,18 +191,20 @@ func TestPeerBeginsAnew(t *testing.T) {
 // connected, the peer's stream is ended, so that it announces them on a new one.
 func TestForgottenPeerAnnouncesAgain(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		a, b := pair(t, Options{}, Options{})
-		first := a.streams.inboundOf(b.host.ID())
-		b.outbound.linkTo(a.host.ID()).greeting.Store(true) // as plain gossipsub, it ignores a new stream
-		a.outbound.linkTo(b.host.ID()).end()
-		select {
-		case <-first.ctx.Done():
-		case <-p2ptest.Deadline(t).Done():
-			t.Fatal("the peer's stream was not ended")
+		n := start(t, Options{})
+		l := listen(t, n)
+		l.graft(topicA)
+		n.waitMesh(topicA, 1)
+		l.host.RemoveStreamHandler(pubsub.GossipSubID_v11) // ends the link at its next stream
+		_ = (<-l.streams).Reset()
+		n.awaitPeers(0)
+		l.host.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
+		_ = l.stream.SetReadDeadline(time.Now().Add(time.Minute))
+		if _, err := l.stream.Read(make([]byte, 1)); !errors.Is(err, network.ErrReset) {
+			t.Fatalf("the peer's stream was not reset: %v", err)
 		}
-		a.awaitPeers(1)
-		a.publish(topicA, sample(0, 8))
-		b.passed.wait(t, "deliveries", 1)
+		dialFrom(t, l.host, n, pubsub.GossipSubID_v11).subscribe(topicA)
+		n.awaitPeers(1)
 	})
 }
 

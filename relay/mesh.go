@@ -91,12 +91,12 @@ func (m *mesh) wait(ctx context.Context, n int, left <-chan struct{}) error {
 // sweepMeshes takes peers out of the meshes that have no stream in either direction. gossipsub
 // does so only for a peer to which it had one. It must be called in gossipsub's event loop.
 func (r *Relay) sweepMeshes() {
-	if !r.streams.ended.Load() || !r.streams.ended.Swap(false) {
+	if !r.streams.Departures.Load() || !r.streams.Departures.Swap(false) {
 		return
 	}
 	for _, t := range r.joinedAll() {
 		for _, p := range t.mesh.members() {
-			if r.streams.inboundOf(p) == nil && !r.outbound.serves(p) {
+			if !r.streams.Hears(p) && !r.streams.Serves(p) {
 				r.router.OnClosedOutboundStream(p)
 			}
 		}

@@ -58,7 +58,7 @@ const DefaultSubscription = 1024
 
 const (
 	defaultPeerRate      = 2000
-	defaultOutboundQueue = 1 << 16 // so many that the bound in bytes comes first
+	defaultOutboundQueue = 1 << 16 // so many that the bound in time comes first
 	bareOutboundQueue    = 1024    // without a Relay nothing bounds the bytes
 )
 
@@ -121,7 +121,7 @@ type Options struct {
 
 	ValidateInline Inline // where messages are decoded and validated
 
-	OutboundQueue   int // RPCs queued for each peer; 0: bounded by their bytes, see Limits in the package's document
+	OutboundQueue   int // messages queued for each peer; 0: 65,536. See Flow control in the package's document for the other bounds
 	ValidateQueue   int // messages queued for validation; 0: 1024
 	ValidateWorkers int // goroutines that take from ValidateQueue; 0: one for each CPU
 

@@ -29,9 +29,9 @@ var ErrOtherTopic = errors.New("the same bytes were just relayed on another topi
 // ErrOtherTopic; message.ErrNoPayload; and message.ErrTooLarge when the message is over the
 // limit together with the topic and up to 13 bytes of framing.
 //
-// Publish blocks under ctx while the message has no room: while this node's handler or all
-// subscribers are behind, and briefly if only some are. If those that it waits for make no
-// progress for 5 s, the error wraps ErrBusy. A stage that publishes passes its own context
+// Publish blocks under ctx while the message has no room: while this node's handler is behind, or the
+// links to all subscribers are. If the handler makes no progress for 5 s, or no link has room within
+// 5 s, the error wraps ErrBusy. A stage that publishes passes its own context
 // on, so that it does not wait for itself. The validators are given the topic's context and
 // not ctx, so that Publish waits for a slow one.
 //
@@ -66,22 +66,23 @@ func (t *topic) publish(ctx context.Context, m *pb.WakuMessage, data []byte) (me
 	if counters.Enabled {
 		defer counters.Label(t.relay.opts.Counts, sitePublish).End()
 	}
-	if err := t.admit(ctx, len(data)+len(m.GetPayload())); errors.Is(err, ErrNoPeers) {
+	size := len(data) + len(m.GetPayload())
+	if err := t.admit(ctx, size); errors.Is(err, ErrNoPeers) {
 		t.publishNoPeers.Add(1)
 		return message.Hash{}, err
 	} else if err != nil {
 		t.publishRefused.Add(1)
 		return message.Hash{}, err
 	}
-	hash, err := t.send(ctx, m, data)
+	hash, err := t.send(ctx, m, data, size)
 	if err != nil {
-		t.handling.withdraw()
+		t.withdraw(size)
 	}
 	return hash, err
 }
 
 // send seals an admitted message and hands it to gossipsub.
-func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte) (message.Hash, error) {
+func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte, size int) (message.Hash, error) {
 	var env *message.Envelope
 	var err error
 	if m != nil {
@@ -94,11 +95,12 @@ func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte) (messa
 		t.publishRefused.Add(1)
 		return message.Hash{}, err
 	}
-	return t.sendEnvelope(ctx, env, m == nil)
+	return t.sendEnvelope(ctx, &published{env: env, size: size, encoded: m == nil})
 }
 
-// sendEnvelope hands an admitted and decoded message to gossipsub. encoded is published.encoded.
-func (t *topic) sendEnvelope(ctx context.Context, env *message.Envelope, encoded bool) (_ message.Hash, err error) {
+// sendEnvelope hands an admitted and decoded message to gossipsub.
+func (t *topic) sendEnvelope(ctx context.Context, own *published) (_ message.Hash, err error) {
+	env := own.env
 	if t.relay.opts.Network == NetworkWaku {
 		err = t.relay.checkFits(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
 	}
@@ -109,7 +111,6 @@ func (t *topic) sendEnvelope(ctx context.Context, env *message.Envelope, encoded
 		t.publishRefused.Add(1)
 		return message.Hash{}, err
 	}
-	own := &published{env: env, encoded: encoded}
 	err = t.gossip.Publish(ctx, env.Bytes(), pubsub.WithValidatorData(own))
 	switch {
 	case err == nil && own.accepted:

@@ -18,6 +18,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // Errors on which a caller may branch.
@@ -48,15 +49,16 @@ type Relay struct {
 	foreign   atomic.Uint64
 	stranded  *lru.Cache[message.Hash, struct{}] // see isStranded
 	announced *announced
-	lastKept  atomic.Int64                       // Unix time in nanoseconds of the last call of keep; 0: none
+	lastKept  atomic.Int64 // Unix time in nanoseconds of the last call of keep; 0: none
 	scores    scores
 	backoffs  *backoffs  // nil: none are kept
 	accepting sync.Mutex // makes an id and its topic one entry of accepted
 
 	patience    time.Duration // with a consumer that makes no progress
-	streams     *streams
-	outbound    *outbound
-	standIns    *standIns // nil on other paths than PathZerocopy
+	library     string        // version of go-libp2p-pubsub
+	streams     *peerio.Host
+	gathered    gathered
+	standIns    *standIns // nil on other paths than PathZerocopy, and with an untested library
 	unvalidated *backlog  // copies from peers that wait for validation
 	validating  *backlog  // validations that have a goroutine of their own
 
@@ -67,7 +69,8 @@ type Relay struct {
 
 	sharing *sharingCheck // nil: Options.CheckSharing is off
 
-	warnings [causes]lifecycle.Warning // of messages that were not delivered
+	warnings  [causes]lifecycle.Warning // of messages that were not delivered
+	oversized lifecycle.Warning         // of those that were not forwarded
 
 	// Set by Run before it is ready.
 	guard    *guard // nil: PeerRateOff
@@ -95,17 +98,15 @@ func New(h host.Host, o Options) (*Relay, error) {
 		topics:   make(map[string]*topic),
 		tallies:  make(map[string]*tallies),
 		patience: defaultPatience,
+		gathered: gathered{missed: make(map[peer.ID]map[*topic]period)},
+		library:  builtLibrary(),
 	}
 	if r.stranded, err = lru.New[message.Hash, struct{}](maxStranded); err != nil {
 		return nil, err
 	}
 	r.announced = newAnnounced(o.Network.peerTopics(), o.Logger)
-	r.streams = &streams{Host: h, relay: r, inbound: make(map[peer.ID]*inbound)}
-	r.outbound = newOutbound(r)
+	r.streams = r.newStreams()
 	r.backoffs = newBackoffs(r)
-	if o.Path >= PathZerocopy {
-		r.standIns = newStandIns(r.joinedName)
-	}
 	if o.CheckSharing {
 		r.sharing = newSharingCheck(&r.opts)
 	}
@@ -137,6 +138,8 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 	defer r.accepted.Done()
 	r.backoffs.load()
 	defer r.backoffs.save(true)
+	go r.streams.Run()
+	defer r.streams.Close()
 	if err := r.startGossip(); err != nil {
 		return fmt.Errorf("relay: start gossipsub: %w", err)
 	}
@@ -152,8 +155,14 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 }
 
 func (r *Relay) startGossip() (err error) {
-	// Each peer may add a message after the streams were stopped, and all of them may go to a peer that lags.
-	r.unvalidated = newBacklog(min(r.opts.ValidateQueue, r.opts.OutboundQueue)/4, r.patience)
+	if r.library != testedLibrary {
+		r.opts.Logger.Warn("untested version of go-libp2p-pubsub: the relay runs without its optimisations for copies",
+			"version", r.library, "tested", testedLibrary)
+	} else if r.opts.Path >= PathZerocopy {
+		r.standIns = newStandIns(r.joinedName)
+	}
+	// Each peer may add a message after the streams were stopped.
+	r.unvalidated = newBacklog(r.opts.ValidateQueue/4, r.patience)
 	r.validating = newBacklog(r.opts.Validations/2, r.patience)
 	r.router = pubsub.DefaultGossipSubRouter(r.streams)
 	options := append(r.gossipOptions(), pubsub.WithRawTracer(tracer{r}), r.router.WithDefaultTagTracer())
@@ -166,10 +175,14 @@ func (r *Relay) startGossip() (err error) {
 		id := r.standIns.originals.identify(gossipID(r.opts.Counts, r.opts.Network))
 		options = append(options, pubsub.WithMessageIdFn(id), pubsub.WithSeenMessagesTTL(seenTTL))
 	}
-	options = append(options, pubsub.WithAppSpecificRpcInspector(r.inspect))
+	options = append(options, pubsub.WithAppSpecificRpcInspector(r.inspect), pubsub.WithPeerOutboundQueueSize(routerQueue))
 	r.gossip, err = pubsub.NewGossipSubWithRouter(r.ctx, r.streams, r.router, options...)
 	return err
 }
+
+// routerQueue is the length of gossipsub's own queue to a peer. Nothing in it is needed, but it keeps its
+// messages in memory while the peer's first stream is opened.
+const routerQueue = 256
 
 // inspect is gossipsub's first step with each RPC, before the tracer's. An error drops the RPC.
 func (r *Relay) inspect(p peer.ID, rpc *pubsub.RPC) error {
@@ -191,8 +204,6 @@ func (r *Relay) inspect(p peer.ID, rpc *pubsub.RPC) error {
 
 // stopGossip sends the accepted messages to the peers, and leaves every topic.
 func (r *Relay) stopGossip() error {
-	defer r.streams.close()
-	defer r.outbound.closeAll()
 	r.joining.Lock()
 	defer r.joining.Unlock()
 	r.ended = true
@@ -200,7 +211,10 @@ func (r *Relay) stopGossip() error {
 	for _, t := range topics {
 		t.refuseMore()
 	}
-	r.drain()
+	r.gossip.GetTopics() // a turn of the event loop: what it has accepted is queued now
+	// Peers that are told of a leave refuse this node's return to their meshes for a while, and the node may be
+	// restarting. So the links end first.
+	r.streams.Drain()
 	var errs []error
 	for _, t := range topics {
 		errs = append(errs, r.leave(t))

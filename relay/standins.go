@@ -8,12 +8,8 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"google.golang.org/protobuf/encoding/protowire"
-)
 
-// The fields of a gossipsub message that has no author and no signature.
-const (
-	dataField  = 2
-	topicField = 4
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // A ticket is the data of a stand-in: the relay's secret, which no peer can know, and a number.
@@ -63,9 +59,10 @@ func (s *standIns) replace(field []byte, skip func(*original) bool) []byte {
 		return nil
 	}
 	t := s.issue(o)
-	field = protowire.AppendTag(field[:0], publishField, protowire.BytesType)
-	field = protowire.AppendVarint(field, uint64(protowire.SizeTag(dataField)+protowire.SizeBytes(len(t))))
-	return protowire.AppendBytes(protowire.AppendTag(field, dataField, protowire.BytesType), t[:])
+	size := protowire.SizeTag(peerio.DataField) + protowire.SizeBytes(len(t)) + protowire.SizeTag(peerio.TopicField) + protowire.SizeBytes(len(name))
+	field = protowire.AppendVarint(protowire.AppendTag(field[:0], peerio.PublishField, protowire.BytesType), uint64(size))
+	field = protowire.AppendString(protowire.AppendTag(field, peerio.TopicField, protowire.BytesType), name)
+	return protowire.AppendBytes(protowire.AppendTag(field, peerio.DataField, protowire.BytesType), t[:])
 }
 
 // detach copies a message's data out of the buffer in which it was read. It takes the place of
@@ -85,11 +82,11 @@ func (s *standIns) issue(o *original) (t ticket) {
 // restore turns the stand-ins of a decoded RPC into the messages that they stand for.
 func (s *standIns) restore(rpc *pubsub.RPC) {
 	for _, m := range rpc.GetPublish() {
-		if m.Topic != nil || len(m.Data) != len(ticket{}) {
+		if len(m.Data) != len(ticket{}) {
 			continue
 		}
 		if o := s.redeem(ticket(m.Data)); o != nil {
-			m.Topic, m.Data = &o.topic, o.data
+			m.Data = o.data
 		}
 	}
 }
@@ -106,15 +103,15 @@ func (s *standIns) redeem(t ticket) *original {
 // message consists of one topic and one data field that is not empty.
 func plainMessage(field []byte) (topic, data []byte, ok bool) {
 	number, m, rest := cutBytesField(field)
-	if number != publishField || len(rest) > 0 {
+	if number != peerio.PublishField || len(rest) > 0 {
 		return nil, nil, false
 	}
 	first, a, m := cutBytesField(m)
 	second, b, m := cutBytesField(m)
 	switch {
-	case first == dataField && second == topicField:
+	case first == peerio.DataField && second == peerio.TopicField:
 		data, topic = a, b
-	case first == topicField && second == dataField:
+	case first == peerio.TopicField && second == peerio.DataField:
 		topic, data = a, b
 	}
 	return topic, data, len(data) > 0 && len(m) == 0

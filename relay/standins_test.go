@@ -1,7 +1,9 @@
 package relay
 
 import (
+	"bufio"
 	"bytes"
+	"context"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -11,11 +13,13 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
+	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 func standInsOnA() *standIns {
@@ -31,22 +35,40 @@ func bytesField(number protowire.Number, parts ...[]byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), slices.Concat(parts...))
 }
 
+func framed(rpc []byte) []byte { return protowire.AppendBytes(nil, rpc) }
+
+func framesOf(stream io.Reader, limit int, replace func([]byte) []byte) io.Reader {
+	admit := func(context.Context, int, bool) error { return nil }
+	return peerio.Frames(context.Background(), stream, limit, peerio.Reader{Admit: admit, Replace: replace})
+}
+
+// split returns the RPCs that gossipsub reads from a stream, and its error.
+func split(stream []byte, limit int, replace func([]byte) []byte) (rpcs []*pubsubpb.RPC, err error) {
+	for in := bufio.NewReader(framesOf(bytes.NewReader(stream), limit, replace)); ; {
+		rpc := new(pubsubpb.RPC)
+		if err := protodelim.UnmarshalFrom(in, rpc); err != nil {
+			return rpcs, err
+		}
+		rpcs = append(rpcs, rpc)
+	}
+}
+
 // FuzzStandIns: with stand-ins gossipsub ends up with the RPCs that it decodes without them, or
 // with the same failure. Two RPCs share the cache, and each comes twice.
 func FuzzStandIns(f *testing.F) {
-	data, topic := bytesField(dataField, []byte("data")), bytesField(topicField, []byte(topicA))
-	plain := bytesField(publishField, data, topic)
-	f.Add(mixedRPC(f), plain)
+	data, topic := bytesField(peerio.DataField, []byte("data")), bytesField(peerio.TopicField, []byte(topicA))
+	plain := bytesField(peerio.PublishField, data, topic)
+	f.Add(slices.Concat(bytesField(1, bytesField(2, []byte(topicA))), plain, bytesField(peerio.PublishField), plain, bytesField(3)), plain)
 	for _, fields := range [][][]byte{
 		{topic, data},
 		{data},
 		{topic},
 		{data, data},
-		{data, topic, bytesField(dataField, []byte("last"))},
-		{data, topic, bytesField(topicField, []byte(topicB))},
-		{data, bytesField(topicField, []byte(topicB))},
-		{bytesField(dataField), topic},
-		{bytesField(dataField, make([]byte, len(ticket{})))},
+		{data, topic, bytesField(peerio.DataField, []byte("last"))},
+		{data, topic, bytesField(peerio.TopicField, []byte(topicB))},
+		{data, bytesField(peerio.TopicField, []byte(topicB))},
+		{bytesField(peerio.DataField), topic},
+		{bytesField(peerio.DataField, make([]byte, len(ticket{})))},
 		{bytesField(1, []byte("author")), data, topic},
 		{data, bytesField(3), topic},
 		{data, topic, bytesField(5, []byte("signature"))},
@@ -54,13 +76,13 @@ func FuzzStandIns(f *testing.F) {
 		{data, topic, {0xff}},
 		{{0x92, 0, 0x81, 0, 'x'}, topic}, // tag and length longer than they need be
 	} {
-		f.Add(plain, bytesField(publishField, fields...))
+		f.Add(plain, bytesField(peerio.PublishField, fields...))
 	}
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		stream, limit := slices.Concat(framed(a), framed(b), framed(a), framed(b)), len(a)+len(b)
-		want, _, wantErr := split(bytes.NewReader(stream), limit)
+		want, wantErr := split(stream, limit, nil)
 		s := standInsOnA()
-		got, _, err := splitReplacing(bytes.NewReader(stream), limit, s.replaceAll)
+		got, err := split(stream, limit, s.replaceAll)
 		if len(got) != len(want) || (err == io.EOF) != (wantErr == io.EOF) {
 			t.Fatalf("%d RPCs and %v, want %d and %v", len(got), err, len(want), wantErr)
 		}
@@ -80,13 +102,12 @@ func FuzzStandIns(f *testing.F) {
 // bytes for it.
 func TestStandInCost(t *testing.T) {
 	s, stream := standInsOnA(), new(bytes.Reader)
-	frame := framed(bytesField(publishField, bytesField(dataField, make([]byte, 50_000)), bytesField(topicField, []byte(topicA))))
-	f := newFrames(stream, len(frame), func(int, bool) error { return nil })
-	f.replace = s.replaceAll
-	yielded := make([]byte, 5+len(ticket{}))
+	frame := framed(bytesField(peerio.PublishField, bytesField(peerio.DataField, make([]byte, 50_000)), bytesField(peerio.TopicField, []byte(topicA))))
+	f, header := framesOf(stream, len(frame), s.replaceAll), 7+len(topicA)
+	yielded := make([]byte, header+len(ticket{}))
 	allocations := testing.AllocsPerRun(100, func() {
 		stream.Reset(frame)
-		if _, err := io.ReadFull(f, yielded); err != nil || s.redeem(ticket(yielded[5:])) == nil {
+		if _, err := io.ReadFull(f, yielded); err != nil || s.redeem(ticket(yielded[header:])) == nil {
 			t.Fatalf("%x is no stand-in: %v", yielded, err)
 		}
 	})
@@ -100,7 +121,7 @@ func TestForgedTicket(t *testing.T) {
 	s := standInsOnA()
 	issued := s.issue(&original{topic: topicA, data: []byte("data")})
 	forged := &pubsubpb.Message{Data: append(make([]byte, secretBytes), issued[secretBytes:]...)}
-	if s.restore(&pubsub.RPC{RPC: pubsubpb.RPC{Publish: []*pubsubpb.Message{forged}}}); forged.Topic != nil || s.redeem(issued) == nil {
+	if s.restore(&pubsub.RPC{RPC: pubsubpb.RPC{Publish: []*pubsubpb.Message{forged}}}); len(forged.Data) != len(ticket{}) || s.redeem(issued) == nil {
 		t.Errorf("a ticket without the secret was redeemed: %v", forged)
 	}
 }

@@ -61,9 +61,9 @@ type Stats struct {
 	Duplicates              uint64 // copies of a message known already
 	Sent, SentBytes         uint64 // copies handed to peers' outbound queues
 	Written                 uint64 // copies of Sent written to peers' streams; the others are queued, SendLost or SendLeft
-	SendLost                uint64 // copies of Sent that were discarded, because their peer was unreachable or too far behind
+	SendLost                uint64 // copies of Sent that were discarded, because their peer was unreachable or too far behind, or this node stopped
 	SendLeft                uint64 // copies of Sent whose peer disconnected in good health before they were written
-	SendDropped             uint64 // copies for a peer whose outbound queue was full or gone
+	SendDropped             uint64 // copies for a peer whose outbound queue was full
 	Unforwarded             uint64 // accepted messages that no RPC within the limit of NetworkWaku can hold
 
 	Recovered, RecoveredBytes uint64 // messages handed to Receive
@@ -179,7 +179,7 @@ func decodeCause(err error) Cause {
 }
 
 // rejectedEarly has the cause for each reason for which gossipsub rejects a message
-// without calling the topic's validator.
+// without calling the topic's validator. Any other reason counts as RejectIgnored.
 var rejectedEarly = map[string]Cause{
 	pubsub.RejectValidationQueueFull: DropQueue,
 	pubsub.RejectValidationThrottled: DropThrottle,

@@ -1,122 +1,113 @@
 package relay
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"sync"
-	"sync/atomic"
+	"time"
 
-	"github.com/libp2p/go-libp2p/core/host"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/multiformats/go-multistream"
+
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
-// streams is the host as gossipsub sees it: each stream from a peer is an [inbound], and each
-// stream to a peer a [link].
-type streams struct {
-	host.Host
-	relay *Relay
+// queuedLargest is how many messages of the largest size may wait for a peer. All peers share their bytes.
+const queuedLargest = 1024
 
-	ended atomic.Bool // a peer may have lost its last stream since sweepMeshes
+// promiseTime is how far a link may be behind and still announce messages, in a network with
+// scores. A peer penalises this node if a message that it has asked for takes 3 s.
+const promiseTime = 2 * time.Second
 
-	mu      sync.RWMutex
-	inbound map[peer.ID]*inbound // the latest of each peer, while gossipsub reads it
+// newStreams returns the host through which gossipsub reaches the peers.
+func (r *Relay) newStreams() *peerio.Host {
+	o := peerio.Options{
+		ReadLimit: r.opts.MaxRPCSize, WriteLimit: cmp.Or(r.opts.writeLimit(), r.opts.MaxRPCSize),
+		QueueMessages: r.opts.OutboundQueue, QueueBytes: queuedLargest * max(r.opts.Limits.MaxSize, message.DefaultMaxSize),
+		Promise: peerio.MaxWait, Accept: r.acceptStream, Greeting: r.greeting, Count: r.countCopy, Logger: r.opts.Logger,
+	}
+	if r.opts.Network == NetworkWaku {
+		o.Promise, o.Paced = promiseTime, true
+	}
+	return peerio.New(r.host, o)
 }
 
-func (h *streams) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
-	h.Host.SetStreamHandler(id, func(stream network.Stream) {
-		a, ok := h.relay.guard.open(stream.Conn())
-		if !ok {
-			return
+func (r *Relay) acceptStream(conn network.Conn) (peerio.Reader, bool) {
+	account, ok := r.guard.open(conn)
+	r.announced.forget(conn.RemotePeer())
+	return r.reader(conn.RemotePeer(), account), ok
+}
+
+// reader has a peer's stream read at the rate of its account, if it has one, and when validation has room.
+func (r *Relay) reader(from peer.ID, account *account) (reader peerio.Reader) {
+	reader.Admit = func(ctx context.Context, size int, message bool) error {
+		if account != nil {
+			_ = pause(ctx, account.charge(size, message), nil)
 		}
-		p, s := stream.Conn().RemotePeer(), h.relay.newInbound(stream, a)
-		defer s.cancel()
-		h.relay.announced.forget(p)
-		h.mu.Lock()
-		previous := h.inbound[p]
-		h.inbound[p] = s
-		h.mu.Unlock()
-		if l := h.relay.outbound.linkTo(p); l != nil {
-			l.follow(previous, s)
+		if message {
+			r.validating.wait(ctx)
+			r.unvalidated.wait(ctx)
 		}
-		handle(s)
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if h.inbound[p] == s {
-			delete(h.inbound, p)
-			h.ended.Store(true)
+		return ctx.Err()
+	}
+	if r.standIns != nil {
+		skip := func(o *original) bool { return r.skipCopy(from, o) }
+		reader.Replace = func(field []byte) []byte { return r.standIns.replace(field, skip) }
+	}
+	return reader
+}
+
+// skipCopy counts a peer's copy of a delivered message as the tracer would, and reports whether it
+// has. gossipsub would do nothing else with the copy: the promises of the message are fulfilled, and
+// no network's score asks for deliveries in the mesh.
+func (r *Relay) skipCopy(from peer.ID, o *original) bool {
+	if !o.delivered.Load() {
+		return false
+	}
+	t := r.joined(o.topic)
+	if t == nil || !t.intake.begin() {
+		return false
+	}
+	defer t.intake.end()
+	t.received.Add(1)
+	t.receivedBytes.Add(uint64(len(o.data)))
+	t.duplicates.Add(1)
+	r.observe(Received, siteOnRecv, from, &pubsubpb.Message{Topic: &o.topic, Data: o.data})
+	return true
+}
+
+// countCopy counts a step of a copy for a peer, also on a topic left meanwhile.
+func (r *Relay) countCopy(to peer.ID, m *pubsubpb.Message, step peerio.Step) {
+	count := r.tallied(m.GetTopic())
+	if count == nil {
+		return
+	}
+	switch step {
+	case peerio.Refused:
+		count.sendDropped.Add(1)
+	case peerio.Queued:
+		data := peerio.Data(m)
+		count.sent.Add(1)
+		count.sentBytes.Add(uint64(len(data)))
+		r.observe(Sent, siteOnSend, to, &pubsubpb.Message{Topic: m.Topic, Data: data})
+	case peerio.Written:
+		count.written.Add(1)
+	case peerio.Lost:
+		count.sendLost.Add(1)
+	case peerio.Left:
+		count.sendLeft.Add(1)
+	}
+}
+
+// PeerDrops returns how many copies each connected peer has missed, of Stats.SendDropped and Stats.SendLost. It
+// leaves out the peers that have missed none.
+func (r *Relay) PeerDrops() map[peer.ID]uint64 {
+	drops := make(map[peer.ID]uint64)
+	for _, p := range r.host.Network().Peers() {
+		if b, _ := r.streams.Backlog(p, nil); b.Drops > 0 {
+			drops[p] = b.Drops
 		}
-	})
-}
-
-// NewStream tries again while the peer is connected. After an error gossipsub would not
-// write to the peer until it connects anew.
-func (h *streams) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
-	q := h.relay.outbound.opening(p)
-	for attempt := 1; ; attempt++ {
-		stream, err := h.Host.NewStream(ctx, p, ids...)
-		if err == nil {
-			l := newLink(h.relay, stream, h.inboundOf(p) != nil)
-			h.relay.outbound.opened(q, l)
-			return l, nil
-		}
-		if unsupported(err) || h.connTo(p) == nil || pause(ctx, reopenPause(attempt), nil) != nil {
-			h.relay.outbound.failed(q)
-			h.ended.Store(true)
-			return nil, err
-		}
 	}
-}
-
-func unsupported(err error) bool { return errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) }
-
-func (h *streams) inboundOf(p peer.ID) *inbound {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return h.inbound[p]
-}
-
-// connTo returns the connection to a peer that is most likely to work: the one on which the
-// peer sends, or else the newest. The host would choose the one with most streams, which after
-// a restart of the peer is the dead one. It returns nil if there is none.
-func (h *streams) connTo(p peer.ID) (newest network.Conn) {
-	if s := h.inboundOf(p); s != nil && !s.Conn().IsClosed() {
-		return s.Conn()
-	}
-	for _, c := range h.Network().ConnsToPeer(p) {
-		if !c.IsClosed() && !c.Stat().Limited && (newest == nil || c.Stat().Opened.After(newest.Stat().Opened)) {
-			newest = c
-		}
-	}
-	return newest
-}
-
-// forgot notes that gossipsub has forgotten a peer's subscriptions, as it does when the link
-// to the peer ends.
-func (h *streams) forgot(p peer.ID) {
-	if s := h.inboundOf(p); s != nil {
-		s.forgotten.Store(true)
-	}
-}
-
-// relearn has a peer announce its subscriptions again if they were forgotten. A peer does so
-// only on a new stream.
-func (h *streams) relearn(p peer.ID) {
-	if s := h.inboundOf(p); s != nil && s.forgotten.Load() {
-		go func() { _ = s.Reset() }()
-	}
-}
-
-// close ends the peers' streams, which gossipsub would leave open.
-func (h *streams) close() {
-	for _, id := range protocols { // they would lead peers to a router that has ended
-		h.RemoveStreamHandler(id)
-	}
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for _, s := range h.inbound {
-		go func() { _ = s.Reset() }()
-	}
+	return drops
 }

@@ -100,8 +100,8 @@ func (t *topic) submit(ctx context.Context, env *message.Envelope) error {
 		t.publishRefused.Add(1)
 		return err
 	}
-	if _, err = t.sendEnvelope(ctx, env, false); err != nil {
-		t.handling.withdraw()
+	if _, err = t.sendEnvelope(ctx, &published{env: env, size: len(env.Bytes())}); err != nil {
+		t.withdraw(len(env.Bytes()))
 	}
 	return err
 }
@@ -109,7 +109,7 @@ func (t *topic) submit(ctx context.Context, env *message.Envelope) error {
 // recipients returns, in ascending order, the peers that gossipsub sends this node's own messages to.
 func (t *topic) recipients() []peer.ID {
 	peers := slices.DeleteFunc(t.relay.gossip.ListPeers(t.name), func(p peer.ID) bool {
-		return !t.relay.publishesTo(p) || !t.relay.outbound.serves(p)
+		return !t.relay.publishesTo(p) || !t.relay.streams.Serves(p)
 	})
 	slices.Sort(peers)
 	return peers

@@ -11,6 +11,8 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // topic is one joined topic.
@@ -22,6 +24,7 @@ type topic struct {
 	intake     *intake
 	handling   *slots        // of the accepted messages that the handler has not taken
 	turnstile  chan struct{} // full while a call of Publish waits for room
+	ahead      ahead
 	recent     recent
 	validators []Validator
 	subscribed atomic.Bool        // as gossipsub's event loop sees it
@@ -59,6 +62,7 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 		name: name, relay: r, cancel: cancel, mesh: newMesh(), intake: newIntake(), left: make(chan struct{}),
 		handling:   newSlots(r.opts.Subscription/2, r.patience), // the other half is for what stages publish
 		turnstile:  make(chan struct{}, 1),
+		ahead:      ahead{relief: make(chan struct{}, 1)},
 		validators: slices.Concat(r.opts.Validators, validators),
 	}
 	if r.sharing != nil {
@@ -70,6 +74,10 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 	// would also give them a context that outlives the topic.
 	validate := func(_ context.Context, from peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 		if from != r.host.ID() {
+			if !t.intake.claim(m.Message) {
+				return pubsub.ValidationIgnore
+			}
+			defer t.intake.end()
 			if !t.inline() {
 				r.validating.add()
 				defer r.validating.done()
@@ -136,12 +144,23 @@ func (t *topic) subscribe() (err error) {
 	r.mu.Lock()
 	r.topics[t.name] = t
 	r.mu.Unlock()
-	t.sub, err = t.gossip.Subscribe(pubsub.WithBufferSize(r.opts.Subscription), pubsub.WithMessageFilter(t.intake.markQueued))
+	t.sub, err = t.gossip.Subscribe(pubsub.WithBufferSize(r.opts.Subscription), pubsub.WithMessageFilter(t.route))
 	if err != nil {
 		r.forget(t)
 		return errors.Join(err, t.gossip.Close())
 	}
 	return nil
+}
+
+// route is called by gossipsub with each accepted message, right before it queues that for the handler and the peers.
+func (t *topic) route(m *pubsub.Message) (handle bool) {
+	if own, ok := m.ValidatorData.(*published); ok {
+		t.ahead.remove(own.size)
+	}
+	if handle = t.intake.markQueued(m); handle && t.relay.library == testedLibrary {
+		peerio.Hide(m.Message)
+	}
+	return handle
 }
 
 func (r *Relay) forget(t *topic) {
@@ -190,7 +209,12 @@ func (t *topic) handleAll() {
 		}
 		t.handle(ctx, m)
 	}
-	for _, m := range t.intake.takeAccepted() {
+	accepted, givenUp := t.intake.takeAccepted()
+	for range givenUp {
+		t.add(DropLeft)
+		t.relay.unvalidated.withdraw()
+	}
+	for _, m := range accepted {
 		t.handling.done()
 		t.handle(ctx, m)
 	}

@@ -13,7 +13,6 @@ import (
 var (
 	errValidation = errors.New("relay: validation is too slow")
 	errHandler    = errors.New("relay: the store or the stages are too slow")
-	errNoQueue    = errors.New("relay: the peer's queue is full, or there is none")
 )
 
 // tracer tells a Relay what gossipsub does. Its methods run in gossipsub's event
@@ -37,7 +36,7 @@ func (tr tracer) RecvRPC(rpc *pubsub.RPC) {
 			tr.relay.foreign.Add(1)
 			continue
 		}
-		t.intake.beginCopy()
+		t.intake.expect(m)
 		tr.relay.unvalidated.add()
 		t.received.Add(1)
 		t.receivedBytes.Add(uint64(len(m.GetData())))
@@ -54,63 +53,47 @@ func (tr tracer) DeliverMessage(m *pubsub.Message) {
 	}
 }
 
-// SendRPC counts messages, also on a topic left meanwhile. An RPC may hold several
-// messages, or only control.
+// SendRPC gives an RPC to the peer's link. What gossipsub writes itself is discarded.
 func (tr tracer) SendRPC(rpc *pubsub.RPC, to peer.ID) {
-	tr.relay.outbound.queued(to, rpc)
-	for _, m := range rpc.GetPublish() {
-		if c := tr.relay.tallied(m.GetTopic()); c != nil {
-			c.sent.Add(1)
-			c.sentBytes.Add(uint64(len(m.GetData())))
-			tr.relay.observe(Sent, siteOnSend, to, m)
-		}
-	}
+	tr.relay.streams.Expect(to)
+	tr.DropRPC(rpc, to)
 }
 
-func (tr tracer) SendRPCCompleted(rpc *pubsub.RPC, to peer.ID, _ time.Duration) {
-	if !tr.relay.outbound.taken(to, rpc) {
-		return
-	}
-	for _, m := range rpc.GetPublish() {
-		if c := tr.relay.tallied(m.GetTopic()); c != nil {
-			c.written.Add(1)
-		}
-	}
-}
-
+// DropRPC sends the RPC all the same, unless the peer has left: gossipsub's own queue does not matter.
 func (tr tracer) DropRPC(rpc *pubsub.RPC, to peer.ID) {
-	for _, m := range rpc.GetPublish() {
-		if c := tr.relay.tallied(m.GetTopic()); c != nil {
-			c.sendDropped.Add(1)
-			tr.relay.outbound.warn(c, to, 1, errNoQueue)
-		}
+	if tr.relay.streams.Send(to, &rpc.RPC) {
+		tr.relay.backoffs.note(to, rpc)
 	}
 }
 
 func (tr tracer) DuplicateMessage(m *pubsub.Message) {
 	if t := tr.relay.joined(m.GetTopic()); t != nil {
-		t.duplicates.Add(1)
-		tr.relay.unvalidated.withdraw()
-		t.intake.end()
+		t.intake.settle(m.Message, func() {
+			t.duplicates.Add(1)
+			tr.relay.unvalidated.withdraw()
+		})
 	}
 }
 
 // RejectMessage counts messages that gossipsub rejected before the topic's validator,
 // which counts its own refusals.
 func (tr tracer) RejectMessage(m *pubsub.Message, reason string) {
-	c, early := rejectedEarly[reason]
 	t := tr.relay.joined(m.GetTopic())
-	if t == nil || !early {
+	if t == nil {
 		return
 	}
-	if c == RejectPolicy {
-		t.add(c)
-		tr.relay.guard.judge(m.ReceivedFrom, pubsub.ValidationReject)
-	} else {
-		tr.relay.drop(t.tallies, c, m.ReceivedFrom, errValidation)
-	}
-	tr.relay.unvalidated.withdraw()
-	t.intake.end()
+	t.intake.settle(m.Message, func() {
+		switch c, known := rejectedEarly[reason]; {
+		case !known:
+			t.add(RejectIgnored)
+		case c == RejectPolicy:
+			t.add(c)
+			tr.relay.guard.judge(m.ReceivedFrom, pubsub.ValidationReject)
+		default:
+			tr.relay.drop(t.tallies, c, m.ReceivedFrom, errValidation)
+		}
+		tr.relay.unvalidated.withdraw()
+	})
 }
 
 func (tr tracer) UndeliverableMessage(m *pubsub.Message) {
@@ -136,8 +119,8 @@ func (tr tracer) Graft(p peer.ID, name string) {
 	if t := tr.relay.joined(name); t != nil {
 		t.mesh.add(p)
 		t.catchUp(p)
-		if tr.relay.streams.inboundOf(p) == nil { // the GRAFT was the last of its stream
-			tr.relay.streams.ended.Store(true)
+		if !tr.relay.streams.Hears(p) { // the GRAFT was the last of its stream
+			tr.relay.streams.Departures.Store(true)
 		}
 	}
 }
@@ -151,23 +134,14 @@ func (tr tracer) Prune(p peer.ID, name string) {
 // OnClosedOutboundStream removes a lost peer from every mesh: gossipsub does so
 // without a Prune.
 func (tr tracer) OnClosedOutboundStream(p peer.ID) {
-	tr.relay.outbound.closed(p)
-	tr.relay.streams.forgot(p)
+	tr.relay.streams.Forget(p)
 	for _, t := range tr.relay.joinedAll() {
 		t.mesh.remove(p)
 	}
 }
 
-// OnNewOutboundStream makes up for the time in which gossipsub knew a peer and could not
-// write to it.
-func (tr tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) {
-	tr.relay.streams.relearn(p)
-	for _, t := range tr.relay.joinedAll() {
-		if t.mesh.contains(p) {
-			t.catchUp(p)
-		}
-	}
-}
+func (tr tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) { tr.relay.streams.Relearn(p) }
 
-func (tracer) ValidateMessage(*pubsub.Message) {}
-func (tracer) ThrottlePeer(peer.ID)            {}
+func (tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
+func (tracer) ValidateMessage(*pubsub.Message)                      {}
+func (tracer) ThrottlePeer(peer.ID)                                 {}

@@ -203,22 +203,21 @@ func TestPublishWhileReceiving(t *testing.T) {
 	}
 }
 
-// TestDropRPC drives the tracer: it counts messages, not RPCs.
-func TestDropRPC(t *testing.T) {
-	n := start(t, Options{Topics: []string{topicA, topicB}})
-	on := func(name string) *pubsubpb.Message { return &pubsubpb.Message{Topic: &name, Data: []byte("data")} }
-	control := &pubsubpb.ControlMessage{Graft: []*pubsubpb.ControlGraft{{TopicID: proto.String(topicA)}}}
-	for _, rpc := range []*pubsub.RPC{
-		{RPC: pubsubpb.RPC{Control: control}},
-		{RPC: pubsubpb.RPC{Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: proto.String(topicA)}}}},
-		{RPC: pubsubpb.RPC{Publish: []*pubsubpb.Message{on(topicA), on(topicB), on(topicA)}, Control: control}},
-		{RPC: pubsubpb.RPC{Publish: []*pubsubpb.Message{on("never joined")}}},
-	} {
-		tracer{n.Relay}.DropRPC(rpc, "peer")
-	}
-	if a, b := n.on(topicA).SendDropped, n.on(topicB).SendDropped; a != 2 || b != 1 || len(n.Stats()) != 2 {
-		t.Errorf("dropped 2 and 1 messages, counted %d and %d: %+v", a, b, n.Stats())
-	}
+// TestRouterQueueOverflow: messages that gossipsub's own queue refuses still reach the peer, here because
+// its first stream takes time.
+func TestRouterQueueOverflow(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		h := &refusing{Host: p2ptest.Host(t)}
+		h.refusals.Store(6)
+		a, b := startOn(t, h, Options{}), start(t, Options{})
+		p2ptest.Connect(t, b.host, a.host)
+		a.awaitPeers(1)
+		dial(t, a).send(topicA, samples(t, 0, 2*routerQueue, 8)...)
+		expectAll(t, 2*routerQueue, a, b)
+		if s := a.on(topicA); s.Sent != 2*routerQueue {
+			t.Errorf("want each message sent once: %+v", s)
+		}
+	})
 }
 
 // TestOutboundOverflow: with AllowNoPeers a peer that grafts and then never reads is like none.

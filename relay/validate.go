@@ -19,6 +19,7 @@ import (
 type published struct {
 	env      *message.Envelope // sealed; the validator removes it where the handler decodes for itself
 	arrival  message.Arrival
+	size     int   // as admit has counted it
 	encoded  bool  // published by PublishBytes
 	accepted bool  // the validator has accepted the message
 	refusal  error // why the validator has refused it
@@ -35,9 +36,6 @@ var (
 // pass it too; they carry a *published.
 func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.ValidationResult {
 	own, _ := m.ValidatorData.(*published)
-	if own == nil {
-		defer t.intake.end() // of the copy that the tracer began
-	}
 
 	// 1. Take the Envelope that Publish has sealed, or make one for a peer's bytes.
 	arrival := arrivalOf(m, own)
@@ -62,15 +60,17 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 	}
 
 	// 5. Wait for a place in the handler's queue, as Publish has done for its own.
-	if own == nil {
-		t.enter(ctx, m)
+	if own == nil && t.handling.take(ctx) != nil { // a node whose database is away still forwards
+		t.handling.force()
 	}
 
 	// 6. Pass it on, unless no RPC can hold it. gossipsub neither forwards nor announces a local message.
 	if err := t.relay.checkFits(m.Message); err != nil {
 		m.Local = true
 		t.unforwarded.Add(1)
-		t.relay.outbound.warnUnforwarded(t.name, m.ReceivedFrom, err)
+		if n := t.relay.oversized.Due(); n > 0 {
+			t.relay.opts.Logger.Warn("message delivered but not forwarded", "topic", t.name, "peer", m.ReceivedFrom, "error", err, "messages", n)
+		}
 	} else {
 		t.recent.add(m.ID, time.Now().UnixNano())
 	}

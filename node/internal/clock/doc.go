@@ -3,4 +3,6 @@
 // The messages alone cannot tell: they have no author, and those of one publisher with a wrong
 // clock come in through every neighbour. So refusals only raise the suspicion, and the neighbours
 // decide it by telling their own time over [Protocol]. A [Watch] keeps nothing about a peer.
+//
+// The Watch also tells when the timestamps are right and the messages arrive too late: see [Watch.Late].
 package clock

@@ -32,6 +32,8 @@ type Watch struct {
 	window time.Duration
 	logger *slog.Logger
 
+	lateness lateness
+
 	past, future atomic.Uint64 // messages of peers outside the window
 	suspects     atomic.Bool   // suspicion is not nil; saves the lock for messages inside the window
 
@@ -83,14 +85,17 @@ func (s Skew) Wrong() bool { return s.Witnesses >= 2 && 2*s.Witnesses > s.Answer
 // New returns a Watch for an archive with a window. With a window of 0 nothing is refused, and the
 // Watch only tells the time.
 func New(window time.Duration, logger *slog.Logger) *Watch {
-	return &Watch{Patience: 10 * time.Second, Repeat: 5 * time.Second, Now: time.Now, window: window, logger: logger}
+	return &Watch{Patience: 10 * time.Second, Repeat: 5 * time.Second, Now: time.Now, window: window, logger: logger, lateness: lateness{window: window, logger: logger}}
 }
 
 // Observe notes the timestamp of a message that came by gossip or was published. The relay has
 // decoded it: nothing is counted here.
 func (w *Watch) Observe(env *message.Envelope) {
 	if m, err := env.Message(counters.Site{}); err == nil && m.Timestamp != nil && !m.GetEphemeral() {
-		w.note(m.GetTimestamp(), env.Arrival())
+		arrival := env.Arrival()
+		if w.note(m.GetTimestamp(), arrival); arrival.From != "" && w.window > 0 {
+			w.lateness.note(time.Unix(0, arrival.At).Sub(time.Unix(0, m.GetTimestamp())), len(env.Bytes()))
+		}
 	}
 }
 
@@ -216,11 +221,12 @@ func (w *Watch) Skew() Skew {
 	return w.suspicion.skew
 }
 
-// Ready returns an error with the offset while the node's clock is known to be wrong.
+// Ready returns an error with the offset while the node's clock is known to be wrong, and with the delay
+// while its messages arrive too late.
 func (w *Watch) Ready() error {
 	s := w.Skew()
 	if !s.Wrong() {
-		return nil
+		return w.readyInTime()
 	}
 	side := "ahead of"
 	if s.Ahead < 0 {

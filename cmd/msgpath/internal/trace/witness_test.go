@@ -118,13 +118,13 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 // isRPCDecode reports whether a chain is gossipsub's decode of an RPC. Its call site is the relay's
 // stream handler, which calls gossipsub's.
 func isRPCDecode(c verdict.Chain) bool {
-	return c.Event == "decode" && strings.HasPrefix(c.Line, "relay/streams.go:") &&
+	return c.Event == "decode" && strings.HasPrefix(c.Line, "relay/internal/peerio/inbound.go:") &&
 		slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.Contains(frame, "(*PubSub).handleNewStream") })
 }
 
 // streamWrappers are the node's functions between gossipsub and the transport.
 var streamWrappers = []string{
-	"relay.(*link).put", "relay.(*frames).Read", "relay.(*frames).hold", "relay.(*streams).SetStreamHandler", "coalesce.(*conn).Write",
+	"peerio.(*queue).write", "peerio.(*frames).Read", "peerio.(*frames).hold", "peerio.(*Host).SetStreamHandler", "coalesce.(*conn).Write",
 }
 
 // checkPayloadCopies compares the copies of the lock with the payloads that the trace saw copied
@@ -149,6 +149,7 @@ func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series
 		case site.Library || inEncode(site.Chains[0][0]):
 		case slices.Contains(streamWrappers, site.Function) && payloads < 1.05: // libp2p's one copy below each
 		case site.Function == "relay.detach" && payloads < 1.05: // in place of the copy by gossipsub's RPC decoder
+		case site.Function == "peerio.appendMessage" && payloads < 1.05: // in place of the copy by its encoder
 		case site.Function == "coalesce.(*socket).Write" && payloads < 1.05: // of encrypted records, to save system calls
 		case site.Codec == "sqlite": // its pages, whose size does not depend on the payload
 		case site.Function == "segments.(*Dir).writeDirect" && payloads <= 1: // in place of the kernel's copy into the page cache

@@ -1,8 +1,9 @@
-package relay
+package peerio
 
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -20,17 +21,12 @@ func framed(rpc []byte) []byte { return append(binary.AppendUvarint(nil, uint64(
 
 // split returns the RPCs that frames yields, how many messages it has admitted, and its error.
 func split(stream io.Reader, limit int) (rpcs []*pubsubpb.RPC, messages int, err error) {
-	return splitReplacing(stream, limit, nil)
-}
-
-func splitReplacing(stream io.Reader, limit int, replace func([]byte) []byte) (rpcs []*pubsubpb.RPC, messages int, err error) {
-	f := newFrames(stream, limit, func(_ int, message bool) error {
+	f := Frames(context.Background(), stream, limit, Reader{Admit: func(_ context.Context, _ int, message bool) error {
 		if message {
 			messages++
 		}
 		return nil
-	})
-	f.replace = replace
+	}})
 	in := bufio.NewReader(f)
 	for {
 		rpc := new(pubsubpb.RPC)
@@ -42,7 +38,7 @@ func splitReplacing(stream io.Reader, limit int, replace func([]byte) []byte) (r
 }
 
 func mixedRPC(t testing.TB) []byte {
-	name := topicA
+	name := topic
 	rpc, err := proto.Marshal(&pubsubpb.RPC{
 		Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: &name, Subscribe: proto.Bool(true)}},
 		Publish:       []*pubsubpb.Message{{Topic: &name, Data: make([]byte, 300)}, {}, {Topic: &name, Data: []byte("x")}},
@@ -86,7 +82,7 @@ func TestFrames(t *testing.T) {
 // RPC over the limit as further RPCs.
 func TestFramesEndAtError(t *testing.T) {
 	rpc := framed(mixedRPC(t))
-	f := newFrames(bytes.NewReader(framed(rpc)), len(rpc)-1, func(int, bool) error { return nil })
+	f := Frames(t.Context(), bytes.NewReader(framed(rpc)), len(rpc)-1, Reader{})
 	for range 2 {
 		if n, err := f.Read(make([]byte, 1)); n > 0 || err == nil {
 			t.Fatalf("read %d bytes of an RPC over the limit, %v", n, err)

@@ -1,7 +1,8 @@
-package relay
+package peerio
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,26 +12,28 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// publishField is the number of the field of an RPC that holds its messages.
-const publishField = 2
-
 // maxFieldHeader is the length of a field's tag and of its length or value, at most.
 const maxFieldHeader = 2 * binary.MaxVarintLen64
 
 var errMalformedRPC = errors.New("malformed RPC")
 
-// frames reads a stream of length-prefixed RPCs and yields each top-level field as an RPC of
-// its own. gossipsub puts all messages of an RPC into its queues at once, and an RPC may hold
-// thousands; one at a time, they can wait for room.
-type frames struct {
-	from  *bufio.Reader
-	limit int                                // of an RPC, in bytes
-	admit func(size int, message bool) error // called before each field is yielded; may block
+// A Reader decides how the stream of one peer is read.
+type Reader struct {
+	// Admit is called before each field of an RPC is yielded. It may block until ctx ends, and an error ends
+	// the stream.
+	Admit func(ctx context.Context, size int, message bool) error
 
-	// replace is given each field that holds a message, and returns the field to yield instead,
-	// or nil for none. It may write to the field, and keeps none of it. Without replace, fields
+	// Replace is given each field that holds a message, and returns the field to yield instead,
+	// or nil for none. It may write to the field, and keeps none of it. Without Replace, fields
 	// pass through without a copy.
-	replace func(field []byte) []byte
+	Replace func(field []byte) []byte
+}
+
+type frames struct {
+	ctx    context.Context
+	from   *bufio.Reader
+	limit  int // of an RPC, in bytes
+	reader Reader
 
 	err    error  // ends the stream; gossipsub reads once more after the first error
 	rest   int    // bytes of the current RPC behind the current field
@@ -41,8 +44,11 @@ type frames struct {
 	space  [binary.MaxVarintLen64]byte
 }
 
-func newFrames(from io.Reader, limit int, admit func(size int, message bool) error) *frames {
-	return &frames{from: bufio.NewReaderSize(from, 2*maxFieldHeader), limit: limit, admit: admit}
+// Frames reads a stream of length-prefixed RPCs of up to limit bytes, and yields each top-level field as an
+// RPC of its own. gossipsub puts all messages of an RPC into its queues at once, and an RPC may hold
+// thousands; one at a time, they can wait for room.
+func Frames(ctx context.Context, from io.Reader, limit int, r Reader) io.Reader {
+	return &frames{ctx: ctx, from: bufio.NewReaderSize(from, 2*maxFieldHeader), limit: limit, reader: r}
 }
 
 func (f *frames) Read(b []byte) (n int, err error) {
@@ -90,11 +96,11 @@ func (f *frames) next() error {
 	if err != nil {
 		return err
 	}
-	if err := f.admit(size, message); err != nil {
+	if err := f.reader.Admit(f.ctx, size, message); err != nil {
 		return err
 	}
 	f.rest -= size
-	if message && f.replace != nil {
+	if message && f.reader.Replace != nil {
 		return f.hold(size)
 	}
 	f.prefix, f.body = binary.AppendUvarint(f.space[:0], uint64(size)), size
@@ -108,7 +114,7 @@ func (f *frames) hold(size int) error {
 		pool.Put(field)
 		return withinRPC(err)
 	}
-	if f.held = f.replace(field); f.held == nil {
+	if f.held = f.reader.Replace(field); f.held == nil {
 		pool.Put(field)
 		return nil
 	}
@@ -139,7 +145,7 @@ func fieldSize(header []byte, room int) (size int, message bool, err error) {
 	if n < 0 || length > uint64(room-tag-n) {
 		return 0, false, errMalformedRPC
 	}
-	return tag + n + int(length), number == publishField, nil
+	return tag + n + int(length), number == PublishField, nil
 }
 
 // withinRPC returns the error of a read that an RPC still needed.

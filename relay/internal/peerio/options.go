@@ -1,0 +1,45 @@
+package peerio
+
+import (
+	"log/slog"
+	"time"
+
+	pb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// Options are the limits of a Host and what it needs of its node. Only Paced may be zero.
+type Options struct {
+	ReadLimit  int // bytes of an RPC from a peer
+	WriteLimit int // bytes of an RPC to a peer; messages are the caller's to check
+
+	QueueMessages, QueueBytes int // bounds of the messages that wait for one peer
+
+	// Promise is how long a link may be behind and still announce messages.
+	Promise time.Duration
+	// Paced spreads the answer to a request for many messages over time.
+	Paced bool
+
+	// Accept is called for each stream from a peer, and may refuse it.
+	Accept func(network.Conn) (r Reader, ok bool)
+	// Greeting returns what a peer must know of this node, with the messages from a time on. It begins
+	// each stream, and so makes up for the control that was lost with an earlier one.
+	Greeting func(to peer.ID, since time.Time) *pb.RPC
+	// Count is told of each step of a copy. It must not block or call the Host.
+	Count func(to peer.ID, m *pb.Message, s Step)
+
+	Logger *slog.Logger
+}
+
+// A Step is what has happened to the copy of a message for one peer. A copy is Refused, or it is Queued
+// and later takes one of the other steps.
+type Step uint8
+
+const (
+	Refused Step = iota // the queue was full
+	Queued
+	Written // to the peer's stream
+	Lost    // it has waited too long, its write has failed twice, its peer is unreachable, or the Host has stopped
+	Left    // the peer has left in good health
+)

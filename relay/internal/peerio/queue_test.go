@@ -1,0 +1,259 @@
+package peerio
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/internal/slowlink"
+)
+
+const topic = "/waku/2/rs/0/0"
+
+// testQueue is a queue that counts the steps of its copies.
+type testQueue struct {
+	*queue
+	steps [Left + 1]atomic.Int64
+}
+
+func newTestQueue() *testQueue {
+	q := new(testQueue)
+	q.queue = newQueue(&Options{
+		WriteLimit: 1 << 20, QueueMessages: 10_000, QueueBytes: 100 << 20, Promise: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
+		Count: func(_ peer.ID, _ *pb.Message, s Step) { q.steps[s].Add(1) },
+		Greeting: func(peer.ID, time.Time) *pb.RPC {
+			return &pb.RPC{Subscriptions: []*pb.RPC_SubOpts{{Topicid: proto.String("greeting")}}}
+		},
+	}, "peer")
+	return q
+}
+
+func (q *testQueue) expect(t *testing.T, want map[Step]int64) {
+	t.Helper()
+	for s := range q.steps {
+		if got := q.steps[s].Load(); got != want[Step(s)] {
+			t.Errorf("%d copies at step %d, want %d", got, s, want[Step(s)])
+		}
+	}
+}
+
+// send queues the messages numbered from up to to.
+func (q *testQueue) send(from, to, size int) {
+	for i := from; i < to; i++ {
+		q.push(&pb.RPC{Publish: []*pb.Message{newMessage(i, size)}})
+	}
+}
+
+func newMessage(i, size int) *pb.Message {
+	m := &pb.Message{Topic: proto.String(topic), Data: make([]byte, size)}
+	binary.BigEndian.PutUint64(m.Data, uint64(i))
+	return m
+}
+
+func number(rpc *pb.RPC) int { return int(binary.BigEndian.Uint64(rpc.GetPublish()[0].GetData())) }
+
+func have() *pb.RPC {
+	return &pb.RPC{Control: &pb.ControlMessage{Ihave: []*pb.ControlIHave{{MessageIDs: []string{"id"}}}}}
+}
+
+func graft() *pb.RPC {
+	return &pb.RPC{Control: &pb.ControlMessage{Graft: []*pb.ControlGraft{{TopicID: proto.String(topic)}}}}
+}
+
+// reader is the peer's end of a pipe.
+type reader struct {
+	net.Conn
+	t  *testing.T
+	in *bufio.Reader
+}
+
+// over writes the queue to a pipe until the test ends or the pipe fails.
+func (q *testQueue) over(t *testing.T, near, far net.Conn) reader {
+	t.Cleanup(func() { _ = near.Close() })
+	go func() { _ = q.writeTo(t.Context(), near) }()
+	return reader{far, t, bufio.NewReaderSize(far, 16)}
+}
+
+// onPipe is over with a pipe that has no buffer.
+func (q *testQueue) onPipe(t *testing.T) reader {
+	near, far := net.Pipe()
+	return q.over(t, near, far)
+}
+
+func (r reader) next() *pb.RPC {
+	r.t.Helper()
+	rpc := new(pb.RPC)
+	if err := protodelim.UnmarshalFrom(r.in, rpc); err != nil {
+		r.t.Fatal(err)
+	}
+	return rpc
+}
+
+func TestControlOvertakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newTestQueue()
+		peer := q.onPipe(t)
+		q.send(0, 3, 20_000)
+		synctest.Wait()
+		q.push(graft())
+		q.greet(time.Now())
+		var got []string
+		for range 5 {
+			kind, _, _ := strings.Cut(statements(peer.next())[0], " ")
+			got = append(got, kind)
+		}
+		if want := []string{"publish", "subscribe", "graft", "publish", "publish"}; !slices.Equal(got, want) {
+			t.Errorf("written %v, want %v", got, want)
+		}
+	})
+}
+
+// TestWaitingTime: after a stall the peer gets what is still fresh and the control that lasts, but no old promise.
+func TestWaitingTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newTestQueue()
+		peer := q.onPipe(t)
+		q.send(0, 5, 20_000)
+		synctest.Wait()
+		q.push(have())
+		q.push(graft())
+		time.Sleep(MaxWait)
+		q.send(5, 6, 20_000)
+		time.Sleep(time.Millisecond)
+		if b := q.backlog(nil); b.Drops != 4 || b.Wait != time.Millisecond || b.Stalled != MaxWait+time.Millisecond {
+			t.Errorf("backlog %+v", b)
+		}
+		if begun, control, fresh := peer.next(), peer.next(), peer.next(); number(begun) != 0 || !proto.Equal(control, graft()) || number(fresh) != 5 {
+			t.Errorf("written: message %d, %v, message %d", number(begun), control, number(fresh))
+		}
+		q.push(have())
+		if rpc := peer.next(); !proto.Equal(rpc, have()) {
+			t.Errorf("a link that has caught up writes %v, want the announcement", rpc)
+		}
+		q.expect(t, map[Step]int64{Queued: 6, Written: 2, Lost: 4})
+	})
+}
+
+func TestBounds(t *testing.T) {
+	for name, o := range map[string]Load{"messages": {3, 1 << 20}, "bytes": {100, 3500}} {
+		t.Run(name, func(t *testing.T) {
+			q := newTestQueue()
+			q.opts.QueueMessages, q.opts.QueueBytes = o.Messages, o.Bytes
+			again := &pb.RPC{Publish: []*pb.Message{newMessage(0, 1000)}}
+			q.push(again)
+			q.push(again)
+			q.send(1, 5, 1000)
+			q.close(false)
+			q.send(5, 6, 1000)
+			q.expect(t, map[Step]int64{Queued: 3, Refused: 2, Left: 3})
+		})
+	}
+	q := newTestQueue()
+	want := &pb.RPC{Control: &pb.ControlMessage{Iwant: []*pb.ControlIWant{{MessageIDs: []string{strings.Repeat("x", 200_000)}}}}}
+	for pushed := 0; q.push(want); pushed += 200_000 {
+		if pushed > maxControlBytes {
+			t.Fatal("control waits without a bound")
+		}
+	}
+}
+
+// TestWriteFails: a message is written to a second stream, behind its greeting, and not to a third.
+func TestWriteFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newTestQueue()
+		fail := func(r reader) {
+			synctest.Wait()
+			_ = r.Close()
+			synctest.Wait()
+		}
+		q.send(0, 3, 20_000)
+		fail(q.onPipe(t))
+		q.greet(time.Now())
+		second := q.onPipe(t)
+		if greeting, again := second.next(), second.next(); len(greeting.GetSubscriptions()) != 1 || number(again) != 0 {
+			t.Errorf("the second stream begins with %v and message %d", greeting, number(again))
+		}
+		fail(second)
+		fail(q.onPipe(t))
+		if n := number(q.onPipe(t).next()); n != 2 {
+			t.Errorf("message %d follows two failures of message 1", n)
+		}
+		synctest.Wait()
+		q.expect(t, map[Step]int64{Queued: 3, Written: 2, Lost: 1})
+	})
+}
+
+// TestRoom: a sender that waits for room fills the link and loses nothing, whatever the rate and the sizes.
+func TestRoom(t *testing.T) {
+	for _, c := range []struct{ bits, size int }{{300_000, 100}, {300_000, 100_000}, {5_000_000, 1000}, {5_000_000, 150_000}} {
+		synctest.Test(t, func(t *testing.T) {
+			const span = 40 * time.Second
+			q, line := newTestQueue(), slowlink.NewLine(slowlink.Link{Delay: 50 * time.Millisecond, BitsPerSecond: c.bits})
+			near, far := slowlink.Pipe(line, new(slowlink.Line), nil, nil)
+			go func() { _, _ = io.Copy(io.Discard, q.over(t, near, far)) }()
+			relief, longest := make(chan struct{}, 1), time.Duration(0)
+			for began := time.Now(); time.Since(began) < span; {
+				b := q.backlog(relief)
+				if longest = max(longest, b.Wait); b.HasRoom(Load{}) {
+					q.send(0, 1, c.size)
+				} else {
+					<-relief
+				}
+			}
+			if used := float64(8*line.Bytes()) / span.Seconds() / float64(c.bits); used < 0.95 || longest > MaxWait/2 {
+				t.Errorf("%+v: the link is used to %.2f, and a message has waited for %v", c, used, longest)
+			}
+			_ = far.Close()
+		})
+	}
+}
+
+// sizes notes the size of each write, which takes a while.
+type sizes struct {
+	all   []int
+	takes time.Duration
+}
+
+func (s *sizes) Write(b []byte) (int, error) {
+	time.Sleep(s.takes)
+	s.all = append(s.all, len(b))
+	return len(b), nil
+}
+
+func (q *testQueue) writes(takes time.Duration) []int {
+	s := &sizes{takes: takes}
+	q.finish()
+	_ = q.writeTo(context.Background(), s)
+	return s.all
+}
+
+func TestWriteSizes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		small, large, narrow := newTestQueue(), newTestQueue(), newTestQueue()
+		small.push(graft())
+		if small.send(0, 100, 100); len(small.writes(0)) != 1 {
+			t.Error("control and small messages that wait together do not share a write")
+		}
+		if large.send(0, 3, 100_000); len(large.writes(0)) != 3 {
+			t.Error("a fast link does not write each large message at once")
+		}
+		narrow.send(0, 3, 100_000)
+		if all := narrow.writes(behindTime + 1); all[0] < 100_000 || slices.Max(all[1:]) != leastPiece {
+			t.Errorf("a link that falls behind writes %v", all)
+		}
+	})
+}

@@ -1,0 +1,70 @@
+package relay
+
+import (
+	"path"
+	"reflect"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+)
+
+// What this package assumes of go-libp2p-pubsub beyond its documentation. library_test.go tests each point on the
+// library itself, and fails when go.mod has another version than testedLibrary. To upgrade, read the library's
+// changes against this list.
+//
+// A program may be built with a later version. The node then runs without the two optimisations, and logs that:
+//
+//  1. Stand-ins (standins.go). The RPC inspector is the first to look at a message's data, and may replace it.
+//     A copy of a delivered message has no effect that the relay's scores use.
+//  2. Hidden data (peerio.Hide). Once a subscription's filter has seen a message, gossipsub has no use for its
+//     data, and gives the subscription and the tracer that very message.
+//
+// These hold with every version that we know, and there is no other way to do their work:
+//
+//  3. Sending. Apart from a stream's first RPC, which has the subscriptions, gossipsub writes only what it has
+//     reported by SendRPC. It reports by DropRPC what it has not queued. The links send from these reports.
+//  4. Streams. gossipsub opens them by the host's NewStream, takes the end of a Read for the peer's death, and
+//     forgets a peer's subscriptions when either stream ends.
+//  5. Outcomes. Each copy of RecvRPC reaches the validator, DuplicateMessage or RejectMessage. One that does not
+//     is counted as DropLeft when its topic is left; many would slow the peers' streams.
+//  6. Backoffs (backoff.go). gossipsub heeds a PRUNE that the inspector adds to an RPC. Otherwise Waku's peers
+//     penalise a restart.
+//  7. Meshes (mesh.go). A tracer may call the router's OnClosedOutboundStream, to take a peer out of them.
+const (
+	libraryPath   = "github.com/libp2p/go-libp2p-pubsub"
+	testedLibrary = "v0.19.0"
+)
+
+// builtLibrary returns the version of go-libp2p-pubsub in this program.
+var builtLibrary = sync.OnceValue(func() string {
+	var modules []*debug.Module
+	if info, ok := debug.ReadBuildInfo(); ok {
+		modules = info.Deps
+	}
+	f := runtime.FuncForPC(reflect.ValueOf(pubsub.DefaultMsgIdFn).Pointer())
+	file, _ := f.FileLine(f.Entry())
+	return libraryVersion(modules, file)
+})
+
+// libraryVersion finds the version among a program's modules. A test binary lists none, and then the path of
+// one of the library's files may tell.
+func libraryVersion(modules []*debug.Module, file string) string {
+	for _, m := range modules {
+		switch {
+		case m.Path != libraryPath:
+		case m.Replace == nil:
+			return m.Version
+		case m.Replace.Path == libraryPath:
+			return m.Replace.Version
+		default:
+			return "replaced by " + m.Replace.Path
+		}
+	}
+	if _, version, ok := strings.Cut(path.Dir(file), libraryPath+"@"); ok {
+		return version
+	}
+	return "unknown"
+}

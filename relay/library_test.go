@@ -1,0 +1,172 @@
+package relay
+
+import (
+	"bufio"
+	"context"
+	"log/slog"
+	"runtime/debug"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
+
+// The points of library.go that TestLibrary does not test have these tests: 1, that a copy has no effect,
+// TestSkippedCopies and its neighbours; 4, TestForgottenPeerAnnouncesAgain and TestPeerReplacesStream;
+// 5, the balance that each node checks at its end; 6, the tests of backoff.go; 7, TestDepartedLeavesMesh.
+
+func TestLibraryVersion(t *testing.T) {
+	if got := builtLibrary(); got != testedLibrary {
+		t.Errorf("go-libp2p-pubsub is %s: check the list in library.go, then change testedLibrary from %s", got, testedLibrary)
+	}
+	for want, m := range map[string]debug.Module{
+		"v0.20.0":            {Path: libraryPath, Version: "v0.20.0"},
+		"v0.18.0":            {Path: libraryPath, Version: testedLibrary, Replace: &debug.Module{Path: libraryPath, Version: "v0.18.0"}},
+		"replaced by ../own": {Path: libraryPath, Version: testedLibrary, Replace: &debug.Module{Path: "../own"}},
+		"unknown":            {Path: "example.org/other", Version: testedLibrary},
+	} {
+		if got := libraryVersion([]*debug.Module{&m}, "vendor/"+libraryPath+"/pubsub.go"); got != want {
+			t.Errorf("version %q, want %q", got, want)
+		}
+	}
+}
+
+// reports is a tracer that keeps what bare gossipsub says it sends.
+type reports struct {
+	pubsub.RawTracer // the events that TestLibrary does not expect
+
+	mu       sync.Mutex
+	sent     []*pubsubpb.RPC
+	messages []*pubsubpb.Message
+}
+
+func (r *reports) SendRPC(rpc *pubsub.RPC, _ peer.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sent, r.messages = append(r.sent, proto.CloneOf(&rpc.RPC)), append(r.messages, rpc.GetPublish()...)
+}
+
+func (*reports) OnNewOutboundStream(peer.ID, protocol.ID)             {}
+func (*reports) OnClosedOutboundStream(peer.ID)                       {}
+func (*reports) Join(string)                                          {}
+func (*reports) Leave(string)                                         {}
+func (*reports) Graft(peer.ID, string)                                {}
+func (*reports) Prune(peer.ID, string)                                {}
+func (*reports) RecvRPC(*pubsub.RPC)                                  {}
+func (*reports) ValidateMessage(*pubsub.Message)                      {}
+func (*reports) DeliverMessage(*pubsub.Message)                       {}
+func (*reports) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
+
+// TestLibrary tests points 1 to 3 of library.go on bare gossipsub. It forwards a message whose data the inspector has
+// replaced and the subscription's filter has emptied, answers a request for it, and leaves the topic.
+func TestLibrary(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		h, reader, tracer := p2ptest.Host(t), p2ptest.Host(t), new(reports)
+		data, id := []byte("the original"), GossipID(topicA, []byte("the original"))
+		restore := func(_ peer.ID, rpc *pubsub.RPC) error {
+			for _, m := range rpc.GetPublish() {
+				m.Data = data
+			}
+			return nil
+		}
+		gossip, err := pubsub.NewGossipSub(t.Context(), h,
+			append(GossipOptions(counters.Set{}, Options{}), pubsub.WithRawTracer(tracer), pubsub.WithAppSpecificRpcInspector(restore))...)
+		must(err)
+		var filtered *pubsubpb.Message
+		must(gossip.RegisterTopicValidator(topicA, func(_ context.Context, _ peer.ID, m *pubsub.Message) bool {
+			if m.ID != id || string(m.GetData()) != string(data) {
+				t.Errorf("1: the validator has %q, or the id is not of the inspector's data", m.GetData())
+			}
+			return true
+		}))
+		joined, err := gossip.Join(topicA)
+		must(err)
+		sub, err := joined.Subscribe(pubsub.WithMessageFilter(func(m *pubsub.Message) bool {
+			filtered, m.Data = m.Message, m.Data[:0]
+			return true
+		}))
+		must(err)
+
+		written := make(chan *pubsubpb.RPC, 100)
+		reader.SetStreamHandler(pubsub.GossipSubID_v11, func(s network.Stream) {
+			for in, rpc := bufio.NewReader(s), new(pubsubpb.RPC); protodelim.UnmarshalFrom(in, rpc) == nil; rpc = new(pubsubpb.RPC) {
+				written <- rpc
+			}
+		})
+		router := &node{host: h}
+		w := dialFrom(t, reader, router, pubsub.GossipSubID_v11)
+		w.subscribe(topicA)
+		time.Sleep(2 * time.Second) // for the GRAFT
+		dial(t, router).send(topicA, []byte("a stand-in"))
+		got, err := sub.Next(p2ptest.Deadline(t))
+		must(err)
+		w.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{{MessageIDs: []string{id}}}}})
+		synctest.Wait()
+		sub.Cancel()
+		synctest.Wait()
+
+		if got.Message != filtered || len(tracer.messages) != 2 || tracer.messages[0] != filtered || tracer.messages[1] != filtered {
+			t.Errorf("2: the subscription has %p and the tracer %v, want the filter's %p twice", got.Message, tracer.messages, filtered)
+		}
+		if first := <-written; len(first.GetSubscriptions()) != 1 || first.GetControl() != nil || len(written) != len(tracer.sent) {
+			t.Fatalf("3: %d RPCs are reported, and %d written after %v", len(tracer.sent), len(written), first)
+		}
+		for _, want := range tracer.sent {
+			if rpc := <-written; !proto.Equal(rpc, want) {
+				t.Errorf("3: %v is reported, and %v written", want, rpc)
+			}
+		}
+	})
+}
+
+// TestUntestedLibrary: the node says so, leaves gossipsub's messages alone, and relays.
+func TestUntestedLibrary(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		log := make(p2ptest.Log, 10)
+		n := unstarted(t, p2ptest.Host(t), Options{Path: PathZerocopy, Logger: slog.New(log)})
+		n.library = "v0.99.0"
+		a, b := start(t, Options{}), start(t, Options{})
+		connect(t, a, n.run())
+		connect(t, b, n)
+		log.Await(t, "untested version of go-libp2p-pubsub: the relay runs without its optimisations for copies")
+		sub, err := n.joined(topicA).gossip.Subscribe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sub.Cancel()
+		a.burst(0, 10, 100)
+		expectAll(t, 10, n, b)
+		if m, err := sub.Next(t.Context()); err != nil || len(m.GetData()) == 0 || n.standIns != nil {
+			t.Errorf("stand-ins %p, or gossipsub's message has no data: %v", n.standIns, err)
+		}
+	})
+}
+
+// TestUnknownOutcomes: Close returns and the counts balance if gossipsub rejects a copy for a new reason, or
+// drops it without a word.
+func TestUnknownOutcomes(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n, rejected := start(t, Options{}), received(topicA, nil)
+		tracer{n.Relay}.RecvRPC(&pubsub.RPC{RPC: pubsubpb.RPC{Publish: []*pubsubpb.Message{rejected.Message, received(topicA, nil).Message}}})
+		tracer{n.Relay}.RejectMessage(rejected, "a new reason")
+		n.settle()
+		expectCauses(t, n.on(topicA), map[Cause]uint64{RejectIgnored: 1, DropLeft: 1})
+	})
+}
