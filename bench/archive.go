@@ -7,12 +7,12 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/node"
 )
 
 // Disk names an archive in an SQLite file that is made for each run, in a temporary folder,
@@ -36,7 +36,7 @@ func (o Options) claimArchive() (name string, clean func() error, err error) {
 			return "", nil, fmt.Errorf("bench: archive file %s exists: each run creates and removes it, so name another", f)
 		}
 	}
-	return o.Archive, func() (err error) {
+	return "sqlite:" + file, func() (err error) {
 		for _, f := range files {
 			err = errors.Join(err, os.RemoveAll(f))
 		}
@@ -46,8 +46,8 @@ func (o Options) claimArchive() (name string, clean func() error, err error) {
 
 // archiveFile returns the FILE of an archive "sqlite:FILE".
 func (o Options) archiveFile() (file string, named bool) {
-	file, named = strings.CutPrefix(o.Archive, "sqlite:")
-	return file, named && file != sqlite.Memory
+	file, _ = node.ArchiveFile(o.Archive) // Validate reports its error
+	return file, file != ""
 }
 
 // Discard names an archive that keeps the key of each message and forgets the message.

@@ -80,13 +80,18 @@ func nodeArm(scenario, name string, path relay.Path, set func(*NodeOptions)) Arm
 // idle between hops as they do not in a mesh, and waking them would count as the first copy's cost.
 const lineWindow = 8
 
-// meshArm returns a mesh of the nodes of one of [Paths]. suffix is added to the name.
+// rawTuned is bare gossipsub with the tuning of zerocopy that any program can apply.
+const rawTuned = PathRaw + "+tuned"
+
+// meshArm returns a mesh of the nodes of one of [Paths], or of rawTuned. suffix is added to the name.
 func meshArm(path, suffix string) Arm {
 	a := Arm{Series: verdict.Series{Scenario: Mesh, Path: path + suffix}}
 	line := a.IsLine()
 	a.mesh = func(o Options, nodes NodeOptions) Target {
-		t := &meshTarget{options: nodes, raw: path == PathRaw, topology: topology.Line(o.Nodes), publishers: 1}
-		if !t.raw {
+		t := &meshTarget{options: nodes, raw: path == PathRaw || path == rawTuned, topology: topology.Line(o.Nodes), publishers: 1}
+		if path == rawTuned {
+			t.options.Path = relay.PathZerocopy
+		} else if !t.raw {
 			t.options.Path, _ = relay.ParsePath(path) // Validate has passed it
 		}
 		if !line {

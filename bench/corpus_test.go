@@ -40,7 +40,7 @@ func record(t testing.TB, wires ...[]byte) string {
 	return path
 }
 
-func wires(t testing.TB, messages ...*pb.WakuMessage) (all [][]byte) {
+func encodings(t testing.TB, messages ...*pb.WakuMessage) (all [][]byte) {
 	t.Helper()
 	for _, m := range messages {
 		wire, err := encode(m)
@@ -93,7 +93,7 @@ func TestCorpusIsMeasured(t *testing.T) {
 	messages := odd()
 	noted, ephemeral := say("not a message to keep", 8), proto.CloneOf(messages[1])
 	noted.Ephemeral, ephemeral.Ephemeral = proto.Bool(true), proto.Bool(true)
-	path := record(t, wires(t, slices.Concat(messages, []*pb.WakuMessage{noted, messages[3], ephemeral})...)...)
+	path := record(t, encodings(t, slices.Concat(messages, []*pb.WakuMessage{noted, messages[3], ephemeral})...)...)
 	file, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -124,7 +124,7 @@ func TestCorpusIsMeasured(t *testing.T) {
 
 func TestCorpusKeepsWhatWasRecorded(t *testing.T) {
 	want := odd()
-	c := loaded(t, record(t, wires(t, want...)...))
+	c := loaded(t, record(t, encodings(t, want...)...))
 	got := c.Messages(4 * len(want))
 	if diff := cmp.Diff(want, got[:len(want)], protocmp.Transform()); diff != "" {
 		t.Errorf("first lap (-recorded +taken):\n%s", diff)
@@ -152,7 +152,7 @@ func TestCorpusKeepsWhatWasRecorded(t *testing.T) {
 }
 
 func TestLoadCorpusRefuses(t *testing.T) {
-	whole := record(t, wires(t, say("one", 1), say("two", 2))...)
+	whole := record(t, encodings(t, say("one", 1), say("two", 2))...)
 	data, err := os.ReadFile(whole)
 	if err != nil {
 		t.Fatal(err)
@@ -176,10 +176,10 @@ func TestLoadCorpusRefuses(t *testing.T) {
 		{"empty", file(nil), []string{"offset 0x0", "truncated: want 17 bytes, have 0"}},
 		{"missing", whole + ".none", []string{"no such file"}},
 		{"no message", record(t, []byte("\xff\xff")), []string{"record 1:"}},
-		{"no content topic", record(t, slices.Concat(wires(t, say("x", 1)), wires(t, topicless))...), []string{"record 2:", "no content topic"}},
-		{"too large", record(t, wires(t, large)...), []string{"record 1:", "too large"}},
+		{"no content topic", record(t, slices.Concat(encodings(t, say("x", 1)), encodings(t, topicless))...), []string{"record 2:", "no content topic"}},
+		{"too large", record(t, encodings(t, large)...), []string{"record 1:", "too large"}},
 		{"nothing in it", record(t), []string{"no message to measure: 0 records"}},
-		{"ephemeral alone", record(t, wires(t, ephemeral)...), []string{"no message to measure: 1 records, 1 of them ephemeral"}},
+		{"ephemeral alone", record(t, encodings(t, ephemeral)...), []string{"no message to measure: 1 records, 1 of them ephemeral"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := LoadCorpus(tt.path)
@@ -191,7 +191,7 @@ func TestLoadCorpusRefuses(t *testing.T) {
 		})
 	}
 	o := small(Micro)
-	o.Corpus, o.Messages = loaded(t, record(t, wires(t, say("", 1), say("x", 2))...)), 1
+	o.Corpus, o.Messages = loaded(t, record(t, encodings(t, say("", 1), say("x", 2))...)), 1
 	if err := o.Validate(); err == nil || !strings.Contains(err.Error(), "none of the messages has a payload") {
 		t.Errorf("empty payloads alone: %v", err)
 	}

@@ -44,7 +44,8 @@ func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause 
 	if arm.Process != nil {
 		defer arm.Process()()
 	}
-	nodes := NodeOptions{Hash: o.Hash, Archive: archive, Logger: s.logger, Extra: o.Extra}
+	nodes := NodeOptions{Hash: o.Hash, Archive: archive, Logger: s.logger, Extra: o.Extra, wires: o.wires()}
+	defer nodes.wires.close()
 	nodes.Base.Relay.CheckSharing, nodes.Base.Relay.Network = o.CheckSharing, o.Network
 	m := measurement{options: o, window: o.Window, retained: int64(arm.retained(o)), slice: minSlice, target: arm.target(o, nodes)}
 	defer func() {
@@ -79,6 +80,7 @@ func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause 
 	if arm.IsLine() && !o.OnlyLines { // it would dilute the profile of the mesh
 		profile = new(machine.Profile)
 	}
+	carried := nodes.wires.bytes()
 	if err := profile.During(func() error { return m.timeSlices(ctx, d, meter, pause) }); err != nil {
 		return err
 	}
@@ -86,6 +88,9 @@ func (s *session) measure(ctx context.Context, arm Arm, run *verdict.Run, pause 
 		return err
 	}
 	samples := meter.Samples(o.Messages) // at once: gossipsub's cache expires during a pause
+	if carried = nodes.wires.bytes() - carried; carried > 0 {
+		samples = append(samples, verdict.Sample{Metric: verdict.WireBytes, Value: float64(carried) / float64(o.Messages)})
+	}
 	if err := pause(0); err != nil {
 		return err
 	}

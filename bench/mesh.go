@@ -112,7 +112,7 @@ func (t *meshTarget) connect(ctx context.Context) error {
 			if dials := (i < n) == ((i+n)%2 == 0); !dials {
 				continue
 			}
-			if err := m.Connect(ctx, t.members[n].AddrInfo()); err != nil {
+			if err := t.options.wires.connect(ctx, m, t.members[n].AddrInfo()); err != nil {
 				return fmt.Errorf("bench: connect node %s to %s: %w", memberName(i), memberName(n), err)
 			}
 		}

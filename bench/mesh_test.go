@@ -129,9 +129,10 @@ func TestGoalsApplyToTheDefaultMeshOnly(t *testing.T) {
 		set  func(*Options)
 		want []float64
 	}{
-		"defaults":    {func(*Options) {}, []float64{0.85, 1, 1.1, 1.5}},
+		"defaults":    {func(*Options) {}, []float64{0.70, 1, 1.1, 1.5}},
 		"waku":        {func(o *Options) { o.Network = relay.NetworkWaku }, []float64{0.80, 1, 1.1, 1.5}},
-		"1 kB":        {func(o *Options) { o.Profile = smallProfile() }, []float64{1}},
+		"1 kB":        {func(o *Options) { o.Profile = smallProfile() }, []float64{0.70}},
+		"link":        {func(o *Options) { o.Link = "10ms" }, nil},
 		"other sizes": {func(o *Options) { o.Profile = small().Profile }, nil},
 		"other mesh":  {func(o *Options) { o.Degree = 4 }, nil},
 		"archive":     {func(o *Options) { o.Archive = DefaultArchive }, nil},

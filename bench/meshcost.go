@@ -11,7 +11,7 @@ import (
 // perDelivery divides what the process has spent on each message by the nodes that deliver it.
 func perDelivery(samples []verdict.Sample, nodes int, payload float64) []verdict.Sample {
 	for i, s := range samples {
-		if s.Metric == verdict.CPUTime || s.Metric == verdict.Allocated || s.Metric == verdict.Allocations {
+		if s.Metric == verdict.CPUTime || s.Metric == verdict.Allocated || s.Metric == verdict.Allocations || s.Metric == verdict.WireBytes {
 			samples[i].Value /= float64(nodes)
 		}
 		if s.Metric == verdict.Allocated && payload > 0 {

@@ -26,13 +26,13 @@ func meshGoals(suffix string, network relay.Network, p Profile) []verdict.Ratio 
 	own := func(of verdict.Series, metric string, most float64) verdict.Ratio {
 		return verdict.Ratio{Name: of.Path, Metric: metric, Of: of, AtMost: most}
 	}
-	cpu := 0.85
+	cpu := 0.70
 	if network == relay.NetworkWaku {
 		cpu = 0.80
 	}
 	switch p.String() {
 	case smallProfile().String():
-		return []verdict.Ratio{toRaw(verdict.CPUTime, 1)}
+		return []verdict.Ratio{toRaw(verdict.CPUTime, cpu)}
 	case DefaultProfile().String():
 		return []verdict.Ratio{
 			toRaw(verdict.CPUTime, cpu), toRaw(lastNodeP99, 1),
@@ -44,7 +44,7 @@ func meshGoals(suffix string, network relay.Network, p Profile) []verdict.Ratio 
 }
 
 // MeshRatios returns the ratio of each path's mesh to that of bare gossipsub, and the goals that
-// apply to the options. There are goals only for the default mesh without an archive.
+// apply to the options. There are goals only for the default mesh on loopback, without an archive.
 func (o Options) MeshRatios() []verdict.Ratio {
 	suffix := networkSuffix(o.Network)
 	meshes := slices.DeleteFunc(slices.Clone(o.arms()), func(a Arm) bool { return a.Scenario != Mesh || a.IsLine() })
@@ -57,6 +57,9 @@ func (o Options) MeshRatios() []verdict.Ratio {
 	}
 	others := slices.Concat(meshes[:raw], meshes[raw+1:])
 	ratios := against(meshes[raw], others, verdict.CPUTime, verdict.Allocated, verdict.MessageTime+" p50", lastNodeP99)
+	if o.Link != "" {
+		return append(ratios, against(meshes[raw], others, verdict.WireBytes)...)
+	}
 	standard := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard && o.Window == 1 && o.Rate == 0 && o.Corpus == nil
 	if standard && (o.Network == relay.NetworkWaku || o.Hash == message.Blake3) && find(relay.PathZerocopy.String()) >= 0 {
 		return append(ratios, meshGoals(suffix, o.Network, o.Profile)...)
@@ -77,12 +80,15 @@ func meshGoalsPlan() Plan {
 		{"", relay.NetworkMsgpath, DefaultProfile()},
 		{"+1kB", relay.NetworkMsgpath, smallProfile()},
 	} {
-		for _, path := range []string{relay.PathZerocopy.String(), PathRaw} {
+		var arms []Arm
+		for _, path := range []string{relay.PathZerocopy.String(), PathRaw, rawTuned} {
 			a := meshArm(path, c.suffix)
 			a.waku, a.Profile, a.group = c.network == relay.NetworkWaku, c.profile, c.suffix
-			p.Options.Arms = append(p.Options.Arms, a)
+			arms = append(arms, a)
 		}
-		p.Ratios = append(p.Ratios, meshGoals(c.suffix, c.network, c.profile)...)
+		p.Options.Arms = append(p.Options.Arms, arms...)
+		p.Ratios = slices.Concat(p.Ratios, meshGoals(c.suffix, c.network, c.profile),
+			against(arms[1], arms[2:], verdict.CPUTime), against(arms[2], arms[:1], verdict.CPUTime))
 	}
 	return p
 }

@@ -41,7 +41,8 @@ type NodeOptions struct {
 	Peers      int // of the receiver in macro beside the publisher, all in its mesh
 	LightPeers int // to which the receiver pushes each message
 
-	serverShare bool // light peers allocate nothing for a payload, so that what is left is the server's
+	wires       *wires // between the relay peers
+	serverShare bool   // light peers allocate nothing for a payload, so that what is left is the server's
 
 	// Deprecated: Use Path.
 	Reach relay.Path
@@ -158,7 +159,7 @@ func (t *nodesTarget) open(ctx context.Context, messages int, contentTopics []st
 	if err := t.startReceiver(ctx, "B", verdict.RoleReceiver, o); err != nil {
 		return err
 	}
-	if err := t.publisher.Connect(ctx, t.receiver.AddrInfo()); err != nil {
+	if err := t.options.wires.connect(ctx, t.publisher, t.receiver.AddrInfo()); err != nil {
 		return err
 	}
 	if err := errors.Join(t.waitMesh(ctx, t.publisher, 1), t.waitMesh(ctx, t.receiver, 1)); err != nil {
@@ -178,7 +179,7 @@ func (t *nodesTarget) open(ctx context.Context, messages int, contentTopics []st
 		if err != nil {
 			return err
 		}
-		if err := p.Connect(ctx, t.receiver.AddrInfo()); err != nil {
+		if err := t.options.wires.connect(ctx, p, t.receiver.AddrInfo()); err != nil {
 			return err
 		}
 	}

@@ -97,6 +97,11 @@ type Options struct {
 	// so that rate and stalls must fit the queues. 0: a closed loop.
 	Rate float64
 
+	// Link puts a delay and a limit on the rate into each connection between the nodes of macro and mesh, as
+	// DELAY[,RATE]: "30ms" or "20-50ms,20Mbit". Each link gets one delay of a range, which Seed decides. The
+	// record then has the bytes on the wire. "": the nodes connect directly.
+	Link string
+
 	// Histograms collects the latencies of an open loop as text for the plotters of
 	// HdrHistogram, by file name. Nil: they are in the record alone.
 	Histograms map[string][]byte
@@ -198,6 +203,9 @@ func (o Options) Validate() error {
 	}
 	if _, err := relay.ParseNetwork(o.Network.String()); err != nil {
 		bad("network %v is unknown", o.Network)
+	}
+	if _, err := parseLink(o.Link); o.Link != "" && err != nil {
+		bad("%w", err)
 	}
 	arms := o.arms()
 	if len(arms) == 0 {
@@ -328,6 +336,9 @@ func (o Options) settings() map[string]string {
 	if o.has(Mesh) && !o.OnlyLines {
 		s["degree"], s["warm-up"] = fmt.Sprint(o.Degree), fmt.Sprint(o.WarmupMacro)
 	}
+	if o.Link != "" {
+		s["link"] = o.Link
+	}
 	workload := fmt.Sprintf("seed %d, profile %v", o.Seed, o.Profile)
 	exact := !slices.ContainsFunc(o.Profile.Mix, func(percent int) bool { return o.Messages*percent%100 != 0 })
 	if o.Corpus != nil {
@@ -368,6 +379,9 @@ func (o Options) limitations(counting bool) []string {
 		if o.Degree > graftedAtJoin {
 			all = append(all, fmt.Sprintf("With more than %d neighbours gossipsub chooses its mesh among them at random, so the paths may not receive the same number of copies.", graftedAtJoin))
 		}
+	}
+	if o.Link != "" {
+		all[0] = fmt.Sprintf("All nodes share one process and one machine. Their links (%s) are simulated in that process, without loss or slow start: memory and CPU include them. Bytes on the wire leave out the headers of TCP and IP.", o.Link)
 	}
 	if o.LightPeers > 0 {
 		all = append(all, fmt.Sprintf("%d light clients share the process: times, memory and CPU include their decoding and verifying each message.", o.LightPeers))

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ var siteRaw = counters.NewSite("bench.raw")
 type gossipPair struct {
 	settling
 	publisher, receiver *bare.Node
+	wires               *wires
 	counted             bool // the nodes count what they do
 	batch               atomic.Pointer[batch]
 	delivered           chan Delivery
@@ -42,7 +44,7 @@ func (p *gossipPair) start(ctx context.Context, messages int, o bare.Options, re
 	if p.receiver, err = bare.Start(ctx, "B", verdict.RoleReceiver, o, receive); err != nil {
 		return err
 	}
-	if err := p.publisher.Connect(ctx, p.receiver.AddrInfo()); err != nil {
+	if err := p.wires.connect(ctx, p.publisher, p.receiver.AddrInfo()); err != nil {
 		return err
 	}
 	for _, n := range []*bare.Node{p.publisher, p.receiver} {
@@ -117,7 +119,7 @@ func (t *gossipOnly) load(b *batch) error {
 
 func (t *gossipOnly) open(ctx context.Context, messages int, _ []string) error {
 	o := t.options.bare()
-	t.counted = !t.cheapID
+	t.counted, t.wires = !t.cheapID, t.options.wires
 	if usual := o.Gossip; t.cheapID {
 		o.Gossip = func(s counters.Set) []pubsub.Option {
 			return append(usual(s), pubsub.WithMessageIdFn(func(m *pubsubpb.Message) string { return cheapID(m.GetData()) }))
@@ -140,9 +142,13 @@ func (t *gossipOnly) Publish(ctx context.Context, i int) error {
 
 func (t *gossipOnly) Verify(context.Context) (int, error) { return 0, t.ids.verify() }
 
-// bare returns the options of bare gossipsub with the transport and the gossip id of the nodes.
+// bare returns the options of bare gossipsub with the transport and the gossip id of the nodes. It keeps
+// the library's threshold for IDONTWANT and its writes, unless Path is zerocopy.
 func (o NodeOptions) bare() bare.Options {
 	base := o.node(nil)
+	if o.Path < relay.PathZerocopy {
+		base.Relay.IDontWantThreshold = cmp.Or(base.Relay.IDontWantThreshold, pubsub.GossipSubIDontWantMessageThreshold)
+	}
 	return bare.Options{
 		Host:   func() []libp2p.Option { return node.HostOptions(base) },
 		Gossip: func(s counters.Set) []pubsub.Option { return relay.GossipOptions(s, base.Relay) },

@@ -9,8 +9,7 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// TestCoalesceWrites: only a Node on path zerocopy coalesces. Bare gossipsub, which a benchmark
-// gives HostOptions, keeps libp2p's transports.
+// TestCoalesceWrites: only a host for path zerocopy coalesces. The others keep libp2p's transports.
 func TestCoalesceWrites(t *testing.T) {
 	coalescing := func(options ...libp2p.Option) (n int) {
 		var cfg libp2p.Config
@@ -26,8 +25,8 @@ func TestCoalesceWrites(t *testing.T) {
 	}
 	for path, want := range map[relay.Path]int{relay.PathBaseline: 0, relay.PathEnvelope: 0, relay.PathZerocopy: len(securities)} {
 		o := Options{Relay: relay.Options{Path: path}}
-		if got, bare := coalescing(append(hostOptions(o), coalesceWrites(o))...), coalescing(HostOptions(o)...); got != want || bare != 0 {
-			t.Errorf("%v: %d protocols of a Node coalesce and %d of HostOptions, want %d and 0", path, got, bare, want)
+		if got := coalescing(HostOptions(o)...); got != want {
+			t.Errorf("%v: %d protocols coalesce, want %d", path, got, want)
 		}
 	}
 }

@@ -38,7 +38,8 @@ const (
 
 // HostOptions returns the libp2p options of a node's host, which speaks TCP, QUIC and
 // WebSocket, and with o.Waku also mplex. Validate has passed o. A benchmark that compares
-// bare gossipsub with a Node uses them too.
+// bare gossipsub with a Node uses them too. With o.Relay.Path at relay.PathZerocopy the host sends
+// the encrypted records of each frame in one system call.
 //
 // If o sets ConnsPerIP or MaxConns, each host that is made from them gets a resource manager
 // with a Node's limits. Otherwise the caller may pass one, or gets go-libp2p's default.
@@ -79,6 +80,7 @@ func hostOptions(o Options) []libp2p.Option {
 	for _, s := range security {
 		options = append(options, securities[s])
 	}
+	options = append(options, coalesceWrites(o))
 	if len(o.Listen) == 0 {
 		options = append(options, libp2p.NoListenAddrs)
 	} else {
@@ -97,7 +99,7 @@ func newHost(o Options, refused *refusals, more ...libp2p.Option) (host.Host, er
 	o.Listen = nil
 	// The default connection manager closes healthy connections from 192 on, and tells nobody.
 	// A leaf that it drops misses messages.
-	options := append(hostOptions(o), coalesceWrites(o), connLimitsOf(o).option(refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))
+	options := append(hostOptions(o), connLimitsOf(o).option(refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))
 	h, err := libp2p.New(append(options, more...)...)
 	if err != nil {
 		return nil, fmt.Errorf("node: start host: %w", err)

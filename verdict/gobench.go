@@ -23,14 +23,14 @@ import (
 // Keys of Environment and Settings that benchmark lines name.
 var (
 	benchEnvironment = []string{"goos", "goarch", "cpu", "go", "gomaxprocs", "commit", "tags"}
-	benchSettings    = []string{"workload", "messages", "profile", "window", "cold", "rate"}
+	benchSettings    = []string{"workload", "messages", "profile", "window", "cold", "rate", "link"}
 )
 
 // benchMetrics are the metrics of benchmark lines that are no sums of facts.
 var benchMetrics = []string{
 	CPUTime, WallTime, Rate, MessageTime, Latency, Allocated, Allocations, Unexplained, PeakHeap, LiveHeap, Collections,
 	Missed, IntendedTime, IntendedCommit, SentTime, SentCommit, TwinTime,
-	CopiesReceived, DeliveryDecodes, DeliveryHashes, DeliveryIDHashes, AllocatedPayloads,
+	CopiesReceived, DeliveryDecodes, DeliveryHashes, DeliveryIDHashes, AllocatedPayloads, WireBytes,
 }
 
 // goTestUnits are what go test prints, after benchunit has made seconds of ns.

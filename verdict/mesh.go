@@ -25,6 +25,10 @@ const (
 	AllocatedPayloads = "payloads allocated/delivery" // Allocated by the mean size of a payload
 )
 
+// WireBytes is the metric of the bytes that simulated links have carried, in both directions. In macro a
+// delivery is a message.
+const WireBytes = "wire bytes/delivery"
+
 const atSite, perDelivery = " at ", "/delivery"
 
 // AtSite returns the metric of one call site's share of a sampled count. A site without such
@@ -56,6 +60,7 @@ var meshSummary = summary{", per delivery", [][2]string{
 	{"id hashes", DeliveryIDHashes},
 	{"CPU time", CPUTime},
 	{"allocated", Allocated},
+	{"on the wire", WireBytes},
 	{"p50", MessageTime + " p50"},
 	{"p99", MessageTime + " p99"},
 }}

@@ -191,6 +191,7 @@ var summaries = []summary{
 		{"time/op", "time/op"},
 		{"messages/s", Rate},
 		{"allocated/msg", Allocated},
+		{"on the wire", WireBytes},
 		{"allocated/op", "allocated bytes/op"},
 	}},
 	{", latency from the intended send time", [][2]string{

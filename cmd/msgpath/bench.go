@@ -44,6 +44,7 @@ type pathCommand struct {
 	Corpus     string   `placeholder:"FILE" help:"Use the messages that relaynode --record wrote to FILE."`
 	Window     *int     `placeholder:"N" help:"Maximum messages in flight; micro has one. Default: ${window} in macro, 1 in mesh."`
 	Rate       float64  `placeholder:"R" help:"Open loop: send R messages per second in macro or mesh, however many are in flight."`
+	Link       string   `placeholder:"DELAY[,RATE]" help:"Delay, one way, and rate of each link in macro or mesh, such as 30ms or 20-50ms,20Mbit. Also reports the bytes on the wire."`
 	Nodes      *int     `placeholder:"N" help:"Nodes of a mesh. Default: ${nodes}."`
 	Degree     *int     `placeholder:"D" help:"Neighbours of each node of a mesh. Default: ${degree}."`
 	Network    *string  `enum:"msgpath,waku" placeholder:"NAME" help:"msgpath, or waku for Waku's gossip ids, message hash, mesh parameters and scoring. Paths are then named baseline+waku and so on. Default: msgpath; with --counts, both."`
@@ -219,6 +220,9 @@ func (b *pathCommand) plan(out *output) (bench.Plan, error) {
 	}
 	if (b.Nodes != nil || b.Degree != nil) && b.What != bench.Mesh {
 		bad("--nodes and --degree are for bench mesh, not bench %s", b.What)
+	}
+	if o.Link = b.Link; b.Link != "" && b.What != bench.Macro && b.What != bench.Mesh {
+		bad("--link is for bench macro and bench mesh, not bench %s", b.What)
 	}
 	if b.Archive != nil {
 		o.Archive = *b.Archive

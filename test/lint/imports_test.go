@@ -95,7 +95,7 @@ var rules = map[string]rule{
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",
-		"bench/internal/...", "internal/interleave", "internal/wire", "internal/lifecycle",
+		"bench/internal/...", "internal/slowlink", "internal/interleave", "internal/wire", "internal/lifecycle",
 	}},
 	"bench/internal/bare":     {may: []string{"counters", "relay", "verdict"}, never: noSQL},
 	"bench/internal/machine":  {may: []string{"counters", "verdict", "internal/command"}, never: noLibp2p},
