@@ -51,7 +51,7 @@ func syncOptions(n nodePlan) p2p.Options {
 func newCluster(t testing.TB, p plan) (*cluster, error) {
 	c := &cluster{plan: p, dir: t.TempDir(), proxies: map[link]*proxy{}, journal: newJournal(), tally: tally{}, survived: hashes{}}
 	for _, l := range p.links {
-		proxy, err := newProxy()
+		proxy, err := newProxy(p.slow[l])
 		if err != nil {
 			return nil, err
 		}

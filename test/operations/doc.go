@@ -3,8 +3,9 @@
 // A seed decides a plan: 3 to 12 nodes in a line, a star or a mesh, their topics, old messages in
 // some archives, and a schedule of bursts, restarts, silent connections, partitions, database
 // outages, backups and restores. The nodes are real and run in the test's process, with the defaults
-// of relaynode, and dial each other through proxies on loopback. Shorter than by default are the
-// waits of sync, the keep-alive interval of connections, and the archive window of some nodes.
+// of relaynode, and dial each other through proxies on loopback. In two plans of three, some links have
+// a delay of up to 150 ms and carry 5 to 100 Mbit/s. Shorter than by default are the waits
+// of sync, the keep-alive interval of connections, and the archive window of some nodes.
 //
 //	make operations                   # seeds 1 to 200
 //	make operations FIRST=17 SEEDS=1  # one seed

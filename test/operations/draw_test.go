@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
 const (
@@ -31,6 +33,7 @@ func draw(seed uint64) plan {
 	d.drawTopics()
 	d.drawArchives()
 	d.drawSchedule()
+	d.drawSlowLinks()
 	return d.plan
 }
 
@@ -66,6 +69,20 @@ func (d *drawer) drawLinks() {
 			join(n, n-1)
 			join(n, d.IntN(max(n-1, 1)))
 			join(n, d.IntN(n))
+		}
+	}
+}
+
+// drawSlowLinks makes about half of the links slow, in two plans of three. The slowest carries a flood
+// before its copies expire.
+func (d *drawer) drawSlowLinks() {
+	if d.oneIn(3) {
+		return
+	}
+	d.slow = map[link]slowlink.Link{}
+	for _, l := range d.links {
+		if d.oneIn(2) {
+			d.slow[l] = slowlink.Link{Delay: time.Duration(d.between(5, 150)) * time.Millisecond, BitsPerSecond: pick(d, []int{5e6, 20e6, 100e6})}
 		}
 	}
 }

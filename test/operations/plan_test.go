@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
 // A plan is a topology and a schedule. Nodes and topics are known by their indexes.
@@ -14,6 +16,7 @@ type plan struct {
 	topics int
 	nodes  []nodePlan
 	links  []link
+	slow   map[link]slowlink.Link // of those that are not plain loopback
 	steps  []step
 }
 
@@ -109,6 +112,11 @@ func (s step) String() string {
 func (p plan) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "topology: %s of %d nodes, dialing %v\n", p.shape, len(p.nodes), p.links)
+	for _, l := range p.links {
+		if slow, ok := p.slow[l]; ok {
+			fmt.Fprintf(&b, "  %v: delay %v, %d Mbit/s\n", l, slow.Delay, slow.BitsPerSecond/1e6)
+		}
+	}
 	for i, n := range p.nodes {
 		fmt.Fprintf(&b, "  n%d: topics %v, window %v", i, n.topics, n.window)
 		if n.answersOnly {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
 // plugged returns a proxy and the two ends of a connection through it.
@@ -20,7 +22,7 @@ func plugged(t *testing.T) (p *proxy, from, to net.Conn) {
 	target, err := net.Listen("tcp4", "127.0.0.1:0")
 	must(err)
 	defer target.Close()
-	p, err = newProxy()
+	p, err = newProxy(slowlink.Link{})
 	must(err)
 	t.Cleanup(p.close)
 	p.point(target.Addr().String())

@@ -8,6 +8,8 @@ import (
 
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
 // hideListeners makes every host of the process announce addresses that no transport dials.
@@ -26,8 +28,9 @@ func hideListeners() {
 
 // A proxy carries the TCP connections of one link, on a loopback address that outlives restarts.
 type proxy struct {
-	listener net.Listener
-	work     sync.WaitGroup
+	listener    net.Listener
+	forth, back *slowlink.Line
+	work        sync.WaitGroup
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -44,12 +47,12 @@ type cable struct {
 	dead bool // passes neither bytes nor the end of the connection, ever again
 }
 
-func newProxy() (*proxy, error) {
+func newProxy(link slowlink.Link) (*proxy, error) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	p := &proxy{listener: l}
+	p := &proxy{listener: l, forth: slowlink.NewLine(link), back: slowlink.NewLine(link)}
 	p.changed.L = &p.mu
 	p.work.Go(func() {
 		for {
@@ -80,6 +83,12 @@ func (p *proxy) connect(from net.Conn) {
 	if err != nil {
 		_ = from.Close()
 		return
+	}
+	if p.forth.Link() != (slowlink.Link{}) {
+		near, far := net.Pipe()
+		target := to
+		p.work.Go(func() { slowlink.Splice(far, target, p.forth, p.back) })
+		to = near
 	}
 	c := &cable{ends: [2]net.Conn{from, to}, open: 2}
 	p.cables = append(p.cables, c)

@@ -89,7 +89,7 @@ func (c *cluster) receptions(f flight) (all []reception) {
 		since := func(cause relay.Cause) int { return int(now.Causes[cause] - before.Causes[cause]) }
 		r := reception{
 			node: n, hops: f.hops[n], unhandled: since(relay.DropSubscription),
-			unforwarded: int(now.SendDropped-before.SendDropped) + since(relay.DropQueue) + since(relay.DropThrottle),
+			unforwarded: int(now.SendDropped+now.SendLost-before.SendDropped-before.SendLost) + since(relay.DropQueue) + since(relay.DropThrottle),
 		}
 		if n != f.from {
 			r.missing = c.members[n].witness.missing(f.sent)
