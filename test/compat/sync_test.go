@@ -16,12 +16,7 @@ import (
 // A node of the last release and one of this tree exchange the 1,500 messages of their shared topic,
 // whichever begins, also if either has more messages on another topic than a node remembers refusals.
 func TestSyncWithLastRelease(t *testing.T) {
-	const source = "test/compat/testdata/syncpeer"
-	old := unpack(t, release(t, releases.All()[len(releases.All())-1]))
-	if err := os.CopyFS(filepath.Join(old, "syncpeer"), os.DirFS(filepath.Join(root, source))); err != nil {
-		t.Fatal(err)
-	}
-	programs := [2]string{buildProgram(t, old, "./syncpeer"), buildProgram(t, root, "./"+source)}
+	programs := buildWithBoth(t, "syncpeer")
 	for _, busy := range [][2]int{{0, 0}, {40_000, 0}, {0, 40_000}} {
 		archives := [2]string{fmt.Sprint("shared:0:1000,old:0:", busy[0]), fmt.Sprint("shared:500:1500,new:0:", busy[1])}
 		for begins, name := range []string{"old", "new"} {
@@ -41,10 +36,21 @@ func TestSyncWithLastRelease(t *testing.T) {
 	}
 }
 
-// answering starts a syncpeer. stop ends it, and returns the number of its messages.
-func answering(t *testing.T, program, archive string) (address string, stop func() string) {
+// buildWithBoth builds a program of testdata with the last release and with this tree.
+func buildWithBoth(t *testing.T, name string) [2]string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program, archive)
+	source := "test/compat/testdata/" + name
+	old := unpack(t, release(t, releases.All()[len(releases.All())-1]))
+	if err := os.CopyFS(filepath.Join(old, name), os.DirFS(filepath.Join(root, source))); err != nil {
+		t.Fatal(err)
+	}
+	return [2]string{buildProgram(t, old, "./"+name), buildProgram(t, root, "./"+source)}
+}
+
+// answering starts a syncpeer or a gossippeer. stop ends it, and returns the number of its messages.
+func answering(t *testing.T, program, argument string) (address string, stop func() string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, argument)
 	cmd.Stderr = t.Output()
 	in, err := cmd.StdinPipe()
 	if err != nil {
