@@ -141,6 +141,7 @@ func transport() ([]Arm, []verdict.Ratio) {
 		with("transport=quic", func(o *node.Options) { o.Listen = []string{"/ip4/127.0.0.1/udp/0/quic-v1"} }),
 		with("muxer-window=1MiB", func(o *node.Options) { o.MuxerWindow = 1 << 20 }),
 		with("muxer-window=16MiB", func(o *node.Options) { o.MuxerWindow = node.MaxMuxerWindow }),
+		with("idontwant=1KiB", func(o *node.Options) { o.Relay.IDontWantThreshold = 1 << 10 }),
 		with("idontwant=64KiB", func(o *node.Options) { o.Relay.IDontWantThreshold = 64 << 10 }),
 		with("idontwant=off", func(o *node.Options) { o.Relay.IDontWantThreshold = relay.IDontWantOff }),
 		with("outbound-queue=256", func(o *node.Options) { o.Relay.OutboundQueue = 256 }),

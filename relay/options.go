@@ -53,6 +53,12 @@ const (
 // whole mesh that it does not want one message.
 func minIDontWant() int { return pubsub.GossipSubDhi * digestedID }
 
+// defaultIDontWant is far above gossipsub's 1 KiB. An IDONTWANT costs a frame for each peer in the mesh, and saves
+// a copy only if it arrives before that peer has the message. With 6 neighbours at 20 to 50 ms, that saves at
+// most 6 % of the copies of up to 64 kB on links of 3 Mbit/s or more, but a sixth of those of 150 kB on
+// links of 20 Mbit/s or less.
+const defaultIDontWant = 64 << 10
+
 // DefaultSubscription is the default of Options.Subscription.
 const DefaultSubscription = 1024
 
@@ -106,7 +112,7 @@ type Options struct {
 	// AllowNoPeers lets Publish succeed with no peer subscribed to the topic.
 	AllowNoPeers bool
 
-	// IDontWantThreshold is a size in bytes; 0: 1024. When a message of that size or
+	// IDontWantThreshold is a size in bytes; 0: 64 KiB. When a message of that size or
 	// more arrives, the node tells its other mesh peers at once not to send it again.
 	// With IDontWantOff it never does. Validate refuses a threshold at which telling
 	// the whole mesh takes more bytes than the message has.
@@ -150,7 +156,7 @@ func (o Options) withDefaults() Options {
 	set(&o.OutboundQueue, defaultOutboundQueue)
 	set(&o.ValidateQueue, 1024)
 	set(&o.ValidateWorkers, runtime.NumCPU())
-	set(&o.IDontWantThreshold, pubsub.GossipSubIDontWantMessageThreshold)
+	set(&o.IDontWantThreshold, defaultIDontWant)
 	set(&o.Validations, 8192)
 	set(&o.PeerRate, defaultPeerRate)
 	set(&o.Subscription, DefaultSubscription)

@@ -42,14 +42,14 @@ func TestIDontWantThreshold(t *testing.T) {
 		threshold int
 		told      int
 	}{
-		{"default", 0, 2}, {"above one", 5_000, 1}, {"off", IDontWantOff, 0},
+		{"default", 0, 1}, {"lower", 1024, 2}, {"off", IDontWantOff, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
 				n, b := start(t, Options{IDontWantThreshold: tt.threshold}), newBare(t, pubsub.GossipSubID_v12)
 				p2ptest.Connect(t, b.host, n.host)
 				n.waitMesh(topicA, 1)
-				for i, size := range []int{100, 2_000, 20_000, 100} { // the last comes after all that is told
+				for i, size := range []int{100, 2_000, 100_000, 100} { // the last comes after all that is told
 					n.publish(topicA, sample(i, size))
 					if _, err := b.sub.Next(p2ptest.Deadline(t)); err != nil {
 						t.Fatal(err)
