@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,9 +22,10 @@ import (
 type base struct {
 	*tree
 	relocation
-	commit string
-	cache  cache
-	reused int // traces that came from the cache
+	commit    string
+	generated []string // files of the working tree that git ignores, and that the base uses too
+	cache     cache
+	reused    int // traces that came from the cache
 }
 
 // noBase says why there is no commit to compare with. The lock then takes its place.
@@ -53,8 +55,7 @@ func (c *check) findBase(ctx context.Context) (top, commit string, err error) {
 	} else if commit, err = commits.Resolve(ctx, dir, c.Base); err != nil {
 		err, remedy = fmt.Errorf("--base: %w", err), "name a commit, a branch or a tag"
 	}
-	changes, _ := command.Text(ctx, top, nil, "git", "--no-optional-locks", "status", "--porcelain", "--untracked-files=normal") // only for advice
-	unchanged := commit == head && changes == ""
+	unchanged := commit == head && !commits.Dirty(ctx, top) && len(untracked(ctx, top, "--", "*.go", "*.s", "*.c", "*.h", "*testdata/*")) == 0
 	if fetch := commits.Unshallow(ctx, dir); fetch != "" && (err != nil || unchanged && c.Base == "" && !c.Update) {
 		return "", "", fmt.Errorf("this shallow clone lacks the commit to compare with; to fetch it, run:\n%s", fetch)
 	}
@@ -69,6 +70,40 @@ func (c *check) findBase(ctx context.Context) (top, commit string, err error) {
 		c.note("%s has commits that HEAD lacks, and they count as undone; --base %.7s is the merge base", c.Base, shared)
 	}
 	return filepath.Clean(top), commit, nil
+}
+
+// untracked returns the files that git ls-files selects among those that are not committed.
+func untracked(ctx context.Context, top string, args ...string) []string {
+	// What is wrong with the repository shows when the base is checked out.
+	names, _ := command.Text(ctx, top, nil, append([]string{"git", "ls-files", "-z", "--others", "--exclude-standard"}, args...)...)
+	return strings.FieldsFunc(names, func(c rune) bool { return c == 0 })
+}
+
+// notOwnSource matches the paths that ./... leaves out.
+var notOwnSource = regexp.MustCompile(`(^|/)(vendor/|node_modules/|testdata/|[._])`)
+
+// copyGenerated gives the base the Go files that git ignores, without which it would not compile.
+func (b *base) copyGenerated(ctx context.Context) error {
+	root, err := os.OpenRoot(b.to) // follows no link out of the copy
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for _, name := range untracked(ctx, b.from, "--ignored", "--", "*.go") {
+		file := filepath.Join(b.from, name)
+		if notOwnSource.MatchString(name) || b.copyOf(file) != "" || b.copyOf(enclosing(filepath.Dir(file), "go.mod")) == "" {
+			continue
+		}
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if err := cmp.Or(root.MkdirAll(filepath.Dir(name), 0o755), root.WriteFile(name, text, 0o600)); err != nil {
+			return err
+		}
+		b.generated = append(b.generated, file)
+	}
+	return nil
 }
 
 // openBase checks the base out and finds its benchmarks.
@@ -96,8 +131,11 @@ func (c *check) openBase(ctx context.Context) (*base, error) {
 	if err := os.MkdirAll(b.dir, 0o755); err != nil { // the change may have added it
 		return nil, err
 	}
-	if err := b.configure(ctx); err != nil {
+	if err := cmp.Or(b.copyGenerated(ctx), b.configure(ctx)); err != nil {
 		return nil, fmt.Errorf("the base, %.7s: %w", commit, err)
+	}
+	if len(b.generated) > 0 {
+		c.note("both sides use the present Go files that git ignores (%d, such as %s), so a change there is not seen", len(b.generated), filepath.Base(b.generated[0]))
 	}
 	for _, dir := range b.shared {
 		c.note("the base commit does not have %s, so both sides use its present files and a change there is not seen", dir)
@@ -178,7 +216,7 @@ func (b *base) adopt(head *tree, benchmarks []benchmark) (adopted []benchmark, e
 		if err := overwrite(filepath.Join(to.Dir, file), text); err != nil {
 			return nil, err
 		}
-		to.adopted, to.variables = append(to.adopted, string(text)), append(to.variables, from.variables...)
+		to.adopted = append(to.adopted, string(text))
 		delete(b.programs, program{added.pkg, true})
 		adopted = append(adopted, added)
 	}

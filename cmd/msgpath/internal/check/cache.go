@@ -8,12 +8,18 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"slices"
 	"time"
 )
 
 // keepTraces is how long a trace that is not used stays in the cache.
 const keepTraces = 7 * 24 * time.Hour
+
+// sessionVariable matches the variables that differ between shells, terminals and CI jobs. Any
+// other may be one that the code under test reads.
+var sessionVariable = regexp.MustCompile(`^((PWD|OLDPWD|SHLVL|_|COLUMNS|LINES|WINDOWID)=|TERM|ITERM_|TMUX|SSH_|VSCODE_|XDG_SESSION_|GIT_|GITHUB_|RUNNER_|ACTIONS_)`)
 
 // A cache keeps the traces of a base. It only saves time, so it ignores a directory that cannot be
 // read or written.
@@ -29,9 +35,7 @@ func openCache(b *base) (cache, error) {
 	}
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%s %q %d", b.commit, b.goEnv, runtime.NumCPU())
-	for _, name := range []string{"GOMAXPROCS", "GOGC", "GOMEMLIMIT", "GODEBUG"} {
-		fmt.Fprintf(sum, " %q", os.Getenv(name))
-	}
+	fmt.Fprintf(sum, " %q", slices.DeleteFunc(slices.Sorted(slices.Values(os.Environ())), sessionVariable.MatchString))
 	self, err := os.Executable()
 	if err != nil {
 		return cache{}, err
@@ -45,8 +49,8 @@ func openCache(b *base) (cache, error) {
 			return cache{}, err
 		}
 	}
-	for _, module := range b.shared {
-		describeFiles(sum, module)
+	for _, name := range slices.Concat(b.shared, b.generated) {
+		describeFiles(sum, name)
 	}
 	c := cache{dir: filepath.Join(dir, "msgpath", "check"), condition: sum.Sum(nil)} //msgpath:uncounted of settings, not a message
 	c.evict()
@@ -63,7 +67,7 @@ func copyFile(w io.Writer, name string) error {
 	return err
 }
 
-// describeFiles writes the name, size and time of each file below dir.
+// describeFiles writes the name, size and time of a file, or of each file below a directory.
 func describeFiles(w io.Writer, dir string) {
 	_ = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
 		switch {

@@ -106,7 +106,7 @@ func isInvalid(run verdict.Run) bool { return run.Unusable != "" }
 func (b *base) measure(ctx context.Context, of benchmark, bench pattern, iterations int) (m measurement, err error) {
 	p := b.packages[of.pkg]
 	key := func(iterations int) string {
-		return fmt.Sprintf("%q %q %d %q %q %q %d %q", of.pkg, bench.within(of.function), iterations, p.variables, p.adopted, b.settings.Events, b.settings.MinBytes, b.settings.Per)
+		return fmt.Sprintf("%q %q %d %q %q %d %q", of.pkg, bench.within(of.function), iterations, p.adopted, b.settings.Events, b.settings.MinBytes, b.settings.Per)
 	}
 	for _, l := range lengths {
 		if iterations != 0 && iterations != l.iterations {

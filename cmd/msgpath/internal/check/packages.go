@@ -32,9 +32,8 @@ type goPackage struct {
 	GoFiles, TestGoFiles, XTestGoFiles []string
 	Error                              *struct{ Err string }
 
-	files     map[string]string // by the benchmark function that they declare
-	variables []string          // of the environment, as NAME=value, whose names are strings in the test files
-	adopted   []string          // texts of the test files that a base has taken from the working tree
+	files   map[string]string // by the benchmark function that they declare
+	adopted []string          // texts of the test files that a base has taken from the working tree
 }
 
 // list finds the packages that patterns name, and the benchmarks that bench selects in them. It
@@ -96,9 +95,6 @@ func (p *goPackage) scan(file string) (functions []string, err error) {
 		rest, isBenchmark := strings.CutPrefix(text, "Benchmark")
 		if next, _ := utf8.DecodeRuneInString(rest); previous == token.FUNC && isBenchmark && !unicode.IsLower(next) {
 			functions, p.files[text] = append(functions, text), file
-		}
-		if name := strings.Trim(text, "\"`"); kind == token.STRING && os.Getenv(name) != "" {
-			p.variables = append(p.variables, name+"="+os.Getenv(name))
 		}
 		previous = kind
 	}
