@@ -43,6 +43,9 @@ func (b *pathCommand) workerCommand() ([]string, error) {
 	if b.Profile != "" {
 		command = append(command, "--profile="+b.Profile)
 	}
+	if b.Link != "" {
+		command = append(command, "--link="+b.Link)
+	}
 	if b.Corpus != "" {
 		command = append(command, "--corpus="+b.Corpus)
 	}
