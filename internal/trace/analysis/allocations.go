@@ -24,31 +24,63 @@ func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) 
 		}
 	}
 	for _, chains := range places {
-		count := 0.0
-		for _, c := range chains {
-			count += c.Count
-		}
-		share := steadyRate(count/messages, chains[0].refillsPool() || chains[0].growsContainer()) * messages / count
-		for _, c := range chains {
-			if c.SteadyBytes = share * c.Bytes; !c.isOwnAllocation(inlinable) {
-				continue
+		// Where the line's rate is no whole number, a caller that comes by with every message still counts.
+		groups := [][]*Chain{chains}
+		if !isWhole(total(chains) / messages) {
+			groups = [][]*Chain{nil, nil}
+			for _, c := range chains {
+				if isWhole(c.Count / messages) {
+					groups[0] = append(groups[0], c)
+				} else {
+					groups[1] = append(groups[1], c)
+				}
 			}
-			if c.Steady = share * c.Count; c.growsContainer() { // in a number of steps that depends on sizes
-				c.Steady = min(c.Steady, messages)
+		}
+		for _, group := range groups {
+			rate := total(group) / messages
+			for _, c := range group {
+				c.setSteady(rate, messages, inlinable)
 			}
 		}
 	}
 }
+
+func total(chains []*Chain) (count float64) {
+	for _, c := range chains {
+		count += c.Count
+	}
+	return count
+}
+
+// setSteady gives a chain its share of what is steady in the rate of its group.
+func (c *Chain) setSteady(rate, messages float64, inlinable map[string]bool) {
+	share := steadyRate(rate, c.refillsPool() || c.growsContainer()) / rate
+	if c.SteadyBytes = share * c.Bytes; !c.isOwnAllocation(inlinable) {
+		return
+	}
+	// The steps in which a container grows depend on sizes, so they count as one or as several. A
+	// container that outlives the messages does not grow several times for each.
+	const several = 1.5
+	switch c.Steady = share * c.Count; {
+	case c.growsContainer() && !c.refillsPool() && c.Count >= several*messages:
+		c.Steady = min(c.Count, 2*messages)
+	case c.growsContainer():
+		c.Steady = min(c.Steady, messages)
+	}
+}
+
+// isWhole reports whether a rate is a positive whole number, apart from the messages in flight.
+func isWhole(rate float64) bool { return rate > 0.5 && math.Abs(rate-math.Round(rate)) < 0.045 }
 
 // steadyRate returns how many of a line's allocations per message would be there in any run: all of
 // a whole number. Any other number depends on chance or on the content, and stands for one per
 // message, or for none if it is well below 1 or the memory may be reused. In between there is no jump
 // that chance could cross.
 func steadyRate(rate float64, reused bool) float64 {
-	const from, to, inFlight = 0.75, 0.95, 0.045
-	switch whole := math.Round(rate); {
-	case whole > 0 && math.Abs(rate-whole) < inFlight:
-		return min(rate, whole)
+	const from, to = 0.75, 0.95
+	switch {
+	case isWhole(rate):
+		return min(rate, math.Round(rate))
 	case reused:
 		return 0
 	}

@@ -173,6 +173,7 @@ func (c *check) againstBase(ctx context.Context, base *base) error {
 		return err
 	}
 	existing := evidence.Match(before, after)
+	keepSizes(base.tree, c.head, existing, &after)
 	var timed [2]verdict.Record
 	if c.Times {
 		both := only(after, func(run verdict.Run) bool {
