@@ -102,8 +102,9 @@ func compareWitness(t *testing.T, lock, counted, traced verdict.Record) {
 			}
 			continue
 		}
-		// What no counter counts: libraries, and the benchmark's own checks.
-		if !chain.Library && !isRPCDecode(chain) && !byHarness(chain) && chain.Count >= 0.1 {
+		// What no counter counts: allocations and system calls, libraries, and the benchmark's own checks.
+		countable := !slices.Contains([]string{"alloc", "read", "write"}, chain.Event)
+		if countable && !chain.Library && !isRPCDecode(chain) && !byHarness(chain) && chain.Count >= 0.1 {
 			t.Errorf("nothing counts that %s at %s happens %.2f times for each message", chain.Event, chain.Line, chain.Count)
 		}
 	}
