@@ -7,6 +7,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 )
@@ -86,7 +87,7 @@ func (n *Node) collides(env *message.Envelope) bool {
 	if err != nil {
 		return false
 	}
-	stored, err := n.archive.Get(context.Background(), hash)
+	stored, err := n.archive.Get(upkeep.Mark(context.Background()), hash) // the next commit waits for this read
 	if err != nil {
 		return false
 	}

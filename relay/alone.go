@@ -22,26 +22,65 @@ func (t *topic) keep(ctx context.Context, env *message.Envelope) error {
 	if err := t.checkOwn(ctx, env); err != nil {
 		return err
 	}
-	if err := t.handling.take(ctx); err != nil { // before the claim, so that a retry is delivered
-		return fmt.Errorf("%w: this node's store or stages take no message", ErrBusy)
+	if from, _ := ctx.Value(callerKey{}).(caller); from == inHandler {
+		return t.keepLater(env)
 	}
-	defer t.handling.done()
+	select { // before the claim, so that a retry is delivered
+	case t.turn <- struct{}{}:
+		defer func() { <-t.turn }()
+	case <-ctx.Done():
+		return errNoTurn
+	case <-time.After(r.patience):
+		return errNoTurn
+	}
+	claimed, err := t.claimOwn(env)
+	if claimed {
+		t.dispatch(inHandler.context(r.ctx), env, "", r.opts.Store) // a client that hangs up must not cut this short
+	}
+	return err
+}
 
+var errNoTurn = fmt.Errorf("%w: this node's store or stages take no message", ErrBusy)
+
+// keepLater is the rest of keep for a stage, which must not wait for the turn that it may hold itself.
+func (t *topic) keepLater(env *message.Envelope) error {
+	if !t.intake.begin() { // the topic is not left before the message is dispatched
+		return ErrNotJoined
+	}
+	if !t.handling.borrow() {
+		t.intake.end()
+		return errNoTurn
+	}
+	claimed, err := t.claimOwn(env)
+	go func() {
+		defer t.intake.end()
+		t.turn <- struct{}{}
+		defer func() { <-t.turn }()
+		t.handling.done()
+		if claimed {
+			t.dispatch(inHandler.context(t.relay.ctx), env, "", t.relay.opts.Store)
+		}
+	}()
+	return err
+}
+
+// claimOwn reports whether a kept message is new to the consumers. If so, it is counted and must be dispatched.
+func (t *topic) claimOwn(env *message.Envelope) (bool, error) {
+	r := t.relay
 	// From here on the handler claims its messages too, so that only one of us delivers a message that
 	// gossip brings meanwhile.
 	r.lastKept.Store(time.Now().UnixNano())
 	id := gossipID(r.opts.Counts, r.opts.Network)(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
 	switch known := r.accepted.Has(id); {
 	case known && t.acceptedElsewhere(env.Bytes()):
-		return ErrOtherTopic
+		return false, ErrOtherTopic
 	case known, !t.claim(id):
-		return nil
+		return false, nil
 	}
 	t.published.Add(1)
 	t.publishedBytes.Add(uint64(len(env.Bytes())))
 	env.SetArrival(message.Arrival{At: time.Now().UnixNano()})
-	t.dispatch(inHandler.context(r.ctx), env, "", r.opts.Store) // a client that hangs up must not cut this short
-	return nil
+	return true, nil
 }
 
 // checkOwn refuses what Publish would refuse, for a message that does not pass the topic's validator.
@@ -98,8 +137,8 @@ func (r *Relay) submitUnjoined(ctx context.Context, env *message.Envelope) (peer
 	if err := errors.Join(handle.Publish(ctx, env.Bytes()), handle.Close()); err != nil {
 		return 0, err
 	}
-	t.acceptOnce(wakuGossipID(r.opts.Counts)(&pubsubpb.Message{Data: env.Bytes()})) // for acceptedElsewhere
-	if peers = t.stillThere(before); peers == 0 {
+	duplicate := !t.acceptOnce(wakuGossipID(r.opts.Counts)(&pubsubpb.Message{Data: env.Bytes()})) // gossipsub does not say
+	if peers = t.stillThere(before); r.isStranded(env, peers, duplicate) {
 		return 0, errStranded
 	}
 	return peers, nil

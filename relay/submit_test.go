@@ -1,11 +1,14 @@
 package relay
 
 import (
+	"context"
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
 )
 
 // Submit counts only the subscribers to which gossipsub sends, also with AllowNoPeers.
@@ -95,4 +98,84 @@ func TestSubmitWithoutPeers(t *testing.T) {
 			expect("alone again", 3, 3)
 		})
 	}
+}
+
+// Submitters without a peer take turns with each other and with the topic's handler.
+func TestSubmitWithoutPeersTakesTurns(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		g := newGate(t)
+		n := start(t, Options{AllowNoPeers: true, Stages: []Stage{g.pass}})
+		n.publish(topicA, sample(0, 8))
+		g.waiting.wait(t, "the handler", 1)
+		submit := func(i int, want error) {
+			if _, err := n.Submit(t.Context(), n.Wrap(topicA, encode(t, sample(i, 8)))); !errors.Is(err, want) {
+				t.Errorf("message %d: %v, want %v", i, err, want)
+			}
+		}
+		var all sync.WaitGroup
+		all.Go(func() { submit(1, ErrBusy) })
+		synctest.Wait()
+		if in := g.waiting.load(); in != 1 {
+			g.open()
+			t.Errorf("%d messages are in the stage at once", in)
+		}
+		all.Wait()
+		all.Go(func() { submit(1, ErrNoPeers) })
+		all.Go(func() { submit(2, ErrNoPeers) })
+		g.open()
+		all.Wait()
+		if got := len(n.delivered()); got != 3 {
+			t.Errorf("%d delivered, want 3", got)
+		}
+	})
+}
+
+func TestStageSubmitsWithoutPeers(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		var n *node
+		submit := func(ctx context.Context, i int) {
+			if _, err := n.Submit(ctx, n.Wrap(topicA, encode(t, sample(i, 8)))); !errors.Is(err, ErrNoPeers) {
+				t.Errorf("message %d: %v", i, err)
+			}
+		}
+		n = start(t, Options{Stages: []Stage{func(ctx context.Context, _ *message.Envelope) error {
+			submit(ctx, 1) // a duplicate the second time
+			return nil
+		}}})
+		submit(t.Context(), 0)
+		synctest.Wait()
+		if got := len(n.delivered()); got != 2 {
+			t.Errorf("%d delivered, want 2", got)
+		}
+	})
+}
+
+// gossipsub ignores the retry of a message whose last peer left meanwhile, so Submit must not count peers for it.
+func TestStrandedOnUnjoinedTopic(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const other = "/other"
+		var a, b *node
+		await := func(peers int) {
+			p2ptest.Poll(t, "the subscribers", func() bool { return len((&topic{name: other, relay: a.Relay}).recipients()) == peers })
+		}
+		var leave sync.Once
+		a = start(t, Options{Network: NetworkWaku, Validators: []Validator{func(context.Context, *message.Envelope) error {
+			leave.Do(func() {
+				_ = a.host.Network().ClosePeer(b.host.ID())
+				await(0)
+			})
+			return nil
+		}}})
+		for _, attempt := range []string{"first", "retry"} {
+			b = start(t, Options{Network: NetworkWaku, Topics: []string{other}})
+			p2ptest.Connect(t, a.host, b.host)
+			await(1)
+			if peers, err := a.Submit(t.Context(), a.Wrap(other, encode(t, sample(0, 8)))); peers != 0 || !errors.Is(err, errStranded) {
+				t.Errorf("%s: %d peers, %v", attempt, peers, err)
+			}
+		}
+		if peers, err := a.Submit(t.Context(), a.Wrap(other, encode(t, sample(1, 8)))); peers != 1 || err != nil {
+			t.Errorf("another message: %d peers, %v", peers, err)
+		}
+	})
 }

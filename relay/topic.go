@@ -24,6 +24,7 @@ type topic struct {
 	intake     *intake
 	handling   *slots        // of the accepted messages that the handler has not taken
 	turnstile  chan struct{} // full while a call of Publish waits for room
+	turn       chan struct{} // full while the handler or keep dispatches a message
 	ahead      ahead
 	recent     recent
 	validators []Validator
@@ -62,6 +63,7 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 		name: name, relay: r, cancel: cancel, mesh: newMesh(), intake: newIntake(), left: make(chan struct{}),
 		handling:   newSlots(r.opts.Subscription/2, r.patience), // the other half is for what stages publish
 		turnstile:  make(chan struct{}, 1),
+		turn:       make(chan struct{}, 1),
 		ahead:      ahead{relief: make(chan struct{}, 1)},
 		validators: slices.Concat(r.opts.Validators, validators),
 	}
@@ -198,6 +200,11 @@ func (r *Relay) leave(t *topic) error {
 func (t *topic) handleAll() {
 	defer close(t.left)
 	ctx := inHandler.context(t.relay.ctx)
+	handle := func(m *pubsub.Message) {
+		t.turn <- struct{}{}
+		t.handle(ctx, m)
+		<-t.turn
+	}
 	for {
 		m, err := t.sub.Next(ctx)
 		if err != nil {
@@ -207,7 +214,7 @@ func (t *topic) handleAll() {
 			t.relay.unvalidated.progress()
 			t.relay.validating.progress()
 		}
-		t.handle(ctx, m)
+		handle(m)
 	}
 	accepted, givenUp := t.intake.takeAccepted()
 	for range givenUp {
@@ -216,6 +223,6 @@ func (t *topic) handleAll() {
 	}
 	for _, m := range accepted {
 		t.handling.done()
-		t.handle(ctx, m)
+		handle(m)
 	}
 }

@@ -137,3 +137,45 @@ func TestSessionPooler(t *testing.T) {
 		noError(t, d.Close())
 	}
 }
+
+// A migration that begins again during a dump waits for it without holding up the running nodes.
+func TestRestartedIndexBuildBlocksNoNode(t *testing.T) {
+	url := postgrestest.Database(t)
+	running := opened(t, Options{}, url)
+	_, err := running.writer.Exec(t.Context(), "DELETE FROM messages_version WHERE version_id = 5")
+	noError(t, err)
+	dump, err := running.reader.Begin(t.Context())
+	noError(t, err)
+	defer func() { _ = dump.Rollback(t.Context()) }()
+	_, err = dump.Exec(t.Context(), "LOCK messages IN ACCESS SHARE MODE")
+	noError(t, err)
+	migrated := make(chan error, 1)
+	go func() {
+		d, err := Open(t.Context(), url)
+		if err == nil {
+			err = d.Close()
+		}
+		migrated <- err
+	}()
+	for waiting := false; !waiting; {
+		noError(t, running.writer.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_stat_activity
+			WHERE datname = current_database() AND wait_event_type = 'Lock') FROM pg_sleep(0.01)`).Scan(&waiting))
+		if len(migrated) > 0 {
+			t.Fatalf("the migration did not wait: %v", <-migrated)
+		}
+	}
+	_, err = running.writer.Exec(t.Context(), "DO $$ BEGIN LOCK messages IN ROW EXCLUSIVE MODE NOWAIT; END $$") // as an insert does
+	noError(t, err)
+	noError(t, dump.Rollback(t.Context()))
+	noError(t, <-migrated)
+
+	// A new archive earlier on the search path leaves this one's index alone.
+	_, err = running.writer.Exec(t.Context(), "CREATE SCHEMA other")
+	noError(t, err)
+	opened(t, Options{}, url+"&search_path=other,public")
+	var indexes int
+	noError(t, running.writer.QueryRow(t.Context(), "SELECT count(*) FROM pg_index JOIN pg_class ON oid = indexrelid WHERE relname = 'messages_by_topics' AND indisvalid").Scan(&indexes))
+	if indexes != 2 {
+		t.Errorf("%d valid indexes, want one in each schema", indexes)
+	}
+}

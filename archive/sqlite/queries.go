@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/msgpath/msgpath/archive/internal/upkeep"
+	"github.com/msgpath/msgpath/internal/upkeep"
 )
 
 // gate admits the statements of queries, and can keep them out. SQLite restarts the log only at a

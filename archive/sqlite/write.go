@@ -9,8 +9,8 @@ import (
 	"syscall"
 
 	"github.com/msgpath/msgpath/archive"
-	"github.com/msgpath/msgpath/archive/internal/upkeep"
 	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 )
 

@@ -49,13 +49,13 @@ var rules = map[string]rule{
 	"relay/internal/peerio": {may: []string{"internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
 	"relay":                 {may: []string{"relay/internal/peerio", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: slices.Concat(noRoot, noSQL)},
 
-	"archive":                    {may: []string{"archive/internal/upkeep", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: noLibp2p},
+	"archive":                    {may: []string{"internal/upkeep", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: noLibp2p},
 	"archive/segments":           {may: []string{"internal/crashpoint"}, never: slices.Concat(noLibp2p, noSQL)},
 	"archive/internal/migration": {may: []string{"archive", "message"}, never: slices.Concat(noLibp2p, []string{sqlite, pgx})},
-	"archive/internal/upkeep":    {never: slices.Concat(noLibp2p, noSQL)},
+	"internal/upkeep":            {never: slices.Concat(noLibp2p, noSQL)},
 	"archive/internal/topictest": {may: []string{"archive", "message", "message/pb"}, never: slices.Concat(noLibp2p, noSQL)},
-	"archive/sqlite":             {may: []string{"archive", "archive/internal/upkeep", "archive/internal/migration", "archive/segments", "counters", "message", "message/pb", "internal/crashpoint", "internal/option"}, never: slices.Concat(noLibp2p, []string{pgx})},
-	"archive/postgres":           {may: []string{"archive", "archive/internal/upkeep", "internal/lifecycle", "archive/internal/migration", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{sqlite})},
+	"archive/sqlite":             {may: []string{"archive", "internal/upkeep", "archive/internal/migration", "archive/segments", "counters", "message", "message/pb", "internal/crashpoint", "internal/option"}, never: slices.Concat(noLibp2p, []string{pgx})},
+	"archive/postgres":           {may: []string{"archive", "internal/upkeep", "internal/lifecycle", "archive/internal/migration", "counters", "message", "message/pb", "internal/crashpoint"}, never: slices.Concat(noLibp2p, []string{sqlite})},
 	"archive/archivetest":        {may: []string{"archive", "counters", "message", "message/pb", "internal/crashpoint"}, never: noLibp2p},
 
 	"storesync":            {may: []string{"counters", "message", "message/pb", "storesync/negentropy"}, never: slices.Concat(noLibp2p, noSQL)},
@@ -91,7 +91,7 @@ var rules = map[string]rule{
 
 	"node": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres",
-		"storesync/...", "filter", "delivery", "delivery/metrics", "corpus", "waku/...", "node/internal/...", "internal/identified", "internal/lifecycle", "internal/option", "internal/identity",
+		"storesync/...", "filter", "delivery", "delivery/metrics", "corpus", "waku/...", "node/internal/...", "internal/identified", "internal/lifecycle", "internal/option", "internal/identity", "internal/upkeep",
 	}},
 	"bench": {may: []string{
 		"counters", "message/...", "relay", "archive", "archive/sqlite", "archive/postgres", "filter", "corpus", "node", "verdict", "verdict/inbox",

@@ -1,16 +1,13 @@
 -- +goose NO TRANSACTION
 -- +goose Up
 -- The index is built concurrently, so that running nodes go on storing. An interrupted build leaves
--- an invalid index behind.
--- +goose StatementBegin
-DO $$
-BEGIN
-    IF EXISTS (SELECT FROM pg_index WHERE indrelid = 'messages'::regclass AND indexrelid = to_regclass('messages_by_topics')) THEN
-        DROP INDEX messages_by_topics;
-    END IF;
-END
-$$;
--- +goose StatementEnd
+-- an invalid index behind, which is dropped concurrently too: a plain DROP would wait for a pg_dump,
+-- and all nodes behind it. The search path is narrowed meanwhile, since another schema on it may
+-- hold another archive's index.
+SELECT set_config('msgpath.search_path', current_setting('search_path'), false);
+SELECT set_config('search_path', relnamespace::regnamespace::text, false) FROM pg_class WHERE oid = 'messages'::regclass;
+DROP INDEX CONCURRENTLY IF EXISTS messages_by_topics;
+SELECT set_config('search_path', current_setting('msgpath.search_path'), false);
 
 -- The rows of each pair of topics, by key. Topics are digested, because an entry has at most 2.7 kB.
 -- A query that is ordered by "timestamp + 0" cannot walk the primary key instead, which the planner

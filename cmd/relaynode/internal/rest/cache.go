@@ -29,7 +29,7 @@ func (m received) selectors() [2]selector {
 }
 
 // cache keeps messages until they are polled. As in nwaku, one cache serves all topics, and a
-// full one drops the message with the lowest timestamp.
+// full one drops the message with the lowest timestamp. Messages that nobody watches go first.
 type cache struct {
 	capacity int
 
@@ -81,13 +81,15 @@ func (c *cache) selectors() []selector {
 	return slices.Collect(maps.Keys(c.watched))
 }
 
-func (c *cache) wants(m received) bool {
+func (c *cache) wants(m received) bool { return c.watches(m) || c.joined[m.topic] }
+
+func (c *cache) watches(m received) bool {
 	for _, s := range m.selectors() {
 		if _, ok := c.watched[s]; ok {
 			return true
 		}
 	}
-	return c.joined[m.topic]
+	return false
 }
 
 func (c *cache) add(m received) {
@@ -104,11 +106,13 @@ func (c *cache) add(m received) {
 		return
 	}
 	c.dropped++
-	for _, s := range c.messages[0].selectors() {
+	oldest := max(0, slices.IndexFunc(c.messages, func(m received) bool { return !c.watches(m) }))
+	for _, s := range c.messages[oldest].selectors() {
 		if _, ok := c.watched[s]; ok {
 			c.watched[s]++
 		}
 	}
+	copy(c.messages[1:], c.messages[:oldest])
 	c.messages[0] = received{} // frees the message
 	c.messages = c.messages[1:]
 }

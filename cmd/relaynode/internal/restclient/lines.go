@@ -26,8 +26,8 @@ type Line struct {
 	Number int // where it begins, from 1
 	rest.Entry
 
-	// Altered says how the payload differs from the input, besides the newline. Only the first line
-	// with each difference has it.
+	// Altered says how the payload differs from the input, besides the newline, or that it is
+	// binary. Only the first line with each difference has it.
 	Altered string
 }
 
@@ -47,7 +47,8 @@ var ErrNotText = errors.New("binary data, which would be cut at each newline")
 
 // TextLines yields each line of r that is not empty as a payload, as soon as it is complete.
 // It ends after the first error, which is an *InputError. Unless anyBytes is set, it refuses binary
-// data as soon as it has read any, so that the start of such a file is not published either.
+// data that it has read before the first line is yielded, so that the start of such a file is not
+// published either. Later binary data is only reported, so that a stray byte does not end a log.
 func TextLines(r io.Reader, anyBytes bool) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		in, marked := withoutBOM(r)
@@ -55,12 +56,12 @@ func TextLines(r io.Reader, anyBytes bool) iter.Seq2[Line, error] {
 		if marked {
 			altered = append(altered, "the input has a byte order mark, and is published as UTF-8 without it")
 		}
-		n, sawCR := 1, false
+		n, sawCR, refuse, warn := 1, false, !anyBytes, !anyBytes
 		lines := bufio.NewScanner(in)
 		lines.Buffer(nil, maxLine)
 		checked := 0 // bytes at the start of the scanner's data
 		lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
-			if i := slices.IndexFunc(data[checked:], isBinary); i >= 0 && !anyBytes {
+			if i := slices.IndexFunc(data[checked:], isBinary); i >= 0 && refuse {
 				n += bytes.Count(data[:checked+i], []byte("\n"))
 				return 0, nil, ErrNotText
 			}
@@ -74,10 +75,13 @@ func TextLines(r io.Reader, anyBytes bool) iter.Seq2[Line, error] {
 			if len(lines.Bytes()) == 0 {
 				continue
 			}
+			if warn && slices.ContainsFunc(lines.Bytes(), isBinary) {
+				altered, warn = append(altered, fmt.Sprintf("line %d has binary data, which is cut at each newline", n)), false
+			}
 			if !yield(Line{n, rest.Entry{Message: &rest.Message{Payload: bytes.Clone(lines.Bytes())}}, strings.Join(altered, "; ")}, nil) {
 				return
 			}
-			altered = nil
+			altered, refuse = nil, false
 		}
 		if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
 			yield(Line{}, &InputError{n, errLongLine})

@@ -126,3 +126,16 @@ func TestTextLinesAlterNothingSilently(t *testing.T) {
 		}
 	}
 }
+
+func TestStrayByteDoesNotEndALog(t *testing.T) {
+	var got []string
+	for line, err := range TextLines(io.MultiReader(strings.NewReader("a\n"), strings.NewReader("b\nc\x00\nd\x01\n")), false) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		got = append(got, string(line.Message.Payload)+":"+line.Altered)
+	}
+	if want := "a:|b:|c\x00:line 3 has binary data, which is cut at each newline|d\x01:"; strings.Join(got, "|") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

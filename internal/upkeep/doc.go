@@ -1,5 +1,5 @@
-// Package upkeep marks the reads that an archive makes for itself, for retention and repair. Inserts
-// wait for these reads, so a backend must not queue them behind the queries of clients.
+// Package upkeep marks the reads of an archive that inserts wait for: those for retention, for repair and
+// for a node's check of a duplicate. A backend must not queue them behind the queries of clients.
 //
 // The mark is in the context, so that it passes through every wrapper of a backend.
 package upkeep

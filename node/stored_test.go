@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"testing"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/upkeep"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// markedReads notes for each read whether it may pass the queries of clients.
+type markedReads struct {
+	archive.Backend
+	marks []bool
+}
+
+func (b *markedReads) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+	b.marks = append(b.marks, upkeep.Marked(ctx))
+	return b.Backend.Select(ctx, s)
+}
+
+// The check of a duplicate runs on the goroutine that commits.
+func TestCollisionCheckWaitsForNoQuery(t *testing.T) {
+	backend := &markedReads{Backend: archive.NewMemory()}
+	var n Node
+	var err error
+	if n.archive, err = archive.New(backend, archive.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	if n.collided, err = lru.New[message.Hash, struct{}](1); err != nil {
+		t.Fatal(err)
+	}
+	env, err := message.Seal(counters.Set{}, message.Format{}, shard0, &pb.WakuMessage{Payload: []byte("a"), ContentTopic: "/t/1/a/proto"}, siteTest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = n.relayError(env, archive.ErrDuplicate)
+	if len(backend.marks) != 1 || !backend.marks[0] {
+		t.Errorf("reads are marked %v, want one with the mark", backend.marks)
+	}
+}
