@@ -11,6 +11,7 @@ import (
 // time to fill, so the age of its messages passes through the whole window, and it holds many bytes.
 const (
 	latePeriod = 10 * time.Second // messages are judged together for this long
+	staleTime  = 3 * latePeriod   // a period that no message has ended by then is not judged
 	lateBytes  = 64 << 10         // of a period, at least
 	riseTime   = time.Hour        // longest time in which a queue fills; a clock drifts for days
 	quarters   = 4                // of the window
@@ -38,6 +39,10 @@ func (l *lateness) note(age time.Duration, size int) {
 	if l.began.IsZero() {
 		l.began, l.fresh = now, now
 	}
+	if now.Sub(l.began) > staleTime {
+		l.begin(now)
+		l.clear()
+	}
 	quarter := quarters
 	if age <= l.window {
 		quarter = min(int(quarters*max(age, 0).Seconds()/l.window.Seconds()), quarters-1)
@@ -47,8 +52,19 @@ func (l *lateness) note(age time.Duration, size int) {
 	}
 	if l.counts[quarter]++; now.Sub(l.began) >= latePeriod {
 		l.judge(now, age)
-		l.began, l.counts, l.bytes = now, [quarters + 1]int{}, 0
+		l.begin(now)
 	}
+}
+
+// begin begins a period.
+func (l *lateness) begin(now time.Time) { l.began, l.counts, l.bytes = now, [quarters + 1]int{}, 0 }
+
+// clear notes that messages are not late.
+func (l *lateness) clear() {
+	if l.late > 0 {
+		l.logger.Info("messages no longer arrive too late")
+	}
+	l.late = 0
 }
 
 // judge ends a period, whose last message had an age.
@@ -66,9 +82,7 @@ func (l *lateness) judge(now time.Time, age time.Duration) {
 	risen := l.passed[1] && l.passed[2] && l.passed[3] && now.Sub(l.fresh) < riseTime
 	was := l.late > 0
 	if 2*l.counts[quarters] <= all || l.bytes < lateBytes || !risen && !was {
-		if l.late = 0; was {
-			l.logger.Info("messages no longer arrive too late")
-		}
+		l.clear()
 		return
 	}
 	if l.late = max(age, l.window); !was {
@@ -82,7 +96,7 @@ func (w *Watch) Late() time.Duration {
 	l := &w.lateness
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.began) > 3*latePeriod { // none arrive any more
+	if time.Since(l.began) > staleTime { // none arrive any more
 		return 0
 	}
 	return l.late

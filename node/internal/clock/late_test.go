@@ -37,6 +37,9 @@ func TestLate(t *testing.T) {
 				if time.Sleep(time.Minute); w.Ready() != nil {
 					t.Error("not ready after a minute without messages")
 				}
+				if w.lateness.note(0, c.size); w.Ready() != nil {
+					t.Error("not ready after the next message, which is in time")
+				}
 			})
 		})
 	}
