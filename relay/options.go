@@ -121,8 +121,9 @@ type Options struct {
 	// PeerRate is how many messages a second the node reads from one peer; 0: 2000. A message
 	// of 10 kB counts twice, one of 20 kB three times. More messages wait at the peer, and a
 	// peer that sends mostly what no honest node forwards is banned for 10 minutes. PeerRate
-	// must exceed the traffic of the whole network, which any peer may forward. With
-	// PeerRateOff the node trusts its peers: it reads at any rate and bans nobody.
+	// must exceed the traffic of the whole network, which any peer may forward, and Publish keeps
+	// a long burst to it. With PeerRateOff the node trusts its peers: it reads and publishes at any
+	// rate and bans nobody.
 	PeerRate int
 
 	ValidateInline Inline // where messages are decoded and validated
@@ -222,9 +223,6 @@ func (o Options) Validate() error {
 	size := cmp.Or(o.Limits.MaxSize, message.DefaultMaxSize)
 	if rpc := o.withDefaults().MaxRPCSize; rpc >= 0 && rpc < size+rpcOverhead {
 		bad("MaxRPCSize", "%d holds no message of %d bytes, the largest allowed: want %d", rpc, size, size+rpcOverhead)
-	}
-	if most := o.Network.peerTopics(); len(o.Topics) > most {
-		bad("Topics", "has %d topics, and peers ignore more than %d", len(o.Topics), most)
 	}
 	for i, t := range o.Topics {
 		if err := o.checkTopic(t); err != nil {

@@ -20,6 +20,7 @@ import (
 const (
 	maxPeerTopics   = 256  // topics of one peer
 	maxTopicLength  = 512  // bytes of a topic's name
+	shownName       = 100  // bytes of it in the log
 	rememberedPeers = 4096 // peers whose topics are counted; with more, the longest silent one is forgotten
 )
 
@@ -102,8 +103,7 @@ func (a *announced) FilterIncomingSubscriptions(p peer.ID, subs []*pubsubpb.RPC_
 }
 
 func (a *announced) warn(p peer.ID, topic string, err error) {
-	const shown = 100 // bytes of the name
 	if n := a.ignored.Due(); n > 0 {
-		a.logger.Warn("topic of a peer ignored", "peer", p, "topic", topic[:min(len(topic), shown)], "error", err, "topics", n)
+		a.logger.Warn("topic of a peer ignored", "peer", p, "topic", topic[:min(len(topic), shownName)], "error", err, "topics", n)
 	}
 }

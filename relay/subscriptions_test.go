@@ -107,18 +107,19 @@ func TestTopicsCountForOneStream(t *testing.T) {
 	})
 }
 
+// TestTopicsThatPeersIgnore: they are joined, with a warning.
 func TestTopicsThatPeersIgnore(t *testing.T) {
-	longest := strings.Repeat("x", maxTopicLength)
-	for want, topics := range map[string][]string{
-		"":               append(numberedTopics(maxPeerTopics-1), longest),
-		"has 513 bytes":  {longest + "x"},
-		"has 257 topics": numberedTopics(maxPeerTopics + 1),
-	} {
-		if err := (Options{Topics: topics}).Validate(); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%v, want %q", err, want)
+	p2ptest.Simulate(t, func(t *testing.T) {
+		longest := strings.Repeat("x", maxTopicLength)
+		for want, topics := range [][]string{
+			append(numberedTopics(maxPeerTopics-1), longest),
+			{longest + "x"},
+			append(numberedTopics(maxPeerTopics+1), longest+"x"),
+		} {
+			warned := logged{"peers ignore", new(count)}
+			if start(t, Options{Topics: topics, Logger: slog.New(warned)}); warned.load() != want {
+				t.Errorf("%d topics: %d warnings, want %d", len(topics), warned.load(), want)
+			}
 		}
-	}
-	if err := start(t, Options{Topics: numberedTopics(maxPeerTopics)}).Join(topicA); !strings.Contains(fmt.Sprint(err), "more than 256") {
-		t.Errorf("joining one topic too many: %v", err)
-	}
+	})
 }

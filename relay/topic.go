@@ -52,8 +52,6 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 		return ErrJoined
 	case slices.ContainsFunc(validators, func(v Validator) bool { return v == nil }):
 		return errors.New("a validator is nil")
-	case len(r.Topics()) >= r.opts.Network.peerTopics():
-		return fmt.Errorf("peers ignore more than %d topics of a node", r.opts.Network.peerTopics())
 	}
 	if err := r.opts.checkTopic(name); err != nil {
 		return err
@@ -103,7 +101,18 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 	}
 	t.intake.open()
 	go t.handleAll()
+	r.warnIfIgnored(name)
 	return nil
+}
+
+// warnIfIgnored logs a topic just joined whose name is too long for peers, or that is the first too many.
+func (r *Relay) warnIfIgnored(name string) {
+	if len(name) > maxTopicLength {
+		r.opts.Logger.Warn("peers ignore a topic with so long a name", "topic", name[:shownName], "bytes", len(name), "limit", maxTopicLength)
+	}
+	if most := r.opts.Network.peerTopics(); len(r.joinedAll()) == most+1 {
+		r.opts.Logger.Warn("peers ignore some of this node's topics: it has too many", "limit", most)
+	}
 }
 
 func (o Options) checkTopic(name string) error {
@@ -112,8 +121,6 @@ func (o Options) checkTopic(name string) error {
 		return errors.New("topic is empty")
 	case !utf8.ValidString(name):
 		return errors.New("topic is not valid UTF-8")
-	case len(name) > maxTopicLength:
-		return fmt.Errorf("topic has %d bytes, and peers ignore one with more than %d", len(name), maxTopicLength)
 	}
 	return checkTopicFits(name, o.writeLimit())
 }

@@ -96,7 +96,7 @@ func (f *flags) options() (node.Options, error) {
 	}
 	err := errors.Join(
 		f.setNetwork(&o), f.setFilter(&o), wrong("--path", errPath), wrong("--hash", errHash), wrong("--record-size", errSize),
-		f.setTLS(&o), f.limitMessages(&o), f.retain(&o), f.check(),
+		f.setTLS(&o), f.limitMessages(&o), f.retain(&o), f.checkTopics(), f.check(),
 	)
 	return o, errors.Join(err, validate(o))
 }
@@ -147,6 +147,31 @@ func (f flags) retain(o *node.Options) (err error) {
 		err = errors.Join(err, errors.New("--retain-age, --retain-count and --retain-size require --archive"))
 	}
 	return err
+}
+
+// What a node heeds of a peer's topics. The relay only warns of its own beyond these.
+const (
+	maxTopicLength = 512
+	maxTopics      = 256
+	maxWakuTopics  = 1024 + maxTopics
+)
+
+// checkTopics refuses the topics that peers would ignore.
+func (f flags) checkTopics() error {
+	var errs []error
+	most := maxTopics
+	if f.inWaku() {
+		most = maxWakuTopics
+	}
+	if len(f.Topic) > most {
+		errs = append(errs, fmt.Errorf("--topic: %d topics, and peers ignore more than %d", len(f.Topic), most))
+	}
+	for _, name := range f.Topic {
+		if len(name) > maxTopicLength {
+			errs = append(errs, fmt.Errorf("--topic: %.40q has %d bytes, and peers ignore a name with more than %d", name, len(name), maxTopicLength))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // check reports everything wrong with the flags that the node's options do not tell.
