@@ -38,9 +38,10 @@
 //
 // Publish waits until the link to one subscriber can carry the message in time: until less waits
 // for it than it has lately carried in 2 s. If that takes 5 s, Publish returns [ErrBusy]. Slower
-// subscribers lose their copies. A stage that publishes does not wait, and gets ErrBusy only when
-// all links are 5 s behind. An application that lags slows Publish, down to a quarter of
-// Options.PeerRate, and does not slow peers.
+// subscribers lose their copies. A stage that publishes does not wait, and gets ErrBusy when each
+// link is 5 s behind, or holds what it has lately carried in 8 s and at least 4 MiB or 4,096 messages.
+// Other callers keep to Options.PeerRate once a burst is 5 s of it ahead, or 10,000 messages. An
+// application that lags slows Publish, down to a quarter of that rate, and does not slow peers.
 //
 // Publish and the peers' streams wait for validation and for a topic's handler as long as these make
 // progress. After 5 s without progress, Publish returns ErrBusy, and peers' messages are forwarded
@@ -63,8 +64,8 @@
 //
 // Of Sent copies, which entered the peers' outbound queues, Written copies were
 // written to the peers' streams. The others are queued, SendLost or, if their peer has left in good health, SendLeft.
-// SendDropped copies found a queue full. [Relay.PeerDrops] has the losses of each peer. A stream that
-// fails, or is reset after a minute without progress, also loses copies that were written, and so
+// SendDropped copies found a queue full, or none. [Relay.PeerDrops] has the losses of each peer. A stream
+// that fails, or is reset after a minute without progress, also loses copies that were written, and so
 // does a peer that has not read them when Run returns, which is logged.
 //
 // # Waku

@@ -18,7 +18,7 @@ import (
 //   - The peers' streams wait for validation, which waits for the topic's handler, as long as these make
 //     progress. They never wait for another peer: a link that is behind drops its own copies.
 //   - Publish waits for the handler likewise, and until the link to one subscriber can carry the message in
-//     time. It pauses briefly while the application lags.
+//     time. It pauses briefly while the application lags, and keeps a long burst to PeerRate.
 
 // defaultPatience is how long sources wait for a consumer that makes no progress.
 const defaultPatience = 5 * time.Second
@@ -126,6 +126,13 @@ func (t *topic) admit(ctx context.Context, size int) (err error) {
 		}
 		return nil
 	}
+	if g := t.relay.guard; g != nil && !t.relay.streams.Alone() {
+		if wait := g.own.charge(size, true); wait > 0 {
+			if err := pause(ctx, wait, nil); err != nil {
+				return err
+			}
+		}
+	}
 	err = t.handling.take(ctx)
 	if errors.Is(err, errStalled) {
 		return fmt.Errorf("%w: this node's store or stages have taken no message for %v", ErrBusy, t.handling.patience)
@@ -144,9 +151,15 @@ func (t *topic) meshHasRoom() bool {
 	r, ahead := t.relay, t.ahead.get()
 	return t.mesh.has(func(p peer.ID) bool {
 		b, ok := r.streams.Backlog(p, nil)
-		return ok && b.HasRoom(ahead) && max(b.Wait, b.Stalled) <= r.patience &&
+		return ok && b.HasRoom(ahead, false) && max(b.Wait, b.Stalled) <= r.patience &&
 			r.streams.Subscribed(p, t.name) && r.streams.Serves(p) && r.publishesTo(p)
 	})
+}
+
+// takesNow reports whether the link to a peer can carry one more message of a caller that does not wait.
+func (r *Relay) takesNow(p peer.ID) bool {
+	b, ok := r.streams.Backlog(p, nil)
+	return ok && b.HasRoom(peerio.Load{}, true) && max(b.Wait, b.Stalled) <= r.patience
 }
 
 // waitForLink blocks until the link to a subscriber can carry one more message in time. It returns ErrNoPeers if
@@ -164,11 +177,11 @@ func (t *topic) waitForLink(ctx context.Context, from caller, began time.Time) e
 			if b.Stalled > r.patience {
 				continue
 			}
-			if b.Wait <= r.patience && (!linked || b.HasRoom(ahead) || from == inHandler) { // a link begins with its first RPC
+			if b.Wait <= r.patience && (!linked || b.HasRoom(ahead, from == inHandler)) { // a link begins with its first RPC
 				return nil
 			}
 			moving = true
-			hopeful = hopeful || from != inHandler && (time.Since(began) < r.patience || b.Wait <= r.patience && b.HasRoom(peerio.Load{}))
+			hopeful = hopeful || from != inHandler && (time.Since(began) < r.patience || b.Wait <= r.patience && b.HasRoom(peerio.Load{}, false))
 		}
 		switch {
 		case !moving && r.opts.AllowNoPeers: // a peer that takes nothing is like none

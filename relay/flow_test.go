@@ -13,6 +13,7 @@ import (
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/msgpath/msgpath/internal/testutil"
@@ -254,7 +255,7 @@ func suspend(t *testing.T, n *node) *suspended {
 	})
 	s.wire = dialFrom(t, h, n, pubsub.GossipSubID_v11)
 	s.graft(topicA)
-	p2ptest.Poll(t, "the subscriber", func() bool { return slices.Contains(n.Peers(topicA), h.ID()) && n.streams.Serves(h.ID()) })
+	p2ptest.Poll(t, "the subscriber", func() bool { return slices.Contains(n.gossip.ListPeers(topicA), h.ID()) && n.streams.Serves(h.ID()) })
 	return s
 }
 
@@ -432,4 +433,73 @@ func TestRecoveryIsProgress(t *testing.T) {
 	if n.unvalidated.moved.Before(resumed) {
 		t.Error("validation looks stalled while the handler makes progress")
 	}
+}
+
+// narrow makes the link between two nodes one of 5 Mbit/s.
+func narrow(t *testing.T, a, b *node) {
+	p2ptest.NetworkOf(t).SetLink(a.host.ID(), b.host.ID(), p2ptest.Link{Delay: 20 * time.Millisecond, BitsPerSecond: 5e6})
+}
+
+// TestRepliesOnNarrowLink: what a stage publishes without an error arrives.
+func TestRepliesOnNarrowLink(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		var n *node
+		accepted, first := make(chan int, 1), true
+		n = start(t, Options{Stages: []Stage{func(ctx context.Context, _ *message.Envelope) (err error) {
+			if !first {
+				return nil
+			}
+			first = false
+			replies, began := 0, time.Now()
+			for ; replies < 120; replies++ {
+				if _, err = n.Publish(ctx, topicA, sample(1+replies, 100_000)); err != nil {
+					break
+				}
+			}
+			if !errors.Is(err, ErrBusy) || replies < 40 || time.Since(began) > 0 {
+				t.Errorf("%d replies in %v, then %v: want 4 MB at once, then ErrBusy", replies, time.Since(began), err)
+			}
+			accepted <- replies
+			return nil
+		}}})
+		far := start(t, Options{})
+		narrow(t, n, far)
+		connect(t, far, n)
+		n.publish(topicA, sample(0, 8))
+		expectAll(t, 1+<-accepted, far, n)
+	})
+}
+
+// TestLongBurstThroughHub: the hub has dialed both, so it reads twice as fast as its leaf. The burst takes
+// the leaf 30 s, as do 10,000 messages of 50 kB at the default rate.
+func TestLongBurstThroughHub(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const messages = 150
+		o := Options{PeerRate: 20}
+		source, hub, leaf := start(t, o), start(t, o), start(t, o)
+		connect(t, hub, source)
+		connect(t, hub, leaf)
+		source.burst(0, messages, 30_000)
+		expectAll(t, messages, source, hub, leaf)
+	})
+}
+
+// TestSubscriberWithoutLink: the copies for a peer that takes no stream are counted and logged.
+func TestSubscriberWithoutLink(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		lost := logged{"message not sent to a peer", new(count)}
+		n := start(t, Options{AllowNoPeers: true, Logger: slog.New(lost)})
+		deaf := dial(t, n)
+		deaf.subscribe(topicA)
+		time.Sleep(time.Second)
+		rpc := &pubsub.RPC{}
+		rpc.Publish = []*pubsubpb.Message{{Topic: &n.joined(topicA).name}}
+		tracer{n.Relay}.DropRPC(rpc, deaf.host.ID())
+		_ = deaf.host.Close()
+		synctest.Wait()
+		tracer{n.Relay}.DropRPC(rpc, deaf.host.ID()) // it has left
+		if s := n.on(topicA); s.SendDropped != 1 || lost.load() != 1 {
+			t.Errorf("%d warnings: %+v", lost.load(), s)
+		}
+	})
 }

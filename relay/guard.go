@@ -46,11 +46,17 @@ type guard struct {
 	bans     lifecycle.Warning
 	rate     int
 	accounts *lru.Cache[peer.ID, *account]
+	own      *account // of Publish
 }
+
+// leadSeconds is how far Publish may get ahead of PeerRate. A hub that has dialed this node reads twice as fast
+// as a leaf that has not dialed the hub, and the lead waits in the hub's queue: for half as long as it may. A
+// PeerRate above the default gets no larger lead, for which that queue would have too few bytes.
+const leadSeconds = 5
 
 // account is what one peer has sent lately.
 type account struct {
-	budget *rate.Limiter // in bytes; at most that of a quarter of a second
+	budget *rate.Limiter // in bytes; a peer has at most that of a quarter of a second
 
 	mu             sync.Mutex
 	since          time.Time // begin of the period in which messages are counted
@@ -63,7 +69,9 @@ func newGuard(h host.Host, o Options) *guard {
 	if err != nil { // only for a size below 1
 		panic(err)
 	}
-	return &guard{host: h, logger: o.Logger, rate: o.PeerRate * messageCost, accounts: accounts}
+	g := &guard{host: h, logger: o.Logger, rate: o.PeerRate * messageCost, accounts: accounts}
+	g.own = &account{budget: rate.NewLimiter(rate.Limit(g.rate), leadSeconds*min(o.PeerRate, defaultPeerRate)*messageCost)}
+	return g
 }
 
 func (g *guard) account(p peer.ID) *account {

@@ -71,6 +71,7 @@ type Relay struct {
 
 	warnings  [causes]lifecycle.Warning // of messages that were not delivered
 	oversized lifecycle.Warning         // of those that were not forwarded
+	unlinked  lifecycle.Warning         // of copies for a peer without a link
 
 	// Set by Run before it is ready.
 	guard    *guard // nil: PeerRateOff

@@ -63,7 +63,7 @@ type Stats struct {
 	Written                 uint64 // copies of Sent written to peers' streams; the others are queued, SendLost or SendLeft
 	SendLost                uint64 // copies of Sent that were discarded, because their peer was unreachable or too far behind, or this node stopped
 	SendLeft                uint64 // copies of Sent whose peer disconnected in good health before they were written
-	SendDropped             uint64 // copies for a peer whose outbound queue was full
+	SendDropped             uint64 // copies for a peer whose outbound queue was full, or that is connected and has none
 	Unforwarded             uint64 // accepted messages that no RPC within the limit of NetworkWaku can hold
 
 	Recovered, RecoveredBytes uint64 // messages handed to Receive
@@ -144,7 +144,8 @@ func (r *Relay) tally(name string) *tallies {
 	return r.tallies[name]
 }
 
-// Stats returns the counts of each topic joined so far, by name.
+// Stats returns the counts of each topic joined so far, by name. The copies that Submit has sent on
+// topics that were never joined are counted together, under the empty name.
 func (r *Relay) Stats() []Stats {
 	r.mu.RLock()
 	all := make([]Stats, 0, len(r.tallies))

@@ -80,8 +80,8 @@ func (r *Relay) skipCopy(from peer.ID, o *original) bool {
 // countCopy counts a step of a copy for a peer, also on a topic left meanwhile.
 func (r *Relay) countCopy(to peer.ID, m *pubsubpb.Message, step peerio.Step) {
 	count := r.tallied(m.GetTopic())
-	if count == nil {
-		return
+	if count == nil { // others choose these names, so they share one count
+		count = r.tally("")
 	}
 	switch step {
 	case peerio.Refused:
@@ -100,8 +100,21 @@ func (r *Relay) countCopy(to peer.ID, m *pubsubpb.Message, step peerio.Step) {
 	}
 }
 
+// countUnlinked counts and logs the copies for a peer to which there is no link, unless it has left.
+func (r *Relay) countUnlinked(to peer.ID, copies []*pubsubpb.Message) {
+	if len(copies) == 0 || r.host.Network().Connectedness(to) != network.Connected {
+		return
+	}
+	for _, m := range copies {
+		r.countCopy(to, m, peerio.Refused)
+	}
+	if n := r.unlinked.DueAfter(len(copies)); n > 0 {
+		r.opts.Logger.Warn("message not sent to a peer", "topic", copies[0].GetTopic(), "peer", to, "error", errNoLink, "messages", n)
+	}
+}
+
 // PeerDrops returns how many copies each connected peer has missed, of Stats.SendDropped and Stats.SendLost. It
-// leaves out the peers that have missed none.
+// leaves out the peers that have missed none, and those to which there is no stream.
 func (r *Relay) PeerDrops() map[peer.ID]uint64 {
 	drops := make(map[peer.ID]uint64)
 	for _, p := range r.host.Network().Peers() {

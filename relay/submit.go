@@ -29,7 +29,8 @@ func (r *Relay) Wrap(topic string, data []byte) *message.Envelope { return r.wra
 // the last peer left during the first call.
 //
 // With NetworkWaku a message on a topic that is not joined goes to that topic's subscribers, after
-// the validators of the options. The error is ErrNotJoined only if there is none.
+// the validators of the options. The error is ErrNotJoined only if there is none, and ErrBusy,
+// without waiting, if none of their links can carry the message in time.
 func (r *Relay) Submit(ctx context.Context, env *message.Envelope) (peers int, err error) {
 	t := r.joined(env.Topic())
 	if t == nil {

@@ -13,6 +13,7 @@ import (
 var (
 	errValidation = errors.New("relay: validation is too slow")
 	errHandler    = errors.New("relay: the store or the stages are too slow")
+	errNoLink     = errors.New("relay: there is no stream to the peer")
 )
 
 // tracer tells a Relay what gossipsub does. Its methods run in gossipsub's event
@@ -63,6 +64,8 @@ func (tr tracer) SendRPC(rpc *pubsub.RPC, to peer.ID) {
 func (tr tracer) DropRPC(rpc *pubsub.RPC, to peer.ID) {
 	if tr.relay.streams.Send(to, &rpc.RPC) {
 		tr.relay.backoffs.note(to, rpc)
+	} else {
+		tr.relay.countUnlinked(to, rpc.GetPublish())
 	}
 }
 

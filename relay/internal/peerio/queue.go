@@ -231,18 +231,31 @@ const (
 	leastBytes    = 64 << 10
 )
 
+// A caller that cannot wait finds room for longer. The rate of a link that has been idle says nothing about
+// what it can carry, so its least room is what 3.4 Mbit/s carry in MaxWait.
+const (
+	urgentTime     = MaxWait - roomTime
+	urgentMessages = 4096
+	urgentBytes    = 4 << 20
+)
+
 // A Backlog says how far a link is behind.
 type Backlog struct {
 	Wait    time.Duration // of the oldest message
 	Stalled time.Duration // for how long the link has had work and has written nothing
 	Drops   uint64        // copies that were Refused or Lost
 
-	held, room Load
+	held, room, urgentRoom Load
 }
 
 // HasRoom reports whether the link can carry one more message in time, behind others that are not queued yet.
-func (b Backlog) HasRoom(ahead Load) bool {
-	return b.held.Messages+ahead.Messages < b.room.Messages && b.held.Bytes+ahead.Bytes < b.room.Bytes
+// urgent says that the caller cannot wait for room.
+func (b Backlog) HasRoom(ahead Load, urgent bool) bool {
+	room := b.room
+	if urgent {
+		room = b.urgentRoom
+	}
+	return b.held.Messages+ahead.Messages < room.Messages && b.held.Bytes+ahead.Bytes < room.Bytes
 }
 
 // backlog expires the queue and returns its state. Unless relief is nil, it is notified once when a write
@@ -263,6 +276,8 @@ func (q *queue) backlogAt(now time.Time) Backlog {
 	b := Backlog{Wait: q.wait(now), Drops: q.drops, held: Load{len(q.held), q.bytes}}
 	b.room.Messages = min(max(leastMessages, int(q.rate.messages*roomTime.Seconds())), (q.opts.QueueMessages+1)/2)
 	b.room.Bytes = min(max(leastBytes, int(q.rate.bytes*roomTime.Seconds())), q.opts.QueueBytes/2)
+	b.urgentRoom.Messages = min(max(urgentMessages, int(q.rate.messages*urgentTime.Seconds())), q.opts.QueueMessages)
+	b.urgentRoom.Bytes = min(max(urgentBytes, int(q.rate.bytes*urgentTime.Seconds())), q.opts.QueueBytes/2)
 	if q.busy() {
 		b.Stalled = now.Sub(q.moved)
 	}

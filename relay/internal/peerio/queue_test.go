@@ -208,7 +208,7 @@ func TestRoom(t *testing.T) {
 			relief, longest := make(chan struct{}, 1), time.Duration(0)
 			for began := time.Now(); time.Since(began) < span; {
 				b := q.backlog(relief)
-				if longest = max(longest, b.Wait); b.HasRoom(Load{}) {
+				if longest = max(longest, b.Wait); b.HasRoom(Load{}, false) {
 					q.send(0, 1, c.size)
 				} else {
 					<-relief

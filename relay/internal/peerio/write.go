@@ -187,7 +187,7 @@ func (q *queue) land(b batch, written bool) {
 	}
 	clear(q.flight)
 	q.flight = q.flight[:0]
-	if len(q.waiters) > 0 && q.backlogAt(now).HasRoom(Load{len(q.held), q.bytes}) {
+	if len(q.waiters) > 0 && q.backlogAt(now).HasRoom(Load{len(q.held), q.bytes}, false) {
 		for relief := range q.waiters {
 			notify(relief)
 		}
