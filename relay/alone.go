@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
@@ -129,11 +130,14 @@ func (r *Relay) submitUnjoined(ctx context.Context, env *message.Envelope) (peer
 	if r.ended {
 		return 0, ErrNotJoined
 	}
+	before := t.recipients()
+	if len(before) > 0 && !slices.ContainsFunc(before, r.takesNow) {
+		return 0, fmt.Errorf("%w: no link to a subscriber can carry it in time", ErrBusy)
+	}
 	handle, err := r.gossip.Join(t.name)
 	if err != nil {
 		return 0, fmt.Errorf("%w: the topic is being joined", ErrBusy)
 	}
-	before := t.recipients()
 	if err := errors.Join(handle.Publish(ctx, env.Bytes()), handle.Close()); err != nil {
 		return 0, err
 	}
