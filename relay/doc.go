@@ -9,8 +9,8 @@
 // [Relay.Receive] takes a message that did not come by gossip through the validators to
 // the store and the stages. Stages that may be slow run apart, by [Relay.RunApplication].
 //
-// How far one message.Envelope is carried along that way is one value, [Path]. This
-// package alone reads it; no consumer knows which it is.
+// How far one message.Envelope is carried along that way is one value, [Path]. No
+// consumer knows which it is. Only package node also reads it, to coalesce writes.
 //
 // # Shared messages are read-only
 //

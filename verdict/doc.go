@@ -2,13 +2,13 @@
 // reads: to compare it (package diff), to judge it by a budget (package gate), or to
 // show it (package report).
 //
-// A Record is three lists. Runs say what was run and whether it proves anything. Facts
+// A Record is mainly three lists. Runs say what was run and whether it proves anything. Facts
 // are counts: exact, and equal in every run of the same code. Samples are times and
 // memory: noisy. Sums, medians and percentages are computed where they are printed and
 // stand in no file.
 //
-// [Read] takes a result of msgpath, a lock file, the CSV of the published baseline, and
-// the output of anybody's go test -bench.
+// [Read] takes a result of msgpath, a lock file, a trace, the CSV of the published baseline,
+// a table of call sites, and the output of anybody's go test -bench.
 //
 // The package knows no relay. It measures nothing and starts no goroutine.
 package verdict
