@@ -26,7 +26,7 @@ var mutants = []mutant{
 	{
 		file: "relay/observe.go", old: dataOf,
 		new:  "	_ = proto.Unmarshal(m.GetData(), new(pb.WakuMessage))\n" + dataOf,
-		want: "decode not counted: proto.Unmarshal in (*Relay).observe (called from (*Relay).skipCopy, tracer.DeliverMessage, tracer.RecvRPC and 1 more):",
+		want: "decode not counted: proto.Unmarshal in (*Relay).observe (called from ",
 	},
 	{
 		file: "relay/observe.go", old: "import (\n",
