@@ -61,7 +61,7 @@ func loadIdentity(name string) (crypto.PrivKey, fs.FileMode, error) {
 // parseKey reads libp2p's protobuf format, or the value of nwaku's --nodekey.
 func parseKey(data []byte) (crypto.PrivKey, error) {
 	text, _ := textfile.Decode(data) // protobuf need not be text
-	raw := hexKey(string(text))      //msgpath:uncounted a key, not a message
+	raw := hexKey(string(text))
 	if raw == nil {
 		return crypto.UnmarshalPrivateKey(data)
 	}

@@ -43,7 +43,7 @@ func Fill(t testing.TB, from, to int, backends ...archive.Backend) {
 			case i < 7:
 				topic = shard2
 			}
-			rows = append(rows, archive.Row{Key: message.Key{Timestamp: m.GetTimestamp(), Hash: message.Blake3.Sum(topic, m)}, Topic: topic, Message: m})
+			rows = append(rows, archive.Row{Key: message.Key{Timestamp: m.GetTimestamp(), Hash: message.Blake3.Sum(topic, m)}, Topic: topic, Message: m}) //msgpath:uncounted rows of a test
 		}
 		for _, b := range backends {
 			if _, err := b.Insert(t.Context(), rows); err != nil {

@@ -65,7 +65,7 @@ func fingerprints(text string) string {
 	var all []byte
 	for line := range strings.Lines(text) {
 		sum := fnv.New32a()
-		sum.Write([]byte(strings.Join(strings.Fields(line), ""))) //msgpath:uncounted the traced program's source
+		sum.Write([]byte(strings.Join(strings.Fields(line), "")))
 		v := sum.Sum32()
 		v ^= v >> 24
 		all = append(all, byte(v), byte(v>>8), byte(v>>16))
