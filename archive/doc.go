@@ -19,8 +19,9 @@
 //
 // [Archive.Query] answers as 13/WAKU2-STORE does, version 3: by pubsub topic and content
 // topics, by hashes, by a range of time, forward or back, in pages. The cursor of a page is
-// the hash of its last message. [Archive.Pages] goes from page to page. There is no index by
-// topic: a query for a rare topic reads all messages of its time range.
+// the hash of its last message. [Archive.Pages] goes from page to page. The databases have an index by
+// content topic. A query by pubsub topic alone reads all messages of its time range, and one whose
+// cursor was pruned fails.
 //
 // # Time
 //
@@ -30,6 +31,9 @@
 // Options.Retention deletes the oldest messages by age, number and size, in batches beside
 // the inserts, and reports them to Options.Pruned. No message is reported as pruned before it
 // was reported as stored. Restore refuses pruned messages.
+//
+// The window is the archive's rule and not the validator's, because a relay must not penalise its peers
+// for the clocks of others.
 //
 // A wrong clock deletes nothing by itself: age counts from the newest message. While messages
 // with the wrong time are stored too, the archive deletes at most an hour of its oldest messages in each

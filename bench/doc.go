@@ -18,6 +18,20 @@
 // with Options.Worker its runs are processes that alternate in slices of milliseconds. Messages
 // are generated between slices, so memory grows only by what the nodes retain.
 //
+// A slice ends when its last message has been committed and delivered. CPU time runs from the first
+// slice to the last, so it includes garbage collection and heartbeats in between. Micro's workers share
+// one CPU and move on together every four slices, because the CPUs of a shared host differ in speed for
+// seconds. To limit memory, macro interleaves baseline with envelope, and zerocopy with raw. The heap
+// that a run needs is mapped beforehand, unless the run is cold.
+//
+// The nodes of a mesh join the topic one after another. gossipsub then grafts every connection at once,
+// whereas heartbeats would leave out some, depending on timing. Above degree 6 it chooses at random, so
+// the paths may receive different numbers of copies. A line has 8 messages in flight, to keep the CPUs
+// as busy as a mesh does, so its latency is not comparable.
+//
+// Recorded messages are told apart by their fields, since a foreign payload has no room for a sequence
+// number. They are encoded again, and repeated with later timestamps if a run needs more.
+//
 // A run in which a message was lost, doubled or altered proves nothing. It is on record with
 // the reason, and has neither counts nor times.
 //

@@ -21,6 +21,9 @@
 // records before it, a missing or moved record is found like a changed byte. The end mark
 // shows that the file was not cut between two records.
 //
+// The format is this package's own because libp2p's traces have no messages, a packet capture is
+// encrypted, and an archive keeps fields and not bytes.
+//
 // # Files
 //
 // A file has at most Options.MaxBytes. When it is full, and when a new Writer finds one, FILE

@@ -51,6 +51,19 @@
 // goes on without it. Go cannot end the goroutine, which Stats.Hung counts until it returns: it may still
 // run beside the next attempt, and after Run has returned.
 //
+// # Design notes
+//
+// The outbox and the inbox are the same queue: the outbox's handler publishes, and its tenants are the
+// topics. A database has three tables for it. A receipt is never changed or deleted, a message is
+// deleted when it is old, and the narrow row of work is deleted on completion. So what grows for ever
+// has no index on anything that changes.
+//
+// Claims are made in a transaction of their own. In the handler's transaction they would make unrelated
+// handlers conflict under SERIALIZABLE. A message whose last attempt has no outcome may have killed its
+// worker, and is tried alone. A process claims nothing while one of its lease renewals waits, or a slow
+// handler on SQLite would make its neighbours look abandoned. Messages that another process enqueues
+// are noticed at the next poll.
+//
 // # Run and Close
 //
 // New starts nothing. Run blocks until its context ends and returns when the handlers at work

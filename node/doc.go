@@ -39,6 +39,9 @@
 // node is not ready and messages wait in its queues. Messages that find a queue full are
 // dropped and counted, and so are those that the archive gives up on after a minute.
 //
+// Before a comparison, a node rereads its keys if the number of rows shows that others have changed the
+// archive. These scans take at most a thirtieth of its time.
+//
 // # Store-sync
 //
 // With Options.Sync the node answers peers that compare their archives with its own, and

@@ -76,6 +76,22 @@
 // messages when there are more than 5,000 a second, when they are over 2 s behind, or when this
 // node stops before it has announced them. Peers with a low score get less or nothing.
 //
+// # Design notes
+//
+// A hub uploads one copy of a message for each peer in its mesh. Telling another subscriber of a
+// message takes about 132 bytes. A node that stops sends no PRUNE, which would keep it out of its
+// peers' meshes after a restart.
+//
+// On PathZerocopy, gossipsub never sees a copy of a delivered message. That rules out scoring by mesh
+// deliveries (P3), which Waku does not use. The statistics, the observers and Options.PeerRate still
+// count every copy.
+//
+// In a Waku network, answers to IWANT go out in small, spaced RPCs: go-waku's validation queue holds 32
+// messages, and it drops the rest of an RPC.
+//
+// A receiver whose SeenTTL is no longer than a copy may wait in a queue can take that copy for a new
+// message.
+//
 // # Limits
 //
 // Every queue is bounded: see [Options]. Messages are bounded by message.Limits. A

@@ -34,6 +34,17 @@
 // stays in the table messages_settings. A retention is claimed in messages_claims for as long as its
 // node runs, and an archive.Archive deletes only while its claim stands: see [Database.MayPrune].
 //
+// After the last node with another retention has ended, a node may start and delete as follows:
+//
+//   - If that node stopped cleanly, at once.
+//   - If it was killed, the node starts at once and deletes after 5 s.
+//   - If it vanished with its machine, the node starts 30 s after it was last heard, and deletes 5 s
+//     later.
+//   - If the server has restarted, the node deletes after 5 s, and at least 30 s after the server's
+//     start.
+//
+// To change the hash of an empty archive, stop its nodes and run DELETE FROM messages_settings.
+//
 // The table messages_size has the size of the archive, in 16 rows: archive.SizeOf of each message. On
 // the server's disk a small message takes more than that, and deleted rows take space until
 // autovacuum has run, which is a minute or more. Whoever changes messages

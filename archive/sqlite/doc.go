@@ -60,6 +60,10 @@
 // knows what the disk has. The next insert then opens the file again, which reads the log and the
 // latest payloads from the disk, and goes on if an fsync works.
 //
+// All checkpoints are made in one place, because SQLite's automatic ones would swallow the error of a
+// failed fsync. For the same reason the last connection to close is read-only. A segment is removed
+// only after the log that says so has been fsynced.
+//
 // # Costs
 //
 // An insert costs the same however many rows there are. A look-up by hash takes one step

@@ -6,5 +6,11 @@
 // go command. It does not support Windows. Everything it writes is in one temporary folder, which it
 // removes. When its context ends, it kills all processes first.
 //
+// Each combination has its own order, databases and processes, so that a kill touches no other order. A
+// file stands for the broker because no real network redelivers on demand. It acknowledges a delivery
+// once its effect is committed, as the model does; further orders are acknowledged once the inbox has
+// accepted them, as by a node. Over gossipsub, deliveries are reported and not compared, and in further
+// orders the node crashes before it has archived the message, which store sync then recovers.
+//
 // Processes die, and the system lives on. Loss of power and failing disks are not examined here.
 package proof

@@ -38,6 +38,9 @@
 // second, and tries again after a pause, until its context ends. It does not wait for a
 // handler that has enqueued nothing.
 //
+// Migrate takes its lock anew in each transaction, because a pooler allows no session lock. A migration
+// that creates a function must end with SELECT delivery_pin(...).
+//
 // # Timeouts and failover
 //
 // When a transaction's context ends, its connection is closed and replaced, even if the handler has not

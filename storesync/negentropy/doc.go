@@ -18,6 +18,9 @@
 // number of items, whatever their timestamps are. Frames are those of the
 // reference implementation, byte for byte, with one exception: see below.
 //
+// The protocol is implemented here because the available Go libraries cannot hold nanosecond
+// timestamps.
+//
 // The package does no I/O, starts no goroutine and needs no closing. A session is used by
 // one goroutine at a time. Its set must not change until it is over; a Snapshot of
 // storesync never does.

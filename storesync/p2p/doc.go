@@ -15,6 +15,11 @@
 // peer is asked for it meanwhile. A message that was not stored is asked for again in the
 // next session, but not one that was refused with [ErrRefused].
 //
+// A session that leaves out a message because another peer was asked for it is incomplete. Otherwise a
+// peer could withhold a message by promising it. Refusals are remembered by peer and hash, so that a
+// spoiled copy cannot keep out the genuine one. A peer's refusals expire together, because replacing
+// the oldest would fetch them all in turn, for ever.
+//
 // # Frames
 //
 // A stream of protocol [TopicsID] or [ID] carries frames. A number is an unsigned varint of up

@@ -4,8 +4,8 @@
 // # What success means
 //
 // A Server answers 200 only if the message is queued for at least one relay peer, and says for how
-// many. That is no receipt from those peers. Without a peer it answers 505 and publishes nothing, so
-// that the client can try again. A message that the relay has sent or received within its SeenTTL is
+// many. That is no receipt from those peers. Without a peer it answers 505, so that the client can try
+// again; the node's own archive and subscribers get the message once. A message that the relay has sent or received within its SeenTTL is
 // not sent again, and is answered with 200: clients push one message through several servers.
 //
 // The message's bytes are relayed as they came. The node decodes and hashes them once, in the Envelope
@@ -14,8 +14,8 @@
 //
 // # Limits
 //
-// The message must be within the relay's limits and have a payload, which go-waku requires. Its topic
-// must be joined. A request may have 4 KiB besides the message.
+// The message must be within the relay's limits and have a payload, which go-waku requires. The node
+// or one of its peers must relay its topic. A request may have 4 KiB besides the message.
 //
 // # Run and Close
 //

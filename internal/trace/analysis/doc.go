@@ -5,4 +5,24 @@
 // content, so its messages are inferred: the files v1*.go keep such traces readable.
 //
 // Nothing here judges. Package verdict turns a [Trace] into a record.
+//
+// # Start-up work
+//
+// The growth of a buffer that accumulates all messages is start-up. With --per, b.Loop or a loop to b.N
+// in steps of 1, so is a call stack that does not run after the first quarter of the messages. With
+// b.N, so is what does not grow with it, measured against the run with b.N = 1. Work that grows with
+// b.N is never start-up. Periodic work, a late initialization and a shutdown count like other work.
+//
+// # Steady allocations
+//
+// A line that allocates a whole number of times per message counts in full. Any other line counts once
+// if it allocates for nearly every message, unless it refills a pool or grows a buffer. A slice or map
+// that grows several times for each message counts twice. Bytes are those requested, before they are
+// rounded to a size class.
+//
+// # Repeats
+//
+// A repeat is the same work on identical whole input, including keys and prefixes, in the same
+// goroutine or on the same memory. It must affect a tenth of the messages. A goroutine outside the
+// --per function or the benchmark's loop is taken to work on the latest message.
 package analysis

@@ -11,4 +11,13 @@
 //
 // No edit moves a line. A digest of this package and its [Config] is part of every key of the
 // build cache, so traced packages never reach an ordinary build.
+//
+// A nested message's decode and a signature's hash are part of the outer event, but a decode inside the
+// user's UnmarshalJSON is its own. The writes to one hash or compressor are one event, and so are the
+// updates of one CRC; FNV and Adler-32 count each write. UnmarshalCBOR is seen only with a reader of
+// package bytes.
+//
+// An instrumented function is not inlined, so a few allocate once more, such as ed25519.Sign. What a
+// small one allocates for its result is therefore checked by its bytes alone. A program without package
+// os writes no trace.
 package instrument

@@ -4,5 +4,8 @@
 // clock come in through every neighbour. So refusals only raise the suspicion, and the neighbours
 // decide it by telling their own time over [Protocol]. A [Watch] keeps nothing about a peer.
 //
+// One peer with a wrong clock cannot outvote the node, however many neighbours forward its messages.
+// But if most neighbours share one wrong clock and nothing else arrives, the node blames its own.
+//
 // The Watch also tells when the timestamps are right and the messages arrive too late: see [Watch.Late].
 package clock

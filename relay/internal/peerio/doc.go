@@ -10,5 +10,9 @@
 // dropped, and so is one that finds the queue full. Nobody waits for a queue, unless it asks for the
 // [Backlog] and chooses to.
 //
+// A link outlives its streams because gossipsub would write to a dead connection until it times out,
+// and then forget the peer's subscriptions. A link that has been behind writes small pieces, so that
+// yamux's buffer does not become a second queue.
+//
 // [New] starts nothing. [Host.Run] expires the queues until [Host.Close]; [Host.Drain] comes before that.
 package peerio

@@ -6,6 +6,12 @@
 // iterations on both sides. The base's traces are cached. Without a repository, the baseline is
 // msgpath.lock.
 //
+// A benchmark runs 1,000 times, or 200 if an iteration takes more than 2 ms, 100 above 20 ms, and 20
+// above 100 ms. The cache is valid while the commit, msgpath, the toolchain, the settings, the files
+// that both sides share and the environment are unchanged. Times come from 20 interleaved pairs of
+// untraced processes. Each is the process's CPU time less that of a run with two iterations, so work
+// under b.StopTimer within the loop counts too.
+//
 // The package runs git and the go command, and writes only to temporary directories and the user's
 // cache. Verdicts come from package diff.
 package check

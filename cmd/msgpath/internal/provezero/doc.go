@@ -31,4 +31,18 @@
 //
 // Nothing runs on after a call has returned; a call ends with its context. Builds lie in
 // a temporary directory that is removed.
+//
+// # Identical machine code
+//
+// A program passes the proof if it keeps to these rules:
+//
+//   - It counts in a block behind counters.Enabled. A call of an empty function leaves no instruction,
+//     but its arguments change register allocation.
+//   - No struct ends with a Set or a Site, and no struct that holds one is a type argument.
+//   - No Site is returned or kept in a slice.
+//   - A subexpression that a counting call repeats may need a variable.
+//
+// Code is compared before linking, because one change would shift every later address. Package counters
+// has functions and no methods: if a program calls methods by reflection, as go-libp2p does, the linker
+// keeps every exported method of each type that is stored in an interface.
 package provezero

@@ -21,7 +21,16 @@
 // # Publishing
 //
 // 200 means that the message is queued for at least one subscribed peer, that a light push server
-// has said so, or that the same message has passed the node before. It is no receipt.
+// has said so, or that the same message has passed the node before. It is no receipt. Without a peer,
+// the routes of /relay/v1 answer 200 as nwaku does, and POST /msgpath/v1/messages answers 412.
+//
+// # Service peers
+//
+// A route that needs another node prefers a connected peer that names the shard, then one from --peer
+// or POST /admin/v1/peers. If none is connected, or all refuse a light push, it dials the peers from
+// those two sources. POST /admin/v1/peers dials once, and its 200 does not say that the peer is of this
+// cluster. Filter servers are pinged every 30 s. A subscription is renewed, there or at another peer,
+// when its server forgets it, disconnects, or does not relay the shard while another peer does.
 //
 // # Limits
 //
