@@ -1,4 +1,4 @@
-# Deprecated targets. "make help" does not list them; docs/upgrading.md does.
+# Deprecated targets. "make help" does not list them; each names its replacement.
 
 deprecated = @echo "make: $@ is deprecated: use $(1)" >&2
 removed = @echo "make: $@ was removed: $(1)" >&2; exit 2
@@ -20,7 +20,7 @@ check-rest: need-go
 .PHONY: example
 example: need-go
 	$(call deprecated,make test)
-	MSGPATH_SLOW_TESTS=1 go test -count=1 -tags=$(tag) -run='TracePage|GatingPage' ./cmd/msgpath
+	MSGPATH_SLOW_TESTS=1 go test -count=1 -tags=$(tag) -run='TracePage|GatingPage|CountersPage' ./cmd/msgpath
 
 .PHONY: performance
 performance: build

@@ -58,7 +58,7 @@ func (r *Relay) observe(event Event, site counters.Site, p peer.ID, m *pubsubpb.
 	if counters.Enabled {
 		defer counters.Label(r.opts.Counts, site).End()
 	}
-	data := m.GetData() // named once: see Counters in docs/gating.md
+	data := m.GetData() // named once: see "Identical machine code" in package provezero
 	o := Observation{Event: event, Topic: m.GetTopic(), Peer: p, Size: len(data)}
 	if r.opts.Path == PathBaseline {
 		env := r.wrap(o.Topic, data)

@@ -23,6 +23,8 @@ var (
 
 func TestGatingPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/gating.md")) }
 
+func TestCountersPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/counters.md")) }
+
 func TestTracePage(t *testing.T) {
 	testutil.Slow(t)
 	newReader(t).follow(readPage(t, "docs/trace.md"))

@@ -83,7 +83,7 @@ func (v *vetCommand) judge(report uncounted.Report, w io.Writer) int {
 
 // nothingCounts is how to begin.
 const nothingCounts = `msgpath: nothing counts here: no function of the module calls package counters.
-To begin, require ` + uncounted.CountersPath + ` in go.mod as docs/gating.md shows, declare a site,
+To begin, require ` + uncounted.CountersPath + ` in go.mod as docs/counters.md shows, declare a site,
 and count at one event, say a decode:
 
 	var siteHandler = counters.NewSite("relay.handler")

@@ -151,9 +151,13 @@ func TestWakuManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	nodePage, err := os.ReadFile("../../docs/node.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Chdir(t.TempDir())
 	writeCertificate(t, 1)
-	_, config, _ := strings.Cut(string(page), "```toml\n")
+	_, config, _ := strings.Cut(string(nodePage), "```toml\n")
 	config, _, _ = strings.Cut(config, "```")
 	if f, err := configured(t, config, nil); err != nil || !f.inWaku() {
 		t.Errorf("%s: %v", config, err)

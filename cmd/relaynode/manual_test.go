@@ -18,7 +18,7 @@ var (
 )
 
 func TestReadmeNodes(t *testing.T) {
-	followManual(t, "README.md", "Run a Waku network")
+	followManual(t, "README.md", "Use the relay")
 }
 
 func TestNodeTutorial(t *testing.T) {

@@ -13,7 +13,7 @@ func TestReadmeCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	flags := regexp.MustCompile(`(?m)^go run ./examples/orders ([^#\n]*)`).FindSubmatch(readme)
+	flags := regexp.MustCompile("`go run ./examples/orders ([^`]*)`").FindSubmatch(readme)
 	if flags == nil {
 		t.Fatal("the README does not run this example")
 	}

@@ -73,15 +73,13 @@ func TestAPIKeepsLastRelease(t *testing.T) {
 func TestAPIBreaksSinceFirstReleaseAreDocumented(t *testing.T) {
 	first := releases.All()[0]
 	old := unpack(t, release(t, first))
-	page, err := os.ReadFile(filepath.Join(root, "docs", "upgrading.md"))
+	table, err := os.ReadFile("not-restored.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(string(page), "\n### Not restored\n")
-	table, _, _ = strings.Cut(table, "\n#")
 	found := breaks(loadAPI(t, "", old, filepath.Join(old, "counters")), loadAPI(t, "", root, filepath.Join(root, "counters")))
-	if problems := undocumented(found, table); len(problems) > 0 {
-		t.Errorf("docs/upgrading.md disagrees with apidiff against %s:\n%s", first, strings.Join(problems, "\n"))
+	if problems := undocumented(found, string(table)); len(problems) > 0 {
+		t.Errorf("not-restored.md disagrees with apidiff against %s:\n%s", first, strings.Join(problems, "\n"))
 	}
 }
 

@@ -13,6 +13,5 @@
 //
 // writes the list of sites, sites.txt, anew.
 //
-// A new package is a new line in the map of imports, and in
-// docs/ARCHITECTURE.md.
+// A new package is a new line in the map of imports. docs/ARCHITECTURE.md lists the main ones.
 package lint

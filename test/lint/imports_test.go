@@ -311,7 +311,7 @@ func check(p pkg) (errs []error) {
 	name, _ := own(p.ImportPath)
 	r, ok := rules[name]
 	if !ok {
-		return []error{fmt.Errorf("%s is not in the map of imports: add it here and to docs/ARCHITECTURE.md", name)}
+		return []error{fmt.Errorf("%s is not in the map of imports: add it here", name)}
 	}
 	for _, path := range p.Imports {
 		ours, isOurs := own(path)
