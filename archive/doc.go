@@ -19,9 +19,8 @@
 //
 // [Archive.Query] answers as 13/WAKU2-STORE does, version 3: by pubsub topic and content
 // topics, by hashes, by a range of time, forward or back, in pages. The cursor of a page is
-// the hash of its last message. [Archive.Pages] goes from page to page. The databases have an index by
-// content topic. A query by pubsub topic alone reads all messages of its time range, and one whose
-// cursor was pruned fails.
+// the hash of its last message. [Archive.Pages] goes from page to page. The databases have an
+// index by content topic. A query by pubsub topic alone, and any in [Memory], scans its time range.
 //
 // # Time
 //
