@@ -51,6 +51,15 @@ func TestBaselineDocument(t *testing.T) {
 	}
 }
 
+func TestSessionOpensWithResultsUnlessItFailed(t *testing.T) {
+	for outcome, first := range map[string]string{"PASS": "Results", "WARN": "Results", "FAIL": "Acceptance criteria", "NOT RUN": "Acceptance criteria"} {
+		text := string(written(t, WriteMarkdown, session(t, outcome)))
+		if _, sections, _ := strings.Cut(text, "\n## "); !strings.HasPrefix(sections, first+"\n") {
+			t.Errorf("with a criterion %s, the first section is not %q:\n%.500s", outcome, first, text)
+		}
+	}
+}
+
 func TestMessageTimeDefinition(t *testing.T) {
 	p := session(t)
 	for seconds, want := range map[float64]string{1: "Macro has up to 32 (--window)", 832e-9: "the gap between two arrivals"} {

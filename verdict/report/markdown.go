@@ -18,32 +18,54 @@ import (
 func WriteMarkdown(w io.Writer, p Page) error {
 	v, d := newView(p), new(document)
 	d.block("# " + plain(v.Title))
-	if p.IsDelivery() {
+	switch {
+	case p.IsDelivery():
 		d.delivery(v, p.Pictures)
-	} else {
-		d.verdicts(v, p)
-		d.measurements(v, p.Run)
+	case v.Baseline != nil && p.ExitCode() == verdict.ExitOK && v.Causes == nil:
+		// With nothing failed and nothing changed, a session's news is its figures.
+		d.paragraphs(v.Lead + " " + v.Noise)
+		d.results(v, p.Run)
+		d.criteria(v)
+		if p.Diff != nil {
+			d.heading("Before and after")
+		}
+		d.comparison(v, p)
+		d.checks(v, p)
+		d.details(v, p.Run)
+	default:
+		if v.Sign != "" {
+			d.block("**" + v.Word + ".**")
+		}
+		d.comparison(v, p)
+		d.paragraphs(v.Lead + " " + v.Noise)
+		d.criteria(v)
+		d.checks(v, p)
+		d.results(v, p.Run)
+		d.details(v, p.Run)
 	}
 	return d.writeTo(w)
 }
 
-// verdicts adds the outcome of a message-path report and its causes.
-func (d *document) verdicts(v view, p Page) {
-	if v.Sign != "" {
-		d.block("**" + v.Word + ".**")
-	}
+// comparison adds what has changed since the baseline.
+func (d *document) comparison(v view, p Page) {
 	if p.Diff != nil {
 		d.include(func(w io.Writer) error { return diff.WriteMarkdown(w, *p.Diff) })
 		if p.Before != nil {
 			d.paragraphs("Compared: " + strings.Join(v.Names, " and then ") + ".")
 		}
 	}
-	d.paragraphs(v.Lead + " " + v.Noise)
+}
+
+func (d *document) criteria(v view) {
 	if a := v.Acceptance; a != nil {
 		d.heading("Acceptance criteria")
 		d.tables(len(a.Criteria.Head), a.Criteria)
 		d.block("**" + a.Verdict + "**")
 	}
+}
+
+// checks adds goals, findings and limits.
+func (d *document) checks(v view, p Page) {
 	if len(p.Ratios) > 0 {
 		d.heading("Ratios and goals")
 		d.include(func(w io.Writer) error { return verdict.WriteRatios(w, p.Ratios, true) })
@@ -66,15 +88,21 @@ func (d *document) verdicts(v view, p Page) {
 	}
 }
 
-// measurements adds the figures of a message-path report and how they were obtained.
-func (d *document) measurements(v view, run verdict.Record) {
+// results adds the figures of a message-path report.
+func (d *document) results(v view, run verdict.Record) {
 	d.heading("Results")
 	d.include(func(w io.Writer) error { return verdict.WriteSummary(w, run, true) })
-	var counts []grid
 	for _, s := range v.Scenarios {
 		d.block("### " + plain(s.Name))
 		d.paragraphs(s.Meaning)
 		d.tables(1, s.Figures...)
+	}
+}
+
+// details adds the counts by call site, and how the figures were obtained.
+func (d *document) details(v view, run verdict.Record) {
+	var counts []grid
+	for _, s := range v.Scenarios {
 		counts = append(counts, s.Counts...)
 	}
 	if counts != nil {
