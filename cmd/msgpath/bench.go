@@ -35,36 +35,41 @@ type benchCommand struct {
 type pathCommand struct {
 	What string `arg:"" enum:"${measured}" help:"micro: one node without a network; macro: two nodes over loopback; all: both, on each path; mesh: many nodes that receive each message several times. ${plans}"`
 
-	Messages   *int     `placeholder:"N" help:"Measured messages per run. Default: ${messages}, ${messages_mesh} in mesh, or those of the corpus."`
-	Warmup     *int     `placeholder:"N" help:"Warm-up messages, which are not counted. Default: ${warmup_micro} in micro, ${warmup_macro} in macro, ${warmup_mesh} in mesh."`
-	Runs       *int     `placeholder:"N" help:"Runs of each scenario on each path; paths are interleaved. Default: ${runs}, ${runs_mesh} in mesh."`
-	Path       []string `help:"Paths, comma separated; * stands for any characters. Default: baseline,envelope,zerocopy,raw (micro has no raw)."`
-	Seed       uint64   `default:"${seed}" help:"Random seed of the generated messages and of the topology of a mesh."`
-	Profile    string   `placeholder:"SIZES@MIX" help:"Payload sizes and their mix in percent. Default: ${profile}."`
-	Corpus     string   `placeholder:"FILE" help:"Use the messages that relaynode --record wrote to FILE."`
-	Window     *int     `placeholder:"N" help:"Maximum messages in flight; micro has one. Default: ${window} in macro, 1 in mesh."`
-	Rate       float64  `placeholder:"R" help:"Open loop: send R messages per second in macro or mesh, however many are in flight."`
-	Link       string   `placeholder:"DELAY[,RATE]" help:"Delay, one way, and rate of each link in macro or mesh, such as 30ms or 20-50ms,20Mbit. Also reports the bytes on the wire."`
-	Nodes      *int     `placeholder:"N" help:"Nodes of a mesh. Default: ${nodes}."`
-	Degree     *int     `placeholder:"D" help:"Neighbours of each node of a mesh. Default: ${degree}."`
-	Network    *string  `enum:"msgpath,waku" placeholder:"NAME" help:"msgpath, or waku for Waku's gossip ids, message hash, mesh parameters and scoring. Paths are then named baseline+waku and so on. Default: msgpath; with --counts, both."`
-	Hash       *string  `enum:"blake3,waku-sha256" placeholder:"NAME" help:"Message hash: blake3 or waku-sha256. Default: that of the network."`
-	Archive    *string  `placeholder:"ARCHIVE" help:"sqlite::memory:, sqlite:FILE (created for each run and removed), disk (the same in a temporary directory), memory or ${discard} (keeps only keys). Default: ${archive}, or ${discard} in mesh."`
-	LightPeers int      `name:"light-peers" aliases:"filter-peers" placeholder:"F" help:"Also push each message to F light clients. Paths are then named baseline+light and so on."`
-	Cold       bool     `help:"Start each run with memory that is not mapped yet."`
-	LogLevel   string   `default:"error" enum:"debug,info,warn,error" help:"Level of the nodes' log on stderr: debug, info, warn, error."`
-	Counts     bool     `help:"Only count, with few messages, and compare with msgpath.lock. Exit code 1 if any count differs."`
-	Out        string   `placeholder:"DIR" help:"Directory for report.html, bench.json, bench.csv, sites.csv, bench.txt and, with --rate, latency/*.hgrm. Default: out, or out/NAME for mesh and the benchmark suites."`
-	CSV        string   `name:"csv" placeholder:"-|seed" help:"-: print only the CSV on stdout; seed: only one path, in the 13 columns and three rows of logos-delivery's message-path baseline."`
-	JSON       string   `name:"json" placeholder:"-" help:"-: print only the JSON on stdout."`
-	Markdown   bool     `help:"Print tables as Markdown."`
-	Strict     bool     `help:"Exit with 1 also if a goal of a benchmark suite is undecided."`
-	WholeRuns  bool     `help:"Time whole runs, one after another in this process, instead of interleaved slices. Noisier, and memory grows with the messages."`
-	OneCPU     bool     `name:"one-cpu" help:"Run macro or mesh on one CPU, like micro. Less noise, but no parallelism or contention."`
-	Worker     bool     `hidden:"" help:"Make one run for a coordinator on stdin and stdout."`
+	Messages *int    `group:"Workload:" placeholder:"N" help:"Measured messages per run. Default: ${messages}, ${messages_mesh} in mesh, or those of the corpus."`
+	Warmup   *int    `group:"Workload:" placeholder:"N" help:"Warm-up messages, which are not counted. Default: ${warmup_micro} in micro, ${warmup_macro} in macro, ${warmup_mesh} in mesh."`
+	Seed     uint64  `group:"Workload:" default:"${seed}" help:"Random seed of the generated messages and of the topology of a mesh."`
+	Profile  string  `group:"Workload:" placeholder:"SIZES@MIX" help:"Payload sizes and their mix in percent. Default: ${profile}."`
+	Corpus   string  `group:"Workload:" placeholder:"FILE" help:"Use the messages that relaynode --record wrote to FILE."`
+	Window   *int    `group:"Workload:" placeholder:"N" help:"Maximum messages in flight; micro has one. Default: ${window} in macro, 1 in mesh."`
+	Rate     float64 `group:"Workload:" placeholder:"R" help:"Open loop: send R messages per second in macro or mesh, however many are in flight."`
 
-	acceptFlags
-	profileFlags
+	Path       []string `group:"Nodes and network:" help:"Paths, comma separated; * stands for any characters. Default: baseline,envelope,zerocopy,raw (micro has no raw)."`
+	Link       string   `group:"Nodes and network:" placeholder:"DELAY[,RATE]" help:"Delay, one way, and rate of each link in macro or mesh, such as 30ms or 20-50ms,20Mbit. Also reports the bytes on the wire."`
+	Nodes      *int     `group:"Nodes and network:" placeholder:"N" help:"Nodes of a mesh. Default: ${nodes}."`
+	Degree     *int     `group:"Nodes and network:" placeholder:"D" help:"Neighbours of each node of a mesh. Default: ${degree}."`
+	Network    *string  `group:"Nodes and network:" enum:"msgpath,waku" placeholder:"NAME" help:"msgpath, or waku for Waku's gossip ids, message hash, mesh parameters and scoring. Paths are then named baseline+waku and so on. Default: msgpath; with --counts, both."`
+	Hash       *string  `group:"Nodes and network:" enum:"blake3,waku-sha256" placeholder:"NAME" help:"Message hash: blake3 or waku-sha256. Default: that of the network."`
+	Archive    *string  `group:"Nodes and network:" placeholder:"ARCHIVE" help:"sqlite::memory:, sqlite:FILE (created for each run and removed), disk (the same in a temporary directory), memory or ${discard} (keeps only keys). Default: ${archive}, or ${discard} in mesh."`
+	LightPeers int      `group:"Nodes and network:" name:"light-peers" aliases:"filter-peers" placeholder:"F" help:"Also push each message to F light clients. Paths are then named baseline+light and so on."`
+	LogLevel   string   `group:"Nodes and network:" default:"error" enum:"debug,info,warn,error" help:"Level of the nodes' log on stderr: debug, info, warn, error."`
+
+	Runs      *int `group:"Method:" placeholder:"N" help:"Runs of each scenario on each path; paths are interleaved. Default: ${runs}, ${runs_mesh} in mesh."`
+	Cold      bool `group:"Method:" help:"Start each run with memory that is not mapped yet."`
+	WholeRuns bool `group:"Method:" help:"Time whole runs, one after another in this process, instead of interleaved slices. Noisier, and memory grows with the messages."`
+	OneCPU    bool `group:"Method:" name:"one-cpu" help:"Run macro or mesh on one CPU, like micro. Less noise, but no parallelism or contention."`
+
+	Counts bool `group:"Checks:" help:"Only count, with few messages, and compare with msgpath.lock. Exit code 1 if any count differs."`
+	Strict bool `group:"Checks:" help:"Exit with 1 also if a goal of a benchmark suite is undecided."`
+
+	Out      string `group:"Output:" placeholder:"DIR" help:"Directory for report.html, bench.json, bench.csv, sites.csv, bench.txt and, with --rate, latency/*.hgrm. Default: out, or out/NAME for mesh and the benchmark suites."`
+	CSV      string `group:"Output:" name:"csv" placeholder:"-|seed" help:"-: print only the CSV on stdout; seed: only one path, in the 13 columns and three rows of logos-delivery's message-path baseline."`
+	JSON     string `group:"Output:" name:"json" placeholder:"-" help:"-: print only the JSON on stdout."`
+	Markdown bool   `group:"Output:" help:"Print tables as Markdown."`
+
+	Worker bool `hidden:"" help:"Make one run for a coordinator on stdin and stdout."`
+
+	acceptFlags  `group:"Checks:"`
+	profileFlags `group:"Profiles:"`
 }
 
 func benchVars() kong.Vars {

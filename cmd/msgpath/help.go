@@ -16,3 +16,13 @@ func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	}
 	return kong.DefaultHelpPrinter(options, ctx)
 }
+
+// passesOnHelp reports whether a command that passes its arguments to another program, as "trace go"
+// does, has none but a request for help. The parser does not look for flags among those arguments.
+func passesOnHelp(command *kong.Node) bool {
+	if !command.Passthrough {
+		return false
+	}
+	args, _ := command.Positional[0].Target.Interface().([]string)
+	return len(args) == 1 && (args[0] == "--help" || args[0] == "-h")
+}

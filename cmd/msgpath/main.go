@@ -43,19 +43,22 @@ func main() {
 
 // commands is what the command line may say.
 type commands struct {
-	Check     checkCommand     `cmd:"" help:"Fail if a change makes a Go module's benchmarks do more work per message."`
-	Bench     benchCommand     `cmd:"" help:"Run a benchmark, check the results and write them."`
-	Diff      diffCommand      `cmd:"" help:"Compare results from before and after a change."`
-	Gate      gateCommand      `cmd:"" help:"Check results against budgets; create or tighten a budget."`
-	Trace     traceCommand     `cmd:"" help:"Show how often any Go program decodes, hashes, encodes and copies each message."`
-	BenchDiff benchDiffCommand `cmd:"" help:"Build two commits and benchmark them against each other, interleaved."`
-	Report    reportCommand    `cmd:"" help:"Show a run as an HTML page, a Markdown document or text."`
-	Lock      lockCommand      `cmd:"" help:"Write a lock file of exact counts, for version control."`
-	Vet       vetCommand       `cmd:"" help:"Find decodes, encodes, hashes and copies that nothing counts."`
-	ProveZero proveZeroCommand `cmd:"" help:"Prove that a production build carries no counters."`
-	Delivery  deliveryCommand  `cmd:"" help:"Operate an application's outbox and inbox (package delivery)."`
-	Crashlab  crashlabCommand  `cmd:"" help:"Model and test crashes between a producer and a consumer."`
-	Schema    schemaCommand    `cmd:"" help:"Write the JSON Schema of results to stdout."`
+	Check checkCommand `cmd:"" help:"Fail if a change makes a Go module's benchmarks do more work per message."`
+	Bench benchCommand `cmd:"" help:"Run a benchmark, check the results and write them."`
+	Diff  diffCommand  `cmd:"" help:"Compare results from before and after a change."`
+	Gate  gateCommand  `cmd:"" help:"Check results against budgets; create or tighten a budget."`
+
+	Trace     traceCommand     `cmd:"" group:"Measuring and results:" help:"Show how often any Go program decodes, hashes, encodes and copies each message."`
+	BenchDiff benchDiffCommand `cmd:"" group:"Measuring and results:" help:"Build two commits and benchmark them against each other, interleaved."`
+	Lock      lockCommand      `cmd:"" group:"Measuring and results:" help:"Write a lock file of exact counts, for version control."`
+	Report    reportCommand    `cmd:"" group:"Measuring and results:" help:"Show a run as an HTML page, a Markdown document or text."`
+	Schema    schemaCommand    `cmd:"" group:"Measuring and results:" help:"Write the JSON Schema of results to stdout."`
+
+	Vet       vetCommand       `cmd:"" group:"Counters in your code:" help:"Find decodes, encodes, hashes and copies that nothing counts."`
+	ProveZero proveZeroCommand `cmd:"" group:"Counters in your code:" help:"Prove that a production build carries no counters."`
+
+	Delivery deliveryCommand `cmd:"" group:"Outbox and inbox:" help:"Operate an application's outbox and inbox (package delivery)."`
+	Crashlab crashlabCommand `cmd:"" group:"Outbox and inbox:" help:"Model and test crashes between a producer and a consumer."`
 
 	Version kong.VersionFlag `help:"Print the version and the commit."`
 
@@ -96,7 +99,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int
 	if err == nil {
 		err = c.deprecated.apply(command, &c, stderr)
 	}
-	if err == nil {
+	if err == nil && passesOnHelp(command.Selected()) {
+		err = command.PrintUsage(false)
+	} else if err == nil {
 		err = runCommand(ctx, command, out)
 	}
 	switch {

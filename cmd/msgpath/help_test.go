@@ -1,0 +1,50 @@
+package main
+
+import (
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+)
+
+func help(t *testing.T, args ...string) string {
+	t.Helper()
+	var stdout, stderr strings.Builder
+	if code := run(t.Context(), args, &stdout, &stderr); code != 0 || stderr.Len() > 0 {
+		t.Errorf("msgpath %q: exit code %d: %s", args, code, &stderr)
+	}
+	return stdout.String()
+}
+
+func TestHelpAfterEveryCommand(t *testing.T) {
+	parser, err := newParser(t.Context(), new(commands), &output{stdout: io.Discard, stderr: io.Discard})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var visit func(path []string, command *kong.Node)
+	visit = func(path []string, command *kong.Node) {
+		for _, flag := range []string{"--help", "-h"} {
+			want := strings.Join(append([]string{"Usage: msgpath"}, path...), " ")
+			if text := help(t, append(path, flag)...); !strings.HasPrefix(text, want) {
+				t.Errorf("msgpath %s %s does not begin with %q:\n%s", path, flag, want, text)
+			}
+		}
+		for _, child := range command.Children {
+			visit(append(path, strings.Fields(child.Name)...), child)
+		}
+	}
+	visit(nil, parser.Model.Node)
+}
+
+func TestHelpHasGroups(t *testing.T) {
+	for command, want := range map[string]string{
+		"":      `(?s)\nCommands:\n  check .*\n  bench .*\n  diff .*\n  gate .*\n\nMeasuring and results:\n  trace `,
+		"bench": `(?s)\nWorkload:\n +--messages.*\nChecks:\n.*--accept.*\nOutput:\n +--out.*\nProfiles:\n +--cpuprofile`,
+	} {
+		if text := help(t, strings.Fields(command+" --help")...); !regexp.MustCompile(want).MatchString(text) {
+			t.Errorf("msgpath %s --help does not match %s:\n%s", command, want, text)
+		}
+	}
+}
