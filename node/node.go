@@ -278,6 +278,7 @@ func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 	}
 	o := n.options.Relay
 	o.Logger = cmp.Or(o.Logger, n.logger)
+	o.ArchiveWindow = cmp.Or(o.ArchiveWindow, n.options.ArchiveWindow)
 	o.Observers = slices.Concat([]relay.Observer{n.metrics.observe}, o.Observers)
 	n.attachConsumers(&o)
 	if n.relay, err = relay.New(n.host, o); err != nil {

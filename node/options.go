@@ -87,6 +87,7 @@ type Options struct {
 	// may lie from that moment, however long it then waits for the archive. Other messages,
 	// and messages without a timestamp, are relayed and then dropped. 0: any timestamp is stored.
 	// With Waku they are delivered and only not stored, and 0 is WakuArchiveWindow.
+	// It is also the default of Relay.ArchiveWindow, with or without an archive.
 	// A node whose own clock is off by more than this is not ready: see the package's documentation.
 	ArchiveWindow time.Duration
 	Retention     archive.Retention // which messages are deleted from the archive and the sync set

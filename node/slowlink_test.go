@@ -272,19 +272,38 @@ func TestLateCopiesAreNotNew(t *testing.T) {
 	})
 }
 
-// A hub sends twice as much as a leaf's link carries, for minutes. What the leaf gets is still in time for its
-// archive, and the hub counts the rest for that peer.
+func withWindow(window time.Duration) func(*Options) {
+	return func(o *Options) { o.ArchiveWindow = window }
+}
+
+// A hub sends twice as much as a leaf's link carries, for a long time. What the leaf gets is still in time for its
+// archive, whatever their window, and the hub counts the rest for that peer.
 func TestOverloadedLinkStaysInTime(t *testing.T) {
+	for _, window := range []time.Duration{20 * time.Second, 6 * time.Second} {
+		t.Run(window.String(), func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				publisher, hub, slow := newStation(t, relaying), newStation(t, relaying, withWindow(window)), newStation(t, archiving, withWindow(window))
+				publisher.dial(hub)
+				slow.dialOver(1, hub)
+				slow.expectShare(offer(5, 50_000, 6*window, publisher), 45, window)
+				if past, _ := slow.node.clock.Untimely(); past > 0 {
+					t.Errorf("%d messages came too late", past)
+				}
+				lost := hub.node.Relay().Stats()[0].SendLost
+				expect(t, hub.node.Node, "/metrics", http.StatusOK, fmt.Sprintf("msgpath_peer_dropped_total{peer=%q} %d\n", slow.host.ID(), lost))
+			})
+		})
+	}
+}
+
+// Two links in a row get twice what they carry. The leaf behind both stores about what its own link carries.
+func TestTwoOverloadedLinks(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		publisher, hub, slow := newStation(t, relaying), newStation(t, relaying), newStation(t, archiving)
-		publisher.dial(hub)
-		slow.dialOver(1, hub)
-		slow.expectShare(offer(5, 50_000, 150*time.Second, publisher), 45, 20*time.Second)
-		if past, _ := slow.node.clock.Untimely(); past > 0 {
-			t.Errorf("%d messages came too late", past)
-		}
-		lost := hub.node.Relay().Stats()[0].SendLost
-		expect(t, hub.node.Node, "/metrics", http.StatusOK, fmt.Sprintf("msgpath_peer_dropped_total{peer=%q} %d\n", slow.host.ID(), lost))
+		publisher, first, second, leaf := newStation(t, relaying), newStation(t, relaying), newStation(t, relaying), newStation(t, archiving)
+		publisher.dial(first)
+		second.dialOver(2, first)
+		leaf.dialOver(1, second)
+		leaf.expectShare(offer(10, 50_000, 90*time.Second, publisher), 22, 20*time.Second)
 	})
 }
 

@@ -34,7 +34,11 @@
 // A slow peer costs only itself. Each peer has a queue of its own, in which control goes before
 // messages. A copy is dropped when it has waited there for 10 s, or when the queue holds
 // Options.OutboundQueue messages or the bytes of 1,024 of the largest (by default 150 MiB). A node
-// that forwards never slows a source for the sake of another peer.
+// that forwards never slows a source for the sake of another peer. While a link stays overloaded, the
+// 10 s sink to 2 s, so that a copy that crosses several such links is still in time.
+//
+// The times of links in this section are those of the defaults. They shrink in proportion when
+// Options.ArchiveWindow or Options.SeenTTL is below 20 s, and so do the amounts that a stage may publish.
 //
 // Publish waits until the link to one subscriber can carry the message in time: until less waits
 // for it than it has lately carried in 2 s. If that takes 5 s, Publish returns [ErrBusy]. Slower
@@ -65,8 +69,8 @@
 // Of Sent copies, which entered the peers' outbound queues, Written copies were
 // written to the peers' streams. The others are queued, SendLost or, if their peer has left in good health, SendLeft.
 // SendDropped copies found a queue full, or none. [Relay.PeerDrops] has the losses of each peer. A stream
-// that fails, or is reset after a minute without progress, also loses copies that were written, and so
-// does a peer that has not read them when Run returns, which is logged.
+// that fails, or is reset after a minute without progress (or half of SeenTTL, if that is less), also loses
+// copies that were written, and so does a peer that has not read them when Run returns, which is logged.
 //
 // # Waku
 //

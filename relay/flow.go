@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -66,22 +66,17 @@ func (t *topic) applicationLags() bool {
 type ahead struct {
 	relief chan struct{} // holds a token when there may be more room
 
-	mu   sync.Mutex
-	load peerio.Load
+	messages, bytes atomic.Int64
 }
 
 func (a *ahead) add(size int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.load.Messages++
-	a.load.Bytes += size
+	a.messages.Add(1)
+	a.bytes.Add(int64(size))
 }
 
 func (a *ahead) remove(size int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.load.Messages--
-	a.load.Bytes -= size
+	a.messages.Add(-1)
+	a.bytes.Add(-int64(size))
 	select {
 	case a.relief <- struct{}{}:
 	default:
@@ -89,9 +84,7 @@ func (a *ahead) remove(size int) {
 }
 
 func (a *ahead) get() peerio.Load {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.load
+	return peerio.Load{Messages: int(a.messages.Load()), Bytes: int(a.bytes.Load())}
 }
 
 // admit blocks until there is room for a message of this node's own, and counts it into the
@@ -150,16 +143,15 @@ func (t *topic) withdraw(size int) {
 func (t *topic) meshHasRoom() bool {
 	r, ahead := t.relay, t.ahead.get()
 	return t.mesh.has(func(p peer.ID) bool {
-		b, ok := r.streams.Backlog(p, nil)
-		return ok && b.HasRoom(ahead, false) && max(b.Wait, b.Stalled) <= r.patience &&
-			r.streams.Subscribed(p, t.name) && r.streams.Serves(p) && r.publishesTo(p)
+		b, _ := r.streams.Backlog(p, nil)
+		return b.HasRoom(ahead, false) && r.streams.Subscribed(p, t.name) && r.streams.Serves(p) && r.publishesTo(p)
 	})
 }
 
 // takesNow reports whether the link to a peer can carry one more message of a caller that does not wait.
 func (r *Relay) takesNow(p peer.ID) bool {
-	b, ok := r.streams.Backlog(p, nil)
-	return ok && b.HasRoom(peerio.Load{}, true) && max(b.Wait, b.Stalled) <= r.patience
+	b, _ := r.streams.Backlog(p, nil)
+	return b.HasRoom(peerio.Load{}, true)
 }
 
 // waitForLink blocks until the link to a subscriber can carry one more message in time. It returns ErrNoPeers if
@@ -168,20 +160,20 @@ func (r *Relay) takesNow(p peer.ID) bool {
 func (t *topic) waitForLink(ctx context.Context, from caller, began time.Time) error {
 	const recheck = 100 * time.Millisecond // for subscribers that are new
 	r := t.relay
+	patience := min(r.patience, r.opts.maxWait()/2)
 	for !t.meshHasRoom() && (!r.opts.AllowNoPeers || !r.streams.Alone()) {
 		subscribers := slices.DeleteFunc(t.gossip.ListPeers(), func(p peer.ID) bool { return !r.publishesTo(p) })
 		ahead := t.ahead.get()
 		var moving, hopeful bool
 		for _, p := range subscribers {
 			b, linked := r.streams.Backlog(p, t.ahead.relief)
-			if b.Stalled > r.patience {
-				continue
-			}
-			if b.Wait <= r.patience && (!linked || b.HasRoom(ahead, from == inHandler)) { // a link begins with its first RPC
+			if !linked || b.HasRoom(ahead, from == inHandler) { // a link begins with its first RPC
 				return nil
 			}
-			moving = true
-			hopeful = hopeful || from != inHandler && (time.Since(began) < r.patience || b.Wait <= r.patience && b.HasRoom(peerio.Load{}, false))
+			if b.Stalled <= patience {
+				moving = true
+				hopeful = hopeful || from != inHandler && (time.Since(began) < patience || b.HasRoom(peerio.Load{}, false))
+			}
 		}
 		switch {
 		case !moving && r.opts.AllowNoPeers: // a peer that takes nothing is like none

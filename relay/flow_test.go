@@ -19,7 +19,6 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
-	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // startImpatient starts a node that soon takes a consumer for stalled.
@@ -309,7 +308,7 @@ func TestStuckPeer(t *testing.T) {
 		if expectAll(t, messages, healthy); time.Since(began) > 0 {
 			t.Errorf("the healthy peer has waited for %v", time.Since(began))
 		}
-		time.Sleep(peerio.MaxWait + 2*time.Second)
+		time.Sleep(longestWait + 2*time.Second)
 		lost.wait(t, "warnings", 1)
 		before := n.on(topicA)
 		if drops := n.PeerDrops(); before.SendLost < messages*9/10 || len(drops) != 1 || drops[stuck.host.ID()] != before.SendLost {
@@ -325,19 +324,22 @@ func TestStuckPeer(t *testing.T) {
 	})
 }
 
-// TestStalledStreamIsReset: a peer that wakes up after minutes does not find old messages in its stream.
+// TestStalledStreamIsReset: a peer that wakes up shortly before SeenTTL is over finds no old messages in its stream.
 func TestStalledStreamIsReset(t *testing.T) {
-	p2ptest.Simulate(t, func(t *testing.T) {
-		n := start(t, Options{})
-		stuck := suspend(t, n)
-		n.waitMesh(topicA, 1)
-		dial(t, n).send(topicA, samples(t, 0, 10, 40_000)...)
-		time.Sleep(90 * time.Second)
-		stuck.resume()
-		if synctest.Wait(); stuck.bytes.Load() > 0 || stuck.streams.load() != 2 {
-			t.Errorf("the peer has read %d bytes from %d streams, want none from the first", stuck.bytes.Load(), stuck.streams.load())
-		}
-	})
+	for seen, asleep := range map[time.Duration]time.Duration{0: 90 * time.Second, 8 * time.Second: 7 * time.Second} {
+		p2ptest.Simulate(t, func(t *testing.T) {
+			n := start(t, Options{SeenTTL: seen})
+			stuck := suspend(t, n)
+			n.waitMesh(topicA, 1)
+			dial(t, n).send(topicA, samples(t, 0, 10, 40_000)...)
+			time.Sleep(asleep)
+			stuck.resume()
+			if synctest.Wait(); stuck.bytes.Load() > 0 || stuck.streams.load() != 2 || n.on(topicA).SendLost == 0 {
+				t.Errorf("after %v the peer has read %d bytes from %d streams, want none from the first, and the rest dropped: %+v",
+					asleep, stuck.bytes.Load(), stuck.streams.load(), n.on(topicA))
+			}
+		})
+	}
 }
 
 // TestPeerLeaves: copies for a peer that has disconnected are no loss, and cause no warning.
@@ -470,18 +472,52 @@ func TestRepliesOnNarrowLink(t *testing.T) {
 	})
 }
 
+// TestLightTopicBesideHeavy: one topic, which has a fast subscriber too, overloads the link to the only subscriber
+// of another. Publish on that one is refused meanwhile, and all that it accepts arrives.
+func TestLightTopicBesideHeavy(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		both := Options{Topics: []string{topicA, topicB}}
+		n, far, near := start(t, both), start(t, both), start(t, Options{})
+		narrow(t, n, far)
+		connect(t, far, n)
+		connect(t, near, n)
+		n.waitMesh(topicB, 1)
+		var publishing sync.WaitGroup
+		publishing.Go(func() {
+			for i := range 500 { // 16 Mbit/s for 25 s
+				n.burst(i, i+1, 100_000)
+				time.Sleep(50 * time.Millisecond)
+			}
+		})
+		var last error
+		for i, began := 0, time.Now(); time.Since(began) < time.Minute; i++ {
+			if _, last = n.Publish(t.Context(), topicB, sample(i, 100)); last != nil && !errors.Is(last, ErrBusy) {
+				t.Error(last)
+			}
+			time.Sleep(time.Second)
+		}
+		publishing.Wait()
+		light := n.on(topicB)
+		if got := far.on(topicB).Delivered; got != light.Published || last != nil || light.PublishRefused == 0 || n.on(topicA).SendLost == 0 {
+			t.Errorf("%d messages of the light topic have arrived, and the last Publish ended with %v: %+v", got, last, n.Stats())
+		}
+	})
+}
+
 // TestLongBurstThroughHub: the hub has dialed both, so it reads twice as fast as its leaf. The burst takes
 // the leaf 30 s, as do 10,000 messages of 50 kB at the default rate.
 func TestLongBurstThroughHub(t *testing.T) {
-	p2ptest.Simulate(t, func(t *testing.T) {
-		const messages = 150
-		o := Options{PeerRate: 20}
-		source, hub, leaf := start(t, o), start(t, o), start(t, o)
-		connect(t, hub, source)
-		connect(t, hub, leaf)
-		source.burst(0, messages, 30_000)
-		expectAll(t, messages, source, hub, leaf)
-	})
+	for _, window := range []time.Duration{0, 4 * time.Second} {
+		p2ptest.Simulate(t, func(t *testing.T) {
+			const messages = 150
+			o := Options{PeerRate: 20, ArchiveWindow: window}
+			source, hub, leaf := start(t, o), start(t, o), start(t, o)
+			connect(t, hub, source)
+			connect(t, hub, leaf)
+			source.burst(0, messages, 30_000)
+			expectAll(t, messages, source, hub, leaf)
+		})
+	}
 }
 
 // TestSubscriberWithoutLink: the copies for a peer that takes no stream are counted and logged.

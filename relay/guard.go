@@ -49,11 +49,6 @@ type guard struct {
 	own      *account // of Publish
 }
 
-// leadSeconds is how far Publish may get ahead of PeerRate. A hub that has dialed this node reads twice as fast
-// as a leaf that has not dialed the hub, and the lead waits in the hub's queue: for half as long as it may. A
-// PeerRate above the default gets no larger lead, for which that queue would have too few bytes.
-const leadSeconds = 5
-
 // account is what one peer has sent lately.
 type account struct {
 	budget *rate.Limiter // in bytes; a peer has at most that of a quarter of a second
@@ -70,7 +65,11 @@ func newGuard(h host.Host, o Options) *guard {
 		panic(err)
 	}
 	g := &guard{host: h, logger: o.Logger, rate: o.PeerRate * messageCost, accounts: accounts}
-	g.own = &account{budget: rate.NewLimiter(rate.Limit(g.rate), leadSeconds*min(o.PeerRate, defaultPeerRate)*messageCost)}
+	// Publish may get ahead of PeerRate. A hub that has dialed this node reads twice as fast as a leaf that has not
+	// dialed the hub, and the lead waits in the hub's queue: for half as long as it may. A PeerRate above the default
+	// gets no larger lead, for which that queue would have too few bytes.
+	lead := o.maxWait().Seconds() / 2 * float64(min(o.PeerRate, defaultPeerRate)*messageCost)
+	g.own = &account{budget: rate.NewLimiter(rate.Limit(g.rate), int(lead))}
 	return g
 }
 

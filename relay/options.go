@@ -126,6 +126,10 @@ type Options struct {
 	// rate and bans nobody.
 	PeerRate int
 
+	// ArchiveWindow is the age at which the peers' archives refuse a message; 0: 20 s or more. A copy waits for a
+	// peer for half of this or of SeenTTL, whichever is shorter, but for at most 10 s and at least 250 ms.
+	ArchiveWindow time.Duration
+
 	ValidateInline Inline // where messages are decoded and validated
 
 	OutboundQueue   int // messages queued for each peer; 0: 65,536. See Flow control in the package's document for the other bounds
@@ -177,6 +181,20 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
+// Bounds of maxWait. The upper one is half of the usual archive window, which peers may have whatever this node's
+// is. Below the lower one, a busy machine would drop copies on any link.
+const (
+	longestWait  = 10 * time.Second
+	shortestWait = 250 * time.Millisecond
+)
+
+// maxWait returns how long a copy may wait for a peer. The other half of the window and of SeenTTL is left for the
+// buffers of the transport and for other hops. o has its defaults.
+func (o *Options) maxWait() time.Duration {
+	window := cmp.Or(o.ArchiveWindow, 2*longestWait)
+	return max(min(window/2, o.SeenTTL/2, longestWait), shortestWait)
+}
+
 // rpcOverhead is room for the topic and the framing of one message in an RPC.
 const rpcOverhead = 1024
 
@@ -197,6 +215,9 @@ func (o Options) Validate() error {
 	}
 	if o.SeenTTL < 0 {
 		bad("SeenTTL", "%v is negative", o.SeenTTL)
+	}
+	if o.ArchiveWindow < 0 {
+		bad("ArchiveWindow", "%v is negative", o.ArchiveWindow)
 	}
 	if o.ValidateInline < InlineAuto || o.ValidateInline > InlineNever {
 		bad("ValidateInline", "%d is none of InlineAuto, InlineAlways, InlineNever", o.ValidateInline)

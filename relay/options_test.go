@@ -3,6 +3,7 @@ package relay
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/msgpath/msgpath/message"
 )
@@ -12,7 +13,7 @@ func TestValidateReportsEverything(t *testing.T) {
 		Path: 9, Hash: 9, Limits: message.Limits{MaxSize: -1, MaxMeta: -2},
 		Topics:     []string{topicA, "", topicA, "\xff"},
 		Validators: []Validator{nil}, Observers: []Observer{nil}, Stages: []Stage{nil}, Application: []Stage{nil},
-		OutboundQueue: -3, ValidateQueue: -4, Validations: -5, Subscription: -6, MaxRPCSize: -7, SeenTTL: -8,
+		OutboundQueue: -3, ValidateQueue: -4, Validations: -5, Subscription: -6, MaxRPCSize: -7, SeenTTL: -8, ArchiveWindow: -9,
 	}
 	err := o.Validate()
 	if err == nil {
@@ -23,6 +24,7 @@ func TestValidateReportsEverything(t *testing.T) {
 		"Topics[1]", "Topics[2]", "named twice", "Topics[3]", "UTF-8",
 		"Validators[0] is nil", "Observers[0] is nil", "Stages[0] is nil", "Application[0] is nil",
 		"OutboundQueue -3", "ValidateQueue -4", "Validations -5", "Subscription -6", "MaxRPCSize -7", "SeenTTL -8ns",
+		"ArchiveWindow -9ns",
 	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("no word of %q in:\n%v", want, err)
@@ -68,5 +70,19 @@ func TestNames(t *testing.T) {
 	}
 	if got := Cause(99).String() + Event(99).String() + Path(99).String(); got != "Cause(99)Event(99)Path(99)" {
 		t.Errorf("unknown values: %s", got)
+	}
+}
+
+func TestMaxWait(t *testing.T) {
+	for _, c := range []struct{ window, seen, want time.Duration }{
+		{0, 0, 10 * time.Second},
+		{time.Hour, time.Hour, 10 * time.Second},
+		{6 * time.Second, 0, 3 * time.Second},
+		{6 * time.Second, 4 * time.Second, 2 * time.Second},
+		{time.Millisecond, 0, 250 * time.Millisecond},
+	} {
+		if o := (Options{ArchiveWindow: c.window, SeenTTL: c.seen}).withDefaults(); o.maxWait() != c.want {
+			t.Errorf("window %v and SeenTTL %v: copies wait for %v, want %v", c.window, c.seen, o.maxWait(), c.want)
+		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
-	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // Submit on a topic that is not joined refuses what no link can carry, and its losses are counted.
@@ -21,7 +20,7 @@ func TestSubmitUnjoinedToStuckPeer(t *testing.T) {
 		if !errors.Is(err, ErrBusy) {
 			t.Errorf("submitting 10 MB ended with %v, want ErrBusy", err)
 		}
-		time.Sleep(peerio.MaxWait + 2*time.Second)
+		time.Sleep(longestWait + 2*time.Second)
 		if s := n.on(""); s.SendLost == 0 || s.SendLost > s.Sent {
 			t.Errorf("want the lost copies counted: %+v", s)
 		}

@@ -70,6 +70,8 @@ func TestCheckGossip(t *testing.T) {
 		{name: "counted by the forwarder", messages: long, near: reception{unforwarded: 3}, far: reception{missing: 3}},
 		{name: "more than counted", messages: long, near: reception{unforwarded: 3}, far: reception{missing: 4}, want: "n2 did not get 4"},
 		{name: "counted, though the queues had room", messages: short, near: reception{unforwarded: 3}, far: reception{missing: 3}, want: "n2 did not get 3"},
+		{name: "expired at a short window", messages: short, own: reception{unforwarded: 3, expired: 3}, far: reception{missing: 3}},
+		{name: "more than expired", messages: short, own: reception{unforwarded: 3, expired: 3}, far: reception{missing: 4}, want: "n2 did not get 4"},
 		{name: "not handled by the publisher", messages: long, own: reception{unhandled: 5}, want: "n0 dropped 5"},
 		{name: "not handled by a neighbour", messages: long, near: reception{unhandled: 5}, want: "n1 dropped 5"},
 		{name: "not handled behind the forwarder", messages: long, far: reception{unhandled: 5}},

@@ -85,26 +85,31 @@ type reception struct {
 	missing     int // messages that gossip has not brought
 	unhandled   int // messages that it has accepted and dropped before its archive
 	unforwarded int // copies that it has dropped before validation, or on their way to a peer
+	expired     int // copies that it has dropped on their way to a peer, if it has the short window
 }
 
 // queueLength is the default of the relay's queues.
 const queueLength = relay.DefaultSubscription
 
-// checkGossip requires that a burst has reached every subscriber. The one exception is a burst
+// checkGossip requires that a burst has reached every subscriber. One exception is a burst
 // that is longer than the queues, behind a node that forwards it. That node cannot make the
-// publisher wait and may drop messages, but no more may be missing than were counted.
+// publisher wait and may drop messages. The other is a node with the short window, at which a copy
+// waits for a second only. No more may be missing than were counted.
 func checkGossip(b burst, receptions []reception) error {
-	counted := 0
+	counted, expired := 0, 0
 	for _, r := range receptions {
+		expired += r.expired
 		if r.hops > 0 {
 			counted += r.unforwarded
+		} else {
+			counted += r.expired
 		}
 	}
 	var errs []error
 	for _, r := range receptions {
 		mayDrop := b.messages > queueLength && r.hops > 1
-		if r.missing > 0 && (!mayDrop || r.missing > counted) {
-			errs = append(errs, problemf(r.node, "did not get %d of %v by gossip, %d hops away; receivers counted %d drops", r.missing, b, r.hops, counted))
+		if r.missing > expired && (!mayDrop || r.missing > counted) {
+			errs = append(errs, problemf(r.node, "did not get %d of %v by gossip, %d hops away; the nodes counted %d drops", r.missing, b, r.hops, counted))
 		}
 		if r.unhandled > 0 && !mayDrop {
 			errs = append(errs, problemf(r.node, "dropped %d of %v before its archive, %d hops away", r.unhandled, b, r.hops))

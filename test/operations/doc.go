@@ -23,7 +23,8 @@
 // a burst reaches every subscriber that those links connect, and no node drops it before its
 // archive. Such bursts follow every fault, and are also published during partitions, silences and
 // outages, and while the peers of a node that came back still hold its old connections. Only of a
-// burst that is longer than the queues may a forwarding node drop messages, if it counts them.
+// burst that is longer than the queues may a forwarding node drop messages, if it counts them. A node
+// with the short window may also drop, and must count, the copies that have waited for half of it.
 //
 // Each run of a node: the application gets no message twice, the relay's accounts balance, the
 // archive refuses no message that arrived within its window, and sync fetches nothing that the node

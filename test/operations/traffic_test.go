@@ -91,6 +91,9 @@ func (c *cluster) receptions(f flight) (all []reception) {
 			node: n, hops: f.hops[n], unhandled: since(relay.DropSubscription),
 			unforwarded: int(now.SendDropped+now.SendLost-before.SendDropped-before.SendLost) + since(relay.DropQueue) + since(relay.DropThrottle),
 		}
+		if c.nodes[n].window == shortWindow {
+			r.expired = int(now.SendLost - before.SendLost)
+		}
 		if n != f.from {
 			r.missing = c.members[n].witness.missing(f.sent)
 		}

@@ -6,9 +6,9 @@
 // [Host.Send] instead, so that a slow peer blocks nothing and all peers share the bytes of a message.
 //
 // Each peer has a link, which lasts while the peer is connected and replaces its stream when that fails.
-// The link owns a queue with two lanes. Control goes first. A message that has waited for [MaxWait] is
-// dropped, and so is one that finds the queue full. Nobody waits for a queue, unless it asks for the
-// [Backlog] and chooses to.
+// The link owns a queue with two lanes. Control goes first. A message that has waited for Options.MaxWait,
+// or for less on a link that stays overloaded, is dropped, and so is one that finds the queue full. Nobody
+// waits for a queue, unless it asks for the [Backlog] and chooses to.
 //
 // A link outlives its streams because gossipsub would write to a dead connection until it times out,
 // and then forget the peer's subscriptions. A link that has been behind writes small pieces, so that

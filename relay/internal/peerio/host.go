@@ -18,9 +18,8 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// stallTime is how long a stream may take no bytes. It is then reset, or a peer that wakes up minutes later
-// would read messages that everybody has forgotten, and forward them as new.
-const stallTime = time.Minute
+// claimTime is how long a link waits for gossipsub to ask for its stream.
+const claimTime = 20 * time.Second
 
 // Host is a libp2p host as gossipsub sees it.
 type Host struct {
@@ -52,7 +51,7 @@ func (h *Host) Run() {
 	for lifecycle.Sleep(h.ctx, time.Second) == nil {
 		for _, l := range h.allLinks() {
 			l.tend()
-			if time.Since(l.born) > 2*MaxWait {
+			if time.Since(l.born) > claimTime {
 				h.endUnclaimed(l) // gossipsub has dropped the peer without a report
 			}
 		}
@@ -128,7 +127,7 @@ func (h *Host) Send(to peer.ID, rpc *pb.RPC) bool {
 var errDraining = errors.New("relay: the node is stopping")
 
 // NewStream begins to write a peer's queue, and returns a sink for gossipsub. It tries again while the peer
-// is connected: after an error gossipsub would not write to the peer until it connects anew.
+// is connected: after an error gossipsub would not write to the peer until it reconnects.
 func (h *Host) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
 	l := h.claim(p)
 	if l == nil {

@@ -111,7 +111,7 @@ func (l *link) tend() {
 	stalled := l.backlog(nil).Stalled
 	l.state.Lock()
 	defer l.state.Unlock()
-	if min(stalled, time.Since(l.opened)) > stallTime {
+	if min(stalled, time.Since(l.opened)) > l.opts.MaxStall {
 		l.abandon()
 	}
 }

@@ -16,6 +16,11 @@ type Options struct {
 
 	QueueMessages, QueueBytes int // bounds of the messages that wait for one peer
 
+	// MaxWait is how long a message may wait for a peer. The other times of a queue are fractions of it.
+	MaxWait time.Duration
+	// MaxStall is how long a stream may take no bytes. It is then reset, or a peer that wakes up later would read
+	// messages that everybody has forgotten, and forward them as new.
+	MaxStall time.Duration
 	// Promise is how long a link may be behind and still announce messages.
 	Promise time.Duration
 	// Paced spreads the answer to a request for many messages over time.

@@ -2,7 +2,6 @@ package peerio
 
 import (
 	"errors"
-	"math"
 	"sync"
 	"time"
 
@@ -11,10 +10,6 @@ import (
 
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
-
-// MaxWait is how long a message may wait for a peer. It is half of an archive's usual window, which leaves
-// the other half for the buffers of the transport and for other hops.
-const MaxWait = 10 * time.Second
 
 const maxControlBytes = 16 << 20 // that wait for one peer
 
@@ -49,6 +44,7 @@ type queue struct {
 	retrying     bool      // a stream has failed while flight was written
 	moved        time.Time // when bytes were last written, or work came to the idle queue
 	rate         rate
+	overloaded   time.Time // when the first message expired since the writer last found none waiting; zero: none has
 	narrow       time.Time // until when the link counts as narrow
 	unread       int       // messages written without a pause of DrainTime, the last at wrote
 	wrote        time.Time
@@ -193,9 +189,30 @@ func (q *queue) wait(now time.Time) time.Duration {
 	return now.Sub(q.messages.first().at)
 }
 
+// behind returns how far the link is behind. An overloaded one has a shorter queue only because it drops more.
+func (q *queue) behind(now time.Time) time.Duration {
+	if !q.overloaded.IsZero() {
+		return q.opts.MaxWait
+	}
+	return q.wait(now)
+}
+
+// waitLimit returns how long a message may wait now. A long queue lets a burst through, but on a link that stays
+// overloaded it only delays every message, and the delays of two such links in a row would exceed an archive's
+// window. So the limit sinks to a fifth while the overload lasts.
+func (q *queue) waitLimit(now time.Time) time.Duration {
+	if q.overloaded.IsZero() {
+		return q.opts.MaxWait
+	}
+	return max(q.opts.MaxWait-now.Sub(q.overloaded)/2, q.opts.MaxWait/5)
+}
+
 // expire drops the messages that have waited too long.
 func (q *queue) expire(now time.Time) {
-	for q.wait(now) > MaxWait {
+	for q.wait(now) > q.waitLimit(now) {
+		if q.overloaded.IsZero() {
+			q.overloaded = now
+		}
 		q.lose(q.messages.pop().Message, errBehind)
 	}
 }
@@ -217,90 +234,6 @@ func (q *queue) warn(m *pb.Message, why error) {
 	if n := q.dropped.Due(); n > 0 {
 		q.opts.Logger.Warn("message not sent to a peer", "topic", m.GetTopic(), "peer", q.peer, "error", why, "messages", n)
 	}
-}
-
-// A Load is messages and their bytes.
-type Load struct{ Messages, Bytes int }
-
-// A queue has room while it holds less than its link has lately carried in roomTime, or less than the least
-// that keeps a stream busy. That is far below MaxWait, because a link's rate changes and the transport's
-// buffers make it look faster at first.
-const (
-	roomTime      = 2 * time.Second
-	leastMessages = 16
-	leastBytes    = 64 << 10
-)
-
-// A caller that cannot wait finds room for longer. The rate of a link that has been idle says nothing about
-// what it can carry, so its least room is what 3.4 Mbit/s carry in MaxWait.
-const (
-	urgentTime     = MaxWait - roomTime
-	urgentMessages = 4096
-	urgentBytes    = 4 << 20
-)
-
-// A Backlog says how far a link is behind.
-type Backlog struct {
-	Wait    time.Duration // of the oldest message
-	Stalled time.Duration // for how long the link has had work and has written nothing
-	Drops   uint64        // copies that were Refused or Lost
-
-	held, room, urgentRoom Load
-}
-
-// HasRoom reports whether the link can carry one more message in time, behind others that are not queued yet.
-// urgent says that the caller cannot wait for room.
-func (b Backlog) HasRoom(ahead Load, urgent bool) bool {
-	room := b.room
-	if urgent {
-		room = b.urgentRoom
-	}
-	return b.held.Messages+ahead.Messages < room.Messages && b.held.Bytes+ahead.Bytes < room.Bytes
-}
-
-// backlog expires the queue and returns its state. Unless relief is nil, it is notified once when a write
-// leaves the queue at most half full.
-func (q *queue) backlog(relief chan<- struct{}) Backlog {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if relief != nil {
-		q.waiters[relief] = struct{}{}
-	}
-	now := time.Now()
-	q.expire(now)
-	return q.backlogAt(now)
-}
-
-func (q *queue) backlogAt(now time.Time) Backlog {
-	q.rate.age(now)
-	b := Backlog{Wait: q.wait(now), Drops: q.drops, held: Load{len(q.held), q.bytes}}
-	b.room.Messages = min(max(leastMessages, int(q.rate.messages*roomTime.Seconds())), (q.opts.QueueMessages+1)/2)
-	b.room.Bytes = min(max(leastBytes, int(q.rate.bytes*roomTime.Seconds())), q.opts.QueueBytes/2)
-	b.urgentRoom.Messages = min(max(urgentMessages, int(q.rate.messages*urgentTime.Seconds())), q.opts.QueueMessages)
-	b.urgentRoom.Bytes = min(max(urgentBytes, int(q.rate.bytes*urgentTime.Seconds())), q.opts.QueueBytes/2)
-	if q.busy() {
-		b.Stalled = now.Sub(q.moved)
-	}
-	return b
-}
-
-// rate is what a link has written per second, as an average that forgets with the time constant rateTime.
-type rate struct {
-	messages, bytes float64
-	at              time.Time
-}
-
-const rateTime = 4 * time.Second
-
-func (r *rate) age(now time.Time) {
-	kept := math.Exp(-now.Sub(r.at).Seconds() / rateTime.Seconds())
-	r.messages, r.bytes, r.at = r.messages*kept, r.bytes*kept, now
-}
-
-func (r *rate) add(now time.Time, l Load) {
-	r.age(now)
-	r.messages += float64(l.Messages) / rateTime.Seconds()
-	r.bytes += float64(l.Bytes) / rateTime.Seconds()
 }
 
 func notify(c chan<- struct{}) {

@@ -22,7 +22,10 @@ import (
 	"github.com/msgpath/msgpath/internal/slowlink"
 )
 
-const topic = "/waku/2/rs/0/0"
+const (
+	topic   = "/waku/2/rs/0/0"
+	maxWait = 10 * time.Second
+)
 
 // testQueue is a queue that counts the steps of its copies.
 type testQueue struct {
@@ -33,8 +36,9 @@ type testQueue struct {
 func newTestQueue() *testQueue {
 	q := new(testQueue)
 	q.queue = newQueue(&Options{
-		WriteLimit: 1 << 20, QueueMessages: 10_000, QueueBytes: 100 << 20, Promise: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
-		Count: func(_ peer.ID, _ *pb.Message, s Step) { q.steps[s].Add(1) },
+		WriteLimit: 1 << 20, QueueMessages: 10_000, QueueBytes: 100 << 20, MaxWait: maxWait, Promise: 2 * time.Second,
+		Logger: slog.New(slog.DiscardHandler),
+		Count:  func(_ peer.ID, _ *pb.Message, s Step) { q.steps[s].Add(1) },
 		Greeting: func(peer.ID, time.Time) *pb.RPC {
 			return &pb.RPC{Subscriptions: []*pb.RPC_SubOpts{{Topicid: proto.String("greeting")}}}
 		},
@@ -131,10 +135,10 @@ func TestWaitingTime(t *testing.T) {
 		synctest.Wait()
 		q.push(have())
 		q.push(graft())
-		time.Sleep(MaxWait)
+		time.Sleep(maxWait)
 		q.send(5, 6, 20_000)
 		time.Sleep(time.Millisecond)
-		if b := q.backlog(nil); b.Drops != 4 || b.Wait != time.Millisecond || b.Stalled != MaxWait+time.Millisecond {
+		if b := q.backlog(nil); b.Drops != 4 || b.Wait != maxWait || b.Stalled != maxWait+time.Millisecond {
 			t.Errorf("backlog %+v", b)
 		}
 		if begun, control, fresh := peer.next(), peer.next(), peer.next(); number(begun) != 0 || !proto.Equal(control, graft()) || number(fresh) != 5 {
@@ -145,6 +149,46 @@ func TestWaitingTime(t *testing.T) {
 			t.Errorf("a link that has caught up writes %v, want the announcement", rpc)
 		}
 		q.expect(t, map[Step]int64{Queued: 6, Written: 2, Lost: 4})
+	})
+}
+
+// TestOverload: a link that gets twice what it carries ends up with a short queue, no room and no announcements.
+// Once it has caught up, it takes a burst of nearly MaxWait again.
+func TestOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const each = 100 * time.Millisecond // to write a message
+		q := newTestQueue()
+		peer := q.onPipe(t)
+		var queued []time.Time
+		var waited time.Duration
+		for range 5 * maxWait / each {
+			q.push(have())
+			q.send(len(queued), len(queued)+2, 20_000)
+			queued = append(queued, time.Now(), time.Now())
+			rpc := peer.next()
+			for ; len(rpc.GetPublish()) == 0; rpc = peer.next() {
+				if time.Since(queued[0]) > maxWait {
+					t.Fatal("a link that is behind announces messages")
+				}
+			}
+			waited = time.Since(queued[number(rpc)])
+			time.Sleep(each)
+		}
+		if waited > maxWait/5+2*each || q.backlog(nil).HasRoom(Load{}, true) {
+			t.Errorf("the last message has waited for %v: %+v", waited, q.backlog(nil))
+		}
+		go func() {
+			for protodelim.UnmarshalFrom(peer.in, new(pb.RPC)) == nil {
+				time.Sleep(each)
+			}
+		}()
+		time.Sleep(maxWait)
+		before := q.backlog(nil)
+		q.send(0, int(maxWait/each)-1, 20_000)
+		time.Sleep(2 * maxWait)
+		if after := q.backlog(nil); !before.HasRoom(Load{}, false) || after.Drops != before.Drops {
+			t.Errorf("after the overload %+v, and after a burst %+v", before, after)
+		}
 	})
 }
 
@@ -199,10 +243,21 @@ func TestWriteFails(t *testing.T) {
 
 // TestRoom: a sender that waits for room fills the link and loses nothing, whatever the rate and the sizes.
 func TestRoom(t *testing.T) {
-	for _, c := range []struct{ bits, size int }{{300_000, 100}, {300_000, 100_000}, {5_000_000, 1000}, {5_000_000, 150_000}} {
+	for _, c := range []struct {
+		bits, size int
+		wait       time.Duration
+	}{
+		{300_000, 100, maxWait},
+		{300_000, 100_000, maxWait},
+		{5_000_000, 1000, maxWait},
+		{5_000_000, 150_000, maxWait},
+		{300_000, 5000, time.Second},
+		{5_000_000, 1000, time.Second},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			const span = 40 * time.Second
 			q, line := newTestQueue(), slowlink.NewLine(slowlink.Link{Delay: 50 * time.Millisecond, BitsPerSecond: c.bits})
+			q.opts.MaxWait = c.wait
 			near, far := slowlink.Pipe(line, new(slowlink.Line), nil, nil)
 			go func() { _, _ = io.Copy(io.Discard, q.over(t, near, far)) }()
 			relief, longest := make(chan struct{}, 1), time.Duration(0)
@@ -214,7 +269,7 @@ func TestRoom(t *testing.T) {
 					<-relief
 				}
 			}
-			if used := float64(8*line.Bytes()) / span.Seconds() / float64(c.bits); used < 0.95 || longest > MaxWait/2 {
+			if used := float64(8*line.Bytes()) / span.Seconds() / float64(c.bits); used < 0.95 || longest > c.wait/2 {
 				t.Errorf("%+v: the link is used to %.2f, and a message has waited for %v", c, used, longest)
 			}
 			_ = far.Close()
@@ -252,7 +307,7 @@ func TestWriteSizes(t *testing.T) {
 			t.Error("a fast link does not write each large message at once")
 		}
 		narrow.send(0, 3, 100_000)
-		if all := narrow.writes(behindTime + 1); all[0] < 100_000 || slices.Max(all[1:]) != leastPiece {
+		if all := narrow.writes(maxWait/10 + 1); all[0] < 100_000 || slices.Max(all[1:]) != 4<<10 {
 			t.Errorf("a link that falls behind writes %v", all)
 		}
 	})

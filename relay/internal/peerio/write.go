@@ -22,12 +22,12 @@ const (
 )
 
 // What is written cannot be dropped or overtaken any more, and yamux buffers 64 writes of any size: up to 4 MiB,
-// or half a minute at 1 Mbit/s. So a link that has been behind writes pieces of which 64 take about a second.
+// or half a minute at 1 Mbit/s. So a link that has been a tenth of MaxWait behind writes pieces of which 64 take
+// about that long.
 const (
-	behindTime   = time.Second
-	narrowTime   = 10 * time.Minute // for so long afterwards, because a stream's window never shrinks
-	bufferWrites = 64
-	leastPiece   = 4 << 10
+	narrowTime     = 10 * time.Minute // for so long afterwards, because a stream's window never shrinks
+	bufferWrites   = 64
+	leastPieceRate = 256 << 10 // bytes a second; slower links get the pieces of this rate
 )
 
 // A batch is what the writer takes from its queue at once.
@@ -66,13 +66,16 @@ func (q *queue) take() (b batch, found, finished bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	q.expire(now)
-	if q.wait(now) > behindTime {
+	if q.expire(now); q.messages.len() == 0 {
+		q.overloaded = time.Time{}
+	}
+	buffered := q.opts.MaxWait / 10
+	if q.wait(now) > buffered {
 		q.narrow = now.Add(narrowTime)
 	}
 	if b.piece = q.opts.QueueBytes; now.Before(q.narrow) {
 		q.rate.age(now)
-		b.piece = max(leastPiece, int(q.rate.bytes/bufferWrites))
+		b.piece = int(max(q.rate.bytes, leastPieceRate) * buffered.Seconds() / bufferWrites)
 	}
 	if !q.greeting.IsZero() {
 		b.greeting, q.greeting, q.writing = q.greeting, time.Time{}, true
@@ -90,7 +93,7 @@ func (q *queue) takeControl(now time.Time) (rpcs []byte) {
 		c := q.control.pop()
 		q.controlBytes -= len(c.rpcs)
 		switch {
-		case c.haves > 0 && max(now.Sub(c.at), q.wait(now)) > q.opts.Promise:
+		case c.haves > 0 && max(now.Sub(c.at), q.behind(now)) > q.opts.Promise:
 			if n := q.withheld.DueAfter(c.haves); n > 0 {
 				q.opts.Logger.Warn("messages not announced to a peer", "peer", q.peer, "error", errBehind, "announcements", n)
 			}
@@ -107,7 +110,7 @@ func (q *queue) takeControl(now time.Time) (rpcs []byte) {
 // come first.
 func (q *queue) takeMessages(now time.Time, size int) {
 	q.flight = slices.DeleteFunc(q.flight, func(e entry) bool {
-		late := now.Sub(e.at) > MaxWait
+		late := now.Sub(e.at) > q.opts.MaxWait
 		if late {
 			q.lose(e.Message, errBehind)
 		}
