@@ -116,7 +116,7 @@ func (r *Relay) submitUnjoined(ctx context.Context, env *message.Envelope) (peer
 	default:
 		return 0, ErrNotJoined
 	}
-	if r.opts.Network != NetworkWaku || len(t.recipients()) == 0 {
+	if !r.rules.sendsOutside || len(t.recipients()) == 0 {
 		return 0, ErrNotJoined
 	}
 	if err := t.checkOwn(ctx, env); err != nil {

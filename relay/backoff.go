@@ -58,7 +58,7 @@ type savedBackoff struct {
 
 // newBackoffs returns nil if the Relay keeps none.
 func newBackoffs(r *Relay) *backoffs {
-	if r.opts.Network != NetworkWaku || r.opts.BackoffFile == "" {
+	if !r.rules.scored || r.opts.BackoffFile == "" {
 		return nil
 	}
 	return &backoffs{

@@ -40,11 +40,10 @@ type period struct{ from, to time.Time }
 
 // within returns those of the newest limit ids that are of a period.
 func (r *recent) within(p period, limit int) (ids []string) {
-	first := max(p.from.UnixNano(), time.Now().Add(-recentTime).UnixNano())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, m := range r.ids[max(0, len(r.ids)-limit):] {
-		if m.at >= first && (p.to.IsZero() || m.at <= p.to.UnixNano()) {
+		if m.at >= p.from.UnixNano() && (p.to.IsZero() || m.at <= p.to.UnixNano()) {
 			ids = append(ids, m.id)
 		}
 	}
@@ -53,7 +52,7 @@ func (r *recent) within(p period, limit int) (ids []string) {
 
 // haves returns the announcement of the topic's messages of a period, nil if there are none.
 func (t *topic) haves(p period) []*pubsubpb.ControlIHave {
-	if first := time.Now().Add(-wakuRecentTime); t.relay.opts.Network == NetworkWaku && p.from.Before(first) {
+	if first := time.Now().Add(-t.relay.rules.recentTime); p.from.Before(first) {
 		p.from = first
 	}
 	fit := (t.relay.opts.MaxRPCSize - rpcOverhead) / (digestedID + 2)
@@ -74,7 +73,7 @@ func (t *topic) catchUp(p peer.ID) {
 	if haves == nil {
 		return
 	}
-	if t.relay.opts.Network != NetworkWaku {
+	if !t.relay.rules.dropsBursts {
 		t.relay.streams.Send(p, &pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: haves}})
 	} else {
 		t.relay.gather(p, t, period{conn.Stat().Opened, time.Now()})

@@ -12,10 +12,7 @@ import (
 // Catching up in a Waku network. Its peers hold a node to one id of each RPC with announcements, and
 // heed only ten such RPCs in a heartbeat, so a peer's announcements on all topics go out together.
 // go-waku drops messages when it is busy, so they are repeated, as long as gossip would be.
-const (
-	gatherTime     = 200 * time.Millisecond
-	wakuRecentTime = 3 * time.Second
-)
+const gatherTime = 200 * time.Millisecond
 
 // gathered has, for each peer, the periods of which it is still to be told.
 type gathered struct {

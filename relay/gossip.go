@@ -11,7 +11,6 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
-	"github.com/libp2p/go-libp2p-pubsub/timecache"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/zeebo/blake3"
 
@@ -24,9 +23,6 @@ const ProtocolWaku protocol.ID = "/vac/waku/relay/2.0.0"
 
 // protocols in order of preference.
 var protocols = []protocol.ID{pubsub.GossipSubID_v12, pubsub.GossipSubID_v11, ProtocolWaku}
-
-// wakuProtocols are the same protocols in the order of NetworkWaku.
-var wakuProtocols = []protocol.ID{ProtocolWaku, pubsub.GossipSubID_v12, pubsub.GossipSubID_v11}
 
 // feature says that ProtocolWaku has a mesh too: gossipsub decides that by protocol
 // id, and never grafts peers that speak a protocol without a mesh.
@@ -50,20 +46,17 @@ func wakuFeature(f pubsub.GossipSubFeature, p protocol.ID) bool {
 func GossipOptions(counts counters.Set, o Options) []pubsub.Option {
 	o.OutboundQueue = cmp.Or(o.OutboundQueue, bareOutboundQueue)
 	o = o.withDefaults()
-	options := unscoredOptions(counts, o, newAnnounced(o.Network.peerTopics(), o.Logger))
-	if o.Network == NetworkWaku {
+	options := unscoredOptions(counts, o, newAnnounced(o.Network.rules().peerTopics, o.Logger))
+	if o.Network.rules().scored {
 		options = append(options, wakuScoring(o.Topics, graylistThreshold))
 	}
 	return options
 }
 
 func unscoredOptions(counts counters.Set, o Options, topics *announced) []pubsub.Option {
-	speak, params := pubsub.WithGossipSubProtocols(protocols, feature), meshParams(o)
-	if o.Network == NetworkWaku {
-		speak, params = pubsub.WithGossipSubProtocols(wakuProtocols, wakuFeature), wakuMeshParams(o)
-	}
+	rules := o.Network.rules()
 	return []pubsub.Option{
-		speak,
+		pubsub.WithGossipSubProtocols(rules.protocols, rules.feature),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign),
 		pubsub.WithNoAuthor(),
 		pubsub.WithMessageIdFn(gossipID(counts, o.Network)),
@@ -72,22 +65,13 @@ func unscoredOptions(counts counters.Set, o Options, topics *announced) []pubsub
 		pubsub.WithValidateWorkers(o.ValidateWorkers),
 		pubsub.WithValidateThrottle(o.Validations),
 		pubsub.WithMaxMessageSize(o.MaxRPCSize),
-		pubsub.WithGossipSubParams(params),
+		pubsub.WithGossipSubParams(rules.mesh(o)),
 		pubsub.WithFloodPublish(true), // a subscriber outside the mesh gets this node's own messages at once too
 		pubsub.WithSeenMessagesTTL(o.SeenTTL),
-		pubsub.WithSeenMessagesStrategy(o.seenStrategy()),
+		pubsub.WithSeenMessagesStrategy(rules.seenFrom),
 		pubsub.WithSubscriptionFilter(topics),
 		pubsub.WithLogger(o.RouterLogger),
 	}
-}
-
-// seenStrategy says from which copy of a message on SeenTTL counts. With Waku's ids it is the
-// first: else attempts to publish the same bytes on another topic would keep them known for ever.
-func (o Options) seenStrategy() timecache.Strategy {
-	if o.Network == NetworkWaku {
-		return timecache.Strategy_FirstSeen
-	}
-	return timecache.Strategy_LastSeen
 }
 
 // meshParams returns gossipsub's parameters. Its defaults assume that every peer has many
@@ -139,7 +123,7 @@ func wakuMeshParams(o Options) pubsub.GossipSubParams {
 //
 //msgpath:uncounted for callers outside a node; the relay's own id functions count
 func (n Network) GossipID(topic string, data []byte) string {
-	if n == NetworkWaku {
+	if n.rules().idOmitsTopic {
 		return sha256ID(data)
 	}
 	return GossipID(topic, data)
@@ -227,7 +211,7 @@ func payloadDigest(id string) (digest message.PayloadDigest, ok bool) {
 }
 
 func gossipID(counts counters.Set, n Network) pubsub.MsgIdFunction {
-	if n == NetworkWaku {
+	if n.rules().idOmitsTopic {
 		return wakuGossipID(counts)
 	}
 	return func(m *pubsubpb.Message) string {

@@ -1,6 +1,13 @@
 package relay
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p-pubsub/timecache"
+	"github.com/libp2p/go-libp2p/core/protocol"
+)
 
 // A Network is a set of gossip rules that all nodes of a network share: the message id, the
 // mesh parameters, peer scoring and what a valid message is.
@@ -14,12 +21,59 @@ const (
 	NetworkWaku
 )
 
-var networkNames = [...]string{NetworkMsgpath: "msgpath", NetworkWaku: "waku"}
+// rules are all that a Relay does differently from one network to another.
+type rules struct {
+	name       string
+	protocols  []protocol.ID // in order of preference
+	feature    pubsub.GossipSubFeatureTest
+	mesh       func(Options) pubsub.GossipSubParams
+	seenFrom   timecache.Strategy // the copy of a message from which SeenTTL counts
+	peerTopics int                // that a peer may announce
+	recentTime time.Duration      // how far back a peer that enters the mesh is told of messages
+
+	idOmitsTopic bool // the gossip id is the SHA-256 of a message's bytes
+	scored       bool // peers keep scores, and penalise broken promises and ignored backoffs
+	dropsBursts  bool // peers drop what they cannot queue, so answers are paced and announcements repeated
+	limitsRPCs   bool // the message limit applies to whole RPCs
+	wakuMessages bool // messages have Waku's hash, a payload, and at most the default of meta
+	sendsOutside bool // Submit takes a topic that is not joined
+}
+
+var networks = [...]rules{
+	NetworkMsgpath: {
+		name:       "msgpath",
+		protocols:  protocols,
+		feature:    feature,
+		mesh:       meshParams,
+		seenFrom:   timecache.Strategy_LastSeen,
+		peerTopics: maxPeerTopics,
+		recentTime: recentTime,
+	},
+	NetworkWaku: {
+		name:       "waku",
+		protocols:  []protocol.ID{ProtocolWaku, pubsub.GossipSubID_v12, pubsub.GossipSubID_v11},
+		feature:    wakuFeature,
+		mesh:       wakuMeshParams,
+		seenFrom:   timecache.Strategy_FirstSeen, // else attempts to publish the same bytes on another topic would keep them known for ever
+		peerTopics: maxPeerTopics + 1024,         // with room for all shards of a cluster
+		recentTime: 3 * time.Second,              // as long as gossip is repeated
+
+		idOmitsTopic: true, scored: true, dropsBursts: true, limitsRPCs: true, wakuMessages: true, sendsOutside: true,
+	},
+}
+
+// rules returns those of NetworkMsgpath for an unknown network, which Options.Validate refuses.
+func (n Network) rules() *rules {
+	if int(n) >= len(networks) {
+		n = NetworkMsgpath
+	}
+	return &networks[n]
+}
 
 // ParseNetwork returns the network called name: "msgpath" or "waku".
 func ParseNetwork(name string) (Network, error) {
-	for n, known := range networkNames {
-		if known == name {
+	for n, known := range networks {
+		if known.name == name {
 			return Network(n), nil
 		}
 	}
@@ -28,8 +82,8 @@ func ParseNetwork(name string) (Network, error) {
 
 // String returns the name of the network, as ParseNetwork takes it.
 func (n Network) String() string {
-	if int(n) < len(networkNames) {
-		return networkNames[n]
+	if int(n) < len(networks) {
+		return networks[n].name
 	}
 	return fmt.Sprintf("Network(%d)", uint8(n))
 }

@@ -154,8 +154,10 @@ func (o Options) withDefaults() Options {
 			*v = d
 		}
 	}
-	if o.Network == NetworkWaku {
+	if o.Network.rules().wakuMessages {
 		o.Hash = message.WakuSHA256
+	}
+	if o.Network.rules().limitsRPCs {
 		set(&o.MaxRPCSize, max(1<<20, o.Limits.MaxSize+rpcOverhead))
 	}
 	set(&o.OutboundQueue, defaultOutboundQueue)
@@ -207,10 +209,10 @@ func (o Options) Validate() error {
 	} else if o.Reach != 0 && o.Reach != path {
 		bad("Path", "is %v and the deprecated Reach is %v: set only Path", path, o.Reach)
 	}
-	if o.Network > NetworkWaku {
+	if int(o.Network) >= len(networks) {
 		bad("Network", "%d is unknown", uint8(o.Network))
 	}
-	if o.Network == NetworkWaku && o.Limits.MaxMeta > message.DefaultMaxMeta {
+	if o.Network.rules().wakuMessages && o.Limits.MaxMeta > message.DefaultMaxMeta {
 		bad("Limits.MaxMeta", "%d is more than Waku's nodes accept: want at most %d", o.Limits.MaxMeta, message.DefaultMaxMeta)
 	}
 	if o.SeenTTL < 0 {

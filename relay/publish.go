@@ -101,7 +101,7 @@ func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte, size i
 // sendEnvelope hands an admitted and decoded message to gossipsub.
 func (t *topic) sendEnvelope(ctx context.Context, own *published) (_ message.Hash, err error) {
 	env := own.env
-	if t.relay.opts.Network == NetworkWaku {
+	if t.relay.rules.limitsRPCs {
 		err = t.relay.checkFits(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
 	}
 	if err == nil && t.relay.opts.Path < PathZerocopy { // at PathZerocopy the validator hashes it, with the digest in the gossip id

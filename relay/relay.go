@@ -35,6 +35,7 @@ var (
 // Relay is one node's part in its gossipsub topics.
 type Relay struct {
 	opts   Options
+	rules  *rules // of opts.Network
 	host   host.Host
 	format message.Format
 	life   *lifecycle.Life
@@ -93,6 +94,7 @@ func New(h host.Host, o Options) (*Relay, error) {
 	o = o.withDefaults()
 	r := &Relay{
 		opts:     o,
+		rules:    o.Network.rules(),
 		host:     h,
 		format:   message.Format{Hash: o.Hash, Decoder: o.Path.decoder(), Limits: o.Limits},
 		life:     lifecycle.New(),
@@ -105,7 +107,7 @@ func New(h host.Host, o Options) (*Relay, error) {
 	if r.stranded, err = lru.New[message.Hash, struct{}](maxStranded); err != nil {
 		return nil, err
 	}
-	r.announced = newAnnounced(o.Network.peerTopics(), o.Logger)
+	r.announced = newAnnounced(r.rules.peerTopics, o.Logger)
 	r.streams = r.newStreams()
 	r.backoffs = newBackoffs(r)
 	if o.CheckSharing {
@@ -135,7 +137,7 @@ func (r *Relay) Run(ctx context.Context) (err error) {
 	var cancel context.CancelFunc
 	r.ctx, cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	r.accepted = timecache.NewTimeCacheWithStrategy(r.opts.seenStrategy(), r.opts.SeenTTL)
+	r.accepted = timecache.NewTimeCacheWithStrategy(r.rules.seenFrom, r.opts.SeenTTL)
 	defer r.accepted.Done()
 	r.backoffs.load()
 	defer r.backoffs.save(true)

@@ -18,7 +18,7 @@ import (
 
 // writeLimit returns the size of the largest RPC that may be written, 0 if that is up to gossipsub.
 func (o Options) writeLimit() int {
-	if o.Network != NetworkWaku {
+	if !o.Network.rules().limitsRPCs {
 		return 0
 	}
 	return cmp.Or(o.Limits.MaxSize, message.DefaultMaxSize)

@@ -72,7 +72,7 @@ type scores struct {
 // gossipOptions returns the options of the Relay's own router.
 func (r *Relay) gossipOptions() []pubsub.Option {
 	options := unscoredOptions(r.opts.Counts, r.opts, r.announced)
-	if r.opts.Network != NetworkWaku {
+	if !r.rules.scored {
 		return options
 	}
 	if r.backoffs != nil {

@@ -26,10 +26,11 @@ func (r *Relay) newStreams() *peerio.Host {
 		ReadLimit: r.opts.MaxRPCSize, WriteLimit: cmp.Or(r.opts.writeLimit(), r.opts.MaxRPCSize),
 		QueueMessages: r.opts.OutboundQueue, QueueBytes: queuedLargest * max(r.opts.Limits.MaxSize, message.DefaultMaxSize),
 		MaxWait: r.opts.maxWait(), MaxStall: min(max(r.opts.SeenTTL/2, time.Second), time.Minute),
-		Promise: r.opts.maxWait(), Accept: r.acceptStream, Greeting: r.greeting, Count: r.countCopy, Logger: r.opts.Logger,
+		Promise: r.opts.maxWait(), Paced: r.rules.dropsBursts,
+		Accept: r.acceptStream, Greeting: r.greeting, Count: r.countCopy, Logger: r.opts.Logger,
 	}
-	if r.opts.Network == NetworkWaku {
-		o.Promise, o.Paced = min(promiseTime, o.MaxWait/2), true
+	if r.rules.scored {
+		o.Promise = min(promiseTime, o.MaxWait/2)
 	}
 	return peerio.New(r.host, o)
 }

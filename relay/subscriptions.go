@@ -24,17 +24,6 @@ const (
 	rememberedPeers = 4096 // peers whose topics are counted; with more, the longest silent one is forgotten
 )
 
-// maxWakuPeerTopics is maxPeerTopics with room for all shards of a cluster besides.
-const maxWakuPeerTopics = 1024 + maxPeerTopics
-
-// peerTopics returns how many topics a peer may announce.
-func (n Network) peerTopics() int {
-	if n == NetworkWaku {
-		return maxWakuPeerTopics
-	}
-	return maxPeerTopics
-}
-
 // announced bounds the topics that one peer may announce.
 //
 // It never returns an error: gossipsub would then drop the whole RPC, after the

@@ -110,7 +110,7 @@ func (r *Relay) warnIfIgnored(name string) {
 	if len(name) > maxTopicLength {
 		r.opts.Logger.Warn("peers ignore a topic with so long a name", "topic", name[:shownName], "bytes", len(name), "limit", maxTopicLength)
 	}
-	if most := r.opts.Network.peerTopics(); len(r.joinedAll()) == most+1 {
+	if most := r.rules.peerTopics; len(r.joinedAll()) == most+1 {
 		r.opts.Logger.Warn("peers ignore some of this node's topics: it has too many", "limit", most)
 	}
 }
@@ -144,7 +144,7 @@ func (t *topic) subscribe() (err error) {
 	if t.gossip, err = r.gossip.Join(t.name); err != nil {
 		return err
 	}
-	if r.opts.Network == NetworkWaku {
+	if r.rules.scored {
 		if err := t.gossip.SetScoreParams(wakuTopicScore()); err != nil {
 			return errors.Join(err, t.gossip.Close())
 		}

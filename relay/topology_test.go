@@ -97,11 +97,11 @@ func TestCatchUp(t *testing.T) {
 }
 
 func TestRecent(t *testing.T) {
-	var r recent
-	now := time.Now()
+	joined := topic{relay: &Relay{opts: Options{}.withDefaults(), rules: NetworkMsgpath.rules()}}
+	r, now := &joined.recent, time.Now()
 	r.add("expired", now.Add(-2*recentTime).UnixNano())
 	r.add("fresh", now.UnixNano())
-	if ids := r.within(period{from: time.Unix(0, 0)}, 10); len(ids) != 1 || ids[0] != "fresh" {
+	if ids := joined.haves(period{from: time.Unix(0, 0)})[0].GetMessageIDs(); len(ids) != 1 || ids[0] != "fresh" {
 		t.Errorf("recent are %q", ids)
 	}
 	for range 50_000 {

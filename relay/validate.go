@@ -90,7 +90,7 @@ func (t *topic) validate(ctx context.Context, m *pubsub.Message) pubsub.Validati
 // acceptOnce reports whether an id is new. Waku's ids do not cover the topic, so that is noted too.
 func (t *topic) acceptOnce(id string) bool {
 	r := t.relay
-	if r.opts.Network != NetworkWaku {
+	if !r.rules.idOmitsTopic {
 		return r.accepted.Add(id)
 	}
 	r.accepting.Lock()
@@ -105,7 +105,7 @@ func (t *topic) acceptOnce(id string) bool {
 // acceptedElsewhere reports whether these bytes were accepted on another topic under the same id.
 func (t *topic) acceptedElsewhere(data []byte) bool {
 	r := t.relay
-	if r.opts.Network != NetworkWaku {
+	if !r.rules.idOmitsTopic {
 		return false
 	}
 	id := wakuGossipID(r.opts.Counts)(&pubsubpb.Message{Data: data})
@@ -165,7 +165,7 @@ func (t *topic) check(ctx context.Context, env *message.Envelope) (Cause, error)
 	if err != nil {
 		return decodeCause(err), err
 	}
-	if t.relay.opts.Network == NetworkWaku && len(m.GetPayload()) == 0 { // nwaku forwards it, go-waku penalises that
+	if t.relay.rules.wakuMessages && len(m.GetPayload()) == 0 { // nwaku forwards it, go-waku penalises that
 		return RejectIgnored, message.ErrNoPayload
 	}
 	for _, v := range t.validators {
@@ -204,7 +204,7 @@ func (t *topic) refuse(m *pubsub.Message, own *published, cause Cause, err error
 // blames reports whether no honest node forwards a message that is refused for this cause.
 func (o *Options) blames(cause Cause) bool {
 	if cause == RejectMeta { // Waku's nodes all have the default limit
-		return o.Network == NetworkWaku && cmp.Or(o.Limits.MaxMeta, message.DefaultMaxMeta) == message.DefaultMaxMeta
+		return o.Network.rules().wakuMessages && cmp.Or(o.Limits.MaxMeta, message.DefaultMaxMeta) == message.DefaultMaxMeta
 	}
 	return cause == RejectDecode || cause == RejectValidator
 }
