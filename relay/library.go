@@ -11,8 +11,8 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 )
 
-// What this package assumes of go-libp2p-pubsub beyond its documentation. library_test.go tests each point on the
-// library itself, and fails when go.mod has another version than testedLibrary. To upgrade, read the library's
+// What this package assumes of go-libp2p-pubsub beyond its documentation. library_test.go tests each point or
+// names its tests, and fails when go.mod has another version than testedLibrary. To upgrade, read the library's
 // changes against this list.
 //
 // A program may be built with a later version. The node then runs without the two optimisations, and logs that:
@@ -33,6 +33,8 @@ import (
 //  6. Backoffs (backoff.go). gossipsub heeds a PRUNE that the inspector adds to an RPC. Otherwise Waku's peers
 //     penalise a restart.
 //  7. Meshes (mesh.go). A tracer may call the router's OnClosedOutboundStream, to take a peer out of them.
+//  8. Order (topic.route). Each accepted message passes the subscription's filter once, in the turn of the event
+//     loop in which it is then sent. Otherwise Publish would count it as under way for ever.
 const (
 	libraryPath   = "github.com/libp2p/go-libp2p-pubsub"
 	testedLibrary = "v0.19.0"

@@ -68,7 +68,7 @@ func (*reports) ValidateMessage(*pubsub.Message)                      {}
 func (*reports) DeliverMessage(*pubsub.Message)                       {}
 func (*reports) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
 
-// TestLibrary tests points 1 to 3 of library.go on bare gossipsub. It forwards a message whose data the inspector has
+// TestLibrary tests points 1 to 3 and 8 of library.go on bare gossipsub. It forwards a message whose data the inspector has
 // replaced and the subscription's filter has emptied, answers a request for it, and leaves the topic.
 func TestLibrary(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
@@ -99,6 +99,9 @@ func TestLibrary(t *testing.T) {
 		joined, err := gossip.Join(topicA)
 		must(err)
 		sub, err := joined.Subscribe(pubsub.WithMessageFilter(func(m *pubsub.Message) bool {
+			if filtered != nil || len(tracer.messages) > 0 {
+				t.Error("8: the message has been filtered or sent before")
+			}
 			filtered, m.Data = m.Message, m.Data[:0]
 			return true
 		}))
