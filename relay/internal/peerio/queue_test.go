@@ -241,6 +241,22 @@ func TestWriteFails(t *testing.T) {
 	})
 }
 
+// TestLateRetry: the message of a write that has failed is not written again after MaxWait.
+func TestLateRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newTestQueue()
+		q.send(0, 1, 20_000)
+		stalled := q.onPipe(t)
+		time.Sleep(maxWait + 1)
+		_ = stalled.Close()
+		synctest.Wait()
+		q.send(1, 2, 20_000)
+		if n := number(q.onPipe(t).next()); n != 1 {
+			t.Errorf("the second stream begins with message %d", n)
+		}
+	})
+}
+
 // TestRoom: a sender that waits for room fills the link and loses nothing, whatever the rate and the sizes.
 func TestRoom(t *testing.T) {
 	for _, c := range []struct {
