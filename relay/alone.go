@@ -142,8 +142,8 @@ func (r *Relay) submitUnjoined(ctx context.Context, env *message.Envelope) (peer
 		return 0, err
 	}
 	duplicate := !t.acceptOnce(wakuGossipID(r.opts.Counts)(&pubsubpb.Message{Data: env.Bytes()})) // gossipsub does not say
-	if peers = t.stillThere(before); r.isStranded(env, peers, duplicate) {
-		return 0, errStranded
+	if peers, err = t.finishSubmit(env, before, duplicate); errors.Is(err, ErrDuplicate) {
+		return peers, nil
 	}
-	return peers, nil
+	return peers, err
 }

@@ -48,7 +48,7 @@ type Relay struct {
 	tallies map[string]*tallies // ever joined
 
 	foreign   atomic.Uint64
-	stranded  *lru.Cache[message.Hash, struct{}] // see isStranded
+	stranded  *lru.Cache[message.Hash, struct{}] // see finishSubmit
 	announced *announced
 	lastKept  atomic.Int64 // Unix time in nanoseconds of the last call of keep; 0: none
 	scores    scores

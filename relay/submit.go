@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/counters"
@@ -25,8 +26,8 @@ func (r *Relay) Wrap(topic string, data []byte) *message.Envelope { return r.wra
 // this node relays the topic with.
 //
 // Without a peer the error is ErrNoPeers, also with AllowNoPeers, but this node's store and stages
-// get the message, once within SeenTTL. A retry sends it to the peers that have come since, unless
-// the last peer left during the first call.
+// get the message, once within SeenTTL. A retry sends it to the peers that have come since. The
+// same holds if the last peer leaves during the call.
 //
 // With NetworkWaku a message on a topic that is not joined goes to that topic's subscribers, after
 // the validators of the options. The error is ErrNotJoined only if there is none, and ErrBusy,
@@ -43,52 +44,63 @@ func (r *Relay) Submit(ctx context.Context, env *message.Envelope) (peers int, e
 		return 0, fmt.Errorf("relay: submit on %q: %w", env.Topic(), ErrNotJoined)
 	}
 	defer t.intake.end()
-	before := t.recipients()
-	if len(before) == 0 {
-		if err = t.keep(ctx, env); err != nil {
-			t.publishRefused.Add(1)
-			return 0, fmt.Errorf("relay: submit on %q: %w", t.name, err)
+	if peers, err = t.submitJoined(ctx, env); err != nil {
+		err = fmt.Errorf("relay: submit on %q: %w", t.name, err)
+	}
+	return peers, err
+}
+
+func (t *topic) submitJoined(ctx context.Context, env *message.Envelope) (peers int, err error) {
+	if before := t.recipients(); len(before) > 0 {
+		switch err := t.submit(ctx, env); {
+		case err == nil, errors.Is(err, ErrDuplicate):
+			return t.finishSubmit(env, before, err != nil)
+		case !errors.Is(err, errAllLeft):
+			return 0, err
 		}
-		t.publishNoPeers.Add(1)
-		return 0, fmt.Errorf("relay: submit on %q: %w", t.name, ErrNoPeers)
 	}
-	switch err = t.submit(ctx, env); {
-	case errors.Is(err, ErrDuplicate):
-		peers = len(before)
-	case err != nil:
-		return 0, fmt.Errorf("relay: submit on %q: %w", t.name, err)
-	default:
-		peers = t.stillThere(before)
+	if err := t.keep(ctx, env); err != nil {
+		t.publishRefused.Add(1)
+		return 0, err
 	}
-	if r.isStranded(env, peers, err != nil) {
-		peers, err = 0, errStranded
-	}
-	if err != nil {
-		return peers, fmt.Errorf("relay: submit on %q: %w", t.name, err)
-	}
-	return peers, nil
+	t.publishNoPeers.Add(1)
+	return 0, ErrNoPeers
 }
 
 // maxStranded is how many messages a Relay remembers whose peers all left while they were submitted.
 const maxStranded = 4096
 
-var errStranded = fmt.Errorf("%w: the last one left during this message, which gossip will not send again: give it a new timestamp", ErrNoPeers)
+var errAllLeft = fmt.Errorf("%w: the last one has just left", ErrNoPeers)
 
-// isStranded reports whether a submitted message has never left the node. gossipsub takes it for sent
-// all the same, so that a retry is a duplicate.
-func (r *Relay) isStranded(env *message.Envelope, peers int, duplicate bool) bool {
-	if peers > 0 && r.stranded.Len() == 0 {
-		return false
+// finishSubmit returns the result of a Submit whose message gossipsub has taken, or has known. before
+// are the recipients at its beginning.
+//
+// A message is stranded if they have all left. gossipsub takes it for sent all the same and ignores
+// a retry, so the retry is handed to the links here.
+func (t *topic) finishSubmit(env *message.Envelope, before []peer.ID, known bool) (peers int, err error) {
+	r := t.relay
+	hash := func() message.Hash {
+		h, _ := env.Hash(sitePublish) // a decoded message has no error
+		return h
 	}
-	hash, _ := env.Hash(sitePublish) // a decoded message has no error
-	if peers == 0 || duplicate && r.stranded.Contains(hash) {
-		r.stranded.Add(hash, struct{}{})
-		return true
+	stranded := r.stranded.Len() > 0 && r.stranded.Remove(hash())
+	if known && !stranded {
+		return len(before), ErrDuplicate
 	}
-	r.stranded.Remove(hash)
-	return false
+	if known {
+		rpc := &pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: &t.name, Data: env.Bytes()}}}
+		for _, p := range before {
+			r.streams.Send(p, rpc)
+		}
+	}
+	if peers = t.stillThere(before); peers == 0 {
+		r.stranded.Add(hash(), struct{}{})
+		return 0, errAllLeft
+	}
+	return peers, nil
 }
 
+// submit hands a message to gossipsub. It returns errAllLeft if the subscribers leave while it waits for room.
 func (t *topic) submit(ctx context.Context, env *message.Envelope) error {
 	if counters.Enabled {
 		defer counters.Label(t.relay.opts.Counts, sitePublish).End()
@@ -97,7 +109,9 @@ func (t *topic) submit(ctx context.Context, env *message.Envelope) error {
 	if err == nil {
 		err = t.admit(ctx, len(env.Bytes()))
 	}
-	if err != nil {
+	if errors.Is(err, ErrNoPeers) {
+		return errAllLeft
+	} else if err != nil {
 		t.publishRefused.Add(1)
 		return err
 	}

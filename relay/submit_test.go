@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
@@ -31,27 +32,6 @@ func TestSubmitCountsRecipients(t *testing.T) {
 			t.Errorf("to a penalised peer: %d peers, %v", peers, err)
 		}
 	})
-}
-
-func TestStranded(t *testing.T) {
-	t.Parallel()
-	n := start(t, Options{})
-	for _, tt := range []struct {
-		name                string
-		message, peers      int
-		duplicate, stranded bool
-	}{
-		{"the last peer leaves meanwhile", 0, 0, false, true},
-		{"the retry is a duplicate that never left", 0, 1, true, true},
-		{"another duplicate", 1, 1, true, false},
-		{"gossipsub has forgotten it", 0, 1, false, false},
-		{"now it has left", 0, 1, true, false},
-	} {
-		env := n.Wrap(topicA, encode(t, sample(tt.message, 8)))
-		if got := n.isStranded(env, tt.peers, tt.duplicate); got != tt.stranded {
-			t.Errorf("%s: stranded is %v", tt.name, got)
-		}
-	}
 }
 
 // Without a peer the node's own consumers get a message once, however it comes again.
@@ -150,32 +130,76 @@ func TestStageSubmitsWithoutPeers(t *testing.T) {
 	})
 }
 
-// gossipsub ignores the retry of a message whose last peer left meanwhile, so Submit must not count peers for it.
-func TestStrandedOnUnjoinedTopic(t *testing.T) {
-	p2ptest.Simulate(t, func(t *testing.T) {
-		const other = "/other"
-		var a, b *node
-		await := func(peers int) {
-			p2ptest.Poll(t, "the subscribers", func() bool { return len((&topic{name: other, relay: a.Relay}).recipients()) == peers })
-		}
-		var leave sync.Once
-		a = start(t, Options{Network: NetworkWaku, Validators: []Validator{func(context.Context, *message.Envelope) error {
-			leave.Do(func() {
-				_ = a.host.Network().ClosePeer(b.host.ID())
-				await(0)
-			})
-			return nil
-		}}})
-		for _, attempt := range []string{"first", "retry"} {
-			b = start(t, Options{Network: NetworkWaku, Topics: []string{other}})
-			p2ptest.Connect(t, a.host, b.host)
-			await(1)
-			if peers, err := a.Submit(t.Context(), a.Wrap(other, encode(t, sample(0, 8)))); peers != 0 || !errors.Is(err, errStranded) {
-				t.Errorf("%s: %d peers, %v", attempt, peers, err)
+// gossipsub ignores the retry of a message whose last peer left during the first attempt. The next peer
+// gets it all the same, and once.
+func TestRetryAfterLastPeerLeft(t *testing.T) {
+	const unjoined = "/other"
+	for _, c := range []struct {
+		network Network
+		topic   string
+		own     int // deliveries at the submitting node
+		third   error
+	}{
+		{NetworkMsgpath, topicA, 1, ErrDuplicate},
+		{NetworkWaku, topicA, 1, ErrDuplicate},
+		{NetworkWaku, unjoined, 0, nil},
+	} {
+		p2ptest.Simulate(t, func(t *testing.T) {
+			var a, b *node
+			await := func(peers int) {
+				p2ptest.Poll(t, "the subscribers", func() bool { return len((&topic{name: c.topic, relay: a.Relay}).recipients()) == peers })
 			}
-		}
-		if peers, err := a.Submit(t.Context(), a.Wrap(other, encode(t, sample(1, 8)))); peers != 1 || err != nil {
-			t.Errorf("another message: %d peers, %v", peers, err)
+			var leave sync.Once
+			a = start(t, Options{Network: c.network, Validators: []Validator{func(context.Context, *message.Envelope) error {
+				leave.Do(func() {
+					_ = a.host.Network().ClosePeer(b.host.ID())
+					await(0)
+				})
+				return nil
+			}}})
+			submit := func(attempt string, wantPeers int, want error) {
+				if peers, err := a.Submit(t.Context(), a.Wrap(c.topic, encode(t, sample(0, 8)))); peers != wantPeers || !errors.Is(err, want) {
+					t.Errorf("%+v: %s: %d peers, %v", c, attempt, peers, err)
+				}
+			}
+			newPeer := func() {
+				b = start(t, Options{Network: c.network, Topics: []string{c.topic}})
+				p2ptest.Connect(t, a.host, b.host)
+				await(1)
+			}
+			newPeer()
+			submit("first", 0, ErrNoPeers)
+			time.Sleep(10 * time.Second) // gossipsub no longer announces the message
+			newPeer()
+			submit("retry", 1, nil)
+			submit("third", 1, c.third)
+			time.Sleep(5 * time.Second)
+			if copies, atA, atB := b.on(c.topic).Received, len(a.delivered()), len(b.delivered()); copies != 1 || atA != c.own || atB != 1 {
+				t.Errorf("%+v: the peer got %d copies; %d and %d delivered", c, copies, atA, atB)
+			}
+		})
+	}
+}
+
+// The last peer leaves while a message waits for its turn, before gossipsub has it.
+func TestSubmitKeepsWhenLastPeerLeaves(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		a, b := start(t, Options{}), start(t, Options{})
+		p2ptest.Connect(t, a.host, b.host)
+		a.waitMesh(topicA, 1)
+		turnstile, result := a.joined(topicA).turnstile, make(chan error)
+		turnstile <- struct{}{}
+		go func() {
+			_, err := a.Submit(t.Context(), a.Wrap(topicA, encode(t, sample(0, 8))))
+			result <- err
+		}()
+		synctest.Wait()
+		_ = a.host.Network().ClosePeer(b.host.ID())
+		p2ptest.Poll(t, "the peer's end", func() bool { return len(a.Peers(topicA)) == 0 })
+		<-turnstile
+		err := <-result
+		if synctest.Wait(); !errors.Is(err, ErrNoPeers) || len(a.delivered()) != 1 {
+			t.Errorf("%d delivered, %v", len(a.delivered()), err)
 		}
 	})
 }
