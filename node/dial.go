@@ -23,10 +23,13 @@ func redials() retry.Backoff {
 	return retry.WithJitterPercent(20, retry.WithCappedDuration(lastRedial, retry.NewExponential(firstRedial)))
 }
 
-// keepConnected dials a peer, and dials it again whenever the dial fails or the
-// connection is lost, until ctx ends. It pauses before each redial, also after a dial that
-// worked: a peer that hangs up at once is not dialed in a busy loop.
-func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
+// KeepConnected treats a peer like one of Options.Peers: it dials the peer, and dials it again whenever
+// the dial fails or the connection is lost. It returns when ctx ends, or when the peer has been unreachable
+// or in another cluster for patience; 0: never. The caller ends ctx when the node stops.
+//
+// It pauses before each redial, also after a dial that worked: a peer that hangs up at once is not
+// dialed in a busy loop.
+func (n *Node) KeepConnected(ctx context.Context, p peer.AddrInfo, patience time.Duration) {
 	if p.ID == n.host.ID() {
 		n.logger.Warn("configured peer is this node itself; not dialed", "peer", p.ID)
 		return
@@ -43,7 +46,7 @@ func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
 	n.host.Network().Notify(notifiee)
 	defer n.host.Network().StopNotify(notifiee)
 	var lostAt time.Time // zero: it was never connected
-	for pauses := redials(); ; {
+	for pauses, usableAt := redials(), time.Now(); ; {
 		// The host refuses to dial a peer soon after a failure; "force" passes over that,
 		// since the pauses here do the same.
 		err := n.host.Connect(network.WithForceDirectDial(ctx, "configured peer"), p)
@@ -73,9 +76,15 @@ func (n *Node) keepConnected(ctx context.Context, p peer.AddrInfo) {
 			}
 		}
 		pause, _ := pauses.Next()
-		if m := n.waku.metadata; m != nil && m.Foreign(p.ID) { // it stays so until it is configured anew
+		if m := n.waku.metadata; m != nil && m.Foreign(p.ID) { // it stays so until it is reconfigured
 			pause = lastRedial
 			n.logger.Warn("configured peer is in another cluster", "peer", p.ID, "redial_in", pause)
+		} else if err == nil {
+			usableAt = lostAt
+		}
+		if patience > 0 && time.Since(usableAt) > patience {
+			n.logger.Warn("peer is no longer dialed", "peer", p.ID, "after", patience)
+			return
 		}
 		if lifecycle.Sleep(ctx, pause) != nil {
 			return

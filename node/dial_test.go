@@ -61,6 +61,23 @@ func TestKeepConnected(t *testing.T) {
 	})
 }
 
+// The patience counts from the end of the last connection.
+func TestKeepConnectedGivesUp(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const patience = 10 * time.Second
+		a, b := run(t, options()), run(t, options())
+		var left atomic.Pointer[time.Time]
+		time.AfterFunc(2*patience, func() {
+			left.Store(new(time.Now()))
+			_ = a.Close()
+		})
+		b.KeepConnected(t.Context(), a.AddrInfo(), patience)
+		if at := left.Load(); at == nil || time.Since(*at) < patience || time.Since(*at) > patience+lastRedial {
+			t.Errorf("gave up at %v on a peer that left at %v", time.Now(), at)
+		}
+	})
+}
+
 // A stop does not wait for a dial that hangs, nor for the pause before the next.
 func TestStopWhileDialing(t *testing.T) {
 	mute, err := net.Listen("tcp", "127.0.0.1:0")

@@ -351,7 +351,7 @@ func (n *Node) serve(ctx context.Context, parts []part) error {
 	n.logger.Info("node is ready", "peer", n.host.ID(), "addresses", addresses, "topics", n.options.Relay.Topics)
 	var dialing sync.WaitGroup
 	for _, p := range n.peers {
-		dialing.Go(func() { n.keepConnected(ctx, p) })
+		dialing.Go(func() { n.KeepConnected(ctx, p, 0) })
 	}
 	<-ctx.Done()
 	dialing.Wait()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -28,7 +29,10 @@ func (s *Server) connectPeers(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return badRequest(err)
 		}
-		s.addStatic(p)
+		// A light client dials for each request, and the node redials its configured peers itself.
+		if p = s.addStatic(p); !s.noRelay && !slices.Contains(s.configured, p.ID) {
+			s.redials.start(p.ID, func(ctx context.Context) { s.node.KeepConnected(ctx, p, redialTime) })
+		}
 	}
 	return succeed(w, nil)
 }

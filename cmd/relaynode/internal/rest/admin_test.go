@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
 func TestHealthAndInfo(t *testing.T) {
@@ -70,4 +72,19 @@ func TestAdmin(t *testing.T) {
 	if a.do("POST", "/admin/v1/log-level/TRACE", "").is(200, "OK"); level.Level() != slog.LevelDebug {
 		t.Errorf("level %v after TRACE", level)
 	}
+}
+
+func TestAddedPeerIsRedialed(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, wakuNode(), Options{}), start(t, wakuNode(), Options{})
+	a.connect(b)
+	a.connect(b, shard0)
+	first := a.node.Host().Network().ConnsToPeer(b.node.ID())[0]
+	if err := first.Close(); err != nil {
+		t.Fatal(err)
+	}
+	p2ptest.Poll(t, "a new connection", func() bool {
+		conns := a.node.Host().Network().ConnsToPeer(b.node.ID())
+		return len(conns) > 0 && conns[0] != first
+	})
 }

@@ -75,7 +75,7 @@ func TestServicesWithoutRelay(t *testing.T) {
 	server.get("/metrics").has(200, `msgpath_store_requests_total{status="200"} 1`, "msgpath_archive_", "msgpath_filter_subscribers 1")
 }
 
-// The node never redials a peer of POST /admin/v1/peers, so here only a request can.
+// A light client never redials a peer of POST /admin/v1/peers, so here only a request can.
 func TestRequestDialsItsServer(t *testing.T) {
 	t.Parallel()
 	o := wakuNode()

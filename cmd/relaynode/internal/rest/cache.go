@@ -19,12 +19,16 @@ type received struct {
 	topic   string
 	message *pb.WakuMessage // shared and read-only
 	size    int             // encoded
+	stale   bool            // from before its content topic was subscribed again; only its pubsub topic selects it
 }
 
 // A selector names the messages of one pubsub topic or of one content topic. The other is "".
 type selector struct{ pubsub, content string }
 
 func (m received) selectors() [2]selector {
+	if m.stale {
+		return [2]selector{{pubsub: m.topic}}
+	}
 	return [2]selector{{pubsub: m.topic}, {content: m.message.GetContentTopic()}}
 }
 
@@ -61,6 +65,15 @@ func (c *cache) unwatch(s selector) {
 	defer c.mu.Unlock()
 	delete(c.watched, s)
 	c.messages = slices.DeleteFunc(c.messages, func(m received) bool { return !c.wants(m) })
+}
+
+// restart keeps the present messages of a content topic out of its polls.
+func (c *cache) restart(contentTopic string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, m := range c.messages {
+		c.messages[i].stale = m.stale || m.message.GetContentTopic() == contentTopic
+	}
 }
 
 // setJoined says whether to keep all messages of a pubsub topic, for polls by content topic.

@@ -124,6 +124,9 @@ func (s *Server) join(topics map[selector]string) error {
 		return errorf(http.StatusBadRequest, "that would be %d subscriptions: want at most %d", total, maxSubscriptions)
 	}
 	for topic, pubsub := range topics {
+		if s.unsubscribed.Contains(topic) { // its shard may have stayed, and the cache with it
+			s.relayed.restart(topic.content)
+		}
 		added := s.relayed.watch(topic)
 		if err := s.node.Join(pubsub); err != nil && !errors.Is(err, relay.ErrJoined) {
 			if added {

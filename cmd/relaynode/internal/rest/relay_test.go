@@ -182,10 +182,12 @@ func TestNoSuccessIfTheLastPeerLeavesDuringAPublish(t *testing.T) {
 	}}
 	a = start(t, o, Options{})
 	a.connect(b, "chat")
-	a.do("POST", MessagesPath, `{"message":`+hello+`}`).has(412, "new timestamp")
-	a.connect(start(t, plainNode("chat"), Options{}), "chat")
-	a.do("POST", MessagesPath, `{"message":`+hello+`}`).has(412, "new timestamp")
-	a.do("POST", MessagesPath, `{"message":`+text("hello", "t", 0)+`}`).has(200)
+	a.do("POST", MessagesPath, `{"message":`+hello+`}`).has(412, "has just left")
+	next := start(t, plainNode("chat"), Options{})
+	stream := next.open("")
+	a.connect(next, "chat")
+	a.do("POST", MessagesPath, `{"message":`+hello+`}`).has(200)
+	stream.skip(1)
 }
 
 func TestClockNeverRepeats(t *testing.T) {
@@ -248,7 +250,11 @@ func TestPollFindsEveryContentTopicOfARelayedShard(t *testing.T) {
 	// Shard 0 is configured, and stays.
 	poll := "/relay/v1/auto/messages/" + url.PathEscape(onShard0)
 	a.do("DELETE", "/relay/v1/auto/subscriptions", `["`+onShard0+`"]`).is(200, "OK")
+	stream = a.open("")
+	a.do("POST", relayPath(shard0), text("meanwhile", onShard0, 7)).is(200, "OK")
+	stream.skip(1)
 	a.get(poll).has(404)
 	a.do("POST", "/relay/v1/auto/subscriptions", `["`+onShard0+`"]`).is(200, "OK")
 	a.get(poll).is(200, `[]`)
+	a.get(relayPath(shard0)).has(200, `"timestamp":7`)
 }

@@ -51,6 +51,8 @@ type Server struct {
 	filters         *filterClient
 	joining         sync.Mutex // orders changes of the relay's topics
 	static          sync.Map   // of peer.ID to peer.AddrInfo: configured, or added by a request
+	configured      []peer.ID
+	redials         redials
 }
 
 // New returns a Server for a new node with options o. It starts nothing.
@@ -70,6 +72,7 @@ func New(o node.Options, api Options) (*Server, error) {
 		relayed:    newCache(capacity),
 		pushed:     newCache(capacity),
 		feeds:      feeds{room: cmp.Or(api.streamBytes, streamBytes), open: make(map[*feed]bool)},
+		redials:    redials{cancels: make(map[peer.ID]context.CancelFunc)},
 	}
 	s.filters = newFilterClient(s)
 	s.attach(&o)
@@ -86,6 +89,7 @@ func New(o node.Options, api Options) (*Server, error) {
 	for _, address := range o.Peers {
 		if p, err := peer.AddrInfoFromString(address); err == nil { // the node has checked it
 			s.addStatic(*p)
+			s.configured = append(s.configured, p.ID)
 		}
 	}
 	s.mux, s.status = s.newMux(), s.node.Handler()
@@ -143,6 +147,7 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		<-ctx.Done()
 		s.stopping.Store(true)
+		s.redials.stop()
 	})
 	err := s.node.Run(ctx)
 	cancel()

@@ -51,8 +51,9 @@ func (s *Server) servers(p protocol.ID, topic string) []peer.ID {
 	return peers
 }
 
-// addStatic notes a peer that the operator chose. Its former addresses stay, up to a bound.
-func (s *Server) addStatic(p peer.AddrInfo) {
+// addStatic notes a peer that the operator chose. Its former addresses stay, up to a bound, and
+// are in the result.
+func (s *Server) addStatic(p peer.AddrInfo) peer.AddrInfo {
 	const maxAddrs = 16
 	if known, ok := s.static.Load(p.ID); ok {
 		for _, a := range known.(peer.AddrInfo).Addrs {
@@ -62,6 +63,7 @@ func (s *Server) addStatic(p peer.AddrInfo) {
 		}
 	}
 	s.static.Store(p.ID, p)
+	return p
 }
 
 // candidates yields the servers for a request: the connected ones, and then the peers that the
