@@ -111,7 +111,7 @@ func TestQueryCostsItsPage(t *testing.T) {
 }
 
 func BenchmarkTopics(b *testing.B) {
-	topictest.Benchmark(b, opened(b, Options{}, postgrestest.Database(b)))
+	topictest.Benchmark(b, func() archive.Backend { return opened(b, Options{}, postgrestest.Database(b)) })
 }
 
 // PgBouncer, with its default settings but for the mode, refuses most startup parameters.

@@ -3,9 +3,11 @@ package topictest
 import (
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/message"
@@ -104,20 +106,29 @@ func RequireCostOfPage(t *testing.T, b archive.Backend, pages func(archive.Selec
 	}
 }
 
-// Benchmark measures each selection at 100,000 and at 1,000,000 rows.
-func Benchmark(b *testing.B, backend archive.Backend) {
-	filled := 0
-	for _, rows := range []int{100_000, 1_000_000} {
-		Fill(b, filled, rows, backend)
-		filled = rows
-		for name, s := range Selections() {
-			b.Run(fmt.Sprintf("%s/rows=%d", name, rows), func(b *testing.B) {
-				for b.Loop() {
-					if _, err := backend.Select(b.Context(), s); err != nil {
+// Benchmark fills one backend with 100,000 rows and one with 1,000,000. Each selection alternates between
+// them, so that drift in machine load cancels out of the ratio of their times.
+func Benchmark(b *testing.B, open func() archive.Backend) {
+	backends := [...]archive.Backend{open(), open()}
+	Fill(b, 0, 100_000, backends[:]...)
+	Fill(b, 100_000, 1_000_000, backends[1])
+	selections := Selections()
+	for _, name := range slices.Sorted(maps.Keys(selections)) {
+		b.Run(name, func(b *testing.B) {
+			var took [len(backends)]time.Duration
+			for b.Loop() {
+				for i, backend := range backends {
+					start := time.Now()
+					if _, err := backend.Select(b.Context(), selections[name]); err != nil {
 						b.Fatal(err)
 					}
+					took[i] += time.Since(start)
 				}
-			})
-		}
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(float64(took[0])/float64(b.N), "ns/100k")
+			b.ReportMetric(float64(took[1])/float64(b.N), "ns/1M")
+			b.ReportMetric(float64(took[1])/float64(took[0]), "ratio")
+		})
 	}
 }
