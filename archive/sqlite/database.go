@@ -44,6 +44,9 @@ type Database struct {
 	lost         int          // rows that recover deleted
 	stored       atomic.Int64 // bytes of all messages, without the changes of other processes since open
 
+	uncounted  atomic.Int64 // bytes of a new index that Size leaves out, see phaseInIndex
+	entryBytes int64        // what each deleted row takes from uncounted
+
 	checkpoints atomic.Int64 // counts the beginning and the end of each
 	markedAt    int64        // checkpoints at the last advanceMark; belongs to whoever holds the writer
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/pressly/goose/v3"
+
+	"github.com/msgpath/msgpath/archive"
 )
 
 // The schema versions that Open accepts.
@@ -97,6 +99,7 @@ func (d *Database) migrate(ctx context.Context, target int64) (version int64, er
 func (d *Database) addIndexes(ctx context.Context, from int64) error {
 	start := time.Now()
 	d.options.Logger.Info("archive builds its index by content topic", "from", from, "to", latestSchema)
+	before, sizeErr := d.size(ctx)
 	_, err := d.migrate(ctx, latestSchema)
 	if isCorrupt(err) {
 		if err = d.dropUnindexable(ctx); err == nil {
@@ -110,5 +113,23 @@ func (d *Database) addIndexes(ctx context.Context, from int64) error {
 		return fmt.Errorf("migrate from version %d: %w", from, withRemedy(err))
 	}
 	d.options.Logger.Info("archive has built its index by content topic", "took", time.Since(start))
+	if after, err := d.size(ctx); err == nil && sizeErr == nil {
+		d.phaseInIndex(before, after)
+	}
 	return nil
+}
+
+// phaseInIndex keeps the retention from deleting many messages at once for an index that has taken the
+// archive over Options.RetainBytes. That would free little of the disk, since the file does not shrink. Size
+// leaves out the index entries of as many rows as there are now, and of one fewer with each deletion.
+func (d *Database) phaseInIndex(before, after archive.Size) {
+	index := after.Bytes - before.Bytes
+	if limit := d.options.RetainBytes; limit == 0 || after.Bytes <= limit || index <= 0 || after.Messages == 0 {
+		return
+	}
+	d.entryBytes = (index + after.Messages - 1) / after.Messages
+	d.uncounted.Store(index)
+	d.options.Logger.Warn("archive exceeds its size limit with the new index, and will hold fewer messages: raise the limit by index_bytes to keep as many. "+
+		"Until the next start the index is counted gradually, as new messages replace old ones",
+		"limit", d.options.RetainBytes, "index_bytes", index)
 }

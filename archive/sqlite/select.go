@@ -380,9 +380,10 @@ func (s *selects) close() (err error) {
 }
 
 // sizeSQL adds up the segments. For the rows, segment 0, it takes the used pages of the file if these
-// are more than 1 MiB more: rows of 600 to 4000 bytes leave up to half of a page unused.
+// are more than 1 MiB more: rows of 600 to 4000 bytes leave up to half of a page unused. Its
+// argument is Database.uncounted.
 const sizeSQL = `SELECT ifnull(sum(messages), 0), ifnull(sum(bytes) FILTER (WHERE number > 0), 0)
-	+ max(ifnull(sum(bytes) FILTER (WHERE number = 0), 0), (page_count - freelist_count) * page_size - 1048576)
+	+ max(ifnull(sum(bytes) FILTER (WHERE number = 0), 0), (page_count - freelist_count) * page_size - 1048576 - ?)
 	FROM pragma_page_count, pragma_freelist_count, pragma_page_size LEFT JOIN segments`
 
 // Size implements archive.Backend. It reads as many rows as there are segments.
@@ -391,9 +392,13 @@ func (d *Database) Size(ctx context.Context) (size archive.Size, err error) {
 		return size, fmt.Errorf("sqlite: size: %w", err)
 	}
 	defer d.mu.RUnlock()
-	err = d.upkeep.QueryRowContext(ctx, sizeSQL).Scan(&size.Messages, &size.Bytes)
-	if err != nil {
+	if size, err = d.size(ctx); err != nil {
 		return archive.Size{}, fmt.Errorf("sqlite: size: %w", err)
 	}
 	return size, nil
+}
+
+func (d *Database) size(ctx context.Context) (size archive.Size, err error) {
+	err = d.upkeep.QueryRowContext(ctx, sizeSQL, max(d.uncounted.Load(), 0)).Scan(&size.Messages, &size.Bytes)
+	return size, err
 }

@@ -2,7 +2,10 @@ package sqlite
 
 import (
 	"bytes"
+	"errors"
+	"log/slog"
 	"os"
+	"strings"
 	"testing"
 
 	"modernc.org/sqlite"
@@ -40,12 +43,14 @@ func TestQueryCostsItsPage(t *testing.T) {
 }
 
 func BenchmarkTopics(b *testing.B) {
-	d, err := Open(b.Context(), b.TempDir()+"/archive.db")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer func() { _ = d.Close() }()
-	topictest.Benchmark(b, d)
+	topictest.Benchmark(b, func() archive.Backend {
+		d, err := Open(b.Context(), b.TempDir()+"/archive.db")
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(func() { _ = d.Close() })
+		return d
+	})
 }
 
 // No row is missed or repeated where two steps meet, also among equal timestamps.
@@ -64,6 +69,44 @@ func TestSearchInSteps(t *testing.T) {
 				topictest.RequireSame(t, d, model, s)
 			}
 		}
+	}
+}
+
+// The migration that adds the index costs a full archive no message at once. By the time that new
+// messages have replaced the old ones, the index is counted whole.
+func TestIndexOfFullArchive(t *testing.T) {
+	single(t)
+	t.Parallel()
+	const messages = 4000
+	fill := func(d *Database, from int) (rows []archive.Row) {
+		for i := from; i < from+messages; i++ {
+			row := archivetest.Numbered(uint64(i), int64(i), 8)
+			row.Message.ContentTopic = strings.Repeat("long", 200) // so that few rows make a large index
+			rows = append(rows, row)
+		}
+		mustInsert(t, d, rows)
+		return rows
+	}
+	file := newName(t)
+	d := openFile(t, Options{}, file)
+	old := fill(d, 0)
+	must(t, d.Close())
+	asEarlierRelease(t, file, "DROP INDEX messages_by_topics; DELETE FROM goose_db_version WHERE version_id = 6")()
+	d = openFile(t, Options{ReadOnly: true}, file)
+	full, err := d.Size(t.Context())
+	must(t, errors.Join(err, d.Close()))
+
+	var log strings.Builder
+	d = openFile(t, Options{RetainBytes: full.Bytes, Logger: slog.New(slog.NewTextHandler(&log, nil))}, file)
+	if size, err := d.Size(t.Context()); err != nil || size != full || !strings.Contains(log.String(), "raise the limit") {
+		t.Errorf("%+v, %v, want %+v and a warning in\n%s", size, err, full, &log)
+	}
+	fill(d, messages)
+	mustDelete(t, d, old)
+	got, err := d.Size(t.Context())
+	must(t, errors.Join(err, d.Close()))
+	if want, err := openFile(t, Options{}, file).Size(t.Context()); err != nil || got != want || got.Bytes <= full.Bytes {
+		t.Errorf("with new messages %+v, after a restart %+v, %v; without the index it was %+v", got, want, err, full)
 	}
 }
 
