@@ -20,22 +20,29 @@ var siteRetain = counters.NewSite("archive.retain")
 
 // Memory is a Backend in Go memory. It keeps messages without copying them, and so also the
 // received buffers that they are slices of. A message that needs less than half of a large
-// buffer is copied.
+// buffer is copied. A query scans a snapshot, so that no insert waits for it.
 type Memory struct {
-	mu     sync.RWMutex
-	closed bool
-	rows   map[message.Hash]Row
-	keys   *btree.BTreeG[message.Key] // of rows
-	bytes  int64                      // of rows
+	mu         sync.Mutex
+	closed     bool
+	rows       *btree.BTreeG[heldRow]
+	timestamps map[message.Hash]int64 // of rows
+	bytes      int64                  // of rows
+}
+
+// heldRow is a row of a Memory.
+type heldRow struct {
+	key     message.Key
+	topic   string
+	message *pb.WakuMessage
+}
+
+func newHeldRows() *btree.BTreeG[heldRow] {
+	return btree.NewBTreeGOptions(func(a, b heldRow) bool { return a.key.Compare(b.key) < 0 }, btree.Options{NoLocks: true})
 }
 
 // NewMemory returns an empty Memory.
 func NewMemory() *Memory {
-	less := func(a, b message.Key) bool { return a.Compare(b) < 0 }
-	return &Memory{
-		rows: make(map[message.Hash]Row),
-		keys: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}),
-	}
+	return &Memory{rows: newHeldRows(), timestamps: make(map[message.Hash]int64)}
 }
 
 // use returns an error if b is closed or ctx has ended. The caller holds mu.
@@ -55,63 +62,74 @@ func (b *Memory) Insert(ctx context.Context, rows []Row) ([]bool, error) {
 	}
 	fresh := make([]bool, len(rows))
 	for i, row := range rows {
-		if _, ok := b.rows[row.Key.Hash]; !ok {
+		if _, ok := b.timestamps[row.Key.Hash]; !ok {
 			fresh[i] = true
-			b.rows[row.Key.Hash] = row.retained()
-			b.keys.Set(row.Key)
+			b.timestamps[row.Key.Hash] = row.Key.Timestamp
+			b.rows.Set(row.retained())
 			b.bytes += SizeOf(row.Topic, row.Message)
 		}
 	}
 	return fresh, nil
 }
 
-// Select implements Backend.
-func (b *Memory) Select(ctx context.Context, s Selection) ([]Row, error) {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
+// candidates returns a tree of the caller's own with the rows that have these hashes, or with all rows if
+// there is no hash. That one shares its nodes with b.rows, until an insert or a deletion copies them.
+func (b *Memory) candidates(ctx context.Context, hashes []message.Hash) (*btree.BTreeG[heldRow], error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if err := b.use(ctx); err != nil {
-		return nil, fmt.Errorf("archive: memory: select: %w", err)
+		return nil, err
 	}
-	var found []Row
-	visit := func(k message.Key) (more bool) {
-		row := b.rows[k.Hash]
-		if (s.After == nil || k.Compare(*s.After) > 0) && (s.Before == nil || k.Compare(*s.Before) < 0) &&
-			(s.Topic == "" || row.Topic == s.Topic) &&
-			(len(s.ContentTopics) == 0 || slices.Contains(s.ContentTopics, row.Message.GetContentTopic())) {
-			selected := Row{Key: k}
+	if len(hashes) == 0 {
+		return b.rows.Copy(), nil
+	}
+	rows := newHeldRows()
+	for _, h := range hashes {
+		if row, ok := b.rows.Get(heldRow{key: message.Key{Timestamp: b.timestamps[h], Hash: h}}); ok {
+			rows.Set(row)
+		}
+	}
+	return rows, nil
+}
+
+// Select implements Backend.
+func (b *Memory) Select(ctx context.Context, s Selection) (found []Row, err error) {
+	rows, err := b.candidates(ctx, s.Hashes)
+	visited := 0
+	visit := func(row heldRow) (more bool) {
+		if visited++; visited%1024 == 0 {
+			err = ctx.Err()
+		}
+		early, late := s.After != nil && row.key.Compare(*s.After) <= 0, s.Before != nil && row.key.Compare(*s.Before) >= 0
+		if err != nil || early && s.Descending || late && !s.Descending {
+			return false
+		}
+		if !early && !late && (s.Topic == "" || row.topic == s.Topic) &&
+			(len(s.ContentTopics) == 0 || slices.Contains(s.ContentTopics, row.message.GetContentTopic())) {
+			selected := Row{Key: row.key}
 			if s.Data {
-				selected = row
+				selected.Topic, selected.Message = row.topic, row.message
 			}
 			if s.Sizes {
-				selected.Size = SizeOf(row.Topic, row.Message)
+				selected.Size = SizeOf(row.topic, row.message)
 			}
 			found = append(found, selected)
 		}
 		return len(found) < s.Limit
 	}
 	switch {
-	case len(s.Hashes) > 0:
-		var keys []message.Key
-		for _, h := range s.Hashes {
-			if row, ok := b.rows[h]; ok {
-				keys = append(keys, row.Key)
-			}
-		}
-		slices.SortFunc(keys, message.Key.Compare)
-		keys = slices.Compact(keys)
-		if s.Descending {
-			slices.Reverse(keys)
-		}
-		for i := 0; i < len(keys) && visit(keys[i]); i++ {
-		}
+	case err != nil:
 	case s.Descending && s.Before != nil:
-		b.keys.Descend(*s.Before, visit)
+		rows.Descend(heldRow{key: *s.Before}, visit)
 	case s.Descending:
-		b.keys.Reverse(visit)
+		rows.Reverse(visit)
 	case s.After != nil:
-		b.keys.Ascend(*s.After, visit)
+		rows.Ascend(heldRow{key: *s.After}, visit)
 	default:
-		b.keys.Scan(visit)
+		rows.Scan(visit)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("archive: memory: select: %w", err)
 	}
 	return found, nil
 }
@@ -124,10 +142,9 @@ func (b *Memory) Delete(ctx context.Context, keys []message.Key) error {
 		return fmt.Errorf("archive: memory: delete: %w", err)
 	}
 	for _, k := range keys {
-		if row, ok := b.rows[k.Hash]; ok && row.Key == k {
-			delete(b.rows, k.Hash)
-			b.keys.Delete(k)
-			b.bytes -= SizeOf(row.Topic, row.Message)
+		if row, ok := b.rows.Delete(heldRow{key: k}); ok {
+			delete(b.timestamps, k.Hash)
+			b.bytes -= SizeOf(row.topic, row.message)
 		}
 	}
 	return nil
@@ -135,12 +152,12 @@ func (b *Memory) Delete(ctx context.Context, keys []message.Key) error {
 
 // Size implements Backend.
 func (b *Memory) Size(ctx context.Context) (Size, error) {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if err := b.use(ctx); err != nil {
 		return Size{}, fmt.Errorf("archive: memory: size: %w", err)
 	}
-	return Size{Messages: int64(len(b.rows)), Bytes: b.bytes}, nil
+	return Size{Messages: int64(b.rows.Len()), Bytes: b.bytes}, nil
 }
 
 // Fsync implements Fsyncer. It does nothing: there is no disk.
@@ -150,7 +167,7 @@ func (b *Memory) Fsync(context.Context) error { return nil }
 func (b *Memory) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.closed, b.rows, b.keys = true, nil, nil
+	b.closed, b.rows, b.timestamps = true, nil, nil
 	return nil
 }
 
@@ -160,7 +177,7 @@ const smallBuffer = 1024
 
 // retained returns r without unknown fields, and with copies of its bytes if these would
 // keep a buffer that is mostly unused.
-func (r Row) retained() Row {
+func (r Row) retained() heldRow {
 	m := r.Message
 	switch {
 	case r.wasteful(len(m.GetPayload()) + len(m.GetContentTopic()) + len(m.GetMeta()) + len(m.GetRateLimitProof())):
@@ -172,7 +189,7 @@ func (r Row) retained() Row {
 	case len(m.ProtoReflect().GetUnknown()) > 0:
 		m = known(m)
 	}
-	return Row{Key: r.Key, Topic: r.Topic, Message: m}
+	return heldRow{r.Key, r.Topic, m}
 }
 
 // wasteful reports whether so many kept bytes are less than half of a large buffer.

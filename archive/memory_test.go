@@ -2,6 +2,7 @@ package archive_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"unsafe"
@@ -18,6 +19,34 @@ import (
 
 func TestMemory(t *testing.T) {
 	archivetest.Exercise(t, func(*testing.T) archive.Backend { return archive.NewMemory() })
+}
+
+// watchedContext calls look whenever it is asked for its error.
+type watchedContext struct {
+	context.Context
+	look func()
+}
+
+func (c watchedContext) Err() error { c.look(); return nil }
+
+// Rows are inserted and deleted in the middle of a scan, which sees none of that.
+func TestMemoryChangesDuringQuery(t *testing.T) {
+	const n = 2000
+	b, rows := archive.NewMemory(), make([]archive.Row, n+1)
+	for i := range rows {
+		rows[i] = archivetest.Numbered(uint64(i), int64(i), 8)
+	}
+	_, changeErr := b.Insert(t.Context(), rows[:n])
+	looks := 0
+	found, err := b.Select(watchedContext{t.Context(), func() {
+		if looks++; looks == 2 { // the first is before the scan
+			_, insertErr := b.Insert(t.Context(), rows[n:])
+			changeErr = errors.Join(changeErr, insertErr, b.Delete(t.Context(), []message.Key{rows[n-1].Key}))
+		}
+	}}, archive.Selection{Limit: 2 * n})
+	if err != nil || changeErr != nil || looks < 2 || len(found) != n || found[n-1].Key != rows[n-1].Key {
+		t.Errorf("%d rows after %d looks at the context, want the first %d; %v, %v", len(found), looks, n, err, changeErr)
+	}
 }
 
 // A small payload in a large buffer is copied, so that the buffer can go; a large

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -11,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/storesync"
 )
 
 // markedReads notes for each read whether it may pass the queries of clients.
@@ -24,8 +26,8 @@ func (b *markedReads) Select(ctx context.Context, s archive.Selection) ([]archiv
 	return b.Backend.Select(ctx, s)
 }
 
-// The check of a duplicate runs on the goroutine that commits.
-func TestCollisionCheckWaitsForNoQuery(t *testing.T) {
+// The check of a duplicate and the search for lost messages run on the goroutine that commits.
+func TestCommitsWaitForNoQuery(t *testing.T) {
 	backend := &markedReads{Backend: archive.NewMemory()}
 	var n Node
 	var err error
@@ -40,7 +42,10 @@ func TestCollisionCheckWaitsForNoQuery(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = n.relayError(env, archive.ErrDuplicate)
-	if len(backend.marks) != 1 || !backend.marks[0] {
-		t.Errorf("reads are marked %v, want one with the mark", backend.marks)
+	n.set = new(storesync.Set)
+	n.keeper = &setKeeper{set: n.set, archive: n.archive}
+	n.forgetLost()
+	if !slices.Equal(backend.marks, []bool{true, true}) {
+		t.Errorf("reads are marked %v, want two with the mark", backend.marks)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/storesync"
 )
@@ -177,7 +178,8 @@ func (n *Node) forgetLost() {
 	if n.set == nil {
 		return
 	}
-	if err := n.keeper.readKeys(context.Background(), func(message.Key) {}); err != nil {
+	ctx := upkeep.Mark(context.Background()) // the next commit waits for these reads
+	if err := n.keeper.readKeys(ctx, func(message.Key) {}); err != nil {
 		n.logger.Error("archive cannot be compared with the sync set", "error", err)
 	}
 }

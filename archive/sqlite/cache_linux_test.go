@@ -78,7 +78,7 @@ func TestOpenReadsTheLogFromTheDisk(t *testing.T) {
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	reader := beginReader(t, d) // or Open would empty the log, and write its beginning anew
+	reader := beginReader(t, d) // or Open would empty the log, and rewrite its beginning
 	defer func() { _ = reader.Rollback() }()
 	for i := range 2 { // the second has the latest of all pages that Open reads
 		var rows []archive.Row

@@ -131,7 +131,7 @@ const recountSQL = `UPDATE segments SET messages = ifnull(n, 0), bytes = ifnull(
 	USING (number) WHERE segments.number = s.number`
 
 // deleteDamaged deletes rows that delete did not find by their keys, or could not read or count. If need be it
-// makes the indexes anew, for which inserts wait: a second for each million rows or so.
+// rebuilds the indexes, for which inserts wait: a second for each million rows or so.
 func (d *Database) deleteDamaged(ctx context.Context, keys []message.Key) error {
 	if err := d.useSynced(ctx); err != nil {
 		return fmt.Errorf("sqlite: delete corrupt rows: %w", err)
@@ -148,7 +148,7 @@ func (d *Database) deleteDamaged(ctx context.Context, keys []message.Key) error 
 		return fmt.Errorf("sqlite: delete corrupt rows: %w", err)
 	}
 	if reindexed {
-		d.options.Logger.Warn("archive made its indexes anew, since the disk had damaged them or a row")
+		d.options.Logger.Warn("archive rebuilt its indexes, since the disk had damaged them or a row")
 		d.options.Reopened() // rows may have had other keys than the indexes said
 	}
 	return nil
@@ -177,7 +177,7 @@ func (d *Database) deleteUnread(ctx context.Context, keys []message.Key) (reinde
 	}
 	missing, err := remove()
 
-	// 2. If an index does not agree with the rows, make all anew. Then each row is found by the key that
+	// 2. If an index does not agree with the rows, rebuild all. Then each row is found by the key that
 	// it has, unless that is none.
 	if isCorrupt(err) || err == nil && missing > 0 {
 		reindexed = true

@@ -297,8 +297,8 @@ func (d *Database) run(next job, segment int64) {
 }
 
 // Checkpoint fsyncs all payloads and moves the write-ahead log into the file, as Close
-// does. To empty the log it lets the running queries end first; inserts go on meanwhile. It does
-// nothing for a database in memory.
+// does. It waits for no query: the part of the log that a running one reads is fsynced, and is moved
+// when that has ended. It does nothing for a database in memory.
 func (d *Database) Checkpoint(ctx context.Context) error {
 	if err := d.useSynced(ctx); err != nil {
 		return fmt.Errorf("sqlite: checkpoint: %w", err)
@@ -316,16 +316,18 @@ func (d *Database) flushAll(ctx context.Context) error {
 	if d.dir == nil {
 		return nil
 	}
-	if err := d.queries.exclude(ctx); err != nil { // SQLite would wait for them with the write lock
-		return err
-	}
-	defer d.queries.admit()
 	f := &d.flusher
 	f.mu.Lock()
 	f.idle()
 	f.start(checkpoint)
 	f.mu.Unlock()
-	err := d.flush(ctx, "TRUNCATE")
+	var err error
+	if d.queries.running.TryAcquire(readers) { // TRUNCATE would wait for them with the write lock
+		err = d.flush(ctx, "TRUNCATE")
+		d.queries.running.Release(readers)
+	} else if err = d.flush(ctx, "PASSIVE"); err == nil {
+		d.checkpointAfterQueries()
+	}
 	f.finish(err)
 	if err != nil {
 		d.startTimer()

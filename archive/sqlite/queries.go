@@ -43,13 +43,10 @@ func (g *gate) leave() {
 	<-g.turns
 }
 
-// exclude keeps new statements out and waits for the running ones. The caller calls admit unless it fails.
-func (g *gate) exclude(ctx context.Context) error {
-	err := g.running.Acquire(ctx, readers)
-	if err == nil {
-		g.excluded.Store(true)
-	}
-	return err
+// exclude keeps new statements out until admit, and waits for the running ones.
+func (g *gate) exclude() {
+	_ = g.running.Acquire(context.Background(), readers) // fails only with its context
+	g.excluded.Store(true)
 }
 
 func (g *gate) admit() {
@@ -90,7 +87,7 @@ func (d *Database) checkpointAfterQueries() {
 	}
 	go func() {
 		defer d.queries.wanted.Store(false)
-		_ = d.queries.exclude(context.Background()) // fails only with its context
+		d.queries.exclude()
 		defer d.queries.admit()
 		if done := d.flusher.startNext(checkpoint); done != nil {
 			go d.run(checkpoint, 0) // after done it may open the file again, which waits for the queries

@@ -108,19 +108,21 @@ func TestLogBesideOverlappingQueries(t *testing.T) {
 	}
 }
 
-// Checkpoint has to outlast the running queries, but must not hold the write lock meanwhile.
-func TestInsertBesideCheckpointAndQuery(t *testing.T) {
+// Checkpoint returns beside a query that never ends, and the rest of the log is moved after the query.
+func TestCheckpointBesideQuery(t *testing.T) {
+	t.Parallel()
 	d := openFile(t, Options{}, newName(t))
-	end, done := holdQuery(t, d), make(chan error, 1)
-	go func() { done <- d.Checkpoint(t.Context()) }()
-	for len(done) == 0 && d.queries.running.TryAcquire(1) { // until it waits
-		d.queries.running.Release(1)
+	must(t, d.Checkpoint(t.Context()))
+	end, empty := holdQuery(t, d), onDisk(t, d.file)
+	mustInsert(t, d, []archive.Row{archivetest.Numbered(1, 1, InlineBytes-1)}) // needs a new page
+	must(t, d.Checkpoint(t.Context()))
+	must(t, d.Fsync(t.Context()))
+	for end(); d.queries.wanted.Load(); {
 		runtime.Gosched()
 	}
-	mustInsert(t, d, placed(3))
-	must(t, d.Fsync(t.Context()))
-	end()
-	must(t, <-done)
+	if size := onDisk(t, d.file); size <= empty {
+		t.Errorf("the file has %d bytes, as without the row", size)
+	}
 }
 
 // With a retention by count or age, the files shrink and grow with the messages that are kept.

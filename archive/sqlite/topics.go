@@ -41,7 +41,7 @@ func topicsCondition(s archive.Selection) (condition string, args []any) {
 }
 
 // dropUnindexable deletes the rows whose topics SQLite cannot read. Such a row can neither enter
-// messages_by_topics nor be deleted from it, so that index, if it exists, is made anew.
+// messages_by_topics nor be deleted from it, so that index, if it exists, is rebuilt.
 func (d *Database) dropUnindexable(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx) // see statements
 	rowids, err := unindexable(ctx, d.upkeep)

@@ -9,7 +9,7 @@
 // not sent again, and is answered with 200: clients push one message through several servers.
 //
 // The message's bytes are relayed as they came. The node decodes and hashes them once, in the Envelope
-// that its archive and filter get too. Only a message without a timestamp is encoded anew, with the
+// that its archive and filter get too. Only a message without a timestamp is encoded again, with the
 // present time.
 //
 // # Limits
