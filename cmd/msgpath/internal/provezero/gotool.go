@@ -46,10 +46,13 @@ func (g goTool) env(b build) []string {
 	return env
 }
 
-// flags returns the flags of b for the go command. Paths are trimmed in all calls, so
-// that the code that one call compiled serves the others.
+// flags returns the flags of b for the go command. A build for the host finds its dependencies in
+// the cache of ordinary builds, and one for an architecture in that of release builds.
 func (g goTool) flags(b build) []string {
-	flags := []string{"-trimpath", "-buildvcs=false", "-tags=" + b.tags}
+	flags := []string{"-buildvcs=false", "-tags=" + b.tags}
+	if b.arch != "" {
+		flags = append(flags, "-trimpath")
+	}
 	if g.modfile != "" {
 		flags = append(flags, "-modfile="+g.modfile)
 	}
