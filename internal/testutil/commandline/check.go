@@ -17,6 +17,14 @@ import (
 // MSGPATH_RECORD_RELEASE names a release, it first records the grammars as that release's.
 func Check(t *testing.T, program string, parse func(args []string) error, grammars ...*kong.Kong) {
 	t.Helper()
+	results := make(map[string]error) // releases share most lines, and a parser takes 20 ms to build
+	once := func(args []string) error {
+		line := strings.Join(args, " ")
+		if _, parsed := results[line]; !parsed {
+			results[line] = parse(args)
+		}
+		return results[line]
+	}
 	for _, release := range releases.All() {
 		file := filepath.Join("testdata", "released", release+".txt")
 		if release == os.Getenv("MSGPATH_RECORD_RELEASE") {
@@ -24,7 +32,7 @@ func Check(t *testing.T, program string, parse func(args []string) error, gramma
 				t.Fatal(err)
 			}
 		}
-		if err := replay(file, parse); err != nil {
+		if err := replay(file, once); err != nil {
 			t.Errorf("command lines of release %s:\n%v", release, err)
 		}
 	}
