@@ -56,7 +56,7 @@ test: need-go need-gcc ## run the quick tests, some with the race detector
 test-json:
 	@.ci/test
 
-# The goals of make check. .ci/check decides which of them run at the same time.
+# The goals of make check, to which also=GOAL adds one. .ci/check decides which of them run at the same time.
 checks := test static vet prove-zero counts crash drivers test-nats fuzz selftest
 
 # With LONG= the storage fault proofs take only the samples that make test takes, and slow tests
@@ -69,7 +69,7 @@ check: export MSGPATH_SLOW_TESTS := 1
 check: export MSGPATH_LONG_TESTS := $(LONG)
 check: export MSGPATH_COMPAT_TESTS := 1
 check: need-go ## run the tests, slow ones and long proofs included, with the linters and gates
-	@.ci/check $(checks)
+	@.ci/check $(checks) $(also)
 
 # Few files depend on the tag crashpoints, so its build is checked only where they are.
 .PHONY: static

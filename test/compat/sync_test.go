@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/releases"
 )
 
@@ -79,7 +80,7 @@ func buildProgram(t *testing.T, dir, pkg string) (program string) {
 	t.Helper()
 	program = filepath.Join(t.TempDir(), "program")
 	cmd := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", program, pkg)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=", testutil.FastCompiler)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build %s in %s: %v\n%s", pkg, dir, err, out)
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 const (
@@ -88,7 +90,7 @@ func newUser(t *testing.T) shell {
 		"CHECKOUT="+t.TempDir(), "XDG_CACHE_HOME="+t.TempDir(), "GOBIN="+bin, "PATH="+bin+":"+os.Getenv("PATH"),
 		"GOMODCACHE="+t.TempDir(), "GOCACHE="+ours.run(t, "go env GOCACHE"),
 		"GOPROXY=file://"+ours.run(t, "go env GOMODCACHE")+"/cache/download,"+ours.run(t, "go env GOPROXY"),
-		"GOFLAGS=-modcacherw -trimpath", "CGO_ENABLED=0",
+		"GOFLAGS=-modcacherw -trimpath", "CGO_ENABLED=0", testutil.FastCompiler,
 		"GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1", "GIT_ALLOW_PROTOCOL=file",
 		"GIT_AUTHOR_NAME=test", "GIT_AUTHOR_EMAIL=test@example.org", "GIT_COMMITTER_NAME=test", "GIT_COMMITTER_EMAIL=test@example.org",
 	)

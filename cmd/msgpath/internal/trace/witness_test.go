@@ -27,7 +27,7 @@ func TestWitness(t *testing.T) {
 	}
 	dir := t.TempDir()
 	program := filepath.Join(dir, "msgpath")
-	o := Options{Stdout: t.Output(), Stderr: t.Output()}
+	o := Options{Env: []string{testutil.FastCompiler}, Stdout: t.Output(), Stderr: t.Output()}
 	if code, err := Go(t.Context(), []string{"build", "-C", root, "-tags", "msgpathcounters", "-o", program, "./cmd/msgpath"}, o); err != nil || code != 0 {
 		t.Fatalf("go build: exit code %d, %v", code, err)
 	}
