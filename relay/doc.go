@@ -93,8 +93,8 @@
 // In a Waku network, answers to IWANT go out in small, spaced RPCs: go-waku's validation queue holds 32
 // messages, and it drops the rest of an RPC.
 //
-// A receiver whose SeenTTL is no longer than a copy may wait in a queue can take that copy for a new
-// message.
+// A node knows only its own SeenTTL and archive window. A receiver with less than half of them can take a
+// copy that has waited for a new message, or refuse it.
 //
 // # Limits
 //

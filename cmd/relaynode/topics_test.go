@@ -1,0 +1,33 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+)
+
+func TestTopicsThatPeersIgnore(t *testing.T) {
+	numbered := func(n int) (args []string) {
+		for i := range n {
+			args = append(args, fmt.Sprint("--topic=t", i))
+		}
+		return args
+	}
+	longest := "--topic=" + strings.Repeat("x", 512)
+	for _, c := range []struct {
+		args []string
+		want string
+	}{
+		{append(numbered(255), longest), ""},
+		{append(numbered(1280), "--network=waku"), ""},
+		{[]string{longest + "x"}, "has 513 bytes, and peers ignore a name with more than 512"},
+		{numbered(257), "--topic: 257 topics, and peers ignore more than 256"},
+		{append(numbered(1281), "--network=waku"), "--topic: 1281 topics, and peers ignore more than 1280"},
+	} {
+		_, err := configure(new(flags), c.args, io.Discard, io.Discard)
+		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%d arguments: error %v, want %q", len(c.args), err, c.want)
+		}
+	}
+}
