@@ -60,6 +60,7 @@ type shelf struct {
 	taken    []message.Hash // by Accept, in order
 	looked   int            // calls of Load
 	away     error          // of Load
+	query    func()         // begins each call of Load and Has
 	topics   []string       // Store.Topics; nil: the shelf names none, as in earlier releases
 
 	syncer *Syncer
@@ -69,7 +70,7 @@ type shelf struct {
 }
 
 func newShelf(messages ...*pb.WakuMessage) *shelf {
-	s := &shelf{messages: make(map[message.Hash]*pb.WakuMessage)}
+	s := &shelf{messages: make(map[message.Hash]*pb.WakuMessage), query: func() {}}
 	for _, m := range messages {
 		s.put(m)
 	}
@@ -151,6 +152,7 @@ func (s *shelf) snapshot(from, to int64) (negentropy.Set, error) {
 }
 
 func (s *shelf) load(_ context.Context, h message.Hash) (string, *pb.WakuMessage, error) {
+	s.query()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.looked++
@@ -158,6 +160,7 @@ func (s *shelf) load(_ context.Context, h message.Hash) (string, *pb.WakuMessage
 }
 
 func (s *shelf) has(_ context.Context, h message.Hash) (bool, error) {
+	s.query()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.messages[h] != nil, nil

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -41,8 +42,9 @@ func (s *session) fetch(ctx context.Context, ids []message.Hash) error {
 	most := min(maxFlight, s.opts.Pending/flightShare, s.opts.Refusals/flightShare)
 	size := max(1, min(s.batch, most/flightBatches))
 	for {
+		until := time.Now().Add(s.opts.StepTime / 2) // the peer waits meanwhile
 		for len(ids) > 0 && !s.fetched && len(flight) < max(1, most/size) {
-			batch, rest, err := s.claim(ctx, ids, size, len(flight) == 0)
+			batch, rest, err := s.claim(ctx, ids, size, len(flight) == 0, until)
 			if len(batch) > 0 {
 				flight = append(flight, batch)
 			}
@@ -89,16 +91,17 @@ func (s *session) receiveBatch(ctx context.Context, batch []message.Hash) error 
 }
 
 // claim claims the next batch of up to size ids to ask for, and returns it and the ids behind it. Only an idle
-// session, which has no answers to read, waits for room among the pending messages.
-func (s *session) claim(ctx context.Context, ids []message.Hash, size int, idle bool) (batch, rest []message.Hash, err error) {
-	wait, cancel := context.WithTimeout(ctx, s.opts.StepTime/2) // the peer waits meanwhile
+// session, which has no answers to read, waits for room among the pending messages. The batch ends early at until,
+// or a slow store would outlast the peer's patience in every session.
+func (s *session) claim(ctx context.Context, ids []message.Hash, size int, idle bool, until time.Time) (batch, rest []message.Hash, err error) {
+	wait, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	for i, id := range ids {
 		switch {
 		case s.asked >= s.opts.Ask:
 			s.fetched = true
 			return batch, ids[i:], nil
-		case len(batch) == size:
+		case len(batch) == size, wait.Err() != nil && (len(batch) > 0 || !idle):
 			return batch, ids[i:], nil
 		}
 		if has, err := s.store.Has(ctx, id); err != nil {

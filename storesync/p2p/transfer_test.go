@@ -53,6 +53,25 @@ func TestRoundTrips(t *testing.T) {
 	}
 }
 
+// TestSlowStore: a store that needs several times StepTime for a batch still fetches and serves it, in either role.
+func TestSlowStore(t *testing.T) {
+	for _, empty := range []Side{Began, Answered} {
+		for _, slow := range []Side{Began, Answered} {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				shelves := [sides]*shelf{newShelf(), newShelf()}
+				shelves[1-empty].fill(topic, 0, 200)
+				shelves[slow].query = func() { time.Sleep(500 * time.Millisecond) }
+				a, b := start(t, shelves[Began], Options{}), start(t, shelves[Answered], Options{})
+				p2ptest.Connect(t, a.host, b.host)
+				if _, err := a.Sync(t.Context(), b.host.ID()); err != nil {
+					t.Errorf("empty side %v, slow side %v: %v", empty, slow, err)
+				}
+				same(t, a.shelf, b.shelf)
+			})
+		}
+	}
+}
+
 // BenchmarkFarPeer measures a whole session over sockets and the link far. The goal is 2,000 messages a second.
 func BenchmarkFarPeer(b *testing.B) {
 	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {

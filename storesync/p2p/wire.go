@@ -37,6 +37,7 @@ type wire struct {
 	end    time.Time     // of the session
 	in     *bufio.Reader
 	out    *bufio.Writer
+	due    time.Time // when out is flushed at the latest, if frames keep coming
 
 	bytesIn, bytesOut uint64
 	waited            time.Duration             // time spent on waiting for the peer, less what its bytes made up for
@@ -89,10 +90,13 @@ func (w *wire) deadline() time.Time {
 }
 
 // write writes a frame with these parts of a body. The frame may stay in the buffer until
-// flush.
+// flush. Frames that come slowly, from a slow store, are flushed before the peer's step is over.
 func (w *wire) write(k kind, parts ...[]byte) error {
 	if err := w.stream.SetWriteDeadline(w.deadline()); err != nil {
 		return fmt.Errorf("write %v: %w", k, err)
+	}
+	if w.out.Buffered() == 0 {
+		w.due = time.Now().Add(w.step / 4)
 	}
 	size := kindSize
 	for _, p := range parts {
@@ -104,6 +108,9 @@ func (w *wire) write(k kind, parts ...[]byte) error {
 		if err == nil {
 			_, err = w.out.Write(p)
 		}
+	}
+	if err == nil && time.Now().After(w.due) {
+		err = w.out.Flush()
 	}
 	if err != nil {
 		return fmt.Errorf("write %v: %w", k, err)
