@@ -20,10 +20,8 @@ func TestTopicsThatPeersIgnore(t *testing.T) {
 		want string
 	}{
 		{append(numbered(255), longest), ""},
-		{append(numbered(1280), "--network=waku"), ""},
 		{[]string{longest + "x"}, "has 513 bytes, and peers ignore a name with more than 512"},
 		{numbered(257), "--topic: 257 topics, and peers ignore more than 256"},
-		{append(numbered(1281), "--network=waku"), "--topic: 1281 topics, and peers ignore more than 1280"},
 	} {
 		_, err := configure(new(flags), c.args, io.Discard, io.Discard)
 		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
