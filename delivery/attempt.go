@@ -29,13 +29,13 @@ func (w *workers[Tx]) attempt(ctx context.Context, b batch[Tx]) (rest []Outcome,
 	h := &hand[Tx]{batch: b, waiting: b.messages, ready: b.jobs}
 	began, tried := time.Now(), 0
 	for len(h.waiting) > 0 {
-		c := h.waiting[0]
+		c := &h.waiting[0]
 		h.waiting = h.waiting[1:]
 		switch {
-		case c.Abandoned && c.Attempt > o.Attempts && !w.spares(c):
-			h.outcomes = append(h.outcomes, w.outcome(c, Dead(fmt.Errorf("the lease expired in the last of %d attempts", c.Attempt-1))))
+		case c.Abandoned && c.Attempt > o.Attempts && !w.spares(*c):
+			h.outcomes = append(h.outcomes, w.outcome(*c, Dead(fmt.Errorf("the lease expired in the last of %d attempts", c.Attempt-1))))
 		case ctx.Err() != nil || tried > 0 && time.Since(began) > allowed:
-			h.outcomes = append(h.outcomes, release(c))
+			h.outcomes = append(h.outcomes, release(*c))
 		default:
 			tried++
 			if w.prepareOne(h, c); !share {
@@ -58,32 +58,45 @@ func (w *workers[Tx]) attempt(ctx context.Context, b batch[Tx]) (rest []Outcome,
 func advances(o Outcome) bool { return o.Action != Release }
 
 // prepareOne does the part of a message's work that needs no transaction.
-func (w *workers[Tx]) prepareOne(h *hand[Tx], c Claimed) {
-	ctx, cancel := context.WithTimeout(w.work, w.delivery.options.Timeout)
-	defer cancel()
-	costly, stop := w.costly(c.Topic), func() {}
+func (w *workers[Tx]) prepareOne(h *hand[Tx], c *Claimed) {
+	// Without the application, the message is only decoded. A goroutine and timers would cost more than that.
+	costly := w.costly(c.Topic)
+	var e effect[Tx]
+	var err error
 	if costly {
-		stop = watch(func(returned <-chan struct{}) { w.relieve(h, returned) })
-	}
-	e, err := await(ctx, w.delivery, func() (e effect[Tx], err error) {
-		err = w.guard(h.took, c, func() (err error) {
-			e, err = w.prepare(ctx, c)
-			return err
-		})
-		return e, err
-	})
-	stop()
-	if errors.Is(err, errNoAnswer) {
-		err = w.abandon(c)
+		e, err = w.prepareWatched(h, *c)
+	} else {
+		e, err = w.prepareGuarded(w.work, h.took, *c)
 	}
 	switch {
 	case err != nil:
-		h.outcomes = append(h.outcomes, w.outcome(c, err))
+		h.outcomes = append(h.outcomes, w.outcome(*c, err))
 	case e == nil:
 		h.outcomes = append(h.outcomes, Outcome{ID: c.ID})
 	default:
 		h.ready = append(h.ready, job[Tx]{c, e, costly})
 	}
+}
+
+// prepareWatched calls a preparer or publisher of the application, which may be slow or never return.
+func (w *workers[Tx]) prepareWatched(h *hand[Tx], c Claimed) (effect[Tx], error) {
+	ctx, cancel := context.WithTimeout(w.work, w.delivery.options.Timeout)
+	defer cancel()
+	defer watch(func(returned <-chan struct{}) { w.relieve(h, returned) })()
+	e, err := await(ctx, w.delivery, func() (effect[Tx], error) { return w.prepareGuarded(ctx, h.took, c) })
+	if errors.Is(err, errNoAnswer) {
+		err = w.abandon(c)
+	}
+	return e, err
+}
+
+// prepareGuarded is prepare under guard.
+func (w *workers[Tx]) prepareGuarded(ctx context.Context, took *atomic.Int64, c Claimed) (e effect[Tx], err error) {
+	err = w.guard(took, c, func() (err error) {
+		e, err = w.prepare(ctx, c)
+		return err
+	})
+	return e, err
 }
 
 // abandon logs that the application has not returned from the work on c, and returns the failure.
@@ -152,7 +165,7 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 		case isHung:
 			failed, others := split(jobs, hung.id)
 			for _, j := range failed {
-				h.outcomes = append(h.outcomes, w.outcome(j.Claimed, w.abandon(j.Claimed)))
+				h.outcomes = append(h.outcomes, w.outcome(*j.Claimed, w.abandon(*j.Claimed)))
 			}
 			h.ready = append(h.ready, h.sift(others)...)
 			return
@@ -172,7 +185,7 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 					"times", n, "id", jobs[0].ID, "error", err)
 			}
 			for _, j := range jobs {
-				back := w.outcome(j.Claimed, Later(min(o.Backoff, maxPause), err))
+				back := w.outcome(*j.Claimed, Later(min(o.Backoff, maxPause), err))
 				back.Abandoned = j.Abandoned
 				h.outcomes = append(h.outcomes, back)
 			}
@@ -182,7 +195,7 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 		case late:
 			margin += time.Since(t.began)
 		case t.ran.Load():
-			h.outcomes = append(h.outcomes, w.outcome(jobs[0].Claimed, err))
+			h.outcomes = append(h.outcomes, w.outcome(*jobs[0].Claimed, err))
 			return
 		default:
 			w.delivery.log().Warn("delivery cannot write", "consumer", o.Consumer, "error", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 )
 
@@ -43,6 +44,7 @@ func await[T, Tx any](ctx context.Context, d *Delivery[Tx], call func() (T, erro
 	err, done := errExited, make(chan struct{})
 	go func() {
 		defer close(done)
+		growStack()
 		result, err = call()
 	}()
 	select {
@@ -63,4 +65,13 @@ func await[T, Tx any](ctx context.Context, d *Delivery[Tx], call func() (T, erro
 	}
 	go func() { <-done; d.stats.hung.Add(-1) }()
 	return none, fmt.Errorf("%w: %w", errNoAnswer, context.Cause(ctx))
+}
+
+// growStack gives a new goroutine the stack that a database driver needs. Growing it step by step, with ever more
+// frames to adjust, takes a tenth of the process's time for a short transaction.
+//
+//go:noinline
+func growStack() {
+	var frame [12 << 10]byte
+	runtime.KeepAlive(&frame)
 }

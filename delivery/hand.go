@@ -8,9 +8,9 @@ import (
 
 // job is a message that is prepared, and has something to write.
 type job[Tx any] struct {
-	Claimed
-	effect effect[Tx]
-	costly bool // a Preparer of the application has worked for it, and would do so again if it were given back
+	*Claimed // in its batch; jobs are copied often
+	effect   effect[Tx]
+	costly   bool // a Preparer of the application has worked for it, and would do so again if it were given back
 }
 
 // hand is what a worker has of a claim, besides the messages that are in the application. It belongs to the
@@ -27,11 +27,11 @@ type hand[Tx any] struct {
 // giveBack releases jobs.
 func (h *hand[Tx]) giveBack(jobs []job[Tx]) {
 	for _, j := range jobs {
-		h.outcomes = append(h.outcomes, release(j.Claimed))
+		h.outcomes = append(h.outcomes, release(*j.Claimed))
 	}
 }
 
-// sift releases the jobs that anybody can begin anew at no cost, and returns the others.
+// sift releases the jobs that anybody can begin again at no cost, and returns the others.
 func (h *hand[Tx]) sift(jobs []job[Tx]) (costly []job[Tx]) {
 	for i, j := range jobs {
 		if j.costly {

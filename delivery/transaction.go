@@ -50,7 +50,7 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 		handler, cancel := context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
 		defer time.AfterFunc(o.Timeout+o.grace(), func() { giveUp(&overdue{j.ID, o.Timeout}) }).Stop()
-		return t.guard(t.took, j.Claimed, func() error { return j.effect(handler, tx) })
+		return t.guard(t.took, *j.Claimed, func() error { return j.effect(handler, tx) })
 	}
 	marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: rollBack})
 	written, err = await(patient, d, func() ([]Outcome, error) {
@@ -95,7 +95,7 @@ func (t *transaction[Tx]) share(ctx context.Context, apply func(job[Tx], Tx) err
 		if j.costly {
 			t.left = append(t.left, j)
 		} else {
-			written = append(written, release(j.Claimed))
+			written = append(written, release(*j.Claimed))
 		}
 	}
 	err = db.Transact(ctx, func(tx Tx) error {
@@ -104,6 +104,7 @@ func (t *transaction[Tx]) share(ctx context.Context, apply func(job[Tx], Tx) err
 			return err
 		}
 		slices.Sort(held)
+		written = make([]Outcome, 0, len(held))
 		began, ran := time.Now(), false
 		for _, j := range t.jobs {
 			if _, mine := slices.BinarySearch(held, j.ID); !mine {
@@ -123,7 +124,7 @@ func (t *transaction[Tx]) share(ctx context.Context, apply func(job[Tx], Tx) err
 			case errors.Is(err, errLate), errors.Is(err, ErrGaveWay):
 				return err
 			default:
-				written = append(written, t.outcome(j.Claimed, err))
+				written = append(written, t.outcome(*j.Claimed, err))
 			}
 			ran = true
 		}

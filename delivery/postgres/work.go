@@ -145,6 +145,9 @@ func (d *store[Tx]) Claim(ctx context.Context, tx Tx, queue int64, c delivery.Cl
 		each: func() {
 			m.Tenant, m.Topic, m.ChosenKey = string(tenant), string(topic), string(key)
 			copy(m.Identity[:], identity)
+			if claimed == nil { // not for an idle queue, and not all of a huge limit
+				claimed = make([]delivery.Claimed, 0, min(c.Limit, 1024))
+			}
 			claimed = append(claimed, m)
 		},
 	}); err != nil {
