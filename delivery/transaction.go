@@ -40,6 +40,8 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 	ctx, rollBack := context.WithCancel(patient)
 	defer rollBack()
 	defer context.AfterFunc(wanted, rollBack)()
+	handlers, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
 	apply := func(j job[Tx], tx Tx) error {
 		if time.Since(t.began) > t.margin-o.grace() {
 			return errLate
@@ -47,12 +49,20 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 		t.ran.Store(true)
 		t.running.Store(j.ID)
 		defer t.running.Store(0)
-		handler, cancel := context.WithTimeout(ctx, o.Timeout)
+		handler, cancel := context.WithTimeout(handlers, o.Timeout)
 		defer cancel()
 		defer time.AfterFunc(o.Timeout+o.grace(), func() { giveUp(&overdue{j.ID, o.Timeout}) }).Stop()
-		return t.guard(t.took, *j.Claimed, func() error { return j.effect(handler, tx) })
+		err := t.guard(t.took, *j.Claimed, func() error { return j.effect(handler, tx) })
+		if cause := context.Cause(handlers); errors.Is(cause, ErrGaveWay) {
+			if n := t.interrupted.Due(); n > 0 {
+				d.log().Warn("handlers are interrupted and run again: enlarge the pool, or let them read through their transaction",
+					"consumer", o.Consumer, "times", n, "id", j.ID, "error", cause)
+			}
+			return cause
+		}
+		return err
 	}
-	marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: rollBack})
+	marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: interrupt})
 	written, err = await(patient, d, func() ([]Outcome, error) {
 		if db, ok := d.db.(Completer[Tx]); ok && len(t.jobs) == 1 {
 			return t.complete(marked, db, apply)

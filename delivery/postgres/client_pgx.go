@@ -23,10 +23,7 @@ const planSQL = "SET LOCAL plan_cache_mode = force_custom_plan"
 // pgxClient is the client for a pool of pgx.
 type pgxClient struct{ pool *pgxpool.Pool }
 
-func (c pgxClient) usage() perpool.Usage {
-	s := c.pool.Stat()
-	return perpool.Usage{Size: int(s.MaxConns()), InUse: int(s.AcquiredConns()), Waits: perpool.Unknown, Served: s.AcquireCount()}
-}
+func (c pgxClient) connections() perpool.Pool { return pgxPool(c) }
 
 func (c pgxClient) transact(ctx context.Context, o opening, write func(pgx.Tx) error) (err error) {
 	pooled, err := c.pool.Acquire(ctx)

@@ -14,14 +14,26 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/msgpath/msgpath/delivery/internal/perpool"
 )
 
 // sqlClient is the client for a pool of database/sql.
-type sqlClient struct{ db *sql.DB }
+type sqlClient struct {
+	db    *sql.DB
+	below *pgxpool.Pool // from which db takes its connections, or nil
+}
 
-func (c sqlClient) usage() perpool.Usage { return perpool.UsageOf(c.db) }
+func (c sqlClient) connections() perpool.Pool {
+	own := perpool.SQL{DB: c.db}
+	if c.below != nil {
+		if size := own.Usage().Size; size == 0 || size >= int(c.below.Stat().MaxConns()) {
+			return pgxPool{c.below}
+		}
+	}
+	return own
+}
 
 func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) error) (err error) {
 	conn, err := c.db.Conn(ctx)

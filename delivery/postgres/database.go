@@ -48,8 +48,9 @@ func (o Options) New(pool *pgxpool.Pool) *Database {
 
 // NewSQL is [NewSQL] with options.
 func (o Options) NewSQL(db *sql.DB) *SQLDatabase {
-	c := sqlClient{db}
-	return &SQLDatabase{store[*sql.Tx]{client: c, watch: watchOf(c), seats: seatsOfSQL.Share(db, new(seats)), options: o, names: new(sync.Map)}}
+	c, s := sqlClient{db, poolBelow(db)}, seatsOfSQL.Share(db, new(seats))
+	s = seatsOfPgx.Share(c.below, s)
+	return &SQLDatabase{store[*sql.Tx]{client: c, watch: watchOf(c), seats: s, options: o, names: new(sync.Map)}}
 }
 
 // store is all that does not depend on the client library.
@@ -65,8 +66,8 @@ type store[Tx any] struct {
 
 // client is what differs between pgx and database/sql. It drops a connection to a read-only server.
 type client[Tx any] interface {
-	// usage returns the state of the pool.
-	usage() perpool.Usage
+	// connections returns the pool that runs out of them first.
+	connections() perpool.Pool
 	// transact is Transact of delivery.Database, with the statements of o before write.
 	transact(ctx context.Context, o opening, write func(Tx) error) error
 	// savepoint is Savepoint of delivery.Database.

@@ -3,6 +3,7 @@ package postgres_test
 import (
 	"context"
 	"crypto/rand"
+	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/postgres"
@@ -131,6 +134,20 @@ func TestDocumentedGrants(t *testing.T) {
 }
 
 func TestHandlersReadThroughPool(t *testing.T) { onBoth(t, readThroughPool, readThroughPool) }
+
+func TestHandlersReadThroughPoolBelow(t *testing.T) {
+	t.Parallel()
+	c := viaSQL
+	c.connect = func(t *testing.T, config *pgxpool.Config, o postgres.Options) (database[*sql.Tx], func(func(*sql.Tx) error) error) {
+		pool, err := pgxpool.NewWithConfig(t.Context(), config)
+		check(t, err)
+		t.Cleanup(pool.Close)
+		db := stdlib.OpenDBFromPool(pool)
+		t.Cleanup(func() { _ = db.Close() })
+		return o.NewSQL(db), nil
+	}
+	readThroughPool(t, c, postgrestest.Database(t))
+}
 
 // Two consumers with default options share a pool of two connections.
 func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
@@ -258,6 +275,7 @@ func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h deli
 func TestApplicationWaitsForHandler(t *testing.T) { onBoth(t, waitsForHandler, waitsForHandler) }
 
 // The application takes the free connection and waits for a handler's row. Then the handler reads through the pool.
+// Meanwhile requests keep timing out in the pool's queue, which must not look like progress.
 func waitsForHandler[Tx any](t *testing.T, c client[Tx], url string) {
 	a := c.start(t, url+"&pool_max_conns=2")
 	a.run("CREATE TABLE stock AS SELECT 0 AS n")
@@ -270,6 +288,13 @@ func waitsForHandler[Tx any](t *testing.T, c client[Tx], url string) {
 				wrote <- a.begin(func(tx Tx) error { return a.exec(t.Context(), tx, "UPDATE stock SET n = n + 10") })
 			}()
 			err = errors.Join(err, a.exec(ctx, tx, awaitWaiter))
+			go func() {
+				for ctx.Err() == nil {
+					request, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
+					_, _ = a.db.Status(request)
+					cancel()
+				}
+			}()
 		})
 		if err == nil {
 			_, err = a.db.Status(ctx)

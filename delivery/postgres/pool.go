@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"database/sql"
+	"reflect"
 	"sync"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/delivery/internal/perpool"
+	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
 // poolPatience is how long a bounded pool may stand still before a handler gives way for the first time. It is as
@@ -17,7 +19,51 @@ import (
 const poolPatience = time.Second
 
 func watchOf[Tx any](c client[Tx]) *perpool.Watch[Tx] {
-	return &perpool.Watch[Tx]{Usage: c.usage, Patience: poolPatience}
+	return perpool.NewWatch[Tx](c.connections, poolPatience)
+}
+
+// pgxPool is a perpool.Pool of pgx.
+type pgxPool struct{ pool *pgxpool.Pool }
+
+func (p pgxPool) Usage() perpool.Usage {
+	s := p.pool.Stat()
+	return perpool.Usage{Size: int(s.MaxConns()), InUse: int(s.AcquiredConns()), Waits: perpool.Unknown, Left: s.CanceledAcquireCount()}
+}
+
+func (p pgxPool) StandsStill(ctx context.Context, d time.Duration) bool {
+	served := p.pool.Stat().AcquireCount() // without waiters that gave up
+	for range perpool.Looks {
+		if lifecycle.Sleep(ctx, d/perpool.Looks) != nil {
+			return false
+		}
+		if s := p.pool.Stat(); s.AcquireCount() != served || s.AcquiredConns() < s.MaxConns() {
+			return false
+		}
+	}
+	return true
+}
+
+// poolBelow returns the pool of a db that stdlib.OpenDBFromPool has made, and otherwise nil. Such a db calls itself
+// unbounded, and only private fields lead to the pool that bounds it.
+func poolBelow(db *sql.DB) *pgxpool.Pool {
+	v := reflect.ValueOf(db)
+	for _, field := range []string{"connector", "pool"} {
+		for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
+			v = v.Elem()
+		}
+		if v.Kind() != reflect.Struct {
+			return nil
+		}
+		f, ok := v.Type().FieldByName(field)
+		if !ok || len(f.Index) > 1 {
+			return nil
+		}
+		v = v.Field(f.Index[0])
+	}
+	if v.Type() != reflect.TypeFor[*pgxpool.Pool]() {
+		return nil
+	}
+	return (*pgxpool.Pool)(v.UnsafePointer())
 }
 
 // seats bound the transactions in which handlers run, so that they leave one connection of their pool free.
@@ -37,7 +83,7 @@ var (
 func (d *store[Tx]) transactSeated(ctx context.Context, o func() opening, write func(Tx) error) error {
 	s := d.seats
 	s.counted.Do(func() { // not in NewSQL: the application may bound its pool afterwards
-		if size := d.client.usage().Size; size > 0 {
+		if size := d.client.connections().Usage().Size; size > 0 {
 			s.taken = make(chan struct{}, max(size-1, 1))
 		}
 	})

@@ -4,8 +4,8 @@ import "context"
 
 // Transaction is a transaction in which workers run handlers.
 type Transaction struct {
-	Message   int64  // id of its first message
-	Interrupt func() // ends the context of the handlers
+	Message   int64                   // id of its first message
+	Interrupt context.CancelCauseFunc // ends the context of the handlers, but not yet the transaction
 }
 
 type key struct{}

@@ -46,7 +46,7 @@ var (
 
 // New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
 func New(db *sql.DB) *Database {
-	watch := &perpool.Watch[*sql.Tx]{Usage: func() perpool.Usage { return perpool.UsageOf(db) }, Patience: poolPatience}
+	watch := perpool.NewWatch[*sql.Tx](func() perpool.Pool { return perpool.SQL{DB: db} }, poolPatience)
 	return &Database{db: db, turns: turnsOf(db), watch: watch}
 }
 
