@@ -24,13 +24,20 @@
 // A handler must not commit or roll back. With pgx these methods return an error. A *sql.Tx cannot
 // refuse them: a rollback fails the attempt, and a commit completes the message, or in a batch repeats its effect.
 //
+// For Options.Keep, a message with a transaction of its own is completed when its handler begins.
+//
 // With Options.Batch of package delivery, handlers share a transaction, each with a savepoint. A handler then
 // resets what it sets with SET LOCAL, such as a role, because the next handler and the completion follow it.
 //
 // Each worker keeps a connection while its handlers write. All handlers on a pool together leave one of its
 // connections free, so they may also read through the pool, one connection at a time. If the application takes that
 // connection too, and none becomes free for a second, it may be waiting for a handler's lock. The handler's context
-// then ends, its transaction is rolled back, and it runs again with twice the patience and at no cost in attempts.
+// then ends, its transaction is rolled back, and it runs again at no cost in attempts. A handler that was merely slow
+// gets twice the patience. If it was waiting for the pool, which shows only if it passes on its context, the patience
+// drops to 20 ms for ten minutes, and for five seconds handlers begin one after another. Where the application fills
+// the pool during every handler, messages go back to the queue and show as stalled.
+//
+// For a *sql.DB of stdlib.OpenDBFromPool, all this applies to the pool below it.
 //
 // # Migrations
 //
@@ -38,7 +45,7 @@
 // second, and tries again after a pause, until its context ends. It does not wait for a
 // handler that has enqueued nothing.
 //
-// Migrate takes its lock anew in each transaction, because a pooler allows no session lock. A migration
+// Migrate takes its lock again in each transaction, because a pooler allows no session lock. A migration
 // that creates a function must end with SELECT delivery_pin(...).
 //
 // # Timeouts and failover
