@@ -40,7 +40,9 @@
 // with every insert and delete until the reader ends. Later inserts cut the log off again.
 //
 // Open migrates a file of an earlier release, with one transaction for each version. That reads every
-// row and needs free space of up to 1.5 times the size of FILE. There is no downgrade.
+// row and needs free space of up to 1.5 times the size of FILE. There is no downgrade. If a new
+// index takes the archive over Options.RetainBytes, Open warns, and until Close [Database.Size] counts
+// the index gradually, as rows are deleted.
 //
 // # Durability
 //

@@ -129,7 +129,7 @@ func (d *Database) phaseInIndex(before, after archive.Size) {
 	}
 	d.entryBytes = (index + after.Messages - 1) / after.Messages
 	d.uncounted.Store(index)
-	d.options.Logger.Warn("archive exceeds its size limit with the new index, and will hold fewer messages: raise the limit by index_bytes to keep as many. "+
+	d.options.Logger.Warn("archive exceeds --retain-size with the new index, and will hold fewer messages: raise the limit by index_bytes to keep as many. "+
 		"Until the next start the index is counted gradually, as new messages replace old ones",
 		"limit", d.options.RetainBytes, "index_bytes", index)
 }

@@ -28,7 +28,8 @@
 //
 // A route that needs another node prefers a connected peer that names the shard, then one from --peer
 // or POST /admin/v1/peers. If none is connected, or all refuse a light push, it dials the peers from
-// those two sources. POST /admin/v1/peers dials once, and its 200 does not say that the peer is of this
+// those two sources. A node with a relay also redials a lost peer of POST /admin/v1/peers, for
+// 3 hours. That route's 200 does not say that the peer is of this
 // cluster. Filter servers are pinged every 30 s. A subscription is renewed, there or at another peer,
 // when its server forgets it, disconnects, or does not relay the shard while another peer does.
 //
