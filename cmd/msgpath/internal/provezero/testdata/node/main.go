@@ -8,8 +8,8 @@ import (
 	"os"
 	"reflect"
 
-	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/provezero/testdata/traffic"
+	"github.com/msgpath/msgpath/counters"
 )
 
 func main() {

@@ -2,8 +2,8 @@
 package relay
 
 import (
-	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted/testdata/callers/codec"
+	"github.com/msgpath/msgpath/counters"
 )
 
 var site = counters.NewSite("relay.site")
