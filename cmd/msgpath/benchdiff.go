@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -51,39 +52,40 @@ func (b *benchDiffCommand) Run(ctx context.Context, out *output) error {
 	}
 	compared := diff.Compare(results[0], results[1], diff.Options{StrictTimes: b.StrictTimes})
 	if len(memory.Runs) > 0 {
-		if err := applyMemoryBudget(&compared, memory); err != nil {
+		limited, err := judgeMemory(memory)
+		if err != nil {
 			return err
 		}
+		compared = diff.Join(compared, limited)
 	}
 	return out.printDiff(compared, b.Format)
 }
 
-// applyMemoryBudget adds the verdict of the built-in memory budget to a comparison. It is what
-// fails a copy that no counter covers.
-func applyMemoryBudget(compared *diff.Result, run verdict.Record) error {
+// judgeMemory applies the built-in memory budget, which is what fails a copy that no counter covers.
+// Only its limits for scenarios and paths that did not run are excused.
+func judgeMemory(run verdict.Record) (r diff.Result, err error) {
 	budgets, err := readBudgets([]string{"memory"})
 	if err != nil {
-		return err
+		return r, err
 	}
-	limits := gate.Judge(budgets, run, nil)
-	skipUnselected(&limits)
-	exit := limits.ExitCode()
-	if exit == verdict.ExitUnexamined {
-		compared.Notes = append(compared.Notes, "the built-in memory budget was not applied: "+limits.Results[0].Cause)
-		return nil
-	}
-	if exit == verdict.ExitOK {
-		compared.Notes = append(compared.Notes, "the built-in memory budget holds")
-	}
-	for _, e := range limits.Entries() {
-		if e.Status != gate.Skipped {
+	limits, ran := gate.Judge(budgets, run, nil), run.Index()
+	limits.Results = slices.DeleteFunc(limits.Results, func(r gate.Result) bool { return r.Status == gate.Unexamined && !ran.Has(r.Series) })
+	switch exit := limits.ExitCode(); {
+	case exit == verdict.ExitOK:
+		r.Notes = []string{"the built-in memory budget holds"}
+	case exit == verdict.ExitUnexamined && len(limits.Results) == 0:
+		r.Notes = []string{"the built-in memory budget has no limit for these paths"}
+	case exit == verdict.ExitUnexamined:
+		i := slices.IndexFunc(limits.Results, func(r gate.Result) bool { return r.Status == gate.Unexamined })
+		r.Problems = []diff.Problem{{Exit: exit, Sentence: "the built-in memory budget was not applied: " + limits.Results[i].Cause + "; use the msgpath of the commit that is measured"}}
+	default:
+		for _, e := range limits.Entries() {
 			sentence := e.Title
 			if e.Status == gate.Failed {
 				sentence = strings.Join(e.Lines, "; ")
 			}
-			compared.Problems = append(compared.Problems, diff.Problem{Exit: exit, Sentence: "built-in memory budget: " + sentence})
+			r.Problems = append(r.Problems, diff.Problem{Exit: exit, Sentence: "built-in memory budget: " + sentence})
 		}
 	}
-	compared.Exit, compared.Verdict = max(compared.Exit, exit), compared.Headline()[0].Verdict
-	return nil
+	return r, nil
 }

@@ -20,7 +20,7 @@ jobs:
 
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version-file: go.mod # tracing needs Go 1.24 or later; if go.mod names an older one, set go-version
 
       - id: install
         run: go install github.com/msgpath/msgpath/cmd/msgpath@main # pin a commit for repeatable results

@@ -17,9 +17,8 @@ type Work struct {
 	SizeFrom   string
 	CopyStacks float64
 
-	// Of allocations:
 	facts          []verdict.Fact
-	copies, copied float64 // of the same run
+	copies, copied float64 // of the same run, if the work is allocations
 }
 
 // WorkOf returns the work of a run at the places that where selects.
@@ -32,8 +31,14 @@ func WorkOf(x *verdict.Index, run verdict.Run, event string, where verdict.Where
 	facts, _ := x.FactsBehind(run, count, where)
 	if event == "alloc" {
 		copies := WorkOf(x, run, "copy", verdict.Where{})
-		w.facts, w.copies, w.copied = facts, copies.Count, copies.Bytes
+		w.copies, w.copied = copies.Count, copies.Bytes
 	}
+	return w.Of(facts)
+}
+
+// Of returns the work of some facts, in the same run as w.
+func (w Work) Of(facts []verdict.Fact) Work {
+	w.facts, w.Count, w.Steady, w.Bytes, w.SteadyBytes = facts, 0, 0, 0, 0
 	for _, f := range facts {
 		w.Count, w.Steady, w.Bytes = w.Count+f.Count, w.Steady+f.Steady, w.Bytes+f.Bytes
 		w.SteadyBytes += f.SteadyBytes

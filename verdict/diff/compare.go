@@ -64,8 +64,10 @@ type comparison struct {
 
 	changed map[string]bool                       // events of traces
 	advice  []Change                              // of a trace's costs that do not decide the exit code
+	varying []string                              // lines whose work depends on scheduling
 	chains  [2]map[verdict.Series][]verdict.Chain // cache of stacksOf
 
+	review           bool // see [Review]
 	gatedAllocations bool // some were compared under StrictAllocs
 }
 
@@ -87,10 +89,12 @@ func (c *comparison) failed() bool {
 }
 
 // Compare compares two states of the code.
-func Compare(before, after verdict.Record, o Options) Result {
+func Compare(before, after verdict.Record, o Options) Result { return compare(before, after, o, false) }
+
+func compare(before, after verdict.Record, o Options, review bool) Result {
 	before.AlignSites(&after)
 	after.AlignSites(&before)
-	c := comparison{Comparison: evidence.Match(before, after), goneSites: make(map[string]bool), position: make(map[string]int), changed: make(map[string]bool)}
+	c := comparison{Comparison: evidence.Match(before, after), goneSites: make(map[string]bool), position: make(map[string]int), changed: make(map[string]bool), review: review}
 	tolerance := c.After.Tolerance()
 	for _, p := range c.Pairs {
 		c.pairs = append(c.pairs, newPair(p, tolerance))
@@ -103,6 +107,9 @@ func Compare(before, after verdict.Record, o Options) Result {
 	changes, equal := c.compareFacts(o)
 	r := Result{Causes: causesOf(changes), Effects: c.compareEffects()}
 	r.Equal, r.Counted = equal+r.Effects, c.counted(r.Effects > 0)
+	for _, line := range unique(c.varying) {
+		c.report(verdict.ExitOK, "not compared, because the work there varies between runs of the same code", line)
+	}
 	var named verdict.Record // paths that a reader meets
 	for _, change := range changes {
 		named.Runs = append(named.Runs, verdict.Run{Series: change.Series})
@@ -114,15 +121,11 @@ func Compare(before, after verdict.Record, o Options) Result {
 	r.Times, r.Others = compareTimes(c.Before, c.After, c.pairs)
 	c.reportAdvice(&r)
 	c.reportCosts(&r, o)
-	if len(r.Causes) > 0 && (o.EveryChange || !r.Causes[0].Better) {
-		r.Exit = verdict.ExitFailed
-	} else if !c.failed() {
+	if r.Exit = o.exitOf(r.Causes); r.Exit == verdict.ExitOK && !c.failed() {
 		c.requireVerdict(r, o)
 	}
 
-	slices.SortStableFunc(c.remarks, func(a, b Problem) int { return b.Exit - a.Exit })
 	for _, p := range c.remarks {
-		r.Exit = max(r.Exit, p.Exit) // an invalid run (3) outweighs a rise (1)
 		p.Sentence = strings.TrimSuffix(p.Sentence+": "+list(abridge(p.about)), ": ")
 		if p.Exit == verdict.ExitOK {
 			r.Notes = append(r.Notes, p.Sentence)
@@ -130,8 +133,43 @@ func Compare(before, after verdict.Record, o Options) Result {
 			r.Problems = append(r.Problems, p)
 		}
 	}
-	r.Verdict = r.Headline()[0].Verdict
+	r.conclude()
 	return r
+}
+
+// exitOf returns the exit code that changed counts call for.
+func (o Options) exitOf(causes []Cause) int {
+	if slices.ContainsFunc(causes, func(c Cause) bool { return o.EveryChange || !c.Better }) {
+		return verdict.ExitFailed
+	}
+	return verdict.ExitOK
+}
+
+// conclude raises the exit code to that of the worst problem, and sets the verdict. An invalid run
+// (3) outweighs a rise (1).
+func (r *Result) conclude() {
+	slices.SortStableFunc(r.Problems, func(a, b Problem) int { return b.Exit - a.Exit })
+	if len(r.Problems) > 0 {
+		r.Exit = max(r.Exit, r.Problems[0].Exit)
+	}
+	r.Verdict = r.Headline()[0].Verdict
+}
+
+// Join returns one result with the findings of several about the same change, such as a comparison
+// of counts and one of times. Its exit code is the highest of theirs and of their problems.
+func Join(results ...Result) (all Result) {
+	for _, r := range results {
+		all.Exit, all.Equal, all.Effects = max(all.Exit, r.Exit), all.Equal+r.Equal, all.Effects+r.Effects
+		all.Causes, all.Problems, all.Notes = append(all.Causes, r.Causes...), append(all.Problems, r.Problems...), append(all.Notes, r.Notes...)
+		all.Times, all.Others = append(all.Times, r.Times...), append(all.Others, r.Others...)
+		all.Counted, all.Measured = unique(append(all.Counted, r.Counted...)), unique(append(all.Measured, r.Measured...))
+		all.Rises, all.Falls = append(all.Rises, r.Rises...), append(all.Falls, r.Falls...)
+	}
+	if all.Equal+len(all.Causes)+len(all.Problems)+len(all.Measured)+len(all.Rises) == 0 {
+		all.Problems = []Problem{{Exit: verdict.ExitUnexamined, Sentence: "no count is known, and no time could be compared"}}
+	}
+	all.conclude()
+	return all
 }
 
 // reportEvidence reports invalid runs, and whatever only one side has.

@@ -2,7 +2,6 @@ package diff
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -48,13 +47,7 @@ func (c *comparison) reportCosts(r *Result, o Options) {
 			}
 		}
 	}
-	if o.StrictTimes {
-		for _, t := range slower {
-			c.report(verdict.ExitFailed, Slower, fmt.Sprintf("%s (%s %s)", t.Name(), t.Change(), t.Metric))
-		}
-	} else {
-		rise(slower, false)
-	}
+	rise(slower, o.StrictTimes)
 	rise(more, o.StrictAllocs)
 	r.Falls = append(r.Falls, shifts("fell", append(faster, fewer...))...)
 	for _, metric := range c.unjudged(r.Times, compared) {

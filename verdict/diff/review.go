@@ -19,8 +19,12 @@ type Acceptance struct {
 // A rise passes, as one of [Result.Rises] and with a note, if wherever it shows an acceptance has
 // the count that was measured: one that is higher or lower excuses nothing. If the sides have no
 // series in common, those from before have vanished.
+//
+// If a trace has three or more runs after the change, a rise must show in all of them, and lines
+// whose work only varies between runs are left out. Compare does that only for allocations and
+// system calls.
 func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Result {
-	r := Compare(before, after, o)
+	r := compare(before, after, o, true)
 	if r.Exit == verdict.ExitUnexamined && len(before.Runs) > 0 && len(evidence.Match(before, after).Pairs) == 0 {
 		r.Problems = []Problem{{Exit: verdict.ExitFailed, Sentence: "no longer measured: " + list(abridge(names(before.Series())))}}
 	}
@@ -48,14 +52,8 @@ func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Res
 		r.Notes = append(r.Notes, note+": "+list(abridge(unique(excused[note]))))
 	}
 
-	r.Exit = verdict.ExitOK
-	if slices.ContainsFunc(r.Causes, func(c Cause) bool { return o.EveryChange || !c.Better }) {
-		r.Exit = verdict.ExitFailed
-	}
-	for _, p := range r.Problems {
-		r.Exit = max(r.Exit, p.Exit)
-	}
-	r.Verdict = r.Headline()[0].Verdict
+	r.Exit = o.exitOf(r.Causes)
+	r.conclude()
 	return r
 }
 
@@ -76,7 +74,7 @@ type seriesEvent struct {
 // anything rose has none: one cause can stand for several events, as a copy does for its allocation.
 func agreeing(recorded, measured verdict.Record, o Options) (counts []seriesEvent) {
 	differs, rose := make(map[seriesEvent]bool), make(map[verdict.Series]bool)
-	for _, cause := range Compare(recorded, measured, o).Causes {
+	for _, cause := range compare(recorded, measured, o, true).Causes {
 		for _, p := range cause.Places {
 			differs[seriesEvent{p.Series, p.Event}], rose[p.Series] = true, rose[p.Series] || !cause.Better
 		}

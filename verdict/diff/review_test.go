@@ -66,3 +66,25 @@ func TestReview(t *testing.T) {
 		}
 	}
 }
+
+func TestJoin(t *testing.T) {
+	same := diff.Result{Verdict: "SAME", Equal: 1, Counted: []string{"copies"}}
+	problem := func(exit int) diff.Result {
+		return diff.Result{Problems: []diff.Problem{{Exit: exit, Sentence: "why"}}}
+	}
+	for _, tt := range []struct {
+		results []diff.Result
+		exit    int
+		verdict string
+	}{
+		{[]diff.Result{same, {Notes: []string{"it holds"}}}, 0, "SAME"},
+		{[]diff.Result{same, {Rises: []string{"time rose"}}}, 0, "COSTLIER"},
+		{[]diff.Result{{Exit: 1, Causes: []diff.Cause{{Sentence: "a copy"}}}, same}, 1, "WORSE"},
+		{[]diff.Result{same, problem(1), problem(3)}, 3, "UNUSABLE"},
+		{nil, 4, "NOTHING COMPARED"},
+	} {
+		if r := diff.Join(tt.results...); r.Exit != tt.exit || r.Verdict != tt.verdict {
+			t.Errorf("%+v: got %d, %s, want %d, %s", tt.results, r.Exit, r.Verdict, tt.exit, tt.verdict)
+		}
+	}
+}

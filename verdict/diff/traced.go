@@ -16,14 +16,17 @@ import (
 type tracedRun struct {
 	evidence.Work
 	verdict.Run
-	facts []verdict.Fact
+	facts  []verdict.Fact
+	stacks stacks
 }
 
-func tracedRuns(x *verdict.Index, runs []verdict.Run, event string) (all []tracedRun) {
+// tracedRuns returns the work of runs before (0) or after (1) the change.
+func (c *comparison) tracedRuns(side int, runs []verdict.Run, event string) (all []tracedRun) {
+	x := []*verdict.Index{c.Before, c.After}[side]
 	metric, _ := evidence.MetricsOf(event)
 	for _, run := range runs {
 		facts, _ := x.FactsBehind(run, metric, verdict.Where{})
-		all = append(all, tracedRun{evidence.WorkOf(x, run, event, verdict.Where{}), run, facts})
+		all = append(all, tracedRun{evidence.WorkOf(x, run, event, verdict.Where{}), run, facts, c.stacksOf(side, run, event)})
 	}
 	return all
 }
@@ -37,11 +40,16 @@ func (c *comparison) compareWork(p *pair, o Options) (changes []Change, equal in
 		c.report(verdict.ExitUnusable, "allocations must not rise, and a trace has not counted them", p.Name())
 	}
 	for _, event := range p.Events {
-		before, after := tracedRuns(c.Before, p.Before, event), tracedRuns(c.After, p.After, event)
+		before, after := c.tracedRuns(0, p.Before, event), c.tracedRuns(1, p.After, event)
+		repeated := len(after) >= leastRepeats && (c.review || evidence.IsCost(event))
+		if repeated {
+			c.varying = append(c.varying, withoutChance([2][]tracedRun{before, after})...)
+		}
 		if was, is := before[0].Work, after[0].Work; event == p.Events[0] && was.SizeNote(is) != "" {
 			c.report(verdict.ExitOK, was.SizeNote(is), fmt.Sprintf("%s (%s, was %s)", p.Name(), verdict.FormatValue("bytes", is.Size), verdict.FormatValue("bytes", was.Size)))
 		}
-		// A run is worse if it exceeds every run before, and the change is better if every run before exceeds all.
+		// A run is worse if it exceeds every run before, and of repeats all must. The change is better if
+		// every run before exceeds all.
 		exceeding := func(runs, others []tracedRun) []tracedRun {
 			return slices.DeleteFunc(slices.Clone(runs), func(r tracedRun) bool {
 				return slices.ContainsFunc(others, func(o tracedRun) bool { return r.Since(o.Work, event) == evidence.Unchanged })
@@ -49,6 +57,9 @@ func (c *comparison) compareWork(p *pair, o Options) (changes []Change, equal in
 		}
 		total := Change{Place: verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: event}, Runs: len(after), Of: len(after), traced: true, benchmark: c.benchmarkOf(p)}
 		worse, is, by := exceeding(after, before), after[0], evidence.Unchanged
+		if repeated && len(worse) < len(after) {
+			worse = nil
+		}
 		if len(worse) > 0 {
 			total.Runs, is, by = len(worse), worse[0], worse[0].Since(before[0].Work, event)
 		} else if len(exceeding(before, after)) == len(before) {
@@ -144,7 +155,7 @@ func (c *comparison) explain(total Change, before, after tracedRun, by evidence.
 	}
 	var parts []part
 	if len(before.Source.Fingerprints) > 0 && len(after.Source.Fingerprints) > 0 {
-		parts = partsByLine(c.stacksOf(0, before.Run, total.Event), c.stacksOf(1, after.Run, total.Event), by, delta)
+		parts = partsByLine(before.stacks, after.stacks, by, delta)
 	} else {
 		parts = c.partsBySite(before, after, delta)
 	}

@@ -176,11 +176,12 @@ func (c *check) againstBase(ctx context.Context, base *base) error {
 	keepSizes(base.tree, c.head, existing, &after)
 	var timed [2]verdict.Record
 	if c.Times {
-		both := only(after, func(run verdict.Run) bool {
+		all := withoutRepeats(after)
+		both := only(all, func(run verdict.Run) bool {
 			return !isInvalid(run) && existing.Before.Has(run.Series) && base.has(benchmarkOf(run))
 		})
-		if len(both.Runs) < len(after.Runs) {
-			c.note("only benchmarks that the base has in the same package are timed: %d of %d", len(both.Runs), len(after.Runs))
+		if len(both.Runs) < len(all.Runs) {
+			c.note("only benchmarks that the base has in the same package are timed: %d of %d", len(both.Runs), len(all.Runs))
 		}
 		if timed, err = c.time(ctx, [2]*tree{base.tree, c.head}, both.Runs); err != nil {
 			return err
@@ -213,7 +214,9 @@ func (c *check) againstBase(ctx context.Context, base *base) error {
 		c.note("no benchmark did counted work in a changed file, such as %s, so perhaps none runs the change", changed[0])
 	}
 	if c.Times && len(timed[0].Runs)+len(timed[1].Runs) > 0 {
-		c.addTimes(diff.Compare(timed[0], timed[1], diff.Options{}))
+		times := diff.Compare(timed[0], timed[1], diff.Options{})
+		times.Notes = nil // after a failure, they would list the series that were not timed
+		*c.outcome.Result = diff.Join(*c.outcome.Result, times)
 	}
 	return nil
 }
@@ -272,9 +275,9 @@ func (c *check) measure(ctx context.Context, base *base) (was, is side, err erro
 				return nil, nil, err
 			}
 			c.logFailure(base.tree, b, before.failure)
-			was = append(was, before)
 		}
 		if !c.head.has(b) {
+			was = append(was, before)
 			continue
 		}
 		if before.trace == nil { // it has chosen nothing
@@ -284,7 +287,12 @@ func (c *check) measure(ctx context.Context, base *base) (was, is side, err erro
 			return nil, nil, err
 		}
 		c.logFailure(c.head, b, after.failure)
-		is = append(is, after)
+		if err := c.repeatIfDifferent(ctx, base, &before, &after); err != nil {
+			return nil, nil, err
+		}
+		if is = append(is, after); base != nil && base.has(b) {
+			was = append(was, before)
+		}
 		if after.trace == nil && after.failure == nil && c.bench.selects(b.function) {
 			c.note("%s was skipped", b)
 		}
@@ -331,12 +339,12 @@ func (c *check) update(before, after verdict.Record, base string) (err error) {
 		return nil
 	}
 	rose := make(map[verdict.Series]bool)
-	for _, cause := range diff.Compare(before, after, c.diffOptions()).Causes {
+	for _, cause := range diff.Review(before, after, c.diffOptions()).Causes {
 		for _, place := range cause.Places {
 			rose[place.Series] = rose[place.Series] || !cause.Better
 		}
 	}
-	if c.outcome.Lock, err = c.lock.updated(after, rose, base); err == nil {
+	if c.outcome.Lock, err = c.lock.updated(withoutRepeats(after), rose, base); err == nil {
 		c.lock, err = parseLock(c.outcome.Lock)
 	}
 	if err != nil {
@@ -364,14 +372,6 @@ func (c *check) judge(before, after verdict.Record, accepted ...diff.Acceptance)
 	}
 }
 
-// addTimes adds a comparison of times to the result.
-func (c *check) addTimes(timed diff.Result) {
-	r := c.outcome.Result
-	r.Times, r.Exit = timed.Times, max(r.Exit, timed.Exit)
-	r.Problems, r.Rises, r.Falls = append(r.Problems, timed.Problems...), append(r.Rises, timed.Rises...), append(r.Falls, timed.Falls...)
-	r.Verdict = r.Headline()[0].Verdict
-}
-
 func (c *check) noBenchmark() {
 	sentence := "no benchmark ran in " + strings.Join(c.Packages, " ")
 	if c.Bench != "" {
@@ -383,8 +383,7 @@ func (c *check) noBenchmark() {
 
 // nothing ends a check that has nothing to give to diff.
 func (c *check) nothing(why string) {
-	r := diff.Result{Exit: verdict.ExitUnexamined, Problems: []diff.Problem{{Exit: verdict.ExitUnexamined, Sentence: why}}}
-	r.Verdict, c.outcome.Result = r.Headline()[0].Verdict, &r
+	c.outcome.Result = new(diff.Join(diff.Result{Problems: []diff.Problem{{Exit: verdict.ExitUnexamined, Sentence: why}}}))
 }
 
 func (c *check) note(format string, args ...any) {

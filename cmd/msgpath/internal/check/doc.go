@@ -3,8 +3,8 @@
 //
 // [Run] writes the base commit to a temporary directory, builds the test binaries of both sides
 // with tracing, and runs each top-level benchmark in a process of its own, with the same number of
-// iterations on both sides. The base's traces are cached. Without a repository, the baseline is
-// msgpath.lock.
+// iterations on both sides. A benchmark that differs is traced again, to tell a change from a race.
+// The base's first traces are cached. Without a repository, the baseline is msgpath.lock.
 //
 // A benchmark runs 1,000 times, or 200 if an iteration takes more than 2 ms, 100 above 20 ms, and 20
 // above 100 ms. The cache is valid while the commit, msgpath, the toolchain, the settings, the files

@@ -30,7 +30,8 @@ const probeIterations = 20
 type measurement struct {
 	benchmark
 	iterations int
-	trace      []byte // nil if the benchmark failed or skipped itself
+	trace      []byte   // nil if the benchmark failed or skipped itself
+	repeats    [][]byte // further traces
 	failure    *failure
 }
 
@@ -142,8 +143,10 @@ func (s side) record() (verdict.Record, error) {
 	var names []string
 	traces := make(map[string][]byte)
 	for _, m := range s {
-		if m.trace != nil {
-			names, traces[m.String()] = append(names, m.String()), m.trace
+		for i, data := range append([][]byte{m.trace}, m.repeats...) {
+			if name := fmt.Sprintf("run %d of %s", i+1, m.benchmark); data != nil {
+				names, traces[name] = append(names, name), data
+			}
 		}
 	}
 	r, err := verdict.ReadFilesFunc(func(name string) ([]byte, error) { return traces[name], nil }, names...)
@@ -159,7 +162,7 @@ func (s side) invalidRuns(other verdict.Record) (runs []verdict.Run) {
 		if m.failure == nil {
 			continue
 		}
-		like := slices.DeleteFunc(slices.Clone(other.Runs), func(run verdict.Run) bool { return benchmarkOf(run) != m.benchmark })
+		like := slices.DeleteFunc(slices.Clone(other.Runs), func(run verdict.Run) bool { return benchmarkOf(run) != m.benchmark || run.Number > 1 })
 		if len(like) == 0 {
 			like = []verdict.Run{{Series: verdict.Series{Scenario: m.pkg, Path: strings.TrimPrefix(m.function, "Benchmark")}}}
 		}

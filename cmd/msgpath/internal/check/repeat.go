@@ -1,0 +1,93 @@
+package check
+
+import (
+	"context"
+	"math"
+
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// runsPerSide is how often a benchmark that differs is traced. A race then favours the same side in
+// all runs in at most 1 of 1,024 checks, if its outcomes are independent.
+const runsPerSide = 5
+
+// repeatIfDifferent traces a benchmark again if its first trace differs from the baseline, so that
+// diff can tell a change from a race. The sides take turns, because a cached trace may be from a
+// time when the machine was less busy. If base is nil, the lock is the baseline.
+func (c *check) repeatIfDifferent(ctx context.Context, base *base, before, after *measurement) (err error) {
+	was := only(c.lock.Record, func(run verdict.Run) bool {
+		b := benchmarkOf(run)
+		return b == after.benchmark || b == benchmark{function: after.function} // an earlier release named no packages
+	})
+	if base != nil {
+		if was, err = (side{*before}).record(); err != nil {
+			return err
+		}
+	}
+	is, err := side{*after}.record()
+	if twins := len(is.Runs) > len(is.Series()); err != nil || twins || !c.differs(was, is) {
+		return err // the runs of two benchmarks with one name would be taken for each other's repeats
+	}
+	c.logf("%s differs: tracing it %d more times", after.benchmark, runsPerSide-1)
+	for range runsPerSide - 1 {
+		if base != nil {
+			err = c.repeat(ctx, base.tree, before)
+		}
+		if err == nil {
+			err = c.repeat(ctx, c.head, after)
+		}
+		if err != nil || before.failure != nil || after.failure != nil {
+			break
+		}
+	}
+	return err
+}
+
+// repeat adds a trace to a measurement. A failure takes the place of all its traces.
+func (c *check) repeat(ctx context.Context, t *tree, m *measurement) error {
+	again, err := t.measure(ctx, m.benchmark, c.bench, m.iterations)
+	if c.logFailure(t, m.benchmark, again.failure); again.failure != nil {
+		*m = again
+	} else if again.trace != nil {
+		m.repeats = append(m.repeats, again.trace)
+	}
+	return err
+}
+
+// differs reports whether a count has changed, or allocations have moved between lines: a line that
+// allocates less by chance can hide a new one.
+func (c *check) differs(before, after verdict.Record) bool {
+	if len(before.Runs) == 0 || len(after.Runs) == 0 {
+		return false
+	}
+	if len(diff.Review(before, after, c.diffOptions()).Causes) > 0 {
+		return true
+	}
+	type line struct{ benchmark, function, text string } // the text * is for the whole function
+	rises := make(map[line]float64)
+	for sign, r := range map[float64]verdict.Record{-1: before, +1: after} {
+		for _, f := range r.Facts {
+			if f.Event == "alloc" {
+				rises[line{f.Path, f.Site, "*"}] += sign * f.Steady
+			}
+		}
+		for _, chain := range r.Chains {
+			if chain.Event == "alloc" && len(before.Chains) > 0 { // a lock has only functions
+				rises[line{chain.Path, chain.Site, r.Runs[0].Source.Texts[chain.Line]}] += sign * chain.Steady
+			}
+		}
+	}
+	for _, rise := range rises {
+		if math.Abs(rise) > 0.5 {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutRepeats returns the first run of each series. Two runs are two benchmarks of one name, and stay.
+func withoutRepeats(r verdict.Record) verdict.Record {
+	index := r.Index()
+	return r.Only(func(s verdict.Series, number int) bool { return number == 1 || len(index.Of(s).Runs) <= 2 })
+}
