@@ -98,7 +98,12 @@ const fewMessages = 20
 // about returns a note with the first names that it applies to, or none if there are no names.
 func about(note string, names []string) []string {
 	const shown = 10
-	if names = slices.Compact(names); len(names) == 0 {
+	seen := make(map[string]bool) // a series may have several runs
+	names = slices.DeleteFunc(names, func(name string) (again bool) {
+		again, seen[name] = seen[name], true
+		return again
+	})
+	if len(names) == 0 {
 		return nil
 	} else if len(names) > shown+1 {
 		names = append(names[:shown], fmt.Sprintf("and %d more", len(names)-shown))

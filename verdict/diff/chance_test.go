@@ -79,6 +79,17 @@ func TestChance(t *testing.T) {
 		}
 	}
 
+	// A caveat names a series once, also if its runs alternate with another's.
+	var alternating verdict.Record
+	for _, path := range []string{"A", "B", "A", "B"} {
+		run := repeats("alloc", stacks{"log run": "1"}).Runs[0]
+		run.Path, run.Messages, run.Nodes[0].Delivered = path, 10, 10
+		alternating.Append(verdict.Record{Runs: []verdict.Run{run}})
+	}
+	if notes := diff.Compare(alternating, alternating, diff.Options{}).Notes; !strings.HasSuffix(notes[0], "longer run: shop A, shop B") {
+		t.Errorf("the notes are %q", notes)
+	}
+
 	// Compare still fails a copy that one run shows.
 	for event, want := range map[string]int{"alloc": verdict.ExitOK, "copy": verdict.ExitFailed} {
 		if r := diff.Compare(repeats(event, stacks{"log run": "222"}), repeats(event, stacks{"log run": "232"}), diff.Options{StrictAllocs: true}); r.Exit != want {

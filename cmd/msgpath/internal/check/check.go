@@ -76,7 +76,7 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if r := c.outcome.Result; r != nil {
-		r.Notes = append(r.Notes, c.notes...)
+		r.Notes = append(r.Notes, slices.Compact(c.notes)...)
 	}
 	return c.outcome, nil
 }

@@ -32,27 +32,27 @@ func (c *check) repeatIfDifferent(ctx context.Context, base *base, before, after
 	c.logf("%s differs: tracing it %d more times", after.benchmark, runsPerSide-1)
 	for range runsPerSide - 1 {
 		if base != nil {
-			err = c.repeat(ctx, base.tree, before)
+			if again, err := c.repeat(ctx, base.tree, before); err != nil {
+				return err
+			} else if again.failure != nil { // the base has passed before, and the change is not at fault
+				c.note("%s failed in a further run of the base, which is left out", before.benchmark)
+			}
 		}
-		if err == nil {
-			err = c.repeat(ctx, c.head, after)
-		}
-		if err != nil || before.failure != nil || after.failure != nil {
-			break
+		if again, err := c.repeat(ctx, c.head, after); err != nil || again.failure != nil {
+			*after = again
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
-// repeat adds a trace to a measurement. A failure takes the place of all its traces.
-func (c *check) repeat(ctx context.Context, t *tree, m *measurement) error {
-	again, err := t.measure(ctx, m.benchmark, c.bench, m.iterations)
-	if c.logFailure(t, m.benchmark, again.failure); again.failure != nil {
-		*m = again
-	} else if again.trace != nil {
+// repeat measures again, and adds the trace to m.
+func (c *check) repeat(ctx context.Context, t *tree, m *measurement) (again measurement, err error) {
+	again, err = t.measure(ctx, m.benchmark, c.bench, m.iterations)
+	if c.logFailure(t, m.benchmark, again.failure); again.trace != nil {
 		m.repeats = append(m.repeats, again.trace)
 	}
-	return err
+	return again, err
 }
 
 // differs reports whether a count has changed, or allocations have moved between lines: a line that
