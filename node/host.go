@@ -17,6 +17,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/msgpath/msgpath/node/internal/mplex"
+	"github.com/msgpath/msgpath/relay"
 )
 
 // Protocols that secure a connection.
@@ -36,6 +37,10 @@ const (
 	MaxMuxerWindow = 16 << 20  // a window grows up to this
 )
 
+// treesMuxerWindow lets a few large messages follow each other without a wait for the window. In a mesh another
+// copy makes up for such a wait; in a tree it delays all nodes behind the link by a round trip.
+const treesMuxerWindow = 1 << 20
+
 // HostOptions returns the libp2p options of a node's host, which speaks TCP, QUIC and
 // WebSocket, and with o.Waku also mplex. Validate has passed o. A benchmark that compares
 // bare gossipsub with a Node uses them too. With o.Relay.Path at relay.PathZerocopy the host sends
@@ -54,7 +59,11 @@ func HostOptions(o Options) []libp2p.Option {
 // hostOptions is HostOptions without a resource manager.
 func hostOptions(o Options) []libp2p.Option {
 	muxer := *yamux.DefaultTransport
-	muxer.InitialStreamWindowSize = uint32(cmp.Or(o.MuxerWindow, MinMuxerWindow))
+	window := MinMuxerWindow
+	if o.Relay.Routing == relay.RoutingTrees {
+		window = treesMuxerWindow
+	}
+	muxer.InitialStreamWindowSize = uint32(cmp.Or(o.MuxerWindow, window))
 	muxer.MaxStreamWindowSize = MaxMuxerWindow
 	options := []libp2p.Option{
 		libp2p.UserAgent("msgpath"),

@@ -56,7 +56,7 @@ type Options struct {
 	// MuxerWindow is how many bytes of one new stream a peer may send over TCP and
 	// WebSocket before any of them is read. A busy stream doubles its window by
 	// itself, up to MaxMuxerWindow. The resource manager does not account for windows
-	// above MinMuxerWindow. 0: MinMuxerWindow.
+	// above MinMuxerWindow. 0: MinMuxerWindow, or 1 MiB with relay.RoutingTrees.
 	MuxerWindow int
 
 	// ConnsPerIP is how many connections the node has with one IPv4 address or IPv6 /56, in both

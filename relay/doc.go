@@ -80,6 +80,15 @@
 // messages when there are more than 5,000 a second, when they are over 2 s behind, or when this
 // node stops before it has announced them. Peers with a low score get less or nothing.
 //
+// # Trees
+//
+// With [RoutingTrees] a node forwards each publisher's messages along a tree that is learned from the
+// duplicates, and only announces them to its other peers in the mesh. Such copies do not count as Sent.
+// The node's own messages still go to every subscriber, and peers without trees get ordinary gossipsub.
+// A label lets nodes with trees link the messages of one publisher. Where a tree breaks, or a peer
+// misbehaves, a message is up to a second and three times the link's delay late at each hop, and Run stays
+// for up to a second more to answer requests. Package internal/trees has the wire format and the bounds.
+//
 // # Design notes
 //
 // A hub uploads one copy of a message for each peer in its mesh. Telling another subscriber of a

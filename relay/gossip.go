@@ -42,7 +42,7 @@ func wakuFeature(f pubsub.GossipSubFeature, p protocol.ID) bool {
 // GossipOptions returns the gossipsub options of a Relay with options o: protocols,
 // no signatures, the gossip id, the mesh parameters, the queues' lengths and, with NetworkWaku,
 // peer scoring on o.Topics. The work of the id is charged to counts. A benchmark that compares
-// bare gossipsub with a Relay uses them too. Each call is for one router.
+// bare gossipsub with a Relay uses them too. They leave out o.Routing, which needs a Relay. Each call is for one router.
 func GossipOptions(counts counters.Set, o Options) []pubsub.Option {
 	o.OutboundQueue = cmp.Or(o.OutboundQueue, bareOutboundQueue)
 	o = o.withDefaults()

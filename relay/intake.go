@@ -6,6 +6,8 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+
+	"github.com/msgpath/msgpath/relay/internal/trees"
 )
 
 // intake knows which messages a topic has begun to work on and not yet handed to its
@@ -16,13 +18,13 @@ type intake struct {
 	idle     sync.Cond
 	opened   bool
 	closed   bool
-	underway int                            // validations of peers' copies, and calls of Publish, Receive and Inject
-	waiting  map[*pubsubpb.Message]struct{} // peers' copies that gossipsub has neither refused nor given to the validator
-	accepted map[*pubsub.Message]struct{}   // accepted and not yet queued in the subscription
+	underway int                               // validations of peers' copies, and calls of Publish, Receive and Inject
+	waiting  map[*pubsubpb.Message]trees.Label // peers' copies that gossipsub has neither refused nor given to the validator
+	accepted map[*pubsub.Message]struct{}      // accepted and not yet queued in the subscription
 }
 
 func newIntake() *intake {
-	in := &intake{waiting: make(map[*pubsubpb.Message]struct{}), accepted: make(map[*pubsub.Message]struct{})}
+	in := &intake{waiting: make(map[*pubsubpb.Message]trees.Label), accepted: make(map[*pubsub.Message]struct{})}
 	in.idle.L = &in.mu
 	return in
 }
@@ -60,10 +62,17 @@ func (in *intake) begin() bool {
 }
 
 // expect notes a peer's copy that gossipsub has received.
-func (in *intake) expect(m *pubsubpb.Message) {
+func (in *intake) expect(m *pubsubpb.Message, label trees.Label) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.waiting[m] = struct{}{}
+	in.waiting[m] = label
+}
+
+// label returns the label with which an expected copy has come.
+func (in *intake) label(m *pubsubpb.Message) trees.Label {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.waiting[m]
 }
 
 // claim begins the validation of an expected copy, and end ends it. It returns false, and end is not called, if

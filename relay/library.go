@@ -35,6 +35,8 @@ import (
 //  7. Meshes (mesh.go). A tracer may call the router's OnClosedOutboundStream, to take a peer out of them.
 //  8. Order (topic.route). Each accepted message passes the subscription's filter once, in the turn of the event
 //     loop in which it is then sent. Otherwise Publish would count it as under way for ever.
+//  9. Trees (forest.go). gossipsub checks a message's seqno after RecvRPC, and never after validation. The
+//     subscription's filter may publish a message through the router, and gossipsub does not if it is then Local.
 const (
 	libraryPath   = "github.com/libp2p/go-libp2p-pubsub"
 	testedLibrary = "v0.19.0"

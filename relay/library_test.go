@@ -24,7 +24,8 @@ import (
 
 // The points of library.go that TestLibrary does not test have these tests: 1, that a copy has no effect,
 // TestSkippedCopies and its neighbours; 4, TestForgottenPeerAnnouncesAgain and TestPeerReplacesStream;
-// 5, the balance that each node checks at its end; 6, the tests of backoff.go; 7, TestDepartedLeavesMesh.
+// 5, the balance that each node checks at its end; 6, the tests of backoff.go; 7, TestDepartedLeavesMesh;
+// 9, TestTreesOnTheWire.
 
 func TestLibraryVersion(t *testing.T) {
 	if got := builtLibrary(); got != testedLibrary {

@@ -36,6 +36,7 @@ type rules struct {
 	dropsBursts  bool // peers drop what they cannot queue, so answers are paced and announcements repeated
 	limitsRPCs   bool // the message limit applies to whole RPCs
 	wakuMessages bool // messages have Waku's hash, a payload, and at most the default of meta
+	anonymous    bool // users expect that one publisher's messages cannot be linked
 	sendsOutside bool // Submit takes a topic that is not joined
 }
 
@@ -58,7 +59,7 @@ var networks = [...]rules{
 		peerTopics: maxPeerTopics + 1024,         // with room for all shards of a cluster
 		recentTime: 3 * time.Second,              // as long as gossip is repeated
 
-		idOmitsTopic: true, scored: true, dropsBursts: true, limitsRPCs: true, wakuMessages: true, sendsOutside: true,
+		idOmitsTopic: true, scored: true, dropsBursts: true, limitsRPCs: true, wakuMessages: true, anonymous: true, sendsOutside: true,
 	},
 }
 

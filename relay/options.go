@@ -75,6 +75,7 @@ type Options struct {
 
 	Path    Path
 	Network Network
+	Routing Routing
 	Hash    message.Algorithm // NetworkWaku implies message.WakuSHA256
 	Limits  message.Limits
 
@@ -211,6 +212,11 @@ func (o Options) Validate() error {
 	}
 	if int(o.Network) >= len(networks) {
 		bad("Network", "%d is unknown", uint8(o.Network))
+	}
+	if int(o.Routing) >= len(routingNames) {
+		bad("Routing", "%d is unknown", uint8(o.Routing))
+	} else if o.Routing == RoutingTrees && o.Network.rules().anonymous {
+		bad("Routing", "%q would let peers link the messages of one publisher, which users of the network %v do not expect: use %v", o.Routing, o.Network, RoutingGossipsub)
 	}
 	if o.Network.rules().wakuMessages && o.Limits.MaxMeta > message.DefaultMaxMeta {
 		bad("Limits.MaxMeta", "%d is more than Waku's nodes accept: want at most %d", o.Limits.MaxMeta, message.DefaultMaxMeta)

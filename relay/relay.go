@@ -58,6 +58,7 @@ type Relay struct {
 	patience    time.Duration // with a consumer that makes no progress
 	library     string        // version of go-libp2p-pubsub
 	streams     *peerio.Host
+	forest      *forest // nil without RoutingTrees
 	gathered    gathered
 	standIns    *standIns // nil on other paths than PathZerocopy, and with an untested library
 	unvalidated *backlog  // copies from peers that wait for validation
@@ -109,6 +110,9 @@ func New(h host.Host, o Options) (*Relay, error) {
 	}
 	r.announced = newAnnounced(r.rules.peerTopics, o.Logger)
 	r.streams = r.newStreams()
+	if o.Routing == RoutingTrees {
+		r.forest = newForest(r.streams)
+	}
 	r.backoffs = newBackoffs(r)
 	if o.CheckSharing {
 		r.sharing = newSharingCheck(&r.opts)
@@ -178,6 +182,9 @@ func (r *Relay) startGossip() (err error) {
 		id := r.standIns.originals.identify(gossipID(r.opts.Counts, r.opts.Network))
 		options = append(options, pubsub.WithMessageIdFn(id), pubsub.WithSeenMessagesTTL(seenTTL))
 	}
+	if r.forest != nil {
+		options = append(options, speakTrees(r.rules))
+	}
 	options = append(options, pubsub.WithAppSpecificRpcInspector(r.inspect), pubsub.WithPeerOutboundQueueSize(routerQueue))
 	r.gossip, err = pubsub.NewGossipSubWithRouter(r.ctx, r.streams, r.router, options...)
 	return err
@@ -200,6 +207,9 @@ func (r *Relay) inspect(p peer.ID, rpc *pubsub.RPC) error {
 			return err
 		}
 	}
+	if r.forest != nil {
+		r.forest.inspect(p, rpc, r.joined)
+	}
 	r.backoffs.note(p, rpc)
 	r.backoffs.remind(p, rpc)
 	return nil
@@ -215,6 +225,9 @@ func (r *Relay) stopGossip() error {
 		t.refuseMore()
 	}
 	r.gossip.GetTopics() // a turn of the event loop: what it has accepted is queued now
+	if r.forest != nil {
+		r.forest.linger()
+	}
 	// Peers that are told of a leave refuse this node's return to their meshes for a while, and the node may be
 	// restarting. So the links end first.
 	r.streams.Drain()

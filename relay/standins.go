@@ -41,12 +41,12 @@ func newStandIns(joined func(topic []byte) (name string, ok bool)) *standIns {
 
 // replace returns the stand-in for an RPC's field that holds a message, in the field's own memory
 // if it fits. It returns the field as it is if the topic is not joined, or if the message has
-// anything but a topic and data: gossipsub is the judge of signatures and unknown fields. It
-// returns nil if skip has taken the message.
+// anything but a topic, data and a label: gossipsub is the judge of signatures and unknown fields. It
+// returns nil if skip has taken the message. One with a label is not skipped: its duplicates close links.
 //
 //msgpath:uncounted encodes a ticket, and nothing of a message
 func (s *standIns) replace(field []byte, skip func(*original) bool) []byte {
-	topic, data, ok := plainMessage(field)
+	topic, data, label, ok := plainMessage(field)
 	if !ok {
 		return field
 	}
@@ -55,12 +55,15 @@ func (s *standIns) replace(field []byte, skip func(*original) bool) []byte {
 		return field
 	}
 	o := s.originals.intern(name, data, detach)
-	if skip(o) {
+	if label == nil && skip(o) {
 		return nil
 	}
 	t := s.issue(o)
 	size := protowire.SizeTag(peerio.DataField) + protowire.SizeBytes(len(t)) + protowire.SizeTag(peerio.TopicField) + protowire.SizeBytes(len(name))
-	field = protowire.AppendVarint(protowire.AppendTag(field[:0], peerio.PublishField, protowire.BytesType), uint64(size))
+	var space [2 + peerio.LabelBytes]byte
+	labelField := peerio.AppendLabel(space[:0], label) // before its bytes are overwritten
+	field = protowire.AppendVarint(protowire.AppendTag(field[:0], peerio.PublishField, protowire.BytesType), uint64(size+len(labelField)))
+	field = append(field, labelField...)
 	field = protowire.AppendString(protowire.AppendTag(field, peerio.TopicField, protowire.BytesType), name)
 	return protowire.AppendBytes(protowire.AppendTag(field, peerio.DataField, protowire.BytesType), t[:])
 }
@@ -100,21 +103,26 @@ func (s *standIns) redeem(t ticket) *original {
 }
 
 // plainMessage returns the parts of an RPC's field that holds a message. ok is false unless the
-// message consists of one topic and one data field that is not empty.
-func plainMessage(field []byte) (topic, data []byte, ok bool) {
+// message consists of one topic, one data field that is not empty, and at most one label.
+func plainMessage(field []byte) (topic, data, label []byte, ok bool) {
 	number, m, rest := cutBytesField(field)
 	if number != peerio.PublishField || len(rest) > 0 {
-		return nil, nil, false
+		return nil, nil, nil, false
 	}
-	first, a, m := cutBytesField(m)
-	second, b, m := cutBytesField(m)
-	switch {
-	case first == peerio.DataField && second == peerio.TopicField:
-		data, topic = a, b
-	case first == peerio.TopicField && second == peerio.DataField:
-		topic, data = a, b
+	for len(m) > 0 {
+		var value []byte
+		switch number, value, m = cutBytesField(m); {
+		case number == peerio.DataField && data == nil:
+			data = value
+		case number == peerio.TopicField && topic == nil:
+			topic = value
+		case number == peerio.LabelField && label == nil && len(value) == peerio.LabelBytes:
+			label = value
+		default:
+			return nil, nil, nil, false
+		}
 	}
-	return topic, data, len(data) > 0 && len(m) == 0
+	return topic, data, label, topic != nil && len(data) > 0
 }
 
 // cutBytesField splits off the first field of b. The number is 0 unless it is length-delimited.

@@ -57,7 +57,7 @@ func split(stream []byte, limit int, replace func([]byte) []byte) (rpcs []*pubsu
 // with the same failure. Two RPCs share the cache, and each comes twice.
 func FuzzStandIns(f *testing.F) {
 	data, topic := bytesField(peerio.DataField, []byte("data")), bytesField(peerio.TopicField, []byte(topicA))
-	plain := bytesField(peerio.PublishField, data, topic)
+	plain, label := bytesField(peerio.PublishField, data, topic), bytesField(peerio.LabelField, []byte("a label!"))
 	f.Add(slices.Concat(bytesField(1, bytesField(2, []byte(topicA))), plain, bytesField(peerio.PublishField), plain, bytesField(3)), plain)
 	for _, fields := range [][][]byte{
 		{topic, data},
@@ -71,6 +71,10 @@ func FuzzStandIns(f *testing.F) {
 		{bytesField(peerio.DataField, make([]byte, len(ticket{})))},
 		{bytesField(1, []byte("author")), data, topic},
 		{data, bytesField(3), topic},
+		{data, label, topic},
+		{label, topic, data},
+		{data, label, bytesField(peerio.LabelField, []byte("other it")), topic},
+		{data, bytesField(peerio.LabelField, []byte("no label!")), topic},
 		{data, topic, bytesField(5, []byte("signature"))},
 		{data, topic, bytesField(99, []byte("unknown"))},
 		{data, topic, {0xff}},

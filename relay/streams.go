@@ -27,7 +27,7 @@ func (r *Relay) newStreams() *peerio.Host {
 		QueueMessages: r.opts.OutboundQueue, QueueBytes: queuedLargest * max(r.opts.Limits.MaxSize, message.DefaultMaxSize),
 		MaxWait: r.opts.maxWait(), MaxStall: min(max(r.opts.SeenTTL/2, time.Second), time.Minute),
 		Promise: r.opts.maxWait(), Paced: r.rules.dropsBursts,
-		Accept: r.acceptStream, Greeting: r.greeting, Count: r.countCopy, Logger: r.opts.Logger,
+		Labelled: protocolTrees, Accept: r.acceptStream, Greeting: r.greeting, Count: r.countCopy, Logger: r.opts.Logger,
 	}
 	if r.rules.scored {
 		o.Promise = min(promiseTime, o.MaxWait/2)

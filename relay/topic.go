@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/relay/internal/peerio"
+	"github.com/msgpath/msgpath/relay/internal/trees"
 )
 
 // topic is one joined topic.
@@ -27,6 +29,7 @@ type topic struct {
 	turn       chan struct{} // full while the handler or keep dispatches a message
 	ahead      ahead
 	recent     recent
+	label      trees.Label // of this node's own messages, with RoutingTrees
 	validators []Validator
 	subscribed atomic.Bool        // as gossipsub's event loop sees it
 	cancel     context.CancelFunc // ends the validators' context
@@ -63,6 +66,7 @@ func (r *Relay) join(name string, validators []Validator) (err error) {
 		turnstile:  make(chan struct{}, 1),
 		turn:       make(chan struct{}, 1),
 		ahead:      ahead{relief: make(chan struct{}, 1)},
+		label:      trees.Label(rand.Uint64() | 1),
 		validators: slices.Concat(r.opts.Validators, validators),
 	}
 	if r.sharing != nil {
@@ -168,6 +172,9 @@ func (t *topic) route(m *pubsub.Message) (handle bool) {
 	}
 	if handle = t.intake.markQueued(m); handle && t.relay.library == testedLibrary {
 		peerio.Hide(m.Message)
+	}
+	if f := t.relay.forest; f != nil && !m.Local {
+		f.forward(t, m, t.relay.router)
 	}
 	return handle
 }

@@ -37,11 +37,20 @@ func (tr tracer) RecvRPC(rpc *pubsub.RPC) {
 			tr.relay.foreign.Add(1)
 			continue
 		}
-		t.intake.expect(m)
+		t.intake.expect(m, tr.relay.forest.takeLabel(rpc.From(), m))
 		tr.relay.unvalidated.add()
 		t.received.Add(1)
 		t.receivedBytes.Add(uint64(len(m.GetData())))
 		tr.relay.observe(Received, siteOnRecv, rpc.From(), m)
+	}
+}
+
+// ValidateMessage is called for the first copy of a peer's message.
+func (tr tracer) ValidateMessage(m *pubsub.Message) {
+	if f := tr.relay.forest; f != nil {
+		if t := tr.relay.joined(m.GetTopic()); t != nil {
+			f.arrived(t.copyOf(m))
+		}
 	}
 }
 
@@ -71,6 +80,9 @@ func (tr tracer) DropRPC(rpc *pubsub.RPC, to peer.ID) {
 
 func (tr tracer) DuplicateMessage(m *pubsub.Message) {
 	if t := tr.relay.joined(m.GetTopic()); t != nil {
+		if f := tr.relay.forest; f != nil {
+			f.duplicate(t.copyOf(m))
+		}
 		t.intake.settle(m.Message, func() {
 			t.duplicates.Add(1)
 			tr.relay.unvalidated.withdraw()
@@ -138,6 +150,9 @@ func (tr tracer) Prune(p peer.ID, name string) {
 // without a Prune.
 func (tr tracer) OnClosedOutboundStream(p peer.ID) {
 	tr.relay.streams.Forget(p)
+	if f := tr.relay.forest; f != nil {
+		f.remove(p)
+	}
 	for _, t := range tr.relay.joinedAll() {
 		t.mesh.remove(p)
 	}
@@ -146,5 +161,4 @@ func (tr tracer) OnClosedOutboundStream(p peer.ID) {
 func (tr tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) { tr.relay.streams.Relearn(p) }
 
 func (tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
-func (tracer) ValidateMessage(*pubsub.Message)                      {}
 func (tracer) ThrottlePeer(peer.ID)                                 {}

@@ -37,6 +37,7 @@ type flags struct {
 	PeerRate    int           `default:"2000" placeholder:"N" help:"Rate limit per peer, in messages per second; each 10 kB counts as one more message. Faster senders get backpressure. It must exceed the sustained rate of the whole network. Default: ${default}."`
 	MaxMessage  string        `name:"max-message-size" default:"150KiB" placeholder:"SIZE" help:"Size of the largest encoded message, up to 1MiB; the same on all nodes of a network. Default: ${default}."`
 	Path        string        `default:"zerocopy" help:"Message path, which sets how widely a decoded message is shared: baseline, envelope or zerocopy. Default: ${default}."`
+	Routing     string        `default:"gossipsub" placeholder:"NAME" help:"How messages are forwarded: gossipsub, to the whole mesh, or trees, about one copy per node. With trees, peers can link the messages of one publisher, and a message takes up to a second longer to get around a failed node. Not with --network waku. Default: ${default}."`
 	Hash        string        `default:"blake3" help:"Message hash: blake3 or waku-sha256. Nodes that sync or share an archive must use the same. Default: ${default}."`
 	Archive     string        `placeholder:"NAME" help:"Where to store messages: sqlite:FILE, postgres://USER@HOST/DATABASE (put the password in PGPASSWORD or ~/.pgpass), or, without persistence, sqlite::memory: or memory. Default: no archive."`
 	Window      time.Duration `name:"archive-window" default:"20s" placeholder:"TIME" help:"Maximum difference between a message's timestamp and its arrival for it to be stored; 0s stores any timestamp. Default: ${default}."`
@@ -74,10 +75,11 @@ type flags struct {
 // is wrong with f.
 func (f *flags) options() (node.Options, error) {
 	path, errPath := relay.ParsePath(f.Path)
+	routing, errRouting := relay.ParseRouting(f.Routing)
 	hash, errHash := message.ParseAlgorithm(f.Hash)
 	size, errSize := parseSize(f.RecordSize)
 	o := node.Options{
-		Relay:         relay.Options{Path: path, Hash: hash, Topics: f.Topic, PeerRate: f.PeerRate},
+		Relay:         relay.Options{Path: path, Routing: routing, Hash: hash, Topics: f.Topic, PeerRate: f.PeerRate},
 		Listen:        f.Listen,
 		Announce:      f.Announce,
 		Peers:         f.Peer,
@@ -95,8 +97,8 @@ func (f *flags) options() (node.Options, error) {
 		o.SQLite.Sync = sqlite.SyncEach
 	}
 	err := errors.Join(
-		f.setNetwork(&o), f.setFilter(&o), wrong("--path", errPath), wrong("--hash", errHash), wrong("--record-size", errSize),
-		f.setTLS(&o), f.limitMessages(&o), f.retain(&o), f.checkTopics(), f.check(),
+		f.setNetwork(&o), f.setFilter(&o), wrong("--path", errPath), wrong("--routing", errRouting), wrong("--hash", errHash),
+		wrong("--record-size", errSize), f.setTLS(&o), f.limitMessages(&o), f.retain(&o), f.checkTopics(), f.check(),
 	)
 	return o, errors.Join(err, validate(o))
 }

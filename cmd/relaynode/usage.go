@@ -17,7 +17,7 @@ var flagOfOption = map[string]map[option.Field]string{
 		"Waku.Cluster": "--cluster", "Waku.Shards": "--shards", "Waku.NetworkShards": "--network-shards",
 		"Waku.NoRelay": "--no-relay", "Waku.NoFilter": "--no-filter",
 	},
-	"relay: options":     {"Topics": "--topic", "PeerRate": "--peer-rate"},
+	"relay: options":     {"Topics": "--topic", "PeerRate": "--peer-rate", "Routing": "--routing"},
 	"p2p: options":       {"Interval": "--sync-interval", "Range": "--sync-range"},
 	"sqlite: options":    {"Interval": "--fsync-every"},
 	"archive: retention": {"Age": "--retain-age", "Count": "--retain-count"},

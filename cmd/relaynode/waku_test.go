@@ -74,6 +74,8 @@ func TestWakuFlagsRefused(t *testing.T) {
 		"W --network-shards=1025":              "--network-shards: 1025: want 1 to 1024",
 		"W --topic=/waku/2/rs/0/0":             "--topic does not apply to --network waku: use --cluster and --shards",
 		"W --hash=blake3":                      `--hash: "blake3": --network waku uses waku-sha256`,
+		"W --routing=trees":                    `--routing: "trees" would let peers link the messages of one publisher`,
+		"--routing=tree":                       `want gossipsub or trees`,
 		"W --filter --no-filter":               "--filter and --no-filter: give one",
 		"W --no-relay --shards=1":              "--shards and --no-relay: that needs the relay",
 		"W --no-relay --archive=memory --sync": "--sync and --no-relay: that needs the relay",

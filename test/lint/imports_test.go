@@ -47,7 +47,8 @@ var rules = map[string]rule{
 	"message/pb": {never: slices.Concat(noLibp2p, noSQL)},
 
 	"relay/internal/peerio": {may: []string{"internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
-	"relay":                 {may: []string{"relay/internal/peerio", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: slices.Concat(noRoot, noSQL)},
+	"relay/internal/trees":  {never: slices.Concat(noLibp2p, noSQL)},
+	"relay":                 {may: []string{"relay/internal/peerio", "relay/internal/trees", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: slices.Concat(noRoot, noSQL)},
 
 	"archive":                    {may: []string{"internal/upkeep", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: noLibp2p},
 	"archive/segments":           {may: []string{"internal/crashpoint"}, never: slices.Concat(noLibp2p, noSQL)},

@@ -9,6 +9,7 @@
 //
 //	make operations                   # seeds 1 to 200
 //	make operations FIRST=17 SEEDS=1  # one seed
+//	make operations ROUTING=trees     # all nodes with --routing trees
 //
 // A few seeds run with MSGPATH_SLOW_TESTS. A seed repeats the plan but not the timing, so a failure
 // may need several runs to show again. A seed with a node on PostgreSQL is skipped without one.

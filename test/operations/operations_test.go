@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -38,6 +39,8 @@ func setting(t *testing.T, name string, byDefault uint64) uint64 {
 	}
 	return n
 }
+
+func routingName() string { return cmp.Or(os.Getenv("MSGPATH_OPERATIONS_ROUTING"), "gossipsub") }
 
 func chosenSeeds(t *testing.T) (seeds []uint64) {
 	first := setting(t, "MSGPATH_OPERATIONS_FIRST", 1)

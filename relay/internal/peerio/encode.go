@@ -12,6 +12,7 @@ import (
 const (
 	PublishField = 2 // of an RPC: a message
 	DataField    = 2 // of a message
+	LabelField   = 3 // of a message: its seqno
 	TopicField   = 4 // of a message
 )
 
@@ -21,6 +22,19 @@ const (
 	// ControlFraming is room for the tags and lengths around one topic's control entry.
 	ControlFraming = 24
 )
+
+// LabelBytes is the length of a label: a seqno that is written only to streams of Options.Labelled.
+const LabelBytes = 8
+
+// AppendLabel appends the field of a label, unless that is nil.
+//
+//msgpath:uncounted encodes a label, and nothing of a message
+func AppendLabel(b, label []byte) []byte {
+	if label == nil {
+		return b
+	}
+	return protowire.AppendBytes(protowire.AppendTag(b, LabelField, protowire.BytesType), label)
+}
 
 // Hide moves the data of a message into the capacity of an empty slice, where [Data] finds it. gossipsub
 // encodes a message for each peer, in vain, and then has nothing to copy.
@@ -38,14 +52,19 @@ func Data(m *pb.Message) []byte {
 // It takes the place of the copy that gossipsub's RPC encoder would make, which no counter counts either.
 //
 //msgpath:uncounted frames a message's bytes as they are
-func appendMessage(b []byte, m *pb.Message) []byte {
+func appendMessage(b []byte, m *pb.Message, labelled bool) []byte {
+	var space [2 + LabelBytes]byte
+	label := space[:0]
+	if labelled {
+		label = AppendLabel(label, m.Seqno)
+	}
 	data, unknown := Data(m), m.ProtoReflect().GetUnknown()
-	size := protowire.SizeTag(DataField) + protowire.SizeBytes(len(data)) +
+	size := protowire.SizeTag(DataField) + protowire.SizeBytes(len(data)) + len(label) +
 		protowire.SizeTag(TopicField) + protowire.SizeBytes(len(m.GetTopic())) + len(unknown)
 	b = binary.AppendUvarint(b, uint64(protowire.SizeTag(PublishField)+protowire.SizeBytes(size)))
 	b = binary.AppendUvarint(protowire.AppendTag(b, PublishField, protowire.BytesType), uint64(size))
 	b = binary.AppendUvarint(protowire.AppendTag(b, DataField, protowire.BytesType), uint64(len(data)))
-	b = append(b, data...)
+	b = append(append(b, data...), label...)
 	b = protowire.AppendString(protowire.AppendTag(b, TopicField, protowire.BytesType), m.GetTopic())
 	return append(b, unknown...)
 }

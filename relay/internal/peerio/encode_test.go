@@ -115,7 +115,7 @@ func TestUnknownFields(t *testing.T) {
 	m := newMessage(0, 300)
 	m.ProtoReflect().SetUnknown(protowire.AppendString(protowire.AppendTag(nil, 99, protowire.BytesType), "x"))
 	want, err := proto.Marshal(&pubsubpb.RPC{Publish: []*pubsubpb.Message{m}})
-	if got := appendMessage(nil, m); err != nil || !bytes.Equal(got, framed(want)) {
+	if got := appendMessage(nil, m, false); err != nil || !bytes.Equal(got, framed(want)) {
 		t.Errorf("encoded as %x, want %x: %v", got, framed(want), err)
 	}
 }

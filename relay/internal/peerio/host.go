@@ -139,6 +139,7 @@ func (h *Host) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (ne
 	for attempt := 1; ; attempt++ {
 		stream, err := h.Host.NewStream(ctx, p, ids...)
 		if err == nil {
+			l.labelled.Store(stream.Protocol() == h.opts.Labelled)
 			go func() {
 				defer h.writers.Done()
 				l.run(stream, func() network.Conn { return h.ConnTo(p) })
@@ -190,6 +191,14 @@ func (h *Host) Serves(p peer.ID) bool {
 	defer h.mu.RUnlock()
 	l := h.links[p]
 	return l != nil && l.claimed
+}
+
+// Labelled reports whether the streams to and from a peer are both of Options.Labelled.
+func (h *Host) Labelled(p peer.ID) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	l, s := h.links[p], h.inbound[p]
+	return l != nil && l.labelled.Load() && s != nil && s.Protocol() == h.opts.Labelled
 }
 
 // Alone reports whether there is no link at all.

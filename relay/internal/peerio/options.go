@@ -7,9 +7,10 @@ import (
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
-// Options are the limits of a Host and what it needs of its node. Only Paced may be zero.
+// Options are the limits of a Host and what it needs of its node. Only Paced and Labelled may be zero.
 type Options struct {
 	ReadLimit  int // bytes of an RPC from a peer
 	WriteLimit int // bytes of an RPC to a peer; messages are the caller's to check
@@ -25,6 +26,9 @@ type Options struct {
 	Promise time.Duration
 	// Paced spreads the answer to a request for many messages over time.
 	Paced bool
+
+	// Labelled is the only protocol on which messages are written with their labels.
+	Labelled protocol.ID
 
 	// Accept is called for each stream from a peer, and may refuse it.
 	Accept func(network.Conn) (r Reader, ok bool)

@@ -3,6 +3,7 @@ package peerio
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
@@ -30,6 +31,7 @@ type queue struct {
 	opts              *Options
 	peer              peer.ID
 	ready             chan struct{} // holds a token when the writer may have work
+	labelled          atomic.Bool   // the streams to the peer are of Options.Labelled
 	dropped, withheld lifecycle.Warning
 
 	mu           sync.Mutex

@@ -147,7 +147,7 @@ func (q *queue) write(ctx context.Context, w io.Writer, b batch) error {
 		defer pool.Put(buffer)
 		b.rpcs = append(buffer[:0], b.rpcs...)
 		for _, e := range q.flight {
-			b.rpcs = appendMessage(b.rpcs, e.Message)
+			b.rpcs = appendMessage(b.rpcs, e.Message, q.labelled.Load())
 		}
 	}
 	if b.paced {

@@ -1,0 +1,38 @@
+// Package trees decides which of gossipsub's copies of a message need not be sent. A [Router] is one node's
+// part in that. It is a value that is stepped: it does no I/O, reads no clock and starts no goroutine.
+//
+// A publisher gives its messages on a topic a random [Label]. The first of them floods the mesh. Each node keeps
+// the link on which it came first, its parent, and closes the links that brought duplicates, for that label
+// and in that direction. What stays open is a tree of the fastest paths from the publisher. A closed link
+// carries only the ids of messages, in batches. A node that learns of a message and does not get it asks for
+// it, which opens the link and makes it the parent. A publisher sends its own messages on every link, and so
+// does a node that got a message without a label.
+//
+// # Wire format
+//
+// Two peers route by trees while their streams in both directions have the protocol id /msgpath/trees/1.0.0.
+// Such a stream has the RPCs of gossipsub v1.2, with unsigned messages, and these differences:
+//
+//	Message.seqno  The label: 8 bytes, not all zero. It is no part of the gossip id. A node forwards it
+//	               with the message, but never on a stream of another protocol.
+//	               A seqno of another length breaks the signing policy, as in gossipsub.
+//	IDONTWANT      "This message was a duplicate." The receiver closes the link for the message's label. It
+//	               is not sent in advance for large messages.
+//	IHAVE          Also goes to peers in the mesh, for the messages that a closed link has not carried. The
+//	               receiver waits before it asks.
+//	IWANT          Is answered as usual, and opens the link for the message's label.
+//
+// # Hostile peers
+//
+// Only a message that has passed validation creates or changes a route, and control from a peer opens or closes
+// only the link to that peer. Labels are not authenticated. A peer that delivers first can make a node close
+// all its other links for any label, and then withhold messages, also those that it has announced. Every honest
+// neighbour still announces them, and is asked. So a message reaches a node at most [MaxRepair] and three times
+// the delay of the link after an honest neighbour has forwarded it.
+//
+// # Bounds
+//
+// A Router knows at most 65,536 messages, each for 10 s, and 4,096 routes, each until it was unused for 10 minutes.
+// It waits for at most 16,384 messages, with 8 announcers of each. For each peer it has two marks per route and
+// at most 4,096 ids to announce. A full table makes the node behave as gossipsub does: it sends the copy, or asks at once.
+package trees

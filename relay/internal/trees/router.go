@@ -1,0 +1,228 @@
+package trees
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// Bounds of the tables.
+const (
+	maxMessages   = 1 << 16
+	maxRoutes     = 1 << 12
+	maxWanted     = 1 << 14
+	maxPending    = 1 << 12 // ids to announce to one peer
+	maxAnnouncers = 8       // of one wanted message
+	maxEarly      = 16      // duplicates of one message during its validation
+	maxID         = 64      // bytes
+
+	messageTime = 10 * time.Second
+	routeTime   = 10 * time.Minute
+	sweepTime   = time.Minute
+)
+
+// closeTime is how long copies may still come on a link that this node has closed.
+const closeTime = time.Second
+
+// A Peer is a neighbour that routes by trees. The empty Peer is this node.
+type Peer string
+
+// A Label names the messages of one publisher on one topic. The zero Label is none.
+type Label uint64
+
+// A Copy is a message as it came from one peer.
+type Copy struct {
+	ID, Topic string
+	From      Peer
+	Label     Label
+}
+
+// A Kind is what a Control says of its messages.
+type Kind uint8
+
+const (
+	Have  Kind = iota // this node has them
+	Want              // send them, and open the link for their labels
+	Close             // they were duplicates: close the link for their labels
+)
+
+// A Control is what the caller must send to a peer. The Controls for one peer must keep their order.
+type Control struct {
+	Kind  Kind
+	To    Peer
+	Topic string // with Have
+	IDs   []string
+}
+
+// A Router has the routes of one node. Its methods that take the time want one that never decreases, from any
+// origin. It is not safe for concurrent use.
+type Router struct {
+	messages map[string]*message
+	arrivals []*message // oldest first
+	routes   map[routeKey]*route
+	swept    time.Duration
+	links    map[Peer]*link
+
+	announcing []*link // those with pending ids, the longest waiting first
+	wanted     map[string]*want
+	wants      []*want // oldest first, with some that are no longer wanted
+}
+
+// A message is one that has arrived lately.
+type message struct {
+	Copy  // the first
+	at    time.Duration
+	asked bool   // the first copy is an answer, and its link was not closed again since the request
+	early []Peer // have sent duplicates during validation
+	route *route // nil: the message is not known to be valid, has no label, or found the table full
+
+	holders [4]*link // the first peers that have announced it, and need no announcement
+}
+
+type routeKey struct {
+	topic string
+	label Label
+}
+
+// A route is this node's place in one tree.
+type route struct {
+	parent Peer // its link is open, and is never closed
+	used   time.Duration
+}
+
+// A link is the state of both directions to a peer.
+type link struct {
+	peer   Peer
+	closed map[*route]struct{}      // by the peer: this node only announces
+	told   map[*route]time.Duration // when this node last closed the other direction
+
+	pending []*message    // to be announced
+	since   time.Duration // of the oldest of them
+}
+
+// New returns a Router whose links are all open.
+func New() *Router {
+	return &Router{
+		messages: make(map[string]*message), routes: make(map[routeKey]*route),
+		links: make(map[Peer]*link), wanted: make(map[string]*want),
+	}
+}
+
+func (r *Router) linkTo(p Peer) *link {
+	l := r.links[p]
+	if l == nil {
+		l = &link{peer: p, closed: make(map[*route]struct{}), told: make(map[*route]time.Duration)}
+		r.links[p] = l
+	}
+	return l
+}
+
+// Remove forgets a peer that has left. Its links are open when it returns.
+func (r *Router) Remove(p Peer) {
+	delete(r.links, p)
+	r.announcing = slices.DeleteFunc(r.announcing, func(l *link) bool { return l.peer == p })
+}
+
+// Arrived notes the first copy of a message, or a message that this node publishes, before its validation.
+func (r *Router) Arrived(now time.Duration, c Copy) {
+	r.expire(now)
+	m := &message{Copy: c, at: now}
+	if w := r.wanted[c.ID]; w != nil {
+		told, closed := r.toldAt(c.From, r.routes[routeKey{c.Topic, c.Label}])
+		m.asked = w.asked == c.From && (!closed || told < w.askedAt)
+		delete(r.wanted, c.ID)
+	}
+	r.messages[c.ID], r.arrivals = m, append(r.arrivals, m)
+}
+
+// Accepted notes that a message is valid. It returns the label with which the message is forwarded.
+func (r *Router) Accepted(now time.Duration, id string) (label Label, out []Control) {
+	m := r.messages[id]
+	if m == nil || m.Label == 0 {
+		return 0, nil
+	}
+	key := routeKey{m.Topic, m.Label}
+	if m.route = r.routes[key]; m.route == nil {
+		if len(r.routes) >= maxRoutes {
+			return 0, nil
+		}
+		m.route = new(route)
+		r.routes[key] = m.route
+	}
+	m.route.used = now
+	// A link that was just closed may still win a race. As the parent it would have the open links closed too.
+	if told, closed := r.toldAt(m.From, m.route); !closed || m.asked || now-told > closeTime {
+		m.route.parent = m.From
+	}
+	for _, p := range m.early {
+		out = append(out, r.close(now, m, p)...)
+	}
+	m.early = nil
+	return m.Label, out
+}
+
+func (r *Router) toldAt(p Peer, of *route) (at time.Duration, ok bool) {
+	if l := r.links[p]; l != nil {
+		at, ok = l.told[of]
+	}
+	return at, ok
+}
+
+// Duplicate notes a further copy of a message.
+func (r *Router) Duplicate(now time.Duration, c Copy) []Control {
+	delete(r.wanted, c.ID)
+	m := r.messages[c.ID]
+	switch {
+	case m == nil || c.Label == 0 || c.Label != m.Label: // it says nothing about the tree of the first copy
+	case m.route != nil:
+		return r.close(now, m, c.From)
+	case len(m.early) < maxEarly:
+		m.early = append(m.early, c.From)
+	}
+	return nil
+}
+
+// close closes the link on which a duplicate of a valid message has come, unless it is the parent's.
+func (r *Router) close(now time.Duration, m *message, from Peer) []Control {
+	if from == m.route.parent {
+		return nil
+	}
+	r.linkTo(from).told[m.route] = now
+	return []Control{{Kind: Close, To: from, IDs: []string{m.ID}}}
+}
+
+// Closed notes a peer's Close.
+func (r *Router) Closed(by Peer, id string) {
+	if m := r.messages[id]; m != nil && m.route != nil {
+		r.linkTo(by).closed[m.route] = struct{}{}
+	}
+}
+
+// Asked notes a peer's Want. The caller answers it.
+func (r *Router) Asked(by Peer, id string) {
+	if m, l := r.messages[id], r.links[by]; m != nil && l != nil {
+		delete(l.closed, m.route)
+	}
+}
+
+// expire makes room for one message, and forgets old messages and routes.
+func (r *Router) expire(now time.Duration) {
+	for len(r.arrivals) >= maxMessages || len(r.arrivals) > 0 && now-r.arrivals[0].at > messageTime {
+		m := r.arrivals[0]
+		r.arrivals[0], r.arrivals = nil, r.arrivals[1:]
+		if r.messages[m.ID] == m { // else it was refused, and published later
+			delete(r.messages, m.ID)
+		}
+	}
+	if now-r.swept < sweepTime {
+		return
+	}
+	r.swept = now
+	unused := func(of *route) bool { return now-of.used > routeTime }
+	maps.DeleteFunc(r.routes, func(_ routeKey, of *route) bool { return unused(of) })
+	maps.DeleteFunc(r.links, func(_ Peer, l *link) bool {
+		maps.DeleteFunc(l.closed, func(of *route, _ struct{}) bool { return unused(of) })
+		maps.DeleteFunc(l.told, func(_ *route, at time.Duration) bool { return now-at > sweepTime })
+		return len(l.closed)+len(l.told)+len(l.pending) == 0
+	})
+}
