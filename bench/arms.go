@@ -27,6 +27,9 @@ type Arm struct {
 	peers int    // relay peers behind the receiver
 	waku  bool   // on Waku's network, whatever the session's is
 
+	link string // where not zero, these replace the session's too
+	rate float64
+
 	mesh func(Options, NodeOptions) Target // in place of Target, in a mesh
 }
 
@@ -34,6 +37,7 @@ type Arm struct {
 func (a Arm) options(o Options) Options {
 	o.Messages, o.Window = cmp.Or(a.Messages, o.Messages), cmp.Or(a.Window, o.Window)
 	o.Archive = cmp.Or(a.Archive, o.Archive)
+	o.Link, o.Rate = cmp.Or(a.link, o.Link), cmp.Or(a.rate, o.Rate)
 	if a.Profile.Sizes != nil {
 		o.Profile = a.Profile
 	}
@@ -102,6 +106,24 @@ func meshArm(path, suffix string) Arm {
 	return a
 }
 
+// treesSuffix follows the path of a mesh that routes by trees.
+const treesSuffix = "+trees"
+
+// treesArm returns a mesh of this project's nodes that route by trees. set may change the mesh.
+func treesArm(path, suffix string, set func(Options, *meshTarget)) Arm {
+	a := meshArm(path, treesSuffix+suffix)
+	plain := a.mesh
+	a.mesh = func(o Options, nodes NodeOptions) Target {
+		nodes.Base.Relay.Routing = relay.RoutingTrees
+		t := plain(o, nodes).(*meshTarget)
+		if set != nil {
+			set(o, t)
+		}
+		return t
+	}
+	return a
+}
+
 // arms returns what is run, in order.
 func (o Options) arms() (arms []Arm) {
 	if o.Arms != nil {
@@ -141,6 +163,9 @@ func (o Options) armsOf(scenario, name, suffix string) (arms []Arm) {
 		if o.OnlyLines {
 			line.Archive = Discard // counts are the same with every archive
 			return []Arm{line}
+		}
+		if o.Routing == relay.RoutingTrees && name != PathRaw {
+			return []Arm{treesArm(name, suffix, nil), line}
 		}
 		return []Arm{meshArm(name, suffix), line}
 	case err == nil:

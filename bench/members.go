@@ -12,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/bench/internal/bare"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -27,6 +28,9 @@ func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error)
 	m := &nodeMember{mesh: t}
 	m.commits.report = func(d Delivery) { t.note(i, d) }
 	o := t.options.archiving(t.options.node([]string{lobbyTopic}), &m.commits)
+	if t.hang.strikes(i, 0) {
+		o.Relay.Validators = []relay.Validator{t.hang.validate}
+	}
 	m.running, err = startNode(ctx, memberName(i), verdict.RoleAll, o, t.options.Extra, func(_ context.Context, env *message.Envelope) error {
 		number, err := t.batch.Load().identify(env)
 		if err != nil {
@@ -87,7 +91,9 @@ type rawMember struct {
 }
 
 func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
-	n, err := bare.New(ctx, memberName(i), verdict.RoleAll, t.options.bare())
+	o := t.options.bare()
+	o.Scores = t.mixed
+	n, err := bare.New(ctx, memberName(i), verdict.RoleAll, o)
 	if err != nil {
 		return nil, err
 	}

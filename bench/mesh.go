@@ -14,6 +14,7 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/relay"
 )
 
 // MaxNodes is the most nodes of a mesh.
@@ -56,14 +57,16 @@ type meshTarget struct {
 	*gathering
 	options    NodeOptions
 	raw        bool
+	mixed      bool  // every second node is bare gossipsub that scores its peers
+	hang       *hang // nil: no node hangs
 	topology   topology.Graph
 	publishers int // the first so many nodes publish round-robin
 
 	members   []member
 	published int
 	batch     atomic.Pointer[batch]
-	ids       gossipIDs            // if raw
-	want      map[message.Key]bool // otherwise
+	ids       gossipIDs            // for bare gossipsub
+	want      map[message.Key]bool // for this project's nodes
 }
 
 func (t *meshTarget) Start(ctx context.Context, messages []*pb.WakuMessage) error {
@@ -74,22 +77,24 @@ func (t *meshTarget) keepsMessages() bool { return true }
 
 func (t *meshTarget) load(b *batch) error {
 	t.batch.Store(b)
-	if t.raw {
-		return t.ids.load(b, t.options.gossipID)
+	if !t.raw {
+		for _, m := range b.messages {
+			t.want[t.options.keyOf(PubsubTopic, m)] = true
+		}
 	}
-	for _, m := range b.messages {
-		t.want[t.options.keyOf(PubsubTopic, m)] = true
+	if t.raw || t.mixed {
+		return t.ids.load(b, t.options.gossipID)
 	}
 	return nil
 }
 
 func (t *meshTarget) open(ctx context.Context, messages int, _ []string) error {
 	t.gathering, t.want = newGathering(messages, len(t.topology)-1), make(map[message.Key]bool, messages)
-	start := t.startNode
-	if t.raw {
-		start = t.startRaw
-	}
 	for i := range t.topology {
+		start := t.startNode
+		if t.raw || t.mixed && i%2 == 1 {
+			start = t.startRaw
+		}
 		m, err := start(ctx, i)
 		if err != nil {
 			return err
@@ -163,11 +168,24 @@ func until(ctx context.Context, reached func() bool) error {
 }
 
 func (t *meshTarget) Publish(ctx context.Context, i int) error {
+	for node := len(t.members) - 1; t.hang.strikes(node, i); node-- {
+		t.hang.owe()
+		t.gathering.note(node, Delivery{Index: i}) // nobody waits for it
+	}
 	err := t.members[i%t.publishers].publish(ctx, t.batch.Load().message(i))
 	if err == nil {
 		t.published++
 	}
 	return err
+}
+
+// note notes a delivery at a node.
+func (t *meshTarget) note(node int, d Delivery) {
+	if t.hang.strikes(node, d.Index) {
+		t.hang.owed.Add(-1)
+	} else {
+		t.gathering.note(node, d)
+	}
 }
 
 // drain waits for the duplicates that are still under way when all messages are delivered.
@@ -176,13 +194,15 @@ func (t *meshTarget) drain(ctx context.Context) error {
 	defer cancel()
 	var sum traffic
 	var lost []string
+	t.hang.release()
 	err := until(limited, func() bool {
+		over := t.hang.over()
 		sum = traffic{}
 		for _, m := range t.members {
 			one := m.traffic()
 			sum.sent, sum.received, sum.duplicates = sum.sent+one.sent, sum.received+one.received, sum.duplicates+one.duplicates
 		}
-		if sum.received == sum.sent && sum.received == sum.duplicates+t.published*(len(t.members)-1) {
+		if over && sum.received == sum.sent && sum.received == sum.duplicates+t.published*(len(t.members)-1) {
 			return true
 		}
 		lost = t.Losses()
@@ -206,6 +226,9 @@ func (t *meshTarget) Flush(ctx context.Context) error {
 }
 
 func (t *meshTarget) Nodes(ctx context.Context) (all []Account, err error) {
+	if w := t.options.wires; w != nil && t.options.Base.Relay.Routing == relay.RoutingTrees {
+		_ = lifecycle.Sleep(ctx, 2*w.most) // a needless request may be under way, and will bring a duplicate
+	}
 	if err := t.drain(ctx); err != nil {
 		return nil, err
 	}
@@ -227,6 +250,9 @@ func (t *meshTarget) Losses() (lines []string) {
 }
 
 func (t *meshTarget) Verify(ctx context.Context) (sharedRead int, err error) {
+	if lost := t.Losses(); len(lost) > 0 {
+		return 0, errors.New(lost[0])
+	}
 	for i, m := range t.members {
 		n, err := m.verify(ctx)
 		if err != nil {
@@ -238,6 +264,7 @@ func (t *meshTarget) Verify(ctx context.Context) (sharedRead int, err error) {
 }
 
 func (t *meshTarget) Close() error {
+	t.hang.release()
 	var errs []error
 	for _, m := range t.members {
 		errs = append(errs, m.close())

@@ -112,6 +112,32 @@ func TestMeshRunIsInvalidIfOneNodeMissesOneMessage(t *testing.T) {
 	}
 }
 
+// TestHungNodes: the run neither waits for hung nodes nor forgets them.
+func TestHungNodes(t *testing.T) {
+	t.Parallel()
+	o := smallMesh()
+	o.Nodes, o.Degree = 4, 3
+	arms, _ := treesOnLinks()
+	target := arms[2].target(o, NodeOptions{Archive: Discard}).(*meshTarget)
+	defer target.Close()
+	if err := target.Start(t.Context(), newWorkload(1, o.Profile, o.Messages, time.Now(), 0)); err != nil {
+		t.Fatal(err)
+	}
+	if err := newDriver(target, o.Messages, 1).drive(t.Context(), 0, o.Messages); err != nil {
+		t.Fatal(err)
+	}
+	if n := target.members[3].(*nodeMember).delivered.Load(); n > 0 {
+		t.Errorf("the hung node has delivered %d messages", n)
+	}
+	nodes, err := target.Nodes(t.Context())
+	if err == nil {
+		err = checkNodes(nodes, o.Messages)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 func TestPerDelivery(t *testing.T) {
 	t.Parallel()
 	got := make(map[string]float64)
@@ -136,6 +162,8 @@ func TestGoalsApplyToTheDefaultMeshOnly(t *testing.T) {
 		"other sizes": {func(o *Options) { o.Profile = small().Profile }, nil},
 		"other mesh":  {func(o *Options) { o.Degree = 4 }, nil},
 		"archive":     {func(o *Options) { o.Archive = DefaultArchive }, nil},
+		"trees":       {func(o *Options) { o.Routing, o.WarmupMacro = relay.RoutingTrees, o.Nodes }, []float64{0.30, 1.2}},
+		"cold trees":  {func(o *Options) { o.Routing = relay.RoutingTrees }, nil},
 		"no raw":      {func(o *Options) { o.Paths = []string{"zerocopy"} }, nil},
 	} {
 		o := DefaultMeshOptions()

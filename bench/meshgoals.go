@@ -2,7 +2,9 @@ package bench
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/msgpath/msgpath/bench/internal/topology"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
@@ -43,6 +45,35 @@ func meshGoals(suffix string, network relay.Network, p Profile) []verdict.Ratio 
 	return nil
 }
 
+// The links and the messages a second with which latency is measured.
+const (
+	goalLink = "20-50ms"
+	goalRate = 20
+)
+
+// treesRatio returns a figure of trees, as a ratio to another series unless that is zero.
+func treesRatio(of, by verdict.Series, metric string, most float64) verdict.Ratio {
+	name := strings.TrimPrefix(of.Path, relay.PathZerocopy.String()+"+")
+	if by.Path != "" {
+		name += " / " + by.Path
+	}
+	return verdict.Ratio{Name: name, Metric: metric, Of: of, By: by, AtMost: most}
+}
+
+// treesGoals returns the goals of trees on zerocopy in the default mesh on loopback.
+func treesGoals(ours, raw verdict.Series, p Profile) []verdict.Ratio {
+	switch p.String() {
+	case smallProfile().String():
+		return []verdict.Ratio{treesRatio(ours, raw, verdict.CPUTime, 0.40)}
+	case DefaultProfile().String():
+		return []verdict.Ratio{
+			treesRatio(ours, raw, verdict.CPUTime, 0.30),
+			treesRatio(raw, verdict.Series{}, verdict.CopiesReceived, 0), treesRatio(ours, verdict.Series{}, verdict.CopiesReceived, 1.2),
+		}
+	}
+	return nil
+}
+
 // MeshRatios returns the ratio of each path's mesh to that of bare gossipsub, and the goals that
 // apply to the options. There are goals only for the default mesh on loopback, without an archive.
 func (o Options) MeshRatios() []verdict.Ratio {
@@ -61,6 +92,9 @@ func (o Options) MeshRatios() []verdict.Ratio {
 		return append(ratios, against(meshes[raw], others, verdict.WireBytes)...)
 	}
 	standard := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard && o.Window == 1 && o.Rate == 0 && o.Corpus == nil
+	if trees := find(relay.PathZerocopy.String() + treesSuffix); standard && o.Hash == message.Blake3 && trees >= 0 && o.WarmupMacro >= o.Nodes {
+		return append(ratios, treesGoals(meshes[trees].Series, meshes[raw].Series, o.Profile)...)
+	}
 	if standard && (o.Network == relay.NetworkWaku || o.Hash == message.Blake3) && find(relay.PathZerocopy.String()) >= 0 {
 		return append(ratios, meshGoals(suffix, o.Network, o.Profile)...)
 	}
@@ -69,8 +103,8 @@ func (o Options) MeshRatios() []verdict.Ratio {
 
 // meshGoalsPlan measures all goals of the mesh in one session.
 func meshGoalsPlan() Plan {
-	p := Plan{Name: MeshGoals, Help: "Check zerocopy against its goals in a mesh: on both networks, and with 1 kB messages.", Options: DefaultMeshOptions()}
-	p.Options.Runs, p.Options.Messages = 10, 200
+	p := Plan{Name: MeshGoals, Help: "Check zerocopy and trees against their goals in a mesh: on both networks, with 1 kB messages and on slow links.", Options: DefaultMeshOptions()}
+	p.Options.Runs, p.Options.Messages, p.Options.WarmupMacro = 10, 200, 2*DefaultNodes
 	for _, c := range []struct {
 		suffix  string
 		network relay.Network
@@ -82,13 +116,51 @@ func meshGoalsPlan() Plan {
 	} {
 		var arms []Arm
 		for _, path := range []string{relay.PathZerocopy.String(), PathRaw, rawTuned} {
-			a := meshArm(path, c.suffix)
-			a.waku, a.Profile, a.group = c.network == relay.NetworkWaku, c.profile, c.suffix
-			arms = append(arms, a)
+			arms = append(arms, meshArm(path, c.suffix))
 		}
-		p.Options.Arms = append(p.Options.Arms, arms...)
 		p.Ratios = slices.Concat(p.Ratios, meshGoals(c.suffix, c.network, c.profile),
 			against(arms[1], arms[2:], verdict.CPUTime), against(arms[2], arms[:1], verdict.CPUTime))
+		if c.network != relay.NetworkWaku {
+			trees, limit := treesArm(relay.PathZerocopy.String(), c.suffix, nil), oneCopyArm(c.suffix)
+			p.Ratios = slices.Concat(p.Ratios, treesGoals(trees.Series, arms[1].Series, c.profile),
+				against(arms[1], []Arm{limit}, verdict.CPUTime), []verdict.Ratio{treesRatio(trees.Series, limit.Series, verdict.CPUTime, 0)})
+			arms = append(arms, trees, limit)
+		}
+		for _, a := range arms {
+			a.waku, a.Profile, a.group = c.network == relay.NetworkWaku, c.profile, c.suffix
+			p.Options.Arms = append(p.Options.Arms, a)
+		}
 	}
+	arms, ratios := treesOnLinks()
+	p.Options.Arms, p.Ratios = append(p.Options.Arms, arms...), append(p.Ratios, ratios...)
 	return p
+}
+
+func oneCopyArm(suffix string) Arm {
+	return Arm{Series: verdict.Series{Scenario: Mesh, Path: "one-copy" + suffix}, mesh: func(o Options, nodes NodeOptions) Target {
+		return &oneCopy{options: nodes, topology: topology.Regular(o.Nodes, o.Degree, o.Seed)}
+	}}
+}
+
+// treesOnLinks returns the meshes with delays, and their goals. That no message is lost and no peer penalised has no
+// row: the run would be invalid.
+func treesOnLinks() ([]Arm, []verdict.Ratio) {
+	path := relay.PathZerocopy.String()
+	raw, trees := meshArm(PathRaw, "+link"), treesArm(path, "+link", nil)
+	mixed := treesArm(path, "+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
+	hung := treesArm(path, "+hung", func(o Options, t *meshTarget) {
+		t.publishers -= min(2, o.Nodes/4)
+		t.hang = &hang{first: t.publishers, measured: o.Messages}
+	})
+	arms := []Arm{raw, trees, hung, mixed}
+	for i := range arms {
+		arms[i].link, arms[i].rate, arms[i].Messages, arms[i].group = goalLink, goalRate, 5*goalRate, goalLink
+	}
+	return arms, []verdict.Ratio{
+		treesRatio(trees.Series, raw.Series, verdict.WireBytes, 0.25),
+		treesRatio(trees.Series, raw.Series, verdict.MessageTime+" p50", 1.05),
+		treesRatio(trees.Series, raw.Series, lastNodeP99, 1.25),
+		treesRatio(hung.Series, verdict.Series{}, lastNodeP99, 0.6), // seconds
+		treesRatio(mixed.Series, verdict.Series{}, verdict.CopiesReceived, 0),
+	}
 }

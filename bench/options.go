@@ -79,6 +79,9 @@ type Options struct {
 
 	// Nodes of a mesh, and the neighbours of each. Seed decides which they are.
 	Nodes, Degree int
+	// Routing is that of this project's nodes in a mesh. With relay.RoutingTrees, paths are named
+	// "zerocopy+trees", and a WarmupMacro below Nodes leaves trees to be learned in the measurement.
+	Routing relay.Routing
 	// OnlyLines leaves out the meshes and keeps their lines, which have the exact counts.
 	OnlyLines bool
 
@@ -203,6 +206,11 @@ func (o Options) Validate() error {
 	}
 	if _, err := relay.ParseNetwork(o.Network.String()); err != nil {
 		bad("network %v is unknown", o.Network)
+	}
+	if _, err := relay.ParseRouting(o.Routing.String()); err != nil {
+		bad("routing %v is unknown", o.Routing)
+	} else if o.Routing == relay.RoutingTrees && (o.Network == relay.NetworkWaku || o.AllNetworks || o.OnlyLines) {
+		bad("--routing trees excludes --network waku and --counts")
 	}
 	if _, err := parseLink(o.Link); o.Link != "" && err != nil {
 		bad("%w", err)
@@ -382,6 +390,9 @@ func (o Options) limitations(counting bool) []string {
 	}
 	if o.Link != "" {
 		all[0] = fmt.Sprintf("All nodes share one process and one machine. Their links (%s) are simulated in that process, without loss or slow start: memory and CPU include them. Bytes on the wire leave out the headers of TCP and IP.", o.Link)
+	}
+	if slices.ContainsFunc(o.arms(), func(a Arm) bool { return a.link != "" }) {
+		all = append(all, fmt.Sprintf("As an exception, the paths with +link, +hung and +mixed have simulated links of %s and an open loop of %d messages a second.", goalLink, goalRate))
 	}
 	if o.LightPeers > 0 {
 		all = append(all, fmt.Sprintf("%d light clients share the process: times, memory and CPU include their decoding and verifying each message.", o.LightPeers))

@@ -35,6 +35,7 @@ func TestPlans(t *testing.T) {
 			o.Nodes, o.Degree = 3, 2
 			for i := range o.Arms {
 				o.Arms[i].Messages = min(o.Arms[i].Messages, 50)
+				o.Arms[i].rate *= 10
 			}
 			judged := verdict.JudgeRatios(mustRun(t, o), p.Ratios)
 			var text strings.Builder

@@ -36,7 +36,7 @@ type pathCommand struct {
 	What string `arg:"" enum:"${measured}" help:"micro: one node without a network; macro: two nodes over loopback; all: both, on each path; mesh: many nodes that receive each message several times. ${plans}"`
 
 	Messages *int    `group:"Workload:" placeholder:"N" help:"Measured messages per run. Default: ${messages}, ${messages_mesh} in mesh, or those of the corpus."`
-	Warmup   *int    `group:"Workload:" placeholder:"N" help:"Warm-up messages, which are not counted. Default: ${warmup_micro} in micro, ${warmup_macro} in macro, ${warmup_mesh} in mesh."`
+	Warmup   *int    `group:"Workload:" placeholder:"N" help:"Warm-up messages, which are not counted. Default: ${warmup_micro} in micro, ${warmup_macro} in macro, ${warmup_mesh} in mesh, or two per node with trees."`
 	Seed     uint64  `group:"Workload:" default:"${seed}" help:"Random seed of the generated messages and of the topology of a mesh."`
 	Profile  string  `group:"Workload:" placeholder:"SIZES@MIX" help:"Payload sizes and their mix in percent. Default: ${profile}."`
 	Corpus   string  `group:"Workload:" placeholder:"FILE" help:"Use the messages that relaynode --record wrote to FILE."`
@@ -47,6 +47,7 @@ type pathCommand struct {
 	Link       string   `group:"Nodes and network:" placeholder:"DELAY[,RATE]" help:"Delay, one way, and rate of each link in macro or mesh, such as 30ms or 20-50ms,20Mbit. Also reports the bytes on the wire."`
 	Nodes      *int     `group:"Nodes and network:" placeholder:"N" help:"Nodes of a mesh. Default: ${nodes}."`
 	Degree     *int     `group:"Nodes and network:" placeholder:"D" help:"Neighbours of each node of a mesh. Default: ${degree}."`
+	Routing    *string  `group:"Nodes and network:" enum:"gossipsub,trees" placeholder:"NAME" help:"Routing of this project's nodes in a mesh: gossipsub, or trees for about one copy per node. Paths are then named zerocopy+trees and so on. Default: gossipsub."`
 	Network    *string  `group:"Nodes and network:" enum:"msgpath,waku" placeholder:"NAME" help:"msgpath, or waku for Waku's gossip ids, message hash, mesh parameters and scoring. Paths are then named baseline+waku and so on. Default: msgpath; with --counts, both."`
 	Hash       *string  `group:"Nodes and network:" enum:"blake3,waku-sha256" placeholder:"NAME" help:"Message hash: blake3 or waku-sha256. Default: that of the network."`
 	Archive    *string  `group:"Nodes and network:" placeholder:"ARCHIVE" help:"sqlite::memory:, sqlite:FILE (created for each run and removed), disk (the same in a temporary directory), memory or ${discard} (keeps only keys). Default: ${archive}, or ${discard} in mesh."`
@@ -226,6 +227,15 @@ func (b *pathCommand) plan(out *output) (bench.Plan, error) {
 	if (b.Nodes != nil || b.Degree != nil) && b.What != bench.Mesh {
 		bad("--nodes and --degree are for bench mesh, not bench %s", b.What)
 	}
+	if b.Routing != nil {
+		if b.What != bench.Mesh {
+			bad("--routing is for bench mesh, not bench %s", b.What)
+		}
+		o.Routing, _ = relay.ParseRouting(*b.Routing)           // an enum
+		if o.Routing == relay.RoutingTrees && b.Warmup == nil { // each publisher learns its tree
+			o.WarmupMacro = 2 * max(0, o.Nodes)
+		}
+	}
 	if o.Link = b.Link; b.Link != "" && b.What != bench.Macro && b.What != bench.Mesh {
 		bad("--link is for bench macro and bench mesh, not bench %s", b.What)
 	}
@@ -327,7 +337,7 @@ func (b *pathCommand) choosePaths(plan *bench.Plan) error {
 	}
 	o.Paths = slices.DeleteFunc(o.Paths, func(p string) bool { return !chosen(p) })
 	o.Arms = slices.DeleteFunc(o.Arms, func(a bench.Arm) bool { return !chosen(a.Path) })
-	plan.Ratios = slices.DeleteFunc(plan.Ratios, func(r verdict.Ratio) bool { return !chosen(r.Of.Path) || !chosen(r.By.Path) })
+	plan.Ratios = slices.DeleteFunc(plan.Ratios, func(r verdict.Ratio) bool { return !chosen(r.Of.Path) || r.By.Path != "" && !chosen(r.By.Path) })
 	if o.Arms != nil && len(plan.Ratios) == 0 {
 		return fmt.Errorf("--path %s: bench %s compares no two of these", strings.Join(patterns, ","), b.What)
 	}

@@ -32,7 +32,7 @@ func (b *pathCommand) workerCommand() ([]string, error) {
 			command = append(command, fmt.Sprintf("--%s=%d", name, *value))
 		}
 	}
-	for name, value := range map[string]*string{"network": b.Network, "hash": b.Hash, "archive": b.Archive} {
+	for name, value := range map[string]*string{"network": b.Network, "routing": b.Routing, "hash": b.Hash, "archive": b.Archive} {
 		if value != nil {
 			command = append(command, fmt.Sprintf("--%s=%s", name, *value))
 		}

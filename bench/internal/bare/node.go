@@ -28,6 +28,7 @@ type Options struct {
 	Validator    any                                                 // as pubsub takes it; nil: none
 	Subscription int                                                 // room for messages; 0: relay.DefaultSubscription
 	Extra        func(node string, counts counters.Set, wire []byte) // called for each message; may be nil
+	Scores       bool                                                // score the peers, and count a penalty as a loss
 }
 
 // Node is a host with go-libp2p-pubsub on one topic.
@@ -46,6 +47,7 @@ type Node struct {
 	stopped    sync.Once
 	err        error
 	delivered  atomic.Int64
+	penalised  atomic.Pointer[string] // the latest finding
 }
 
 // Start joins the topic and calls handle for each message until the node is stopped.
@@ -70,7 +72,11 @@ func New(ctx context.Context, name, role string, o Options) (n *Node, err error)
 		return nil, fmt.Errorf("bench: start bare host: %w", err)
 	}
 	n.life, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	if n.Router, err = pubsub.NewGossipSub(n.life, n.host, append(o.Gossip(n.Counts), pubsub.WithRawTracer(n.tracer))...); err != nil {
+	options := append(o.Gossip(n.Counts), pubsub.WithRawTracer(n.tracer))
+	if o.Scores {
+		options = append(options, n.scoring()...)
+	}
+	if n.Router, err = pubsub.NewGossipSub(n.life, n.host, options...); err != nil {
 		return nil, errors.Join(fmt.Errorf("bench: start bare gossipsub: %w", err), n.Stop())
 	}
 	return n, nil
@@ -135,10 +141,13 @@ func (n *Node) Traffic() (grafted, sent, received, duplicates int) {
 	return int(t.grafted.Load()), int(t.sent.Load()), int(t.received.Load()), int(t.duplicates.Load())
 }
 
-// Losses describes the messages that were rejected or dropped, if any.
+// Losses describes the messages that were rejected or dropped, or a peer that was penalised, if any.
 func (n *Node) Losses() []string {
 	if rejected, dropped := n.tracer.rejected.Load(), n.tracer.dropped.Load(); rejected+dropped > 0 {
 		return []string{fmt.Sprintf("node %s: %d rejected, %d dropped", n.name, rejected, dropped)}
+	}
+	if finding := n.penalised.Load(); finding != nil {
+		return []string{*finding}
 	}
 	return nil
 }
