@@ -34,8 +34,9 @@
 // connection too, and none becomes free for a second, it may be waiting for a handler's lock. The handler's context
 // then ends, its transaction is rolled back, and it runs again at no cost in attempts. A handler that was merely slow
 // gets twice the patience. If it was waiting for the pool, which shows only if it passes on its context, the patience
-// drops to 20 ms for ten minutes, and for five seconds handlers begin one after another. Where the application fills
-// the pool during every handler, messages go back to the queue and show as stalled.
+// drops to 20 ms for ten minutes. After such a deadlock, and when a handler and the pool's queue have both taken 100 ms,
+// handlers begin one after another for five seconds, or for a minute if it recurs. Where the application fills the
+// pool during every handler, messages go back to the queue and show as stalled.
 //
 // For a *sql.DB of stdlib.OpenDBFromPool, all this applies to the pool below it.
 //

@@ -27,7 +27,10 @@ type pgxPool struct{ pool *pgxpool.Pool }
 
 func (p pgxPool) Usage() perpool.Usage {
 	s := p.pool.Stat()
-	return perpool.Usage{Size: int(s.MaxConns()), InUse: int(s.AcquiredConns()), Waits: perpool.Unknown, Left: s.CanceledAcquireCount()}
+	return perpool.Usage{
+		Size: int(s.MaxConns()), InUse: int(s.AcquiredConns() + s.ConstructingConns()),
+		Waits: perpool.Unknown, Left: s.CanceledAcquireCount(), Waited: s.EmptyAcquireWaitTime(),
+	}
 }
 
 func (p pgxPool) StandsStill(ctx context.Context, d time.Duration) bool {

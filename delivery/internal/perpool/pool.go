@@ -16,10 +16,14 @@ type Pool interface {
 
 // Usage is the state of a pool.
 type Usage struct {
-	Size, InUse int   // connections; Size is 0 if the pool is unbounded
-	Waits       int64 // callers that have begun to wait for a connection, or Unknown
-	Left        int64 // changes when one of them gives up, and perhaps when one gets a connection
+	Size, InUse int           // connections; Size is 0 if the pool is unbounded
+	Waits       int64         // callers that have begun to wait for a connection, or Unknown
+	Left        int64         // changes when one of them gives up, and perhaps when one gets a connection
+	Waited      time.Duration // in total, by those who have got one at least
 }
+
+// hasRoom reports whether one connection is free for a handler's transaction, and one for its reads.
+func (u Usage) hasRoom() bool { return u.Size-u.InUse >= 2 }
 
 // Unknown is Usage.Waits of a pool that does not count them.
 const Unknown = -1
@@ -30,7 +34,7 @@ type SQL struct{ DB *sql.DB }
 // Usage implements Pool.
 func (p SQL) Usage() Usage {
 	s := p.DB.Stats()
-	return Usage{Size: s.MaxOpenConnections, InUse: s.InUse, Waits: s.WaitCount, Left: int64(s.WaitDuration)}
+	return Usage{Size: s.MaxOpenConnections, InUse: s.InUse, Waits: s.WaitCount, Left: int64(s.WaitDuration), Waited: s.WaitDuration}
 }
 
 // starvation is how long a caller must get no connection to conclude that nobody does.

@@ -24,9 +24,14 @@ const (
 	brief  = 20 * time.Millisecond
 	memory = 10 * time.Minute
 
-	// For recovery after a deadlock, handlers begin one after another, and only while the pool has room. The
-	// requests that have piled up would otherwise fill it and deadlock the next handler too.
+	// A deadlock also ends when the writers time out, and the next ones renew it. The pool then moves, so no handler
+	// is interrupted. It is congested if a handler and the waiters beside it took so long, and it still has no room.
+	congestion = 100 * time.Millisecond
+
+	// For recovery after a deadlock or congestion, handlers begin one after another, and only while the pool has
+	// room. The requests that have piled up would otherwise fill it and deadlock the next handler too.
 	recovery = 5 * time.Second
+	relapse  = time.Minute            // replaces recovery if the last one has only just ended
 	headway  = 200 * time.Millisecond // after which a slow handler lets the next one begin
 	maxDelay = time.Second            // after which a handler begins in any case
 )
@@ -43,9 +48,12 @@ type Watch[Tx any] struct {
 	pool     func() Pool
 	patience time.Duration
 
-	longer     sync.Map                  // the factor of the patience, by the id of a message whose handler last gave way
-	deadlocked atomic.Pointer[time.Time] // when a handler last was; nil: never
-	single     chan struct{}             // holds a value while a handler keeps the next from beginning
+	longer sync.Map      // the factor of the patience, by the id of a message whose handler last gave way
+	single chan struct{} // holds a value while a handler keeps the next from beginning
+
+	mu        sync.Mutex
+	recovered time.Time // when the recovery ends
+	forgotten time.Time // when the patience is no longer brief
 }
 
 // NewWatch returns a Watch that lets a pool stand still for patience before a handler gives way for the first time.
@@ -60,13 +68,11 @@ func (w *Watch[Tx]) Transact(ctx context.Context, transact func(context.Context,
 	if !ok || pool.Usage().Size < 2 { // unbounded, or no handler can ever read through it
 		return transact(ctx, write)
 	}
-	if w.deadlockedWithin(recovery) {
+	recovering, patience := w.state()
+	if recovering {
 		defer w.admit(ctx, pool)()
 	}
-	patience, factor := w.patience, time.Duration(1)
-	if w.deadlockedWithin(memory) {
-		patience = brief
-	}
+	factor := time.Duration(1)
 	if longer, ok := w.longer.Load(handler.Message); ok {
 		factor = longer.(time.Duration)
 	}
@@ -80,7 +86,7 @@ func (w *Watch[Tx]) Transact(ctx context.Context, transact func(context.Context,
 		writing, stop := context.WithCancel(ctx) // a commit needs no other connection
 		defer stop()
 		w.longer.Delete(handler.Message)
-		first := pool.Usage()
+		first, began := pool.Usage(), time.Now()
 		defer time.AfterFunc(patience/Looks, func() { // most handlers return before, and cost no goroutine
 			if !stuck(writing, pool, first, patience) {
 				return
@@ -94,7 +100,12 @@ func (w *Watch[Tx]) Transact(ctx context.Context, transact func(context.Context,
 		err := write(tx)
 		if before := interrupted.Load(); before != nil && ctx.Err() == nil && pool.Usage().Left != before.Left {
 			waited = true
-			w.deadlocked.Store(new(time.Now()))
+			w.note(true)
+		}
+		if time.Since(began) > congestion {
+			if u := pool.Usage(); !u.hasRoom() && u.Waited-first.Waited > congestion {
+				w.note(false)
+			}
 		}
 		return err
 	})
@@ -108,13 +119,35 @@ func (w *Watch[Tx]) Transact(ctx context.Context, transact func(context.Context,
 	return errStuck
 }
 
-func (w *Watch[Tx]) deadlockedWithin(d time.Duration) bool {
-	last := w.deadlocked.Load()
-	return last != nil && time.Since(*last) < d
+// state returns how the next handler is treated.
+func (w *Watch[Tx]) state() (recovering bool, patience time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now, patience := time.Now(), w.patience
+	if now.Before(w.forgotten) {
+		patience = brief
+	}
+	return now.Before(w.recovered), patience
 }
 
-// admit waits until the handler before has ended, and the pool has one connection for a transaction and one for
-// its reads. The caller calls leave after the transaction.
+// note begins or extends the recovery from a deadlock, or else from congestion.
+func (w *Watch[Tx]) note(deadlock bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	switch since := now.Sub(w.recovered); {
+	case since >= 0 && since < recovery:
+		w.recovered = now.Add(relapse)
+	case since > -recovery:
+		w.recovered = now.Add(recovery)
+	}
+	if deadlock {
+		w.forgotten = now.Add(memory)
+	}
+}
+
+// admit waits until the handler before has ended, and the pool has room. The caller calls leave after its
+// transaction.
 func (w *Watch[Tx]) admit(ctx context.Context, pool Pool) (leave func()) {
 	ctx, cancel := context.WithTimeout(ctx, maxDelay)
 	defer cancel()
@@ -123,8 +156,7 @@ func (w *Watch[Tx]) admit(ctx context.Context, pool Pool) (leave func()) {
 	case <-ctx.Done():
 		return func() {}
 	}
-	for u := pool.Usage(); u.Size-u.InUse < 2 && lifecycle.Sleep(ctx, brief/Looks) == nil; {
-		u = pool.Usage()
+	for !pool.Usage().hasRoom() && lifecycle.Sleep(ctx, brief/Looks) == nil {
 	}
 	leave = sync.OnceFunc(func() { <-w.single })
 	time.AfterFunc(headway, leave)

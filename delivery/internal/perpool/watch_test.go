@@ -163,3 +163,25 @@ func TestRecovery(t *testing.T) {
 		}
 	})
 }
+
+// Each writer times out before the handler's patience is over, and another follows.
+func TestWritersThatTimeOut(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		a.watch.patience = time.Second
+		impatient := func(ctx context.Context) {
+			for a.use(ctx, 150*time.Millisecond) == nil {
+			}
+		}
+		for _, lasts := range []time.Duration{recovery, relapse} {
+			if _, gaveWay := a.handle(a.reads, impatient); gaveWay {
+				a.Error("the handler gave way")
+			}
+			_ = lifecycle.Sleep(a.Context(), lasts-time.Second)
+			during, patience := a.watch.state()
+			_ = lifecycle.Sleep(a.Context(), time.Second)
+			if after, _ := a.watch.state(); !during || after || patience != time.Second {
+				a.Errorf("want a recovery of %v with the usual patience, got %v, %v and %v", lasts, during, after, patience)
+			}
+		}
+	})
+}
