@@ -55,7 +55,8 @@ func (n *Node) KeepConnected(ctx context.Context, p peer.AddrInfo, patience time
 		}
 		if err != nil {
 			level := slog.LevelWarn
-			if time.Since(lostAt) < lastRedial { // it may be restarting
+			// The peer may be restarting. One that is not needed for ever may simply have left.
+			if time.Since(lostAt) < lastRedial || patience > 0 && !lostAt.IsZero() {
 				level = slog.LevelInfo
 			}
 			n.logger.Log(ctx, level, "peer not reached", "peer", p.ID, "error", err)

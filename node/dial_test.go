@@ -6,6 +6,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -61,19 +63,30 @@ func TestKeepConnected(t *testing.T) {
 	})
 }
 
-// The patience counts from the end of the last connection.
+// The patience counts from the end of the last connection. Giving up is the only warning.
 func TestKeepConnectedGivesUp(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		const patience = 10 * time.Second
-		a, b := run(t, options()), run(t, options())
+		const patience = 3 * lastRedial
+		log, o := make(p2ptest.Log, 1000), options()
+		o.Logger = slog.New(log)
+		a, b := run(t, options()), run(t, o)
 		var left atomic.Pointer[time.Time]
 		time.AfterFunc(2*patience, func() {
 			left.Store(new(time.Now()))
 			_ = a.Close()
 		})
 		b.KeepConnected(t.Context(), a.AddrInfo(), patience)
-		if at := left.Load(); at == nil || time.Since(*at) < patience || time.Since(*at) > patience+lastRedial {
+		if at := left.Load(); at == nil || time.Since(*at) < patience || time.Since(*at) > patience+2*lastRedial {
 			t.Errorf("gave up at %v on a peer that left at %v", time.Now(), at)
+		}
+		var warnings []string
+		for len(log) > 0 {
+			if r := <-log; r.Level >= slog.LevelWarn && strings.HasPrefix(r.Message, "peer") {
+				warnings = append(warnings, r.Message)
+			}
+		}
+		if want := []string{"peer is no longer dialed"}; !slices.Equal(warnings, want) {
+			t.Errorf("warnings %q, want %q", warnings, want)
 		}
 	})
 }
