@@ -83,7 +83,7 @@ func (t *topic) finishSubmit(env *message.Envelope, before []peer.ID, known bool
 		h, _ := env.Hash(sitePublish) // a decoded message has no error
 		return h
 	}
-	stranded := r.stranded.Len() > 0 && r.stranded.Remove(hash())
+	stranded := r.stranded.Len() > 0 && r.stranded.Contains(hash())
 	if known && !stranded {
 		return len(before), ErrDuplicate
 	}
@@ -96,6 +96,9 @@ func (t *topic) finishSubmit(env *message.Envelope, before []peer.ID, known bool
 	if peers = t.stillThere(before); peers == 0 {
 		r.stranded.Add(hash(), struct{}{})
 		return 0, errAllLeft
+	}
+	if stranded { // only now, or a concurrent retry could take the message for sent
+		r.stranded.Remove(hash())
 	}
 	return peers, nil
 }
