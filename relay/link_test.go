@@ -124,8 +124,10 @@ func TestComesBack(t *testing.T) {
 	back := startOn(t, again, Options{})
 	p2ptest.Connect(t, back.host, stays.host)
 	back.waitMesh(topicA, 1)
-	stays.burst(0, messages, 100)
-	back.burst(messages, 2*messages, 100)
+	// gossipsub forgets the peer's topics with its old stream. Its messages come after it has announced them again.
+	back.burst(0, messages, 100)
+	expectAll(t, messages, stays, back)
+	stays.burst(messages, 2*messages, 100)
 	expectAll(t, 2*messages, stays, back)
 	if dead.IsClosed() {
 		t.Fatal("the messages have waited for the end of the old connection")
