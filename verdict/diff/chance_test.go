@@ -38,6 +38,9 @@ func repeats(event string, stacks map[string]string) (r verdict.Record) {
 			}
 			f := &r.Facts[i]
 			f.Count, f.Steady, f.Bytes, f.SteadyBytes = f.Count+n, f.Steady+n, f.Bytes+100*n, f.SteadyBytes+100*n
+			if n == 0 {
+				continue
+			}
 			r.Chains = append(r.Chains, verdict.Chain{
 				Place: place, Run: i + 1, Line: at(line), Count: n, Steady: n, Bytes: 100 * n, SteadyBytes: 100 * n,
 				Frames: []string{"shop.handle " + at(line), "shop.serve " + at(caller)},
@@ -54,16 +57,25 @@ func TestChance(t *testing.T) {
 		before, after stacks
 		verdict, line string
 	}{
-		"a race":                        {stacks{"log run": "223"}, stacks{"log run": "333"}, "SAME", ""},
-		"a race the other way":          {stacks{"log run": "333"}, stacks{"log run": "232"}, "SAME", ""},
-		"ranges that barely part":       {stacks{"log run": "131"}, stacks{"log run": "464"}, "SAME", ""},
-		"a race in an edited line":      {stacks{"log run": "223"}, stacks{"warn run": "333"}, "SAME", ""},
-		"a new line in some runs":       {stacks{"log run": "111"}, stacks{"log run": "111", "box run": "101"}, "SAME", ""},
-		"a new line beside a race":      {stacks{"log run": "525"}, stacks{"log run": "252", "box run": "111"}, "WORSE", "box"},
-		"a new caller of a race":        {stacks{"log run": "525"}, stacks{"log run": "252", "log also": "111"}, "WORSE", "also"},
-		"a new line whose callers race": {stacks{"log run": "111"}, stacks{"log run": "111", "box run": "101", "box also": "010"}, "WORSE", "box"},
-		"a race that doubles":           {stacks{"log run": "232"}, stacks{"log run": "565"}, "WORSE", "log"},
-		"a line removed beside a race":  {stacks{"log run": "252", "box run": "111"}, stacks{"log run": "525"}, "BETTER", "box"},
+		"a race":                              {stacks{"log run": "223"}, stacks{"log run": "333"}, "SAME", ""},
+		"a race the other way":                {stacks{"log run": "333"}, stacks{"log run": "232"}, "SAME", ""},
+		"ranges that barely part":             {stacks{"log run": "131"}, stacks{"log run": "464"}, "SAME", ""},
+		"a race in an edited line":            {stacks{"log run": "223"}, stacks{"warn run": "333"}, "SAME", ""},
+		"a new line in some runs":             {stacks{"log run": "111"}, stacks{"log run": "111", "box run": "101"}, "SAME", ""},
+		"a new line beside a race":            {stacks{"log run": "525"}, stacks{"log run": "252", "box run": "111"}, "WORSE", "box"},
+		"a new caller of a race":              {stacks{"log run": "525"}, stacks{"log run": "252", "log also": "111"}, "WORSE", "also"},
+		"a new line whose callers race":       {stacks{"log run": "111"}, stacks{"log run": "111", "box run": "101", "box also": "010"}, "WORSE", "box"},
+		"a race that doubles":                 {stacks{"log run": "232"}, stacks{"log run": "565"}, "WORSE", "log"},
+		"a line removed beside a race":        {stacks{"log run": "252", "box run": "111"}, stacks{"log run": "525"}, "BETTER", "box"},
+		"a new line that varies":              {stacks{"log run": "111"}, stacks{"log run": "111", "box run": "131"}, "WORSE", "box"},
+		"a steady line that rises and varies": {stacks{"log run": "111"}, stacks{"log run": "292"}, "WORSE", "log"},
+		"an edit that rises and varies":       {stacks{"log run": "111"}, stacks{"warn run": "292"}, "WORSE", "warn"},
+		"an edit of a line in some runs":      {stacks{"log run": "101"}, stacks{"warn run": "111"}, "SAME", ""},
+		"the same edit the other way":         {stacks{"log run": "111"}, stacks{"warn run": "101"}, "SAME", ""},
+		"an edit of a race's caller":          {stacks{"log run": "101"}, stacks{"log serve": "111"}, "SAME", ""},
+		"a new line beside an edited race":    {stacks{"log run": "111"}, stacks{"warn run": "101", "box run": "111"}, "WORSE", "box"},
+		"a new race beside an edit":           {stacks{"log run": "111"}, stacks{"logf run": "111", "box run": "101"}, "SAME", ""},
+		"a new line beside an idle race":      {stacks{"log run": "101"}, stacks{"log run": "000", "box run": "111"}, "WORSE", "box"},
 	} {
 		for _, event := range []string{"alloc", "copy"} {
 			r := diff.Review(repeats(event, tt.before), repeats(event, tt.after), diff.Options{StrictAllocs: true})
@@ -94,6 +106,48 @@ func TestChance(t *testing.T) {
 	for event, want := range map[string]int{"alloc": verdict.ExitOK, "copy": verdict.ExitFailed} {
 		if r := diff.Compare(repeats(event, stacks{"log run": "222"}), repeats(event, stacks{"log run": "232"}), diff.Options{StrictAllocs: true}); r.Exit != want {
 			t.Errorf("Compare, %s: exit code %d, want %d: %+v", event, r.Exit, want, r)
+		}
+	}
+}
+
+// TestChanceIsNamed: a line that is left out is in the note, also if only its bytes vary.
+func TestChanceIsNamed(t *testing.T) {
+	copies := func(kilobytes ...float64) verdict.Record {
+		r := repeats("copy", map[string]string{"log run": "11111"})
+		for i, n := range kilobytes {
+			r.Facts[i].Bytes, r.Chains[i].Bytes = 1000*n, 1000*n
+		}
+		return r
+	}
+	r := diff.Review(copies(4, 4, 4, 4, 9), copies(8, 8, 8, 8, 8), diff.Options{})
+	if want := "not compared, because the work there varies between runs of the same code: shop.go:1"; r.Verdict != "SAME" || !slices.Contains(r.Notes, want) {
+		t.Errorf("got %s with the notes %q, want SAME with %q", r.Verdict, r.Notes, want)
+	}
+}
+
+// TestChanceAndAcceptance: a lock excuses the rise of a function that varies only if runs reach its count.
+func TestChanceAndAcceptance(t *testing.T) {
+	for _, event := range []string{"alloc", "copy"} {
+		// runs adds a function that the change has not touched, and that races.
+		runs := func(changed, untouched string) verdict.Record {
+			r, other := repeats(event, map[string]string{"log run": changed}), repeats(event, map[string]string{"log run": untouched})
+			for _, f := range other.Facts {
+				f.Site = "shop.send"
+				r.Facts = append(r.Facts, f)
+			}
+			for _, c := range other.Chains {
+				c.Site, c.Frames = "shop.send", []string{"shop.send " + c.Line}
+				r.Chains = append(r.Chains, c)
+			}
+			return r
+		}
+		for recorded, want := range map[string]string{"1": "WORSE", "2": "COSTLIER", "3": "COSTLIER", "4": "COSTLIER", "5": "WORSE"} {
+			lock := runs(recorded, "1")
+			lock.Chains, lock.Runs[0].Source = nil, verdict.Source{}
+			r := diff.Review(runs("000", "252"), runs("242", "525"), diff.Options{StrictAllocs: true}, diff.Acceptance{Counts: lock, Reason: "it is wanted"})
+			if r.Verdict != want {
+				t.Errorf("%s, %s recorded: got %s, want %s: %+v", event, recorded, r.Verdict, want, r)
+			}
 		}
 	}
 }

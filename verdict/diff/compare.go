@@ -64,11 +64,11 @@ type comparison struct {
 
 	changed map[string]bool                       // events of traces
 	advice  []Change                              // of a trace's costs that do not decide the exit code
-	varying []string                              // lines whose work depends on scheduling
+	varying map[string]float64                    // lines whose work depends on scheduling, and how much
 	chains  [2]map[verdict.Series][]verdict.Chain // cache of stacksOf
 
-	review           bool // see [Review]
-	gatedAllocations bool // some were compared under StrictAllocs
+	review           *review // nil in [Compare]
+	gatedAllocations bool    // some were compared under StrictAllocs
 }
 
 // report records a problem or a note. Those with the same sentence are joined.
@@ -89,12 +89,12 @@ func (c *comparison) failed() bool {
 }
 
 // Compare compares two states of the code.
-func Compare(before, after verdict.Record, o Options) Result { return compare(before, after, o, false) }
+func Compare(before, after verdict.Record, o Options) Result { return compare(before, after, o, nil) }
 
-func compare(before, after verdict.Record, o Options, review bool) Result {
+func compare(before, after verdict.Record, o Options, review *review) Result {
 	before.AlignSites(&after)
 	after.AlignSites(&before)
-	c := comparison{Comparison: evidence.Match(before, after), goneSites: make(map[string]bool), position: make(map[string]int), changed: make(map[string]bool), review: review}
+	c := comparison{Comparison: evidence.Match(before, after), goneSites: make(map[string]bool), position: make(map[string]int), changed: make(map[string]bool), varying: make(map[string]float64), review: review}
 	tolerance := c.After.Tolerance()
 	for _, p := range c.Pairs {
 		c.pairs = append(c.pairs, newPair(p, tolerance))
@@ -107,9 +107,7 @@ func compare(before, after verdict.Record, o Options, review bool) Result {
 	changes, equal := c.compareFacts(o)
 	r := Result{Causes: causesOf(changes), Effects: c.compareEffects()}
 	r.Equal, r.Counted = equal+r.Effects, c.counted(r.Effects > 0)
-	for _, line := range unique(c.varying) {
-		c.report(verdict.ExitOK, "not compared, because the work there varies between runs of the same code", line)
-	}
+	c.reportChance()
 	var named verdict.Record // paths that a reader meets
 	for _, change := range changes {
 		named.Runs = append(named.Runs, verdict.Run{Series: change.Series})

@@ -24,14 +24,15 @@ type Acceptance struct {
 // whose work only varies between runs are left out. Compare does that only for allocations and
 // system calls.
 func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Result {
-	r := compare(before, after, o, true)
+	changed := make(map[verdict.Place]bool)
+	r := compare(before, after, o, &review{changed: changed})
 	if r.Exit == verdict.ExitUnexamined && len(before.Runs) > 0 && len(evidence.Match(before, after).Pairs) == 0 {
 		r.Problems = []Problem{{Exit: verdict.ExitFailed, Sentence: "no longer measured: " + list(abridge(names(before.Series())))}}
 	}
 
 	reasons := make(map[seriesEvent]string)
 	for _, a := range slices.Backward(accepted) { // the first wins
-		for _, count := range agreeing(a.Counts, after, o) {
+		for _, count := range agreeing(a.Counts, after, o, changed) {
 			reasons[count] = a.Reason
 		}
 	}
@@ -57,6 +58,12 @@ func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Res
 	return r
 }
 
+// review is what a comparison for [Review] knows about the call sites of repeated runs.
+type review struct {
+	changed map[verdict.Place]bool // it adds those with a change that is no chance
+	claimed map[verdict.Place]bool // here the first side must lie within the range of the second
+}
+
 const acceptedNote = "accepted, because "
 
 // acceptsRise reports whether [Review] took a changed count out of the causes.
@@ -72,9 +79,13 @@ type seriesEvent struct {
 
 // agreeing returns the counts that both records have, and that do not differ. A series in which
 // anything rose has none: one cause can stand for several events, as a copy does for its allocation.
-func agreeing(recorded, measured verdict.Record, o Options) (counts []seriesEvent) {
+//
+// At a call site that the change has altered, the record must lie within the range of the measured
+// runs, or a race there would excuse a further rise. Other sites get the benefit of the doubt,
+// because one run of a race often lies outside the range of a few others.
+func agreeing(recorded, measured verdict.Record, o Options, altered map[verdict.Place]bool) (counts []seriesEvent) {
 	differs, rose := make(map[seriesEvent]bool), make(map[verdict.Series]bool)
-	for _, cause := range compare(recorded, measured, o, true).Causes {
+	for _, cause := range compare(recorded, measured, o, &review{changed: make(map[verdict.Place]bool), claimed: altered}).Causes {
 		for _, p := range cause.Places {
 			differs[seriesEvent{p.Series, p.Event}], rose[p.Series] = true, rose[p.Series] || !cause.Better
 		}

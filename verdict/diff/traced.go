@@ -41,9 +41,9 @@ func (c *comparison) compareWork(p *pair, o Options) (changes []Change, equal in
 	}
 	for _, event := range p.Events {
 		before, after := c.tracedRuns(0, p.Before, event), c.tracedRuns(1, p.After, event)
-		repeated := len(after) >= leastRepeats && (c.review || evidence.IsCost(event))
+		repeated := len(after) >= leastRepeats && (c.review != nil || evidence.IsCost(event))
 		if repeated {
-			c.varying = append(c.varying, withoutChance([2][]tracedRun{before, after})...)
+			c.withoutChance([2][]tracedRun{before, after})
 		}
 		if was, is := before[0].Work, after[0].Work; event == p.Events[0] && was.SizeNote(is) != "" {
 			c.report(verdict.ExitOK, was.SizeNote(is), fmt.Sprintf("%s (%s, was %s)", p.Name(), verdict.FormatValue("bytes", is.Size), verdict.FormatValue("bytes", was.Size)))
