@@ -86,8 +86,10 @@
 // duplicates, and only announces them to its other peers in the mesh. Such copies do not count as Sent.
 // The node's own messages still go to every subscriber, and peers without trees get ordinary gossipsub.
 // A label lets nodes with trees link the messages of one publisher. Where a tree breaks, or a peer
-// misbehaves, a message is up to a second and three times the link's delay late at each hop, and Run stays
-// for up to a second more to answer requests. Package internal/trees has the wire format and the bounds.
+// misbehaves, a message is up to a second and three times the link's delay late at each hop. A peer can
+// ask for an announced message for as long as a copy would wait in its queue, so the node keeps messages in
+// memory for up to 12 s. When it is stopped, Run goes on relaying for up to two seconds, to answer the last
+// requests. Package internal/trees has the wire format and the bounds.
 //
 // # Design notes
 //

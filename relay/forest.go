@@ -31,16 +31,30 @@ func speakTrees(network *rules) pubsub.Option {
 	})
 }
 
+// keepWithheld returns the option that has gossipsub answer for a withheld copy for as long as a queue would have
+// kept it. A message may enter the cache just before a heartbeat, so the first does not count.
+func keepWithheld(o Options) pubsub.Option {
+	params := o.Network.rules().mesh(o)
+	beats := (o.maxWait() + trees.MaxRepair + params.HeartbeatInterval - 1) / params.HeartbeatInterval
+	params.HistoryLength = max(params.HistoryLength, 1+int(beats))
+	return pubsub.WithGossipSubParams(params)
+}
+
+// lingerTime is how long a node that stops waits for the request of a withheld copy. It allows a second for the
+// round trip of announcement and request.
+const lingerTime = trees.MaxRepair + time.Second
+
 // A forest steps a trees.Router with the tracer's events and the time, and sends its control. gossipsub still
 // keeps the mesh, validates, and answers requests; the forest only holds copies and requests back.
 type forest struct {
 	streams *peerio.Host
 	began   time.Time
 
-	mu      sync.Mutex // also keeps the control in order
-	router  *trees.Router
-	ticking bool
-	owing   time.Duration // until when peers may ask for a copy that was withheld
+	mu       sync.Mutex // also keeps the control in order
+	router   *trees.Router
+	ticking  bool
+	owing    time.Duration // until when peers may ask for a copy that was withheld
+	stopping bool          // nothing is withheld any more
 }
 
 func newForest(streams *peerio.Host) *forest {
@@ -130,8 +144,8 @@ type fanOut struct {
 func (o *fanOut) AddRPC(to peer.ID, id string, rpc *pubsub.RPC) {
 	f, withheld := o.forest, false
 	f.step(func(now time.Duration) []trees.Control {
-		if withheld = f.router.Withhold(now, id, trees.Peer(to)); withheld {
-			f.owing = now + trees.MaxRepair
+		if withheld = !f.stopping && f.router.Withhold(now, id, trees.Peer(to)); withheld {
+			f.owing = now + lingerTime
 		}
 		return nil
 	})
@@ -176,9 +190,10 @@ func (f *forest) remove(p peer.ID) {
 	f.step(func(time.Duration) []trees.Control { f.router.Remove(trees.Peer(p)); return nil })
 }
 
-// linger gives the peers time to ask for the last copies that were withheld.
+// linger has all further copies sent, and gives the peers time to ask for the last that were withheld.
 func (f *forest) linger() {
 	f.mu.Lock()
+	f.stopping = true
 	left := f.owing - time.Since(f.began)
 	f.mu.Unlock()
 	time.Sleep(left)

@@ -111,6 +111,50 @@ func TestTreesStop(t *testing.T) {
 	})
 }
 
+// withholding returns a node that has just withheld a message from a peer, and the request for it.
+func withholding(t *testing.T) (n *node, parent, other *listener, request *pubsubpb.ControlMessage) {
+	t.Helper()
+	n = start(t, Options{Routing: RoutingTrees})
+	parent, other = treePeer(t, n), treePeer(t, n)
+	data := samples(t, 0, 2, 100)
+	parent.sendLabelled(data[0], firstLabel)
+	other.heard("message label 1")
+	other.control(&pubsubpb.ControlMessage{Idontwant: []*pubsubpb.ControlIDontWant{{MessageIDs: []string{GossipID(topicA, data[0])}}}})
+	other.heard("")
+	parent.sendLabelled(data[1], firstLabel)
+	n.passed.wait(t, "deliveries", 2)
+	return n, parent, other, &pubsubpb.ControlMessage{Iwant: []*pubsubpb.ControlIWant{{MessageIDs: []string{GossipID(topicA, data[1])}}}}
+}
+
+// TestTreesPausedPeer: a withheld copy waits for a peer as long as a queued one.
+func TestTreesPausedPeer(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n, _, other, request := withholding(t)
+		other.heard("have")
+		time.Sleep(n.opts.maxWait() - trees.TickTime)
+		other.control(request)
+		other.heard("message label 1")
+	})
+}
+
+// TestTreesLinger: a node that stops answers a peer that is far away, and meanwhile forwards what it gets.
+func TestTreesLinger(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n, parent, other, request := withholding(t)
+		go n.Close()
+		time.Sleep(trees.MaxRepair / 2)
+		parent.sendLabelled(samples(t, 2, 3, 100)[0], firstLabel)
+		other.heard("have, message label 1")
+		other.control(request)
+		other.heard("message label 1")
+		if got := n.passed.load(); got != 3 {
+			t.Errorf("%d messages were delivered, want 3", got)
+		}
+	})
+}
+
+var firstLabel = binary.BigEndian.Uint64([]byte(" label 1"))
+
 // treePeer returns a listener in the node's mesh that speaks protocolTrees.
 func treePeer(t *testing.T, n *node) *listener {
 	t.Helper()
@@ -165,7 +209,7 @@ func TestTreesOnTheWire(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n := start(t, Options{Path: PathZerocopy, Routing: RoutingTrees})
 		parent, other, plain := treePeer(t, n), treePeer(t, n), listen(t, n).grafted(n)
-		label := binary.BigEndian.Uint64([]byte(" label 1"))
+		label := firstLabel
 		data := samples(t, 0, 4, 100_000)
 		id := func(i int) []string { return []string{GossipID(topicA, data[i])} }
 

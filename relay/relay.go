@@ -183,7 +183,7 @@ func (r *Relay) startGossip() (err error) {
 		options = append(options, pubsub.WithMessageIdFn(id), pubsub.WithSeenMessagesTTL(seenTTL))
 	}
 	if r.forest != nil {
-		options = append(options, speakTrees(r.rules))
+		options = append(options, speakTrees(r.rules), keepWithheld(r.opts))
 	}
 	options = append(options, pubsub.WithAppSpecificRpcInspector(r.inspect), pubsub.WithPeerOutboundQueueSize(routerQueue))
 	r.gossip, err = pubsub.NewGossipSubWithRouter(r.ctx, r.streams, r.router, options...)
@@ -220,14 +220,14 @@ func (r *Relay) stopGossip() error {
 	r.joining.Lock()
 	defer r.joining.Unlock()
 	r.ended = true
+	if r.forest != nil { // first, because the peers go on sending meanwhile
+		r.forest.linger()
+	}
 	topics := r.joinedAll()
 	for _, t := range topics {
 		t.refuseMore()
 	}
 	r.gossip.GetTopics() // a turn of the event loop: what it has accepted is queued now
-	if r.forest != nil {
-		r.forest.linger()
-	}
 	// Peers that are told of a leave refuse this node's return to their meshes for a while, and the node may be
 	// restarting. So the links end first.
 	r.streams.Drain()

@@ -28,11 +28,16 @@
 // only the link to that peer. Labels are not authenticated. A peer that delivers first can make a node close
 // all its other links for any label, and then withhold messages, also those that it has announced. Every honest
 // neighbour still announces them, and is asked. So a message reaches a node at most [MaxRepair] and three times
-// the delay of the link after an honest neighbour has forwarded it.
+// the delay of the link after an honest neighbour has forwarded it. That neighbour must still
+// have the message when it is asked: the caller keeps it for MaxRepair longer than a copy would wait in a queue.
+//
+// A peer can also push routes out of the table with fresh labels. It takes 4,096 valid messages to make one
+// message of each publisher flood the mesh again.
 //
 // # Bounds
 //
 // A Router knows at most 65,536 messages, each for 10 s, and 4,096 routes, each until it was unused for 10 minutes.
-// It waits for at most 16,384 messages, with 8 announcers of each. For each peer it has two marks per route and
-// at most 4,096 ids to announce. A full table makes the node behave as gossipsub does: it sends the copy, or asks at once.
+// In these two tables a new entry replaces the oldest message or the longest unused route. A Router waits for at
+// most 16,384 messages, with 8 announcers of each. For each peer it has two marks per route and at most 4,096 ids
+// to announce. Beyond that the node behaves as gossipsub does: it sends the copy, or asks at once.
 package trees

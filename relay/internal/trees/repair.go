@@ -13,8 +13,9 @@ const (
 	// message, so a shorter time would trade the saving for faster repairs.
 	announceTime = 400 * time.Millisecond
 
-	// patience is how long after an announcement the parent may still bring the message. At retryTime all other
-	// announcers are asked together: one after another, a few that withhold could outlast gossipsub's cache.
+	// patience is how long after an announcement the parent may still bring the message. At retryTime all
+	// announcers are asked together: one after another, a few that withhold could outlast gossipsub's cache. That
+	// includes the first, whose answer may have met a full queue.
 	patience  = 50 * time.Millisecond
 	retryTime = 500 * time.Millisecond
 
@@ -118,6 +119,9 @@ func (r *Router) ask(now time.Duration) (out []Control) {
 		case r.wanted[w.id] != w:
 			return true
 		case now-w.at >= retryTime: // a later announcement begins anew
+			if w.asked != "" && !slices.Contains(w.waiting, w.asked) {
+				request(w.asked, w.id)
+			}
 			for _, p := range w.waiting {
 				request(p, w.id)
 			}

@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"container/list"
 	"maps"
 	"slices"
 	"time"
@@ -60,6 +61,7 @@ type Router struct {
 	messages map[string]*message
 	arrivals []*message // oldest first
 	routes   map[routeKey]*route
+	byUse    list.List // of *route, the longest unused first
 	swept    time.Duration
 	links    map[Peer]*link
 
@@ -74,7 +76,7 @@ type message struct {
 	at    time.Duration
 	asked bool   // the first copy is an answer, and its link was not closed again since the request
 	early []Peer // have sent duplicates during validation
-	route *route // nil: the message is not known to be valid, has no label, or found the table full
+	route *route // nil: the message is not known to be valid, or has no label
 
 	holders [4]*link // the first peers that have announced it, and need no announcement
 }
@@ -86,8 +88,10 @@ type routeKey struct {
 
 // A route is this node's place in one tree.
 type route struct {
+	key    routeKey
 	parent Peer // its link is open, and is never closed
 	used   time.Duration
+	place  *list.Element // in byUse; nil: the route is forgotten, and only messages still refer to it
 }
 
 // A link is the state of both directions to a peer.
@@ -141,15 +145,7 @@ func (r *Router) Accepted(now time.Duration, id string) (label Label, out []Cont
 	if m == nil || m.Label == 0 {
 		return 0, nil
 	}
-	key := routeKey{m.Topic, m.Label}
-	if m.route = r.routes[key]; m.route == nil {
-		if len(r.routes) >= maxRoutes {
-			return 0, nil
-		}
-		m.route = new(route)
-		r.routes[key] = m.route
-	}
-	m.route.used = now
+	m.route = r.use(now, routeKey{m.Topic, m.Label})
 	// A link that was just closed may still win a race. As the parent it would have the open links closed too.
 	if told, closed := r.toldAt(m.From, m.route); !closed || m.asked || now-told > closeTime {
 		m.route.parent = m.From
@@ -159,6 +155,34 @@ func (r *Router) Accepted(now time.Duration, id string) (label Label, out []Cont
 	}
 	m.early = nil
 	return m.Label, out
+}
+
+// use returns a route, which it makes if necessary. In a full table the longest unused one gives way. If new ones
+// were refused, a peer could keep all later publishers from their trees with a few fresh labels a second.
+func (r *Router) use(now time.Duration, key routeKey) *route {
+	of := r.routes[key]
+	if of == nil {
+		if len(r.routes) >= maxRoutes {
+			r.forget(r.longestUnused())
+		}
+		of = &route{key: key}
+		r.routes[key], of.place = of, r.byUse.PushBack(of)
+	}
+	of.used = now
+	r.byUse.MoveToBack(of.place)
+	return of
+}
+
+func (r *Router) longestUnused() *route { return r.byUse.Front().Value.(*route) }
+
+func (r *Router) forget(of *route) {
+	delete(r.routes, of.key)
+	r.byUse.Remove(of.place)
+	of.place = nil
+	for _, l := range r.links {
+		delete(l.closed, of)
+		delete(l.told, of)
+	}
 }
 
 func (r *Router) toldAt(p Peer, of *route) (at time.Duration, ok bool) {
@@ -184,7 +208,7 @@ func (r *Router) Duplicate(now time.Duration, c Copy) []Control {
 
 // close closes the link on which a duplicate of a valid message has come, unless it is the parent's.
 func (r *Router) close(now time.Duration, m *message, from Peer) []Control {
-	if from == m.route.parent {
+	if from == m.route.parent || m.route.place == nil {
 		return nil
 	}
 	r.linkTo(from).told[m.route] = now
@@ -193,7 +217,7 @@ func (r *Router) close(now time.Duration, m *message, from Peer) []Control {
 
 // Closed notes a peer's Close.
 func (r *Router) Closed(by Peer, id string) {
-	if m := r.messages[id]; m != nil && m.route != nil {
+	if m := r.messages[id]; m != nil && m.route != nil && m.route.place != nil {
 		r.linkTo(by).closed[m.route] = struct{}{}
 	}
 }
@@ -218,10 +242,10 @@ func (r *Router) expire(now time.Duration) {
 		return
 	}
 	r.swept = now
-	unused := func(of *route) bool { return now-of.used > routeTime }
-	maps.DeleteFunc(r.routes, func(_ routeKey, of *route) bool { return unused(of) })
+	for len(r.routes) > 0 && now-r.longestUnused().used > routeTime {
+		r.forget(r.longestUnused())
+	}
 	maps.DeleteFunc(r.links, func(_ Peer, l *link) bool {
-		maps.DeleteFunc(l.closed, func(of *route, _ struct{}) bool { return unused(of) })
 		maps.DeleteFunc(l.told, func(_ *route, at time.Duration) bool { return now-at > sweepTime })
 		return len(l.closed)+len(l.told)+len(l.pending) == 0
 	})

@@ -2,6 +2,8 @@ package trees
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -170,9 +172,15 @@ var traces = map[string]string{
 		have m1 B
 		have m1 C
 		wait 450ms -> want A m1
-		wait 50ms -> want B m1; want C m1
+		wait 50ms -> want A m1; want B m1; want C m1
 		have m1 D
-		wait 5s -> want D m1`,
+		wait 100ms -> want D m1`,
+	"a sole announcer is asked twice": `
+		have m1 A
+		have m2 A
+		wait 450ms -> want A m1,m2
+		have m2 A
+		wait 5s -> want A m1,m2`,
 	"a message that is known and forgotten is asked for once": `
 		have m1 A
 		have m1 B
@@ -213,6 +221,93 @@ func TestTraces(t *testing.T) {
 	}
 }
 
+// TestFreshLabels: a peer that fills the table keeps neither a busy publisher nor a new one from its tree.
+func TestFreshLabels(t *testing.T) {
+	s := script{Router: New()}
+	expect := func(step, want string) {
+		t.Helper()
+		if got := s.step(t, step); got != want {
+			t.Errorf("%s: got %q, want %q", step, got, want)
+		}
+	}
+	for _, step := range []string{"first busy A 1", "close busy B", "first idle A 2", "close idle B"} {
+		expect(step, "")
+	}
+	for i := range maxRoutes {
+		expect(fmt.Sprintf("first fresh%d C %d", i, 10+i), "")
+		expect(fmt.Sprintf("first busy%d A 1", i), "")
+	}
+	expect("forward busy0 B", "withheld")
+	expect("first new A 3", "")
+	expect("duplicate new B 3", "close B new")
+	expect("close idle B", "")
+	expect("duplicate idle B 2", "")
+	expect("forward idle B", "sent")
+}
+
+// FuzzRouter takes any steps in any order, two bytes for each. Afterwards the Router has announced each copy
+// that it has withheld, has asked for each message that it lacks, and comes to rest.
+func FuzzRouter(f *testing.F) {
+	f.Add([]byte{0, 0x40, 1, 0, 2, 0x50, 3, 0x10, 5, 0x10, 6, 0x21, 8, 3, 4, 0x10, 7, 0x20, 8, 255})
+	f.Fuzz(func(t *testing.T, steps []byte) {
+		type debt struct {
+			Kind
+			to Peer // empty with Want: any announcer will do
+			id string
+		}
+		r, now := New(), time.Duration(0)
+		owed, holds := make(map[debt]bool), make(map[debt]bool)
+		wait := func(d time.Duration) {
+			for end := now + d; now < end; now += TickTime {
+				for _, c := range r.Tick(now) {
+					for _, id := range c.IDs {
+						delete(owed, debt{c.Kind, c.To, id})
+						delete(owed, debt{c.Kind, "", id})
+					}
+				}
+			}
+		}
+		for step := range slices.Chunk(steps[:len(steps)&^1], 2) {
+			arg := step[1]
+			c := Copy{ID: strconv.Itoa(int(arg & 7)), Topic: simTopics[arg>>3&1], From: Peer('A' + rune(arg>>4&3)), Label: Label(arg >> 6)}
+			have, want := debt{Have, c.From, c.ID}, debt{Want, "", c.ID}
+			switch step[0] % 9 {
+			case 0:
+				r.Arrived(now, c)
+				delete(owed, want)
+			case 1:
+				r.Accepted(now, c.ID)
+			case 2:
+				r.Duplicate(now, c)
+				delete(owed, want)
+			case 3:
+				r.Closed(c.From, c.ID)
+			case 4:
+				r.Asked(c.From, c.ID)
+			case 5:
+				if r.Withhold(now, c.ID, c.From) {
+					owed[have] = true
+				}
+			case 6:
+				holds[have] = true
+				if known := r.wanted[c.ID] != nil || r.messages[c.ID] != nil; r.Announced(now, c.From, c.ID) && !known {
+					owed[want] = true
+				}
+			case 7:
+				r.Remove(c.From)
+				maps.DeleteFunc(owed, func(d debt, _ bool) bool { return d.to == c.From })
+			case 8:
+				wait(time.Duration(arg) * TickTime)
+			}
+		}
+		wait(MaxRepair)
+		maps.DeleteFunc(owed, func(d debt, _ bool) bool { return holds[d] })
+		if len(owed) > 0 || r.Busy() {
+			t.Errorf("the Router owes %v; busy: %v", owed, r.Busy())
+		}
+	})
+}
+
 // TestBounds overfills each table. The Router then leaves the work to gossipsub, and recovers.
 func TestBounds(t *testing.T) {
 	r := New()
@@ -235,7 +330,7 @@ func TestBounds(t *testing.T) {
 		}
 	}
 	if len(r.messages) != maxMessages || len(r.routes) != maxRoutes || len(r.links["B"].closed) != maxRoutes ||
-		labelled != maxMessages/2+10 || withheld != maxPending || taken != maxWanted {
+		labelled != maxMessages+10 || withheld != maxPending || taken != maxWanted {
 		t.Errorf("%d messages, %d routes; %d labelled, %d withheld, %d wanted", len(r.messages), len(r.routes), labelled, withheld, taken)
 	}
 	r.Arrived(0, Copy{ID: "slow", From: "A", Label: 1})
