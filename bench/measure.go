@@ -201,6 +201,11 @@ func (m *measurement) timeSlices(ctx context.Context, d *driver, meter *machine.
 			return err
 		}
 	}
+	if mesh, ok := m.target.(*meshTarget); ok { // its CPU time counts, and its wall time does not
+		if err := mesh.awaitAnnouncements(ctx); err != nil {
+			return err
+		}
+	}
 	meter.Stop()
 	return nil
 }
@@ -216,6 +221,11 @@ func (m *measurement) drain(ctx context.Context) error {
 // verifyRun checks what the nodes did and what they hold, stops them, and checks that nothing
 // happened after the end. It returns their accounts of the measured messages.
 func verifyRun(ctx context.Context, target Target, run *verdict.Run, before []Account) ([]Account, error) {
+	if mesh, ok := target.(*meshTarget); ok {
+		if err := mesh.awaitScores(ctx); err != nil {
+			return nil, err
+		}
+	}
 	after, err := target.Nodes(ctx)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/msgpath/msgpath/bench/internal/bare"
 	"github.com/msgpath/msgpath/bench/internal/topology"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
@@ -215,6 +216,25 @@ func (t *meshTarget) drain(ctx context.Context) error {
 		return fmt.Errorf("the nodes sent %d copies of %d messages, and received %d with %d duplicates", sum.sent, t.published, sum.received, sum.duplicates)
 	}
 	return err
+}
+
+// announceTime is how long a node with trees may take to announce a message that it has withheld.
+const announceTime = 450 * time.Millisecond
+
+// awaitAnnouncements waits for the part of the last messages' cost that trees defer.
+func (t *meshTarget) awaitAnnouncements(ctx context.Context) error {
+	if t.raw || t.options.Base.Relay.Routing != relay.RoutingTrees {
+		return nil
+	}
+	return lifecycle.Sleep(ctx, announceTime)
+}
+
+// awaitScores waits until a penalty for the last message would be among the Losses.
+func (t *meshTarget) awaitScores(ctx context.Context) error {
+	if !t.mixed {
+		return nil
+	}
+	return lifecycle.Sleep(ctx, bare.PenaltyTime)
 }
 
 func (t *meshTarget) Flush(ctx context.Context) error {

@@ -147,6 +147,7 @@ func oneCopyArm(suffix string) Arm {
 func treesOnLinks() ([]Arm, []verdict.Ratio) {
 	path := relay.PathZerocopy.String()
 	raw, trees := meshArm(PathRaw, "+link"), treesArm(path, "+link", nil)
+	raw.mesh = treesArm(PathRaw, "", nil).mesh // of the routing, bare gossipsub takes only the streams' larger window
 	mixed := treesArm(path, "+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
 	hung := treesArm(path, "+hung", func(o Options, t *meshTarget) {
 		t.publishers -= min(2, o.Nodes/4)
@@ -157,6 +158,7 @@ func treesOnLinks() ([]Arm, []verdict.Ratio) {
 		arms[i].link, arms[i].rate, arms[i].Messages, arms[i].group = goalLink, goalRate, 5*goalRate, goalLink
 	}
 	return arms, []verdict.Ratio{
+		treesRatio(trees.Series, raw.Series, verdict.CPUTime, 0),
 		treesRatio(trees.Series, raw.Series, verdict.WireBytes, 0.25),
 		treesRatio(trees.Series, raw.Series, verdict.MessageTime+" p50", 1.05),
 		treesRatio(trees.Series, raw.Series, lastNodeP99, 1.25),

@@ -23,7 +23,7 @@ import (
 )
 
 // oneCopy is the least that a mesh can cost: each node gets one copy of a message over TLS and computes its
-// gossip id. The routes are known beforehand, nothing is allocated, and there is no libp2p.
+// gossip id. The routes are known beforehand, only the id is allocated, and there is no libp2p.
 type oneCopy struct {
 	*gathering
 	options  NodeOptions

@@ -8,6 +8,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
+// PenaltyTime is how long a broken promise may take to show in Losses: gossipsub waits 3 s for the message, and
+// then come a heartbeat and a look at the scores.
+const PenaltyTime = 4500 * time.Millisecond
+
 // scoring returns options with penalties and no rewards, so that one is enough for a negative score: for an invalid
 // message, a broken promise, and a peer in the mesh that has delivered nothing in time.
 func (n *Node) scoring() []pubsub.Option {
