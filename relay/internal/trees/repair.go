@@ -118,7 +118,7 @@ func (r *Router) ask(now time.Duration) (out []Control) {
 		switch {
 		case r.wanted[w.id] != w:
 			return true
-		case now-w.at >= retryTime: // a later announcement begins anew
+		case now-w.at >= retryTime: // a later announcement starts a new request
 			if w.asked != "" && !slices.Contains(w.waiting, w.asked) {
 				request(w.asked, w.id)
 			}
