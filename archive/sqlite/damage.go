@@ -206,26 +206,30 @@ func (d *Database) deleteUnread(ctx context.Context, keys []message.Key) (reinde
 
 // Check reads the whole file and returns what is wrong with its pages and indexes, at most 10 findings.
 func (d *Database) Check(ctx context.Context) (findings []string, err error) {
-	if err := d.use(); err != nil {
-		return nil, fmt.Errorf("sqlite: check: %w", err)
-	}
-	defer d.mu.RUnlock()
-	rows, err := d.reader.QueryContext(ctx, "PRAGMA integrity_check(10)")
+	err = d.useForQuery(ctx, func(ctx context.Context) (err error) {
+		findings, err = d.check(ctx)
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: check: %w", err)
+	}
+	return findings, nil
+}
+
+func (d *Database) check(ctx context.Context) (findings []string, err error) {
+	rows, err := d.reader.QueryContext(ctx, "PRAGMA integrity_check(10)")
+	if err != nil {
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	for rows.Next() {
 		var finding string
 		if err := rows.Scan(&finding); err != nil {
-			return nil, fmt.Errorf("sqlite: check: %w", err)
+			return nil, err
 		}
 		if finding != "ok" {
 			findings = append(findings, finding)
 		}
 	}
-	if err := rows.Err(); err != nil {
-		return nil, fmt.Errorf("sqlite: check: %w", err)
-	}
-	return findings, nil
+	return findings, rows.Err()
 }

@@ -41,6 +41,7 @@ type Database struct {
 	*connections // reopen replaces them
 	flusher      flusher
 	queries      *gate
+	reopening    reopening
 	lost         int          // rows that recover deleted
 	stored       atomic.Int64 // bytes of all messages, without the changes of other processes since open
 
@@ -106,7 +107,8 @@ func (o Options) Open(ctx context.Context, name string) (*Database, error) {
 		return nil, fmt.Errorf("sqlite: %w", err)
 	}
 	d := &Database{name: name, file: name, options: o.withDefaults(), queries: newGate(readers)}
-	if name == Memory { // an insert then waits for one statement at most
+	d.reopening.renew()
+	if name == Memory { // see search.turn
 		d.queries = newGate(1)
 	}
 	err := CheckName(name)
@@ -386,7 +388,7 @@ func (d *Database) useSynced(ctx context.Context) error {
 			return nil
 		}
 		d.mu.RUnlock()
-		if err := d.reopen(ctx); err != nil {
+		if err := d.reopen(ctx, false); err != nil {
 			return err
 		}
 	}

@@ -1,8 +1,8 @@
 // Package sqlite is an archive backend in one SQLite database, in memory or in a file,
 // through modernc.org/sqlite, which needs no C compiler.
 //
-// A database in memory is one connection, on which an insert waits for one statement of a query at
-// most. It ends with [Database.Close]. A file has one
+// A database in memory is one connection, which a query hands to a writer after any row, and then goes
+// on from there. It ends with [Database.Close]. A file has one
 // connection that writes, one that checkpoints, four for queries and two that read for the retention
 // and for fsyncs, in write-ahead log mode: nothing but a query waits for a query. Several processes may have one
 // file open, and a writer waits up to 10 s for the others. But a file is the archive of
@@ -60,7 +60,7 @@
 // Inserts block when 128 MiB were written beside a checkpoint. A failure costs no insert: it is
 // repeated every second, and [Database.Ready] returns it meanwhile. After a failed fsync nobody
 // knows what the disk has. The next insert then opens the file again, which reads the log and the
-// latest payloads from the disk, and goes on if an fsync works.
+// latest payloads from the disk, and goes on if an fsync works. Running queries are interrupted and repeated.
 //
 // All checkpoints are made in one place, because SQLite's automatic ones would swallow the error of a
 // failed fsync. For the same reason the last connection to close is read-only. A segment is removed

@@ -261,7 +261,7 @@ func (d *Database) flushOnTime() {
 	}
 	f.mu.Unlock()
 	if broken {
-		_ = d.reopen(context.Background()) // after an error, the timer starts it again
+		_ = d.reopen(context.Background(), true) // after an error, the timer starts it again
 	} else {
 		d.run(next, 0)
 	}
@@ -285,7 +285,7 @@ func (d *Database) run(next job, segment int64) {
 	d.flusher.finish(err)
 	switch {
 	case errors.Is(err, segments.ErrUnsynced):
-		_ = d.reopen(context.Background()) // after an error, the timer starts it again
+		_ = d.reopen(context.Background(), false) // after an error, the timer starts it again
 	case err != nil:
 		if before == nil {
 			d.options.Logger.Error("archive cannot fsync or checkpoint, and tries again", slog.Any("error", err))

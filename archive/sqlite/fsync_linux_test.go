@@ -1,9 +1,11 @@
 package sqlite
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"testing"
 	"time"
@@ -126,6 +128,55 @@ func TestFileThatCannotBeOpenedAgain(t *testing.T) {
 	}
 	mustInsert(t, d, rows[1:])
 	requireHolds(t, d, rows)
+}
+
+// endlessQuery starts a query that would never end on its connection, and returns its result.
+func endlessQuery(t *testing.T, d *Database) <-chan []archive.Row {
+	t.Helper()
+	reader, found := d.reader, make(chan []archive.Row, 1)
+	reader.SetMaxOpenConns(1)
+	_, err := reader.Exec(`PRAGMA query_only = 0; CREATE TEMP VIEW messages AS WITH RECURSIVE n (i) AS
+		(SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i AS timestamp, i AS hash FROM n WHERE i < 0`)
+	must(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only ends a test that has failed
+	go func() {
+		defer cancel()
+		rows, _ := d.Select(ctx, archive.Selection{Limit: 10})
+		found <- rows
+	}()
+	for reader.Stats().InUse == 0 {
+		runtime.Gosched()
+	}
+	return found
+}
+
+// The insert after a failed fsync interrupts a query, which is repeated on the new connections.
+func TestFailedFsyncBesideQuery(t *testing.T) {
+	d, rows := openFile(t, Options{Interval: time.Hour}, newName(t)), placed(2)
+	mustInsert(t, d, rows[:1])
+	found := endlessQuery(t, d)
+	_ = d.flusher.note(segments.ErrUnsynced)
+	mustInsert(t, d, rows[1:])
+	if got := <-found; len(got) == 0 || got[0].Key != rows[0].Key {
+		t.Errorf("the query found %v, want first %v", got, rows[0].Key)
+	}
+}
+
+// While fsyncs keep failing, an insert fails at once beside a query, and only the timer interrupts that.
+func TestBrokenDiskBesideQuery(t *testing.T) {
+	d, rows := openFile(t, Options{Interval: time.Hour}, newName(t)), placed(2)
+	mustInsert(t, d, rows[:1])
+	found := endlessQuery(t, d)
+	_ = d.flusher.note(segments.ErrUnsynced)
+	d.reopening.failed = true
+	if _, err := d.Insert(t.Context(), rows[1:]); !errors.Is(err, segments.ErrUnsynced) || len(found) > 0 {
+		t.Errorf("insert: %v, want %v while the query runs", err, segments.ErrUnsynced)
+	}
+	d.flushOnTime()
+	if got := <-found; len(got) != 1 || d.reopening.failed {
+		t.Errorf("the query found %v, want one row in the file that was opened again", got)
+	}
+	mustInsert(t, d, rows[1:])
 }
 
 // SQLite's fsync of the log fails in a commit. The row is inserted once more, and is new.

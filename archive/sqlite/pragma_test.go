@@ -113,6 +113,13 @@ func TestReadsUseTheirIndex(t *testing.T) {
 		explain(query, args, "SEARCH messages USING INDEX messages_hash (partition=? AND <expr>=?)",
 			"USING ROWID SEARCH ON TABLE partitions FOR IN-OPERATOR", "USE TEMP B-TREE FOR ORDER BY")
 	}
+	const search = "SEARCH messages USING INDEX "
+	for s, behind := range map[*archive.Selection]string{{}: ">(?,?))", {Descending: true}: "<(?,?))"} { // a walk sorts nothing
+		explain(byTime.statement(*s), []any{1, 1, key.Hash[:]}, search+"sqlite_autoindex_messages_1 ((timestamp,hash)"+behind)
+		explain(byTopic.statement(*s), []any{"t", 1, 1, key.Hash[:]}, search+"sqlite_autoindex_messages_1 ((timestamp,hash)"+behind)
+		explain(byTopics.statement(*s), []any{"c", "t", 1, 1, 1},
+			search+"messages_by_topics (content_topic=? AND topic=? AND (timestamp,rowid)"+behind)
+	}
 	explain(placedSQL, nil, "SCAN messages") // from the latest row on
 	explain(endSQL, nil, "SEARCH segments USING INTEGER PRIMARY KEY (rowid>?)")
 	explain(writerSQL[deleteRow], []any{1, []byte{}}, "SEARCH messages USING INDEX sqlite_autoindex_messages_1 (timestamp=? AND hash=?)")

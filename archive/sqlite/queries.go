@@ -66,6 +66,31 @@ func (g *gate) ifIdle(work func()) bool {
 	return true
 }
 
+// useForQuery is use for a query. If the file has to be opened again, it interrupts query and
+// repeats it afterwards.
+func (d *Database) useForQuery(ctx context.Context, query func(context.Context) error) error {
+	once := func() (interrupted bool, err error) {
+		if err := d.use(); err != nil {
+			return false, err
+		}
+		defer d.mu.RUnlock()
+		// An interrupted connection is closed, and release needs one of upkeep.
+		if d.dir == nil || upkeep.Marked(ctx) {
+			return false, query(ctx)
+		}
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(d.reopening.due, cancel)()
+		err = query(ctx)
+		return err != nil && d.reopening.due.Err() != nil, err
+	}
+	for {
+		if interrupted, err := once(); !interrupted || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
 // read calls statement with the connections for the caller: a query waits for its turn, and the archive's
 // own upkeep does not.
 func (d *Database) read(ctx context.Context, statement func(*sql.DB) error) error {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"slices"
+	"sync"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/segments"
@@ -21,20 +22,44 @@ func (d *Database) Lost() int {
 	return d.lost
 }
 
+// reopening is the state of reopen.
+type reopening struct {
+	mu     sync.Mutex // held by the one caller that opens the file again
+	failed bool       // the last attempt
+
+	// due ends when queries have to leave their connections. It is replaced with Database.mu held.
+	due       context.Context
+	interrupt context.CancelFunc
+}
+
+func (r *reopening) renew() { r.due, r.interrupt = context.WithCancel(context.Background()) }
+
 // reopen opens the file again after a failed fsync. It reads the log and the latest payloads from
 // the disk, deletes the rows whose payloads are not there, and returns an error unless an fsync
 // works now. Then the timer calls it again. (SQLite does not read the log again while other
 // processes have the file open.)
-func (d *Database) reopen(ctx context.Context) error {
+//
+// It interrupts the running queries. After an attempt has failed, only the timer does: otherwise
+// steady inserts would let no query end while the disk is broken.
+func (d *Database) reopen(ctx context.Context, byTimer bool) error {
 	ctx = context.WithoutCancel(ctx)
 	again := func() (reopened bool, err error) {
-		d.mu.Lock()
+		r := &d.reopening
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		switch broken := d.flusher.failedSync(); {
+		case broken == nil: // another caller was faster
+			return false, nil
+		case byTimer || !r.failed:
+			r.interrupt()
+			d.mu.Lock()
+			r.renew()
+		case !d.mu.TryLock():
+			return false, broken
+		}
 		defer d.mu.Unlock()
 		if d.closed {
 			return false, archive.ErrClosed
-		}
-		if d.flusher.failedSync() == nil { // another caller was faster
-			return false, nil
 		}
 		broken, lost := d.flusher.stop(), d.lost
 		closeErr := d.release(false)
@@ -46,7 +71,7 @@ func (d *Database) reopen(ctx context.Context) error {
 		}
 		d.flusher.restart(err)
 		d.startTimer()
-		if err != nil {
+		if r.failed = err != nil; r.failed {
 			return false, err
 		}
 		d.options.Logger.Warn("archive opened again after a failed fsync", slog.Any("error", broken), slog.Int("lost", d.lost-lost))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/segments"
+	"github.com/msgpath/msgpath/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -24,6 +25,18 @@ const (
 	sizeColumn = `160 /* archive.RowBytes */ + octet_length(topic) + octet_length(content_topic) + ifnull(length(meta), 0)
 	+ ifnull(length(rate_limit_proof), 0) + ifnull(length, length(payload))` // archive.SizeOf
 )
+
+// columns returns what a selection asks for.
+func columns(s archive.Selection) string {
+	list := "timestamp, hash"
+	if s.Sizes {
+		list += ", " + sizeColumn
+	}
+	if s.Data {
+		list += ", " + dataColumns
+	}
+	return list
+}
 
 // statement returns the SQL of a selection, and its arguments.
 func statement(s archive.Selection) (query string, args []any) {
@@ -64,14 +77,7 @@ func statement(s archive.Selection) (query string, args []any) {
 		add("substr(hash, 1, 8) IN (?"+strings.Repeat(", ?", n-1)+")", prefixes...)
 		add("hash IN (?"+strings.Repeat(", ?", n-1)+")", hashes...)
 	}
-	query = "SELECT timestamp, hash"
-	if s.Sizes {
-		query += ", " + sizeColumn
-	}
-	if s.Data {
-		query += ", " + dataColumns
-	}
-	query += from
+	query = "SELECT " + columns(s) + from
 	if len(where) > 0 {
 		query += " WHERE " + strings.Join(where, " AND ")
 	}
@@ -93,16 +99,24 @@ const selections = 3
 // Select implements archive.Backend. It holds no connection while it reads segments. If
 // rows are deleted meanwhile it selects again. After the last attempt it continues
 // behind the rows that it found, so the result is from more than one moment but as long
-// as if nothing had been deleted. So is that of a long search by pubsub topic alone.
+// as if nothing had been deleted. So is that of a long search by pubsub topic alone, and of a query
+// in memory beside a Delete.
 func (d *Database) Select(ctx context.Context, s archive.Selection) (found []archive.Row, err error) {
-	if err := d.use(); err != nil {
+	err = d.useForQuery(ctx, func(ctx context.Context) (err error) {
+		found, err = d.selectAll(ctx, s)
+		return err
+	})
+	if err != nil {
 		return nil, fmt.Errorf("sqlite: select: %w", err)
 	}
-	defer d.mu.RUnlock()
+	return found, nil
+}
+
+func (d *Database) selectAll(ctx context.Context, s archive.Selection) (found []archive.Row, err error) {
 	for tries := 1; ; tries++ {
 		rows, last, err := d.selectOnce(ctx, s)
 		if err != nil {
-			return nil, fmt.Errorf("sqlite: select: %w", err)
+			return nil, err
 		}
 		if last != nil && tries < selections {
 			continue
@@ -138,6 +152,9 @@ func (d *Database) selectOnce(ctx context.Context, s archive.Selection) (whole [
 	for i := range rows {
 		row, at := &rows[i], places[i]
 		if at.Segment > 0 {
+			if err := ctx.Err(); err != nil {
+				return nil, nil, err
+			}
 			row.Message.Payload, err = d.payloads.Read(at)
 			if errors.Is(err, segments.ErrDamaged) {
 				*row, err = archive.Row{Key: row.Key, Damaged: true}, nil
@@ -173,9 +190,12 @@ const stepRows = 1024
 // lastHash sorts after all others.
 var lastHash = message.Hash(bytes.Repeat([]byte{0xff}, len(message.Hash{})))
 
-// queryInSteps is queryRows in short statements, since the log cannot restart during one. Only a
+// queryInSteps is queryRows in short statements, since the log cannot restart during one. In a file, only a
 // selection by pubsub topic alone has no index and needs several.
 func (d *Database) queryInSteps(ctx context.Context, s archive.Selection) (found []archive.Row, places []segments.Place, err error) {
+	if d.memory != nil && !upkeep.Marked(ctx) {
+		return d.search(ctx, s)
+	}
 	if s.Topic == "" || len(s.ContentTopics) > 0 || len(s.Hashes) > 0 {
 		return d.queryRows(ctx, s)
 	}
@@ -237,29 +257,34 @@ func (d *Database) query(ctx context.Context, s archive.Selection, query string,
 func scanRows(rows *sql.Rows, s archive.Selection) (found []archive.Row, places []segments.Place, err error) {
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	for rows.Next() {
-		var row archive.Row
-		var place segments.Place
-		var hash sql.RawBytes
-		columns := []any{&row.Key.Timestamp, &hash}
-		if s.Sizes {
-			columns = append(columns, &row.Size)
-		}
-		intact := true
-		if s.Data {
-			place, intact, err = scanData(rows, &row, &hash, columns)
-		} else {
-			err = rows.Scan(columns...)
-			copy(row.Key.Hash[:], hash)
-		}
+		row, place := scanRow(rows, s)
 		if rows.Err() != nil { // also of Scan
 			break
-		}
-		if err != nil || !intact || len(hash) != len(row.Key.Hash) { // some value has another type
-			row, place = archive.Row{Key: row.Key, Damaged: true}, segments.Place{}
 		}
 		found, places = append(found, row), append(places, place)
 	}
 	return found, places, rows.Err()
+}
+
+// scanRow scans the columns first, and then those of s.
+func scanRow(from *sql.Rows, s archive.Selection, first ...any) (row archive.Row, place segments.Place) {
+	var hash sql.RawBytes
+	var err error
+	columns := append(first, &row.Key.Timestamp, &hash)
+	if s.Sizes {
+		columns = append(columns, &row.Size)
+	}
+	intact := true
+	if s.Data {
+		place, intact, err = scanData(from, &row, &hash, columns)
+	} else {
+		err = from.Scan(columns...)
+		copy(row.Key.Hash[:], hash)
+	}
+	if err != nil || !intact || len(hash) != len(row.Key.Hash) { // some value has another type
+		return archive.Row{Key: row.Key, Damaged: true}, segments.Place{}
+	}
+	return row, place
 }
 
 // scanData scans columns, of which one is hash, and then dataColumns. It returns the place of a

@@ -56,8 +56,8 @@ func BenchmarkTopics(b *testing.B) {
 // No row is missed or repeated where two steps meet, also among equal timestamps.
 func TestSearchInSteps(t *testing.T) {
 	t.Parallel()
-	d, model := openFile(t, Options{}, Memory), archive.NewMemory()
-	topictest.Fill(t, 0, 3*stepRows, d, model)
+	file, memory, model := openFile(t, Options{}, newName(t)), openFile(t, Options{}, Memory), archive.NewMemory()
+	topictest.Fill(t, 0, 3*stepRows, file, memory, model)
 	for _, topic := range []string{"/waku/2/rs/0/0", "/waku/2/rs/0/2", "/absent"} {
 		for _, s := range []archive.Selection{
 			{Limit: 3 * stepRows},
@@ -66,7 +66,8 @@ func TestSearchInSteps(t *testing.T) {
 		} {
 			for _, s.Descending = range []bool{false, true} {
 				s.Topic = topic
-				topictest.RequireSame(t, d, model, s)
+				topictest.RequireSame(t, file, model, s)
+				topictest.RequireSame(t, memory, model, s)
 			}
 		}
 	}
