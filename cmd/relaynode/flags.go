@@ -155,18 +155,13 @@ func (f flags) retain(o *node.Options) (err error) {
 const (
 	maxTopicLength = 512
 	maxTopics      = 256
-	maxWakuTopics  = 1024 + maxTopics
 )
 
 // checkTopics refuses the topics that peers would ignore.
 func (f flags) checkTopics() error {
 	var errs []error
-	most := maxTopics
-	if f.inWaku() {
-		most = maxWakuTopics
-	}
-	if len(f.Topic) > most {
-		errs = append(errs, fmt.Errorf("--topic: %d topics, and peers ignore more than %d", len(f.Topic), most))
+	if len(f.Topic) > maxTopics {
+		errs = append(errs, fmt.Errorf("--topic: %d topics, and peers ignore more than %d", len(f.Topic), maxTopics))
 	}
 	for _, name := range f.Topic {
 		if len(name) > maxTopicLength {

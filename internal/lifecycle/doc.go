@@ -3,6 +3,6 @@
 // Run. Close may come first, and then Run refuses to start.
 //
 // A part holds a [Life] and calls it from its own Run, Ready and Close. The package
-// starts no goroutine and knows no error of a part: Run returns those. A [Warning] bounds what peers can
-// make a part log, and [Sleep] is a pause that ends with a context.
+// starts no goroutine and knows no error of a part: Run returns those. [Tasks] ends other work with the
+// part, a [Warning] bounds what peers can make a part log, and [Sleep] is a pause that ends with a context.
 package lifecycle

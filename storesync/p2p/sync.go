@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -42,12 +41,8 @@ type Syncer struct {
 	unloaded  lifecycle.Warning // about messages that a peer asked for and the store could not load
 	unencoded lifecycle.Warning // about messages that a peer asked for and that could not be encoded
 
-	life *lifecycle.Life
-
-	mu       sync.Mutex
-	ended    bool
-	cancels  map[*session]context.CancelFunc // of the sessions that are on
-	sessions sync.WaitGroup
+	life     *lifecycle.Life
+	sessions lifecycle.Tasks[*session]
 }
 
 // New returns a Syncer on a host, which it does not close. It starts nothing.
@@ -68,7 +63,7 @@ func New(h host.Host, store Store, o Options) (*Syncer, error) {
 	o = o.withDefaults()
 	return &Syncer{
 		host: h, store: store, opts: o, ledger: newLedger(o), roster: newRoster(o), arrivals: newArrivals(o),
-		life: lifecycle.New(), cancels: make(map[*session]context.CancelFunc),
+		life: lifecycle.New(),
 	}, nil
 }
 
@@ -85,7 +80,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 		return fmt.Errorf("p2p: run: %w: %w", ErrClosed, err)
 	}
 	defer end()
-	defer s.endSessions()
+	defer s.sessions.Stop()
 	for _, id := range s.protocols() {
 		s.host.SetStreamHandler(id, func(stream network.Stream) { s.handle(ctx, stream) })
 		defer s.host.RemoveStreamHandler(id)
@@ -110,37 +105,8 @@ func (s *Syncer) protocols() []protocol.ID {
 // be called by a function of the Store, for which it waits.
 func (s *Syncer) Close() error {
 	s.life.Close()
-	s.endSessions()
+	s.sessions.Stop()
 	return nil
-}
-
-// enter begins a session, which leave ends.
-func (s *Syncer) enter(se *session, cancel context.CancelFunc) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ended {
-		return ErrClosed
-	}
-	s.cancels[se] = cancel
-	s.sessions.Add(1)
-	return nil
-}
-
-func (s *Syncer) leave(se *session) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.cancels, se)
-	s.sessions.Done()
-}
-
-func (s *Syncer) endSessions() {
-	s.mu.Lock()
-	s.ended = true
-	for _, cancel := range s.cancels {
-		cancel()
-	}
-	s.mu.Unlock()
-	s.sessions.Wait()
 }
 
 // Sync runs one session with a connected peer now. The report counts what was done, also
@@ -191,10 +157,11 @@ func (s *Syncer) runSession(ctx context.Context, se *session, by Side, open func
 	ctx, evict := context.WithCancelCause(ctx)
 	defer evict(nil)
 	se.evict = evict
-	if err := s.enter(se, cancel); err != nil {
-		return err
+	ctx, end, ok := s.sessions.Start(ctx, se)
+	if !ok {
+		return ErrClosed
 	}
-	defer s.leave(se)
+	defer end()
 	stream, err := open(ctx)
 	if err == nil {
 		se.address, se.connection, se.scoped = address.Of(stream.Conn()), stream.Conn().ID(), stream.Protocol() == TopicsID

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -31,10 +32,24 @@ func (s *Server) connectPeers(w http.ResponseWriter, r *http.Request) error {
 		}
 		// A light client dials for each request, and the node redials its configured peers itself.
 		if p = s.addStatic(p); !s.noRelay && !slices.Contains(s.configured, p.ID) {
-			s.redials.start(p.ID, func(ctx context.Context) { s.node.KeepConnected(ctx, p, redialTime) })
+			s.redial(p)
 		}
 	}
 	return succeed(w, nil)
+}
+
+// redialTime is how long a peer that a request has added is dialed in vain. No route removes a peer,
+// so there has to be an end. nwaku gives up after five attempts, which take nearly as long.
+const redialTime = 3 * time.Hour
+
+// redial keeps p connected, in place of an earlier call that has fewer addresses or has given up.
+func (s *Server) redial(p peer.AddrInfo) {
+	if ctx, end, ok := s.redials.Start(context.Background(), p.ID); ok {
+		go func() {
+			defer end()
+			s.node.KeepConnected(ctx, p, redialTime)
+		}()
+	}
 }
 
 func parsePeer(address string) (peer.AddrInfo, error) {

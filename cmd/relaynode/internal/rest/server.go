@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/node"
 )
@@ -52,7 +53,7 @@ type Server struct {
 	joining         sync.Mutex // orders changes of the relay's topics
 	static          sync.Map   // of peer.ID to peer.AddrInfo: configured, or added by a request
 	configured      []peer.ID
-	redials         redials
+	redials         lifecycle.Tasks[peer.ID]
 }
 
 // New returns a Server for a new node with options o. It starts nothing.
@@ -72,7 +73,6 @@ func New(o node.Options, api Options) (*Server, error) {
 		relayed:    newCache(capacity),
 		pushed:     newCache(capacity),
 		feeds:      feeds{room: cmp.Or(api.streamBytes, streamBytes), open: make(map[*feed]bool)},
-		redials:    redials{cancels: make(map[peer.ID]context.CancelFunc)},
 	}
 	s.filters = newFilterClient(s)
 	s.attach(&o)
@@ -147,7 +147,7 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		<-ctx.Done()
 		s.stopping.Store(true)
-		s.redials.stop()
+		s.redials.Stop()
 	})
 	err := s.node.Run(ctx)
 	cancel()
