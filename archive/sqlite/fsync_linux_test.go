@@ -160,6 +160,10 @@ func TestFailedFsyncBesideQuery(t *testing.T) {
 	if got := <-found; len(got) == 0 || got[0].Key != rows[0].Key {
 		t.Errorf("the query found %v, want first %v", got, rows[0].Key)
 	}
+	must(t, d.Close())
+	if left, _ := filepath.Glob(d.file + "-*"); len(left) > 0 {
+		t.Errorf("Close left %v: the interrupted connection is still open", left)
+	}
 }
 
 // While fsyncs keep failing, an insert fails at once beside a query, and only the timer interrupts that.
