@@ -29,6 +29,13 @@ type metrics struct {
 	sizes     *prometheus.HistogramVec // by topic and direction
 	validated *prometheus.CounterVec   // by topic
 	inserts   prometheus.Histogram
+
+	// The series of the latest topic, by event: looking one up costs more than observing. The relay reports one
+	// event at a time.
+	latest [relay.Sent + 1]struct {
+		topic string
+		note  prometheus.Observer
+	}
 }
 
 func newMetrics(logger *slog.Logger, parts scrape) *metrics {
@@ -57,18 +64,26 @@ func newMetrics(logger *slog.Logger, parts scrape) *metrics {
 
 // observe is the node's own observer of traffic. It uses sizes only.
 func (m *metrics) observe(o relay.Observation) {
-	topic := label(o.Topic)
-	switch o.Event {
-	case relay.Received:
-		m.sizes.WithLabelValues(topic, "in").Observe(float64(o.Size))
-	case relay.Sent:
-		m.sizes.WithLabelValues(topic, "out").Observe(float64(o.Size))
-	case relay.Validated:
-		m.validated.WithLabelValues(topic).Inc()
+	latest := &m.latest[o.Event]
+	if latest.note == nil || latest.topic != o.Topic {
+		latest.topic, latest.note = o.Topic, m.series(o.Event, label(o.Topic))
 	}
+	latest.note.Observe(float64(o.Size))
 	if m.logger.Enabled(context.Background(), slog.LevelDebug) {
 		m.logger.Debug("message", "event", o.Event.String(), "topic", o.Topic, "peer", o.Peer, "size", o.Size)
 	}
+}
+
+// series returns what takes the sizes of one kind of event on a topic.
+func (m *metrics) series(e relay.Event, topic string) prometheus.Observer {
+	switch e {
+	case relay.Received:
+		return m.sizes.WithLabelValues(topic, "in")
+	case relay.Sent:
+		return m.sizes.WithLabelValues(topic, "out")
+	}
+	validated := m.validated.WithLabelValues(topic)
+	return prometheus.ObserverFunc(func(float64) { validated.Inc() })
 }
 
 // label returns s as a label's value, which must be UTF-8: any other would be a panic in

@@ -113,6 +113,17 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
+func TestTopicsThatAlternate(t *testing.T) {
+	n, err := New(Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, topic := range []string{"a", "b", "a", "a"} {
+		n.metrics.observe(relay.Observation{Event: relay.Validated, Topic: topic})
+	}
+	expect(t, n, "/metrics", http.StatusOK, "msgpath_validated_total{topic=\"a\"} 3\nmsgpath_validated_total{topic=\"b\"} 1\n")
+}
+
 func TestLabelIsUTF8(t *testing.T) {
 	for in, want := range map[string]string{shard0: shard0, "a\xffb": "a\uFFFDb", "": ""} {
 		if got := label(in); got != want || !utf8.ValidString(got) {
