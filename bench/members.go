@@ -93,6 +93,9 @@ type rawMember struct {
 func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
 	o := t.options.bare()
 	o.Scores = t.mixed
+	if t.hang.strikes(i, 0) {
+		o.Validator = func(ctx context.Context, _ peer.ID, _ *pubsub.Message) bool { return t.hang.validate(ctx, nil) == nil }
+	}
 	n, err := bare.New(ctx, memberName(i), verdict.RoleAll, o)
 	if err != nil {
 		return nil, err

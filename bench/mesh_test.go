@@ -115,10 +115,16 @@ func TestMeshRunIsInvalidIfOneNodeMissesOneMessage(t *testing.T) {
 // TestHungNodes: the run neither waits for hung nodes nor forgets them.
 func TestHungNodes(t *testing.T) {
 	t.Parallel()
+	arms, _ := treesOnLinks()
+	for _, arm := range arms[2:4] {
+		t.Run(arm.Path, func(t *testing.T) { runHung(t, arm) })
+	}
+}
+
+func runHung(t *testing.T, arm Arm) {
 	o := smallMesh()
 	o.Nodes, o.Degree = 4, 3
-	arms, _ := treesOnLinks()
-	target := arms[2].target(o, NodeOptions{Archive: Discard}).(*meshTarget)
+	target := arm.target(o, NodeOptions{Archive: Discard}).(*meshTarget)
 	defer target.Close()
 	if err := target.Start(t.Context(), newWorkload(1, o.Profile, o.Messages, time.Now(), 0)); err != nil {
 		t.Fatal(err)
@@ -126,8 +132,8 @@ func TestHungNodes(t *testing.T) {
 	if err := newDriver(target, o.Messages, 1).drive(t.Context(), 0, o.Messages); err != nil {
 		t.Fatal(err)
 	}
-	if n := target.members[3].(*nodeMember).delivered.Load(); n > 0 {
-		t.Errorf("the hung node has delivered %d messages", n)
+	if hung, err := target.members[3].settled(t.Context()); err != nil || hung.Delivered > 0 {
+		t.Errorf("the hung node has delivered %d messages: %v", hung.Delivered, err)
 	}
 	nodes, err := target.Nodes(t.Context())
 	if err == nil {

@@ -145,15 +145,19 @@ func oneCopyArm(suffix string) Arm {
 // treesOnLinks returns the meshes with delays, and their goals. That no message is lost and no peer penalised has no
 // row: the run would be invalid.
 func treesOnLinks() ([]Arm, []verdict.Ratio) {
-	path := relay.PathZerocopy.String()
-	raw, trees := meshArm(PathRaw, "+link"), treesArm(path, "+link", nil)
-	raw.mesh = treesArm(PathRaw, "", nil).mesh // of the routing, bare gossipsub takes only the streams' larger window
-	mixed := treesArm(path, "+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
-	hung := treesArm(path, "+hung", func(o Options, t *meshTarget) {
+	var arms []Arm
+	pair := func(suffix string, set func(Options, *meshTarget)) (raw, trees Arm) {
+		raw, trees = meshArm(PathRaw, suffix), treesArm(relay.PathZerocopy.String(), suffix, set)
+		raw.mesh = treesArm(PathRaw, "", set).mesh // of the routing, bare gossipsub takes only the streams' larger window
+		arms = append(arms, raw, trees)
+		return raw, trees
+	}
+	raw, trees := pair("+link", nil)
+	rawHung, hung := pair("+hung", func(o Options, t *meshTarget) {
 		t.publishers -= min(2, o.Nodes/4)
 		t.hang = &hang{first: t.publishers, measured: o.Messages}
 	})
-	arms := []Arm{raw, trees, hung, mixed}
+	rawMixed, mixed := pair("+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
 	for i := range arms {
 		arms[i].link, arms[i].rate, arms[i].Messages, arms[i].group = goalLink, goalRate, 5*goalRate, goalLink
 	}
@@ -162,7 +166,9 @@ func treesOnLinks() ([]Arm, []verdict.Ratio) {
 		treesRatio(trees.Series, raw.Series, verdict.WireBytes, 0.25),
 		treesRatio(trees.Series, raw.Series, verdict.MessageTime+" p50", 1.05),
 		treesRatio(trees.Series, raw.Series, lastNodeP99, 1.25),
+		treesRatio(rawHung.Series, verdict.Series{}, lastNodeP99, 0),
 		treesRatio(hung.Series, verdict.Series{}, lastNodeP99, 0.6), // seconds
+		treesRatio(rawMixed.Series, verdict.Series{}, verdict.CopiesReceived, 0),
 		treesRatio(mixed.Series, verdict.Series{}, verdict.CopiesReceived, 0),
 	}
 }
