@@ -126,7 +126,7 @@
 // each refusal adds a minute. Meanwhile it sends what it publishes, and gets messages up
 // to a second late.
 //
-// Two optimisations rely on the internals of go-libp2p-pubsub. Built with another version of it than this
+// Some optimisations rely on the internals of go-libp2p-pubsub. Built with another version of it than this
 // module requires, a Relay runs without them, and logs a warning.
 //
 // The package opens no connection, stores no message and knows no database. It does not

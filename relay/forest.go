@@ -2,8 +2,6 @@ package relay
 
 import (
 	"encoding/binary"
-	"iter"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -52,40 +50,55 @@ type forest struct {
 
 	mu       sync.Mutex // also keeps the control in order
 	router   *trees.Router
-	ticking  bool
+	timer    *time.Timer
+	due      time.Duration // of the timer
 	owing    time.Duration // until when peers may ask for a copy that was withheld
 	stopping bool          // nothing is withheld any more
 }
 
 func newForest(streams *peerio.Host) *forest {
-	return &forest{streams: streams, began: time.Now(), router: trees.New()}
+	f := &forest{streams: streams, began: time.Now(), router: trees.New(), due: trees.Never}
+	f.timer = time.AfterFunc(trees.Never, f.tick)
+	f.timer.Stop()
+	return f
 }
 
-// step calls the Router, sends what it returns, and has it ticked while it is busy.
+// step calls the Router, sends what it returns, and has it ticked in time.
 func (f *forest) step(call func(now time.Duration) []trees.Control) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, c := range call(time.Since(f.began)) {
-		control := new(pubsubpb.ControlMessage)
+	now := time.Since(f.began)
+	for _, c := range call(now) {
+		f.streams.Send(peer.ID(c.To), &pubsubpb.RPC{Control: controlMessage(c)})
+	}
+	if due := f.router.Due(); due != f.due {
+		if f.due = due; due == trees.Never {
+			f.timer.Stop()
+		} else {
+			f.timer.Reset(due - now)
+		}
+	}
+}
+
+// controlMessage returns the Router's control for one peer in gossipsub's form.
+func controlMessage(all ...trees.Control) *pubsubpb.ControlMessage {
+	m := new(pubsubpb.ControlMessage)
+	for _, c := range all {
 		switch c.Kind {
 		case trees.Have:
-			control.Ihave = []*pubsubpb.ControlIHave{{TopicID: &c.Topic, MessageIDs: c.IDs}}
+			m.Ihave = append(m.Ihave, &pubsubpb.ControlIHave{TopicID: &c.Topic, MessageIDs: c.IDs})
 		case trees.Want:
-			control.Iwant = []*pubsubpb.ControlIWant{{MessageIDs: c.IDs}}
+			m.Iwant = append(m.Iwant, &pubsubpb.ControlIWant{MessageIDs: c.IDs})
 		case trees.Close:
-			control.Idontwant = []*pubsubpb.ControlIDontWant{{MessageIDs: c.IDs}}
+			m.Idontwant = append(m.Idontwant, &pubsubpb.ControlIDontWant{MessageIDs: c.IDs})
 		}
-		f.streams.Send(peer.ID(c.To), &pubsubpb.RPC{Control: control})
 	}
-	if !f.ticking && f.router.Busy() {
-		f.ticking = true
-		time.AfterFunc(trees.TickTime, f.tick)
-	}
+	return m
 }
 
 func (f *forest) tick() {
 	f.step(func(now time.Duration) []trees.Control {
-		f.ticking = false
+		f.due = trees.Never
 		return f.router.Tick(now)
 	})
 }
@@ -116,10 +129,8 @@ func (f *forest) duplicate(c trees.Copy) {
 	f.step(func(now time.Duration) []trees.Control { return f.router.Duplicate(now, c) })
 }
 
-// forward gives a valid message its label, which stays with it in gossipsub's cache, and sends it on. gossipsub
-// chooses the peers. Left to itself it would also wake a writer for each and encode an RPC in vain, which is a
-// quarter of the cost of a small message. forward must be called by the subscription's filter.
-func (f *forest) forward(t *topic, m *pubsub.Message, gossip *pubsub.GossipSubRouter) {
+// accepted gives a valid message its label, which stays with it in gossipsub's cache.
+func (f *forest) accepted(t *topic, m *pubsub.Message) {
 	var label trees.Label
 	f.step(func(now time.Duration) (out []trees.Control) {
 		if m.ReceivedFrom == f.streams.ID() { // the tracer is not told of it
@@ -131,59 +142,53 @@ func (f *forest) forward(t *topic, m *pubsub.Message, gossip *pubsub.GossipSubRo
 	if label != 0 {
 		m.Seqno = binary.BigEndian.AppendUint64(nil, uint64(label))
 	}
-	gossip.PublishBatch([]*pubsub.Message{m}, &pubsub.BatchPublishOptions{Strategy: &fanOut{forest: f}})
-	m.Local = true // gossipsub must not send it again
 }
 
-// A fanOut withholds or queues the copies of one message. It leaves those to gossipsub whose peers have no link yet.
-type fanOut struct {
-	forest   *forest
-	unlinked map[peer.ID]*pubsub.RPC
-}
-
-func (o *fanOut) AddRPC(to peer.ID, id string, rpc *pubsub.RPC) {
-	f, withheld := o.forest, false
+// send withholds or queues the copy of a valid message for a peer. It returns false if the peer has no link.
+func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 	f.step(func(now time.Duration) []trees.Control {
-		if withheld = !f.stopping && f.router.Withhold(now, id, trees.Peer(to)); withheld {
-			f.owing = now + lingerTime
+		if !f.stopping && f.router.Withhold(now, id, trees.Peer(to)) {
+			f.owing, linked = now+lingerTime, true
+			return nil
 		}
+		if haves := f.router.Along(now, trees.Peer(to)); haves != nil {
+			rpc = &pubsubpb.RPC{Publish: rpc.Publish, Control: controlMessage(haves...)}
+		}
+		linked = f.streams.Send(to, rpc)
 		return nil
 	})
-	if withheld || f.streams.Send(to, &rpc.RPC) {
-		return
-	}
-	if o.unlinked == nil {
-		o.unlinked = make(map[peer.ID]*pubsub.RPC)
-	}
-	o.unlinked[to] = rpc
+	return linked
 }
 
-func (o *fanOut) All() iter.Seq2[peer.ID, *pubsub.RPC] { return maps.All(o.unlinked) }
-
-// inspect reads a peer's control before gossipsub does. It removes the announcements that the Router takes, for
-// which gossipsub would ask at once, and from every announcer.
+// inspect reads a peer's control before gossipsub does.
 func (f *forest) inspect(p peer.ID, rpc *pubsub.RPC, joined func(string) *topic) {
-	c, from := rpc.GetControl(), trees.Peer(p)
+	c := rpc.GetControl()
 	if c == nil || !f.streams.Labelled(p) {
 		return
 	}
-	c.Ihave = slices.DeleteFunc(c.Ihave, func(have *pubsubpb.ControlIHave) bool { return joined(have.GetTopicID()) == nil })
 	f.step(func(now time.Duration) []trees.Control {
-		for _, have := range c.Ihave {
-			have.MessageIDs = slices.DeleteFunc(have.MessageIDs, func(id string) bool { return f.router.Announced(now, from, id) })
-		}
-		for _, duplicates := range c.Idontwant {
-			for _, id := range duplicates.GetMessageIDs() {
-				f.router.Closed(from, id)
-			}
-		}
-		for _, want := range c.Iwant {
-			for _, id := range want.GetMessageIDs() {
-				f.router.Asked(from, id)
-			}
-		}
+		takeControl(f.router, now, trees.Peer(p), c, func(name string) bool { return joined(name) != nil })
 		return nil
 	})
+}
+
+// takeControl gives a peer's control to the Router. It removes the announcements that the Router takes, for which
+// gossipsub would ask at once, and from every announcer.
+func takeControl(r *trees.Router, now time.Duration, from trees.Peer, c *pubsubpb.ControlMessage, joined func(topic string) bool) {
+	c.Ihave = slices.DeleteFunc(c.Ihave, func(have *pubsubpb.ControlIHave) bool { return !joined(have.GetTopicID()) })
+	for _, have := range c.Ihave {
+		have.MessageIDs = slices.DeleteFunc(have.MessageIDs, func(id string) bool { return r.Announced(now, from, id) })
+	}
+	for _, duplicates := range c.Idontwant {
+		for _, id := range duplicates.GetMessageIDs() {
+			r.Closed(from, id)
+		}
+	}
+	for _, want := range c.Iwant {
+		for _, id := range want.GetMessageIDs() {
+			r.Asked(from, id)
+		}
+	}
 }
 
 func (f *forest) remove(p peer.ID) {

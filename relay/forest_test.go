@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -131,7 +132,7 @@ func TestTreesPausedPeer(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		n, _, other, request := withholding(t)
 		other.heard("have")
-		time.Sleep(n.opts.maxWait() - trees.TickTime)
+		time.Sleep(n.opts.maxWait() - 2*hop)
 		other.control(request)
 		other.heard("message label 1")
 	})
@@ -151,6 +152,75 @@ func TestTreesLinger(t *testing.T) {
 			t.Errorf("%d messages were delivered, want 3", got)
 		}
 	})
+}
+
+// TestTreesAnnounceAlong: a copy takes the announcements for its peer along.
+func TestTreesAnnounceAlong(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		_, parent, other, _ := withholding(t)
+		data := samples(t, 2, 4, 100)
+		time.Sleep(trees.MaxRepair / 10) // a quiet node announces early, and then not for a while
+		parent.sendLabelled(data[0], firstLabel)
+		time.Sleep(trees.MaxRepair / 4)
+		before := len(other.rpcs)
+		parent.sendLabelled(data[1], firstLabel+1)
+		time.Sleep(hop)
+		if before != 1 || len(other.rpcs) != 3 {
+			t.Errorf("%d RPCs before the copy and %d with it, want 1 and 3", before, len(other.rpcs))
+		}
+	})
+}
+
+// FuzzTreesControl: of any control, the forest takes only announcements away from gossipsub, and it asks for each
+// that it has taken of a joined topic.
+func FuzzTreesControl(f *testing.F) {
+	ids := []string{"", "a", "a", strings.Repeat("long", 20)}
+	seed, err := proto.Marshal(&pubsubpb.ControlMessage{
+		Ihave:     []*pubsubpb.ControlIHave{{TopicID: new(topicA), MessageIDs: ids}, {TopicID: new(topicB), MessageIDs: []string{"b"}}, {}},
+		Iwant:     []*pubsubpb.ControlIWant{{MessageIDs: ids}},
+		Idontwant: []*pubsubpb.ControlIDontWant{{MessageIDs: ids}},
+		Graft:     []*pubsubpb.ControlGraft{{TopicID: new(topicA)}},
+	})
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(seed)
+	announced := func(c *pubsubpb.ControlMessage) map[string]bool {
+		ids := make(map[string]bool)
+		for _, have := range c.GetIhave() {
+			for _, id := range have.GetMessageIDs() {
+				ids[id] = ids[id] || have.GetTopicID() == topicA
+			}
+		}
+		maps.DeleteFunc(ids, func(_ string, joined bool) bool { return !joined })
+		return ids
+	}
+	f.Fuzz(func(t *testing.T, wire []byte) {
+		sent := new(pubsubpb.ControlMessage)
+		if proto.Unmarshal(wire, sent) != nil {
+			return
+		}
+		router, left := trees.New(), proto.CloneOf(sent)
+		takeControl(router, 0, "peer", left, func(topic string) bool { return topic == topicA })
+		handled := announced(left)
+		maps.Copy(handled, requested(router.Tick(trees.MaxRepair)))
+		if want := announced(sent); !maps.Equal(handled, want) {
+			t.Errorf("asked for or left to gossipsub: %v, want %v", handled, want)
+		}
+		if left.Ihave, sent.Ihave = nil, nil; !proto.Equal(left, sent) {
+			t.Errorf("gossipsub gets %v of %v", left, sent)
+		}
+	})
+}
+
+func requested(all []trees.Control) map[string]bool {
+	ids := make(map[string]bool)
+	for _, want := range controlMessage(all...).GetIwant() {
+		for _, id := range want.GetMessageIDs() {
+			ids[id] = true
+		}
+	}
+	return ids
 }
 
 var firstLabel = binary.BigEndian.Uint64([]byte(" label 1"))
@@ -244,7 +314,7 @@ func TestTreesOnTheWire(t *testing.T) {
 		// Both announce a message, and the first withholds it.
 		for _, l := range []*listener{parent, other} {
 			l.control(&pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: proto.String(topicA), MessageIDs: id(3)}}})
-			time.Sleep(4 * trees.TickTime)
+			time.Sleep(trees.MaxRepair / 5)
 		}
 		if len(parent.rpcs) != 1 || len(other.rpcs) != 0 {
 			t.Errorf("%d requests to the first announcer and %d to the second", len(parent.rpcs), len(other.rpcs))

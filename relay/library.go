@@ -15,12 +15,13 @@ import (
 // names its tests, and fails when go.mod has another version than testedLibrary. To upgrade, read the library's
 // changes against this list.
 //
-// A program may be built with a later version. The node then runs without the two optimisations, and logs that:
+// A program may be built with a later version. The node then runs without these optimisations, and logs that:
 //
 //  1. Stand-ins (standins.go). The RPC inspector is the first to look at a message's data, and may replace it.
 //     A copy of a delivered message has no effect that the relay's scores use.
-//  2. Hidden data (peerio.Hide). Once a subscription's filter has seen a message, gossipsub has no use for its
-//     data, and gives the subscription and the tracer that very message.
+//  2. No work in vain (peerio.Hide, forward.go). Once a subscription's filter has seen a message, gossipsub has no
+//     use for its data, and gives the subscription and the tracer that very message. The filter may publish the
+//     message through the router, and gossipsub does not if it is then Local.
 //
 // These hold with every version that we know, and there is no other way to do their work:
 //
@@ -35,8 +36,8 @@ import (
 //  7. Meshes (mesh.go). A tracer may call the router's OnClosedOutboundStream, to take a peer out of them.
 //  8. Order (topic.route). Each accepted message passes the subscription's filter once, in the turn of the event
 //     loop in which it is then sent. Otherwise Publish would count it as under way for ever.
-//  9. Trees (forest.go). gossipsub checks a message's seqno after RecvRPC, and never after validation. The
-//     subscription's filter may publish a message through the router, and gossipsub does not if it is then Local.
+//  9. Trees (forest.go). gossipsub checks a message's seqno after RecvRPC, and never after validation. Trees
+//     also publish from the filter with every version.
 const (
 	libraryPath   = "github.com/libp2p/go-libp2p-pubsub"
 	testedLibrary = "v0.19.0"

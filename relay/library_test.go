@@ -23,7 +23,8 @@ import (
 )
 
 // The points of library.go that TestLibrary does not test have these tests: 1, that a copy has no effect,
-// TestSkippedCopies and its neighbours; 4, TestForgottenPeerAnnouncesAgain and TestPeerReplacesStream;
+// TestSkippedCopies and its neighbours; 2, publishing from the filter, TestForwardsOnce;
+// 4, TestForgottenPeerAnnouncesAgain and TestPeerReplacesStream;
 // 5, the balance that each node checks at its end; 6, the tests of backoff.go; 7, TestDepartedLeavesMesh;
 // 9, TestTreesOnTheWire.
 
@@ -157,8 +158,27 @@ func TestUntestedLibrary(t *testing.T) {
 		defer sub.Cancel()
 		a.burst(0, 10, 100)
 		expectAll(t, 10, n, b)
-		if m, err := sub.Next(t.Context()); err != nil || len(m.GetData()) == 0 || n.standIns != nil {
-			t.Errorf("stand-ins %p, or gossipsub's message has no data: %v", n.standIns, err)
+		if m, err := sub.Next(t.Context()); err != nil || len(m.GetData()) == 0 || m.Local || n.standIns != nil {
+			t.Errorf("stand-ins %p, or gossipsub's message is changed: %v", n.standIns, err)
+		}
+	})
+}
+
+// TestForwardsOnce: a forwarded copy reaches its peer once, and gossipsub's own writer never has it.
+func TestForwardsOnce(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := start(t, Options{})
+		other := listen(t, n).grafted(n)
+		sub, err := n.joined(topicA).gossip.Subscribe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sub.Cancel()
+		dial(t, n).send(topicA, samples(t, 0, 1, 100)[0])
+		other.heard("message")
+		synctest.Wait()
+		if m, err := sub.Next(t.Context()); err != nil || !m.Local {
+			t.Errorf("gossipsub was left to send the message: %v", err)
 		}
 	})
 }

@@ -170,11 +170,19 @@ func (t *topic) route(m *pubsub.Message) (handle bool) {
 	if own, ok := m.ValidatorData.(*published); ok {
 		t.ahead.remove(own.size)
 	}
-	if handle = t.intake.markQueued(m); handle && t.relay.library == testedLibrary {
+	r := t.relay
+	tested := r.library == testedLibrary
+	if handle = t.intake.markQueued(m); handle && tested {
 		peerio.Hide(m.Message)
 	}
-	if f := t.relay.forest; f != nil && !m.Local {
-		f.forward(t, m, t.relay.router)
+	if m.Local {
+		return handle
+	}
+	if r.forest != nil {
+		r.forest.accepted(t, m)
+	}
+	if tested || r.forest != nil {
+		r.forward(m)
 	}
 	return handle
 }

@@ -81,13 +81,19 @@ func newQueue(o *Options, p peer.ID) *queue {
 // of which too much was waiting. The peer must then get a new stream.
 func (q *queue) push(rpc *pb.RPC) (ok bool) {
 	now := time.Now()
+	c, haves := rpc.GetControl(), control{at: now}
+	for _, have := range c.GetIhave() {
+		haves.haves += len(have.GetMessageIDs())
+	}
+	if haves.haves > 0 { // before the writer is woken, so that they share the write of the messages
+		haves.rpcs = encodeControl(nil, &pb.ControlMessage{Ihave: c.Ihave}, q.opts.WriteLimit)
+	}
 	for i, m := range rpc.GetPublish() {
 		paced := q.opts.Paced && i > 0 && i%pacedMessages == 0
 		if step, counts := q.pushMessage(entry{Message: m, at: now, paced: paced}); counts {
 			q.opts.Count(q.peer, m, step)
 		}
 	}
-	c, haves := rpc.GetControl(), 0
 	var rest *pb.ControlMessage
 	if len(c.GetGraft())+len(c.GetPrune())+len(c.GetIwant())+len(c.GetIdontwant()) > 0 {
 		rest = &pb.ControlMessage{Graft: c.Graft, Prune: c.Prune, Iwant: c.Iwant, Idontwant: c.Idontwant}
@@ -97,10 +103,7 @@ func (q *queue) push(rpc *pb.RPC) (ok bool) {
 			return false
 		}
 	}
-	for _, have := range c.GetIhave() {
-		haves += len(have.GetMessageIDs())
-	}
-	return haves == 0 || q.pushControl(control{encodeControl(nil, &pb.ControlMessage{Ihave: c.Ihave}, q.opts.WriteLimit), now, haves})
+	return haves.haves == 0 || q.pushControl(haves)
 }
 
 func (q *queue) pushMessage(e entry) (s Step, counts bool) {

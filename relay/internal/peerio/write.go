@@ -41,6 +41,7 @@ type batch struct {
 // writeTo writes the queue to a stream. It returns nil when the queue is finished, and else an error when a write
 // fails or ctx ends. The messages of a write that fails are written to the next stream.
 func (q *queue) writeTo(ctx context.Context, w io.Writer) error {
+	defer context.AfterFunc(ctx, func() { notify(q.ready) })() // cheaper than a select for each write
 	for ctx.Err() == nil {
 		b, found, finished := q.take()
 		switch {
@@ -52,10 +53,7 @@ func (q *queue) writeTo(ctx context.Context, w io.Writer) error {
 		case finished:
 			return nil
 		default:
-			select {
-			case <-q.ready:
-			case <-ctx.Done():
-			}
+			<-q.ready
 		}
 	}
 	return ctx.Err()

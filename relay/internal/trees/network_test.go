@@ -50,7 +50,7 @@ type simNode struct {
 	conduct conduct
 	links   []*simLink
 	has     map[string]held
-	ticking bool
+	due     time.Duration // of the latest timer
 }
 
 type held struct {
@@ -148,10 +148,13 @@ func (s *sim) carry(l *simLink, arrive func()) {
 }
 
 func (s *sim) arm(n *simNode) {
-	if !n.ticking && n.Busy() {
-		n.ticking = true
-		s.at(s.now+TickTime, func() {
-			if n.ticking = false; n.conduct == honest {
+	due := n.Due()
+	if due == n.due {
+		return
+	}
+	if n.due = due; due != Never {
+		s.at(max(due, s.now), func() {
+			if n.due == due && n.conduct == honest {
 				s.control(n, n.Tick(s.now))
 				s.arm(n)
 			}
@@ -202,6 +205,7 @@ func (s *sim) receive(n *simNode, c Copy) {
 	n.has[c.ID] = held{c, s.now}
 	for _, l := range n.links {
 		if l.to.name != c.From && !l.down && !n.Withhold(s.now, c.ID, l.to.name) {
+			s.control(n, n.Along(s.now, l.to.name))
 			s.push(l, c)
 		}
 	}

@@ -1,17 +1,21 @@
 package trees
 
 import (
+	"math"
 	"slices"
 	"time"
 )
 
-// TickTime is how often a busy Router wants a call of Tick.
-const TickTime = 50 * time.Millisecond
+// tickTime is the least time between two calls of Tick that a Router asks for.
+const tickTime = 50 * time.Millisecond
 
 const (
 	// announceTime is how long an id may wait for its batch. A small frame costs as much CPU time as a small
 	// message, so a shorter time would trade the saving for faster repairs.
 	announceTime = 400 * time.Millisecond
+
+	// From shareTime on, a batch goes along with the next copy for its peer, and so costs no frame.
+	shareTime = 200 * time.Millisecond
 
 	// patience is how long after an announcement the parent may still bring the message. At retryTime all
 	// announcers are asked together: one after another, a few that withhold could outlast gossipsub's cache. That
@@ -20,7 +24,7 @@ const (
 	retryTime = 500 * time.Millisecond
 
 	// MaxRepair is the longest time from withholding a message to being asked for it, without the link's delays.
-	MaxRepair = announceTime + TickTime + retryTime + TickTime
+	MaxRepair = announceTime + tickTime + retryTime + tickTime
 )
 
 // A want is a message that was announced and has not arrived.
@@ -49,6 +53,16 @@ func (r *Router) Withhold(now time.Duration, id string, to Peer) bool {
 	return true
 }
 
+// Along returns the announcements that are to share the frame of a copy for a peer.
+func (r *Router) Along(now time.Duration, to Peer) []Control {
+	l := r.links[to]
+	if l == nil || len(l.pending) == 0 || now-l.since < shareTime {
+		return nil
+	}
+	r.announcing = slices.DeleteFunc(r.announcing, func(other *link) bool { return other == l })
+	return r.announce(now, l, nil)
+}
+
 // Announced notes one id of a peer's Have. If it returns false, the caller must ask for the message or know it.
 func (r *Router) Announced(now time.Duration, by Peer, id string) (taken bool) {
 	if m := r.messages[id]; m != nil {
@@ -69,26 +83,41 @@ func (r *Router) Announced(now time.Duration, by Peer, id string) (taken bool) {
 	return true
 }
 
-// Busy reports whether Tick may have work.
-func (r *Router) Busy() bool { return len(r.announcing)+len(r.wants) > 0 }
+// Never is the time of the next Tick of a Router that has no work.
+const Never time.Duration = math.MaxInt64
+
+// Due returns when Tick is to be called next. Any other call may change that. A fixed period would be simpler, but
+// waking an idle process costs almost as much as a small message.
+func (r *Router) Due() time.Duration {
+	due := Never
+	if len(r.announcing) > 0 {
+		since := r.announcing[0].since
+		due = min(max(r.quiet, since+tickTime), since+announceTime)
+	}
+	if len(r.wants) > 0 {
+		due = min(due, r.wants[0].at+patience)
+	}
+	return max(due, r.ticked+tickTime)
+}
 
 // Tick returns the requests and announcements that are due.
 func (r *Router) Tick(now time.Duration) []Control {
+	r.ticked = now
 	out := r.ask(now)
-	// One link a tick, and those that are overdue. A node that misses a message needs to hear of it from only one
-	// neighbour, and of two neighbours that both have it only the first need speak.
-	for before := len(out); len(r.announcing) > 0; r.announcing = r.announcing[1:] {
+	// The links that are overdue, and one early if the node has been quiet. A node that misses a message needs to hear
+	// of it from only one neighbour, and of two neighbours that both have it only the first need speak.
+	for ; len(r.announcing) > 0; r.announcing = r.announcing[1:] {
 		l := r.announcing[0]
-		if len(out) > before && now-l.since < announceTime {
+		if now < r.quiet && now-l.since < announceTime {
 			break
 		}
-		out = l.announce(out)
+		out = r.announce(now, l, out)
 	}
 	return out
 }
 
 // announce appends a Have for each topic with pending ids.
-func (l *link) announce(out []Control) []Control {
+func (r *Router) announce(now time.Duration, l *link, out []Control) []Control {
 	first := len(out)
 	for _, m := range l.pending {
 		if slices.Contains(m.holders[:], l) {
@@ -99,6 +128,9 @@ func (l *link) announce(out []Control) []Control {
 			i, out = len(out)-first, append(out, Control{Kind: Have, To: l.peer, Topic: m.Topic})
 		}
 		out[first+i].IDs = append(out[first+i].IDs, m.ID)
+	}
+	if len(out) > first {
+		r.quiet = now + announceTime
 	}
 	clear(l.pending)
 	l.pending = l.pending[:0]

@@ -65,9 +65,11 @@ type Router struct {
 	swept    time.Duration
 	links    map[Peer]*link
 
-	announcing []*link // those with pending ids, the longest waiting first
+	announcing []*link       // those with pending ids, the longest waiting first
+	quiet      time.Duration // until when only those that are overdue get a frame of their own
 	wanted     map[string]*want
 	wants      []*want // oldest first, with some that are no longer wanted
+	ticked     time.Duration
 }
 
 // A message is one that has arrived lately.

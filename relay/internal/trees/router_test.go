@@ -16,6 +16,17 @@ type script struct {
 	now time.Duration
 }
 
+// wait lets time pass, and ticks the Router when it asks for that.
+func (s *script) wait(d time.Duration) (out []Control) {
+	end := s.now + d
+	for s.Due() <= end {
+		s.now = max(s.now, s.Due())
+		out = append(out, s.Tick(s.now)...)
+	}
+	s.now = end
+	return out
+}
+
 func (s *script) step(t *testing.T, line string) string {
 	f := append(strings.Fields(line), "", "", "")
 	id, peer := f[1], Peer(strings.TrimPrefix(f[2], "self"))
@@ -40,7 +51,7 @@ func (s *script) step(t *testing.T, line string) string {
 		if s.Withhold(s.now, id, peer) {
 			return "withheld"
 		}
-		return "sent"
+		words, out = []string{"sent"}, s.Along(s.now, peer)
 	case "have":
 		if !s.Announced(s.now, peer, id) {
 			return "not taken"
@@ -56,11 +67,7 @@ func (s *script) step(t *testing.T, line string) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for end := s.now + d; s.now < end; {
-			if s.now += TickTime; s.Busy() {
-				out = append(out, s.Tick(s.now)...)
-			}
-		}
+		out = s.wait(d)
 	default:
 		t.Fatalf("unknown step %q", line)
 	}
@@ -131,7 +138,7 @@ var traces = map[string]string{
 		close m1 B
 		first m2 self 7
 		forward m2 B -> sent`,
-	"links take turns, and a peer is not told what it has announced": `
+	"one link is early, and a peer is not told what it has announced": `
 		first m1 A 7
 		first u1 A 7
 		close m1 B
@@ -144,7 +151,20 @@ var traces = map[string]string{
 		forward m1 D -> withheld
 		wait 50ms -> have B m1; have B u1
 		have m1 C
+		wait 300ms
 		wait 50ms -> have D m1
+		wait 1s`,
+	"a batch that has waited goes along with a copy": `
+		first m1 A 7
+		first m2 A 8
+		close m1 B
+		close m1 C
+		forward m1 B -> withheld
+		forward m1 C -> withheld
+		wait 150ms -> have B m1
+		forward m2 C -> sent
+		wait 50ms
+		forward m2 C -> sent; have C m1
 		wait 1s`,
 	"the parent gets time": `
 		have m1 B
@@ -255,20 +275,18 @@ func FuzzRouter(f *testing.F) {
 			to Peer // empty with Want: any announcer will do
 			id string
 		}
-		r, now := New(), time.Duration(0)
+		r := script{Router: New()}
 		owed, holds := make(map[debt]bool), make(map[debt]bool)
-		wait := func(d time.Duration) {
-			for end := now + d; now < end; now += TickTime {
-				for _, c := range r.Tick(now) {
-					for _, id := range c.IDs {
-						delete(owed, debt{c.Kind, c.To, id})
-						delete(owed, debt{c.Kind, "", id})
-					}
+		pay := func(out []Control) {
+			for _, c := range out {
+				for _, id := range c.IDs {
+					delete(owed, debt{c.Kind, c.To, id})
+					delete(owed, debt{c.Kind, "", id})
 				}
 			}
 		}
 		for step := range slices.Chunk(steps[:len(steps)&^1], 2) {
-			arg := step[1]
+			arg, now := step[1], r.now
 			c := Copy{ID: strconv.Itoa(int(arg & 7)), Topic: simTopics[arg>>3&1], From: Peer('A' + rune(arg>>4&3)), Label: Label(arg >> 6)}
 			have, want := debt{Have, c.From, c.ID}, debt{Want, "", c.ID}
 			switch step[0] % 9 {
@@ -287,6 +305,8 @@ func FuzzRouter(f *testing.F) {
 			case 5:
 				if r.Withhold(now, c.ID, c.From) {
 					owed[have] = true
+				} else {
+					pay(r.Along(now, c.From))
 				}
 			case 6:
 				holds[have] = true
@@ -297,13 +317,13 @@ func FuzzRouter(f *testing.F) {
 				r.Remove(c.From)
 				maps.DeleteFunc(owed, func(d debt, _ bool) bool { return d.to == c.From })
 			case 8:
-				wait(time.Duration(arg) * TickTime)
+				pay(r.wait(time.Duration(arg) * tickTime))
 			}
 		}
-		wait(MaxRepair)
+		pay(r.wait(MaxRepair))
 		maps.DeleteFunc(owed, func(d debt, _ bool) bool { return holds[d] })
-		if len(owed) > 0 || r.Busy() {
-			t.Errorf("the Router owes %v; busy: %v", owed, r.Busy())
+		if len(owed) > 0 || r.Due() != Never {
+			t.Errorf("the Router owes %v, and is due at %v", owed, r.Due())
 		}
 	})
 }
@@ -349,7 +369,7 @@ func TestBounds(t *testing.T) {
 	if r.Announced(time.Second, "C", strings.Repeat("x", maxID+1)) {
 		t.Error("an overlong id is kept")
 	}
-	if label := accept(time.Hour, "later", 1<<40); label == 0 || r.Busy() || len(r.messages)+len(r.routes) != 2 || len(r.links)+len(r.wanted) > 0 {
+	if label := accept(time.Hour, "later", 1<<40); label == 0 || r.Due() != Never || len(r.messages)+len(r.routes) != 2 || len(r.links)+len(r.wanted) > 0 {
 		t.Errorf("an hour later: label %d, %d messages, %d routes, %d links, %d wanted", label, len(r.messages), len(r.routes), len(r.links), len(r.wanted))
 	}
 }

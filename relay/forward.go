@@ -1,0 +1,43 @@
+package relay
+
+import (
+	"iter"
+	"maps"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// forward sends a valid message to the peers that gossipsub chooses. Left to itself, gossipsub would also wake a
+// writer for each peer and encode an RPC in vain, which is a quarter of the cost of a small message. forward must
+// be called by the subscription's filter.
+func (r *Relay) forward(m *pubsub.Message) {
+	r.router.PublishBatch([]*pubsub.Message{m}, &pubsub.BatchPublishOptions{Strategy: &fanOut{relay: r}})
+	m.Local = true // gossipsub must not send it again
+}
+
+// A fanOut withholds or queues the copies of one message. It leaves those to gossipsub whose peers have no link yet.
+type fanOut struct {
+	relay    *Relay
+	unlinked map[peer.ID]*pubsub.RPC
+}
+
+func (o *fanOut) AddRPC(to peer.ID, id string, rpc *pubsub.RPC) {
+	if o.send(to, id, &rpc.RPC) {
+		return
+	}
+	if o.unlinked == nil {
+		o.unlinked = make(map[peer.ID]*pubsub.RPC)
+	}
+	o.unlinked[to] = rpc
+}
+
+func (o *fanOut) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
+	if f := o.relay.forest; f != nil {
+		return f.send(to, id, rpc)
+	}
+	return o.relay.streams.Send(to, rpc)
+}
+
+func (o *fanOut) All() iter.Seq2[peer.ID, *pubsub.RPC] { return maps.All(o.unlinked) }
