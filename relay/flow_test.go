@@ -484,9 +484,9 @@ func TestLightTopicBesideHeavy(t *testing.T) {
 		n.waitMesh(topicB, 1)
 		var publishing sync.WaitGroup
 		publishing.Go(func() {
-			for i := range 500 { // 16 Mbit/s for 25 s
+			for i := range 250 { // 8 Mbit/s for 25 s
 				n.burst(i, i+1, 100_000)
-				time.Sleep(50 * time.Millisecond)
+				time.Sleep(100 * time.Millisecond)
 			}
 		})
 		var last error

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -61,9 +62,10 @@ func floodControl(t *testing.T, n *node) {
 	keepSending(t, n, func(i int) *pubsubpb.RPC {
 		rpc, name := &pubsubpb.RPC{Control: new(pubsubpb.ControlMessage)}, topicA
 		have := &pubsubpb.ControlIHave{TopicID: &name}
-		for _, data := range samples(t, 500*i, 500*(i+1), 8) {
-			have.MessageIDs = append(have.MessageIDs, string(data))
-			rpc.Subscriptions = append(rpc.Subscriptions, &pubsubpb.RPC_SubOpts{Topicid: proto.String(string(data)), Subscribe: proto.Bool(true)})
+		for j := range 500 {
+			id := fmt.Sprintf("%050d", 500*i+j)
+			have.MessageIDs = append(have.MessageIDs, id)
+			rpc.Subscriptions = append(rpc.Subscriptions, &pubsubpb.RPC_SubOpts{Topicid: &id, Subscribe: proto.Bool(true)})
 		}
 		rpc.Control.Ihave = append(rpc.Control.Ihave, have)
 		return rpc

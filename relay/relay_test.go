@@ -248,13 +248,17 @@ func pair(t testing.TB, a, b Options) (*node, *node) {
 // sample returns the i-th message, whose payload is size bytes.
 func sample(i, size int) *pb.WakuMessage {
 	payload := make([]byte, max(size, 8))
-	rng := rand.New(rand.NewPCG(42, uint64(i)))
-	for at := 8; at+8 <= len(payload); at += 8 {
-		binary.LittleEndian.PutUint64(payload[at:], rng.Uint64())
+	for at := 8; at < len(payload); { // the race detector watches a copy far more cheaply than each byte
+		at += copy(payload[at:], noise[(i+at)%(len(noise)/2):])
 	}
 	binary.LittleEndian.PutUint64(payload, uint64(i))
 	return &pb.WakuMessage{Payload: payload, ContentTopic: contentTopic, Timestamp: proto.Int64(1_700_000_000_000_000_000 + int64(i))}
 }
+
+var noise = func() (b [16 << 10]byte) {
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b[:])
+	return b
+}()
 
 func encode(t testing.TB, m *pb.WakuMessage) []byte {
 	t.Helper()
