@@ -127,7 +127,7 @@
 // to a second late.
 //
 // Some optimisations rely on the internals of go-libp2p-pubsub. Built with another version of it than this
-// module requires, a Relay runs without them, and logs a warning.
+// module requires, a Relay runs without them, and logs a warning. Trees cannot do without one of them, and stay on.
 //
 // The package opens no connection, stores no message and knows no database. It does not
 // recover a panic in a stage or validator.

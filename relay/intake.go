@@ -133,7 +133,7 @@ func (in *intake) markQueued(m *pubsub.Message) bool {
 }
 
 // waitQueued waits until gossipsub has taken all accepted messages, or until ctx ends. The
-// intake is closed. gossipsub sends a message to the peers right after it has queued it in
+// intake is closed. A message is sent to the peers in the turn of the event loop that queues it in
 // the subscription.
 func (in *intake) waitQueued(ctx context.Context) {
 	in.mu.Lock()

@@ -26,7 +26,8 @@ import (
 // These hold with every version that we know, and there is no other way to do their work:
 //
 //  3. Sending. Apart from a stream's first RPC, which has the subscriptions, gossipsub writes only what it has
-//     reported by SendRPC. It reports by DropRPC what it has not queued. The links send from these reports.
+//     reported by SendRPC. It reports by DropRPC what it has not queued. The links send from these reports
+//     all that forward has not given them.
 //  4. Streams. gossipsub opens them by the host's NewStream, takes the end of a Read for the peer's death, and
 //     forgets a peer's subscriptions when either stream ends.
 //  5. Outcomes. Each copy of RecvRPC reaches the validator, DuplicateMessage or RejectMessage. One that does not

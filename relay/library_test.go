@@ -167,18 +167,16 @@ func TestUntestedLibrary(t *testing.T) {
 // TestForwardsOnce: a forwarded copy reaches its peer once, and gossipsub's own writer never has it.
 func TestForwardsOnce(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		n := start(t, Options{})
+		written := logged{"sent", new(count)}
+		n := start(t, Options{RouterLogger: slog.New(written)})
 		other := listen(t, n).grafted(n)
-		sub, err := n.joined(topicA).gossip.Subscribe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer sub.Cancel()
-		dial(t, n).send(topicA, samples(t, 0, 1, 100)[0])
+		source := dial(t, n)
+		other.heard("")
+		before := written.load()
+		source.send(topicA, samples(t, 0, 1, 100)[0])
 		other.heard("message")
-		synctest.Wait()
-		if m, err := sub.Next(t.Context()); err != nil || !m.Local {
-			t.Errorf("gossipsub was left to send the message: %v", err)
+		if after := written.load(); before == 0 || after != before {
+			t.Errorf("gossipsub had written %d RPCs, and then %d", before, after)
 		}
 	})
 }

@@ -37,7 +37,7 @@ func AppendLabel(b, label []byte) []byte {
 }
 
 // Hide moves the data of a message into the capacity of an empty slice, where [Data] finds it. gossipsub
-// encodes a message for each peer, in vain, and then has nothing to copy.
+// encodes the answers to requests, in vain, and then has nothing to copy.
 func Hide(m *pb.Message) { m.Data = m.Data[:0:len(m.Data)] }
 
 // Data returns the data of a message that has some, hidden or not.

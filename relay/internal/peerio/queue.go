@@ -81,19 +81,19 @@ func newQueue(o *Options, p peer.ID) *queue {
 // of which too much was waiting. The peer must then get a new stream.
 func (q *queue) push(rpc *pb.RPC) (ok bool) {
 	now := time.Now()
-	c, haves := rpc.GetControl(), control{at: now}
-	for _, have := range c.GetIhave() {
-		haves.haves += len(have.GetMessageIDs())
-	}
-	if haves.haves > 0 { // before the writer is woken, so that they share the write of the messages
-		haves.rpcs = encodeControl(nil, &pb.ControlMessage{Ihave: c.Ihave}, q.opts.WriteLimit)
-	}
+	ok = q.pushControls(rpc, now) // first, so that the messages are there by the time the writer has woken
 	for i, m := range rpc.GetPublish() {
 		paced := q.opts.Paced && i > 0 && i%pacedMessages == 0
 		if step, counts := q.pushMessage(entry{Message: m, at: now, paced: paced}); counts {
 			q.opts.Count(q.peer, m, step)
 		}
 	}
+	return ok
+}
+
+// pushControls queues the announcements of an RPC apart from its other control, because they may be withheld.
+func (q *queue) pushControls(rpc *pb.RPC, now time.Time) (ok bool) {
+	c, haves := rpc.GetControl(), 0
 	var rest *pb.ControlMessage
 	if len(c.GetGraft())+len(c.GetPrune())+len(c.GetIwant())+len(c.GetIdontwant()) > 0 {
 		rest = &pb.ControlMessage{Graft: c.Graft, Prune: c.Prune, Iwant: c.Iwant, Idontwant: c.Idontwant}
@@ -103,7 +103,10 @@ func (q *queue) push(rpc *pb.RPC) (ok bool) {
 			return false
 		}
 	}
-	return haves.haves == 0 || q.pushControl(haves)
+	for _, have := range c.GetIhave() {
+		haves += len(have.GetMessageIDs())
+	}
+	return haves == 0 || q.pushControl(control{encodeControl(nil, &pb.ControlMessage{Ihave: c.Ihave}, q.opts.WriteLimit), now, haves})
 }
 
 func (q *queue) pushMessage(e entry) (s Step, counts bool) {

@@ -39,5 +39,6 @@
 // A Router knows at most 65,536 messages, each for 10 s, and 4,096 routes, each until it was unused for 10 minutes.
 // In these two tables a new entry replaces the oldest message or the longest unused route. A Router waits for at
 // most 16,384 messages, with 8 announcers of each. For each peer it has two marks per route and at most 4,096 ids
-// to announce. Beyond that the node behaves as gossipsub does: it sends the copy, or asks at once.
+// to announce. Of a message it remembers 16 duplicates during validation, and 4 peers that need no announcement.
+// Beyond that the node behaves as gossipsub does: it sends the copy, or asks at once.
 package trees
