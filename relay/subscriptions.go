@@ -13,15 +13,16 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/internal/lifecycle"
+	"github.com/msgpath/msgpath/internal/topiclimit"
 )
 
 // Bounds of the topics that gossipsub remembers for its peers. Without them one peer
 // could announce topics until memory is gone.
 const (
-	maxPeerTopics   = 256  // topics of one peer
-	maxTopicLength  = 512  // bytes of a topic's name
-	shownName       = 100  // bytes of it in the log
-	rememberedPeers = 4096 // peers whose topics are counted; with more, the longest silent one is forgotten
+	maxPeerTopics   = topiclimit.Count // topics of one peer
+	maxTopicLength  = topiclimit.Bytes // bytes of a topic's name
+	shownName       = 100              // bytes of it in the log
+	rememberedPeers = 4096             // peers whose topics are counted; with more, the longest silent one is forgotten
 )
 
 // announced bounds the topics that one peer may announce.

@@ -15,6 +15,7 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/internal/topiclimit"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/node"
 	"github.com/msgpath/msgpath/relay"
@@ -151,21 +152,15 @@ func (f flags) retain(o *node.Options) (err error) {
 	return err
 }
 
-// What a node heeds of a peer's topics. The relay only warns of its own beyond these.
-const (
-	maxTopicLength = 512
-	maxTopics      = 256
-)
-
-// checkTopics refuses the topics that peers would ignore.
+// checkTopics refuses the topics that peers would ignore. The relay only warns of them.
 func (f flags) checkTopics() error {
 	var errs []error
-	if len(f.Topic) > maxTopics {
-		errs = append(errs, fmt.Errorf("--topic: %d topics, and peers ignore more than %d", len(f.Topic), maxTopics))
+	if len(f.Topic) > topiclimit.Count {
+		errs = append(errs, fmt.Errorf("--topic: %d topics, and peers ignore more than %d", len(f.Topic), topiclimit.Count))
 	}
 	for _, name := range f.Topic {
-		if len(name) > maxTopicLength {
-			errs = append(errs, fmt.Errorf("--topic: %.40q has %d bytes, and peers ignore a name with more than %d", name, len(name), maxTopicLength))
+		if len(name) > topiclimit.Bytes {
+			errs = append(errs, fmt.Errorf("--topic: %.40q has %d bytes, and peers ignore a name with more than %d", name, len(name), topiclimit.Bytes))
 		}
 	}
 	return errors.Join(errs...)

@@ -48,7 +48,7 @@ var rules = map[string]rule{
 
 	"relay/internal/peerio": {may: []string{"internal/lifecycle"}, never: slices.Concat(noRoot, noSQL)},
 	"relay/internal/trees":  {never: slices.Concat(noLibp2p, noSQL)},
-	"relay":                 {may: []string{"relay/internal/peerio", "relay/internal/trees", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: slices.Concat(noRoot, noSQL)},
+	"relay":                 {may: []string{"relay/internal/peerio", "relay/internal/trees", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option", "internal/topiclimit"}, never: slices.Concat(noRoot, noSQL)},
 
 	"archive":                    {may: []string{"internal/upkeep", "counters", "message", "message/pb", "internal/crashpoint", "internal/lifecycle", "internal/option"}, never: noLibp2p},
 	"archive/segments":           {may: []string{"internal/crashpoint"}, never: slices.Concat(noLibp2p, noSQL)},
@@ -123,7 +123,7 @@ var rules = map[string]rule{
 		"", "bench", "verdict/...", "counters", "message", "relay", "crashlab/...", "node", "delivery/...",
 		"internal/escape", "internal/evidence", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/trace/...", "cmd/msgpath/internal/...",
 	}},
-	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile", "internal/option", "cmd/relaynode/internal/restclient"}},
+	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile", "internal/option", "internal/topiclimit", "cmd/relaynode/internal/restclient"}},
 
 	"examples/orders": {may: public},
 
@@ -151,6 +151,7 @@ var rules = map[string]rule{
 	"internal/slowlink":            {never: slices.Concat(noLibp2p, noSQL)},
 	"internal/sitelist":            {},
 	"internal/textfile":            {},
+	"internal/topiclimit":          {},
 
 	"cmd/msgpath/internal/acceptance":      {may: []string{"counters", "verdict", "internal/command"}},
 	"cmd/msgpath/internal/annotate":        {may: []string{"verdict/...", "internal/escape"}},
