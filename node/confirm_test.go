@@ -14,6 +14,7 @@ import (
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/sqlite"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/node/internal/confirm"
@@ -44,7 +45,7 @@ func (l *transcript) await(t *testing.T, text string) {
 
 func shopWith(t *testing.T, o delivery.Options) *shop {
 	t.Helper()
-	return openShop(t, filepath.Join(t.TempDir(), "shop.db"), o)
+	return openShop(t, filepath.Join(testutil.MemoryDir(t), "shop.db"), o)
 }
 
 // withArchive returns the shortest options that deliver safely.

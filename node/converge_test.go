@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/node/internal/confirm"
 	"github.com/msgpath/msgpath/relay"
@@ -98,7 +99,7 @@ func TestSyncFollowsJoinAndLeave(t *testing.T) {
 
 // A comparison confirms no message on a topic that the peer has not joined.
 func TestConfirmNeedsTheTopic(t *testing.T) {
-	customer, echo := openShop(t, filepath.Join(t.TempDir(), "shop.db"), delivery.Options{Confirm: time.Hour}), make(app, 1)
+	customer, echo := openShop(t, filepath.Join(testutil.MemoryDir(t), "shop.db"), delivery.Options{Confirm: time.Hour}), make(app, 1)
 	oa, ob := syncing("memory"), syncing("memory")
 	oa.Delivery, oa.Relay.Stages, oa.Relay.AllowNoPeers = customer, []relay.Stage{echo.stage}, true
 	oa.Relay.Topics, ob.Relay.Topics = []string{shard0, shard1}, []string{shard1}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/sqlite"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
@@ -60,7 +61,7 @@ func openShop(t *testing.T, file string, o delivery.Options) *shop {
 
 func newShop(t *testing.T) *shop {
 	t.Helper()
-	return openShop(t, filepath.Join(t.TempDir(), "shop.db"), delivery.Options{})
+	return openShop(t, filepath.Join(testutil.MemoryDir(t), "shop.db"), delivery.Options{})
 }
 
 // order enqueues a message in a transaction.
@@ -196,7 +197,7 @@ func TestOrder(t *testing.T) {
 func TestInboxAfterCrash(t *testing.T) {
 	t.Parallel()
 	const messages = 2*100 + 1 // more than two pages of keys
-	dir := t.TempDir()
+	dir := testutil.MemoryDir(t)
 	merchant := openShop(t, filepath.Join(dir, "shop.db"), delivery.Options{})
 	seen := make(app, messages+2)
 	a := run(t, options(shard0, shard1))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
@@ -23,7 +24,7 @@ func TestSkipHistory(t *testing.T) {
 	oa.Relay.AllowNoPeers = true
 	merchant, a := shopWith(t, delivery.Options{History: delivery.SkipHistory}), run(t, oa)
 	ob := withArchive(merchant)
-	ob.Archive, ob.SyncOptions.Settle = "sqlite:"+filepath.Join(t.TempDir(), "archive.db"), time.Nanosecond
+	ob.Archive, ob.SyncOptions.Settle = "sqlite:"+filepath.Join(testutil.MemoryDir(t), "archive.db"), time.Nanosecond
 	b := run(t, ob)
 	env, err := message.Seal(oa.Relay.Counts, a.relay.Format(), shard0, numbered(0), siteTest)
 	if err == nil {

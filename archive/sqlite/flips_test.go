@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -26,7 +27,7 @@ func TestFlippedBits(t *testing.T) {
 	if os.Getenv("MSGPATH_LONG_TESTS") != "" {
 		flips = 1_000
 	}
-	dir := t.TempDir()
+	dir := testutil.MemoryDir(t)
 	name := filepath.Join(dir, "archive.db")
 	d, err := Open(t.Context(), name)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // A model is what a database is to hold.
@@ -33,7 +34,7 @@ func TestModel(t *testing.T) {
 	o := Options{inline: 12, segment: 60, checkpoint: 100, partition: 4, pragmas: []string{"synchronous(OFF)"}} // no power is lost
 	rapid.Check(t, func(rt *rapid.T) {
 		file := rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(rt, "file") // which takes ten times as long
-		m := &model{T: t, o: o, dir: t.TempDir(), file: file}
+		m := &model{T: t, o: o, dir: testutil.MemoryDir(t), file: file}
 		m.open()
 		defer func() { m.close(rt) }()
 		rt.Repeat(map[string]func(*rapid.T){

@@ -48,7 +48,7 @@ func single(t *testing.T) {
 func TestSmallSegments(t *testing.T) {
 	t.Parallel()
 	archivetest.Exercise(t, func(t *testing.T) archive.Backend {
-		return openFile(t, small, filepath.Join(t.TempDir(), "archive.db"))
+		return openFile(t, small, filepath.Join(testutil.MemoryDir(t), "archive.db"))
 	})
 }
 
@@ -97,7 +97,7 @@ func TestSyncEach(t *testing.T) {
 	o := small
 	o.Sync = SyncEach
 	archivetest.Exercise(t, func(t *testing.T) archive.Backend {
-		return openFile(t, o, filepath.Join(t.TempDir(), "archive.db"))
+		return openFile(t, o, filepath.Join(testutil.MemoryDir(t), "archive.db"))
 	})
 }
 
@@ -120,7 +120,7 @@ func mustInsert(t *testing.T, d *Database, rows []archive.Row) {
 // left of the first segment.
 func crash(t *testing.T, from string, payloads []byte) (to string) {
 	t.Helper()
-	to = filepath.Join(t.TempDir(), "archive.db")
+	to = filepath.Join(testutil.MemoryDir(t), "archive.db")
 	for _, suffix := range []string{"", "-wal"} {
 		data, err := os.ReadFile(from + suffix)
 		if err == nil {
