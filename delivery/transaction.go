@@ -3,12 +3,23 @@ package delivery
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/internal/crashpoint"
+	"github.com/msgpath/msgpath/internal/lifecycle"
+)
+
+const (
+	// reaction is how long an interrupted handler may take to return before its transaction is rolled back.
+	reaction = 100 * time.Millisecond
+
+	// respite bounds how long its worker rests afterwards. The application's requests have piled up, and would
+	// deadlock the next try too. So the more often handlers give way, the fewer run at once.
+	respite = 500 * time.Millisecond
 )
 
 // errLate ends a transaction that took so long to begin that its handler would not have the whole Timeout.
@@ -52,17 +63,12 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 		handler, cancel := context.WithTimeout(handlers, o.Timeout)
 		defer cancel()
 		defer time.AfterFunc(o.Timeout+o.grace(), func() { giveUp(&overdue{j.ID, o.Timeout}) }).Stop()
-		err := t.guard(t.took, *j.Claimed, func() error { return j.effect(handler, tx) })
-		if cause := context.Cause(handlers); errors.Is(cause, ErrGaveWay) {
-			if n := t.interrupted.Due(); n > 0 {
-				d.log().Warn("handlers are interrupted and run again: enlarge the pool, or let them read through their transaction",
-					"consumer", o.Consumer, "times", n, "id", j.ID, "error", cause)
-			}
-			return cause
-		}
-		return err
+		return t.guard(t.took, *j.Claimed, func() error { return j.effect(handler, tx) })
 	}
-	marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: interrupt})
+	marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: func(cause error) {
+		interrupt(cause)
+		time.AfterFunc(reaction, rollBack)
+	}})
 	written, err = await(patient, d, func() ([]Outcome, error) {
 		if db, ok := d.db.(Completer[Tx]); ok && len(t.jobs) == 1 {
 			return t.complete(marked, db, apply)
@@ -70,7 +76,15 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 		return t.share(marked, apply)
 	})
 	if hung, ok := errors.AsType[*overdue](context.Cause(patient)); ok && err != nil {
-		err = hung
+		return nil, hung
+	}
+	if cause := context.Cause(handlers); err != nil && errors.Is(cause, ErrGaveWay) {
+		if n := t.interrupted.Due(); n > 0 {
+			d.log().Warn("handlers are interrupted and run again: enlarge the pool, or let them read through their transaction",
+				"consumer", o.Consumer, "times", n, "id", t.jobs[0].ID, "error", cause)
+		}
+		_ = lifecycle.Sleep(t.run, rand.N(respite))
+		return nil, cause
 	}
 	return written, err
 }

@@ -31,12 +31,14 @@
 //
 // Each worker keeps a connection while its handlers write. All handlers on a pool together leave one of its
 // connections free, so they may also read through the pool, one connection at a time. If the application takes that
-// connection too, and none becomes free for a second, it may be waiting for a handler's lock. The handler's context
-// then ends, its transaction is rolled back, and it runs again at no cost in attempts. A handler that was merely slow
-// gets twice the patience. If it was waiting for the pool, which shows only if it passes on its context, the patience
-// drops to 20 ms for ten minutes. After such a deadlock, and when a handler and the pool's queue have both taken 100 ms,
-// handlers begin one after another for five seconds, or for a minute if it recurs. Where the application fills the
-// pool during every handler, messages go back to the queue and show as stalled.
+// connection too, it may be waiting for a handler's lock. So a handler that waits for the pool gives way when no
+// connection becomes free for 20 ms: its context ends, its transaction is rolled back, and it runs again after a pause,
+// at no cost in attempts. Any other handler gives way after a second, since it may wait for the pool indirectly. These
+// times double whenever no deadlock is found. Where the application fills the pool during every handler, messages go
+// back to the queue and show as stalled.
+//
+// On a bounded pool, handlers have the profiler label delivery_handler. While the pool stands still, the goroutine
+// profile shows by it which of them wait for a connection.
 //
 // For a *sql.DB of stdlib.OpenDBFromPool, all this applies to the pool below it.
 //

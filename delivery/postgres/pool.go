@@ -14,12 +14,14 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// poolPatience is how long a bounded pool may stand still before a handler gives way for the first time. It is as
-// long as the server waits by default before it looks for a deadlock.
-const poolPatience = time.Second
+// harmlessSQL asks whether no session waits for a lock of this one. A handler may have changed the search path.
+const harmlessSQL = `SELECT NOT EXISTS (SELECT FROM pg_catalog.pg_locks
+	WHERE NOT granted AND pg_catalog.pg_backend_pid() = ANY (pg_catalog.pg_blocking_pids(pid)))`
 
 func watchOf[Tx any](c client[Tx]) *perpool.Watch[Tx] {
-	return perpool.NewWatch[Tx](c.connections, poolPatience)
+	return &perpool.Watch[Tx]{Pool: c.connections, Harmless: func(ctx context.Context, tx Tx) (harmless bool) {
+		return c.query(ctx, tx, statement{sql: harmlessSQL, into: []any{&harmless}}) == nil && harmless
+	}}
 }
 
 // pgxPool is a perpool.Pool of pgx.
@@ -27,23 +29,16 @@ type pgxPool struct{ pool *pgxpool.Pool }
 
 func (p pgxPool) Usage() perpool.Usage {
 	s := p.pool.Stat()
-	return perpool.Usage{
-		Size: int(s.MaxConns()), InUse: int(s.AcquiredConns() + s.ConstructingConns()),
-		Waits: perpool.Unknown, Left: s.CanceledAcquireCount(), Waited: s.EmptyAcquireWaitTime(),
-	}
+	return perpool.Usage{Size: int(s.MaxConns()), InUse: int(s.AcquiredConns() + s.ConstructingConns()), Waits: perpool.Unknown}
 }
 
 func (p pgxPool) StandsStill(ctx context.Context, d time.Duration) bool {
 	served := p.pool.Stat().AcquireCount() // without waiters that gave up
-	for range perpool.Looks {
-		if lifecycle.Sleep(ctx, d/perpool.Looks) != nil {
-			return false
-		}
-		if s := p.pool.Stat(); s.AcquireCount() != served || s.AcquiredConns() < s.MaxConns() {
-			return false
-		}
+	if lifecycle.Sleep(ctx, d) != nil {
+		return false
 	}
-	return true
+	s := p.pool.Stat()
+	return s.AcquireCount() == served && s.AcquiredConns() == s.MaxConns()
 }
 
 // poolBelow returns the pool of a db that stdlib.OpenDBFromPool has made, and otherwise nil. Such a db calls itself
@@ -82,7 +77,7 @@ var (
 )
 
 // transactSeated is client.transact for write that may use the pool. A handler's transaction waits for a seat
-// before it calls o, and gives way if the application takes the free connection and waits for it.
+// before it calls o.
 func (d *store[Tx]) transactSeated(ctx context.Context, o func() opening, write func(Tx) error) error {
 	s := d.seats
 	s.counted.Do(func() { // not in NewSQL: the application may bound its pool afterwards
@@ -100,5 +95,5 @@ func (d *store[Tx]) transactSeated(ctx context.Context, o func() opening, write 
 		defer leave()
 		defer context.AfterFunc(ctx, leave)() // write may never return
 	}
-	return d.watch.Transact(ctx, func(ctx context.Context, write func(Tx) error) error { return d.client.transact(ctx, o(), write) }, write)
+	return d.client.transact(ctx, o(), write)
 }

@@ -97,7 +97,7 @@ func (d *store[Tx]) TransactMessage(ctx context.Context, token, id int64, write 
 	held := false
 	err := d.transactSeated(ctx, take, func(tx Tx) error {
 		held = true
-		return d.client.handle(tx, write)
+		return d.client.handle(tx, d.watch.Handler(ctx, write))
 	})
 	switch {
 	case err == nil:
@@ -110,7 +110,7 @@ func (d *store[Tx]) TransactMessage(ctx context.Context, token, id int64, write 
 
 // Savepoint implements delivery.Database.
 func (d *store[Tx]) Savepoint(ctx context.Context, tx Tx, write func(Tx) error) error {
-	return explain(d.client.savepoint(ctx, tx, write))
+	return explain(d.client.savepoint(ctx, tx, d.watch.Handler(ctx, write)))
 }
 
 // watch calls abort in a goroutine when ctx ends. stop prevents that, or else waits for abort and

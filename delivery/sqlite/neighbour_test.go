@@ -120,7 +120,7 @@ func TestHandlerReadsThroughPool(t *testing.T) {
 	}
 }
 
-// A slow handler looks like a deadlocked one while the application's writers fill the pool. It gets through.
+// A slow handler gets through while the application's writers fill the pool.
 func TestSlowHandlerInFullPool(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))
 	db.SetMaxOpenConns(2)
@@ -161,7 +161,7 @@ func TestTransactInFullPool(t *testing.T) {
 	defer other.Close()
 	if err := d.Transact(t.Context(), func(tx *sql.Tx) error {
 		go db.PingContext(t.Context())
-		<-time.After(300 * time.Millisecond) // thrice a handler's patience
+		<-time.After(300 * time.Millisecond) // a handler with such a goroutine would have given way
 		_, err := tx.Exec("CREATE TABLE mine (n INTEGER)")
 		return err
 	}); err != nil {

@@ -5,7 +5,7 @@ import "context"
 // Transaction is a transaction in which workers run handlers.
 type Transaction struct {
 	Message   int64                   // id of its first message
-	Interrupt context.CancelCauseFunc // ends the context of the handlers, but not yet the transaction
+	Interrupt context.CancelCauseFunc // ends the context of the handlers, and a moment later the transaction
 }
 
 type key struct{}

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -15,8 +14,6 @@ import (
 	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
-
-const patience = 100 * time.Millisecond
 
 // idle is a driver whose connections are only taken and given back.
 type idle struct {
@@ -39,7 +36,10 @@ func withPool(t *testing.T, size int, test func(app)) {
 		db := sql.OpenDB(idle{})
 		defer db.Close()
 		db.SetMaxOpenConns(size)
-		test(app{t, db, NewWatch[*sql.Conn](func() Pool { return SQL{db} }, patience)})
+		test(app{t, db, &Watch[*sql.Conn]{
+			Pool:     func() Pool { return SQL{db} },
+			Harmless: func(context.Context, *sql.Conn) bool { return false },
+		}})
 	})
 }
 
@@ -62,20 +62,24 @@ func (a app) handle(handler func(context.Context) error, requests ...func(contex
 	defer cancel()
 	defer context.AfterFunc(marked, func() { interrupt(nil) })()
 	began := time.Now()
-	err := a.watch.Transact(marked, func(ctx context.Context, write func(*sql.Conn) error) error {
-		conn, err := a.db.Conn(ctx)
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		return write(conn)
-	}, func(*sql.Conn) error {
-		for _, request := range requests {
-			go request(marked)
-			synctest.Wait()
-		}
-		return handler(ctx)
-	})
+	conn, err := a.db.Conn(marked)
+	if err == nil {
+		begun, returned := make(chan struct{}), make(chan struct{})
+		go func() { // without the handler's label
+			defer close(returned)
+			<-begun
+			for _, request := range requests {
+				go request(marked)
+				synctest.Wait()
+			}
+		}()
+		err = a.watch.Handler(marked, func(*sql.Conn) error {
+			close(begun)
+			<-returned
+			return handler(ctx)
+		})(conn)
+		_ = conn.Close()
+	}
 	took, gaveWay = time.Since(began), errors.Is(err, delivery.ErrGaveWay)
 	if err != nil && !gaveWay {
 		a.Errorf("after %v: %v", took, err)
@@ -94,6 +98,9 @@ func sleeps(d time.Duration) func(context.Context) error {
 	return func(ctx context.Context) error { return lifecycle.Sleep(ctx, d) }
 }
 
+// detection is how long a deadlock lasts.
+const detection = brief/2 + brief
+
 func TestWaitersThatTimeOut(t *testing.T) {
 	withPool(t, 2, func(a app) {
 		impatient := func(ctx context.Context) {
@@ -103,19 +110,51 @@ func TestWaitersThatTimeOut(t *testing.T) {
 				cancel()
 			}
 		}
-		if took, gaveWay := a.handle(a.reads, a.blocked, impatient); !gaveWay || took > starvation+patience {
+		if took, gaveWay := a.handle(a.reads, a.blocked, impatient); !gaveWay || took != detection {
 			a.Errorf("the deadlock lasted %v, and the handler gave way: %v", took, gaveWay)
 		}
 	})
 }
 
-func TestRepeatedDeadlocksAreBrief(t *testing.T) {
+// Each writer times out, and another follows.
+func TestWritersThatTimeOut(t *testing.T) {
 	withPool(t, 2, func(a app) {
-		for _, c := range []struct{ after, patience time.Duration }{{0, patience}, {0, brief}, {recovery, brief}, {memory, patience}} {
-			_ = lifecycle.Sleep(a.Context(), c.after)
-			if took, gaveWay := a.handle(a.reads, a.blocked); !gaveWay || took != c.patience+c.patience/Looks {
-				a.Errorf("%+v: the deadlock lasted %v, and the handler gave way: %v", c, took, gaveWay)
+		impatient := func(ctx context.Context) {
+			for a.use(ctx, 150*time.Millisecond) == nil {
 			}
+		}
+		if took, gaveWay := a.handle(a.reads, impatient); !gaveWay || took != detection {
+			a.Errorf("the deadlock lasted %v, and the handler gave way: %v", took, gaveWay)
+		}
+	})
+}
+
+func TestEveryDeadlockIsBrief(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		inGoroutine := func(ctx context.Context) (err error) {
+			var reader sync.WaitGroup
+			reader.Go(func() { err = a.reads(ctx) })
+			reader.Wait()
+			return err
+		}
+		for try, handler := range []func(context.Context) error{a.reads, a.reads, inGoroutine, a.reads} {
+			if took, gaveWay := a.handle(handler, a.blocked); !gaveWay || took != detection {
+				a.Errorf("deadlock %d lasted %v, and the handler gave way: %v", try, took, gaveWay)
+			}
+		}
+	})
+}
+
+// The application's requests wait for the pool. So does another handler, which gives way at once.
+func TestSlowHandlerIsNotDeadlocked(t *testing.T) {
+	withPool(t, 3, func(a app) {
+		other := func(context.Context) {
+			if _, gaveWay := a.handle(func(ctx context.Context) error { _ = sleeps(brief)(ctx); return a.reads(ctx) }); !gaveWay {
+				a.Error("the deadlocked handler did not give way")
+			}
+		}
+		if took, gaveWay := a.handle(sleeps(patience-brief), other, a.blocked, a.blocked, a.blocked); gaveWay {
+			a.Errorf("the slow handler gave way after %v", took)
 		}
 	})
 }
@@ -136,52 +175,58 @@ func TestSlowHandlerInMovingPool(t *testing.T) {
 			for a.reads(ctx) == nil {
 			}
 		}
-		if _, gaveWay := a.handle(sleeps(3*starvation), busy, busy, busy); gaveWay {
+		if _, gaveWay := a.handle(sleeps(3*patience), busy, busy, busy); gaveWay {
 			a.Error("the handler gave way")
 		}
 	})
 }
 
-// After a deadlock, requests keep the pool too full for 50 ms. Then a slow handler holds up the next for headway.
-func TestRecovery(t *testing.T) {
-	withPool(t, 4, func(a app) {
-		a.handle(a.reads, a.blocked, a.blocked, a.blocked)
-		var all sync.WaitGroup
-		for range 3 {
-			all.Go(func() { _ = a.use(a.Context(), 49*time.Millisecond) })
-		}
-		synctest.Wait()
-		began, starts := time.Now(), make([]time.Duration, 2)
-		for i := range starts {
-			all.Go(func() {
-				a.handle(func(ctx context.Context) error { starts[i] = time.Since(began); return sleeps(time.Second)(ctx) })
-			})
-		}
-		all.Wait()
-		if slices.Sort(starts); starts[0] != 50*time.Millisecond || starts[1] != starts[0]+headway {
-			a.Errorf("the handlers began after %v", starts)
+// The handler leaves a goroutine in the queue, for which it does not wait.
+func TestGoroutineInBackground(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		for try, want := range []bool{true, true, false} {
+			if _, gaveWay := a.handle(func(ctx context.Context) error {
+				go a.reads(a.Context())
+				return sleeps(4 * brief)(ctx)
+			}, a.blocked); gaveWay != want {
+				a.Errorf("try %d gave way: %v", try, gaveWay)
+			}
 		}
 	})
 }
 
-// Each writer times out before the handler's patience is over, and another follows.
-func TestWritersThatTimeOut(t *testing.T) {
+// A slow query has the other connection, and waits for no lock. Handlers learn to wait for it, until they deadlock.
+func TestSlowQueries(t *testing.T) {
 	withPool(t, 2, func(a app) {
-		a.watch.patience = time.Second
-		impatient := func(ctx context.Context) {
-			for a.use(ctx, 150*time.Millisecond) == nil {
+		harmless := true
+		a.watch.Harmless = func(context.Context, *sql.Conn) bool { return harmless }
+		slow := func(ctx context.Context) { _ = a.use(ctx, 4*brief) }
+		for try, want := range []bool{true, true, false, false} {
+			if _, gaveWay := a.handle(a.reads, slow); gaveWay != want {
+				a.Errorf("try %d gave way: %v", try, gaveWay)
 			}
 		}
-		for _, lasts := range []time.Duration{recovery, relapse} {
-			if _, gaveWay := a.handle(a.reads, impatient); gaveWay {
-				a.Error("the handler gave way")
-			}
-			_ = lifecycle.Sleep(a.Context(), lasts-time.Second)
-			during, patience := a.watch.state()
-			_ = lifecycle.Sleep(a.Context(), time.Second)
-			if after, _ := a.watch.state(); !during || after || patience != time.Second {
-				a.Errorf("want a recovery of %v with the usual patience, got %v, %v and %v", lasts, during, after, patience)
+		harmless = false
+		for try, want := range []time.Duration{detection + 3*brief, detection} {
+			if took, gaveWay := a.handle(a.reads, a.blocked); !gaveWay || took != want {
+				a.Errorf("deadlock %d lasted %v, and the handler gave way: %v", try, took, gaveWay)
 			}
 		}
+	})
+}
+
+// A deadlock has just ended. A slow handler holds back no other.
+func TestHandlersOverlapAfterDeadlock(t *testing.T) {
+	withPool(t, 4, func(a app) {
+		a.handle(a.reads, a.blocked, a.blocked, a.blocked)
+		var all sync.WaitGroup
+		for range 3 {
+			all.Go(func() {
+				if took, gaveWay := a.handle(sleeps(time.Second)); gaveWay || took != time.Second {
+					a.Errorf("a handler took %v, and gave way: %v", took, gaveWay)
+				}
+			})
+		}
+		all.Wait()
 	})
 }

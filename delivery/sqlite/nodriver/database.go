@@ -46,7 +46,10 @@ var (
 
 // New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
 func New(db *sql.DB) *Database {
-	watch := perpool.NewWatch[*sql.Tx](func() perpool.Pool { return perpool.SQL{DB: db} }, poolPatience)
+	watch := &perpool.Watch[*sql.Tx]{
+		Pool:     func() perpool.Pool { return perpool.SQL{DB: db} },
+		Harmless: func(context.Context, *sql.Tx) bool { return false }, // it has the lock that every writer needs
+	}
 	return &Database{db: db, turns: turnsOf(db), watch: watch}
 }
 

@@ -19,12 +19,9 @@ const (
 	busyCode    = 5                // and for a lock that another connection has
 )
 
-// poolPatience is how long a bounded pool may stand still before a handler gives way for the first time.
-const poolPatience = 100 * time.Millisecond
-
 // Transact implements delivery.Database. The transaction has the write lock from its beginning.
 func (d *Database) Transact(ctx context.Context, write func(*sql.Tx) error) error {
-	return ofTransaction(d.watch.Transact(ctx, d.transact, write))
+	return ofTransaction(d.transact(ctx, write))
 }
 
 // TransactOwn implements delivery.Bookkeeper.
@@ -42,7 +39,7 @@ func ofTransaction(err error) error {
 // TransactMessage implements delivery.Completer. The message is completed before write runs: if a driver
 // lets write commit too early, its effect is not repeated.
 func (d *Database) TransactMessage(ctx context.Context, token, id int64, write func(*sql.Tx) error) error {
-	return ofTransaction(d.watch.Transact(ctx, d.transact, func(tx *sql.Tx) error {
+	return ofTransaction(d.transact(ctx, func(tx *sql.Tx) error {
 		if n, err := d.complete(context.WithoutCancel(ctx), tx, token, []int64{id}); n == 0 || err != nil {
 			return err
 		}
@@ -167,6 +164,7 @@ func code(err error) int {
 // SQLite rolls the whole transaction back if a context ends while a statement writes, or if the disk is
 // full. Each further statement would be a transaction of its own, so Savepoint then ends tx.
 func (d *Database) Savepoint(ctx context.Context, tx *sql.Tx, write func(*sql.Tx) error) (err error) {
+	write = d.watch.Handler(ctx, write)
 	ctx = context.WithoutCancel(ctx)
 	if _, err := tx.ExecContext(ctx, "SAVEPOINT delivery"); err != nil {
 		return fmt.Errorf("sqlite: savepoint: %w", err)
