@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -149,7 +150,7 @@ func TestHandlersReadThroughPoolBelow(t *testing.T) {
 	readThroughPool(t, c, postgrestest.Database(t))
 }
 
-// Two consumers with default options share a pool of two connections.
+// Two consumers with default options share a pool of two connections. Their handlers leave one of them free.
 func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
 	const messages = 4
 	a := c.start(t, url+"&pool_max_conns=2")
@@ -158,16 +159,26 @@ func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
 	defer running.Wait()
 	defer stop()
 	read := make(chan error, 2*messages)
+	var handlers atomic.Int64
 	for _, consumer := range []string{"billing", "shipping"} {
 		d, err := delivery.New(a.db, delivery.Options{Consumer: consumer, Batch: 1})
 		check(t, err)
 		check(t, d.Migrate(ctx))
 		d.Handle("orders", func(ctx context.Context, tx Tx, _ delivery.Message) error {
+			defer handlers.Add(-1)
+			if handlers.Add(1) > 1 {
+				t.Error("handlers have both connections")
+			}
 			err := a.exec(ctx, tx, "SELECT pg_sleep(0.02)") // so that the others begin
 			if err == nil {
 				_, err = a.db.Status(ctx)
 			}
-			read <- err
+			if !errors.Is(context.Cause(ctx), delivery.ErrGaveWay) { // to a slow claim, on a busy machine
+				select {
+				case read <- err:
+				default:
+				}
+			}
 			return err
 		})
 		for n := range byte(messages) {
