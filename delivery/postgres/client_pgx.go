@@ -63,7 +63,11 @@ func (c pgxClient) transact(ctx context.Context, o opening, write func(pgx.Tx) e
 	if err := write(&transaction{Tx: tx}); err != nil {
 		return err
 	}
-	return tx.Commit(ctx)
+	if err := tx.Commit(ctx); err != nil {
+		return err
+	}
+	o.follow(func(sql string) { _, _ = conn.Exec(ctx, sql) })
+	return nil
 }
 
 // sever ends the session of a connection that another goroutine may be using. So it touches only the

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/msgpath/msgpath/delivery/internal/handling"
 )
 
 // vacuumAfter is how many completed messages the database may keep as dead rows. A claim reads over those
@@ -19,7 +21,25 @@ const maxIdle = time.Minute
 type opening struct {
 	own bool   // READ COMMITTED instead of the application's isolation level
 	sql string // statements without arguments that follow BEGIN, in its round trip if possible
+
+	// after, unless it is nil, returns statements that follow the commit on the same connection, or "". Their error
+	// is not that of the transaction.
+	after func() string
 }
+
+// follow runs the statements of o.after.
+func (o opening) follow(exec func(sql string)) {
+	if o.after != nil {
+		if sql := o.after(); sql != "" {
+			exec(sql)
+		}
+	}
+}
+
+// dateSQL gives a completed message the current time. Within the handler's transaction it could lack the privilege,
+// and its read would make slow handlers fail each other at SERIALIZABLE.
+const dateSQL = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; UPDATE %s SET at = clock_timestamp()
+	WHERE queue = ANY (ARRAY(SELECT id FROM %s)) AND ids[1] = %d AND cardinality(ids) = 1`
 
 // remaining returns the milliseconds until the deadline of ctx, as the server's timeouts accept them.
 func remaining(ctx context.Context) int64 {
@@ -83,20 +103,28 @@ func (d *store[Tx]) finish(ctx context.Context, err error) error {
 
 // TransactMessage implements delivery.Completer. The statement that locks the message also deletes its
 // work, so only COMMIT follows the handler, and nothing that the handler has set can affect the queue.
+// Only after a slow handler does a second transaction follow, which corrects the time of completion.
 func (d *store[Tx]) TransactMessage(ctx context.Context, token, id int64, write func(Tx) error) error {
 	if err := d.locateAlone(ctx); err != nil {
 		return fmt.Errorf("postgres: transaction: %w", explain(err))
+	}
+	var began time.Time // of the handler
+	date := func() string {
+		if time.Since(began) < handling.Moment {
+			return ""
+		}
+		return fmt.Sprintf(dateSQL, d.qualify("delivery_completions"), d.qualify("delivery_queues"), id)
 	}
 	take := func() opening {
 		var limit int64
 		if _, ok := ctx.Deadline(); ok {
 			limit = remaining(ctx)
 		}
-		return opening{sql: fmt.Sprintf("SELECT %s(%d, %d, %d)", d.qualify("delivery_take"), token, id, limit)}
+		return opening{sql: fmt.Sprintf("SELECT %s(%d, %d, %d)", d.qualify("delivery_take"), token, id, limit), after: date}
 	}
 	held := false
 	err := d.transactSeated(ctx, take, func(tx Tx) error {
-		held = true
+		held, began = true, time.Now()
 		return d.client.handle(tx, d.watch.Handler(ctx, write))
 	})
 	switch {

@@ -1,6 +1,13 @@
 package handling
 
-import "context"
+import (
+	"context"
+	"time"
+)
+
+// Moment is how long a handler may take without a new date for its message. A transaction of its own completes the
+// message before the handler runs, but Options.Keep counts from the end.
+const Moment = 100 * time.Millisecond
 
 // Transaction is a transaction in which workers run handlers.
 type Transaction struct {

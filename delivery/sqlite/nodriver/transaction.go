@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
@@ -43,7 +44,12 @@ func (d *Database) TransactMessage(ctx context.Context, token, id int64, write f
 		if n, err := d.complete(context.WithoutCancel(ctx), tx, token, []int64{id}); n == 0 || err != nil {
 			return err
 		}
-		return d.Savepoint(ctx, tx, write)
+		began := time.Now()
+		err := d.Savepoint(ctx, tx, write)
+		if err == nil && time.Since(began) >= handling.Moment {
+			_, err = d.exec(context.WithoutCancel(ctx), tx, redateSQL, id)
+		}
+		return err
 	}))
 }
 

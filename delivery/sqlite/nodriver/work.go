@@ -67,6 +67,8 @@ const (
 	completedSQL = `INSERT INTO delivery_completed (queue, id, at)
 		SELECT queue, id, ` + now + ` FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
 
+	redateSQL = `UPDATE delivery_completed SET at = ` + now + ` WHERE (queue, id) = (SELECT queue, id FROM delivery_messages WHERE id = ?)`
+
 	doneSQL = `DELETE FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
 
 	eventSQL = `INSERT INTO delivery_history (message, at, attempt, what, reason)
