@@ -24,6 +24,7 @@ func Exercise[Tx any](t *testing.T, b Backend[Tx]) {
 		name string
 		run  func(*queue[Tx])
 	}{
+		{"Model", exerciseModel[Tx]}, // first: it is slower the more queues there are
 		{"Queue", exerciseQueue[Tx]},
 		{"Transact", exerciseTransact[Tx]},
 		{"Savepoint", exerciseSavepoint[Tx]},
@@ -59,7 +60,6 @@ func Exercise[Tx any](t *testing.T, b Backend[Tx]) {
 		{"PurgeAfterSlowHandler", exercisePurgeAfterSlowHandler[Tx]},
 		{"Retry", exerciseRetry[Tx]},
 		{"Discard", exerciseDiscard[Tx]},
-		{"Model", exerciseModel[Tx]},
 		{"CompletedOnce", exerciseCompletedOnce[Tx]},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.run(newQueue(t, b, db, t.Name())) })

@@ -16,6 +16,7 @@ import (
 // A model is a queue together with the messages that must be in it.
 type model[Tx any] struct {
 	*queue[Tx]
+	tenants  []string
 	messages map[int64]*modelled
 	tokens   []int64 // of all claims
 }
@@ -40,12 +41,21 @@ func exerciseModel[Tx any](q *queue[Tx]) {
 		q.check("do fewer checks", checks.Value.Set("12"))
 		defer func() { q.check("do all checks", checks.Value.Set(checks.DefValue)) }()
 	}
-	queues := 0
+	// Status reads every queue after each step, so the runs take turns with two queues. Each run has tenants of its own.
+	var passed []*model[Tx]
+	runs := 0
 	rapid.Check(q.T, func(t *rapid.T) {
-		queues++
-		m := &model[Tx]{
-			queue:    newQueue(t, q.backend, q.db, fmt.Sprint(q.Name(), queues)),
-			messages: make(map[int64]*modelled),
+		runs++
+		m := &model[Tx]{tenants: []string{fmt.Sprint("a", runs), fmt.Sprint("b", runs)}, messages: make(map[int64]*modelled)}
+		if len(passed) < 2 {
+			m.queue = newQueue(t, q.backend, q.db, fmt.Sprint(q.Name(), runs))
+		} else {
+			old := passed[0]
+			m.queue, passed = old.queue, passed[1:]
+			m.T = t
+			m.completeNow(m.id, slices.Collect(maps.Keys(old.messages))...)
+			m.nextInstant()
+			m.purge(0, 100)
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"put": m.drawPut, "claim": m.drawClaim, "renew": m.drawRenew, "settle": m.drawSettle,
@@ -54,13 +64,14 @@ func exerciseModel[Tx any](q *queue[Tx]) {
 			},
 			"": func(*rapid.T) { m.requireSame() },
 		})
+		passed = append(passed, m)
 	})
 }
 
 func (m *model[Tx]) drawPut(t *rapid.T) {
 	var all []delivery.Entry
 	for range rapid.IntRange(1, 5).Draw(t, "entries") {
-		e := entry(rapid.SampledFrom([]string{"a", "b"}).Draw(t, "tenant"), rapid.IntRange(1, 8).Draw(t, "number"))
+		e := entry(rapid.SampledFrom(m.tenants).Draw(t, "tenant"), rapid.IntRange(1, 8).Draw(t, "number"))
 		e.Fingerprint[0] += rapid.SampledFrom([]byte{0, 0, 0, 1}).Draw(t, "other content")
 		all = append(all, e)
 	}

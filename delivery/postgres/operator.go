@@ -112,6 +112,9 @@ func (d *store[Tx]) Stuck(ctx context.Context, queue int64, dead bool, after int
 	}); err != nil {
 		return nil, fmt.Errorf("postgres: stuck: %w", explain(err))
 	}
+	if len(all) == 0 {
+		return all, nil
+	}
 	var id int64
 	var e delivery.Event
 	if err := d.queryAlone(ctx, statement{

@@ -143,6 +143,9 @@ func (d *Database) Stuck(ctx context.Context, queue int64, dead bool, after int6
 		}); err != nil {
 		return nil, fmt.Errorf("sqlite: stuck: %w", err)
 	}
+	if len(all) == 0 {
+		return all, nil
+	}
 	var id int64
 	var e delivery.Event
 	if err := d.each(ctx, tx, historySQL, []any{jsonOf(ids)}, []any{&id, &at, &e.Attempt, &e.What, &e.Reason}, func() {
