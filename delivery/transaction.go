@@ -65,11 +65,12 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 		defer time.AfterFunc(o.Timeout+o.grace(), func() { giveUp(&overdue{j.ID, o.Timeout}) }).Stop()
 		return t.guard(t.took, *j.Claimed, func() error { return j.effect(handler, tx) })
 	}
-	marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: func(cause error) {
+	giveWay := func(cause error) {
 		interrupt(cause)
 		time.AfterFunc(reaction, rollBack)
-	}})
+	}
 	written, err = await(patient, d, func() ([]Outcome, error) {
+		marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: giveWay})
 		if db, ok := d.db.(Completer[Tx]); ok && len(t.jobs) == 1 {
 			return t.complete(marked, db, apply)
 		}

@@ -38,8 +38,8 @@
 // times double whenever no deadlock is found. Where the application fills the pool during every handler, messages go
 // back to the queue and show as stalled.
 //
-// On a bounded pool, handlers have the profiler label delivery_handler. While the pool stands still, the goroutine
-// profile shows by it which of them wait for a connection.
+// Handlers have the profiler label delivery_handler. While the pool stands still, the package takes goroutine profiles,
+// which show by that label who waits for a connection.
 //
 // For a *sql.DB of stdlib.OpenDBFromPool, all this applies to the pool below it.
 //

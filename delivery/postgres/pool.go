@@ -32,13 +32,16 @@ func (p pgxPool) Usage() perpool.Usage {
 	return perpool.Usage{Size: int(s.MaxConns()), InUse: int(s.AcquiredConns() + s.ConstructingConns()), Waits: perpool.Unknown}
 }
 
+// StandsStill takes a pool whose waiters give up for one that stands still. It may move only because the writers
+// that have its connections time out too.
 func (p pgxPool) StandsStill(ctx context.Context, d time.Duration) bool {
-	served := p.pool.Stat().AcquireCount() // without waiters that gave up
+	before := p.pool.Stat()
 	if lifecycle.Sleep(ctx, d) != nil {
 		return false
 	}
 	s := p.pool.Stat()
-	return s.AcquireCount() == served && s.AcquiredConns() == s.MaxConns()
+	return s.CanceledAcquireCount() != before.CanceledAcquireCount() ||
+		s.AcquireCount() == before.AcquireCount() && s.AcquiredConns() == s.MaxConns()
 }
 
 // poolBelow returns the pool of a db that stdlib.OpenDBFromPool has made, and otherwise nil. Such a db calls itself

@@ -2,6 +2,9 @@ package handling
 
 import (
 	"context"
+	"runtime/pprof"
+	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,13 +16,23 @@ const Moment = 100 * time.Millisecond
 type Transaction struct {
 	Message   int64                   // id of its first message
 	Interrupt context.CancelCauseFunc // ends the context of the handlers, and a moment later the transaction
+	Label     string                  // of its goroutines, as the goroutine profile prints it; set by Mark
 }
+
+// labelKey is the name of the profiler label. Its values recur, because a continuous profiler keeps a series for
+// each. At worst, a handler then gives way together with another.
+const labelKey, labelValues = "delivery_handler", 100
+
+var marked atomic.Uint32
 
 type key struct{}
 
 // Mark returns the context with which t is begun. Handlers must not inherit it: a transaction that they
-// begin is the application's.
+// begin is the application's. Mark also labels the calling goroutine, which is to run t and nothing else.
 func Mark(ctx context.Context, t Transaction) context.Context {
+	value := strconv.Itoa(int(marked.Add(1) % labelValues))
+	pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels(labelKey, value)))
+	t.Label = `"` + labelKey + `":"` + value + `"`
 	return context.WithValue(ctx, key{}, t)
 }
 

@@ -9,8 +9,8 @@ import (
 // Pool is the application's pool of connections.
 type Pool interface {
 	Usage() Usage
-	// StandsStill reports whether a full pool has no connection for its waiters during the next d. It returns
-	// false when ctx ends.
+	// StandsStill reports whether a full pool fails its waiters during the next d. It returns false when
+	// ctx ends.
 	StandsStill(ctx context.Context, d time.Duration) bool
 }
 

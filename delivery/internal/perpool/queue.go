@@ -1,32 +1,23 @@
 package perpool
 
 import (
-	"context"
+	"runtime"
 	"runtime/pprof"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // No pool tells who waits for a connection, but the goroutine profile does. A handler has a profiler label, which
-// the goroutines that it starts inherit. It is in the queue if one of them is in a function that takes a connection.
-const labelKey = "delivery_handler"
-
+// the goroutines that it starts inherit. It is in the queue if one of them is in one of these functions.
 var acquirers = []string{"\tdatabase/sql.(*DB).conn+", "/pgxpool.(*Pool).Acquire+"}
 
-var handlers atomic.Uint32
+// watcher is on the stack of a handler's own goroutine.
+const watcher = "/perpool.(*Watch[...]).watch+"
 
-// newLabel returns a label for a handler. Labels recur, because a continuous profiler keeps a series for each. At
-// worst, a handler then gives way together with another.
-func newLabel() string { return strconv.Itoa(int(handlers.Add(1) % 100)) }
-
-// labelled calls f with a label on its goroutine.
-func labelled(ctx context.Context, label string, f func()) {
-	pprof.Do(ctx, pprof.Labels(labelKey, label), func(context.Context) { f() })
-}
+// reuse is how long a profile serves, for each goroutine of the process: about five times what it costs.
+const reuse = 50 * time.Microsecond
 
 // queue is the goroutines that wait for a connection. The zero value is ready, and safe for concurrent use.
 type queue struct {
@@ -44,25 +35,24 @@ const (
 	own
 )
 
-// find returns the place of the handler with a label. A profile takes longer the more goroutines there are, so
-// unless fresh is set, it is reused for ten times as long as it took.
+// find returns the place of the handler with a label. Unless fresh is set, a recent profile may answer.
 func (q *queue) find(label string, fresh bool) place {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if began := time.Now(); fresh || !began.Before(q.expires) {
+	if fresh || !time.Now().Before(q.expires) {
 		var profile strings.Builder
 		_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder does not fail
 		q.stacks = slices.DeleteFunc(strings.Split(profile.String(), "\n\n"), func(stack string) bool {
 			return !slices.ContainsFunc(acquirers, func(name string) bool { return strings.Contains(stack, name) })
 		})
-		q.expires = time.Now().Add(10 * time.Since(began))
+		q.expires = time.Now().Add(time.Duration(runtime.NumGoroutine()) * reuse)
 	}
 	found := absent
 	for _, stack := range q.stacks {
-		if !strings.Contains(stack, `"`+labelKey+`":"`+label+`"`) {
+		if !strings.Contains(stack, label) {
 			continue
 		}
-		if found = started; strings.Contains(stack, "/perpool.labelled+") {
+		if found = started; strings.Contains(stack, watcher) {
 			return own
 		}
 	}

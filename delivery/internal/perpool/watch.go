@@ -48,7 +48,7 @@ func (w *Watch[Tx]) Handler(ctx context.Context, write func(Tx) error) func(Tx) 
 	return func(tx Tx) error { return w.watch(ctx, handler, tx, write) }
 }
 
-func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx Tx, write func(Tx) error) (err error) {
+func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx Tx, write func(Tx) error) error {
 	pool := w.Pool()
 	first := pool.Usage()
 	if first.Size < 2 { // unbounded, or no handler can ever read through it
@@ -59,24 +59,31 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 		limit = longer.(time.Duration)
 	}
 
-	writing, stop := context.WithCancel(ctx)
-	defer stop()
 	var interrupted atomic.Pointer[standstill]
-	label := newLabel()
-	labelled(ctx, label, func() {
-		defer time.AfterFunc(brief/2, func() { // most handlers return before, and cost no goroutine
-			if s := w.await(writing, pool, first, label, limit); s != nil && interrupted.CompareAndSwap(nil, s) {
+	var stood atomic.Bool
+	defer interrupted.Store(&returned)     // also after a panic
+	defer time.AfterFunc(brief/2, func() { // most handlers return before, and cost no goroutine
+		for s := (standstill{}); interrupted.Load() == nil && ctx.Err() == nil; {
+			s = w.look(ctx, pool, first, handler.Label, s.lasted, limit)
+			if s.lasted > 0 {
+				stood.Store(true)
+			}
+			if (s.place != absent || s.lasted >= limit) && interrupted.CompareAndSwap(nil, new(s)) {
 				handler.Interrupt(errStuck)
 			}
-		}).Stop()
-		err = write(tx)
-	})
-	s := interrupted.Swap(new(standstill)) // after which it is too late to interrupt
+		}
+	}).Stop()
+	err := write(tx)
+	s := interrupted.Swap(&returned)
 	if s == nil {
+		// With too much slack, it may have been a deadlock that ended when the writers timed out.
+		if err == nil && stood.Load() && w.slack.Load() > 0 && !w.Harmless(ctx, tx) {
+			w.slack.Store(0)
+		}
 		return err
 	}
 	// A goroutine that the handler has started counts if it has left the queue with it, before the rollback.
-	waited := s.place == own || s.place == started && ctx.Err() == nil && w.queue.find(label, true) == absent
+	waited := s.place == own || s.place == started && ctx.Err() == nil && w.queue.find(handler.Label, true) == absent
 	if waited && !w.Harmless(ctx, tx) {
 		w.slack.Store(0)
 		return errStuck
@@ -94,22 +101,18 @@ type standstill struct {
 	place  place // of the handler among them
 }
 
-// await returns the first standstill to which the handler with a label must give way, or nil when ctx ends. Only
-// callers that have begun to wait since first can be the handler, or wait for it.
-func (w *Watch[Tx]) await(ctx context.Context, pool Pool, first Usage, label string, limit time.Duration) *standstill {
-	var s standstill
-	for {
-		if u := pool.Usage(); u.InUse < u.Size || u.Waits == first.Waits && u.Waits != Unknown || !pool.StandsStill(ctx, brief) {
-			if s.lasted = 0; lifecycle.Sleep(ctx, brief/2) != nil {
-				return nil
-			}
-			continue
-		}
-		if s.lasted += brief; s.lasted >= min(time.Duration(w.slack.Load()), limit) {
-			s.place = w.queue.find(label, false)
-		}
-		if s.place != absent || s.lasted >= limit {
-			return &s
-		}
+// returned says that it is too late to interrupt a handler.
+var returned standstill
+
+// look watches the pool for a moment, and returns the standstill that has lasted so far, or the zero value if the pool
+// has moved. Only callers that have begun to wait since first can be the handler with the label, or wait for it.
+func (w *Watch[Tx]) look(ctx context.Context, pool Pool, first Usage, label string, lasted, limit time.Duration) (s standstill) {
+	if u := pool.Usage(); u.InUse < u.Size || u.Waits == first.Waits && u.Waits != Unknown || !pool.StandsStill(ctx, brief) {
+		_ = lifecycle.Sleep(ctx, brief/2)
+		return s
 	}
+	if s.lasted = lasted + brief; s.lasted >= min(time.Duration(w.slack.Load()), limit) {
+		s.place = w.queue.find(label, s.lasted >= limit)
+	}
+	return s
 }

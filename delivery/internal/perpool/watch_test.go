@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"runtime/pprof"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -56,16 +57,22 @@ func (a app) use(ctx context.Context, d time.Duration) error {
 // handle runs a handler beside requests, which begin after it and end with its transaction. It returns how long
 // that took, and whether the handler gave way.
 func (a app) handle(handler func(context.Context) error, requests ...func(context.Context)) (took time.Duration, gaveWay bool) {
+	return a.handleUntil(time.Minute, handler, requests...)
+}
+
+// handleUntil is handle with a transaction that ends after limit.
+func (a app) handleUntil(limit time.Duration, handler func(context.Context) error, requests ...func(context.Context)) (took time.Duration, gaveWay bool) {
 	ctx, interrupt := context.WithCancelCause(a.Context())
 	defer interrupt(nil)
-	marked, cancel := context.WithTimeout(handling.Mark(a.Context(), handling.Transaction{Message: 1, Interrupt: interrupt}), time.Minute)
+	marked, cancel := context.WithTimeout(handling.Mark(a.Context(), handling.Transaction{Message: 1, Interrupt: interrupt}), limit)
 	defer cancel()
 	defer context.AfterFunc(marked, func() { interrupt(nil) })()
 	began := time.Now()
 	conn, err := a.db.Conn(marked)
 	if err == nil {
 		begun, returned := make(chan struct{}), make(chan struct{})
-		go func() { // without the handler's label
+		go func() {
+			pprof.SetGoroutineLabels(a.Context()) // without the handler's label
 			defer close(returned)
 			<-begun
 			for _, request := range requests {
@@ -181,6 +188,24 @@ func TestSlowHandlerInMovingPool(t *testing.T) {
 	})
 }
 
+// The handler reads without its context, so only the rollback ends the deadlock.
+func TestHandlerIgnoresInterrupt(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		const rolledBack = 10 * brief
+		for try := range 3 {
+			var interrupted time.Duration
+			began := time.Now()
+			a.handleUntil(rolledBack, func(ctx context.Context) error {
+				context.AfterFunc(ctx, func() { interrupted = time.Since(began) })
+				return a.reads(a.Context())
+			}, a.blocked)
+			if synctest.Wait(); interrupted != detection {
+				a.Errorf("deadlock %d was found after %v", try, interrupted)
+			}
+		}
+	})
+}
+
 // The handler leaves a goroutine in the queue, for which it does not wait.
 func TestGoroutineInBackground(t *testing.T) {
 	withPool(t, 2, func(a app) {
@@ -210,6 +235,19 @@ func TestSlowQueries(t *testing.T) {
 		for try, want := range []time.Duration{detection + 3*brief, detection} {
 			if took, gaveWay := a.handle(a.reads, a.blocked); !gaveWay || took != want {
 				a.Errorf("deadlock %d lasted %v, and the handler gave way: %v", try, took, gaveWay)
+			}
+		}
+	})
+}
+
+// Handlers have learnt to wait for longer than the writers do.
+func TestSlackEnds(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		a.watch.slack.Store(int64(patience))
+		impatient := func(ctx context.Context) { _ = a.use(ctx, 5*brief) }
+		for try, want := range []bool{false, true} {
+			if _, gaveWay := a.handle(a.reads, impatient); gaveWay != want {
+				a.Errorf("try %d gave way: %v", try, gaveWay)
 			}
 		}
 	})
