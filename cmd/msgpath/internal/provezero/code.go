@@ -24,8 +24,44 @@ type object struct {
 
 var initTaskLine = regexp.MustCompile(`(?m)^\s*[0-9a-f]+\s+(\d+)\s+D\s+.*\.\.inittask$`)
 
-// object reads the archive of a compiled package.
-func (g goTool) object(ctx context.Context, archive string) (o object, err error) {
+// objects compiles pkgs, import paths, in each build, and returns the objects of each by import
+// path. If the first two builds do not have the same code, all are disassembled, so that the
+// differences can be told by instruction.
+func (g goTool) objects(ctx context.Context, pkgs []string, builds ...build) ([]map[string]object, error) {
+	var archives []map[string]string
+	for _, b := range builds {
+		compiled, err := g.archives(ctx, b, pkgs)
+		if err != nil && len(b.overlay) > 0 {
+			err = fmt.Errorf("%w (the reference is the source without counting)", err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		archives = append(archives, compiled)
+	}
+	read := func(reader func(string) (object, error)) (objects []map[string]object, err error) {
+		for i := range builds {
+			objects = append(objects, make(map[string]object))
+			for _, pkg := range pkgs {
+				if objects[i][pkg], err = reader(archives[i][pkg]); err != nil {
+					return nil, err
+				}
+			}
+		}
+		return objects, nil
+	}
+	objects, err := read(readArchive)
+	if err == nil && !slices.ContainsFunc(pkgs, func(pkg string) bool {
+		c := compare(objects[0][pkg], objects[1][pkg])
+		return c.functions == 0 || len(c.differences) > 0
+	}) {
+		return objects, nil
+	}
+	return read(func(archive string) (object, error) { return g.disassemble(ctx, archive) })
+}
+
+// disassemble reads the archive of a compiled package with objdump.
+func (g goTool) disassemble(ctx context.Context, archive string) (o object, err error) {
 	code, err := g.run(ctx, build{}, g.objdump, archive)
 	if err != nil {
 		return o, err
@@ -101,9 +137,9 @@ func isPadding(in instruction) bool {
 
 // A comparison is of the functions of two compilations of one package.
 type comparison struct {
-	functions    int
-	instructions int
-	differences  map[string]string // what differs, by function
+	functions   int
+	bytes       int
+	differences map[string]string // what differs, by function
 }
 
 // compare compares real machine code with the reference.
@@ -118,7 +154,9 @@ func compare(real, reference object) comparison {
 		got, inReal := real.functions[name]
 		want, inReference := reference.functions[name]
 		c.functions++
-		c.instructions += len(got)
+		for _, in := range got {
+			c.bytes += len(in.code) / 2
+		}
 		if !inReal {
 			c.differences[name] = "only in the reference, where something was not inlined"
 			continue

@@ -35,17 +35,14 @@ func TestCrashPointsLeaveNoCode(t *testing.T) {
 		maps.Copy(without, files)
 	}
 
-	objects := func(b build) map[string]object {
-		all, err := g.objects(t.Context(), b, pkgs)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return all
+	objects, err := g.objects(t.Context(), pkgs, build{overlay: without}, build{}, build{tags: "crashpoints"})
+	if err != nil {
+		t.Fatal(err)
 	}
-	reference, production, control := objects(build{overlay: without}), objects(build{}), objects(build{tags: "crashpoints"})
+	reference, production, control := objects[0], objects[1], objects[2]
 	for _, pkg := range pkgs {
 		c := compare(production[pkg], reference[pkg])
-		t.Logf("%s: %d of %d functions differ, %d instructions", pkg, len(c.differences), c.functions, c.instructions)
+		t.Logf("%s: %d of %d functions differ, %d bytes", pkg, len(c.differences), c.functions, c.bytes)
 		for _, line := range c.lines() {
 			t.Errorf("%s: %s", pkg, line)
 		}

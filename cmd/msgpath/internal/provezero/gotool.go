@@ -105,20 +105,18 @@ func (g goTool) compile(ctx context.Context, b build, subcommand []string, pkgs 
 	return g.run(ctx, b, "go", append(args, pkgs...)...)
 }
 
-// objects compiles pkgs, import paths, and returns their objects by import path.
-func (g goTool) objects(ctx context.Context, b build, pkgs []string) (map[string]object, error) {
+// archives compiles pkgs, import paths, and returns the paths of their archives by import path.
+func (g goTool) archives(ctx context.Context, b build, pkgs []string) (map[string]string, error) {
 	out, err := g.compile(ctx, b, []string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, pkgs...)
 	if err != nil {
 		return nil, err
 	}
-	objects := make(map[string]object)
+	archives := make(map[string]string)
 	for line := range strings.SplitSeq(out, "\n") {
 		pkg, archive, _ := strings.Cut(line, " ")
-		if objects[pkg], err = g.object(ctx, archive); err != nil {
-			return nil, err
-		}
+		archives[pkg] = archive
 	}
-	return objects, nil
+	return archives, nil
 }
 
 // load loads packages as b has them.

@@ -239,20 +239,21 @@ func (p *proof) compareCode(ctx context.Context, arch string) error {
 	if len(counting) == 0 && len(p.Packages) == 0 {
 		return fmt.Errorf("provezero: %w: nothing that %s links counts", ErrNothing, p.Node)
 	}
-	reference, err := p.tool.objects(ctx, build{arch: arch, overlay: uncounted}, pkgs)
-	if err != nil {
-		return fmt.Errorf("%w (the reference is the source without counting)", err)
+	builds := []build{{arch: arch, overlay: uncounted}, {arch: arch}}
+	if !p.CodeOnly {
+		builds = append(builds, build{arch: arch, tags: tag})
 	}
-	production, err := p.tool.objects(ctx, build{arch: arch}, pkgs)
+	objects, err := p.tool.objects(ctx, pkgs, builds...)
 	if err != nil {
 		return err
 	}
+	reference, production := objects[0], objects[1]
 	for _, pkg := range pkgs {
 		c := compare(production[pkg], reference[pkg])
-		if c.functions == 0 || c.instructions == 0 {
+		if c.functions == 0 || c.bytes == 0 {
 			return fmt.Errorf("provezero: %w: %s has no function for %s", ErrNothing, pkg, arch)
 		}
-		found := fmt.Sprintf("%d of %d functions differ, %d instructions", len(c.differences), c.functions, c.instructions)
+		found := fmt.Sprintf("%d of %d functions differ, %d bytes of code", len(c.differences), c.functions, c.bytes)
 		name := strings.TrimPrefix(pkg, p.module+"/")
 		if pkg == p.counters {
 			name = "counters"
@@ -262,10 +263,7 @@ func (p *proof) compareCode(ctx context.Context, arch string) error {
 	if p.CodeOnly {
 		return nil
 	}
-	control, err := p.tool.objects(ctx, build{arch: arch, tags: tag}, pkgs)
-	if err != nil {
-		return err
-	}
+	control := objects[2]
 	var compiled, differing []string
 	for _, pkg := range pkgs {
 		compiled = slices.AppendSeq(compiled, maps.Keys(control[pkg].functions))

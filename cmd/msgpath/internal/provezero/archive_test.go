@@ -1,0 +1,79 @@
+//go:build !msgpathcounters
+
+package provezero
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// TestReadArchiveAgreesWithObjdump also notices when a new Go changes the format.
+func TestReadArchiveAgreesWithObjdump(t *testing.T) {
+	t.Parallel()
+	const pkg = "github.com/msgpath/msgpath/message"
+	g := goTool{dir: "../../../.."}
+	if err := g.findPrograms(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	// The functions of the runtime that the compiler knows have numbers instead of names.
+	symbol := regexp.MustCompile(`R_\w+:([\w/.:*()]+/[\w/.:*()]+)`)
+	for _, arch := range Architectures() {
+		archives, err := g.archives(t.Context(), build{arch: arch}, []string{pkg})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := readArchive(archives[pkg])
+		want, wantErr := g.disassemble(t.Context(), archives[pkg])
+		if err := errors.Join(err, wantErr); err != nil {
+			t.Fatal(err)
+		}
+		names := slices.Sorted(maps.Keys(want.functions))
+		if gotNames := slices.Sorted(maps.Keys(got.functions)); !slices.Equal(gotNames, names) || got.initTask != want.initTask || got.initTask == "" {
+			t.Fatalf("%s: init task %q and functions %q, want %q and %q", arch, got.initTask, gotNames, want.initTask, names)
+		}
+		symbols := 0
+		for _, name := range names {
+			whole := got.functions[name][0]
+			code, relocs := whole.code, whole.relocs
+			for _, in := range want.functions[name] {
+				bytes := in.code
+				if arch == "arm64" { // objdump prints words
+					bytes = bytes[6:] + bytes[4:6] + bytes[2:4] + bytes[:2]
+				}
+				var found bool
+				if code, found = strings.CutPrefix(code, bytes); !found {
+					t.Fatalf("%s: %s lacks %q", arch, name, in.text)
+				}
+				for _, m := range symbol.FindAllStringSubmatch(in.relocs, -1) {
+					symbols++
+					if _, relocs, found = strings.Cut(relocs, strings.TrimSuffix(strconv.Quote(m[1]), `"`)); !found {
+						t.Fatalf("%s: %s lacks the relocation %s:\n%s", arch, name, m[0], whole.relocs)
+					}
+				}
+			}
+		}
+		if symbols < 100 {
+			t.Errorf("%s: only %d relocations were compared", arch, symbols)
+		}
+	}
+}
+
+func TestReadArchiveRefuses(t *testing.T) {
+	header := "!<arch>\n_go_.o " + strings.Repeat(" ", 53) + "go object\n!\n"
+	for _, text := range []string{"", "no archive", header + "\x00go999ld", header + objectMagic} {
+		path := filepath.Join(t.TempDir(), "archive")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := readArchive(path); !errors.Is(err, errFormat) {
+			t.Errorf("%q: error %v, want %v", text, err, errFormat)
+		}
+	}
+}
