@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/annotate"
@@ -45,7 +46,11 @@ func (g *gateCheck) Run(ctx context.Context, out *output) error {
 		if len(g.Runs)+len(g.Budget)+len(g.Base) > 0 {
 			return errors.New("--selftest takes no RUN, --budget or --base: it makes its own")
 		}
-		report, err := selftest.Run(ctx, selftest.Options{Dir: ".", Comparisons: g.Comparisons, Progress: out.stderr})
+		self, err := os.Executable()
+		if err != nil {
+			return err
+		}
+		report, err := selftest.Run(ctx, selftest.Options{Dir: ".", Program: self, Comparisons: g.Comparisons, Progress: out.stderr})
 		if err != nil {
 			return err
 		}

@@ -37,15 +37,33 @@ func (a alarms) exitCode() int {
 	return verdict.ExitOK
 }
 
-// compareLike runs the same code six times for each of two sides, alternating, and compares
-// the sides.
-func (a *alarms) compareLike(ctx context.Context) error {
-	o := small()
-	o.Scenarios, o.Paths, o.Archive, o.Runs = []string{bench.Micro}, []string{"zerocopy"}, "memory", 12
-	all, err := bench.Run(ctx, o)
-	if err != nil {
-		return err
+// likeRuns are the runs of one comparison: six for each of two sides, alternating.
+const likeRuns = 12
+
+// A process makes the runs of only a few comparisons. Each libp2p host leaves some 20 kB of types
+// in the caches of package reflect for ever, and the collections around each run have to mark them.
+const comparisonsPerProcess = 10
+
+// compareLike makes n comparisons of runs of the same code.
+func (s *selftest) compareLike(ctx context.Context, a *alarms, n int, progress *bench.Progress) error {
+	for ; n > 0; n -= comparisonsPerProcess {
+		runs := likeRuns * min(n, comparisonsPerProcess)
+		all, err := s.bench(ctx, s.options.Program, append([]string{bench.Micro, "--path=zerocopy", "--archive=memory", fmt.Sprint("--runs=", runs)}, smallFlags...)...)
+		if err != nil {
+			return fmt.Errorf("selftest: A/A comparison: %w", err)
+		}
+		for i := range runs / likeRuns {
+			progress.Step("A/A comparisons")
+			if err := a.compare(all.Only(func(_ verdict.Series, run int) bool { return (run-1)/likeRuns == i })); err != nil {
+				return err
+			}
+		}
 	}
+	return nil
+}
+
+// compare compares the even runs with the odd ones.
+func (a *alarms) compare(all verdict.Record) error {
 	for _, run := range all.Runs {
 		if run.Unusable != "" {
 			return fmt.Errorf("selftest: A/A comparison: %s", run.Unusable)

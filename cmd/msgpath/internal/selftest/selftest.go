@@ -7,17 +7,20 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/verdict"
 )
 
 // Options say how much is tried.
 type Options struct {
 	Dir         string    // directory of this module's source
+	Program     string    // msgpath, as built from that source
 	Comparisons int       // A/A comparisons, at least 1; more follow while the false-alarm rate is undecided
 	Progress    io.Writer // nil: not shown
 }
@@ -70,20 +73,11 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 		}
 		report.groups = append(report.groups, tried)
 	}
-	for range o.Comparisons {
-		progress.Step("A/A comparisons")
-		if err := report.alarms.compareLike(ctx); err != nil {
-			return report, err
-		}
+	err = s.compareLike(ctx, &report.alarms, o.Comparisons, progress)
+	for err == nil && report.alarms.exitCode() == verdict.ExitUnexamined {
+		err = s.compareLike(ctx, &report.alarms, batch, bench.NewProgress(nil, 0))
 	}
-	for report.alarms.exitCode() == verdict.ExitUnexamined {
-		for range batch {
-			if err := report.alarms.compareLike(ctx); err != nil {
-				return report, err
-			}
-		}
-	}
-	return report, nil
+	return report, err
 }
 
 // small returns the options of runs that cost little.
@@ -96,6 +90,19 @@ func small() bench.Options {
 
 // smallFlags are the flags of msgpath bench that come to small.
 var smallFlags = []string{"--cold", "--messages=20", "--warmup=2", "--profile=1kB@100"}
+
+// bench runs the command bench of a program and returns its result. The exit code says
+// nothing: a mutant's own verdict fails, as it should.
+func (s *selftest) bench(ctx context.Context, program string, args ...string) (verdict.Record, error) {
+	out := filepath.Join(s.tmp, "out")
+	removed := os.RemoveAll(out)
+	_, ran := command.Output(ctx, s.tmp, nil, append([]string{program, "bench", "--out=" + out}, args...)...)
+	run, err := verdict.ReadFiles(filepath.Join(out, "bench.json"))
+	if err != nil {
+		return run, fmt.Errorf("the benchmark left no result: %w", errors.Join(removed, ran, err))
+	}
+	return run, nil
+}
 
 // begin makes the unharmed runs.
 func (s *selftest) begin(ctx context.Context) (err error) {

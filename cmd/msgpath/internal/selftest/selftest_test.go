@@ -173,8 +173,14 @@ func TestTwoRunsDetectNoSlowdown(t *testing.T) {
 
 func TestCompareLike(t *testing.T) {
 	begun(t)
+	o := small()
+	o.Scenarios, o.Paths, o.Archive, o.Runs = []string{bench.Micro}, []string{"zerocopy"}, "memory", likeRuns
+	runs, err := bench.Run(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
 	var a alarms
-	if err := a.compareLike(t.Context()); err != nil || a.compared != 1 || a.counts != 0 {
+	if err := a.compare(runs); err != nil || a.compared != 1 || a.counts != 0 {
 		t.Errorf("%+v, %v", a, err)
 	}
 }

@@ -3,11 +3,9 @@ package selftest
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/command"
@@ -81,7 +79,7 @@ func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program str
 		return "", err
 	}
 	program = filepath.Join(tmp, "mutant")
-	if _, err := command.Output(ctx, dir, nil, "go", "build", "-buildvcs=false", "-tags=msgpathcounters", "-overlay="+list, "-o", program, "./cmd/msgpath"); err != nil {
+	if _, err := command.Output(ctx, dir, nil, "go", "build", "-buildvcs=false", "-ldflags=-s", "-tags=msgpathcounters", "-overlay="+list, "-o", program, "./cmd/msgpath"); err != nil {
 		return "", fmt.Errorf("selftest: %w", err)
 	}
 	return program, nil
@@ -90,21 +88,12 @@ func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program str
 // sources returns the mutants that are compiled and run.
 func (s *selftest) sources() (all []mutant) {
 	for _, m := range sourceMutants {
-		arguments := slices.Concat([]string{"bench", "all", "--runs=1", "--out=" + filepath.Join(s.tmp, "out")}, m.flags)
 		all = append(all, mutant{name: m.name, want: m.want, reason: m.reason, run: func(ctx context.Context) (verdict.Record, error) {
 			program, err := m.compile(ctx, s.options.Dir, s.tmp)
 			if err != nil {
 				return verdict.Record{}, err
 			}
-			// The mutant's own verdict fails, as it should: the result tells whether it ran.
-			result := filepath.Join(s.tmp, "out", "bench.json")
-			removed := os.RemoveAll(result)
-			_, ran := command.Output(ctx, s.tmp, nil, append([]string{program}, arguments...)...)
-			run, err := verdict.ReadFiles(result)
-			if err != nil {
-				return run, fmt.Errorf("the mutant left no result: %w", errors.Join(removed, ran, err))
-			}
-			return run, nil
+			return s.bench(ctx, program, append([]string{"all", "--runs=1"}, m.flags...)...)
 		}})
 	}
 	return all
