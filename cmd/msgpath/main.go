@@ -134,10 +134,28 @@ func newParser(ctx context.Context, c *commands, out *output) (*kong.Kong, error
 		kong.Help(printHelp),
 		kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.Bind(out, c),
-		benchVars(), benchDiffVars(), proveZeroVars(),
 		kong.Vars{"version": version()},
+		flagVars(benchVars().CloneWith(benchDiffVars()).CloneWith(proveZeroVars())),
 		c.deprecated.option(),
 	)
+}
+
+// flagVars gives each flag the variables that it names. Kong expands all of a parser's own
+// variables once for every flag, which would be most of the time that a short command takes.
+func flagVars(vars kong.Vars) kong.Option {
+	return kong.PostBuild(func(parser *kong.Kong) error {
+		return kong.Visit(parser.Model, func(part kong.Visitable, next kong.Next) error {
+			if flag, ok := part.(*kong.Value); ok {
+				os.Expand(flag.Help+flag.Default+flag.Enum, func(name string) string {
+					if value, ok := vars[name]; ok {
+						flag.Tag.Vars[name] = value
+					}
+					return ""
+				})
+			}
+			return next(nil)
+		})
+	})
 }
 
 // version returns the module's version, its commit, and whether this build counts.

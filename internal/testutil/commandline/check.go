@@ -17,7 +17,7 @@ import (
 // MSGPATH_RECORD_RELEASE names a release, it first records the grammars as that release's.
 func Check(t *testing.T, program string, parse func(args []string) error, grammars ...*kong.Kong) {
 	t.Helper()
-	results := make(map[string]error) // releases share most lines, and a parser takes 20 ms to build
+	results := make(map[string]error) // releases share most lines, and a parser takes milliseconds to build
 	once := func(args []string) error {
 		line := strings.Join(args, " ")
 		if _, parsed := results[line]; !parsed {
