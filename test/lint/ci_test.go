@@ -109,3 +109,37 @@ func TestEachCheckCanFail(t *testing.T) {
 		}
 	}
 }
+
+// TestLinkedTestsAreKept: a test is linked once, and again after each change.
+func TestLinkedTestsAreKept(t *testing.T) {
+	t.Parallel()
+	dir, kept := t.TempDir(), t.TempDir()
+	wrapper, err := filepath.Abs(filepath.Join(root, ".ci/keep-linked"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := func(word string) (programs []string) {
+		t.Helper()
+		source := "package p\nimport \"testing\"\nfunc TestP(*testing.T) { println(\"" + word + "\") }\n"
+		if err := os.WriteFile(filepath.Join(dir, "p_test.go"), []byte(source), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cmd := exec.CommandContext(t.Context(), "go", "test", "-toolexec='"+wrapper+"'", "-vet=off", "-v", "-count=1", "p_test.go")
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "LINKED_TESTS="+kept)
+		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), word) {
+			t.Fatalf("%v, want %q in:\n%s", err, word, out)
+		}
+		programs, _ = filepath.Glob(filepath.Join(kept, "*"))
+		return programs
+	}
+	programs := run("before")
+	if len(programs) != 1 {
+		t.Fatalf("kept %q, want one program", programs)
+	}
+	first, _ := os.Stat(programs[0])
+	run("before")
+	if second, _ := os.Stat(programs[0]); !os.SameFile(first, second) {
+		t.Error("an unchanged test was linked again")
+	}
+	run("after")
+}
