@@ -79,8 +79,9 @@ func answering(t *testing.T, program, argument string) (address string, stop fun
 func buildProgram(t *testing.T, dir, pkg string) (program string) {
 	t.Helper()
 	program = filepath.Join(t.TempDir(), "program")
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", program, pkg)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=", testutil.FastCompiler)
+	// With -trimpath the build cache serves every copy of a release. Without cgo it is that of make dist.
+	cmd := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-trimpath", "-ldflags=-s", "-o", program, pkg)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=", "CGO_ENABLED=0", testutil.FastCompiler)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build %s in %s: %v\n%s", pkg, dir, err, out)
 	}
