@@ -59,7 +59,7 @@ func checkEnvironment(t testing.TB, dir string) []string {
 		t.Error(err)
 	}
 	return []string{
-		"GOCACHE=" + buildCache, "GOPROXY=off", "XDG_CACHE_HOME=" + filepath.Join(dir, ".cache"),
+		"GOCACHE=" + buildCache, "GOPROXY=off", "XDG_CACHE_HOME=" + filepath.Join(dir, ".cache"), testutil.FastCompiler,
 		"GIT_CONFIG_GLOBAL=" + filepath.Join(dir, "gitconfig"), "GIT_CONFIG_NOSYSTEM=1", "GIT_ALLOW_PROTOCOL=file",
 		"GIT_AUTHOR_NAME=test", "GIT_AUTHOR_EMAIL=test@example.org", "GIT_COMMITTER_NAME=test", "GIT_COMMITTER_EMAIL=test@example.org",
 	}
