@@ -134,6 +134,8 @@ func diagnose(err error, command string) (code int, remedy string) {
 		return exitNoNode, "start the node with --rest, or give the right address with --http"
 	case errors.Is(err, restclient.ErrToken):
 		return exitToken, "give the node's token with --rest-token-file or in RELAYNODE_REST_TOKEN"
+	case errors.Is(err, restclient.ErrNoPeers) && command == "query":
+		return exitNoPeers, "give --http the address of a node with --archive; only with --network waku can a node ask a --peer for its archive"
 	case errors.Is(err, restclient.ErrNoPeers):
 		return exitNoPeers, "start the node with a --peer that has this topic or service, or use relaynode dev for a local network"
 	case input, refused && (refusal.Code == http.StatusBadRequest || refusal.Code == http.StatusRequestEntityTooLarge):

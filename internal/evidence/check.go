@@ -81,7 +81,7 @@ func Caveats(r verdict.Record) (notes []string) {
 		notes = append(notes, "--event "+event+" names no function of the traced programs, so it counts nothing")
 	}
 	notes = append(notes, about(fmt.Sprintf("with fewer than %d messages, start-up work cannot be told from work on a few of them, so trace a longer run", fewMessages), short)...)
-	notes = append(notes, about(fmt.Sprintf("no decode, encode, hash or copy of %s or more was counted, so lower --min-bytes if the messages are smaller", r.Settings[verdict.SettingMinBytes]), idle)...)
+	notes = append(notes, about(fmt.Sprintf("no decode, encode, hash or copy of %s or more was counted, so lower min-bytes in msgpath-trace.yaml if the messages are smaller", r.Settings[verdict.SettingMinBytes]), idle)...)
 	notes = append(notes, about("allocations are n/a, because the trace had no room for them or this release of Go is not supported", crowded)...)
 	for _, text := range r.Limitations {
 		// An event that one program lacks may be in another; those that are in none are named above.

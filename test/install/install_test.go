@@ -57,6 +57,7 @@ func followReadme(t *testing.T, user shell) {
 		}
 	}
 	user.in(bin).run(t, "./msgpath --version; ./relaynode --version")
+	user.in(bin).run(t, "echo *", "^msgpath relaynode$") // and none of the maintainers' programs
 	for _, named := range regexp.MustCompile("`make ([^`]+)`").FindAllStringSubmatch(readme, -1) {
 		user.run(t, "make -n "+named[1])
 	}
