@@ -70,6 +70,8 @@ func TestChance(t *testing.T) {
 		"a new line that varies":              {stacks{"log run": "111"}, stacks{"log run": "111", "box run": "131"}, "WORSE", "box"},
 		"a steady line that rises and varies": {stacks{"log run": "111"}, stacks{"log run": "292"}, "WORSE", "log"},
 		"an edit that rises and varies":       {stacks{"log run": "111"}, stacks{"warn run": "292"}, "WORSE", "warn"},
+		"a new line beside an edit":           {stacks{"log run": "222"}, stacks{"warn run": "222", "box run": "111"}, "WORSE", "box"},
+		"a new line beside a busy edit":       {stacks{"log run": "999"}, stacks{"warn run": "999", "box run": "111"}, "WORSE", "box"},
 		"an edit of a line in some runs":      {stacks{"log run": "101"}, stacks{"warn run": "111"}, "SAME", ""},
 		"the same edit the other way":         {stacks{"log run": "111"}, stacks{"warn run": "101"}, "SAME", ""},
 		"an edit of a race's caller":          {stacks{"log run": "101"}, stacks{"log serve": "111"}, "SAME", ""},

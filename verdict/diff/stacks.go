@@ -2,7 +2,9 @@ package diff
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -51,6 +53,11 @@ func (r *route) key(of func(step) string, depth int) string {
 	return key.String()
 }
 
+// amount names the work that one side has more of. It tells an edited line from a new one beside it.
+func (r *route) amount() string {
+	return fmt.Sprintf("%.1f %.0f", math.Abs(r.work[1].Count-r.work[0].Count), math.Abs(r.work[1].Bytes-r.work[0].Bytes))
+}
+
 // partsByLine returns the source lines behind a change of delta: of a rise those after it, of a
 // fall those before it.
 //
@@ -65,11 +72,13 @@ func partsByLine(before, after stacks, by evidence.Measure, delta float64) (part
 	routes := routesOf(less, more, by)
 	const all = 1 << 30
 	text := func(s step) string { return cmp.Or(s.text, s.Function) }
+	edited := func(r *route) string { return r.key(func(s step) string { return s.Function + s.kept }, all) }
 	carried := make(map[string]bool) // new lines that do the work of old ones
 	for _, like := range []func(*route) string{
-		func(r *route) string { return r.key(text, all) },                                               // moved, or in a renamed function
-		func(r *route) string { return r.key(func(s step) string { return s.Function + s.kept }, all) }, // edited
-		func(r *route) string { return r.key(text, 2) },                                                 // called from elsewhere
+		func(r *route) string { return r.key(text, all) },       // moved, or in a renamed function
+		func(r *route) string { return edited(r) + r.amount() }, // edited, with the same work as before
+		edited,
+		func(r *route) string { return r.key(text, 2) }, // called from elsewhere
 		func(r *route) string { return r.key(text, 1) },
 		func(r *route) string { return r.key(func(s step) string { return s.Function }, all) },
 	} {
