@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/segments"
@@ -172,10 +173,14 @@ func (q *search) add(row archive.Row, place segments.Place) {
 	if q.s.After != nil && row.Key.Compare(*q.s.After) <= 0 || q.s.Before != nil && row.Key.Compare(*q.s.Before) >= 0 {
 		return
 	}
-	i, found := slices.BinarySearchFunc(q.found, row.Key, func(r archive.Row, k message.Key) int { return q.compare(r.Key, k) })
+	// Package slices, applied to rows, would put the name of package counters into production.
+	i, found := sort.Find(len(q.found), func(i int) int { return q.compare(row.Key, q.found[i].Key) })
 	if !found {
-		n := min(len(q.found)+1, q.s.Limit)
-		q.found, q.places = slices.Insert(q.found, i, row)[:n], slices.Insert(q.places, i, place)[:n]
+		q.found = append(q.found, row)
+		copy(q.found[i+1:], q.found[i:])
+		q.found[i] = row
+		n := min(len(q.found), q.s.Limit)
+		q.found, q.places = q.found[:n], slices.Insert(q.places, i, place)[:n]
 	}
 }
 
