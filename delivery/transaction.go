@@ -48,7 +48,7 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 	defer cancel()
 	patient, giveUp := context.WithCancelCause(limited)
 	defer giveUp(nil)
-	ctx, rollBack := context.WithCancel(patient)
+	ctx, rollBack := context.WithCancel(handling.Label(patient))
 	defer rollBack()
 	defer context.AfterFunc(wanted, rollBack)()
 	handlers, interrupt := context.WithCancelCause(ctx)

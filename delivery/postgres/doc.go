@@ -35,8 +35,9 @@
 // connection too, it may be waiting for a handler's lock. So a handler that waits for the pool gives way when no
 // connection becomes free for 20 ms: its context ends, its transaction is rolled back, and it runs again after a pause,
 // at no cost in attempts. Any other handler gives way after a second, since it may wait for the pool indirectly. These
-// times double whenever no deadlock is found. Where the application fills the pool during every handler, messages go
-// back to the queue and show as stalled.
+// times double whenever no deadlock is found. A message that has given way seven times in a row gets the full second,
+// unless a deadlock has lasted that long within the last minute. Where the application's writers fill the pool during
+// every handler, messages go back to the queue and show as stalled.
 //
 // Handlers have the profiler label delivery_handler. While the pool stands still, the package takes goroutine profiles,
 // which show by that label who waits for a connection.

@@ -165,7 +165,9 @@ func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
 		check(t, err)
 		check(t, d.Migrate(ctx))
 		d.Handle("orders", func(ctx context.Context, tx Tx, _ delivery.Message) error {
-			defer handlers.Add(-1)
+			leave := sync.OnceFunc(func() { handlers.Add(-1) })
+			defer leave()
+			defer context.AfterFunc(ctx, leave)() // one that gives way may lose its connection before it returns
 			if handlers.Add(1) > 1 {
 				t.Error("handlers have both connections")
 			}

@@ -37,7 +37,7 @@ func TestWatchFindsDeadlock(t *testing.T) {
 		}
 		ctx, interrupt := context.WithCancelCause(t.Context())
 		wrote := make(chan error, 1)
-		err = pgx.BeginFunc(t.Context(), pool, w.Handler(handling.Mark(t.Context(), handling.Transaction{Interrupt: interrupt}), func(tx pgx.Tx) error {
+		err = pgx.BeginFunc(t.Context(), pool, w.Handler(handling.Mark(handling.Label(t.Context()), handling.Transaction{Interrupt: interrupt}), func(tx pgx.Tx) error {
 			const lock = "SELECT pg_advisory_xact_lock($1::boolean::integer)"
 			_, err := tx.Exec(t.Context(), lock, true)
 			go func() { _, err := application.Exec(t.Context(), lock, deadlock); wrote <- err }()

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"fmt"
 	"path/filepath"
+	"runtime/pprof"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -101,6 +102,9 @@ func TestHandlerReadsThroughPool(t *testing.T) {
 		}()
 	})
 	d := draining(t, db, 1, func(ctx context.Context, tx *sql.Tx, _ delivery.Message) error {
+		if _, ok := pprof.Label(ctx, "delivery_handler"); !ok {
+			t.Error("pprof.Do or a tracer would hide the handler from the watch")
+		}
 		write()
 		var n int
 		if err := db.QueryRowContext(ctx, "SELECT count(*) FROM orders").Scan(&n); err != nil {
@@ -128,7 +132,7 @@ func TestSlowHandlerInFullPool(t *testing.T) {
 	defer writers.Wait()
 	var runs atomic.Int64
 	d := draining(t, db, 1, func(ctx context.Context, tx *sql.Tx, _ delivery.Message) error {
-		if runs.Add(1) > 5 {
+		if runs.Add(1) > 7 { // 4 on an idle machine
 			return delivery.Dead(nil)
 		}
 		for range 2 {

@@ -27,11 +27,18 @@ var marked atomic.Uint32
 
 type key struct{}
 
+// Label returns a context with the profiler label of a new transaction. Handlers must inherit it: pprof.Do and
+// tracers replace the labels of a goroutine with those of its context.
+func Label(ctx context.Context) context.Context {
+	return pprof.WithLabels(ctx, pprof.Labels(labelKey, strconv.Itoa(int(marked.Add(1)%labelValues))))
+}
+
 // Mark returns the context with which t is begun. Handlers must not inherit it: a transaction that they
-// begin is the application's. Mark also labels the calling goroutine, which is to run t and nothing else.
+// begin is the application's. Mark also gives the Label of ctx to the calling goroutine, which is to run t and
+// nothing else.
 func Mark(ctx context.Context, t Transaction) context.Context {
-	value := strconv.Itoa(int(marked.Add(1) % labelValues))
-	pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels(labelKey, value)))
+	value, _ := pprof.Label(ctx, labelKey)
+	pprof.SetGoroutineLabels(ctx)
 	t.Label = `"` + labelKey + `":"` + value + `"`
 	return context.WithValue(ctx, key{}, t)
 }

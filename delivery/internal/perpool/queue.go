@@ -23,7 +23,8 @@ const reuse = 50 * time.Microsecond
 type queue struct {
 	mu      sync.Mutex
 	stacks  []string  // of the last profile, each with its labels
-	expires time.Time // of that profile
+	taken   time.Time // of that profile
+	expires time.Time
 }
 
 // place says which goroutine of a handler is in the queue.
@@ -35,17 +36,23 @@ const (
 	own
 )
 
-// find returns the place of the handler with a label. Unless fresh is set, a recent profile may answer.
-func (q *queue) find(label string, fresh bool) place {
+// find returns the place of the handler with a label. Unless fresh is set, a recent profile may answer. One that is
+// older than maxAge finds nobody: it may show the handler's transaction waiting for the connection that it now has.
+func (q *queue) find(label string, maxAge time.Duration, fresh bool) place {
+	since := time.Now().Add(-maxAge)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if fresh || !time.Now().Before(q.expires) {
+		q.taken = time.Now()
 		var profile strings.Builder
 		_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder does not fail
 		q.stacks = slices.DeleteFunc(strings.Split(profile.String(), "\n\n"), func(stack string) bool {
 			return !slices.ContainsFunc(acquirers, func(name string) bool { return strings.Contains(stack, name) })
 		})
 		q.expires = time.Now().Add(time.Duration(runtime.NumGoroutine()) * reuse)
+	}
+	if q.taken.Before(since) {
+		return absent
 	}
 	found := absent
 	for _, stack := range q.stacks {

@@ -19,6 +19,15 @@ const (
 	// patience is how long it may stand still beside any other handler. That one may be slow, or wait for a
 	// goroutine that is in the queue. PostgreSQL waits as long by default before it looks for a deadlock.
 	patience = time.Second
+
+	// Somebody may wait for a handler's lock while slow queries have the other connections, and SQLite cannot tell at
+	// all. So after doubt tries in a row, a handler in the queue is treated like any other. If the pool stands still
+	// even so long, the deadlocks are real, and none is doubted for the time of certainty.
+	doubt     = 7
+	certainty = time.Minute
+
+	// memory is how long the tries of a message are remembered. Another process may have completed it.
+	memory = time.Hour
 )
 
 var errStuck = fmt.Errorf("%w: all connections of the pool are in use, and none has become free", delivery.ErrGaveWay)
@@ -28,7 +37,7 @@ var errStuck = fmt.Errorf("%w: all connections of the pool are in use, and none 
 // them, so its transaction gives way.
 //
 // If no deadlock is found then, the time that ran out is doubled. So a handler gets through however slow it is, and
-// however slow the application's queries are.
+// beside slow queries of the application.
 type Watch[Tx any] struct {
 	Pool func() Pool
 	// Harmless reports whether nobody waits for a lock of tx. It returns false if it cannot tell.
@@ -36,7 +45,25 @@ type Watch[Tx any] struct {
 
 	queue   queue
 	slack   atomic.Int64 // nanoseconds that replace brief, since a handler in the queue was not deadlocked
-	retries sync.Map     // what replaces patience, by the id of a message whose handler last gave way
+	proven  atomic.Int64 // Unix time of the last deadlock that outlasted all patience
+	retries sync.Map     // a retry, by the id of a message whose handler last gave way
+}
+
+// retry is what is known of a message's tries.
+type retry struct {
+	tries int           // that gave way in a row
+	limit time.Duration // replaces patience
+	last  time.Time
+}
+
+// remember notes that the handler of a message has given way.
+func (w *Watch[Tx]) remember(message int64, r retry) {
+	for id, old := range w.retries.Range {
+		if time.Since(old.(retry).last) > memory {
+			w.retries.CompareAndDelete(id, old)
+		}
+	}
+	w.retries.Store(message, retry{r.tries + 1, r.limit, time.Now()})
 }
 
 // Handler returns write, during which the pool is watched if ctx is that of a handler's transaction.
@@ -54,17 +81,22 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 	if first.Size < 2 { // unbounded, or no handler can ever read through it
 		return write(tx)
 	}
-	limit := patience
-	if longer, ok := w.retries.LoadAndDelete(handler.Message); ok {
-		limit = longer.(time.Duration)
+	r := retry{limit: patience}
+	if known, ok := w.retries.LoadAndDelete(handler.Message); ok {
+		r = known.(retry)
 	}
+	limit, doubted := r.limit, r.tries >= doubt
 
 	var interrupted atomic.Pointer[standstill]
 	var stood atomic.Bool
 	defer interrupted.Store(&returned)     // also after a panic
 	defer time.AfterFunc(brief/2, func() { // most handlers return before, and cost no goroutine
 		for s := (standstill{}); interrupted.Load() == nil && ctx.Err() == nil; {
-			s = w.look(ctx, pool, first, handler.Label, s.lasted, limit)
+			slack := time.Duration(w.slack.Load())
+			if doubted && time.Since(time.Unix(w.proven.Load(), 0)) > certainty {
+				slack = max(slack, patience)
+			}
+			s = w.look(ctx, pool, first, handler.Label, s.lasted, slack, limit)
 			if s.lasted > 0 {
 				stood.Store(true)
 			}
@@ -83,15 +115,20 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 		return err
 	}
 	// A goroutine that the handler has started counts if it has left the queue with it, before the rollback.
-	waited := s.place == own || s.place == started && ctx.Err() == nil && w.queue.find(handler.Label, true) == absent
+	waited := s.place == own || s.place == started && w.queue.find(handler.Label, 0, true) == absent && ctx.Err() == nil
 	if waited && !w.Harmless(ctx, tx) {
 		w.slack.Store(0)
+		if s.lasted >= patience {
+			w.proven.Store(time.Now().Unix())
+		}
+		w.remember(handler.Message, r)
 		return errStuck
 	}
 	if s.place != absent { // the next handlers will be in the queue as long
 		w.slack.Store(int64(2 * s.lasted))
 	}
-	w.retries.Store(handler.Message, max(2*s.lasted, limit))
+	r.limit = max(2*s.lasted, limit)
+	w.remember(handler.Message, r)
 	return errStuck
 }
 
@@ -106,13 +143,13 @@ var returned standstill
 
 // look watches the pool for a moment, and returns the standstill that has lasted so far, or the zero value if the pool
 // has moved. Only callers that have begun to wait since first can be the handler with the label, or wait for it.
-func (w *Watch[Tx]) look(ctx context.Context, pool Pool, first Usage, label string, lasted, limit time.Duration) (s standstill) {
+func (w *Watch[Tx]) look(ctx context.Context, pool Pool, first Usage, label string, lasted, slack, limit time.Duration) (s standstill) {
 	if u := pool.Usage(); u.InUse < u.Size || u.Waits == first.Waits && u.Waits != Unknown || !pool.StandsStill(ctx, brief) {
 		_ = lifecycle.Sleep(ctx, brief/2)
 		return s
 	}
-	if s.lasted = lasted + brief; s.lasted >= min(time.Duration(w.slack.Load()), limit) {
-		s.place = w.queue.find(label, s.lasted >= limit)
+	if s.lasted = lasted + brief; s.lasted >= min(slack, limit) {
+		s.place = w.queue.find(label, s.lasted, s.lasted >= limit)
 	}
 	return s
 }

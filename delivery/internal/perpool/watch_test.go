@@ -64,7 +64,7 @@ func (a app) handle(handler func(context.Context) error, requests ...func(contex
 func (a app) handleUntil(limit time.Duration, handler func(context.Context) error, requests ...func(context.Context)) (took time.Duration, gaveWay bool) {
 	ctx, interrupt := context.WithCancelCause(a.Context())
 	defer interrupt(nil)
-	marked, cancel := context.WithTimeout(handling.Mark(a.Context(), handling.Transaction{Message: 1, Interrupt: interrupt}), limit)
+	marked, cancel := context.WithTimeout(handling.Mark(handling.Label(a.Context()), handling.Transaction{Message: 1, Interrupt: interrupt}), limit)
 	defer cancel()
 	defer context.AfterFunc(marked, func() { interrupt(nil) })()
 	began := time.Now()
@@ -166,6 +166,28 @@ func TestSlowHandlerIsNotDeadlocked(t *testing.T) {
 	})
 }
 
+// Among many goroutines a profile serves for long. It shows a transaction in the queue before its handler began.
+func TestOldProfile(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		for range 2 {
+			go a.use(a.Context(), brief)
+		}
+		synctest.Wait()
+		go func() {
+			_ = sleeps(brief / 2)(a.Context())
+			if a.watch.queue.find("delivery_handler", 0, true) != started {
+				a.Error("the transaction is not in the queue")
+			}
+			a.watch.queue.mu.Lock()
+			defer a.watch.queue.mu.Unlock()
+			a.watch.queue.expires = time.Now().Add(patience)
+		}()
+		if took, gaveWay := a.handle(sleeps(patience/2), a.blocked, a.blocked); gaveWay {
+			a.Errorf("the handler gave way after %v", took)
+		}
+	})
+}
+
 func TestSlowHandlerGetsMoreTime(t *testing.T) {
 	withPool(t, 2, func(a app) {
 		for try, want := range []bool{true, true, false} {
@@ -236,6 +258,47 @@ func TestSlowQueries(t *testing.T) {
 			if took, gaveWay := a.handle(a.reads, a.blocked); !gaveWay || took != want {
 				a.Errorf("deadlock %d lasted %v, and the handler gave way: %v", try, took, gaveWay)
 			}
+		}
+	})
+}
+
+// The same, but the database cannot tell that nobody waits for the handler, or somebody does.
+func TestSlowQueriesLookLikeDeadlock(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		slow := func(ctx context.Context) { _ = a.use(ctx, patience/2) }
+		for try := range doubt + 1 {
+			if _, gaveWay := a.handle(a.reads, slow); gaveWay != (try < doubt) {
+				a.Errorf("try %d gave way: %v", try, gaveWay)
+			}
+		}
+	})
+}
+
+func TestDeadlockIsSeldomDoubted(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		for try := range 3 * doubt {
+			if try == 2*doubt {
+				_ = sleeps(certainty)(a.Context())
+			}
+			want := detection
+			if try == doubt || try == 2*doubt {
+				want = brief/2 + patience
+			}
+			if took, gaveWay := a.handle(a.reads, a.blocked); !gaveWay || took != want {
+				a.Errorf("deadlock %d lasted %v, and the handler gave way: %v", try, took, gaveWay)
+			}
+		}
+	})
+}
+
+// Another process has completed a message that gave way here.
+func TestTriesAreForgotten(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		a.watch.remember(2, retry{})
+		_ = sleeps(memory)(a.Context())
+		a.handle(a.reads, a.blocked)
+		if _, ok := a.watch.retries.Load(int64(2)); ok {
+			a.Error("the message is still remembered")
 		}
 	})
 }
