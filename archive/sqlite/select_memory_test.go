@@ -38,7 +38,7 @@ func (w *busyWriter) Err() error {
 			_, err := w.d.Insert(w.Context, []archive.Row{row})
 			done <- err
 		}()
-		for w.pending = done; w.d.writer.Stats().WaitCount == before.WaitCount; {
+		for w.pending = done; w.d.writer.Stats().WaitCount == before.WaitCount && len(done) == 0; {
 			runtime.Gosched()
 		}
 	}
@@ -61,9 +61,8 @@ func (w *busyWriter) finish() {
 }
 
 // An insert comes at each row that a query reads. It gets the connection at once, and the query returns
-// what was stored when it began.
+// what was stored when it began. It is not parallel: at each row it would wait for the time slices of other tests.
 func TestInsertsBesideQueryInMemory(t *testing.T) {
-	t.Parallel()
 	const stored, mostPages = 2000, 100
 	d, model := openFile(t, Options{}, Memory), archive.NewMemory()
 	topictest.Fill(t, 0, stored, d, model)
@@ -88,10 +87,9 @@ func TestInsertsBesideQueryInMemory(t *testing.T) {
 	_, err = model.Insert(t.Context(), tied)
 	must(t, err)
 
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only ends a test that has failed
-	defer cancel()
 	number := uint64(len(tied))
 	for _, name := range slices.Sorted(maps.Keys(selections)) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only ends a test that has failed
 		s := selections[name]
 		want, err := model.Select(ctx, s)
 		must(t, err)
@@ -107,6 +105,7 @@ func TestInsertsBesideQueryInMemory(t *testing.T) {
 		w.most = 0
 		got, err := d.Select(w, s)
 		w.finish()
+		cancel()
 		if err != nil || !slices.EqualFunc(got, want, func(a, b archive.Row) bool { return a.Key == b.Key && !a.Damaged }) {
 			t.Errorf("%s: %d rows, %v, which differ from the model's %d", name, len(got), err, len(want))
 		}
