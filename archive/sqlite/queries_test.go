@@ -12,7 +12,9 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/archive/internal/topictest"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -83,12 +85,43 @@ func TestQueriesForRareTopics(t *testing.T) {
 	}
 }
 
+// A query that is cancelled at any point of a row ends, with its rows or an error. A deadlock there
+// needs a coincidence, hence the many attempts.
+func TestCancelAmidRows(t *testing.T) {
+	testutil.Slow(t)
+	const stored = 1000
+	d, err := Open(t.Context(), newName(t)) // no cleanup: Close would wait for a query that hangs
+	must(t, err)
+	topictest.Fill(t, 0, stored, d)
+	for i := range 2000 {
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			rows, err := d.Select(ctx, archive.Selection{Limit: stored})
+			if err == nil && (len(rows) != stored || rows[stored-1].Damaged) {
+				t.Errorf("%d rows without an error, want %d intact ones", len(rows), stored)
+			}
+		}()
+		for start := time.Now(); time.Since(start) < time.Duration(100+i%200)*time.Microsecond; { // a sleep is too coarse
+		}
+		cancel()
+		runtime.ReadMemStats(new(runtime.MemStats)) // preempts the query wherever it is
+		select {
+		case <-ended:
+		case <-time.After(time.Minute):
+			t.Fatalf("query %d does not end", i)
+		}
+	}
+	must(t, d.Close())
+}
+
 // Each query begins before the one before it ends, as with a few busy clients. SQLite alone would never
 // restart the log.
 func TestLogBesideOverlappingQueries(t *testing.T) {
 	t.Parallel()
 	const limit = 256 << 10
-	d := openFile(t, Options{log: limit, checkpoint: limit / 2}, newName(t))
+	d := openFile(t, Options{log: limit, checkpoint: limit / 2, Interval: time.Hour}, newName(t))
 	end, most := holdQuery(t, d), int64(0)
 	for i := range 200 { // about 20 times the limit
 		mustInsert(t, d, []archive.Row{archivetest.Numbered(uint64(i), int64(i), 100)})

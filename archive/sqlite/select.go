@@ -253,17 +253,18 @@ func (d *Database) query(ctx context.Context, s archive.Selection, query string,
 	return found, places, err
 }
 
-// scanRows scans the columns of s and closes rows.
+// scanRows scans the columns of s and closes rows. It calls rows.Err only after the loop: Scan holds a
+// lock for its RawBytes until Next, and Err would deadlock with a context that ends just then.
 func scanRows(rows *sql.Rows, s archive.Selection) (found []archive.Row, places []segments.Place, err error) {
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	for rows.Next() {
 		row, place := scanRow(rows, s)
-		if rows.Err() != nil { // also of Scan
-			break
-		}
 		found, places = append(found, row), append(places, place)
 	}
-	return found, places, rows.Err()
+	if err := rows.Err(); err != nil { // also of Scan, whose row then looks damaged
+		return nil, nil, err
+	}
+	return found, places, nil
 }
 
 // scanRow scans the columns first, and then those of s.
