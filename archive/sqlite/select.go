@@ -193,7 +193,7 @@ var lastHash = message.Hash(bytes.Repeat([]byte{0xff}, len(message.Hash{})))
 // queryInSteps is queryRows in short statements, since the log cannot restart during one. In a file, only a
 // selection by pubsub topic alone has no index and needs several.
 func (d *Database) queryInSteps(ctx context.Context, s archive.Selection) (found []archive.Row, places []segments.Place, err error) {
-	if d.memory != nil && !upkeep.Marked(ctx) && len(s.Hashes) != 1 { // one hash is one row anyway
+	if d.memory != nil && !upkeep.Marked(ctx) && s.Limit > 0 && len(s.Hashes) != 1 { // one hash is one row anyway
 		return d.search(ctx, s)
 	}
 	if s.Topic == "" || len(s.ContentTopics) > 0 || len(s.Hashes) > 0 {
