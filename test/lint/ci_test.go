@@ -124,7 +124,7 @@ func TestLinkedTestsAreKept(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "p_test.go"), []byte(source), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cmd := exec.CommandContext(t.Context(), "go", "test", "-toolexec='"+wrapper+"'", "-vet=off", "-v", "-count=1", "p_test.go")
+		cmd := exec.CommandContext(t.Context(), "go", "test", "-toolexec='"+wrapper+"'", "-ldflags=-buildid=fixed", "-vet=off", "-v", "-count=1", "p_test.go")
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "LINKED_TESTS="+kept)
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), word) {
 			t.Fatalf("%v, want %q in:\n%s", err, word, out)
@@ -141,5 +141,9 @@ func TestLinkedTestsAreKept(t *testing.T) {
 	if second, _ := os.Stat(programs[0]); !os.SameFile(first, second) {
 		t.Error("an unchanged test was linked again")
 	}
+	if err := os.Truncate(programs[0], 0); err != nil {
+		t.Fatal(err)
+	}
+	run("before")
 	run("after")
 }

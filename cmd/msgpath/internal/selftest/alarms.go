@@ -40,14 +40,15 @@ func (a alarms) exitCode() int {
 // likeRuns are the runs of one comparison: six for each of two sides, alternating.
 const likeRuns = 12
 
-// A process makes the runs of only a few comparisons. Each libp2p host leaves some 20 kB of types
-// in the caches of package reflect for ever, and the collections around each run have to mark them.
-const comparisonsPerProcess = 10
+// comparisonsAtOnce share one call of bench.
+const comparisonsAtOnce = 10
 
-// compareLike makes n comparisons of runs of the same code.
+// compareLike makes n comparisons of runs of the same code. Each run is a worker process, as in a user's
+// benchmark. In one process the runs would slow down: each libp2p host leaves some 20 kB of types in the
+// caches of package reflect for ever, and the collections around each run have to mark them.
 func (s *selftest) compareLike(ctx context.Context, a *alarms, n int, progress *bench.Progress) error {
-	for ; n > 0; n -= comparisonsPerProcess {
-		runs := likeRuns * min(n, comparisonsPerProcess)
+	for ; n > 0; n -= comparisonsAtOnce {
+		runs := likeRuns * min(n, comparisonsAtOnce)
 		all, err := s.bench(ctx, s.options.Program, append([]string{bench.Micro, "--path=zerocopy", "--archive=memory", fmt.Sprint("--runs=", runs)}, smallFlags...)...)
 		if err != nil {
 			return fmt.Errorf("selftest: A/A comparison: %w", err)
