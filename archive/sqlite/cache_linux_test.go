@@ -1,35 +1,15 @@
 package sqlite
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/internal/testutil/pagecache"
 )
-
-// cached reports whether the page cache holds the first byte of a file. It skips
-// the test where there is no disk, or where the file system cannot tell.
-func cached(t *testing.T, f *os.File) bool {
-	t.Helper()
-	var s unix.Statfs_t
-	if err := unix.Statfs(f.Name(), &s); err != nil {
-		t.Fatal(err)
-	}
-	if s.Type == unix.TMPFS_MAGIC {
-		t.Skip("no disk")
-	}
-	_, err := unix.Preadv2(int(f.Fd()), [][]byte{make([]byte, 1)}, 0, unix.RWF_NOWAIT)
-	if err != nil && !errors.Is(err, unix.EAGAIN) {
-		t.Skipf("read of what is cached: %v", err)
-	}
-	return err == nil
-}
 
 // The system keeps payloads that it could not write as if it had; only the disk
 // tells which. So Open looks there: what it does not read itself has left the cache.
@@ -56,11 +36,11 @@ func requireUncached(t *testing.T, file, name string) {
 	if err := f.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.Read(make([]byte, 1)); err != nil || !cached(t, f) {
+	if _, err := f.Read(make([]byte, 1)); err != nil || !pagecache.Cached(t, file) {
 		t.Fatalf("what was read is not in the cache: %v", err)
 	}
 	const attempts = 20 // the system leaves a page that something else is doing with at the moment
-	for n := 0; cached(t, f); n++ {
+	for n := 0; pagecache.Cached(t, file); n++ {
 		if n == attempts {
 			t.Fatalf("%s stays in the cache, and is not read from the disk", filepath.Base(file))
 		}

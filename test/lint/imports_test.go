@@ -185,6 +185,7 @@ var rules = map[string]rule{
 	"internal/testutil/golden":      {},
 	"internal/testutil/p2ptest":     {may: []string{"internal/identified", "internal/slowlink"}, never: noSQL},
 	"internal/testutil/wiretest":    {may: []string{"internal/testutil/p2ptest"}, never: noSQL},
+	"internal/testutil/pagecache":   {},
 	"internal/testutil/powerloss":   {never: noLibp2p},
 }
 
