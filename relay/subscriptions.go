@@ -16,8 +16,7 @@ import (
 	"github.com/msgpath/msgpath/internal/topiclimit"
 )
 
-// Bounds of the topics that gossipsub remembers for its peers. Without them one peer
-// could announce topics until memory is gone.
+// Bounds of the topics that gossipsub remembers for its peers: see package topiclimit.
 const (
 	maxPeerTopics   = topiclimit.Count // topics of one peer
 	maxTopicLength  = topiclimit.Bytes // bytes of a topic's name

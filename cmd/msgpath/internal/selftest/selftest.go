@@ -95,11 +95,13 @@ var smallFlags = []string{"--cold", "--messages=20", "--warmup=2", "--profile=1k
 // nothing: a mutant's own verdict fails, as it should.
 func (s *selftest) bench(ctx context.Context, program string, args ...string) (verdict.Record, error) {
 	out := filepath.Join(s.tmp, "out")
-	removed := os.RemoveAll(out)
+	if err := os.RemoveAll(out); err != nil { // an earlier result would pass for this one's
+		return verdict.Record{}, err
+	}
 	_, ran := command.Output(ctx, s.tmp, nil, append([]string{program, "bench", "--out=" + out}, args...)...)
 	run, err := verdict.ReadFiles(filepath.Join(out, "bench.json"))
 	if err != nil {
-		return run, fmt.Errorf("the benchmark left no result: %w", errors.Join(removed, ran, err))
+		return run, fmt.Errorf("the benchmark left no result: %w", errors.Join(ran, err))
 	}
 	return run, nil
 }
