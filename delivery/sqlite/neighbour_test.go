@@ -124,6 +124,27 @@ func TestHandlerReadsThroughPool(t *testing.T) {
 	}
 }
 
+// In each run of a handler, a slow query has the other connection. It waits for no lock, so nothing need give way.
+func TestHandlerWaitsForSlowQuery(t *testing.T) {
+	db := open(t, filepath.Join(t.TempDir(), "app.db"))
+	db.SetMaxOpenConns(2)
+	var runs atomic.Int64
+	d := draining(t, db, 1, func(ctx context.Context, _ *sql.Tx, _ delivery.Message) error {
+		runs.Add(1)
+		conn, err := db.Conn(ctx)
+		if err != nil {
+			return err
+		}
+		time.AfterFunc(100*time.Millisecond, func() { _ = conn.Close() })
+		return db.PingContext(ctx)
+	})
+	for tick := time.Tick(time.Millisecond); d.Stats().Completed+d.Stats().Failed == 0; <-tick {
+	}
+	if d.Stats().Completed != 1 || runs.Load() > 3 { // 1 on an idle machine
+		t.Errorf("got stats %+v after %d runs", d.Stats(), runs.Load())
+	}
+}
+
 // A slow handler gets through while the application's writers fill the pool.
 func TestSlowHandlerInFullPool(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))

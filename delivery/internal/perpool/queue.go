@@ -22,7 +22,7 @@ const reuse = 50 * time.Microsecond
 // queue is the goroutines that wait for a connection. The zero value is ready, and safe for concurrent use.
 type queue struct {
 	mu      sync.Mutex
-	stacks  []string  // of the last profile, each with its labels
+	stacks  []string  // of the last profile, each with its labels; none if nobody was waiting for a lock
 	taken   time.Time // of that profile
 	expires time.Time
 }
@@ -38,7 +38,8 @@ const (
 
 // find returns the place of the handler with a label. Unless fresh is set, a recent profile may answer. One that is
 // older than maxAge finds nobody: it may show the handler's transaction waiting for the connection that it now has.
-func (q *queue) find(label string, maxAge time.Duration, fresh bool) place {
+// Neither does one in which no goroutine is in any of lockWaits, unless that is empty.
+func (q *queue) find(label string, lockWaits []string, maxAge time.Duration, fresh bool) place {
 	since := time.Now().Add(-maxAge)
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -46,9 +47,11 @@ func (q *queue) find(label string, maxAge time.Duration, fresh bool) place {
 		q.taken = time.Now()
 		var profile strings.Builder
 		_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder does not fail
-		q.stacks = slices.DeleteFunc(strings.Split(profile.String(), "\n\n"), func(stack string) bool {
-			return !slices.ContainsFunc(acquirers, func(name string) bool { return strings.Contains(stack, name) })
-		})
+		if q.stacks = nil; len(lockWaits) == 0 || mentions(profile.String(), lockWaits) {
+			q.stacks = slices.DeleteFunc(strings.Split(profile.String(), "\n\n"), func(stack string) bool {
+				return !mentions(stack, acquirers)
+			})
+		}
 		q.expires = time.Now().Add(time.Duration(runtime.NumGoroutine()) * reuse)
 	}
 	if q.taken.Before(since) {
@@ -64,4 +67,8 @@ func (q *queue) find(label string, maxAge time.Duration, fresh bool) place {
 		}
 	}
 	return found
+}
+
+func mentions(stacks string, functions []string) bool {
+	return slices.ContainsFunc(functions, func(name string) bool { return strings.Contains(stacks, name) })
 }

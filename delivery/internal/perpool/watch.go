@@ -20,9 +20,9 @@ const (
 	// goroutine that is in the queue. PostgreSQL waits as long by default before it looks for a deadlock.
 	patience = time.Second
 
-	// Somebody may wait for a handler's lock while slow queries have the other connections, and SQLite cannot tell at
-	// all. So after doubt tries in a row, a handler in the queue is treated like any other. If the pool stands still
-	// even so long, the deadlocks are real, and none is doubted for the time of certainty.
+	// Somebody may wait for a handler's lock while slow queries have the other connections, and a transaction that was
+	// rolled back cannot tell. So after doubt tries in a row, a handler in the queue is treated like any other. If the
+	// pool stands still even so long, the deadlocks are real, and none is doubted for the time of certainty.
 	doubt     = 7
 	certainty = time.Minute
 
@@ -42,6 +42,9 @@ type Watch[Tx any] struct {
 	Pool func() Pool
 	// Harmless reports whether nobody waits for a lock of tx. It returns false if it cannot tell.
 	Harmless func(ctx context.Context, tx Tx) bool
+	// LockWaits names the functions in which goroutines wait for a lock, if the database runs in this process. While
+	// nobody is in one, a handler in the queue is only slow. Harmless can be asked only after an interruption.
+	LockWaits []string
 
 	queue   queue
 	slack   atomic.Int64 // nanoseconds that replace brief, since a handler in the queue was not deadlocked
@@ -115,7 +118,7 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 		return err
 	}
 	// A goroutine that the handler has started counts if it has left the queue with it, before the rollback.
-	waited := s.place == own || s.place == started && w.queue.find(handler.Label, 0, true) == absent && ctx.Err() == nil
+	waited := s.place == own || s.place == started && w.queue.find(handler.Label, nil, 0, true) == absent && ctx.Err() == nil
 	if waited && !w.Harmless(ctx, tx) {
 		w.slack.Store(0)
 		if s.lasted >= patience {
@@ -149,7 +152,7 @@ func (w *Watch[Tx]) look(ctx context.Context, pool Pool, first Usage, label stri
 		return s
 	}
 	if s.lasted = lasted + brief; s.lasted >= min(slack, limit) {
-		s.place = w.queue.find(label, s.lasted, s.lasted >= limit)
+		s.place = w.queue.find(label, w.LockWaits, s.lasted, s.lasted >= limit)
 	}
 	return s
 }

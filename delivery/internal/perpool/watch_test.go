@@ -175,7 +175,7 @@ func TestOldProfile(t *testing.T) {
 		synctest.Wait()
 		go func() {
 			_ = sleeps(brief / 2)(a.Context())
-			if a.watch.queue.find("delivery_handler", 0, true) != started {
+			if a.watch.queue.find("delivery_handler", nil, 0, true) != started {
 				a.Error("the transaction is not in the queue")
 			}
 			a.watch.queue.mu.Lock()
@@ -258,6 +258,27 @@ func TestSlowQueries(t *testing.T) {
 			if took, gaveWay := a.handle(a.reads, a.blocked); !gaveWay || took != want {
 				a.Errorf("deadlock %d lasted %v, and the handler gave way: %v", try, took, gaveWay)
 			}
+		}
+	})
+}
+
+// The same in a database whose stacks show who waits for a lock. However slow the queries are, no deadlock lasts longer.
+func TestSlowQueriesBesideLockWaits(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		a.watch.LockWaits = []string{"perpool.app.blocked"}
+		slow := func(d time.Duration) func(context.Context) {
+			return func(ctx context.Context) { _ = a.use(ctx, d) }
+		}
+		if _, gaveWay := a.handle(a.reads, slow(patience/2)); gaveWay {
+			a.Error("the handler gave way to a query")
+		}
+		for try, want := range []bool{true, true, true, false} {
+			if _, gaveWay := a.handle(a.reads, slow(5*patience)); gaveWay != want {
+				a.Errorf("try %d gave way: %v", try, gaveWay)
+			}
+		}
+		if took, gaveWay := a.handle(a.reads, a.blocked); !gaveWay || took != detection {
+			a.Errorf("the deadlock lasted %v, and the handler gave way: %v", took, gaveWay)
 		}
 	})
 }

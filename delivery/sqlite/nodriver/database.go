@@ -44,11 +44,16 @@ var (
 	_ delivery.Completer[*sql.Tx]  = (*Database)(nil)
 )
 
+// lockWaits are the functions in which a writer may wait for the lock: the caller of the busy handler in drivers that
+// are derived from modernc.org/sqlite, and any function of the drivers whose stacks end at C or WebAssembly.
+var lockWaits = []string{"sqlite3InvokeBusyHandler+", "/go-sqlite3."}
+
 // New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
 func New(db *sql.DB) *Database {
 	watch := &perpool.Watch[*sql.Tx]{
-		Pool:     func() perpool.Pool { return perpool.SQL{DB: db} },
-		Harmless: func(context.Context, *sql.Tx) bool { return false }, // it has the lock that every writer needs
+		Pool:      func() perpool.Pool { return perpool.SQL{DB: db} },
+		Harmless:  func(context.Context, *sql.Tx) bool { return false }, // it has the lock that every writer needs
+		LockWaits: lockWaits,
 	}
 	return &Database{db: db, turns: turnsOf(db), watch: watch}
 }
