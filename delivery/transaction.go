@@ -70,7 +70,7 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 		time.AfterFunc(reaction, rollBack)
 	}
 	written, err = await(patient, d, func() ([]Outcome, error) {
-		marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: giveWay})
+		marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: giveWay, Undated: t.warnUndated})
 		if db, ok := d.db.(Completer[Tx]); ok && len(t.jobs) == 1 {
 			return t.complete(marked, db, apply)
 		}
@@ -88,6 +88,13 @@ func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, e
 		return nil, cause
 	}
 	return written, err
+}
+
+func (t *transaction[Tx]) warnUndated(err error) {
+	if n := t.undated.Due(); n > 0 {
+		t.delivery.log().Warn("message is completed, but Keep counts from the start of its handler", "consumer", t.delivery.options.Consumer,
+			"times", n, "id", t.jobs[0].ID, "error", err)
+	}
 }
 
 // complete applies the only job in a transaction of a Completer.

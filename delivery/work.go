@@ -63,6 +63,7 @@ type workers[Tx any] struct {
 	costly             func(topic string) bool // whether prepare calls the application
 	failing, contended lifecycle.Warning       // of failed attempts, and of transactions that keep giving way
 	interrupted        lifecycle.Warning       // of handlers that give way to the application's pool
+	undated            lifecycle.Warning       // of completions whose time could not be noted
 
 	spares     func(Claimed) bool // whether a message lives on when its attempts are used up; Run replaces it for the outbox
 	progressed atomic.Bool        // a message was completed since the last report

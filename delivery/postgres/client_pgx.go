@@ -66,7 +66,9 @@ func (c pgxClient) transact(ctx context.Context, o opening, write func(pgx.Tx) e
 	if err := tx.Commit(ctx); err != nil {
 		return err
 	}
-	o.follow(func(sql string) { _, _ = conn.Exec(ctx, sql) })
+	if o.after != nil {
+		o.after(func(sql string) error { _, err := conn.Exec(ctx, sql); return err })
+	}
 	return nil
 }
 

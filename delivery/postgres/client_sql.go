@@ -102,8 +102,8 @@ func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) 
 	if err = tx.Commit(); errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil {
 		return errEnded
 	}
-	if err == nil {
-		o.follow(func(sql string) { _, _ = conn.ExecContext(ctx, sql) })
+	if err == nil && o.after != nil {
+		o.after(func(sql string) error { _, err := conn.ExecContext(ctx, sql); return err })
 	}
 	return err
 }

@@ -25,7 +25,8 @@
 // refuse them: a rollback fails the attempt, and a commit completes the message, or in a batch repeats its effect.
 //
 // Options.Keep counts from the end of a handler. If that has a transaction of its own and takes 100 ms or more, a
-// statement after the commit notes the time. Should the process die between the two, Keep counts from its start.
+// statement after the commit notes the time. Should that fail, which is logged, or the process die between the two,
+// Keep counts from the handler's start.
 //
 // With Options.Batch of package delivery, handlers share a transaction, each with a savepoint. A handler then
 // resets what it sets with SET LOCAL, such as a role, because the next handler and the completion follow it.

@@ -265,11 +265,16 @@ func TestMigrateBesideHandler(t *testing.T) {
 // drain has h handle some messages of db with default options, and waits until they are completed without a failure.
 func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h delivery.Handler[Tx]) {
 	t.Helper()
+	drainWith(t, delivery.Options{Consumer: "test"}, db, messages, h)
+}
+
+func drainWith[Tx any](t *testing.T, o delivery.Options, db delivery.Database[Tx], messages byte, h delivery.Handler[Tx]) {
+	t.Helper()
 	ctx, stop := context.WithCancel(patient(t))
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
-	d, err := delivery.New(db, delivery.Options{Consumer: "test"})
+	d, err := delivery.New(db, o)
 	check(t, err)
 	check(t, d.Migrate(ctx))
 	d.Handle("orders", h)
@@ -282,6 +287,23 @@ func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h deli
 	}
 	if s := d.Stats(); ctx.Err() != nil || s.Failed != 0 {
 		t.Errorf("got stats %+v, %v", s, ctx.Err())
+	}
+}
+
+func TestUndatedCompletionIsLogged(t *testing.T) { onBoth(t, undated, undated) }
+
+// The statement that follows the commit of a slow handler fails.
+func undated[Tx any](t *testing.T, c client[Tx], url string) {
+	a := c.start(t, url)
+	a.run(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no new dates''; END';
+		CREATE TRIGGER refuse BEFORE UPDATE ON delivery_completions EXECUTE FUNCTION refuse()`)
+	var log strings.Builder
+	drainWith(t, delivery.Options{Consumer: "test", Batch: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))}, a.db, 1,
+		func(ctx context.Context, tx Tx, _ delivery.Message) error {
+			return a.exec(ctx, tx, "SELECT pg_sleep(0.1)")
+		})
+	if !strings.Contains(log.String(), "Keep counts from the start") || !strings.Contains(log.String(), "no new dates") {
+		t.Errorf("got the log %q", &log)
 	}
 }
 

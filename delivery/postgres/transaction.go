@@ -22,18 +22,8 @@ type opening struct {
 	own bool   // READ COMMITTED instead of the application's isolation level
 	sql string // statements without arguments that follow BEGIN, in its round trip if possible
 
-	// after, unless it is nil, returns statements that follow the commit on the same connection, or "". Their error
-	// is not that of the transaction.
-	after func() string
-}
-
-// follow runs the statements of o.after.
-func (o opening) follow(exec func(sql string)) {
-	if o.after != nil {
-		if sql := o.after(); sql != "" {
-			exec(sql)
-		}
-	}
+	// after, unless it is nil, is called after the commit. exec runs statements on the same connection.
+	after func(exec func(sql string) error)
 }
 
 // dateSQL gives a completed message the current time. Within the handler's transaction it could lack the privilege,
@@ -109,11 +99,14 @@ func (d *store[Tx]) TransactMessage(ctx context.Context, token, id int64, write 
 		return fmt.Errorf("postgres: transaction: %w", explain(err))
 	}
 	var began time.Time // of the handler
-	date := func() string {
+	date := func(exec func(sql string) error) {
 		if time.Since(began) < handling.Moment {
-			return ""
+			return
 		}
-		return fmt.Sprintf(dateSQL, d.qualify("delivery_completions"), d.qualify("delivery_queues"), id)
+		err := exec(fmt.Sprintf(dateSQL, d.qualify("delivery_completions"), d.qualify("delivery_queues"), id))
+		if handler, ok := handling.Of(ctx); ok && err != nil {
+			handler.Undated(explain(err)) // an error would have the handler run again
+		}
 	}
 	take := func() opening {
 		var limit int64

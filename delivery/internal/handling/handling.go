@@ -16,6 +16,7 @@ const Moment = 100 * time.Millisecond
 type Transaction struct {
 	Message   int64                   // id of its first message
 	Interrupt context.CancelCauseFunc // ends the context of the handlers, and a moment later the transaction
+	Undated   func(error)             // reports that a completed message has kept the date of the handler's start
 	Label     string                  // of its goroutines, as the goroutine profile prints it; set by Mark
 }
 
