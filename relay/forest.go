@@ -10,6 +10,7 @@ import (
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/relay/internal/peerio"
 	"github.com/msgpath/msgpath/relay/internal/trees"
@@ -160,30 +161,42 @@ func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 	return linked
 }
 
-// inspect reads a peer's control before gossipsub does.
-func (f *forest) inspect(p peer.ID, rpc *pubsub.RPC, joined func(string) *topic) {
-	c := rpc.GetControl()
-	if c == nil || !f.streams.Labelled(p) {
-		return
+// read takes the Router's part out of an RPC's field of control, and returns the rest, or nil. It runs in the reader of
+// the peer's stream, so that most control costs no turn of gossipsub's event loop.
+//
+//msgpath:uncounted decodes and encodes control, no message
+func (f *forest) read(from peer.ID, field []byte, joined func(topic string) bool) []byte {
+	var rpc pubsubpb.RPC
+	if len(field) > pubsub.DefaultMaxControlMessageSize || !f.streams.Labelled(from) || proto.Unmarshal(field, &rpc) != nil {
+		return field // gossipsub ends the stream for what is too large or malformed
 	}
 	f.step(func(now time.Duration) []trees.Control {
-		takeControl(f.router, now, trees.Peer(p), c, func(name string) bool { return joined(name) != nil })
+		takeControl(f.router, now, trees.Peer(from), rpc.Control, joined)
 		return nil
 	})
+	if proto.Size(rpc.Control) == 0 {
+		return nil
+	}
+	field, _ = proto.MarshalOptions{}.MarshalAppend(field[:0], &rpc) // what was decoded can be encoded
+	return field
 }
 
 // takeControl gives a peer's control to the Router. It removes the announcements that the Router takes, for which
-// gossipsub would ask at once, and from every announcer.
+// gossipsub would ask at once and from every announcer, and the duplicates, which gossipsub has sent already.
 func takeControl(r *trees.Router, now time.Duration, from trees.Peer, c *pubsubpb.ControlMessage, joined func(topic string) bool) {
-	c.Ihave = slices.DeleteFunc(c.Ihave, func(have *pubsubpb.ControlIHave) bool { return !joined(have.GetTopicID()) })
-	for _, have := range c.Ihave {
+	c.Ihave = slices.DeleteFunc(c.Ihave, func(have *pubsubpb.ControlIHave) bool {
+		if !joined(have.GetTopicID()) {
+			return true
+		}
 		have.MessageIDs = slices.DeleteFunc(have.MessageIDs, func(id string) bool { return r.Announced(now, from, id) })
-	}
+		return len(have.MessageIDs) == 0
+	})
 	for _, duplicates := range c.Idontwant {
 		for _, id := range duplicates.GetMessageIDs() {
 			r.Closed(from, id)
 		}
 	}
+	c.Idontwant = nil
 	for _, want := range c.Iwant {
 		for _, id := range want.GetMessageIDs() {
 			r.Asked(from, id)

@@ -171,8 +171,8 @@ func TestTreesAnnounceAlong(t *testing.T) {
 	})
 }
 
-// FuzzTreesControl: of any control, the forest takes only announcements away from gossipsub, and it asks for each
-// that it has taken of a joined topic.
+// FuzzTreesControl: of any control, the forest takes only announcements and duplicates away from gossipsub, and it
+// asks for each message that it has taken of a joined topic.
 func FuzzTreesControl(f *testing.F) {
 	ids := []string{"", "a", "a", strings.Repeat("long", 20)}
 	seed, err := proto.Marshal(&pubsubpb.ControlMessage{
@@ -207,7 +207,7 @@ func FuzzTreesControl(f *testing.F) {
 		if want := announced(sent); !maps.Equal(handled, want) {
 			t.Errorf("asked for or left to gossipsub: %v, want %v", handled, want)
 		}
-		if left.Ihave, sent.Ihave = nil, nil; !proto.Equal(left, sent) {
+		if left.Ihave, sent.Ihave, sent.Idontwant = nil, nil, nil; !proto.Equal(left, sent) {
 			t.Errorf("gossipsub gets %v of %v", left, sent)
 		}
 	})

@@ -207,9 +207,6 @@ func (r *Relay) inspect(p peer.ID, rpc *pubsub.RPC) error {
 			return err
 		}
 	}
-	if r.forest != nil {
-		r.forest.inspect(p, rpc, r.joined)
-	}
 	r.backoffs.note(p, rpc)
 	r.backoffs.remind(p, rpc)
 	return nil

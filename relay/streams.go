@@ -57,6 +57,10 @@ func (r *Relay) reader(from peer.ID, account *account) (reader peerio.Reader) {
 		skip := func(o *original) bool { return r.skipCopy(from, o) }
 		reader.Replace = func(field []byte) []byte { return r.standIns.replace(field, skip) }
 	}
+	if r.forest != nil {
+		joined := func(name string) bool { return r.joined(name) != nil }
+		reader.Control = func(field []byte) []byte { return r.forest.read(from, field, joined) }
+	}
 	return reader
 }
 

@@ -11,6 +11,7 @@ import (
 // Numbers of protobuf fields.
 const (
 	PublishField = 2 // of an RPC: a message
+	controlField = 3 // of an RPC
 	DataField    = 2 // of a message
 	LabelField   = 3 // of a message: its seqno
 	TopicField   = 4 // of a message

@@ -27,6 +27,9 @@ type Reader struct {
 	// or nil for none. It may write to the field, and keeps none of it. Without Replace, fields
 	// pass through without a copy.
 	Replace func(field []byte) []byte
+
+	// Control is Replace for the fields that hold control.
+	Control func(field []byte) []byte
 }
 
 type frames struct {
@@ -92,29 +95,32 @@ func (f *frames) next() error {
 	if err != nil {
 		return withinRPC(err)
 	}
-	size, message, err := fieldSize(header, f.rest)
+	size, number, err := fieldSize(header, f.rest)
 	if err != nil {
 		return err
 	}
-	if err := f.reader.Admit(f.ctx, size, message); err != nil {
+	if err := f.reader.Admit(f.ctx, size, number == PublishField); err != nil {
 		return err
 	}
 	f.rest -= size
-	if message && f.reader.Replace != nil {
-		return f.hold(size)
+	switch {
+	case number == PublishField && f.reader.Replace != nil:
+		return f.hold(size, f.reader.Replace)
+	case number == controlField && f.reader.Control != nil:
+		return f.hold(size, f.reader.Control)
 	}
 	f.prefix, f.body = binary.AppendUvarint(f.space[:0], uint64(size)), size
 	return nil
 }
 
 // hold reads a whole field, and begins its replacement.
-func (f *frames) hold(size int) error {
+func (f *frames) hold(size int, replace func([]byte) []byte) error {
 	field := pool.Get(size)
 	if _, err := io.ReadFull(f.from, field); err != nil {
 		pool.Put(field)
 		return withinRPC(err)
 	}
-	if f.held = f.reader.Replace(field); f.held == nil {
+	if f.held = replace(field); f.held == nil {
 		pool.Put(field)
 		return nil
 	}
@@ -123,29 +129,29 @@ func (f *frames) hold(size int) error {
 }
 
 // fieldSize returns the size of the field that begins with header and has at most room bytes,
-// and whether it is a message.
+// and its number if it is length-delimited.
 //
 //msgpath:uncounted reads the header of an RPC's field, and nothing of a message
-func fieldSize(header []byte, room int) (size int, message bool, err error) {
+func fieldSize(header []byte, room int) (size int, number protowire.Number, err error) {
 	if room == 0 {
-		return 0, false, nil
+		return 0, 0, nil
 	}
 	number, kind, tag := protowire.ConsumeTag(header)
 	if tag < 0 {
-		return 0, false, errMalformedRPC
+		return 0, 0, errMalformedRPC
 	}
 	if kind != protowire.BytesType { // unknown to gossipsub
 		value := protowire.ConsumeFieldValue(number, kind, header[tag:])
 		if value < 0 {
-			return 0, false, errMalformedRPC
+			return 0, 0, errMalformedRPC
 		}
-		return tag + value, false, nil
+		return tag + value, 0, nil
 	}
 	length, n := protowire.ConsumeVarint(header[tag:])
 	if n < 0 || length > uint64(room-tag-n) {
-		return 0, false, errMalformedRPC
+		return 0, 0, errMalformedRPC
 	}
-	return tag + n + int(length), number == PublishField, nil
+	return tag + n + int(length), number, nil
 }
 
 // withinRPC returns the error of a read that an RPC still needed.

@@ -40,10 +40,7 @@ type want struct {
 func (r *Router) Withhold(now time.Duration, id string, to Peer) bool {
 	m, l := r.messages[id], r.links[to]
 	// This node's own messages exist nowhere else, and only links that carry them can slow Publish.
-	if m == nil || m.From == "" || l == nil || len(l.pending) >= maxPending {
-		return false
-	}
-	if _, closed := l.closed[m.route]; !closed {
+	if m == nil || m.From == "" || l == nil || len(l.pending) >= maxPending || !l.closed.has(m.route) {
 		return false
 	}
 	if len(l.pending) == 0 {

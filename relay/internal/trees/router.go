@@ -62,6 +62,7 @@ type Router struct {
 	arrivals []*message // oldest first
 	routes   map[routeKey]*route
 	byUse    list.List // of *route, the longest unused first
+	spare    []int     // numbers of forgotten routes
 	swept    time.Duration
 	links    map[Peer]*link
 
@@ -91,19 +92,30 @@ type routeKey struct {
 // A route is this node's place in one tree.
 type route struct {
 	key    routeKey
+	number int  // below maxRoutes; another route gets it when this one is forgotten
 	parent Peer // its link is open, and is never closed
 	used   time.Duration
 	place  *list.Element // in byUse; nil: the route is forgotten, and only messages still refer to it
 }
 
+// known reports whether there is such a route in the table.
+func (of *route) known() bool { return of != nil && of.place != nil }
+
+// A routeSet has a bit for each number of a route. It is read for every copy, where a map would miss the cache.
+type routeSet [maxRoutes / 64]uint64
+
+func (s *routeSet) has(of *route) bool { return of.known() && s[of.number/64]&(1<<(of.number%64)) != 0 }
+func (s *routeSet) add(of *route)      { s[of.number/64] |= 1 << (of.number % 64) }
+func (s *routeSet) remove(of *route)   { s[of.number/64] &^= 1 << (of.number % 64) }
+
 // A link is the state of both directions to a peer.
 type link struct {
-	peer   Peer
-	closed map[*route]struct{}      // by the peer: this node only announces
-	told   map[*route]time.Duration // when this node last closed the other direction
-
+	peer    Peer
 	pending []*message    // to be announced
 	since   time.Duration // of the oldest of them
+
+	told   map[*route]time.Duration // when this node last closed the peer's direction
+	closed routeSet                 // by the peer: this node only announces
 }
 
 // New returns a Router whose links are all open.
@@ -117,7 +129,7 @@ func New() *Router {
 func (r *Router) linkTo(p Peer) *link {
 	l := r.links[p]
 	if l == nil {
-		l = &link{peer: p, closed: make(map[*route]struct{}), told: make(map[*route]time.Duration)}
+		l = &link{peer: p, told: make(map[*route]time.Duration)}
 		r.links[p] = l
 	}
 	return l
@@ -149,8 +161,10 @@ func (r *Router) Accepted(now time.Duration, id string) (label Label, out []Cont
 	}
 	m.route = r.use(now, routeKey{m.Topic, m.Label})
 	// A link that was just closed may still win a race. As the parent it would have the open links closed too.
-	if told, closed := r.toldAt(m.From, m.route); !closed || m.asked || now-told > closeTime {
-		m.route.parent = m.From
+	if m.route.parent != m.From {
+		if told, closed := r.toldAt(m.From, m.route); !closed || m.asked || now-told > closeTime {
+			m.route.parent = m.From
+		}
 	}
 	for _, p := range m.early {
 		out = append(out, r.close(now, m, p)...)
@@ -167,7 +181,10 @@ func (r *Router) use(now time.Duration, key routeKey) *route {
 		if len(r.routes) >= maxRoutes {
 			r.forget(r.longestUnused())
 		}
-		of = &route{key: key}
+		of = &route{key: key, number: len(r.routes)}
+		if last := len(r.spare) - 1; last >= 0 {
+			of.number, r.spare = r.spare[last], r.spare[:last]
+		}
 		r.routes[key], of.place = of, r.byUse.PushBack(of)
 	}
 	of.used = now
@@ -180,9 +197,9 @@ func (r *Router) longestUnused() *route { return r.byUse.Front().Value.(*route) 
 func (r *Router) forget(of *route) {
 	delete(r.routes, of.key)
 	r.byUse.Remove(of.place)
-	of.place = nil
+	of.place, r.spare = nil, append(r.spare, of.number)
 	for _, l := range r.links {
-		delete(l.closed, of)
+		l.closed.remove(of)
 		delete(l.told, of)
 	}
 }
@@ -210,7 +227,7 @@ func (r *Router) Duplicate(now time.Duration, c Copy) []Control {
 
 // close closes the link on which a duplicate of a valid message has come, unless it is the parent's.
 func (r *Router) close(now time.Duration, m *message, from Peer) []Control {
-	if from == m.route.parent || m.route.place == nil {
+	if from == m.route.parent || !m.route.known() {
 		return nil
 	}
 	r.linkTo(from).told[m.route] = now
@@ -219,15 +236,15 @@ func (r *Router) close(now time.Duration, m *message, from Peer) []Control {
 
 // Closed notes a peer's Close.
 func (r *Router) Closed(by Peer, id string) {
-	if m := r.messages[id]; m != nil && m.route != nil && m.route.place != nil {
-		r.linkTo(by).closed[m.route] = struct{}{}
+	if m := r.messages[id]; m != nil && m.route.known() {
+		r.linkTo(by).closed.add(m.route)
 	}
 }
 
 // Asked notes a peer's Want. The caller answers it.
 func (r *Router) Asked(by Peer, id string) {
-	if m, l := r.messages[id], r.links[by]; m != nil && l != nil {
-		delete(l.closed, m.route)
+	if m, l := r.messages[id], r.links[by]; m != nil && m.route.known() && l != nil {
+		l.closed.remove(m.route)
 	}
 }
 
@@ -249,6 +266,6 @@ func (r *Router) expire(now time.Duration) {
 	}
 	maps.DeleteFunc(r.links, func(_ Peer, l *link) bool {
 		maps.DeleteFunc(l.told, func(_ *route, at time.Duration) bool { return now-at > sweepTime })
-		return len(l.closed)+len(l.told)+len(l.pending) == 0
+		return l.closed == routeSet{} && len(l.told)+len(l.pending) == 0
 	})
 }

@@ -3,6 +3,7 @@ package trees
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -342,6 +343,9 @@ func TestBounds(t *testing.T) {
 		if accept(0, id, Label(1+i%(2*maxRoutes))) != 0 {
 			labelled++
 		}
+		if l := r.links["B"]; l != nil && l.closed.has(r.messages[id].route) {
+			t.Fatalf("the new route of message %d has the mark of a forgotten one", i)
+		}
 		if r.Closed("B", id); r.Withhold(0, id, "B") {
 			withheld++
 		}
@@ -349,7 +353,7 @@ func TestBounds(t *testing.T) {
 			taken++
 		}
 	}
-	if len(r.messages) != maxMessages || len(r.routes) != maxRoutes || len(r.links["B"].closed) != maxRoutes ||
+	if len(r.messages) != maxMessages || len(r.routes) != maxRoutes || slices.Min(r.links["B"].closed[:]) != math.MaxUint64 ||
 		labelled != maxMessages+10 || withheld != maxPending || taken != maxWanted {
 		t.Errorf("%d messages, %d routes; %d labelled, %d withheld, %d wanted", len(r.messages), len(r.routes), labelled, withheld, taken)
 	}
