@@ -26,10 +26,17 @@ type Options struct {
 	Folder string // where the server's own folder is made; "": the directory for temporary files
 	CPUs   int    // processors that the server may use, on Linux; 0: all
 	Port   int    // of 127.0.0.1, on which the server listens beside its socket; 0: none
+
+	// Template is a folder that the first server creates, and that later ones copy in a fraction of the time that
+	// initdb takes. They share its password. "": none.
+	Template string
 }
 
 // role owns the databases.
 const role = "msgpath"
+
+// passwordFile in a server's folder has the password of role.
+const passwordFile = "password"
 
 // startTimeout bounds the wait for a server to answer or to end.
 const startTimeout = time.Minute
@@ -71,21 +78,34 @@ func (o Options) prepare(ctx context.Context) (*Server, error) {
 	if s.dir, err = os.MkdirTemp(o.Folder, "msgpath-postgres-"); err != nil {
 		return s, err
 	}
-	secret := filepath.Join(s.dir, "password")
-	if err := s.WriteFile(secret, s.password); err != nil {
-		return s, err
-	}
 	if s.owner != nil {
 		if err := os.Chown(s.dir, int(s.owner.uid), int(s.owner.gid)); err != nil {
 			return s, err
 		}
 	}
+	if o.Template == "" {
+		return s, s.initialise(ctx)
+	}
+	if found, err := s.fromTemplate(); found || err != nil {
+		return s, err
+	}
+	if err := s.initialise(ctx); err != nil {
+		return s, err
+	}
+	return s, s.keepTemplate()
+}
+
+func (s *Server) initialise(ctx context.Context) error {
+	secret := filepath.Join(s.dir, passwordFile)
+	if err := s.WriteFile(secret, s.password); err != nil {
+		return err
+	}
 	initdb := s.command(ctx, "initdb", "--pgdata="+s.Data(), "--username="+role, "--pwfile="+secret,
 		"--auth=scram-sha-256", "--encoding=UTF8", "--locale=C", "--no-sync")
 	if out, err := initdb.CombinedOutput(); err != nil {
-		return s, fmt.Errorf("initdb: %w\n%s", err, out)
+		return fmt.Errorf("initdb: %w\n%s", err, out)
 	}
-	return s, nil
+	return nil
 }
 
 // Dir returns the server's folder, which has its socket and its data.

@@ -2,6 +2,7 @@ package pgserver_test
 
 import (
 	"context"
+	"path/filepath"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -35,6 +36,27 @@ func TestDatabasesAreApart(t *testing.T) {
 	a, b := postgrestest.Database(t), postgrestest.Database(t)
 	keep(t, a)
 	keep(t, b)
+}
+
+// A server from a template has nothing of what the first has stored since.
+func TestTemplate(t *testing.T) {
+	postgrestest.Require(t)
+	o := postgrestest.Options{Template: filepath.Join(t.TempDir(), "template")}
+	var systems [2]int64
+	for i := range systems {
+		s, err := o.Launch(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		keep(t, s.URL())
+		if err := connect(t, s.URL()).QueryRow(t.Context(), "SELECT system_identifier FROM pg_control_system()").Scan(&systems[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if systems[0] != systems[1] {
+		t.Error("initdb has run twice")
+	}
 }
 
 // What was committed is there after each way of ending.

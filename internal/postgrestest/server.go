@@ -3,6 +3,7 @@ package postgrestest
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -13,11 +14,16 @@ import (
 // A Server is a server of one test, which may make it fail.
 type Server struct{ *pgserver.Server }
 
+// launch starts a server, from the template that .ci/test names for all tests of a run.
+func launch() (*pgserver.Server, error) {
+	return Options{Template: os.Getenv("MSGPATH_POSTGRES_TEMPLATE")}.Launch(context.Background())
+}
+
 // Start returns a server of the test's own, which ends with it.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	Require(t)
-	s, err := Options{}.Launch(context.Background())
+	s, err := launch()
 	if err != nil {
 		t.Fatal(err)
 	}

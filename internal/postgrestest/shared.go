@@ -28,7 +28,7 @@ func Database(t testing.TB) string {
 	Require(t)
 	shared.Lock()
 	if shared.server == nil && shared.err == nil {
-		shared.server, shared.err = Options{}.Launch(context.Background())
+		shared.server, shared.err = launch()
 	}
 	server, err := shared.server, shared.err
 	shared.Unlock()
