@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 	"weak"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -64,6 +65,7 @@ func TestValidatorBeforeJoining(t *testing.T) {
 	n := start(t, Options{PeerRate: PeerRateOff}) // else the peers are banned
 	stop := make(chan struct{})
 	var sending sync.WaitGroup
+	var sent atomic.Uint64
 	for sender := range 4 {
 		w := dial(t, n)
 		sending.Go(func() {
@@ -72,6 +74,11 @@ func TestValidatorBeforeJoining(t *testing.T) {
 				case <-stop:
 					return
 				default:
+					if sent.Load() > n.Foreign()+uint64(n.seen[Received].load())+100 { // more would only wait in the streams
+						time.Sleep(100 * time.Microsecond)
+						continue
+					}
+					sent.Add(1)
 					w.send(topicB, encode(t, sample(i*4+sender, 8)))
 				}
 			}

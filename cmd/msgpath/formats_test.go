@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -36,7 +37,10 @@ func TestEveryOutputGivesTheSameVerdict(t *testing.T) {
 			t.Errorf("%s: msgpath %s: exit code %d, want %d:\n%s", about, strings.Join(args, " "), code, want, &out)
 		}
 	}
-	random := rand.New(rand.NewPCG(1, 2))
+	random, places := rand.New(rand.NewPCG(1, 2)), 3
+	if testutil.SlowEnabled() {
+		places = 12
+	}
 	for _, messages := range []int{20, 300, 1000, 9900, 100_000} {
 		clean := withMessages(measured, messages)
 		before := writeOutputs(t, clean)
@@ -46,7 +50,7 @@ func TestEveryOutputGivesTheSameVerdict(t *testing.T) {
 			expect(verdict.ExitOK, "clean", "diff", file, file)
 			expect(verdict.ExitOK, "clean", "diff", lock, file)
 		}
-		for range 12 {
+		for range places {
 			planted, place := plantEvent(clean, random)
 			for i, file := range writeOutputs(t, planted) {
 				about := fmt.Sprintf("one of %d messages at %+v", messages, place)
