@@ -159,7 +159,7 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/msgpath/internal/benchdiff"}},
 	"cmd/msgpath/internal/check":           {may: []string{"verdict", "verdict/diff", "internal/command", "internal/escape", "internal/evidence", "internal/textfile", "cmd/msgpath/internal/commits", "cmd/msgpath/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
 	"cmd/msgpath/internal/commits":         {may: []string{"internal/command"}},
-	"cmd/msgpath/internal/dist":            {},
+	"cmd/msgpath/internal/dist":            {may: []string{"internal/command"}},
 	"cmd/msgpath/internal/provezero":       {may: []string{"counters", "internal/sitelist", "internal/command"}, never: noSQL},
 	"cmd/msgpath/internal/queues":          {may: []string{"delivery/...", "message", "node", "verdict", "internal/redact", "internal/escape"}},
 	"cmd/msgpath/internal/selftest":        {may: []string{"", "bench", "counters", "message", "message/pb", "relay", "verdict/...", "internal/command"}},

@@ -5,17 +5,19 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"debug/buildinfo"
 	"flag"
 	"fmt"
 	"log"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/command"
 )
 
 var platforms = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64", "windows/amd64", "windows/arm64"}
@@ -78,17 +80,15 @@ func build(goos, goarch string) (release, error) {
 		return r, err
 	}
 	defer os.RemoveAll(bin)
-	for _, command := range commands {
-		program := filepath.Join(bin, command.name)
+	for _, c := range commands {
+		program := filepath.Join(bin, c.name)
 		if goos == "windows" {
 			program += ".exe"
 		}
 		// prove-zero also compiles with -trimpath and without cgo, so both share the build cache.
-		cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-w", "-tags="+command.tags, "-o", program, "./cmd/"+command.name)
-		cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
-		cmd.Stderr = os.Stderr
-		if err := cmd.Run(); err != nil {
-			return r, fmt.Errorf("build %s: %w", command.name, err)
+		if _, err := command.Output(context.Background(), "", []string{"GOOS=" + goos, "GOARCH=" + goarch, "CGO_ENABLED=0"},
+			"go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-w", "-tags="+c.tags, "-o", program, "./cmd/"+c.name); err != nil {
+			return r, err
 		}
 		if err := r.add(program, 0o755); err != nil {
 			return r, err
