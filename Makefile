@@ -59,8 +59,8 @@ test-json:
 # The goals of make check, to which also=GOAL adds one. .ci/check decides which of them run at the same time.
 checks := test static vet prove-zero counts crash drivers test-nats fuzz selftest
 
-# With LONG= the storage fault proofs take only the samples that make test takes, and slow tests
-# run only without the race detector.
+# With LONG= the storage fault proofs take only the samples that make test takes, slow tests
+# run only without the race detector, and each fuzz test gets 2 s instead of 5.
 LONG := 1
 
 # With MSGPATH_COMPAT_TESTS, make test does all that make compat does.
@@ -116,7 +116,7 @@ test-nats: need-go ## test examples/nats against a real nats-server, with kills
 
 .PHONY: fuzz
 fuzz: need-go ## run each fuzz test for a few seconds
-	@.ci/fuzz
+	@.ci/fuzz $(if $(LONG),5,2)
 
 .PHONY: test-install
 test-install: need-go ## test go install, go get, the release archives and the example GitHub workflow

@@ -14,9 +14,13 @@ import (
 // A Server is a server of one test, which may make it fail.
 type Server struct{ *pgserver.Server }
 
-// launch starts a server, from the template that .ci/test names for all tests of a run.
+// launch starts a server. .ci/test names a folder in which the servers of one run are, with their template.
 func launch() (*pgserver.Server, error) {
-	return Options{Template: os.Getenv("MSGPATH_POSTGRES_TEMPLATE")}.Launch(context.Background())
+	o := Options{Folder: os.Getenv("MSGPATH_POSTGRES_FOLDER")}
+	if o.Folder != "" {
+		o.Template = filepath.Join(o.Folder, "template")
+	}
+	return o.Launch(context.Background())
 }
 
 // Start returns a server of the test's own, which ends with it.
