@@ -84,7 +84,7 @@ func TestValidatorBeforeJoining(t *testing.T) {
 			}
 		})
 	}
-	for i := range 20 {
+	for i := range 100 {
 		before := n.seen[Received].load()
 		if err := n.Join(topicB, refuse(errRefused, &calls)); err != nil {
 			t.Fatal(err)
@@ -99,7 +99,7 @@ func TestValidatorBeforeJoining(t *testing.T) {
 	sending.Wait()
 	n.settle()
 	s := n.on(topicB)
-	if s.Delivered != 0 || n.passed.load() != 0 || s.Causes[RejectValidator] == 0 || s.Causes[RejectValidator] > uint64(calls.Load()) {
+	if s.Delivered != 0 || n.seen[Validated].load() != 0 || n.passed.load() != 0 || s.Causes[RejectValidator] == 0 || s.Causes[RejectValidator] > uint64(calls.Load()) {
 		t.Errorf("want all of those validated rejected, %d calls: %+v", calls.Load(), s)
 	}
 }
