@@ -163,18 +163,26 @@ func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 
 // read takes the Router's part out of an RPC's field of control, and returns the rest, or nil. It runs in the reader of
 // the peer's stream, so that most control costs no turn of gossipsub's event loop.
+func (f *forest) read(from peer.ID, field []byte, joined func(topic string) bool) []byte {
+	return editControl(field, func(c *pubsubpb.ControlMessage) {
+		f.step(func(now time.Duration) []trees.Control {
+			if f.streams.Labelled(from) { // under the lock, or a peer that has just been removed could close a link
+				takeControl(f.router, now, trees.Peer(from), c, joined)
+			}
+			return nil
+		})
+	})
+}
+
+// editControl returns an RPC's field of control as edit has left it, in the same memory, or nil if it is empty.
 //
 //msgpath:uncounted decodes and encodes control, no message
-func (f *forest) read(from peer.ID, field []byte, joined func(topic string) bool) []byte {
+func editControl(field []byte, edit func(*pubsubpb.ControlMessage)) []byte {
 	var rpc pubsubpb.RPC
-	if len(field) > pubsub.DefaultMaxControlMessageSize || !f.streams.Labelled(from) || proto.Unmarshal(field, &rpc) != nil {
+	if len(field) > pubsub.DefaultMaxControlMessageSize || proto.Unmarshal(field, &rpc) != nil {
 		return field // gossipsub ends the stream for what is too large or malformed
 	}
-	f.step(func(now time.Duration) []trees.Control {
-		takeControl(f.router, now, trees.Peer(from), rpc.Control, joined)
-		return nil
-	})
-	if proto.Size(rpc.Control) == 0 {
+	if edit(rpc.Control); proto.Size(rpc.Control) == 0 {
 		return nil
 	}
 	field, _ = proto.MarshalOptions{}.MarshalAppend(field[:0], &rpc) // what was decoded can be encoded

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/counters"
@@ -185,6 +186,8 @@ func FuzzTreesControl(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(seed)
+	f.Add(seed[:len(seed)-1])
+	f.Add([]byte{})
 	announced := func(c *pubsubpb.ControlMessage) map[string]bool {
 		ids := make(map[string]bool)
 		for _, have := range c.GetIhave() {
@@ -196,12 +199,21 @@ func FuzzTreesControl(f *testing.F) {
 		return ids
 	}
 	f.Fuzz(func(t *testing.T, wire []byte) {
-		sent := new(pubsubpb.ControlMessage)
-		if proto.Unmarshal(wire, sent) != nil {
+		field, router := protowire.AppendBytes(protowire.AppendTag(nil, 3, protowire.BytesType), wire), trees.New()
+		rest := editControl(slices.Clone(field), func(c *pubsubpb.ControlMessage) {
+			takeControl(router, 0, "peer", c, func(topic string) bool { return topic == topicA })
+		})
+		sent, yielded := new(pubsubpb.ControlMessage), &pubsubpb.RPC{Control: new(pubsubpb.ControlMessage)}
+		if proto.Unmarshal(wire, sent) != nil || len(field) > pubsub.DefaultMaxControlMessageSize {
+			if !slices.Equal(rest, field) {
+				t.Errorf("gossipsub gets %x of the malformed %x", rest, field)
+			}
 			return
 		}
-		router, left := trees.New(), proto.CloneOf(sent)
-		takeControl(router, 0, "peer", left, func(topic string) bool { return topic == topicA })
+		if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(rest, yielded); err != nil {
+			t.Fatal(err)
+		}
+		left := yielded.Control
 		handled := announced(left)
 		maps.Copy(handled, requested(router.Tick(trees.MaxRepair)))
 		if want := announced(sent); !maps.Equal(handled, want) {

@@ -59,7 +59,12 @@ func (r *Relay) reader(from peer.ID, account *account) (reader peerio.Reader) {
 	}
 	if r.forest != nil {
 		joined := func(name string) bool { return r.joined(name) != nil }
-		reader.Control = func(field []byte) []byte { return r.forest.read(from, field, joined) }
+		reader.Control = func(field []byte) []byte {
+			if account != nil && account.banned() {
+				return nil
+			}
+			return r.forest.read(from, field, joined)
+		}
 	}
 	return reader
 }
