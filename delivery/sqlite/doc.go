@@ -9,8 +9,8 @@
 //
 // A handler may read through the pool. If that is bounded, and the application's writers fill it while they wait
 // for the handler, the handler's context ends, its transaction is rolled back, and it runs again at no cost in attempts.
-// If slow queries fill it instead, the handler waits for a second, and twice as long in each further try. Goroutine
-// profiles tell the two apart, as long as the driver is modernc.org/sqlite or derived from it.
+// While no goroutine of the process waits for a write lock, the pool is taken to be full of slow queries. The handler
+// then waits for a second, and twice as long in each further try.
 //
 // A handler writes with its transaction alone: another connection would wait for the end of that
 // transaction in vain, and so would Delivery.Accept. Commit hooks that the application has registered

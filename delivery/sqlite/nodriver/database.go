@@ -45,8 +45,8 @@ var (
 )
 
 // lockWaits are the functions in which a writer may wait for the lock: the caller of the busy handler in drivers that
-// are derived from modernc.org/sqlite, and any function of the drivers whose stacks end at C or WebAssembly.
-var lockWaits = []string{"sqlite3InvokeBusyHandler+", "/go-sqlite3."}
+// are derived from modernc.org/sqlite, any function of the drivers whose stacks end at C or WebAssembly, and Accept.
+var lockWaits = []string{"sqlite3InvokeBusyHandler+", "/go-sqlite3.", "/nodriver.(*Database).Accept+"}
 
 // New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
 func New(db *sql.DB) *Database {
