@@ -110,7 +110,7 @@ var attacks = map[string]func(*testing.T, *node){
 // TestHonestPeers: a publisher and a subscriber know only one node. While others attack that
 // node, the subscriber gets at least 99 % of the messages.
 func TestHonestPeers(t *testing.T) {
-	heavy(t)
+	testutil.Slow(t)
 	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) { requireHonestDeliveries(t, attack) })

@@ -42,6 +42,9 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Setup: func(env *testscript.Env) error { // scripts that build need not compile the standard library
 			env.Setenv("GOCACHE", strings.TrimSpace(string(cache)))
+			if gogc := os.Getenv("GOGC"); gogc != "" { // a fifth of a command's start is a garbage collection
+				env.Setenv("GOGC", gogc)
+			}
 			return nil
 		},
 		Dir:                 dir,

@@ -223,7 +223,12 @@ func (s *Server) Create(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("pgserver: create database: %w", err)
 	}
 	name := "test_" + rand.Text()
-	_, err = conn.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize())
+	create := "CREATE DATABASE " + pgx.Identifier{name}.Sanitize()
+	var major int
+	if _, err := fmt.Sscanf(conn.PgConn().ParameterStatus("server_version"), "%d", &major); err == nil && major >= 15 {
+		create += " STRATEGY FILE_COPY" // as before that version: cheaper than writing every page to the log
+	}
+	_, err = conn.Exec(ctx, create)
 	if err = errors.Join(err, conn.Close(ctx)); err != nil {
 		return "", fmt.Errorf("pgserver: create database: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -39,6 +40,7 @@ func begun(t *testing.T) *selftest {
 // Every judge notices each harm to an outcome, one more event of each kind, and minds no
 // harmless change. All of the work and the compiled mutants take minutes: make selftest.
 func TestJudgesNotice(t *testing.T) {
+	testutil.Slow(t)
 	s := begun(t)
 	kinds := group{name: "work"}
 	for i, work := range s.work()[:len(extraWork)*len(extraWork)] {
