@@ -8,7 +8,7 @@
 // stand in no file.
 //
 // [Read] takes a result of msgpath, a lock file, a trace, the CSV of the published baseline,
-// a table of call sites, and the output of anybody's go test -bench.
+// a table of call sites, the results of bench inbox and bench sustained, and the output of anybody's go test -bench.
 //
 // The package knows no relay. It measures nothing and starts no goroutine.
 package verdict

@@ -11,7 +11,7 @@ type checkCommand struct {
 	Packages []string `arg:"" optional:"" name:"package" help:"Packages whose benchmarks to run. Default: ./..."`
 	Base     string   `placeholder:"REV" help:"Commit, branch or tag to compare with. Default: the merge base with the default branch, or without git msgpath.lock."`
 	Bench    string   `placeholder:"PATTERN" help:"Run only the benchmarks that match, as with go test -bench."`
-	Update   bool     `help:"Write the measured counts into msgpath.lock and keep its others. This accepts an intended rise."`
+	Update   bool     `help:"Write the measured counts into msgpath.lock and keep those of other benchmarks. This accepts an intended rise."`
 	Times    bool     `help:"Also compare CPU time, on untraced builds and interleaved. It does not change the exit code."`
 	Format   string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for GitHub Actions annotations."`
 }

@@ -125,7 +125,7 @@ func (r *reader) save(text string) bool {
 	}
 	if name[1] == "go.mod" {
 		r.newDir()
-		if !strings.Contains(text, "msgpath/counters") { // which needs nothing else
+		if r.Setenv("GOFLAGS", ""); strings.Contains(text, "libp2p") { // the others need no download
 			text = withVersions(r.T, r.root, r.dir, text)
 			r.Setenv("GOFLAGS", "-mod=mod") // in place of go mod tidy, which TestTutorialDownloads runs
 		}
