@@ -368,17 +368,19 @@ func WriteCounts(w io.Writer, r Record, markdown bool) error {
 	return err
 }
 
-// Noise says in a sentence how other work on the machine disturbed the measurement, "" for
-// not visibly.
+// Noise says in a sentence how the measurement was disturbed, "" for not visibly. Only the load shows
+// that there was other work: a virtual machine is also slowed by neighbours that it cannot see.
 func Noise(r Record) string {
 	x := r.Index()
 	var signs []string
 	load, _ := strconv.ParseFloat(r.Environment["load"], 64)
 	cores, _ := strconv.ParseFloat(r.Environment["cores"], 64)
+	finding := "The timings were noisy: "
 	if cores > 0 && load > cores {
+		finding = "The machine was busy: "
 		signs = append(signs, fmt.Sprintf("before the first run it had a load of %.1f on %v cores", load, cores))
 	}
-	widest, widestRange, scattered := 1.5, "", 0 // runs on an idle machine stay within a quarter
+	widest, widestRange, scattered := 1.5, "", 0 // runs on a quiet machine stay within a quarter
 	for _, s := range r.Series() {
 		for _, metric := range Primary {
 			values := x.Values(s, metric, Where{})
@@ -409,5 +411,5 @@ func Noise(r Record) string {
 	if len(signs) == 0 {
 		return ""
 	}
-	return "The machine was busy: " + strings.Join(signs, "; ") + "."
+	return finding + strings.Join(signs, "; ") + "."
 }

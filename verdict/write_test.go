@@ -172,12 +172,12 @@ func TestNoise(t *testing.T) {
 	busy := small()
 	busy.Environment["load"] = "3.5"
 	for want, r := range map[string]Record{
-		"runs of macro zerocopy took from": scattered,
-		"raw was slower than zerocopy":     raw,
-		"a load of 3.5 on 2 cores":         busy,
+		"The timings were noisy: runs of macro zerocopy took from":                   scattered,
+		"The timings were noisy: in macro, raw was slower than zerocopy":             raw,
+		"The machine was busy: before the first run it had a load of 3.5 on 2 cores": busy,
 	} {
 		got := Noise(r)
-		if !strings.HasPrefix(got, "The machine was busy: ") || !strings.Contains(got, want) || strings.Contains(got, ";") {
+		if !strings.HasPrefix(got, want) || strings.Contains(got, ";") {
 			t.Errorf("got %q, want %q alone", got, want)
 		}
 		if page := written(t, func(w io.Writer, r Record) error { return WriteSummary(w, r, false) }, r); !strings.Contains(strings.Join(strings.Fields(page), " "), got) {
