@@ -52,7 +52,11 @@ func (r *recent) within(p period, limit int) (ids []string) {
 
 // haves returns the announcement of the topic's messages of a period, nil if there are none.
 func (t *topic) haves(p period) []*pubsubpb.ControlIHave {
-	if first := time.Now().Add(-t.relay.rules.recentTime); p.from.Before(first) {
+	reach := t.relay.rules.recentTime
+	if t.relay.forest != nil { // a withheld copy must outlast a failed stream as a queued one does
+		reach = max(reach, t.relay.opts.maxWait())
+	}
+	if first := time.Now().Add(-reach); p.from.Before(first) {
 		p.from = first
 	}
 	fit := (t.relay.opts.MaxRPCSize - rpcOverhead) / (digestedID + 2)

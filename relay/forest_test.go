@@ -139,6 +139,37 @@ func TestTreesPausedPeer(t *testing.T) {
 	})
 }
 
+// TestTreesReplacedStream: an announcement or a request is lost with its stream. A queued copy would be written
+// to the next stream, so a withheld one is announced again for as long.
+func TestTreesReplacedStream(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n, _, other, request := withholding(t)
+		other.heard("have")
+		time.Sleep(n.opts.maxWait() - trees.MaxRepair - hop)
+		other.wire = dialFrom(t, other.host, n, protocolTrees)
+		other.subscribe(topicA)
+		other.heard("have")
+		other.control(request)
+		other.heard("message label 1")
+	})
+}
+
+// TestTreesBannedPeer: until its connection is closed, a banned peer's announcements are not followed.
+func TestTreesBannedPeer(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := start(t, Options{Routing: RoutingTrees})
+		banned, honest := treePeer(t, n), treePeer(t, n)
+		account := n.guard.account(banned.host.ID())
+		account.mu.Lock()
+		account.bannedUntil = time.Now().Add(banTime)
+		account.mu.Unlock()
+		for l, want := range map[*listener]string{banned: "", honest: "want, want"} {
+			l.control(&pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: new(topicA), MessageIDs: []string{"id"}}}})
+			l.heard(want)
+		}
+	})
+}
+
 // TestTreesLinger: a node that stops answers a peer that is far away, and meanwhile forwards what it gets.
 func TestTreesLinger(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {

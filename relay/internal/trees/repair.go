@@ -62,7 +62,7 @@ func (r *Router) Along(now time.Duration, to Peer) []Control {
 
 // Announced notes one id of a peer's Have. If it returns false, the caller must ask for the message or know it.
 func (r *Router) Announced(now time.Duration, by Peer, id string) (taken bool) {
-	if m := r.messages[id]; m != nil {
+	if m := r.messages[id]; m != nil && now-m.at <= messageTime { // only arrivals remove older ones
 		if free := slices.Index(m.holders[:], nil); free >= 0 {
 			m.holders[free] = r.links[by]
 		}

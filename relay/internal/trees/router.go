@@ -137,6 +137,9 @@ func (r *Router) linkTo(p Peer) *link {
 
 // Remove forgets a peer that has left. Its links are open when it returns.
 func (r *Router) Remove(p Peer) {
+	if l := r.links[p]; l != nil {
+		l.pending, l.told = nil, nil // messages that it has announced still refer to it
+	}
 	delete(r.links, p)
 	r.announcing = slices.DeleteFunc(r.announcing, func(l *link) bool { return l.peer == p })
 }

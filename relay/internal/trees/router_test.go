@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 )
 
 // A script steps one Router by lines of text. An id that begins with "u" is on the topic u, any other on t.
@@ -208,6 +210,12 @@ var traces = map[string]string{
 		wait 100ms -> want A m1
 		duplicate m1 A 7
 		wait 1s`,
+	"an idle node also forgets a message that it has refused": `
+		arrives m1 A 7
+		have m1 B
+		wait 11s
+		have m1 B
+		wait 100ms -> want B m1`,
 	"a peer that returns has open links": `
 		first m1 A 7
 		close m1 B
@@ -264,6 +272,19 @@ func TestFreshLabels(t *testing.T) {
 	expect("close idle B", "")
 	expect("duplicate idle B 2", "")
 	expect("forward idle B", "sent")
+}
+
+// TestRemovedLinksKeepNothing: a message refers to the links of its announcers, also when they have left.
+func TestRemovedLinksKeepNothing(t *testing.T) {
+	s := script{Router: New()}
+	for _, step := range []string{"first old A 7", "close old B", "forward old B", "wait 10ms", "first new A 7", "have new B", "remove B", "wait 9995ms"} {
+		s.step(t, step)
+	}
+	old := weak.Make(s.messages["old"])
+	s.step(t, "first next A 7")
+	if runtime.GC(); old.Value() != nil || s.messages["new"] == nil {
+		t.Errorf("the expired message is %v and the next %v, want only the next", old.Value(), s.messages["new"])
+	}
 }
 
 // FuzzRouter takes any steps in any order, two bytes for each. Afterwards the Router has announced each copy
