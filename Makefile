@@ -151,7 +151,7 @@ soak: need-go ## run the orders example under load until KILLS=200 random kills,
 operations: export MSGPATH_OPERATIONS_SEEDS := $(or $(SEEDS),200)
 operations: export MSGPATH_OPERATIONS_FIRST := $(or $(FIRST),1)
 operations: export MSGPATH_OPERATIONS_PARALLEL := $(PARALLEL)
-operations: export MSGPATH_OPERATIONS_ROUTING := $(ROUTING)
+operations: export MSGPATH_OPERATIONS_ROUTING := $(or $(ROUTING),gossipsub)
 operations: need-go ## run networks of real nodes through random faults: SEEDS=200 seeds from FIRST=1, PARALLEL=8 at once, ROUTING=gossipsub or trees
 	go test -C test/operations -count=1 -timeout=0 -run=TestOperations -v
 

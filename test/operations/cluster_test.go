@@ -84,7 +84,7 @@ func (c *cluster) newMember(i int) (*member, error) {
 	if err != nil {
 		return nil, err
 	}
-	routing, err := relay.ParseRouting(routingName())
+	routing, err := relay.ParseRouting(routingName(c.seed))
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,10 @@ func TestMain(m *testing.M) {
 }
 
 // regularSeeds run with the slow tests.
-var regularSeeds = []uint64{2, 5, 20, 157}
+var regularSeeds = []uint64{2, 5, 20, 157, treesSeed}
+
+// treesSeed routes by trees, unless a routing is chosen.
+const treesSeed = 1
 
 // setting returns the number in an environment variable.
 func setting(t *testing.T, name string, byDefault uint64) uint64 {
@@ -40,7 +43,13 @@ func setting(t *testing.T, name string, byDefault uint64) uint64 {
 	return n
 }
 
-func routingName() string { return cmp.Or(os.Getenv("MSGPATH_OPERATIONS_ROUTING"), "gossipsub") }
+func routingName(seed uint64) string {
+	byDefault := "gossipsub"
+	if seed == treesSeed {
+		byDefault = "trees"
+	}
+	return cmp.Or(os.Getenv("MSGPATH_OPERATIONS_ROUTING"), byDefault)
+}
 
 func chosenSeeds(t *testing.T) (seeds []uint64) {
 	first := setting(t, "MSGPATH_OPERATIONS_FIRST", 1)

@@ -59,7 +59,7 @@ func (c *cluster) report(err error) string {
 			fmt.Fprintln(&b, line)
 		}
 	}
-	fmt.Fprintf(&b, "\nto repeat it: make operations FIRST=%d SEEDS=1 ROUTING=%s", c.seed, routingName())
+	fmt.Fprintf(&b, "\nto repeat it: make operations FIRST=%d SEEDS=1 ROUTING=%s", c.seed, routingName(c.seed))
 	var names []string
 	for _, m := range c.members {
 		names = append(names, m.id.String(), fmt.Sprint("n", m.index))
