@@ -38,7 +38,8 @@
 // at no cost in attempts. Any other handler gives way after a second, since it may wait for the pool indirectly. These
 // times double whenever no deadlock is found. A message that has given way seven times in a row gets the full second,
 // unless a deadlock has lasted that long within the last minute. Where the application's writers fill the pool during
-// every handler, messages go back to the queue and show as stalled.
+// every handler, messages go back to the queue and show as stalled. It also counts as a deadlock if after a second no
+// statement runs while the application waits for the pool too, as with nested queries.
 //
 // Handlers have the profiler label delivery_handler. While the pool stands still, the package takes goroutine profiles,
 // which show by that label who waits for a connection.

@@ -34,7 +34,7 @@ var errStuck = fmt.Errorf("%w: all connections of the pool are in use, and none 
 
 // Watch ends deadlocks that the database cannot see. The application's writers keep their connections while they
 // wait for a handler's lock. If they fill a bounded pool, a handler that waits for a connection is deadlocked with
-// them, so its transaction gives way.
+// them, so its transaction gives way. The same holds for readers that keep one connection and wait for another.
 //
 // If no deadlock is found then, the time that ran out is doubled. So a handler gets through however slow it is, and
 // beside slow queries of the application.
@@ -69,6 +69,9 @@ func (w *Watch[Tx]) remember(message int64, r retry) {
 	w.retries.Store(message, retry{r.tries + 1, r.limit, time.Now()})
 }
 
+// certain reports whether a deadlock has lately outlasted all patience.
+func (w *Watch[Tx]) certain() bool { return time.Since(time.Unix(w.proven.Load(), 0)) <= certainty }
+
 // Handler returns write, during which the pool is watched if ctx is that of a handler's transaction.
 func (w *Watch[Tx]) Handler(ctx context.Context, write func(Tx) error) func(Tx) error {
 	handler, ok := handling.Of(ctx)
@@ -96,7 +99,7 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 	defer time.AfterFunc(brief/2, func() { // most handlers return before, and cost no goroutine
 		for s := (standstill{}); interrupted.Load() == nil && ctx.Err() == nil; {
 			slack := time.Duration(w.slack.Load())
-			if doubted && time.Since(time.Unix(w.proven.Load(), 0)) > certainty {
+			if doubted && !w.certain() {
 				slack = max(slack, patience)
 			}
 			s = w.look(ctx, pool, first, handler.Label, s.lasted, slack, limit)
@@ -118,8 +121,8 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 		return err
 	}
 	// A goroutine that the handler has started counts if it has left the queue with it, before the rollback.
-	waited := s.place == own || s.place == started && w.queue.find(handler.Label, nil, 0, true) == absent && ctx.Err() == nil
-	if waited && !w.Harmless(ctx, tx) {
+	waited := s.place == own || s.place == started && w.queue.find(handler.Label, nil, 0, true, false) == absent && ctx.Err() == nil
+	if s.place == circular || waited && !w.Harmless(ctx, tx) {
 		w.slack.Store(0)
 		if s.lasted >= patience {
 			w.proven.Store(time.Now().Unix())
@@ -152,7 +155,7 @@ func (w *Watch[Tx]) look(ctx context.Context, pool Pool, first Usage, label stri
 		return s
 	}
 	if s.lasted = lasted + brief; s.lasted >= min(slack, limit) {
-		s.place = w.queue.find(label, w.LockWaits, s.lasted, s.lasted >= limit)
+		s.place = w.queue.find(label, w.LockWaits, s.lasted, s.lasted >= limit, s.lasted >= patience || w.certain())
 	}
 	return s
 }

@@ -5,11 +5,15 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"io"
+	"net"
 	"runtime/pprof"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/internal/handling"
@@ -24,6 +28,12 @@ type idle struct {
 
 func (idle) Connect(context.Context) (driver.Conn, error) { return idle{}, nil }
 func (idle) Close() error                                 { return nil }
+
+// ExecContext is a statement that runs until ctx ends.
+func (idle) ExecContext(ctx context.Context, _ string, _ []driver.NamedValue) (driver.Result, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
 
 // app is a pool of database/sql in virtual time.
 type app struct {
@@ -175,7 +185,7 @@ func TestOldProfile(t *testing.T) {
 		synctest.Wait()
 		go func() {
 			_ = sleeps(brief / 2)(a.Context())
-			if a.watch.queue.find("delivery_handler", nil, 0, true) != started {
+			if a.watch.queue.find("delivery_handler", nil, 0, true, false) != started {
 				a.Error("the transaction is not in the queue")
 			}
 			a.watch.queue.mu.Lock()
@@ -293,6 +303,75 @@ func TestSlowQueriesLookLikeDeadlock(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A request keeps its rows open and makes another query. It waits for no lock, but for the handler's connection.
+func TestNestedQueries(t *testing.T) {
+	for _, lockWaits := range [][]string{nil, {"perpool.app.blocked"}} {
+		withPool(t, 2, func(a app) {
+			a.watch.LockWaits = lockWaits
+			a.watch.Harmless = func(context.Context, *sql.Conn) bool { return lockWaits == nil }
+			nested := func(ctx context.Context) {
+				if conn, err := a.db.Conn(ctx); err == nil {
+					defer conn.Close()
+					_ = a.reads(ctx)
+				}
+			}
+			for try := range doubt + 3 {
+				if took, gaveWay := a.handle(a.reads, nested); !gaveWay || took > 2*patience || try > doubt && took != detection {
+					a.Fatalf("deadlock %d lasted %v, and the handler gave way: %v", try, took, gaveWay)
+				}
+			}
+		})
+	}
+}
+
+// A running statement will free its connection, so the handler gets more time. A listener will not.
+func TestStatementsAreNoDeadlock(t *testing.T) {
+	for name, call := range map[string]func(context.Context, *sql.Conn, *pgconn.PgConn){
+		"database/sql": func(ctx context.Context, c *sql.Conn, _ *pgconn.PgConn) { _, _ = c.ExecContext(ctx, "") },
+		"simple":       func(ctx context.Context, _ *sql.Conn, c *pgconn.PgConn) { _ = c.Exec(ctx, "").Close() },
+		"prepared": func(ctx context.Context, _ *sql.Conn, c *pgconn.PgConn) {
+			c.ExecPrepared(ctx, "", nil, nil, nil).Read()
+		},
+		"batch": func(ctx context.Context, _ *sql.Conn, c *pgconn.PgConn) {
+			p := c.StartPipeline(ctx)
+			_, _ = p.Sync(), p.Close()
+		},
+		"listener": func(ctx context.Context, _ *sql.Conn, c *pgconn.PgConn) { _ = c.WaitForNotification(ctx) },
+	} {
+		withPool(t, 2, func(a app) {
+			a.watch.LockWaits = []string{"perpool.app.blocked"}
+			holder := func(ctx context.Context) {
+				if conn, err := a.db.Conn(ctx); err == nil {
+					defer conn.Close()
+					call(ctx, conn, a.unanswered())
+				}
+			}
+			waiter := func(ctx context.Context) { _ = a.reads(ctx) }
+			a.handle(a.reads, holder, waiter)
+			if took, _ := a.handle(a.reads, holder, waiter); (took < patience) != (name == "listener") {
+				a.Errorf("%s: the second try lasted %v", name, took)
+			}
+		})
+	}
+}
+
+// unanswered returns a connection of pgx whose server only reads.
+func (a app) unanswered() *pgconn.PgConn {
+	client, server := net.Pipe()
+	a.Cleanup(func() { _ = server.Close() })
+	go io.Copy(io.Discard, server)
+	config, err := pgconn.ParseConfig("host=127.0.0.1 sslmode=disable")
+	if err != nil {
+		panic(err)
+	}
+	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed } // to cancel
+	conn, err := pgconn.Construct(&pgconn.HijackedConn{Conn: client, Config: config})
+	if err != nil {
+		panic(err)
+	}
+	return conn
 }
 
 func TestDeadlockIsSeldomDoubted(t *testing.T) {
