@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 // regularSeeds run with the slow tests.
 var regularSeeds = []uint64{2, 5, 20, 157, treesSeed}
 
-// treesSeed routes by trees, unless a routing is chosen.
-const treesSeed = 1
+// treesSeed draws a mesh, which routes by trees, unless a routing is chosen.
+const treesSeed = 26
 
 // setting returns the number in an environment variable.
 func setting(t *testing.T, name string, byDefault uint64) uint64 {
