@@ -403,7 +403,7 @@ func Noise(r Record) string {
 		}
 	}
 	if scattered > 1 {
-		widestRange += fmt.Sprintf("; %d more vary as much", scattered-1)
+		widestRange += fmt.Sprintf(", with similar scatter in %d more", scattered-1)
 	}
 	if widestRange != "" {
 		signs = append(signs, widestRange)

@@ -74,13 +74,10 @@ type pathCommand struct {
 }
 
 func benchVars() kong.Vars {
-	measured, plans := []string{bench.Micro, bench.Macro, "all", bench.Mesh}, "Benchmark suites: "
-	for i, p := range bench.Plans() {
+	measured, plans := []string{bench.Micro, bench.Macro, "all", bench.Mesh}, "Benchmark suites:"
+	for _, p := range bench.Plans() {
 		measured = append(measured, p.Name)
-		if i > 0 {
-			plans += " "
-		}
-		plans += p.Name + ": " + p.Help
+		plans += "\n\n" + p.Name + ": " + p.Help
 	}
 	return kong.Vars{
 		"measured":     strings.Join(measured, ","),

@@ -29,7 +29,7 @@ type gateCommand struct {
 }
 
 type gateCheck struct {
-	Runs   []string `arg:"" optional:"" name:"run" help:"Results: a bench.json or its directory, a bench.csv, Go benchmark lines, or a trace."`
+	Runs   []string `arg:"" optional:"" name:"run" help:"Results: a bench.json or its directory, a bench.csv or sites.csv, Go benchmark lines, or a trace."`
 	Budget []string `placeholder:"FILE" help:"Budgets; acceptance and memory are built in, and the default."`
 	Base   []string `placeholder:"RUN" help:"Baseline results, for limits with a change field."`
 	Format string   `default:"text" enum:"text,markdown,json,github" help:"text, markdown, json, or github for GitHub Actions annotations."`

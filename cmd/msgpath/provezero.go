@@ -12,7 +12,7 @@ import (
 )
 
 type proveZeroCommand struct {
-	Node     string   `arg:"" optional:"" default:"./cmd/relaynode" help:"Main package of the node."`
+	Node     string   `arg:"" optional:"" name:"package" default:"./cmd/relaynode" help:"Main package of the node."`
 	Dir      string   `short:"C" default:"." type:"existingdir" help:"Directory of the node's module."`
 	Sites    string   `placeholder:"FILE" help:"File that lists the call sites, one per line. Default: those that the source declares."`
 	Arch     []string `default:"${architectures}" help:"Architectures for which machine code is compared."`

@@ -18,7 +18,7 @@ import (
 )
 
 type reportCommand struct {
-	Runs     []string `arg:"" name:"run" help:"Results of one version of the code: a bench.json or its directory, a bench.csv, Go benchmark lines, or a trace. Or results of bench inbox and bench sustained."`
+	Runs     []string `arg:"" name:"run" help:"Results of one version of the code: a bench.json or its directory, a bench.csv or sites.csv, Go benchmark lines, or a trace. Or results of bench inbox and bench sustained."`
 	Base     []string `placeholder:"RUN" help:"Results from before a change, or msgpath.lock, to compare the run with."`
 	Budget   []string `placeholder:"FILE" help:"Budgets to check the run against; acceptance and memory are built in."`
 	Out      string   `name:"output" short:"o" placeholder:"FILE" help:"Write a page (FILE.html) or a document (FILE.md). Default: text on stdout."`
