@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/encoding/protodelim"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
 // listener is a wire that also reads what the node sends.
@@ -102,6 +103,37 @@ func sameIdentity(t *testing.T, h host.Host) host.Host {
 	}
 	t.Cleanup(func() { _ = again.Close() })
 	return again
+}
+
+// TestGreetingFollowsAdmission: a peer that answered the greeting before gossipsub knows it would escape its penalties.
+func TestGreetingFollowsAdmission(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const id = "/gossip"
+		other := p2ptest.Host(t)
+		h := peerio.New(p2ptest.Host(t), peerio.Options{
+			WriteLimit: 1 << 20, QueueMessages: 1000, QueueBytes: 1 << 20, MaxWait: time.Minute, MaxStall: time.Minute,
+			Greeting: func(peer.ID, time.Time) *pubsubpb.RPC {
+				return &pubsubpb.RPC{Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: new(topicA)}}}
+			},
+		})
+		defer h.Close()
+		defer h.Drain()
+		var greeted atomic.Bool
+		other.SetStreamHandler(id, func(s network.Stream) {
+			if _, err := s.Read(make([]byte, 1)); err == nil {
+				greeted.Store(true)
+			}
+		})
+		p2ptest.Connect(t, h.Host, other)
+		if _, err := h.NewStream(t.Context(), other.ID(), id); err != nil {
+			t.Fatal(err)
+		}
+		if <-time.After(time.Second); greeted.Load() {
+			t.Error("the peer was greeted before its admission")
+		}
+		h.Admit(other.ID())
+		p2ptest.Poll(t, "the greeting", greeted.Load)
+	})
 }
 
 // TestComesBack: a peer whose machine has vanished connects again, while its old connection

@@ -158,7 +158,7 @@ func (tr tracer) OnClosedOutboundStream(p peer.ID) {
 	}
 }
 
-func (tr tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) { tr.relay.streams.Relearn(p) }
+func (tr tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) { tr.relay.streams.Admit(p) }
 
 func (tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
 func (tracer) ThrottlePeer(peer.ID)                                 {}

@@ -75,6 +75,8 @@ func (h *Host) begin(p peer.ID) *link {
 	if h.links[p] == nil && !h.draining {
 		l := &link{queue: newQueue(&h.opts, p), born: time.Now(), abandon: func() {}, heard: h.inbound[p] != nil}
 		l.ctx, l.end = context.WithCancel(h.ctx)
+		l.admitted = make(chan struct{})
+		l.admit = sync.OnceFunc(func() { close(l.admitted) })
 		h.links[p] = l
 	}
 	return h.links[p]
@@ -126,7 +128,7 @@ func (h *Host) Send(to peer.ID, rpc *pb.RPC) bool {
 
 var errDraining = errors.New("relay: the node is stopping")
 
-// NewStream begins to write a peer's queue, and returns a sink for gossipsub. It tries again while the peer
+// NewStream opens the stream for a peer's queue, and returns a sink for gossipsub. It tries again while the peer
 // is connected: after an error gossipsub would not write to the peer until it reconnects.
 func (h *Host) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
 	l := h.claim(p)
@@ -170,6 +172,19 @@ func (h *Host) claim(p peer.ID) *link {
 	l.claimed = true
 	h.writers.Add(1)
 	return l
+}
+
+// Admit notes that gossipsub's router has taken a peer's stream, and begins to write its queue. If the peer's
+// subscriptions were forgotten, it has the peer announce them again. A peer does so only on a new stream.
+func (h *Host) Admit(p peer.ID) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if l := h.links[p]; l != nil {
+		l.admit()
+	}
+	if s := h.inbound[p]; s != nil && s.forgotten {
+		go func() { _ = s.Reset() }()
+	}
 }
 
 // Forget notes that gossipsub has dropped a peer's queue and forgotten its subscriptions.

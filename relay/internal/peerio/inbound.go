@@ -93,12 +93,3 @@ func (h *Host) Subscribed(p peer.ID, topic string) bool {
 	s := h.inbound[p]
 	return s != nil && s.topics[topic] && !s.forgotten
 }
-
-// Relearn has a peer announce its subscriptions again if they were forgotten. A peer does so only on a new stream.
-func (h *Host) Relearn(p peer.ID) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	if s := h.inbound[p]; s != nil && s.forgotten {
-		go func() { _ = s.Reset() }()
-	}
-}

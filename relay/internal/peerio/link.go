@@ -24,6 +24,9 @@ type link struct {
 	ctx  context.Context // ends with the link
 	end  context.CancelFunc
 
+	admitted chan struct{} // closed when gossipsub's router knows the peer
+	admit    func()        // closes it, once
+
 	claimed bool        // gossipsub has asked for its stream; guarded by the Host's lock
 	stopped atomic.Bool // Drain has given up on it
 
@@ -89,6 +92,11 @@ func (l *link) serve(conn network.Conn, id protocol.ID, s network.Stream) (err e
 		_, _ = s.Read(make([]byte, 1)) // a peer sends nothing on this stream
 		abandon()
 	}()
+	select {
+	case <-l.admitted: // before that, the router would not score what the peer answers
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	l.greet(conn.Stat().Opened)
 	if err := l.writeTo(ctx, s); err != nil {
 		return err
