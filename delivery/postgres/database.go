@@ -42,15 +42,15 @@ func NewSQL(db *sql.DB) *SQLDatabase { return Options{}.NewSQL(db) }
 
 // New is [New] with options.
 func (o Options) New(pool *pgxpool.Pool) *Database {
-	c := pgxClient{pool}
-	return &Database{store[pgx.Tx]{client: c, watch: watchOf(c), seats: seatsOfPgx.Share(pool, new(seats)), options: o, names: new(sync.Map)}}
+	c, s := pgxClient{pool}, seatsOfPgx.Share(pool, new(seats))
+	return &Database{store[pgx.Tx]{client: c, watch: watchOf(c, s), seats: s, options: o, names: new(sync.Map)}}
 }
 
 // NewSQL is [NewSQL] with options.
 func (o Options) NewSQL(db *sql.DB) *SQLDatabase {
 	c, s := sqlClient{db, poolBelow(db)}, seatsOfSQL.Share(db, new(seats))
 	s = seatsOfPgx.Share(c.below, s)
-	return &SQLDatabase{store[*sql.Tx]{client: c, watch: watchOf(c), seats: s, options: o, names: new(sync.Map)}}
+	return &SQLDatabase{store[*sql.Tx]{client: c, watch: watchOf(c, s), seats: s, options: o, names: new(sync.Map)}}
 }
 
 // store is all that does not depend on the client library.

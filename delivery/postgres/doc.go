@@ -38,8 +38,11 @@
 // at no cost in attempts. Any other handler gives way after a second, since it may wait for the pool indirectly. These
 // times double whenever no deadlock is found. A message that has given way seven times in a row gets the full second,
 // unless a deadlock has lasted that long within the last minute. Where the application's writers fill the pool during
-// every handler, messages go back to the queue and show as stalled. It also counts as a deadlock if after a second no
-// statement runs while the application waits for the pool too, as with nested queries.
+// every handler, messages go back to the queue and show as stalled.
+//
+// A nested query of the application deadlocks with a handler without any lock. So while the application waits for a
+// connection too, of any pool, a handler's 20 ms grow only to twice the time for which slow queries have lately kept a
+// transaction from beginning.
 //
 // Handlers have the profiler label delivery_handler. While the pool stands still, the package takes goroutine profiles,
 // which show by that label who waits for a connection.

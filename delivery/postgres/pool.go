@@ -18,8 +18,8 @@ import (
 const harmlessSQL = `SELECT NOT EXISTS (SELECT FROM pg_catalog.pg_locks
 	WHERE NOT granted AND pg_catalog.pg_backend_pid() = ANY (pg_catalog.pg_blocking_pids(pid)))`
 
-func watchOf[Tx any](c client[Tx]) *perpool.Watch[Tx] {
-	return &perpool.Watch[Tx]{Pool: c.connections, Harmless: func(ctx context.Context, tx Tx) (harmless bool) {
+func watchOf[Tx any](c client[Tx], s *seats) *perpool.Watch[Tx] {
+	return &perpool.Watch[Tx]{Pool: c.connections, Credit: &s.credit, Harmless: func(ctx context.Context, tx Tx) (harmless bool) {
 		return c.query(ctx, tx, statement{sql: harmlessSQL, into: []any{&harmless}}) == nil && harmless
 	}}
 }
@@ -72,6 +72,7 @@ func poolBelow(db *sql.DB) *pgxpool.Pool {
 type seats struct {
 	counted sync.Once
 	taken   chan struct{} // nil if the pool is unbounded
+	credit  perpool.Credit
 }
 
 var (
@@ -98,5 +99,9 @@ func (d *store[Tx]) transactSeated(ctx context.Context, o func() opening, write 
 		defer leave()
 		defer context.AfterFunc(ctx, leave)() // write may never return
 	}
-	return d.client.transact(ctx, o(), write)
+	asked := time.Now()
+	return d.client.transact(ctx, o(), func(tx Tx) error {
+		s.credit.Earn(asked)
+		return write(tx)
+	})
 }

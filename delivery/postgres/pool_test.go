@@ -2,6 +2,8 @@ package postgres
 
 import (
 	"context"
+	"runtime/pprof"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,15 +15,15 @@ import (
 )
 
 // The watch sees a handler in the queue of a pool of pgx, and the server tells whether the application waits for it.
+// The tests of this file are not parallel, because the watch also sees who waits for the pools of others.
 func TestWatchFindsDeadlock(t *testing.T) {
-	t.Parallel()
 	pool, err := pgxpool.New(t.Context(), postgrestest.Database(t)+"&pool_max_conns=2")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer pool.Close()
 	for _, deadlock := range []bool{false, true} {
-		w := watchOf(pgxClient{pool})
+		w := watchOf(pgxClient{pool}, new(seats))
 		var answers []bool
 		ask := w.Harmless
 		w.Harmless = func(ctx context.Context, tx pgx.Tx) bool {
@@ -50,5 +52,55 @@ func TestWatchFindsDeadlock(t *testing.T) {
 			t.Errorf("deadlock %v: the handler got %v and the application %v; harmless: %v", deadlock, err, failed, answers)
 		}
 		application.Release()
+	}
+}
+
+// The application has one connection and waits for another. Whether a handler may go on waiting beside it depends on
+// whether a transaction has lately had to wait as long, and not on locks.
+func TestCreditInPool(t *testing.T) {
+	pool, err := pgxpool.New(t.Context(), postgrestest.Database(t)+"&pool_max_conns=2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pool.Close()
+	acquire := func() (release func()) {
+		conn, err := pool.Acquire(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return conn.Release
+	}
+	defer acquire()()
+	for _, earned := range []bool{false, true} {
+		if earned {
+			time.AfterFunc(time.Second, acquire())
+			if err := New(pool).Transact(t.Context(), func(pgx.Tx) error { return nil }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w, asked := New(pool).watch, false
+		w.Harmless = func(context.Context, pgx.Tx) bool { asked = true; return true }
+		release, nested := acquire(), make(chan error, 1)
+		pprof.SetGoroutineLabels(t.Context())
+		go func() { nested <- pool.Ping(t.Context()) }()
+		awaitQueue()
+		ctx, interrupt := context.WithCancelCause(t.Context())
+		err := w.Handler(handling.Mark(handling.Label(t.Context()), handling.Transaction{Interrupt: interrupt}), func(pgx.Tx) error {
+			return pool.Ping(ctx)
+		})(nil)
+		release()
+		if failed := <-nested; failed != nil || err == nil || asked != earned {
+			t.Errorf("credit %v: the handler got %v and the application %v; more time: %v", earned, err, failed, asked)
+		}
+	}
+}
+
+// awaitQueue returns when a goroutine waits for a pool of pgx.
+func awaitQueue() {
+	for tick := time.Tick(time.Millisecond); ; <-tick {
+		var profile strings.Builder
+		if _ = pprof.Lookup("goroutine").WriteTo(&profile, 1); strings.Contains(profile.String(), "pgxpool.(*Pool).Acquire+") {
+			return
+		}
 	}
 }

@@ -145,6 +145,34 @@ func TestHandlerWaitsForSlowQuery(t *testing.T) {
 	}
 }
 
+// The same while another query waits for the pool. The handler may wait too, because a transaction has waited longer.
+func TestHandlerWaitsInSlowPool(t *testing.T) {
+	db := open(t, filepath.Join(t.TempDir(), "app.db"))
+	db.SetMaxOpenConns(2)
+	slowQuery := func(d time.Duration) {
+		if conn, err := db.Conn(t.Context()); err == nil {
+			time.AfterFunc(d, func() { _ = conn.Close() })
+		}
+	}
+	var runs atomic.Int64
+	d := draining(t, db, 0, func(ctx context.Context, _ *sql.Tx, _ delivery.Message) error {
+		runs.Add(1)
+		slowQuery(100 * time.Millisecond)
+		go pprof.Do(t.Context(), pprof.Labels(), func(request context.Context) { _ = db.PingContext(request) })
+		return db.PingContext(ctx)
+	})
+	slowQuery(500 * time.Millisecond)
+	slowQuery(500 * time.Millisecond)
+	if _, err := d.Accept(t.Context(), order(1)); err != nil {
+		t.Fatal(err)
+	}
+	for tick := time.Tick(time.Millisecond); d.Stats().Completed+d.Stats().Failed == 0; <-tick {
+	}
+	if d.Stats().Completed != 1 || runs.Load() > 7 { // 1 on an idle machine, and 8 without credit
+		t.Errorf("got stats %+v after %d runs", d.Stats(), runs.Load())
+	}
+}
+
 // A slow handler gets through while the application's writers fill the pool.
 func TestSlowHandlerInFullPool(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "app.db"))

@@ -34,12 +34,14 @@ var errStuck = fmt.Errorf("%w: all connections of the pool are in use, and none 
 
 // Watch ends deadlocks that the database cannot see. The application's writers keep their connections while they
 // wait for a handler's lock. If they fill a bounded pool, a handler that waits for a connection is deadlocked with
-// them, so its transaction gives way. The same holds for readers that keep one connection and wait for another.
+// them, so its transaction gives way. If no deadlock is found then, the time that ran out is doubled. So a handler
+// gets through however slow it is, and beside slow queries of the application.
 //
-// If no deadlock is found then, the time that ran out is doubled. So a handler gets through however slow it is, and
-// beside slow queries of the application.
+// Readers that keep one connection and wait for another deadlock with a handler too, without any lock. So whenever
+// the application waits for the pool, a handler waits for it no longer than its Credit.
 type Watch[Tx any] struct {
-	Pool func() Pool
+	Pool   func() Pool
+	Credit *Credit
 	// Harmless reports whether nobody waits for a lock of tx. It returns false if it cannot tell.
 	Harmless func(ctx context.Context, tx Tx) bool
 	// LockWaits names the functions in which goroutines wait for a lock, if the database runs in this process. While
@@ -93,16 +95,17 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 	}
 	limit, doubted := r.limit, r.tries >= doubt
 
+	defer w.Credit.hold()
 	var interrupted atomic.Pointer[standstill]
 	var stood atomic.Bool
 	defer interrupted.Store(&returned)     // also after a panic
 	defer time.AfterFunc(brief/2, func() { // most handlers return before, and cost no goroutine
 		for s := (standstill{}); interrupted.Load() == nil && ctx.Err() == nil; {
-			slack := time.Duration(w.slack.Load())
+			a := allowance{slack: time.Duration(w.slack.Load()), credit: w.Credit.hold(), limit: limit}
 			if doubted && !w.certain() {
-				slack = max(slack, patience)
+				a.slack, a.credit = max(a.slack, patience), max(a.credit, patience)
 			}
-			s = w.look(ctx, pool, first, handler.Label, s.lasted, slack, limit)
+			s = w.look(ctx, pool, first, handler.Label, s.lasted, a)
 			if s.lasted > 0 {
 				stood.Store(true)
 			}
@@ -121,8 +124,12 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 		return err
 	}
 	// A goroutine that the handler has started counts if it has left the queue with it, before the rollback.
-	waited := s.place == own || s.place == started && w.queue.find(handler.Label, nil, 0, true, false) == absent && ctx.Err() == nil
-	if s.place == circular || waited && !w.Harmless(ctx, tx) {
+	waited := s.place == own || s.place == started && w.queue.find(handler.Label, nil, 0, true).place == absent && ctx.Err() == nil
+	w.Credit.deduct(s.lasted)
+	if s.overdrawn && !waited { // the handler is only slow, and would never get through
+		w.Credit.raise(2 * s.lasted)
+	}
+	if waited && (s.overdrawn || !w.Harmless(ctx, tx)) {
 		w.slack.Store(0)
 		if s.lasted >= patience {
 			w.proven.Store(time.Now().Unix())
@@ -138,10 +145,18 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 	return errStuck
 }
 
+// allowance is how long the pool may stand still beside a handler.
+type allowance struct {
+	slack  time.Duration // if the handler is in the queue, and somebody may wait for a lock
+	credit time.Duration // if the handler and the application are in the queue
+	limit  time.Duration // in any case
+}
+
 // standstill is a time in which a full pool had no connection for its waiters.
 type standstill struct {
-	lasted time.Duration
-	place  place // of the handler among them
+	lasted    time.Duration
+	place     place // of the handler among them, once its slack or credit is used up
+	overdrawn bool  // it is the credit
 }
 
 // returned says that it is too late to interrupt a handler.
@@ -149,13 +164,18 @@ var returned standstill
 
 // look watches the pool for a moment, and returns the standstill that has lasted so far, or the zero value if the pool
 // has moved. Only callers that have begun to wait since first can be the handler with the label, or wait for it.
-func (w *Watch[Tx]) look(ctx context.Context, pool Pool, first Usage, label string, lasted, slack, limit time.Duration) (s standstill) {
+func (w *Watch[Tx]) look(ctx context.Context, pool Pool, first Usage, label string, lasted time.Duration, a allowance) (s standstill) {
 	if u := pool.Usage(); u.InUse < u.Size || u.Waits == first.Waits && u.Waits != Unknown || !pool.StandsStill(ctx, brief) {
 		_ = lifecycle.Sleep(ctx, brief/2)
 		return s
 	}
-	if s.lasted = lasted + brief; s.lasted >= min(slack, limit) {
-		s.place = w.queue.find(label, w.LockWaits, s.lasted, s.lasted >= limit, s.lasted >= patience || w.certain())
+	if s.lasted = lasted + brief; s.lasted < min(a.slack, a.credit, a.limit) {
+		return s
+	}
+	found := w.queue.find(label, w.LockWaits, s.lasted, s.lasted >= a.limit)
+	s.overdrawn = found.place != absent && found.queued && s.lasted >= a.credit
+	if s.overdrawn || found.locked && s.lasted >= min(a.slack, a.limit) {
+		s.place = found.place
 	}
 	return s
 }

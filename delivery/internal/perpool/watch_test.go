@@ -5,15 +5,11 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"io"
-	"net"
 	"runtime/pprof"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/internal/handling"
@@ -29,12 +25,6 @@ type idle struct {
 func (idle) Connect(context.Context) (driver.Conn, error) { return idle{}, nil }
 func (idle) Close() error                                 { return nil }
 
-// ExecContext is a statement that runs until ctx ends.
-func (idle) ExecContext(ctx context.Context, _ string, _ []driver.NamedValue) (driver.Result, error) {
-	<-ctx.Done()
-	return nil, ctx.Err()
-}
-
 // app is a pool of database/sql in virtual time.
 type app struct {
 	*testing.T
@@ -49,6 +39,7 @@ func withPool(t *testing.T, size int, test func(app)) {
 		db.SetMaxOpenConns(size)
 		test(app{t, db, &Watch[*sql.Conn]{
 			Pool:     func() Pool { return SQL{db} },
+			Credit:   new(Credit),
 			Harmless: func(context.Context, *sql.Conn) bool { return false },
 		}})
 	})
@@ -80,6 +71,7 @@ func (a app) handleUntil(limit time.Duration, handler func(context.Context) erro
 	began := time.Now()
 	conn, err := a.db.Conn(marked)
 	if err == nil {
+		a.watch.Credit.Earn(began)
 		begun, returned := make(chan struct{}), make(chan struct{})
 		go func() {
 			pprof.SetGoroutineLabels(a.Context()) // without the handler's label
@@ -107,6 +99,13 @@ func (a app) handleUntil(limit time.Duration, handler func(context.Context) erro
 }
 
 func (a app) reads(ctx context.Context) error { return a.use(ctx, time.Millisecond) }
+
+func (a app) readsInGoroutine(ctx context.Context) (err error) {
+	var reader sync.WaitGroup
+	reader.Go(func() { err = a.reads(ctx) })
+	reader.Wait()
+	return err
+}
 
 // blocked is a request that waits for the handler's lock.
 func (a app) blocked(ctx context.Context) { _ = a.use(ctx, time.Hour) }
@@ -148,13 +147,7 @@ func TestWritersThatTimeOut(t *testing.T) {
 
 func TestEveryDeadlockIsBrief(t *testing.T) {
 	withPool(t, 2, func(a app) {
-		inGoroutine := func(ctx context.Context) (err error) {
-			var reader sync.WaitGroup
-			reader.Go(func() { err = a.reads(ctx) })
-			reader.Wait()
-			return err
-		}
-		for try, handler := range []func(context.Context) error{a.reads, a.reads, inGoroutine, a.reads} {
+		for try, handler := range []func(context.Context) error{a.reads, a.reads, a.readsInGoroutine, a.reads} {
 			if took, gaveWay := a.handle(handler, a.blocked); !gaveWay || took != detection {
 				a.Errorf("deadlock %d lasted %v, and the handler gave way: %v", try, took, gaveWay)
 			}
@@ -185,7 +178,7 @@ func TestOldProfile(t *testing.T) {
 		synctest.Wait()
 		go func() {
 			_ = sleeps(brief / 2)(a.Context())
-			if a.watch.queue.find("delivery_handler", nil, 0, true, false) != started {
+			if a.watch.queue.find("delivery_handler", nil, 0, true).place != started {
 				a.Error("the transaction is not in the queue")
 			}
 			a.watch.queue.mu.Lock()
@@ -303,75 +296,6 @@ func TestSlowQueriesLookLikeDeadlock(t *testing.T) {
 			}
 		}
 	})
-}
-
-// A request keeps its rows open and makes another query. It waits for no lock, but for the handler's connection.
-func TestNestedQueries(t *testing.T) {
-	for _, lockWaits := range [][]string{nil, {"perpool.app.blocked"}} {
-		withPool(t, 2, func(a app) {
-			a.watch.LockWaits = lockWaits
-			a.watch.Harmless = func(context.Context, *sql.Conn) bool { return lockWaits == nil }
-			nested := func(ctx context.Context) {
-				if conn, err := a.db.Conn(ctx); err == nil {
-					defer conn.Close()
-					_ = a.reads(ctx)
-				}
-			}
-			for try := range doubt + 3 {
-				if took, gaveWay := a.handle(a.reads, nested); !gaveWay || took > 2*patience || try > doubt && took != detection {
-					a.Fatalf("deadlock %d lasted %v, and the handler gave way: %v", try, took, gaveWay)
-				}
-			}
-		})
-	}
-}
-
-// A running statement will free its connection, so the handler gets more time. A listener will not.
-func TestStatementsAreNoDeadlock(t *testing.T) {
-	for name, call := range map[string]func(context.Context, *sql.Conn, *pgconn.PgConn){
-		"database/sql": func(ctx context.Context, c *sql.Conn, _ *pgconn.PgConn) { _, _ = c.ExecContext(ctx, "") },
-		"simple":       func(ctx context.Context, _ *sql.Conn, c *pgconn.PgConn) { _ = c.Exec(ctx, "").Close() },
-		"prepared": func(ctx context.Context, _ *sql.Conn, c *pgconn.PgConn) {
-			c.ExecPrepared(ctx, "", nil, nil, nil).Read()
-		},
-		"batch": func(ctx context.Context, _ *sql.Conn, c *pgconn.PgConn) {
-			p := c.StartPipeline(ctx)
-			_, _ = p.Sync(), p.Close()
-		},
-		"listener": func(ctx context.Context, _ *sql.Conn, c *pgconn.PgConn) { _ = c.WaitForNotification(ctx) },
-	} {
-		withPool(t, 2, func(a app) {
-			a.watch.LockWaits = []string{"perpool.app.blocked"}
-			holder := func(ctx context.Context) {
-				if conn, err := a.db.Conn(ctx); err == nil {
-					defer conn.Close()
-					call(ctx, conn, a.unanswered())
-				}
-			}
-			waiter := func(ctx context.Context) { _ = a.reads(ctx) }
-			a.handle(a.reads, holder, waiter)
-			if took, _ := a.handle(a.reads, holder, waiter); (took < patience) != (name == "listener") {
-				a.Errorf("%s: the second try lasted %v", name, took)
-			}
-		})
-	}
-}
-
-// unanswered returns a connection of pgx whose server only reads.
-func (a app) unanswered() *pgconn.PgConn {
-	client, server := net.Pipe()
-	a.Cleanup(func() { _ = server.Close() })
-	go io.Copy(io.Discard, server)
-	config, err := pgconn.ParseConfig("host=127.0.0.1 sslmode=disable")
-	if err != nil {
-		panic(err)
-	}
-	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed } // to cancel
-	conn, err := pgconn.Construct(&pgconn.HijackedConn{Conn: client, Config: config})
-	if err != nil {
-		panic(err)
-	}
-	return conn
 }
 
 func TestDeadlockIsSeldomDoubted(t *testing.T) {

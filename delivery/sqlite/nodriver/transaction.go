@@ -98,6 +98,7 @@ func (d *Database) transactAs(ctx context.Context, u urgency, write func(*sql.Tx
 
 // connect returns a connection. The frequent statements are prepared first, as a pool may have only one.
 func (d *Database) connect(ctx context.Context) (*sql.Conn, error) {
+	defer d.watch.Credit.Earn(time.Now())
 	if d.prepared.Load() == nil {
 		if err := d.prepare(ctx); err != nil {
 			return nil, err
