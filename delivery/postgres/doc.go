@@ -42,7 +42,7 @@
 //
 // A nested query of the application deadlocks with a handler without any lock. So while the application waits for a
 // connection too, of any pool, a handler's 20 ms grow only to twice the time for which slow queries have lately kept a
-// transaction from beginning.
+// transaction from beginning. The full second after seven tries applies here too.
 //
 // Handlers have the profiler label delivery_handler. While the pool stands still, the package takes goroutine profiles,
 // which show by that label who waits for a connection.

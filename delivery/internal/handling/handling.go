@@ -20,9 +20,9 @@ type Transaction struct {
 	Label     string                  // of its goroutines, as the goroutine profile prints it; set by Mark
 }
 
-// LabelKey is the name of the profiler label. Its values recur, because a continuous profiler keeps a series for
+// labelKey is the name of the profiler label. Its values recur, because a continuous profiler keeps a series for
 // each. At worst, a handler then gives way together with another.
-const LabelKey, labelValues = "delivery_handler", 100
+const labelKey, labelValues = "delivery_handler", 100
 
 var marked atomic.Uint32
 
@@ -31,16 +31,16 @@ type key struct{}
 // Label returns a context with the profiler label of a new transaction. Handlers must inherit it: pprof.Do and
 // tracers replace the labels of a goroutine with those of its context.
 func Label(ctx context.Context) context.Context {
-	return pprof.WithLabels(ctx, pprof.Labels(LabelKey, strconv.Itoa(int(marked.Add(1)%labelValues))))
+	return pprof.WithLabels(ctx, pprof.Labels(labelKey, strconv.Itoa(int(marked.Add(1)%labelValues))))
 }
 
 // Mark returns the context with which t is begun. Handlers must not inherit it: a transaction that they
 // begin is the application's. Mark also gives the Label of ctx to the calling goroutine, which is to run t and
 // nothing else.
 func Mark(ctx context.Context, t Transaction) context.Context {
-	value, _ := pprof.Label(ctx, LabelKey)
+	value, _ := pprof.Label(ctx, labelKey)
 	pprof.SetGoroutineLabels(ctx)
-	t.Label = `"` + LabelKey + `":"` + value + `"`
+	t.Label = `"` + labelKey + `":"` + value + `"`
 	return context.WithValue(ctx, key{}, t)
 }
 

@@ -11,7 +11,6 @@ const validity = time.Minute
 // Credit is how long a handler may wait for a pool for which the application waits too. Nobody can see whether those
 // who have the connections are slow, or wait for the handler's. But only slow ones hold up the pool while no handler
 // runs. So a wait for a connection at such a time earns twice its length, and a handler's wait in vain is deducted.
-// A deadlock earns nothing, however often it recurs.
 //
 // All watches of a pool share one. The zero value is ready, and safe for concurrent use.
 type Credit struct {
@@ -25,6 +24,7 @@ type Credit struct {
 func (c *Credit) Earn(asked time.Time) {
 	c.mu.Lock()
 	waited := min(time.Since(asked), time.Since(c.handled))
+	c.left = min(c.left, patience+2*time.Since(asked)) // the slow spell may be over
 	c.mu.Unlock()
 	c.raise(2 * waited)
 }

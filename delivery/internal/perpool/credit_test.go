@@ -3,9 +3,12 @@ package perpool
 import (
 	"context"
 	"database/sql"
+	"runtime/pprof"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/msgpath/msgpath/delivery/internal/handling"
 )
 
 // withoutLocks runs a test on a pool of two, in both kinds of database, where nobody waits for a handler's lock.
@@ -70,6 +73,7 @@ func TestSlowQueriesEarnCredit(t *testing.T) {
 	})
 }
 
+// A slow spell is over. It pays for a second of deadlocks, and so does the doubted try.
 func TestDeadlocksUseUpCredit(t *testing.T) {
 	withoutLocks(t, func(a app) {
 		const query, tries = 5 * patience, 20
@@ -80,7 +84,7 @@ func TestDeadlocksUseUpCredit(t *testing.T) {
 			took, _ := a.handle(a.reads, a.nested)
 			all += took
 		}
-		if all < 2*query || all > 2*query+patience+tries*detection {
+		if all < patience || all > 2*patience+tries*detection {
 			a.Errorf("the deadlocks lasted %v after a wait of %v", all, query)
 		}
 	})
@@ -122,6 +126,47 @@ func TestGoroutineInBackgroundNeedsNoCredit(t *testing.T) {
 				return sleeps(4 * brief)(ctx)
 			}, a.nested); gaveWay != want {
 				a.Errorf("try %d gave way: %v", try, gaveWay)
+			}
+		}
+	})
+}
+
+// The report has the label of an earlier handler, which has started it.
+func TestNestedQueriesWithLabel(t *testing.T) {
+	withoutLocks(t, func(a app) {
+		report := func(ctx context.Context) {
+			pprof.SetGoroutineLabels(handling.Label(ctx))
+			a.nested(ctx)
+		}
+		for try := range 3 {
+			if took, _ := a.handle(a.reads, report); took != detection {
+				a.Errorf("deadlock %d lasted %v", try, took)
+			}
+		}
+	})
+}
+
+// A handler's goroutine reads without the handler's context. The handler waits for it to the end, or until it is
+// interrupted.
+func TestNestedQueriesBesideDeafGoroutine(t *testing.T) {
+	withoutLocks(t, func(a app) {
+		for try := range 3 {
+			var interrupted time.Duration
+			began := time.Now()
+			a.handleUntil(10*brief, func(ctx context.Context) error {
+				context.AfterFunc(ctx, func() { interrupted = time.Since(began) })
+				return a.readsInGoroutine(a.Context())
+			}, a.nested)
+			if synctest.Wait(); interrupted != detection {
+				a.Errorf("deadlock %d was found after %v", try, interrupted)
+			}
+		}
+		for try := range 10 {
+			if took, _ := a.handle(func(ctx context.Context) error {
+				go a.reads(a.Context())
+				return sleeps(time.Hour)(ctx)
+			}, a.nested); took > patience+brief {
+				a.Errorf("deadlock %d lasted %v", try, took)
 			}
 		}
 	})

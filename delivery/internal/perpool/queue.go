@@ -7,16 +7,15 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/msgpath/msgpath/delivery/internal/handling"
 )
 
 // No pool tells who waits for a connection, but the goroutine profile does. A handler has a profiler label, which
 // the goroutines that it starts inherit. It is in the queue if one of them is in one of these functions.
 var acquirers = []string{"\tdatabase/sql.(*DB).conn+", "/pgxpool.(*Pool).Acquire+"}
 
-// ours mark the waiters that are not the application's: the workers, and whatever has a handler's label.
-var ours = []string{"/delivery.await[", "/perpool.SQL.StandsStill+", `"` + handling.LabelKey + `":`}
+// ours are on the stacks of the waiters that are not the application's. A label does not tell, because a goroutine
+// may outlive the handler that has started it.
+var ours = []string{"/delivery.await[", "/perpool.SQL.StandsStill+", watcher}
 
 // watcher is on the stack of a handler's own goroutine.
 const watcher = "/perpool.(*Watch[...]).watch+"

@@ -35,10 +35,11 @@ var errStuck = fmt.Errorf("%w: all connections of the pool are in use, and none 
 // Watch ends deadlocks that the database cannot see. The application's writers keep their connections while they
 // wait for a handler's lock. If they fill a bounded pool, a handler that waits for a connection is deadlocked with
 // them, so its transaction gives way. If no deadlock is found then, the time that ran out is doubled. So a handler
-// gets through however slow it is, and beside slow queries of the application.
+// gets through however slow it is, and can wait for a slow query.
 //
 // Readers that keep one connection and wait for another deadlock with a handler too, without any lock. So whenever
-// the application waits for the pool, a handler waits for it no longer than its Credit.
+// the application waits for a connection too, a handler waits no longer than its Credit, or than patience if it is
+// doubted. The application comes first: a handler that would have to hold it up for longer does not get through.
 type Watch[Tx any] struct {
 	Pool   func() Pool
 	Credit *Credit
@@ -126,10 +127,9 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 	// A goroutine that the handler has started counts if it has left the queue with it, before the rollback.
 	waited := s.place == own || s.place == started && w.queue.find(handler.Label, nil, 0, true).place == absent && ctx.Err() == nil
 	w.Credit.deduct(s.lasted)
-	if s.overdrawn && !waited { // the handler is only slow, and would never get through
-		w.Credit.raise(2 * s.lasted)
-	}
-	if waited && (s.overdrawn || !w.Harmless(ctx, tx)) {
+	if s.overdrawn && !waited && ctx.Err() == nil { // the handler has returned without its goroutine
+		w.Credit.raise(min(2*s.lasted, patience))
+	} else if s.overdrawn || waited && !w.Harmless(ctx, tx) {
 		w.slack.Store(0)
 		if s.lasted >= patience {
 			w.proven.Store(time.Now().Unix())
