@@ -150,7 +150,7 @@ func (r *reader) follow(text string) {
 			}
 		case !skipped:
 			for line := range strings.Lines(text) {
-				if !strings.Contains(printed, strings.TrimSpace(line)) {
+				if !strings.Contains(printed, strings.TrimSuffix(strings.TrimSpace(line), " …")) {
 					r.Errorf("the page shows %q, the commands print:\n%s", line, printed)
 				}
 			}
