@@ -138,7 +138,7 @@ func TestWakuLightClient(t *testing.T) {
 	t.Parallel()
 	n := run(t, wakuNode())
 	light, _ := wakuLight(t, n)
-	awaitMetric(t, n, `metadata_requests_total{direction="out",outcome="answered"} 1`)
+	awaitMetric(t, n, `metadata_requests_total{direction="out",outcome="answered"} 2`)
 	if shards := n.PeerShards(light.ID()); shards != nil || light.Relay() != nil || light.Join(shard0) == nil {
 		t.Errorf("a light client names the shards %v, or relays", shards)
 	}

@@ -102,7 +102,7 @@ func (s *Service) Run(ctx context.Context) error {
 	})
 	defer s.host.RemoveStreamHandler(Protocol)
 	notifiee := &network.NotifyBundle{
-		ConnectedF:    func(_ network.Network, c network.Conn) { s.begin(func() { s.ask(ctx, c.RemotePeer()) }) },
+		ConnectedF:    func(_ network.Network, c network.Conn) { s.begin(func() { s.greet(ctx, c.RemotePeer()) }) },
 		DisconnectedF: func(_ network.Network, c network.Conn) { s.forget(c.RemotePeer()) },
 	}
 	s.host.Network().Notify(notifiee)
@@ -179,6 +179,15 @@ func (s *Service) tellAll(ctx context.Context) (told []uint16) {
 		s.begin(func() { s.ask(ctx, p) })
 	}
 	return told
+}
+
+// greet asks a peer that has just connected, and a light client twice. If js-waku asks at the same moment, it may use
+// the stream of this node's request for its own, read nothing, and note that the node has no shards.
+func (s *Service) greet(ctx context.Context, p peer.ID) {
+	s.ask(ctx, p)
+	if shards, known := s.Shards(p); known && len(shards) == 0 {
+		s.ask(ctx, p)
+	}
 }
 
 func (s *Service) ask(ctx context.Context, p peer.ID) {

@@ -175,6 +175,20 @@ func TestShardsOfPeers(t *testing.T) {
 	until(t, "the peer is forgotten", func() bool { _, known := s.Shards(other.ID()); return !known })
 }
 
+func TestAsksLightClientTwice(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		own := p2ptest.Host(t)
+		start(t, own, metadata.Options{Cluster: 3, Shards: fixed(0)})
+		for want, answer := range map[int][]byte{1: {cluster, 3, shard, 0}, 2: {cluster, 3}} {
+			other, requests := answering(t, answer)
+			p2ptest.Connect(t, other, own)
+			if <-time.After(time.Minute); len(requests) != want {
+				t.Errorf("a peer that answers %x got %d requests, want %d", answer, len(requests), want)
+			}
+		}
+	})
+}
+
 func TestAsksEveryPeerAndTellsChanges(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		answer := []byte{cluster, 3, packed, 1, 7}
