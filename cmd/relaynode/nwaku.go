@@ -22,7 +22,7 @@ var counterparts = []counterpart{
 	{"preset", "use `--network waku` with `--cluster 2` for logos.test or `--cluster 3` for logos.dev; twn requires RLN"},
 	{"shard pubsub-topic", "use `--shards 0,1,4-7`"},
 	{"num-shards-in-network", "use `--network-shards`"},
-	{"content-topic", "use `--shards` with the shard of the content topic, or `POST /relay/v1/auto/subscriptions`"},
+	{"content-topic", "all shards are relayed by default; with `--shards`, add the shard of the content topic, or use `POST /relay/v1/auto/subscriptions`"},
 	{"max-msg-size", "use `--max-message-size`"},
 	{"nodekey", "write the 64 hexadecimal digits into a file and use `--identity FILE`; the peer id stays"},
 	{"listen-address tcp-port ports-shift", "use `--listen /ip4/0.0.0.0/tcp/60000`"},
