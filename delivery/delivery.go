@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"runtime/pprof"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
@@ -157,6 +159,9 @@ func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 		return fmt.Errorf("delivery: run: %w", err)
 	}
 	defer end()
+	defer pprof.SetGoroutineLabels(ctx) // as pprof.Do does
+	ctx = pprof.WithLabels(ctx, handling.RunLabels())
+	pprof.SetGoroutineLabels(ctx) // tells the watch of a pool which of its waiters are workers
 	work, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
 	d.in.queue, d.out.queue = q.in.ID, q.out.ID

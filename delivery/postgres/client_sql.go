@@ -27,12 +27,14 @@ type sqlClient struct {
 
 func (c sqlClient) connections() perpool.Pool {
 	own := perpool.SQL{DB: c.db}
-	if c.below != nil {
-		if size := own.Usage().Size; size == 0 || size >= int(c.below.Stat().MaxConns()) {
-			return pgxPool{c.below}
-		}
+	if c.below == nil {
+		return own
 	}
-	return own
+	below := pgxPool{c.below}
+	if size := own.Usage().Size; size == 0 || size >= below.Usage().Size {
+		return stacked{below, own}
+	}
+	return stacked{own, below}
 }
 
 func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) error) (err error) {

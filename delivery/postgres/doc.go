@@ -41,11 +41,12 @@
 // every handler, messages go back to the queue and show as stalled.
 //
 // A nested query of the application deadlocks with a handler without any lock. So while the application waits for a
-// connection too, of any pool, a handler's 20 ms grow only to twice the time for which slow queries have lately kept a
+// connection of that pool too, a handler's 20 ms grow only to twice the time for which slow queries have lately kept a
 // transaction from beginning. The full second after seven tries applies here too.
 //
-// Handlers have the profiler label delivery_handler. While the pool stands still, the package takes goroutine profiles,
-// which show by that label who waits for a connection.
+// Workers have the profiler label delivery_run, and handlers also delivery_handler. While the pool stands still, the
+// package takes goroutine profiles, which show by these labels who waits for a connection. It reads the length of the
+// pool's queue from private fields. If a version of pgx or Go lacks them, a waiter for any pool counts as one for this.
 //
 // For a *sql.DB of stdlib.OpenDBFromPool, all this applies to the pool below it.
 //

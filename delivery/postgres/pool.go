@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"container/list"
 	"context"
 	"database/sql"
 	"reflect"
@@ -19,7 +20,7 @@ const harmlessSQL = `SELECT NOT EXISTS (SELECT FROM pg_catalog.pg_locks
 	WHERE NOT granted AND pg_catalog.pg_backend_pid() = ANY (pg_catalog.pg_blocking_pids(pid)))`
 
 func watchOf[Tx any](c client[Tx], s *seats) *perpool.Watch[Tx] {
-	return &perpool.Watch[Tx]{Pool: c.connections, Credit: &s.credit, Harmless: func(ctx context.Context, tx Tx) (harmless bool) {
+	return &perpool.Watch[Tx]{Shared: &s.Shared, Pool: c.connections, Harmless: func(ctx context.Context, tx Tx) (harmless bool) {
 		return c.query(ctx, tx, statement{sql: harmlessSQL, into: []any{&harmless}}) == nil && harmless
 	}}
 }
@@ -29,7 +30,18 @@ type pgxPool struct{ pool *pgxpool.Pool }
 
 func (p pgxPool) Usage() perpool.Usage {
 	s := p.pool.Stat()
-	return perpool.Usage{Size: int(s.MaxConns()), InUse: int(s.AcquiredConns() + s.ConstructingConns()), Waits: perpool.Unknown}
+	return perpool.Usage{Size: int(s.MaxConns()), InUse: int(s.AcquiredConns() + s.ConstructingConns())}
+}
+
+func (p pgxPool) Waiting() int {
+	semaphore := perpool.Field(reflect.ValueOf(p.pool), "p", "acquireSem")
+	mu, waiters := perpool.Pointer[sync.Mutex](perpool.Field(semaphore, "mu")), perpool.Pointer[list.List](perpool.Field(semaphore, "waiters"))
+	if mu == nil || waiters == nil {
+		return perpool.Unknown
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	return waiters.Len()
 }
 
 // StandsStill takes a pool whose waiters give up for one that stands still. It may move only because the writers
@@ -47,32 +59,23 @@ func (p pgxPool) StandsStill(ctx context.Context, d time.Duration) bool {
 // poolBelow returns the pool of a db that stdlib.OpenDBFromPool has made, and otherwise nil. Such a db calls itself
 // unbounded, and only private fields lead to the pool that bounds it.
 func poolBelow(db *sql.DB) *pgxpool.Pool {
-	v := reflect.ValueOf(db)
-	for _, field := range []string{"connector", "pool"} {
-		for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
-			v = v.Elem()
-		}
-		if v.Kind() != reflect.Struct {
-			return nil
-		}
-		f, ok := v.Type().FieldByName(field)
-		if !ok || len(f.Index) > 1 {
-			return nil
-		}
-		v = v.Field(f.Index[0])
-	}
-	if v.Type() != reflect.TypeFor[*pgxpool.Pool]() {
-		return nil
-	}
-	return (*pgxpool.Pool)(v.UnsafePointer())
+	return perpool.Pointer[pgxpool.Pool](perpool.Field(reflect.ValueOf(db), "connector", "pool"))
 }
+
+// stacked is a pool of database/sql and the pool below it. Callers may wait in either.
+type stacked struct {
+	perpool.Pool // the one that runs out of connections first
+	other        perpool.Pool
+}
+
+func (p stacked) Waiting() int { return p.Pool.Waiting() + p.other.Waiting() }
 
 // seats bound the transactions in which handlers run, so that they leave one connection of their pool free.
 // Handlers that had all of them, and read through the pool, would wait for each other until their Timeout.
 type seats struct {
 	counted sync.Once
 	taken   chan struct{} // nil if the pool is unbounded
-	credit  perpool.Credit
+	perpool.Shared
 }
 
 var (
@@ -101,7 +104,7 @@ func (d *store[Tx]) transactSeated(ctx context.Context, o func() opening, write 
 	}
 	asked := time.Now()
 	return d.client.transact(ctx, o(), func(tx Tx) error {
-		s.credit.Earn(asked)
+		s.Credit.Earn(asked)
 		return write(tx)
 	})
 }

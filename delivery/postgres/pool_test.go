@@ -3,19 +3,20 @@ package postgres
 import (
 	"context"
 	"runtime/pprof"
-	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/msgpath/msgpath/delivery/internal/handling"
+	"github.com/msgpath/msgpath/delivery/internal/perpool"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 )
 
 // The watch sees a handler in the queue of a pool of pgx, and the server tells whether the application waits for it.
-// The tests of this file are not parallel, because the watch also sees who waits for the pools of others.
 func TestWatchFindsDeadlock(t *testing.T) {
 	pool, err := pgxpool.New(t.Context(), postgrestest.Database(t)+"&pool_max_conns=2")
 	if err != nil {
@@ -83,7 +84,7 @@ func TestCreditInPool(t *testing.T) {
 		release, nested := acquire(), make(chan error, 1)
 		pprof.SetGoroutineLabels(t.Context())
 		go func() { nested <- pool.Ping(t.Context()) }()
-		awaitQueue()
+		awaitQueue(pgxPool{pool}, 1)
 		ctx, interrupt := context.WithCancelCause(t.Context())
 		err := w.Handler(handling.Mark(handling.Label(t.Context()), handling.Transaction{Interrupt: interrupt}), func(pgx.Tx) error {
 			return pool.Ping(ctx)
@@ -95,12 +96,44 @@ func TestCreditInPool(t *testing.T) {
 	}
 }
 
-// awaitQueue returns when a goroutine waits for a pool of pgx.
-func awaitQueue() {
-	for tick := time.Tick(time.Millisecond); ; <-tick {
-		var profile strings.Builder
-		if _ = pprof.Lookup("goroutine").WriteTo(&profile, 1); strings.Contains(profile.String(), "pgxpool.(*Pool).Acquire+") {
-			return
+// A caller of a *sql.DB over a pool of pgx waits in the one or the other, by their limits.
+func TestWaitingInStackedPools(t *testing.T) {
+	pool, err := pgxpool.New(t.Context(), postgrestest.Database(t)+"&pool_max_conns=2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pool.Close()
+	for limit := range 4 {
+		db := stdlib.OpenDBFromPool(pool)
+		db.SetMaxOpenConns(limit)
+		connections := NewSQL(db).client.connections()
+		ctx, cancel := context.WithCancel(t.Context())
+		var callers sync.WaitGroup
+		for range connections.Usage().Size {
+			conn, err := db.Conn(ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			callers.Go(func() { <-ctx.Done(); _ = conn.Close() })
+		}
+		for waiting := range 3 {
+			if !awaitQueue(connections, waiting) {
+				t.Errorf("with a limit of %d, %d wait instead of %d", limit, connections.Waiting(), waiting)
+			}
+			callers.Go(func() { _ = db.PingContext(ctx) })
+		}
+		cancel()
+		callers.Wait()
+		_ = db.Close()
+	}
+}
+
+// awaitQueue reports whether the queue of a pool reaches a length.
+func awaitQueue(pool perpool.Pool, length int) bool {
+	for tick, limit := time.Tick(time.Millisecond), time.Now().Add(30*time.Second); pool.Waiting() != length; <-tick {
+		if time.Now().After(limit) {
+			return false
 		}
 	}
+	return true
 }

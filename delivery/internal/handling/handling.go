@@ -24,9 +24,26 @@ type Transaction struct {
 // each. At worst, a handler then gives way together with another.
 const labelKey, labelValues = "delivery_handler", 100
 
-var marked atomic.Uint32
+// runKey is the name of the profiler label that all goroutines of one Delivery.Run have.
+const runKey = "delivery_run"
+
+var marked, runs atomic.Uint32
 
 type key struct{}
+
+// RunLabels returns the profiler labels of a new Run.
+func RunLabels() pprof.LabelSet { return pprof.Labels(runKey, strconv.Itoa(int(runs.Add(1)))) }
+
+// RunOf returns the label of the Run from which ctx descends, as the goroutine profile prints it, or "".
+func RunOf(ctx context.Context) string { return printed(ctx, runKey) }
+
+func printed(ctx context.Context, key string) string {
+	value, ok := pprof.Label(ctx, key)
+	if !ok {
+		return ""
+	}
+	return `"` + key + `":"` + value + `"`
+}
 
 // Label returns a context with the profiler label of a new transaction. Handlers must inherit it: pprof.Do and
 // tracers replace the labels of a goroutine with those of its context.
@@ -38,9 +55,8 @@ func Label(ctx context.Context) context.Context {
 // begin is the application's. Mark also gives the Label of ctx to the calling goroutine, which is to run t and
 // nothing else.
 func Mark(ctx context.Context, t Transaction) context.Context {
-	value, _ := pprof.Label(ctx, labelKey)
 	pprof.SetGoroutineLabels(ctx)
-	t.Label = `"` + labelKey + `":"` + value + `"`
+	t.Label = printed(ctx, labelKey)
 	return context.WithValue(ctx, key{}, t)
 }
 

@@ -12,7 +12,7 @@ const validity = time.Minute
 // who have the connections are slow, or wait for the handler's. But only slow ones hold up the pool while no handler
 // runs. So a wait for a connection at such a time earns twice its length, and a handler's wait in vain is deducted.
 //
-// All watches of a pool share one. The zero value is ready, and safe for concurrent use.
+// The zero value is ready, and safe for concurrent use.
 type Credit struct {
 	mu      sync.Mutex
 	left    time.Duration

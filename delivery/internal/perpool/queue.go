@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"runtime/pprof"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -15,7 +16,13 @@ var acquirers = []string{"\tdatabase/sql.(*DB).conn+", "/pgxpool.(*Pool).Acquire
 
 // ours are on the stacks of the waiters that are not the application's. A label does not tell, because a goroutine
 // may outlive the handler that has started it.
-var ours = []string{"/delivery.await[", "/perpool.SQL.StandsStill+", watcher}
+var ours = []string{"/delivery.await[", "/delivery.(*Delivery[...]).Run.", watcher}
+
+// prober is on the stacks of the waiters that Pool.Waiting leaves out.
+const prober = "/perpool.SQL.StandsStill+"
+
+// preparer is on the stacks of preparers and publishers, which may wait for any pool.
+const preparer = "/delivery.(*workers[...]).prepareGuarded+"
 
 // watcher is on the stack of a handler's own goroutine.
 const watcher = "/perpool.(*Watch[...]).watch+"
@@ -27,6 +34,7 @@ const reuse = 50 * time.Microsecond
 type queue struct {
 	mu      sync.Mutex
 	stacks  []string  // of the last profile, each with its labels
+	length  int       // Pool.Waiting at its time
 	locked  bool      // somebody may have been waiting for a lock
 	taken   time.Time // of that profile
 	expires time.Time
@@ -45,39 +53,62 @@ const (
 type waiters struct {
 	place  place // of the handler
 	locked bool  // a goroutine is in one of Watch.LockWaits, or there are none
-	queued bool  // the application waits for a connection, of this pool or another
+	queued bool  // the application waits for a connection of this pool
 }
 
 // find looks for the handler with a label. Unless fresh is set, a recent profile may answer. One that is
 // older than maxAge finds nobody: it may show the handler's transaction waiting for the connection that it now has.
-func (q *queue) find(label string, lockWaits []string, maxAge time.Duration, fresh bool) (found waiters) {
-	since := time.Now().Add(-maxAge)
+//
+// A profile does not name the pool for which a goroutine waits. So the application's waiters count only if this
+// pool's queue is longer than the handler and the pool's workers explain.
+func (w *Watch[Tx]) find(label string, maxAge time.Duration, fresh bool) (found waiters) {
+	q, since := &w.queue, time.Now().Add(-maxAge)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if fresh || !time.Now().Before(q.expires) {
-		q.taken = time.Now()
-		var profile strings.Builder
-		_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder does not fail
-		all := profile.String()
-		q.stacks = slices.DeleteFunc(strings.Split(all, "\n\n"), func(stack string) bool { return !mentions(stack, acquirers) })
-		q.locked = len(lockWaits) == 0 || mentions(all, lockWaits)
-		q.expires = time.Now().Add(time.Duration(runtime.NumGoroutine()) * reuse)
+		q.refresh(w.Pool(), w.LockWaits)
 	}
 	if q.taken.Before(since) {
 		return found
 	}
 	found.locked = q.locked
+	application, explained := false, 0
 	for _, stack := range q.stacks {
 		switch {
-		case !strings.Contains(stack, label):
-			found.queued = found.queued || !mentions(stack, ours)
-		case strings.Contains(stack, watcher):
-			found.place = own
-		default:
+		case strings.Contains(stack, label):
+			explained += goroutines(stack)
 			found.place = max(found.place, started)
+			if strings.Contains(stack, watcher) {
+				found.place = own
+			}
+		case !mentions(stack, ours):
+			application = true
+		case w.serves(stack) && !strings.Contains(stack, preparer):
+			explained += goroutines(stack)
 		}
 	}
+	found.queued = application && q.length > explained
 	return found
+}
+
+// refresh takes a profile. The caller holds mu.
+func (q *queue) refresh(pool Pool, lockWaits []string) {
+	q.taken, q.length = time.Now(), pool.Waiting()
+	var profile strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder does not fail
+	_, all, _ := strings.Cut(profile.String(), "\n")   // the heading
+	q.stacks = slices.DeleteFunc(strings.Split(all, "\n\n"), func(stack string) bool {
+		return !mentions(stack, acquirers) || strings.Contains(stack, prober)
+	})
+	q.locked = len(lockWaits) == 0 || mentions(all, lockWaits)
+	q.expires = time.Now().Add(time.Duration(runtime.NumGoroutine()) * reuse)
+}
+
+// goroutines returns how many have a stack of a profile, which begins with that number.
+func goroutines(stack string) int {
+	number, _, _ := strings.Cut(stack, " ")
+	n, _ := strconv.Atoi(number) // with 0, they are taken for the application's
+	return n
 }
 
 func mentions(stacks string, functions []string) bool {

@@ -41,8 +41,8 @@ var errStuck = fmt.Errorf("%w: all connections of the pool are in use, and none 
 // the application waits for a connection too, a handler waits no longer than its Credit, or than patience if it is
 // doubted. The application comes first: a handler that would have to hold it up for longer does not get through.
 type Watch[Tx any] struct {
-	Pool   func() Pool
-	Credit *Credit
+	*Shared
+	Pool func() Pool
 	// Harmless reports whether nobody waits for a lock of tx. It returns false if it cannot tell.
 	Harmless func(ctx context.Context, tx Tx) bool
 	// LockWaits names the functions in which goroutines wait for a lock, if the database runs in this process. While
@@ -86,8 +86,7 @@ func (w *Watch[Tx]) Handler(ctx context.Context, write func(Tx) error) func(Tx) 
 
 func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx Tx, write func(Tx) error) error {
 	pool := w.Pool()
-	first := pool.Usage()
-	if first.Size < 2 { // unbounded, or no handler can ever read through it
+	if pool.Usage().Size < 2 { // unbounded, or no handler can ever read through it
 		return write(tx)
 	}
 	r := retry{limit: patience}
@@ -106,7 +105,7 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 			if doubted && !w.certain() {
 				a.slack, a.credit = max(a.slack, patience), max(a.credit, patience)
 			}
-			s = w.look(ctx, pool, first, handler.Label, s.lasted, a)
+			s = w.look(ctx, pool, handler.Label, s.lasted, a)
 			if s.lasted > 0 {
 				stood.Store(true)
 			}
@@ -125,7 +124,7 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 		return err
 	}
 	// A goroutine that the handler has started counts if it has left the queue with it, before the rollback.
-	waited := s.place == own || s.place == started && w.queue.find(handler.Label, nil, 0, true).place == absent && ctx.Err() == nil
+	waited := s.place == own || s.place == started && w.find(handler.Label, 0, true).place == absent && ctx.Err() == nil
 	w.Credit.deduct(s.lasted)
 	if s.overdrawn && !waited && ctx.Err() == nil { // the handler has returned without its goroutine
 		w.Credit.raise(min(2*s.lasted, patience))
@@ -163,16 +162,16 @@ type standstill struct {
 var returned standstill
 
 // look watches the pool for a moment, and returns the standstill that has lasted so far, or the zero value if the pool
-// has moved. Only callers that have begun to wait since first can be the handler with the label, or wait for it.
-func (w *Watch[Tx]) look(ctx context.Context, pool Pool, first Usage, label string, lasted time.Duration, a allowance) (s standstill) {
-	if u := pool.Usage(); u.InUse < u.Size || u.Waits == first.Waits && u.Waits != Unknown || !pool.StandsStill(ctx, brief) {
+// has moved or nobody waits for it.
+func (w *Watch[Tx]) look(ctx context.Context, pool Pool, label string, lasted time.Duration, a allowance) (s standstill) {
+	if u := pool.Usage(); u.InUse < u.Size || pool.Waiting() == 0 || !pool.StandsStill(ctx, brief) {
 		_ = lifecycle.Sleep(ctx, brief/2)
 		return s
 	}
 	if s.lasted = lasted + brief; s.lasted < min(a.slack, a.credit, a.limit) {
 		return s
 	}
-	found := w.queue.find(label, w.LockWaits, s.lasted, s.lasted >= a.limit)
+	found := w.find(label, s.lasted, s.lasted >= a.limit)
 	s.overdrawn = found.place != absent && found.queued && s.lasted >= a.credit
 	if s.overdrawn || found.locked && s.lasted >= min(a.slack, a.limit) {
 		s.place = found.place

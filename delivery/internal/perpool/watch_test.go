@@ -39,7 +39,7 @@ func withPool(t *testing.T, size int, test func(app)) {
 		db.SetMaxOpenConns(size)
 		test(app{t, db, &Watch[*sql.Conn]{
 			Pool:     func() Pool { return SQL{db} },
-			Credit:   new(Credit),
+			Shared:   new(Shared),
 			Harmless: func(context.Context, *sql.Conn) bool { return false },
 		}})
 	})
@@ -178,7 +178,7 @@ func TestOldProfile(t *testing.T) {
 		synctest.Wait()
 		go func() {
 			_ = sleeps(brief / 2)(a.Context())
-			if a.watch.queue.find("delivery_handler", nil, 0, true).place != started {
+			if a.watch.find("delivery_handler", 0, true).place != started {
 				a.Error("the transaction is not in the queue")
 			}
 			a.watch.queue.mu.Lock()

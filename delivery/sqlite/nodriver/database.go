@@ -48,13 +48,13 @@ var (
 // are derived from modernc.org/sqlite, any function of the drivers whose stacks end at C or WebAssembly, and Accept.
 var lockWaits = []string{"sqlite3InvokeBusyHandler+", "/go-sqlite3.", "/nodriver.(*Database).Accept+"}
 
-var credits perpool.Map[sql.DB, perpool.Credit]
+var shared perpool.Map[sql.DB, perpool.Shared]
 
 // New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
 func New(db *sql.DB) *Database {
 	watch := &perpool.Watch[*sql.Tx]{
 		Pool:      func() perpool.Pool { return perpool.SQL{DB: db} },
-		Credit:    credits.Share(db, new(perpool.Credit)),
+		Shared:    shared.Share(db, new(perpool.Shared)),
 		Harmless:  func(context.Context, *sql.Tx) bool { return false }, // it has the lock that every writer needs
 		LockWaits: lockWaits,
 	}

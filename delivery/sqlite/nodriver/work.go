@@ -173,6 +173,7 @@ func (d *Database) Writers() int { return 1 }
 
 // Claim implements delivery.Database.
 func (d *Database) Claim(ctx context.Context, tx *sql.Tx, queue int64, c delivery.Claim) ([]delivery.Claimed, error) {
+	d.watch.Serve(ctx)
 	ctx = context.WithoutCancel(ctx)
 	if _, err := d.exec(ctx, tx, dueSQL, queue); err != nil {
 		return nil, fmt.Errorf("sqlite: claim: %w", err)
