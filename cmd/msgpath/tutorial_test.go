@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/mod/modfile"
-
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
@@ -43,31 +41,9 @@ func TestReadmeCheck(t *testing.T) {
 func TestReadmeTracing(t *testing.T) {
 	testutil.Slow(t)
 	r := newReader(t)
-	for _, block := range codeBlock.FindAllStringSubmatch(section(t, "docs/trace.md", "### 2. Trace"), -1) {
-		r.save(block[3])
-	}
+	files, _, _ := strings.Cut(section(t, "docs/trace.md", "### 2. Trace"), "```sh slow\n")
+	r.follow(files)
 	r.follow(section(t, "README.md", "## Trace your own program"))
-}
-
-// TestTutorialDownloads runs the block that follow leaves out, on the tutorial's own go.mod.
-func TestTutorialDownloads(t *testing.T) {
-	if !testutil.SlowEnabled() {
-		t.Skip("make check runs this: it needs the module proxy")
-	}
-	r, ran := &reader{T: t, dir: t.TempDir()}, false
-	for _, block := range codeBlock.FindAllStringSubmatch(section(t, "docs/trace.md", "### 2. Trace"), -1) {
-		if name := fileName.FindStringSubmatch(block[3]); name != nil {
-			if err := os.WriteFile(filepath.Join(r.dir, name[1]), []byte(block[3]), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		} else if block[2] == "download" {
-			r.run(block[3] + "GOPROXY=off go list -mod=readonly -deps -test .")
-			ran = true
-		}
-	}
-	if !ran {
-		t.Error("the tutorial downloads nothing")
-	}
 }
 
 func readPage(t *testing.T, name string) string {
@@ -94,6 +70,7 @@ func section(t *testing.T, name, heading string) string {
 type reader struct {
 	*testing.T
 	root, dir string
+	proxy     string // the user's GOPROXY
 }
 
 func newReader(t *testing.T) *reader {
@@ -101,11 +78,11 @@ func newReader(t *testing.T) *reader {
 	if err != nil {
 		t.Fatal(err)
 	}
+	r := &reader{T: t, root: root, proxy: os.Getenv("GOPROXY")}
 	for _, variable := range checkEnvironment(t, t.TempDir()) {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
 	}
-	r := &reader{T: t, root: root}
 	r.newDir()
 	return r
 }
@@ -125,10 +102,7 @@ func (r *reader) save(text string) bool {
 	}
 	if name[1] == "go.mod" {
 		r.newDir()
-		if r.Setenv("GOFLAGS", ""); strings.Contains(text, "libp2p") { // the others need no download
-			text = withVersions(r.T, r.root, r.dir, text)
-			r.Setenv("GOFLAGS", "-mod=mod") // in place of go mod tidy, which TestTutorialDownloads runs
-		}
+		r.Setenv("GOFLAGS", "")
 	}
 	if err := os.WriteFile(filepath.Join(r.dir, name[1]), []byte(text), 0o644); err != nil {
 		r.Fatal(err)
@@ -137,7 +111,7 @@ func (r *reader) save(text string) bool {
 }
 
 // follow saves the files of a text, runs its commands, and looks for each line that it shows of
-// their output. Blocks marked "download" need a network: withVersions stands in for them. Blocks
+// their output. Only blocks marked "download" may use the module proxy. These and the blocks
 // marked "slow" run if MSGPATH_SLOW_TESTS is set.
 func (r *reader) follow(text string) {
 	printed, skipped, ran := "", false, false
@@ -145,7 +119,10 @@ func (r *reader) follow(text string) {
 		switch language, mark, text := block[1], block[2], block[3]; {
 		case r.save(text):
 		case language == "sh":
-			if skipped = mark == "download" || mark == "slow" && !testutil.SlowEnabled(); !skipped {
+			if r.Setenv("GOPROXY", "off"); mark == "download" {
+				r.Setenv("GOPROXY", r.proxy)
+			}
+			if skipped = (mark == "download" || mark == "slow") && !testutil.SlowEnabled(); !skipped {
 				printed, ran = r.run(text), true
 			}
 		case !skipped:
@@ -170,35 +147,4 @@ func (r *reader) run(text string) string {
 		r.Fatalf("%v:\n%s\n%s", err, text, out)
 	}
 	return string(out)
-}
-
-// withVersions returns a go.mod that requires all that this project requires, in the same
-// versions, and writes their checksums beside it: nothing has to be downloaded then.
-func withVersions(t *testing.T, root, dir, text string) string {
-	t.Helper()
-	sums, err := os.ReadFile(filepath.Join(root, "go.sum"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	ours, err := os.ReadFile(filepath.Join(root, "go.mod"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	from, err := modfile.Parse("go.mod", ours, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range from.Require {
-		switch line := "require " + r.Mod.Path + " "; {
-		case strings.HasPrefix(r.Mod.Path, "github.com/msgpath/"): // the page replaces it with the checkout
-		case !strings.Contains(text, line):
-			text += line + r.Mod.Version + " // indirect\n"
-		case !strings.Contains(text, line+r.Mod.Version+"\n"):
-			t.Errorf("the page requires another version of %s than %s", r.Mod.Path, r.Mod.Version)
-		}
-	}
-	return text
 }
