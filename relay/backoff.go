@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"os"
 	"sync"
@@ -30,8 +31,11 @@ const (
 //
 // The methods, but for allows, do nothing on a nil *backoffs.
 type backoffs struct {
-	relay *Relay
-	file  string
+	file   string
+	logger *slog.Logger
+
+	tallied    func(topic string) bool // whether the relay has ever joined it
+	subscribed func(topic string) bool
 
 	untold map[peer.ID]map[string]time.Time // from the file, and unknown to gossipsub; for its event loop only
 
@@ -62,8 +66,10 @@ func newBackoffs(r *Relay) *backoffs {
 		return nil
 	}
 	return &backoffs{
-		relay: r, file: r.opts.BackoffFile, failures: lifecycle.Warning{Interval: time.Hour},
-		until: make(map[meshPlace]time.Time), untold: make(map[peer.ID]map[string]time.Time),
+		file: r.opts.BackoffFile, logger: r.opts.Logger, failures: lifecycle.Warning{Interval: time.Hour},
+		tallied:    func(name string) bool { return r.tallied(name) != nil },
+		subscribed: func(name string) bool { t := r.joined(name); return t != nil && t.subscribed.Load() },
+		until:      make(map[meshPlace]time.Time), untold: make(map[peer.ID]map[string]time.Time),
 	}
 }
 
@@ -78,7 +84,7 @@ func (b *backoffs) load() {
 		err = json.Unmarshal(data, &saved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		b.relay.opts.Logger.Warn("mesh backoffs not read: peers may penalise this start", "file", b.file, "error", err)
+		b.logger.Warn("mesh backoffs not read: peers may penalise this start", "file", b.file, "error", err)
 	}
 	for _, s := range saved {
 		b.extend(meshPlace{s.Peer, s.Topic}, time.Until(s.Until))
@@ -106,7 +112,7 @@ func (b *backoffs) note(p peer.ID, rpc *pubsub.RPC) {
 		return
 	}
 	for _, prune := range rpc.GetControl().GetPrune() {
-		if b.relay.tallied(prune.GetTopicID()) != nil {
+		if b.tallied(prune.GetTopicID()) {
 			named := time.Duration(min(prune.GetBackoff(), uint64(maxBackoff/time.Second))) * time.Second
 			b.extend(meshPlace{p, prune.GetTopicID()}, cmp.Or(named, pubsub.GossipSubPruneBackoff))
 		}
@@ -129,7 +135,7 @@ func (b *backoffs) remind(p peer.ID, rpc *pubsub.RPC) {
 	for name, until := range b.untold[p] {
 		left := time.Until(until)
 		if left > 0 {
-			if t := b.relay.joined(name); t == nil || !t.subscribed.Load() {
+			if !b.subscribed(name) {
 				continue
 			}
 			rpc.Control = cmp.Or(rpc.Control, new(pubsubpb.ControlMessage))
@@ -178,6 +184,6 @@ func (b *backoffs) save(last bool) {
 		err = os.Rename(b.file+".new", b.file)
 	}
 	if err != nil && b.failures.Due() > 0 {
-		b.relay.opts.Logger.Warn("mesh backoffs not saved: peers may penalise a restart", "file", b.file, "error", err)
+		b.logger.Warn("mesh backoffs not saved: peers may penalise a restart", "file", b.file, "error", err)
 	}
 }
