@@ -82,7 +82,8 @@ func unescape(name string) string {
 	})
 }
 
-// printable replaces what a terminal would not show as itself.
+// printable replaces what a terminal would not show as itself. It is not escape.Line, because its results are
+// the names in users' lock files, and must stay as they are.
 func printable(text string) string {
 	return strings.Map(func(c rune) rune {
 		if !unicode.IsPrint(c) {
