@@ -159,11 +159,11 @@ func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 		return fmt.Errorf("delivery: run: %w", err)
 	}
 	defer end()
-	defer pprof.SetGoroutineLabels(ctx) // as pprof.Do does
-	ctx = pprof.WithLabels(ctx, handling.RunLabels())
-	pprof.SetGoroutineLabels(ctx) // tells the watch of a pool which of its waiters are workers
 	work, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
+	work = handling.Run(work)
+	pprof.SetGoroutineLabels(work) // tells the watch of a pool which of its waiters are workers
+	defer pprof.SetGoroutineLabels(ctx)
 	d.in.queue, d.out.queue = q.in.ID, q.out.ID
 	d.in.work, d.out.work = work, work
 	var running sync.WaitGroup

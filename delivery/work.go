@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"math/rand/v2"
+	"runtime/pprof"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -269,6 +270,7 @@ func (w *workers[Tx]) exchange(token int64, outcomes []Outcome, claim func(conte
 	ctx, cancel := context.WithTimeout(w.work, d.options.Timeout+d.options.margin())
 	defer cancel()
 	next, err := await(ctx, d, func() (next batch[Tx], err error) {
+		pprof.SetGoroutineLabels(ctx) // the caller may be a timer, which inherits none
 		err = transact(ctx, func(tx Tx) (err error) {
 			if len(outcomes) > 0 {
 				err = d.db.Settle(ctx, tx, token, outcomes)

@@ -46,7 +46,8 @@
 //
 // Workers have the profiler label delivery_run, and handlers also delivery_handler. While the pool stands still, the
 // package takes goroutine profiles, which show by these labels who waits for a connection. It reads the length of the
-// pool's queue from private fields. If a version of pgx or Go lacks them, a waiter for any pool counts as one for this.
+// pool's queue from private fields. A waiter for another pool counts as one for this only if preparers or several
+// goroutines of handlers are in this queue, or if a version of pgx or Go lacks these fields.
 //
 // For a *sql.DB of stdlib.OpenDBFromPool, all this applies to the pool below it.
 //

@@ -31,17 +31,25 @@ var marked, runs atomic.Uint32
 
 type key struct{}
 
-// RunLabels returns the profiler labels of a new Run.
-func RunLabels() pprof.LabelSet { return pprof.Labels(runKey, strconv.Itoa(int(runs.Add(1)))) }
+type runOf struct{}
 
-// RunOf returns the label of the Run from which ctx descends, as the goroutine profile prints it, or "".
-func RunOf(ctx context.Context) string { return printed(ctx, runKey) }
+// Run returns the context of a new Run's workers, with its profiler label. ctx ends when they have returned.
+func Run(ctx context.Context) context.Context {
+	ctx = pprof.WithLabels(ctx, pprof.Labels(runKey, strconv.Itoa(int(runs.Add(1)))))
+	return context.WithValue(ctx, runOf{}, ctx)
+}
+
+// RunOf returns the context of the Run from which ctx descends, or nil.
+func RunOf(ctx context.Context) context.Context {
+	run, _ := ctx.Value(runOf{}).(context.Context)
+	return run
+}
+
+// RunLabel returns the label of a Run, as the goroutine profile prints it.
+func RunLabel(run context.Context) string { return printed(run, runKey) }
 
 func printed(ctx context.Context, key string) string {
-	value, ok := pprof.Label(ctx, key)
-	if !ok {
-		return ""
-	}
+	value, _ := pprof.Label(ctx, key)
 	return `"` + key + `":"` + value + `"`
 }
 

@@ -1,4 +1,6 @@
 package perpool
 
-// Frames are the names by which a profile shows a Delivery's goroutines.
-var Frames = append([]string{preparer}, ours...)
+import "slices"
+
+// Frames are the names by which a profile shows a Delivery's goroutines, without those that tests add.
+var Frames = slices.Concat(ours, callers)

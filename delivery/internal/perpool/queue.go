@@ -21,8 +21,8 @@ var ours = []string{"/delivery.await[", "/delivery.(*Delivery[...]).Run.", watch
 // prober is on the stacks of the waiters that Pool.Waiting leaves out.
 const prober = "/perpool.SQL.StandsStill+"
 
-// preparer is on the stacks of preparers and publishers, which may wait for any pool.
-const preparer = "/delivery.(*workers[...]).prepareGuarded+"
+// callers are on those of our stacks that have called the application's code, which may wait for any pool.
+var callers = []string{"/delivery.(*workers[...]).prepareGuarded+", watcher}
 
 // watcher is on the stack of a handler's own goroutine.
 const watcher = "/perpool.(*Watch[...]).watch+"
@@ -60,7 +60,9 @@ type waiters struct {
 // older than maxAge finds nobody: it may show the handler's transaction waiting for the connection that it now has.
 //
 // A profile does not name the pool for which a goroutine waits. So the application's waiters count only if this
-// pool's queue is longer than the handler and the pool's workers explain.
+// pool's queue is longer than the pool's workers and the handler explain. The handler explains one waiter, without
+// which it is not deadlocked here. Its further goroutines, other handlers and preparers explain none: if they waited
+// for another pool, they would hide a nested query.
 func (w *Watch[Tx]) find(label string, maxAge time.Duration, fresh bool) (found waiters) {
 	q, since := &w.queue, time.Now().Add(-maxAge)
 	q.mu.Lock()
@@ -76,16 +78,18 @@ func (w *Watch[Tx]) find(label string, maxAge time.Duration, fresh bool) (found 
 	for _, stack := range q.stacks {
 		switch {
 		case strings.Contains(stack, label):
-			explained += goroutines(stack)
 			found.place = max(found.place, started)
 			if strings.Contains(stack, watcher) {
 				found.place = own
 			}
 		case !mentions(stack, ours):
 			application = true
-		case w.serves(stack) && !strings.Contains(stack, preparer):
+		case w.serves(stack) && !mentions(stack, callers):
 			explained += goroutines(stack)
 		}
+	}
+	if found.place != absent {
+		explained++
 	}
 	found.queued = application && q.length > explained
 	return found

@@ -13,31 +13,39 @@ import (
 	"github.com/msgpath/msgpath/delivery/internal/handling"
 )
 
-// exhausted returns another pool, whose connections are in use until the end of the test.
+// exhausted returns another pool, whose only connection is in use until the end of the test.
 func (a app) exhausted() app {
 	db := sql.OpenDB(idle{})
 	a.Cleanup(func() { _ = db.Close() })
-	db.SetMaxOpenConns(2)
+	db.SetMaxOpenConns(1)
 	other := app{a.T, db, &Watch[*sql.Conn]{Shared: new(Shared), Pool: func() Pool { return SQL{db} }}}
-	other.fill(24 * time.Hour)
+	go other.use(a.Context(), 24*time.Hour)
+	synctest.Wait()
 	return other
 }
 
-// handlers returns a request that starts two handlers of another Run on the pool. They read through it, and do not
-// give way.
-func (a app) handlers() func(context.Context) {
+// inRun returns a request that reads through a pool from a Run that works on that of a.
+func (a app) inRun(read func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) {
-		run := pprof.WithLabels(ctx, handling.RunLabels())
+		run, end := context.WithCancel(a.Context()) // without the handler's label
+		context.AfterFunc(ctx, end)
+		run = handling.Run(run)
 		a.watch.Serve(run)
-		for range 2 {
-			go func() {
-				marked := handling.Mark(handling.Label(run), handling.Transaction{Message: 2, Interrupt: func(error) {}})
-				w := &Watch[*sql.Conn]{Shared: a.watch.Shared, Pool: a.watch.Pool, Harmless: func(context.Context, *sql.Conn) bool { return true }}
-				_ = w.Handler(marked, func(*sql.Conn) error { return a.reads(ctx) })(nil)
-			}()
-		}
+		pprof.SetGoroutineLabels(run)
+		read(run)
 	}
 }
+
+// claims stands for two calls of a Run's workers.
+func (a app) claims(ctx context.Context) {
+	for range 2 {
+		go claim(ctx, a)
+	}
+}
+
+func claim(ctx context.Context, a app) { _ = a.reads(ctx) }
+
+func init() { ours = append(ours, "/perpool.claim+") }
 
 func TestWaiting(t *testing.T) {
 	withPool(t, 2, func(a app) {
@@ -61,7 +69,7 @@ func TestApplicationWaitsForAnotherPool(t *testing.T) {
 	withoutLocks(t, func(a app) {
 		other := a.exhausted()
 		slow := func(ctx context.Context) { _ = a.use(ctx, 3*patience) }
-		for _, requests := range [][]func(context.Context){{slow, other.nested}, {slow, other.nested, a.handlers()}} {
+		for _, requests := range [][]func(context.Context){{slow, other.nested}, {slow, other.nested, a.inRun(a.claims)}} {
 			a.watch.slack.Store(int64(patience))
 			for try, want := range []bool{true, true, false} {
 				if _, gaveWay := a.handle(a.reads, requests...); gaveWay != want {
@@ -72,14 +80,63 @@ func TestApplicationWaitsForAnotherPool(t *testing.T) {
 	})
 }
 
-// Handlers that wait for another pool explain nobody in the queue of this one.
+// Those who wait for another pool explain nobody in the queue of this one.
 func TestNestedQueriesBesideAnotherPool(t *testing.T) {
-	withoutLocks(t, func(a app) {
-		other := a.exhausted()
-		for try := range 3 {
-			if took, _ := a.handle(a.reads, a.nested, other.handlers()); took != detection {
-				a.Errorf("deadlock %d lasted %v", try, took)
+	for name, handle := range map[string]func(a, other app) (time.Duration, bool){
+		"its workers": func(a, other app) (time.Duration, bool) {
+			return a.handle(a.reads, a.nested, other.inRun(other.claims))
+		},
+		"a goroutine of the handler": func(a, other app) (time.Duration, bool) {
+			return a.handle(func(ctx context.Context) error { go other.reads(ctx); return a.reads(ctx) }, a.nested)
+		},
+		"another handler": func(a, other app) (time.Duration, bool) {
+			return a.handle(a.reads, a.nested, a.inRun(func(ctx context.Context) {
+				marked := handling.Mark(handling.Label(ctx), handling.Transaction{})
+				_ = other.watch.Handler(marked, func(*sql.Conn) error { return other.reads(ctx) })(nil)
+			}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withoutLocks(t, func(a app) {
+				other := a.exhausted()
+				for try := range 3 {
+					if took, _ := handle(a, other); took != detection {
+						a.Errorf("deadlock %d lasted %v", try, took)
+					}
+				}
+			})
+		})
+	}
+}
+
+// The handler waits for a loader, which is not always in the queue: it gives up, rests and tries again.
+func TestWaiterThatRests(t *testing.T) {
+	withPool(t, 2, func(a app) {
+		loader := func(ctx context.Context) {
+			for ctx.Err() == nil {
+				try, cancel := context.WithTimeout(ctx, patience/2)
+				_ = a.reads(try)
+				cancel()
+				_ = sleeps(3 * brief)(ctx)
 			}
+		}
+		if took, gaveWay := a.handle(sleeps(time.Hour), a.blocked, loader); !gaveWay || took > patience+4*brief {
+			a.Errorf("the deadlock lasted %v, and the handler gave way: %v", took, gaveWay)
+		}
+	})
+}
+
+func TestRunsAreForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Shared
+		ctx, end := context.WithCancel(t.Context())
+		run := handling.Run(ctx)
+		s.Serve(run)
+		for _, want := range []bool{true, false} {
+			if synctest.Wait(); s.serves(handling.RunLabel(run)) != want {
+				t.Errorf("with the error %v, the Run is known: %v", run.Err(), !want)
+			}
+			end()
 		}
 	})
 }

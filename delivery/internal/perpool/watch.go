@@ -109,7 +109,7 @@ func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx 
 			if s.lasted > 0 {
 				stood.Store(true)
 			}
-			if (s.place != absent || s.lasted >= limit) && interrupted.CompareAndSwap(nil, new(s)) {
+			if (s.place != absent || s.expired) && interrupted.CompareAndSwap(nil, new(s)) {
 				handler.Interrupt(errStuck)
 			}
 		}
@@ -156,22 +156,24 @@ type standstill struct {
 	lasted    time.Duration
 	place     place // of the handler among them, once its slack or credit is used up
 	overdrawn bool  // it is the credit
+	expired   bool  // the limit is used up, and somebody waits
 }
 
 // returned says that it is too late to interrupt a handler.
 var returned standstill
 
 // look watches the pool for a moment, and returns the standstill that has lasted so far, or the zero value if the pool
-// has moved or nobody waits for it.
+// has moved. A standstill begins with a waiter, and goes on while those who try again have left the queue.
 func (w *Watch[Tx]) look(ctx context.Context, pool Pool, label string, lasted time.Duration, a allowance) (s standstill) {
-	if u := pool.Usage(); u.InUse < u.Size || pool.Waiting() == 0 || !pool.StandsStill(ctx, brief) {
+	if u := pool.Usage(); u.InUse < u.Size || lasted == 0 && pool.Waiting() == 0 || !pool.StandsStill(ctx, brief) {
 		_ = lifecycle.Sleep(ctx, brief/2)
 		return s
 	}
-	if s.lasted = lasted + brief; s.lasted < min(a.slack, a.credit, a.limit) {
+	if s.lasted = lasted + brief; s.lasted < min(a.slack, a.credit, a.limit) || pool.Waiting() == 0 {
 		return s
 	}
-	found := w.find(label, s.lasted, s.lasted >= a.limit)
+	s.expired = s.lasted >= a.limit
+	found := w.find(label, s.lasted, s.expired)
 	s.overdrawn = found.place != absent && found.queued && s.lasted >= a.credit
 	if s.overdrawn || found.locked && s.lasted >= min(a.slack, a.limit) {
 		s.place = found.place
