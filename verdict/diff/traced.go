@@ -147,6 +147,11 @@ func (c *comparison) explain(total Change, before, after tracedRun, by evidence.
 		}
 		if total.Event == "alloc" && by != evidence.ByCount {
 			p.was.Bytes, p.is.Bytes = p.was.SteadyBytes, p.is.SteadyBytes
+			// The steady count of a line that varies is 1 or 2, however often it allocates. It has decided, but all
+			// allocations of a line that is new or gone belong to the change.
+			if !by.InBytes() && min(p.was.Count, p.is.Count) == 0 {
+				change.Before, change.After = max(change.Before, math.Round(p.was.Count)), max(change.After, math.Round(p.is.Count))
+			}
 		}
 		if change.After >= change.Before || p.is.Bytes < p.was.Bytes { // fewer events with more bytes would read as a rise
 			change.BytesBefore, change.BytesAfter = p.was.Bytes, p.is.Bytes

@@ -55,13 +55,13 @@ func (c *check) repeat(ctx context.Context, t *tree, m *measurement) (again meas
 	return again, err
 }
 
-// differs reports whether a count has changed, or allocations have moved between lines: a line that
-// allocates less by chance can hide a new one.
+// differs reports whether the verdict would name a change, even one that decides nothing, or allocations have
+// moved between lines: a line that allocates less by chance can hide a new one.
 func (c *check) differs(before, after verdict.Record) bool {
 	if len(before.Runs) == 0 || len(after.Runs) == 0 {
 		return false
 	}
-	if len(diff.Review(before, after, c.diffOptions()).Causes) > 0 {
+	if r := diff.Review(before, after, c.diffOptions()); len(r.Causes)+len(r.Rises)+len(r.Falls) > 0 {
 		return true
 	}
 	type line struct{ benchmark, function, text string } // the text * is for the whole function
