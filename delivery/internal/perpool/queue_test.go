@@ -130,6 +130,7 @@ func TestRunsAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Shared
 		ctx, end := context.WithCancel(t.Context())
+		defer end()
 		run := handling.Run(ctx)
 		s.Serve(run)
 		for _, want := range []bool{true, false} {
@@ -178,7 +179,7 @@ func TestField(t *testing.T) {
 		some, none *inner
 		locker     sync.Locker
 	}
-	o := &outer{some: new(inner), locker: new(sync.Mutex)}
+	o := &outer{inner: nil, some: new(inner), none: nil, locker: new(sync.Mutex)}
 	for _, c := range []struct {
 		names []string
 		want  *sync.Mutex
