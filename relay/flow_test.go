@@ -202,6 +202,7 @@ func TestStalledStoreStillForwards(t *testing.T) {
 		connect(t, c, b)
 		a.burst(0, messages, 8)
 		expectAll(t, messages, c)
+		synctest.Wait() // b forwards a message before it finds its own queue full
 		dropped.wait(t, "warnings", 1)
 		if _, err := b.Publish(t.Context(), topicA, sample(messages, 8)); !errors.Is(err, ErrBusy) {
 			t.Errorf("publish into a full queue: %v, want ErrBusy", err)
