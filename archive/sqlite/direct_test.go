@@ -34,7 +34,7 @@ func TestInsertsOnANewConnection(t *testing.T) {
 
 func TestDirectRefusesOtherDrivers(t *testing.T) {
 	var d statements
-	if _, err := d.begin("no connection"); err == nil {
+	if err := d.prepare("no connection"); err == nil {
 		t.Error("a string begins a transaction")
 	}
 	if err := d.close(); err != nil {

@@ -24,6 +24,9 @@ const (
 	addPartition
 	dropPartitions
 	findMark
+	begin
+	commit
+	rollback
 )
 
 // endSQL finds where the next payload goes: behind all that were ever stored.
@@ -59,6 +62,11 @@ var writerSQL = [...]string{
 	AND NOT EXISTS (SELECT 1 FROM messages WHERE partition = partitions.number)`,
 
 	findMark: `PRAGMA user_version`,
+
+	// The driver's own transactions parse these each time, which a batch of one message notices.
+	begin:    `BEGIN IMMEDIATE`,
+	commit:   `COMMIT`,
+	rollback: `ROLLBACK`,
 }
 
 // statements are writerSQL, prepared on the driver's own connection: database/sql
@@ -84,26 +92,28 @@ func (d *Database) transact(ctx context.Context, work func() error) error {
 	defer func() { _ = conn.Close() }() // returns it to the pool
 	var panicked string                 // a panic inside Raw would close the connection
 	err = conn.Raw(func(c any) error {
-		tx, err := d.statements.begin(c)
-		if err != nil {
+		if err := d.statements.prepare(c); err != nil {
+			return err
+		}
+		if _, err := d.statements.exec(begin); err != nil {
 			return err
 		}
 		defer func() {
 			if v := recover(); v != nil {
-				_ = tx.Rollback()
+				_, _ = d.statements.exec(rollback)
 				panicked = fmt.Sprintf("%v\n%s", v, debug.Stack())
 			}
 		}()
-		err = work()
+		err := work()
 		checkpoints := d.checkpoints.Load()
 		if err == nil && checkpoints != d.markedAt {
 			err = d.statements.advanceMark()
 		}
-		if err != nil {
-			_ = tx.Rollback() // SQLite may have done it
-			return err
+		if err == nil {
+			_, err = d.statements.exec(commit)
 		}
-		if err := tx.Commit(); err != nil {
+		if err != nil {
+			_, _ = d.statements.exec(rollback) // SQLite may have done it
 			return err
 		}
 		d.markedAt = checkpoints
@@ -117,32 +127,31 @@ func (d *Database) transact(ctx context.Context, work func() error) error {
 	return d.flusher.note(err)
 }
 
-// begin begins a transaction on the driver's connection. It prepares the statements
-// unless they were prepared on the same connection.
-func (s *statements) begin(conn any) (driver.Tx, error) {
+// prepare prepares the statements on the driver's connection, unless they were prepared on the same one.
+func (s *statements) prepare(conn any) error {
+	if s.conn == conn {
+		return nil
+	}
 	c, ok := conn.(interface {
 		driver.ConnPrepareContext
-		driver.ConnBeginTx
 		sqlite.DBStatus
 	})
 	if !ok {
-		return nil, fmt.Errorf("%T is not the driver's connection", conn)
+		return fmt.Errorf("%T is not the driver's connection", conn)
 	}
-	if s.conn != conn {
-		*s = statements{hash: make([]byte, len(message.Hash{}))} // the statements of a closed connection cannot be freed
-		for i := range s.args {
-			s.args[i].Ordinal = i + 1
-		}
-		for i, query := range writerSQL {
-			stmt, err := c.PrepareContext(context.Background(), query)
-			if err != nil {
-				return nil, errors.Join(err, s.close())
-			}
-			s.prepared[i] = stmt
-		}
-		s.conn = conn
+	*s = statements{hash: make([]byte, len(message.Hash{}))} // the statements of a closed connection cannot be freed
+	for i := range s.args {
+		s.args[i].Ordinal = i + 1
 	}
-	return c.BeginTx(context.Background(), driver.TxOptions{})
+	for i, query := range writerSQL {
+		stmt, err := c.PrepareContext(context.Background(), query)
+		if err != nil {
+			return errors.Join(err, s.close())
+		}
+		s.prepared[i] = stmt
+	}
+	s.conn = conn
+	return nil
 }
 
 // close closes the statements. SQLite keeps a connection open that has some.

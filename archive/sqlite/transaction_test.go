@@ -43,6 +43,27 @@ func TestRefusedRowStoresNoneOfItsBatch(t *testing.T) {
 	}
 }
 
+// A COMMIT that fails may leave its transaction open, in which no other could begin.
+func TestRefusedCommitIsRolledBack(t *testing.T) {
+	d, err := Open(t.Context(), Memory)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = d.Close() }()
+	if _, err := d.writer.ExecContext(t.Context(), `PRAGMA foreign_keys = ON;
+		CREATE TABLE orphans (id INTEGER PRIMARY KEY, parent REFERENCES orphans DEFERRABLE INITIALLY DEFERRED);
+		CREATE TRIGGER orphan AFTER INSERT ON messages WHEN NEW.timestamp = 1 BEGIN INSERT INTO orphans VALUES (1, 2); END`); err != nil {
+		t.Fatal(err)
+	}
+	rows := []archive.Row{archivetest.Numbered(0, 0, 8), archivetest.Numbered(1, 1, 8)}
+	if _, err := d.Insert(t.Context(), rows); err == nil || !strings.Contains(err.Error(), "FOREIGN KEY") {
+		t.Fatalf("got error %v, want that of the commit", err)
+	}
+	if fresh, err := d.Insert(t.Context(), rows[:1]); err != nil || !fresh[0] {
+		t.Fatalf("insert afterwards: %v, %v", fresh, err)
+	}
+}
+
 // Transactions that read first and write then, of two handles at the same time:
 // SQLite refuses that at once, whatever the busy timeout, unless they ask for
 // the write lock when they begin (mattn/go-sqlite3#274).
