@@ -78,6 +78,7 @@ type statements struct {
 	prepared [len(writerSQL)]driver.Stmt
 	args     [15]driver.NamedValue // of the running statement, reused
 	hash     driver.Value          // of the row that is inserted, a []byte, reused
+	topic    driver.Value          // of the last row, a string: making a Value of one allocates
 	logged   int64                 // bytes that the last transaction added to the log
 }
 

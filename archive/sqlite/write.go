@@ -177,8 +177,11 @@ func (b *batch) insertRow(r *archive.Row) (fresh bool, err error) {
 		inRow = []byte{} // the driver takes nil for NULL
 	}
 	copy(b.statements.hash.([]byte), r.Key.Hash[:])
+	if b.statements.topic != r.Topic {
+		b.statements.topic = r.Topic
+	}
 	n, err := b.statements.exec(insertRow,
-		r.Key.Timestamp, b.statements.hash, r.Topic, m.GetContentTopic(), m.Timestamp != nil,
+		r.Key.Timestamp, b.statements.hash, b.statements.topic, m.GetContentTopic(), m.Timestamp != nil,
 		version, ephemeral, m.Meta, m.RateLimitProof, inRow, segment, offset, length, checksum,
 		int64(r.Checksum(at.Checksum)))
 	if n == 0 || err != nil {
