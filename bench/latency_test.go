@@ -35,3 +35,18 @@ func TestLatencies(t *testing.T) {
 		t.Errorf("out of bounds: %v and %v, want 0 and 1 h", l.At(50), l.At(100))
 	}
 }
+
+// TestLatencyRanks tries every count, because few tell rounding a rank up from rounding it to the
+// nearest: p99 of 51 values has rank 50.49.
+func TestLatencyRanks(t *testing.T) {
+	l := newLatencies()
+	for n := 1; n <= 2000; n++ { // each value is its rank, and small enough to be exact
+		l.Record(time.Duration(n))
+		for _, permille := range []int{500, 900, 990, 999, 1000} {
+			percentile := float64(permille) / 10
+			if got, want := l.At(percentile), time.Duration((n*permille+999)/1000); got != want {
+				t.Fatalf("p%g of %d values has rank %d, want %d", percentile, n, got, want)
+			}
+		}
+	}
+}
