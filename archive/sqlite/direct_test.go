@@ -35,7 +35,7 @@ func TestInsertsOnANewConnection(t *testing.T) {
 func TestDirectRefusesOtherDrivers(t *testing.T) {
 	var d statements
 	if err := d.prepare("no connection"); err == nil {
-		t.Error("a string begins a transaction")
+		t.Error("prepare accepted a string as a connection")
 	}
 	if err := d.close(); err != nil {
 		t.Error(err)

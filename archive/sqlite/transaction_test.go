@@ -57,7 +57,7 @@ func TestRefusedCommitIsRolledBack(t *testing.T) {
 	}
 	rows := []archive.Row{archivetest.Numbered(0, 0, 8), archivetest.Numbered(1, 1, 8)}
 	if _, err := d.Insert(t.Context(), rows); err == nil || !strings.Contains(err.Error(), "FOREIGN KEY") {
-		t.Fatalf("got error %v, want that of the commit", err)
+		t.Fatalf("got error %v, want a foreign key violation at COMMIT", err)
 	}
 	if fresh, err := d.Insert(t.Context(), rows[:1]); err != nil || !fresh[0] {
 		t.Fatalf("insert afterwards: %v, %v", fresh, err)
