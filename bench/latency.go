@@ -3,13 +3,13 @@ package bench
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"net/url"
 	"slices"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"github.com/msgpath/msgpath/bench/internal/latency"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -41,16 +41,9 @@ func (l *latencies) Record(d time.Duration) {
 // Count returns how many times were recorded.
 func (l *latencies) Count() int { return int(l.histogram.TotalCount()) }
 
-// At returns the least time that percentile % of the times do not exceed, 0 if nothing was recorded.
+// At returns a percentile, 0 if nothing was recorded.
 func (l *latencies) At(percentile float64) time.Duration {
-	n := float64(l.Count())
-	if n == 0 {
-		return 0
-	}
-	// The histogram rounds a rank to the nearest, which can leave out the slowest message, so it is
-	// asked for a whole rank. The margin is for numbers like 99.9, which a float64 holds inexactly.
-	rank := math.Ceil(percentile*n/100 - 1e-6)
-	return time.Duration(min(l.histogram.ValueAtQuantile(100*rank/n), l.histogram.Max()))
+	return latency.Percentile(l.histogram, percentile)
 }
 
 // ticksPerHalf is how many percentiles are printed each time that the share of slower

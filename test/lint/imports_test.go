@@ -101,7 +101,8 @@ var rules = map[string]rule{
 	"bench/internal/bare":     {may: []string{"counters", "relay", "verdict"}, never: noSQL},
 	"bench/internal/machine":  {may: []string{"counters", "verdict", "internal/command"}, never: noLibp2p},
 	"bench/internal/topology": {never: slices.Concat(noLibp2p, noSQL, noIO)},
-	"bench/internal/inbox":    {may: []string{"delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
+	"bench/internal/latency":  {never: slices.Concat(noLibp2p, noSQL)},
+	"bench/internal/inbox":    {may: []string{"bench/internal/latency", "delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
 
 	"bench/budgets":  {may: []string{""}},
 	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "verdict/internal/...", "internal/textfile", "internal/trace/analysis"}, never: slices.Concat(noLibp2p, noSQL)},

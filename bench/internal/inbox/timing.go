@@ -7,6 +7,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"github.com/msgpath/msgpath/bench/internal/latency"
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
@@ -102,7 +103,7 @@ func (t *timings) percentiles() result.Latency {
 		return nil
 	}
 	at := func(percentile float64) float64 {
-		return result.Milliseconds(time.Duration(min(t.histogram.ValueAtQuantile(percentile), t.histogram.Max())))
+		return result.Milliseconds(latency.Percentile(t.histogram, percentile))
 	}
 	return result.Latency{"p50": at(50), "p95": at(95), "p99": at(99)}
 }

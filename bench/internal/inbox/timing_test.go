@@ -1,0 +1,18 @@
+package inbox
+
+import (
+	"testing"
+	"time"
+)
+
+// p99 of 51 times has rank 50.49, and so is the slowest.
+func TestPercentilesIncludeTheSlowestCall(t *testing.T) {
+	times := newTimings()
+	for range 50 {
+		times.Record(time.Millisecond)
+	}
+	times.Record(time.Second)
+	if got := times.percentiles(); got["p95"] > 1.01 || got["p99"] < 1000 {
+		t.Errorf("got %v ms, want a p95 of 1 and a p99 of 1000", got)
+	}
+}
