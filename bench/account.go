@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -57,18 +58,18 @@ func (s *session) count(run *verdict.Run, nodes []Account, messages int) {
 		run.Nodes = append(run.Nodes, n.Node)
 		for _, at := range n.Sites {
 			for _, e := range []struct {
-				event        string
+				kind         event.Kind
 				count, bytes uint64
 			}{
-				{"decode", at.Decodes, at.DecodedBytes},
-				{"hash", at.Hashes, at.HashedBytes},
-				{"id_hash", at.IDHashes, at.IDHashedBytes},
-				{"encode", at.Encodes, at.EncodedBytes},
-				{"copy", at.Copies, at.CopiedBytes},
+				{event.Decode, at.Decodes, at.DecodedBytes},
+				{event.Hash, at.Hashes, at.HashedBytes},
+				{event.IDHash, at.IDHashes, at.IDHashedBytes},
+				{event.Encode, at.Encodes, at.EncodedBytes},
+				{event.Copy, at.Copies, at.CopiedBytes},
 			} {
 				if e.count > 0 {
 					s.record.Facts = append(s.record.Facts, verdict.Fact{
-						Place: verdict.Place{Series: run.Series, Node: n.Name, Site: at.Site, Event: e.event}, Run: run.Number,
+						Place: verdict.Place{Series: run.Series, Node: n.Name, Site: at.Site, Event: e.kind.String()}, Run: run.Number,
 						Count: float64(e.count) / float64(messages), Bytes: float64(e.bytes) / float64(messages),
 					})
 				}

@@ -11,6 +11,7 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/bench/internal/machine"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/interleave"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -128,7 +129,7 @@ func (s *session) prepareMemory(arms []Arm) {
 
 // run records one run of an arm. An invalid run has neither facts nor samples.
 func (s *session) run(ctx context.Context, arm Arm, number int, pause interleave.Pause) error {
-	run := verdict.Run{Series: arm.Series, Number: number, Messages: arm.options(s.options).Messages}
+	run := verdict.Run{Series: arm.Series, Number: number, Format: string(format.Bench), Messages: arm.options(s.options).Messages}
 	facts, samples := len(s.record.Facts), len(s.record.Samples)
 	err := s.measure(ctx, arm, &run, pause)
 	if ctx.Err() != nil {

@@ -16,8 +16,8 @@ import (
 const publishedColumns = 13
 
 // columns are the columns of the baseline that was published for a Nim relay
-// (logos-messaging/logos-delivery), in its order and number formats. Path, role, run and
-// the other events follow in our files.
+// (logos-messaging/logos-delivery), in its order and number formats. Path, role, run, the
+// other events, allocations and the settings follow in our files.
 var columns = []struct {
 	name, metric string  // a column without a metric is no measurement
 	factor       float64 // of the metric's base unit
@@ -46,6 +46,9 @@ var columns = []struct {
 	{"id_hashed_MB", "id-hashed bytes/msg", 1e-6, true, 6},
 	{"encoded_MB", "encoded bytes/msg", 1e-6, true, 6},
 	{"copied_MB", "copied bytes/msg", 1e-6, true, 6},
+	{"allocations_per_msg", Allocations, 1, false, 3},
+	{"allocated_MB", Allocated, 1e-6, true, 6},
+	{name: "settings"},
 }
 
 // columnNames returns the names of the first n columns.
@@ -104,11 +107,41 @@ func csvRow(r *Index, run Run, role string) []string {
 	}
 	cells[0], cells[1], cells[2] = runName(run), strconv.Itoa(run.Messages), r.Settings["profile"]
 	cells[13], cells[14], cells[15] = run.Path, role, strconv.Itoa(run.Number)
+	if settings := settingsCell(r.Settings); role == RoleAll && settings != "" {
+		cells[len(cells)-1] = settings
+	}
 	return cells
 }
 
-// WriteCSV writes the columns of the published baseline, then path, role, run and the other
-// events: a row for each usable run and role.
+// csvSettings are the settings that allocations depend on, apart from the column msgs. Without them, a
+// budget could not tell whether its limits on memory are for the run.
+var csvSettings = []string{"rate", "workload", "warm-up", "window", "light peers", "cold", "nodes", "degree"}
+
+// settingsCell returns the csvSettings of a record, as "window=32; cold=false".
+func settingsCell(settings map[string]string) string {
+	var pairs []string
+	for _, name := range csvSettings {
+		if value := settings[name]; value != "" {
+			pairs = append(pairs, name+"="+value)
+		}
+	}
+	return strings.Join(pairs, "; ")
+}
+
+// readSettingsCell is the inverse of settingsCell. It skips any other text.
+func readSettingsCell(cell string) map[string]string {
+	settings := make(map[string]string)
+	for pair := range strings.SplitSeq(cell, "; ") {
+		name, value, _ := strings.Cut(pair, "=")
+		if slices.Contains(csvSettings, name) {
+			settings[name] = value
+		}
+	}
+	return settings
+}
+
+// WriteCSV writes the columns of the published baseline, then path, role, run, the other events,
+// allocations and the settings. There is a row for each usable run and role.
 func WriteCSV(w io.Writer, r Record) error {
 	var rows [][]string
 	index := r.Index()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -11,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict/internal/sheet"
 )
 
@@ -49,11 +52,27 @@ func readCSV(text []byte) (r Record, err error) {
 	if slices.ContainsFunc(in.Rows, func(source sheet.Row) bool { return in.cell(source, "payload_profile") != r.Settings["profile"] }) {
 		delete(r.Settings, "profile")
 	}
+	maps.Copy(r.Settings, in.settings())
 	r.addRows(rows)
 	if ofHarness {
 		r.markHarnessFailures(string(text))
 	}
 	return r, nil
+}
+
+// settings returns the settings that the rows name, and none if they disagree.
+func (in *csvReader) settings() map[string]string {
+	shared := ""
+	for _, source := range in.Rows {
+		switch cell := in.cell(source, "settings"); {
+		case sheet.IsMissing(cell):
+		case shared == "":
+			shared = cell
+		case cell != shared:
+			return nil
+		}
+	}
+	return readSettingsCell(shared)
 }
 
 func newCSVReader(text string) (*csvReader, error) {
@@ -111,6 +130,7 @@ func (in *csvReader) positiveInteger(source sheet.Row, column string) (int, erro
 
 // identify reads which run and role a row is about.
 func (in *csvReader) identify(source sheet.Row) (line row, err error) {
+	line.format = format.CSV
 	scenario := in.cell(source, "scenario")
 	line.Series, line.run = seriesOf(scenario, in.cell(source, "path"))
 	line.role = cmp.Or(strings.ToLower(in.cell(source, "role")), RoleAll)
@@ -150,8 +170,8 @@ func (in *csvReader) measurements(source sheet.Row, line *row) error {
 		if c.total {
 			v /= float64(line.messages)
 		}
-		if m := eventMetrics[c.metric]; IsExact(c.metric) && !m.bytes {
-			line.count(m.event, v)
+		if kind := event.CountedBy(c.metric); kind.IsKnown() {
+			line.count(kind, v)
 		} else {
 			name, at := cutPercentile(c.metric)
 			samples = append(samples, Sample{Metric: name, At: at, Value: v})

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
@@ -111,7 +112,7 @@ func (d *deliveryRecord) describe(e inbox.Environment, version, workload string)
 func (d *deliveryRecord) start(scenario, path string) {
 	series := Series{strings.Join(strings.Fields(scenario), "_"), path}
 	d.numbers[series]++
-	d.Runs = append(d.Runs, Run{Series: series, Number: d.numbers[series], Unusable: d.problems})
+	d.Runs = append(d.Runs, Run{Series: series, Number: d.numbers[series], Format: string(format.Inbox), Unusable: d.problems})
 }
 
 func (d *deliveryRecord) sample(metric string, at, value float64) {

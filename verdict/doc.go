@@ -10,5 +10,6 @@
 // [Read] takes a result of msgpath, a lock file, a trace, the CSV of the published baseline,
 // a table of call sites, the results of bench inbox and bench sustained, and the output of anybody's go test -bench.
 //
-// The package knows no relay. It measures nothing and starts no goroutine.
+// The package measures nothing and starts no goroutine. Of msgpath's own relay, it knows only the
+// names of the scenarios and paths.
 package verdict

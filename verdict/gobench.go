@@ -17,6 +17,9 @@ import (
 	"golang.org/x/perf/benchfmt"
 	"golang.org/x/perf/benchunit"
 
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict/internal/gotest"
 )
 
@@ -145,6 +148,7 @@ func readBench(text []byte) (r Record, err error) {
 	r.addRows(rows)
 	for _, run := range failed {
 		run.Series = packages.of(run)
+		run.Format = string(format.GoTest)
 		last[run.Series]++
 		run.Number = last[run.Series]
 		r.Runs = append(r.Runs, run)
@@ -195,12 +199,16 @@ var ownName = regexp.MustCompile(`^(.+?)(?:/path=([^/]*))?/role=(all|publisher|r
 
 // row converts a result, except for the number of its run.
 func (n benchNames) row(result gotest.Result) (row, error) {
-	line := row{runKey: runKey{Series: n.series(result.Name)}, pkg: word(result.Package), role: RoleAll, unusable: result.Invalid}
+	line := row{runKey: runKey{Series: n.series(result.Name)}, format: format.GoTest, pkg: word(result.Package), role: RoleAll, unusable: result.Invalid}
 	// Only our own lines have roles, and a number of messages that go test did not choose.
 	m := ownName.FindStringSubmatch(strings.TrimSuffix(result.Name, n.cores))
 	ours := m != nil && !slices.ContainsFunc(result.Values, func(v gotest.Value) bool { return v.Unit == "ns/op" })
 	if ours {
-		line.Series, line.pkg, line.role, line.messages = Series{withFirst(unicode.ToLower, m[1]), m[2]}, "", m[3], result.Iterations
+		line.format = format.BenchText
+		line.Series = Series{withFirst(unicode.ToLower, m[1]), m[2]}
+		line.pkg = ""
+		line.role = m[3]
+		line.messages = result.Iterations
 	}
 	var sites []Fact
 	for _, v := range result.Values {
@@ -221,8 +229,8 @@ func (n benchNames) row(result gotest.Result) (row, error) {
 		if err := checkNumber(metric, value); err != nil {
 			return line, fmt.Errorf("%s: %w", v.Unit, err)
 		}
-		if sum := eventMetrics[metric]; IsExact(metric) && !sum.bytes {
-			line.count(sum.event, value)
+		if kind := event.CountedBy(metric); kind.IsKnown() {
+			line.count(kind, value)
 		} else {
 			line.samples = append(line.samples, Sample{Metric: metric, At: percentile, Value: value})
 		}
@@ -238,12 +246,12 @@ func (n benchNames) row(result gotest.Result) (row, error) {
 var siteUnit = regexp.MustCompile(`^([\w/-]+\.[\w/-]+|\?):(\S+/op)$`)
 
 func addAtSite(sites []Fact, site, metric string, value float64) []Fact {
-	place := Place{Site: site, Event: eventMetrics[metric].event}
+	place := Place{Site: site, Event: eventOf(metric).String()}
 	i := slices.IndexFunc(sites, func(f Fact) bool { return f.Place == place })
 	if i < 0 {
 		i, sites = len(sites), append(sites, Fact{Place: place})
 	}
-	if eventMetrics[metric].bytes {
+	if event.SizedBy(metric).IsKnown() {
 		sites[i].Bytes = value
 	} else {
 		sites[i].Count = value
@@ -262,10 +270,10 @@ func (line *row) splitBySite(sites []Fact) {
 				sum += f.Count
 			}
 		}
-		if math.Abs(sum/total.Count-1) > 0.01 {
+		if !rule.SitesAddUp(sum, total.Count) {
 			return
 		}
-		totals = append(totals, Sample{Metric: exactMetrics[slices.Index(Events, total.Event)], Value: total.Count})
+		totals = append(totals, Sample{Metric: event.Of(total.Event).CountMetric(), Value: total.Count})
 	}
 	line.facts = slices.DeleteFunc(sites, func(f Fact) bool { return !slices.Contains(line.counted, f.Event) })
 	line.samples = append(line.samples, totals...)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
 // Headline says what happens to each message of a traced series: "relay: 2,050 messages of
@@ -32,7 +34,7 @@ func (r *Record) Headline(path string) string {
 	switch {
 	case run.Unit == UnitCall && r.Settings["per"] != "":
 		what += " (calls of " + r.Settings["per"] + ")"
-	case run.Unit == "" && path != Messages:
+	case !r.formatOf(run).HasSteadyCounts() && path != Messages:
 		what += " at " + path
 	}
 	if run.Unit != UnitEstimate || len(r.Chains) == 0 {
@@ -49,19 +51,20 @@ func (r *Record) Headline(path string) string {
 func (x *Index) workOnEach(run Run) string {
 	var done []string
 	copies := ""
-	for i, event := range Events {
-		count := math.Round(100*Median(x.Values(run.Series, exactMetrics[i], Where{}))) / 100
+	isSteady := x.formatOf(run).HasSteadyCounts()
+	for _, kind := range event.All() {
+		count := math.Round(100*Median(x.Values(run.Series, kind.CountMetric(), Where{}))) / 100
 		switch {
-		case !(count > 0) || isCost(event):
-		case event == "copy" && run.Unit != "": // most copies are of a part of a message
-			bytes := Median(x.Values(run.Series, "copied bytes/msg", Where{}))
+		case !(count > 0) || kind.IsCost():
+		case kind == event.Copy && isSteady: // most copies are of a part of a message
+			bytes := Median(x.Values(run.Series, kind.BytesMetric(), Where{}))
 			copies = fmt.Sprintf(" with %s in %s", FormatValue("bytes", bytes), counted(count, "copy", "copies"))
 		case count == 1:
-			done = append(done, Verbs[event][1]+" once")
+			done = append(done, kind.Participle()+" once")
 		case count == 2:
-			done = append(done, Verbs[event][1]+" twice")
+			done = append(done, kind.Participle()+" twice")
 		default:
-			done = append(done, Verbs[event][1]+" "+FormatValue(exactMetrics[i], count)+" times")
+			done = append(done, kind.Participle()+" "+FormatValue(kind.CountMetric(), count)+" times")
 		}
 	}
 	switch {
@@ -71,7 +74,7 @@ func (x *Index) workOnEach(run Run) string {
 		return ", each " + sentenceList(done)
 	case copies != "":
 		return ", each" + copies
-	case run.Unit != "":
+	case isSteady:
 		return ", with no event"
 	}
 	return ""
@@ -80,15 +83,15 @@ func (x *Index) workOnEach(run Run) string {
 // costsOfEach returns " Each takes 7 allocations (4.32 kB) and 1 write.", or "" if there are none.
 func (x *Index) costsOfEach(run Run) string {
 	var costs []string
-	for i, event := range Events {
-		count := math.Round(100*Median(x.Values(run.Series, exactMetrics[i], Where{}))) / 100
+	for _, kind := range event.All() {
+		count := math.Round(100*Median(x.Values(run.Series, kind.CountMetric(), Where{}))) / 100
 		switch {
-		case !(count > 0) || !isCost(event):
-		case event == "alloc":
-			bytes := Median(x.Values(run.Series, exactMetrics[len(Events)+i], Where{}))
+		case !(count > 0) || !kind.IsCost():
+		case kind == event.Alloc:
+			bytes := Median(x.Values(run.Series, kind.BytesMetric(), Where{}))
 			costs = append(costs, counted(count, "allocation", "allocations")+" ("+FormatValue("bytes", bytes)+")")
 		default:
-			costs = append(costs, counted(count, event, event+"s"))
+			costs = append(costs, counted(count, kind.String(), kind.String()+"s"))
 		}
 	}
 	if len(costs) == 0 {

@@ -162,7 +162,7 @@ func (x *Index) FactsBehind(run Run, metric string, where Where) (facts []Fact, 
 	if few := x.ofRun[runKey{run.Series, run.Number}].facts; len(few) <= fewRows {
 		return selectFacts(few, run, metric, where)
 	}
-	key := siteKey{run.Series, run.Number, eventMetrics[metric].event, where.Site}
+	key := siteKey{run.Series, run.Number, eventOf(metric).String(), where.Site}
 	candidates := x.facts[key]
 	if where.Site != "" && where.Site != "-" {
 		key.site = "-" // a total makes the count at a site unknown

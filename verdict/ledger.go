@@ -11,15 +11,8 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 )
-
-// Verbs say what a call site does to a message, and what was done to it, by event.
-var Verbs = map[string][2]string{
-	"decode": {"decodes", "decoded"}, "hash": {"hashes", "hashed"}, "id_hash": {"computes the gossip id of", "hashed for the gossip id"},
-	"encode": {"encodes", "encoded"}, "copy": {"copies", "copied"}, "sign": {"signs", "signed"}, "verify": {"verifies", "verified"},
-	"compress": {"compresses", "compressed"}, "decompress": {"decompresses", "decompressed"},
-	"alloc": {"allocates for", "allocated"}, "read": {"reads", "read"}, "write": {"writes", "written"},
-}
 
 // ShortLine returns a source line with the last folder alone, as relay/validate.go:86. It skips
 // a folder that is a major version.
@@ -39,15 +32,17 @@ func (c Call) String() string { return fmt.Sprintf("%s (%s)", c.Function, ShortL
 // Reason says in plain words why the work is redundant. Findings with the same reason are
 // one paragraph, which lists where the work is done.
 func (f Finding) Reason() string {
-	done, did := Verbs[f.Event][1], Verbs[f.Did][1]
+	earlier := event.Of(f.Did)
+	done := event.Of(f.Event).Participle()
+	did := earlier.Participle()
 	switch {
 	case f.Kind == OneField:
 		return "Decoded whole, to read one field: " + f.Field
-	case f.Kind == ForHash && f.Did == "verify":
+	case f.Kind == ForHash && earlier == event.Verify:
 		return fmt.Sprintf("Encoded only to check a signature, in %s", f.Other)
 	case f.Kind == ForHash:
 		return fmt.Sprintf("Encoded to be %s in %s, and needless unless the bytes are sent or stored too", did, f.Other)
-	case f.Kind == Reencoded && f.Did != "encode":
+	case f.Kind == Reencoded && earlier != event.Encode:
 		return fmt.Sprintf("Encoded again, though the bytes were there: %s had %s them", f.Other, did)
 	}
 	done = strings.ToUpper(done[:1]) + done[1:]
@@ -56,6 +51,9 @@ func (f Finding) Reason() string {
 	}
 	return fmt.Sprintf("%s again, after %s", done, f.Other)
 }
+
+// hasCodecs reports whether the ledger groups an event by codec. The Codec of any other says how it came about.
+func hasCodecs(kind event.Kind) bool { return kind != event.Copy && !kind.IsCost() }
 
 // ledger writes traces that stand side by side.
 type ledger struct {
@@ -254,7 +252,7 @@ func (l *ledger) writeSeries(series string) {
 	sites, hidden := l.shownSites(series)
 	for _, c := range sites {
 		group, note := strings.TrimSpace(c.Event+" "+c.Codec), ""
-		if c.Event == "copy" || isCost(c.Event) {
+		if !hasCodecs(event.Of(c.Event)) {
 			group, note = c.Event, c.Codec
 		}
 		if c.Library {
@@ -306,18 +304,24 @@ func (l *ledger) unit(path string) string {
 
 // addTotals adds the sums over all call sites of each trace.
 func (l *ledger) addTotals(t *groupedTable, path string) {
-	for i, event := range Events {
-		row, happened := []string{exactMetrics[i], "", ""}, false
+	const leastShown = 0.005 // anything less is printed as 0
+	for _, kind := range event.All() {
+		row := []string{kind.CountMetric(), "", ""}
+		happened := false
 		for _, r := range l.traces {
-			cell := notAvailable
-			if runs := r.runsWith(path); len(runs) > 0 && slices.Contains(runs[0].Counted, event) && (runs[0].Unit != UnitEstimate || runs[0].Estimated > 0) {
-				count, bytes := Median(r.Values(runs[0].Series, exactMetrics[i], Where{})), Median(r.Values(runs[0].Series, exactMetrics[len(Events)+i], Where{}))
-				cell, happened = FormatValue("decodes/msg", math.Round(100*count)/100)+" ("+FormatValue("bytes", bytes)+")", happened || count >= 0.005
-				if runs[0].Unit == UnitEstimate {
-					cell = "estimate: " + cell
-				}
+			runs := r.runsWith(path)
+			if len(runs) == 0 || !kind.In(runs[0].Counted) || runs[0].Unit == UnitEstimate && runs[0].Estimated == 0 {
+				row = append(row, notAvailable)
+				continue
+			}
+			count := Median(r.Values(runs[0].Series, kind.CountMetric(), Where{}))
+			bytes := Median(r.Values(runs[0].Series, kind.BytesMetric(), Where{}))
+			cell := FormatValue(kind.CountMetric(), math.Round(100*count)/100) + " (" + FormatValue("bytes", bytes) + ")"
+			if runs[0].Unit == UnitEstimate {
+				cell = "estimate: " + cell
 			}
 			row = append(row, cell)
+			happened = happened || count >= leastShown
 		}
 		if happened {
 			t.add("in all", row)
@@ -337,7 +341,9 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 		sites = nil
 		for _, c := range all {
 			small := slices.Max(c.Count) < least && slices.Max(c.Bytes) < slices.Max(all[0].Bytes)/100
-			minor, group := c.Library || c.Event == "copy" || c.Event == "alloc", [2]bool{c.Library, c.Event == "alloc"}
+			kind := event.Of(c.Event)
+			minor := c.Library || kind == event.Copy || kind == event.Alloc
+			group := [2]bool{c.Library, kind == event.Alloc}
 			if small || minor && shown[group] >= shownMinor {
 				hidden++
 				continue
@@ -348,10 +354,10 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 		}
 	}
 	order := func(c CallSite) string {
-		if c.Event == "copy" || isCost(c.Event) {
+		if !hasCodecs(event.Of(c.Event)) {
 			c.Codec = ""
 		}
-		return fmt.Sprintf("%t %t %02d %s", isCost(c.Event), c.Library, slices.Index(Events, c.Event), c.Codec)
+		return fmt.Sprintf("%t %t %02d %s", event.Of(c.Event).IsCost(), c.Library, slices.Index(Events, c.Event), c.Codec)
 	}
 	slices.SortStableFunc(sites, func(a, b CallSite) int { return cmp.Compare(order(a), order(b)) })
 	return sites, hidden
@@ -371,7 +377,9 @@ func (l *ledger) writeChains(chains []Chain, factor float64, when string) {
 // writeStartup says how much work of a single trace is in no figure per message.
 func (l *ledger) writeStartup(path string) {
 	run := l.traces[0].runsWith(path)[0]
-	chains := slices.DeleteFunc(slices.Clone(l.traces[0].Startup), func(c Chain) bool { return c.Series != run.Series || c.Run != run.Number || isCost(c.Event) && !l.all })
+	chains := slices.DeleteFunc(slices.Clone(l.traces[0].Startup), func(c Chain) bool {
+		return c.Series != run.Series || c.Run != run.Number || event.Of(c.Event).IsCost() && !l.all
+	})
 	count, bytes, messages := 0.0, 0.0, float64(run.Messages)
 	for _, c := range chains {
 		count, bytes = count+c.Count*messages, bytes+c.Bytes*messages

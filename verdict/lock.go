@@ -1,17 +1,17 @@
 package verdict
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 )
 
 // Lines of a lock file that are no facts.
@@ -31,6 +31,9 @@ const (
 // relay.validator, on average 65046.75 bytes. Declared sites at which nothing happened
 // follow. All runs must be usable and have the same facts, and traces nearly the same.
 func WriteLock(w io.Writer, r Record) error {
+	if len(r.Runs) == 0 {
+		return errors.New("verdict: write lock: the result has no run: a table needs a row below its header")
+	}
 	for _, run := range r.Runs {
 		if run.Unusable != "" {
 			return fmt.Errorf("verdict: write lock: run %d of %s is invalid: %s", run.Number, run.Name(), run.Unusable)
@@ -48,7 +51,8 @@ func WriteLock(w io.Writer, r Record) error {
 		return fmt.Errorf("verdict: write lock: runs %d and %d of %s disagree: node %s, site %s, event %s",
 			run, other, place.Name(), place.Node, place.Site, place.Event)
 	}
-	traced, tolerance := r.IsTrace(), r.Tolerance()
+	source := r.formatOf(r.Runs[0])
+	traced := source.IsTrace()
 	rounded := make(map[Series]bool) // has the bytes of go test or a CSV, which differ between runs
 	for _, s := range r.Samples {
 		if IsExact(s.Metric) {
@@ -63,7 +67,7 @@ func WriteLock(w io.Writer, r Record) error {
 		switch {
 		case !known:
 			facts[f.Place] = f
-		case math.Abs(f.Count-first.Count) > tolerance || f.Bytes != first.Bytes && !rounded[f.Series]:
+		case rule.CountsDiffer(source, f.Count, first.Count) || f.Bytes != first.Bytes && !rounded[f.Series]:
 			return disagree(f.Place, first.Run, f.Run)
 		default:
 			first.Bytes = max(first.Bytes, f.Bytes)
@@ -72,11 +76,12 @@ func WriteLock(w io.Writer, r Record) error {
 		happened[placeInRun{f.Place, f.Run}] = true
 	}
 	if len(facts) == 0 {
-		return errors.New("verdict: write lock: no run counted anything: build with -tags msgpathcounters")
+		return errors.New("verdict: write lock: no run counted anything: " + source.HowToCount())
 	}
 
+	index := r.Index()
 	var text strings.Builder
-	text.WriteString(lockHead)
+	text.WriteString(lockHead + formatLines(index))
 	if workload := r.Settings["workload"]; workload != "" {
 		text.WriteString(workloadHead + escape.Line(workload) + "\n")
 	}
@@ -84,19 +89,19 @@ func WriteLock(w io.Writer, r Record) error {
 		text.WriteString(tracedHead + "\n")
 	}
 	text.WriteString(packageLines(r))
-	index, reached := r.Index(), make(map[string]bool)
+	reached := make(map[string]bool)
 	if !traced {
 		text.WriteString(countedLines(index))
 	}
 	for _, place := range slices.SortedFunc(maps.Keys(facts), ComparePlaces) {
 		f := facts[place]
 		for _, run := range index.RunsOf(place.Series) {
-			if !happened[placeInRun{place, run.Number}] && f.Count > tolerance {
+			if !happened[placeInRun{place, run.Number}] && rule.CountsDiffer(source, f.Count, 0) {
 				return disagree(place, f.Run, run.Number)
 			}
 		}
 		if traced {
-			if f.Count = index.Of(place.Series).RoundCount(f.Count); f.Count == 0 {
+			if f.Count = rule.RoundCount(source, f.Count); f.Count == 0 {
 				continue
 			}
 		}
@@ -135,9 +140,6 @@ func countedLines(index *Index) string {
 	return strings.Join(lines, "")
 }
 
-// lockName returns the two words that name a series in a lock.
-func lockName(s Series) string { return s.Scenario + " " + cmp.Or(s.Path, "-") }
-
 // exactly prints a number with three decimals, and with more where it has more.
 func exactly(v float64) string {
 	text := strconv.FormatFloat(v, 'f', 3, 64)
@@ -149,14 +151,31 @@ func exactly(v float64) string {
 
 // readLock reads what WriteLock wrote, as one run of each scenario and path.
 func readLock(text []byte) (r Record, err error) {
-	if strings.Contains(string(text), "\n"+traceRunHead) {
-		return readTraceLock(text)
+	formats, err := readFormatLines(string(text))
+	if err != nil {
+		return r, err
 	}
+	if strings.Contains(string(text), "\n"+traceRunHead) {
+		r, err = readTraceLock(text)
+	} else {
+		r, err = readCountLock(text, formats.usual == format.Trace1)
+	}
+	formats.apply(r.Runs)
+	r.readPackageLines(string(text))
+	return r, err
+}
+
+// readCountLock reads a lock without steady counts. traced says that its format is that of a trace.
+func readCountLock(text []byte, traced bool) (r Record, err error) {
 	r.Settings = make(map[string]string)
 	runs, nodes := make(map[Series]int), make(map[nodeKey]bool)
-	number, traced, counted := 0, false, CounterEvents
+	number := 0
 	runOf := func(s Series) *Run {
 		if _, known := runs[s]; !known {
+			counted := CounterEvents
+			if traced {
+				counted = TraceEvents
+			}
 			runs[s] = len(r.Runs)
 			r.Runs = append(r.Runs, Run{Series: s, Number: 1, Counted: counted, Traced: traced})
 		}
@@ -169,15 +188,15 @@ func readLock(text []byte) (r Record, err error) {
 		if workload, ok := strings.CutPrefix(line, workloadHead); ok {
 			r.Settings["workload"] = workload
 		}
-		if line == tracedHead {
-			traced, counted = true, TraceEvents
+		if line == tracedHead { // all that says so in the lock of an earlier release
+			traced = true
 		}
 		if rest, ok := strings.CutPrefix(line, countedHead); ok {
 			words := strings.Fields(rest)
 			if len(words) < 3 || slices.ContainsFunc(words[2:], func(event string) bool { return !slices.Contains(Events, event) }) {
 				return r, fmt.Errorf("line %d: want a scenario, a path and events after %q", number, countedHead)
 			}
-			runOf(Series{words[0], strings.TrimPrefix(words[1], "-")}).Counted = words[2:]
+			runOf(lockSeries(words[0], words[1])).Counted = words[2:]
 		}
 		if site, ok := strings.CutPrefix(line, unreached); ok {
 			r.Sites = append(r.Sites, site)
@@ -193,7 +212,7 @@ func readLock(text []byte) (r Record, err error) {
 		if _, decimals, _ := strings.Cut(words[6], "."); !terminated && len(decimals) < 3 && words[6] != notAvailable {
 			return r, fmt.Errorf("line %d: the file ends within a number: regenerate it with msgpath lock", number)
 		}
-		f := Fact{Place: Place{Series{words[0], strings.TrimPrefix(words[1], "-")}, words[2], words[3], words[4]}, Run: 1}
+		f := Fact{Place: Place{lockSeries(words[0], words[1]), words[2], words[3], words[4]}, Run: 1}
 		for i, value := range []*float64{&f.Count, &f.Bytes} {
 			if value == &f.Bytes && words[5+i] == notAvailable {
 				continue

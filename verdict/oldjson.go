@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/evidence/format"
 )
 
 // nodeOfSchema2 is a node with its counts for a whole run, nil where it did not count.
@@ -86,7 +88,7 @@ func readSchema2(text []byte) (r Record, err error) {
 	hasLines := make(map[Place]bool)
 	for _, old := range doc.Runs {
 		series, number := seriesOf(old.Scenario, old.Path)
-		run := Run{Series: series, Number: number, Messages: old.Messages, SharedRead: old.ViewsChecked}
+		run := Run{Series: series, Number: number, Format: string(format.Bench), Messages: old.Messages, SharedRead: old.ViewsChecked}
 		messages := float64(old.Messages)
 		if messages < 1 {
 			return r, fmt.Errorf("%s, path %s, has %v messages", old.Scenario, old.Path, messages)
@@ -141,7 +143,7 @@ func readSchema2(text []byte) (r Record, err error) {
 	}
 	for _, invalid := range doc.Invalid {
 		series, number := seriesOf(invalid.Scenario, invalid.Path)
-		r.Runs = append(r.Runs, Run{Series: series, Number: number, Unusable: invalid.Reason})
+		r.Runs = append(r.Runs, Run{Series: series, Number: number, Format: string(format.Bench), Unusable: invalid.Reason})
 	}
 	return r, nil
 }

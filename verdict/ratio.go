@@ -8,11 +8,12 @@ import (
 	"strings"
 
 	"golang.org/x/perf/benchmath"
+
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 )
 
-// A Ratio is a metric of one series by the same metric of another. Both ran by turns in
-// one session, so that each run has a ratio of its own and the moods of the machine
-// cancel out.
+// A Ratio is a metric of one series divided by the same metric of another. Their runs are
+// interleaved, so each pair of runs has its own ratio, and drift in machine load cancels out.
 type Ratio struct {
 	Name    string  // what is compared, as "raw gossipsub / zerocopy"
 	Metric  string  // of a sample or a sum of facts, as CPUTime
@@ -161,16 +162,20 @@ func (j JudgedRatio) Interval() string {
 // a ratio missed its goal, ExitUnexamined if one could not be measured or there is none,
 // and ExitOK.
 func RatioExitCode(r Record, ratios []JudgedRatio) int {
-	has := func(outcome string) bool {
-		return slices.ContainsFunc(ratios, func(j JudgedRatio) bool { return j.Outcome == outcome })
+	var outcomes []int
+	if slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unusable != "" }) {
+		outcomes = append(outcomes, ExitUnusable)
 	}
-	switch {
-	case slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unusable != "" }):
-		return ExitUnusable
-	case has(RatioFail):
-		return ExitFailed
-	case len(ratios) == 0 || has(RatioMissing):
-		return ExitUnexamined
+	if len(ratios) == 0 {
+		outcomes = append(outcomes, ExitUnexamined)
 	}
-	return ExitOK
+	for _, j := range ratios {
+		switch j.Outcome {
+		case RatioFail:
+			outcomes = append(outcomes, ExitFailed)
+		case RatioMissing:
+			outcomes = append(outcomes, ExitUnexamined)
+		}
+	}
+	return outcome.Worst(outcomes...)
 }

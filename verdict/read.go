@@ -24,7 +24,7 @@ func ReadFiles(names ...string) (Record, error) { return ReadFilesFunc(textfile.
 func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) (Record, error) {
 	var all Record
 	var records []Record
-	var first format
+	var first syntax
 	files := make(map[string]string) // names, by what a copy has in common with the file
 	for _, name := range names {
 		text, err := readFile(name)
@@ -32,7 +32,7 @@ func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) 
 			return Record{}, err
 		}
 		name = textfile.Name(name)
-		record, format, err := readFormat(text)
+		record, kind, err := readSyntax(text)
 		if err != nil {
 			return Record{}, fmt.Errorf("%s: %w", name, err)
 		}
@@ -46,10 +46,10 @@ func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) 
 			}
 			files[mark] = name
 		}
-		if first != "" && first != format {
-			return Record{}, fmt.Errorf("%s is %s and %s is %s: give files of one format, or runs may count twice", textfile.Name(names[0]), first, name, format)
+		if first != "" && first != kind {
+			return Record{}, fmt.Errorf("%s is %s and %s is %s: give files of one format, or runs may count twice", textfile.Name(names[0]), first, name, kind)
 		}
-		first = format
+		first = kind
 		records = append(records, record)
 		if other := OtherCondition(&records[0], &record); other != "" {
 			return Record{}, fmt.Errorf("%s has %s %s and %s has %s: give files of runs under the same conditions", textfile.Name(names[0]), other, records[0].Condition(other), name, record.Condition(other))
@@ -71,39 +71,39 @@ func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) 
 // marked as unusable: it lost or duplicated a message, appears twice, did not count, or its test
 // binary did not finish.
 func Read(text []byte) (r Record, err error) {
-	r, _, err = readFormat(text)
+	r, _, err = readSyntax(text)
 	return r, err
 }
 
-// format is a kind of input, as messages name it.
-type format string
+// A syntax selects the reader of a file, and names it in messages.
+type syntax string
 
 const (
-	formatJSON     format = "JSON"
-	formatDelivery format = "a result of bench inbox or sustained"
-	formatCSV      format = "CSV"
-	formatSites    format = "a table of call sites"
-	formatLock     format = "a lock file"
-	formatTrace    format = "a trace"
-	formatBench    format = "benchmark output"
+	syntaxJSON     syntax = "JSON"
+	syntaxDelivery syntax = "a result of bench inbox or sustained"
+	syntaxCSV      syntax = "CSV"
+	syntaxSites    syntax = "a table of call sites"
+	syntaxLock     syntax = "a lock file"
+	syntaxTrace    syntax = "a trace"
+	syntaxBench    syntax = "benchmark output"
 )
 
-var readers = map[format]func(text []byte) (Record, error){
-	formatJSON: readJSON, formatDelivery: readDelivery, formatCSV: readCSV, formatSites: readSites,
-	formatLock: readLock, formatTrace: readTrace, formatBench: readBench,
+var readers = map[syntax]func(text []byte) (Record, error){
+	syntaxJSON: readJSON, syntaxDelivery: readDelivery, syntaxCSV: readCSV, syntaxSites: readSites,
+	syntaxLock: readLock, syntaxTrace: readTrace, syntaxBench: readBench,
 }
 
 var convertedTrace = regexp.MustCompile(`^\x{feff}?` + analysis.Head + `[23]\r`)
 
 var trailingSpaces = regexp.MustCompile(`(?m) +$`)
 
-func readFormat(data []byte) (Record, format, error) {
+func readSyntax(data []byte) (Record, syntax, error) {
 	if analysis.IsBinary(data) {
 		r, err := readTrace(data)
 		if err == nil {
 			err = r.check()
 		}
-		return r, formatTrace, err
+		return r, syntaxTrace, err
 	}
 	if convertedTrace.Match(data) {
 		return Record{}, "", errors.New("line 1: this trace is binary and was converted as text: copy the original unchanged")
@@ -116,20 +116,18 @@ func readFormat(data []byte) (Record, format, error) {
 	if len(trimmed) == 0 {
 		return Record{}, "", errors.New("the file is empty")
 	}
-	f := evidentFormat(trimmed)
-	if f == formatTrace {
+	f := evidentSyntax(trimmed)
+	if f == syntaxTrace {
 		text = trailingSpaces.ReplaceAll(text[bytes.Index(text, []byte(analysis.Head)):], nil)
 	}
 	r, err := readers[f](text)
 	if errors.Is(err, errNoBenchmarks) {
-		if f, err = likelyFormat(trimmed); err == nil {
+		if f, err = likelySyntax(trimmed); err == nil {
 			r, err = readers[f](text)
 		}
 	}
-	if f == formatLock {
-		r.readPackageLines(string(text))
-	}
 	if err == nil {
+		r.upgrade()
 		err = r.check()
 	}
 	if err != nil {
@@ -138,49 +136,49 @@ func readFormat(data []byte) (Record, format, error) {
 	return r, f, nil
 }
 
-// evidentFormat recognizes what cannot be the output of go test, which may begin with any log.
-func evidentFormat(text []byte) format {
+// evidentSyntax recognizes what cannot be the output of go test, which may begin with any log.
+func evidentSyntax(text []byte) syntax {
 	const titleAndHeader = 1024 // bytes
 	switch {
 	case bytes.HasPrefix(text, []byte(analysis.Head)):
-		return formatTrace
+		return syntaxTrace
 	case bytes.HasPrefix(text, []byte(lockHead)):
-		return formatLock
+		return syntaxLock
 	case inbox.IsResult(text):
-		return formatDelivery
+		return syntaxDelivery
 	case text[0] == '{' && json.Valid(text):
-		return formatJSON
+		return syntaxJSON
 	case !bytes.Contains(text, []byte(" ns/op")):
-		return cmp.Or(tableFormat(string(text[:min(len(text), titleAndHeader)])), formatBench)
+		return cmp.Or(tableSyntax(string(text[:min(len(text), titleAndHeader)])), syntaxBench)
 	}
-	return formatBench
+	return syntaxBench
 }
 
-// tableFormat recognizes a table by its header, and returns "" if the text has none.
-func tableFormat(text string) format {
+// tableSyntax recognizes a table by its header, and returns "" if the text has none.
+func tableSyntax(text string) syntax {
 	switch {
 	case sheet.HeaderLine(text, append([]string{"node", "site"}, siteTotals...)) > 0 && sheet.HeaderLine(text, columnNames(publishedColumns)[2:]) == 0:
-		return formatSites
+		return syntaxSites
 	case sheet.HeaderLine(text, columnNames(publishedColumns)) > 0:
-		return formatCSV
+		return syntaxCSV
 	}
 	return ""
 }
 
 var testsPassed = regexp.MustCompile(`\bPASS\b|ok  \t|\[no test files\]`)
 
-// likelyFormat chooses the reader for a text without benchmark results.
-func likelyFormat(text []byte) (format, error) {
+// likelySyntax chooses the reader for a text without benchmark results.
+func likelySyntax(text []byte) (syntax, error) {
 	first, _, _ := bytes.Cut(text, []byte("\n"))
-	switch table := tableFormat(string(text)); {
+	switch table := tableSyntax(string(text)); {
 	case table != "":
 		return table, nil
 	case testsPassed.Match(text):
 		return "", errors.New("go test ran no benchmark: give it a -bench pattern that matches one")
 	case text[0] == '{':
-		return formatJSON, nil
+		return syntaxJSON, nil
 	case text[0] == '#':
-		return formatLock, nil
+		return syntaxLock, nil
 	}
 	return "", fmt.Errorf("line 1: %.60q begins neither a result in JSON, nor a CSV of msgpath, a lock file or Go benchmark output", first)
 }

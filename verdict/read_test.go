@@ -34,7 +34,7 @@ func small() Record {
 	}
 	zerocopy := Series{"macro", "zerocopy"}
 	for run := 1; run <= 2; run++ {
-		r.Runs = append(r.Runs, Run{Series: zerocopy, Number: run, Messages: 10, Counted: CounterEvents, Nodes: []Node{
+		r.Runs = append(r.Runs, Run{Series: zerocopy, Number: run, Format: "bench", Messages: 10, Counted: CounterEvents, Nodes: []Node{
 			{Name: "A", Role: RolePublisher, Delivered: 10}, {Name: "B", Role: RoleReceiver, Delivered: 10},
 		}})
 		r.Facts = append(r.Facts, Fact{Place{zerocopy, "B", "relay.handler", "decode"}, run, 1, 10000, 0, 0})
@@ -215,10 +215,13 @@ func TestReadErrors(t *testing.T) {
 		{strings.Replace(csv, "macro,10,", "macro,0,", 1), "line 2: column msgs"},
 		{strings.Replace(json, `"count": 1`, `"count": null`, 1), "facts[0]: count is null"},
 		{strings.Replace(json, `"value"`, `"worth"`, 1), "samples[0]: value is null or missing"},
-		{strings.Replace(lock, " 1.000 ", " n/a ", 1), "line 3"},
+		{strings.Replace(lock, " 1.000 ", " n/a ", 1), "line 4"},
 		{csv[:len(csv)-12], "line "},
-		{strings.Replace(lock, " 1.000 ", " -1.000 ", 1), "line 3"},
-		{strings.Replace(lock, " 1.000 ", " ", 1), "line 3: has 6 words"},
+		{strings.Replace(lock, " 1.000 ", " -1.000 ", 1), "line 4"},
+		{strings.Replace(lock, " 1.000 ", " ", 1), "line 4: has 6 words"},
+		{strings.Replace(lock, "format: bench", "format: trace-9", 1), `unknown format "trace-9"`},
+		{strings.Replace(json, `"format": "bench"`, `"format": "trace-9"`, 1), `unknown format "trace-9"`},
+		{strings.Replace(json, `"format": "bench"`, `"format": "trace-3"`, 1), "does not have the format trace-3"},
 		{"BenchmarkA 1 -5 decodes/op\n", "line 1: decodes/op"},
 		{"BenchmarkA 1 NaN ns/op\n", "line 1: "},
 		{"BenchmarkA 1 5 ns/op 7\n", "line 1: "},

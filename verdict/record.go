@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/trace/analysis"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 )
 
 // Kind and SchemaVersion mark a Record in JSON.
@@ -27,6 +28,7 @@ type Record struct {
 	Environment   map[string]string `json:"environment" jsonschema:"the machine and the build: goos, goarch, cpu and go as in Go benchmark output, cores, gomaxprocs, gogc, gomemlimit, tags, load, commit and more"`
 	Settings      map[string]string `json:"settings" jsonschema:"what all runs share; workload says which messages they had"`
 	Limitations   []string          `json:"limitations,omitempty" jsonschema:"what this result does not show, one sentence each"`
+	Untraced      []string          `json:"untraced,omitempty" jsonschema:"of a trace: code that may work on messages and is not covered"`
 	Better        map[string]string `json:"better,omitempty" jsonschema:"higher or lower, for the metrics whose Unit lines contradict their names"`
 	Sites         []string          `json:"sites,omitempty" jsonschema:"every call site that the code declares; absent where it is not known"`
 	Lines         []Line            `json:"lines,omitempty" jsonschema:"source lines behind the facts"`
@@ -104,6 +106,7 @@ type Sample struct {
 type Run struct {
 	Series
 	Number     int      `json:"run" jsonschema:"number of the run, from 1"`
+	Format     string   `json:"format,omitempty" jsonschema:"what the run was read from: bench, sites, bench-text, csv, go-test, inbox, trace-1, trace-2, trace-3, or lock of and one of these; absent in files of earlier releases"`
 	Package    string   `json:"package,omitempty" jsonschema:"import path of a Go benchmark or a traced program"`
 	Messages   int      `json:"messages,omitempty" jsonschema:"measured messages; absent where not known"`
 	Nodes      []Node   `json:"nodes,omitempty" jsonschema:"the nodes, and what became of the messages there"`
@@ -136,36 +139,6 @@ const (
 	RolePublisher = "publisher"
 	RoleReceiver  = "receiver"
 )
-
-// Events are what is counted, in the order in which tables show them.
-var Events = []string{"decode", "hash", "id_hash", "encode", "copy", "sign", "verify", "compress", "decompress", "alloc", "read", "write"}
-
-// CounterEvents are the events that package counters counts.
-var CounterEvents = Events[:5:5]
-
-// TraceEvents are the kinds of work on a message that msgpath trace counts. To a trace, a gossip id
-// is a hash like any other. Since format 3 it also counts heap allocations and system calls.
-var TraceEvents = slices.Clone(analysis.Events)
-
-// eventMetrics are the sums of facts that can be asked for as metrics: how often an event
-// happened, and with how many bytes.
-var eventMetrics = map[string]struct {
-	event string
-	bytes bool
-}{
-	"decodes/msg": {"decode", false}, "decoded bytes/msg": {"decode", true},
-	"hashes/msg": {"hash", false}, "hashed bytes/msg": {"hash", true},
-	"id hashes/msg": {"id_hash", false}, "id-hashed bytes/msg": {"id_hash", true},
-	"encodes/msg": {"encode", false}, "encoded bytes/msg": {"encode", true},
-	"copies/msg": {"copy", false}, "copied bytes/msg": {"copy", true},
-	"signatures/msg": {"sign", false}, "signed bytes/msg": {"sign", true},
-	"signature checks/msg": {"verify", false}, "verified bytes/msg": {"verify", true},
-	"compressions/msg": {"compress", false}, "compressed bytes/msg": {"compress", true},
-	"decompressions/msg": {"decompress", false}, "decompressed bytes/msg": {"decompress", true},
-	"heap allocations/msg": {"alloc", false}, "heap-allocated bytes/msg": {"alloc", true},
-	"read syscalls/msg": {"read", false}, "syscall-read bytes/msg": {"read", true},
-	"write syscalls/msg": {"write", false}, "syscall-written bytes/msg": {"write", true},
-}
 
 // Metrics of samples that msgpath measures itself. A Go benchmark brings its own.
 const (
@@ -219,28 +192,6 @@ func OtherCondition(a, b *Record) string {
 	return ""
 }
 
-// IsExact reports whether a metric is a sum of facts: equal in every run of the same code.
-func IsExact(metric string) bool {
-	_, exact := eventMetrics[metric]
-	return exact
-}
-
-// ExactMetrics returns the names of all sums of facts, counts first, as tables show them.
-func ExactMetrics() (names []string) { return slices.Clone(exactMetrics) }
-
-var exactMetrics = func() (names []string) {
-	for _, bytes := range []bool{false, true} {
-		for _, event := range Events {
-			for name, m := range eventMetrics {
-				if m.event == event && m.bytes == bytes {
-					names = append(names, name)
-				}
-			}
-		}
-	}
-	return names
-}()
-
 // Where narrows a sum of facts to nodes and a call site. Its zero value is everything.
 type Where struct {
 	Node string // name or role of a node; "" or RoleAll: every node
@@ -270,18 +221,18 @@ func (r *Record) FactsBehind(run Run, metric string, where Where) (facts []Fact,
 }
 
 func selectFacts(candidates []Fact, run Run, metric string, where Where) (facts []Fact, known bool) {
-	event := eventMetrics[metric].event
+	name := eventOf(metric).String()
 	nodes := make(map[string]bool)
 	for _, n := range run.Nodes {
 		if where.Node == "" || where.Node == RoleAll || n.Name == where.Node || n.Role == where.Node {
 			nodes[n.Name] = true
 		}
 	}
-	if len(nodes) == 0 || !slices.Contains(run.Counted, event) {
+	if len(nodes) == 0 || !slices.Contains(run.Counted, name) {
 		return nil, false
 	}
 	for _, f := range candidates {
-		if f.Series != run.Series || f.Run != run.Number || f.Event != event || !nodes[f.Node] {
+		if f.Series != run.Series || f.Run != run.Number || f.Event != name || !nodes[f.Node] {
 			continue
 		}
 		if where.Site != "" && f.Site == "-" && where.Site != f.Site {
@@ -304,14 +255,15 @@ func valueIn(r lookup, run Run, metric string, where Where) float64 {
 	if name, at := cutPercentile(metric); everywhere && !math.IsNaN(r.Sample(run, name, at)) {
 		return r.Sample(run, name, at) // also bytes of events, in a CSV or in the output of go test
 	}
-	if m, exact := eventMetrics[metric]; exact {
+	if IsExact(metric) {
 		facts, known := r.FactsBehind(run, metric, where)
 		if !known {
 			return math.NaN()
 		}
+		isCount := event.CountedBy(metric).IsKnown()
 		sum := 0.0
 		for _, f := range facts {
-			if !m.bytes {
+			if isCount {
 				sum += f.Count
 			} else if f.Bytes > 0 {
 				sum += f.Bytes
@@ -422,34 +374,6 @@ func (r *Record) Groups() (all [][]Series) {
 	return all
 }
 
-// IsTrace reports whether msgpath trace made the record.
-func (r *Record) IsTrace() bool {
-	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Traced })
-}
-
-// Tolerance returns by how much a count per message may differ between two runs of the same
-// code: 0 where the code counts, a tenth in a trace, and a quarter in one of format 1.
-func (r *Record) Tolerance() float64 {
-	switch {
-	case r.HasUnits():
-		return 0.1
-	case r.IsTrace():
-		return 0.25
-	}
-	return 0
-}
-
-// RoundCount returns a count as it is kept for later comparisons.
-func (r *Record) RoundCount(count float64) float64 {
-	switch {
-	case r.HasUnits():
-		return math.Round(20*count) / 20
-	case r.IsTrace():
-		return math.Round(4*count) / 4
-	}
-	return count
-}
-
 // LinesAt returns the source lines behind a place.
 func (r *Record) LinesAt(p Place) []string {
 	for _, l := range r.Lines {
@@ -554,11 +478,18 @@ func (r *Record) Append(more Record) {
 	}
 	r.Acceptance = append(r.Acceptance, more.Acceptance...)
 	r.Sites = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Sites, more.Sites))))
-	for _, text := range more.Limitations {
-		if !slices.Contains(r.Limitations, text) {
-			r.Limitations = append(r.Limitations, text)
+	r.Limitations = appendNew(r.Limitations, more.Limitations)
+	r.Untraced = appendNew(r.Untraced, more.Untraced)
+}
+
+// appendNew appends the texts that a list does not have yet.
+func appendNew(list, texts []string) []string {
+	for _, text := range texts {
+		if !slices.Contains(list, text) {
+			list = append(list, text)
 		}
 	}
+	return list
 }
 
 // ComparePlaces orders places as msgpath.lock does.
@@ -567,10 +498,11 @@ func ComparePlaces(a, b Place) int {
 		cmp.Compare(a.Node, b.Node), cmp.Compare(a.Site, b.Site), cmp.Compare(a.Event, b.Event))
 }
 
-// Exit codes of every command that judges. 2 is wrong usage, 130 an interruption.
+// Exit codes of every command that gives a verdict. 2 is wrong usage, and 130 an interruption. If
+// several apply, ExitUnusable takes precedence over ExitFailed, and that over ExitUnexamined.
 const (
-	ExitOK         = 0
-	ExitFailed     = 1 // a verdict failed
-	ExitUnusable   = 3 // a run proves nothing: it lost a message, or did not count
-	ExitUnexamined = 4 // nothing was looked at
+	ExitOK         = outcome.Passed     // 0
+	ExitFailed     = outcome.Failed     // 1: a verdict failed
+	ExitUnusable   = outcome.Invalid    // 3: a run proves nothing, because it lost a message or did not count
+	ExitUnexamined = outcome.Unexamined // 4: nothing was examined
 )

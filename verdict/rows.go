@@ -4,11 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 )
 
 // row is one line of a CSV or of benchmark output: sums over all nodes of a role in a run.
 type row struct {
 	runKey
+	format   format.Format
 	pkg      string
 	messages int
 	role     string
@@ -19,20 +24,20 @@ type row struct {
 }
 
 // count adds what a row says about an event.
-func (line *row) count(event string, count float64) {
-	line.counted = append(line.counted, event)
+func (line *row) count(kind event.Kind, count float64) {
+	line.counted = append(line.counted, kind.String())
 	if count != 0 {
-		line.facts = append(line.facts, Fact{Place: Place{Event: event}, Count: count})
+		line.facts = append(line.facts, Fact{Place: Place{Event: kind.String()}, Count: count})
 	}
 }
 
 // takeBytes reports whether a sample has the bytes of a counted event, and adds them to its fact.
 func (line *row) takeBytes(s Sample) bool {
-	event := eventMetrics[s.Metric].event
-	if i := slices.IndexFunc(line.facts, func(f Fact) bool { return f.Event == event }); i >= 0 {
+	kind := event.SizedBy(s.Metric)
+	if i := slices.IndexFunc(line.facts, func(f Fact) bool { return event.Of(f.Event) == kind }); i >= 0 {
 		line.facts[i].Bytes = s.Value
 	}
-	return slices.Contains(line.counted, event)
+	return kind.In(line.counted)
 }
 
 // addRows adds runs whose facts are sums over nodes. Sums over all nodes are left out
@@ -53,7 +58,7 @@ func (r *Record) addRows(rows []row) {
 		if !known {
 			i = len(r.Runs)
 			runs[line.runKey] = i
-			r.Runs = append(r.Runs, Run{Series: line.Series, Number: line.run, Package: line.pkg, Messages: line.messages, Counted: line.counted})
+			r.Runs = append(r.Runs, Run{Series: line.Series, Number: line.run, Format: string(line.format), Package: line.pkg, Messages: line.messages, Counted: line.counted})
 		}
 		run := &r.Runs[i]
 		if seen[nodeKey{line.runKey, line.role}] {
@@ -93,7 +98,6 @@ func (r *Record) addRows(rows []row) {
 // incompleteRuns finds runs whose roles counted less than their total. Facts come from the
 // roles, so the difference would go unseen.
 func incompleteRuns(rows []row, hasRoles map[runKey]bool) map[runKey]bool {
-	const rounding = 0.002 // of three figures with three decimals
 	type eventKey struct {
 		runKey
 		event string
@@ -112,7 +116,7 @@ func incompleteRuns(rows []row, hasRoles map[runKey]bool) map[runKey]bool {
 	}
 	incomplete := make(map[runKey]bool)
 	for key, count := range excess {
-		if count > rounding {
+		if rule.RolesLackEvents(count) {
 			incomplete[key.runKey] = true
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict/internal/sheet"
 )
 
@@ -143,7 +144,7 @@ func (in *sitesReader) add(source sheet.Row) error {
 	key := runKey{series, number}
 	if in.lines[key] == nil {
 		in.runs[key], in.lines[key] = len(in.record.Runs), make(map[Place]int)
-		in.record.Runs = append(in.record.Runs, Run{Series: series, Number: number, Messages: messages, Counted: counted})
+		in.record.Runs = append(in.record.Runs, Run{Series: series, Number: number, Format: string(format.Sites), Messages: messages, Counted: counted})
 	}
 	run := &in.record.Runs[in.runs[key]]
 	switch {

@@ -16,7 +16,9 @@ import (
 	"golang.org/x/perf/benchunit"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/verdict/internal/abridge"
+	"github.com/msgpath/msgpath/verdict/internal/paths"
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
@@ -134,35 +136,18 @@ func Table(rows [][]string, words int, markdown bool) string {
 // ExplainPaths says what the paths of r mean that the project's own relay has. It belongs
 // where a reader first meets them.
 func ExplainPaths(r Record) string {
-	parts := make(map[string]bool)
-	for _, run := range r.Runs {
-		for part := range strings.SplitSeq(run.Path, "+") {
-			parts[part] = true
-		}
+	var names []string
+	for _, s := range r.Series() {
+		names = append(names, s.Path)
 	}
-	var notes []string
-	for _, note := range []string{
-		"baseline: every consumer decodes and hashes for itself",
-		"envelope: the handler and all behind it share one decoded message",
-		"zerocopy: the whole node shares one, whose payload it never copies (this excludes transport copies)",
-		"raw: gossipsub alone",
-		"waku: with Waku's gossip ids, message hash, mesh parameters and scoring",
-		"line: the nodes of the mesh in a line, where each receives only the first copy",
-		"light: the node pushes each message to light clients too",
-	} {
-		path, _, _ := strings.Cut(note, ":")
-		if parts[path] {
-			notes = append(notes, note)
-		}
-	}
-	return strings.Join(notes, "; ")
+	return paths.Explain(names)
 }
 
 const copiesNote = "The count of copies excludes transport copies, and those of the kernel and the database driver."
 
 // countsCopies reports whether r has copy counts of this project's node.
 func countsCopies(r Record) bool {
-	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Path != "" && !run.Traced && slices.Contains(run.Counted, "copy") })
+	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Path != "" && !run.Traced && event.Copy.In(run.Counted) })
 }
 
 // cell prints a metric of all runs of a series: the median of a sample, and of a count
@@ -325,7 +310,7 @@ func (x *Index) Counts(series []Series) [][]string {
 	for _, p := range slices.SortedFunc(maps.Keys(places), ComparePlaces) {
 		row := []string{p.Node, p.Site, p.Event}
 		for _, s := range series {
-			row = append(row, x.cell(s, exactMetrics[slices.Index(Events, p.Event)], Where{Node: p.Node, Site: p.Site}))
+			row = append(row, x.cell(s, event.Of(p.Event).CountMetric(), Where{Node: p.Node, Site: p.Site}))
 		}
 		rows = append(rows, row)
 	}

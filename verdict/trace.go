@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
 )
 
@@ -18,8 +20,8 @@ const (
 
 // Values of [Run.SizeFrom].
 const (
-	SizeDeclared   = analysis.Declared
-	SizeFromCopies = analysis.FromCopies
+	SizeDeclared   = rule.SizeDeclared
+	SizeFromCopies = rule.SizeFromCopies
 )
 
 // Call is a line of a traced program that works on messages.
@@ -33,9 +35,6 @@ type Source struct {
 	Texts        map[string]string // of the lines that are in call stacks, as "codec/frame.go:23"
 	Fingerprints map[string]string // by file, as "codec/frame.go": four characters for each line
 }
-
-// isCost reports whether an event is an allocation or a system call.
-func isCost(event string) bool { return slices.Contains(analysis.Costs, event) }
 
 // Chain is one call stack by which a traced program came to an event. Its numbers times the
 // Messages of its run, or 1 if that has none, are exact totals.
@@ -102,7 +101,7 @@ func readTrace(data []byte) (Record, error) {
 		return Record{}, err
 	}
 	r := Record{
-		MeasuredAt: t.Start, Limitations: t.Limitations,
+		MeasuredAt: t.Start, Limitations: t.Limitations, Untraced: t.Untraced,
 		Environment: map[string]string{"goos": t.Build["GOOS"], "goarch": t.Build["GOARCH"], "tags": t.Build["-tags"], "commit": t.Build["vcs.revision"]},
 		Settings: map[string]string{
 			"program": t.Command, "executable": t.Executable, "per": t.Per,
@@ -125,7 +124,7 @@ func readTrace(data []byte) (Record, error) {
 		series := Series{run.Scenario, run.Path}
 		numbers[series]++
 		r.addTracedRun(Run{
-			Series: series, Number: numbers[series], Messages: run.Messages, Unusable: run.Invalid, Traced: true, Unit: run.Unit, Estimated: run.Estimated,
+			Series: series, Number: numbers[series], Format: string(t.Format), Messages: run.Messages, Unusable: run.Invalid, Traced: true, Unit: run.Unit, Estimated: run.Estimated,
 			SizeFrom: run.SizeFrom, CopyStacks: run.CopyStacks, Package: pkg, Source: source,
 			Counted: run.Counted, Nodes: []Node{{Name: "-", Role: RoleAll, Delivered: run.Messages}},
 		}, run, facts)
@@ -133,7 +132,8 @@ func readTrace(data []byte) (Record, error) {
 	for _, chains := range [][]Chain{r.Chains, r.Startup} {
 		slices.SortStableFunc(chains, func(a, b Chain) int { return ComparePlaces(a.Place, b.Place) })
 	}
-	if r.Facts, r.Lines = facts.result(); !r.HasUnits() {
+	r.Facts, r.Lines = facts.result()
+	if t.Format == format.Trace1 {
 		r.countChains()
 	}
 	return r, nil
@@ -220,11 +220,6 @@ func (s *factSums) result() (facts []Fact, lines []Line) {
 		lines = append(lines, Line{place, distinct(at)})
 	}
 	return facts, lines
-}
-
-// HasUnits reports whether r is a trace of format 2 or later, or the lock of one.
-func (r *Record) HasUnits() bool {
-	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unit != "" })
 }
 
 // joinEvents returns the settings of one trace with the events of another. An event may be in

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 )
 
 // Lines of the lock of a trace that are no facts.
@@ -32,14 +33,15 @@ var sizeMarks = map[string]string{SizeDeclared: "=", SizeFromCopies: "~"}
 // The last number of an allocation is its steady bytes.
 func writeTraceLock(w io.Writer, r Record) error {
 	var text strings.Builder
-	text.WriteString(lockHead + traceLockHead)
+	index := r.Index()
+	text.WriteString(lockHead + formatLines(index) + traceLockHead)
 	for _, name := range []string{SettingMinBytes, SettingEvents, "per"} {
 		if value := r.Settings[name]; value != "" {
 			text.WriteString(traceSettingHead + name + ": " + escape.Line(value) + "\n")
 		}
 	}
 	text.WriteString(packageLines(r))
-	index, all := r.Index(), r.Series()
+	all := r.Series()
 	slices.SortFunc(all, func(a, b Series) int { return ComparePlaces(Place{Series: a}, Place{Series: b}) })
 	for _, series := range all {
 		facts, err := heaviestFacts(index, series)
@@ -47,14 +49,15 @@ func writeTraceLock(w io.Writer, r Record) error {
 			return fmt.Errorf("verdict: write lock: %w", err)
 		}
 		run, size := index.RunsOf(series)[0], slices.Max(append(index.Values(series, MessageSize, Where{}), 0))
-		fmt.Fprintf(&text, "%s%s %s %s %s%.0f %.2f %s\n", traceRunHead, series.Scenario, series.Path, run.Unit,
+		fmt.Fprintf(&text, "%s%s %s %s%.0f %.2f %s\n", traceRunHead, lockName(series), run.Unit,
 			sizeMarks[run.SizeFrom], size, run.CopyStacks, strings.Join(run.Counted, " "))
 		for _, f := range facts {
-			if f.Bytes < 0.5 && f.Count < 0.005 || isCost(f.Event) && f.Count < 0.05 && f.SteadyBytes == 0 {
-				continue // it would change with every run
+			kind := event.Of(f.Event)
+			if rule.IsNegligible(kind, rule.Amount{Count: f.Count, Bytes: f.Bytes, SteadyBytes: f.SteadyBytes}) {
+				continue
 			}
-			fmt.Fprintf(&text, "%s %s - %s %s %.3f %.3f %.3f", f.Scenario, f.Path, f.Site, f.Event, f.Count, f.Bytes, f.Steady)
-			if f.Event == "alloc" {
+			fmt.Fprintf(&text, "%s - %s %s %.3f %.3f %.3f", lockName(f.Series), f.Site, f.Event, f.Count, f.Bytes, f.Steady)
+			if kind == event.Alloc {
 				fmt.Fprintf(&text, " %.3f", f.SteadyBytes)
 			}
 			text.WriteString("\n")
@@ -70,17 +73,17 @@ func writeTraceLock(w io.Writer, r Record) error {
 // counts differ are not of the same code.
 func heaviestFacts(x *Index, series Series) (all []Fact, err error) {
 	runs := x.RunsOf(series)
-	for i, event := range Events {
+	for _, kind := range event.All() {
 		var heaviest []Fact
 		most, steady := 0.0, make([]float64, len(runs))
 		for j, run := range runs {
-			facts, _ := x.FactsBehind(run, exactMetrics[i], Where{})
+			facts, _ := x.FactsBehind(run, kind.CountMetric(), Where{})
 			bytes := 0.0
 			for _, f := range facts {
 				bytes, steady[j] = bytes+f.Bytes, steady[j]+f.Steady
 			}
-			if math.Abs(steady[j]-steady[0]) > x.Tolerance() && !isCost(event) {
-				return nil, fmt.Errorf("runs %d and %d of %s disagree: %.2f and %.2f events %s per message: give traces of the same code", runs[0].Number, run.Number, series.Name(), steady[0], steady[j], event)
+			if !kind.IsCost() && rule.CountsDiffer(x.formatOf(run), steady[j], steady[0]) {
+				return nil, fmt.Errorf("runs %d and %d of %s disagree: %.2f and %.2f events %s per message: give traces of the same code", runs[0].Number, run.Number, series.Name(), steady[0], steady[j], kind)
 			}
 			if bytes > most {
 				heaviest, most = facts, bytes
@@ -114,6 +117,7 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 		return v
 	}
 	words := strings.Fields(strings.TrimPrefix(line, traceRunHead))
+	isAllocation := len(words) > 4 && event.Of(words[4]) == event.Alloc
 	last := line[strings.LastIndexAny(line, " \t")+1:]
 	switch setting, isSetting := strings.CutPrefix(line, traceSettingHead); {
 	case isSetting:
@@ -131,20 +135,20 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 			}
 		}
 		run := Run{
-			Series: Series{words[0], words[1]}, Number: 1, Traced: true, Unit: words[2], Counted: words[5:], Nodes: []Node{{Name: "-"}},
+			Series: lockSeries(words[0], words[1]), Number: 1, Traced: true, Unit: words[2], Counted: words[5:], Nodes: []Node{{Name: "-"}},
 			SizeFrom: from, CopyStacks: number(words[4]),
 		}
 		r.Runs, r.Samples = append(r.Runs, run), append(r.Samples, Sample{Series: run.Series, Metric: MessageSize, Run: 1, Value: number(size)})
 	case line == "" || strings.HasPrefix(line, "#"):
-	case len(words) > 4 && words[4] == "alloc" && len(words) != 9:
+	case isAllocation && len(words) != 9:
 		return fmt.Errorf("has %d words, not scenario, path, node, site, event, count, bytes, steady count and steady bytes", len(words))
-	case len(words) < 8 || len(words) > 8 && words[4] != "alloc":
+	case len(words) < 8 || len(words) > 8 && !isAllocation:
 		return fmt.Errorf("has %d words, not scenario, path, node, site, event, count, bytes and steady count", len(words))
 	case !terminated && !strings.Contains(last[:max(0, len(last)-3)], "."):
 		return fmt.Errorf("the file ends within the number %.40q", last)
 	default:
 		words = append(words, "0")
-		r.Facts = append(r.Facts, Fact{Place{Series{words[0], words[1]}, words[2], words[3], words[4]}, 1, number(words[5]), number(words[6]), number(words[7]), number(words[8])})
+		r.Facts = append(r.Facts, Fact{Place{lockSeries(words[0], words[1]), words[2], words[3], words[4]}, 1, number(words[5]), number(words[6]), number(words[7]), number(words[8])})
 	}
 	return err
 }

@@ -1,9 +1,10 @@
 package verdict
 
 import (
-	"math"
 	"slices"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 )
 
 // countChains makes the facts of a trace of format 1, with their source lines, of its chains.
@@ -37,7 +38,7 @@ func (r *Record) countChains() {
 	for i, f := range r.Facts {
 		for _, run := range r.RunsOf(f.Series) {
 			if run.Number == f.Run {
-				r.Facts[i].Count = wholeEvents(f.Count, float64(run.Messages))
+				r.Facts[i].Count = rule.WholeEvents(f.Count, float64(run.Messages))
 			}
 		}
 		happened[f.Place] = happened[f.Place] || r.Facts[i].Count > 0
@@ -101,14 +102,4 @@ func (r *Record) AlignSites(other *Record) {
 			}
 		}
 	}
-}
-
-// wholeEvents returns a number of events for each message without what chance adds. A trace
-// begins and ends in the middle of a few messages, and a few others come twice. What happens
-// to few of many messages is left out.
-func wholeEvents(count, messages float64) float64 {
-	if whole := math.Round(count); math.Abs(count-whole) <= max(1, whole)*max(0.01, 3/messages) {
-		return whole
-	}
-	return math.Round(100*count) / 100
 }

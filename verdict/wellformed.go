@@ -65,6 +65,9 @@ func (r *Record) check() error {
 		if run.Number < 1 || run.Number > 1e6 || run.Messages < 0 {
 			return fmt.Errorf("runs[%d]: has number %d and %d messages", i, run.Number, run.Messages)
 		}
+		if err := run.checkFormat(); err != nil {
+			return fmt.Errorf("runs[%d] (%s): %w", i, run.Name(), err)
+		}
 		key := runKey{run.Series, run.Number}
 		if first := runs[key]; first != nil {
 			run.Unusable = fmt.Sprintf("run %d is there twice", run.Number)
@@ -137,7 +140,8 @@ func (r *Record) check() error {
 	for key, run := range runs {
 		// A benchmark of somebody else, whose messages are not known, may well count nothing.
 		// So may a trace: a recorder that has seen messages is connected.
-		if run.Unusable == "" && run.Unit == "" && run.Messages > 0 && len(run.Counted) >= len(CounterEvents) && !counted[key] {
+		mustCount := !r.formatOf(*run).HasSteadyCounts() && run.Messages > 0 && len(run.Counted) >= len(CounterEvents)
+		if run.Unusable == "" && mustCount && !counted[key] {
 			run.Unusable = "no node counted anything, although the build counts"
 		}
 	}

@@ -25,7 +25,7 @@ func TestFilesAreAsBefore(t *testing.T) {
 		"testdata/schema2.lock": written(t, WriteLock, r),
 	} {
 		want := string(must(os.ReadFile(file)))
-		since := regexp.MustCompile(`(?m)^(unreached |\w+ \w+\+light ).*\n`)
+		since := regexp.MustCompile(`(?m)^(# format: |unreached |\w+ \w+\+light ).*\n`)
 		if diff := cmp.Diff(since.ReplaceAllString(want, ""), since.ReplaceAllString(got, "")); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", file, diff)
 		}
@@ -109,7 +109,7 @@ func TestLockRefuses(t *testing.T) {
 		"another count":  {func(r *Record) { r.Facts[1].Count = 2 }, []string{"runs 1 and 2 of macro zerocopy", "relay.handler"}},
 		"a lacking fact": {func(r *Record) { r.Facts = r.Facts[:1] }, []string{"runs 1 and 2 of macro zerocopy", "relay.handler"}},
 		"unusable":       {func(r *Record) { r.Runs[1].Unusable = "lost a message" }, []string{"run 2 of macro zerocopy", "lost a message"}},
-		"no count":       {func(r *Record) { r.Facts = nil }, []string{"-tags msgpathcounters"}},
+		"no count":       {func(r *Record) { r.Facts = nil }, []string{"-tags=msgpathcounters"}},
 	} {
 		r := small()
 		test.change(&r)

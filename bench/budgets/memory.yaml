@@ -11,59 +11,87 @@ settings: # the limits apply only to runs with these
   cold: "false"
 
 limits:
-  - scenario: micro
+  - name: &name allocated bytes show no uncounted copy
+    reason: &reason if the counts are the same, look for an uncounted copy with msgpath vet ./...
+    scenario: micro
     path: baseline
     metric: unexplained bytes/msg
     max: 14 kB
-  - scenario: micro
+  - name: *name
+    reason: *reason
+    scenario: micro
     path: baseline
     metric: allocated bytes/msg
     max: 145 kB
-  - scenario: micro
+  - name: *name
+    reason: *reason
+    scenario: micro
     path: envelope
     metric: unexplained bytes/msg
     max: 13.5 kB
-  - scenario: micro
+  - name: *name
+    reason: *reason
+    scenario: micro
     path: envelope
     metric: allocated bytes/msg
     max: 144.5 kB
-  - scenario: micro
+  - name: *name
+    reason: *reason
+    scenario: micro
     path: zerocopy
     metric: unexplained bytes/msg
     max: 2.8 kB
-  - scenario: micro
+  - name: *name
+    reason: *reason
+    scenario: micro
     path: zerocopy
     metric: allocated bytes/msg
     max: 2.8 kB
-  - scenario: macro
+  - name: *name
+    reason: *reason
+    scenario: macro
     path: baseline
     metric: unexplained bytes/msg
     max: 131 kB
-  - scenario: macro
+  - name: *name
+    reason: *reason
+    scenario: macro
     path: baseline
     metric: allocated bytes/msg
     max: 586 kB
-  - scenario: macro
+  - name: *name
+    reason: *reason
+    scenario: macro
     path: envelope
     metric: unexplained bytes/msg
     max: 112 kB
-  - scenario: macro
+  - name: *name
+    reason: *reason
+    scenario: macro
     path: envelope
     metric: allocated bytes/msg
     max: 372 kB
-  - scenario: macro
+  - name: *name
+    reason: *reason
+    scenario: macro
     path: zerocopy
     metric: unexplained bytes/msg
     max: 96 kB
-  - scenario: macro
+  - name: *name
+    reason: *reason
+    scenario: macro
     path: zerocopy
     metric: allocated bytes/msg
     max: 161 kB
-  - scenario: macro
+  - name: *name
+    reason: *reason
+    scenario: macro
     path: raw
     metric: unexplained bytes/msg
     max: 94 kB
-  - scenario: macro
+  - name: *name
+    reason: *reason
+    scenario: macro
     path: raw
     metric: allocated bytes/msg
     max: 159 kB

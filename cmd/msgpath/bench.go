@@ -17,6 +17,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/internal/redact"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
@@ -170,8 +171,8 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 	default:
 		out.code, err = page.ExitCode(), writePage(&text, page)
 	}
-	if b.Strict && out.code == verdict.ExitOK && slices.ContainsFunc(page.Ratios, func(r verdict.JudgedRatio) bool { return r.Outcome == verdict.RatioInconclusive }) {
-		out.code = verdict.ExitFailed
+	if b.Strict && slices.ContainsFunc(page.Ratios, func(r verdict.JudgedRatio) bool { return r.Outcome == verdict.RatioInconclusive }) {
+		out.code = outcome.Worst(out.code, verdict.ExitFailed)
 	}
 	switch {
 	case err != nil:

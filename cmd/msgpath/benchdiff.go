@@ -10,6 +10,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/benchdiff"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -68,23 +69,30 @@ func judgeMemory(run verdict.Record) (r diff.Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	limits, ran := gate.Judge(budgets, run, nil), run.Index()
-	limits.Results = slices.DeleteFunc(limits.Results, func(r gate.Result) bool { return r.Status == gate.Unexamined && !ran.Has(r.Series) })
-	switch exit := limits.ExitCode(); {
+	ran := run.Index()
+	memory := budgets[0]
+	memory.Limits = slices.DeleteFunc(memory.Limits, func(l gate.Limit) bool { // each names one series
+		return !ran.Has(verdict.Series{Scenario: l.Scenario[0], Path: l.Path[0]})
+	})
+	limits := gate.Judge([]gate.Budget{memory}, run, nil)
+	exit := limits.ExitCode()
+	problem := func(sentence string) {
+		r.Problems = append(r.Problems, diff.Problem{Exit: exit, Kind: string(outcome.Budget), Sentence: sentence})
+	}
+	switch {
 	case exit == verdict.ExitOK:
 		r.Notes = []string{"the built-in memory budget holds"}
-	case exit == verdict.ExitUnexamined && len(limits.Results) == 0:
+	case exit == verdict.ExitUnexamined && len(memory.Limits) == 0:
 		r.Notes = []string{"the built-in memory budget has no limit for these paths"}
 	case exit == verdict.ExitUnexamined:
-		i := slices.IndexFunc(limits.Results, func(r gate.Result) bool { return r.Status == gate.Unexamined })
-		r.Problems = []diff.Problem{{Exit: exit, Sentence: "the built-in memory budget was not applied: " + limits.Results[i].Cause + "; use the msgpath of the commit that is measured"}}
+		problem("the built-in memory budget was not applied: " + limits.Entries()[0].Title + "; use the msgpath of the commit that is measured")
 	default:
 		for _, e := range limits.Entries() {
 			sentence := e.Title
 			if e.Status == gate.Failed {
 				sentence = strings.Join(e.Lines, "; ")
 			}
-			r.Problems = append(r.Problems, diff.Problem{Exit: exit, Sentence: "built-in memory budget: " + sentence})
+			problem("built-in memory budget: " + sentence)
 		}
 	}
 	return r, nil

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
@@ -48,7 +48,7 @@ func (o *output) requireGoals(runs []inbox.Baseline) error {
 		goals = goals || slices.ContainsFunc(run.Controls, func(c inbox.Control) bool { return c.LeastGain > 0 })
 		for _, missed := range run.MissedGoals() {
 			fmt.Fprintln(o.stderr, "msgpath:", escape.Line(missed))
-			o.code = cmp.Or(o.code, verdict.ExitFailed)
+			o.code = outcome.Worst(o.code, verdict.ExitFailed)
 		}
 	}
 	if !goals {

@@ -51,8 +51,7 @@ func (d *diffCommand) Run(out *output) error {
 }
 
 func isLock(r verdict.Record) bool {
-	x := r.Index()
-	return slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return evidence.FormatOf(x, run) == evidence.Lock })
+	return slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return evidence.FormatOf(run).IsLock() })
 }
 
 // printDiff prints a comparison, and sets the exit code.
@@ -71,8 +70,14 @@ func checkLock(w io.Writer, run verdict.Record, whole bool) (code int, err error
 	}
 	compared := diff.Compare(lock, run, diff.Options{EveryChange: true})
 	err = diff.WriteText(w, compared)
-	if err == nil && compared.Exit == verdict.ExitFailed {
-		_, err = fmt.Fprintln(w, "If the counts are meant to change, run make lock and commit msgpath.lock.")
+	if err != nil {
+		return compared.Exit, err
+	}
+	switch compared.Exit {
+	case verdict.ExitFailed:
+		_, err = fmt.Fprintln(w, "If the counts are meant to change, run make lock and make documents, and commit the result.")
+	case verdict.ExitOK:
+		_, err = fmt.Fprintln(w, "Counters do not see uncounted work, such as a new copy. make vet and make bench-msgpath do.")
 	}
 	return compared.Exit, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/annotate"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/selftest"
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -71,16 +72,16 @@ func (g *gateCheck) Run(ctx context.Context, out *output) error {
 	if err := errors.Join(budgetErr, runErr, baseErr); err != nil {
 		return err
 	}
-	report := gate.Judge(budgets, run, base)
 	if len(g.Budget) == 0 {
 		lock, err := readLock(run, true)
 		if err != nil {
 			return err
 		}
 		if evidence.IsSelection(run, lock) {
-			skipUnselected(&report)
+			budgets = partial(budgets)
 		}
 	}
+	report := gate.Judge(budgets, run, base)
 	report.Strict = g.strict
 	out.code = report.ExitCode()
 	matched := slices.ContainsFunc(report.Results, func(r gate.Result) bool { return r.Scenario != "" })
@@ -110,7 +111,7 @@ func (g *gateInit) Run(out *output) error {
 	}
 	// The delivery benchmarks have no nodes, and nothing to count.
 	if !slices.ContainsFunc(run.Runs, func(r verdict.Run) bool { return len(r.Counted) > 0 || len(r.Nodes) == 0 }) {
-		fmt.Fprintln(out.stderr, "msgpath: the budget limits no counts: the run has none; build with -tags=msgpathcounters")
+		fmt.Fprintln(out.stderr, "msgpath: the budget limits no counts: the run has none;", format.Format(run.FormatOf(run.Runs[0])).HowToCount())
 	}
 	_, err = out.stdout.Write(budget)
 	return err

@@ -31,9 +31,9 @@ func judged(run verdict.Record) (report.Page, error) {
 	exact := run.Only(func(s verdict.Series, _ int) bool {
 		return s.IsLine() || !index.IsMesh(s) || len(index.RunsOf(s)) < len(index.Of(s).Runs)
 	})
-	compared, limits := diff.Compare(lock, exact, diff.Options{}), gate.Judge(budgets, run, nil)
+	compared := diff.Compare(lock, exact, diff.Options{})
+	limits := gate.Judge(partial(budgets), run, nil)
 	page.Before, page.BeforeName, page.Diff = &lock, "msgpath.lock", &compared
-	skipUnselected(&limits)
 	if limits.ExitCode() == verdict.ExitUnexamined {
 		compared.Notes = append(compared.Notes, "all limits of the built-in budgets were skipped: they are for other paths or settings")
 	} else {
@@ -42,14 +42,14 @@ func judged(run verdict.Record) (report.Page, error) {
 	return page, nil
 }
 
-// skipUnselected excuses the built-in limits for scenarios, paths and settings that the flags
-// of bench left out. A figure that is missing from what did run still fails.
-func skipUnselected(limits *gate.Report) {
-	for i := range limits.Results {
-		if r := &limits.Results[i]; r.Status == gate.Unexamined {
-			r.Status, r.Nearest = gate.Skipped, ""
-		}
+// partial returns the built-in budgets for a run whose flags may have left out some scenarios and
+// paths, or changed some settings.
+func partial(budgets []gate.Budget) []gate.Budget {
+	budgets = slices.Clone(budgets)
+	for i := range budgets {
+		budgets[i].Partial = true
 	}
+	return budgets
 }
 
 // readLock returns msgpath.lock, whole or the part about the scenarios and paths of a run.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -152,17 +153,25 @@ func writePage(w io.Writer, page report.Page) error {
 		}
 		fmt.Fprintln(w)
 	}
-	if page.Diff != nil {
-		if err := diff.WriteText(w, *page.Diff); err != nil {
-			return err
-		}
-	}
-	if page.Gate == nil {
+	return writeVerdicts(w, page)
+}
+
+// writeVerdicts prints the comparison and the limits of a page, the worse outcome first.
+func writeVerdicts(w io.Writer, page report.Page) error {
+	switch {
+	case page.Diff == nil && page.Gate == nil:
 		return nil
+	case page.Gate == nil:
+		return diff.WriteText(w, *page.Diff)
+	case page.Diff == nil:
+		return gate.WriteText(w, *page.Gate)
 	}
 	limits := *page.Gate
-	if page.Diff != nil && page.Diff.Exit == verdict.ExitUnusable {
+	if outcome.Compare(limits.ExitCode(), page.Diff.Exit) > 0 {
+		return errors.Join(gate.WriteText(w, limits), diff.WriteText(w, *page.Diff))
+	}
+	if page.Diff.Exit == verdict.ExitUnusable {
 		limits.Unusable = nil // the comparison has listed runs that prove nothing
 	}
-	return gate.WriteText(w, limits)
+	return errors.Join(diff.WriteText(w, *page.Diff), gate.WriteText(w, limits))
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
-	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"
@@ -120,13 +120,17 @@ func showTraces(out *output, shown io.Writer, files []string, settings trace.Set
 	declares := func(t tracedFile) bool {
 		return t.record.Runs[0].Unit == verdict.UnitIteration || t.record.Runs[0].Messages > 0
 	}
+	isWork := func(c verdict.Chain) bool {
+		kind := event.Of(c.Event)
+		return kind != event.Copy && !kind.IsCost()
+	}
 	for i, t := range traces {
 		isTest := strings.HasSuffix(t.record.Settings["program"], ".test")
 		if declares(t) || !isTest || !slices.ContainsFunc(traces, declares) {
-			out.code = cmp.Or(out.code, report.Page{Run: t.record}.ExitCode())
+			out.code = cmp.Or(out.code, report.Page{Run: t.record}.ExitCode()) // the program's own exit code comes first
 			fmt.Fprintln(shown)
 			err = errors.Join(err, verdict.WriteLedger(shown, []string{t.name}, []verdict.Record{t.record}, false))
-		} else if !slices.ContainsFunc(t.record.Chains, func(c verdict.Chain) bool { return c.Event != "copy" && !evidence.IsCost(c.Event) }) {
+		} else if !slices.ContainsFunc(t.record.Chains, isWork) {
 			err = errors.Join(err, os.Remove(files[i]))
 		}
 	}

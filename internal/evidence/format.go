@@ -5,80 +5,39 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Detail is how finely the counts of a run are broken down.
-type Detail int
+// FormatOf returns the format of a run that [Check] has returned.
+func FormatOf(run verdict.Run) format.Format { return format.Format(run.Format) }
 
-// Values of a Detail.
+// detail is how finely the counts of a run are broken down.
+type detail int
+
 const (
-	ByNode Detail = iota
-	ByRole
-	Total
+	byNode detail = iota
+	byRole
+	total
 )
 
-// DetailOf returns the detail of a run.
-func DetailOf(run verdict.Run) Detail {
-	for _, n := range run.Nodes {
-		switch n.Name {
-		case "-":
-			return Total
-		case verdict.RolePublisher, verdict.RoleReceiver:
-			return ByRole
-		}
-	}
-	return ByNode
-}
-
-// Format says which metrics a run can have, and how precise they are.
-type Format int
-
-// Values of a Format.
-const (
-	Full    Format = iota // bench.json and the delivery benchmarks
-	Lock                  // no samples
-	Trace                 // approximate counts
-	CSV                   // at least decodes and hashes, bytes rounded to 0.01 MB per run
-	GoBench               // benchmark lines
-	Sites                 // sites.csv: exact totals, no samples
-)
-
-// FormatOf infers the format from the shape of a run, since a record need not come from a file.
-func FormatOf(x *verdict.Index, run verdict.Run) Format {
+func detailOf(x *verdict.Index, run verdict.Run) detail {
+	f := FormatOf(run)
+	hasRole := func(n verdict.Node) bool { return n.Role == verdict.RolePublisher || n.Role == verdict.RoleReceiver }
 	switch {
-	case run.Messages == 0 && len(run.Nodes) > 0 && run.Nodes[0].Role != verdict.RoleAll:
-		return Lock
-	case run.Traced:
-		return Trace
-	case run.Messages > 0 && len(x.Environment)+len(x.Settings) == 0 && hasSites(x, run.Series):
-		return Sites
-	case DetailOf(run) == ByNode:
-		return Full
-	case run.Messages > 0 && len(x.Environment) == 0:
-		return CSV
+	case f.IsLock() && len(x.Of(run.Series).Facts) == 0: // a lock knows the nodes only from their counts
+		return total
+	case f.HasNodes():
+		return byNode
+	case slices.ContainsFunc(run.Nodes, hasRole):
+		return byRole
 	}
-	return GoBench
+	return total
 }
 
 // hasSites reports whether the facts of a series name call sites, and not only totals.
 func hasSites(x *verdict.Index, of verdict.Series) bool {
-	facts := x.Of(of).Facts
-	return len(facts) > 0 && facts[0].Site != "-"
-}
-
-// isTable reports whether a format may lack the columns of some events.
-func (f Format) isTable() bool { return f == CSV || f == Sites }
-
-var exactMetrics = verdict.ExactMetrics()
-
-// MetricsOf returns the metrics of an event, such as "hashes/msg" and "hashed bytes/msg".
-func MetricsOf(event string) (count, bytes string) {
-	i := slices.Index(verdict.Events, event)
-	if i < 0 {
-		return "", ""
-	}
-	return exactMetrics[i], exactMetrics[len(verdict.Events)+i]
+	return slices.ContainsFunc(x.Of(of).Facts, func(f verdict.Fact) bool { return f.Site != "-" })
 }
 
 // Sampled returns the sorted names of the noisy metrics of a series, as a budget writes them.

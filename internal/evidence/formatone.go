@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -47,7 +49,7 @@ func AsFormatOne(r, old verdict.Record) verdict.Record {
 		if len(scenarios) == 1 { // format 1 named a program by its file
 			series.Scenario = cmp.Or(r.Settings["executable"], scenario)
 		}
-		run := verdict.Run{Series: series, Number: 1, Traced: true, Counted: verdict.TraceEvents}
+		run := verdict.Run{Series: series, Number: 1, Format: string(format.Trace1), Traced: true, Counted: verdict.TraceEvents}
 		size := 0.0
 		parts := slices.DeleteFunc(slices.Clone(r.Runs), func(part verdict.Run) bool { return part.Scenario != scenario })
 		for _, part := range parts {
@@ -100,7 +102,7 @@ func formatOneChains(chains []verdict.Chain, size float64, old verdict.Record) [
 		smallest = size / 2 // it must have been traced with --min-bytes
 	}
 	chains = slices.DeleteFunc(chains, func(c verdict.Chain) bool {
-		return !c.InFormat1 || c.Bytes < smallest*c.Count && c.Event != "sign" && c.Event != "verify"
+		return !c.InFormat1 || c.Bytes < smallest*c.Count && !event.Of(c.Event).CountsAtAnySize()
 	})
 	own := func(c verdict.Chain) bool {
 		return !c.Library && slices.Index(c.Frames, c.Site+" "+c.Line) <= formatOneDepth

@@ -3,6 +3,7 @@ package evidence
 import (
 	"slices"
 
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -10,17 +11,12 @@ import (
 const FormatTwoHint = "the baseline comes from a trace of format 2, which did not cover segmentio/encoding and sonic, so their events are not compared. " +
 	"Regenerate it from a new trace"
 
-// isFormatTwo reports whether a run comes from a trace of format 2.
-func isFormatTwo(run verdict.Run) bool {
-	return run.Unit != "" && !slices.ContainsFunc(run.Counted, IsCost)
-}
-
 // alignCodecs leaves out of each record the codecs that the other did not cover.
 func alignCodecs(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
 	oldIn := func(r verdict.Record) func(verdict.Series) bool {
 		old := make(map[verdict.Series]bool)
 		for _, run := range r.Runs {
-			old[run.Series] = old[run.Series] || isFormatTwo(run)
+			old[run.Series] = old[run.Series] || FormatOf(run).Source() == format.Trace2
 		}
 		return func(s verdict.Series) bool { return old[s] }
 	}

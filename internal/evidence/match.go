@@ -5,6 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -14,26 +18,47 @@ type Comparison struct {
 	Pairs         []Pair
 	Gaps          []Gap
 
-	counted map[string]bool // events that any run after the change counts
+	counted       map[string]bool // events that any run after the change counts
+	skippedSuites bool            // a gap mentions the lock's series on Waku's network and in a line
 }
 
 // Pair is a series with valid runs on both sides.
 type Pair struct {
 	verdict.Series
 	Before, After []verdict.Run
-	Formats       [2]Format // before and after
-	Events        []string  // counted in every run
-	GoneNodes     []string  // in every run before, and missing in a run after
-	Totals        bool      // the sides differ in Detail or only one has sites, so only totals can be compared
-	Foreign       bool      // one side has no path: it is from another implementation
+	Events        []string // counted in every run
+	GoneNodes     []string // in every run before, and missing in a run after
+	Totals        bool     // the sides are broken down differently, so only totals can be compared
+	Foreign       bool     // one side has no path: it is from another implementation
+}
+
+// Sides returns what the tolerances of the pair depend on.
+func (p Pair) Sides() rule.Sides {
+	side := func(run verdict.Run) rule.Side { return rule.Side{Format: FormatOf(run), Messages: run.Messages} }
+	return rule.Sides{Before: side(p.Before[0]), After: side(p.After[0]), Totals: p.Totals, Foreign: p.Foreign}
+}
+
+// HasSteadyCounts reports whether both sides are traces of format 2 or later, or their locks.
+func (p Pair) HasSteadyCounts() bool {
+	before, after := p.Formats()
+	return before.HasSteadyCounts() && after.HasSteadyCounts()
+}
+
+// Formats returns the formats of the two sides.
+func (p Pair) Formats() (before, after format.Format) {
+	return FormatOf(p.Before[0]), FormatOf(p.After[0])
 }
 
 // Gap is something of the baseline that cannot be compared as it stands.
 type Gap struct {
 	verdict.Series
-	Exit int    // verdict.ExitOK if it only needs mentioning
-	What string // a clause that the names of series can follow
-	Rows bool   // the series, a run or a node is missing, which affects every metric
+	Kind outcome.Problem // outcome.Note if it only needs mentioning
+	What string          // a clause that the names of series can follow
+}
+
+// LacksRows reports whether the series, a run or a node is missing, which affects every metric.
+func (g Gap) LacksRows() bool {
+	return g.Kind == outcome.MissingRows || g.Kind == outcome.AmbiguousName
 }
 
 // Match checks both records, pairs their series and finds the gaps.
@@ -64,12 +89,14 @@ func Match(before, after verdict.Record) Comparison {
 	}
 
 	if formatOne {
-		c.gap(verdict.Series{}, verdict.ExitOK, FormatOneHint)
+		c.gap(verdict.Series{}, outcome.Note, FormatOneHint)
 	}
 	if formatTwo {
-		c.gap(verdict.Series{}, verdict.ExitOK, FormatTwoHint)
+		c.gap(verdict.Series{}, outcome.Note, FormatTwoHint)
 	}
-	traced, required := after.IsTrace(), setOf(before.SeriesFor(&after))
+	traced := after.IsTrace()
+	isFormatOne := traced && !after.HasUnits()
+	required := setOf(before.SeriesFor(&after))
 	for _, s := range before.Series() {
 		p := Pair{Series: s, Before: c.Before.RunsOf(s), After: c.After.RunsOf(s), Foreign: foreign[s]}
 		switch {
@@ -77,13 +104,13 @@ func Match(before, after verdict.Record) Comparison {
 			c.add(p)
 		case c.After.Has(s): // an invalid run fails by itself
 		case ambiguous[s]:
-			c.missingRows(s, Ambiguous)
-		case traced && !after.HasUnits() && s.Path != verdict.Messages:
-			c.gap(s, verdict.ExitOK, "the program hardly worked on other buffers after the change")
-		case !required[s] && len(was.Of(s).Samples) == 0 && was.Of(s).Runs[0].Messages == 0: // in a lock
+			c.gap(s, outcome.AmbiguousName, "several packages now have a benchmark of this name, and the baseline names no package, so regenerate it")
+		case isFormatOne && s.Path != verdict.Messages:
+			c.gap(s, outcome.Note, "the program hardly worked on other buffers after the change")
+		case !required[s] && FormatOf(was.Of(s).Runs[0]).IsLock():
 			c.leftOut(s)
 		default:
-			c.missingRows(s, "no longer measured")
+			c.gap(s, outcome.MissingRows, "no longer measured")
 		}
 	}
 	if !traced {
@@ -92,82 +119,92 @@ func Match(before, after verdict.Record) Comparison {
 	return c
 }
 
-func (c *Comparison) gap(s verdict.Series, exit int, what string) {
-	c.Gaps = append(c.Gaps, Gap{Series: s, Exit: exit, What: what})
+func (c *Comparison) gap(s verdict.Series, kind outcome.Problem, what string) {
+	c.Gaps = append(c.Gaps, Gap{Series: s, Kind: kind, What: what})
 }
 
 // leftOut mentions a series of a lock that runs have only on request. Those on Waku's network and
 // in a line are too many to list.
 func (c *Comparison) leftOut(s verdict.Series) {
-	if !s.IsWaku() && !s.IsLine() {
-		c.gap(s, verdict.ExitOK, "not compared, because the run has no light clients")
-		return
-	}
-	const what = "not compared, because the run lacks them: the counts of bench mesh or of --network waku"
-	if !slices.ContainsFunc(c.Gaps, func(g Gap) bool { return g.What == what }) {
-		c.gap(verdict.Series{}, verdict.ExitOK, what)
+	switch {
+	case !s.IsWaku() && !s.IsLine():
+		c.gap(s, outcome.Note, "not compared, because the run has no light clients")
+	case !c.skippedSuites:
+		c.gap(verdict.Series{}, outcome.Note, "not compared, because the run lacks them: the counts of bench mesh or of --network waku")
+		c.skippedSuites = true
 	}
 }
 
-func (c *Comparison) missingRows(s verdict.Series, what string) {
-	c.Gaps = append(c.Gaps, Gap{Series: s, Exit: verdict.ExitFailed, What: what, Rows: true})
+// GoneSites returns the call sites that the code declared before the change, and no longer does.
+func (c *Comparison) GoneSites() []string {
+	if len(c.Pairs) == 0 || c.After.Sites == nil { // nil: the format does not know them
+		return nil
+	}
+	_, gone := split(c.Before.Sites, c.After.Sites)
+	return gone
 }
 
 // add completes a pair and records what its second side lacks.
 func (c *Comparison) add(p Pair) {
-	p.Formats = [2]Format{FormatOf(c.Before, p.Before[0]), FormatOf(c.After, p.After[0])}
-	counting := len(c.Before.Of(p.Series).Facts) > 0 && len(c.After.Of(p.Series).Facts) > 0
-	p.Totals = DetailOf(p.Before[0]) != DetailOf(p.After[0]) || counting && hasSites(c.Before, p.Series) != hasSites(c.After, p.Series)
+	before, after := p.Formats()
+	detailBefore := detailOf(c.Before, p.Before[0])
+	bothCount := len(c.Before.Of(p.Series).Facts) > 0 && len(c.After.Of(p.Series).Facts) > 0
+	onlyOneHasSites := bothCount && hasSites(c.Before, p.Series) != hasSites(c.After, p.Series)
+	p.Totals = detailBefore != detailOf(c.After, p.After[0]) || onlyOneHasSites
 	if p.Foreign {
-		c.gap(p.Series, verdict.ExitOK, PathsAligned)
+		c.gap(p.Series, outcome.Note, PathsAligned)
 	}
 	if !p.Totals {
 		_, p.GoneNodes = split(inAll(p.Before, nodeNames), inAll(p.After, nodeNames))
 	}
 	for _, node := range p.GoneNodes {
-		c.missingRows(p.Series, "node "+node+" no longer takes part")
+		c.gap(p.Series, outcome.MissingRows, "node "+node+" no longer takes part")
 	}
 	p.Events = c.checkEvents(p)
-	if p.Before[0].Unit != "" && p.After[0].Unit != "" {
+	if p.HasSteadyCounts() {
 		c.checkTraceSettings(p)
 	} else {
 		c.checkMetrics(p)
 	}
-	if p.Formats[0] == CSV && DetailOf(p.Before[0]) == ByRole && len(c.Before.Of(p.Series).Samples) == 0 {
-		c.gap(p.Series, verdict.ExitUnusable, "the baseline lacks the rows of role all, from which bytes and times are read")
+	if before == format.CSV && detailBefore == byRole && len(c.Before.Of(p.Series).Samples) == 0 {
+		c.gap(p.Series, outcome.NotCounted, "the baseline lacks the rows of role all, from which bytes and times are read")
 	}
 	verified := func(run verdict.Run) bool { return run.SharedRead > 0 }
-	if !p.Totals && p.Formats[1] == Full && slices.ContainsFunc(p.Before, verified) && !slices.ContainsFunc(p.After, verified) {
-		c.gap(p.Series, verdict.ExitFailed, "it is no longer checked that consumers leave shared messages unaltered")
+	stoppedVerifying := slices.ContainsFunc(p.Before, verified) && !slices.ContainsFunc(p.After, verified)
+	if stoppedVerifying && after == format.Bench && !p.Totals {
+		c.gap(p.Series, outcome.MissingMetric, "it is no longer checked that consumers leave shared messages unaltered")
 	}
 	c.Pairs = append(c.Pairs, p)
 }
 
 // checkEvents returns the events that both sides count, and records the others.
 func (c *Comparison) checkEvents(p Pair) []string {
+	before, after := p.Formats()
 	counted := func(run verdict.Run) []string { return run.Counted }
-	was, is := inAll(p.Before, counted), inAll(p.After, counted)
+	was := inAll(p.Before, counted)
+	is := inAll(p.After, counted)
 	both, lost := split(was, is)
-	if costs := slices.DeleteFunc(slices.Clone(lost), func(event string) bool { return !IsCost(event) }); len(costs) > 0 {
-		c.gap(p.Series, verdict.ExitOK, naming("not checked, because only the baseline has such a count", costs))
-		lost = slices.DeleteFunc(lost, IsCost)
+	lostCosts, lost := split(lost, event.Names(event.Kind.IsCost))
+	if len(lostCosts) > 0 {
+		c.gap(p.Series, outcome.Note, naming("not checked, because only the baseline has such a count", lostCosts))
 	}
+	countedElsewhere := slices.ContainsFunc(lost, func(name string) bool { return c.counted[name] })
 	switch {
 	case len(was) == 0 && len(is) > 0:
-		c.gap(p.Series, verdict.ExitUnusable, "nothing was counted before the change, build with -tags=msgpathcounters")
+		c.gap(p.Series, outcome.NotCounted, "nothing was counted before the change, "+before.HowToCount())
 	case len(was) > 0 && len(is) == 0:
-		c.gap(p.Series, verdict.ExitUnusable, "nothing was counted after the change, build with -tags=msgpathcounters")
+		c.gap(p.Series, outcome.NotCounted, "nothing was counted after the change, "+after.HowToCount())
 	case len(lost) == 0:
-	case len(both) == 0 || !p.mayLack(lost) || slices.ContainsFunc(lost, func(event string) bool { return c.counted[event] }):
-		c.gap(p.Series, verdict.ExitUnusable, naming("not counted after the change", lost))
-		if p.Formats[0] == Lock && DetailOf(p.Before[0]) != ByNode && slices.Equal(was, verdict.CounterEvents) {
-			c.gap(p.Series, verdict.ExitOK, "a lock from an older msgpath expects all five events, so regenerate it if these were never reported")
+	case len(both) == 0 || countedElsewhere || !p.mayLack(lost):
+		c.gap(p.Series, outcome.NotCounted, naming("not counted after the change", lost))
+		if before.IsLock() && !before.HasNodes() && slices.Equal(was, verdict.CounterEvents) {
+			c.gap(p.Series, outcome.Note, "a lock from an older msgpath expects all five events, so regenerate it if these were never reported")
 		}
 	default:
-		c.gap(p.Series, verdict.ExitOK, naming("not compared, because a CSV has no such column", lost))
+		c.gap(p.Series, outcome.Note, naming("not compared, because a CSV has no such column", lost))
 	}
 	if _, added := split(is, was); len(was) > 0 && len(added) > 0 {
-		c.gap(p.Series, verdict.ExitOK, naming("not checked, because the baseline has no such count", added))
+		c.gap(p.Series, outcome.Note, naming("not checked, because the baseline has no such count", added))
 	}
 	return both
 }
@@ -176,48 +213,57 @@ func (c *Comparison) checkEvents(p Pair) []string {
 // table of another implementation has the columns that it has. So has a CSV of an earlier release,
 // which always had decodes and hashes.
 func (p Pair) mayLack(events []string) bool {
-	if p.Formats[1] == CSV && (slices.Contains(events, "decode") || slices.Contains(events, "hash")) {
-		return false
+	before, after := p.Formats()
+	if after != format.CSV {
+		return p.Foreign && after.IsTable()
 	}
-	return p.Foreign && p.Formats[1].isTable() || p.Formats[1] == CSV && p.Formats[0] != CSV
+	lacksRequiredColumn := event.Decode.In(events) || event.Hash.In(events)
+	return !lacksRequiredColumn && (p.Foreign || before != format.CSV)
 }
 
 // checkTraceSettings records settings with which the second trace sees other events than the first.
 func (c *Comparison) checkTraceSettings(p Pair) {
 	was, is := c.Before.Settings, c.After.Settings
 	for _, change := range TraceChanges(was, is) {
-		c.gap(p.Series, verdict.ExitUnusable, change)
+		c.gap(p.Series, outcome.OtherSettings, change)
 	}
 	if p.After[0].Unit == verdict.UnitCall && was["per"] != "" && was["per"] != is["per"] {
-		c.gap(p.Series, verdict.ExitOK, fmt.Sprintf("a message was a call of %s and is one of %s, which must run as often", was["per"], is["per"]))
+		c.gap(p.Series, outcome.Note, fmt.Sprintf("a message was a call of %s and is one of %s, which must run as often", was["per"], is["per"]))
 	}
 }
 
 // checkMetrics records the metrics other than counts that vanished.
 func (c *Comparison) checkMetrics(p Pair) {
+	before, after := p.Formats()
 	required := []string{verdict.Effects}
 	// The lock of a trace has no bytes, nor has an older one of a CSV or of go test output.
-	hasBytes := p.Formats[1] != Lock || DetailOf(p.After[0]) == ByNode && !p.After[0].Traced || p.Formats[0] == Lock && !p.Totals
-	for _, event := range verdict.Events {
-		count, bytes := MetricsOf(event)
-		if hasBytes && !c.vanished(p, count) { // a lost count has been reported
-			required = append(required, bytes)
+	mayLackBytes := after.IsLock() && detailOf(c.After, p.After[0]) != byNode
+	areLikeLocks := before.IsLock() && !p.Totals
+	for _, kind := range event.All() {
+		countIsKept := !c.vanished(p, kind.CountMetric()) // checkEvents reports a lost count
+		if countIsKept && (!mayLackBytes || areLikeLocks) {
+			required = append(required, kind.BytesMetric())
 		}
 	}
 	// Which samples exist depends on the format, and on flags such as --rate and --archive.
-	differs := func(setting string) bool { return c.Before.Settings[setting] != c.After.Settings[setting] }
-	if p.Formats[0] == p.Formats[1] && !p.After[0].Traced && !differs("rate") && !differs("workload") {
+	sameFlags := !c.differs("rate") && !c.differs("workload")
+	if before == after && !after.IsTrace() && sameFlags {
 		required = append(required, Sampled(c.Before, p.Series)...)
 	}
-	if lost := slices.DeleteFunc(required, func(metric string) bool { return !c.vanished(p, metric) }); len(lost) > 0 {
-		c.gap(p.Series, verdict.ExitFailed, naming("no longer reported", lost))
+	lost := slices.DeleteFunc(required, func(metric string) bool { return !c.vanished(p, metric) })
+	if len(lost) > 0 {
+		c.gap(p.Series, outcome.MissingMetric, naming("no longer reported", lost))
 	}
+}
+
+func (c *Comparison) differs(setting string) bool {
+	return SettingDiffers(c.Before.Record, c.After.Record, setting)
 }
 
 // vanished reports whether a metric of the baseline is gone, or was in every run and no longer is.
 func (c *Comparison) vanished(p Pair, metric string) bool {
 	was := c.Before.Values(p.Series, metric, verdict.Where{})
-	if len(was) == 0 || verdict.IsExact(metric) && strings.Contains(metric, "bytes") && slices.Max(was) == 0 {
+	if len(was) == 0 || event.SizedBy(metric).IsKnown() && slices.Max(was) == 0 {
 		return false // 0 bytes follow from 0 events, whether or not bytes are reported
 	}
 	is := c.After.Values(p.Series, metric, verdict.Where{})
@@ -233,14 +279,17 @@ func (c *Comparison) checkRepetitions() {
 	}
 	for _, p := range c.Pairs {
 		was, is := len(p.Before), len(c.After.Of(p.Series).Runs)
-		if is >= was || p.Formats[1] == Lock {
+		before, after := p.Formats()
+		if is >= was || after.IsLock() {
 			continue
 		}
 		what := fmt.Sprintf("only %d of the baseline's %d runs", is, was)
-		if !p.Foreign && (kept && is < most || p.Formats[0] == p.Formats[1] && p.Formats[0].isTable()) {
-			c.missingRows(p.Series, what)
+		lagsBehindOthers := kept && is < most
+		rowsHaveNames := before == after && after.IsTable()
+		if !p.Foreign && (lagsBehindOthers || rowsHaveNames) {
+			c.gap(p.Series, outcome.MissingRows, what)
 		} else {
-			c.gap(p.Series, verdict.ExitOK, what)
+			c.gap(p.Series, outcome.Note, what)
 		}
 	}
 }

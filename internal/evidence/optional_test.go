@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -36,7 +37,7 @@ func TestSeriesThatRunOnRequest(t *testing.T) {
 	} {
 		var missing []string
 		for _, gap := range Match(lockOf(c.before...), lockOf(c.after...)).Gaps {
-			if gap.Exit != verdict.ExitOK {
+			if gap.Kind != outcome.Note {
 				missing = append(missing, gap.Name())
 			}
 		}

@@ -4,21 +4,22 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// baselinePath reproduces the relay of the published CSV, which has no path column.
-const baselinePath = "baseline"
+// BaselinePath reproduces the relay of the published CSV, which has no path column.
+const BaselinePath = "baseline"
 
 // PathsAligned is the note for a comparison with a foreign [Pair].
-const PathsAligned = "rows without a path are compared with path " + baselinePath
+const PathsAligned = "rows without a path are compared with path " + BaselinePath
 
 // alignPaths renames the series of before so that rows without a path on one side meet the
 // baseline path on the other. It returns the new names.
 func alignPaths(before, after verdict.Record) (verdict.Record, map[verdict.Series]bool) {
 	was, is := setOf(before.Series()), setOf(after.Series())
 	names, renamed := make(map[verdict.Series]verdict.Series), make(map[verdict.Series]bool)
-	counterpart := map[string]string{"": baselinePath, baselinePath: ""}
+	counterpart := map[string]string{"": BaselinePath, BaselinePath: ""}
 	for s := range was {
 		path, ok := counterpart[s.Path]
 		if to := (verdict.Series{Scenario: s.Scenario, Path: path}); ok && !is[s] && is[to] && !was[to] {
@@ -28,9 +29,17 @@ func alignPaths(before, after verdict.Record) (verdict.Record, map[verdict.Serie
 	return before.Renamed(names), renamed
 }
 
+// StandsForBaseline reports whether a limit on [BaselinePath] applies to a series, because that is from
+// a CSV without paths. x is the index of a record that [Check] has returned.
+func StandsForBaseline(x *verdict.Index, s verdict.Series) bool {
+	isPathless := s.Path == "" && FormatOf(x.Of(s).Runs[0]) == format.CSV
+	return isPathless && !x.Has(verdict.Series{Scenario: s.Scenario, Path: BaselinePath})
+}
+
 // IsSelection reports whether part is what remains of whole after choosing some scenarios and
 // some paths. It is not if a series was renamed, or one of the chosen combinations is missing.
 func IsSelection(part, whole verdict.Record) bool {
+	part, _ = alignPaths(part, whole)
 	ran := setOf(part.Series())
 	scenarios, paths := make(map[string]bool), make(map[string]bool)
 	for s := range ran {

@@ -5,8 +5,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 )
+
+// SettingDiffers reports whether two records have different values of a setting. Between two CSVs, one
+// that only one of them names does not differ, because the CSV of earlier releases had no settings.
+func SettingDiffers(a, b *verdict.Record, name string) bool {
+	isCSV := func(r *verdict.Record) bool { return len(r.Runs) > 0 && FormatOf(r.Runs[0]) == format.CSV }
+	bothNameIt := a.Settings[name] != "" && b.Settings[name] != ""
+	return a.Settings[name] != b.Settings[name] && (bothNameIt || !isCSV(a) || !isCSV(b))
+}
 
 // TraceChanges returns a clause for each setting by which a trace may miss work that its baseline
 // counted.

@@ -8,23 +8,23 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
-	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/verdict"
 )
 
 // causeKey narrows the search for the cause of a change.
 type causeKey struct {
-	site, line string // "" for bytes
-	cost       string // an allocation or a system call shares no sentence with other events
-	size       int    // of the change, in steps of 2 %: like changes are at most one step apart
+	site, line string     // "" for bytes
+	cost       event.Kind // an allocation or a system call shares no sentence with other events
+	size       int        // of the change, in steps of 2 %: like changes are at most one step apart
 }
 
 func (c Change) keys() (keys []causeKey) {
 	delta, ofBytes := c.delta()
 	size := int(math.Floor(50 * math.Log(math.Abs(delta))))
-	cost := ""
-	if evidence.IsCost(c.Event) {
-		cost = c.Event
+	cost := event.Unknown
+	if c.kind().IsCost() {
+		cost = c.kind()
 	}
 	if ofBytes {
 		return []causeKey{{cost: cost, size: size}}
@@ -136,35 +136,42 @@ func (c Cause) sentence() string {
 		change = strings.NewReplacer("once more", "once less", "more", "fewer").Replace(change)
 	}
 
+	amount := "more"
+	if c.Better {
+		amount = "less"
+	}
 	var text string
 	switch {
-	case ofBytes && first.Event == "alloc":
-		text = fmt.Sprintf("%s allocates %s %s per message, %s", subject, verdict.FormatValue("bytes", math.Abs(delta)), map[bool]string{true: "less", false: "more"}[c.Better], where(c.Places))
-	case evidence.IsCost(first.Event):
-		does := map[string]string{"alloc": "allocates", "read": "makes a read system call", "write": "makes a write system call"}[first.Event]
+	case ofBytes && first.kind() == event.Alloc:
+		text = fmt.Sprintf("%s allocates %s %s per message, %s", subject, verdict.FormatValue("bytes", math.Abs(delta)), amount, where(c.Places))
+	case first.kind().IsCost():
+		does := "allocates"
+		if first.kind() != event.Alloc {
+			does = "makes a " + first.Event + " system call"
+		}
 		text = fmt.Sprintf("%s %s %s per message%s, %s", subject, does, strings.TrimSuffix(change, " on average"), c.size(), where(c.Places))
 	case ofBytes:
 		done := "processed at " + subject
 		if slices.Equal(c.Sites, []string{"-"}) {
 			var verbs []string
 			for _, p := range c.Places {
-				verbs = append(verbs, verdict.Verbs[p.Event][1])
+				verbs = append(verbs, p.kind().Participle())
 			}
 			done = strings.TrimSuffix(list(unique(verbs))+" at "+lines, " at ")
 		}
 		text = fmt.Sprintf("%s %s of every message is %s, %s",
-			verdict.FormatValue("hashed bytes/msg", math.Abs(delta)), map[bool]string{true: "less", false: "more"}[c.Better], done, where(c.Places))
+			verdict.FormatValue("hashed bytes/msg", math.Abs(delta)), amount, done, where(c.Places))
 	default:
 		// Events that changed at the same places share a clause.
 		var at []string
 		does := make(map[string][]string)
-		for _, event := range verdict.Events {
-			places := slices.DeleteFunc(slices.Clone(c.Places), func(p Change) bool { return p.Event != event })
+		for _, kind := range event.All() {
+			places := slices.DeleteFunc(slices.Clone(c.Places), func(p Change) bool { return p.kind() != kind })
 			if w := where(places); w != "" {
 				if does[w] == nil {
 					at = append(at, w)
 				}
-				does[w] = append(does[w], verdict.Verbs[event][0])
+				does[w] = append(does[w], kind.Verb())
 			}
 		}
 		text = fmt.Sprintf("%s %s every message %s%s, %s", subject, list(does[at[0]]), change, c.size(), at[0])

@@ -1,14 +1,17 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	short "github.com/msgpath/msgpath/verdict/internal/abridge"
+	"github.com/msgpath/msgpath/verdict/internal/paths"
 )
 
 // Result is what a comparison found, in the order in which a reader wants it.
@@ -18,6 +21,7 @@ type Result struct {
 	Causes   []Cause   `json:"causes,omitempty"`   // changes of the code, the worse first
 	Problems []Problem `json:"problems,omitempty"` // what vanished or proves nothing, the worst first
 	Notes    []string  `json:"notes,omitempty"`    // what was not compared and is no fault
+	Legend   string    `json:"legend,omitempty"`   // what the paths in Causes mean, if they are msgpath's own
 	Equal    int       `json:"equal"`              // counts that did not change
 	Times    []Time    `json:"times,omitempty"`    // the judged metric of each series
 	Others   []Time    `json:"others,omitempty"`   // metrics that are shown and never judged
@@ -28,11 +32,14 @@ type Result struct {
 	Measured []string `json:"measured,omitempty"` // times and allocations that were compared, as "time/op"
 	Rises    []string `json:"rises,omitempty"`    // what is slower or allocates more, and does not fail the comparison
 	Falls    []string `json:"falls,omitempty"`    // what is faster or allocates less
+
+	AcceptsRise bool `json:"acceptsRise,omitempty"` // [Review] has moved a changed count from Causes to Rises
 }
 
 // Problem is a reason to fail other than a changed count.
 type Problem struct {
 	Exit     int    `json:"exit"`
+	Kind     string `json:"kind,omitempty"` // stays the same when Sentence is reworded, such as "missing-rows"
 	Sentence string `json:"sentence"`
 
 	about []string // series, runs or call sites
@@ -41,7 +48,7 @@ type Problem struct {
 // Options change how a comparison ends. By default counts alone decide the exit code.
 type Options struct {
 	// StrictTimes fails the comparison for a series that became slower. It is for sides that
-	// ran by turns: a machine that was busier for one side looks like slower code. A time
+	// were interleaved: a machine that was busier for one side looks like slower code. A time
 	// that cannot be judged fails too.
 	StrictTimes bool
 
@@ -57,35 +64,48 @@ type Options struct {
 // comparison is the state of one call of Compare.
 type comparison struct {
 	evidence.Comparison
-	pairs     []*pair
 	goneSites map[string]bool
-	remarks   []Problem      // those with verdict.ExitOK become notes
-	position  map[string]int // in remarks, by exit code and sentence
+	remarks   []Problem         // those of the kind outcome.Note become notes
+	position  map[remarkKey]int // in remarks
 
-	changed map[string]bool                       // events of traces
-	advice  []Change                              // of a trace's costs that do not decide the exit code
-	varying map[string]float64                    // lines whose work depends on scheduling, and how much
-	chains  [2]map[verdict.Series][]verdict.Chain // cache of stacksOf
+	changed map[event.Kind]bool                                   // events of traces that rose or fell
+	advice  []Change                                              // of a trace's costs that do not decide the exit code
+	noise   map[string]float64                                    // lines whose work depends on scheduling, and how much
+	chains  map[*verdict.Index]map[verdict.Series][]verdict.Chain // cache of stacksOf
 
 	review           *review // nil in [Compare]
 	gatedAllocations bool    // some were compared under StrictAllocs
 }
 
-// report records a problem or a note. Those with the same sentence are joined.
-func (c *comparison) report(exit int, sentence, about string) {
-	key := fmt.Sprint(exit, sentence)
+type remarkKey struct {
+	kind     outcome.Problem
+	sentence string
+}
+
+func newProblem(kind outcome.Problem, sentence string) Problem {
+	return Problem{Exit: kind.Outcome(), Kind: string(kind), Sentence: sentence}
+}
+
+func (p Problem) is(kind outcome.Problem) bool { return outcome.Problem(p.Kind) == kind }
+
+// report records a problem or a note about a series, a run or a call site. Equal ones are joined.
+func (c *comparison) report(kind outcome.Problem, sentence, about string) {
+	key := remarkKey{kind, sentence}
 	i, known := c.position[key]
 	if !known {
-		i, c.remarks = len(c.remarks), append(c.remarks, Problem{Exit: exit, Sentence: sentence})
+		i = len(c.remarks)
 		c.position[key] = i
+		c.remarks = append(c.remarks, newProblem(kind, sentence))
 	}
 	if about != "" {
 		c.remarks[i].about = append(c.remarks[i].about, about)
 	}
 }
 
-func (c *comparison) failed() bool {
-	return slices.ContainsFunc(c.remarks, func(p Problem) bool { return p.Exit != verdict.ExitOK })
+func (c *comparison) note(sentence, about string) { c.report(outcome.Note, sentence, about) }
+
+func (c *comparison) hasProblem() bool {
+	return slices.ContainsFunc(c.remarks, func(p Problem) bool { return !p.is(outcome.Note) })
 }
 
 // Compare compares two states of the code.
@@ -94,38 +114,40 @@ func Compare(before, after verdict.Record, o Options) Result { return compare(be
 func compare(before, after verdict.Record, o Options, review *review) Result {
 	before.AlignSites(&after)
 	after.AlignSites(&before)
-	c := comparison{Comparison: evidence.Match(before, after), goneSites: make(map[string]bool), position: make(map[string]int), changed: make(map[string]bool), varying: make(map[string]float64), review: review}
-	tolerance := c.After.Tolerance()
-	for _, p := range c.Pairs {
-		c.pairs = append(c.pairs, newPair(p, tolerance))
+	c := comparison{
+		Comparison: evidence.Match(before, after),
+		goneSites:  make(map[string]bool),
+		position:   make(map[remarkKey]int),
+		changed:    make(map[event.Kind]bool),
+		noise:      make(map[string]float64),
+		chains:     make(map[*verdict.Index]map[verdict.Series][]verdict.Chain),
+		review:     review,
 	}
 	c.reportEvidence()
 	for _, note := range unique(slices.Concat(evidence.Caveats(before), evidence.Caveats(after))) {
-		c.report(verdict.ExitOK, note, "")
+		c.note(note, "")
 	}
 
 	changes, equal := c.compareFacts(o)
-	r := Result{Causes: causesOf(changes), Effects: c.compareEffects()}
-	r.Equal, r.Counted = equal+r.Effects, c.counted(r.Effects > 0)
-	c.reportChance()
-	var named verdict.Record // paths that a reader meets
-	for _, change := range changes {
-		named.Runs = append(named.Runs, verdict.Run{Series: change.Series})
-	}
-	if explained := verdict.ExplainPaths(named); explained != "" {
-		c.report(verdict.ExitOK, explained, "")
-	}
+	r := Result{Causes: causesOf(changes), Legend: legendOf(changes), Effects: c.compareEffects()}
+	r.Equal = equal + r.Effects
+	r.Counted = c.counted(r.Effects > 0)
+	c.reportNoise()
 
-	r.Times, r.Others = compareTimes(c.Before, c.After, c.pairs)
+	r.Times, r.Others = compareTimes(c.Before, c.After, c.Pairs)
+	c.reportTimeCaveats(r.Times)
 	c.reportAdvice(&r)
 	c.reportCosts(&r, o)
-	if r.Exit = o.exitOf(r.Causes); r.Exit == verdict.ExitOK && !c.failed() {
+	r.Exit = o.outcomeOf(r.Causes)
+	if r.Exit == verdict.ExitOK && !c.hasProblem() {
 		c.requireVerdict(r, o)
 	}
 
 	for _, p := range c.remarks {
-		p.Sentence = strings.TrimSuffix(p.Sentence+": "+list(abridge(p.about)), ": ")
-		if p.Exit == verdict.ExitOK {
+		if len(p.about) > 0 {
+			p.Sentence += ": " + list(abridge(p.about))
+		}
+		if p.is(outcome.Note) {
 			r.Notes = append(r.Notes, p.Sentence)
 		} else {
 			r.Problems = append(r.Problems, p)
@@ -135,36 +157,54 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 	return r
 }
 
-// exitOf returns the exit code that changed counts call for.
-func (o Options) exitOf(causes []Cause) int {
+func legendOf(changes []Change) string {
+	var names []string
+	for _, change := range changes {
+		names = append(names, change.Path)
+	}
+	return paths.Explain(names)
+}
+
+// outcomeOf returns the outcome that changed counts call for.
+func (o Options) outcomeOf(causes []Cause) int {
 	if slices.ContainsFunc(causes, func(c Cause) bool { return o.EveryChange || !c.Better }) {
 		return verdict.ExitFailed
 	}
 	return verdict.ExitOK
 }
 
-// conclude raises the exit code to that of the worst problem, and sets the verdict. An invalid run
-// (3) outweighs a rise (1).
+// conclude sorts the problems, adds their outcomes to the exit code, and sets the verdict.
 func (r *Result) conclude() {
-	slices.SortStableFunc(r.Problems, func(a, b Problem) int { return b.Exit - a.Exit })
-	if len(r.Problems) > 0 {
-		r.Exit = max(r.Exit, r.Problems[0].Exit)
+	slices.SortStableFunc(r.Problems, func(a, b Problem) int { return outcome.Compare(b.Exit, a.Exit) })
+	for _, p := range r.Problems {
+		r.Exit = outcome.Worst(r.Exit, p.Exit)
 	}
 	r.Verdict = r.Headline()[0].Verdict
 }
 
+const nothingCompared = "no count is known, and no time could be compared"
+
 // Join returns one result with the findings of several about the same change, such as a comparison
-// of counts and one of times. Its exit code is the highest of theirs and of their problems.
+// of counts and one of times. Its exit code is the worst of theirs and of their problems.
 func Join(results ...Result) (all Result) {
 	for _, r := range results {
-		all.Exit, all.Equal, all.Effects = max(all.Exit, r.Exit), all.Equal+r.Equal, all.Effects+r.Effects
-		all.Causes, all.Problems, all.Notes = append(all.Causes, r.Causes...), append(all.Problems, r.Problems...), append(all.Notes, r.Notes...)
-		all.Times, all.Others = append(all.Times, r.Times...), append(all.Others, r.Others...)
-		all.Counted, all.Measured = unique(append(all.Counted, r.Counted...)), unique(append(all.Measured, r.Measured...))
-		all.Rises, all.Falls = append(all.Rises, r.Rises...), append(all.Falls, r.Falls...)
+		all.Exit = outcome.Worst(all.Exit, r.Exit)
+		all.Causes = append(all.Causes, r.Causes...)
+		all.Problems = append(all.Problems, r.Problems...)
+		all.Notes = append(all.Notes, r.Notes...)
+		all.Legend = cmp.Or(all.Legend, r.Legend)
+		all.Equal += r.Equal
+		all.Times = append(all.Times, r.Times...)
+		all.Others = append(all.Others, r.Others...)
+		all.Effects += r.Effects
+		all.Counted = unique(append(all.Counted, r.Counted...))
+		all.Measured = unique(append(all.Measured, r.Measured...))
+		all.Rises = append(all.Rises, r.Rises...)
+		all.Falls = append(all.Falls, r.Falls...)
+		all.AcceptsRise = all.AcceptsRise || r.AcceptsRise
 	}
 	if all.Equal+len(all.Causes)+len(all.Problems)+len(all.Measured)+len(all.Rises) == 0 {
-		all.Problems = []Problem{{Exit: verdict.ExitUnexamined, Sentence: "no count is known, and no time could be compared"}}
+		all.Problems = []Problem{newProblem(outcome.NothingCompared, nothingCompared)}
 	}
 	all.conclude()
 	return all
@@ -172,32 +212,39 @@ func Join(results ...Result) (all Result) {
 
 // reportEvidence reports invalid runs, and whatever only one side has.
 func (c *comparison) reportEvidence() {
-	for i, run := range slices.Concat(c.Before.Runs, c.After.Runs) {
-		side := "before"
-		if i >= len(c.Before.Runs) {
-			side = "after"
-		}
-		if run.Unusable != "" {
-			c.report(verdict.ExitUnusable, fmt.Sprintf("a run %s the change is invalid, %s", side, run.Unusable), fmt.Sprintf("%s run %d", run.Name(), run.Number))
-		}
-	}
-	ambiguous := slices.ContainsFunc(c.Gaps, func(g evidence.Gap) bool { return g.What == evidence.Ambiguous })
-	if len(c.pairs) == 0 && !c.failed() && !ambiguous { // nothing vanished from files that have nothing in common
-		c.report(verdict.ExitUnexamined, "no scenario and path ran both before and after the change", "")
-		c.report(verdict.ExitOK, "measured only before the change", list(abridge(names(c.Before.Series()))))
+	c.reportInvalid("before", c.Before.Runs)
+	c.reportInvalid("after", c.After.Runs)
+	ambiguous := slices.ContainsFunc(c.Gaps, func(g evidence.Gap) bool { return g.Kind == outcome.AmbiguousName })
+	if len(c.Pairs) == 0 && !c.hasProblem() && !ambiguous { // nothing vanished from files that have nothing in common
+		c.report(outcome.NothingInCommon, "no scenario and path ran both before and after the change", "")
+		c.note("measured only before the change", list(abridge(names(c.Before.Series()))))
 	} else {
 		for _, gap := range c.Gaps {
-			c.report(gap.Exit, gap.What, gap.Name())
+			c.report(gap.Kind, gap.What, gap.Name())
 		}
 	}
-	if len(c.pairs) > 0 && c.After.Sites != nil {
-		for _, site := range without(c.Before.Sites, c.After.Sites) {
-			c.goneSites[site] = true
-			c.report(verdict.ExitFailed, "no longer a declared call site", site)
-		}
+	for _, site := range c.GoneSites() {
+		c.goneSites[site] = true
+		c.report(outcome.MissingSite, "no longer a declared call site", site)
 	}
-	for _, name := range names(slices.DeleteFunc(c.After.Series(), c.Before.Has)) {
-		c.report(verdict.ExitOK, "measured only after the change", name)
+
+	added := slices.DeleteFunc(c.After.Series(), c.Before.Has)
+	for _, name := range names(added) {
+		c.note("measured only after the change", name)
+	}
+	goneFromLock := func(g evidence.Gap) bool {
+		return g.LacksRows() && !c.After.Has(g.Series) && evidence.FormatOf(c.Before.Of(g.Series).Runs[0]).IsLock()
+	}
+	if len(added) > 0 && slices.ContainsFunc(c.Gaps, goneFromLock) {
+		c.note("if a benchmark was renamed, or the lock is from an earlier release of msgpath, regenerate the lock", "")
+	}
+}
+
+func (c *comparison) reportInvalid(side string, runs []verdict.Run) {
+	for _, run := range runs {
+		if run.Unusable != "" {
+			c.report(outcome.InvalidRun, fmt.Sprintf("a run %s the change is invalid, %s", side, run.Unusable), fmt.Sprintf("%s run %d", run.Name(), run.Number))
+		}
 	}
 }
 
@@ -209,16 +256,20 @@ func (c *comparison) requireVerdict(r Result, o Options) {
 			judged[t.Series] = true
 		}
 	}
-	switch counted := r.Equal+len(r.Causes) > 0; {
-	case !counted && slices.ContainsFunc(c.pairs, func(p *pair) bool { return p.Before[0].Messages > 0 }): // no benchmark of others
-		c.report(verdict.ExitUnusable, "neither side counted, build with -tags=msgpathcounters", "")
+	counted := r.Equal+len(r.Causes) > 0
+	// A Go benchmark, which knows no messages, need not count.
+	mustCount := slices.IndexFunc(c.Pairs, func(p evidence.Pair) bool { return p.Before[0].Messages > 0 })
+	switch {
+	case !counted && mustCount >= 0:
+		before, _ := c.Pairs[mustCount].Formats()
+		c.report(outcome.NotCounted, "neither side counted, "+before.HowToCount(), "")
 	case !counted && len(judged) == 0 && !c.gatedAllocations:
-		c.report(verdict.ExitUnexamined, "no count is known, and no time could be compared", "")
+		c.report(outcome.NothingCompared, nothingCompared, "")
 	case o.StrictTimes:
-		for _, p := range c.pairs {
-			timed := slices.ContainsFunc(verdict.Primary, func(metric string) bool { return len(c.values(p, metric)[0]) > 0 })
+		for _, p := range c.Pairs {
+			timed := slices.ContainsFunc(verdict.Primary, func(metric string) bool { return len(c.values(p, metric).before) > 0 })
 			if !judged[p.Series] && (timed || len(r.Times) == 0) {
-				c.report(verdict.ExitUnexamined, "--strict-times is set, and the time could not be compared", p.Name())
+				c.report(outcome.TimeNotCompared, "--strict-times is set, and the time could not be compared", p.Name())
 			}
 		}
 	}
@@ -229,43 +280,6 @@ func verdictOf(exit int) string {
 	return map[int]string{
 		verdict.ExitOK: "SAME", verdict.ExitFailed: "WORSE", verdict.ExitUnusable: "UNUSABLE", verdict.ExitUnexamined: "NOTHING COMPARED",
 	}[exit]
-}
-
-// pair is a series that ran on both sides.
-type pair struct {
-	evidence.Pair
-	rounding float64 // difference of counts that rounding explains
-	traced   bool
-}
-
-func newPair(matched evidence.Pair, tolerance float64) *pair {
-	p := &pair{Pair: matched, rounding: tolerance, traced: matched.After[0].Traced}
-	if p.Totals || evidence.DetailOf(p.After[0]) != evidence.ByNode {
-		p.rounding = max(tolerance, 0.9/p.resolution())
-	}
-	return p
-}
-
-// resolution returns among how many messages one event shows in rounded counts. Benchmark lines
-// and the CSV of another implementation have three decimals, and ours as many as its runs need.
-func (p *pair) resolution() float64 {
-	const threeDecimals = 1000
-	if p.Totals && p.Before[0].Messages+p.After[0].Messages == 0 && slices.Contains(p.Formats[:], evidence.GoBench) {
-		return threeDecimals / 10 // go test prints four digits, so the sites may not add up to an earlier total
-	}
-	if p.Foreign || slices.Contains(p.Formats[:], evidence.GoBench) {
-		return threeDecimals
-	}
-	least := math.Inf(1)
-	for _, n := range []int{p.Before[0].Messages, p.After[0].Messages} {
-		if n > 0 {
-			least = min(least, float64(n))
-		}
-	}
-	if math.IsInf(least, 1) {
-		return threeDecimals
-	}
-	return max(least, threeDecimals)
 }
 
 func names(all []verdict.Series) (names []string) {

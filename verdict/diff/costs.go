@@ -3,20 +3,12 @@ package diff
 import (
 	"cmp"
 	"math"
-	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
-)
-
-// Tolerances for allocations: a share of the baseline, and at least an amount per operation.
-// docs/gating.md states them.
-const (
-	allocationShare = 0.01
-	allocationSlack = 0.5
-	allocatedShare  = 0.02
-	allocatedSlack  = 16 // bytes: go test spreads a benchmark's set-up over its iterations
+	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
 // reportCosts reports the times and allocations that changed. A rise fails only under a strict
@@ -38,20 +30,20 @@ func (c *comparison) reportCosts(r *Result, o Options) {
 	r.Measured = unique(append(r.Measured, compared...))
 	c.gatedAllocations = o.StrictAllocs && len(compared) > 0
 
-	rise := func(changed []Time, strict bool) {
+	rise := func(changed []Time, kind outcome.Problem, strict bool) {
 		for _, sentence := range shifts("rose", changed) {
 			if strict {
-				c.report(verdict.ExitFailed, sentence, "")
+				c.report(kind, sentence, "")
 			} else {
 				r.Rises = append(r.Rises, sentence)
 			}
 		}
 	}
-	rise(slower, o.StrictTimes)
-	rise(more, o.StrictAllocs)
+	rise(slower, outcome.Slower, o.StrictTimes)
+	rise(more, outcome.MoreAllocations, o.StrictAllocs)
 	r.Falls = append(r.Falls, shifts("fell", append(faster, fewer...))...)
 	for _, metric := range c.unjudged(r.Times, compared) {
-		c.report(verdict.ExitOK, "not checked, but a budget can limit them", metric)
+		c.note("not checked, but a budget can limit them", metric)
 	}
 }
 
@@ -59,51 +51,47 @@ func (c *comparison) reportCosts(r *Result, o Options) {
 // were compared. They depend on the work and hardly on the machine.
 func (c *comparison) compareAllocations(o Options) (more, fewer []Time, compared []string) {
 	other := evidence.OtherWork(c.Before.Record, c.After.Record)
-	var lacking []string
+	var lacking []evidence.Pair
 	oneSided := false
-	for _, p := range c.pairs {
+	for _, p := range c.Pairs {
 		had := len(compared)
 		for _, metric := range evidence.Allocations {
 			v := c.values(p, metric)
-			if oneSided = oneSided || (len(v[0]) > 0) != (len(v[1]) > 0); !v.known() || other != "" {
+			if (len(v.before) > 0) != (len(v.after) > 0) {
+				oneSided = true
+			}
+			if !v.known() || other != "" {
 				continue
 			}
 			compared = append(compared, metric)
-			t := Time{Series: p.Series, Metric: metric, Before: verdict.Median(v[0]), After: verdict.Median(v[1])}
-			tolerance := max(allocationShare*t.Before, allocationSlack)
-			if strings.Contains(metric, "bytes") {
-				tolerance = max(allocatedShare*t.Before, allocatedSlack)
-			}
-			// Medians ignore a cold first run, and the quartiles a benchmark that only scatters.
-			if t.After-t.Before > tolerance && mostlyAbove(v[1], v[0]) {
+			t := Time{Series: p.Series, Metric: metric, Before: verdict.Median(v.before), After: verdict.Median(v.after)}
+			switch inBytes := unit.IsBytes(metric); {
+			case rule.AllocationsRose(v.before, v.after, inBytes):
 				more = append(more, t)
-			} else if t.Before-t.After > tolerance && mostlyAbove(v[0], v[1]) {
+			case rule.AllocationsFell(v.before, v.after, inBytes):
 				fewer = append(fewer, t)
 			}
 		}
-		if len(compared) == had && !p.traced { // a trace counts allocations as events
-			lacking = append(lacking, p.Name())
+		if len(compared) == had && !isTraced(p) { // a trace counts allocations as events
+			lacking = append(lacking, p)
 		}
 	}
-	if o.StrictAllocs {
-		exit, why := verdict.ExitOK, "a side has none, so run go test with -benchmem and give its output, not a lock"
-		if oneSided || len(lacking) == len(c.pairs) {
-			exit = verdict.ExitUnexamined
-		}
+	if !o.StrictAllocs {
+		return more, fewer, unique(compared)
+	}
+	kind := outcome.Note // some benchmarks of a file may report no allocations
+	if oneSided || len(lacking) == len(c.Pairs) {
+		kind = outcome.AllocationsNotCompared
+	}
+	for _, p := range lacking {
+		_, after := p.Formats()
+		why := "a side has none, so " + after.HowToMeasureAllocations()
 		if other != "" {
 			why = other + " differs"
 		}
-		for _, name := range lacking {
-			c.report(exit, "allocations could not be compared, because "+why, name)
-		}
+		c.report(kind, "allocations could not be compared, because "+why, p.Name())
 	}
 	return more, fewer, unique(compared)
-}
-
-// mostlyAbove reports whether the lower quartile of some runs is above the upper quartile of others.
-func mostlyAbove(runs, others []float64) bool {
-	runs, others = slices.Sorted(slices.Values(runs)), slices.Sorted(slices.Values(others))
-	return runs[len(runs)/4] > others[len(others)-1-(len(others)+1)/4]
 }
 
 // byChange orders times by the size of their change in either direction, the largest first.

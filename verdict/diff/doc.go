@@ -9,9 +9,11 @@
 //   - 3: a run is invalid, all its counts fell to 0, or one side did not count
 //   - 4: nothing was compared
 //
+// If several apply, 3 takes precedence over 1, and 1 over 4.
+//
 // Times and allocations only inform, unless [Options] say otherwise, but [Result.Headline] states
-// each significant rise. One time metric of each series is judged by
-// a U test, and all series share one chance of 1 % for a false alarm.
+// each significant rise. One time metric of each series is tested: by a paired t-test if the runs were
+// interleaved, and else by a Mann-Whitney U test. All series share one false-positive rate of 1 %.
 //
 // A record with counts alone, as msgpath.lock, is a side like any other. A series that only
 // the lock has is reported as missing; narrow the lock with [verdict.Record.Only] to what a

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -20,32 +21,32 @@ type edits map[statement]statement
 //
 // Similar texts are paired first, then those whose work may be the same. Of these, statements that
 // vary go before steady ones, so that in doubt a steady new line counts as new.
-func editsOf(sides [2][]tracedRun) edits {
-	var sources [2]verdict.Source
-	for side, runs := range sides {
-		sources[side] = verdict.Source{Texts: make(map[string]string), Fingerprints: make(map[string]string)}
-		for _, run := range runs {
-			maps.Copy(sources[side].Texts, run.Source.Texts)
-			maps.Copy(sources[side].Fingerprints, run.Source.Fingerprints)
-		}
-	}
+func editsOf(before, after []tracedRun) edits {
+	sourceBefore := sourceOf(before)
+	sourceAfter := sourceOf(after)
 	// The source must tell, because a race can also keep an unchanged line out of all runs of a side.
-	aligned := newAlignment(sources[0], sources[1])
-	touched := [2]map[string]bool{{}, {}}
-	for side, source := range sources {
+	aligned := newAlignment(sourceBefore, sourceAfter)
+	touched := func(side int, source verdict.Source) map[string]bool {
+		texts := make(map[string]bool)
 		for line, text := range source.Texts {
-			touched[side][text] = touched[side][text] || aligned.inFirst(side, line) == ""
+			texts[text] = texts[text] || aligned.inFirst(side, line) == ""
 		}
+		return texts
 	}
-	spreads := spreadsOf(sides, true, ownStatements)
-	var only [2][]statement
+	removedTexts := touched(0, sourceBefore)
+	addedTexts := touched(1, sourceAfter)
+
+	spreads := spreadsOf(before, after, true, ownStatements)
+	works := func(a rule.Amount) bool { return a.Count > 0 }
+	var removed, added []statement
 	for _, s := range slices.SortedFunc(maps.Keys(spreads), func(a, b statement) int {
 		return cmp.Or(cmp.Compare(a.function, b.function), cmp.Compare(a.text, b.text))
 	}) {
-		for side := range only {
-			if _, other := spreads[s].bounds(1-side, exactCount); other == 0 && touched[side][s.text] {
-				only[side] = append(only[side], s)
-			}
+		if removedTexts[s.text] && !slices.ContainsFunc(spreads[s].After, works) {
+			removed = append(removed, s)
+		}
+		if addedTexts[s.text] && !slices.ContainsFunc(spreads[s].Before, works) {
+			added = append(added, s)
 		}
 	}
 
@@ -54,14 +55,16 @@ func editsOf(sides [2][]tracedRun) edits {
 		rank    int
 	}
 	var candidates []candidate
-	for _, was := range only[0] {
-		for _, is := range only[1] {
+	for _, was := range removed {
+		for _, is := range added {
 			if was.function != is.function {
 				continue
 			}
-			both, rank := spread{spreads[was][0], spreads[is][1]}, 0
-			for _, likely := range []bool{similar(was.text, is.text), !both.changed(), both.varies()} {
-				if rank *= 2; likely {
+			both := rule.Spread{Before: spreads[was].Before, After: spreads[is].After}
+			rank := 0
+			for _, likely := range []bool{similar(was.text, is.text), !both.IsClearlyApart(), both.Varies()} {
+				rank *= 2
+				if likely {
 					rank++
 				}
 			}
@@ -76,6 +79,16 @@ func editsOf(sides [2][]tracedRun) edits {
 		}
 	}
 	return edited
+}
+
+// sourceOf joins what some runs know about their source.
+func sourceOf(runs []tracedRun) verdict.Source {
+	source := verdict.Source{Texts: make(map[string]string), Fingerprints: make(map[string]string)}
+	for _, run := range runs {
+		maps.Copy(source.Texts, run.Source.Texts)
+		maps.Copy(source.Fingerprints, run.Source.Fingerprints)
+	}
+	return source
 }
 
 // similar reports whether the common start and end of two texts make up most of both.

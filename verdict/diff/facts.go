@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -41,6 +44,8 @@ type Change struct {
 	texts     map[string]string // by line
 }
 
+func (c Change) kind() event.Kind { return event.Of(c.Event) }
+
 // delta returns by how much a count changed, or its bytes where only these did or only
 // these rose.
 func (c Change) delta() (delta float64, ofBytes bool) {
@@ -61,53 +66,65 @@ func (c Change) like(other Change) bool {
 // compareFacts compares the facts of series that ran on both sides. It returns those that
 // changed, in the order of their places, and the number of all others.
 func (c *comparison) compareFacts(o Options) (changes []Change, equal int) {
-	for _, p := range c.pairs {
-		if p.Before[0].Unit != "" && p.After[0].Unit != "" {
-			changed, same := c.compareWork(p, o)
-			changes, equal = append(changes, changed...), equal+same
-			continue
-		}
+	for _, p := range c.Pairs {
 		var changed []Change
-		exactBytes := c.exactBytes(p)
-		for place, at := range c.amountsOf(p) {
-			change := Change{Place: place, Of: len(p.After)}
-			change.Before, change.After, change.Runs = at.count.compare(p.rounding)
-			if exactBytes {
-				var runs int
-				change.BytesBefore, change.BytesAfter, runs = at.bytes.compare(p.rounding)
-				change.Runs = cmp.Or(change.Runs, runs)
-			}
-			delta, _ := change.delta()
-			gone := slices.Contains(p.GoneNodes, place.Node) || c.goneSites[place.Site]
-			switch {
-			case delta == 0:
-				equal++
-			case delta > 0 || !gone: // what is gone has not improved: its work may go on uncounted
-				change.lines = changedLines(c.Before.LinesAt(place), c.After.LinesAt(place), delta)
-				changed = append(changed, change)
-			}
-		}
-		if p.traced {
-			settled := withoutMoves(changed, p.rounding)
-			equal += max(0, len(changed)-len(settled))
-			changed = settled
-		}
-		if !exactBytes {
-			changed = append(changed, c.compareByteTotals(p, changed)...)
+		var same int
+		if p.HasSteadyCounts() {
+			changed, same = c.compareWork(p, o)
+		} else {
+			changed, same = c.comparePlaces(p)
 		}
 		changes = append(changes, changed...)
+		equal += same
 	}
 	slices.SortFunc(changes, func(a, b Change) int { return verdict.ComparePlaces(a.Place, b.Place) })
 	return changes, equal
 }
 
+// comparePlaces compares a pair without steady counts, place by place.
+func (c *comparison) comparePlaces(p evidence.Pair) (changes []Change, equal int) {
+	tolerance := p.Sides().CountTolerance()
+	exactBytes := c.HasExactBytes(p)
+	for place, at := range c.amountsOf(p) {
+		count := rule.ShiftOf(at.count.before, at.count.after, tolerance)
+		change := Change{Place: place, Before: count.Before, After: count.After, Runs: count.Runs, Of: len(p.After)}
+		if exactBytes {
+			bytes := rule.ShiftOf(at.bytes.before, at.bytes.after, tolerance)
+			change.BytesBefore = bytes.Before
+			change.BytesAfter = bytes.After
+			change.Runs = cmp.Or(count.Runs, bytes.Runs)
+		}
+		delta, _ := change.delta()
+		gone := slices.Contains(p.GoneNodes, place.Node) || c.goneSites[place.Site]
+		switch {
+		case delta == 0:
+			equal++
+		case delta > 0 || !gone: // what is gone has not improved: its work may go on uncounted
+			change.lines = changedLines(c.Before.LinesAt(place), c.After.LinesAt(place), delta)
+			changes = append(changes, change)
+		}
+	}
+	if isTraced(p) {
+		settled := withoutMoves(changes, tolerance)
+		equal += max(0, len(changes)-len(settled))
+		changes = settled
+	}
+	if !exactBytes {
+		changes = append(changes, c.compareByteTotals(p, changes)...)
+	}
+	return changes, equal
+}
+
+// isTraced reports whether the side after the change is a trace, or the lock of one.
+func isTraced(p evidence.Pair) bool { return evidence.FormatOf(p.After[0]).IsTrace() }
+
 type amounts struct{ count, bytes sides }
 
 // amountsOf returns the facts of a pair by place. A run without a fact has it 0 times.
-func (c *comparison) amountsOf(p *pair) map[verdict.Place]amounts {
+func (c *comparison) amountsOf(p evidence.Pair) map[verdict.Place]amounts {
 	all := make(map[verdict.Place]amounts)
 	zeros := func() sides { return sides{make([]float64, len(p.Before)), make([]float64, len(p.After))} }
-	for side, record := range []*verdict.Index{c.Before, c.After} {
+	add := func(record *verdict.Index, side func(sides) []float64) {
 		position := make(map[int]int) // by number of the run
 		for i, run := range record.RunsOf(p.Series) {
 			position[run.Number] = i
@@ -125,30 +142,36 @@ func (c *comparison) amountsOf(p *pair) map[verdict.Place]amounts {
 				at = amounts{zeros(), zeros()}
 				all[f.Place] = at
 			}
-			at.count[side][i] += f.Count
-			at.bytes[side][i] += f.Bytes
+			side(at.count)[i] += f.Count
+			side(at.bytes)[i] += f.Bytes
 		}
 	}
+	add(c.Before, func(s sides) []float64 { return s.before })
+	add(c.After, func(s sides) []float64 { return s.after })
 	return all
 }
 
 // withoutMoves joins what rose and fell of the same event. The call sites of a trace are
 // functions, and a change of the code may rename or split one: then only the sum tells whether
 // there is more work.
-func withoutMoves(changes []Change, rounding float64) (settled []Change) {
-	for _, event := range verdict.Events {
+func withoutMoves(changes []Change, tolerance float64) (settled []Change) {
+	for _, kind := range event.All() {
 		sum := Change{}
 		var rises, falls []Change
 		for _, c := range changes {
-			if c.Event != event {
+			if c.kind() != kind {
 				continue
 			}
-			if sum.Place = (verdict.Place{Series: c.Series, Node: "-", Site: "-", Event: event}); c.After > c.Before {
+			sum.Place = verdict.Place{Series: c.Series, Node: "-", Site: "-", Event: c.Event}
+			if c.After > c.Before {
 				rises = append(rises, c)
 			} else {
 				falls = append(falls, c)
 			}
-			sum.Before, sum.After, sum.Runs, sum.Of = sum.Before+c.Before, sum.After+c.After, max(sum.Runs, c.Runs), c.Of
+			sum.Before += c.Before
+			sum.After += c.After
+			sum.Runs = max(sum.Runs, c.Runs)
+			sum.Of = c.Of
 		}
 		if len(rises) == 0 || len(falls) == 0 {
 			settled = append(settled, append(rises, falls...)...)
@@ -163,7 +186,7 @@ func withoutMoves(changes []Change, rounding float64) (settled []Change) {
 		}
 		slices.Sort(sum.lines)
 		sum.lines = slices.Compact(sum.lines)
-		if math.Abs(sum.After-sum.Before) > rounding {
+		if math.Abs(sum.After-sum.Before) > tolerance {
 			settled = append(settled, sum)
 		}
 	}
@@ -171,35 +194,9 @@ func withoutMoves(changes []Change, rounding float64) (settled []Change) {
 }
 
 // sides are values of each run before and after the change.
-type sides [2][]float64
+type sides struct{ before, after []float64 }
 
-func (s sides) known() bool { return len(s[0]) > 0 && len(s[1]) > 0 }
-
-// compare returns the value that changed most, and the number of runs that show it. The
-// two values are equal if nothing changed. A value that varied before the change already
-// has changed only if it left its old range by as much as that range is wide, and by 1 %:
-// a few runs do not show how far it varies by itself.
-func (s sides) compare(rounding float64) (before, after float64, runs int) {
-	low, high := slices.Min(s[0]), slices.Max(s[0])
-	least := rounding + 1e-9*high
-	if high-low > least {
-		least = max(high-low, high/100) * (1 - 1e-9)
-	}
-	switch lowest, highest := slices.Min(s[1]), slices.Max(s[1]); {
-	case highest-high > least:
-		before, after = high, highest
-	case low-lowest > least:
-		before, after = low, lowest
-	default:
-		return high, high, 0
-	}
-	for _, v := range s[1] {
-		if after > before && v-high > least || after < before && low-v > least {
-			runs++
-		}
-	}
-	return before, after, runs
-}
+func (s sides) known() bool { return len(s.before) > 0 && len(s.after) > 0 }
 
 // changedLines returns the source lines behind a change: of a rise those after it, of a
 // fall those before it. If the other side has all but some of them, these are the cause.

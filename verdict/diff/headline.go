@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -18,7 +20,7 @@ const (
 
 // Statement is one line of a headline.
 type Statement struct {
-	Verdict  string // UNUSABLE, NOTHING COMPARED, WORSE, COSTLIER, BETTER, SAME or CHEAPER
+	Verdict  string // UNUSABLE, WORSE, NOTHING COMPARED, COSTLIER, BETTER, SAME or CHEAPER
 	Sentence string
 	Cause    *Cause // set if the statement is about one
 }
@@ -26,19 +28,33 @@ type Statement struct {
 // Headline returns what the comparison established, the worst first. Every output format begins
 // with it.
 func (r Result) Headline() (all []Statement) {
+	type ranked struct {
+		Statement
+		outcome int
+	}
+	var findings []ranked
+	var improvements []Statement
 	for i, c := range r.Causes {
-		all = append(all, Statement{c.verdict(), c.Sentence, &r.Causes[i]})
+		s := Statement{c.verdict(), c.Sentence, &r.Causes[i]}
+		if c.Better {
+			improvements = append(improvements, s)
+		} else {
+			findings = append(findings, ranked{s, verdict.ExitFailed})
+		}
 	}
 	for _, p := range r.Problems {
-		all = append(all, Statement{Verdict: verdictOf(p.Exit), Sentence: p.Sentence})
+		findings = append(findings, ranked{Statement{Verdict: verdictOf(p.Exit), Sentence: p.Sentence}, p.Exit})
+	}
+	slices.SortStableFunc(findings, func(a, b ranked) int { return outcome.Compare(b.outcome, a.outcome) })
+	for _, f := range findings {
+		all = append(all, f.Statement)
 	}
 	for _, sentence := range r.Rises {
 		all = append(all, Statement{Verdict: costlier, Sentence: sentence})
 	}
-	order := []string{verdictOf(verdict.ExitUnusable), verdictOf(verdict.ExitUnexamined), verdictOf(verdict.ExitFailed), costlier, better}
-	slices.SortStableFunc(all, func(a, b Statement) int { return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict) })
+	all = append(all, improvements...)
 	if r.Equal > 0 || len(all) == 0 {
-		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same()})
+		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime()})
 	}
 	for _, sentence := range r.Falls {
 		all = append(all, Statement{Verdict: cheaper, Sentence: sentence})
@@ -52,10 +68,24 @@ func (r Result) same() string {
 		return "nothing was counted, and no rise is shown in " + list(r.Measured)
 	}
 	which := "all"
-	if len(r.Causes) > 0 || r.acceptsRise() {
+	if len(r.Causes) > 0 || r.AcceptsRise {
 		which = "all other"
 	}
 	return fmt.Sprintf("%s counts of %s (%d)", which, list(r.Counted), r.Equal)
+}
+
+// unjudgedTime returns a clause that keeps SAME from being read as a verdict on time, or "" if every
+// time that both sides measured was judged.
+func (r Result) unjudgedTime() string {
+	unjudged := slices.DeleteFunc(slices.Clone(r.Times), func(t Time) bool { return t.Answer != NotJudged })
+	if len(unjudged) == 0 {
+		return ""
+	}
+	clause := "; time was not judged"
+	if len(unjudged) < len(r.Times) {
+		clause += fmt.Sprintf(" in %d of %d benchmarks", len(unjudged), len(r.Times))
+	}
+	return clause + ": use " + unjudged[0].format.HowToTime()
 }
 
 func (c Cause) verdict() string {
@@ -68,9 +98,10 @@ func (c Cause) verdict() string {
 // counted names the events that both sides of some pair count, except costs that changed, which need not be
 // among the causes.
 func (c *comparison) counted(effects bool) (names []string) {
-	for i, event := range verdict.Events {
-		if !(evidence.IsCost(event) && c.changed[event]) && slices.ContainsFunc(c.pairs, func(p *pair) bool { return slices.Contains(p.Events, event) }) {
-			names = append(names, strings.TrimSuffix(verdict.ExactMetrics()[i], "/msg"))
+	for _, kind := range event.All() {
+		isChangedCost := kind.IsCost() && c.changed[kind]
+		if !isChangedCost && slices.ContainsFunc(c.Pairs, func(p evidence.Pair) bool { return kind.In(p.Events) }) {
+			names = append(names, strings.TrimSuffix(kind.CountMetric(), "/msg"))
 		}
 	}
 	if effects {

@@ -4,14 +4,11 @@ import (
 	"math"
 	"slices"
 
-	"gonum.org/v1/gonum/stat"
-	"gonum.org/v1/gonum/stat/distuv"
+	"github.com/aclements/go-moremath/stats"
 
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
-
-// minPairs is the fewest pairs whose variance says anything.
-const minPairs = 4
 
 // interleaved reports whether runs of the two records with the same number form pairs.
 func interleaved(before, after *verdict.Record) bool {
@@ -23,18 +20,18 @@ func interleaved(before, after *verdict.Record) bool {
 // McLaughlin). Trimming keeps one disturbed pair from hiding a change.
 type pairedTest struct {
 	mean, standardError float64
-	t                   distuv.StudentsT
+	t                   stats.TDist
 }
 
 // newPairedTest returns nil unless there are enough pairs, all of them positive.
 func newPairedTest(values sides) *pairedTest {
-	n := len(values[0])
-	if n < minPairs || n != len(values[1]) || min(slices.Min(values[0]), slices.Min(values[1])) <= 0 {
+	n := len(values.before)
+	if n < rule.MinPairs || n != len(values.after) || min(slices.Min(values.before), slices.Min(values.after)) <= 0 {
 		return nil
 	}
 	logs := make([]float64, n)
 	for i := range logs {
-		logs[i] = math.Log(values[1][i] / values[0][i])
+		logs[i] = math.Log(values.after[i] / values.before[i])
 	}
 	slices.Sort(logs)
 	kept := logs[n/10 : n-n/10]
@@ -43,9 +40,9 @@ func newPairedTest(values sides) *pairedTest {
 	}
 	h := float64(len(kept))
 	return &pairedTest{
-		mean:          stat.Mean(kept, nil),
-		standardError: math.Sqrt(stat.Variance(logs, nil) * float64(n-1) / (h * (h - 1))),
-		t:             distuv.StudentsT{Sigma: 1, Nu: h - 1},
+		mean:          stats.Mean(kept),
+		standardError: math.Sqrt(stats.Variance(logs) * float64(n-1) / (h * (h - 1))),
+		t:             stats.TDist{V: h - 1},
 	}
 }
 
@@ -54,10 +51,10 @@ func (t *pairedTest) p() float64 {
 	if t.mean == 0 {
 		return 1
 	}
-	return 2 * t.t.Survival(math.Abs(t.mean)/t.standardError)
+	return 2 * t.t.CDF(-math.Abs(t.mean)/t.standardError)
 }
 
 // visibleRise returns the smallest slowdown, in percent, whose p would be below limit.
 func (t *pairedTest) visibleRise(limit float64) int {
-	return 1 + int(100*math.Expm1(t.t.Quantile(1-limit/2)*t.standardError))
+	return 1 + int(100*math.Expm1(stats.InvCDF(t.t)(1-limit/2)*t.standardError))
 }

@@ -50,7 +50,8 @@ func TestPairsDecideFivePercent(t *testing.T) {
 func TestPairedTestIsStudentsWithoutTrimming(t *testing.T) {
 	var values sides
 	for _, d := range []float64{1.2, 2.4, 1.3, 1.3, 0, 1, 1.8, 0.8, 1.4} {
-		values[0], values[1] = append(values[0], 1), append(values[1], math.Exp(d))
+		values.before = append(values.before, 1)
+		values.after = append(values.after, math.Exp(d))
 	}
 	if p := newPairedTest(values).p(); math.Abs(p-0.000477) > 1e-5 {
 		t.Errorf("p = %v, want 0.000477", p)

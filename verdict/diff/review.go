@@ -2,9 +2,10 @@ package diff
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -26,8 +27,10 @@ type Acceptance struct {
 func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Result {
 	changed := make(map[verdict.Place]bool)
 	r := compare(before, after, o, &review{changed: changed})
-	if r.Exit == verdict.ExitUnexamined && len(before.Runs) > 0 && len(evidence.Match(before, after).Pairs) == 0 {
-		r.Problems = []Problem{{Exit: verdict.ExitFailed, Sentence: "no longer measured: " + list(abridge(names(before.Series())))}}
+	for i, p := range r.Problems {
+		if p.is(outcome.NothingInCommon) && len(before.Runs) > 0 {
+			r.Problems[i] = newProblem(outcome.MissingRows, "no longer measured: "+list(abridge(names(before.Series()))))
+		}
 	}
 
 	reasons := make(map[seriesEvent]string)
@@ -39,42 +42,37 @@ func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Res
 	var notes []string
 	excused := make(map[string][]string) // names of series, by note
 	r.Causes = slices.DeleteFunc(r.Causes, func(c Cause) bool {
-		if c.Better || slices.ContainsFunc(c.Places, func(p Change) bool { return reasons[seriesEvent{p.Series, p.Event}] == "" }) {
+		if c.Better || slices.ContainsFunc(c.Places, func(p Change) bool { return reasons[seriesEvent{p.Series, p.kind()}] == "" }) {
 			return false
 		}
 		for _, p := range c.Places {
-			note := acceptedNote + reasons[seriesEvent{p.Series, p.Event}]
-			notes, excused[note] = append(notes, note), append(excused[note], p.Name())
+			note := "accepted, because " + reasons[seriesEvent{p.Series, p.kind()}]
+			notes = append(notes, note)
+			excused[note] = append(excused[note], p.Name())
 		}
 		r.Rises = append(r.Rises, c.Sentence)
+		r.AcceptsRise = true
 		return true
 	})
 	for _, note := range unique(notes) {
 		r.Notes = append(r.Notes, note+": "+list(abridge(unique(excused[note]))))
 	}
 
-	r.Exit = o.exitOf(r.Causes)
+	r.Exit = o.outcomeOf(r.Causes)
 	r.conclude()
 	return r
 }
 
 // review is what a comparison for [Review] knows about the call sites of repeated runs.
 type review struct {
-	changed map[verdict.Place]bool // it adds those with a change that is no chance
+	changed map[verdict.Place]bool // it adds those whose change is more than noise
 	claimed map[verdict.Place]bool // here the first side must lie within the range of the second
-}
-
-const acceptedNote = "accepted, because "
-
-// acceptsRise reports whether [Review] took a changed count out of the causes.
-func (r Result) acceptsRise() bool {
-	return slices.ContainsFunc(r.Notes, func(note string) bool { return strings.HasPrefix(note, acceptedNote) })
 }
 
 // seriesEvent is the count of one event in one series.
 type seriesEvent struct {
 	verdict.Series
-	event string
+	kind event.Kind
 }
 
 // agreeing returns the counts that both records have, and that do not differ. A series in which
@@ -87,16 +85,17 @@ func agreeing(recorded, measured verdict.Record, o Options, altered map[verdict.
 	differs, rose := make(map[seriesEvent]bool), make(map[verdict.Series]bool)
 	for _, cause := range compare(recorded, measured, o, &review{changed: make(map[verdict.Place]bool), claimed: altered}).Causes {
 		for _, p := range cause.Places {
-			differs[seriesEvent{p.Series, p.Event}], rose[p.Series] = true, rose[p.Series] || !cause.Better
+			differs[seriesEvent{p.Series, p.kind()}] = true
+			rose[p.Series] = rose[p.Series] || !cause.Better
 		}
 	}
 	matched := evidence.Match(recorded, measured)
 	for _, p := range matched.Pairs {
-		if rose[p.Series] || slices.ContainsFunc(matched.Gaps, func(g evidence.Gap) bool { return g.Series == p.Series && g.Exit != verdict.ExitOK }) {
+		if rose[p.Series] || slices.ContainsFunc(matched.Gaps, func(g evidence.Gap) bool { return g.Series == p.Series && g.Kind != outcome.Note }) {
 			continue
 		}
-		for _, event := range p.Events {
-			if count := (seriesEvent{p.Series, event}); !differs[count] {
+		for _, name := range p.Events {
+			if count := (seriesEvent{p.Series, event.Of(name)}); !differs[count] {
 				counts = append(counts, count)
 			}
 		}

@@ -6,24 +6,26 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
 // values returns a metric of every run of a pair.
-func (c *comparison) values(p *pair, metric string) sides {
+func (c *comparison) values(p evidence.Pair, metric string) sides {
 	return sides{c.Before.Values(p.Series, metric, verdict.Where{}), c.After.Values(p.Series, metric, verdict.Where{})}
 }
 
 // compareEffects compares the exact figure of the delivery benchmarks, for which a change in
 // either direction is worse. It returns the number of series in which it is equal.
 func (c *comparison) compareEffects() (equal int) {
-	for _, p := range c.pairs {
+	for _, p := range c.Pairs {
 		effects := c.values(p, verdict.Effects)
 		if !effects.known() {
 			continue
 		}
-		if before, after, _ := effects.compare(0); before != after {
-			c.report(verdict.ExitFailed, fmt.Sprintf("%s went from %v to %v", verdict.Effects, before, after), p.Name())
+		if shift := rule.ShiftOf(effects.before, effects.after, 0); shift.Runs > 0 {
+			c.report(outcome.EffectsChanged, fmt.Sprintf("%s went from %v to %v", verdict.Effects, shift.Before, shift.After), p.Name())
 		} else {
 			equal++
 		}
@@ -41,9 +43,9 @@ func (c *comparison) unjudged(times []Time, compared []string) []string {
 	}
 	texts, largest := make(map[string]string), make(map[string]Time)
 	worse := func(t Time) bool { return t.After > t.Before != c.After.HigherIsBetter(t.Metric) }
-	for _, p := range c.pairs {
+	for _, p := range c.Pairs {
 		ours := p.After[0].Messages > 0
-		if ours && p.Formats[0] == evidence.Lock {
+		if ours && evidence.FormatOf(p.Before[0]).IsLock() {
 			continue
 		}
 		for _, metric := range slices.Concat(evidence.Sampled(c.Before, p.Series), evidence.Sampled(c.After, p.Series)) {
@@ -54,7 +56,7 @@ func (c *comparison) unjudged(times []Time, compared []string) []string {
 				texts[metric] = metric
 			}
 			if v := c.values(p, metric); !ours && v.known() {
-				t := Time{Metric: metric, Before: verdict.Median(v[0]), After: verdict.Median(v[1])}
+				t := Time{Metric: metric, Before: verdict.Median(v.before), After: verdict.Median(v.after)}
 				old, known := largest[metric]
 				if t.Before != t.After && (!known || worse(t) && !worse(old) || worse(t) == worse(old) && byChange(t, old) < 0) {
 					largest[metric] = t

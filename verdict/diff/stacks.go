@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -19,15 +20,15 @@ type stacks struct {
 	messages float64 // by which the chains are still to be divided
 }
 
-// stacksOf returns the stacks of a run before (0) or after (1) the change.
-func (c *comparison) stacksOf(side int, run verdict.Run, event string) stacks {
+// stacksOf returns the stacks of a run of one side.
+func (c *comparison) stacksOf(side *verdict.Index, run verdict.Run, kind event.Kind) stacks {
 	if c.chains[side] == nil {
 		c.chains[side] = make(map[verdict.Series][]verdict.Chain)
-		for _, chain := range []*verdict.Index{c.Before, c.After}[side].Chains {
+		for _, chain := range side.Chains {
 			c.chains[side][chain.Series] = append(c.chains[side][chain.Series], chain)
 		}
 	}
-	other := func(chain verdict.Chain) bool { return chain.Run != run.Number || chain.Event != event }
+	other := func(chain verdict.Chain) bool { return chain.Run != run.Number || event.Of(chain.Event) != kind }
 	return stacks{run.Source, slices.DeleteFunc(slices.Clone(c.chains[side][run.Series]), other), float64(max(run.Estimated, 1))}
 }
 
@@ -41,8 +42,8 @@ type step struct {
 // route is the own part of some call stacks, from the call site outwards.
 type route struct {
 	steps  []step
-	work   [2]evidence.Work // on the side with less work, and on the other
-	excess float64          // of the side with more, as far as no other route has lost as much
+	work   [2]rule.Amount // on the side with less work, and on the other
+	excess float64        // of the side with more, as far as no other route has lost as much
 }
 
 func (r *route) key(of func(step) string, depth int) string {
@@ -64,7 +65,7 @@ func (r *route) amount() string {
 // It aligns the two sources, and pairs the call stacks that consist of the same lines. What is left
 // over is paired by ever weaker likeness, because lines are also edited and moved. Stacks that are
 // left then are the change, and each is named by its innermost new line.
-func partsByLine(before, after stacks, by evidence.Measure, delta float64) (parts []part) {
+func partsByLine(before, after stacks, by rule.Measure, delta float64) (parts []part) {
 	less, more := before, after
 	if delta < 0 {
 		less, more = after, before
@@ -105,7 +106,8 @@ func partsByLine(before, after stacks, by evidence.Measure, delta float64) (part
 		s, share := r.cause(carried, ran), r.excess/(by.Of(r.work[1])-by.Of(r.work[0]))
 		p := lines[s.Line]
 		p.site, p.lines = s.Function, []string{s.Line}
-		p.was, p.is = plus(p.was, r.work[0], share), plus(p.is, r.work[1], share)
+		p.was = p.was.Plus(r.work[0], share)
+		p.is = p.is.Plus(r.work[1], share)
 		lines[s.Line] = p
 	}
 	for _, line := range slices.Sorted(maps.Keys(lines)) {
@@ -119,7 +121,7 @@ func partsByLine(before, after stacks, by evidence.Measure, delta float64) (part
 }
 
 // routesOf adds up the stacks of both sides by their own lines.
-func routesOf(less, more stacks, by evidence.Measure) (routes []*route) {
+func routesOf(less, more stacks, by rule.Measure) (routes []*route) {
 	aligned := newAlignment(less.source, more.source)
 	known := make(map[string]*route)
 	for side, of := range []stacks{less, more} {
@@ -137,8 +139,8 @@ func routesOf(less, more stacks, by evidence.Measure) (routes []*route) {
 			if known[key] == nil {
 				known[key], routes = r, append(routes, r)
 			}
-			work := evidence.Work{Count: c.Count, Steady: c.Steady, Bytes: c.Bytes, SteadyBytes: c.SteadyBytes}
-			known[key].steps, known[key].work[side] = r.steps, plus(known[key].work[side], work, 1/of.messages)
+			known[key].steps = r.steps
+			known[key].work[side] = known[key].work[side].Plus(amountOf(c), 1/of.messages)
 		}
 	}
 	for _, r := range routes {
@@ -185,11 +187,4 @@ func (r *route) cause(carried, ran map[string]bool) step {
 		}
 	}
 	return r.steps[0]
-}
-
-// plus returns a sum with a share of more work.
-func plus(sum, more evidence.Work, share float64) evidence.Work {
-	sum.Count, sum.Steady = sum.Count+share*more.Count, sum.Steady+share*more.Steady
-	sum.Bytes, sum.SteadyBytes = sum.Bytes+share*more.Bytes, sum.SteadyBytes+share*more.SteadyBytes
-	return sum
 }

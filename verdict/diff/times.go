@@ -10,6 +10,9 @@ import (
 
 	"golang.org/x/perf/benchmath"
 
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -34,6 +37,7 @@ type Time struct {
 	P          float64 `json:"p,omitempty"`     // how often identical builds differ as much
 	Ratio      float64 `json:"ratio,omitempty"` // of interleaved runs: after / before, averaged over the pairs
 
+	format format.Format // of the side after the change
 	values sides
 	paired *pairedTest // nil: the runs are independent
 }
@@ -51,17 +55,13 @@ func (t Time) Change() string {
 
 func (t Time) ratio() float64 { return cmp.Or(t.Ratio, t.After/t.Before) }
 
-// alpha is the chance that any series of a comparison is called slower or faster though
-// nothing changed.
-const alpha = 0.01
-
 // others are metrics that are shown beside the judged one. Judging them too would cost the
-// judged one some of alpha.
+// judged one some of rule.Alpha.
 var others = []string{verdict.Rate, verdict.Allocated, verdict.PeakHeap, "allocated bytes/op", "allocations/op"}
 
 // compareTimes judges the first metric of verdict.Primary that a series has, and compares
 // others without a judgement.
-func compareTimes(was, is *verdict.Index, pairs []*pair) (judged, shown []Time) {
+func compareTimes(was, is *verdict.Index, pairs []evidence.Pair) (judged, shown []Time) {
 	before, after := was.Record, is.Record
 	for _, p := range pairs {
 		paired := interleaved(before, after) && slices.EqualFunc(was.RunsOf(p.Series), is.RunsOf(p.Series), func(a, b verdict.Run) bool { return a.Number == b.Number })
@@ -74,7 +74,7 @@ func compareTimes(was, is *verdict.Index, pairs []*pair) (judged, shown []Time) 
 			if len(b) == 0 || len(a) == 0 {
 				continue
 			}
-			t := Time{Series: p.Series, Metric: metric, Before: verdict.Median(b), After: verdict.Median(a), RunsBefore: len(b), RunsAfter: len(a), values: sides{b, a}}
+			t := Time{Series: p.Series, Metric: metric, Before: verdict.Median(b), After: verdict.Median(a), RunsBefore: len(b), RunsAfter: len(a), format: evidence.FormatOf(p.After[0]), values: sides{b, a}}
 			if paired {
 				if t.paired = newPairedTest(t.values); t.paired != nil {
 					t.Ratio = math.Exp(t.paired.mean)
@@ -95,6 +95,18 @@ func compareTimes(was, is *verdict.Index, pairs []*pair) (judged, shown []Time) 
 		decide(judged)
 	}
 	return judged, shown
+}
+
+// reportTimeCaveats notes the times that were not judged, and changes of time that the machine may have caused.
+func (c *comparison) reportTimeCaveats(times []Time) {
+	for _, t := range times {
+		switch {
+		case t.Answer == NotJudged:
+			c.note(fmt.Sprintf("time was not judged (%s), so a slowdown would pass; use %s", t.Reason, t.format.HowToTime()), "")
+		case t.Answer != NoChange && !interleaved(c.Before.Record, c.After.Record):
+			c.note("the runs are not paired, so another machine or another load may be the cause of a change in time; to rule that out, use "+t.format.HowToTime(), "")
+		}
+	}
 }
 
 // incomparable returns why the times of two records cannot be compared, or "".
@@ -120,25 +132,25 @@ func decide(judged []Time) {
 		if t := order[i]; t.paired != nil {
 			t.P = t.paired.p()
 		} else {
-			t.P = uTest(t.values[0], t.values[1])
+			t.P = uTest(t.values.before, t.values.after)
 		}
 	}
 	slices.SortStableFunc(order, func(a, b *Time) int { return cmp.Compare(a.P, b.P) })
-	first := alpha / float64(len(judged))
+	first := rule.Alpha / float64(len(judged))
 	shows := true
 	for i, t := range order {
-		shows = shows && t.P < alpha/float64(len(order)-i)
+		shows = shows && t.P < rule.Alpha/float64(len(order)-i)
 		switch {
-		case shows && t.ratio() > 1.01:
-			t.Answer, t.Reason = Slower, formatP(t.P)
-		case shows && t.ratio() < 0.99:
-			t.Answer, t.Reason = Faster, formatP(t.P)
-		case shows: // such a difference says more of how it was measured than of the code
+		case shows && !rule.TimeIsMaterial(t.ratio()):
 			t.Answer, t.Reason = NoChange, "under 1 %"
+		case shows && t.ratio() > 1:
+			t.Answer, t.Reason = Slower, formatP(t.P)
+		case shows:
+			t.Answer, t.Reason = Faster, formatP(t.P)
 		case t.paired != nil:
 			t.Answer, t.Reason = NoChange, fmt.Sprintf("detects +%d %%", t.paired.visibleRise(first))
-		case leastP(t.RunsBefore, t.RunsAfter) >= first:
-			needed := sort.Search(100, func(n int) bool { return leastP(n, n) < first })
+		case minP(t.RunsBefore, t.RunsAfter) >= first:
+			needed := sort.Search(100, func(n int) bool { return minP(n, n) < first })
 			t.Answer, t.Reason = NotJudged, fmt.Sprintf("needs %d runs a side", needed)
 		default:
 			t.Answer, t.Reason = NoChange, fmt.Sprintf("detects +%d %%", visibleRise(t.values, first))
@@ -162,9 +174,8 @@ func uTest(before, after []float64) float64 {
 	return benchmath.AssumeNothing.Compare(sample(before), sample(after)).P
 }
 
-// leastP returns the smallest p of a U test, which sides have that do not overlap: 2 by the
-// number of ways to choose n of n+m runs.
-func leastP(n, m int) float64 {
+// minP returns the U test's p-value for samples that do not overlap, 2/C(n+m, n).
+func minP(n, m int) float64 {
 	all, _ := math.Lgamma(float64(n + m + 1))
 	one, _ := math.Lgamma(float64(n + 1))
 	other, _ := math.Lgamma(float64(m + 1))
@@ -182,6 +193,6 @@ func visibleRise(values sides, limit float64) int {
 		return out
 	}
 	return 1 + sort.Search(1000, func(percent int) bool {
-		return uTest(scaled(values[0], 1), scaled(values[1], 1+float64(percent+1)/100)) < limit
+		return uTest(scaled(values.before, 1), scaled(values.after, 1+float64(percent+1)/100)) < limit
 	})
 }

@@ -9,79 +9,88 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
 // tracedRun is the work of one run for one event.
 type tracedRun struct {
-	evidence.Work
 	verdict.Run
+	work   rule.Work
 	facts  []verdict.Fact
 	stacks stacks
 }
 
-// tracedRuns returns the work of runs before (0) or after (1) the change.
-func (c *comparison) tracedRuns(side int, runs []verdict.Run, event string) (all []tracedRun) {
-	x := []*verdict.Index{c.Before, c.After}[side]
-	metric, _ := evidence.MetricsOf(event)
+// tracedRuns returns the work of the runs of one side.
+func (c *comparison) tracedRuns(side *verdict.Index, runs []verdict.Run, kind event.Kind) (all []tracedRun) {
 	for _, run := range runs {
-		facts, _ := x.FactsBehind(run, metric, verdict.Where{})
-		all = append(all, tracedRun{evidence.WorkOf(x, run, event, verdict.Where{}), run, facts, c.stacksOf(side, run, event)})
+		facts, _ := side.FactsBehind(run, kind.CountMetric(), verdict.Where{})
+		all = append(all, tracedRun{run, evidence.WorkOf(side, run, kind, verdict.Where{}), facts, c.stacksOf(side, run, kind)})
 	}
 	return all
 }
 
+func worksOf(runs []tracedRun) (works []rule.Work) {
+	for _, run := range runs {
+		works = append(works, run.work)
+	}
+	return works
+}
+
 // compareWork compares two traces of format 2 or later event by event. Call sites only explain a change.
-func (c *comparison) compareWork(p *pair, o Options) (changes []Change, equal int) {
+func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, equal int) {
 	lacksAllocations := func(run verdict.Run) bool {
-		return slices.Contains(run.Counted, "write") && !slices.Contains(run.Counted, "alloc")
+		return evidence.FormatOf(run).Source() == format.Trace3 && !event.Alloc.In(run.Counted)
 	}
 	if o.StrictAllocs && slices.ContainsFunc(slices.Concat(p.Before, p.After), lacksAllocations) {
-		c.report(verdict.ExitUnusable, "allocations must not rise, and a trace has not counted them", p.Name())
+		c.report(outcome.NotCounted, "allocations must not rise, and a trace has not counted them", p.Name())
 	}
-	for _, event := range p.Events {
-		before, after := c.tracedRuns(0, p.Before, event), c.tracedRuns(1, p.After, event)
-		repeated := len(after) >= leastRepeats && (c.review != nil || evidence.IsCost(event))
-		if repeated {
-			c.withoutChance([2][]tracedRun{before, after})
+	for i, name := range p.Events {
+		kind := event.Of(name)
+		before := c.tracedRuns(c.Before, p.Before, kind)
+		after := c.tracedRuns(c.After, p.After, kind)
+		if i == 0 {
+			c.reportSize(p, before[0].work, after[0].work)
 		}
-		if was, is := before[0].Work, after[0].Work; event == p.Events[0] && was.SizeNote(is) != "" {
-			c.report(verdict.ExitOK, was.SizeNote(is), fmt.Sprintf("%s (%s, was %s)", p.Name(), verdict.FormatValue("bytes", is.Size), verdict.FormatValue("bytes", was.Size)))
+		repeats := evidence.TreatsAsRepeats(kind, len(after), c.review != nil)
+		if repeats {
+			c.dropNoisyLines(before, after)
 		}
-		// A run is worse if it exceeds every run before, and of repeats all must. The change is better if
-		// every run before exceeds all.
-		exceeding := func(runs, others []tracedRun) []tracedRun {
-			return slices.DeleteFunc(slices.Clone(runs), func(r tracedRun) bool {
-				return slices.ContainsFunc(others, func(o tracedRun) bool { return r.Since(o.Work, event) == evidence.Unchanged })
-			})
-		}
-		total := Change{Place: verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: event}, Runs: len(after), Of: len(after), traced: true, benchmark: c.benchmarkOf(p)}
-		worse, is, by := exceeding(after, before), after[0], evidence.Unchanged
-		if repeated && len(worse) < len(after) {
-			worse = nil
-		}
-		if len(worse) > 0 {
-			total.Runs, is, by = len(worse), worse[0], worse[0].Since(before[0].Work, event)
-		} else if len(exceeding(before, after)) == len(before) {
-			by = before[0].Since(is.Work, event)
-		} else {
+		found := rule.CompareRuns(kind, worksOf(before), worksOf(after), repeats)
+		if found.By == rule.Unchanged {
 			equal++
 			continue
 		}
-		explained := c.explain(total, before[0], is, by)
-		for i, change := range explained {
-			explained[i].implied = event == "alloc" && len(worse) > 0 && change.isExplainedBy(changes)
+		c.changed[kind] = true
+
+		total := Change{
+			Place: verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: name},
+			Runs:  found.Runs, Of: len(after), traced: true, benchmark: c.benchmarkOf(p),
 		}
-		c.changed[event] = true
-		// A lock that allows more allocations is stale only if they are enforced.
-		enforced := o.StrictAllocs || len(worse) == 0 && !o.EveryChange
-		if !evidence.IsCost(event) || enforced && by != evidence.ByCount {
-			changes = append(changes, explained...)
-		} else {
+		explained := c.explain(total, before[0], after[found.First], found.By)
+		for j, change := range explained {
+			explained[j].implied = kind == event.Alloc && found.Rose && change.isExplainedBy(changes)
+		}
+		// A fall is a cause if that cannot fail the comparison: a lock that allows more allocations is
+		// stale only if they are enforced.
+		isHarmlessFall := !found.Rose && !o.EveryChange
+		if rule.IsAdvisory(kind, found.By, o.StrictAllocs || isHarmlessFall) {
 			c.advice = append(c.advice, slices.DeleteFunc(explained, func(change Change) bool { return change.implied })...)
+		} else {
+			changes = append(changes, explained...)
 		}
 	}
 	return changes, equal
+}
+
+// reportSize notes what the comparison assumes if the messages of a pair differ in size.
+func (c *comparison) reportSize(p evidence.Pair, before, after rule.Work) {
+	if note := evidence.SizeNote(before, after); note != "" {
+		c.note(note, fmt.Sprintf("%s (%s, was %s)", p.Name(), verdict.FormatValue("bytes", after.Size), verdict.FormatValue("bytes", before.Size)))
+	}
 }
 
 // isExplainedBy reports whether one of some changes is a rise at all lines of c.
@@ -94,12 +103,12 @@ func (c Change) isExplainedBy(changes []Change) bool {
 
 // benchmarkOf names the benchmark of a pair, with its package if another has the same. It returns
 // "" for any other program.
-func (c *comparison) benchmarkOf(p *pair) string {
+func (c *comparison) benchmarkOf(p evidence.Pair) string {
 	if p.After[0].Unit != verdict.UnitIteration {
 		return ""
 	}
 	name := "Benchmark" + strings.TrimPrefix(p.Path, "Benchmark")
-	if slices.ContainsFunc(c.pairs, func(other *pair) bool { return other.Path == p.Path && other != p }) {
+	if slices.ContainsFunc(c.Pairs, func(other evidence.Pair) bool { return other.Path == p.Path && other.Series != p.Series }) {
 		name += " of " + p.Scenario
 	}
 	return name
@@ -120,7 +129,7 @@ func (c *comparison) reportAdvice(r *Result) {
 type part struct {
 	site    string
 	lines   []string
-	was, is evidence.Work
+	was, is rule.Amount
 	unsure  bool // only some of the lines are the cause
 }
 
@@ -132,8 +141,8 @@ const (
 
 // explain turns the change of an event's total into changes of source lines. Where work has also
 // moved, or only bytes tell, it returns the total with the lines that changed most.
-func (c *comparison) explain(total Change, before, after tracedRun, by evidence.Measure) []Change {
-	delta := by.Of(after.Work) - by.Of(before.Work)
+func (c *comparison) explain(total Change, before, after tracedRun, by rule.Measure) []Change {
+	delta := by.Of(after.work.Amount) - by.Of(before.work.Amount)
 	source := after.Source
 	if delta < 0 {
 		source = before.Source
@@ -145,7 +154,7 @@ func (c *comparison) explain(total Change, before, after tracedRun, by evidence.
 		if by.InBytes() {
 			change.Before, change.After = p.is.Count, p.is.Count
 		}
-		if total.Event == "alloc" && by != evidence.ByCount {
+		if total.kind() == event.Alloc && by != rule.ByCount {
 			p.was.Bytes, p.is.Bytes = p.was.SteadyBytes, p.is.SteadyBytes
 			// The steady count of a line that varies is 1 or 2, however often it allocates. It has decided, but all
 			// allocations of a line that is new or gone belong to the change.
@@ -168,7 +177,7 @@ func (c *comparison) explain(total Change, before, after tracedRun, by evidence.
 	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(share(b), share(a)) })
 
 	var changes []Change
-	whole, explained := part{site: "-", was: before.Work, is: after.Work}, 0.0
+	whole, explained := part{site: "-", was: before.work.Amount, is: after.work.Amount}, 0.0
 	for i, p := range parts {
 		// Of many small parts, the largest are still where to look.
 		if share(p) >= leastShare || share(p) > 0 && i < mostParts && explained < 1-leastShare {
@@ -181,7 +190,7 @@ func (c *comparison) explain(total Change, before, after tracedRun, by evidence.
 	}
 	if explained > 1+leastShare {
 		whole.unsure = true
-		c.report(verdict.ExitOK, "work has also moved between call sites, which msgpath trace report shows for two traces", "")
+		c.note("work has also moved between call sites, which msgpath trace report shows for two traces", "")
 	}
 	whole.lines = unique(whole.lines)
 	return []Change{fill(whole)}
@@ -190,17 +199,19 @@ func (c *comparison) explain(total Change, before, after tracedRun, by evidence.
 // partsBySite compares the functions that are call sites. It is for a side without its source: a
 // lock, JSON, or a trace of format 2.
 func (c *comparison) partsBySite(before, after tracedRun, delta float64) (parts []part) {
-	sites := make(map[verdict.Place][2]evidence.Work)
-	for side, run := range []tracedRun{before, after} {
-		for _, f := range run.facts {
-			both := sites[f.Place]
-			both[side] = evidence.Work{Count: f.Count, Steady: f.Steady, Bytes: f.Bytes, SteadyBytes: f.SteadyBytes}
-			sites[f.Place] = both
-		}
+	sites := make(map[verdict.Place]part)
+	for _, f := range before.facts {
+		sites[f.Place] = part{was: evidence.AmountOf(f)}
+	}
+	for _, f := range after.facts {
+		sites[f.Place] = part{was: sites[f.Place].was, is: evidence.AmountOf(f)}
 	}
 	for _, place := range slices.SortedFunc(maps.Keys(sites), verdict.ComparePlaces) {
-		lines := changedLines(c.Before.LinesAt(place), c.After.LinesAt(place), delta)
-		parts = append(parts, part{place.Site, lines, sites[place][0], sites[place][1], sites[place][0].Count > 0})
+		p := sites[place]
+		p.site = place.Site
+		p.lines = changedLines(c.Before.LinesAt(place), c.After.LinesAt(place), delta)
+		p.unsure = p.was.Count > 0
+		parts = append(parts, p)
 	}
 	return parts
 }

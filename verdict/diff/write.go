@@ -13,6 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
+	short "github.com/msgpath/msgpath/verdict/internal/abridge"
 )
 
 // WriteText writes r for a terminal of 100 columns. Its first word is the verdict.
@@ -30,7 +31,8 @@ func WriteText(w io.Writer, r Result) error {
 	return write(w, out.String())
 }
 
-// WriteMarkdown writes r for a pull request, with its tables folded.
+// WriteMarkdown writes r for a pull request, with its tables folded. It leaves out what
+// would not fit into a comment on GitHub.
 func WriteMarkdown(w io.Writer, r Result) error {
 	var out strings.Builder
 	for _, line := range r.lines() {
@@ -39,10 +41,8 @@ func WriteMarkdown(w io.Writer, r Result) error {
 			out.WriteString("\n      " + strings.Join(source, "\n      ") + "\n\n")
 		}
 	}
-	if tables := r.tables(true); len(tables) > 0 {
-		fmt.Fprintf(&out, "\n<details><summary>Times</summary>\n\n%s\n</details>\n", strings.Join(tables, "\n"))
-	}
-	return write(w, out.String())
+	r.Times = short.Last(r.Times, func(t Time) bool { return t.Answer != Slower && t.Answer != Faster })
+	return write(w, short.Comment(out.String(), "Times", r.tables(true)...))
 }
 
 // WriteCSV writes a line for each problem, each place that changed and each metric. Values
@@ -95,6 +95,9 @@ func write(w io.Writer, document string) error {
 // lines returns the headline, followed by the notes.
 func (r Result) lines() []Statement {
 	all := r.Headline()
+	if r.Legend != "" {
+		all = append(all, Statement{Verdict: "Note", Sentence: r.Legend})
+	}
 	for _, note := range r.Notes {
 		all = append(all, Statement{Verdict: "Note", Sentence: note})
 	}

@@ -20,11 +20,16 @@ import (
 // Budget is one file of limits.
 type Budget struct {
 	File     string            `yaml:"-"`
+	Format   string            // of the run that the limits were taken from, as [verdict.Run.Format]; may be absent
 	Settings map[string]string // all but counts are limited for runs with these settings only
 	Limits   []Limit
 
-	generated bool `yaml:"-"`
-	formatTwo bool `yaml:"-"` // generated for a trace of that format
+	// Partial is set by a caller who ran only a part of what the budget is for. Limits for other
+	// scenarios, paths and settings are then skipped. A figure that is missing from what did run
+	// still fails.
+	Partial bool `yaml:"-"`
+
+	text string `yaml:"-"` // for inferFormat
 }
 
 // Limit bounds one figure, or each figure that its patterns match.
@@ -68,10 +73,13 @@ func Parse(file string, text []byte) (Budget, error) {
 	if b, versioned, err := parseVersioned(file, text); versioned {
 		return b, err
 	}
-	b := Budget{File: file, generated: isGenerated(text), formatTwo: isOfFormatTwo(text)}
+	b := Budget{File: file, text: string(text)}
 	err := yaml.Load(text, &b, yaml.WithKnownFields())
 	if err == nil && len(b.Limits) == 0 {
 		return b, fmt.Errorf("%s:1: there is no limit", file)
+	}
+	if err == nil {
+		return b, b.checkFormat()
 	}
 	var wrong []*yaml.LoadError
 	if all, ok := errors.AsType[*yaml.LoadErrors](err); ok {

@@ -58,7 +58,7 @@ func (s *subject) setComparison(c evidence.Comparison) {
 	s.base, s.run = c.Before, c.After
 	var incomplete []verdict.Series
 	for _, gap := range c.Gaps {
-		if !gap.Rows || s.lost[gap.Series] != "" {
+		if !gap.LacksRows() || s.lost[gap.Series] != "" {
 			continue
 		}
 		incomplete, s.lost[gap.Series] = append(incomplete, gap.Series), gap.What+": "+gap.Name()
@@ -109,12 +109,20 @@ type catalog struct {
 	positions map[string][]int // in all, by scenario
 	qualified map[string]bool  // full names of series that the record knows by their short ones
 	packages  map[string]bool
+	foreign   map[verdict.Series]bool // see evidence.StandsForBaseline
 }
 
 // newCatalog lists some series of a record. Each is also found by its short and its full name.
 func newCatalog(all []verdict.Series, of *verdict.Index) catalog {
-	c := catalog{all: all, positions: make(map[string][]int), qualified: make(map[string]bool), packages: make(map[string]bool)}
+	c := catalog{
+		all:       all,
+		positions: make(map[string][]int),
+		qualified: make(map[string]bool),
+		packages:  make(map[string]bool),
+		foreign:   make(map[verdict.Series]bool),
+	}
 	for i, s := range all {
+		c.foreign[s] = evidence.StandsForBaseline(of, s)
 		run := of.Of(s).Runs[0]
 		short, full := run.Names()
 		c.packages[run.Package] = true
@@ -140,7 +148,7 @@ func (c catalog) find(l Limit) (found, unmatched []verdict.Series) {
 					continue
 				}
 				for _, i := range c.positions[name] {
-					if matches(path, c.all[i].Path) {
+					if matches(path, c.all[i].Path) || path == evidence.BaselinePath && c.foreign[c.all[i]] {
 						positions = append(positions, i)
 					}
 				}
@@ -162,6 +170,9 @@ func (c catalog) find(l Limit) (found, unmatched []verdict.Series) {
 func (s *subject) figures(b Budget, l Limit) (all []Result) {
 	found, unmatched := s.series.find(l)
 	for _, series := range found {
+		if s.standsIn(series, l) {
+			s.note(evidence.PathsAligned)
+		}
 		var nodes []string
 		for _, run := range s.run.RunsOf(series) {
 			for _, n := range run.Nodes {
@@ -201,6 +212,11 @@ func (s *subject) figures(b Budget, l Limit) (all []Result) {
 		all = append(all, r)
 	}
 	return all
+}
+
+// standsIn reports whether a limit on the baseline path is applied to the rows of another implementation.
+func (s *subject) standsIn(series verdict.Series, l Limit) bool {
+	return s.series.foreign[series] && slices.Contains(l.Path, evidence.BaselinePath)
 }
 
 // metricOf returns the metric that a budget names, possibly as go test prints it, and the factor
@@ -246,6 +262,8 @@ func (s *subject) checkNames(r *Result, l Limit) {
 			cause += ": its format has only totals"
 		}
 		s.absent(r, l, NotKnown, cause, func() []string { return nearest(r.Site, s.sites) })
+	case !slices.Contains(nodes, r.Node) && s.standsIn(r.Series, l): // that implementation reports only totals
+		s.absent(r, l, Unexamined, r.Name()+" has no node "+r.Node, func() []string { return nil })
 	case !slices.Contains(nodes, r.Node):
 		s.absent(r, l, NotKnown, r.Name()+" has no node "+r.Node, func() []string { return nearest(r.Node, nodes) })
 	case lacks(r.Metric):

@@ -80,7 +80,7 @@ limits:
   - {metric: hashes/msg, max: 3, max: 4}
   - {metric: {a: b}, max: [3], name: [x]}
 `, []string{
-			`1: unknown field "setings"; there are settings, limits`,
+			`1: unknown field "setings"; there are format, settings, limits`,
 			`3: unknown field "mertic"; there are ` + all,
 			`4: want a number, for example 2, 14 kB, 3 ms or 5%, not many`,
 			`5: want true or false, not perhaps`,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -42,11 +43,11 @@ const firstTraceLines = `# A budget for "msgpath gate --budget THIS-FILE TRACE",
 # exceeded by 0.1. When the code gets better, "msgpath gate ratchet" lowers the limits.
 # Give a limit a name and a reason: both are printed when it fails.
 #
-` + costsComment
-
-const costsComment = `# Allocations and system calls vary with scheduling, so choose their max yourself. Their metrics
+# Allocations and system calls vary with scheduling, so choose their max yourself. Their metrics
 # are heap allocations/msg, heap-allocated bytes/msg, read syscalls/msg and write syscalls/msg.
 `
+
+var errNothingToLimit = errors.New("the run has no counts and no allocations to limit: measure with counterstest.PerOp or go test -benchmem")
 
 // Init writes a first budget: what the run counted and allocated is the most that is
 // allowed. It is an error if the run has neither, or is invalid. For a delivery benchmark it
@@ -55,20 +56,25 @@ func Init(run verdict.Record) ([]byte, error) {
 	if err := evidence.Require(run); err != nil {
 		return nil, err
 	}
+	if len(run.Runs) == 0 {
+		return nil, errNothingToLimit
+	}
 	var b strings.Builder
+	formatKey := fmt.Sprintf("\nformat: %s\n", formatToWrite(run))
 	if run.HasUnits() {
 		b.WriteString(firstTraceLines)
 		for _, note := range evidence.Caveats(run) {
 			b.WriteString("#\n" + verdict.Wrap("# ", "# ", "Note: "+note+"."))
 		}
+		b.WriteString(formatKey)
 		fmt.Fprintf(&b, "\nsettings:\n  %s: %s\n", verdict.SettingMinBytes, scalar(run.Settings[verdict.SettingMinBytes]))
 		if events := run.Settings[verdict.SettingEvents]; events != "" {
 			fmt.Fprintf(&b, "  %s: %s\n", verdict.SettingEvents, scalar(events))
 		}
 	} else if run.IsTrace() {
-		b.WriteString(formatOneLines)
+		b.WriteString(formatOneLines + formatKey)
 	} else {
-		b.WriteString(firstLines)
+		b.WriteString(firstLines + formatKey)
 	}
 	if slices.ContainsFunc(verdict.Conditions, func(name string) bool { _, set := run.Settings[name]; return set }) {
 		b.WriteString("\nsettings: # limits other than counts need a run with these\n")
@@ -91,7 +97,7 @@ func Init(run verdict.Record) ([]byte, error) {
 	for _, series := range run.Series() {
 		for _, metric := range metrics {
 			values := x.Values(series, metric, verdict.Where{})
-			if len(values) == 0 || len(values) < len(x.RunsOf(series)) || evidence.IsCost(eventOf(metric)) {
+			if len(values) == 0 || len(values) < len(x.RunsOf(series)) || event.CountedBy(metric).IsCost() {
 				continue
 			}
 			fmt.Fprintf(&b, "  - scenario: %s\n", scalar(literal(series.Scenario)))
@@ -102,7 +108,7 @@ func Init(run verdict.Record) ([]byte, error) {
 		}
 	}
 	if b.Len() == head {
-		return nil, errors.New("the run has no counts and no allocations to limit: measure with counterstest.PerOp or go test -benchmem")
+		return nil, errNothingToLimit
 	}
 	return []byte(b.String()), nil
 }

@@ -9,6 +9,10 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
@@ -70,12 +74,15 @@ func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
 	}
 	for _, b := range budgets {
 		of := s
-		if b.isForFormatOne(run) {
+		switch {
+		case b.needsFormatOne(run):
 			of = newFormatOneSubject(run, base)
 			s.note(b.File + ": " + evidence.FormatOneHint)
-		} else if old, changed := evidence.AsFormatTwo(run, func(verdict.Series) bool { return b.formatTwo }); changed {
-			of = newSubject(old, base)
-			s.note(b.File + ": " + evidence.FormatTwoHint)
+		case b.formatFor(run) == format.Trace2:
+			if old, changed := evidence.AsFormatTwo(run, func(verdict.Series) bool { return true }); changed {
+				of = newSubject(old, base)
+				s.note(b.File + ": " + evidence.FormatTwoHint + ", or set format: trace-3 in it")
+			}
 		}
 		for _, l := range b.Limits {
 			report.Results = append(report.Results, of.results(b, l)...)
@@ -87,9 +94,22 @@ func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
 
 // results judges one limit. There is at least one result.
 func (s *subject) results(b Budget, l Limit) []Result {
+	judge := s.limitResults
 	if l.v1 != nil {
-		return s.v1Results(b, l)
+		judge = s.v1Results
 	}
+	all := judge(b, l)
+	for i, r := range all {
+		if b.Partial && r.Status == Unexamined {
+			all[i].Status = Skipped
+			all[i].Nearest = ""
+		}
+	}
+	return all
+}
+
+// limitResults is results for a budget without "version: 1".
+func (s *subject) limitResults(b Budget, l Limit) []Result {
 	all := s.figures(b, l)
 	for i := range all {
 		all[i].judge(b, l, s)
@@ -156,7 +176,9 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 		r.Status, r.Cause = NotKnown, fmt.Sprintf("an --event of %s is no longer traced (%s): trace it under its present name, or remove it from the budget's settings", b.File, strings.Join(dropped, ", "))
 		return
 	}
-	if !isExact(r.Metric) || strings.Contains(r.Metric, "bytes") || l.Traced != nil {
+	isCount := event.CountedBy(r.Metric).IsKnown()
+	holdsWithAnySettings := (isCount || r.Metric == verdict.Effects) && l.Traced == nil
+	if !holdsWithAnySettings {
 		for _, name := range slices.Sorted(maps.Keys(b.Settings)) {
 			if want, got := b.Settings[name], run.Settings[name]; got != want && name != verdict.SettingEvents {
 				r.Status, r.Cause = Unexamined, fmt.Sprintf("%s is for runs with %s = %s, and this one has %s", b.File, name, cmp.Or(want, "not set"), cmp.Or(got, "none"))
@@ -212,13 +234,13 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 
 	r.Runs = len(values)
 	tolerance := 0.0
-	if verdict.IsExact(r.Metric) && !strings.Contains(r.Metric, "bytes") {
+	if isCount {
 		tolerance = s.tolerance
 	}
 	farthest := math.Inf(-1)
 	for _, v := range values {
 		outside := max(low-v, v-high)
-		if outside > tolerance+rounding*math.Abs(v) {
+		if rule.Exceeds(v, outside, tolerance) {
 			r.Outside++
 		}
 		if outside > farthest {
@@ -234,12 +256,17 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 			r.Status = Warning
 		}
 		return
-	case l.Warn:
-		r.Status = Warning
-	default:
-		r.Status = Failed
 	}
+	r.Status = l.statusOutside()
 	r.At, r.Sources = r.behind(run, base)
+}
+
+// statusOutside returns the status of a figure that breaks the limit.
+func (l Limit) statusOutside() Status {
+	if l.Warn {
+		return Warning
+	}
+	return Failed
 }
 
 // bareTime returns a warning if the limit gives a time without a unit. Whoever writes max: 500
@@ -256,9 +283,6 @@ func (r *Result) bareTime(l Limit) string {
 // isExact reports whether a limit on a metric must hold in every run.
 func isExact(metric string) bool { return verdict.IsExact(metric) || metric == verdict.Effects }
 
-// rounding is how much sums of the same fractions may differ, relative to them.
-const rounding = 1e-9
-
 // values returns the figure of each run where it is a count, else the median alone, or
 // why it is n/a.
 func (r *Result) values(record *verdict.Index) (values []float64, cause string) {
@@ -268,7 +292,7 @@ func (r *Result) values(record *verdict.Index) (values []float64, cause string) 
 	case len(runs) == 0:
 		return nil, r.Name() + " has no usable run"
 	case verdict.IsExact(r.Metric) && len(values) == 0 && len(runs[0].Counted) == 0:
-		return nil, "nothing was counted: build with -tags=msgpathcounters"
+		return nil, "nothing was counted: " + evidence.FormatOf(runs[0]).HowToCount()
 	case len(values) < len(runs):
 		return nil, fmt.Sprintf("%s is missing in %d of %d runs", r.Figure(), len(runs)-len(values), len(runs))
 	case isExact(r.Metric):
@@ -294,7 +318,7 @@ func (r *Result) before(run, base *verdict.Index) (Status, string) {
 		other = evidence.OtherWork(run.Record, base.Record)
 	} else if !isExact(r.Metric) {
 		other = verdict.OtherCondition(run.Record, base.Record)
-	} else if strings.Contains(r.Metric, "bytes") && run.Settings["workload"] != base.Settings["workload"] {
+	} else if event.SizedBy(r.Metric).IsKnown() && evidence.SettingDiffers(run.Record, base.Record, "workload") {
 		other = "workload"
 	}
 	if other != "" {
@@ -313,7 +337,7 @@ func (r *Result) before(run, base *verdict.Index) (Status, string) {
 // these are only the sites that count more than before.
 func (r *Result) behind(run, base *verdict.Index) (at, sources []string) {
 	amount := func(f verdict.Fact) float64 {
-		if strings.Contains(r.Metric, "bytes") {
+		if event.SizedBy(r.Metric).IsKnown() {
 			return f.Bytes
 		}
 		return f.Count
@@ -347,17 +371,30 @@ func (r *Result) behind(run, base *verdict.Index) (at, sources []string) {
 // verdict.ExitFailed if a limit failed, else verdict.ExitUnexamined if a limit that is not
 // optional was not examined, or none was.
 func (r Report) ExitCode() int {
-	count := make(map[Status]int)
+	exit := outcome.Passed
+	if len(r.Unusable) > 0 {
+		exit = outcome.Invalid
+	}
+	examined := false
 	for _, result := range r.Results {
-		count[result.Status]++
+		exit = outcome.Worst(exit, result.Status.outcome(r.Strict))
+		examined = examined || result.Status == Holds || result.Status == Warning
 	}
+	if !examined {
+		exit = outcome.Worst(exit, outcome.Unexamined)
+	}
+	return exit
+}
+
+// outcome returns the outcome of a gate that has a result with the status.
+func (s Status) outcome(strict bool) int {
 	switch {
-	case len(r.Unusable) > 0 || count[NotKnown] > 0:
-		return verdict.ExitUnusable
-	case count[Failed] > 0, r.Strict && count[Warning]+count[Skipped] > 0:
-		return verdict.ExitFailed
-	case count[Unexamined] > 0 || count[Holds]+count[Warning] == 0:
-		return verdict.ExitUnexamined
+	case s == NotKnown:
+		return outcome.Invalid
+	case s == Failed, strict && (s == Warning || s == Skipped):
+		return outcome.Failed
+	case s == Unexamined:
+		return outcome.Unexamined
 	}
-	return verdict.ExitOK
+	return outcome.Passed
 }

@@ -11,6 +11,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -40,7 +42,7 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 		return nil, nil, err
 	}
 	s := newSubject(run, nil)
-	if b.isForFormatOne(run) {
+	if b.needsFormatOne(run) {
 		s = newFormatOneSubject(run, nil)
 	}
 	type lowered struct {
@@ -89,7 +91,7 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 		}
 	}
 	for _, bound := range bounds {
-		if bound.to < bound.Value*(1-rounding) {
+		if rule.IsBelowLimit(bound.to, bound.Value) {
 			edits = append(edits, bound.edit(bound.limit, bound.to))
 		}
 	}
@@ -129,11 +131,11 @@ func rewrite(file string, text []byte, edits []edit) ([]byte, []Change, error) {
 }
 
 // tightened returns the work of the run for a limit with traced, and whether that is less.
-func (s *subject) tightened(b Budget, l Limit) (w evidence.Work, less bool) {
+func (s *subject) tightened(b Budget, l Limit) (w rule.Work, less bool) {
 	if l.Traced == nil || b.shares(l.Traced) {
 		return w, false
 	}
-	var works []evidence.Work
+	var works []rule.Work
 	for _, r := range s.results(b, l) {
 		if r.Status != Holds {
 			return w, false
@@ -141,7 +143,7 @@ func (s *subject) tightened(b Budget, l Limit) (w evidence.Work, less bool) {
 		works = append(works, r.works(s.run)...)
 	}
 	w = heaviest(works)
-	return w, l.Traced.work().Since(w, eventOf(l.Metric[0])) != evidence.Unchanged
+	return w, rule.Rise(event.CountedBy(l.Metric[0]), w, l.Traced.work()) != rule.Unchanged
 }
 
 // shares reports whether a number of t serves another field too, through a YAML anchor. The run
@@ -167,7 +169,7 @@ func (t *Traced) numbers() []*Number {
 
 // tracedEdits makes traced describe other work. The source of the size changes with the numbers,
 // because it decides whether more copied bytes pass for a larger message.
-func (l Limit) tracedEdits(w evidence.Work) (edits []edit, err error) {
+func (l Limit) tracedEdits(w rule.Work) (edits []edit, err error) {
 	t := l.Traced
 	for _, f := range []struct {
 		name   string

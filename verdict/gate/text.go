@@ -48,7 +48,8 @@ func WriteMarkdown(w io.Writer, r Report) error {
 		fmt.Fprintf(&b, "- note: %s\n", escape.Markdown(note))
 	}
 	rows := [][]string{{"", "limit", "figure", "value", "allowed"}}
-	for _, x := range r.Results {
+	holds := func(x Result) bool { return x.Status == Holds }
+	for _, x := range abridge.Last(r.Results, holds) {
 		value := math.NaN()
 		if x.Value != nil {
 			value = *x.Value
@@ -59,8 +60,7 @@ func WriteMarkdown(w io.Writer, r Report) error {
 		}
 		rows = append(rows, []string{status, x.Limit, x.Figure(), verdict.FormatValue(x.Metric, value), x.Allowed})
 	}
-	fmt.Fprintf(&b, "\n<details><summary>Every limit</summary>\n\n%s\n</details>\n", verdict.Table(rows, 5, true))
-	_, err := io.WriteString(w, b.String())
+	_, err := io.WriteString(w, abridge.Comment(b.String(), "Every limit", verdict.Table(rows, 5, true)))
 	return err
 }
 
@@ -82,12 +82,14 @@ func WriteJSON(w io.Writer, r Report) error {
 	return err
 }
 
-// Entry is a paragraph about one failed limit, or about one cause for which limits could
-// not be judged.
+// Entry is a paragraph about the failed limits of one name, or about one cause for which limits
+// could not be judged.
 type Entry struct {
 	Status Status
 	Title  string
 	Lines  []string // no line breaks or control characters, here and in Title
+
+	Sources []string // the source lines behind the counts that failed
 }
 
 // Entries returns what a reader must know, the worst first.
@@ -100,7 +102,7 @@ func (r Report) Entries() (all []Entry) {
 		about := make(map[string][]Result)
 		for _, x := range r.Results {
 			if x.Status == status {
-				key := cmp.Or(x.Cause, x.id())
+				key := cmp.Or(x.Cause, fmt.Sprintf("%q %q %q", x.File, x.Limit, x.Reason))
 				if about[key] == nil {
 					keys = append(keys, key)
 				}
@@ -113,7 +115,9 @@ func (r Report) Entries() (all []Entry) {
 			lines += 1 + len(entries[i].Lines)
 		}
 		if status == Skipped && lines > maxSkippedLines {
-			title := entries[0].Title
+			// A figure that ran unchecked matters more than a scenario that did not run.
+			shown := max(0, slices.IndexFunc(keys, func(key string) bool { return about[key][0].Metric != "" }))
+			title := entries[shown].Title
 			if len(entries) > 1 {
 				title += fmt.Sprintf(" (1 of %d causes; --format json lists all)", len(entries))
 			}
@@ -137,6 +141,9 @@ const (
 func entryOf(results []Result) Entry {
 	first := results[0]
 	e := Entry{Status: first.Status, Title: oneLine(cmp.Or(first.Cause, first.Limit))}
+	if first.Status == Skipped {
+		e.Title += notChecked(results)
+	}
 	add := func(line string) { e.Lines = append(e.Lines, oneLine(line)) }
 	seen := make(map[string]bool)
 	for _, x := range results {
@@ -147,6 +154,7 @@ func entryOf(results []Result) Entry {
 		if len(x.At) > 0 {
 			add("at " + strings.Join(x.At, ", "))
 		}
+		e.Sources = append(e.Sources, x.Sources...)
 	}
 	if first.Cause == "" {
 		e.Lines = abridge.List(e.Lines, "and %d more lines")
@@ -164,6 +172,20 @@ func entryOf(results []Result) Entry {
 		add(fmt.Sprintf("correct the run or the limit at %s:%d, or mark the limit optional: true", first.File, first.Line))
 	}
 	return e
+}
+
+// notChecked returns a clause with the metrics of skipped limits, or "" if nothing that they select ran.
+func notChecked(skipped []Result) string {
+	var metrics []string
+	for _, x := range skipped {
+		if x.Metric != "" {
+			metrics = append(metrics, cmp.Or(x.written, x.Metric))
+		}
+	}
+	if len(metrics) == 0 {
+		return ""
+	}
+	return "; not checked: " + oneLine(strings.Join(sortedSet(metrics), ", "))
 }
 
 // describe says how a figure misses its limit, or names the limit if it was not judged.

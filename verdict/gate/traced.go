@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -33,16 +34,13 @@ func (t *Traced) UnmarshalYAML(n *yaml.Node) error {
 	return n.Load((*tracedFields)(t), yaml.WithKnownFields())
 }
 
-func (t *Traced) work() evidence.Work {
-	return evidence.Work{Count: t.Count.Value, Steady: t.Steady.Value, Bytes: t.Bytes.Value, Size: t.Size.Value, SizeFrom: t.From, CopyStacks: cmp.Or(t.Stacks, &Number{}).Value}
-}
-
-// eventOf returns the event that a metric counts, "" if it is no count.
-func eventOf(metric string) string {
-	if i := slices.Index(verdict.ExactMetrics(), metric); i >= 0 && i < len(verdict.Events) {
-		return verdict.Events[i]
+func (t *Traced) work() rule.Work {
+	return rule.Work{
+		Amount:     rule.Amount{Count: t.Count.Value, Steady: t.Steady.Value, Bytes: t.Bytes.Value},
+		Size:       t.Size.Value,
+		SizeFrom:   t.From,
+		CopyStacks: cmp.Or(t.Stacks, &Number{}).Value,
 	}
-	return ""
 }
 
 // checkTraced says what is wrong with a limit that has traced.
@@ -54,25 +52,25 @@ func (l *Limit) checkTraced() string {
 		return "from is declared or copies"
 	case l.Min != nil || l.Max != nil || l.Equal != nil || l.Change != nil:
 		return "traced cannot be combined with min, max, equal or change: write two limits"
-	case len(l.Metric) > 1 || len(l.Metric) == 1 && eventOf(l.Metric[0]) == "":
+	case len(l.Metric) > 1 || len(l.Metric) == 1 && !event.CountedBy(l.Metric[0]).IsKnown():
 		return "traced needs one metric that is a count, as copies/msg"
-	case len(l.Metric) == 1 && evidence.IsCost(eventOf(l.Metric[0])):
+	case len(l.Metric) == 1 && event.CountedBy(l.Metric[0]).IsCost():
 		return "traced does not apply to allocations and system calls: limit them with max"
 	}
 	return ""
 }
 
 // worksOf returns the work for an event in each run of a series.
-func worksOf(x *verdict.Index, series verdict.Series, event string, where verdict.Where) (all []evidence.Work) {
+func worksOf(x *verdict.Index, series verdict.Series, kind event.Kind, where verdict.Where) (all []rule.Work) {
 	for _, run := range x.RunsOf(series) {
-		all = append(all, evidence.WorkOf(x, run, event, where))
+		all = append(all, evidence.WorkOf(x, run, kind, where))
 	}
 	return all
 }
 
 // works returns the work behind a figure in each run.
-func (r *Result) works(x *verdict.Index) []evidence.Work {
-	return worksOf(x, r.Series, eventOf(r.Metric), verdict.Where{Node: r.Node, Site: r.Site})
+func (r *Result) works(x *verdict.Index) []rule.Work {
+	return worksOf(x, r.Series, event.CountedBy(r.Metric), verdict.Where{Node: r.Node, Site: r.Site})
 }
 
 // judgeTraced compares a figure with a limit that has traced.
@@ -81,43 +79,56 @@ func (r *Result) judgeTraced(l Limit, s *subject) {
 		r.Status, r.Cause = NotKnown, "the limit is for a trace of format 2 or later, and the run is none"
 		return
 	}
-	before, event, works := l.Traced.work(), eventOf(r.Metric), r.works(s.run)
-	worst, by := works[0], evidence.Unchanged
+	kind := event.CountedBy(r.Metric)
+	before := l.Traced.work()
+	works := r.works(s.run)
+	worst := works[0]
+	by := rule.Unchanged
 	for _, w := range works {
-		if measure := w.Since(before, event); measure != evidence.Unchanged {
-			worst, by = w, measure
+		if measure := rule.Rise(kind, before, w); measure != rule.Unchanged {
+			worst = w
+			by = measure
 			r.Outside++
 		}
 	}
-	if note := before.SizeNote(worst); note != "" {
+	if note := evidence.SizeNote(before, worst); note != "" {
 		s.note(note)
 	}
-	count := func(v float64) string { return verdict.FormatValue(r.Metric, math.Round(100*v)/100) }
-	_, high := before.ByteRange(worst)
-	r.Runs, r.Value = len(works), new(math.Round(100*by.Of(worst))/100)
+
+	count := func(v float64) string { return verdict.FormatValue(r.Metric, twoDecimals(v)) }
+	_, high := rule.ByteRange(before, worst)
+	r.Runs = len(works)
+	r.Value = new(twoDecimals(by.Of(worst.Amount)))
 	switch by {
-	case evidence.Unchanged:
-		r.Status, r.Allowed = Holds, fmt.Sprintf("at most %s steady, and %s", count(before.Steady), verdict.FormatValue("bytes", high))
+	case rule.Unchanged:
+		r.Status = Holds
+		r.Allowed = fmt.Sprintf("at most %s steady, and %s", count(before.Steady), verdict.FormatValue("bytes", high))
 		return
-	case evidence.ByBytes:
-		_, r.Metric = evidence.MetricsOf(event)
-		r.written, r.Allowed = "", "at most "+verdict.FormatValue(r.Metric, high)
+	case rule.ByBytes:
+		r.Metric = kind.BytesMetric()
+		r.written = ""
+		r.Allowed = "at most " + verdict.FormatValue(r.Metric, high)
 	default:
-		r.Allowed = "at most " + count(by.Of(before))
+		r.Allowed = "at most " + count(by.Of(before.Amount))
 	}
 	r.At, r.Sources = r.behind(s.run, s.base)
-	if by == evidence.BySteady && math.Abs(worst.Count-worst.Steady) > 0.01 {
-		r.Metric, r.written = "steady "+r.Metric, ""
+	steadyIsNotTheCount := math.Abs(worst.Count-worst.Steady) > lastDecimal
+	if by == rule.BySteady && steadyIsNotTheCount {
+		r.Metric = "steady " + r.Metric
+		r.written = ""
 	}
-	if r.Status = Failed; l.Warn {
-		r.Status = Warning
-	}
+	r.Status = l.statusOutside()
 }
+
+// lastDecimal is the precision with which counts of a trace are printed.
+const lastDecimal = 0.01
+
+func twoDecimals(v float64) float64 { return math.Round(100*v) / 100 }
 
 // heaviest returns the most of each figure in some runs, rounded for a budget. The source of the
 // size is that of the first run.
-func heaviest(works []evidence.Work) evidence.Work {
-	most := evidence.Work{SizeFrom: works[0].SizeFrom}
+func heaviest(works []rule.Work) rule.Work {
+	most := rule.Work{SizeFrom: works[0].SizeFrom}
 	raise := func(figure *float64, to, steps float64) { *figure = max(*figure, math.Round(steps*to)/steps) }
 	for _, w := range works {
 		raise(&most.Count, w.Count, 100)
@@ -131,41 +142,20 @@ func heaviest(works []evidence.Work) evidence.Work {
 
 // firstTracedBound returns the line that bounds a count of a trace, or "" where max does.
 func firstTracedBound(x *verdict.Index, series verdict.Series, metric string) string {
-	event := eventOf(metric)
-	if event == "" || !x.HasUnits() {
+	kind := event.CountedBy(metric)
+	if !kind.IsKnown() || !x.HasUnits() {
 		return ""
 	}
-	w := heaviest(worksOf(x, series, event, verdict.Where{}))
-	if w.Count < 0.01 && w.Steady < 0.01 && event != "copy" {
+	w := heaviest(worksOf(x, series, kind, verdict.Where{}))
+	if w.Count < lastDecimal && w.Steady < lastDecimal && kind != event.Copy {
 		return ""
 	}
 	text := fmt.Sprintf("count: %v, steady: %v, bytes: %.0f, size: %.0f", w.Count, w.Steady, w.Bytes, w.Size)
 	if w.SizeFrom != "" {
 		text += ", from: " + w.SizeFrom
 	}
-	if event == "copy" || w.SizeFrom == verdict.SizeFromCopies {
+	if kind == event.Copy || w.SizeFrom == verdict.SizeFromCopies {
 		text += fmt.Sprint(", stacks: ", w.CopyStacks)
 	}
 	return "traced: {" + text + "}"
-}
-
-// isForFormatOne reports whether a budget was written for a trace of format 1, and the run has
-// format 2. Its limits are for the path that a benchmark no longer has, or gate init wrote them.
-func (b Budget) isForFormatOne(run verdict.Record) bool {
-	if !run.HasUnits() || slices.ContainsFunc(b.Limits, func(l Limit) bool { return l.Traced != nil }) {
-		return false
-	}
-	hasMessages := slices.ContainsFunc(run.Runs, func(r verdict.Run) bool { return r.Path == verdict.Messages })
-	return (b.generated || !hasMessages) && slices.ContainsFunc(b.Limits, func(l Limit) bool { return slices.Contains(l.Path, verdict.Messages) })
-}
-
-// isOfFormatTwo reports whether a budget has the comment that Init wrote for traces of format 2.
-func isOfFormatTwo(text []byte) bool {
-	later, _, _ := strings.Cut(costsComment, ",")
-	return strings.Contains(string(text), "# traced holds the work per message") && !strings.Contains(string(text), later)
-}
-
-// isGenerated reports whether a budget has the comment that Init writes for all but traces of format 2 and later.
-func isGenerated(text []byte) bool {
-	return strings.Contains(string(text), "# Counts are exact: one event more")
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/perf/benchmath"
 
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -243,7 +244,7 @@ func medianInterval(values []float64) interval {
 }
 
 func (i interval) excess(v float64) float64 { return max(i.low-v, v-i.high) }
-func (i interval) contains(v float64) bool  { return i.excess(v) <= rounding*math.Abs(v) }
+func (i interval) contains(v float64) bool  { return !rule.Exceeds(v, i.excess(v), 0) }
 
 func (i interval) text(metric string) string {
 	if i.low == i.high {

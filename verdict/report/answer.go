@@ -6,8 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
+	"github.com/msgpath/msgpath/verdict/inbox"
 	"github.com/msgpath/msgpath/verdict/internal/abridge"
 )
 
@@ -33,37 +36,34 @@ type finding struct {
 // ExitCode returns the exit code of the worst verdict on the page, and verdict.ExitOK where nothing
 // was to be judged.
 func (p Page) ExitCode() int {
-	codes := make(map[int]bool)
-	for _, run := range p.Delivery.Baseline {
-		codes[verdict.ExitUnusable] = codes[verdict.ExitUnusable] || run.Problems() != nil
-	}
-	for _, run := range p.Delivery.Sustained {
-		codes[verdict.ExitUnusable] = codes[verdict.ExitUnusable] || run.Problems() != nil
-	}
-	for _, run := range p.Run.Runs {
-		codes[verdict.ExitUnusable] = codes[verdict.ExitUnusable] || run.Unusable != ""
+	var outcomes []int
+	if p.hasInvalidRun() {
+		outcomes = append(outcomes, outcome.Invalid)
 	}
 	for _, c := range p.Run.Acceptance {
-		codes[c.ExitCode()] = true
+		outcomes = append(outcomes, c.ExitCode())
 	}
 	if len(p.Ratios) > 0 {
-		codes[verdict.RatioExitCode(p.Run, p.Ratios)] = true
+		outcomes = append(outcomes, verdict.RatioExitCode(p.Run, p.Ratios))
 	}
 	if p.Diff != nil {
-		codes[p.Diff.Exit] = true
+		outcomes = append(outcomes, p.Diff.Exit)
 	}
 	if p.Gate != nil {
-		codes[p.Gate.ExitCode()] = true
+		outcomes = append(outcomes, p.Gate.ExitCode())
 	}
-	switch {
-	case codes[verdict.ExitUnusable]:
-		return verdict.ExitUnusable
-	case codes[verdict.ExitFailed]:
-		return verdict.ExitFailed
-	case codes[verdict.ExitUnexamined]:
-		return verdict.ExitUnexamined
-	}
-	return verdict.ExitOK
+	return outcome.Worst(outcomes...)
+}
+
+func (p Page) hasInvalidRun() bool {
+	return slices.ContainsFunc(p.Run.Runs, func(run verdict.Run) bool { return run.Unusable != "" }) ||
+		slices.ContainsFunc(p.Delivery.Baseline, func(run inbox.Baseline) bool { return run.Problems() != nil }) ||
+		slices.ContainsFunc(p.Delivery.Sustained, func(run inbox.Sustained) bool { return run.Problems() != nil })
+}
+
+// leavesTimeUnjudged reports whether both sides have a time on which the comparison has no verdict.
+func (p Page) leavesTimeUnjudged() bool {
+	return p.Diff != nil && slices.ContainsFunc(p.Diff.Times, func(t diff.Time) bool { return t.Answer == diff.NotJudged })
 }
 
 // newAnswer puts together what a comparison and budgets say. A limit that fails at a source
@@ -102,11 +102,8 @@ func newAnswer(p Page) (a answer) {
 				a.Causes = append(a.Causes, f)
 			}
 		}
-		paths := verdict.ExplainPaths(p.Run)
 		for _, note := range p.Diff.Notes {
-			if first, _, _ := strings.Cut(note, "; "); !strings.Contains(paths, first) { // the page explains all paths
-				a.Notes = append(a.Notes, finding{Text: note})
-			}
+			a.Notes = append(a.Notes, finding{Text: note})
 		}
 	}
 	if p.Gate != nil {
@@ -119,9 +116,8 @@ func newAnswer(p Page) (a answer) {
 				a.Notes = append(a.Notes, finding{Text: string(e.Status) + ": " + e.Title, Lines: e.Lines})
 				continue
 			}
-			words := strings.FieldsFunc(strings.Join(e.Lines, " "), func(r rune) bool { return strings.ContainsRune(" ,()", r) })
-			if i := slices.IndexFunc(words, func(word string) bool { _, ok := causeAt[word]; return ok }); i >= 0 {
-				cause := causeAt[words[i]]
+			if i := slices.IndexFunc(e.Sources, func(line string) bool { _, ok := causeAt[line]; return ok }); i >= 0 {
+				cause := causeAt[e.Sources[i]]
 				a.Causes[cause].Lines = append(a.Causes[cause].Lines, "This breaks a limit: "+e.Title)
 			} else {
 				a.Failures = append(a.Failures, finding{Text: e.Title, Lines: e.Lines})
@@ -186,6 +182,12 @@ func newAnswer(p Page) (a answer) {
 		a.Class, a.Sign, a.Word = "open", "?", "Nothing was examined"
 	case len(rises) > 0:
 		a.Class, a.Sign, a.Word = "open", "!", "Costlier than before"
+	case len(better) > 0 && p.leavesTimeUnjudged():
+		a.Class, a.Sign, a.Word = "open", "?", "Better counts, but time was not judged"
+	case p.leavesTimeUnjudged() && p.Diff.Equal > 0:
+		a.Class, a.Sign, a.Word = "open", "?", "Same counts, but time was not judged"
+	case p.leavesTimeUnjudged():
+		a.Class, a.Sign, a.Word = "open", "?", "No rise shown, but time was not judged"
 	case len(better) > 0:
 		a.Class, a.Sign, a.Word = "pass", "✓", "Better than before"
 	case p.Diff != nil && p.Diff.Equal > 0:

@@ -13,10 +13,12 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
 	"github.com/msgpath/msgpath/verdict/inbox"
+	"github.com/msgpath/msgpath/verdict/internal/paths"
 )
 
 // Page is what a reader is shown. Only Run is needed, or Delivery alone.
@@ -87,7 +89,7 @@ type view struct {
 	Names    []string // of what was compared, or of the only run
 	answer
 	Noise       string
-	Paths       []struct{ Path, Note string }
+	Paths       []paths.Part
 	Sections    []section // of a delivery report
 	Acceptance  *acceptance
 	Ratios      []grid
@@ -144,11 +146,11 @@ func newView(p Page) view {
 	if !run.MeasuredAt.IsZero() {
 		v.Measured = run.MeasuredAt.UTC().Format(time.DateTime) + " UTC"
 	}
-	for sentence := range strings.SplitSeq(verdict.ExplainPaths(p.Run), "; ") {
-		if path, note, ok := strings.Cut(sentence, ": "); ok {
-			v.Paths = append(v.Paths, struct{ Path, Note string }{path, note})
-		}
+	var names []string
+	for _, s := range run.Series() {
+		names = append(names, s.Path)
 	}
+	v.Paths = paths.PartsOf(names)
 	for _, all := range run.Groups() {
 		s := scenario{Name: all[0].Scenario, Meaning: scenarios[all[0].Scenario]}
 		if all[0].Path == "" {
@@ -213,7 +215,7 @@ func (v view) withTraces(p Page) view {
 // copiesNote qualifies the counts of copies, and is "" for a record without any.
 func copiesNote(r *verdict.Record) string {
 	switch {
-	case !slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return slices.Contains(run.Counted, "copy") }):
+	case !slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return event.Copy.In(run.Counted) }):
 		return ""
 	case r.HasUnits():
 		return "Copies are the calls of memmove, in all packages. Loops, assignments of arrays, C code and the kernel copy without it."
@@ -228,9 +230,11 @@ func chartTitles(run *verdict.Index, all []verdict.Series, traced bool) (titles 
 	if !traced {
 		return []string{"Decodes", "Hashes", "Copies"}
 	}
-	for _, metric := range verdict.ExactMetrics() {
+	for _, kind := range event.All() {
+		metric := kind.CountMetric()
 		happened := func(s verdict.Series) bool { return slices.Max(append(run.Values(s, metric, verdict.Where{}), 0)) > 0 }
-		if name, ok := strings.CutSuffix(metric, "/msg"); ok && !strings.Contains(name, "bytes") && slices.ContainsFunc(all, happened) {
+		if slices.ContainsFunc(all, happened) {
+			name := strings.TrimSuffix(metric, "/msg")
 			titles = append(titles, strings.ToUpper(name[:1])+name[1:])
 		}
 	}

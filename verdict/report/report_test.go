@@ -81,11 +81,11 @@ func regression() Page {
 			Rises:    []string{"CPU time/msg rose in macro zerocopy (200 µs to 220 µs, +10.0 %)"},
 			Causes:   []diff.Cause{{Sentence: "archive/archive.go:164 hashes every message once more, on zerocopy (macro B)", Lines: []string{"archive/archive.go:164"}}},
 			Problems: []diff.Problem{{Exit: verdict.ExitFailed, Sentence: "no longer measured: micro zerocopy"}},
-			Notes:    []string{verdict.ExplainPaths(record(true))},
+			Legend:   verdict.ExplainPaths(record(true)),
 			Times:    []diff.Time{{Series: series, Metric: verdict.CPUTime, Before: 200e-6, After: 220e-6, Answer: diff.Slower, Reason: "p = 0.0010"}},
 		},
 		Gate: &gate.Report{Results: []gate.Result{
-			{Status: gate.Failed, File: "b.yaml", Line: 1, Limit: "a message is hashed twice", Series: series, Metric: "hashes/msg", Allowed: "at most 2", Value: &three, At: []string{"archive.archive (archive/archive.go:164)"}},
+			{Status: gate.Failed, File: "b.yaml", Line: 1, Limit: "a message is hashed twice", Series: series, Metric: "hashes/msg", Allowed: "at most 2", Value: &three, At: []string{"archive.archive (archive/archive.go:164)"}, Sources: []string{"archive/archive.go:164"}},
 			{Status: gate.Holds, File: "b.yaml", Line: 2, Limit: "a message is decoded once", Series: series, Metric: "decodes/msg", Allowed: "at most 1", Value: &one},
 		}},
 	}

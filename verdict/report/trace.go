@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -132,16 +133,17 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 		}
 		return all
 	}
-	for _, event := range verdict.Events {
+	for _, kind := range event.All() {
 		count, bytes := make([]float64, len(traces)), make([]float64, len(traces))
 		for _, site := range sites {
 			for i := range traces {
-				if site.Event == event {
+				if event.Of(site.Event) == kind {
 					count[i], bytes[i] = count[i]+site.Count[i], bytes[i]+site.Bytes[i]
 				}
 			}
 		}
-		if total := (eventTotal{Event: event, Bars: bars(count, bytes, 0, event)}); slices.Max(bytes) > 0 || event == "copy" {
+		if slices.Max(bytes) > 0 || kind == event.Copy {
+			total := eventTotal{Event: kind.String(), Bars: bars(count, bytes, 0, kind.String())}
 			total.shift = shiftOf(bytes, total.Bars)
 			s.Totals = append(s.Totals, total)
 		}
@@ -152,7 +154,7 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	}
 	most := 0.0
 	for _, site := range sites {
-		processes := slices.Contains(verdict.TraceEvents, site.Event)
+		processes := event.Of(site.Event).IsTraced() && !event.Of(site.Event).IsCost()
 		if processes {
 			most = max(most, slices.Max(site.Bytes)) // that of the first
 		} else {

@@ -1,24 +1,21 @@
 package analysis
 
 import (
-	"math"
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/trace/recorder"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 )
 
 // setSteadyAllocations separates the allocations that every message makes from those that depend
 // on scheduling and garbage collection: a pool's misses, the growth of a reused buffer or of a
 // map that outlives the messages, a goroutine that has to wait.
-//
-// Call stacks cannot tell them apart, because many pools have no function New. The rate does: a
-// line that allocates for every message does so a whole number of times.
 func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) {
 	type place struct{ site, allocator, how string }
 	places := make(map[place][]*Chain) // which caller comes by may be chance too
 	for i := range r.Chains {
-		if c := &r.Chains[i]; c.Event == recorder.AllocLabel && !c.Startup {
+		if c := &r.Chains[i]; c.kind() == event.Alloc && !c.Startup {
 			at := place{c.Frames[c.Site].source, c.Frames[c.allocator()].source, c.Frames[0].Symbol}
 			places[at] = append(places[at], c)
 		}
@@ -26,10 +23,10 @@ func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) 
 	for _, chains := range places {
 		// Where the line's rate is no whole number, a caller that comes by with every message still counts.
 		groups := [][]*Chain{chains}
-		if !isWhole(total(chains) / messages) {
+		if !rule.IsWholeRate(total(chains) / messages) {
 			groups = [][]*Chain{nil, nil}
 			for _, c := range chains {
-				if isWhole(c.Count / messages) {
+				if rule.IsWholeRate(c.Count / messages) {
 					groups[0] = append(groups[0], c)
 				} else {
 					groups[1] = append(groups[1], c)
@@ -54,37 +51,15 @@ func total(chains []*Chain) (count float64) {
 
 // setSteady gives a chain its share of what is steady in the rate of its group.
 func (c *Chain) setSteady(rate, messages float64, inlinable map[string]bool) {
-	share := steadyRate(rate, c.refillsPool() || c.growsContainer()) / rate
-	if c.SteadyBytes = share * c.Bytes; !c.isOwnAllocation(inlinable) {
+	share := rule.SteadyRate(rate, c.refillsPool() || c.growsContainer()) / rate
+	c.SteadyBytes = share * c.Bytes
+	if !c.isOwnAllocation(inlinable) {
 		return
 	}
-	// The steps in which a container grows depend on sizes, so they count as one or as several. A
-	// container that outlives the messages does not grow several times for each.
-	const several = 1.5
-	switch c.Steady = share * c.Count; {
-	case c.growsContainer() && !c.refillsPool() && c.Count >= several*messages:
-		c.Steady = min(c.Count, 2*messages)
-	case c.growsContainer():
-		c.Steady = min(c.Steady, messages)
+	c.Steady = share * c.Count
+	if c.growsContainer() {
+		c.Steady = rule.SteadyGrowth(c.total(), messages, c.refillsPool())
 	}
-}
-
-// isWhole reports whether a rate is a positive whole number, apart from the messages in flight.
-func isWhole(rate float64) bool { return rate > 0.5 && math.Abs(rate-math.Round(rate)) < 0.045 }
-
-// steadyRate returns how many of a line's allocations per message would be there in any run: all of
-// a whole number. Any other number depends on chance or on the content, and stands for one per
-// message, or for none if it is well below 1 or the memory may be reused. In between there is no jump
-// that chance could cross.
-func steadyRate(rate float64, reused bool) float64 {
-	const from, to = 0.75, 0.95
-	switch {
-	case isWhole(rate):
-		return min(rate, math.Round(rate))
-	case reused:
-		return 0
-	}
-	return min(rate, 1, max(0, (rate-from)/(to-from)))
 }
 
 // allocator returns the innermost frame outside of the runtime.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
@@ -49,9 +51,16 @@ func (f *file) resolve(s *stack) *Chain {
 }
 
 // inRuntime reports whether the runtime has counted the event, and not an instrumented function.
-func (c *Chain) inRuntime() bool { return c.moved || c.Event == recorder.AllocLabel }
+func (c *Chain) inRuntime() bool { return c.moved || c.kind() == event.Alloc }
 
-func (c *Chain) isCost() bool { return slices.Contains(Costs, c.Event) }
+func (c *Chain) kind() event.Kind { return event.Of(c.Event) }
+
+func (c *Chain) isCost() bool { return c.kind().IsCost() }
+
+// total returns the events and bytes of the chain over the whole run.
+func (c *Chain) total() rule.Amount {
+	return rule.Amount{Count: c.Count, Steady: c.Steady, Bytes: c.Bytes}
+}
 
 // maxFrames bounds the work on a corrupt file. The recorder's stacks are shorter.
 const maxFrames = 1000
@@ -79,14 +88,18 @@ func plainSymbol(f Frame) string { return strings.Replace(f.Symbol, "[...]", "",
 // or the hash inside of a signature. Hand-written code in between makes it an event of its own,
 // as in an UnmarshalJSON; it is nested then.
 func (f *file) isPart(c *Chain, stream bool) (part, nested bool) {
-	roleOf := func(event string, frame Frame) string { return f.notes.roles[[2]string{event, plainSymbol(frame)}] }
-	wrapper, handWritten := roleOf(c.Event, c.Frames[0]) == "wrapper", false
+	kind := c.kind()
+	roleOf := func(k event.Kind, frame Frame) string {
+		return f.notes.roles[[2]string{k.String(), plainSymbol(frame)}]
+	}
+	wrapper := roleOf(kind, c.Frames[0]) == "wrapper"
+	handWritten := false
 	for i, frame := range c.Frames {
-		role := roleOf(c.Event, frame)
-		if c.Event == "hash" {
-			role = cmp.Or(role, roleOf("sign", frame), roleOf("verify", frame))
+		role := roleOf(kind, frame)
+		if kind == event.Hash {
+			role = cmp.Or(role, roleOf(event.Sign, frame), roleOf(event.Verify, frame))
 		}
-		compresses := c.Event == "compress" || c.Event == "decompress"
+		compresses := kind == event.Compress || kind == event.Decompress
 		switch {
 		case i == 0 && !c.moved: // the event's own function
 			continue
@@ -96,7 +109,7 @@ func (f *file) isPart(c *Chain, stream bool) (part, nested bool) {
 			return !handWritten, handWritten
 		}
 		source, _, _ := strings.Cut(frame.source, ":")
-		handWritten = handWritten || frame.Own && !f.notes.generated[source] && c.Event != "copy"
+		handWritten = handWritten || frame.Own && !f.notes.generated[source] && kind != event.Copy
 	}
 	return false, false
 }
@@ -106,11 +119,11 @@ func (f *file) isPart(c *Chain, stream bool) (part, nested bool) {
 func (f *file) libraryCaller(c *Chain) int {
 	codec := -1 // its outermost frame
 	for i, frame := range c.Frames {
-		if slices.ContainsFunc(Events, func(event string) bool { return f.notes.roles[[2]string{event, plainSymbol(frame)}] == "codec" }) && (c.Event == "copy" || c.inRuntime() || i == codec+1) {
+		if slices.ContainsFunc(Events, func(event string) bool { return f.notes.roles[[2]string{event, plainSymbol(frame)}] == "codec" }) && (c.kind() == event.Copy || c.inRuntime() || i == codec+1) {
 			codec = i
 		}
 	}
-	if c.Event != "copy" && !c.inRuntime() {
+	if c.kind() != event.Copy && !c.inRuntime() {
 		codec = max(codec, 0)
 	}
 	outside := func(frame Frame) bool { return codec < 0 || frame.pkg != c.Frames[codec].pkg }
@@ -226,14 +239,14 @@ func (f *file) chainsOf(w *window) (all []Chain) {
 
 // counted returns the events of which a window has all.
 func (f *file) counted(w *window) []string {
-	return slices.DeleteFunc(slices.Clone(allEvents), func(event string) bool {
-		switch event {
-		case "copy":
+	return slices.DeleteFunc(slices.Clone(allEvents), func(name string) bool {
+		switch event.Of(name) {
+		case event.Copy:
 			return !f.countsCopies()
-		case recorder.AllocLabel:
+		case event.Alloc:
 			return !w.allocations
-		case "read", "write":
-			return f.notes.roles[[2]string{"write", "syscall.write"}] == "" // as on Windows
+		case event.Read, event.Write:
+			return f.notes.roles[[2]string{event.Write.String(), "syscall.write"}] == "" // as on Windows
 		}
 		return false
 	})

@@ -4,7 +4,8 @@
 // Since format 2 messages are declared, and every count is exact. Format 1 knew buffers by their
 // content, so its messages are inferred: the files v1*.go keep such traces readable.
 //
-// Nothing here judges. Package verdict turns a [Trace] into a record.
+// Nothing here gives a verdict, and the thresholds for start-up and steady work are in package
+// internal/evidence/rule. Package verdict turns a [Trace] into a record.
 //
 // # Start-up work
 //

@@ -6,16 +6,15 @@ import (
 	"math"
 	"slices"
 	"strings"
-)
 
-// fewEvents is the count below which a stack is not taken to run once per message.
-const fewEvents = 10
+	"github.com/msgpath/msgpath/internal/evidence/rule"
+)
 
 // estimateMessages returns how many messages a run without a declaration may have had, or 0,
 // and marks the work before them as start-up. Most stacks run once per message, so the estimate is
 // a count that stacks with many bytes share: of several, the smallest, because the others are loops.
 func estimateMessages(chains []Chain) int {
-	frequent := slices.DeleteFunc(loopsOf(chains), func(l loop) bool { return l.count < fewEvents })
+	frequent := slices.DeleteFunc(loopsOf(chains), func(l loop) bool { return !rule.MayRunPerMessage(l.count) })
 	for _, prefer := range []func(loop) bool{
 		func(l loop) bool { return !l.isCopy() },
 		func(l loop) bool { return !l.chains[0].Library },
@@ -33,19 +32,19 @@ func estimateMessages(chains []Chain) int {
 	var clusters []cluster
 	heaviest := 0.0
 	for _, l := range frequent {
-		if n := len(clusters); n == 0 || l.count > 1.02*clusters[n-1].least+2 { // a trace ends in the middle of a few messages
+		if n := len(clusters); n == 0 || !rule.RunEquallyOften(clusters[n-1].least, l.count) {
 			clusters = append(clusters, cluster{least: l.count, first: math.MaxUint64})
 		}
 		c := &clusters[len(clusters)-1]
 		c.count, c.bytes, c.first = l.count, c.bytes+l.bytes, min(c.first, l.chains[0].first)
 		heaviest = max(heaviest, c.bytes)
 	}
-	at := slices.IndexFunc(clusters, func(c cluster) bool { return c.bytes >= 0.3*heaviest })
+	at := slices.IndexFunc(clusters, func(c cluster) bool { return rule.CarriesMessages(c.bytes, heaviest) })
 	if at < 0 {
 		return 0
 	}
 	for i, c := range chains {
-		chains[i].Startup = c.last < clusters[at].first || c.Count < min(fewEvents, clusters[at].count/fewEvents)
+		chains[i].Startup = c.last < clusters[at].first || rule.IsOccasional(c.Count, clusters[at].count)
 	}
 	return int(min(clusters[at].count, math.MaxInt32))
 }

@@ -3,6 +3,8 @@ package analysis
 import (
 	"cmp"
 	"slices"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
 // findings collects the redundant work of one run.
@@ -32,7 +34,7 @@ func (all *findings) add(f Finding, count, bytes, seconds, sameGoroutine float64
 func (f *file) findingsOf(r *Run, numbered *window) []Finding {
 	found := findings{index: make(map[Finding]int)}
 	for _, c := range r.Chains {
-		if c.Event != "decode" || c.Startup {
+		if c.kind() != event.Decode || c.Startup {
 			continue
 		}
 		if field := f.notes.fields.of(c.Frames); field != "" {
@@ -52,11 +54,11 @@ func (f *file) findingsOf(r *Run, numbered *window) []Finding {
 		slices.SortStableFunc(repeats, func(a, b counter) int { return cmp.Compare(b.events, a.events) }) // the usual order names the pair
 		for _, c := range repeats {
 			later, earlier := c.stack.chain, c.earlier.chain
-			if servesOnly(later, "verify", "sign", r.Chains) && servesOnly(earlier, "sign", "verify", r.Chains) {
+			if servesOnly(later, event.Verify, event.Sign, r.Chains) && servesOnly(earlier, event.Sign, event.Verify, r.Chains) {
 				continue // a check must encode and hash for itself
 			}
 			finding := Finding{Kind: Repeated, Event: later.Event, Codec: later.Codec, Did: earlier.Event, Library: later.Library && earlier.Library}
-			if later.Event == "encode" {
+			if later.kind() == event.Encode {
 				finding.Kind = Reencoded
 			}
 			finding.At, finding.Other = fork(later, earlier)
@@ -78,14 +80,14 @@ func (f *file) findingsOf(r *Run, numbered *window) []Finding {
 
 // servesOnly reports whether the innermost function of a chain that leads to either of two events
 // leads to the first alone.
-func servesOnly(c *Chain, event, other string, chains []Chain) bool {
-	leadsTo := func(f Frame, event string) bool {
+func servesOnly(c *Chain, kind, other event.Kind, chains []Chain) bool {
+	leadsTo := func(f Frame, k event.Kind) bool {
 		return slices.ContainsFunc(chains, func(c Chain) bool {
-			return c.Event == event && slices.ContainsFunc(c.Frames, func(caller Frame) bool { return caller.Symbol == f.Symbol })
+			return c.kind() == k && slices.ContainsFunc(c.Frames, func(caller Frame) bool { return caller.Symbol == f.Symbol })
 		})
 	}
 	for _, f := range c.Frames[1:] {
-		if first, second := leadsTo(f, event), leadsTo(f, other); first || second {
+		if first, second := leadsTo(f, kind), leadsTo(f, other); first || second {
 			return !second
 		}
 	}

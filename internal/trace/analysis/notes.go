@@ -146,14 +146,8 @@ func activityOf(runs []Run) activity {
 // gaps says what the trace does not cover. Of the packages that look like codecs it names those
 // that were seen at work on messages, and the dependencies that own code imports. One that may
 // delegate to a covered codec is named only if it was seen at work and did not.
-func (n *notes) gaps(seen activity) (sentences []string) {
-	_, unmatched := n.addedEvents()
-	for _, event := range unmatched {
-		sentences = append(sentences, "Not traced: "+event+" is in no package of this program.")
-	}
-	for _, what := range n.untraced {
-		sentences = append(sentences, "Not traced: "+what+".")
-	}
+func (n *notes) gaps(seen activity) (untraced []string) {
+	untraced = slices.Clone(n.untraced)
 	for _, pkg := range slices.Sorted(maps.Keys(n.candidates)) {
 		if !seen.working[pkg] && (!n.imported[pkg] || Frame{pkg: pkg}.standard()) {
 			continue
@@ -176,10 +170,10 @@ func (n *notes) gaps(seen activity) (sentences []string) {
 			}
 		}
 		if len(flags) > 0 {
-			sentences = append(sentences, fmt.Sprintf("Not traced: %s looks like a codec. To count it, add %s", pkg, strings.Join(flags, " ")))
+			untraced = append(untraced, fmt.Sprintf("%s looks like a codec. To count it, add %s", pkg, strings.Join(flags, " ")))
 		}
 	}
-	return sentences
+	return untraced
 }
 
 // onlyFields has, by source line, the only field that is read of what the line decodes.

@@ -9,7 +9,7 @@ import (
 
 // WriteProfile writes the totals of traces by call stack, for go tool pprof. Start-up work is
 // left out where messages are declared. Each event has a count and bytes as sample types of its
-// own; the first two types add up all but the [Costs]. The samples have the labels event, codec and run.
+// own; the first two types add up all but the costs. The samples have the labels event, codec and run.
 func WriteProfile(w io.Writer, traces []*Trace) error {
 	p := &profile.Profile{
 		SampleType:        []*profile.ValueType{{Type: "events", Unit: "count"}, {Type: "bytes", Unit: "bytes"}},

@@ -9,12 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
-
-// fewMessages is the length of a run below which start-up work cannot be told from work on
-// every tenth message.
-const fewMessages = 20
 
 func (f *file) analyze() *Trace {
 	f.describeCalls()
@@ -51,15 +48,20 @@ func (f *file) analyze() *Trace {
 		if r.Scenario = f.scenario(); f.header[recorder.HeaderLost] > 0 {
 			r.Invalid = fmt.Sprintf("%d events were not recorded: the disk was full, or the trace reached its limit of %d MiB or its number of call stacks", f.header[recorder.HeaderLost], recorder.MaxSize>>20)
 		}
-		short = short || r.Invalid == "" && r.Messages > 0 && r.Messages < fewMessages
+		short = short || r.Invalid == "" && r.Messages > 0 && r.Messages < rule.FewMessages
 		if messages := cmp.Or(r.Messages, r.Estimated); messages > 0 {
 			r.setSteadyAllocations(float64(messages), n.inlinable)
 		}
 	}
 	if short {
-		t.Limitations = append(t.Limitations, fmt.Sprintf("With fewer than %d messages, start-up work cannot be told from work on a few of them: trace a longer run.", fewMessages))
+		t.Limitations = append(t.Limitations, fmt.Sprintf("With fewer than %d messages, start-up work cannot be told from work on a few of them: trace a longer run.", rule.FewMessages))
 	}
-	t.Limitations = append(t.Limitations, n.gaps(activityOf(t.Runs))...)
+	for _, added := range t.Unmatched {
+		t.Limitations = append(t.Limitations, "Not traced: "+added+" is in no package of this program.")
+	}
+	for _, what := range n.gaps(activityOf(t.Runs)) {
+		t.addUntraced(what)
+	}
 	return t
 }
 
@@ -93,7 +95,7 @@ func (f *file) benchmark(result result) Run {
 		return r
 	}
 	run, probe := result.runs[last], result.runs[0]
-	if run.iterations >= fewMessages && result.resets >= run.iterations {
+	if run.iterations >= rule.FewMessages && result.resets >= run.iterations {
 		r.Invalid = "the benchmark resets its timer in every iteration, which discards the earlier ones: use StopTimer and StartTimer"
 		return r
 	}
@@ -108,7 +110,7 @@ func (f *file) benchmark(result result) Run {
 	case last == 0 || probe.window == nil: // b.Loop
 		r.markEarly(run.window.clock, math.Inf(1))
 	case numbered != nil:
-		r.separateConstant(f.chainsOf(probe.window), run.window.clock+turns*3/4)
+		r.separateConstant(f.chainsOf(probe.window), run.window.clock+rule.EndOfWorkerSetUp(turns))
 		r.markEarly(run.window.clock, float64(r.Messages))
 	case turns == 0:
 		r.separateConstant(f.chainsOf(probe.window), 0)
@@ -130,15 +132,13 @@ func (r *Run) separateConstant(probe []Chain, late uint64) {
 	for i := range len(r.Chains) {
 		c := &r.Chains[i]
 		first := once[c.key()]
-		constant := math.Round(first.Count - (c.Count-first.Count)/(n-1))
-		c.grows = first.Count > 0 && (c.Count > first.Count*n/4 || c.Bytes > first.Bytes*n/4)
+		c.grows = rule.Grows(first.total(), c.total(), n)
+		isWorkerSetUp := c.last < late && first.Count > 0 && !c.grows
+		constant := rule.WarmUpEvents(first.total(), c.total(), n)
 		switch {
-		// Set-up varies a little. A stream that is never closed is one event in any run, but its bytes grow.
-		case c.Count <= first.Count+math.Floor(n/fewMessages) && c.Bytes <= max(4, n/fewMessages)*first.Bytes:
+		case isWorkerSetUp || rule.DoesNotGrow(first.total(), c.total(), n):
 			c.Startup = true
-		case c.last < late && first.Count > 0 && !c.grows:
-			c.Startup = true
-		case constant > max(1, n/fewMessages) && constant < c.Count: // a warm-up through the same stack
+		case constant > 0:
 			setUp, share := *c, constant/c.Count
 			setUp.Count, setUp.Bytes, setUp.Seconds, setUp.Startup = constant, math.Round(share*c.Bytes), share*c.Seconds, true
 			c.Count, c.Bytes, c.Seconds = c.Count-constant, c.Bytes-setUp.Bytes, c.Seconds-setUp.Seconds
@@ -147,13 +147,13 @@ func (r *Run) separateConstant(probe []Chain, late uint64) {
 	}
 }
 
-// markEarly marks the chains that did not run after the first quarter of the messages: lazy
-// initialization, connections, and caches that fill. first is the clock when they began. A chain
-// that ended before any message and ran scaled times or more may have run once for each. So has one
-// that grows with b.N: a worker may handle all messages while the loop waits for the first.
+// markEarly marks the chains that ended early as start-up. first is the clock when the messages began.
+// A chain that ended before any message, and ran scaled times or more, may have run once for each.
 func (r *Run) markEarly(first uint64, scaled float64) {
 	for i, c := range r.Chains {
-		if r.Messages > 1 && !c.grows && c.last < first+uint64(max(1, r.Messages/4)) && (c.last > first || c.Count < scaled) {
+		endedEarly := r.Messages > 1 && c.last < first+uint64(rule.EndOfStartUp(r.Messages))
+		ranForEach := c.grows || c.last <= first && c.Count >= scaled
+		if endedEarly && !ranForEach {
 			r.Chains[i].Startup = true
 		}
 	}

@@ -6,20 +6,19 @@ import (
 	"strings"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
 // Head begins every trace, followed by the number of its format.
 const Head = "msgpath trace "
 
-// Events are the kinds of work on the bytes of a message.
-var Events = []string{"decode", "hash", "encode", "copy", "sign", "verify", "compress", "decompress"}
+// Events are the kinds of work on the bytes of a message that a trace counts.
+var Events = event.Names(func(k event.Kind) bool { return k.IsTraced() && !k.IsCost() })
 
-// Costs are the other kinds of events: heap allocations and system calls, of any size. Format 3
-// added them. They say nothing about the number or the size of the messages.
-var Costs = []string{recorder.AllocLabel, "read", "write"}
-
-var allEvents = slices.Concat(Events, Costs)
+// allEvents also has the costs.
+var allEvents = event.Names(event.Kind.IsTraced)
 
 // Messages is the path of a run that is no benchmark.
 const Messages = "messages"
@@ -32,14 +31,9 @@ const (
 	Inferred  = ""          // format 1
 )
 
-// Sources of the size of a message.
-const (
-	Declared   = "declared" // by b.SetBytes
-	FromCopies = "copies"   // nothing else shows it, so it may change with the copies
-)
-
 // Trace is what one process recorded.
 type Trace struct {
+	Format      format.Format
 	Executable  string // name of its file
 	Command     string // import path of its main package; that of a test binary ends in .test
 	Start       time.Time
@@ -48,12 +42,19 @@ type Trace struct {
 	Per         string   // as given to --per
 	Added       []string // from --event, without Unmatched
 	Unmatched   []string // from --event, and naming no function of the program
+	Untraced    []string // code that may work on messages and is not covered; also among the Limitations
 	Limitations []string
 	Runs        []Run
 
 	// Of own code, since format 3:
 	Texts        map[string]string // of the lines in call stacks, by [Location.Line]
 	Fingerprints map[string]string // of all lines, four characters each, by the file of a Location.Line
+}
+
+// addUntraced records code that the trace does not cover.
+func (t *Trace) addUntraced(what string) {
+	t.Untraced = append(t.Untraced, what)
+	t.Limitations = append(t.Limitations, "Not traced: "+what+".")
 }
 
 // Run is one result of a benchmark, or else the whole process.
@@ -66,7 +67,7 @@ type Run struct {
 	Counted        []string // events; any other is n/a
 
 	Size       float64 // of a message in bytes; 0 if no work recurs
-	SizeFrom   string  // Declared, FromCopies, or "" for other events
+	SizeFrom   string  // as in [rule.Work]
 	CopyStacks float64 // call stacks that copy, per message and each at most once
 	CPU        float64 // seconds; 0 if unknown
 	Recording  float64 // seconds of CPU that format 1 took for itself
@@ -130,9 +131,11 @@ func (f Finding) ID() string {
 // rare is the number of events per message below which they are no finding.
 const rare = 0.1
 
+const formatTwoMagic = Head + "2\n"
+
 // IsBinary reports whether data is a trace that must not be decoded as text.
 func IsBinary(data []byte) bool {
-	return bytes.HasPrefix(data, []byte(recorder.Magic)) || bytes.HasPrefix(data, []byte(Head+"2\n"))
+	return bytes.HasPrefix(data, []byte(recorder.Magic)) || bytes.HasPrefix(data, []byte(formatTwoMagic))
 }
 
 // Read reads a trace of any format.
@@ -144,5 +147,10 @@ func Read(data []byte) (*Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.analyze(), nil
+	t := f.analyze()
+	t.Format = format.Trace3
+	if bytes.HasPrefix(data, []byte(formatTwoMagic)) {
+		t.Format = format.Trace2
+	}
+	return t, nil
 }

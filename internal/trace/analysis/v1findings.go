@@ -3,6 +3,8 @@ package analysis
 import (
 	"cmp"
 	"slices"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
 // v1Finding is a finding about the buffers of one family.
@@ -55,7 +57,7 @@ func (t *v1File) findings() (all []v1Finding) {
 		if first[r.later] == nil {
 			first[r.later] = r.earlier
 		}
-		if r.later.event == "encode" {
+		if event.Of(r.later.event) == event.Encode {
 			add(Reencoded, r.later, first[r.later], r.times, r.sameRoutine)
 		} else {
 			add(Repeated, r.later, first[r.later], r.times, r.sameRoutine)
@@ -65,10 +67,10 @@ func (t *v1File) findings() (all []v1Finding) {
 		encodes, other := 0.0, (*v1Site)(nil)
 		var encode *v1Site
 		for i, s := range c.sites {
-			switch s.event {
-			case "encode":
+			switch event.Of(s.event) {
+			case event.Encode:
 				encodes, encode = encodes+c.times[i], s
-			case "hash", "sign", "verify":
+			case event.Hash, event.Sign, event.Verify:
 				other = s
 			default:
 				encodes = 2 // something else was done with the bytes
@@ -79,7 +81,7 @@ func (t *v1File) findings() (all []v1Finding) {
 		}
 	}
 	for _, s := range t.sites {
-		if s.event == "decode" && t.fields.of(s.frames) != "" {
+		if event.Of(s.event) == event.Decode && t.fields.of(s.frames) != "" {
 			add(OneField, s, nil, s.count, 0)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/evidence/format"
 )
 
 // fewBuffers is the number of distinct buffers under which a family is the work of a start or
@@ -33,12 +35,12 @@ func readV1(text []byte) (*Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	trace := &Trace{Executable: t.program, Command: t.command, Start: time.Unix(0, int64(t.start)).UTC(), Build: t.settings, MinBytes: t.smallest}
+	trace := &Trace{Format: format.Trace1, Executable: t.program, Command: t.command, Start: time.Unix(0, int64(t.start)).UTC(), Build: t.settings, MinBytes: t.smallest}
 	if t.lost > 0 {
 		trace.Limitations = append(trace.Limitations, fmt.Sprintf("%.0f events were not recorded: there were too many call chains.", t.lost))
 	}
 	for _, what := range t.untraced {
-		trace.Limitations = append(trace.Limitations, "Not traced: "+what+".")
+		trace.addUntraced(what)
 	}
 
 	t.countAll()

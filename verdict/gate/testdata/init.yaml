@@ -10,6 +10,8 @@
 #  - metric: [decodes/msg, hashes/msg]
 #    change: 0%
 
+format: go-test
+
 limits:
   - scenario: Echo
     metric: decodes/msg

@@ -35,6 +35,9 @@ func WriteDiff(w io.Writer, r diff.Result) error {
 			out.add("error", "msgpath diff", at, s.Sentence)
 		}
 	}
+	if r.Legend != "" {
+		rest = append(rest, r.Legend)
+	}
 	if rest = append(rest, r.Notes...); len(rest) > 0 {
 		out.add("notice", "msgpath diff", nil, rest...)
 	}

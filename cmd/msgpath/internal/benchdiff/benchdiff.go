@@ -94,7 +94,7 @@ func (o Options) Measure(ctx context.Context, programs [2]string) (Results, erro
 		return Results{}, err
 	}
 	compared := diff.Compare(counts[0], counts[1], diff.Options{})
-	if compared.Exit > verdict.ExitFailed {
+	if compared.Exit == verdict.ExitUnusable || compared.Exit == verdict.ExitUnexamined {
 		return counts, nil
 	}
 	fmt.Fprintln(o.Log, "msgpath: exact counts; timing follows")

@@ -14,6 +14,7 @@ import (
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
@@ -383,7 +384,9 @@ func (c *check) noBenchmark() {
 
 // nothing ends a check that has nothing to give to diff.
 func (c *check) nothing(why string) {
-	c.outcome.Result = new(diff.Join(diff.Result{Problems: []diff.Problem{{Exit: verdict.ExitUnexamined, Sentence: why}}}))
+	kind := outcome.NothingCompared
+	problem := diff.Problem{Exit: kind.Outcome(), Kind: string(kind), Sentence: why}
+	c.outcome.Result = new(diff.Join(diff.Result{Problems: []diff.Problem{problem}}))
 }
 
 func (c *check) note(format string, args ...any) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -167,7 +168,10 @@ func (s side) invalidRuns(other verdict.Record) (runs []verdict.Run) {
 			like = []verdict.Run{{Series: verdict.Series{Scenario: m.pkg, Path: strings.TrimPrefix(m.function, "Benchmark")}}}
 		}
 		for _, run := range like {
-			runs = append(runs, verdict.Run{Series: run.Series, Number: 1, Package: m.pkg, Traced: true, Unit: verdict.UnitIteration, Unusable: m.failure.why})
+			runs = append(runs, verdict.Run{
+				Series: run.Series, Number: 1, Package: m.pkg, Unusable: m.failure.why,
+				Format: string(format.Trace3), Traced: true, Unit: verdict.UnitIteration,
+			})
 		}
 	}
 	return runs

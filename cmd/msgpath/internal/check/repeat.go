@@ -2,15 +2,12 @@ package check
 
 import (
 	"context"
-	"math"
 
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
-
-// runsPerSide is how often a benchmark that differs is traced. A race then favours the same side in
-// all runs in at most 1 of 1,024 checks, if its outcomes are independent.
-const runsPerSide = 5
 
 // repeatIfDifferent traces a benchmark again if its first trace differs from the baseline, so that
 // diff can tell a change from a race. The sides take turns, because a cached trace may be from a
@@ -29,8 +26,8 @@ func (c *check) repeatIfDifferent(ctx context.Context, base *base, before, after
 	if twins := len(is.Runs) > len(is.Series()); err != nil || twins || !c.differs(was, is) {
 		return err // the runs of two benchmarks with one name would be taken for each other's repeats
 	}
-	c.logf("%s differs: tracing it %d more times", after.benchmark, runsPerSide-1)
-	for range runsPerSide - 1 {
+	c.logf("%s differs: tracing it %d more times", after.benchmark, rule.RunsPerSide-1)
+	for range rule.RunsPerSide - 1 {
 		if base != nil {
 			if again, err := c.repeat(ctx, base.tree, before); err != nil {
 				return err
@@ -68,18 +65,18 @@ func (c *check) differs(before, after verdict.Record) bool {
 	rises := make(map[line]float64)
 	for sign, r := range map[float64]verdict.Record{-1: before, +1: after} {
 		for _, f := range r.Facts {
-			if f.Event == "alloc" {
+			if event.Of(f.Event) == event.Alloc {
 				rises[line{f.Path, f.Site, "*"}] += sign * f.Steady
 			}
 		}
 		for _, chain := range r.Chains {
-			if chain.Event == "alloc" && len(before.Chains) > 0 { // a lock has only functions
+			if event.Of(chain.Event) == event.Alloc && len(before.Chains) > 0 { // a lock has only functions
 				rises[line{chain.Path, chain.Site, r.Runs[0].Source.Texts[chain.Line]}] += sign * chain.Steady
 			}
 		}
 	}
 	for _, rise := range rises {
-		if math.Abs(rise) > 0.5 {
+		if rule.WorthRepeating(rise) {
 			return true
 		}
 	}
@@ -89,5 +86,5 @@ func (c *check) differs(before, after verdict.Record) bool {
 // withoutRepeats returns the first run of each series. Two runs are two benchmarks of one name, and stay.
 func withoutRepeats(r verdict.Record) verdict.Record {
 	index := r.Index()
-	return r.Only(func(s verdict.Series, number int) bool { return number == 1 || len(index.Of(s).Runs) <= 2 })
+	return r.Only(func(s verdict.Series, number int) bool { return number == 1 || !rule.AreRepeats(len(index.Of(s).Runs)) })
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -37,7 +38,7 @@ func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (r
 		c.logf("timing, round %d of %d", round+1, rounds)
 		for i, of := range runs {
 			for _, side := range []int{round % 2, 1 - round%2} {
-				run := verdict.Run{Series: of.Series, Number: round + 1}
+				run := verdict.Run{Series: of.Series, Number: round + 1, Format: string(format.GoTest)}
 				seconds, err := trees[side].cpuTime(ctx, of, iterations[i])
 				if failed, ok := errors.AsType[*failure](err); ok {
 					c.logFailure(trees[side], benchmarkOf(of), failed)

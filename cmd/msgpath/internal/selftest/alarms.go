@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"gonum.org/v1/gonum/stat/distuv"
+	"github.com/aclements/go-moremath/mathx"
+	"github.com/aclements/go-moremath/stats"
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/verdict"
@@ -91,13 +92,20 @@ func (a alarms) interval() (low, high float64) {
 	k, n := float64(a.times), float64(a.compared)
 	high = 1
 	if k > 0 {
-		low = distuv.Beta{Alpha: k, Beta: n - k + 1}.Quantile(0.025)
+		low = stats.InvCDF(beta{k, n - k + 1})(0.025)
 	}
 	if k < n {
-		high = distuv.Beta{Alpha: k + 1, Beta: n - k}.Quantile(0.975)
+		high = stats.InvCDF(beta{k + 1, n - k})(0.975)
 	}
 	return low, high
 }
+
+// beta is the beta distribution with two shape parameters.
+type beta struct{ a, b float64 }
+
+func (d beta) CDF(x float64) float64 { return mathx.BetaInc(min(max(x, 0), 1), d.a, d.b) }
+
+func (beta) Bounds() (low, high float64) { return 0, 1 }
 
 // detectsSlowdown is the control of an A/A comparison: if the same runs could not show a
 // thousandfold slowdown, the absence of alarms would mean nothing.

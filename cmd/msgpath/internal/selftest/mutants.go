@@ -7,6 +7,7 @@ import (
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
@@ -46,14 +47,14 @@ func (s *selftest) work() (all []mutant) {
 		paths := pathsOf(node.scenario)
 		for i, name := range counters.Sites() {
 			site, _ := counters.Find(name)
-			for e, event := range extraWork {
+			for e, extra := range extraWork {
 				path := paths[(i+e)%len(paths)]
 				all = append(all, mutant{
-					name: fmt.Sprintf("one more %s at %s, %s %s node %s", event.name, name, node.scenario, path, node.name),
+					name: fmt.Sprintf("one more %s at %s, %s %s node %s", extra.kind, name, node.scenario, path, node.name),
 					want: map[string]int{byDiff: failed, byLock: failed, byChange: failed},
 					run: s.with(node.scenario, path, func(at string, counts counters.Set, wire []byte) {
 						if at == node.name {
-							event.do(counts, site, wire)
+							extra.do(counts, site, wire)
 						}
 					}),
 				})
@@ -67,31 +68,32 @@ func (s *selftest) work() (all []mutant) {
 // of the acceptance budget.
 func (s *selftest) brokenLimits() (all []mutant) {
 	for _, m := range []struct {
-		scenario, path, event string
-		times                 int
+		scenario, path string
+		kind           event.Kind
+		times          int
 	}{
-		{bench.Micro, "baseline", "decode", 1},
-		{bench.Micro, "baseline", "hash", 1},
-		{bench.Micro, "envelope", "hash", 1},
-		{bench.Micro, "zerocopy", "copy", 1},
-		{bench.Macro, "baseline", "decode", 1},
-		{bench.Macro, "baseline", "hash", 2}, // 5 are measured and 6 allowed
-		{bench.Macro, "envelope", "decode", 1},
-		{bench.Macro, "envelope", "hash", 1},
-		{bench.Macro, "zerocopy", "decode", 1},
-		{bench.Macro, "zerocopy", "copy", 1},
+		{bench.Micro, "baseline", event.Decode, 1},
+		{bench.Micro, "baseline", event.Hash, 1},
+		{bench.Micro, "envelope", event.Hash, 1},
+		{bench.Micro, "zerocopy", event.Copy, 1},
+		{bench.Macro, "baseline", event.Decode, 1},
+		{bench.Macro, "baseline", event.Hash, 2}, // 5 are measured and 6 allowed
+		{bench.Macro, "envelope", event.Decode, 1},
+		{bench.Macro, "envelope", event.Hash, 1},
+		{bench.Macro, "zerocopy", event.Decode, 1},
+		{bench.Macro, "zerocopy", event.Copy, 1},
 	} {
 		site, _ := counters.Find("bench.app")
-		event := extraWork[slices.IndexFunc(extraWork, func(w work) bool { return w.name == m.event })]
+		extra := extraWork[slices.IndexFunc(extraWork, func(w work) bool { return w.kind == m.kind })]
 		all = append(all, mutant{
-			name: fmt.Sprintf("%s %s exceeds its %s limit", m.scenario, m.path, m.event),
+			name: fmt.Sprintf("%s %s exceeds its %s limit", m.scenario, m.path, m.kind),
 			want: map[string]int{byClaims: failed},
 			run: s.with(m.scenario, m.path, func(node string, counts counters.Set, wire []byte) {
 				if node == "A" {
 					return
 				}
 				for range m.times {
-					event.do(counts, site, wire)
+					extra.do(counts, site, wire)
 				}
 			}),
 		})
@@ -186,7 +188,7 @@ func (s *selftest) outcomes() []mutant {
 		r.Facts = slices.DeleteFunc(r.Facts, func(f verdict.Fact) bool { return f.Series == last.Series && f.Run == last.Number })
 	})
 	harm("one run of two decodes once more", map[string]int{byDiff: failed, byLock: failed, byChange: failed}, func(r *verdict.Record) {
-		i := slices.IndexFunc(r.Facts, func(f verdict.Fact) bool { return f.Run == 2 && f.Event == "decode" })
+		i := slices.IndexFunc(r.Facts, func(f verdict.Fact) bool { return f.Run == 2 && event.Of(f.Event) == event.Decode })
 		r.Facts[i].Count++
 	})
 

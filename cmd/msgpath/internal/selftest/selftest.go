@@ -14,6 +14,7 @@ import (
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -164,17 +165,18 @@ func reread(run verdict.Record) (verdict.Record, error) {
 // like more often than allowed, 1 if not, and 4 if nothing was tried or the false-alarm rate
 // is undecided.
 func (r Report) ExitCode() int {
+	exit := r.alarms.exitCode()
 	tried := 0
 	for _, g := range r.groups {
 		tried += g.tried
 		if len(g.survived) > 0 {
-			return verdict.ExitFailed
+			exit = outcome.Worst(exit, verdict.ExitFailed)
 		}
 	}
 	if tried == 0 {
-		return verdict.ExitUnexamined
+		exit = outcome.Worst(exit, verdict.ExitUnexamined)
 	}
-	return r.alarms.exitCode()
+	return exit
 }
 
 // WriteText writes what every judge noticed, and what it did not.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"
@@ -16,7 +17,7 @@ import (
 
 // work does an event for real and counts it.
 type work struct {
-	name string
+	kind event.Kind
 	do   func(counts counters.Set, site counters.Site, wire []byte)
 }
 
@@ -24,14 +25,14 @@ type work struct {
 var done atomic.Int64
 
 var extraWork = []work{
-	{"decode", func(counts counters.Set, site counters.Site, wire []byte) {
+	{event.Decode, func(counts counters.Set, site counters.Site, wire []byte) {
 		m, err := message.Copying.Decode(wire)
 		if counters.Enabled {
 			counters.Decode(counts, site, len(wire))
 		}
 		note(len(m.GetPayload()), err)
 	}},
-	{"hash", func(counts counters.Set, site counters.Site, wire []byte) {
+	{event.Hash, func(counts counters.Set, site counters.Site, wire []byte) {
 		m, err := message.Aliasing.Decode(wire) //msgpath:uncounted the decode only makes what is hashed; the mutant is one hash
 		sum := message.Blake3.Sum(bench.PubsubTopic, m)
 		if counters.Enabled {
@@ -39,14 +40,14 @@ var extraWork = []work{
 		}
 		note(int(sum[0]), err)
 	}},
-	{"id_hash", func(counts counters.Set, site counters.Site, wire []byte) {
+	{event.IDHash, func(counts counters.Set, site counters.Site, wire []byte) {
 		id := relay.GossipID(bench.PubsubTopic, wire)
 		if counters.Enabled {
 			counters.IDHash(counts, site, len(wire))
 		}
 		note(len(id), nil)
 	}},
-	{"encode", func(counts counters.Set, site counters.Site, wire []byte) {
+	{event.Encode, func(counts counters.Set, site counters.Site, wire []byte) {
 		var m pb.WakuMessage
 		err := proto.Unmarshal(wire, &m) //msgpath:uncounted the decode only makes what is encoded; the mutant is one encode
 		again, encodeErr := proto.Marshal(&m)
@@ -56,7 +57,7 @@ var extraWork = []work{
 		note(len(again), err)
 		note(0, encodeErr)
 	}},
-	{"copy", func(counts counters.Set, site counters.Site, wire []byte) {
+	{event.Copy, func(counts counters.Set, site counters.Site, wire []byte) {
 		again := bytes.Clone(wire)
 		if counters.Enabled {
 			counters.Copy(counts, site, len(again))

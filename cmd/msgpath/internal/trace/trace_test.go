@@ -13,6 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
@@ -88,7 +89,7 @@ func ledgerMain() {
 func describe(run analysis.Run, copies []string) (lines []string) {
 	fmt.Fprintf(os.Stderr, "run %s %s: %d of unit %s, estimated %d %s\n", run.Scenario, run.Path, run.Messages, run.Unit, run.Estimated, run.Invalid)
 	for _, c := range run.Chains {
-		if slices.Contains(analysis.Costs, c.Event) {
+		if event.Of(c.Event).IsCost() {
 			continue
 		}
 		var own []string

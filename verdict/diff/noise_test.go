@@ -50,8 +50,8 @@ func repeats(event string, stacks map[string]string) (r verdict.Record) {
 	return r
 }
 
-// TestChance: of repeated runs, only what all of them show is a change.
-func TestChance(t *testing.T) {
+// TestNoise: of repeated runs, only what all of them show is a change.
+func TestNoise(t *testing.T) {
 	type stacks = map[string]string
 	for name, tt := range map[string]struct {
 		before, after stacks
@@ -112,8 +112,8 @@ func TestChance(t *testing.T) {
 	}
 }
 
-// TestChanceIsNamed: a line that is left out is in the note, also if only its bytes vary.
-func TestChanceIsNamed(t *testing.T) {
+// TestNoiseIsNamed: a line that is left out is in the note, also if only its bytes vary.
+func TestNoiseIsNamed(t *testing.T) {
 	copies := func(kilobytes ...float64) verdict.Record {
 		r := repeats("copy", map[string]string{"log run": "11111"})
 		for i, n := range kilobytes {
@@ -127,8 +127,8 @@ func TestChanceIsNamed(t *testing.T) {
 	}
 }
 
-// TestChanceAndAcceptance: a lock excuses the rise of a function that varies only if runs reach its count.
-func TestChanceAndAcceptance(t *testing.T) {
+// TestNoiseAndAcceptance: a lock excuses the rise of a function that varies only if runs reach its count.
+func TestNoiseAndAcceptance(t *testing.T) {
 	for _, event := range []string{"alloc", "copy"} {
 		// runs adds a function that the change has not touched, and that races.
 		runs := func(changed, untouched string) verdict.Record {

@@ -1,0 +1,59 @@
+package evidence
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// HasExactBytes reports whether both sides of a pair have the bytes of the same messages at each place.
+func (c *Comparison) HasExactBytes(p Pair) bool {
+	lacksBytes := func(f verdict.Fact) bool { return f.Count > 0 && f.Bytes == 0 }
+	isRounded := func(s verdict.Sample) bool { return verdict.IsExact(s.Metric) } // a reader keeps those as samples
+	for _, side := range []*verdict.Record{c.Before.Of(p.Series), c.After.Of(p.Series)} {
+		if slices.ContainsFunc(side.Facts, lacksBytes) || slices.ContainsFunc(side.Samples, isRounded) {
+			return false
+		}
+	}
+	return p.Sides().AllowExactBytes() && c.Before.Settings["workload"] == c.After.Settings["workload"]
+}
+
+// OtherWorkload says why the bytes of a pair cannot be compared at all, or returns "".
+func (c *Comparison) OtherWorkload(p Pair) string {
+	before := workloadOf(c.Before.Settings)
+	after := workloadOf(c.After.Settings)
+	if before.contradicts(after) || after.contradicts(before) {
+		return fmt.Sprintf("the workload was %s, and is %s", before, after)
+	}
+	sizeBefore := c.Before.Values(p.Series, verdict.MessageSize, verdict.Where{})
+	sizeAfter := c.After.Values(p.Series, verdict.MessageSize, verdict.Where{})
+	known := len(sizeBefore) > 0 && len(sizeAfter) > 0
+	if known && !rule.SameMessages(verdict.Median(sizeBefore), verdict.Median(sizeAfter)) {
+		return "the traced messages differ in size"
+	}
+	return ""
+}
+
+// A workload is what a record says about its messages. A lock has only the whole description, which
+// includes the profile of sizes. The published CSV has only the profile.
+type workload struct{ whole, profile string }
+
+func workloadOf(settings map[string]string) workload {
+	return workload{whole: settings["workload"], profile: settings["profile"]}
+}
+
+func (w workload) String() string { return cmp.Or(w.whole, w.profile) }
+
+// contradicts reports whether w excludes what the other says. Case and spaces do not matter.
+func (w workload) contradicts(other workload) bool {
+	fold := func(text string) string { return strings.ToLower(strings.ReplaceAll(text, " ", "")) }
+	differ := func(a, b string) bool { return a != "" && b != "" && fold(a) != fold(b) }
+	if w.whole != "" && w.profile == "" && other.whole == "" {
+		return !strings.Contains(fold(w.whole), fold(other.profile))
+	}
+	return differ(w.whole, other.whole) || differ(w.profile, other.profile)
+}

@@ -1,0 +1,95 @@
+// Package format names the formats of results, and says what each of them can show.
+//
+// A reader stores the format in every run that it reads. JSON, locks and budgets carry it as a key,
+// so these names are stored data and never change.
+package format
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A Format is where the figures of a run come from: one of the constants, or the lock of one.
+type Format string
+
+// The formats in which results are measured.
+const (
+	Bench     Format = "bench"      // bench.json: exact counts and bytes by node and call site
+	Sites     Format = "sites"      // sites.csv: the same, without samples
+	BenchText Format = "bench-text" // bench.txt: exact totals by role
+	CSV       Format = "csv"        // bench.csv and the published baseline: rounded totals by role
+	GoTest    Format = "go-test"    // the output of go test: rounded averages over b.N iterations
+	Inbox     Format = "inbox"      // bench inbox and bench sustained: only samples
+	Trace1    Format = "trace-1"    // a trace whose messages are inferred
+	Trace2    Format = "trace-2"    // a trace with declared messages and steady counts
+	Trace3    Format = "trace-3"    // the same, with allocations, system calls and more codecs
+)
+
+var sources = []Format{Bench, Sites, BenchText, CSV, GoTest, Inbox, Trace1, Trace2, Trace3}
+
+const lockPrefix = "lock of "
+
+// Parse returns the format in which something was measured, as a lock or a budget names it.
+func Parse(name string) (Format, error) {
+	if slices.Contains(sources, Format(name)) {
+		return Format(name), nil
+	}
+	return "", fmt.Errorf("unknown format %.40q: want one of %v, or upgrade msgpath if a newer one wrote the file", name, sources)
+}
+
+// Lock returns the format of a lock that was written from f. It has counts and no times.
+func (f Format) Lock() Format { return lockPrefix + f.Source() }
+
+// IsLock reports whether f is the lock of another format.
+func (f Format) IsLock() bool { return strings.HasPrefix(string(f), lockPrefix) }
+
+// Source returns the format that a lock was written from, and any other format as it is.
+func (f Format) Source() Format { return Format(strings.TrimPrefix(string(f), lockPrefix)) }
+
+// IsTrace reports whether f is a trace or the lock of one.
+func (f Format) IsTrace() bool { return f.Source() == Trace1 || f.HasSteadyCounts() }
+
+// HasSteadyCounts reports whether f is a trace of format 2 or later, or the lock of one.
+func (f Format) HasSteadyCounts() bool { return f.Source() == Trace2 || f.Source() == Trace3 }
+
+// HasNodes reports whether counts are known for each node and call site. The other formats have
+// totals, for the whole run or for each role.
+func (f Format) HasNodes() bool { return f.Source() == Bench || f.Source() == Sites }
+
+// HasRoundedBytes reports whether the bytes of the same messages can differ between two results.
+func (f Format) HasRoundedBytes() bool { return f.Source() == CSV || f.Source() == GoTest }
+
+// IsTable reports whether f is a table, which may lack the columns of some events.
+func (f Format) IsTable() bool { return f == CSV || f == Sites }
+
+// IsBenchmarkLines reports whether f is in the text format of Go benchmarks.
+func (f Format) IsBenchmarkLines() bool { return f == GoTest || f == BenchText }
+
+// HowToCount returns what to do about a result that has no counts. A table may come from a program
+// in any language.
+func (f Format) HowToCount() string {
+	if f.IsTable() {
+		return "fill in the table's columns of counts"
+	}
+	return "build with -tags=msgpathcounters"
+}
+
+// HowToMeasureAllocations returns what to do if a comparison of f lacks allocations.
+func (f Format) HowToMeasureAllocations() string {
+	if f.Source() == GoTest {
+		return "run go test with -benchmem and give its output, not a lock"
+	}
+	return "give a bench.json, or a CSV with the columns allocations_per_msg and allocated_MB"
+}
+
+// HowToTime returns the command that can judge the time of what f has measured.
+func (f Format) HowToTime() string {
+	switch {
+	case f == GoTest || f.IsTrace():
+		return "msgpath check --times"
+	case f == Inbox:
+		return "msgpath diff with several --before and --after"
+	}
+	return "msgpath bench-diff BASE"
+}

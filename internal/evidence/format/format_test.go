@@ -1,0 +1,29 @@
+package format
+
+import "testing"
+
+func TestLockKeepsItsSource(t *testing.T) {
+	for _, f := range sources {
+		lock := f.Lock()
+		if f.IsLock() || !lock.IsLock() || lock.Source() != f || lock.Lock() != lock {
+			t.Errorf("%s has the lock %q, whose source is %s", f, lock, lock.Source())
+		}
+		if lock.IsTrace() != f.IsTrace() || lock.HasNodes() != f.HasNodes() || lock.HasSteadyCounts() != f.HasSteadyCounts() {
+			t.Errorf("%s is not broken down like its lock", f)
+		}
+	}
+}
+
+// These names are in users' files.
+func TestParse(t *testing.T) {
+	for _, name := range []string{"bench", "sites", "bench-text", "csv", "go-test", "inbox", "trace-1", "trace-2", "trace-3"} {
+		if f, err := Parse(name); err != nil || string(f) != name {
+			t.Errorf("Parse(%q) = %q, %v", name, f, err)
+		}
+	}
+	for _, name := range []string{"", "trace-4", "lock of bench"} {
+		if f, err := Parse(name); err == nil {
+			t.Errorf("Parse(%q) = %q, want an error", name, f)
+		}
+	}
+}

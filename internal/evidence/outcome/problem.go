@@ -1,0 +1,67 @@
+package outcome
+
+// A Problem is the kind of a finding other than a changed count. Code decides by the kind, and never
+// by the sentence that goes with it. The values are the "kind" of a problem in the JSON of diff.
+type Problem string
+
+// Problems that make a comparison invalid.
+const (
+	// InvalidRun is a run that failed, lost a message or a row, or whose counters are disconnected.
+	InvalidRun Problem = "invalid-run"
+	// NotCounted is an event that should be compared, and that one side did not count.
+	NotCounted Problem = "not-counted"
+	// OtherSettings is a trace whose settings could hide work that its baseline counted.
+	OtherSettings Problem = "other-settings"
+)
+
+// Problems that fail a comparison. What has vanished has not improved, because its work may go on uncounted.
+const (
+	// MissingRows is a series, a node or some runs of the baseline that are gone.
+	MissingRows Problem = "missing-rows"
+	// AmbiguousName is a series of the baseline that could now be any of several benchmarks.
+	AmbiguousName Problem = "ambiguous-name"
+	// MissingSite is a call site that the code no longer declares.
+	MissingSite Problem = "missing-site"
+	// MissingMetric is a metric or a check of the baseline that is no longer reported.
+	MissingMetric Problem = "missing-metric"
+	// EffectsChanged is a change, in either direction, of the committed effects per delivered message.
+	EffectsChanged Problem = "effects-changed"
+	// Slower is a significant slowdown under --strict-times.
+	Slower Problem = "slower"
+	// MoreAllocations is a rise of sampled allocations or allocated bytes under --strict-allocs.
+	MoreAllocations Problem = "more-allocations"
+)
+
+// Problems that leave a comparison unexamined.
+const (
+	// NothingInCommon means that no series ran on both sides.
+	NothingInCommon Problem = "nothing-in-common"
+	// NothingCompared means that there is neither a count nor a time to compare.
+	NothingCompared Problem = "nothing-compared"
+	// TimeNotCompared is a time that cannot be judged under --strict-times.
+	TimeNotCompared Problem = "time-not-compared"
+	// AllocationsNotCompared means that a side has no comparable allocations under --strict-allocs.
+	AllocationsNotCompared Problem = "allocations-not-compared"
+)
+
+// Kinds without an outcome of their own.
+const (
+	// Note is worth mentioning, and is no fault.
+	Note Problem = "note"
+	// Budget is a finding of a gate that is reported beside a comparison. It has the gate's outcome.
+	Budget Problem = "budget"
+)
+
+// Outcome returns the outcome of a comparison that has the problem. A kind that is not listed
+// here is Invalid, so that it cannot pass by omission.
+func (p Problem) Outcome() int {
+	switch p {
+	case Note:
+		return Passed
+	case NothingInCommon, NothingCompared, TimeNotCompared, AllocationsNotCompared:
+		return Unexamined
+	case MissingRows, AmbiguousName, MissingSite, MissingMetric, EffectsChanged, Slower, MoreAllocations:
+		return Failed
+	}
+	return Invalid
+}

@@ -1,0 +1,91 @@
+package rule
+
+import (
+	"math"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
+)
+
+// Tolerances of allocations, traced or sampled, and of system calls.
+const (
+	halfEvent      = 0.5  // events per message: it separates one more from none
+	allocatedShare = 0.02 // share of the bytes before the change
+	// An iteration with thousands of copies is long enough for timers and garbage collections to recur
+	// in it. So allocations may also rise by this share of its copies, and of their bytes.
+	copiedShare = 0.001
+)
+
+// costRise is [Rise] for allocations and system calls.
+func costRise(before, after Work) Measure {
+	switch {
+	case steadyAllocationsRose(before, after):
+		return BySteady
+	case steadyBytesRose(before, after):
+		return BySteadyBytes
+	case rawCountRose(before, after):
+		return ByCount
+	}
+	return Unchanged
+}
+
+// eventSlack returns by how many costs per message a run may exceed one before.
+func eventSlack(before Work) float64 { return max(halfEvent, copiedShare*before.Copies.Count) }
+
+// steadyAllocationsRose reports whether own code allocates more often for every message.
+//
+// The raw count must confirm at least half of the rise, because the same allocations can also become
+// steady: own code takes them over from a library, two lines that alternated become one, or a varying
+// number happens to be whole.
+func steadyAllocationsRose(before, after Work) bool {
+	steady := after.Steady - before.Steady
+	raw := after.Count - before.Count - backgroundRise(before, after)
+	return steady > eventSlack(before) && raw > max(halfEvent, steady/2)
+}
+
+// backgroundRise returns the rise of the raw count at the call sites that both runs have, and that
+// have no steady allocation in either. Those are a library's goroutines, whose noise would hide one
+// more allocation.
+func backgroundRise(before, after Work) (rise float64) {
+	baseline := make(map[string]Amount)
+	for _, site := range before.Sites {
+		baseline[site.Name] = site.Amount
+	}
+	for _, site := range after.Sites {
+		old, known := baseline[site.Name]
+		if known && old.Steady == 0 && site.Steady == 0 {
+			rise += site.Count - old.Count
+		}
+	}
+	return rise
+}
+
+// steadyBytesRose reports whether every message allocates more bytes, in any code. The raw bytes must
+// have changed by at least half as much, for the reason given at steadyAllocationsRose.
+func steadyBytesRose(before, after Work) bool {
+	slack := allocatedShare*before.SteadyBytes + copiedShare*before.Copies.Bytes + smallestEvent
+	high := before.SteadyBytes + slack
+	if !SameSize(before, after) {
+		steadyPart := before
+		steadyPart.Bytes = before.SteadyBytes
+		_, high = ByteRange(steadyPart, after)
+	}
+	steady := after.SteadyBytes - before.SteadyBytes
+	raw := math.Abs(after.Bytes - before.Bytes)
+	return after.SteadyBytes > high && raw > max(slack, steady/2)
+}
+
+// rawCountRose reports whether a rise of the raw count is worth mentioning. Unless both counts are
+// whole numbers they include scheduling noise, and must rise by about one event and by half.
+func rawCountRose(before, after Work) bool {
+	events := after.Count - before.Count
+	isExact := isWholeCount(before.Count) && isWholeCount(after.Count)
+	isLarge := events > max(1-countTolerance, before.Count/2)
+	return events > eventSlack(before) && (isExact || isLarge)
+}
+
+// IsAdvisory reports whether a change that [Rise] has found is only reported, and cannot fail a
+// comparison. Work on a message's bytes is never advisory. Costs are, unless they are enforced. Their
+// raw count always is, because it includes scheduling noise, and system calls have no other figure.
+func IsAdvisory(kind event.Kind, by Measure, costsEnforced bool) bool {
+	return kind.IsCost() && (!costsEnforced || by == ByCount)
+}

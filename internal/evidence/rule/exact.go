@@ -1,0 +1,203 @@
+package rule
+
+import (
+	"math"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/evidence/format"
+)
+
+// floatError is the relative difference between two sums of the same fractions.
+const floatError = 1e-9
+
+// CountTolerance returns by how much a count per message may differ between two runs of the same
+// code. Counters are exact. A trace begins and ends in the middle of a few messages, and one of
+// format 1 also has to infer their number.
+func CountTolerance(f format.Format) float64 {
+	switch {
+	case f.HasSteadyCounts():
+		return countTolerance
+	case f.IsTrace():
+		return 0.25
+	}
+	return 0
+}
+
+// RoundCount returns a count as a lock or a budget keeps it. The steps are coarse enough for the same
+// code to give the same file, and the error is within [CountTolerance].
+func RoundCount(f format.Format, count float64) float64 {
+	switch {
+	case f.HasSteadyCounts():
+		return math.Round(20*count) / 20
+	case f.IsTrace():
+		return math.Round(4*count) / 4
+	}
+	return count
+}
+
+// CountsDiffer reports whether two counts per message cannot be from the same code.
+func CountsDiffer(f format.Format, a, b float64) bool { return math.Abs(a-b) > CountTolerance(f) }
+
+// Exceeds reports whether a value breaks a limit of a budget. excess is how far it lies outside the
+// bounds, and tolerance is [CountTolerance] for a count and 0 for any other figure.
+func Exceeds(value, excess, tolerance float64) bool {
+	return excess > tolerance+floatError*math.Abs(value)
+}
+
+// IsBelowLimit reports whether a count is low enough to replace the limit of a budget.
+func IsBelowLimit(count, limit float64) bool { return count < limit*(1-floatError) }
+
+// RolesLackEvents reports whether the total of a run exceeds the sum of its roles, per message, by
+// more than the rounding of three figures with three decimals. A row is then missing or was edited.
+func RolesLackEvents(excess float64) bool { return excess > 0.002 }
+
+// SitesAddUp reports whether the counts of the call sites in a benchmark line explain its total.
+// Each of them is printed with four digits.
+func SitesAddUp(sum, total float64) bool { return math.Abs(sum/total-1) <= 0.01 }
+
+// SameMessages reports whether the bytes of two traces can be compared if one has format 1, which
+// cannot scale them to another size of message.
+func SameMessages(sizeBefore, sizeAfter float64) bool {
+	return !(math.Abs(sizeAfter/sizeBefore-1) > 0.01)
+}
+
+// A Side is what the precision of one side of a comparison depends on.
+type Side struct {
+	Format   format.Format
+	Messages int // in a run; 0 in a lock and in the output of go test
+}
+
+// Sides are the two sides of a comparison of one series, unless both have steady counts.
+type Sides struct {
+	Before, After Side
+	Totals        bool // only totals are compared, because the sides break their counts down differently
+	Foreign       bool // one side is from another implementation
+}
+
+func (s Sides) either(is func(format.Format) bool) bool {
+	return is(s.Before.Format) || is(s.After.Format)
+}
+
+// CountTolerance returns the difference of counts per message that the formats explain. Between
+// exact formats there is none. Between rounded ones, a single event among [Sides.resolution]
+// messages is a change.
+func (s Sides) CountTolerance() float64 {
+	const lessThanOneEvent = 0.9
+	tolerance := CountTolerance(s.After.Format)
+	if s.After.Format.HasNodes() && !s.Totals {
+		return tolerance
+	}
+	return max(tolerance, lessThanOneEvent/s.resolution())
+}
+
+// resolution returns among how many messages one event still shows in rounded counts. Benchmark
+// lines and the CSV of another implementation have three decimals. Our CSV has as many as its runs need.
+func (s Sides) resolution() float64 {
+	const (
+		twoDecimals   = 100
+		threeDecimals = 1000
+	)
+	hasLines := s.either(format.Format.IsBenchmarkLines)
+	fewest := min(s.Before.Messages, s.After.Messages)
+	most := max(s.Before.Messages, s.After.Messages)
+	switch {
+	case hasLines && s.Totals && most == 0:
+		return twoDecimals // go test prints four digits, so its sites may not add up to the other side's total
+	case hasLines || s.Foreign:
+		return threeDecimals
+	case fewest == 0: // one side is a lock
+		return float64(max(most, threeDecimals))
+	}
+	return float64(max(fewest, threeDecimals))
+}
+
+// AllowExactBytes reports whether the formats have the exact bytes of each place. If they do not,
+// [Sides.ByteTolerance] applies.
+func (s Sides) AllowExactBytes() bool {
+	return !s.Totals && !s.After.Format.IsTrace() && !s.either(isRoundedLock)
+}
+
+func isRoundedLock(f format.Format) bool { return f.IsLock() && f.HasRoundedBytes() }
+
+// Tolerances of [Sides.ByteTolerance].
+const (
+	csvRounding      = 5000  // bytes per run: the MB columns have two decimals
+	foreignTolerance = 0.001 // another implementation encodes a message with a few bytes more or less
+	goTestTolerance  = 0.02  // go test averages over a different number of iterations each time
+	mixTolerance     = 3     // messages of mean size by which a run can miss the mix of its profile
+)
+
+// ByteTolerance returns by how much the bytes of an event per message may differ without a change of
+// the code. bytes is their value before the change, and messageSize is known only of a trace.
+func (s Sides) ByteTolerance(bytes, messageSize float64) float64 {
+	if s.After.Format.IsTrace() {
+		return s.CountTolerance() * max(bytes, messageSize)
+	}
+	if s.Before.Format == format.GoTest || s.After.Format == format.GoTest {
+		return goTestTolerance * bytes
+	}
+	tolerance := s.CountTolerance()
+	tolerance += s.Before.byteError(s.After, bytes)
+	tolerance += s.After.byteError(s.Before, bytes)
+	if s.Foreign {
+		tolerance += foreignTolerance * bytes
+	}
+	return tolerance
+}
+
+// byteError returns one side's share of [Sides.ByteTolerance].
+func (s Side) byteError(other Side, bytes float64) (tolerance float64) {
+	if s.Format == format.CSV {
+		tolerance += csvRounding / float64(s.Messages)
+	}
+	if isRoundedLock(s.Format) {
+		tolerance += goTestTolerance * bytes
+	}
+	if isRoundedLock(s.Format) && other.Format == format.CSV {
+		const roles = 2 // the lock adds up their rows, each with its own rounding
+		tolerance += roles * csvRounding / float64(other.Messages)
+	}
+	hasExactMix := s.Messages%100 == 0 // profiles are in whole percent
+	if !hasExactMix && s.Messages != other.Messages {
+		tolerance += mixTolerance * bytes / float64(s.Messages)
+	}
+	return tolerance
+}
+
+// A Shift is how an exact figure has changed. Before and After are equal if it has not.
+type Shift struct {
+	Before, After float64
+	Runs          int // runs after the change that show it
+}
+
+// ShiftOf compares the values of an exact figure in each run. One run that leaves the range of the
+// runs before by more than the tolerance is a change, and a rise takes precedence over a fall.
+//
+// A figure that varied before the change must leave its range by as much as that range is wide, and
+// by 1 %, because a few runs do not show how far it varies.
+func ShiftOf(before, after []float64, tolerance float64) Shift {
+	low := slices.Min(before)
+	high := slices.Max(before)
+	margin := tolerance + floatError*high
+	if varied := high-low > margin; varied {
+		margin = max(high-low, high/100) * (1 - floatError)
+	}
+
+	rise := Shift{Before: high, After: slices.Max(after)}
+	fall := Shift{Before: low, After: slices.Min(after)}
+	for _, value := range after {
+		if value-high > margin {
+			rise.Runs++
+		}
+		if low-value > margin {
+			fall.Runs++
+		}
+	}
+	switch {
+	case rise.Runs > 0:
+		return rise
+	case fall.Runs > 0:
+		return fall
+	}
+	return Shift{Before: high, After: high}
+}

@@ -1,0 +1,55 @@
+package rule
+
+import (
+	"math"
+	"slices"
+
+	"github.com/aclements/go-moremath/stats"
+)
+
+// AllocationsRose reports whether sampled allocations, or allocated bytes, per operation rose. Medians
+// ignore a cold first run, and the quartiles ignore a benchmark that only scatters.
+func AllocationsRose(before, after []float64, inBytes bool) bool {
+	rise := median(after) - median(before)
+	return rise > allocationTolerance(median(before), inBytes) && isMostlyAbove(after, before)
+}
+
+// AllocationsFell is the counterpart of [AllocationsRose], with the same tolerance.
+func AllocationsFell(before, after []float64, inBytes bool) bool {
+	fall := median(before) - median(after)
+	return fall > allocationTolerance(median(before), inBytes) && isMostlyAbove(before, after)
+}
+
+// allocationTolerance returns a share of the baseline, and at least a fixed amount per operation.
+func allocationTolerance(baseline float64, inBytes bool) float64 {
+	const (
+		allocationShare = 0.01
+		setUpBytes      = 16 // go test spreads a benchmark's set-up over its iterations
+	)
+	if inBytes {
+		return max(allocatedShare*baseline, setUpBytes)
+	}
+	return max(allocationShare*baseline, halfEvent)
+}
+
+func median(values []float64) float64 { return stats.Sample{Xs: values}.Quantile(0.5) }
+
+// isMostlyAbove reports whether the lower quartile of some runs is above the upper quartile of others.
+func isMostlyAbove(runs, others []float64) bool {
+	runs = slices.Sorted(slices.Values(runs))
+	others = slices.Sorted(slices.Values(others))
+	lowerQuartile := runs[len(runs)/4]
+	upperQuartile := others[len(others)-1-(len(others)+1)/4]
+	return lowerQuartile > upperQuartile
+}
+
+// Alpha is the probability that a comparison calls any of its series slower or faster although
+// nothing has changed.
+const Alpha = 0.01
+
+// MinPairs is the fewest pairs of interleaved runs whose variance says anything.
+const MinPairs = 4
+
+// TimeIsMaterial reports whether a significant ratio of times counts as a change. A difference under
+// 1 % says more about the measurement than about the code.
+func TimeIsMaterial(ratio float64) bool { return math.Abs(ratio-1) > 0.01 }

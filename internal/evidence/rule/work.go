@@ -1,0 +1,232 @@
+package rule
+
+import (
+	"math"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
+)
+
+// An Amount is how much of one kind of event a trace has, per message.
+type Amount struct {
+	Count       float64
+	Steady      float64 // the count without its dependence on sizes, buffer growth and scheduling
+	Bytes       float64
+	SteadyBytes float64 // of allocations: the bytes of those that every message makes
+}
+
+// Plus returns the sum of a and a share of more.
+func (a Amount) Plus(more Amount, share float64) Amount {
+	a.Count += share * more.Count
+	a.Steady += share * more.Steady
+	a.Bytes += share * more.Bytes
+	a.SteadyBytes += share * more.SteadyBytes
+	return a
+}
+
+// A Measure is one figure of an [Amount]: the one that shows a change, or else Unchanged.
+type Measure int
+
+// Values of a Measure.
+const (
+	Unchanged Measure = iota
+	BySteady
+	ByCount
+	ByBytes
+	BySteadyBytes
+)
+
+// InBytes reports whether the figure is a number of bytes.
+func (m Measure) InBytes() bool { return m == ByBytes || m == BySteadyBytes }
+
+// Of returns the figure. For Unchanged it returns the count.
+func (m Measure) Of(a Amount) float64 {
+	switch m {
+	case BySteady:
+		return a.Steady
+	case ByBytes:
+		return a.Bytes
+	case BySteadyBytes:
+		return a.SteadyBytes
+	}
+	return a.Count
+}
+
+// Sources of the size of a message. Any other source is the bytes of the largest events.
+const (
+	SizeDeclared   = "declared" // by b.SetBytes
+	SizeFromCopies = "copies"   // nothing else shows it, so it may change with the copies
+)
+
+// Work is what one traced run says about one kind of event. It is the sum over all call sites, so
+// that renamed or moved work is the same work.
+type Work struct {
+	Amount
+	Size       float64 // of one message, in bytes; 0 if no work recurs
+	SizeFrom   string  // SizeDeclared, SizeFromCopies or ""
+	CopyStacks float64 // call stacks that copy, per message
+
+	// Only costs need these.
+	Sites  []Site // the parts of Amount
+	Copies Amount // the copies of the same run, if the work is allocations
+}
+
+// A Site is the share of one call site in a [Work].
+type Site struct {
+	Name string
+	Amount
+}
+
+// Tolerances of traced work.
+const (
+	countTolerance = 0.1  // events per message: half of one more event on every fifth message
+	sizeTolerance  = 0.1  // share of the size of a message
+	bytesTolerance = 0.01 // share of the bytes before the change
+	smallestEvent  = 64   // bytes: the default of --min-bytes
+)
+
+// Rise returns the figure by which a run does more work than one before, or Unchanged. It is the one
+// rule behind check, diff and a budget's traced limits. With its sides swapped it finds improvements.
+func Rise(kind event.Kind, before, after Work) Measure {
+	switch {
+	case kind.IsCost():
+		return costRise(before, after)
+	case steadyCountRose(kind, before, after):
+		return BySteady
+	case loopRunsMoreOften(kind, before, after):
+		return ByCount
+	case bytesRose(kind, before, after):
+		return ByBytes
+	}
+	return Unchanged
+}
+
+// steadyCountRose reports whether the steady count rose, and nothing harmless explains that.
+func steadyCountRose(kind event.Kind, before, after Work) bool {
+	rose := after.Steady-before.Steady > countTolerance
+	harmless := sameBytesBecameSteady(kind, before, after) || replacesLargerCopy(kind, before, after) || isRechunkedStream(before, after)
+	return rose && !harmless
+}
+
+// sameBytesBecameSteady reports whether the steady count rose without the bytes that new events would
+// have. That happens when own code takes over a copy from a library. It also happens when small
+// messages, which look like chunks of the large ones, are handled in smaller batches. Events that
+// cannot be batched must keep their count too.
+func sameBytesBecameSteady(kind event.Kind, before, after Work) bool {
+	sameCount := math.Abs(after.Count-before.Count) <= countTolerance
+	sameBytes := math.Abs(after.Bytes-before.Bytes) < leastBytes(after.Steady-before.Steady)
+	return sameBytes && (sameCount || kind.CanBeBatched())
+}
+
+// leastBytes returns the bytes that so many new events must have, with a margin of a half.
+func leastBytes(events float64) float64 { return smallestEvent / 2 * events }
+
+// replacesLargerCopy reports whether clearly fewer bytes are copied. A new copy in own code then
+// stands in for larger ones inside a library, which have no steady count.
+func replacesLargerCopy(kind event.Kind, before, after Work) bool {
+	low, _ := ByteRange(before, after)
+	return kind == event.Copy && after.Bytes < low
+}
+
+// isRechunkedStream reports whether the same bytes are cut into a large and varying number of
+// chunks. Such a stream has no steady count, so only its bytes can tell.
+func isRechunkedStream(before, after Work) bool {
+	const (
+		manyChunks = 50   // events per message
+		exactly    = 0.01 // distance from a whole number: one event for each of many fields is whole
+	)
+	_, high := ByteRange(before, after)
+	varies := !isWhole(before.Steady, exactly) || !isWhole(after.Steady, exactly)
+	return before.Steady > manyChunks && varies && after.Bytes <= high
+}
+
+// loopRunsMoreOften reports whether a whole number of events per message rose together with their
+// bytes. The steady count takes the turns of a loop over small fields for the chunks of one message,
+// but more chunks would have the same bytes. Copies are exempt, because buffers grow by copying.
+func loopRunsMoreOften(kind event.Kind, before, after Work) bool {
+	if kind == event.Copy || !isWholeCount(before.Count) || !SameSize(before, after) {
+		return false
+	}
+	events := after.Count - before.Count
+	return events > countTolerance && after.Bytes-before.Bytes > leastBytes(events)
+}
+
+// bytesRose reports whether the bytes are above their [ByteRange]. If the count describes the work on
+// both sides, bytes add something only for messages of the same size, and nothing for a
+// decompression, whose bytes depend on the content.
+func bytesRose(kind event.Kind, before, after Work) bool {
+	_, high := ByteRange(before, after)
+	countSuffices := countDescribes(kind, before) && countDescribes(kind, after)
+	bytesAreComparable := SameSize(before, after) && kind != event.Decompress
+	return after.Bytes > high && (!countSuffices || bytesAreComparable)
+}
+
+// countDescribes reports whether the work has no chunks, no batches and no copies inside libraries.
+func countDescribes(kind event.Kind, w Work) bool {
+	return kind != event.Copy && math.Abs(w.Count-w.Steady) < countTolerance/2
+}
+
+func isWhole(count, tolerance float64) bool { return math.Abs(count-math.Round(count)) < tolerance }
+
+// isWholeCount reports whether each message has the same number of events.
+func isWholeCount(count float64) bool { return isWhole(count, countTolerance/2) }
+
+// ByteRange returns the bytes per message that the code of before may have with the messages of
+// after. Some of its bytes grow with the message and some do not, so the range covers both.
+//
+// With messages of another size, buffers also grow and overflow differently, which widens the range.
+func ByteRange(before, after Work) (low, high float64) {
+	const (
+		growthFactor = 2 // a buffer's growth moves between one and two, or two and four, times its size
+		morePasses   = 2 // over a message that outgrows a buffer: to cut it into chunks, and to join them
+	)
+	ratio := sizeRatio(before, after)
+	low = before.Bytes * min(ratio, 1)
+	high = before.Bytes * max(ratio, 1)
+	if !SameSize(before, after) {
+		low = low/growthFactor - morePasses*after.Size
+		high = high*growthFactor + morePasses*after.Size
+	}
+	slack := sizeTolerance*max(before.Size, after.Size) + bytesTolerance*before.Bytes + smallestEvent
+	return low - slack, high + slack
+}
+
+// SameSize reports whether two runs are taken to have messages of the same size.
+func SameSize(before, after Work) bool {
+	return math.Abs(sizeRatio(before, after)-1) <= sizeTolerance
+}
+
+// sizeRatio returns by what factor the messages grew. A run without work has no size, and is like any other.
+func sizeRatio(before, after Work) float64 {
+	if before.Size == 0 || after.Size == 0 || SizeIsDoubtful(before, after) {
+		return 1
+	}
+	return after.Size / before.Size
+}
+
+// SizeIsDoubtful reports whether the larger messages of one run may really be a new copy of the
+// payload, which is then assumed. The two look alike if only copies show the size. The signs of a new
+// copy are more call stacks that copy, a size that used to come from other events, or a size so much
+// smaller that it was probably a header's.
+func SizeIsDoubtful(a, b Work) bool {
+	const headerRatio = 20
+	if a.Size < b.Size {
+		return SizeIsDoubtful(b, a)
+	}
+	larger, smaller := a, b
+	differs := smaller.Size > 0 && larger.Size > (1+sizeTolerance)*smaller.Size
+	if !differs || larger.SizeFrom != SizeFromCopies {
+		return false
+	}
+	moreStacks := larger.CopyStacks > smaller.CopyStacks+countTolerance
+	otherSource := smaller.SizeFrom != SizeFromCopies
+	wasHeader := larger.Size > headerRatio*smaller.Size
+	return moreStacks || otherSource || wasHeader
+}
+
+// IsNegligible reports whether a lock leaves out the work of a call site, because it is so rare that
+// its line would change with every run.
+func IsNegligible(kind event.Kind, a Amount) bool {
+	roundsToZero := a.Count < 0.005 && a.Bytes < 0.5
+	isOccasionalCost := kind.IsCost() && a.Count < countTolerance/2 && a.SteadyBytes == 0
+	return roundsToZero || isOccasionalCost
+}

@@ -1,0 +1,124 @@
+package diff
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// dropNoisyLines takes the work that rule.IsNoisy finds out of the comparison of repeated runs. Every
+// run is given the first run's work of such lines, which keeps the totals on which tolerances depend.
+//
+// It records the lines, or without call stacks the call sites, that it leaves out.
+func (c *comparison) dropNoisyLines(before, after []tracedRun) {
+	runs := slices.Concat(before, after)
+	byStack := !slices.ContainsFunc(runs, func(r tracedRun) bool { return len(r.Source.Fingerprints) == 0 || r.Estimated > 0 })
+	var edited edits
+	if byStack {
+		edited = editsOf(before, after)
+	}
+	spreads := spreadsOf(before, after, byStack, edited.keysOf)
+
+	// split divides the work of a run into what is compared and what is noise.
+	split := func(run tracedRun) (kept, noisy []verdict.Chain) {
+		for _, chain := range run.shares(byStack) {
+			keys := edited.keysOf(chain, run.Source)
+			line := spreads[keys[0]]
+			stack := spreads[keys[1]]
+			strict := c.review != nil && c.review.claimed[chain.Place]
+			if c.review != nil && rule.HasChanged(line, stack, strict) {
+				c.review.changed[chain.Place] = true
+			}
+			if !rule.IsNoisy(line, stack, strict) {
+				kept = append(kept, chain)
+				continue
+			}
+			noisy = append(noisy, chain)
+			name := chain.Site
+			if byStack {
+				name = chain.Line
+			}
+			c.noise[name] = max(c.noise[name], line.Noise())
+		}
+		return kept, noisy
+	}
+	_, firstNoise := split(before[0])
+	for _, side := range [][]tracedRun{before, after} {
+		for i := range side {
+			run := &side[i]
+			kept, _ := split(*run)
+			run.facts = factsOf(slices.Concat(kept, firstNoise))
+			run.work = evidence.WithFacts(run.work, run.facts)
+			if byStack {
+				run.stacks.chains = kept
+			}
+		}
+	}
+}
+
+// reportNoise names what [comparison.dropNoisyLines] left out. A long list is cut, so the lines
+// that can hide most come first.
+func (c *comparison) reportNoise() {
+	noisiestFirst := func(a, b string) int { return cmp.Or(cmp.Compare(c.noise[b], c.noise[a]), cmp.Compare(a, b)) }
+	for _, line := range slices.SortedFunc(maps.Keys(c.noise), noisiestFirst) {
+		c.note("not compared, because the work there varies between runs of the same code", line)
+	}
+}
+
+// shares divides the work of a run by call stack, or else by call site.
+func (r tracedRun) shares(byStack bool) (all []verdict.Chain) {
+	if byStack {
+		return r.stacks.chains
+	}
+	for _, f := range r.facts {
+		all = append(all, verdict.Chain{Place: f.Place, Count: f.Count, Bytes: f.Bytes, Steady: f.Steady, SteadyBytes: f.SteadyBytes})
+	}
+	return all
+}
+
+// factsOf adds up chains by call site.
+func factsOf(chains []verdict.Chain) (facts []verdict.Fact) {
+	position := make(map[verdict.Place]int)
+	for _, c := range chains {
+		i, known := position[c.Place]
+		if !known {
+			i = len(facts)
+			position[c.Place] = i
+			facts = append(facts, verdict.Fact{Place: c.Place})
+		}
+		facts[i].Count += c.Count
+		facts[i].Bytes += c.Bytes
+		facts[i].Steady += c.Steady
+		facts[i].SteadyBytes += c.SteadyBytes
+	}
+	return facts
+}
+
+func amountOf(c verdict.Chain) rule.Amount {
+	return rule.Amount{Count: c.Count, Steady: c.Steady, Bytes: c.Bytes, SteadyBytes: c.SteadyBytes}
+}
+
+// spreadsOf adds the work of each chain to the spreads of its keys.
+func spreadsOf[K comparable](before, after []tracedRun, byStack bool, keysOf func(verdict.Chain, verdict.Source) []K) map[K]rule.Spread {
+	spreads := make(map[K]rule.Spread)
+	add := func(runs []tracedRun, side func(rule.Spread) []rule.Amount) {
+		for i, run := range runs {
+			for _, chain := range run.shares(byStack) {
+				for _, key := range keysOf(chain, run.Source) {
+					if _, known := spreads[key]; !known {
+						spreads[key] = rule.Spread{Before: make([]rule.Amount, len(before)), After: make([]rule.Amount, len(after))}
+					}
+					amounts := side(spreads[key])
+					amounts[i] = amounts[i].Plus(amountOf(chain), 1)
+				}
+			}
+		}
+	}
+	add(before, func(s rule.Spread) []rule.Amount { return s.Before })
+	add(after, func(s rule.Spread) []rule.Amount { return s.After })
+	return spreads
+}

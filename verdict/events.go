@@ -1,0 +1,50 @@
+package verdict
+
+import (
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/trace/analysis"
+)
+
+// Events are the names of what is counted, in the order in which tables show them: decode, hash,
+// id_hash, encode, copy, sign, verify, compress, decompress, alloc, read and write.
+var Events = event.Names(event.Kind.IsKnown)
+
+// CounterEvents are the events that package counters counts.
+var CounterEvents = event.Names(event.Kind.HasCounter)
+
+// TraceEvents are the kinds of work on a message that msgpath trace counts. To a trace, a gossip id
+// is a hash like any other. Since format 3 it also counts heap allocations and system calls.
+var TraceEvents = slices.Clone(analysis.Events)
+
+// Verbs has, for each event, what a call site does to a message and what was done to the message.
+var Verbs = func() map[string][2]string {
+	verbs := make(map[string][2]string)
+	for _, kind := range event.All() {
+		verbs[kind.String()] = [2]string{kind.Verb(), kind.Participle()}
+	}
+	return verbs
+}()
+
+// IsExact reports whether a metric is a sum of facts: equal in every run of the same code.
+func IsExact(metric string) bool { return eventOf(metric).IsKnown() }
+
+// ExactMetrics returns the names of all sums of facts, counts first, as tables show them.
+func ExactMetrics() (names []string) {
+	for _, kind := range event.All() {
+		names = append(names, kind.CountMetric())
+	}
+	for _, kind := range event.All() {
+		names = append(names, kind.BytesMetric())
+	}
+	return names
+}
+
+// eventOf returns the event whose count or bytes a metric adds up, or event.Unknown.
+func eventOf(metric string) event.Kind {
+	if kind := event.CountedBy(metric); kind.IsKnown() {
+		return kind
+	}
+	return event.SizedBy(metric)
+}

@@ -1,0 +1,81 @@
+package gate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// checkFormat returns an error if the key format has an unknown value.
+func (b Budget) checkFormat() error {
+	if b.Format == "" {
+		return nil
+	}
+	_, err := format.Parse(b.Format)
+	if err == nil {
+		return nil
+	}
+	var keys struct{ Format yaml.Node }
+	_ = yaml.Load([]byte(b.text), &keys) // only for the line; Parse has loaded the same text
+	return fmt.Errorf("%s:%d: %s", b.File, max(keys.Format.Line, 1), escape.Line(err.Error()))
+}
+
+// formatFor returns the format of the run that a budget was written for, or "" if it has no key and
+// nothing shows that it is for an older trace.
+func (b Budget) formatFor(run verdict.Record) format.Format {
+	if b.Format != "" {
+		return format.Format(b.Format)
+	}
+	return b.inferFormat(run)
+}
+
+// inferFormat recognizes the budgets that releases without the key format wrote for traces of formats 1
+// and 2, by the comments of those releases. Those files do not change, so neither does this function.
+func (b Budget) inferFormat(run verdict.Record) format.Format {
+	const (
+		ofCounts = "# Counts are exact: one event more"
+		ofTraces = "# traced holds the work per message"
+		ofCosts  = "# Allocations and system calls vary with scheduling"
+	)
+	limitsMessages := slices.ContainsFunc(b.Limits, func(l Limit) bool { return slices.Contains(l.Path, verdict.Messages) })
+	runHasMessages := slices.ContainsFunc(run.Runs, func(r verdict.Run) bool { return r.Path == verdict.Messages })
+	isGenerated := strings.Contains(b.text, ofCounts)
+	switch {
+	case limitsMessages && !b.hasTraced() && (isGenerated || !runHasMessages):
+		return format.Trace1
+	case strings.Contains(b.text, ofTraces) && !strings.Contains(b.text, ofCosts):
+		return format.Trace2
+	}
+	return ""
+}
+
+func (b Budget) hasTraced() bool {
+	return slices.ContainsFunc(b.Limits, func(l Limit) bool { return l.Traced != nil })
+}
+
+// needsFormatOne reports whether a newer trace must be read as one of format 1, which the budget is for.
+func (b Budget) needsFormatOne(run verdict.Record) bool {
+	return run.HasUnits() && b.formatFor(run) == format.Trace1
+}
+
+// formatToWrite returns the key format of a first budget. If the runs are traces of several formats it
+// is the newest, because an older one would leave events unchecked.
+func formatToWrite(run verdict.Record) format.Format {
+	var formats []format.Format
+	for _, r := range evidence.Check(run).Runs {
+		formats = append(formats, evidence.FormatOf(r).Source())
+	}
+	for _, newest := range []format.Format{format.Trace3, format.Trace2} {
+		if slices.Contains(formats, newest) {
+			return newest
+		}
+	}
+	return formats[0]
+}

@@ -1,0 +1,40 @@
+// Package paths explains the paths of msgpath's own relay to the reader of a result.
+package paths
+
+import (
+	"slices"
+	"strings"
+)
+
+// A Part is one of the words, joined by +, that make up the name of a path.
+type Part struct{ Name, Meaning string }
+
+var parts = []Part{
+	{"baseline", "every consumer decodes and hashes for itself"},
+	{"envelope", "the handler and all behind it share one decoded message"},
+	{"zerocopy", "the whole node shares one, whose payload it never copies (this excludes transport copies)"},
+	{"raw", "gossipsub alone"},
+	{"waku", "with Waku's gossip ids, message hash, mesh parameters and scoring"},
+	{"line", "the nodes of the mesh in a line, where each receives only the first copy"},
+	{"light", "the node pushes each message to light clients too"},
+}
+
+// PartsOf returns the known parts that occur in some paths.
+func PartsOf(paths []string) []Part {
+	occurs := make(map[string]bool)
+	for _, path := range paths {
+		for name := range strings.SplitSeq(path, "+") {
+			occurs[name] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(parts), func(p Part) bool { return !occurs[p.Name] })
+}
+
+// Explain returns [PartsOf] as one sentence, or "" if no part is known.
+func Explain(paths []string) string {
+	var clauses []string
+	for _, part := range PartsOf(paths) {
+		clauses = append(clauses, part.Name+": "+part.Meaning)
+	}
+	return strings.Join(clauses, "; ")
+}
