@@ -25,7 +25,11 @@ type Settings struct {
 	Accept   []Acceptance // findings that are intended
 
 	Allocations string // "strict", the default, or "advisory"
+	Tests       *bool  // false keeps msgpath check from running any test
 }
+
+// RunsTests reports whether msgpath check may run the project's tests.
+func (s Settings) RunsTests() bool { return s.Tests == nil || *s.Tests }
 
 // StrictAllocs reports whether more allocations fail msgpath check.
 func (s Settings) StrictAllocs() bool { return s.Allocations != "advisory" }
@@ -82,7 +86,7 @@ func parseSettings(text []byte) (s Settings, err error) {
 	}
 	if err := yaml.Load(text, &s, yaml.WithKnownFields()); err != nil {
 		cause := unknownField.ReplaceAllString(strings.TrimPrefix(err.Error(), "yaml: "), `unknown field "$1"`)
-		return s, fmt.Errorf("%s; want per, min-bytes, allocations, a list of events, and under accept a list with finding and reason", cause)
+		return s, fmt.Errorf("%s; want per, min-bytes, allocations, tests, a list of events, and under accept a list with finding and reason", cause)
 	}
 	if s.Allocations != "" && s.Allocations != "strict" && s.Allocations != "advisory" {
 		return s, fmt.Errorf("allocations: %q: want strict or advisory", s.Allocations)
