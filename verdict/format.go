@@ -31,7 +31,7 @@ func (r *Record) inferFormat(run Run) format.Format {
 	namesSite := func(f Fact) bool { return f.Series == run.Series && f.Site != "-" }
 	isCost := func(name string) bool { return event.Of(name).IsCost() }
 
-	isLock := run.Messages == 0 && len(r.Samples) == 0
+	isLock := run.Messages == 0 && len(r.Samples) == 0 && !run.Traced
 	if len(run.Nodes) > 0 {
 		isLock = run.Messages == 0 && run.Nodes[0].Role != RoleAll
 	}
@@ -52,7 +52,7 @@ func (r *Record) inferFormat(run Run) format.Format {
 		source = format.Sites
 	case hasNodes:
 		source = format.Bench
-	case run.Messages > 0 && len(r.Environment) == 0:
+	case run.Messages > 0 && len(r.Environment) == 0 && r.Settings["workload"] == "":
 		source = format.CSV
 	case run.Messages > 0, isLock && r.Settings["workload"] != "":
 		source = format.BenchText

@@ -172,7 +172,7 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/uncounted":       {},
 
 	"cmd/msgpath/internal/trace":        {may: []string{"verdict", "internal/command", "internal/escape", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
-	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/evidence/event", "internal/evidence/rule"}},
+	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/evidence/event", "internal/evidence/format", "internal/evidence/rule"}},
 	"internal/trace/instrument":         {may: []string{"internal/trace/recorder/..."}},
 	"internal/trace/recorder":           {},
 	"internal/trace/recorder/tracefile": {may: []string{"internal/trace/recorder"}},

@@ -1,7 +1,3 @@
-// Package event is the table of everything that msgpath counts.
-//
-// Records and files name an event by a string. Code converts that name with [Of], and then asks
-// the [Kind] for a property or compares it with a constant.
 package event
 
 import "slices"

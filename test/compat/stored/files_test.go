@@ -48,6 +48,9 @@ var files = []struct {
 	{"trace-2/budget.yaml", checkBudget("trace-2/benchmark-2.trace"), "bytes: 8", "bytes: 4"},
 	{"trace-3/benchmark-3.trace", all(checkTrace3, checkSource), "sha256.Sum256(wire)", "sha256.Sum224(wire)"},
 	{"trace-3/msgpath.lock", checkTrace3, "4042.000", "4041.000"},
+	{"formats/msgpath.lock", all(checkFacts, checkFormat("lock of bench")), "format: bench", "format: sites"},
+	{"formats/bench.csv", all(checkTotals, checkCopies, checkAllocations), ",allocated_MB,", ",other_MB,"},
+	{"formats/budget.yaml", checkBudget("trace-3/benchmark-3.trace"), "format: trace-3", "format: trace-9"},
 }
 
 func TestFiles(t *testing.T) {
@@ -145,6 +148,27 @@ func checkTotals(_ *testing.T, data []byte) error {
 func checkCopies(_ *testing.T, data []byte) error {
 	r, err := verdict.Read(data)
 	return errors.Join(err, same(r.Values(verdict.Series{Scenario: "macro", Path: "baseline"}, "copies/msg", verdict.Where{}), []float64{6}))
+}
+
+func checkFormat(want string) check {
+	return func(_ *testing.T, data []byte) error {
+		r, err := verdict.Read(data)
+		if err != nil {
+			return err
+		}
+		return same(r.Runs[0].Format, want)
+	}
+}
+
+// checkAllocations compares the allocated bytes with those of the run that the table was written from.
+func checkAllocations(t *testing.T, data []byte) error {
+	source, err := verdict.Read(readFile(t, "testdata/c9d9362/bench-2.json"))
+	must(t, err)
+	r, err := verdict.Read(data)
+	allocated := func(r verdict.Record) string {
+		return fmt.Sprintf("%.0f", r.Values(verdict.Series{Scenario: "macro", Path: "baseline"}, verdict.Allocated, verdict.Where{}))
+	}
+	return errors.Join(err, same(allocated(r), allocated(source)), same(r.Settings["workload"], source.Settings["workload"]))
 }
 
 func checkTrace(_ *testing.T, data []byte) error {

@@ -1,4 +1,3 @@
-// Package paths explains the paths of msgpath's own relay to the reader of a result.
 package paths
 
 import (

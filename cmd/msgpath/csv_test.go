@@ -1,0 +1,60 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// writeCSV writes the documented run as bench.csv, with some more bytes allocated for each message
+// on the zerocopy path.
+func writeCSV(t *testing.T, uncounted float64) string {
+	t.Helper()
+	run, err := verdict.ReadFiles("../../docs/examples/before.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, s := range run.Samples {
+		if s.Path == "zerocopy" && s.Metric == verdict.Allocated {
+			run.Samples[i].Value += uncounted
+		}
+	}
+	var table bytes.Buffer
+	if err := verdict.WriteCSV(&table, run); err != nil {
+		t.Fatal(err)
+	}
+	name := filepath.Join(t.TempDir(), "bench.csv")
+	if err := os.WriteFile(name, table.Bytes(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+func TestVerdictsOnCSV(t *testing.T) {
+	clean := writeCSV(t, 0)
+	copied := writeCSV(t, 70_000)
+	for name, test := range map[string]struct {
+		args []string
+		exit int
+		want string
+	}{
+		"gate":                {[]string{"gate", clean}, 0, `\A\d+ limits pass\n\z`},
+		"gate, copied":        {[]string{"gate", copied}, 1, `(?s)\Afailed: [^\n]*uncounted copy\n(  [^\n]*\n)*  reason: [^\n]*msgpath vet[^\n]*\n4 failed`},
+		"diff":                {[]string{"diff", "--strict-allocs", clean, clean}, 0, `\ASAME`},
+		"diff, copied":        {[]string{"diff", clean, copied}, 0, `\ACOSTLIER: allocated bytes/msg rose in micro zerocopy`},
+		"strict diff, copied": {[]string{"diff", "--strict-allocs", clean, copied}, 1, `\AWORSE: allocated bytes/msg rose in micro zerocopy`},
+		"no such columns":     {[]string{"gate", "../../verdict/testdata/schema2.csv"}, 0, `not checked:\s+allocated\s+bytes/msg`},
+		"logos-delivery":      {[]string{"gate", "../../verdict/testdata/published.csv"}, 0, `(?s)compared with path baseline.* 5 limits pass`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var out bytes.Buffer
+			if exit := run(t.Context(), test.args, &out, &out); exit != test.exit || !regexp.MustCompile(test.want).Match(out.Bytes()) {
+				t.Errorf("exit code %d, want %d and %s:\n%s", exit, test.exit, test.want, &out)
+			}
+		})
+	}
+}
