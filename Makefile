@@ -129,15 +129,15 @@ vuln: need-go ## check for known vulnerabilities; VULNDB=<URL> selects another d
 
 .PHONY: witness
 witness: need-go ## cross-check msgpath.lock against an independent trace
-	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./cmd/msgpath/internal/trace
+	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./cmd/internal/trace
 
 .PHONY: trace-stability
 trace-stability: need-go ## trace unchanged gRPC, gossipsub, fasthttp and connect-go benchmarks REPEATS=50 times and require no false failure
-	MSGPATH_SLOW_TESTS=1 MSGPATH_TRACE_REPEATS=$(or $(REPEATS),50) go test -count=1 -timeout=60m -run=TestStability -v ./cmd/msgpath/internal/trace
+	MSGPATH_SLOW_TESTS=1 MSGPATH_TRACE_REPEATS=$(or $(REPEATS),50) go test -count=1 -timeout=60m -run=TestStability -v ./cmd/internal/trace
 
 .PHONY: trace-overhead
 trace-overhead: need-go ## measure the CPU time that tracing adds to a gossipsub message, in 60 interleaved pairs
-	go test -timeout=30m -run=NONE -bench=Overhead -benchtime=60x ./cmd/msgpath/internal/trace
+	go test -timeout=30m -run=NONE -bench=Overhead -benchtime=60x ./cmd/internal/trace
 
 .PHONY: timing-power
 timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; 40 minutes

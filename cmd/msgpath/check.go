@@ -4,7 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/check"
+	"github.com/msgpath/msgpath/cmd/internal/check"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 )
 
 type checkCommand struct {

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/bench"
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/annotate"
+	"github.com/msgpath/msgpath/cmd/internal/annotate"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"

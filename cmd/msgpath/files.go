@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/internal/trace/analysis"

@@ -9,7 +9,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/annotate"
+	"github.com/msgpath/msgpath/cmd/internal/annotate"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/selftest"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/format"

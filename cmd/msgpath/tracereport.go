@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
 	"github.com/msgpath/msgpath/verdict"

@@ -12,7 +12,7 @@ import (
 )
 
 // deciding are the directories whose code leads from a record to a verdict.
-var deciding = []string{"verdict/", "internal/evidence/", "internal/trace/analysis/", "cmd/msgpath/internal/check/", "cmd/msgpath/internal/selftest/"}
+var deciding = []string{"verdict/", "internal/evidence/", "internal/trace/analysis/", "cmd/internal/check/", "cmd/msgpath/internal/selftest/"}
 
 // TestEventsAreNotComparedAsStrings keeps what is known about an event in the table of package event.
 func TestEventsAreNotComparedAsStrings(t *testing.T) {

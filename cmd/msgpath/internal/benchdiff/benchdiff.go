@@ -12,7 +12,7 @@ import (
 	"strconv"
 
 	"github.com/msgpath/msgpath/bench"
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/commits"
+	"github.com/msgpath/msgpath/cmd/internal/commits"
 	"github.com/msgpath/msgpath/internal/interleave"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"

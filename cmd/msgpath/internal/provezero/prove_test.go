@@ -87,13 +87,13 @@ func TestProofRefuses(t *testing.T) {
 		code   int
 		want   string
 	}{
-		{"no package that counts", func(o *Options) { o.CodeOnly, o.Packages = true, []string{"./cmd/msgpath/internal/commits"} }, 4, "none of"},
+		{"no package that counts", func(o *Options) { o.CodeOnly, o.Packages = true, []string{"./cmd/internal/commits"} }, 4, "none of"},
 		{"a choice of packages", func(o *Options) { o.Packages = []string{traffic} }, 2, "requires --code"},
 		{"a summary of code alone", func(o *Options) { o.CodeOnly, o.Summary = true, "none.txt" }, 2, "no proof"},
 		{"architecture", func(o *Options) { o.Arches = []string{"mips"} }, 2, `"mips"`},
 		{"no node", func(o *Options) { o.Node = "" }, 2, "no main package"},
 		{"no such node", func(o *Options) { o.Node = "./cmd/none" }, 2, "cmd/none"},
-		{"no site", func(o *Options) { o.Node = "./cmd/msgpath/internal/commits" }, 4, "links no site"},
+		{"no site", func(o *Options) { o.Node = "./cmd/internal/commits" }, 4, "links no site"},
 		{"site not in the list", func(o *Options) { o.Sites = "cmd/msgpath/internal/provezero/testdata/few.txt" }, 1, "site traffic.send is not in"},
 		{"no list", func(o *Options) { o.Sites = "none.txt" }, 2, "none.txt"},
 	} {

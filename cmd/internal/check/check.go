@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/command"
 )
 

@@ -21,7 +21,7 @@ import (
 // nothing of the counters. Both nodes are in one process, so their counts are one sum.
 func TestWitness(t *testing.T) {
 	testutil.Slow(t)
-	root, err := filepath.Abs("../../../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 )

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/commits"
-	"github.com/msgpath/msgpath/cmd/msgpath/internal/trace"
+	"github.com/msgpath/msgpath/cmd/internal/commits"
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/command"
 )
 
