@@ -19,6 +19,7 @@ import (
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/internal/redact"
+	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
@@ -393,7 +394,7 @@ func (b *pathCommand) write(page report.Page, histograms map[string][]byte) erro
 		if err := f.write(&text, page); err != nil {
 			return err
 		}
-		if err := replaceFile(filepath.Join(b.Out, f.name), text.Bytes()); err != nil {
+		if err := textfile.Replace(filepath.Join(b.Out, f.name), text.Bytes()); err != nil {
 			return fmt.Errorf("write results: %w", err)
 		}
 	}
@@ -403,7 +404,7 @@ func (b *pathCommand) write(page report.Page, histograms map[string][]byte) erro
 		err = errors.Join(err, os.Remove(name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(histograms)) {
-		err = errors.Join(err, replaceFile(filepath.Join(folder, name), histograms[name]))
+		err = errors.Join(err, textfile.Replace(filepath.Join(folder, name), histograms[name]))
 	}
 	if err != nil {
 		return fmt.Errorf("write latencies: %w", err)

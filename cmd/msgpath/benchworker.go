@@ -6,12 +6,14 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/msgpath/msgpath/internal/textfile"
 )
 
 // inProcess reports whether the runs belong in this process: an open loop cannot pause, counts
 // need no timing, a profile covers one process, and a pipe or descriptor can be read only once.
 func (b *pathCommand) inProcess() bool {
-	return b.WholeRuns || b.Rate != 0 || b.Counts || len(b.wanted()) > 0 || isDevice(b.Corpus) || strings.HasPrefix(b.Corpus, "/dev/")
+	return b.WholeRuns || b.Rate != 0 || b.Counts || len(b.wanted()) > 0 || textfile.IsDevice(b.Corpus) || strings.HasPrefix(b.Corpus, "/dev/")
 }
 
 // workerCommand returns the command that makes one run with the flags of b, or nil.

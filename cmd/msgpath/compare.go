@@ -13,14 +13,10 @@ import (
 	"github.com/msgpath/msgpath/cmd/internal/annotate"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
-
-// diffWriters are the forms of a comparison.
-var diffWriters = map[string]func(io.Writer, diff.Result) error{
-	"text": diff.WriteText, "markdown": diff.WriteMarkdown, "csv": diff.WriteCSV, "json": diff.WriteJSON, "github": annotate.WriteDiff,
-}
 
 type diffCommand struct {
 	Before string   `arg:"" help:"Result from before the change: a bench.json or its directory, a bench.csv or sites.csv, Go benchmark lines, a trace, or msgpath.lock."`
@@ -57,7 +53,7 @@ func isLock(r verdict.Record) bool {
 // printDiff prints a comparison, and sets the exit code.
 func (out *output) printDiff(result diff.Result, format string) error {
 	out.code = result.Exit
-	return diffWriters[format](out.stdout, result)
+	return annotate.DiffWriters[format](out.stdout, result)
 }
 
 // checkLock prints how the counts of a run differ from msgpath.lock. Any difference is exit
@@ -117,10 +113,10 @@ func (l *lockCommand) Run(ctx context.Context, out *output) error {
 		return err
 	}
 	var before []byte
-	if !isDevice(l.Out) {
+	if !textfile.IsDevice(l.Out) {
 		before, _ = os.ReadFile(l.Out) // it may not be there yet
 	}
-	if err := replaceFile(l.Out, text.Bytes()); err != nil {
+	if err := textfile.Replace(l.Out, text.Bytes()); err != nil {
 		return err
 	}
 	changed := "written"

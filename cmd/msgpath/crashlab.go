@@ -17,6 +17,7 @@ import (
 	"github.com/msgpath/msgpath/crashlab/page"
 	"github.com/msgpath/msgpath/crashlab/proof"
 	"github.com/msgpath/msgpath/internal/pgserver"
+	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -72,7 +73,7 @@ func (p *crashlabProveCommand) Run(ctx context.Context, out *output) error {
 		if err != nil {
 			return err
 		}
-		if err := replaceFile(p.JSON, text); err != nil {
+		if err := textfile.Replace(p.JSON, text); err != nil {
 			return err
 		}
 	}
@@ -127,7 +128,7 @@ func (e *crashlabExportCommand) Run(out *output) error {
 		return err
 	}
 	file := filepath.Join(e.Folder, "index.html")
-	if err := replaceFile(file, html); err != nil {
+	if err := textfile.Replace(file, html); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out.stdout, "%s: written; it needs no other file\n", file)

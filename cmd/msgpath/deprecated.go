@@ -19,6 +19,7 @@ import (
 
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"
 )
@@ -250,7 +251,7 @@ func (suiteAlias) measure(ctx context.Context, parsed *kong.Context, out *output
 	if err != nil {
 		return err
 	}
-	return replaceFile(file, result)
+	return textfile.Replace(file, result)
 }
 
 // pathFlags translates the values of a flag that selected variants into --path flags.

@@ -86,7 +86,7 @@ func claimFile(name string) error {
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
 		return fmt.Errorf("%s is a directory, want a file", name)
 	}
-	if isDevice(name) {
+	if textfile.IsDevice(name) {
 		return nil
 	}
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
@@ -94,35 +94,4 @@ func claimFile(name string) error {
 		return err
 	}
 	return errors.Join(f.Close(), os.Remove(f.Name()))
-}
-
-// isDevice reports whether name is there and neither a file nor a folder, as /dev/null and
-// pipes are.
-func isDevice(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && !info.IsDir() && !info.Mode().IsRegular()
-}
-
-// replaceFile writes a file beside name and renames it, so that a reader never sees half
-// of it. It makes the folder. A device or a pipe is written to and stays what it is.
-func replaceFile(name string, data []byte) error {
-	if isDevice(name) {
-		return os.WriteFile(name, data, 0)
-	}
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Chmod(0o644), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
 }

@@ -161,5 +161,5 @@ func (g *gateRatchet) Run(out *output) error {
 	if old, err := textfile.Read(g.Budget); err == nil && bytes.Contains(old, []byte("\r\n")) {
 		tightened = bytes.ReplaceAll(tightened, []byte("\n"), []byte("\r\n"))
 	}
-	return replaceFile(g.Budget, tightened)
+	return textfile.Replace(g.Budget, tightened)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -64,7 +65,7 @@ func (r *reportCommand) Run(out *output) error {
 		_, err := text.WriteTo(out.stdout)
 		return err
 	}
-	if err := replaceFile(r.Out, text.Bytes()); err != nil {
+	if err := textfile.Replace(r.Out, text.Bytes()); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out.stdout, "%s: written; exit code %d\n", r.Out, out.code)

@@ -115,7 +115,7 @@ func writeIfNamed(name string, write func(io.Writer) error) error {
 	if err := write(&text); err != nil {
 		return err
 	}
-	return replaceFile(name, text.Bytes())
+	return textfile.Replace(name, text.Bytes())
 }
 
 func writeTracePage(w io.Writer, page report.Page, traces []tracedFile) error {

@@ -13,11 +13,7 @@ import (
 
 // Caveats returns what a verdict on the traces of r does not establish.
 func Caveats(r verdict.Record) (notes []string) {
-	works := make(map[verdict.Series]bool)
-	for _, f := range r.Facts {
-		works[f.Series] = works[f.Series] || !event.Of(f.Event).IsCost()
-	}
-	var short, idle, crowded []string
+	var short, crowded []string
 	for _, run := range r.Runs {
 		f := format.Format(r.FormatOf(run))
 		if !f.HasSteadyCounts() || run.Unusable != "" {
@@ -35,18 +31,14 @@ func Caveats(r verdict.Record) (notes []string) {
 		if run.Messages < rule.FewMessages {
 			short = append(short, run.Name())
 		}
-		if !works[run.Series] {
-			idle = append(idle, run.Name())
-		}
 		if f == format.Trace3 && !event.Alloc.In(run.Counted) {
 			crowded = append(crowded, run.Name())
 		}
 	}
 	for added := range strings.FieldsSeq(r.Settings[verdict.SettingUnmatched]) {
-		notes = append(notes, "--event "+added+" names no function of the traced programs, so it counts nothing")
+		notes = append(notes, "the added event "+added+" names no function of the traced programs, so it counts nothing")
 	}
 	notes = append(notes, about(fmt.Sprintf("with fewer than %d messages, start-up work cannot be told from work on a few of them, so trace a longer run", rule.FewMessages), short)...)
-	notes = append(notes, about(fmt.Sprintf("no decode, encode, hash or copy of %s or more was counted, so lower min-bytes in msgpath-trace.yaml if the messages are smaller", r.Settings[verdict.SettingMinBytes]), idle)...)
 	notes = append(notes, about("allocations are n/a, because the trace had no room for them or this release of Go is not supported", crowded)...)
 	if r.HasUnits() {
 		for _, what := range r.Untraced {

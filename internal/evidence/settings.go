@@ -21,10 +21,10 @@ func SettingDiffers(a, b *verdict.Record, name string) bool {
 // counted.
 func TraceChanges(was, is map[string]string) (clauses []string) {
 	if name := verdict.SettingMinBytes; was[name] != is[name] {
-		clauses = append(clauses, fmt.Sprintf("--min-bytes was %s and is %s, so trace both sides with the same", was[name], is[name]))
+		clauses = append(clauses, fmt.Sprintf("min-bytes was %s and is %s, so trace both sides with the same", was[name], is[name]))
 	}
 	if dropped := DroppedEvents(was, is); len(dropped) > 0 {
-		clauses = append(clauses, naming("an --event of the baseline is no longer traced", dropped))
+		clauses = append(clauses, naming("an added event of the baseline is no longer traced", dropped))
 	}
 	return clauses
 }

@@ -122,9 +122,10 @@ var rules = map[string]rule{
 	"": {}, // embeds msgpath.lock, the budgets and the results of the crash lab
 	"cmd/msgpath": {may: []string{
 		"", "bench", "verdict/...", "counters", "message", "relay", "crashlab/...", "node", "delivery/...",
-		"internal/escape", "internal/evidence/...", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/trace/...", "cmd/msgpath/internal/...",
+		"internal/escape", "internal/evidence/...", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/trace/...", "cmd/internal/...", "cmd/msgpath/internal/...",
 	}},
-	"cmd/relaynode": {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile", "internal/option", "internal/topiclimit", "cmd/relaynode/internal/restclient"}},
+	"cmd/msgpath-check": {may: []string{"cmd/internal/check", "internal/escape", "internal/trace/instrument"}},
+	"cmd/relaynode":     {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile", "internal/option", "internal/topiclimit", "cmd/relaynode/internal/restclient"}},
 
 	"examples/orders": {may: public},
 
@@ -163,7 +164,7 @@ var rules = map[string]rule{
 	"cmd/internal/annotate":                {may: []string{"verdict/...", "internal/escape"}},
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/commits", "internal/command"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/msgpath/internal/benchdiff"}},
-	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/command", "internal/escape", "internal/evidence/...", "internal/textfile", "cmd/internal/commits", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
+	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/command", "internal/escape", "internal/evidence/...", "internal/textfile", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
 	"cmd/internal/commits":                 {may: []string{"internal/command"}},
 	"cmd/msgpath/internal/dist":            {may: []string{"internal/command"}},
 	"cmd/msgpath/internal/provezero":       {may: []string{"counters", "internal/sitelist", "internal/command"}, never: noSQL},

@@ -17,7 +17,7 @@ import (
 // Result is what a comparison found, in the order in which a reader wants it.
 type Result struct {
 	Exit     int       `json:"exit"`               // exit code of the process, as verdict.ExitFailed
-	Verdict  string    `json:"verdict"`            // WORSE, COSTLIER, BETTER, SAME, UNUSABLE or NOTHING COMPARED
+	Verdict  string    `json:"verdict"`            // that of the first statement of the headline
 	Causes   []Cause   `json:"causes,omitempty"`   // changes of the code, the worse first
 	Problems []Problem `json:"problems,omitempty"` // what vanished or proves nothing, the worst first
 	Notes    []string  `json:"notes,omitempty"`    // what was not compared and is no fault
@@ -32,6 +32,10 @@ type Result struct {
 	Measured []string `json:"measured,omitempty"` // times and allocations that were compared, as "time/op"
 	Rises    []string `json:"rises,omitempty"`    // what is slower or allocates more, and does not fail the comparison
 	Falls    []string `json:"falls,omitempty"`    // what is faster or allocates less
+
+	// Only msgpath check sets these. They do not change the exit code.
+	Caveats []string `json:"caveats,omitempty"` // clauses of the headline that say what the benchmarks did not cover
+	Advice  []Cause  `json:"advice,omitempty"`  // changes that only unit tests show
 
 	AcceptsRise bool `json:"acceptsRise,omitempty"` // [Review] has moved a changed count from Causes to Rises
 }
@@ -201,6 +205,8 @@ func Join(results ...Result) (all Result) {
 		all.Measured = unique(append(all.Measured, r.Measured...))
 		all.Rises = append(all.Rises, r.Rises...)
 		all.Falls = append(all.Falls, r.Falls...)
+		all.Caveats = append(all.Caveats, r.Caveats...)
+		all.Advice = append(all.Advice, r.Advice...)
 		all.AcceptsRise = all.AcceptsRise || r.AcceptsRise
 	}
 	if all.Equal+len(all.Causes)+len(all.Problems)+len(all.Measured)+len(all.Rises) == 0 {

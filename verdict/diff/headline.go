@@ -16,11 +16,13 @@ const (
 	better   = "BETTER"
 	costlier = "COSTLIER" // a rise that does not fail the comparison
 	cheaper  = "CHEAPER"
+
+	notCompared = "NOT COMPARED" // the base of a change has nothing valid to compare with
 )
 
 // Statement is one line of a headline.
 type Statement struct {
-	Verdict  string // UNUSABLE, WORSE, NOTHING COMPARED, COSTLIER, BETTER, SAME or CHEAPER
+	Verdict  string // UNUSABLE, WORSE, NOTHING COMPARED, COSTLIER, BETTER, SAME, NOT COMPARED or CHEAPER
 	Sentence string
 	Cause    *Cause // set if the statement is about one
 }
@@ -53,7 +55,13 @@ func (r Result) Headline() (all []Statement) {
 		all = append(all, Statement{Verdict: costlier, Sentence: sentence})
 	}
 	all = append(all, improvements...)
-	if r.Equal > 0 || len(all) == 0 {
+	caveats := strings.Join(r.Caveats, "; ")
+	switch hasVerdict := r.Equal > 0 || len(all) == 0 && len(r.Measured) > 0; {
+	case caveats != "" && !hasVerdict:
+		all = append(all, Statement{Verdict: notCompared, Sentence: caveats})
+	case caveats != "":
+		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime() + "; " + caveats})
+	case r.Equal > 0 || len(all) == 0:
 		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime()})
 	}
 	for _, sentence := range r.Falls {

@@ -67,6 +67,12 @@ func WriteCSV(w io.Writer, r Result) error {
 	for _, sentence := range r.Rises {
 		rows = append(rows, []string{costlier, "", "", "", "", "", "", "", sentence})
 	}
+	for _, clause := range r.Caveats {
+		rows = append(rows, []string{notCompared, "", "", "", "", "", "", "", clause})
+	}
+	for _, advice := range r.Advice {
+		rows = append(rows, []string{"ADVICE", "", "", "", "", "", "", "", advice.Sentence})
+	}
 	for _, t := range slices.Concat(r.Times, r.Others) {
 		rows = append(rows, []string{t.Answer, t.Scenario, t.Path, "", "", t.Metric, number(t.Before), number(t.After), t.Reason})
 	}
@@ -92,9 +98,12 @@ func write(w io.Writer, document string) error {
 	return nil
 }
 
-// lines returns the headline, followed by the notes.
+// lines returns the headline, followed by the advice and the notes.
 func (r Result) lines() []Statement {
 	all := r.Headline()
+	for i, advice := range r.Advice {
+		all = append(all, Statement{Verdict: "Advice", Sentence: advice.Sentence, Cause: &r.Advice[i]})
+	}
 	if r.Legend != "" {
 		all = append(all, Statement{Verdict: "Note", Sentence: r.Legend})
 	}

@@ -12,6 +12,11 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
+// DiffWriters are the formats of a comparison, by their names in --format.
+var DiffWriters = map[string]func(io.Writer, diff.Result) error{
+	"text": diff.WriteText, "markdown": diff.WriteMarkdown, "csv": diff.WriteCSV, "json": diff.WriteJSON, "github": WriteDiff,
+}
+
 // WriteDiff writes an error for each regression and problem, a warning for each rise that does not
 // fail, and one notice with the rest of the headline and the notes.
 func WriteDiff(w io.Writer, r diff.Result) error {
@@ -23,7 +28,7 @@ func WriteDiff(w io.Writer, r diff.Result) error {
 	var rest []string
 	for _, s := range r.Headline() {
 		switch s.Verdict {
-		case "BETTER", "SAME", "CHEAPER": // the lines of an improvement are those of the old code
+		case "BETTER", "SAME", "CHEAPER", "NOT COMPARED": // the lines of an improvement are those of the old code
 			rest = append(rest, s.Verdict+": "+s.Sentence)
 		case "COSTLIER":
 			out.add("warning", "msgpath diff", nil, s.Sentence)
@@ -33,6 +38,13 @@ func WriteDiff(w io.Writer, r diff.Result) error {
 				at = repo.locate(s.Cause.Lines)
 			}
 			out.add("error", "msgpath diff", at, s.Sentence)
+		}
+	}
+	for _, advice := range r.Advice {
+		if advice.Better {
+			rest = append(rest, "Advice: "+advice.Sentence)
+		} else {
+			out.add("warning", "msgpath advice", repo.locate(advice.Lines), advice.Sentence)
 		}
 	}
 	if r.Legend != "" {

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,20 +18,33 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 )
 
-// A base is the commit that the working tree is compared with, in a temporary directory.
+// A base is the working tree without its change, in a temporary directory.
 type base struct {
 	*tree
 	relocation
-	commit    string
-	generated []string // files of the working tree that git ignores, and that the base uses too
-	cache     cache
-	reused    int // traces that came from the cache
+	commit   string
+	change   *commits.Change // of the working tree since commit
+	isBroken bool            // the go command cannot list its packages
+	cache    cache
+	reused   int // traces that came from the cache
 }
 
 // noBase says why there is no commit to compare with. The lock then takes its place.
 type noBase string
 
 func (n noBase) Error() string { return string(n) }
+
+// forgetHookEnvironment unsets what git exports to hooks, if the repository can be found without it. With
+// GIT_DIR, git takes the working directory for the root, and a test that runs git would act on the
+// user's repository.
+func forgetHookEnvironment(dir string) {
+	if enclosing(dir, ".git") == "" {
+		return
+	}
+	for _, name := range []string{"GIT_DIR", "GIT_COMMON_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_PREFIX"} {
+		_ = os.Unsetenv(name) // it fails only for a malformed name
+	}
+}
 
 // findBase returns the root of the repository and the commit to compare with.
 func (c *check) findBase(ctx context.Context) (top, commit string, err error) {
@@ -79,31 +92,19 @@ func untracked(ctx context.Context, top string, args ...string) []string {
 	return strings.FieldsFunc(names, func(c rune) bool { return c == 0 })
 }
 
-// notOwnSource matches the paths that ./... leaves out.
-var notOwnSource = regexp.MustCompile(`(^|/)(vendor/|node_modules/|testdata/|[._])`)
-
-// copyGenerated gives the base the Go files that git ignores, without which it would not compile.
-func (b *base) copyGenerated(ctx context.Context) error {
-	root, err := os.OpenRoot(b.to) // follows no link out of the copy
-	if err != nil {
-		return err
+// ignoredSources returns the Go files of the working tree's packages that git ignores.
+func (b *base) ignoredSources(head *tree) (names []string) {
+	for _, p := range head.packages {
+		dir, _ := relative(b.from, p.Dir)
+		for _, file := range sourceFiles(p) {
+			name := filepath.ToSlash(filepath.Join(dir, file))
+			if slices.ContainsFunc(b.change.Ignored, func(path string) bool { return strings.HasPrefix(name+"/", path+"/") }) {
+				names = append(names, name)
+			}
+		}
 	}
-	defer root.Close()
-	for _, name := range untracked(ctx, b.from, "--ignored", "--", "*.go") {
-		file := filepath.Join(b.from, name)
-		if notOwnSource.MatchString(name) || b.copyOf(file) != "" || b.copyOf(enclosing(filepath.Dir(file), "go.mod")) == "" {
-			continue
-		}
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		if err := cmp.Or(root.MkdirAll(filepath.Dir(name), 0o755), root.WriteFile(name, text, 0o600)); err != nil {
-			return err
-		}
-		b.generated = append(b.generated, file)
-	}
-	return nil
+	slices.Sort(names)
+	return names
 }
 
 // openBase checks the base out and finds its benchmarks.
@@ -112,48 +113,67 @@ func (c *check) openBase(ctx context.Context) (*base, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir := nameAsLongAs(top, filepath.Dir(c.scratch))
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	b := &base{commit: commit, relocation: relocation{from: top, goEnv: c.env}}
+	if b.change, err = commits.Since(ctx, top, commit); err != nil {
 		return nil, err
 	}
-	c.checkout = dir
-	b := &base{commit: commit, relocation: relocation{from: top, to: dir, goEnv: c.env}}
-	if err := commits.Checkout(ctx, top, commit, b.to); err != nil {
+	if b.to, err = makeBaseDir(top, filepath.Dir(c.scratch)); err != nil {
+		return nil, err
+	}
+	c.checkout = b.to
+	if err := b.change.Undo(ctx, b.to); err != nil {
 		return nil, fmt.Errorf("check out %.7s: %w", commit, err)
 	}
 	if c.env["GOMOD"] != "" && b.copyOf(c.env["GOMOD"]) == "" {
 		return nil, noBase("the base does not have this module")
 	}
 	below, _ := relative(top, c.head.dir)
-	if b.tree, err = newTree("the base", filepath.Join(b.to, below), filepath.Join(c.scratch, "base"), c.Options); err != nil {
+	if b.tree, err = c.newTree("the base", filepath.Join(b.to, below), "base"); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(b.dir, 0o755); err != nil { // the change may have added it
 		return nil, err
 	}
-	if err := cmp.Or(b.copyGenerated(ctx), b.configure(ctx)); err != nil {
-		return nil, fmt.Errorf("the base, %.7s: %w", commit, err)
+	if err = b.configure(ctx); err == nil {
+		_, err = b.list(ctx, c.Packages, c.bench)
 	}
-	if len(b.generated) > 0 {
-		c.note("both sides use the present Go files that git ignores (%d, such as %s), so a change there is not seen", len(b.generated), filepath.Base(b.generated[0]))
+	if b.isBroken = err != nil; b.isBroken {
+		c.logf("in the base: %v", err)
+	}
+	if names := b.ignoredSources(c.head); len(names) > 0 {
+		c.note("both sides use the present Go files that git ignores (%d, such as %s), so a change there is not seen", len(names), names[0])
 	}
 	for _, dir := range b.shared {
 		c.note("the base commit does not have %s, so both sides use its present files and a change there is not seen", dir)
-	}
-	if _, err := b.list(ctx, c.Packages, c.bench); err != nil {
-		return nil, fmt.Errorf("the base, %.7s: %w", commit, err)
 	}
 	b.cache, err = openCache(b)
 	return b, err
 }
 
-// nameAsLongAs returns a random name in dir that has the length of another path, if there is room.
-// Code that logs its callers copies and allocates the names of its source files.
-func nameAsLongAs(other, dir string) string {
-	const leastRandom, longestName = 6, 255
-	length := min(max(len(other)-len(dir)-1, leastRandom), longestName)
-	name := strings.Repeat("msgpath-", length) + rand.Text()[:leastRandom]
-	return filepath.Join(dir, name[:length-leastRandom]+name[len(name)-leastRandom:])
+// makeBaseDir makes the directory of a repository's base in a temporary directory.
+//
+// Its name is the same in every check, because the directory is part of the keys of Go's build cache. If
+// another check has taken that name, it is random.
+func makeBaseDir(top, temporary string) (string, error) {
+	digest := sha256.Sum256([]byte(top)) //msgpath:uncounted of a path, not a message
+	dir := nameAsLongAs(top, temporary, fmt.Sprintf("%x", digest))
+	if os.Mkdir(dir, 0o700) == nil {
+		return dir, nil
+	}
+	dir = nameAsLongAs(top, temporary, rand.Text())
+	return dir, os.Mkdir(dir, 0o700)
+}
+
+// nameAsLongAs returns a name in dir that ends with some of unique, and has the length of another path if
+// there is room. Code that logs its callers copies and allocates the names of its source files.
+func nameAsLongAs(other, dir, unique string) string {
+	const (
+		uniqueLength = 6
+		longestName  = 255
+	)
+	length := min(max(len(other)-len(dir)-1, uniqueLength), longestName)
+	padding := strings.Repeat("msgpath-", length)[:length-uniqueLength]
+	return filepath.Join(dir, padding+unique[:uniqueLength])
 }
 
 // configure makes the go command build the base as it builds the working tree.
@@ -217,7 +237,7 @@ func (b *base) adopt(head *tree, benchmarks []benchmark) (adopted []benchmark, e
 			return nil, err
 		}
 		to.adopted = append(to.adopted, string(text))
-		delete(b.programs, program{added.pkg, true})
+		delete(b.programs, program{pkg: added.pkg, traced: true})
 		adopted = append(adopted, added)
 	}
 	return adopted, nil

@@ -9,9 +9,30 @@ import (
 
 func TestCheckoutHasTheLengthOfTheWorkingTree(t *testing.T) {
 	for top, want := range map[string]int{"/projects/orders/relay": 22, "/src": 11, strings.Repeat("/long", 100): 260} {
-		if got := nameAsLongAs(top, "/tmp"); len(got) != want || got == nameAsLongAs(top, "/tmp") {
-			t.Errorf("%s: got %s, want a random name of %d bytes", top, got, want)
+		if got := nameAsLongAs(top, "/tmp", "123456789"); len(got) != want || !strings.HasSuffix(got, "123456") {
+			t.Errorf("%s: got %s, want a name of %d bytes that ends with 123456", top, got, want)
 		}
+	}
+}
+
+func TestBaseDirIsTheSameUnlessItIsTaken(t *testing.T) {
+	temporary := t.TempDir()
+	makeDir := func() string {
+		dir, err := makeBaseDir("/projects/relay", temporary)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return dir
+	}
+	first := makeDir()
+	if concurrent := makeDir(); concurrent == first {
+		t.Errorf("two checks share %s", first)
+	}
+	if err := os.Remove(first); err != nil {
+		t.Fatal(err)
+	}
+	if later := makeDir(); later != first {
+		t.Errorf("a later check has %s, so it cannot use the build cache of %s", later, first)
 	}
 }
 

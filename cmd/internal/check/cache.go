@@ -49,8 +49,11 @@ func openCache(b *base) (cache, error) {
 			return cache{}, err
 		}
 	}
-	for _, name := range slices.Concat(b.shared, b.generated) {
-		describeFiles(sum, name)
+	for _, dir := range b.shared {
+		describeFiles(sum, dir)
+	}
+	for _, path := range b.change.Ignored {
+		describeFiles(sum, filepath.Join(b.from, path))
 	}
 	c := cache{dir: filepath.Join(dir, "msgpath", "check"), condition: sum.Sum(nil)} //msgpath:uncounted of settings, not a message
 	c.evict()

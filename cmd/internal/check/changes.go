@@ -5,40 +5,21 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// changedFiles returns the source files of the working tree's packages that differ from the
-// base's, as example.org/relay/validate.go. Tests are left out.
-func changedFiles(base, head *tree) (files []string) {
-	for path, p := range head.packages {
-		for _, file := range p.GoFiles {
-			var was []byte // a file that cannot be read counts as changed
-			if old := base.packages[path]; old != nil {
-				was, _ = os.ReadFile(filepath.Join(old.Dir, file))
-			}
-			if is, _ := os.ReadFile(filepath.Join(p.Dir, file)); !bytes.Equal(was, is) {
-				files = append(files, path+"/"+file)
-			}
-		}
-	}
-	slices.Sort(files)
-	return files
-}
-
-// sameTests reports whether a package has the same test files in both trees.
-func sameTests(base, head *tree, path string) bool {
-	old, p := base.packages[path], head.packages[path]
-	if old == nil || p == nil {
+// sameFiles reports whether some files of a package are the same in two trees. A package is nil in a
+// tree that lacks it.
+func sameFiles(p, q *goPackage, files func(*goPackage) []string) bool {
+	if p == nil || q == nil {
 		return false
 	}
-	return slices.EqualFunc(slices.Concat(old.TestGoFiles, old.XTestGoFiles), slices.Concat(p.TestGoFiles, p.XTestGoFiles), func(a, b string) bool {
-		was, errWas := os.ReadFile(filepath.Join(old.Dir, a))
-		is, errIs := os.ReadFile(filepath.Join(p.Dir, b))
-		return errWas == nil && errIs == nil && bytes.Equal(was, is)
+	return slices.EqualFunc(files(p), files(q), func(a, b string) bool {
+		one, errOne := os.ReadFile(filepath.Join(p.Dir, a))
+		other, errOther := os.ReadFile(filepath.Join(q.Dir, b))
+		return errOne == nil && errOther == nil && bytes.Equal(one, other)
 	})
 }
 
@@ -49,7 +30,7 @@ func keepSizes(base, head *tree, existing evidence.Comparison, after *verdict.Re
 	for _, p := range existing.Pairs {
 		was, is := p.Before[0], p.After[0]
 		if _, known := same[is.Package]; !known {
-			same[is.Package] = sameTests(base, head, is.Package)
+			same[is.Package] = sameFiles(base.packages[is.Package], head.packages[is.Package], testFiles)
 		}
 		size := existing.Before.Sample(was, verdict.MessageSize, 0)
 		if same[is.Package] && was.SizeFrom == verdict.SizeFromCopies && is.SizeFrom == verdict.SizeFromCopies && size > 0 {
@@ -61,20 +42,4 @@ func keepSizes(base, head *tree, existing evidence.Comparison, after *verdict.Re
 			after.Samples[i].Value = size
 		}
 	}
-}
-
-// worksIn reports whether a call stack of a trace passes through one of the files.
-func worksIn(r verdict.Record, files []string) bool {
-	seen := make(map[string]bool)
-	for _, chain := range r.Chains {
-		for _, frame := range chain.Frames {
-			_, line, _ := strings.Cut(frame, " ")
-			name, _, _ := strings.Cut(line, ":") // without the path of the main module
-			if !seen[name] && slices.ContainsFunc(files, func(file string) bool { return strings.HasSuffix("/"+file, "/"+name) }) {
-				return true
-			}
-			seen[name] = true
-		}
-	}
-	return false
 }

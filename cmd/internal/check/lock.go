@@ -20,7 +20,7 @@ const lockFile = "msgpath.lock"
 // A lock is the content of a lock file. It is empty if there is no file.
 type lock struct {
 	verdict.Record
-	marks []string // lines that begin with markHead
+	marks []string // lines that begin with markHead or removalHead
 }
 
 // markHead begins a comment that names a benchmark whose rise an update accepted, and the base. It
@@ -30,6 +30,24 @@ const markHead = "# accepted: "
 
 func markOf(run verdict.Run) string {
 	return fmt.Sprintf("%s%s %s rose since ", markHead, run.Package, fullName(run))
+}
+
+// removalHead begins a comment that names a benchmark whose removal an update accepted, and the base.
+const removalHead = "# removed: "
+
+func removalOf(run verdict.Run) string {
+	return fmt.Sprintf("%s%s %s since ", removalHead, run.Package, fullName(run))
+}
+
+// hasNewMark reports whether a mark with a prefix was written into the lock since it was old.
+func (l lock) hasNewMark(prefix string, old lock) bool {
+	return slices.ContainsFunc(l.marks, func(mark string) bool {
+		return strings.HasPrefix(mark, prefix) && !slices.Contains(old.marks, mark)
+	})
+}
+
+func (l lock) recordsRemoval(run verdict.Run, old lock) bool {
+	return l.hasNewMark(removalOf(run), old)
 }
 
 func readLock(name string) (lock, error) {
@@ -47,10 +65,16 @@ func readLock(name string) (lock, error) {
 }
 
 func parseLock(text []byte) (l lock, err error) {
+	hasOtherLines := false
 	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, markHead) {
+		if strings.HasPrefix(line, markHead) || strings.HasPrefix(line, removalHead) {
 			l.marks = append(l.marks, strings.TrimSpace(line))
+		} else {
+			hasOtherLines = true
 		}
+	}
+	if len(l.marks) > 0 && !hasOtherLines { // an update has only recorded removals
+		return l, nil
 	}
 	l.Record, err = verdict.Read(text)
 	return l, err
@@ -64,41 +88,66 @@ func (l lock) isOfTraces() bool { return len(l.Runs) == 0 || l.HasUnits() }
 func (l lock) recordedSince(old lock) verdict.Record {
 	was, is := evidence.Match(old.Record, l.Record).Before, l.Index()
 	return only(l.Record, func(run verdict.Run) bool {
-		isNewMark := func(mark string) bool {
-			return strings.HasPrefix(mark, markOf(run)) && !slices.Contains(old.marks, mark)
-		}
-		return !was.Has(run.Series) || !reflect.DeepEqual(was.Of(run.Series).Facts, is.Of(run.Series).Facts) || slices.ContainsFunc(l.marks, isNewMark)
+		return !was.Has(run.Series) || !reflect.DeepEqual(was.Of(run.Series).Facts, is.Of(run.Series).Facts) || l.hasNewMark(markOf(run), old)
 	})
 }
 
-// updated returns the text of the lock with the measured series in place of its own, and with a
-// mark for those that rose since base.
-func (l lock) updated(measured verdict.Record, rose map[verdict.Series]bool, base string) ([]byte, error) {
-	marks, replaced := slices.Clone(l.marks), make(map[verdict.Series]bool)
+// A revision is what an update records beside the measured counts.
+type revision struct {
+	base string // the commit; "" without a repository, where the lock is the baseline and needs no marks
+	old  lock   // of the base
+	rose map[verdict.Series]bool
+	gone []verdict.Run
+}
+
+// updatedMarks returns the marks of the lock after an update. A removal that the base's lock has already
+// is dropped, because it has been reviewed.
+func (l lock) updatedMarks(measured verdict.Record, r revision) []string {
+	marks := slices.DeleteFunc(slices.Clone(l.marks), func(mark string) bool {
+		isAbout := func(run verdict.Run) bool {
+			return strings.HasPrefix(mark, markOf(run)) || strings.HasPrefix(mark, removalOf(run))
+		}
+		isReviewed := strings.HasPrefix(mark, removalHead) && slices.Contains(r.old.marks, mark)
+		return isReviewed || slices.ContainsFunc(measured.Runs, isAbout) || slices.ContainsFunc(r.gone, isAbout)
+	})
+	if r.base == "" {
+		return marks
+	}
 	for _, run := range measured.Runs {
-		short, full := run.Names()
-		replaced[short], replaced[full] = true, true // a row without a package has only the short name
-		marks = slices.DeleteFunc(marks, func(mark string) bool { return strings.HasPrefix(mark, markOf(run)) })
-		if rose[run.Series] {
-			marks = append(marks, markOf(run)+base)
+		if r.rose[run.Series] {
+			marks = append(marks, markOf(run)+r.base)
 		}
 	}
-	others := only(l.Record, func(run verdict.Run) bool {
+	for _, run := range r.gone {
+		marks = append(marks, removalOf(run)+r.base)
+	}
+	slices.Sort(marks)
+	return slices.Compact(marks)
+}
+
+// updated returns the text of the lock with the measured series in place of its own, and without
+// those that are gone.
+func (l lock) updated(measured verdict.Record, r revision) ([]byte, error) {
+	marks := l.updatedMarks(measured, r)
+	replaced := make(map[verdict.Series]bool)
+	for _, run := range slices.Concat(measured.Runs, r.gone) {
+		short, full := run.Names()
+		replaced[short] = true // a row without a package has only the short name
+		replaced[full] = true
+	}
+	rows := only(l.Record, func(run verdict.Run) bool {
 		_, full := run.Names()
 		return !replaced[full]
 	})
-	if len(others.Runs) > 0 {
-		if changes := evidence.TraceChanges(others.Settings, measured.Settings); len(changes) > 0 {
-			return nil, fmt.Errorf("its other rows have other settings (%s): update all benchmarks, or delete the file", changes[0])
-		}
-		var err error
-		if measured, err = joinLocks(others, measured); err != nil {
-			return nil, err
-		}
+	rows, err := joinLocks(rows, measured)
+	if err != nil {
+		return nil, err
 	}
 	var text bytes.Buffer
-	err := verdict.WriteLock(&text, measured)
-	for _, mark := range slices.Sorted(slices.Values(marks)) {
+	if len(rows.Runs) > 0 || len(marks) == 0 {
+		err = verdict.WriteLock(&text, rows)
+	}
+	for _, mark := range marks {
 		text.WriteString(mark + "\n")
 	}
 	return text.Bytes(), err
@@ -107,6 +156,15 @@ func (l lock) updated(measured verdict.Record, rose map[verdict.Series]bool, bas
 // joinLocks reads two records as the files of one side, which keeps apart the benchmarks of one
 // name in different packages.
 func joinLocks(others, measured verdict.Record) (verdict.Record, error) {
+	switch {
+	case len(others.Runs) == 0:
+		return measured, nil
+	case len(measured.Runs) == 0:
+		return others, nil
+	}
+	if changes := evidence.TraceChanges(others.Settings, measured.Settings); len(changes) > 0 {
+		return verdict.Record{}, fmt.Errorf("its other rows have other settings (%s): update all benchmarks, or delete the file", changes[0])
+	}
 	parts := map[string]verdict.Record{"others": others, "measured": measured}
 	return verdict.ReadFilesFunc(func(name string) ([]byte, error) {
 		var text bytes.Buffer

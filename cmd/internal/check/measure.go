@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/evidence/format"
@@ -22,7 +22,7 @@ type length struct {
 
 // lengths are few and far apart, so that most machines choose the same for a lock. More iterations
 // spread what happens only now and then, such as a refill of a pool, more thinly.
-var lengths = []length{{1000, 0.002}, {200, 0.02}, {100, 0.1}, {iterations: probeIterations}}
+var lengths = []length{{1000, 0.002}, {200, 0.02}, {100, 0.1}}
 
 // probeIterations is the length of the run that times a benchmark, and the result of a slow one.
 const probeIterations = 20
@@ -38,66 +38,109 @@ type measurement struct {
 
 // measure traces a benchmark. With 0 iterations it chooses their number.
 func (t *tree) measure(ctx context.Context, b benchmark, bench pattern, iterations int) (m measurement, err error) {
-	m = measurement{benchmark: b, iterations: iterations}
-	if iterations == 0 {
-		m.iterations = probeIterations
+	if iterations > 0 {
+		m, _, err = t.measureWithin(ctx, b, bench, iterations, 0)
+		return m, err
 	}
-	var printed []byte
-	m.trace, printed, err = t.trace(ctx, b.pkg, bench.within(b.function), m.iterations)
-	if failed, ok := errors.AsType[*failure](err); ok {
-		m.failure, err = failed, nil
+	if _, err := t.build(ctx, program{pkg: b.pkg, traced: true}); ctx.Err() != nil { // not to be timed
+		return m, err
 	}
-	if iterations == 0 && m.trace != nil {
-		if iterations = iterationsFor(slowest(printed)); iterations != m.iterations {
-			return t.measure(ctx, b, bench, iterations)
+	started := time.Now()
+	probe, printed, err := t.measureWithin(ctx, b, bench, probeIterations, 0)
+	if probe.trace == nil {
+		return probe, err
+	}
+	setUp := time.Since(started)
+	times := iterationTimes(printed)
+	for _, l := range lengthsFor(times) {
+		m, _, err = t.measureWithin(ctx, b, bench, l.iterations, timeFor(l.iterations, times, setUp))
+		if m.failure == nil || !m.failure.timedOut {
+			return m, err
 		}
 	}
-	return m, err
+	return probe, nil
 }
 
-func iterationsFor(seconds float64) int {
-	fits := func(l length) bool { return seconds <= l.seconds || l.iterations == probeIterations }
-	return lengths[slices.IndexFunc(lengths, fits)].iterations
+// lengthsFor returns the lengths that the slowest sub-benchmark allows, longest first.
+func lengthsFor(times []float64) []length {
+	return slices.DeleteFunc(slices.Clone(lengths), func(l length) bool { return slices.Max(times) > l.seconds })
 }
 
-// slowest returns the longest time of an iteration in the output of a test binary, or 0.
-func slowest(printed []byte) (seconds float64) {
+// timeFor returns how long a run may take if its cost is proportional to its iterations. A benchmark that
+// needs longer gets fewer, because its cost grows faster than b.N, as when it searches all earlier messages.
+func timeFor(iterations int, times []float64, setUp time.Duration) time.Duration {
+	const (
+		slowerMachine = 4 // by which the load of the machine may slow a run
+		least         = 5 * time.Second
+	)
+	expected := setUp
+	for _, seconds := range times {
+		expected += time.Duration(float64(iterations) * seconds * float64(time.Second))
+	}
+	return slowerMachine*expected + least
+}
+
+// measureWithin traces so many iterations. It also returns what the benchmark printed.
+func (t *tree) measureWithin(ctx context.Context, b benchmark, bench pattern, iterations int, limit time.Duration) (measurement, []byte, error) {
+	m := measurement{benchmark: b, iterations: iterations}
+	w := benchmarkRun(bench.within(b.function), iterations)
+	w.limit = limit
+	traces, printed, err := t.traces(ctx, b.pkg, w)
+	if failed, ok := errors.AsType[*failure](err); ok {
+		m.failure = failed
+		return m, nil, nil
+	}
+	for _, traced := range traces {
+		if m.trace == nil && slices.ContainsFunc(traced.record.Runs, isBenchmark) {
+			m.trace = traced.data
+		}
+	}
+	return m, printed, err
+}
+
+// iterationTimes returns 0, and the seconds of an iteration of each result in the output of a test binary.
+func iterationTimes(printed []byte) []float64 {
+	times := []float64{0}
 	results, _ := verdict.Read(printed) // a benchmark may hide its time, or garble it with its logs
 	for _, s := range results.Samples {
 		if s.Metric == "time/op" {
-			seconds = max(seconds, s.Value)
+			times = append(times, s.Value)
 		}
 	}
-	return seconds
+	return times
 }
 
-// trace runs the traced test binary of a package. The trace is nil if no benchmark ran.
-func (t *tree) trace(ctx context.Context, pkg, bench string, iterations int) (data, printed []byte, err error) {
+// A traceFile is the trace of one process.
+type traceFile struct {
+	data   []byte
+	record verdict.Record
+}
+
+// traces runs the traced test binary of a package. There are several traces if it starts itself as a helper.
+func (t *tree) traces(ctx context.Context, pkg string, w workload) (traces []traceFile, printed []byte, err error) {
 	folder, err := os.MkdirTemp(t.scratch, "traces-")
 	if err != nil {
 		return nil, nil, err
 	}
 	defer os.RemoveAll(folder)
-	if printed, _, err = t.run(ctx, program{pkg, true}, bench, strconv.Itoa(iterations)+"x", "MSGPATH_TRACE="+folder); err != nil {
+	if printed, _, err = t.run(ctx, program{pkg: pkg, traced: true}, w, "MSGPATH_TRACE="+folder); err != nil {
 		return nil, nil, err
 	}
-	files := trace.Traces(folder) // several if the test binary starts itself as a helper
-	if len(files) == 0 {
-		return nil, nil, &failure{"the test binary wrote no trace", string(printed)}
-	}
-	for _, file := range files {
-		if data, err = os.ReadFile(file); err != nil {
+	for _, file := range trace.Traces(folder) {
+		data, err := os.ReadFile(file)
+		if err != nil {
 			return nil, nil, err
 		}
 		record, err := verdict.Read(data)
 		if err != nil {
-			return nil, nil, &failure{"its trace cannot be read", err.Error()}
+			return nil, nil, &failure{why: "its trace cannot be read", output: err.Error()}
 		}
-		if slices.ContainsFunc(record.Runs, isBenchmark) {
-			return data, printed, nil
-		}
+		traces = append(traces, traceFile{data, record})
 	}
-	return nil, printed, nil
+	if len(traces) == 0 {
+		return nil, nil, &failure{why: "the test binary wrote no trace", output: string(printed)}
+	}
+	return traces, printed, nil
 }
 
 func isBenchmark(run verdict.Run) bool { return run.Unit == verdict.UnitIteration }
@@ -110,7 +153,7 @@ func (b *base) measure(ctx context.Context, of benchmark, bench pattern, iterati
 	key := func(iterations int) string {
 		return fmt.Sprintf("%q %q %d %q %q %d %q", of.pkg, bench.within(of.function), iterations, p.adopted, b.settings.Events, b.settings.MinBytes, b.settings.Per)
 	}
-	for _, l := range lengths {
+	for _, l := range append(slices.Clip(lengths), length{iterations: probeIterations}) {
 		if iterations != 0 && iterations != l.iterations {
 			continue
 		}
@@ -154,6 +197,16 @@ func (s side) record() (verdict.Record, error) {
 	// One run of a traced build says nothing about time.
 	r.Samples = slices.DeleteFunc(r.Samples, func(s verdict.Sample) bool { return s.Metric == verdict.CPUTime })
 	return r, err
+}
+
+// validRecord is record without the series that have an invalid run.
+func (s side) validRecord() (verdict.Record, error) {
+	r, err := s.record()
+	invalid := make(map[verdict.Series]bool)
+	for _, run := range r.Runs {
+		invalid[run.Series] = invalid[run.Series] || isInvalid(run)
+	}
+	return only(r, func(run verdict.Run) bool { return !invalid[run.Series] }), err
 }
 
 // invalidRuns returns the failures as runs. They take the place of all series that the other side

@@ -37,7 +37,8 @@ func TestSlowestSubBenchmarkChoosesTheIterations(t *testing.T) {
 		"BenchmarkA-2 \t 20\t 2000000000 ns/op\nPASS\n":                                 probeIterations,
 		"PASS\n": 1000,
 	} {
-		if got := iterationsFor(slowest([]byte(printed))); got != want {
+		allowed := append(lengthsFor(iterationTimes([]byte(printed))), length{iterations: probeIterations})
+		if got := allowed[0].iterations; got != want {
 			t.Errorf("%q: %d iterations, want %d", printed, got, want)
 		}
 	}

@@ -18,7 +18,7 @@ func (c *check) repeatIfDifferent(ctx context.Context, base *base, before, after
 		return b == after.benchmark || b == benchmark{function: after.function} // an earlier release named no packages
 	})
 	if base != nil {
-		if was, err = (side{*before}).record(); err != nil {
+		if was, err = (side{*before}).validRecord(); err != nil {
 			return err
 		}
 	}
@@ -26,7 +26,7 @@ func (c *check) repeatIfDifferent(ctx context.Context, base *base, before, after
 	if twins := len(is.Runs) > len(is.Series()); err != nil || twins || !c.differs(was, is) {
 		return err // the runs of two benchmarks with one name would be taken for each other's repeats
 	}
-	c.logf("%s differs: tracing it %d more times", after.benchmark, rule.RunsPerSide-1)
+	c.progress("%s differs: tracing it %d more times", after.benchmark, rule.RunsPerSide-1)
 	for range rule.RunsPerSide - 1 {
 		if base != nil {
 			if again, err := c.repeat(ctx, base.tree, before); err != nil {

@@ -6,7 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strconv"
+	"slices"
 
 	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
@@ -35,7 +35,7 @@ func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (r
 		iterations[i] = min(trees[0].iterationsPerRound(ctx, of), trees[1].iterationsPerRound(ctx, of))
 	}
 	for round := range rounds { // outermost, so that a noisy spell costs each benchmark one round
-		c.logf("timing, round %d of %d", round+1, rounds)
+		c.progress("timing, round %d of %d", round+1, rounds)
 		for i, of := range runs {
 			for _, side := range []int{round % 2, 1 - round%2} {
 				run := verdict.Run{Series: of.Series, Number: round + 1, Format: string(format.GoTest)}
@@ -58,8 +58,8 @@ func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (r
 }
 
 func (t *tree) iterationsPerRound(ctx context.Context, of verdict.Run) int {
-	printed, _, _ := t.run(ctx, program{of.Package, false}, exactly(fullName(of)), fmt.Sprint(roundSeconds, "s")) // the first round reports a failure
-	if each := slowest(printed); each > 0 {
+	printed, _, _ := t.run(ctx, program{pkg: of.Package}, benchmarkRunFor(exactly(fullName(of)), fmt.Sprint(roundSeconds, "s"))) // the first round reports a failure
+	if each := slices.Max(iterationTimes(printed)); each > 0 {
 		return int(min(roundSeconds/each, 1e9)) + 1
 	}
 	return lengths[0].iterations
@@ -70,15 +70,15 @@ func (t *tree) iterationsPerRound(ctx context.Context, of verdict.Run) int {
 // Only a process's total is known, so that of a short run is subtracted: it has the same start-up
 // and set-up. Each round has its own, or one error in it would bias all.
 func (t *tree) cpuTime(ctx context.Context, of verdict.Run, iterations int) (seconds float64, err error) {
-	p, bench := program{of.Package, false}, exactly(fullName(of))
+	p, bench := program{pkg: of.Package}, exactly(fullName(of))
 	var totals [2]float64
 	for i, n := range []int{shortRun, shortRun + iterations} {
-		printed, cpu, err := t.run(ctx, p, bench, strconv.Itoa(n)+"x")
+		printed, cpu, err := t.run(ctx, p, benchmarkRun(bench, n))
 		if err != nil {
 			return 0, err
 		}
 		if !bytes.Contains(printed, []byte(fullName(of))) {
-			return 0, &failure{"the benchmark did not run", string(printed)}
+			return 0, &failure{why: "the benchmark did not run", output: string(printed)}
 		}
 		totals[i] = cpu.Seconds()
 	}

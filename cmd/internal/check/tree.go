@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
-	"time"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/command"
@@ -25,17 +23,22 @@ type tree struct {
 	env      []string // of the go command
 	scratch  string
 	settings trace.Settings
+	test     testOptions
 	log      io.Writer
 
-	packages   map[string]*goPackage // by import path
-	benchmarks []benchmark
-	programs   map[program]built
+	modules       []string              // directories of the main module, or of all in the workspace
+	patterns      []string              // of packages, with one for each module below a wildcard
+	wildcardRoots []string              // directories below which the user has asked for all packages
+	packages      map[string]*goPackage // by import path
+	benchmarks    []benchmark
+	programs      map[program]built
 }
 
 // A program is the test binary of a package.
 type program struct {
-	pkg    string
-	traced bool
+	pkg     string
+	traced  bool
+	covered string // packages that have coverage, as -coverpkg takes them
 }
 
 type built struct {
@@ -45,15 +48,32 @@ type built struct {
 
 // A failure is a benchmark that does not build or pass. It makes a run invalid, whereas any other
 // error ends the check.
-type failure struct{ why, output string }
+type failure struct {
+	why, output string
+	timedOut    bool
+}
 
 const doesNotBuild = "its package does not build"
 
 func (f *failure) Error() string { return f.why }
 
-func newTree(name, dir, scratch string, o Options) (*tree, error) {
-	t := &tree{name: name, dir: dir, scratch: scratch, settings: o.Settings, log: o.Log, packages: make(map[string]*goPackage), programs: make(map[program]built)}
-	return t, os.Mkdir(scratch, 0o700)
+// newTree returns a tree that builds its programs in a new directory of c.scratch.
+func (c *check) newTree(name, dir, scratch string) (*tree, error) {
+	test, err := parseTestOptions(c.env["GOFLAGS"])
+	if err != nil {
+		return nil, err
+	}
+	t := &tree{
+		name:     name,
+		dir:      dir,
+		scratch:  filepath.Join(c.scratch, scratch),
+		settings: c.Settings,
+		test:     test,
+		log:      c.Log,
+		packages: make(map[string]*goPackage),
+		programs: make(map[program]built),
+	}
+	return t, os.Mkdir(t.scratch, 0o700)
 }
 
 func (t *tree) has(b benchmark) bool { return slices.Contains(t.benchmarks, b) }
@@ -96,7 +116,7 @@ func (t *tree) build(ctx context.Context, p program) (string, error) {
 	b, done := t.programs[p]
 	if !done {
 		for other, b := range t.programs { // packages are traced one after another, and a binary is large
-			if other.traced {
+			if other.traced && (other.covered == "") == (p.covered == "") {
 				_ = os.Remove(b.file)
 				delete(t.programs, other)
 			}
@@ -116,15 +136,21 @@ func (t *tree) compile(ctx context.Context, p program) (string, error) {
 	if runtime.GOOS == "windows" {
 		file += ".exe"
 	}
-	args := []string{"test", "-C", t.dir, "-c", "-vet=off", "-o", file, p.pkg}
+	args := []string{"test", "-C", t.dir, "-c", "-vet=off", "-o", file}
+	log := t.log
+	if p.covered != "" {
+		args = append(args, "-covermode=atomic", "-coverpkg="+p.covered)
+		log = io.Discard // it warns of each covered package that the tests do not import
+	}
+	args = append(args, p.pkg)
 	if !p.traced {
 		_, err := command.Output(ctx, "", t.env, append([]string{"go"}, args...)...)
 		if failed, ok := errors.AsType[*command.Error](err); ok {
-			err = &failure{doesNotBuild, failed.Stderr}
+			err = &failure{why: doesNotBuild, output: failed.Stderr}
 		}
 		return file, err
 	}
-	code, err := trace.Go(ctx, args, trace.Options{Settings: t.settings, Env: t.env, Stdout: t.log, Stderr: t.log})
+	code, err := trace.Go(ctx, args, trace.Options{Settings: t.settings, Env: t.env, Stdout: log, Stderr: log})
 	switch {
 	case ctx.Err() != nil:
 		return "", ctx.Err()
@@ -132,30 +158,6 @@ func (t *tree) compile(ctx context.Context, p program) (string, error) {
 		return "", &failure{why: doesNotBuild}
 	}
 	return file, err
-}
-
-// run runs the benchmarks of a program that a -bench pattern selects, as go test would. It returns
-// what they printed, and the CPU time of the process.
-func (t *tree) run(ctx context.Context, p program, bench, benchtime string, env ...string) ([]byte, time.Duration, error) {
-	file, err := t.build(ctx, p)
-	if err != nil {
-		return nil, 0, err
-	}
-	// A test binary has nothing to clean up, so it is killed when ctx ends.
-	binary := exec.CommandContext(ctx, file, "-test.paniconexit0", "-test.run=^$", "-test.bench="+bench, "-test.benchtime="+benchtime)
-	binary.Dir = t.packages[p.pkg].Dir
-	binary.Env = slices.Concat(binary.Environ(), t.env, env)
-	binary.WaitDelay = time.Second // for the output of a process that it left running
-	printed, err := binary.CombinedOutput()
-	switch {
-	case ctx.Err() != nil:
-		return nil, 0, ctx.Err()
-	case binary.ProcessState == nil:
-		return nil, 0, fmt.Errorf("start the test binary of %s: %w", p.pkg, err)
-	case !binary.ProcessState.Success():
-		return nil, 0, &failure{"the benchmark failed", string(printed) + binary.ProcessState.String()}
-	}
-	return printed, binary.ProcessState.UserTime() + binary.ProcessState.SystemTime(), nil
 }
 
 // enclosing returns the file with a name in dir or the nearest directory above, or "".

@@ -10,50 +10,90 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 )
 
+// A branch is a local branch, or a remote's copy of one.
+type branch struct {
+	ref, name string
+	remote    string // "" if it is local
+	tracks    string // the remote that a local branch follows, or ""
+	target    string // of a remote's HEAD: the name of its default branch
+	isCurrent bool
+}
+
+func listBranches(ctx context.Context, dir string) (all []branch, err error) {
+	const fields = "--format=%(refname)\t%(symref)\t%(upstream:remotename)\t%(HEAD)."
+	listing, err := command.Text(ctx, dir, nil, "git", "for-each-ref", fields, "refs/heads", "refs/remotes")
+	for line := range strings.Lines(listing) {
+		values := strings.Split(line, "\t")
+		b := branch{ref: values[0], tracks: values[2], isCurrent: values[3][0] == '*'}
+		name, isLocal := strings.CutPrefix(b.ref, "refs/heads/")
+		if !isLocal {
+			b.remote, name, _ = strings.Cut(strings.TrimPrefix(name, "refs/remotes/"), "/")
+		}
+		b.name = name
+		b.target = strings.TrimPrefix(values[1], "refs/remotes/"+b.remote+"/")
+		all = append(all, b)
+	}
+	return all, err
+}
+
+// mainRemote returns the remote that changes are merged into: upstream, origin, or the only one.
+// Branches of one name on other remotes are unrelated, such as the main of a contributor's fork.
+func mainRemote(branches []branch) string {
+	var remotes []string
+	for _, b := range branches {
+		if b.remote != "" && !slices.Contains(remotes, b.remote) {
+			remotes = append(remotes, b.remote)
+		}
+	}
+	switch {
+	case slices.Contains(remotes, "upstream"):
+		return "upstream"
+	case len(remotes) == 1:
+		return remotes[0]
+	}
+	return "origin"
+}
+
 // MergeBase returns the commit at which HEAD left the default branch, and that branch's name.
 //
-// Any of the branch's local and remote copies may be out of date, so the latest commit that HEAD
-// shares with one of them counts. On the branch itself, the commits that are not pushed are the change.
-func MergeBase(ctx context.Context, dir string) (hash, branch string, err error) {
-	listing, err := command.Text(ctx, dir, nil, "git", "for-each-ref", "--format=%(refname)\t%(symref)\t%(HEAD).", "refs/heads", "refs/remotes")
+// The branch's local copy and that of the [mainRemote] may each be out of date, so the latest commit that
+// HEAD shares with one of them counts. On the branch itself, the commits that are not pushed are the change.
+func MergeBase(ctx context.Context, dir string) (hash, name string, err error) {
+	branches, err := listBranches(ctx, dir)
 	if err != nil {
 		return "", "", err
 	}
-	copies, declared := make(map[string][]string), make(map[string]string) // refs by branch, default branches by remote
-	current := ""
-	for line := range strings.Lines(listing) {
-		fields := strings.Split(line, "\t")
-		name, local := strings.CutPrefix(fields[0], "refs/heads/")
-		remote := ""
-		if !local {
-			remote, name, _ = strings.Cut(strings.TrimPrefix(name, "refs/remotes/"), "/")
-		}
+	remote := mainRemote(branches)
+	copies := make(map[string][]string) // refs by branch
+	var declared, current string
+	for _, b := range branches {
+		followsAnother := b.tracks != "" && b.tracks != "." && b.tracks != remote
 		switch {
-		case name == "HEAD":
-			declared[remote] = strings.TrimPrefix(fields[1], "refs/remotes/"+remote+"/")
-		case fields[2][0] == '*':
-			current = name
-		default:
-			copies[name] = append(copies[name], fields[0])
+		case b.isCurrent:
+			current = b.name
+		case b.remote == remote && b.name == "HEAD":
+			declared = b.target
+		case b.remote == remote, b.remote == "" && !followsAnother:
+			copies[b.name] = append(copies[b.name], b.ref)
 		}
 	}
-	candidates := []string{declared["upstream"], declared["origin"], "main", "master", "trunk"}
+	candidates := []string{declared, "main", "master", "trunk"}
 	if len(copies) == 0 { // the only branch
 		candidates = append(candidates, current)
 	}
 	i := slices.IndexFunc(candidates, func(name string) bool { return name != "" && (name == current || copies[name] != nil) })
 	if i < 0 {
-		return "", "", errors.New("the repository has no default branch, such as origin/HEAD, main or master")
+		return "", "", fmt.Errorf("the repository has no default branch, such as %s/HEAD, main or master", remote)
 	}
-	branch = candidates[i]
-	if copies[branch] == nil {
-		copies[branch] = []string{"HEAD"}
+	name = candidates[i]
+	if copies[name] == nil {
+		copies[name] = []string{"HEAD"}
 	}
-	hash, err = command.Text(ctx, dir, nil, append([]string{"git", "merge-base", "HEAD"}, copies[branch]...)...)
+	hash, err = command.Text(ctx, dir, nil, append([]string{"git", "merge-base", "HEAD"}, copies[name]...)...)
 	if failed, ok := errors.AsType[*command.Error](err); ok && failed.Stderr == "" {
-		err = fmt.Errorf("HEAD and %s have no commit in common", branch)
+		err = fmt.Errorf("HEAD and %s have no commit in common", name)
 	}
-	return hash, branch, err
+	return hash, name, err
 }
 
 // Unshallow returns the command that fetches the history and the branches that the repository at

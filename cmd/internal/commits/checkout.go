@@ -12,11 +12,15 @@ import (
 )
 
 // undisturbed turns off the configuration with which git would leave files out, run the user's
-// hooks, or write into the repository although it has another index.
+// hooks, or write into the repository although it has another index. An LFS file that cannot be
+// downloaded stays a pointer, as in a clone without LFS.
 var undisturbed = []string{
 	"-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false", "-c", "core.fsmonitor=false",
-	"-c", "submodule.recurse=false", "-c", "core.hooksPath=" + os.DevNull,
+	"-c", "submodule.recurse=false", "-c", "core.hooksPath=" + os.DevNull, "-c", "lfs.skipDownloadErrors=true",
 }
+
+// pathsAtOnce keeps a command line within the limits of all systems.
+const pathsAtOnce = 100
 
 // Checkout writes the files of a commit, and of its submodules, into the absolute directory tree.
 // top is the root of the repository's working tree. A submodule that was never cloned stays empty.
@@ -25,10 +29,13 @@ func Checkout(ctx context.Context, top, commit, tree string) error {
 	if err != nil {
 		return err
 	}
-	return checkout(ctx, repository, top, commit, tree)
+	return checkout(ctx, repository, top, commit, tree, everyPath)
 }
 
-func checkout(ctx context.Context, repository, top, commit, tree string) error {
+func everyPath(string) bool { return true }
+
+// checkout is [Checkout] for the paths that are wanted.
+func checkout(ctx context.Context, repository, top, commit, tree string, wanted func(path string) bool) error {
 	scratch, err := os.MkdirTemp("", "msgpath-index-")
 	if err != nil {
 		return err
@@ -38,30 +45,48 @@ func checkout(ctx context.Context, repository, top, commit, tree string) error {
 		return err
 	}
 	env := []string{"GIT_DIR=" + repository, "GIT_WORK_TREE=" + tree, "GIT_INDEX_FILE=" + filepath.Join(scratch, "index")}
-	var entries string // printed by the last command
-	for _, args := range [][]string{{"read-tree", commit}, {"checkout-index", "--all"}, {"ls-files", "--stage", "-z"}} {
-		if entries, err = command.Text(ctx, tree, env, slices.Concat([]string{"git"}, undisturbed, args)...); err != nil {
+	git := func(args ...string) ([]byte, error) {
+		return command.Output(ctx, tree, env, slices.Concat([]string{"git"}, undisturbed, args)...)
+	}
+	if _, err := git("read-tree", commit); err != nil {
+		return err
+	}
+	entries, err := git("ls-files", "--stage", "-z")
+	if err != nil {
+		return err
+	}
+	var paths []string
+	pinned := make(map[string]string) // commits of submodules, by path
+	for entry := range strings.SplitSeq(string(entries), "\x00") {
+		object, path, found := strings.Cut(entry, " 0\t")
+		if !found || !wanted(path) {
+			continue
+		}
+		paths = append(paths, path)
+		if commit, isSubmodule := strings.CutPrefix(object, "160000 "); isSubmodule {
+			pinned[path] = commit
+		}
+	}
+	for some := range slices.Chunk(paths, pathsAtOnce) {
+		if _, err := git(append([]string{"checkout-index", "--force", "--"}, some...)...); err != nil {
 			return err
 		}
 	}
-	for entry := range strings.SplitSeq(entries, "\x00") {
-		link, isSubmodule := strings.CutPrefix(entry, "160000 ")
-		if !isSubmodule {
-			continue
-		}
-		pinned, path, _ := strings.Cut(link, " 0\t")
-		dir := filepath.Join(top, path)
-		// The repository of a submodule that the change has removed is still among the modules.
-		for _, candidate := range []string{filepath.Join(dir, ".git"), filepath.Join(repository, "modules", path)} {
-			inner, err := command.Text(ctx, tree, nil, "git", "rev-parse", "--resolve-git-dir", candidate)
-			if err != nil {
-				continue
-			}
-			if err := checkout(ctx, inner, dir, pinned, filepath.Join(tree, path)); err != nil {
-				return fmt.Errorf("submodule %s: %w\nIf it lacks that commit, run: git -C %s fetch origin %s", path, err, dir, pinned)
-			}
-			break
+	for path, commit := range pinned {
+		if err := checkoutSubmodule(ctx, repository, top, path, commit, tree); err != nil {
+			return fmt.Errorf("submodule %s: %w\nIf it lacks that commit, run: git -C %s fetch origin %s", path, err, filepath.Join(top, path), commit)
 		}
 	}
 	return ctx.Err()
+}
+
+func checkoutSubmodule(ctx context.Context, repository, top, path, commit, tree string) error {
+	dir := filepath.Join(top, path)
+	// The repository of a submodule that the change has removed is still among the modules.
+	for _, candidate := range []string{filepath.Join(dir, ".git"), filepath.Join(repository, "modules", path)} {
+		if inner, err := command.Text(ctx, tree, nil, "git", "rev-parse", "--resolve-git-dir", candidate); err == nil {
+			return checkout(ctx, inner, dir, commit, filepath.Join(tree, path), everyPath)
+		}
+	}
+	return nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
-	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
 // WriteBenchmarks writes a Go benchmark line for each valid run of a trace, for benchstat. An op

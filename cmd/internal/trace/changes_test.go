@@ -110,7 +110,7 @@ func TestChanges(t *testing.T) {
 		"Acks":             {1, `WORSE: {decode(order[:])} decodes every message once more`, 1},
 		"Pipeline":         {0, `SAME`, 0},
 		"Uncovered":        {0, `SAME.* Note: not traced: example.org/quickjson looks like a codec`, 0},
-		"Small":            {0, `SAME.* Note: no decode, encode, hash or copy of 64 B or more was counted, so lower min-bytes in msgpath-trace.yaml .*: shop Small`, 0},
+		"Small":            {0, `SAME`, 0},
 		"Gunzip":           {0, `SAME`, 0},
 
 		"Allocation":           {1, `WORSE: {boxed = new} allocates once more per message \(32 B\), in BenchmarkAllocation \d+ \| boxed = new`, 1},

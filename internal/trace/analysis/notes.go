@@ -1,7 +1,6 @@
 package analysis
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -143,11 +142,13 @@ func activityOf(runs []Run) activity {
 	return a
 }
 
-// gaps says what the trace does not cover. Of the packages that look like codecs it names those
+// addGaps records what the trace does not cover. Of the packages that look like codecs it names those
 // that were seen at work on messages, and the dependencies that own code imports. One that may
 // delegate to a covered codec is named only if it was seen at work and did not.
-func (n *notes) gaps(seen activity) (untraced []string) {
-	untraced = slices.Clone(n.untraced)
+func (n *notes) addGaps(t *Trace, seen activity) {
+	for _, what := range n.untraced {
+		t.addUntraced(what)
+	}
 	for _, pkg := range slices.Sorted(maps.Keys(n.candidates)) {
 		if !seen.working[pkg] && (!n.imported[pkg] || Frame{pkg: pkg}.standard()) {
 			continue
@@ -156,7 +157,7 @@ func (n *notes) gaps(seen activity) (untraced []string) {
 			continue
 		}
 		// Of each kind, the functions that own code calls by name, or else the first.
-		var flags []string
+		var events []string
 		for _, kind := range Events {
 			all := slices.DeleteFunc(slices.Clone(n.candidates[pkg]), func(c candidate) bool {
 				return !strings.HasPrefix(c.event, kind+"=") || c.delegates && (!seen.working[pkg] || seen.leadTo[[2]string{pkg, kind}])
@@ -166,14 +167,16 @@ func (n *notes) gaps(seen activity) (untraced []string) {
 				chosen = all[:min(1, len(all))]
 			}
 			for _, c := range chosen[:min(3, len(chosen))] {
-				flags = append(flags, "--event '"+c.event+"'")
+				events = append(events, "'"+c.event+"'")
 			}
 		}
-		if len(flags) > 0 {
-			untraced = append(untraced, fmt.Sprintf("%s looks like a codec. To count it, add %s", pkg, strings.Join(flags, " ")))
+		if len(events) > 0 {
+			// A verdict may come from a command without the flag, and a report never does.
+			remedy := pkg + " looks like a codec. To count it, add "
+			t.Untraced = append(t.Untraced, remedy+"to the events of msgpath-trace.yaml: "+strings.Join(events, ", "))
+			t.Limitations = append(t.Limitations, "Not traced: "+remedy+"--event "+strings.Join(events, " --event "))
 		}
 	}
-	return untraced
 }
 
 // onlyFields has, by source line, the only field that is read of what the line decodes.

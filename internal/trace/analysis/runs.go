@@ -59,9 +59,7 @@ func (f *file) analyze() *Trace {
 	for _, added := range t.Unmatched {
 		t.Limitations = append(t.Limitations, "Not traced: "+added+" is in no package of this program.")
 	}
-	for _, what := range n.gaps(activityOf(t.Runs)) {
-		t.addUntraced(what)
-	}
+	n.addGaps(t, activityOf(t.Runs))
 	return t
 }
 

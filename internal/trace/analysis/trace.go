@@ -54,11 +54,7 @@ type Trace struct {
 // addUntraced records code that the trace does not cover.
 func (t *Trace) addUntraced(what string) {
 	t.Untraced = append(t.Untraced, what)
-	sentence := "Not traced: " + what
-	if endsWithFlag := strings.HasSuffix(what, "'"); !endsWithFlag { // a full stop would be pasted with it
-		sentence += "."
-	}
-	t.Limitations = append(t.Limitations, sentence)
+	t.Limitations = append(t.Limitations, "Not traced: "+what+".")
 }
 
 // Run is one result of a benchmark, or else the whole process.

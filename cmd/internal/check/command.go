@@ -1,0 +1,49 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/msgpath/msgpath/cmd/internal/annotate"
+	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/textfile"
+)
+
+// Command is the command line of msgpath check and of msgpath-check.
+type Command struct {
+	Packages []string `arg:"" optional:"" name:"package" help:"Packages whose benchmarks to run. Default: ./..."`
+	Base     string   `placeholder:"REV" help:"Commit, branch or tag to compare with. Default: the merge base with the default branch, or without git msgpath.lock."`
+	Bench    string   `placeholder:"PATTERN" help:"Run only the benchmarks that match, as with go test -bench."`
+	Update   bool     `help:"Write the measured counts into msgpath.lock and keep those of other benchmarks. This accepts an intended rise, and a removed or renamed benchmark."`
+	Times    bool     `help:"Also compare CPU time, on untraced builds and interleaved. It does not change the exit code."`
+	Format   string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for GitHub Actions annotations."`
+}
+
+// Execute checks the working tree with its settings, prints the verdict and returns the exit code.
+func (c *Command) Execute(ctx context.Context, stdout, stderr io.Writer) (exit int, err error) {
+	o := Options{Packages: c.Packages, Base: c.Base, Bench: c.Bench, Update: c.Update, Times: c.Times, Log: stderr}
+	if name := trace.FindSettings("."); name != "" {
+		if o.Settings, err = trace.ReadSettings(name); err != nil {
+			return 0, err
+		}
+	}
+	found, err := Run(ctx, o)
+	if err != nil {
+		return 0, err
+	}
+	if found.Lock != nil {
+		if err := textfile.Replace(found.LockFile, found.Lock); err != nil {
+			return 0, err
+		}
+		fmt.Fprintf(stderr, "msgpath: wrote %s\n", found.LockFile)
+	} else if c.Update {
+		fmt.Fprintf(stderr, "msgpath: %s is left as it was\n", found.LockFile)
+	}
+	if found.Result != nil {
+		exit = found.Result.Exit
+		err = annotate.DiffWriters[c.Format](stdout, *found.Result)
+	}
+	fmt.Fprint(stderr, found.Advice)
+	return exit, err
+}

@@ -1,0 +1,82 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// remarks are what a check adds to the result of its comparison. None of them changes the exit code.
+type remarks struct {
+	caveats []string // for the headline
+	advice  []diff.Cause
+	notes   []string
+	about   map[string][]string // names that follow a note
+}
+
+func (r *remarks) caveat(format string, args ...any) {
+	r.caveats = append(r.caveats, fmt.Sprintf(format, args...))
+}
+
+func (r *remarks) note(format string, args ...any) {
+	if note := fmt.Sprintf(format, args...); !slices.Contains(r.notes, note) {
+		r.notes = append(r.notes, note)
+	}
+}
+
+// noteAbout adds a name to a note that lists all that it applies to.
+func (r *remarks) noteAbout(note, name string) {
+	r.note("%s", note)
+	if r.about == nil {
+		r.about = make(map[string][]string)
+	}
+	if !slices.Contains(r.about[note], name) {
+		r.about[note] = append(r.about[note], name)
+	}
+}
+
+func (r *remarks) addTo(result *diff.Result) {
+	result.Caveats = append(result.Caveats, r.caveats...)
+	result.Advice = append(result.Advice, r.advice...)
+	for _, note := range r.notes {
+		if names := r.about[note]; len(names) > 0 {
+			note += ": " + some(names)
+		}
+		result.Notes = append(result.Notes, note)
+	}
+	result.Verdict = result.Headline()[0].Verdict
+}
+
+// some lists the first of some names, and the number of the others.
+func some(names []string) string {
+	const shown = 10
+	if len(names) > shown+1 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+	}
+	return strings.Join(names, ", ")
+}
+
+func (c *check) logf(format string, args ...any) {
+	fmt.Fprintln(c.Log, "msgpath:", escape.Text(fmt.Sprintf(format, args...)))
+}
+
+// progressInterval keeps the log of a quick check short, and shows that a slow one is alive.
+const progressInterval = 15 * time.Second
+
+// progress says what the check is doing, unless it has just done so.
+func (c *check) progress(format string, args ...any) {
+	if time.Since(c.lastProgress) >= progressInterval {
+		c.lastProgress = time.Now()
+		c.logf(format, args...)
+	}
+}
+
+func (c *check) logFailure(t *tree, b benchmark, f *failure) {
+	if f != nil {
+		c.logf("%s", strings.TrimSpace(fmt.Sprintf("in %s, %s: %s\n%s", t.name, b, f.why, f.output)))
+	}
+}

@@ -1,0 +1,110 @@
+package commits
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// An ignored file or directory above these limits is linked instead of copied. It is a cache, a
+// build's output or a large corpus, and copying it would take longer than the check.
+const (
+	mostCopiedBytes = 100 << 20
+	mostCopiedFiles = 10_000
+)
+
+// copyTree copies the working tree of a change into the directory tree, without the paths that
+// differ and without git's own files.
+func (c *Change) copyTree(ctx context.Context, tree string) error {
+	differs := setOf(c.Paths)
+	ignored := setOf(c.Ignored)
+	return filepath.WalkDir(c.top, func(from string, entry fs.DirEntry, err error) error {
+		if errors.Is(err, fs.ErrPermission) { // the benchmarks cannot read it either
+			return nil
+		}
+		if err != nil || from == c.top {
+			return err
+		}
+		path, _ := filepath.Rel(c.top, from) // it is below
+		name := filepath.ToSlash(path)
+		to := filepath.Join(tree, path)
+		switch {
+		case entry.Name() == ".git" || differs[name] || from == tree:
+			return skip(entry)
+		case ignored[name] && isLarge(from) && os.Symlink(from, to) == nil:
+			return skip(entry)
+		case entry.IsDir():
+			return errors.Join(ctx.Err(), os.Mkdir(to, 0o755))
+		}
+		return copyFile(from, to, entry)
+	})
+}
+
+func skip(entry fs.DirEntry) error {
+	if entry.IsDir() {
+		return filepath.SkipDir
+	}
+	return nil
+}
+
+func isLarge(name string) bool {
+	var bytes, files int64
+	exceeds := func() bool { return bytes > mostCopiedBytes || files > mostCopiedFiles }
+	_ = filepath.WalkDir(name, func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil { // what cannot be read is not copied
+			return nil
+		}
+		if info, err := entry.Info(); err == nil {
+			bytes += info.Size()
+			files++
+		}
+		if exceeds() {
+			return filepath.SkipAll
+		}
+		return nil
+	})
+	return exceeds()
+}
+
+// copyFile copies a regular file or a symbolic link. It leaves out sockets and pipes, files that the
+// user may not read, and those that another program has just removed.
+func copyFile(from, to string, entry fs.DirEntry) error {
+	if entry.Type() == fs.ModeSymlink {
+		target, err := os.Readlink(from)
+		if err != nil {
+			return err
+		}
+		return os.Symlink(target, to)
+	}
+	if !entry.Type().IsRegular() {
+		return nil
+	}
+	source, err := os.Open(from)
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer source.Close()
+	info, err := source.Stat()
+	if err != nil {
+		return err
+	}
+	target, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, info.Mode().Perm()|0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(target, source)
+	return errors.Join(err, target.Close())
+}
+
+func setOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
+}

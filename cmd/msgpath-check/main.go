@@ -1,0 +1,57 @@
+// Command msgpath-check is msgpath check as a program of its own. It links neither libp2p nor a
+// database, so it installs quickly in CI.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/msgpath/msgpath/cmd/internal/check"
+	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
+)
+
+// Exit codes beside those of a verdict.
+const (
+	exitUsage       = 2
+	exitInterrupted = 130
+)
+
+const description = "Fails if a change makes a Go module's benchmarks do more work per message. This is the same as msgpath check.\n\n" +
+	"Exit codes: 0 passed; 1 failed; 2 usage error, or a file cannot be read or written; " +
+	"3 a benchmark failed or does not build; 4 nothing was examined; 130 interrupted."
+
+func main() {
+	if len(os.Args) > 1 && os.Args[1] == instrument.ToolCommand {
+		os.Exit(instrument.Tool(os.Args[2:]))
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	os.Exit(run(ctx))
+}
+
+func run(ctx context.Context) int {
+	var command check.Command
+	parser := kong.Must(&command, kong.Name("msgpath-check"), kong.Description(description))
+	if _, err := parser.Parse(os.Args[1:]); err != nil {
+		fmt.Fprintf(os.Stderr, "msgpath: %s\nmsgpath: see msgpath-check --help\n", escape.Text(err.Error()))
+		return exitUsage
+	}
+	exit, err := command.Execute(ctx, os.Stdout, os.Stderr)
+	switch {
+	case errors.Is(err, context.Canceled):
+		fmt.Fprintln(os.Stderr, "msgpath: interrupted; no result was written")
+		return exitInterrupted
+	case err != nil:
+		fmt.Fprintln(os.Stderr, "msgpath:", escape.Text(err.Error()))
+		return exitUsage
+	}
+	return exit
+}
