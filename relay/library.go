@@ -41,7 +41,7 @@ import (
 //     also publish from the filter with every version.
 const (
 	libraryPath   = "github.com/libp2p/go-libp2p-pubsub"
-	testedLibrary = "v0.19.0"
+	testedLibrary = "v0.20.0"
 )
 
 // builtLibrary returns the version of go-libp2p-pubsub in this program.
