@@ -2,10 +2,12 @@ package postgres
 
 import (
 	"context"
+	"database/sql"
 	"embed"
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -58,8 +60,11 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 	if err != nil {
 		return err
 	}
-	p, err := goose.NewProvider(goose.DialectPostgres, db, files, goose.WithSessionLocker(locker),
-		goose.WithTableName("messages_version"), goose.WithDisableGlobalRegistry(true), goose.WithLogger(goose.NopLogger()))
+	newProvider := func(more ...goose.ProviderOption) (*goose.Provider, error) {
+		return goose.NewProvider(goose.DialectPostgres, db, files, append(more, goose.WithSessionLocker(locker),
+			goose.WithTableName("messages_version"), goose.WithDisableGlobalRegistry(true), goose.WithLogger(goose.NopLogger()))...)
+	}
+	p, err := newProvider()
 	if err != nil {
 		return err
 	}
@@ -75,7 +80,12 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 			return fmt.Errorf("from version 2: %w", err)
 		}
 	}
-	if version > 0 && version < latestSchema {
+	if version == 0 {
+		plainIndex := goose.NewGoMigration(5, &goose.GoFunc{RunTx: buildIndexPlainly}, nil)
+		if p, err = newProvider(goose.WithExcludeNames([]string{indexMigration}), goose.WithGoMigrations(plainIndex)); err != nil {
+			return err
+		}
+	} else if version < latestSchema {
 		o.Logger.Info("archive builds its index by content topic, once the server's older transactions have ended", "to", latestSchema)
 	}
 	applied, err := p.Up(ctx)
@@ -85,6 +95,19 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 	if version == 3 && len(applied) > 0 {
 		o.Logger.Warn("archive migrated; running nodes of the earlier release go on, but their hash and retention are not checked", "from", 3, "to", latestSchema)
 	}
+	return err
+}
+
+const indexMigration = "00005_topics.sql"
+
+// buildIndexPlainly is indexMigration for a new archive. A concurrent build would wait for every older
+// transaction in the database, also for those that have nothing to do with the archive.
+func buildIndexPlainly(ctx context.Context, tx *sql.Tx) error {
+	statements, err := migrations.ReadFile("migrations/" + indexMigration)
+	if err != nil {
+		return err
+	}
+	_, err = tx.ExecContext(ctx, strings.ReplaceAll(string(statements), "INDEX CONCURRENTLY", "INDEX"))
 	return err
 }
 

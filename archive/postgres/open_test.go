@@ -1,6 +1,7 @@
 package postgres_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -148,5 +149,21 @@ func TestOpenReadOnly(t *testing.T) {
 		if _, err := readOnly.Open(t.Context(), url); err == nil || !strings.Contains(err.Error(), "the tables have version "+version) {
 			t.Errorf("tables of version %s: %v", version, err)
 		}
+	}
+}
+
+// A first start does not wait for transactions that have nothing to do with the archive.
+func TestFirstOpenBesideLongQuery(t *testing.T) {
+	url := postgrestest.Database(t)
+	other := connect(t, url)
+	exec(t, other, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1") // holds a snapshot
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	d, err := postgres.Open(ctx, url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Close(); err != nil {
+		t.Error(err)
 	}
 }
