@@ -53,7 +53,7 @@ func SizeOf(topic string, m *pb.WakuMessage) int64 {
 // Size is how much is stored.
 type Size struct {
 	Messages int64
-	Bytes    int64 // the sum of SizeOf, or more where a backend knows that the disk holds more
+	Bytes    int64 // the sum of SizeOf; more where a backend knows that the disk holds more, less what a migration has added
 }
 
 // Selection selects the rows that match every field that is set.

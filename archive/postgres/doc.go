@@ -45,10 +45,10 @@
 //
 // To change the hash of an empty archive, stop its nodes and run DELETE FROM messages_settings.
 //
-// The table messages_size has the size of the archive, in 16 rows: archive.SizeOf of each message. On
-// the server's disk a small message takes more than that, and deleted rows take space until
-// autovacuum has run, which is a minute or more. Whoever changes messages
-// by hand must change it too, or else Size and the retention are wrong.
+// The table messages_size has the size of the archive, in 16 rows: archive.SizeOf of each message. In an archive
+// from schema version 2, one more row takes off what the migration has added. On the server's disk a small
+// message takes more than that, and deleted rows take space until autovacuum has run, which is a minute or
+// more. Whoever changes messages by hand must change that table too, or else Size and the retention are wrong.
 //
 // # Connections
 //

@@ -45,9 +45,11 @@ const (
 		topic, content_topic, meta, rate_limit_proof, payload
 	FROM unnest($1::tid[], $2::bigint[], $3::bigint[]) AS batch (id, size, checksum) JOIN messages_v2 ON ctid = batch.id`
 
-	// The history becomes that of a new database, which a version 2 program refuses to open.
+	// Shard -1 is the allowance, see sizeSQL. The history becomes that of a new database, which a version 2
+	// program refuses to open.
 	finishV3SQL = `CLOSE v2; DROP TABLE messages_v2; ANALYZE messages;
 	UPDATE messages_size SET (messages, bytes) = (SELECT count(*), coalesce(sum(size), 0) FROM messages) WHERE shard = 0;
+	INSERT INTO messages_size SELECT -1, 0, -160 /* archive.RowBytes */ * messages FROM messages_size WHERE shard = 0;
 	DELETE FROM messages_version WHERE version_id > 0;
 	INSERT INTO messages_version (version_id, is_applied) VALUES (3, TRUE);`
 )

@@ -192,7 +192,11 @@ func asHash(b []byte) (h message.Hash, err error) {
 	return message.Hash(b), nil
 }
 
-const sizeSQL = "SELECT sum(messages)::bigint, sum(bytes)::bigint FROM messages_size"
+// sizeSQL adds up the shards. Version 2 counted messages without archive.RowBytes, and its migration takes
+// these bytes off again in shard -1, so that a retention by size keeps as many messages as before. That
+// allowance covers at most the messages that there are, so that a lower limit takes effect.
+const sizeSQL = `SELECT sum(messages)::bigint,
+	greatest(sum(bytes), sum(bytes - 160 /* archive.RowBytes */ * messages) FILTER (WHERE shard >= 0))::bigint FROM messages_size`
 
 // Size implements archive.Backend.
 func (d *Database) Size(ctx context.Context) (size archive.Size, err error) {

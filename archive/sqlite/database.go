@@ -44,9 +44,7 @@ type Database struct {
 	reopening    reopening
 	lost         int          // rows that recover deleted
 	stored       atomic.Int64 // bytes of all messages, without the changes of other processes since open
-
-	uncounted  atomic.Int64 // bytes of a new index that Size leaves out, see phaseInIndex
-	entryBytes int64        // what each deleted row takes from uncounted
+	allowances   []allowance  // what Size leaves out
 
 	checkpoints atomic.Int64 // counts the beginning and the end of each
 	markedAt    int64        // checkpoints at the last advanceMark; belongs to whoever holds the writer
@@ -163,11 +161,14 @@ func (d *Database) open(ctx context.Context) error {
 		return err
 	}
 	d.connections = c
-	version, err := d.migrate(ctx, readSchema)
+	version, err := d.migrate(ctx)
 	if err == nil && d.dir != nil && !d.options.ReadOnly {
 		if err = d.takeOver(ctx); err == nil && version < latestSchema {
-			err = d.addIndexes(ctx, version)
+			err = d.finishMigration(ctx, version)
 		}
+	}
+	if err == nil {
+		d.allowances, err = readAllowances(ctx, d.upkeep)
 	}
 	if err == nil { // also opens a connection for fsyncs, while there are file descriptors
 		var bytes int64

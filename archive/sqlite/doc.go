@@ -39,10 +39,11 @@
 // Beside a long reader, as [Backup] and [Database.Check] are, this bound does not hold: the log FILE-wal grows
 // with every insert and delete until the reader ends. Later inserts cut the log off again.
 //
-// Open migrates a file of an earlier release, with one transaction for each version. That reads every
-// row and needs free space of up to 1.5 times the size of FILE. There is no downgrade. If a new
-// index takes the archive over Options.RetainBytes, Open warns, and until Close [Database.Size] counts
-// the index gradually, as rows are deleted.
+// Open migrates a file of an earlier release in transactions. That reads every row and needs free space of
+// up to 1.5 times the size of FILE. SQLite sorts in its temporary directory, or beside FILE if it finds none.
+// There is no downgrade. What a migration adds to the size of the same messages, such as a new index, is
+// stored as an allowance that [Database.Size] leaves out from then on, so that the retention keeps them all.
+// The files may exceed the bound of Options.RetainBytes by that allowance.
 //
 // # Durability
 //

@@ -95,7 +95,7 @@ func TestOwnLogOfAMigration(t *testing.T) {
 	unmark(t, d)
 	copiers["backup API"](t, d, name)
 	must(t, os.Mkdir(PayloadDir(name), 0o755))
-	asEarlierRelease(t, name, `DROP INDEX messages_by_topics; DELETE FROM goose_db_version WHERE version_id = 6;
+	asEarlierRelease(t, name, toVersion5+`
 		UPDATE goose_db_version SET version_id = 4 WHERE version_id = 5; PRAGMA schema_version = 1`)()
 	defer asEarlierRelease(t, name, `BEGIN; CREATE TABLE next (n); DROP TABLE next;
 		UPDATE goose_db_version SET version_id = 5 WHERE version_id = 4; COMMIT`)()

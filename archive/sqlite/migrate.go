@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"database/sql"
 	"embed"
 	"fmt"
 	"io/fs"
@@ -15,8 +16,9 @@ import (
 // The schema versions that Open accepts.
 const (
 	oldestSchema = 4
-	readSchema   = 5 // the oldest that ReadOnly accepts; later ones only add indexes
-	latestSchema = 6
+	readSchema   = 5 // the oldest that ReadOnly accepts; later ones leave the rows as they are
+	indexSchema  = 6 // the first with the index by content topic
+	latestSchema = 7
 )
 
 const versionSQL = "SELECT max(version_id) FROM goose_db_version"
@@ -57,9 +59,9 @@ func probeVersion(ctx context.Context, file string, readOnly bool) error {
 	return checkVersion(version, readOnly)
 }
 
-// migrate creates the tables of a new database, or upgrades those of an earlier release up to
-// target, and returns their version. With Options.ReadOnly it only checks the version.
-func (d *Database) migrate(ctx context.Context, target int64) (version int64, err error) {
+// migrate creates the tables of a new database, or upgrades those of an earlier release to at least
+// readSchema, and returns their version. With Options.ReadOnly it only checks the version.
+func (d *Database) migrate(ctx context.Context) (version int64, err error) {
 	files, err := fs.Sub(migrations, "migrations")
 	if err != nil {
 		return 0, err
@@ -76,16 +78,17 @@ func (d *Database) migrate(ctx context.Context, target int64) (version int64, er
 		if err := checkVersion(version, d.options.ReadOnly); err != nil || d.options.ReadOnly {
 			return version, err
 		}
-		switch version {
-		case 0:
-			target = latestSchema
-		case 4:
-			if err := d.migrateV4(ctx); err != nil {
+		switch {
+		case version >= readSchema:
+			return version, nil
+		case version == 4:
+			if err := d.withTempDir(func() error { return d.migrateV4(ctx) }); err != nil {
 				return 0, fmt.Errorf("migrate from version 4: %w", withRemedy(err))
 			}
+			return readSchema, nil
 		}
-		if _, err = p.UpTo(ctx, target); err == nil {
-			return max(version, target), nil
+		if _, err = p.Up(ctx); err == nil {
+			return latestSchema, nil
 		}
 		if isCorrupt(err) {
 			break
@@ -94,16 +97,18 @@ func (d *Database) migrate(ctx context.Context, target int64) (version int64, er
 	return 0, fmt.Errorf("create tables: %w", err)
 }
 
-// addIndexes migrates a file from readSchema on. It follows takeOver, which may refuse the file and
+// finishMigration migrates a file from readSchema on. It follows takeOver, which may refuse the file and
 // must be the first to write to a backup.
-func (d *Database) addIndexes(ctx context.Context, from int64) error {
+func (d *Database) finishMigration(ctx context.Context, from int64) error {
 	start := time.Now()
-	d.options.Logger.Info("archive builds its index by content topic", "from", from, "to", latestSchema)
-	before, sizeErr := d.size(ctx)
-	_, err := d.migrate(ctx, latestSchema)
+	if from < indexSchema {
+		d.options.Logger.Info("archive builds its index by content topic", "from", from, "to", latestSchema)
+	}
+	migrate := func() error { return d.migrateToLatest(ctx) }
+	err := d.withTempDir(migrate)
 	if isCorrupt(err) {
 		if err = d.dropUnindexable(ctx); err == nil {
-			_, err = d.migrate(ctx, latestSchema)
+			err = d.withTempDir(migrate)
 		}
 	}
 	if err == nil {
@@ -112,24 +117,53 @@ func (d *Database) addIndexes(ctx context.Context, from int64) error {
 	if err != nil {
 		return fmt.Errorf("migrate from version %d: %w", from, withRemedy(err))
 	}
-	d.options.Logger.Info("archive has built its index by content topic", "took", time.Since(start))
-	if after, err := d.size(ctx); err == nil && sizeErr == nil {
-		d.phaseInIndex(before, after)
+	if from < indexSchema {
+		d.options.Logger.Info("archive has built its index by content topic", "took", time.Since(start))
 	}
 	return nil
 }
 
-// phaseInIndex keeps the retention from deleting many messages at once for an index that has taken the
-// archive over Options.RetainBytes. That would free little of the disk, since the file does not shrink. Size
-// leaves out the index entries of as many rows as there are now, and of one fewer with each deletion.
-func (d *Database) phaseInIndex(before, after archive.Size) {
-	index := after.Bytes - before.Bytes
-	if limit := d.options.RetainBytes; limit == 0 || after.Bytes <= limit || index <= 0 || after.Messages == 0 {
-		return
+// migrateToLatest applies the migrations after readSchema. Unlike goose it uses one transaction, so that no
+// crash leaves an index without its allowance.
+func (d *Database) migrateToLatest(ctx context.Context) error {
+	tx, err := d.writer.BeginTx(context.WithoutCancel(ctx), nil) // see statements
+	if err != nil {
+		return err
 	}
-	d.entryBytes = (index + after.Messages - 1) / after.Messages
-	d.uncounted.Store(index)
-	d.options.Logger.Warn("archive exceeds --retain-size with the new index, and will hold fewer messages: raise the limit by index_bytes to keep as many. "+
-		"Until the next start the index is counted gradually, as new messages replace old ones",
-		"limit", d.options.RetainBytes, "index_bytes", index)
+	defer func() { _ = tx.Rollback() }() // does nothing after the commit
+	var version int64
+	if err := tx.QueryRow(versionSQL).Scan(&version); err != nil {
+		return err
+	}
+	if version >= latestSchema { // another process was faster
+		return checkVersion(version, false)
+	}
+	var before archive.Size
+	if err := tx.QueryRow(sizeSQL).Scan(&before.Messages, &before.Bytes); err != nil {
+		return err
+	}
+	if version < indexSchema {
+		if err := applyMigration(ctx, tx, "00006_topics.sql"); err != nil {
+			return err
+		}
+	}
+	for applied := version + 1; applied <= latestSchema; applied++ {
+		if _, err := tx.Exec("INSERT INTO goose_db_version (version_id, is_applied) VALUES (?, 1)", applied); err != nil {
+			return err
+		}
+	}
+	if err := grantAllowance(ctx, tx, latestSchema, before.Bytes); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+// applyMigration runs the statements of a file in the directory migrations.
+func applyMigration(ctx context.Context, tx *sql.Tx, name string) error {
+	statements, err := migrations.ReadFile("migrations/" + name)
+	if err != nil {
+		return err
+	}
+	_, err = tx.ExecContext(ctx, string(statements))
+	return err
 }

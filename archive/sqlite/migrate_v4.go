@@ -58,6 +58,11 @@ func (d *Database) migrateV4(ctx context.Context) error {
 		return err
 	}
 
+	var before int64 // version 4 counts neither archive.RowBytes nor pages
+	if err := tx.QueryRow("SELECT ifnull(sum(bytes), 0) FROM segments").Scan(&before); err != nil {
+		return err
+	}
+
 	c := v4Copy{Database: d, tx: tx, audit: migration.Start(d.options.Logger, 4, 5)}
 	if _, err := tx.Exec(dropV4SQL + string(schema)); err != nil {
 		return err
@@ -69,6 +74,9 @@ func (d *Database) migrateV4(ctx context.Context) error {
 		return err
 	}
 	if _, err := tx.Exec(finishV5SQL + recountSQL); err != nil { // sizes in version 4 lack archive.RowBytes
+		return err
+	}
+	if err := grantAllowance(ctx, tx, 5, before); err != nil {
 		return err
 	}
 	if err := tx.Commit(); err != nil {

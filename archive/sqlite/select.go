@@ -406,25 +406,23 @@ func (s *selects) close() (err error) {
 }
 
 // sizeSQL adds up the segments. For the rows, segment 0, it takes the used pages of the file if these
-// are more than 1 MiB more: rows of 600 to 4000 bytes leave up to half of a page unused. Its
-// argument is Database.uncounted.
+// are more than 1 MiB more: rows of 600 to 4000 bytes leave up to half of a page unused.
 const sizeSQL = `SELECT ifnull(sum(messages), 0), ifnull(sum(bytes) FILTER (WHERE number > 0), 0)
-	+ max(ifnull(sum(bytes) FILTER (WHERE number = 0), 0), (page_count - freelist_count) * page_size - 1048576 - ?)
+	+ max(ifnull(sum(bytes) FILTER (WHERE number = 0), 0), (page_count - freelist_count) * page_size - 1048576)
 	FROM pragma_page_count, pragma_freelist_count, pragma_page_size LEFT JOIN segments`
 
-// Size implements archive.Backend. It reads as many rows as there are segments.
+// Size implements archive.Backend. It reads as many rows as there are segments. The bytes that
+// migrations have added to the same messages are left out.
 func (d *Database) Size(ctx context.Context) (size archive.Size, err error) {
 	if err := d.use(); err != nil {
 		return size, fmt.Errorf("sqlite: size: %w", err)
 	}
 	defer d.mu.RUnlock()
-	if size, err = d.size(ctx); err != nil {
+	if err := d.upkeep.QueryRowContext(ctx, sizeSQL).Scan(&size.Messages, &size.Bytes); err != nil {
 		return archive.Size{}, fmt.Errorf("sqlite: size: %w", err)
 	}
+	for _, a := range d.allowances {
+		size.Bytes = a.deduct(size.Bytes)
+	}
 	return size, nil
-}
-
-func (d *Database) size(ctx context.Context) (size archive.Size, err error) {
-	err = d.upkeep.QueryRowContext(ctx, sizeSQL, max(d.uncounted.Load(), 0)).Scan(&size.Messages, &size.Bytes)
-	return size, err
 }

@@ -2,10 +2,7 @@ package sqlite
 
 import (
 	"bytes"
-	"errors"
-	"log/slog"
 	"os"
-	"strings"
 	"testing"
 
 	"modernc.org/sqlite"
@@ -73,49 +70,11 @@ func TestSearchInSteps(t *testing.T) {
 	}
 }
 
-// The migration that adds the index costs a full archive no message at once. By the time that new
-// messages have replaced the old ones, the index is counted whole.
-func TestIndexOfFullArchive(t *testing.T) {
-	single(t)
-	t.Parallel()
-	const messages = 4000
-	fill := func(d *Database, from int) (rows []archive.Row) {
-		for i := from; i < from+messages; i++ {
-			row := archivetest.Numbered(uint64(i), int64(i), 8)
-			row.Message.ContentTopic = strings.Repeat("long", 200) // so that few rows make a large index
-			rows = append(rows, row)
-		}
-		mustInsert(t, d, rows)
-		return rows
-	}
-	file := newName(t)
-	d := openFile(t, Options{}, file)
-	old := fill(d, 0)
-	must(t, d.Close())
-	asEarlierRelease(t, file, "DROP INDEX messages_by_topics; DELETE FROM goose_db_version WHERE version_id = 6")()
-	d = openFile(t, Options{ReadOnly: true}, file)
-	full, err := d.Size(t.Context())
-	must(t, errors.Join(err, d.Close()))
-
-	var log strings.Builder
-	d = openFile(t, Options{RetainBytes: full.Bytes, Logger: slog.New(slog.NewTextHandler(&log, nil))}, file)
-	if size, err := d.Size(t.Context()); err != nil || size != full || !strings.Contains(log.String(), "raise the limit") {
-		t.Errorf("%+v, %v, want %+v and a warning in\n%s", size, err, full, &log)
-	}
-	fill(d, messages)
-	mustDelete(t, d, old)
-	got, err := d.Size(t.Context())
-	must(t, errors.Join(err, d.Close()))
-	if want, err := openFile(t, Options{}, file).Size(t.Context()); err != nil || got != want || got.Bytes <= full.Bytes {
-		t.Errorf("with new messages %+v, after a restart %+v, %v; without the index it was %+v", got, want, err, full)
-	}
-}
-
 // A row whose topics cannot be read stops neither the retention nor the migration that adds the index.
 func TestUnreadableTopics(t *testing.T) {
 	for name, statements := range map[string]string{
 		"delete":  "VACUUM", // removes stale copies of records
-		"migrate": "DROP INDEX messages_by_topics; DELETE FROM goose_db_version WHERE version_id = 6; VACUUM",
+		"migrate": toVersion5 + "VACUUM",
 	} {
 		t.Run(name, func(t *testing.T) {
 			file, rows := newName(t), []archive.Row{archivetest.Numbered(1, 1, 8), archivetest.Numbered(2, 2, 8), archivetest.Numbered(3, 3, 8)}

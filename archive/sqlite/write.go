@@ -321,7 +321,6 @@ func (d *Database) delete(ctx context.Context, keys []message.Key) (deleted int,
 	for _, c := range changes {
 		d.stored.Add(c.bytes)
 	}
-	d.uncounted.Add(-int64(deleted) * d.entryBytes)
 	if d.dir == nil {
 		d.memory.Forget(freed...)
 		return deleted, nil

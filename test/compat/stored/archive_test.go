@@ -26,13 +26,14 @@ const (
 	sqlite5, postgres3 = "a993f02/archive-5.db", "a993f02/archive-3.sql"
 	postgres4          = "postgres-4/archive-4.sql"
 	sqlite6, postgres5 = "topics/archive-6.db", "topics/archive-5.sql"
+	sqlite7            = "allowances/archive-7.db"
 
 	fixtureMessages = 20
 )
 
 var (
 	oldArchives = []string{sqlite4, postgres2}
-	archives    = []string{sqlite4, postgres2, sqlite5, postgres3, postgres4, sqlite6, postgres5}
+	archives    = []string{sqlite4, postgres2, sqlite5, postgres3, postgres4, sqlite6, postgres5, sqlite7}
 )
 
 func (d database) open(ctx context.Context, readOnly bool) (archive.Backend, error) {
@@ -109,7 +110,8 @@ func checkAnswersOf(ctx context.Context, fixture string, d database, readOnly bo
 	return checkSize(ctx, b, fixtureMessages)
 }
 
-// checkSize checks that b holds this many messages, all intact, and that its size is their sum.
+// checkSize checks that b holds this many messages, all intact, and that its size is their sum, less at most the
+// allowance of a migration from one of the oldArchives.
 func checkSize(ctx context.Context, b archive.Backend, messages int) error {
 	rows, err := b.Select(ctx, archive.Selection{Data: true, Sizes: true, Limit: messages + 1})
 	if err != nil {
@@ -123,7 +125,9 @@ func checkSize(ctx context.Context, b archive.Backend, messages int) error {
 		want.Bytes += r.Size
 	}
 	got, err := b.Size(ctx)
-	if err == nil && (got != want || len(rows) != messages) {
+	allowance := want.Bytes - got.Bytes
+	plausible := allowance >= 0 && allowance <= archive.RowBytes*int64(max(messages, fixtureMessages))
+	if err == nil && (!plausible || got.Messages != want.Messages || len(rows) != messages) {
 		err = fmt.Errorf("%d rows and size %+v, want %+v", len(rows), got, want)
 	}
 	return err
@@ -155,6 +159,11 @@ func TestArchives(t *testing.T) {
 		must(t, err)
 		must(t, a.Prune(ctx))
 		must(t, checkSize(ctx, b, 1))
+		last, err := b.Select(ctx, archive.Selection{Sizes: true, Limit: 1})
+		must(t, err)
+		if counted := d.countedBytes(t); counted != last[0].Size {
+			t.Errorf("%d bytes are counted for one message of %d", counted, last[0].Size)
+		}
 		if !d.isPostgres() {
 			if left, err := os.ReadDir(sqlite.PayloadDir(string(d))); err != nil || len(left) != 1 {
 				t.Errorf("segments after retention: %v, %v, want only the last", left, err)

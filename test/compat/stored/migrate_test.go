@@ -30,7 +30,7 @@ func TestReadOnlyDoesNotMigrate(t *testing.T) {
 }
 
 func TestConcurrentMigrations(t *testing.T) {
-	laterVersions := map[string]string{sqlite4: "2", sqlite5: "1", postgres2: "3", postgres4: "1"}
+	laterVersions := map[string]string{sqlite4: "3", sqlite5: "2", sqlite6: "1", postgres2: "3", postgres4: "1"}
 	eachDatabase(t, slices.Collect(maps.Keys(laterVersions)), func(t *testing.T, fixture string, d database) {
 		next := d.query(t, "SELECT max(id) + "+laterVersions[fixture]+" FROM "+d.versionTable())
 		var nodes errgroup.Group
@@ -49,6 +49,7 @@ func TestConcurrentMigrations(t *testing.T) {
 func TestOldWriter(t *testing.T) {
 	eachDatabase(t, oldArchives, func(t *testing.T, _ string, d database) {
 		const added = 1100
+		sample := archivetest.Numbered(0, 0, 300)
 		db := d.connect(t)
 		defer db.Close()
 		statement, err := db.Prepare(`INSERT INTO messages (timestamp, hash, topic, content_topic, payload, stamped, ` +
@@ -62,6 +63,10 @@ func TestOldWriter(t *testing.T) {
 		must(t, err)
 		for i := range added {
 			_, err := tx.Stmt(statement).Exec(values(i)...)
+			must(t, err)
+		}
+		if !d.isPostgres() { // the writer also kept the size, from which the migration takes its allowance
+			_, err = tx.Exec("UPDATE segments SET bytes = bytes + ? WHERE number = 0", added*(archive.SizeOf(sample.Topic, sample.Message)-archive.RowBytes))
 			must(t, err)
 		}
 		must(t, tx.Commit())

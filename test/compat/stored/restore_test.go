@@ -8,7 +8,7 @@ import (
 
 // A copy of an archive of any release is restored. It is the restored file that is migrated.
 func TestRestore(t *testing.T) {
-	eachDatabase(t, []string{sqlite4, sqlite5, sqlite6}, func(t *testing.T, fixture string, backup database) {
+	eachDatabase(t, []string{sqlite4, sqlite5, sqlite6, sqlite7}, func(t *testing.T, fixture string, backup database) {
 		before, d := backup.snapshot(t), emptyLike(t, fixture)
 		must(t, sqlite.Restore(t.Context(), string(backup), string(d), nil))
 		must(t, d.openAndClose(t.Context(), true))
