@@ -31,7 +31,7 @@ func (t *topic) keep(ctx context.Context, env *message.Envelope) error {
 		defer func() { <-t.turn }()
 	case <-ctx.Done():
 		return errNoTurn
-	case <-time.After(r.patience):
+	case <-time.After(r.stallTimeout):
 		return errNoTurn
 	}
 	claimed, err := t.claimOwn(env)

@@ -9,8 +9,8 @@ import (
 // backlog counts the messages at one step of validation. gossipsub drops what exceeds its
 // bounds there, so the peers' streams wait while the step is crowded, unless it has stalled.
 type backlog struct {
-	high     int           // crowded from this length on, until it is down to half
-	patience time.Duration // without progress, after which the consumer has stalled
+	high         int           // crowded from this length on, until it is down to half
+	stallTimeout time.Duration // time without progress after which the consumer has stalled
 
 	mu     sync.Mutex
 	length int
@@ -18,8 +18,8 @@ type backlog struct {
 	relief chan struct{} // closed when the queue is no longer crowded; nil: it is not
 }
 
-func newBacklog(high int, patience time.Duration) *backlog {
-	return &backlog{high: max(high, 1), patience: patience}
+func newBacklog(high int, stallTimeout time.Duration) *backlog {
+	return &backlog{high: max(high, 1), stallTimeout: stallTimeout}
 }
 
 // add counts a message that enters the queue.
@@ -72,7 +72,7 @@ func (b *backlog) wait(ctx context.Context) {
 		if relief == nil {
 			return
 		}
-		if left := b.patience - time.Since(moved); left <= 0 || pause(ctx, left, relief) != nil {
+		if left := b.stallTimeout - time.Since(moved); left <= 0 || pause(ctx, left, relief) != nil {
 			return
 		}
 	}

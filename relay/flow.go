@@ -1,15 +1,17 @@
 package relay
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
 
+	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
 
@@ -17,14 +19,33 @@ import (
 //
 //   - The peers' streams wait for validation, which waits for the topic's handler, as long as these make
 //     progress. They never wait for another peer: a link that is behind drops its own copies.
-//   - Publish waits for the handler likewise, and until the link to one subscriber can carry the message in
-//     time. It pauses briefly while the application lags, and keeps a long burst to PeerRate.
+//   - Publish passes admission, where it waits for a link, for the handler and for the rate limits.
+//
+// Invariants of admission:
+//
+//   - One caller per topic is in admission at a time: it holds topic.turnstile. Otherwise thousands would find
+//     the same room. A stage of the handler does not take the turnstile, because it never waits.
+//   - All waits of one call end at one deadline. The message has its timestamp already, so a longer wait would
+//     make it too old for the archives.
+//   - An admitted message holds one slot of topic.handling and counts in topic.inFlight. topic.route and the
+//     handler release these, or topic.withdraw does if the message is not sent.
+//   - A call that fails admission holds nothing and leaves no debt in Relay.publishRate, whose tokens are taken
+//     last. An admitted message is sent even if its caller's context has ended since: under overload nearly every
+//     caller is admitted just before its own deadline.
 
-// defaultPatience is how long sources wait for a consumer that makes no progress.
-const defaultPatience = 5 * time.Second
+// defaultStallTimeout is how long sources wait for a consumer that makes no progress.
+const defaultStallTimeout = 5 * time.Second
 
 // slowdown is the factor by which an application that lags may slow Publish, from PeerRate.
 const slowdown = 4
+
+// Why admission ends at its deadline.
+var (
+	errCrowded     = fmt.Errorf("%w: too many calls are waiting", ErrBusy)
+	errRate        = fmt.Errorf("%w: this node publishes faster than its peer rate", ErrBusy)
+	errLagging     = fmt.Errorf("%w: this node publishes faster than its application takes messages", ErrBusy)
+	errHandlerFull = fmt.Errorf("%w: this node's store or stages take no message in time", ErrBusy)
+)
 
 // A caller is where a call of Publish comes from, by a value in its context. A stage that
 // publishes must not wait for the queue that it empties itself.
@@ -42,13 +63,46 @@ func (c caller) context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// lagPause returns how long Publish pauses for a message of size bytes while the application lags.
-func (r *Relay) lagPause(size int) time.Duration {
-	rate := r.opts.PeerRate
-	if rate == PeerRateOff {
-		rate = defaultPeerRate
+// newPublishRate returns the limiter that keeps Publish to Options.PeerRate, or nil with PeerRateOff.
+//
+// A burst may get ahead of that rate. A hub that has dialed this node reads twice as fast as a leaf that has not
+// dialed the hub, and the lead waits in the hub's queue: for half as long as it may. A PeerRate above the default
+// gets no larger lead, for which that queue would have too few bytes.
+func newPublishRate(o Options) *rate.Limiter {
+	if o.PeerRate == PeerRateOff {
+		return nil
 	}
-	return slowdown * time.Second * time.Duration(messageCost+size) / time.Duration(rate*messageCost)
+	lead := o.maxWait().Seconds() / 2 * float64(min(o.PeerRate, defaultPeerRate)*messageCost)
+	return rate.NewLimiter(rate.Limit(o.PeerRate*messageCost), max(int(lead), largestCost(o)))
+}
+
+// newLaggingRate returns the limiter that slows Publish while the application lags.
+func newLaggingRate(o Options) *rate.Limiter {
+	messages := o.PeerRate
+	if messages == PeerRateOff {
+		messages = defaultPeerRate
+	}
+	return rate.NewLimiter(rate.Limit(messages*messageCost/slowdown), largestCost(o))
+}
+
+// largestCost returns the tokens of a message of the largest size.
+func largestCost(o Options) int {
+	return messageCost + cmp.Or(o.Limits.MaxSize, message.DefaultMaxSize)
+}
+
+// takeTokens waits until l has the tokens for a message of size bytes. It returns busy at once if they would come
+// after the deadline or after that of ctx. After an error no tokens are taken.
+func takeTokens(ctx context.Context, deadline time.Time, l *rate.Limiter, size int, busy error) error {
+	tokens := min(messageCost+size, l.Burst()) // a larger message is refused later, for its size
+	if l.AllowN(time.Now(), tokens) {          // saves the allocations of a context
+		return nil
+	}
+	bounded, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if l.WaitN(bounded, tokens) != nil {
+		return cmp.Or(context.Cause(ctx), busy)
+	}
+	return nil
 }
 
 // applicationLags reports whether the application's queue is half full, with the messages that are on their way
@@ -62,86 +116,125 @@ func (t *topic) applicationLags() bool {
 	return waiting > 0 && waiting+len(t.handling.taken) > cap(r.application)/2 && !r.applicationMissed.Load()
 }
 
-// ahead counts the messages of this node's own that are admitted and have not reached the links yet.
-type ahead struct {
-	relief chan struct{} // holds a token when there may be more room
+// inFlight counts this node's own messages that are admitted and have not reached the links yet.
+type inFlight struct {
+	roomFreed chan struct{} // holds a token when there may be more room
 
 	messages, bytes atomic.Int64
 }
 
-func (a *ahead) add(size int) {
-	a.messages.Add(1)
-	a.bytes.Add(int64(size))
+func (f *inFlight) add(size int) {
+	f.messages.Add(1)
+	f.bytes.Add(int64(size))
 }
 
-func (a *ahead) remove(size int) {
-	a.messages.Add(-1)
-	a.bytes.Add(-int64(size))
+func (f *inFlight) remove(size int) {
+	f.messages.Add(-1)
+	f.bytes.Add(-int64(size))
 	select {
-	case a.relief <- struct{}{}:
+	case f.roomFreed <- struct{}{}:
 	default:
 	}
 }
 
-func (a *ahead) get() peerio.Load {
-	return peerio.Load{Messages: int(a.messages.Load()), Bytes: int(a.bytes.Load())}
+func (f *inFlight) load() peerio.Load {
+	return peerio.Load{Messages: int(f.messages.Load()), Bytes: int(f.bytes.Load())}
 }
+
+// admissionTimeout returns how long a call of Publish may wait in all.
+func (r *Relay) admissionTimeout() time.Duration { return min(r.stallTimeout, r.opts.maxWait()/2) }
 
 // admit blocks until there is room for a message of this node's own, and counts it into the
 // handler's queue and the links'. If the message is not sent, withdraw must follow.
-func (t *topic) admit(ctx context.Context, size int) (err error) {
-	from, _ := ctx.Value(callerKey{}).(caller)
-	began := time.Now()
-	if from != inHandler { // one caller at a time, or thousands would find the same room
-		select {
-		case t.turnstile <- struct{}{}:
-			defer func() { <-t.turnstile }()
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+func (t *topic) admit(ctx context.Context, size int) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
 	}
-	defer func() {
-		if err == nil {
-			t.ahead.add(size)
-		}
-	}()
-	if err := t.waitForLink(ctx, from, began); err != nil {
+	from, _ := ctx.Value(callerKey{}).(caller)
+	if from == inHandler {
+		return t.admitFromHandler(ctx, size)
+	}
+	r := t.relay
+	deadline := time.Now().Add(r.admissionTimeout())
+	if err := t.enterTurnstile(ctx, deadline); err != nil {
+		return err
+	}
+	defer func() { <-t.turnstile }()
+
+	if err := t.waitForLink(ctx, from, deadline); err != nil {
 		return err
 	}
 	if from == outside && t.applicationLags() {
-		if err := pause(ctx, t.relay.lagPause(size), nil); err != nil {
+		if err := takeTokens(ctx, deadline, r.laggingRate, size, errLagging); err != nil {
 			return err
 		}
 	}
-	if from == inHandler {
-		if !t.handling.borrow() {
-			return fmt.Errorf("%w: a stage has filled the queue of this node's handler", ErrBusy)
-		}
-		return nil
+	if err := t.waitForHandler(ctx, deadline); err != nil {
+		return err
 	}
-	if g := t.relay.guard; g != nil && !t.relay.streams.Alone() {
-		if wait := g.own.charge(size, true); wait > 0 {
-			if err := pause(ctx, wait, nil); err != nil {
-				return err
-			}
+	if r.publishRate != nil && !r.streams.Alone() {
+		if err := takeTokens(ctx, deadline, r.publishRate, size, errRate); err != nil {
+			t.handling.withdraw()
+			return err
 		}
 	}
-	err = t.handling.take(ctx)
-	if errors.Is(err, errStalled) {
-		return fmt.Errorf("%w: this node's store or stages have taken no message for %v", ErrBusy, t.handling.patience)
-	}
-	return err
+	t.inFlight.add(size)
+	return nil
 }
 
+// admitFromHandler is admit for a stage of the handler. It does not wait, because the subscribers may be waiting
+// for the handler.
+func (t *topic) admitFromHandler(ctx context.Context, size int) error {
+	if err := t.waitForLink(ctx, inHandler, time.Now()); err != nil {
+		return err
+	}
+	if !t.handling.borrow() {
+		return fmt.Errorf("%w: a stage has filled the queue of this node's handler", ErrBusy)
+	}
+	t.inFlight.add(size)
+	return nil
+}
+
+// withdraw undoes admit.
 func (t *topic) withdraw(size int) {
 	t.handling.withdraw()
-	t.ahead.remove(size)
+	t.inFlight.remove(size)
+}
+
+// enterTurnstile waits until the earlier callers have left admission.
+func (t *topic) enterTurnstile(ctx context.Context, deadline time.Time) error {
+	select {
+	case t.turnstile <- struct{}{}: // saves the allocations of a timer
+		return nil
+	default:
+	}
+	select {
+	case t.turnstile <- struct{}{}:
+		return nil
+	case <-time.After(time.Until(deadline)):
+		return errCrowded
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// waitForHandler takes a slot in the handler's queue.
+func (t *topic) waitForHandler(ctx context.Context, deadline time.Time) error {
+	if t.handling.tryTake() {
+		return nil
+	}
+	bounded, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if t.handling.take(bounded) != nil {
+		return cmp.Or(context.Cause(ctx), errHandlerFull)
+	}
+	return nil
 }
 
 // meshHasRoom reports whether a peer in the mesh is known to be subscribed and its link has room, without
 // the turn of gossipsub's event loop that a list of all subscribers takes.
 func (t *topic) meshHasRoom() bool {
-	r, ahead := t.relay, t.ahead.get()
+	r, ahead := t.relay, t.inFlight.load()
 	return t.mesh.has(func(p peer.ID) bool {
 		b, _ := r.streams.Backlog(p, nil)
 		return b.HasRoom(ahead, false) && r.streams.Subscribed(p, t.name) && r.streams.Serves(p) && r.publishesTo(p)
@@ -155,38 +248,35 @@ func (r *Relay) takesNow(p peer.ID) bool {
 }
 
 // waitForLink blocks until the link to a subscriber can carry one more message in time. It returns ErrNoPeers if
-// there is no subscriber, and gives up when the call has begun too long ago: the message has its timestamp already.
-// The handler does not wait, because the subscribers may be waiting for it.
-func (t *topic) waitForLink(ctx context.Context, from caller, began time.Time) error {
+// there is no subscriber, and ErrBusy at the deadline or if all links have stalled.
+func (t *topic) waitForLink(ctx context.Context, from caller, deadline time.Time) error {
 	const recheck = 100 * time.Millisecond // for subscribers that are new
 	r := t.relay
-	patience := min(r.patience, r.opts.maxWait()/2)
 	for !t.meshHasRoom() && (!r.opts.AllowNoPeers || !r.streams.Alone()) {
 		subscribers := slices.DeleteFunc(t.gossip.ListPeers(), func(p peer.ID) bool { return !r.publishesTo(p) })
-		ahead := t.ahead.get()
-		var moving, hopeful bool
+		ahead := t.inFlight.load()
+		moving := false
 		for _, p := range subscribers {
-			b, linked := r.streams.Backlog(p, t.ahead.relief)
+			b, linked := r.streams.Backlog(p, t.inFlight.roomFreed)
 			if !linked || b.HasRoom(ahead, from == inHandler) { // a link begins with its first RPC
 				return nil
 			}
-			if b.Stalled <= patience {
-				moving = true
-				hopeful = hopeful || from != inHandler && (time.Since(began) < patience || b.HasRoom(peerio.Load{}, false))
-			}
+			moving = moving || b.Stalled < r.admissionTimeout()
 		}
+		left := time.Until(deadline)
+		mayWait := moving && left > 0
 		switch {
 		case !moving && r.opts.AllowNoPeers: // a peer that takes nothing is like none
 			return nil
 		case len(subscribers) == 0:
 			return ErrNoPeers
-		case !hopeful:
+		case !mayWait:
 			slices.Sort(subscribers)
 			return fmt.Errorf("%w: no link to a subscriber can carry it in time: %v", ErrBusy, subscribers[:min(len(subscribers), 3)])
 		case t.intake.isClosed():
 			return errLeft
 		}
-		if err := pause(ctx, recheck, t.ahead.relief); err != nil {
+		if err := pause(ctx, min(recheck, left), t.inFlight.roomFreed); err != nil {
 			return err
 		}
 	}

@@ -25,7 +25,7 @@ import (
 func startImpatient(t testing.TB, o Options) *node {
 	t.Helper()
 	n := unstarted(t, p2ptest.Host(t), o)
-	n.patience = 50 * time.Millisecond
+	n.stallTimeout = 50 * time.Millisecond
 	return n.run()
 }
 
@@ -276,7 +276,7 @@ func TestPublishWaitsForOnlySubscriber(t *testing.T) {
 		}
 
 		n := unstarted(t, p2ptest.Host(t), Options{OutboundQueue: 256, Subscription: 64})
-		n.patience = time.Hour
+		n.stallTimeout = time.Hour
 		only := suspend(t, n.run())
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
@@ -409,7 +409,7 @@ func TestHandlerPublishes(t *testing.T) {
 				return nil
 			},
 		}})
-		n.patience = time.Hour
+		n.stallTimeout = time.Hour
 		suspend(t, n.run())
 		n.publish(topicA, sample(0, 8))
 		n.passed.wait(t, "deliveries", 1+queue)

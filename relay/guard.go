@@ -46,7 +46,6 @@ type guard struct {
 	bans     lifecycle.Warning
 	rate     int
 	accounts *lru.Cache[peer.ID, *account]
-	own      *account // of Publish
 }
 
 // account is what one peer has sent lately.
@@ -64,13 +63,7 @@ func newGuard(h host.Host, o Options) *guard {
 	if err != nil { // only for a size below 1
 		panic(err)
 	}
-	g := &guard{host: h, logger: o.Logger, rate: o.PeerRate * messageCost, accounts: accounts}
-	// Publish may get ahead of PeerRate. A hub that has dialed this node reads twice as fast as a leaf that has not
-	// dialed the hub, and the lead waits in the hub's queue: for half as long as it may. A PeerRate above the default
-	// gets no larger lead, for which that queue would have too few bytes.
-	lead := o.maxWait().Seconds() / 2 * float64(min(o.PeerRate, defaultPeerRate)*messageCost)
-	g.own = &account{budget: rate.NewLimiter(rate.Limit(g.rate), int(lead))}
-	return g
+	return &guard{host: h, logger: o.Logger, rate: o.PeerRate * messageCost, accounts: accounts}
 }
 
 func (g *guard) account(p peer.ID) *account {

@@ -29,11 +29,11 @@ var ErrOtherTopic = errors.New("the same bytes were just relayed on another topi
 // ErrOtherTopic; message.ErrNoPayload; and message.ErrTooLarge when the message is over the
 // limit together with the topic and up to 13 bytes of framing.
 //
-// Publish blocks under ctx while the message has no room: while this node's handler is behind, or the
-// links to all subscribers are. If the handler makes no progress for 5 s, or no link has room within
-// 5 s, the error wraps ErrBusy. A stage that publishes passes its own context
-// on, so that it does not wait for itself. The validators are given the topic's context and
-// not ctx, so that Publish waits for a slow one.
+// Publish blocks while this node's handler is behind, while the links to all subscribers are, and to keep to
+// Options.PeerRate. It waits for 5 s at most in all, and the error then wraps ErrBusy. It also does so, without
+// waiting, if the rate would admit the message only after that time or after the deadline of ctx. A stage that
+// publishes must pass its own context on, so that it does not wait for itself. The validators are given the
+// topic's context and not ctx, so Publish waits for a slow one.
 //
 // A nil error means that the message is queued for every subscriber. It is no receipt: see
 // Flow control in the package's document for the peers that may still miss it.
@@ -74,7 +74,7 @@ func (t *topic) publish(ctx context.Context, m *pb.WakuMessage, data []byte) (me
 		t.publishRefused.Add(1)
 		return message.Hash{}, err
 	}
-	hash, err := t.send(ctx, m, data, size)
+	hash, err := t.send(m, data, size)
 	if err != nil {
 		t.withdraw(size)
 	}
@@ -82,7 +82,7 @@ func (t *topic) publish(ctx context.Context, m *pb.WakuMessage, data []byte) (me
 }
 
 // send seals an admitted message and hands it to gossipsub.
-func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte, size int) (message.Hash, error) {
+func (t *topic) send(m *pb.WakuMessage, data []byte, size int) (message.Hash, error) {
 	var env *message.Envelope
 	var err error
 	if m != nil {
@@ -95,11 +95,11 @@ func (t *topic) send(ctx context.Context, m *pb.WakuMessage, data []byte, size i
 		t.publishRefused.Add(1)
 		return message.Hash{}, err
 	}
-	return t.sendEnvelope(ctx, &published{env: env, size: size, encoded: m == nil})
+	return t.sendEnvelope(&published{env: env, size: size, encoded: m == nil})
 }
 
 // sendEnvelope hands an admitted and decoded message to gossipsub.
-func (t *topic) sendEnvelope(ctx context.Context, own *published) (_ message.Hash, err error) {
+func (t *topic) sendEnvelope(own *published) (_ message.Hash, err error) {
 	env := own.env
 	if t.relay.rules.limitsRPCs {
 		err = t.relay.checkFits(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
@@ -111,7 +111,7 @@ func (t *topic) sendEnvelope(ctx context.Context, own *published) (_ message.Has
 		t.publishRefused.Add(1)
 		return message.Hash{}, err
 	}
-	err = t.gossip.Publish(ctx, env.Bytes(), pubsub.WithValidatorData(own))
+	err = t.gossip.Publish(t.relay.ctx, env.Bytes(), pubsub.WithValidatorData(own))
 	switch {
 	case err == nil && own.accepted:
 		t.published.Add(1)

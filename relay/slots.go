@@ -12,16 +12,16 @@ var errStalled = errors.New("stalled")
 // slots hands out the places in a topic's subscription, first come first served. gossipsub
 // drops what finds the subscription full, so a message takes its place before it is accepted.
 type slots struct {
-	taken    chan struct{}
-	patience time.Duration // without progress, after which the handler has stalled
+	taken        chan struct{}
+	stallTimeout time.Duration // time without progress after which the handler has stalled
 
 	mu    sync.Mutex
 	extra int       // messages that have entered without a place
 	moved time.Time // when the handler last took a message, or one entered the empty queue
 }
 
-func newSlots(places int, patience time.Duration) *slots {
-	return &slots{taken: make(chan struct{}, max(places, 1)), patience: patience}
+func newSlots(places int, stallTimeout time.Duration) *slots {
+	return &slots{taken: make(chan struct{}, max(places, 1)), stallTimeout: stallTimeout}
 }
 
 // take waits for a place while the handler makes progress. Its error is errStalled or the
@@ -32,7 +32,7 @@ func (s *slots) take(ctx context.Context) error {
 	}
 	for {
 		s.mu.Lock()
-		left := s.patience - time.Since(s.moved)
+		left := s.stallTimeout - time.Since(s.moved)
 		s.mu.Unlock()
 		if left <= 0 {
 			return errStalled
