@@ -75,8 +75,13 @@ func TestStore(t *testing.T) {
 		if last := a.get(path + "cursor=" + cursor); len(last.all(`"messageHash":"(\w+)"`)) != 5 || strings.Contains(last.body, "paginationCursor") {
 			t.Errorf("%s: the last page is %s", path, last.body)
 		}
-		a.get(path+"cursor="+strings.Repeat("1", 64)).has(500, "cursor not found")
-		a.get(path+"contentTopics=1,2,3,4,5,6,7,8,9,10,11").has(500, "content topics")
+		for query, want := range map[string]string{"cursor=" + strings.Repeat("1", 64): "cursor not found", "contentTopics=1,2,3,4,5,6,7,8,9,10,11": "content topics"} {
+			if a == server {
+				a.get(path+query).has(500, want)
+			} else {
+				a.get(path+query).has(200, `"statusCode":300`, want, `"messages":[]`)
+			}
+		}
 	}
 	for query, want := range map[string]string{
 		"includeData=perhaps": "includeData", "pageSize=-1": "pageSize", "startTime=1.5": "startTime", "endTime=now": "endTime",
