@@ -132,9 +132,13 @@ func (s *Server) service(v version, limiter *wire.Limiter) wire.Service {
 }
 
 func (s *Server) respond(ctx context.Context, v version, in wire.Request) (r response) {
-	req, err := request{id: wire.UnknownID}, in.Err
+	var req request
+	err := in.Err
 	if err == nil {
 		req, err = v.decodeRequest(in.Body)
+	} else { // nwaku reports an answer without its request's id as a mismatch, and not by its status
+		head, _ := v.decodeRequest(in.Head)
+		req.id = head.id
 	}
 	if rest := len(in.Body) - len(req.message); err == nil && rest > requestOverhead {
 		err = refuse(StatusBadRequest, "the request has %d bytes besides its message, at most %d", rest, requestOverhead)

@@ -105,7 +105,7 @@ func TestRefusals(t *testing.T) {
 		{"a validator", shard0, content("/refused"), "id", 420, "not here"},
 		{"too large", shard0, stamped(strings.Repeat("x", 153600)), "id", 413, tooLarge},
 		{"too large for an RPC", shard0, stamped(strings.Repeat("x", 153600-32)), "id", 413, tooLarge},
-		{"too large to read", shard0, stamped(strings.Repeat("x", 1_000_000)), "N/A", 413, tooLarge},
+		{"too large to read", shard0, stamped(strings.Repeat("x", 1_000_000)), "id", 413, tooLarge},
 		{"another shard", "/waku/2/rs/7/1", stamped("x"), "id", 421, "/waku/2/rs/7/1"},
 	} {
 		check(tt.name, f.ask(t, v3(tt.topic, tt.message)), tt.id, uint64(tt.code), tt.desc)
