@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,9 +30,11 @@ const (
 // penalises each GRAFT for a minute, also from a node that has restarted and forgotten. The
 // penalties of all topics add up and are squared: two can put the node below the gossip threshold.
 //
+// It also spares peers that penalty: nwaku forgets its backoffs when it restarts. See excuse.
+//
 // The methods, but for allows, do nothing on a nil *backoffs.
 type backoffs struct {
-	file   string
+	file   string // "": the backoffs end with the process
 	logger *slog.Logger
 
 	tallied    func(topic string) bool // whether the relay has ever joined it
@@ -62,7 +65,7 @@ type savedBackoff struct {
 
 // newBackoffs returns nil if the Relay keeps none.
 func newBackoffs(r *Relay) *backoffs {
-	if !r.rules.scored || r.opts.BackoffFile == "" {
+	if !r.rules.scored {
 		return nil
 	}
 	return &backoffs{
@@ -75,7 +78,7 @@ func newBackoffs(r *Relay) *backoffs {
 
 // load reads the file. A node runs without it: all that is at stake is its score for a while.
 func (b *backoffs) load() {
-	if b == nil {
+	if b == nil || b.file == "" {
 		return
 	}
 	var saved []savedBackoff
@@ -117,6 +120,20 @@ func (b *backoffs) note(p peer.ID, rpc *pubsub.RPC) {
 			b.extend(meshPlace{p, prune.GetTopicID()}, cmp.Or(named, pubsub.GossipSubPruneBackoff))
 		}
 	}
+}
+
+// excuse removes the GRAFTs during a backoff from a peer's RPC. gossipsub would refuse them too, but with a penalty
+// and a new backoff, so that two restarts of an honest peer put it below the gossip threshold for minutes. The peer
+// sends its messages as to a member of its mesh, and is told of this node's until it is grafted.
+func (b *backoffs) excuse(p peer.ID, rpc *pubsub.RPC) {
+	if b == nil || len(rpc.GetControl().GetGraft()) == 0 {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	rpc.Control.Graft = slices.DeleteFunc(rpc.Control.Graft, func(graft *pubsubpb.ControlGraft) bool {
+		return time.Now().Before(b.until[meshPlace{p, graft.GetTopicID()}])
+	})
 }
 
 // allows is gossipsub's peer filter. It keeps gossipsub from grafting a peer until remind has told it.
@@ -173,7 +190,7 @@ func (b *backoffs) save(last bool) {
 	}
 	b.closed = last
 	all := b.unsaved()
-	if all == nil {
+	if all == nil || b.file == "" {
 		return
 	}
 	data, err := json.Marshal(all)

@@ -116,3 +116,41 @@ func requireNoPruneAtStop(t *testing.T, network Network) {
 		}
 	}
 }
+
+// A peer forgets its backoffs when it restarts, and grafts again. It keeps its score, and is still heard.
+func TestPeerThatForgetsBackoffs(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := start(t, Options{Network: NetworkWaku})
+		h := p2ptest.Host(t)
+		l := listenOn(t, h, n)
+		l.subscribe(topicA)
+		l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Prune: []*pubsubpb.ControlPrune{{TopicID: new(topicA)}}}})
+		for range 4 {
+			time.Sleep(time.Second)
+			_ = h.Network().ClosePeer(n.host.ID())
+			time.Sleep(time.Second)
+			l = listenOn(t, h, n)
+			l.graft(topicA)
+		}
+		time.Sleep(2 * scorePeriod)
+		if score, ok := n.Score(h.ID()); !ok || score < 0 {
+			t.Errorf("score %v, %v after four restarts", score, ok)
+		}
+		l.write(&pubsubpb.RPC{Control: &pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: new(topicA), MessageIDs: []string{"id"}}}}})
+		l.await("IWANT", func(rpc *pubsubpb.RPC) bool { return len(rpc.GetControl().GetIwant()) > 0 })
+	})
+}
+
+func TestLowScoreIsLogged(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		ignored := logged{"peer's gossip is ignored for its score", new(count)}
+		n := start(t, Options{Network: NetworkWaku, Logger: slog.New(ignored)})
+		l := listen(t, n)
+		l.graft(topicA)
+		l.send(topicA, garbage(3)...)
+		time.Sleep(time.Minute)
+		if ignored.load() != 1 {
+			t.Errorf("%d warnings, want 1", ignored.load())
+		}
+	})
+}

@@ -33,7 +33,7 @@ import (
 //  5. Outcomes. Each copy of RecvRPC reaches the validator, DuplicateMessage or RejectMessage. One that does not
 //     is counted as DropLeft when its topic is left; many would slow the peers' streams.
 //  6. Backoffs (backoff.go). gossipsub heeds a PRUNE that the inspector adds to an RPC. Otherwise Waku's peers
-//     penalise a restart.
+//     penalise a restart. It does not see a GRAFT that the inspector removes.
 //  7. Meshes (mesh.go). A tracer may call the router's OnClosedOutboundStream, to take a peer out of them.
 //  8. Order (topic.route). Each accepted message passes the subscription's filter once, in the turn of the event
 //     loop in which it is then sent. Otherwise Publish would count it as under way for ever.

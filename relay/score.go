@@ -67,6 +67,7 @@ type scores struct {
 
 	mu          sync.Mutex // gossipsub makes each report in a goroutine of its own
 	disconnects lifecycle.Warning
+	ignored     lifecycle.Warning // of peers that fall below gossipThreshold
 }
 
 // gossipOptions returns the options of the Relay's own router.
@@ -108,6 +109,7 @@ func (r *Relay) scored(all map[peer.ID]float64) {
 	if r.ctx.Err() != nil { // the host is no longer the Relay's business
 		return
 	}
+	r.warnOfLowScores(all)
 	r.scores.latest.Store(&all)
 	for p, score := range all {
 		if score >= graylistThreshold || r.host.Network().Connectedness(p) != network.Connected {
@@ -117,6 +119,18 @@ func (r *Relay) scored(all map[peer.ID]float64) {
 			r.opts.Logger.Warn("peer disconnected for its score", "peer", p, "score", score, "disconnects", n)
 		}
 		go func() { _ = r.host.Network().ClosePeer(p) }()
+	}
+}
+
+// warnOfLowScores logs the peers that have fallen below gossipThreshold since the last report.
+func (r *Relay) warnOfLowScores(all map[peer.ID]float64) {
+	for p, score := range all {
+		if before, _ := r.Score(p); score >= gossipThreshold || before < gossipThreshold {
+			continue
+		}
+		if n := r.scores.ignored.Due(); n > 0 {
+			r.opts.Logger.Warn("peer's gossip is ignored for its score: its messages may be missed", "peer", p, "score", score, "peers", n)
+		}
 	}
 }
 
