@@ -12,11 +12,16 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// A peer is dialed again after firstRedial, then after twice as long each time,
-// up to lastRedial. After a connection that held for lastRedial it is firstRedial again.
+// A peer is dialed again after firstRedial, then after twice as long each time, up to lastRedial. With its
+// jitter that is less than 10 s. After a connection that held for lastRedial it is firstRedial again.
 const (
 	firstRedial = time.Second
-	lastRedial  = time.Minute
+	lastRedial  = 8 * time.Second
+)
+
+const (
+	restartTime   = time.Minute // for so long a lost peer may be restarting, and its absence is no warning
+	foreignRedial = time.Minute // pause before a peer of another cluster is dialed again
 )
 
 func redials() retry.Backoff {
@@ -25,7 +30,8 @@ func redials() retry.Backoff {
 
 // KeepConnected treats a peer like one of Options.Peers: it dials the peer, and dials it again whenever
 // the dial fails or the connection is lost. It returns when ctx ends, or when the peer has been unreachable
-// or in another cluster for patience; 0: never. The caller ends ctx when the node stops.
+// or in another cluster for the duration patience. With a patience of 0 it never gives up. The caller must end
+// ctx when the node stops.
 //
 // It pauses before each redial, also after a dial that worked: a peer that hangs up at once is not
 // dialed in a busy loop.
@@ -46,6 +52,7 @@ func (n *Node) KeepConnected(ctx context.Context, p peer.AddrInfo, patience time
 	n.host.Network().Notify(notifiee)
 	defer n.host.Network().StopNotify(notifiee)
 	var lostAt time.Time // zero: it was never connected
+	failures := lifecycle.Warning{Interval: restartTime}
 	for pauses, usableAt := redials(), time.Now(); ; {
 		// The host refuses to dial a peer soon after a failure; "force" passes over that,
 		// since the pauses here do the same.
@@ -55,11 +62,13 @@ func (n *Node) KeepConnected(ctx context.Context, p peer.AddrInfo, patience time
 		}
 		if err != nil {
 			level := slog.LevelWarn
-			// The peer may be restarting. One that is not needed for ever may simply have left.
-			if time.Since(lostAt) < lastRedial || patience > 0 && !lostAt.IsZero() {
+			// A peer that is not needed for ever may simply have left.
+			if time.Since(lostAt) < restartTime || patience > 0 && !lostAt.IsZero() {
 				level = slog.LevelInfo
 			}
-			n.logger.Log(ctx, level, "peer not reached", "peer", p.ID, "error", err)
+			if failures.Due() > 0 {
+				n.logger.Log(ctx, level, "peer not reached", "peer", p.ID, "error", err)
+			}
 		} else {
 			n.logger.Info("peer connected", "peer", p.ID)
 			since := time.Now()
@@ -78,7 +87,7 @@ func (n *Node) KeepConnected(ctx context.Context, p peer.AddrInfo, patience time
 		}
 		pause, _ := pauses.Next()
 		if m := n.waku.metadata; m != nil && m.Foreign(p.ID) { // it stays so until it is reconfigured
-			pause = lastRedial
+			pause = foreignRedial
 			n.logger.Warn("configured peer is in another cluster", "peer", p.ID, "redial_in", pause)
 		} else if err == nil {
 			usableAt = lostAt

@@ -63,10 +63,33 @@ func TestKeepConnected(t *testing.T) {
 	})
 }
 
+// A peer whose connections are reset again and again is never away for long.
+func TestRedialAfterResets(t *testing.T) {
+	for _, hold := range []time.Duration{time.Second, 10 * time.Second} {
+		p2ptest.Simulate(t, func(t *testing.T) {
+			hub := run(t, options())
+			log, o := make(p2ptest.Log, 1000), options()
+			o.Logger = slog.New(log)
+			o.Peers = []string{fmt.Sprintf("%s/p2p/%v", hub.AddrInfo().Addrs[0], hub.ID())}
+			leaf := run(t, o)
+			log.Await(t, "peer connected")
+			for range 8 {
+				time.Sleep(hold)
+				_ = hub.host.Network().ClosePeer(leaf.ID())
+				closed := time.Now()
+				log.Await(t, "peer connected")
+				if away := time.Since(closed); away > 10*time.Second {
+					t.Errorf("after a connection that held for %v, the leaf was away for %v", hold, away)
+				}
+			}
+		})
+	}
+}
+
 // The patience counts from the end of the last connection. Giving up is the only warning.
 func TestKeepConnectedGivesUp(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		const patience = 3 * lastRedial
+		const patience = 3 * restartTime
 		log, o := make(p2ptest.Log, 1000), options()
 		o.Logger = slog.New(log)
 		a, b := run(t, options()), run(t, o)
@@ -192,7 +215,7 @@ func TestPeerThatLeavesIsNoFault(t *testing.T) {
 			if s := n.Relay().Stats()[0]; s.SendLost+s.SendDropped+s.Dropped() > 0 || warnings.Load() > 0 {
 				t.Errorf("%d warnings, %+v", warnings.Load(), s)
 			}
-			time.Sleep(2 * lastRedial)
+			time.Sleep(2 * restartTime)
 			if warnings.Load() == 0 {
 				t.Error("no warning for a configured peer that stays away")
 			}

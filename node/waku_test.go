@@ -208,7 +208,7 @@ func TestWakuOtherClusterIsNotRedialled(t *testing.T) {
 		o.Logger, o.Peers = slog.New(log), []string{fmt.Sprintf("%v/p2p/%v", foreign.AddrInfo().Addrs[0], foreign.ID())}
 		n := run(t, o)
 		log.Await(t, "configured peer is in another cluster")
-		for dials, after := range []time.Duration{lastRedial - time.Second, 2 * time.Second} {
+		for dials, after := range []time.Duration{foreignRedial - time.Second, 2 * time.Second} {
 			time.Sleep(after)
 			for _, side := range []*running{n, foreign} {
 				expect(t, side.Node, "/metrics", http.StatusOK, fmt.Sprintf("msgpath_metadata_dropped_peers_total %d\n", 1+dials))
