@@ -65,6 +65,7 @@ func hostOptions(o Options) []libp2p.Option {
 	}
 	muxer.InitialStreamWindowSize = uint32(cmp.Or(o.MuxerWindow, window))
 	muxer.MaxStreamWindowSize = MaxMuxerWindow
+	muxer.MeasureRTTInterval = pingInterval // these pings are unconditional, and a late answer closes nothing
 	options := []libp2p.Option{
 		libp2p.UserAgent("msgpath"),
 		libp2p.DisableRelay(),
@@ -108,7 +109,7 @@ func newHost(o Options, refused *refusals, more ...libp2p.Option) (host.Host, er
 	o.Listen = nil
 	// The default connection manager closes healthy connections from 192 on, and tells nobody.
 	// A leaf that it drops misses messages.
-	options := append(hostOptions(o), connLimitsOf(o).option(refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))
+	options := append(hostOptions(o), meterYamux, connLimitsOf(o).option(refused), libp2p.ConnectionManager(connmgr.NullConnMgr{}))
 	h, err := libp2p.New(append(options, more...)...)
 	if err != nil {
 		return nil, fmt.Errorf("node: start host: %w", err)

@@ -222,7 +222,8 @@ func (n *Node) Close() error {
 // passed on with the context work.
 func (n *Node) openParts(ctx, work context.Context) (parts []part, err error) {
 	stale := &staleConns{network: n.host.Network(), logger: n.logger}
-	parts = append(parts, part{name: "connections", run: stale.run})
+	silence := &silenceWatch{network: n.host.Network(), logger: n.logger}
+	parts = append(parts, part{name: "connections", run: stale.run}, part{name: "silence", run: silence.run})
 	if n.options.Waku != nil {
 		client, err := n.openWakuClient()
 		if parts = append(parts, client...); err != nil {

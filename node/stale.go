@@ -15,7 +15,7 @@ import (
 const probeTime = 3 * time.Second
 
 // staleConns closes the dead connections of a peer that has connected again. The host would
-// keep them until its keep-alive fails, 40 s later, and meanwhile prefer them for new streams:
+// keep them until the silenceWatch closes them, and meanwhile prefer them for new streams:
 // those of store-sync, and pushes to light peers.
 type staleConns struct {
 	network network.Network

@@ -1,0 +1,161 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
+	"github.com/quic-go/quic-go"
+
+	"github.com/msgpath/msgpath/internal/lifecycle"
+)
+
+// A connection is dead when no byte has arrived on it for silenceLimit, although both sides ping.
+//
+// yamux's own keep-alive cannot be made that short. It demands the answer to one ping, and on a busy narrow link
+// the ping or its answer waits behind the data. There the receiver still gets the data, and the sender gets the
+// receiver's pings, which are at most 10 s apart: that is how long yamux waits for an answer.
+const (
+	pingInterval = 4 * time.Second
+	silenceLimit = 13 * time.Second
+	silenceCheck = time.Second // period of the checks
+)
+
+// A silenceWatch closes the connections that have gone silent, as behind a NAT that has forgotten them. They would
+// swallow messages until the transport times out. It leaves out mplex, which has no ping.
+type silenceWatch struct {
+	network network.Network
+	logger  *slog.Logger
+	warning lifecycle.Warning
+
+	conns map[network.Conn]*watchedConn
+	work  sync.WaitGroup // closes and pings, which can block
+}
+
+type watchedConn struct {
+	received uint64        // bytes, at the last check
+	quiet    time.Duration // counted in checks, so that a suspension of this process does not count
+	reported bool
+}
+
+// run checks the connections until ctx ends.
+func (w *silenceWatch) run(ctx context.Context) error {
+	w.conns = make(map[network.Conn]*watchedConn)
+	defer w.work.Wait()
+	for lifecycle.Sleep(ctx, silenceCheck) == nil {
+		for _, c := range w.network.Conns() {
+			if w.conns[c] == nil {
+				w.conns[c] = new(watchedConn)
+			}
+		}
+		for c, state := range w.conns {
+			closed := c.IsClosed()
+			w.check(ctx, c, state)
+			if closed {
+				delete(w.conns, c)
+			}
+		}
+	}
+	return nil
+}
+
+func (w *silenceWatch) check(ctx context.Context, c network.Conn, state *watchedConn) {
+	var (
+		metered  *meteredConn
+		overQUIC *quic.Conn
+		received uint64
+		timedOut bool // yamux has closed the connection, because it took no more bytes
+	)
+	switch {
+	case state.reported:
+		return
+	case c.As(&metered):
+		received = metered.received.Load()
+		timedOut = metered.timedOut.Load()
+	case c.As(&overQUIC):
+		received = overQUIC.ConnectionStats().BytesReceived
+	default:
+		return
+	}
+	state.quiet += silenceCheck
+	if received != state.received {
+		state.received = received
+		state.quiet = 0
+	}
+
+	switch {
+	case timedOut || state.quiet >= silenceLimit:
+		state.reported = true
+		w.work.Go(func() { _ = c.Close() })
+		if n := w.warning.Due(); n > 0 {
+			w.logger.Warn("connection is silent and was closed: messages in flight may be lost",
+				"peer", c.RemotePeer(), "address", c.RemoteMultiaddr(), "silent_for", state.quiet, "connections", n)
+		}
+	case overQUIC != nil && state.quiet == pingInterval: // libp2p has QUIC ping only every 15 s
+		w.work.Go(func() { answers(ctx, c, silenceLimit) })
+	}
+}
+
+// meterYamux is the option that lets a silenceWatch see the traffic of yamux connections. It follows the
+// options that name the multiplexers.
+func meterYamux(cfg *libp2p.Config) error {
+	for i, m := range cfg.Muxers {
+		if m.ID == yamux.ID {
+			cfg.Muxers[i].Muxer = meteredMuxer{m.Muxer}
+		}
+	}
+	return nil
+}
+
+type meteredMuxer struct{ network.Multiplexer }
+
+func (m meteredMuxer) NewConn(c net.Conn, isServer bool, scope network.PeerScope) (network.MuxedConn, error) {
+	metered := &meteredConn{Conn: c}
+	muxed, err := m.Multiplexer.NewConn(metered, isServer, scope)
+	if err != nil {
+		return nil, err
+	}
+	return meteredSession{MuxedConn: muxed, conn: metered}, nil
+}
+
+// A meteredSession gives its meteredConn to network.Conn.As.
+type meteredSession struct {
+	network.MuxedConn
+	conn *meteredConn
+}
+
+func (s meteredSession) As(target any) bool {
+	if conn, ok := target.(**meteredConn); ok {
+		*conn = s.conn
+		return true
+	}
+	return s.MuxedConn.As(target)
+}
+
+// A meteredConn is the connection below a multiplexer.
+type meteredConn struct {
+	net.Conn
+	received atomic.Uint64 // bytes
+	timedOut atomic.Bool   // a write has passed its deadline
+}
+
+func (c *meteredConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.received.Add(uint64(n))
+	return n, err
+}
+
+func (c *meteredConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if err != nil && os.IsTimeout(err) {
+		c.timedOut.Store(true)
+	}
+	return n, err
+}
