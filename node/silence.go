@@ -57,7 +57,7 @@ func (w *silenceWatch) run(ctx context.Context) error {
 		}
 		for c, state := range w.conns {
 			closed := c.IsClosed()
-			w.check(ctx, c, state)
+			w.check(ctx, c, state, closed)
 			if closed {
 				delete(w.conns, c)
 			}
@@ -66,7 +66,7 @@ func (w *silenceWatch) run(ctx context.Context) error {
 	return nil
 }
 
-func (w *silenceWatch) check(ctx context.Context, c network.Conn, state *watchedConn) {
+func (w *silenceWatch) check(ctx context.Context, c network.Conn, state *watchedConn, closed bool) {
 	var (
 		metered  *meteredConn
 		overQUIC *quic.Conn
@@ -90,8 +90,10 @@ func (w *silenceWatch) check(ctx context.Context, c network.Conn, state *watched
 		state.quiet = 0
 	}
 
+	// The peer may notice first and connect again. Then staleConns closes this connection before the limit.
+	diedSilent := timedOut || closed && state.quiet > 2*pingInterval
 	switch {
-	case timedOut || state.quiet >= silenceLimit:
+	case diedSilent || state.quiet >= silenceLimit:
 		state.reported = true
 		w.work.Go(func() { _ = c.Close() })
 		if n := w.warning.Due(); n > 0 {

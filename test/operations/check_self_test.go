@@ -107,6 +107,13 @@ func TestCheckRun(t *testing.T) {
 	}
 }
 
+func TestCheckOverload(t *testing.T) {
+	b := burst{from: 1, messages: 400}
+	wantProblem(t, "near the limit", checkOverload(b, overloadResult{sentLast: 50}), "")
+	wantProblem(t, "collapsed", checkOverload(b, overloadResult{sentLast: 3}), "n1 accepted only 3 of the last 100")
+	wantProblem(t, "another error", checkOverload(b, overloadResult{sentLast: 50, err: relay.ErrNoPeers}), "n1 cannot publish")
+}
+
 func TestCheckEvidence(t *testing.T) {
 	for _, none := range []string{"", acknowledged, gossipChecked, rowsCompared} {
 		counted := tally{acknowledged: 1, gossipChecked: 1, rowsCompared: 1}

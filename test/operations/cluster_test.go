@@ -91,7 +91,7 @@ func (c *cluster) newMember(i int) (*member, error) {
 	n := c.nodes[i]
 	m := &member{index: i, options: node.Options{
 		Identity: key, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Logger: c.journal.logger(i),
-		Relay: relay.Options{Path: relay.PathZerocopy, Routing: routing}, ArchiveWindow: n.window, Sync: true, SyncOptions: syncOptions(n),
+		Relay: relay.Options{Path: relay.PathZerocopy, Routing: routing, PeerRate: c.peerRate}, ArchiveWindow: n.window, Sync: true, SyncOptions: syncOptions(n),
 	}}
 	for _, topic := range n.topics {
 		m.options.Relay.Topics = append(m.options.Relay.Topics, topicName(topic))

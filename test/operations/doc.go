@@ -1,11 +1,11 @@
 // Package operations tests that ordinary operation loses no message.
 //
 // A seed decides a plan: 3 to 12 nodes in a line, a star or a mesh, their topics, old messages in
-// some archives, and a schedule of bursts, restarts, silent connections, partitions, database
+// some archives, and a schedule of bursts, overloads, restarts, silent connections, partitions, database
 // outages, backups and restores. The nodes are real and run in the test's process, with the defaults
 // of relaynode, and dial each other through proxies on loopback. In two plans of three, some links have
 // a delay of up to 150 ms and carry 5 to 100 Mbit/s. Shorter than by default are the waits
-// of sync, the keep-alive interval of connections, and the archive window of some nodes.
+// of sync and the archive window of some nodes. A plan with an overload has a lower PeerRate.
 //
 //	make operations                   # seeds 1 to 200
 //	make operations FIRST=17 SEEDS=1  # one seed
@@ -26,6 +26,9 @@
 // outages, and while the peers of a node that came back still hold its old connections. Only of a
 // burst that is longer than the queues may a forwarding node drop messages, if it counts them. A node
 // with the short window may also drop, and must count, the copies that have waited for half of it.
+//
+// Overload: at twice PeerRate, with a deadline for each call, Publish keeps accepting messages. Those arrive, and no
+// archive holds a refused one. Silence: both ends close a silent connection by themselves, and warn.
 //
 // Each run of a node: the application gets no message twice, the relay's accounts balance, the
 // archive refuses no message that arrived within its window, and sync fetches nothing that the node

@@ -43,7 +43,7 @@ func TestPlansCanConverge(t *testing.T) {
 		for _, s := range p.steps {
 			for _, b := range slices.Concat(s.during, s.probes) {
 				require(p.subscribes(b.from, b.topic), "publishers that subscribe")
-				require(s.op == opFlood == (b.messages > queueLength), "only floods longer than the queues")
+				require(s.op == opOverload || s.op == opFlood == (b.messages > queueLength), "only floods and overloads longer than the queues")
 			}
 			for _, b := range s.during {
 				require(b.from != s.node || s.op == opSplitRestart, "no burst from a node that is down")
@@ -87,7 +87,7 @@ func TestSeedsCoverEverything(t *testing.T) {
 // A change of the generator gives the regular seeds other plans.
 func TestRegularSeedsCoverTheMainFaults(t *testing.T) {
 	seen := kinds(regularSeeds)
-	for _, kind := range []operation{"line", "mesh", "full star", opFlood, opRestart, opVanish, opSilence, opSplitRestart, opBlock, opPostgres, opRestore, opWipe} {
+	for _, kind := range []operation{"line", "mesh", "full star", opFlood, opOverload, opTimeout, opRestart, opVanish, opSilence, opSplitRestart, opBlock, opPostgres, opRestore, opWipe} {
 		if seen[string(kind)] == 0 {
 			t.Errorf("seeds %v have no %q: choose others", regularSeeds, kind)
 		}

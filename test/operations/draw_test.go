@@ -34,6 +34,7 @@ func draw(seed uint64) plan {
 	d.drawArchives()
 	d.drawSchedule()
 	d.drawSlowLinks()
+	d.drawOverload()
 	return d.plan
 }
 
@@ -85,6 +86,21 @@ func (d *drawer) drawSlowLinks() {
 			d.slow[l] = slowlink.Link{Delay: time.Duration(d.between(5, 150)) * time.Millisecond, BitsPerSecond: pick(d, []int{5e6, 20e6, 100e6})}
 		}
 	}
+}
+
+// drawOverload adds an overload to half of the plans that can do with a low PeerRate. Under it a flood would take
+// long, and a burst would be too late for the short window.
+func (d *drawer) drawOverload() {
+	floods := slices.ContainsFunc(d.steps, func(s step) bool { return s.op == opFlood })
+	hasShortWindow := slices.ContainsFunc(d.nodes, func(n nodePlan) bool { return n.window == shortWindow })
+	if floods || hasShortWindow || d.oneIn(2) {
+		return
+	}
+	d.peerRate = overloadRate
+	const topic = 1 // it has few subscribers
+	b := burst{from: pick(d, d.subscribers(topic)), topic: topic, messages: overloadMessages, size: 100}
+	s := step{op: opOverload, node: noNode, during: []burst{b}, probes: d.probes(b.from)}
+	d.steps = slices.Insert(d.steps, d.IntN(len(d.steps)), s)
 }
 
 // region returns connected nodes, beginning with the ends of a link.

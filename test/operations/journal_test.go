@@ -3,6 +3,7 @@ package operations
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -44,6 +45,13 @@ func (j *journal) last(node, n int) []string {
 	defer j.mu.Unlock()
 	lines := j.lines[node]
 	return lines[max(0, len(lines)-n):]
+}
+
+// has reports whether a node has logged a line with a text.
+func (j *journal) has(node int, text string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.ContainsFunc(j.lines[node], func(line string) bool { return strings.Contains(line, text) })
 }
 
 func (j *journal) logger(node int) *slog.Logger {

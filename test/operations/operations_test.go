@@ -11,20 +11,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
-
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
 func TestMain(m *testing.M) {
 	hideListeners()
-	yamux.DefaultTransport.KeepAliveInterval = keepAlive
 	p2ptest.Main(m)
 }
 
 // regularSeeds run with the slow tests.
-var regularSeeds = []uint64{2, 5, 20, 157, treesSeed}
+var regularSeeds = []uint64{2, 5, 20, 41, 157, treesSeed}
 
 // treesSeed draws a mesh, which routes by trees, unless a routing is chosen.
 const treesSeed = 26

@@ -18,6 +18,8 @@ type plan struct {
 	links  []link
 	slow   map[link]slowlink.Link // of those that are not plain loopback
 	steps  []step
+
+	peerRate int // of all nodes; 0: the default
 }
 
 type nodePlan struct {
@@ -41,6 +43,7 @@ type operation string
 const (
 	opBurst         operation = "burst"
 	opFlood         operation = "burst beyond the queues"
+	opOverload      operation = "overload of Publish"
 	opSettle        operation = "settle"
 	opRestart       operation = "restart"
 	opVanish        operation = "comeback, old connections reset"
@@ -59,7 +62,7 @@ const (
 )
 
 var operations = []operation{
-	opBurst, opFlood, opSettle, opRestart, opVanish, opVanishTimeout, opStall, opSilence, opTimeout,
+	opBurst, opFlood, opOverload, opSettle, opRestart, opVanish, opVanishTimeout, opStall, opSilence, opTimeout,
 	opPartition, opSplitRestart, opBlock, opFail, opPostgres, opBackup, opRestore, opWipe,
 }
 

@@ -17,6 +17,8 @@ const (
 	gossipChecked = "arrivals by gossip checked"
 	gossipExcused = "counted drops behind a forwarder"
 	rowsCompared  = "archived messages compared"
+
+	overloadRefused = "calls refused in overloads"
 )
 
 func (t tally) add(other tally) {
@@ -30,7 +32,7 @@ func (t tally) String() string {
 	for _, op := range operations {
 		fmt.Fprintf(&b, "%9d  %s\n", t[string(op)], op)
 	}
-	for _, name := range []string{acknowledged, heldNowhere, gossipChecked, gossipExcused, rowsCompared} {
+	for _, name := range []string{acknowledged, heldNowhere, gossipChecked, gossipExcused, rowsCompared, overloadRefused} {
 		fmt.Fprintf(&b, "%9d  %s\n", t[name], name)
 	}
 	return b.String()

@@ -49,6 +49,8 @@ func (c *cluster) operate(ctx context.Context, s step) error {
 	switch s.op {
 	case opBurst, opFlood:
 		return c.probe(s.during, c.links)
+	case opOverload:
+		return c.overload(s.during[0])
 	case opSettle:
 		return c.settle(s)
 	case opStall, opSilence, opTimeout, opPartition, opSplitRestart:
@@ -125,7 +127,22 @@ func (c *cluster) interrupt(s step) error {
 	}
 	if s.op == opSilence || s.op == opTimeout {
 		resume()
-		return c.awaitHangUp(s.links)
+		if err := c.awaitHangUp(s.links); err != nil {
+			return err
+		}
+	}
+	if s.op == opTimeout {
+		return c.awaitLinks(patience, s.links, c.warnedOfSilence)
+	}
+	return nil
+}
+
+// warnedOfSilence requires that both ends of a link have logged a silent connection.
+func (c *cluster) warnedOfSilence(l link) error {
+	for _, n := range []int{l.from, l.to} {
+		if !c.journal.has(n, `level=WARN msg="connection is silent`) {
+			return problemf(n, "has not warned of the silent connection %v", l)
+		}
 	}
 	return nil
 }

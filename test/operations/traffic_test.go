@@ -67,12 +67,18 @@ type flight struct {
 	sent   []message.Hash
 }
 
-// launch publishes a burst that must reach all subscribers that the links connect.
-func (c *cluster) launch(b burst, links []link) flight {
+// newFlight notes the counts of the nodes before a burst is published.
+func (c *cluster) newFlight(b burst, links []link) flight {
 	f := flight{burst: b, hops: c.hops(links, b.from, b.topic), before: map[int]relay.Stats{}}
 	for n := range f.hops {
 		f.before[n] = c.members[n].stats(b.topic)
 	}
+	return f
+}
+
+// launch publishes a burst that must reach all subscribers that the links connect.
+func (c *cluster) launch(b burst, links []link) flight {
+	f := c.newFlight(b, links)
 	var err error
 	f.sent, err = c.publish(b, 0)
 	if alone := len(f.hops) == 1 && errors.Is(err, relay.ErrNoPeers); err != nil && !alone && c.gossipErr == nil {

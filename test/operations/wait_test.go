@@ -9,10 +9,11 @@ const (
 	// patience is how long a wait goes on while nothing changes. Only a run that fails sees it end.
 	patience = 30 * time.Second
 	// redialTime is the longest pause of a node between two dials, with room for the dials.
-	redialTime = 90 * time.Second
+	redialTime = 45 * time.Second
 
-	// keepAlive is half of yamux's default. A dead connection is found 10 s after that.
-	keepAlive = 15 * time.Second
+	// hangUpTime is the 15 s in which a node closes a silent connection, with room for a busy machine. The
+	// transport alone would take 40 s.
+	hangUpTime = 25 * time.Second
 	// greetingTime is how long connected nodes may take to learn each other's topics. It must be
 	// over before a dead connection between them is found, which would hide that they use it.
 	greetingTime = 10 * time.Second
@@ -102,7 +103,7 @@ func (c *cluster) awaitDisconnected(links []link) error {
 
 // awaitHangUp waits until both ends have closed the dead connections of the links.
 func (c *cluster) awaitHangUp(links []link) error {
-	err := c.awaitLinks(redialTime, links, func(l link) error {
+	err := c.awaitLinks(hangUpTime, links, func(l link) error {
 		if _, dead := c.proxies[l].connections(); dead > 0 {
 			return problemf(l.from, "or n%d keeps a dead connection", l.to)
 		}
