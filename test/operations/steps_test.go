@@ -87,7 +87,7 @@ func (c *cluster) settle(s step) error {
 	if err := c.probe(s.during, c.links); err != nil {
 		return err
 	}
-	return await(patience, time.Second, func() error {
+	return c.awaitSync(func() error {
 		archives, err := c.observe()
 		if err != nil {
 			return err

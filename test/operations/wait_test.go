@@ -3,6 +3,8 @@ package operations
 import (
 	"errors"
 	"time"
+
+	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
 const (
@@ -34,6 +36,39 @@ func await(limit, every time.Duration, check func() error) error {
 			return err
 		}
 	}
+}
+
+// syncTurns is how many sessions a node must have begun for each of its neighbours before sync has failed. The
+// order of the neighbours changes with each turn, and on a busy machine a session may time out.
+const syncTurns = 4
+
+// awaitSync is await for what store sync brings. A hub serves its leaves one after another, which on a busy
+// machine can take longer than patience. So it waits on while a node has not had its turns.
+func (c *cluster) awaitSync(check func() error) error {
+	began, before := time.Now(), c.sessionsBegun()
+	for {
+		err := await(patience, time.Second, check)
+		hadTurns := true
+		for n, sessions := range c.sessionsBegun() {
+			if !c.nodes[n].answersOnly && sessions-before[n] < syncTurns*len(c.linksOf(n)) {
+				hadTurns = false
+			}
+		}
+		if err == nil || hadTurns || time.Since(began) > 10*patience {
+			return err
+		}
+	}
+}
+
+// sessionsBegun returns the number of sync sessions that each node has begun and ended in its present run.
+func (c *cluster) sessionsBegun() []int {
+	sessions := make([]int, len(c.members))
+	for n, m := range c.members {
+		for _, count := range m.node.Syncer().Stats().Sessions[p2p.Began] {
+			sessions[n] += int(count)
+		}
+	}
+	return sessions
 }
 
 const often = 50 * time.Millisecond
