@@ -57,8 +57,8 @@ type forest struct {
 	stopping bool          // nothing is withheld any more
 }
 
-func newForest(streams *peerio.Host) *forest {
-	f := &forest{streams: streams, began: time.Now(), router: trees.New(), due: trees.Never}
+func newForest(streams *peerio.Host, o Options) *forest {
+	f := &forest{streams: streams, began: time.Now(), router: trees.New(o.maxWait() / 2), due: trees.Never}
 	f.timer = time.AfterFunc(trees.Never, f.tick)
 	f.timer.Stop()
 	return f

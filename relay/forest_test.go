@@ -230,7 +230,7 @@ func FuzzTreesControl(f *testing.F) {
 		return ids
 	}
 	f.Fuzz(func(t *testing.T, wire []byte) {
-		field, router := protowire.AppendBytes(protowire.AppendTag(nil, 3, protowire.BytesType), wire), trees.New()
+		field, router := protowire.AppendBytes(protowire.AppendTag(nil, 3, protowire.BytesType), wire), trees.New(longestWait)
 		rest := editControl(slices.Clone(field), func(c *pubsubpb.ControlMessage) {
 			takeControl(router, 0, "peer", c, func(topic string) bool { return topic == topicA })
 		})

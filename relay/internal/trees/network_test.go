@@ -110,7 +110,7 @@ func (s *sim) run() {
 func newSim(t *testing.T, seed uint64) *sim {
 	s := &sim{t: t, random: rand.New(rand.NewPCG(seed, 0))}
 	for i := range simNodes {
-		s.nodes = append(s.nodes, &simNode{Router: New(), name: Peer(strconv.Itoa(i)), has: make(map[string]held)})
+		s.nodes = append(s.nodes, &simNode{Router: New(maxDelay), name: Peer(strconv.Itoa(i)), has: make(map[string]held)})
 	}
 	for range simDegree / 2 {
 		ring := s.random.Perm(simNodes)
@@ -301,7 +301,7 @@ var faults = map[string]func(*sim){
 				s.at(leaves, func() { s.set(l, true, noticed) })
 				s.at(leaves+time.Second, func() { s.set(l, false, noticed) })
 			}
-			s.at(leaves+time.Second/2, func() { n.Router = New() })
+			s.at(leaves+time.Second/2, func() { n.Router = New(maxDelay) })
 		}
 	},
 	"partition": func(s *sim) {

@@ -17,11 +17,11 @@ const (
 	// From shareTime on, a batch goes along with the next copy for its peer, and so costs no frame.
 	shareTime = 200 * time.Millisecond
 
-	// patience is how long after an announcement the parent may still bring the message. At retryTime all
+	// firstAskTime is how long after an announcement the parent may still bring the message. At retryTime all
 	// announcers are asked together: one after another, a few that withhold could outlast gossipsub's cache. That
-	// includes the first, whose answer may have met a full queue.
-	patience  = 50 * time.Millisecond
-	retryTime = 500 * time.Millisecond
+	// includes the first, whose answer may have met a full queue. On a congested link both are later: see Router.ask.
+	firstAskTime = 50 * time.Millisecond
+	retryTime    = 500 * time.Millisecond
 
 	// MaxRepair is the longest time from withholding a message to being asked for it, without the link's delays.
 	MaxRepair = announceTime + tickTime + retryTime + tickTime
@@ -31,8 +31,8 @@ const (
 type want struct {
 	id      string
 	at      time.Duration // of the first announcement
-	waiting []Peer        // announcers that were not asked
-	asked   Peer
+	waiting []Peer        // announcers that were not asked since retryTime
+	asked   Peer          // the announcer that was asked before retryTime
 	askedAt time.Duration
 }
 
@@ -92,7 +92,7 @@ func (r *Router) Due() time.Duration {
 		due = min(max(r.quiet, since+tickTime), since+announceTime)
 	}
 	if len(r.wants) > 0 {
-		due = min(due, r.wants[0].at+patience)
+		due = min(due, r.wants[0].at+firstAskTime)
 	}
 	return max(due, r.ticked+tickTime)
 }
@@ -135,32 +135,49 @@ func (r *Router) announce(now time.Duration, l *link, out []Control) []Control {
 }
 
 // ask returns one Want for each peer that is to be asked now.
+//
+// Announcements overtake the copies that wait for a narrow link, and answers would add to that wait. So while
+// wanted messages keep arriving unasked, requests keep to each peer's pace. To ask nobody then would be simpler, but
+// a hostile parent could make messages trickle, and a parent behind a narrow link of its own would never be replaced.
 func (r *Router) ask(now time.Duration) (out []Control) {
 	place := make(map[Peer]int)
-	request := func(p Peer, id string) {
-		if _, ok := place[p]; !ok {
-			place[p], out = len(out), append(out, Control{Kind: Want, To: p})
+	request := func(p Peer, id string, paced bool) (sent bool) {
+		i, begun := place[p]
+		ids := 0
+		if begun {
+			ids = len(out[i].IDs)
 		}
-		out[place[p]].IDs = append(out[place[p]].IDs, id)
+		if paced && ids >= r.allowance(now, p) {
+			return false
+		}
+		if !begun {
+			i = len(out)
+			place[p], out = i, append(out, Control{Kind: Want, To: p})
+		}
+		out[i].IDs = append(out[i].IDs, id)
+		return true
 	}
 	r.wants = slices.DeleteFunc(r.wants, func(w *want) bool {
+		age := now - w.at
 		switch {
 		case r.wanted[w.id] != w:
 			return true
-		case now-w.at >= retryTime: // a later announcement starts a new request
-			if w.asked != "" && !slices.Contains(w.waiting, w.asked) {
-				request(w.asked, w.id)
+		case age >= retryTime:
+			paced := now < r.flowingUntil && age < r.maxDelay
+			w.waiting = slices.DeleteFunc(w.waiting, func(p Peer) bool { return request(p, w.id, paced) })
+			if len(w.waiting) == 0 { // a later announcement starts a new request
+				delete(r.wanted, w.id)
+				return true
 			}
-			for _, p := range w.waiting {
-				request(p, w.id)
+		case age >= firstAskTime && w.asked == "":
+			if first := w.waiting[0]; request(first, w.id, true) {
+				w.asked, w.askedAt = first, now
 			}
-			delete(r.wanted, w.id)
-			return true
-		case now-w.at >= patience && w.asked == "":
-			w.asked, w.askedAt, w.waiting = w.waiting[0], now, w.waiting[1:]
-			request(w.asked, w.id)
 		}
 		return false
 	})
+	for _, c := range out {
+		r.noteRequest(now, c)
+	}
 	return out
 }

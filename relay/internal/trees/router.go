@@ -71,15 +71,20 @@ type Router struct {
 	wanted     map[string]*want
 	wants      []*want // oldest first, with some that are no longer wanted
 	ticked     time.Duration
+
+	paces        map[Peer]pace // of the peers that were asked lately
+	flowingUntil time.Duration // until when copies seem to be queued for this node: see noteFlow
+	maxDelay     time.Duration // longest time from an announcement to the request
 }
 
 // A message is one that has arrived lately.
 type message struct {
-	Copy  // the first
-	at    time.Duration
-	asked bool   // the first copy is an answer, and its link was not closed again since the request
-	early []Peer // have sent duplicates during validation
-	route *route // nil: the message is not known to be valid, or has no label
+	Copy   // the first
+	at     time.Duration
+	asked  bool   // the first copy is an answer, and its link was not closed again since the request
+	queued bool   // the first copy came after an announcement, and is no answer
+	early  []Peer // have sent duplicates during validation
+	route  *route // nil: the message is not known to be valid, or has no label
 
 	holders [4]*link // the first peers that have announced it, and need no announcement
 }
@@ -118,11 +123,13 @@ type link struct {
 	closed routeSet                 // by the peer: this node only announces
 }
 
-// New returns a Router whose links are all open.
-func New() *Router {
+// New returns a Router whose links are all open. On a congested link it puts off a request for at most maxDelay,
+// during which its peers must keep the message.
+func New(maxDelay time.Duration) *Router {
 	return &Router{
 		messages: make(map[string]*message), routes: make(map[routeKey]*route),
 		links: make(map[Peer]*link), wanted: make(map[string]*want),
+		paces: make(map[Peer]pace), maxDelay: max(maxDelay, retryTime),
 	}
 }
 
@@ -141,6 +148,7 @@ func (r *Router) Remove(p Peer) {
 		l.pending, l.told = nil, nil // messages that it has announced still refer to it
 	}
 	delete(r.links, p)
+	delete(r.paces, p)
 	r.announcing = slices.DeleteFunc(r.announcing, func(l *link) bool { return l.peer == p })
 }
 
@@ -151,8 +159,11 @@ func (r *Router) Arrived(now time.Duration, c Copy) {
 	if w := r.wanted[c.ID]; w != nil {
 		told, closed := r.toldAt(c.From, r.routes[routeKey{c.Topic, c.Label}])
 		m.asked = w.asked == c.From && (!closed || told < w.askedAt)
+		m.queued = w.asked != c.From && !r.outstanding(now, r.paces[c.From])
 		delete(r.wanted, c.ID)
+		r.noteFlow(now, c.From)
 	}
+	r.noteAnswer(now, c)
 	r.messages[c.ID], r.arrivals = m, append(r.arrivals, m)
 }
 
@@ -164,7 +175,8 @@ func (r *Router) Accepted(now time.Duration, id string) (label Label, out []Cont
 	}
 	m.route = r.use(now, routeKey{m.Topic, m.Label})
 	// A link that was just closed may still win a race. As the parent it would have the open links closed too.
-	if m.route.parent != m.From {
+	// Nor does the rest of a backlog make a parent: that link may be closed, or the one that overtook it stay open.
+	if m.route.parent != m.From && (!m.queued || m.route.parent == "") {
 		if told, closed := r.toldAt(m.From, m.route); !closed || m.asked || now-told > closeTime {
 			m.route.parent = m.From
 		}
@@ -216,6 +228,8 @@ func (r *Router) toldAt(p Peer, of *route) (at time.Duration, ok bool) {
 
 // Duplicate notes a further copy of a message.
 func (r *Router) Duplicate(now time.Duration, c Copy) []Control {
+	r.noteFlow(now, c.From)
+	r.noteAnswer(now, c)
 	delete(r.wanted, c.ID)
 	m := r.messages[c.ID]
 	switch {
@@ -267,6 +281,7 @@ func (r *Router) expire(now time.Duration) {
 	for len(r.routes) > 0 && now-r.longestUnused().used > routeTime {
 		r.forget(r.longestUnused())
 	}
+	maps.DeleteFunc(r.paces, func(_ Peer, p pace) bool { return now > max(p.askedAt+slowTime, p.slowUntil) })
 	maps.DeleteFunc(r.links, func(_ Peer, l *link) bool {
 		maps.DeleteFunc(l.told, func(_ *route, at time.Duration) bool { return now-at > sweepTime })
 		return l.closed == routeSet{} && len(l.told)+len(l.pending) == 0

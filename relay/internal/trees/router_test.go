@@ -13,6 +13,9 @@ import (
 	"weak"
 )
 
+// maxDelay is the argument of New that a relay has by default.
+const maxDelay = 5 * time.Second
+
 // A script steps one Router by lines of text. An id that begins with "u" is on the topic u, any other on t.
 type script struct {
 	*Router
@@ -198,6 +201,37 @@ var traces = map[string]string{
 		wait 50ms -> want A m1; want B m1; want C m1
 		have m1 D
 		wait 100ms -> want D m1`,
+	"while nothing arrives, every announcer is asked for all": `
+		have m1 A
+		have m2 A
+		have m3 A
+		have m4 A
+		have m5 A
+		have m5 B
+		wait 450ms -> want A m1,m2,m3,m4
+		wait 50ms -> want A m1,m2,m3,m4,m5; want B m5`,
+	"a peer that answers slowly is not asked while messages keep arriving": `
+		have m1 B
+		wait 1s -> want B m1; want B m1
+		first m1 B 7
+		wait 1s
+		have m2 B
+		have m3 B
+		have m4 B
+		wait 400ms
+		first m2 A 7
+		wait 400ms
+		first m3 A 7
+		wait 450ms
+		wait 50ms -> want B m4`,
+	"the rest of a backlog does not replace the peer that has overtaken it": `
+		first m1 A 7
+		have m2 B
+		wait 100ms -> want B m2
+		have m3 B
+		first m2 B 7
+		first m3 A 7
+		duplicate m2 A 7 -> close A m2`,
 	"a sole announcer is asked twice": `
 		have m1 A
 		have m2 A
@@ -239,7 +273,7 @@ var traces = map[string]string{
 func TestTraces(t *testing.T) {
 	for name, trace := range traces {
 		t.Run(name, func(t *testing.T) {
-			s := script{Router: New()}
+			s := script{Router: New(maxDelay)}
 			for line := range strings.Lines(strings.TrimSpace(trace)) {
 				step, want, _ := strings.Cut(line, "->")
 				if got := s.step(t, step); got != strings.TrimSpace(want) {
@@ -252,7 +286,7 @@ func TestTraces(t *testing.T) {
 
 // TestFreshLabels: a peer that fills the table keeps neither a busy publisher nor a new one from its tree.
 func TestFreshLabels(t *testing.T) {
-	s := script{Router: New()}
+	s := script{Router: New(maxDelay)}
 	expect := func(step, want string) {
 		t.Helper()
 		if got := s.step(t, step); got != want {
@@ -276,7 +310,7 @@ func TestFreshLabels(t *testing.T) {
 
 // TestRemovedLinksKeepNothing: a message refers to the links of its announcers, also when they have left.
 func TestRemovedLinksKeepNothing(t *testing.T) {
-	s := script{Router: New()}
+	s := script{Router: New(maxDelay)}
 	for _, step := range []string{"first old A 7", "close old B", "forward old B", "wait 10ms", "first new A 7", "have new B", "remove B", "wait 9995ms"} {
 		s.step(t, step)
 	}
@@ -297,7 +331,7 @@ func FuzzRouter(f *testing.F) {
 			to Peer // empty with Want: any announcer will do
 			id string
 		}
-		r := script{Router: New()}
+		r := script{Router: New(maxDelay)}
 		owed, holds := make(map[debt]bool), make(map[debt]bool)
 		pay := func(out []Control) {
 			for _, c := range out {
@@ -352,7 +386,7 @@ func FuzzRouter(f *testing.F) {
 
 // TestBounds overfills each table. The Router then leaves the work to gossipsub, and recovers.
 func TestBounds(t *testing.T) {
-	r := New()
+	r := New(maxDelay)
 	accept := func(now time.Duration, id string, label Label) Label {
 		r.Arrived(now, Copy{ID: id, From: "A", Label: label})
 		label, _ = r.Accepted(now, id)

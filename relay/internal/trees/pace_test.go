@@ -1,0 +1,61 @@
+package trees
+
+import (
+	"strconv"
+	"testing"
+	"time"
+)
+
+// trickle has an honest neighbour announce a backlog, of which the parent sends one message every 100 ms. The
+// neighbour answers each request after a round trip. trickle returns when the last message was asked for.
+func trickle(t *testing.T, backlog int, roundTrip time.Duration) (lastAsked time.Duration) {
+	r := New(maxDelay)
+	missing := make(map[string]bool)
+	arrive := func(now time.Duration, id string, from Peer) {
+		if c := (Copy{ID: id, From: from, Label: 7}); missing[id] {
+			r.Arrived(now, c)
+		} else {
+			r.Duplicate(now, c)
+		}
+		delete(missing, id)
+	}
+	for i := range backlog {
+		missing[strconv.Itoa(i)] = true
+		r.Announced(0, "honest", strconv.Itoa(i))
+	}
+	answers := make(map[time.Duration][]string) // by their arrival
+	for now := time.Duration(0); len(missing) > 0; now += tickTime {
+		if now > 2*maxDelay {
+			t.Fatalf("%d messages are still missing", len(missing))
+		}
+		for _, id := range answers[now] {
+			arrive(now, id, "honest")
+		}
+		if now%(2*tickTime) == 0 {
+			arrive(now, strconv.Itoa(backlog-1-int(now/(2*tickTime))), "parent")
+		}
+		for _, request := range r.Tick(now) {
+			answers[now+roundTrip] = append(answers[now+roundTrip], request.IDs...)
+			lastAsked = now
+		}
+	}
+	return lastAsked
+}
+
+// A parent that imitates a narrow link puts off the requests to a fast neighbour by a few round trips at most, and
+// those to a slow one by maxDelay.
+func TestTricklingParent(t *testing.T) {
+	for _, c := range []struct {
+		backlog           int
+		roundTrip, latest time.Duration
+	}{
+		{1000, 100 * time.Millisecond, retryTime},
+		{10_000, 100 * time.Millisecond, retryTime},
+		{100, 300 * time.Millisecond, retryTime + 2*300*time.Millisecond},
+		{1000, time.Second, maxDelay},
+	} {
+		if got := trickle(t, c.backlog, c.roundTrip); got > c.latest {
+			t.Errorf("%d messages, round trip %v: the last request was sent after %v, want at most %v", c.backlog, c.roundTrip, got, c.latest)
+		}
+	}
+}
