@@ -5,8 +5,8 @@
 // path.go lists the consumers of an accepted message in order: the recording, the
 // archive and, once the message is committed, the sync set, the filter, the inbox and
 // the application's stages. An ephemeral message is not stored and not in the sync set; the
-// others get it. The application's stages run one message behind the other; if they are too
-// slow they miss messages, which are counted, and nobody else does.
+// others get it. The application's stages get one message at a time. If they are too
+// slow they miss messages, which are counted; the other consumers miss none.
 //
 // # Run and Close
 //
@@ -26,10 +26,8 @@
 //
 // When all messages of peers have been outside Options.ArchiveWindow for 10 s, the node asks up to 16
 // neighbours for their time. It is not ready while at least two of them, and more than half of
-// those that answer, are outside the window on one side. It is ready again with the first message
-// inside the window, when they agree with it, or after a minute without messages. With one
-// neighbour, or neighbours that do not answer, it cannot tell whose clock is wrong: it
-// logs a warning and stays ready.
+// those that answer, are outside the window on one side. It is ready again when a message arrives
+// inside the window, when the neighbours agree with its clock, or after a minute without messages.
 //
 // # An archive for several nodes
 //
@@ -42,7 +40,7 @@
 // Before a comparison, a node rereads its keys if the number of rows shows that others have changed the
 // archive. These scans take at most a thirtieth of its time.
 //
-// # Store-sync
+// # Store sync
 //
 // With Options.Sync the node answers peers that compare their archives with its own, and
 // fetches messages that only they have. These pass validators, archive and stages. With
@@ -58,7 +56,7 @@
 //
 // With an archive the node syncs, and a published message stays in the outbox until a peer in
 // Options.ConfirmPeers, by default in Options.Peers, has it in an archive that it serves by
-// store-sync. The node asks ten times a second, and gives the peer directly what gossip has lost.
+// store sync. The node asks ten times a second, and gives the peer directly what gossip has lost.
 // While no such peer is connected, messages are published without a bound and stay unconfirmed; the
 // node warns, by the default logger of log/slog if it has no other.
 //
@@ -77,8 +75,8 @@
 // # Limits
 //
 // Messages, queues and their defaults are those of packages relay and archive. A lost
-// or unreached peer is dialed again after 1 s, then 2 s, 4 s and so on, a minute at
-// most, give or take a fifth. The sync set takes 40 to 80 bytes of memory a message, and
+// or unreachable peer is redialed after 1 s, 2 s, 4 s and then every 8 s, each give or take a fifth.
+// A connection over yamux or QUIC that has been silent for 13 s is closed, with a warning. The sync set takes 40 to 80 bytes of memory a message, and
 // the node is not ready before it is filled. Connections beyond Options.ConnsPerIP and
 // Options.MaxConns are refused, counted and logged.
 //

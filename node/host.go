@@ -42,7 +42,7 @@ const (
 const treesMuxerWindow = 1 << 20
 
 // HostOptions returns the libp2p options of a node's host, which speaks TCP, QUIC and
-// WebSocket, and with o.Waku also mplex. Validate has passed o. A benchmark that compares
+// WebSocket, and with o.Waku also mplex. The options must be valid. A benchmark that compares
 // bare gossipsub with a Node uses them too. With o.Relay.Path at relay.PathZerocopy the host sends
 // the encrypted records of each frame in one system call.
 //

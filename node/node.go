@@ -47,12 +47,22 @@ type Node struct {
 	transport libp2p.Option // set by tests, to put the host on a simulated network
 
 	// Set by Run before it is ready.
-	host       host.Host
-	relay      *relay.Relay
-	recording  *corpus.Writer // nil: none
-	archive    *archive.Archive
-	handled    *lru.Cache[message.Hash, struct{}] // messages delivered lately; nil: the archive knows them, since no other node writes to it
-	collided   *lru.Cache[message.Hash, struct{}] // fingerprints of messages that are delivered and not stored, see collides; nil: the hash has no collisions
+	host      host.Host
+	relay     *relay.Relay
+	recording *corpus.Writer // nil: none
+	archive   *archive.Archive
+
+	// The archive normally says whether a message was delivered already: it was if it is a duplicate there. Two
+	// caches correct that answer, and sideArchive has two more. Invariant: no cache keeps a new message from being
+	// delivered, so an eviction or a restart can repeat a delivery but never lose one.
+	//
+	// handled has the hashes of the messages that this node has delivered. It is nil unless other nodes write to the
+	// archive. A duplicate counts as delivered only if it is in here too.
+	handled *lru.Cache[message.Hash, struct{}]
+	// collided has the BLAKE3 fingerprints of messages that were delivered but not stored, because the archive has
+	// another message with their hash. It is nil unless the hash is Waku's: see collides.
+	collided *lru.Cache[message.Hash, struct{}]
+
 	set        *storesync.Set
 	keeper     *setKeeper // of set
 	filter     *filter.Server
@@ -157,7 +167,7 @@ func (n *Node) SyncSet() *storesync.Set { return n.set }
 // Filter returns the server that pushes to light peers, nil if there is none.
 func (n *Node) Filter() *filter.Server { return n.filter }
 
-// Syncer returns the store-sync with peers' archives, nil if the node does not sync.
+// Syncer returns the part that runs store sync with peers, nil if the node does not sync.
 func (n *Node) Syncer() *p2p.Syncer { return n.syncer }
 
 // Run runs the node until ctx ends or Close is called, and returns nil after an

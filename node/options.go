@@ -81,7 +81,7 @@ type Options struct {
 	Backend func(context.Context) (archive.Backend, error)
 
 	ArchiveQueue int // messages accepted and not yet committed; 0: the archive's default
-	ArchiveBatch int // messages a transaction; 0: the archive's default
+	ArchiveBatch int // most messages in one transaction; 0: the archive's default
 
 	// ArchiveWindow is how far the timestamp of a message that arrives or is published
 	// may lie from that moment, however long it then waits for the archive. Other messages,

@@ -68,7 +68,7 @@ func (n *Node) shown(p peer.ID) []string {
 	return slices.DeleteFunc(n.set.Topics(), func(topic string) bool { return lacks[topic] })
 }
 
-// Join joins another topic than the configured ones. Store-sync fetches the topic's messages from
+// Join joins a topic in addition to the configured ones. Store sync fetches the topic's messages from
 // then on, also old ones. After Relay().Join it would not ask peers of an earlier release for
 // those that it has refused, until SyncOptions.RefusalTTL is over.
 func (n *Node) Join(topic string, validators ...relay.Validator) error {

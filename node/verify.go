@@ -12,8 +12,8 @@ import (
 
 // Findings are what VerifyArchive found out about an archive.
 type Findings struct {
-	Messages  int64         // that it read
-	Damaged   []message.Key // messages that the disk has changed
+	Messages  int64         // number of messages read
+	Damaged   []message.Key // keys of the corrupt messages
 	Structure []string      // what is wrong with the database itself; it may hide messages
 }
 

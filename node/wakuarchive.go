@@ -43,10 +43,15 @@ type sideArchive struct {
 	runStages func(context.Context, *message.Envelope, error) // Relay.Stored: with an error it only counts the message
 	committed []relay.Stage                                   // the consumers that need a message to be stored
 
-	stuck   atomic.Bool                       // a message has waited in vain, and none was taken since
-	skipped *lru.Cache[identity.ID, struct{}] // delivered and not stored
+	stuck atomic.Bool // a message has waited in vain, and none was taken since
 
-	// fetched has the recovered messages, and whether each was delivered. Gossip may still bring them.
+	// Gossip delivers a message before the archive has it, and store sync after that. Invariant: of the two copies
+	// of one message only the first is delivered, for as long as these caches remember it.
+	//
+	// skipped has the messages that gossip has delivered and the archive has not stored. An entry is removed when
+	// store sync has stored its message. It stays empty on a node that does not sync.
+	skipped *lru.Cache[identity.ID, struct{}]
+	// fetched has the recovered messages, which gossip may still bring. Whoever sets an entry's flag delivers it.
 	fetched *lru.Cache[identity.ID, *atomic.Bool]
 
 	untimely, behind, failed skips

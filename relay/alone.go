@@ -13,9 +13,9 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// keep takes a submitted message for which there is no peer to this node's own consumers, unless they
-// have it. It bypasses gossipsub, which would take the message for sent and ignore a retry.
-func (t *topic) keep(ctx context.Context, env *message.Envelope) error {
+// deliverLocally gives a submitted message to the local consumers, once, when no peer is subscribed. It bypasses
+// gossipsub, which would take the message for sent and ignore a retry.
+func (t *topic) deliverLocally(ctx context.Context, env *message.Envelope) error {
 	r := t.relay
 	if counters.Enabled {
 		defer counters.Label(r.opts.Counts, sitePublish).End()
@@ -24,7 +24,7 @@ func (t *topic) keep(ctx context.Context, env *message.Envelope) error {
 		return err
 	}
 	if from, _ := ctx.Value(callerKey{}).(caller); from == inHandler {
-		return t.keepLater(env)
+		return t.deliverLocallyLater(env)
 	}
 	select { // before the claim, so that a retry is delivered
 	case t.turn <- struct{}{}:
@@ -43,8 +43,8 @@ func (t *topic) keep(ctx context.Context, env *message.Envelope) error {
 
 var errNoTurn = fmt.Errorf("%w: this node's store or stages take no message", ErrBusy)
 
-// keepLater is the rest of keep for a stage, which must not wait for the turn that it may hold itself.
-func (t *topic) keepLater(env *message.Envelope) error {
+// deliverLocallyLater finishes deliverLocally for a stage, which must not wait for the turn that it may hold itself.
+func (t *topic) deliverLocallyLater(env *message.Envelope) error {
 	if !t.intake.begin() { // the topic is not left before the message is dispatched
 		return ErrNotJoined
 	}
@@ -65,12 +65,12 @@ func (t *topic) keepLater(env *message.Envelope) error {
 	return err
 }
 
-// claimOwn reports whether a kept message is new to the consumers. If so, it is counted and must be dispatched.
+// claimOwn reports whether a message of deliverLocally is new to the consumers. If so, it is counted and must be dispatched.
 func (t *topic) claimOwn(env *message.Envelope) (bool, error) {
 	r := t.relay
 	// From here on the handler claims its messages too, so that only one of us delivers a message that
 	// gossip brings meanwhile.
-	r.lastKept.Store(time.Now().UnixNano())
+	r.lastLocal.Store(time.Now().UnixNano())
 	id := gossipID(r.opts.Counts, r.opts.Network)(&pubsubpb.Message{Topic: &t.name, Data: env.Bytes()})
 	switch known := r.accepted.Has(id); {
 	case known && t.acceptedElsewhere(env.Bytes()):
@@ -97,10 +97,10 @@ func (t *topic) checkOwn(ctx context.Context, env *message.Envelope) error {
 }
 
 // claim reports whether the message with a gossip id is new to the consumers, and notes that they
-// get it. While keep is not in use, gossipsub's cache answers that alone.
+// get it. While deliverLocally is not in use, gossipsub's cache answers that alone.
 func (t *topic) claim(id string) bool {
 	r := t.relay
-	last := r.lastKept.Load()
+	last := r.lastLocal.Load()
 	if last == 0 || id == "" || time.Since(time.Unix(0, last)) > r.opts.SeenTTL { // an injected message has no id
 		return true
 	}

@@ -12,10 +12,10 @@ type backlog struct {
 	high         int           // crowded from this length on, until it is down to half
 	stallTimeout time.Duration // time without progress after which the consumer has stalled
 
-	mu     sync.Mutex
-	length int
-	moved  time.Time     // when a message last left, or entered the empty queue
-	relief chan struct{} // closed when the queue is no longer crowded; nil: it is not
+	mu        sync.Mutex
+	length    int
+	moved     time.Time     // when a message last left, or entered the empty queue
+	roomFreed chan struct{} // closed when the queue is no longer crowded; nil: it is not
 }
 
 func newBacklog(high int, stallTimeout time.Duration) *backlog {
@@ -29,8 +29,8 @@ func (b *backlog) add() {
 	if b.length++; b.length == 1 {
 		b.moved = time.Now()
 	}
-	if b.length >= b.high && b.relief == nil {
-		b.relief = make(chan struct{})
+	if b.length >= b.high && b.roomFreed == nil {
+		b.roomFreed = make(chan struct{})
 	}
 }
 
@@ -57,9 +57,9 @@ func (b *backlog) withdraw() {
 }
 
 func (b *backlog) shrink() {
-	if b.length--; b.length <= b.high/2 && b.relief != nil {
-		close(b.relief)
-		b.relief = nil
+	if b.length--; b.length <= b.high/2 && b.roomFreed != nil {
+		close(b.roomFreed)
+		b.roomFreed = nil
 	}
 }
 
@@ -67,12 +67,12 @@ func (b *backlog) shrink() {
 func (b *backlog) wait(ctx context.Context) {
 	for {
 		b.mu.Lock()
-		relief, moved := b.relief, b.moved
+		roomFreed, moved := b.roomFreed, b.moved
 		b.mu.Unlock()
-		if relief == nil {
+		if roomFreed == nil {
 			return
 		}
-		if left := b.stallTimeout - time.Since(moved); left <= 0 || pause(ctx, left, relief) != nil {
+		if left := b.stallTimeout - time.Since(moved); left <= 0 || pause(ctx, left, roomFreed) != nil {
 			return
 		}
 	}

@@ -31,7 +31,7 @@
 //
 // # Flow control
 //
-// A slow peer costs only itself. Each peer has a queue of its own, in which control goes before
+// A slow peer exerts no backpressure on other peers. Each peer has an outbound queue of its own, in which control goes before
 // messages. A copy is dropped when it has waited there for 10 s, or when the queue holds
 // Options.OutboundQueue messages or the bytes of 1,024 of the largest (by default 150 MiB). A node
 // that forwards never slows a source for the sake of another peer. While a link stays overloaded, the
@@ -40,12 +40,13 @@
 // The times of links in this section are those of the defaults. They shrink in proportion when
 // Options.ArchiveWindow or Options.SeenTTL is below 20 s, and so do the amounts that a stage may publish.
 //
-// Publish waits until the link to one subscriber can carry the message in time: until less waits
-// for it than it has lately carried in 2 s. If that takes 5 s, Publish returns [ErrBusy]. Slower
-// subscribers lose their copies. A stage that publishes does not wait, and gets ErrBusy when each
-// link is 5 s behind, or holds what it has lately carried in 8 s and at least 4 MiB or 4,096 messages.
-// Other callers keep to Options.PeerRate once a burst is 5 s of it ahead, or 10,000 messages. An
-// application that lags slows Publish, down to a quarter of that rate, and does not slow peers.
+// Publish waits until one subscriber's queue holds less than 2 s of traffic, at the recent rate of its
+// link. Slower subscribers lose their copies. Publish is also limited to Options.PeerRate, with a burst of
+// 5 s at that rate and at most 10,000 messages. An application that lags slows Publish, down to a quarter
+// of that rate, and does not slow peers. All these waits of one call end after 5 s, with [ErrBusy].
+//
+// A stage that publishes does not wait. It gets ErrBusy when every link is 5 s behind, or holds 8 s of
+// traffic and at least 4 MiB or 4,096 messages.
 //
 // Publish and the peers' streams wait for validation and for a topic's handler as long as these make
 // progress. After 5 s without progress, Publish returns ErrBusy, and peers' messages are forwarded
@@ -55,7 +56,7 @@
 // A peer that connects again is served on the new connection at once, although the old one
 // may still look alive.
 //
-// # Nothing is lost in silence
+// # Accounting for drops
 //
 // gossipsub drops messages in several places without an error. [Stats] counts
 // each of them by cause, and they are logged, so that for one node and topic
@@ -67,7 +68,7 @@
 // returns [ErrDuplicate] and [ErrNoPeers] where gossipsub returns nil.
 //
 // Of Sent copies, which entered the peers' outbound queues, Written copies were
-// written to the peers' streams. The others are queued, SendLost or, if their peer has left in good health, SendLeft.
+// written to the peers' streams. The others are queued, SendLost or, if their peer kept up but has left, SendLeft.
 // SendDropped copies found a queue full, or none. [Relay.PeerDrops] has the losses of each peer. A stream
 // that fails, or is reset after a minute without progress (or half of SeenTTL, if that is less), also loses
 // copies that were written, and so does a peer that has not read them when Run returns, which is logged.
@@ -86,7 +87,8 @@
 // duplicates, and only announces them to its other peers in the mesh. Such copies do not count as Sent.
 // The node's own messages still go to every subscriber, and peers without trees get ordinary gossipsub.
 // A label lets nodes with trees link the messages of one publisher. Where a tree breaks, or a peer
-// misbehaves, a message is up to a second and three times the link's delay late at each hop. A peer can
+// withholds a message, it is up to a second and three times the link's delay late at each hop. While late
+// copies keep arriving, as on a narrow link, repair is slower, so that it does not add to the congestion. A peer can
 // ask for an announced message for as long as a copy would wait in its queue, so the node keeps messages in
 // memory for up to 12 s. When it is stopped, Run goes on relaying for up to two seconds, to answer the last
 // requests. Package internal/trees has the wire format and the bounds.

@@ -17,7 +17,7 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// PeerRateOff is an Options.PeerRate without a bound.
+// PeerRateOff is the Options.PeerRate that turns rate limiting off.
 const PeerRateOff = math.MaxInt32
 
 const (

@@ -39,8 +39,8 @@ type Observation struct {
 	Event   Event
 	Topic   string
 	Peer    peer.ID         // the sender, or the receiver if the event is Sent
-	Size    int             // of the encoded message, bytes
-	Message *pb.WakuMessage // nil if the bytes are no message
+	Size    int             // size of the encoded message, in bytes
+	Message *pb.WakuMessage // nil if the bytes do not decode
 	Hash    message.Hash    // not set if the event is Received
 }
 

@@ -35,7 +35,7 @@ type Validator func(context.Context, *message.Envelope) error
 // reject it.
 var ErrIgnore = errors.New("message ignored")
 
-// IDontWantOff is an IDontWantThreshold above the size of every message.
+// IDontWantOff is the Options.IDontWantThreshold that turns IDONTWANT off.
 const IDontWantOff = math.MaxInt32
 
 // An Inline says whether validation runs in the goroutines that take messages from
@@ -44,8 +44,8 @@ const IDontWantOff = math.MaxInt32
 type Inline int
 
 const (
-	InlineAuto   Inline = iota // on topics without validators: to decode takes no time
-	InlineAlways               // on every topic: for validators that are quick
+	InlineAuto   Inline = iota // inline on topics without validators, where validation is only a quick decode
+	InlineAlways               // inline on every topic, for validators that are quick
 	InlineNever
 )
 

@@ -18,7 +18,7 @@ import (
 var ErrOtherTopic = errors.New("the same bytes were just relayed on another topic: change the message, its timestamp for example")
 
 // Publish seals m for a joined topic and sends it to all peers that are subscribed to
-// the topic, in its mesh or not, and to this node's own handler. It takes m over: nobody
+// the topic, in its mesh or not, and to this node's own handler. It takes ownership of m: nobody
 // may change it afterwards. It returns the message's hash.
 //
 // Its errors wrap ErrNotJoined; ErrNoPeers, when no peer is subscribed to the topic and
@@ -43,7 +43,7 @@ func (r *Relay) Publish(ctx context.Context, name string, m *pb.WakuMessage) (me
 
 // PublishBytes is Publish for an encoded message, which it sends as it is: the message
 // keeps its hash and its gossip id, however often and by whichever process it is published.
-// It takes data over. The message may be old, so Options.Restore stores it.
+// It takes ownership of data. The message may be old, so Options.Restore stores it.
 func (r *Relay) PublishBytes(ctx context.Context, name string, data []byte) (message.Hash, error) {
 	return r.publish(ctx, name, nil, data)
 }

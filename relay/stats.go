@@ -62,7 +62,7 @@ type Stats struct {
 	Sent, SentBytes         uint64 // copies handed to peers' outbound queues
 	Written                 uint64 // copies of Sent written to peers' streams; the others are queued, SendLost or SendLeft
 	SendLost                uint64 // copies of Sent that were discarded, because their peer was unreachable or too far behind, or this node stopped
-	SendLeft                uint64 // copies of Sent whose peer disconnected in good health before they were written
+	SendLeft                uint64 // copies of Sent whose peer kept up, but disconnected before they were written
 	SendDropped             uint64 // copies for a peer whose outbound queue was full, or that is connected and has none
 	Unforwarded             uint64 // accepted messages that no RPC within the limit of NetworkWaku can hold
 

@@ -59,7 +59,7 @@ func (t *topic) submitJoined(ctx context.Context, env *message.Envelope) (peers 
 			return 0, err
 		}
 	}
-	if err := t.keep(ctx, env); err != nil {
+	if err := t.deliverLocally(ctx, env); err != nil {
 		t.publishRefused.Add(1)
 		return 0, err
 	}

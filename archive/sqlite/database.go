@@ -342,9 +342,9 @@ func (d *Database) unlock() error {
 
 // release closes the prepared statements and then their connections, which SQLite would
 // keep otherwise. The last connection moves the log into the file, unless it is read-only.
-// moveLog is false after a failed fsync: pages of the log may have changed, and only the
+// checkpointWAL is false after a failed fsync: pages of the log may have changed, and only the
 // next open checks them.
-func (c *connections) release(moveLog bool) error {
+func (c *connections) release(checkpointWAL bool) error {
 	err := c.selects.close()
 	if c.statements.conn != nil {
 		conn, connErr := c.writer.Conn(context.Background())
@@ -360,7 +360,7 @@ func (c *connections) release(moveLog bool) error {
 		err = errors.Join(err, connErr)
 	}
 	if c.dir != nil {
-		if moveLog {
+		if checkpointWAL {
 			err = errors.Join(err, c.reader.Close(), c.upkeep.Close())
 		}
 		err = errors.Join(err, c.checkpointer.Close())

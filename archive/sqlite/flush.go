@@ -357,11 +357,11 @@ func (d *Database) flush(ctx context.Context, mode string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, busyTimeout+time.Second, errLogBusy)
 	defer cancel()
 	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
-		busy, pages, moved, err := d.moveLog(ctx, d.checkpointer, mode)
+		busy, pages, moved, err := d.checkpointWAL(ctx, d.checkpointer, mode)
 		if err == nil && mode == "PASSIVE" && pages*pageBytes >= d.limits().log {
 			// SQLite appends to the log until all of it was moved and nobody reads it. Inserts and
 			// queries wait while the rest is moved.
-			if !d.queries.ifIdle(func() { busy, pages, moved, err = d.moveLog(context.WithoutCancel(ctx), d.writer, mode) }) {
+			if !d.queries.ifIdle(func() { busy, pages, moved, err = d.checkpointWAL(context.WithoutCancel(ctx), d.writer, mode) }) {
 				d.checkpointAfterQueries()
 			}
 		}
@@ -386,9 +386,9 @@ func (d *Database) flush(ctx context.Context, mode string) error {
 
 var errLogBusy = errors.New("another connection moves the log, and does not end")
 
-// moveLog moves the write-ahead log into the file. It returns the number of pages in the log, or -1
+// checkpointWAL moves the write-ahead log into the file. It returns the number of pages in the log, or -1
 // while another connection moves it, and how many of them are in the file.
-func (d *Database) moveLog(ctx context.Context, on *sql.DB, mode string) (busy bool, pages, moved int64, err error) {
+func (d *Database) checkpointWAL(ctx context.Context, on *sql.DB, mode string) (busy bool, pages, moved int64, err error) {
 	conn, err := on.Conn(ctx)
 	if err == nil {
 		// Transactions beside and after the checkpoint advance the mark, also one that waits for conn.
@@ -457,7 +457,7 @@ type querier interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// synced returns the place in front of which all payloads are known to be on the disk.
+// synced returns the offset up to which payloads are durable.
 func synced(ctx context.Context, from querier) (segments.Place, error) {
 	return scanPlace(from.QueryRowContext(ctx, `SELECT segment, "offset" FROM synced`))
 }

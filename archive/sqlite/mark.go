@@ -110,7 +110,7 @@ func (d *Database) renewMark(ctx context.Context) error {
 	}
 	// The next write restarts the log, without the former mark, so that the log does not fit copies
 	// made before. Beside a reader or on a full disk, a later checkpoint has that effect.
-	if _, _, _, err := d.moveLog(context.WithoutCancel(ctx), d.checkpointer, "PASSIVE"); errors.Is(err, segments.ErrUnsynced) {
+	if _, _, _, err := d.checkpointWAL(context.WithoutCancel(ctx), d.checkpointer, "PASSIVE"); errors.Is(err, segments.ErrUnsynced) {
 		return err
 	}
 	return d.changeMark(ctx, func(m mark) mark { return m })

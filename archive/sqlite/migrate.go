@@ -112,7 +112,7 @@ func (d *Database) finishMigration(ctx context.Context, from int64) error {
 		}
 	}
 	if err == nil {
-		_, _, _, err = d.moveLog(ctx, d.checkpointer, "TRUNCATE") // the WAL is as large as the index
+		_, _, _, err = d.checkpointWAL(ctx, d.checkpointer, "TRUNCATE") // the WAL is as large as the index
 	}
 	if err != nil {
 		return fmt.Errorf("migrate from version %d: %w", from, withRemedy(err))

@@ -83,7 +83,7 @@ func (d *Database) migrateV4(ctx context.Context) error {
 		return err
 	}
 	c.audit.Finish()
-	_, _, _, err = d.moveLog(ctx, d.checkpointer, "TRUNCATE") // the WAL is as large as the file
+	_, _, _, err = d.checkpointWAL(ctx, d.checkpointer, "TRUNCATE") // the WAL is as large as the file
 	return err
 }
 

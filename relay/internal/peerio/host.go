@@ -223,11 +223,11 @@ func (h *Host) Alone() bool {
 	return len(h.links) == 0
 }
 
-// Backlog returns how far the link to a peer is behind; ok is false if there is none. Unless relief is nil,
+// Backlog returns how far the link to a peer is behind; ok is false if there is none. Unless roomFreed is nil,
 // it is notified once, without blocking, when a write has left the queue at most half full.
-func (h *Host) Backlog(p peer.ID, relief chan<- struct{}) (b Backlog, ok bool) {
+func (h *Host) Backlog(p peer.ID, roomFreed chan<- struct{}) (b Backlog, ok bool) {
 	if l := h.linkTo(p); l != nil {
-		return l.backlog(relief), true
+		return l.backlog(roomFreed), true
 	}
 	return Backlog{}, false
 }

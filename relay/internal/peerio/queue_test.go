@@ -276,13 +276,13 @@ func TestRoom(t *testing.T) {
 			q.opts.MaxWait = c.wait
 			near, far := slowlink.Pipe(line, new(slowlink.Line), nil, nil)
 			go func() { _, _ = io.Copy(io.Discard, q.over(t, near, far)) }()
-			relief, longest := make(chan struct{}, 1), time.Duration(0)
+			roomFreed, longest := make(chan struct{}, 1), time.Duration(0)
 			for began := time.Now(); time.Since(began) < span; {
-				b := q.backlog(relief)
+				b := q.backlog(roomFreed)
 				if longest = max(longest, b.Wait); b.HasRoom(Load{}, false) {
 					q.send(0, 1, c.size)
 				} else {
-					<-relief
+					<-roomFreed
 				}
 			}
 			if used := float64(8*line.Bytes()) / span.Seconds() / float64(c.bits); used < 0.95 || longest > c.wait/2 {

@@ -31,13 +31,13 @@ func (b Backlog) HasRoom(ahead Load, urgent bool) bool {
 	return b.held.Messages+ahead.Messages < room.Messages && b.held.Bytes+ahead.Bytes < room.Bytes
 }
 
-// backlog expires the queue and returns its state. Unless relief is nil, it is notified once when a write
+// backlog expires the queue and returns its state. Unless roomFreed is nil, it is notified once when a write
 // leaves the queue at most half full.
-func (q *queue) backlog(relief chan<- struct{}) Backlog {
+func (q *queue) backlog(roomFreed chan<- struct{}) Backlog {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if relief != nil {
-		q.waiters[relief] = struct{}{}
+	if roomFreed != nil {
+		q.waiters[roomFreed] = struct{}{}
 	}
 	now := time.Now()
 	q.expire(now)

@@ -65,7 +65,7 @@ func (q *queue) take() (b batch, found, finished bool) {
 	defer q.mu.Unlock()
 	now := time.Now()
 	if q.expire(now); q.messages.len() == 0 {
-		q.overloaded = time.Time{}
+		q.overloadedSince = time.Time{}
 	}
 	buffered := q.opts.MaxWait / 10
 	if q.wait(now) > buffered {
@@ -189,8 +189,8 @@ func (q *queue) land(b batch, written bool) {
 	clear(q.flight)
 	q.flight = q.flight[:0]
 	if len(q.waiters) > 0 && q.backlogAt(now).HasRoom(Load{len(q.held), q.bytes}, false) {
-		for relief := range q.waiters {
-			notify(relief)
+		for roomFreed := range q.waiters {
+			notify(roomFreed)
 		}
 		clear(q.waiters)
 	}
