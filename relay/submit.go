@@ -59,7 +59,7 @@ func (t *topic) submitJoined(ctx context.Context, env *message.Envelope) (peers 
 			return 0, err
 		}
 	}
-	if err := t.keep(ctx, env); err != nil {
+	if err := t.deliverLocally(ctx, env); err != nil {
 		t.publishRefused.Add(1)
 		return 0, err
 	}
@@ -118,7 +118,7 @@ func (t *topic) submit(ctx context.Context, env *message.Envelope) error {
 		t.publishRefused.Add(1)
 		return err
 	}
-	if _, err = t.sendEnvelope(ctx, &published{env: env, size: len(env.Bytes())}); err != nil {
+	if _, err = t.sendEnvelope(&published{env: env, size: len(env.Bytes())}); err != nil {
 		t.withdraw(len(env.Bytes()))
 	}
 	return err

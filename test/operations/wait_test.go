@@ -3,16 +3,19 @@ package operations
 import (
 	"errors"
 	"time"
+
+	"github.com/msgpath/msgpath/storesync/p2p"
 )
 
 const (
 	// patience is how long a wait goes on while nothing changes. Only a run that fails sees it end.
 	patience = 30 * time.Second
 	// redialTime is the longest pause of a node between two dials, with room for the dials.
-	redialTime = 90 * time.Second
+	redialTime = 45 * time.Second
 
-	// keepAlive is half of yamux's default. A dead connection is found 10 s after that.
-	keepAlive = 15 * time.Second
+	// hangUpTime is the 15 s in which a node closes a silent connection, with room for a busy machine. The
+	// transport alone would take 40 s.
+	hangUpTime = 25 * time.Second
 	// greetingTime is how long connected nodes may take to learn each other's topics. It must be
 	// over before a dead connection between them is found, which would hide that they use it.
 	greetingTime = 10 * time.Second
@@ -33,6 +36,39 @@ func await(limit, every time.Duration, check func() error) error {
 			return err
 		}
 	}
+}
+
+// syncTurns is how many sessions a node must have begun for each of its neighbours before sync has failed. The
+// order of the neighbours changes with each turn, and on a busy machine a session may time out.
+const syncTurns = 4
+
+// awaitSync is await for what store sync brings. A hub serves its leaves one after another, which on a busy
+// machine can take longer than patience. So it waits on while a node has not had its turns.
+func (c *cluster) awaitSync(check func() error) error {
+	began, before := time.Now(), c.sessionsBegun()
+	for {
+		err := await(patience, time.Second, check)
+		hadTurns := true
+		for n, sessions := range c.sessionsBegun() {
+			if !c.nodes[n].answersOnly && sessions-before[n] < syncTurns*len(c.linksOf(n)) {
+				hadTurns = false
+			}
+		}
+		if err == nil || hadTurns || time.Since(began) > 10*patience {
+			return err
+		}
+	}
+}
+
+// sessionsBegun returns the number of sync sessions that each node has begun and ended in its present run.
+func (c *cluster) sessionsBegun() []int {
+	sessions := make([]int, len(c.members))
+	for n, m := range c.members {
+		for _, count := range m.node.Syncer().Stats().Sessions[p2p.Began] {
+			sessions[n] += int(count)
+		}
+	}
+	return sessions
 }
 
 const often = 50 * time.Millisecond
@@ -102,7 +138,7 @@ func (c *cluster) awaitDisconnected(links []link) error {
 
 // awaitHangUp waits until both ends have closed the dead connections of the links.
 func (c *cluster) awaitHangUp(links []link) error {
-	err := c.awaitLinks(redialTime, links, func(l link) error {
+	err := c.awaitLinks(hangUpTime, links, func(l link) error {
 		if _, dead := c.proxies[l].connections(); dead > 0 {
 			return problemf(l.from, "or n%d keeps a dead connection", l.to)
 		}
