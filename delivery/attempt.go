@@ -18,6 +18,10 @@ import (
 // from a millisecond, and after the last the message goes back to the queue.
 const maxTries = 8
 
+// respite bounds how long a worker rests after its transaction was rolled back for a full pool. The application's
+// requests have piled up, and would close the same lock cycle around the next try.
+const respite = 500 * time.Millisecond
+
 // attempt gives the messages of b to the application. It returns the outcomes that are not written
 // yet, and whether any message got further.
 func (w *workers[Tx]) attempt(ctx context.Context, b batch[Tx]) (rest []Outcome, progress bool) {
@@ -146,9 +150,12 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 			}
 		}
 		t := &transaction[Tx]{workers: w, run: ctx, token: h.token, took: h.took, jobs: jobs, margin: margin, began: time.Now()}
-		written, slow, err := w.transactWatched(h, t)
-		if slow != nil {
-			jobs = slow
+		stop := watch(func(returned <-chan struct{}) { w.relieve(h, returned) })
+		written, err := t.transact()
+		stop()
+		begun := int(t.begun.Load())
+		if errors.Is(err, ErrGaveWay) {
+			w.giveWay(ctx, begun, jobs[0].ID, err)
 		}
 		hung, isHung := errors.AsType[*overdue](err)
 		switch gaveWay, late := errors.Is(err, ErrGaveWay), errors.Is(err, errLate); {
@@ -158,9 +165,7 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 			}
 			w.count(written)
 			h.progress = h.progress || slices.ContainsFunc(written, advances)
-			if slow == nil { // or the hand has them already, and a job that is twice in a transaction would have two effects
-				h.ready = append(h.ready, t.left...)
-			}
+			h.ready = append(h.ready, t.left...)
 			return
 		case isHung:
 			failed, others := split(jobs, hung.id)
@@ -168,13 +173,15 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 				h.outcomes = append(h.outcomes, w.outcome(*j.Claimed, w.abandon(*j.Claimed)))
 			}
 			h.ready = append(h.ready, h.sift(others)...)
+			w.noteRepeats(begun-1, &w.repeats.batch, hung.id, err)
 			return
-		case slow != nil: // runs again, alone
-		case len(jobs) > 1 && (t.ran.Load() || gaveWay):
+		case len(jobs) > 1 && (begun > 0 || gaveWay):
 			if gaveWay {
 				w.mu.Lock()
 				w.gaveWay = time.Now()
 				w.mu.Unlock()
+			} else {
+				w.noteRepeats(begun, &w.repeats.batch, jobs[0].ID, err)
 			}
 			h.ready, h.apart = append(h.ready, jobs...), true
 			return
@@ -189,17 +196,20 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 				back.Abandoned = j.Abandoned
 				h.outcomes = append(h.outcomes, back)
 			}
+			w.noteRepeats(prepared(jobs), &w.repeats.unwritten, jobs[0].ID, err)
 			return
 		case gaveWay:
 			_ = lifecycle.Sleep(w.work, rand.N(time.Millisecond<<try))
 		case late:
 			margin += time.Since(t.began)
-		case t.ran.Load():
+		case begun > 0:
 			h.outcomes = append(h.outcomes, w.outcome(*jobs[0].Claimed, err))
 			return
 		default:
 			w.delivery.log().Warn("delivery cannot write", "consumer", o.Consumer, "error", err)
-			h.giveBack(slices.Concat(jobs, h.ready))
+			unwritten := slices.Concat(jobs, h.ready)
+			w.noteRepeats(prepared(unwritten), &w.repeats.unwritten, jobs[0].ID, err)
+			h.giveBack(unwritten)
 			h.ready = nil
 			h.releaseWaiting()
 			return
@@ -207,16 +217,13 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 	}
 }
 
-// transactWatched runs t. If a handler is so slow that the worker is relieved of t's other jobs, it returns
-// that handler's job as slow.
-func (w *workers[Tx]) transactWatched(h *hand[Tx], t *transaction[Tx]) (written []Outcome, slow []job[Tx], err error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	stop := watch(func(returned <-chan struct{}) {
-		w.relieve(h, returned)
-		slow = w.evict(h, t, cancel, returned)
-	})
-	written, err = t.transact(ctx)
-	stop()
-	return written, slow, err
+// giveWay notes that a transaction has given way to another after some of its handlers had begun. If the cause is a full
+// pool, it lets the application's requests pass.
+func (w *workers[Tx]) giveWay(ctx context.Context, begun int, id int64, err error) {
+	if _, ok := errors.AsType[fullPool](err); !ok {
+		w.noteRepeats(begun, &w.repeats.conflict, id, err)
+		return
+	}
+	w.noteRepeats(begun, &w.repeats.fullPool, id, err)
+	_ = lifecycle.Sleep(ctx, rand.N(respite))
 }

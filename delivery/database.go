@@ -8,7 +8,7 @@ import (
 
 // ErrGaveWay is wrapped by the error of a transaction or a Savepoint that was rolled back for the sake of
 // another transaction: a deadlock or a serialization failure, whether in a statement of the handler, in
-// Hold or Settle, or at the commit, or a pool of connections that stands still.
+// Hold or Settle, or at the commit, or a lock cycle through a full pool of connections.
 // It is not the handler's fault, which runs again at no cost in attempts.
 var ErrGaveWay = errors.New("gave way to another transaction")
 

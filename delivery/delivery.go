@@ -5,13 +5,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"runtime/pprof"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
@@ -161,9 +159,6 @@ func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 	defer end()
 	work, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
-	work = handling.Run(work)
-	pprof.SetGoroutineLabels(work) // tells the watch of a pool which of its waiters are workers
-	defer pprof.SetGoroutineLabels(ctx)
 	d.in.queue, d.out.queue = q.in.ID, q.out.ID
 	d.in.work, d.out.work = work, work
 	var running sync.WaitGroup
@@ -278,6 +273,11 @@ type Stats struct {
 	Published uint64 // messages sent
 	Confirmed uint64 // messages that a peer's archive was seen to hold
 
+	// Repeated is how many calls of handlers and preparers had to be repeated without a failed attempt: after a
+	// deadlock, a serialization failure, a lock cycle through the pool, or the failure of a shared transaction, or
+	// because a prepared message went back to the queue. A call that returns [Later] is not counted.
+	Repeated uint64
+
 	// Hung is how many calls of the application or the database have outlasted their context and still have
 	// not returned. While there are 1,000, no messages are claimed.
 	Hung uint64
@@ -288,7 +288,8 @@ type counts struct {
 	answers                                                 [3]atomic.Uint64 // by Answer
 	claims, completed, failed, buried, published, confirmed atomic.Uint64
 
-	hung atomic.Int64
+	repeated atomic.Uint64
+	hung     atomic.Int64
 }
 
 // Stats returns the counts so far.
@@ -297,7 +298,7 @@ func (d *Delivery[Tx]) Stats() Stats {
 	return Stats{
 		Accepted: c.answers[Accepted].Load(), Duplicates: c.answers[Duplicate].Load(), Conflicts: c.answers[Conflict].Load(),
 		Claims: c.claims.Load(), Completed: c.completed.Load(), Failed: c.failed.Load(), Buried: c.buried.Load(),
-		Published: c.published.Load(), Confirmed: c.confirmed.Load(), Hung: uint64(c.hung.Load()),
+		Published: c.published.Load(), Confirmed: c.confirmed.Load(), Repeated: c.repeated.Load(), Hung: uint64(c.hung.Load()),
 	}
 }
 

@@ -43,8 +43,8 @@
 // attempt once its lease has expired. Neither holds up other messages. Failures are logged, to slog.Default()
 // if Options has no Logger.
 //
-// A worker claims several messages at once. When a call has lasted for 200 ms, the others go to idle workers. A
-// handler that keeps others in a shared transaction for another second or two is rolled back, and runs again alone.
+// A worker claims several messages at once. When a call has lasted for 200 ms, the others go to idle workers.
+// Handlers that share a transaction wait for each other.
 //
 // After Options.Timeout the context of a Handler, Preparer or Publisher ends. If it has not returned a
 // moment later, one second at most, its transaction is rolled back, the attempt has failed, and the worker

@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"context"
 	"slices"
 	"time"
 )
@@ -87,30 +86,6 @@ func (w *workers[Tx]) relieve(h *hand[Tx], returned <-chan struct{}) {
 		h.ready = nil
 	case <-returned:
 	}
-}
-
-// evict ends a shared transaction in which one handler is slow, and relieves the worker of the other jobs. It
-// returns the slow job, or none if the transaction has ended by itself.
-func (w *workers[Tx]) evict(h *hand[Tx], t *transaction[Tx], cancel context.CancelFunc, returned <-chan struct{}) []job[Tx] {
-	// Where one transaction writes at a time, the others would wait for the slow handler anyway.
-	for last := t.running.Load(); len(t.jobs) > 1 && w.delivery.db.Writers() > 1; {
-		select {
-		case <-time.After(crowding):
-		case <-returned:
-			return nil
-		}
-		running := t.running.Load()
-		if running == 0 || running != last {
-			last = running
-			continue
-		}
-		cancel()
-		slow, others := split(t.jobs, running)
-		h.ready = append(h.ready, others...)
-		w.relieve(h, returned)
-		return slow
-	}
-	return nil
 }
 
 // split returns the job with an id, if there is one, and the others.

@@ -3,23 +3,12 @@ package delivery
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/internal/crashpoint"
-	"github.com/msgpath/msgpath/internal/lifecycle"
-)
-
-const (
-	// reaction is how long an interrupted handler may take to return before its transaction is rolled back.
-	reaction = 100 * time.Millisecond
-
-	// respite bounds how long its worker rests afterwards. The application's requests have piled up, and would
-	// deadlock the next try too. So the more often handlers give way, the fewer run at once.
-	respite = 500 * time.Millisecond
 )
 
 // errLate ends a transaction that took so long to begin that its handler would not have the whole Timeout.
@@ -35,65 +24,61 @@ type transaction[Tx any] struct {
 	began  time.Time
 	margin time.Duration
 
-	ran     atomic.Bool  // an effect has begun
-	running atomic.Int64 // id of the message whose effect is at work, or 0
-	left    []job[Tx]    // costly jobs for which there was no time; valid after a commit
+	begun atomic.Int64 // how many effects have begun
+	left  []job[Tx]    // costly jobs for which there was no time; valid after a commit
 }
 
-// transact returns the outcomes that the transaction has written. When wanted ends, it is rolled back, but
-// its handler has until the Timeout to return: no message is handled twice at once before that.
-func (t *transaction[Tx]) transact(wanted context.Context) (written []Outcome, err error) {
+// fullPool is the error of a transaction that its Database has rolled back to break a lock cycle through the pool.
+// It wraps ErrGaveWay.
+type fullPool struct{ error }
+
+func (e fullPool) Unwrap() error { return e.error }
+
+// transact returns the outcomes that the transaction has written. If it is rolled back early, its handler
+// still has until the Timeout to return: no message is handled twice at once before that.
+func (t *transaction[Tx]) transact() (written []Outcome, err error) {
 	d, o := t.delivery, t.delivery.options
 	limited, cancel := context.WithTimeout(t.work, o.Timeout+t.margin)
 	defer cancel()
 	patient, giveUp := context.WithCancelCause(limited)
 	defer giveUp(nil)
-	ctx, rollBack := context.WithCancel(handling.Label(patient))
-	defer rollBack()
-	defer context.AfterFunc(wanted, rollBack)()
-	handlers, interrupt := context.WithCancelCause(ctx)
-	defer interrupt(nil)
+	ctx, rollBack := context.WithCancelCause(patient)
+	defer rollBack(nil)
 	apply := func(j job[Tx], tx Tx) error {
 		if time.Since(t.began) > t.margin-o.grace() {
 			return errLate
 		}
-		t.ran.Store(true)
-		t.running.Store(j.ID)
-		defer t.running.Store(0)
-		handler, cancel := context.WithTimeout(handlers, o.Timeout)
+		t.begun.Add(1)
+		handler, cancel := context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
 		defer time.AfterFunc(o.Timeout+o.grace(), func() { giveUp(&overdue{j.ID, o.Timeout}) }).Stop()
 		return t.guard(t.took, *j.Claimed, func() error { return j.effect(handler, tx) })
 	}
-	giveWay := func(cause error) {
-		interrupt(cause)
-		time.AfterFunc(reaction, rollBack)
+	ids := make([]int64, len(t.jobs))
+	for i, j := range t.jobs {
+		ids[i] = j.ID
 	}
 	written, err = await(patient, d, func() ([]Outcome, error) {
-		marked := handling.Mark(ctx, handling.Transaction{Message: t.jobs[0].ID, Interrupt: giveWay, Undated: t.warnUndated})
+		marked := handling.Mark(ctx, handling.Transaction{Token: t.token, Messages: ids, RollBack: rollBack, Stalled: t.warnStalled})
 		if db, ok := d.db.(Completer[Tx]); ok && len(t.jobs) == 1 {
 			return t.complete(marked, db, apply)
 		}
-		return t.share(marked, apply)
+		return t.share(marked, ids, apply)
 	})
 	if hung, ok := errors.AsType[*overdue](context.Cause(patient)); ok && err != nil {
 		return nil, hung
 	}
-	if cause := context.Cause(handlers); err != nil && errors.Is(cause, ErrGaveWay) {
-		if n := t.interrupted.Due(); n > 0 {
-			d.log().Warn("handlers are interrupted and run again: enlarge the pool, or let them read through their transaction",
-				"consumer", o.Consumer, "times", n, "id", t.jobs[0].ID, "error", cause)
-		}
-		_ = lifecycle.Sleep(t.run, rand.N(respite))
-		return nil, cause
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrGaveWay) {
+		return nil, fullPool{cause}
 	}
 	return written, err
 }
 
-func (t *transaction[Tx]) warnUndated(err error) {
-	if n := t.undated.Due(); n > 0 {
-		t.delivery.log().Warn("message is completed, but Keep counts from the start of its handler", "consumer", t.delivery.options.Consumer,
-			"times", n, "id", t.jobs[0].ID, "error", err)
+func (t *transaction[Tx]) warnStalled(size int, still time.Duration) {
+	if n := t.stalled.Due(); n > 0 {
+		t.delivery.log().Warn("the pool of connections is full and stands still while a handler runs: "+
+			"read through the handler's transaction, or enlarge the pool",
+			"consumer", t.delivery.options.Consumer, "connections", size, "for", still, "times", n, "id", t.jobs[0].ID)
 	}
 }
 
@@ -117,12 +102,8 @@ func (t *transaction[Tx]) complete(ctx context.Context, db Completer[Tx], apply 
 }
 
 // share applies the jobs in one transaction, each within a savepoint, and writes what became of them.
-func (t *transaction[Tx]) share(ctx context.Context, apply func(job[Tx], Tx) error) (written []Outcome, err error) {
+func (t *transaction[Tx]) share(ctx context.Context, ids []int64, apply func(job[Tx], Tx) error) (written []Outcome, err error) {
 	db := t.delivery.db
-	ids := make([]int64, len(t.jobs))
-	for i, j := range t.jobs {
-		ids[i] = j.ID
-	}
 	skip := func(j job[Tx]) {
 		if j.costly {
 			t.left = append(t.left, j)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"math"
 	"math/rand/v2"
-	"runtime/pprof"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,10 +23,6 @@ const (
 	// not reached by then. Claims are sized for a spell, so this is rare unless handlers have become slower.
 	// A single call that lasts so long is slow: see relieve.
 	overtime = 4 * spell
-
-	// crowding is how much longer a slow handler may keep other messages in its transaction. Ending that costs a
-	// connection, and the work of all its handlers.
-	crowding = time.Second
 
 	// maxPause bounds how long a worker rests after the database has failed, or no message could be
 	// handled, however long the pauses are that Options set for a message.
@@ -63,8 +58,8 @@ type workers[Tx any] struct {
 
 	costly             func(topic string) bool // whether prepare calls the application
 	failing, contended lifecycle.Warning       // of failed attempts, and of transactions that keep giving way
-	interrupted        lifecycle.Warning       // of handlers that give way to the application's pool
-	undated            lifecycle.Warning       // of completions whose time could not be noted
+	stalled            lifecycle.Warning       // of a pool that stands still
+	repeats            *repeatCauses
 
 	spares     func(Claimed) bool // whether a message lives on when its attempts are used up; Run replaces it for the outbox
 	progressed atomic.Bool        // a message was completed since the last report
@@ -82,7 +77,7 @@ type workers[Tx any] struct {
 
 func newWorkers[Tx any](d *Delivery[Tx], prepare preparer[Tx], costly func(topic string) bool) *workers[Tx] {
 	return &workers[Tx]{
-		delivery: d, prepare: prepare, costly: costly, spares: func(Claimed) bool { return false },
+		delivery: d, prepare: prepare, costly: costly, spares: func(Claimed) bool { return false }, repeats: newRepeatCauses(),
 		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), handover: make(chan batch[Tx]),
 	}
 }
@@ -270,7 +265,6 @@ func (w *workers[Tx]) exchange(token int64, outcomes []Outcome, claim func(conte
 	ctx, cancel := context.WithTimeout(w.work, d.options.Timeout+d.options.margin())
 	defer cancel()
 	next, err := await(ctx, d, func() (next batch[Tx], err error) {
-		pprof.SetGoroutineLabels(ctx) // the caller may be a timer, which inherits none
 		err = transact(ctx, func(tx Tx) (err error) {
 			if len(outcomes) > 0 {
 				err = d.db.Settle(ctx, tx, token, outcomes)

@@ -51,7 +51,6 @@ func ExerciseDelivery[Tx any](t *testing.T, b Backend[Tx]) {
 		{name: "SlowPreparer", run: exerciseSlowPreparer[Tx]},
 		{name: "BatchSlowPreparer", run: batched(exerciseSlowPreparer[Tx])},
 		{name: "SlowHandler", run: exerciseSlowHandler[Tx]},
-		{name: "BatchSlowHandler", run: batched(exerciseSlowHandler[Tx])},
 		{name: "SlowPublisher", run: exerciseSlowPublisher[Tx]},
 		{name: "StopAfterPreparer", run: exerciseStopAfterPreparer[Tx]},
 		{name: "BatchStopAfterPreparer", run: batched(exerciseStopAfterPreparer[Tx])},

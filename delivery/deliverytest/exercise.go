@@ -57,7 +57,6 @@ func Exercise[Tx any](t *testing.T, b Backend[Tx]) {
 		{"Missing", exerciseMissing[Tx]},
 		{"Purge", exercisePurge[Tx]},
 		{"PurgeFromCompletion", exercisePurgeFromCompletion[Tx]},
-		{"PurgeAfterSlowHandler", exercisePurgeAfterSlowHandler[Tx]},
 		{"Retry", exerciseRetry[Tx]},
 		{"Discard", exerciseDiscard[Tx]},
 		{"CompletedOnce", exerciseCompletedOnce[Tx]},

@@ -248,28 +248,6 @@ func exercisePurgeFromCompletion[Tx any](q *queue[Tx]) {
 	}
 }
 
-// exercisePurgeAfterSlowHandler counts the age of a message from the end of its handler.
-func exercisePurgeAfterSlowHandler[Tx any](q *queue[Tx]) {
-	db, ok := q.db.(delivery.Completer[Tx])
-	if !ok {
-		q.Skip("the database is no Completer")
-	}
-	id := q.putIDs(entry("a", 1))[0]
-	token, _ := q.claim(1, long)
-	var ended time.Time
-	q.check("transact", db.TransactMessage(q.Context(), token, id, func(Tx) error {
-		<-time.After(4 * short)
-		ended = time.Now()
-		return nil
-	}))
-	age := time.Since(ended) + 2*short
-	if n := q.purge(age, 10); n != 0 && time.Since(ended) < age-pause { // or the machine has been too slow to tell
-		q.Error("purged a message whose handler has just ended")
-	} else if q.nextInstant(); n+q.purge(0, 10) != 1 {
-		q.Error("the message was not purged in the end")
-	}
-}
-
 // repairer is a Database with what "msgpath delivery" needs beyond delivery.Operator.
 type repairer interface {
 	Retry(ctx context.Context, queue int64, ids []int64, reason string) (int, error)

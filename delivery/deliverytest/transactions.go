@@ -36,7 +36,7 @@ func exerciseOwnTransaction[Tx any](q *queue[Tx]) {
 // with a single attempt survives that.
 func exerciseGivingWay[Tx any](q *queue[Tx]) {
 	p := q.process(delivery.Options{Workers: 1, Attempts: 1})
-	var runs atomic.Int64
+	var calls, runs atomic.Int64
 	var refuse atomic.Bool
 	p.fail = func(step string, _ []delivery.Entry) error {
 		if step == "commit" && refuse.Swap(false) {
@@ -45,6 +45,7 @@ func exerciseGivingWay[Tx any](q *queue[Tx]) {
 		return nil
 	}
 	p.d.Handle(orders, func(ctx context.Context, tx Tx, m delivery.Message) error {
+		calls.Add(1)
 		err := q.effect(ctx, tx, m)
 		if string(m.Payload) == "contended" {
 			n := runs.Add(1)
@@ -61,6 +62,9 @@ func exerciseGivingWay[Tx any](q *queue[Tx]) {
 	q.requireEffects("a", "contended", "b")
 	if s := p.d.Stats(); s.Failed != 0 || runs.Load() != 4 {
 		q.Errorf("%d attempts failed in %d runs of the handler, want none in 4", s.Failed, runs.Load())
+	}
+	if s := p.d.Stats(); s.Repeated != uint64(calls.Load())-3 {
+		q.Errorf("3 messages took %d calls, of which %d are counted as repeated", calls.Load(), s.Repeated)
 	}
 }
 

@@ -40,6 +40,8 @@ var (
 	oldest      = desc("oldest_seconds", "Age of the oldest pending message.", "queue")
 	unconfirmed = desc("unconfirmed_messages", "Published messages that no peer has confirmed yet.")
 	stalled     = desc("stalled_messages", "Pending messages that have not advanced for three leases, by queue and cause.", "queue", "cause")
+	databaseUp  = desc("database_up", "1 if this scrape has read the queues from the database, and 0 if their gauges are missing.")
+	repeated    = desc("repeated_calls_total", "Calls of handlers and preparers that were repeated without a failed attempt. The log has the causes.")
 	hung        = desc("hung_calls", "Calls of handlers that have outlasted their timeout and not returned.")
 	work        = desc("work_total", "Messages that this process completed, published and saw confirmed, and attempts that failed.", "outcome")
 
@@ -51,16 +53,19 @@ var (
 
 // Describe implements prometheus.Collector.
 func (Collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{pending, retried, dead, oldest, unconfirmed, stalled, hung, work, accepted} {
+	for _, d := range []*prometheus.Desc{pending, retried, dead, oldest, unconfirmed, stalled, databaseUp, repeated, hung, work, accepted} {
 		out <- d
 	}
 }
 
 // Collect implements prometheus.Collector.
 func (c Collector) Collect(out chan<- prometheus.Metric) {
+	up := 1
 	if err := c.collectQueues(out); err != nil {
+		up = 0
 		cmp.Or(c.Logger, slog.Default()).Warn("metrics lack the queues of the delivery", "error", err)
 	}
+	out <- gauge(databaseUp, up)
 	count := func(d *prometheus.Desc, n uint64, label string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), label)
 	}
@@ -72,6 +77,7 @@ func (c Collector) Collect(out chan<- prometheus.Metric) {
 	count(work, s.Failed, "failed")
 	count(work, s.Published, "published")
 	count(work, s.Confirmed, "confirmed")
+	out <- prometheus.MustNewConstMetric(repeated, prometheus.CounterValue, float64(s.Repeated))
 	out <- gauge(hung, int(s.Hung))
 }
 

@@ -23,7 +23,7 @@ var _ metrics.Delivery = (*delivery.Delivery[*sql.Tx])(nil)
 type troubled struct{ status, diagnose error }
 
 func (troubled) Stats() delivery.Stats {
-	return delivery.Stats{Accepted: 1, Duplicates: 2, Conflicts: 3, Completed: 4, Failed: 5, Published: 6, Confirmed: 7, Hung: 8}
+	return delivery.Stats{Accepted: 1, Duplicates: 2, Conflicts: 3, Completed: 4, Failed: 5, Published: 6, Confirmed: 7, Hung: 8, Repeated: 15}
 }
 
 func (d troubled) Status(context.Context) (in, out delivery.Status, err error) {
@@ -38,7 +38,7 @@ func TestCollector(t *testing.T) {
 	counts := []string{
 		`accepted_total{answer="accepted"} 1`, `accepted_total{answer="duplicate"} 2`, `accepted_total{answer="conflict"} 3`,
 		`work_total{outcome="completed"} 4`, `work_total{outcome="failed"} 5`, `work_total{outcome="published"} 6`,
-		`work_total{outcome="confirmed"} 7`, `hung_calls 8`,
+		`work_total{outcome="confirmed"} 7`, `hung_calls 8`, `repeated_calls_total 15`,
 	}
 	queues := []string{
 		`pending_messages{queue="incoming"} 9`, `retried_messages{queue="incoming"} 10`, `dead_messages{queue="incoming"} 11`,
@@ -63,6 +63,13 @@ func TestCollector(t *testing.T) {
 					t.Errorf("%+v: %s is there: %v", c.delivery, line, got)
 				}
 			}
+		}
+		up := "\nmsgpath_delivery_database_up 1\n"
+		if c.warns {
+			up = "\nmsgpath_delivery_database_up 0\n"
+		}
+		if !strings.Contains(page.Body.String(), up) {
+			t.Errorf("%+v: %q is missing", c.delivery, up)
 		}
 		if strings.Contains(log.String(), away.Error()) != c.warns {
 			t.Errorf("%+v: got the log %q", c.delivery, &log)

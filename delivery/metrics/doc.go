@@ -8,5 +8,5 @@
 // prometheus.WrapRegistererWith.
 //
 // Each scrape queries the database. If that does not answer within a second, the scrape has only the counts of
-// this process, and a warning is logged.
+// this process, msgpath_delivery_database_up is 0, and a warning is logged.
 package metrics

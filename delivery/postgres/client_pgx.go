@@ -25,6 +25,28 @@ type pgxClient struct{ pool *pgxpool.Pool }
 
 func (c pgxClient) connections() perpool.Pool { return pgxPool(c) }
 
+// connectOutside makes a pool of its own, so that the application's hooks run, which may supply a password or a role.
+func (c pgxClient) connectOutside(ctx context.Context) (*pgx.Conn, func(), error) {
+	config := c.pool.Config()
+	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
+	pool, err := pgxpool.NewWithConfig(ctx, config)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer pool.Close()
+	pooled, err := pool.Acquire(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	conn := pooled.Hijack() // the pool would wait for up to 15 s to close one whose statement has timed out
+	return conn, func() {
+		if config.BeforeClose != nil {
+			config.BeforeClose(conn)
+		}
+		_ = conn.Close(ctx)
+	}, nil
+}
+
 func (c pgxClient) transact(ctx context.Context, o opening, write func(pgx.Tx) error) (err error) {
 	pooled, err := c.pool.Acquire(ctx)
 	if err != nil {
@@ -63,13 +85,7 @@ func (c pgxClient) transact(ctx context.Context, o opening, write func(pgx.Tx) e
 	if err := write(&transaction{Tx: tx}); err != nil {
 		return err
 	}
-	if err := tx.Commit(ctx); err != nil {
-		return err
-	}
-	if o.after != nil {
-		o.after(func(sql string) error { _, err := conn.Exec(ctx, sql); return err })
-	}
-	return nil
+	return tx.Commit(ctx)
 }
 
 // sever ends the session of a connection that another goroutine may be using. So it touches only the

@@ -10,31 +10,33 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/msgpath/msgpath/delivery/internal/perpool"
 )
 
 // sqlClient is the client for a pool of database/sql.
 type sqlClient struct {
-	db    *sql.DB
-	below *pgxpool.Pool // from which db takes its connections, or nil
+	db     *sql.DB
+	latest *atomic.Pointer[pgx.Conn] // connection of the latest transaction, for its settings; nil with another driver
 }
 
-func (c sqlClient) connections() perpool.Pool {
-	own := perpool.SQL{DB: c.db}
-	if c.below == nil {
-		return own
+func (c sqlClient) connections() perpool.Pool { return perpool.SQL{DB: c.db} }
+
+// connectOutside needs the driver pgx, because database/sql does not reveal its data source.
+func (c sqlClient) connectOutside(ctx context.Context) (*pgx.Conn, func(), error) {
+	latest := c.latest.Load()
+	if latest == nil {
+		return nil, nil, errors.New("the driver is not pgx")
 	}
-	below := pgxPool{c.below}
-	if size := own.Usage().Size; size == 0 || size >= below.Usage().Size {
-		return stacked{below, own}
+	conn, err := pgx.ConnectConfig(ctx, latest.Config())
+	if err != nil {
+		return nil, nil, err
 	}
-	return stacked{own, below}
+	return conn, func() { _ = conn.Close(ctx) }, nil
 }
 
 func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) error) (err error) {
@@ -46,11 +48,12 @@ func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) 
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	underlying := pgxConn(conn)
+	c.latest.Store(underlying)
 	var beginning sync.Mutex // conn must not be closed while BeginTx takes it
 	beginning.Lock()
 	stop := watch(ctx, func() {
 		if underlying != nil {
-			sever(underlying)
+			sever(underlying.PgConn())
 		} else {
 			end() // lib/pq cancels its statement and marks the connection as bad
 		}
@@ -104,17 +107,14 @@ func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) 
 	if err = tx.Commit(); errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil {
 		return errEnded
 	}
-	if err == nil && o.after != nil {
-		o.after(func(sql string) error { _, err := conn.ExecContext(ctx, sql); return err })
-	}
 	return err
 }
 
 // pgxConn returns the connection below conn if the driver is pgx, and otherwise nil.
-func pgxConn(conn *sql.Conn) (underlying *pgconn.PgConn) {
+func pgxConn(conn *sql.Conn) (underlying *pgx.Conn) {
 	_ = conn.Raw(func(raw any) error { // fails only if conn is closed
 		if c, ok := raw.(interface{ Conn() *pgx.Conn }); ok {
-			underlying = c.Conn().PgConn()
+			underlying = c.Conn()
 		}
 		return nil
 	})

@@ -38,26 +38,25 @@ var (
 func New(pool *pgxpool.Pool) *Database { return Options{}.New(pool) }
 
 // NewSQL returns a SQLDatabase on db, which the application closes. Its driver is pgx/stdlib or lib/pq.
+// If db is from stdlib.OpenDBFromPool, call db.SetMaxOpenConns with the size of that pool, which db does not reveal.
 func NewSQL(db *sql.DB) *SQLDatabase { return Options{}.NewSQL(db) }
 
 // New is [New] with options.
 func (o Options) New(pool *pgxpool.Pool) *Database {
 	c, s := pgxClient{pool}, seatsOfPgx.Share(pool, new(seats))
-	return &Database{store[pgx.Tx]{client: c, watch: watchOf(c, s), seats: s, options: o, names: new(sync.Map)}}
+	return &Database{store[pgx.Tx]{client: c, seats: s, options: o, names: new(sync.Map)}}
 }
 
 // NewSQL is [NewSQL] with options.
 func (o Options) NewSQL(db *sql.DB) *SQLDatabase {
-	c, s := sqlClient{db, poolBelow(db)}, seatsOfSQL.Share(db, new(seats))
-	s = seatsOfPgx.Share(c.below, s)
-	return &SQLDatabase{store[*sql.Tx]{client: c, watch: watchOf(c, s), seats: s, options: o, names: new(sync.Map)}}
+	c, s := sqlClient{db, new(atomic.Pointer[pgx.Conn])}, seatsOfSQL.Share(db, new(seats))
+	return &SQLDatabase{store[*sql.Tx]{client: c, seats: s, options: o, names: new(sync.Map)}}
 }
 
 // store is all that does not depend on the client library.
 type store[Tx any] struct {
 	client    client[Tx]
 	seats     *seats
-	watch     *perpool.Watch[Tx]
 	options   Options
 	schema    atomic.Pointer[string] // quoted; nil until the tables are found
 	names     *sync.Map              // a statement's text with qualified names, by its text without
@@ -66,8 +65,10 @@ type store[Tx any] struct {
 
 // client is what differs between pgx and database/sql. It drops a connection to a read-only server.
 type client[Tx any] interface {
-	// connections returns the pool that runs out of them first.
+	// connections returns the application's pool.
 	connections() perpool.Pool
+	// connectOutside opens a connection like those of the pool, which does not count towards its size.
+	connectOutside(ctx context.Context) (conn *pgx.Conn, disconnect func(), err error)
 	// transact is Transact of delivery.Database, with the statements of o before write.
 	transact(ctx context.Context, o opening, write func(Tx) error) error
 	// savepoint is Savepoint of delivery.Database.

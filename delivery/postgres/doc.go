@@ -24,32 +24,21 @@
 // A handler must not commit or roll back. With pgx these methods return an error. A *sql.Tx cannot
 // refuse them: a rollback fails the attempt, and a commit completes the message, or in a batch repeats its effect.
 //
-// Options.Keep counts from the end of a handler. If that has a transaction of its own and takes 100 ms or more, a
-// statement after the commit notes the time. Should that fail, which is logged, or the process die between the two,
-// Keep counts from the handler's start.
+// For a handler with a transaction of its own, Options.Keep counts from the handler's start.
 //
 // With Options.Batch of package delivery, handlers share a transaction, each with a savepoint. A handler then
 // resets what it sets with SET LOCAL, such as a role, because the next handler and the completion follow it.
 //
+// # The pool
+//
 // Each worker keeps a connection while its handlers write. All handlers on a pool together leave one of its
-// connections free, so they may also read through the pool, one connection at a time. If the application takes that
-// connection too, it may be waiting for a handler's lock. So a handler that waits for the pool gives way when no
-// connection becomes free for 20 ms: its context ends, its transaction is rolled back, and it runs again after a pause,
-// at no cost in attempts. Any other handler gives way after a second, since it may wait for the pool indirectly. These
-// times double whenever no deadlock is found. A message that has given way seven times in a row gets the full second,
-// unless a deadlock has lasted that long within the last minute. Where the application's writers fill the pool during
-// every handler, messages go back to the queue and show as stalled.
+// connections free, so they may also read through the pool, one connection at a time. But the application may take that
+// connection and then wait for a handler's lock, which is a deadlock that the server cannot see.
 //
-// A nested query of the application deadlocks with a handler without any lock. So while the application waits for a
-// connection of that pool too, a handler's 20 ms grow only to twice the time for which slow queries have lately kept a
-// transaction from beginning. The full second after seven tries applies here too.
-//
-// Workers have the profiler label delivery_run, and handlers also delivery_handler. While the pool stands still, the
-// package takes goroutine profiles, which show by these labels who waits for a connection. It reads the length of the
-// pool's queue from private fields. A waiter for another pool counts as one for this only if preparers or several
-// goroutines of handlers are in this queue, or if a version of pgx or Go lacks these fields.
-//
-// For a *sql.DB of stdlib.OpenDBFromPool, all this applies to the pool below it.
+// So when the pool is full and has returned no connection for a second, the package opens one connection outside the
+// pool and asks the server. If a handler's transaction is idle and others wait for its locks, it is rolled back,
+// and the handler runs again at no cost in attempts. If the server cannot be asked, the transaction is rolled back
+// after 5 s. That is the case with lib/pq or a wrapped driver, and when the server or a pooler has no connection left.
 //
 // # Migrations
 //

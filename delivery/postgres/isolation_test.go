@@ -143,10 +143,10 @@ func transactMessage[Tx any](t *testing.T, c client[Tx], url string) {
 	check(t, a.db.TransactMessage(ctx, token+1, id, effect)) // of a claim that has lost it
 	a.require("SELECT count(*)::text FROM effects UNION ALL SELECT count(*)::text FROM delivery_work", "[0 1]")
 
-	// What a handler sets does not reach the queue, nor the time of completion after a slow one.
+	// What a handler sets does not reach the queue.
 	check(t, a.db.TransactMessage(ctx, token, id, func(tx Tx) error {
-		return errors.Join(effect(tx), a.exec(ctx, tx, "SELECT pg_sleep(0.1); SET LOCAL search_path = ''; SET LOCAL ROLE pg_monitor; SET TRANSACTION READ ONLY"))
+		return errors.Join(effect(tx), a.exec(ctx, tx, "SET LOCAL search_path = ''; SET LOCAL ROLE pg_monitor; SET TRANSACTION READ ONLY"))
 	}))
-	a.require("SELECT (c.at - m.at >= '0.1 s')::text FROM delivery_completions c, delivery_messages m", "[true]")
+	a.require("SELECT count(*)::text FROM delivery_completions", "[1]")
 	a.require("SELECT count(*)::text FROM effects UNION ALL SELECT count(*)::text FROM delivery_work", "[1 0]")
 }

@@ -144,6 +144,7 @@ func TestHandlersReadThroughPoolBelow(t *testing.T) {
 		check(t, err)
 		t.Cleanup(pool.Close)
 		db := stdlib.OpenDBFromPool(pool)
+		db.SetMaxOpenConns(int(pool.Config().MaxConns)) // as the manual says
 		t.Cleanup(func() { _ = db.Close() })
 		return o.NewSQL(db), nil
 	}
@@ -165,9 +166,7 @@ func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
 		check(t, err)
 		check(t, d.Migrate(ctx))
 		d.Handle("orders", func(ctx context.Context, tx Tx, _ delivery.Message) error {
-			leave := sync.OnceFunc(func() { handlers.Add(-1) })
-			defer leave()
-			defer context.AfterFunc(ctx, leave)() // one that gives way may lose its connection before it returns
+			defer handlers.Add(-1)
 			if handlers.Add(1) > 1 {
 				t.Error("handlers have both connections")
 			}
@@ -175,12 +174,7 @@ func readThroughPool[Tx any](t *testing.T, c client[Tx], url string) {
 			if err == nil {
 				_, err = a.db.Status(ctx)
 			}
-			if !errors.Is(context.Cause(ctx), delivery.ErrGaveWay) { // to a slow claim, on a busy machine
-				select {
-				case read <- err:
-				default:
-				}
-			}
+			read <- err
 			return err
 		})
 		for n := range byte(messages) {
@@ -265,16 +259,11 @@ func TestMigrateBesideHandler(t *testing.T) {
 // drain has h handle some messages of db with default options, and waits until they are completed without a failure.
 func drain[Tx any](t *testing.T, db delivery.Database[Tx], messages byte, h delivery.Handler[Tx]) {
 	t.Helper()
-	drainWith(t, delivery.Options{Consumer: "test"}, db, messages, h)
-}
-
-func drainWith[Tx any](t *testing.T, o delivery.Options, db delivery.Database[Tx], messages byte, h delivery.Handler[Tx]) {
-	t.Helper()
 	ctx, stop := context.WithCancel(patient(t))
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
-	d, err := delivery.New(db, o)
+	d, err := delivery.New(db, delivery.Options{Consumer: "test"})
 	check(t, err)
 	check(t, d.Migrate(ctx))
 	d.Handle("orders", h)
@@ -288,56 +277,6 @@ func drainWith[Tx any](t *testing.T, o delivery.Options, db delivery.Database[Tx
 	if s := d.Stats(); ctx.Err() != nil || s.Failed != 0 {
 		t.Errorf("got stats %+v, %v", s, ctx.Err())
 	}
-}
-
-func TestUndatedCompletionIsLogged(t *testing.T) { onBoth(t, undated, undated) }
-
-// The statement that follows the commit of a slow handler fails.
-func undated[Tx any](t *testing.T, c client[Tx], url string) {
-	a := c.start(t, url)
-	a.run(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no new dates''; END';
-		CREATE TRIGGER refuse BEFORE UPDATE ON delivery_completions EXECUTE FUNCTION refuse()`)
-	var log strings.Builder
-	drainWith(t, delivery.Options{Consumer: "test", Batch: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))}, a.db, 1,
-		func(ctx context.Context, tx Tx, _ delivery.Message) error {
-			return a.exec(ctx, tx, "SELECT pg_sleep(0.1)")
-		})
-	if !strings.Contains(log.String(), "Keep counts from the start") || !strings.Contains(log.String(), "no new dates") {
-		t.Errorf("got the log %q", &log)
-	}
-}
-
-func TestApplicationWaitsForHandler(t *testing.T) { onBoth(t, waitsForHandler, waitsForHandler) }
-
-// The application takes the free connection and waits for a handler's row. Then the handler reads through the pool.
-// Meanwhile requests keep timing out in the pool's queue, which must not look like progress.
-func waitsForHandler[Tx any](t *testing.T, c client[Tx], url string) {
-	a := c.start(t, url+"&pool_max_conns=2")
-	a.run("CREATE TABLE stock AS SELECT 0 AS n")
-	wrote := make(chan error, 1)
-	var once sync.Once
-	drain(t, a.db, 1, func(ctx context.Context, tx Tx, _ delivery.Message) error {
-		err := a.exec(ctx, tx, "UPDATE stock SET n = n + 1")
-		once.Do(func() {
-			go func() {
-				wrote <- a.begin(func(tx Tx) error { return a.exec(t.Context(), tx, "UPDATE stock SET n = n + 10") })
-			}()
-			err = errors.Join(err, a.exec(ctx, tx, awaitWaiter))
-			go func() {
-				for ctx.Err() == nil {
-					request, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
-					_, _ = a.db.Status(request)
-					cancel()
-				}
-			}()
-		})
-		if err == nil {
-			_, err = a.db.Status(ctx)
-		}
-		return err
-	})
-	check(t, <-wrote)
-	a.require("SELECT n::text FROM stock", "[11]")
 }
 
 func TestHandlerCallsTransact(t *testing.T) { onBoth(t, callsTransact, callsTransact) }

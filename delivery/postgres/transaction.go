@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 	"time"
-
-	"github.com/msgpath/msgpath/delivery/internal/handling"
 )
 
 // vacuumAfter is how many completed messages the database may keep as dead rows. A claim reads over those
@@ -21,15 +19,7 @@ const maxIdle = time.Minute
 type opening struct {
 	own bool   // READ COMMITTED instead of the application's isolation level
 	sql string // statements without arguments that follow BEGIN, in its round trip if possible
-
-	// after, unless it is nil, is called after the commit. exec runs statements on the same connection.
-	after func(exec func(sql string) error)
 }
-
-// dateSQL gives a completed message the current time. Within the handler's transaction it could lack the privilege,
-// and its read would make slow handlers fail each other at SERIALIZABLE.
-const dateSQL = `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; UPDATE %s SET at = clock_timestamp()
-	WHERE queue = ANY (ARRAY(SELECT id FROM %s)) AND ids[1] = %d AND cardinality(ids) = 1`
 
 // remaining returns the milliseconds until the deadline of ctx, as the server's timeouts accept them.
 func remaining(ctx context.Context) int64 {
@@ -93,32 +83,21 @@ func (d *store[Tx]) finish(ctx context.Context, err error) error {
 
 // TransactMessage implements delivery.Completer. The statement that locks the message also deletes its
 // work, so only COMMIT follows the handler, and nothing that the handler has set can affect the queue.
-// Only after a slow handler does a second transaction follow, which corrects the time of completion.
 func (d *store[Tx]) TransactMessage(ctx context.Context, token, id int64, write func(Tx) error) error {
 	if err := d.locateAlone(ctx); err != nil {
 		return fmt.Errorf("postgres: transaction: %w", explain(err))
-	}
-	var began time.Time // of the handler
-	date := func(exec func(sql string) error) {
-		if time.Since(began) < handling.Moment {
-			return
-		}
-		err := exec(fmt.Sprintf(dateSQL, d.qualify("delivery_completions"), d.qualify("delivery_queues"), id))
-		if handler, ok := handling.Of(ctx); ok && err != nil {
-			handler.Undated(explain(err)) // an error would have the handler run again
-		}
 	}
 	take := func() opening {
 		var limit int64
 		if _, ok := ctx.Deadline(); ok {
 			limit = remaining(ctx)
 		}
-		return opening{sql: fmt.Sprintf("SELECT %s(%d, %d, %d)", d.qualify("delivery_take"), token, id, limit), after: date}
+		return opening{sql: fmt.Sprintf("SELECT %s(%d, %d, %d)", d.qualify("delivery_take"), token, id, limit)}
 	}
 	held := false
 	err := d.transactSeated(ctx, take, func(tx Tx) error {
-		held, began = true, time.Now()
-		return d.client.handle(tx, d.watch.Handler(ctx, write))
+		held = true
+		return d.client.handle(tx, write)
 	})
 	switch {
 	case err == nil:
@@ -131,7 +110,7 @@ func (d *store[Tx]) TransactMessage(ctx context.Context, token, id int64, write 
 
 // Savepoint implements delivery.Database.
 func (d *store[Tx]) Savepoint(ctx context.Context, tx Tx, write func(Tx) error) error {
-	return explain(d.client.savepoint(ctx, tx, d.watch.Handler(ctx, write)))
+	return explain(d.client.savepoint(ctx, tx, write))
 }
 
 // watch calls abort in a goroutine when ctx ends. stop prevents that, or else waits for abort and

@@ -136,7 +136,6 @@ func entryArgs(entries []delivery.Entry) []any {
 
 // Claim implements delivery.Database.
 func (d *store[Tx]) Claim(ctx context.Context, tx Tx, queue int64, c delivery.Claim) ([]delivery.Claimed, error) {
-	d.watch.Serve(ctx)
 	var claimed []delivery.Claimed
 	var m delivery.Claimed
 	var tenant, identity, topic, key []byte

@@ -7,12 +7,10 @@
 // about 25 ms, and for longer while these go on writing. A transaction of the application that reads before it
 // writes may find that another has written meanwhile: [Open] makes each transaction wait for its turn when it begins.
 //
-// A handler may read through the pool. If that is bounded, and the application's writers fill it while they wait
-// for the handler, the handler's context ends, its transaction is rolled back, and it runs again at no cost in attempts.
-// While no goroutine of the process waits for a write lock, the pool is taken to be full of slow queries. The handler
-// then waits for a second, and twice as long in each further try. But while the application waits for the same pool,
-// that may be a nested query. The handler then waits only for 20 ms, or twice as long as slow queries have lately
-// kept a transaction from beginning. A message that keeps giving way gets a second from time to time.
+// A handler should read through its transaction. If it reads through a bounded pool, the application's writers
+// may fill that pool while they wait for the handler's write lock. SQLite cannot say who waits for the lock. So when
+// a pool of two or more connections is full and has returned none for 5 s, the handler's context ends, its
+// transaction is rolled back, and it runs again at no cost in attempts.
 //
 // A handler writes with its transaction alone: another connection would wait for the end of that
 // transaction in vain, and so would Delivery.Accept. Commit hooks that the application has registered

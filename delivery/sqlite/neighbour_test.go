@@ -5,10 +5,8 @@ import (
 	"database/sql"
 	"fmt"
 	"path/filepath"
-	"runtime/pprof"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -83,142 +81,6 @@ func TestApplicationWritesBetweenHandlers(t *testing.T) {
 	}
 	if slices.Sort(waits); waits[3] > 20 { // about 2 on an idle machine
 		t.Errorf("the writes waited for %v handlers", waits)
-	}
-}
-
-// A handler has the write lock and one connection, and a writer of the application waits for it with the other.
-func TestHandlerReadsThroughPool(t *testing.T) {
-	db := open(t, filepath.Join(t.TempDir(), "app.db"))
-	db.SetMaxOpenConns(2)
-	wrote := make(chan error, 1)
-	write := sync.OnceFunc(func() {
-		conn, err := db.Conn(t.Context())
-		go func() {
-			if err == nil {
-				_, err = conn.ExecContext(t.Context(), "INSERT INTO orders VALUES (1)")
-				_ = conn.Close()
-			}
-			wrote <- err
-		}()
-	})
-	d := draining(t, db, 1, func(ctx context.Context, tx *sql.Tx, _ delivery.Message) error {
-		if _, ok := pprof.Label(ctx, "delivery_handler"); !ok {
-			t.Error("pprof.Do or a tracer would hide the handler from the watch")
-		}
-		write()
-		var n int
-		if err := db.QueryRowContext(ctx, "SELECT count(*) FROM orders").Scan(&n); err != nil {
-			return err
-		}
-		_, err := tx.ExecContext(ctx, "INSERT INTO orders VALUES (2)")
-		return err
-	})
-	if err := <-wrote; err != nil {
-		t.Fatalf("the application cannot write: %v", err)
-	}
-	for tick := time.Tick(time.Millisecond); d.Stats().Completed+d.Stats().Failed == 0; <-tick {
-	}
-	var sum int
-	if err := db.QueryRow("SELECT sum(number) FROM orders").Scan(&sum); err != nil || sum != 3 || d.Stats().Failed != 0 {
-		t.Errorf("the writes add up to %d, want 3; error %v, stats %+v", sum, err, d.Stats())
-	}
-}
-
-// In each run of a handler, a slow query has the other connection. It waits for no lock, so nothing need give way.
-func TestHandlerWaitsForSlowQuery(t *testing.T) {
-	db := open(t, filepath.Join(t.TempDir(), "app.db"))
-	db.SetMaxOpenConns(2)
-	var runs atomic.Int64
-	d := draining(t, db, 1, func(ctx context.Context, _ *sql.Tx, _ delivery.Message) error {
-		runs.Add(1)
-		conn, err := db.Conn(ctx)
-		if err != nil {
-			return err
-		}
-		time.AfterFunc(100*time.Millisecond, func() { _ = conn.Close() })
-		return db.PingContext(ctx)
-	})
-	for tick := time.Tick(time.Millisecond); d.Stats().Completed+d.Stats().Failed == 0; <-tick {
-	}
-	if d.Stats().Completed != 1 || runs.Load() > 3 { // 1 on an idle machine
-		t.Errorf("got stats %+v after %d runs", d.Stats(), runs.Load())
-	}
-}
-
-// The same while another query waits for the pool. The handler may wait too, because a transaction has waited longer.
-func TestHandlerWaitsInSlowPool(t *testing.T) {
-	db := open(t, filepath.Join(t.TempDir(), "app.db"))
-	db.SetMaxOpenConns(2)
-	slowQuery := func(d time.Duration) {
-		if conn, err := db.Conn(t.Context()); err == nil {
-			time.AfterFunc(d, func() { _ = conn.Close() })
-		}
-	}
-	var runs atomic.Int64
-	d := draining(t, db, 0, func(ctx context.Context, _ *sql.Tx, _ delivery.Message) error {
-		runs.Add(1)
-		slowQuery(100 * time.Millisecond)
-		go pprof.Do(t.Context(), pprof.Labels(), func(request context.Context) { _ = db.PingContext(request) })
-		return db.PingContext(ctx)
-	})
-	slowQuery(500 * time.Millisecond)
-	slowQuery(500 * time.Millisecond)
-	if _, err := d.Accept(t.Context(), order(1)); err != nil {
-		t.Fatal(err)
-	}
-	for tick := time.Tick(time.Millisecond); d.Stats().Completed+d.Stats().Failed == 0; <-tick {
-	}
-	if d.Stats().Completed != 1 || runs.Load() > 7 { // 1 on an idle machine, and 8 without credit
-		t.Errorf("got stats %+v after %d runs", d.Stats(), runs.Load())
-	}
-}
-
-// A slow handler gets through while the application's writers fill the pool.
-func TestSlowHandlerInFullPool(t *testing.T) {
-	db := open(t, filepath.Join(t.TempDir(), "app.db"))
-	db.SetMaxOpenConns(2)
-	var writers sync.WaitGroup
-	defer writers.Wait()
-	var runs atomic.Int64
-	d := draining(t, db, 1, func(ctx context.Context, tx *sql.Tx, _ delivery.Message) error {
-		if runs.Add(1) > 7 { // 4 on an idle machine
-			return delivery.Dead(nil)
-		}
-		for range 2 {
-			writers.Go(func() {
-				if _, err := db.Exec("INSERT INTO orders VALUES (1)"); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		<-time.After(150 * time.Millisecond)
-		_, err := tx.ExecContext(ctx, "INSERT INTO orders VALUES (2)")
-		return err
-	})
-	for tick := time.Tick(time.Millisecond); d.Stats().Completed+d.Stats().Failed == 0; <-tick {
-	}
-	if d.Stats().Completed != 1 {
-		t.Errorf("got stats %+v after %d runs", d.Stats(), runs.Load())
-	}
-}
-
-// The application's own transaction is not a handler's, and may take its time while others wait for the pool.
-func TestTransactInFullPool(t *testing.T) {
-	db := open(t, filepath.Join(t.TempDir(), "app.db"))
-	db.SetMaxOpenConns(2)
-	d, _ := queue(t, db)
-	other, err := db.Conn(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer other.Close()
-	if err := d.Transact(t.Context(), func(tx *sql.Tx) error {
-		go db.PingContext(t.Context())
-		<-time.After(300 * time.Millisecond) // a handler with such a goroutine would have given way
-		_, err := tx.Exec("CREATE TABLE mine (n INTEGER)")
-		return err
-	}); err != nil {
-		t.Error(err)
 	}
 }
 

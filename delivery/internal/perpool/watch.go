@@ -2,9 +2,9 @@ package perpool
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/msgpath/msgpath/delivery"
@@ -13,170 +13,95 @@ import (
 )
 
 const (
-	// brief is how long a pool may stand still while a handler is seen in its queue.
-	brief = 20 * time.Millisecond
+	// checkInterval is the time between two checks of a pool that moves. A faster transaction costs only a timer.
+	checkInterval = 250 * time.Millisecond
 
-	// patience is how long it may stand still beside any other handler. That one may be slow, or wait for a
-	// goroutine that is in the queue. PostgreSQL waits as long by default before it looks for a deadlock.
-	patience = time.Second
+	// askAfter is how long the pool must stand still before the database is asked about locks, and again between
+	// two questions. It equals PostgreSQL's default deadlock_timeout.
+	askAfter = time.Second
 
-	// Somebody may wait for a handler's lock while slow queries have the other connections, and a transaction that was
-	// rolled back cannot tell. So after doubt tries in a row, a handler in the queue is treated like any other. If the
-	// pool stands still even so long, the deadlocks are real, and none is doubted for the time of certainty.
-	doubt     = 7
-	certainty = time.Minute
-
-	// memory is how long the tries of a message are remembered. Another process may have completed it.
-	memory = time.Hour
+	// stallAfter is how long the pool must stand still for a warning, and for a rollback if the database cannot be
+	// asked. It is half of SQLite's busy timeout, so the writers that wait for the handler do not fail.
+	stallAfter = 5 * time.Second
 )
 
-var errStuck = fmt.Errorf("%w: all connections of the pool are in use, and none has become free", delivery.ErrGaveWay)
+// ErrFull is wrapped by the cause with which a Watch rolls a transaction back.
+var ErrFull = fmt.Errorf("%w: the pool of connections is full and stands still", delivery.ErrGaveWay)
 
-// Watch ends deadlocks that the database cannot see. The application's writers keep their connections while they
-// wait for a handler's lock. If they fill a bounded pool, a handler that waits for a connection is deadlocked with
-// them, so its transaction gives way. If no deadlock is found then, the time that ran out is doubled. So a handler
-// gets through however slow it is, and can wait for a slow query.
+// Watch breaks a lock cycle that the database cannot see: a handler waits for a connection, while the
+// application's writers hold all the others and wait for that handler's locks.
 //
-// Readers that keep one connection and wait for another deadlock with a handler too, without any lock. So whenever
-// the application waits for a connection too, a handler waits no longer than its Credit, or than patience if it is
-// doubted. The application comes first: a handler that would have to hold it up for longer does not get through.
-type Watch[Tx any] struct {
-	*Shared
-	Pool func() Pool
-	// Harmless reports whether nobody waits for a lock of tx. It returns false if it cannot tell.
-	Harmless func(ctx context.Context, tx Tx) bool
-	// LockWaits names the functions in which goroutines wait for a lock, if the database runs in this process. While
-	// nobody is in one, a handler in the queue is only slow. Harmless can be asked only after an interruption.
-	LockWaits []string
-
-	queue   queue
-	slack   atomic.Int64 // nanoseconds that replace brief, since a handler in the queue was not deadlocked
-	proven  atomic.Int64 // Unix time of the last deadlock that outlasted all patience
-	retries sync.Map     // a retry, by the id of a message whose handler last gave way
+// It has one rule. A transaction of handlers is rolled back only if the pool is full, has returned no connection
+// for a fixed time, and others wait for the transaction's locks. Any other stall ends at Options.Timeout.
+type Watch struct {
+	Pool Pool
+	// Blocks reports whether others wait for a lock of t. If it is nil or fails, they are assumed to
+	// wait once the pool has stood still for stallAfter.
+	Blocks func(ctx context.Context, t handling.Transaction) (bool, error)
 }
 
-// retry is what is known of a message's tries.
-type retry struct {
-	tries int           // that gave way in a row
-	limit time.Duration // replaces patience
-	last  time.Time
-}
-
-// remember notes that the handler of a message has given way.
-func (w *Watch[Tx]) remember(message int64, r retry) {
-	for id, old := range w.retries.Range {
-		if time.Since(old.(retry).last) > memory {
-			w.retries.CompareAndDelete(id, old)
-		}
-	}
-	w.retries.Store(message, retry{r.tries + 1, r.limit, time.Now()})
-}
-
-// certain reports whether a deadlock has lately outlasted all patience.
-func (w *Watch[Tx]) certain() bool { return time.Since(time.Unix(w.proven.Load(), 0)) <= certainty }
-
-// Handler returns write, during which the pool is watched if ctx is that of a handler's transaction.
-func (w *Watch[Tx]) Handler(ctx context.Context, write func(Tx) error) func(Tx) error {
-	handler, ok := handling.Of(ctx)
+// Start watches the pool until stop is called, if ctx is that of a transaction of handlers.
+func (w Watch) Start(ctx context.Context) (stop func()) {
+	t, ok := handling.Of(ctx)
 	if !ok {
-		return write
+		return func() {}
 	}
-	return func(tx Tx) error { return w.watch(ctx, handler, tx, write) }
-}
-
-func (w *Watch[Tx]) watch(ctx context.Context, handler handling.Transaction, tx Tx, write func(Tx) error) error {
-	pool := w.Pool()
-	if pool.Usage().Size < 2 { // unbounded, or no handler can ever read through it
-		return write(tx)
-	}
-	r := retry{limit: patience}
-	if known, ok := w.retries.LoadAndDelete(handler.Message); ok {
-		r = known.(retry)
-	}
-	limit, doubted := r.limit, r.tries >= doubt
-
-	defer w.Credit.hold()
-	var interrupted atomic.Pointer[standstill]
-	var stood atomic.Bool
-	defer interrupted.Store(&returned)     // also after a panic
-	defer time.AfterFunc(brief/2, func() { // most handlers return before, and cost no goroutine
-		for s := (standstill{}); interrupted.Load() == nil && ctx.Err() == nil; {
-			a := allowance{slack: time.Duration(w.slack.Load()), credit: w.Credit.hold(), limit: limit}
-			if doubted && !w.certain() {
-				a.slack, a.credit = max(a.slack, patience), max(a.credit, patience)
-			}
-			s = w.look(ctx, pool, handler.Label, s.lasted, a)
-			if s.lasted > 0 {
-				stood.Store(true)
-			}
-			if (s.place != absent || s.expired) && interrupted.CompareAndSwap(nil, new(s)) {
-				handler.Interrupt(errStuck)
-			}
+	ctx, cancel := context.WithCancel(ctx)
+	timer := time.AfterFunc(checkInterval, func() {
+		for ctx.Err() == nil {
+			w.check(ctx, t)
+			_ = lifecycle.Sleep(ctx, checkInterval)
 		}
-	}).Stop()
-	err := write(tx)
-	s := interrupted.Swap(&returned)
-	if s == nil {
-		// With too much slack, it may have been a deadlock that ended when the writers timed out.
-		if err == nil && stood.Load() && w.slack.Load() > 0 && !w.Harmless(ctx, tx) {
-			w.slack.Store(0)
+	})
+	return func() {
+		timer.Stop()
+		cancel()
+	}
+}
+
+// check applies the rule to t for as long as the pool stands still.
+func (w Watch) check(ctx context.Context, t handling.Transaction) {
+	still, moved := context.WithCancel(ctx)
+	var judging sync.WaitGroup
+	judging.Go(func() { w.judge(still, t) })
+	w.Pool.AwaitConnection(ctx)
+	moved()
+	judging.Wait()
+}
+
+// judge warns of a standstill that has just begun, and rolls t back if the rule says so. ctx ends with the standstill.
+func (w Watch) judge(ctx context.Context, t handling.Transaction) {
+	began := time.Now()
+	warn := sync.OnceFunc(func() { t.Stalled(w.Pool.Size(), stallAfter) })
+	for lifecycle.Sleep(ctx, askAfter) == nil {
+		blocks, err := w.ask(ctx, t)
+		if ctx.Err() != nil {
+			return
 		}
-		return err
-	}
-	// A goroutine that the handler has started counts if it has left the queue with it, before the rollback.
-	waited := s.place == own || s.place == started && w.find(handler.Label, 0, true).place == absent && ctx.Err() == nil
-	w.Credit.deduct(s.lasted)
-	if s.overdrawn && !waited && ctx.Err() == nil { // the handler has returned without its goroutine
-		w.Credit.raise(min(2*s.lasted, patience))
-	} else if s.overdrawn || waited && !w.Harmless(ctx, tx) {
-		w.slack.Store(0)
-		if s.lasted >= patience {
-			w.proven.Store(time.Now().Unix())
+		stalled := time.Since(began) >= stallAfter
+		if stalled {
+			warn()
 		}
-		w.remember(handler.Message, r)
-		return errStuck
+		switch {
+		case blocks:
+			t.RollBack(fmt.Errorf("%w, and other transactions wait for the handler's locks", ErrFull))
+			return
+		case stalled && err != nil:
+			t.RollBack(fmt.Errorf("%w, and other transactions may wait for the handler's locks: %w", ErrFull, err))
+			return
+		}
 	}
-	if s.place != absent { // the next handlers will be in the queue as long
-		w.slack.Store(int64(2 * s.lasted))
-	}
-	r.limit = max(2*s.lasted, limit)
-	w.remember(handler.Message, r)
-	return errStuck
 }
 
-// allowance is how long the pool may stand still beside a handler.
-type allowance struct {
-	slack  time.Duration // if the handler is in the queue, and somebody may wait for a lock
-	credit time.Duration // if the handler and the application are in the queue
-	limit  time.Duration // in any case
-}
-
-// standstill is a time in which a full pool had no connection for its waiters.
-type standstill struct {
-	lasted    time.Duration
-	place     place // of the handler among them, once its slack or credit is used up
-	overdrawn bool  // it is the credit
-	expired   bool  // the limit is used up, and somebody waits
-}
-
-// returned says that it is too late to interrupt a handler.
-var returned standstill
-
-// look watches the pool for a moment, and returns the standstill that has lasted so far, or the zero value if the pool
-// has moved. A standstill begins with a waiter, and goes on while those who try again have left the queue.
-func (w *Watch[Tx]) look(ctx context.Context, pool Pool, label string, lasted time.Duration, a allowance) (s standstill) {
-	if u := pool.Usage(); u.InUse < u.Size || lasted == 0 && pool.Waiting() == 0 || !pool.StandsStill(ctx, brief) {
-		_ = lifecycle.Sleep(ctx, brief/2)
-		return s
+// ask reports whether others in the pool wait for a lock of t.
+func (w Watch) ask(ctx context.Context, t handling.Transaction) (bool, error) {
+	if w.Pool.Size() == 1 { // the handler has the only connection
+		return false, nil
 	}
-	if s.lasted = lasted + brief; s.lasted < min(a.slack, a.credit, a.limit) || pool.Waiting() == 0 {
-		return s
+	if w.Blocks == nil {
+		return false, errors.New("the database cannot tell")
 	}
-	s.expired = s.lasted >= a.limit
-	found := w.find(label, s.lasted, s.expired)
-	s.overdrawn = found.place != absent && found.queued && s.lasted >= a.credit
-	if s.overdrawn || found.locked && s.lasted >= min(a.slack, a.limit) {
-		s.place = found.place
-	}
-	return s
+	ctx, cancel := context.WithTimeout(ctx, stallAfter-askAfter)
+	defer cancel()
+	return w.Blocks(ctx, t)
 }

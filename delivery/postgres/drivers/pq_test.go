@@ -131,3 +131,42 @@ func TestPqHandlerIgnoresContext(t *testing.T) {
 		}
 	}
 }
+
+// With lib/pq the server cannot be asked for locks. A lock cycle through the pool is broken nevertheless.
+func TestPqLockCycle(t *testing.T) {
+	const lock = "SELECT pg_advisory_xact_lock(1)"
+	db, ctx := connect(t, postgrestest.Database(t), 2), patient(t)
+	d, err := delivery.New(postgres.NewSQL(db), delivery.Options{Consumer: "test"})
+	check(t, err)
+	check(t, d.Migrate(ctx))
+	wrote := make(chan error, 1)
+	d.Handle("orders", func(handler context.Context, tx *sql.Tx, _ delivery.Message) error {
+		if d.Stats().Repeated > 0 {
+			return nil
+		}
+		if err := exec(handler, tx, lock); err != nil {
+			return err
+		}
+		writer, err := db.Conn(handler)
+		if err != nil {
+			return err
+		}
+		go func() {
+			_, err := writer.ExecContext(ctx, lock)
+			wrote <- errors.Join(err, writer.Close())
+		}()
+		return db.PingContext(handler)
+	})
+	_, err = d.Accept(ctx, delivery.Message{Topic: "orders", ContentTopic: "order"})
+	check(t, err)
+	running, stop := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() { ended <- d.Run(running, nil) }()
+	for tick := time.Tick(5 * time.Millisecond); d.Stats().Completed == 0 && ctx.Err() == nil; <-tick {
+	}
+	stop()
+	check(t, errors.Join(<-wrote, <-ended))
+	if s := d.Stats(); s.Completed != 1 || s.Repeated != 1 || s.Failed != 0 {
+		t.Errorf("got stats %+v, want one repeat and no failure", s)
+	}
+}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/internal/migrations"
-	"github.com/msgpath/msgpath/delivery/internal/perpool"
 	schema "github.com/msgpath/msgpath/delivery/sqlite/migrations"
 )
 
@@ -34,7 +33,6 @@ func (folder) Open(name string) (fs.File, error) {
 type Database struct {
 	db       *sql.DB
 	turns    *turns
-	watch    *perpool.Watch[*sql.Tx]
 	prepared atomic.Pointer[map[string]*sql.Stmt] // the frequent statements; nil before the first transaction with tables
 }
 
@@ -44,21 +42,9 @@ var (
 	_ delivery.Completer[*sql.Tx]  = (*Database)(nil)
 )
 
-// lockWaits are the functions in which a writer may wait for the lock: the caller of the busy handler in drivers that
-// are derived from modernc.org/sqlite, any function of the drivers whose stacks end at C or WebAssembly, and Accept.
-var lockWaits = []string{"sqlite3InvokeBusyHandler+", "/go-sqlite3.", "/nodriver.(*Database).Accept+"}
-
-var shared perpool.Map[sql.DB, perpool.Shared]
-
 // New returns a Database in db, which the application closes. All Databases in db queue for their turn to write.
 func New(db *sql.DB) *Database {
-	watch := &perpool.Watch[*sql.Tx]{
-		Pool:      func() perpool.Pool { return perpool.SQL{DB: db} },
-		Shared:    shared.Share(db, new(perpool.Shared)),
-		Harmless:  func(context.Context, *sql.Tx) bool { return false }, // it has the lock that every writer needs
-		LockWaits: lockWaits,
-	}
-	return &Database{db: db, turns: turnsOf(db), watch: watch}
+	return &Database{db: db, turns: turnsOf(db)}
 }
 
 // Migrate implements delivery.Operator. It refuses connections that may lose what they have committed.

@@ -2,9 +2,7 @@ package nodriver
 
 import (
 	"database/sql"
-	"errors"
 	"path/filepath"
-	"runtime/pprof"
 	"strings"
 	"testing"
 	"time"
@@ -43,32 +41,5 @@ func TestPause(t *testing.T) {
 		if got := pause(held*time.Millisecond) - wakeUp; got != want*time.Millisecond {
 			t.Errorf("after %d ms the pause is %v, want %d ms", held, got, want)
 		}
-	}
-}
-
-// A new version of the driver may wait elsewhere, and a deadlock would then last a second.
-func TestLockWaitIsSeen(t *testing.T) {
-	db := open(t, "&_txlock=immediate&_busy_timeout=60000")
-	tx, err := db.Begin()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer tx.Rollback()
-	failed := make(chan error, 1)
-	go func() {
-		_, err := db.ExecContext(t.Context(), "CREATE TABLE orders (number INTEGER)")
-		failed <- err
-	}()
-	for profile := new(strings.Builder); !strings.Contains(profile.String(), lockWaits[0]); {
-		select {
-		case err := <-failed:
-			t.Fatalf("the writer was never in %s, and has ended with %v", lockWaits[0], err)
-		case <-time.After(time.Millisecond):
-			profile.Reset()
-			_ = pprof.Lookup("goroutine").WriteTo(profile, 1)
-		}
-	}
-	if err := errors.Join(tx.Rollback(), <-failed); err != nil {
-		t.Error(err)
 	}
 }

@@ -17,7 +17,7 @@ func TestPlans(t *testing.T) {
 	inOrder := false // whether a claim finds a tenant's next message without a search
 	for i, query := range slices.Concat(frequent, []string{
 		expiredSQL, eventSQL, settleSQL, renewSQL, stuckSQL, requeueSQL, uncompleteSQL, replaySQL,
-		removeSQL, missingSQL, statusSQL, retrySQL, discardSQL, countSQL, dateSQL, redateSQL, oldSQL, purgeSQL, forgetSQL,
+		removeSQL, missingSQL, statusSQL, retrySQL, discardSQL, countSQL, dateSQL, oldSQL, purgeSQL, forgetSQL,
 	}) {
 		var id, parent, unused int
 		var detail string

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/msgpath/msgpath/delivery/internal/handling"
+	"github.com/msgpath/msgpath/delivery/internal/perpool"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
@@ -44,12 +44,7 @@ func (d *Database) TransactMessage(ctx context.Context, token, id int64, write f
 		if n, err := d.complete(context.WithoutCancel(ctx), tx, token, []int64{id}); n == 0 || err != nil {
 			return err
 		}
-		began := time.Now()
-		err := d.Savepoint(ctx, tx, write)
-		if err == nil && time.Since(began) >= handling.Moment {
-			_, err = d.exec(context.WithoutCancel(ctx), tx, redateSQL, id)
-		}
-		return err
+		return d.Savepoint(ctx, tx, write)
 	}))
 }
 
@@ -82,6 +77,10 @@ func (d *Database) transactAs(ctx context.Context, u urgency, write func(*sql.Tx
 		}
 		unhook()
 		_ = conn.Close()
+		if errors.Is(context.Cause(ctx), perpool.ErrFull) {
+			time.AfterFunc(drainPause, func() { pass(time.Now()) })
+			return
+		}
 		pass(locked)
 	})
 	defer end()
@@ -89,6 +88,8 @@ func (d *Database) transactAs(ctx context.Context, u urgency, write func(*sql.Tx
 		return err
 	}
 	defer context.AfterFunc(ctx, end)() // write may never return
+	stop := perpool.Watch{Pool: perpool.SQL{DB: d.db}}.Start(ctx)
+	defer stop()
 	if err := write(tx); err != nil {
 		return err
 	}
@@ -98,7 +99,6 @@ func (d *Database) transactAs(ctx context.Context, u urgency, write func(*sql.Tx
 
 // connect returns a connection. The frequent statements are prepared first, as a pool may have only one.
 func (d *Database) connect(ctx context.Context) (*sql.Conn, error) {
-	defer d.watch.Credit.Earn(time.Now())
 	if d.prepared.Load() == nil {
 		if err := d.prepare(ctx); err != nil {
 			return nil, err
@@ -171,7 +171,6 @@ func code(err error) int {
 // SQLite rolls the whole transaction back if a context ends while a statement writes, or if the disk is
 // full. Each further statement would be a transaction of its own, so Savepoint then ends tx.
 func (d *Database) Savepoint(ctx context.Context, tx *sql.Tx, write func(*sql.Tx) error) (err error) {
-	write = d.watch.Handler(ctx, write)
 	ctx = context.WithoutCancel(ctx)
 	if _, err := tx.ExecContext(ctx, "SAVEPOINT delivery"); err != nil {
 		return fmt.Errorf("sqlite: savepoint: %w", err)

@@ -23,6 +23,10 @@ const (
 	// deliveries about a third of the time.
 	maxPauses = 4
 
+	// drainPause is how long the lock stays free after a handler was rolled back for a full pool. The writers that
+	// waited for it have used half of their busy timeout, and would fail behind a second such handler.
+	drainPause = time.Second
+
 	wakeUp = 2 * time.Millisecond // for a writer to take the lock after its sleep
 )
 

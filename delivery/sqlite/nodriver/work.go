@@ -67,8 +67,6 @@ const (
 	completedSQL = `INSERT INTO delivery_completed (queue, id, at)
 		SELECT queue, id, ` + now + ` FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
 
-	redateSQL = `UPDATE delivery_completed SET at = ` + now + ` WHERE (queue, id) = (SELECT queue, id FROM delivery_messages WHERE id = ?)`
-
 	doneSQL = `DELETE FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
 
 	eventSQL = `INSERT INTO delivery_history (message, at, attempt, what, reason)
@@ -173,7 +171,6 @@ func (d *Database) Writers() int { return 1 }
 
 // Claim implements delivery.Database.
 func (d *Database) Claim(ctx context.Context, tx *sql.Tx, queue int64, c delivery.Claim) ([]delivery.Claimed, error) {
-	d.watch.Serve(ctx)
 	ctx = context.WithoutCancel(ctx)
 	if _, err := d.exec(ctx, tx, dueSQL, queue); err != nil {
 		return nil, fmt.Errorf("sqlite: claim: %w", err)
