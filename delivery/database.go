@@ -154,6 +154,10 @@ type Entry struct {
 	// ChosenKey is the Message.Key that the caller of Enqueue or Accept has set. Exact copies with different
 	// ones are different messages. So what such an entry reserves as Exact does not count for another that has
 	// a ChosenKey, nor as anybody's alias.
+	//
+	// If such an entry's key is new, and its Exact or an alias with another Identity leads to a message, the entry
+	// adopts that message: it is a Duplicate, and gets the receipts of a new entry, which lead to that message.
+	// A message is adopted at most once. For entries with other keys, it then does not count.
 	ChosenKey string
 }
 

@@ -27,7 +27,8 @@
 // as given to Enqueue or Accept, or else Options.Key. Each topic and tenant has its own keys. A known key with
 // another payload or content topic is a conflict: Enqueue returns [ErrConflict], and Accept answers [Conflict],
 // counts it and logs it. A node does not send a key given to Enqueue. Exact copies are one message unless
-// callers have given them different keys, so keys and tenants can be added and removed while processes run.
+// callers have given them different keys, so keys and tenants can be added and removed while processes run. If a
+// message was stored without a Message.Key, only the first key that arrives with a copy is taken to be its key.
 //
 // # A handler's transaction
 //
@@ -73,4 +74,5 @@
 //
 // Version, ephemeral flag and proof of a message are not given to handlers, and Enqueue sets none.
 // Receipts are never deleted. A message has one, a second with a key, and another with Options.Tenant.
+// One that gets its Message.Key from a later copy has one more.
 package delivery

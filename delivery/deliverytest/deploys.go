@@ -85,6 +85,87 @@ func exerciseKeyAddedAtOnce[Tx any](q *queue[Tx]) {
 	q.requireEffects(want...)
 }
 
+// exerciseKeysOfEqualBodies accepts a body without a key, and then as several events with keys. Only the first of these
+// is taken for its copy, with whichever options each is accepted.
+func exerciseKeysOfEqualBodies[Tx any](q *queue[Tx]) {
+	var want []string
+	for _, format := range []message.Format{{}, {Hash: message.WakuSHA256}} {
+		var versions []*process[Tx]
+		for _, o := range []delivery.Options{{}, {Key: numberOf}, {Tenant: tenantOf}, {Key: numberOf, Tenant: tenantOf}} {
+			o.Format = format
+			versions = append(versions, q.inbox(o))
+		}
+		for i, before := range versions {
+			for j, after := range versions {
+				body := fmt.Sprintf("anna %v-%d-%d tea", format.Hash, i, j)
+				event := func(n int) delivery.Message { return keyed(order(body), fmt.Sprint(body, n), 1) }
+				want = append(want, body, body, body)
+				first := before.answers(order(body), delivery.Accepted)
+				ids := []int64{after.answers(event(0), delivery.Duplicate), after.answers(event(1), delivery.Accepted), before.answers(event(2), delivery.Accepted)}
+				if ids[0] != first {
+					q.Errorf("%q has the receipt %d, and %d with its key", body, first, ids[0])
+				}
+				for n, id := range ids {
+					resent := event(n)
+					resent.Timestamp++
+					if a, b := before.answers(event(n), delivery.Duplicate), after.answers(resent, delivery.Duplicate); a != id || b != id {
+						q.Errorf("event %d of %q has the receipts %d, %d and %d", n, body, id, a, b)
+					}
+				}
+				before.answers(order(body), delivery.Duplicate)
+				after.answers(keyed(order(body+" and milk"), event(0).Key, 1), delivery.Conflict)
+			}
+		}
+	}
+	q.handled()
+	q.requireEffects(want...)
+	if r, ok := q.db.(repairer); ok {
+		if all, _, err := r.Completed(q.Context(), q.id); err != nil || all != int64(len(want)) {
+			q.Errorf("%d messages are counted as completed, want %d; %v", all, len(want), err)
+		}
+	}
+}
+
+// exerciseKeysOfEqualBodiesAtOnce gives each of three events to two processes at the same time.
+func exerciseKeysOfEqualBodiesAtOnce[Tx any](q *queue[Tx]) {
+	const bodies, events = 10, 3
+	var inboxes []*process[Tx]
+	for range 2 * events {
+		inboxes = append(inboxes, q.inbox(delivery.Options{}))
+	}
+	for n := range bodies {
+		body := fmt.Sprint("tea ", n)
+		inboxes[0].accept(body)
+		var all sync.WaitGroup
+		for i, p := range inboxes {
+			all.Go(func() {
+				if r, err := p.d.Accept(q.Context(), keyed(order(body), fmt.Sprint(body, "/", i%events), 1)); err != nil || r.Answer == delivery.Conflict {
+					q.Errorf("%q is %v, %v", body, r.Answer, err)
+				}
+			})
+		}
+		all.Wait()
+	}
+	if pending := q.status().Pending; pending != bodies*events {
+		q.Errorf("%d events are %d messages", bodies*events, pending)
+	}
+}
+
+func exerciseEnqueueKeysOfEqualBodies[Tx any](q *queue[Tx]) {
+	p := q.process(delivery.Options{})
+	var ids []int64
+	for _, key := range []string{"", "a", "b", "a", "b"} {
+		q.transact(func(tx Tx) {
+			id, err := p.d.Enqueue(q.Context(), tx, keyed(reply("tea"), key, 1))
+			q.check("enqueue", err)
+			ids = append(ids, id)
+		})
+	}
+	if a, b := ids[0], ids[2]; a == b || !slices.Equal(ids, []int64{a, a, b, a, b}) {
+		q.Errorf("no key and the keys a, b, a and b got the ids %v", ids)
+	}
+}
+
 // exerciseKeyRemoved requires that what a process with a key took for a duplicate stays one without the key.
 func exerciseKeyRemoved[Tx any](q *queue[Tx]) {
 	with, without := q.inbox(delivery.Options{Key: numberOf}), q.inbox(delivery.Options{})

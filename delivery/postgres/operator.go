@@ -59,7 +59,9 @@ const (
 	)` + noteCompletedSQL + `
 	INSERT INTO delivery_history (message, attempt, what, reason) SELECT id, 0, 'discarded', $3::text FROM completed RETURNING message`
 
-	countSQL = `SELECT (SELECT count(*) FROM delivery_receipts WHERE queue = $1::bigint AND NOT reserved) - count(*),
+	// An adopted message has two receipts that are not reserved, and a note with an identity of 8 bytes.
+	countSQL = `SELECT (SELECT count(*) FILTER (WHERE NOT reserved) - count(*) FILTER (WHERE length(identity) = 8)
+			FROM delivery_receipts WHERE queue = $1::bigint) - count(*),
 		(SELECT count(*) FROM delivery_messages WHERE queue = $1::bigint) - count(*) FROM delivery_work WHERE queue = $1::bigint`
 
 	removeSQL = `WITH completed AS (DELETE FROM delivery_work WHERE id IN (

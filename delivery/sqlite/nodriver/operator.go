@@ -62,8 +62,10 @@ const (
 
 	discardSQL = `DELETE FROM delivery_work WHERE queue = ? AND state = 3 AND id IN (SELECT value FROM json_each(?)) RETURNING id`
 
-	countSQL = `SELECT count(*), (SELECT count(*) FROM delivery_completed WHERE queue = ?1) FROM delivery_receipts r
-		WHERE queue = ?1 AND NOT reserved AND NOT EXISTS (SELECT 1 FROM delivery_work w WHERE w.id = r.id)`
+	// An adopted message has two receipts that are not reserved, and a note with an identity of 8 bytes.
+	countSQL = `SELECT count(*) FILTER (WHERE NOT reserved) - count(*) FILTER (WHERE length(identity) = 8),
+		(SELECT count(*) FROM delivery_completed WHERE queue = ?1) FROM delivery_receipts r
+		WHERE queue = ?1 AND NOT EXISTS (SELECT 1 FROM delivery_work w WHERE w.id = r.id)`
 
 	removeSQL = `DELETE FROM delivery_work WHERE queue = ? AND id IN (SELECT value FROM json_each(?)) RETURNING id`
 

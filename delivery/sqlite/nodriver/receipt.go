@@ -3,6 +3,7 @@ package nodriver
 import (
 	"context"
 	"database/sql"
+	"encoding/binary"
 	"time"
 
 	"github.com/msgpath/msgpath/delivery"
@@ -40,45 +41,96 @@ func (d *Database) look(ctx context.Context, tx *sql.Tx, queue int64, identity d
 	return r, err
 }
 
-// find returns the receipt of the first copy of e, or one with ID 0.
-func (d *Database) find(ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry) (delivery.Receipt, error) {
-	counts := func(r stored) bool { return r.ID != 0 && (!r.reserved || e.Key == delivery.Identity{}) }
-	own, err := d.look(ctx, tx, queue, e.Identity, e.Tenant)
-	if !counts(own) {
-		own.ID = 0
-	}
-	if err != nil || own.ID != 0 && own.fingerprint == e.Fingerprint {
-		return own.Receipt, err
+// countsFor reports whether r is a receipt that e does not ignore.
+func (r stored) countsFor(e *delivery.Entry) bool {
+	return r.ID != 0 && (!r.reserved || e.Key == delivery.Identity{})
+}
+
+// copies returns the receipts of the messages that e's Aliases and its Exact lead to. If e has a ChosenKey, it is only
+// a duplicate of those with the same key, and may adopt one of the keyless.
+func (d *Database) copies(ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry) (same, keyless []delivery.Receipt, err error) {
+	add := func(a delivery.Alias, r stored) {
+		if e.ChosenKey != "" && a.Identity != e.Identity {
+			keyless = append(keyless, r.Receipt)
+		} else {
+			same = append(same, r.Receipt)
+		}
 	}
 	for _, a := range e.Aliases {
 		r, err := d.look(ctx, tx, queue, a.Identity, a.Tenant)
-		if err != nil || counts(r) && !r.chosen && (a.Fingerprint == r.fingerprint || a.Fingerprint == [32]byte{}) {
-			return r.Receipt, err
+		if err != nil {
+			return nil, nil, err
+		}
+		if r.countsFor(e) && !r.chosen && (a.Fingerprint == r.fingerprint || a.Fingerprint == [32]byte{}) {
+			add(a, r)
 		}
 	}
 	if a := e.Exact; a != (delivery.Alias{}) {
 		r, err := d.look(ctx, tx, queue, a.Identity, a.Tenant)
-		if err != nil || r.ID != 0 && a.Fingerprint == r.fingerprint && (!r.chosen || e.ChosenKey == "") {
-			return r.Receipt, err
+		if err != nil {
+			return nil, nil, err
+		}
+		if r.ID != 0 && a.Fingerprint == r.fingerprint && (!r.chosen || e.ChosenKey == "") {
+			add(a, r)
 		}
 	}
+	return same, keyless, nil
+}
+
+// find returns the receipt of the first copy of e. If there is none, its ID is 0, and e may adopt one of keyless.
+func (d *Database) find(ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry) (first delivery.Receipt, keyless []delivery.Receipt, err error) {
+	own, err := d.look(ctx, tx, queue, e.Identity, e.Tenant)
+	if !own.countsFor(e) {
+		own.ID = 0
+	}
+	if err != nil || own.ID != 0 && own.fingerprint == e.Fingerprint {
+		return own.Receipt, nil, err
+	}
+	same, keyless, err := d.copies(ctx, tx, queue, e)
+	if len(same) > 0 {
+		return same[0], nil, nil
+	}
 	own.Answer = delivery.Conflict
-	return own.Receipt, nil
+	return own.Receipt, keyless, err
+}
+
+// adopt returns the first of keyless that no other chosen key has adopted, or a receipt with ID 0. The adoption is
+// noted as a reserved receipt whose identity is the message's id. It has 8 bytes, so it is no message's identity.
+func (d *Database) adopt(ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry, keyless []delivery.Receipt, at int64) (delivery.Receipt, error) {
+	for _, r := range keyless {
+		note := binary.BigEndian.AppendUint64(nil, uint64(r.ID))
+		if n, err := d.exec(ctx, tx, reserveSQL, queue, note, []byte{}, e.Identity[:], r.ID, at, false); n > 0 || err != nil {
+			return r, err
+		}
+	}
+	return delivery.Receipt{}, nil
 }
 
 // makeRoom returns the receipt of the first copy of e, or one with ID 0 if e is to be stored under id. It
-// brings the reserved receipts into line with that.
+// brings the other receipts into line with that.
 func (d *Database) makeRoom(ctx context.Context, tx *sql.Tx, queue int64, e *delivery.Entry, id, at int64) (delivery.Receipt, error) {
-	r, err := d.find(ctx, tx, queue, e)
-	switch {
-	case err != nil, r.ID != 0 && r.Answer == delivery.Conflict:
+	r, keyless, err := d.find(ctx, tx, queue, e)
+	if err != nil || r.ID != 0 && r.Answer == delivery.Conflict {
 		return r, err
-	case r.ID != 0:
+	}
+	known := r.ID != 0
+	if !known {
+		if r, err = d.adopt(ctx, tx, queue, e, keyless, at); err != nil {
+			return r, err
+		}
+	}
+	if r.ID != 0 {
 		id, at = r.ID, r.At.UnixMilli()
+	}
+	switch {
+	case known:
 	case e.Reserve && e.Tenant != "":
 		_, err = d.exec(ctx, tx, reserveSQL, queue, e.Identity[:], []byte{}, e.Fingerprint[:], id, at, false)
 	case e.Tenant == "" && e.Key != delivery.Identity{}:
 		_, err = d.exec(ctx, tx, unreserveSQL, queue, e.Identity[:])
+	}
+	if adopted := !known && r.ID != 0; adopted && err == nil {
+		_, err = d.exec(ctx, tx, receiptSQL, queue, e.Identity[:], []byte(e.Tenant), e.Fingerprint[:], id, at)
 	}
 	if a := e.Exact; err == nil && a != (delivery.Alias{}) {
 		_, err = d.exec(ctx, tx, reserveSQL, queue, a.Identity[:], []byte(a.Tenant), a.Fingerprint[:], id, at, e.ChosenKey != "")

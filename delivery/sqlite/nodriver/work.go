@@ -126,7 +126,7 @@ func (d *Database) Put(ctx context.Context, tx *sql.Tx, queue int64, entries []d
 		inserted := 0
 		if err == nil && r.ID == 0 {
 			if inserted, err = exec(ctx, putReceipt, queue, e.Identity[:], tenant, e.Fingerprint[:], id, at); err == nil && inserted == 0 {
-				r, err = d.find(ctx, tx, queue, e)
+				r, _, err = d.find(ctx, tx, queue, e)
 			}
 		}
 		if inserted > 0 {

@@ -19,7 +19,7 @@ import (
 
 var deliveries = []string{
 	"a993f02/delivery-1.db", "a993f02/delivery-1.sql", "identity/delivery-3.db", "identity/delivery-4.sql",
-	"deploys/delivery-4.db", "deploys/delivery-7.sql",
+	"deploys/delivery-4.db", "deploys/delivery-7.sql", "adoptions/delivery-4.db", "adoptions/delivery-8.sql",
 }
 
 // checkDelivery opens d and checks its receipts, history and remaining work.

@@ -23,6 +23,19 @@ func word(i int) func(delivery.Message) string {
 	return func(m delivery.Message) string { return strings.Fields(string(m.Payload))[i] }
 }
 
+// deliveryDatabase opens d until the end of the test.
+func (d database) deliveryDatabase(t *testing.T) delivery.Database[*sql.Tx] {
+	if d.isPostgres() {
+		conn := d.connect(t)
+		t.Cleanup(func() { _ = conn.Close() })
+		return postgres.NewSQL(conn)
+	}
+	conn, err := sqlite.Open(string(d))
+	must(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	return sqlite.New(conn)
+}
+
 // checkIdentities migrates d and gives a consumer copies of its stored messages, once with each of the options.
 // Its pending messages must then be handled once each, with the keys that they were stored with.
 func checkIdentities(t *testing.T, d database, consumer string, options []delivery.Options, incoming []delivery.Message, outgoing delivery.Message, pending int) {
@@ -32,17 +45,7 @@ func checkIdentities(t *testing.T, d database, consumer string, options []delive
 		FROM delivery_messages m JOIN delivery_work w ON w.id = m.id JOIN delivery_queues q ON q.id = m.queue
 		WHERE consumer = '`+consumer+`' AND NOT outgoing AND `+d.dialect("state <> 3", "available_at < 'infinity'"))))
 
-	var db delivery.Database[*sql.Tx]
-	if d.isPostgres() {
-		conn := d.connect(t)
-		defer conn.Close()
-		db = postgres.NewSQL(conn)
-	} else {
-		conn, err := sqlite.Open(string(d))
-		must(t, err)
-		defer conn.Close()
-		db = sqlite.New(conn)
-	}
+	db := d.deliveryDatabase(t)
 	handled := make(chan string, 100)
 	var inbox *delivery.Delivery[*sql.Tx]
 	for _, o := range options {
@@ -103,11 +106,42 @@ func TestUpgradeRepeatsNoEffect(t *testing.T) {
 func TestUpgradeKeepsKeys(t *testing.T) {
 	fixtures := []string{
 		"a993f02/keys-1.db", "a993f02/keys-1.sql", "identity/delivery-3.db", "identity/delivery-4.sql",
-		"deploys/delivery-4.db", "deploys/delivery-7.sql",
+		"deploys/delivery-4.db", "deploys/delivery-7.sql", "adoptions/delivery-4.db", "adoptions/delivery-8.sql",
 	}
 	eachDatabase(t, fixtures, func(t *testing.T, _ string, d database) {
 		checkIdentities(t, d, "keys", []delivery.Options{{Key: word(1), Tenant: word(0)}}, []delivery.Message{
 			storedOrder("anna 1", ""), storedOrder("anna 2", ""), storedOrder("bert 2", ""), storedOrder("anna 3", ""), storedOrder("anna 4", "event-4"),
 		}, storedOrder("anna 5", "request-5"), 5)
+	})
+}
+
+// requireAnswers migrates d and gives a consumer one payload with each of the keys.
+func requireAnswers(t *testing.T, d database, consumer, payload string, keys []string, want ...delivery.Answer) {
+	inbox, err := delivery.New(d.deliveryDatabase(t), delivery.Options{Consumer: consumer})
+	must(t, err)
+	must(t, inbox.Migrate(t.Context()))
+	inbox.Handle("orders", func(context.Context, *sql.Tx, delivery.Message) error { return nil })
+	var got []delivery.Answer
+	for _, key := range keys {
+		r, err := inbox.Accept(t.Context(), storedOrder(payload, key))
+		must(t, err)
+		got = append(got, r.Answer)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the keys %q got the answers %v, want %v", keys, got, want)
+	}
+}
+
+// A message that any release has stored without a key is taken for the copy of only one event with a key.
+func TestStoredMessageIsAdoptedOnce(t *testing.T) {
+	eachDatabase(t, deliveries, func(t *testing.T, _ string, d database) {
+		requireAnswers(t, d, "billing", "completed", []string{"event-1", "event-2", "event-1", ""},
+			delivery.Duplicate, delivery.Accepted, delivery.Duplicate, delivery.Duplicate)
+	})
+}
+
+func TestStoredAdoptionHolds(t *testing.T) {
+	eachDatabase(t, []string{"adoptions/delivery-4.db", "adoptions/delivery-8.sql"}, func(t *testing.T, _ string, d database) {
+		requireAnswers(t, d, "adopted", "tea", []string{"event-2", "event-1", ""}, delivery.Accepted, delivery.Duplicate, delivery.Duplicate)
 	})
 }
