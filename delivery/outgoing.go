@@ -12,7 +12,8 @@ type Outgoing struct {
 	// ID is 64 hexadecimal digits that are equal in all attempts and processes, also after a replay, and differ
 	// between messages. A broker or a receiver can drop duplicates by it.
 	ID string
-	// Key is the Message.Key that was given to Enqueue, or "".
+	// Key is the Message.Key that was given to Enqueue, or "". No other message of the topic and tenant ever has
+	// this key, so it cannot serve as a partition key, such as Kafka's record key. Put that into Payload or Meta.
 	Key string
 
 	Topic        string

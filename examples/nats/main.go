@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -69,18 +71,14 @@ func run(ctx context.Context, address, broker string) error {
 		return err
 	})
 
-	conn, err := nats.Connect(broker, nats.MaxReconnects(-1))
+	// While the broker is down, the program takes orders and their announcements wait in the outbox.
+	conn, err := nats.Connect(broker, nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1))
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	js, err := jetstream.New(conn)
 	if err != nil {
-		return err
-	}
-	// JetStream drops a repeated id within this window, which must outlast an outage of this program.
-	stream := jetstream.StreamConfig{Name: "INVOICES", Subjects: []string{"invoices"}, Duplicates: 24 * time.Hour}
-	if _, err := js.CreateOrUpdateStream(ctx, stream); err != nil {
 		return err
 	}
 
@@ -95,10 +93,30 @@ func run(ctx context.Context, address, broker string) error {
 	go http.Serve(listener, nil)
 	log.Print("listening on ", listener.Addr())
 
-	return d.Run(ctx, delivery.PublishWith(func(ctx context.Context, m delivery.Outgoing) error {
+	return d.Run(ctx, publisher(js))
+}
+
+// publisher stores messages in the stream INVOICES. It creates a missing stream, and never changes an existing one.
+func publisher(js jetstream.JetStream) delivery.Publisher {
+	// JetStream drops a repeated id within this window, which must outlast an outage of this program.
+	stream := jetstream.StreamConfig{Name: "INVOICES", Subjects: []string{"invoices"}, Duplicates: 24 * time.Hour}
+	var exists atomic.Bool
+	return delivery.PublishWith(func(ctx context.Context, m delivery.Outgoing) error {
+		if conn := js.Conn(); !conn.IsConnected() {
+			return errors.Join(nats.ErrDisconnected, conn.LastError())
+		}
+		// A call that hangs would occupy a worker, and delay a stop, until Options.Timeout.
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		if !exists.Load() {
+			if _, err := js.CreateStream(ctx, stream); err != nil && !errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) {
+				return err
+			}
+		}
 		_, err := js.Publish(ctx, m.Topic, m.Payload, jetstream.WithMsgID(m.ID))
+		exists.Store(err == nil)
 		return err
-	}))
+	})
 }
 
 // webhook answers once the order is durable. Its sender repeats the request until then.

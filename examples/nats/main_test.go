@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/sqlite"
 )
 
@@ -68,33 +69,51 @@ func manual(t *testing.T) string {
 // system is the program, its database and its broker.
 type system struct {
 	*testing.T
-	dir, broker, address string
-	program              *exec.Cmd
-	db                   *sql.DB
-	conn                 *nats.Conn
+	dir             string
+	broker, address string // where server and program listen
+	server, program *exec.Cmd
+	db              *sql.DB
+	conn            *nats.Conn
 }
 
 // newSystem starts the manual's nats-server on a free port, and the program.
 func newSystem(t *testing.T) *system {
+	s := &system{T: t, dir: t.TempDir()}
+	s.startBroker("-1")
+	s.restart()
+	var err error
+	s.db, err = sqlite.Open(filepath.Join(s.dir, "billing.db"))
+	check(t, err)
+	t.Cleanup(func() { _ = s.db.Close() })
+	return s
+}
+
+// startBroker starts the manual's nats-server, and connects to it.
+func (s *system) startBroker(port string) {
 	server, err := exec.LookPath("nats-server")
 	if err != nil {
 		server, err = exec.LookPath("/usr/sbin/nats-server") // Debian's
 	}
 	if err != nil && os.Getenv("MSGPATH_REQUIRE_NATS") == "" {
-		t.Skip("SKIPPED: install nats-server to run this test")
+		s.Skip("SKIPPED: install nats-server to run this test")
 	}
-	check(t, err)
-	s := &system{T: t, dir: t.TempDir()}
-	args := strings.Fields(regexp.MustCompile(`(?m)^nats-server ([^&\n]*)`).FindStringSubmatch(manual(t))[1])
-	_, s.broker = start(t, s.dir, "Listening for client connections on ", server, append(args, "-p", "-1")...)
-	s.conn, err = nats.Connect(s.broker)
-	check(t, err)
-	t.Cleanup(s.conn.Close)
-	s.restart()
-	s.db, err = sqlite.Open(filepath.Join(s.dir, "billing.db"))
-	check(t, err)
-	t.Cleanup(func() { _ = s.db.Close() })
-	return s
+	check(s.T, err)
+	args := strings.Fields(regexp.MustCompile(`(?m)^nats-server ([^&\n]*)`).FindStringSubmatch(manual(s.T))[1])
+	s.server, s.broker = start(s.T, s.dir, "Listening for client connections on ", server, append(args, "-p", port)...)
+	s.conn, err = nats.Connect(s.broker, nats.NoReconnect())
+	check(s.T, err)
+	s.Cleanup(s.conn.Close)
+}
+
+// stop ends the program as a service manager does, and requires that it succeeds well before Options.Timeout.
+func (s *system) stop() {
+	s.Helper()
+	program := s.program
+	check(s.T, program.Process.Signal(syscall.SIGTERM))
+	defer time.AfterFunc(delivery.DefaultTimeout/3, func() { _ = program.Process.Kill() }).Stop()
+	if err := program.Wait(); err != nil {
+		s.Fatalf("the program has not stopped promptly: %v", err)
+	}
 }
 
 func (s *system) restart() {
@@ -121,13 +140,30 @@ func (s *system) number(query string) (n int) {
 	return n
 }
 
-// announced waits until nothing is pending, and returns the payloads in the stream.
-func (s *system) announced() (payloads []string) {
+// order posts a new order.
+func (s *system) order(n int) {
+	s.Helper()
+	if got, err := s.request("POST", "/orders", fmt.Sprint(n), fmt.Sprintf(`{"number": %d}`, n)); got != "200 accepted\n" {
+		s.Fatalf("order %d: got %q, %v", n, got, err)
+	}
+}
+
+// await waits until a query returns true.
+func (s *system) await(query string) {
+	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
-	for tick := time.Tick(10 * time.Millisecond); s.number("SELECT count(*) FROM delivery_work") > 0; <-tick {
-		check(s.T, ctx.Err())
+	for tick := time.Tick(10 * time.Millisecond); s.number(query) == 0; <-tick {
+		if ctx.Err() != nil {
+			s.Fatalf("%s is still false", query)
+		}
 	}
+}
+
+// announced waits until nothing is pending, and returns the payloads in the stream.
+func (s *system) announced() (payloads []string) {
+	s.await("SELECT count(*) = 0 FROM delivery_work")
+	ctx := s.Context()
 	js, err := jetstream.New(s.conn)
 	check(s.T, err)
 	stream, err := js.Stream(ctx, "INVOICES")
@@ -165,8 +201,7 @@ func TestManual(t *testing.T) {
 	if page, err := s.request("GET", "/metrics", "", ""); !strings.Contains(page, `msgpath_delivery_work_total{outcome="published"} 1`) {
 		t.Errorf("got the metrics %s, %v", page, err)
 	}
-	check(t, s.program.Process.Signal(syscall.SIGTERM))
-	check(t, s.program.Wait())
+	s.stop()
 }
 
 // TestKilled kills the program as soon as the broker has received the invoice of the last order, whatever the outbox
