@@ -18,10 +18,6 @@ import (
 // from a millisecond, and after the last the message goes back to the queue.
 const maxTries = 8
 
-// respite bounds how long a worker rests after its transaction was rolled back for a full pool. The application's
-// requests have piled up, and would close the same lock cycle around the next try.
-const respite = 500 * time.Millisecond
-
 // attempt gives the messages of b to the application. It returns the outcomes that are not written
 // yet, and whether any message got further.
 func (w *workers[Tx]) attempt(ctx context.Context, b batch[Tx]) (rest []Outcome, progress bool) {
@@ -149,14 +145,16 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 				return
 			}
 		}
-		t := &transaction[Tx]{workers: w, run: ctx, token: h.token, took: h.took, jobs: jobs, margin: margin, began: time.Now()}
 		stop := watch(func(returned <-chan struct{}) { w.relieve(h, returned) })
+		leave := w.cooldown.enter(ctx)
+		t := &transaction[Tx]{workers: w, run: ctx, token: h.token, took: h.took, jobs: jobs, margin: margin, began: time.Now()}
 		written, err := t.transact()
-		stop()
 		begun := int(t.begun.Load())
 		if errors.Is(err, ErrGaveWay) {
-			w.giveWay(ctx, begun, jobs[0].ID, err)
+			w.giveWay(begun, jobs[0].ID, err)
 		}
+		leave()
+		stop()
 		hung, isHung := errors.AsType[*overdue](err)
 		switch gaveWay, late := errors.Is(err, ErrGaveWay), errors.Is(err, errLate); {
 		case err == nil:
@@ -218,12 +216,12 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 }
 
 // giveWay notes that a transaction has given way to another after some of its handlers had begun. If the cause is a full
-// pool, it lets the application's requests pass.
-func (w *workers[Tx]) giveWay(ctx context.Context, begun int, id int64, err error) {
+// pool, it starts the cooldown.
+func (w *workers[Tx]) giveWay(begun int, id int64, err error) {
 	if _, ok := errors.AsType[fullPool](err); !ok {
 		w.noteRepeats(begun, &w.repeats.conflict, id, err)
 		return
 	}
 	w.noteRepeats(begun, &w.repeats.fullPool, id, err)
-	_ = lifecycle.Sleep(ctx, rand.N(respite))
+	w.cooldown.start()
 }

@@ -165,17 +165,19 @@ func (s *shop) serve(clients int, length time.Duration) {
 	}
 }
 
-// drain runs d until it has completed n messages. It requires that no attempt fails, and that so many calls are repeated.
-func (s *shop) drain(d service, n, repeated int) {
-	s.Helper()
+// runUntil starts d, and waits until its stats satisfy done, or for three minutes.
+func (s *shop) runUntil(d service, done func(delivery.Stats) bool) {
 	s.background.Go(func() { _ = d.Run(s.Context(), nil) })
 	ctx, cancel := context.WithTimeout(s.Context(), 3*time.Minute)
 	defer cancel()
-	for tick := time.Tick(5 * time.Millisecond); ctx.Err() == nil; <-tick {
-		if stats := d.Stats(); int(stats.Completed) == n || stats.Failed > 0 {
-			break
-		}
+	for tick := time.Tick(5 * time.Millisecond); ctx.Err() == nil && !done(d.Stats()); <-tick {
 	}
+}
+
+// drain runs d until it has completed n messages. It requires that no attempt fails, and that so many calls are repeated.
+func (s *shop) drain(d service, n, repeated int) {
+	s.Helper()
+	s.runUntil(d, func(stats delivery.Stats) bool { return int(stats.Completed) == n || stats.Failed > 0 })
 	stats, calls := d.Stats(), int(s.calls.Load())
 	if int(stats.Completed) != n || stats.Failed != 0 || int(stats.Repeated) != repeated || calls != n+repeated {
 		s.Errorf("%d messages took %d calls, want %d; stats %+v; log:\n%s", n, calls, n+repeated, stats, &s.log)
@@ -297,6 +299,38 @@ func TestHandlerWaitsForSlowQueries(t *testing.T) {
 		}), 1, 0)
 		(<-read)()
 	})
+}
+
+// A request holds one connection and waits for a second, and so does the handler. Nobody waits for a lock, so this
+// stall is logged, and ends at the Timeout as a failed attempt.
+func TestStallWithoutLocks(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	db, err := sql.Open("pgx", postgrestest.Database(t))
+	must(t, err)
+	s := shopOn(t, db, postgres.NewSQL(db), 2)
+	request := make(chan error, 1)
+	d := s.backlog(delivery.Options{Workers: 1, Timeout: 10 * time.Second}, 1, func(ctx context.Context, _ execute) error {
+		if s.calls.Load() == 1 {
+			first, err := db.Conn(ctx)
+			if err != nil {
+				return err
+			}
+			go func() {
+				defer first.Close()
+				request <- s.inPool(t.Context(), "SELECT n FROM stock")
+			}()
+		}
+		return s.inPool(ctx, "SELECT n FROM stock")
+	})
+	s.runUntil(d, func(stats delivery.Stats) bool { return stats.Completed == 1 })
+	if stats := d.Stats(); stats.Completed != 1 || stats.Failed != 1 || stats.Repeated != 0 {
+		t.Fatalf("got the stats %+v, want one failed attempt and no other repeat", stats)
+	}
+	must(t, <-request)
+	if log := s.log.String(); !strings.Contains(log, "stands still while a handler runs: read through the handler's transaction") {
+		t.Errorf("the log lacks the warning: %s", log)
+	}
 }
 
 // Without a lock cycle, no load on the pool repeats a handler.

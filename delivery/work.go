@@ -60,6 +60,7 @@ type workers[Tx any] struct {
 	failing, contended lifecycle.Warning       // of failed attempts, and of transactions that keep giving way
 	stalled            lifecycle.Warning       // of a pool that stands still
 	repeats            *repeatCauses
+	cooldown           *cooldown
 
 	spares     func(Claimed) bool // whether a message lives on when its attempts are used up; Run replaces it for the outbox
 	progressed atomic.Bool        // a message was completed since the last report
@@ -78,7 +79,7 @@ type workers[Tx any] struct {
 func newWorkers[Tx any](d *Delivery[Tx], prepare preparer[Tx], costly func(topic string) bool) *workers[Tx] {
 	return &workers[Tx]{
 		delivery: d, prepare: prepare, costly: costly, spares: func(Claimed) bool { return false }, repeats: newRepeatCauses(),
-		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), handover: make(chan batch[Tx]),
+		turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), handover: make(chan batch[Tx]), cooldown: newCooldown(),
 	}
 }
 
