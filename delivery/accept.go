@@ -17,7 +17,7 @@ var (
 	siteAccept  = counters.NewSite("delivery.accept")
 )
 
-// Errors on which a caller may branch.
+// Errors that callers can test for with errors.Is.
 var (
 	ErrNoHandler   = errors.New("topic has no handler")
 	ErrNotMigrated = errors.New("Migrate was not called")
@@ -25,8 +25,8 @@ var (
 )
 
 // Enqueue stores m in the caller's transaction. Once that is committed, Run publishes m. Timestamp
-// and encoding are fixed here, so that m keeps its hash however often it is sent. The
-// error is that of message.Limits for a message that no node would take.
+// and encoding are fixed here, so that m keeps its hash however often it is sent. If m
+// exceeds Options.Format.Limits, Enqueue returns their error.
 //
 // If a message with m's topic, Tenant and Key was enqueued before, Enqueue returns its id and stores
 // nothing. If payload or content topic differ, the error wraps ErrConflict, and tx can be used further. A node
@@ -83,11 +83,12 @@ func (d *Delivery[Tx]) nextStamp(after int64) int64 {
 	}
 }
 
-// Accept stores a message that came in, and returns when its receipt is durable. Messages
-// that are accepted at the same time share a transaction. The message must be on a
-// topic with a handler: the error wraps ErrNoHandler. If ctx ends first, the message may be
-// accepted nevertheless. Messages with equal fields are one message: two equal orders need a
-// Timestamp or a key that tells them apart. The key is m.Key, or else that of Options.Key.
+// Accept stores an incoming message, and returns when its receipt is durable. Concurrent calls share a
+// transaction. If the message's topic has no handler, the error wraps ErrNoHandler. If ctx ends first, the
+// message may be accepted nevertheless.
+//
+// Messages with equal fields are duplicates, so two equal orders need a Timestamp or a key that tells them
+// apart. The key is m.Key, or else the result of Options.Key.
 //
 // A message with a known key and another payload or content topic is not stored. Its Answer is
 // Conflict, which is no error, and it is counted and logged.
@@ -116,8 +117,8 @@ func (d *Delivery[Tx]) accept(ctx context.Context, env *message.Envelope, key, t
 	return receipts[0], nil
 }
 
-// AcceptEnvelopes is Accept for messages of a node. The error is that of the messages that were
-// not accepted; accepting all of them again does no harm.
+// AcceptEnvelopes is Accept for messages of a node. The error joins the errors of all messages that were
+// not accepted. It is safe to repeat the whole call.
 func (d *Delivery[Tx]) AcceptEnvelopes(ctx context.Context, envs []*message.Envelope) ([]Receipt, error) {
 	return d.acceptAll(ctx, envs, "", "")
 }

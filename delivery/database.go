@@ -6,16 +6,15 @@ import (
 	"time"
 )
 
-// ErrGaveWay is wrapped by the error of a transaction or a Savepoint that was rolled back for the sake of
-// another transaction: a deadlock or a serialization failure, whether in a statement of the handler, in
-// Hold or Settle, or at the commit, or a lock cycle through a full pool of connections.
-// It is not the handler's fault, which runs again at no cost in attempts.
+// ErrGaveWay is wrapped by the error of a transaction or a Savepoint that was rolled back because of a
+// deadlock, a serialization failure, or a lock cycle through a full pool of connections. It may arise in a
+// statement of the handler, in Hold or Settle, or at the commit. The handler runs again, and no attempt is counted.
 var ErrGaveWay = errors.New("gave way to another transaction")
 
 // Database keeps receipts and work. Tx is the transaction in which handlers write. Packages
 // sqlite and postgres have one each, and deliverytest.Exercise tests them.
 //
-// Every time is the database's own: the clocks of processes do not matter. A method with
+// All times come from the database's clock, never from that of a process. A method with
 // a Tx works in the caller's transaction, and all others in one of their own. What is
 // committed is durable, unless a method says otherwise.
 type Database[Tx any] interface {
@@ -35,29 +34,29 @@ type Database[Tx any] interface {
 	Savepoint(ctx context.Context, tx Tx, write func(Tx) error) error
 
 	// Put stores entries that the queue does not have, with work that is due at once. It
-	// returns a receipt for each entry. Of equal identities, in entries too, the first stays.
+	// returns a receipt for each entry. If identities are equal, even within entries, the first wins.
 	Put(ctx context.Context, tx Tx, queue int64, entries []Entry) ([]Receipt, error)
 
-	// Accept is Put in a transaction of its own. It calls take for the entries, once at most, when the
-	// transaction can begin: until then more messages may come in.
+	// Accept is Put in a transaction of its own. It calls take at most once, when the transaction can
+	// begin, so that messages which arrive until then join the same commit.
 	Accept(ctx context.Context, queue int64, take func() []Entry) ([]Receipt, error)
-	// Writers returns how many transactions accept more messages together than one does.
+	// Writers returns how many calls of Accept should run concurrently for the best throughput.
 	Writers() int
 
 	// Claim leases up to c.Limit due messages and counts an attempt for each. Where a lease has
 	// expired, it writes so into the message's history. Tenants with due work take turns, beginning with
 	// the one that follows c.After in the order of their names; within a tenant the longest due
-	// come first. Messages that others hold are passed over without waiting.
+	// come first. Messages that others hold are skipped without waiting.
 	Claim(ctx context.Context, tx Tx, queue int64, c Claim) ([]Claimed, error)
-	// Hold returns which of ids still belong to the claim called token, and locks these: until tx
-	// ends no other claim takes them, however long that is. A message whose lease has expired
+	// Hold returns those of ids that still belong to the claim with this token, and locks them. No other
+	// claim takes them until tx ends, however long that is. A message whose lease has expired
 	// belongs to its claim until another takes it.
 	Hold(ctx context.Context, tx Tx, token int64, ids []int64) ([]int64, error)
-	// Settle ends the lease of messages that still belong to the claim called token, as
-	// outcomes say. It passes over the others.
+	// Settle ends the lease of messages that still belong to the claim with this token, as
+	// outcomes say. It skips the others.
 	Settle(ctx context.Context, tx Tx, token int64, outcomes []Outcome) error
-	// Renew lets the lease of the messages that still belong to the claim called token last for
-	// another lease from now. Messages that a transaction holds are passed over.
+	// Renew extends the lease of the messages that still belong to the claim with this token, to
+	// lease from now. Messages that a transaction holds are skipped.
 	Renew(ctx context.Context, token int64, lease time.Duration) error
 }
 
@@ -74,12 +73,12 @@ type Bookkeeper[Tx any] interface {
 type Completer[Tx any] interface {
 	// TransactMessage is Transact for the handler of the message id. It holds the message as Hold does,
 	// runs write under the rules of Savepoint, and completes the message. After an error of write
-	// nothing is committed. If the message no longer belongs to the claim called token, write is
+	// nothing is committed. If the message no longer belongs to the claim with this token, write is
 	// not called, and the error is nil.
 	TransactMessage(ctx context.Context, token, id int64, write func(Tx) error) error
 }
 
-// Operator is what people and nodes ask of a Database.
+// Operator is the administrative part of a Database, which commands and nodes use.
 type Operator interface {
 	// Migrate creates the tables, or brings older ones up to date. It refuses tables of a later
 	// version, and a database that would lose what is committed.
@@ -88,23 +87,22 @@ type Operator interface {
 	// them Migrate finds everything in place.
 	SQL() string
 
-	// Queue returns the queue of a consumer, which it creates if necessary: one for messages
-	// that came in, one for those going out.
+	// Queue returns a consumer's outgoing or incoming queue, and creates it if necessary.
 	Queue(ctx context.Context, consumer string, outgoing bool) (Queue, error)
 	// Status returns all queues, by name.
 	Status(ctx context.Context) ([]Status, error)
-	// Stuck returns up to limit messages of a queue that were attempted and are not completed, with
-	// ids above after, ascending: only dead ones, or only those that are not dead.
+	// Stuck returns up to limit messages of a queue that were attempted and are not completed, in ascending
+	// order of id, beginning above after. It returns either the dead ones or the others.
 	Stuck(ctx context.Context, queue int64, dead bool, after int64, limit int) ([]Stuck, error)
-	// Requeue makes dead messages due, with all their attempts before them. It returns how many
+	// Requeue makes dead messages due, and resets their count of attempts. It returns how many
 	// of ids were dead.
 	Requeue(ctx context.Context, queue int64, ids []int64, reason string) (int, error)
 	// Replay makes completed messages due again. It returns how many of ids were completed and
 	// still have their payload.
 	Replay(ctx context.Context, queue int64, ids []int64, reason string) (int, error)
-	// Complete removes the work of messages whoever holds them, and returns how many had work.
+	// Complete completes messages, even leased ones, and returns how many were not completed before.
 	Complete(ctx context.Context, queue int64, ids []int64) (int, error)
-	// Missing returns the indexes of identities that the queue has for no tenant.
+	// Missing returns the indexes of the identities that have no receipt in the queue, under any tenant.
 	Missing(ctx context.Context, queue int64, identities []Identity) ([]int, error)
 	// Purge deletes the payloads and the histories of up to limit messages that were completed
 	// longer than age ago. Their receipts stay. It returns how many it has deleted.
@@ -132,7 +130,7 @@ type Status struct {
 type Entry struct {
 	Tenant      string
 	Identity    Identity
-	Fingerprint [32]byte // of what copies with the same Identity must share
+	Fingerprint [32]byte // hash of the content, which all copies with the same Identity must share
 	Topic       string   // pubsub topic
 	Data        []byte   // encoded message
 
@@ -175,28 +173,28 @@ type Alias struct {
 
 // Claim says what a worker asks for.
 type Claim struct {
-	Token int64 // random and positive: the fence of what it leases
-	Limit int
-	After string // tenant that had the last turn
-	Lease time.Duration
-	Keys  bool // whether the ChosenKey of the messages is needed
+	Token int64         // fencing token of the leases; random and positive
+	Limit int           // largest number of messages to lease
+	After string        // the tenant that was served last
+	Lease time.Duration // duration of the leases
+	Keys  bool          // whether the ChosenKey of the messages is needed
 }
 
 // Claimed is a message that a claim has leased. Of its Entry, only Tenant, Identity, Topic, Data and ChosenKey are set.
 type Claimed struct {
 	Entry
 	ID        int64
-	Attempt   int  // from 1
-	Abandoned bool // the attempt before has no outcome: its lease expired
+	Attempt   int  // number of this attempt, from 1
+	Abandoned bool // the previous attempt has no outcome, because its lease expired
 }
 
 // Outcome ends the lease of a claimed message.
 type Outcome struct {
 	ID        int64
 	Action    Action
-	After     time.Duration // until the message is due again, of Retry and Release
-	Abandoned bool          // the next claim is told that the message was Abandoned, of Release
-	Reason    string        // for the history, of Retry, Bury and a Release with a Note
+	After     time.Duration // for Retry and Release: the delay until the message is due again
+	Abandoned bool          // for Release: the next claim reports the message as Abandoned
+	Reason    string        // for Retry, Bury and a Release with a Note: the history's Event.Reason
 
 	// Note is the Event.What of a Release, or "" for no event. It is written only if the history has
 	// none like it since the last event of an operator.

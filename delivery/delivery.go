@@ -20,19 +20,19 @@ var siteHandle = counters.NewSite("delivery.handle")
 // slowMigration is when Migrate logs that it has not finished.
 const slowMigration = 10 * time.Second
 
-// Handler does the work of one message with tx, in which the message is completed too: both
-// are committed, or neither is. After an error or a panic the message is tried again, unless the
-// error was made by [Dead]. It must not end tx, nor use it after it has returned. With Options.Batch,
-// it writes beside other messages' handlers in one transaction.
+// Handler processes one message in tx. The message is completed in the same transaction, so both
+// are committed, or neither is. After an error or a panic the message is retried, unless the
+// error was made by [Dead]. A Handler must not commit or roll back tx, nor use it after returning. With
+// Options.Batch, it shares tx with the handlers of other messages.
 type Handler[Tx any] func(ctx context.Context, tx Tx, m Message) error
 
-// Preparer does the part of a message's work that needs no transaction, as asking another
-// system, and returns the part that does, nil for none. It may run more than once for a message:
-// other systems can tell by Message.Key.
+// Preparer does the part of a message's work that needs no transaction, such as a call to another
+// system. It returns a Handler for the rest, or nil if there is nothing to write. It may run more than once
+// for a message, so pass Message.Key to other systems as the idempotency key.
 type Preparer[Tx any] func(ctx context.Context, m Message) (Handler[Tx], error)
 
-// Publisher sends the encoded message data on a pubsub topic. Nil means that it was sent, now
-// or before; an error made by [Later] that nobody was there to send it to. data is a WakuMessage in
+// Publisher sends an encoded message on a pubsub topic. It returns nil if the message was sent, now or
+// earlier, and an error made by [Later] if there is no receiver yet. data is a WakuMessage in
 // protobuf, for a node or for AcceptBytes. For a broker of your own, see [PublishWith].
 type Publisher func(ctx context.Context, topic string, data []byte) error
 
@@ -124,7 +124,7 @@ func (d *Delivery[Tx]) skipsHistory(ctx context.Context, in Queue) (bool, error)
 	return a.SkipsHistory, err
 }
 
-// Handle sets what happens to messages of a pubsub topic. Call it before Accept and Run.
+// Handle registers the handler of a pubsub topic. Call it before Accept and Run.
 func (d *Delivery[Tx]) Handle(topic string, h Handler[Tx]) {
 	if h == nil {
 		panic(fmt.Sprintf("delivery: the handler of topic %q is nil: its messages would be completed without effect", topic))
@@ -143,10 +143,12 @@ func (d *Delivery[Tx]) Prepare(topic string, p Preparer[Tx]) {
 // Handles reports whether messages of a pubsub topic have a handler.
 func (d *Delivery[Tx]) Handles(topic string) bool { return d.handlers[topic] != nil }
 
-// Run publishes and handles messages until ctx ends, and then returns nil as soon as the
-// handlers at work have returned or timed out. It leaves no lease behind, unless the database does not answer: then
-// it returns after Options.Timeout, or twice that with a Preparer, and 10 s. Without a Publisher, messages wait
-// for another process of the same consumer. A Delivery runs once. See [WithTransport] for how messages are confirmed.
+// Run publishes and handles messages until ctx ends. It returns nil once the running handlers have returned or
+// timed out, and their leases are released. If the database does not answer, Run gives up after Options.Timeout
+// plus 10 s, or with a Preparer after twice the Timeout plus 10 s.
+//
+// If publish is nil, outgoing messages wait for another process of the same consumer. Run can be called only
+// once. See [WithTransport] for how messages are confirmed.
 func (d *Delivery[Tx]) Run(ctx context.Context, publish Publisher) error {
 	q := d.queues.Load()
 	if q == nil {
@@ -219,8 +221,8 @@ func (d *Delivery[Tx]) prepare(ctx context.Context, c Claimed) (effect[Tx], erro
 // Format returns how messages are hashed and limited.
 func (d *Delivery[Tx]) Format() message.Format { return d.options.Format }
 
-// Since returns when the consumer was created if it wants no older messages from archives, and
-// else the zero time: see Options.History.
+// Since returns the consumer's time of creation if it skips history, and the zero time otherwise.
+// See Options.History.
 func (d *Delivery[Tx]) Since() time.Time {
 	if q := d.queues.Load(); q != nil && q.skips {
 		return q.in.Since
@@ -264,14 +266,14 @@ func (d *Delivery[Tx]) Status(ctx context.Context) (in, out Status, err error) {
 
 // Stats counts what this process has done since New.
 type Stats struct {
-	Accepted, Duplicates, Conflicts uint64 // answers of Accept
+	Accepted, Duplicates, Conflicts uint64 // incoming messages, by their Answer
 
 	Claims    uint64 // claims that found messages to handle
 	Completed uint64 // messages handled
 	Failed    uint64 // attempts to handle or publish a message that failed
-	Buried    uint64 // messages that died
+	Buried    uint64 // messages that became dead letters
 	Published uint64 // messages sent
-	Confirmed uint64 // messages that a peer's archive was seen to hold
+	Confirmed uint64 // published messages that a peer has confirmed
 
 	// Repeated is how many calls of handlers and preparers had to be repeated without a failed attempt: after a
 	// deadlock, a serialization failure, a lock cycle through the pool, or the failure of a shared transaction, or

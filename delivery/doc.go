@@ -1,8 +1,8 @@
-// Package delivery is an outbox and an inbox in an application's own database. What a business
-// transaction wants to say to others is committed with it and then published; what others say
-// is accepted once, and its effect is committed together with its completion. A crash or a
-// redelivery never duplicates an effect in the database. No message is lost if the sender's node has
-// an archive and a named peer confirms it; otherwise a message is completed when it is published.
+// Package delivery is a transactional outbox and inbox in an application's own database. An outgoing
+// message is committed with the application's transaction, and published afterwards. An incoming message
+// is accepted once, and its effect is committed together with its completion. A crash or a redelivery
+// never duplicates an effect in the database. On a node, no message is lost if the sender has an archive
+// and a named peer confirms it. Otherwise a message is completed when it is published.
 //
 //	d, err := delivery.New(sqlite.New(db), delivery.Options{Consumer: "billing"})
 //	err = d.Migrate(ctx)
@@ -14,12 +14,12 @@
 // Packages sqlite and postgres have the databases. A node publishes and accepts by itself: see
 // node.Options.Delivery. For another broker, such as NATS or Kafka, see [PublishWith] and package metrics.
 //
-// # What is promised
+// # Guarantees
 //
-// Publishing is at least once: after a crash the same bytes are sent again, and receivers know
-// them by their hash. Accepting is once: of equal messages the first stays, for ever. The
-// writes of a [Handler] are committed once. What a handler does elsewhere, as calling
-// another system, may happen again: pass on Message.Key there. There is no order among messages.
+// Publishing is at least once: after a crash the same bytes are sent again, and receivers recognise
+// them by their hash. A message is accepted once, and later copies are duplicates for ever. The
+// writes of a [Handler] are committed once. Its external effects, such as a call to another system, may be
+// repeated, so pass Message.Key on as the idempotency key. Messages are not ordered.
 //
 // # Identity
 //
@@ -36,13 +36,16 @@
 // failure or a deadlock the handler runs again, which costs no attempt. With Options.Batch, handlers share
 // a transaction for about 50 ms: that is faster, but each sees the settings, locks and time of the others.
 //
+// A handler should read through its transaction. If it is caught in a lock cycle through the application's pool, it is
+// rolled back and runs again, as packages sqlite and postgres describe. Handlers then run one at a time for a minute.
+// Stats.Repeated counts all such repeats.
+//
 // # When a handler fails
 //
-// Its writes are rolled back, and it is tried again after a pause that doubles, up to
-// Options.Attempts times. Then the message is dead: it stays with its history until somebody
-// requeues it ("msgpath delivery"). A worker that dies with a message in hand counts as a failed
-// attempt once its lease has expired. Neither holds up other messages. Failures are logged, to slog.Default()
-// if Options has no Logger.
+// Its writes are rolled back, and it is retried with exponential backoff, up to Options.Attempts
+// times. The message is then a dead letter, and stays with its history until an operator requeues it
+// ("msgpath delivery"). If a worker dies while it has a message, the attempt fails when the lease
+// expires. Neither case holds up other messages. Failures are logged, to slog.Default() if Options has no Logger.
 //
 // A worker claims several messages at once. When a call has lasted for 200 ms, the others go to idle workers.
 // Handlers that share a transaction wait for each other.
@@ -67,7 +70,7 @@
 //
 // # Run and Close
 //
-// New starts nothing. Run blocks until its context ends and returns when the handlers at work
+// New starts nothing. Run blocks until its context ends and returns when the running handlers
 // have returned or timed out. There is nothing to close: the database is the caller's.
 //
 // # Limits

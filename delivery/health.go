@@ -36,7 +36,7 @@ func Causes() []Cause {
 // Trouble is what keeps messages from advancing. The zero value is none.
 type Trouble struct {
 	Cause  Cause
-	Detail string // for people
+	Detail string // explanation for an operator
 }
 
 func (t Trouble) Error() string { return t.Detail }
@@ -48,43 +48,47 @@ type Monitor interface {
 	Report(ctx context.Context, queue int64, r Report) error
 	// Activity returns what was reported about a queue.
 	Activity(ctx context.Context, queue int64) (Activity, error)
-	// Attempted counts the pending messages of a queue that were attempted or postponed. Those with an event
-	// of this reason are Attempts.Matching. Those with an event older than age, and none of an operator
-	// since, are Attempts.Overdue.
+	// Attempted examines the pending messages of a queue that were attempted or postponed. Attempts.Matching
+	// counts those whose history has an event with this reason. Attempts.Overdue counts those with an event older
+	// than age that no operator's action has followed.
 	Attempted(ctx context.Context, queue int64, reason string, age time.Duration) (Attempts, error)
 }
 
-// Report is a sign of life from a process.
+// Report is the heartbeat of a process that works on a queue.
 type Report struct {
-	Lease      time.Duration
-	Stopped    bool    // it ends in order, and this is its last report
-	Progressed bool    // it has completed a message since its last report
-	Trouble    Trouble // none leaves the last one, which another process may have reported
+	Lease      time.Duration // the process's Options.Lease
+	Stopped    bool          // the process is shutting down cleanly, and this is its last report
+	Progressed bool          // the process has completed a message since its last report
+	Trouble    Trouble       // the zero value keeps the stored Trouble, which another process may have reported
 }
 
-// Activity is the sum of the reports about a queue. Before the first, times count from its creation or migration.
+// Activity summarises the reports about a queue. Before the first report, its durations count from the queue's
+// creation or migration.
 type Activity struct {
-	SkipsHistory bool          // a release that skipped history has created the queue
-	Lease        time.Duration // of the last report; 0: there was none
-	Stopped      bool          // of the last report
-	Silent       time.Duration // since the last report
-	Idle         time.Duration // since the last progress
-	Trouble      Trouble       // the last one
-	Untroubled   time.Duration // since that was reported
+	SkipsHistory bool          // the queue was created by a release that always skipped history
+	Lease        time.Duration // Lease of the last report, or 0 if there was none
+	Stopped      bool          // Stopped of the last report
+	Silent       time.Duration // time since the last report
+	Idle         time.Duration // time since the last report of progress
+	Trouble      Trouble       // the last Trouble that was reported
+	Untroubled   time.Duration // time since that Trouble was reported
 }
 
 // Attempts is the result of Monitor.Attempted.
 type Attempts struct {
-	Matching, Overdue int
-	FirstOverdue      int64  // the lowest id; 0: there is none
-	Postponed         string // the reason of its last event, if that is a postponement
+	Matching, Overdue int    // numbers of messages
+	FirstOverdue      int64  // lowest id of an overdue message, or 0 if there is none
+	Postponed         string // reason of that message's last event, if the event is a postponement
 }
 
 // Health says whether the messages of a queue advance.
 type Health struct {
-	Unconfirmed int     // published messages that wait for confirmation
-	Stalled     int     // messages that have not advanced for three leases
-	Trouble     Trouble // set if any are stalled, if a process reports some, and if that of an inbox has vanished
+	Unconfirmed int // published messages that wait for confirmation
+	Stalled     int // messages that have not advanced for three leases
+
+	// Trouble is set if messages are stalled, if a process reports trouble, or if the process of an inbox has
+	// stopped reporting without a clean shutdown.
+	Trouble Trouble
 }
 
 // Diagnose returns the health of a queue, whose Status was just read from db.

@@ -10,10 +10,10 @@ import (
 
 // Message is one message as an application sees it.
 type Message struct {
-	ID int64 // of its receipt, for handlers
+	ID int64 // id of the message's receipt; set for handlers
 
-	// Key has two uses. A caller of Enqueue or Accept may set it to any text, as a request's id: messages with
-	// one topic, tenant and Key are then the same message. A node does not send it to receivers.
+	// Key has two uses. A caller of Enqueue or Accept may set it to any text, such as a request's id. Messages
+	// with the same topic, tenant and Key are then duplicates, for ever. A node does not send it to receivers.
 	//
 	// A handler gets 64 hexadecimal digits that are equal for all copies and attempts, and differ between
 	// messages: an idempotency key for other systems. Enqueue and Accept ignore that value, so
@@ -26,10 +26,10 @@ type Message struct {
 	Meta         []byte
 	Timestamp    int64 // Unix time in nanoseconds; Enqueue sets 0 to the present
 
-	// Tenant is whose message it is. It is not sent to receivers. Enqueue and Accept read it only beside a Key,
-	// and Accept prefers Options.Tenant.
+	// Tenant is the tenant that the message belongs to. It is not sent to receivers. Enqueue and Accept read it
+	// only if Key is set, and Accept prefers Options.Tenant.
 	Tenant  string
-	Attempt int // for handlers, from 1
+	Attempt int // number of this attempt, from 1; set for handlers
 }
 
 // Identity tells messages apart: it is made of the message's time and hash, or of the key that
@@ -47,7 +47,7 @@ func identify(k message.Key) Identity {
 // String returns i as 64 hexadecimal digits.
 func (i Identity) String() string { return hex.EncodeToString(i[:]) }
 
-// Answer is what Accept found.
+// Answer says whether Accept has stored a message.
 type Answer uint8
 
 // Answers of Accept.
@@ -60,7 +60,7 @@ const (
 // String returns "accepted", "duplicate" or "conflict".
 func (a Answer) String() string { return [...]string{"accepted", "duplicate", "conflict"}[a] }
 
-// State is how far an accepted message has come.
+// State is the processing state of an accepted message.
 type State uint8
 
 // States of a message.

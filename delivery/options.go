@@ -37,54 +37,65 @@ type History uint8
 
 // Values of Options.History.
 const (
-	// HistoryAuto is HandleHistory, except for a consumer that was created by a release that
-	// always skipped history: it goes on doing so, but for what store-sync fetches where the
-	// program sets node.Options.Sync itself.
+	// HistoryAuto is HandleHistory for a new consumer. A consumer that was created by a release without this
+	// option keeps skipping history. If its program sets node.Options.Sync, messages fetched by store sync are
+	// still handled.
 	HistoryAuto   History = iota
 	HandleHistory         // every message is handled, whatever its timestamp
 	SkipHistory           // older messages are handled only if they arrive by gossip or directly from their sender
 )
 
-// Options say how messages are delivered. Only Consumer must be set.
+// Options configure a Delivery. Only Consumer must be set. A zero number or duration selects the constant
+// of the same name, such as DefaultWorkers, unless its field says otherwise.
 type Options struct {
-	// Consumer names the application in the database. Processes with the same name share its work. Under a
-	// new name it begins anew: what waits under the old one is not handled.
+	// Consumer names the application in the database. Processes with the same name share its queues. A
+	// new name gets empty queues, and the messages that wait under the old name are not handled.
 	Consumer string
 
-	// Key returns the application's own identity of a message, as an order number: a second
-	// message on the same topic with the same key has no effect. Where it returns "", and where it
-	// is nil, time and hash of the message are the identity. An exact copy of an accepted message stays a duplicate
-	// when Key is added, changed or removed. A Message.Key given to Accept comes first.
+	// Key returns the application's own identity of a message, such as an order number. A second
+	// message on the same topic with the same key has no effect. If Key is nil or returns "", the message's
+	// timestamp and hash are its identity. An exact copy of an accepted message stays a duplicate
+	// when Key is added, changed or removed. A Message.Key given to Accept takes precedence.
 	Key func(Message) string
-	// Tenant returns whose message it is. Tenants take turns, and have keys of their own. Nil: all
-	// messages are of one tenant. It can be added later: a message that was accepted without a tenant
-	// is a duplicate for every tenant, if its content is the same.
+	// Tenant returns the tenant of an incoming message. Tenants are served round-robin, and each has its own
+	// keys. If Tenant is nil, all messages have one tenant. It can be added later: a message that was accepted
+	// without a tenant is a duplicate for every tenant, if its content is the same.
 	Tenant func(Message) string
 
-	Workers  int           // handlers that run at once, if the pool has more connections than that; 0: DefaultWorkers
-	Batch    int           // most messages whose handlers share a transaction; 0: each has its own, and up to DefaultBatch are claimed together
-	Attempts int           // after which a message is dead; 0: DefaultAttempts
-	Backoff  time.Duration // after the first failure; doubles with each further one, up to MaxBackoff; 0: DefaultBackoff
-	Lease    time.Duration // after which the messages of a worker that died are taken over; 0: DefaultLease
-	Timeout  time.Duration // after which a handler's context ends, and a moment later its transaction; 0: DefaultTimeout
-	Poll     time.Duration // between two looks for messages to publish or to try again; 0: DefaultPoll
-	Keep     time.Duration // after their completion, until the payloads of messages are deleted; 0: DefaultKeep; negative: never
+	// Workers is how many handlers run at once, if the pool has more connections than that.
+	Workers int
+	// Batch is the largest number of messages whose handlers share a transaction. With 0, each handler has
+	// its own transaction, and up to DefaultBatch messages are claimed together.
+	Batch int
+	// Attempts is the number of failed attempts after which a message is a dead letter.
+	Attempts int
+	// Backoff is the delay after a message's first failure. It doubles with each further one, up to MaxBackoff.
+	Backoff time.Duration
+	// Lease is the time after which other workers take over the messages of a worker that has died.
+	Lease time.Duration
+	// Timeout is the time after which a handler's context ends. Its transaction is rolled back a moment later.
+	Timeout time.Duration
+	// Poll is the interval at which idle workers look for messages that are due.
+	Poll time.Duration
+	// Keep is how long the payload of a completed message is kept. It counts from the last attempt: from its start
+	// or its end, depending on the Database. A negative value keeps payloads for ever.
+	Keep time.Duration
 
-	// Confirm is how long a published message waits for its confirmation before it is published
-	// again. The wait doubles each time, up to a day, and the message never dies of it. 0:
-	// DefaultConfirm on a node with an archive; elsewhere a message is completed when it is published.
+	// Confirm is how long a published message waits for its confirmation before it is published again. The wait
+	// doubles each time, up to a day, and never makes the message a dead letter. With 0, a node with an
+	// archive uses DefaultConfirm, and elsewhere a message is completed when it is published.
 	Confirm time.Duration
-	// FireAndForget completes a message when it is published, also on a node with an archive. It
-	// may then be lost on its way.
+	// FireAndForget completes a message when it is published, even on a node with an archive. The message
+	// may then be lost in transit.
 	FireAndForget bool
-	// InFlight is how many published messages of this process may wait for a peer that can confirm
-	// them. Further ones wait in the outbox. 0: DefaultInFlight.
+	// InFlight limits how many published messages of this process await confirmation while a peer that can
+	// confirm them is connected. Further messages wait in the outbox.
 	InFlight int
 
-	History History // whether messages from before the consumer are handled
+	History History // whether messages that are older than the consumer are handled
 
 	Counts counters.Set   // the node's counters; the zero Set counts nothing
-	Format message.Format // the node's
+	Format message.Format // hash and size limits of messages; on a node, it must equal the node's
 	Logger *slog.Logger   // nil: the node's logger, or else slog.Default()
 }
 

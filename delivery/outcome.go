@@ -32,11 +32,11 @@ func (f *fate) Unwrap() error { return f.error }
 // errNoReason stands for the nil that a handler gave to Dead or Later.
 var errNoReason = errors.New("no reason was given")
 
-// Dead returns err for a message that no further attempt can help. The result is an error
-// even if err is nil.
+// Dead marks err as permanent: the message becomes a dead letter without further attempts. The result is an
+// error even if err is nil.
 func Dead(err error) error { return &fate{error: cmp.Or(err, errNoReason), action: Bury} }
 
-// Later returns err for a message that is to be tried again after a time. No attempt is counted.
+// Later marks err as a postponement: the message is retried after the delay, and no attempt is counted.
 // The result is an error even if err is nil.
 func Later(after time.Duration, err error) error {
 	return &fate{error: cmp.Or(err, errNoReason), action: Release, after: after, note: notePostponed}

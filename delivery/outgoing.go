@@ -21,7 +21,7 @@ type Outgoing struct {
 	Payload      []byte
 	Meta         []byte
 	Timestamp    int64 // Unix time in nanoseconds
-	Attempt      int   // from 1
+	Attempt      int   // number of this attempt, from 1
 }
 
 // PublishWith returns a Publisher for [Delivery.Run] that gives publish the application's message instead of its

@@ -7,17 +7,17 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// Transport is what carries a Delivery's messages, beyond publishing them. A node has one. Its
+// Transport connects a Delivery to the network that confirms its messages. A node provides one. Its
 // functions are called from several goroutines at once, and each may be nil.
 type Transport struct {
 	// Confirms makes published messages wait for confirmation unless Options.FireAndForget is set.
 	Confirms bool
 
-	// Reachable returns nil if a peer that can confirm messages on a topic is connected, and else
-	// why none is and what to set. It needs Held and Resend.
+	// Reachable returns nil if a peer that can confirm messages on a topic is connected. Otherwise its error
+	// gives the cause and the remedy. If Reachable is set, Held and Resend must be set too.
 	Reachable func(topic string) error
-	// Held reports for each message whether such a peer has stored it. Beside an error it may
-	// report some.
+	// Held reports for each message whether such a peer has stored it. It may return partial
+	// results together with an error.
 	Held func(context.Context, []message.Key) ([]bool, error)
 	// Resend gives messages to such a peer directly, and reports as Held does. An error that wraps
 	// ErrRefused says why a peer that has answered stored only some.

@@ -92,8 +92,8 @@ var frequent = []string{
 	dueSQL, claimSQL, leaseSQL, holdSQL, completedSQL, doneSQL,
 }
 
-// Put implements delivery.Database. Its first statement takes the write lock, and no end of ctx
-// interrupts the others: SQLite would roll back the whole transaction.
+// Put implements delivery.Database. Its first statement takes the write lock, and ctx cannot
+// interrupt the others, because SQLite would roll back the whole transaction.
 func (d *Database) Put(ctx context.Context, tx *sql.Tx, queue int64, entries []delivery.Entry) ([]delivery.Receipt, error) {
 	if len(entries) == 0 {
 		return nil, nil
