@@ -67,8 +67,6 @@ const (
 	completedSQL = `INSERT INTO delivery_completed (queue, id, at)
 		SELECT queue, id, ` + now + ` FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
 
-	redateSQL = `UPDATE delivery_completed SET at = ` + now + ` WHERE (queue, id) = (SELECT queue, id FROM delivery_messages WHERE id = ?)`
-
 	doneSQL = `DELETE FROM delivery_work WHERE fence = ? AND id IN (SELECT value FROM json_each(?))`
 
 	eventSQL = `INSERT INTO delivery_history (message, at, attempt, what, reason)
@@ -94,8 +92,8 @@ var frequent = []string{
 	dueSQL, claimSQL, leaseSQL, holdSQL, completedSQL, doneSQL,
 }
 
-// Put implements delivery.Database. Its first statement takes the write lock, and no end of ctx
-// interrupts the others: SQLite would roll back the whole transaction.
+// Put implements delivery.Database. Its first statement takes the write lock, and ctx cannot
+// interrupt the others, because SQLite would roll back the whole transaction.
 func (d *Database) Put(ctx context.Context, tx *sql.Tx, queue int64, entries []delivery.Entry) ([]delivery.Receipt, error) {
 	if len(entries) == 0 {
 		return nil, nil
@@ -128,7 +126,7 @@ func (d *Database) Put(ctx context.Context, tx *sql.Tx, queue int64, entries []d
 		inserted := 0
 		if err == nil && r.ID == 0 {
 			if inserted, err = exec(ctx, putReceipt, queue, e.Identity[:], tenant, e.Fingerprint[:], id, at); err == nil && inserted == 0 {
-				r, err = d.find(ctx, tx, queue, e)
+				r, _, err = d.find(ctx, tx, queue, e)
 			}
 		}
 		if inserted > 0 {
@@ -173,7 +171,6 @@ func (d *Database) Writers() int { return 1 }
 
 // Claim implements delivery.Database.
 func (d *Database) Claim(ctx context.Context, tx *sql.Tx, queue int64, c delivery.Claim) ([]delivery.Claimed, error) {
-	d.watch.Serve(ctx)
 	ctx = context.WithoutCancel(ctx)
 	if _, err := d.exec(ctx, tx, dueSQL, queue); err != nil {
 		return nil, fmt.Errorf("sqlite: claim: %w", err)
