@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -13,8 +15,8 @@ import (
 )
 
 var (
-	// codeBlock is a fenced block: its language, what is to be done with it, and its text.
-	codeBlock = regexp.MustCompile("(?ms)^```(\\w*) ?(\\w*)\n(.*?)^```$")
+	// codeBlock is a fenced block: its language, when it runs, the exit code of its commands, and its text.
+	codeBlock = regexp.MustCompile("(?ms)^```(\\w*)(?: (\\w+))?(?: exit=(\\d))?\n(.*?)^```$")
 	// fileName ends the first line of a file, as a comment.
 	fileName = regexp.MustCompile(`^[^\n]* // ([\w.]+)\n`)
 )
@@ -32,7 +34,7 @@ func TestTracePage(t *testing.T) {
 func TestReadmeCheck(t *testing.T) {
 	testutil.Slow(t)
 	r := newReader(t)
-	edit, _, _ := strings.Cut(section(t, "docs/trace.md", "### 1. Check a change"), "```sh slow\nmsgpath check")
+	edit, _, _ := strings.Cut(section(t, "docs/trace.md", "### 1. Check a change"), "```sh slow exit=1\nmsgpath check")
 	r.follow(edit)
 	r.follow(section(t, "README.md", "## Check your own code"))
 }
@@ -112,18 +114,19 @@ func (r *reader) save(text string) bool {
 
 // follow saves the files of a text, runs its commands, and looks for each line that it shows of
 // their output. Only blocks marked "download" may use the module proxy. These and the blocks
-// marked "slow" run if MSGPATH_SLOW_TESTS is set.
+// marked "slow" run if MSGPATH_SLOW_TESTS is set. Commands must succeed, unless their block has a mark
+// such as exit=1.
 func (r *reader) follow(text string) {
 	printed, skipped, ran := "", false, false
 	for _, block := range codeBlock.FindAllStringSubmatch(shown.ReplaceAllString(text, ""), -1) {
-		switch language, mark, text := block[1], block[2], block[3]; {
+		switch language, mark, text := block[1], block[2], block[4]; {
 		case r.save(text):
 		case language == "sh":
 			if r.Setenv("GOPROXY", "off"); mark == "download" {
 				r.Setenv("GOPROXY", r.proxy)
 			}
 			if skipped = (mark == "download" || mark == "slow") && !testutil.SlowEnabled(); !skipped {
-				printed, ran = r.run(text), true
+				printed, ran = r.runFor(cmp.Or(block[3], "0"), text), true
 			}
 		case !skipped:
 			for line := range strings.Lines(text) {
@@ -138,13 +141,13 @@ func (r *reader) follow(text string) {
 	}
 }
 
-// run returns the output of a script that must succeed.
-func (r *reader) run(text string) string {
+// runFor returns the output of a script that must end with an exit code.
+func (r *reader) runFor(exit, text string) string {
 	script := exec.CommandContext(r.Context(), "sh", "-e", "-c", text)
 	script.Dir = r.dir
 	out, err := script.CombinedOutput()
-	if err != nil {
-		r.Fatalf("%v:\n%s\n%s", err, text, out)
+	if strconv.Itoa(script.ProcessState.ExitCode()) != exit {
+		r.Fatalf("got %v, want exit code %s:\n%s\n%s", err, exit, text, out)
 	}
 	return string(out)
 }

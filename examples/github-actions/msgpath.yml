@@ -1,8 +1,12 @@
-# Fails a pull request whose benchmarks do more work per message than those of its base branch.
+# Fails a pull request that adds work per message, or that removes a copy which was needed.
 # Copy this file to .github/workflows/.
 name: msgpath
 
-on: pull_request
+on:
+  pull_request:
+  merge_group:
+  push: # fills the cache that pull requests start from
+    branches: [main]
 
 permissions:
   contents: read
@@ -12,19 +16,35 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      # HEAD is the pull request merged into the base branch, which is its first parent.
+      # GitHub shows annotations on the lines of the pull request's head, which its merge commit may have moved.
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 2
+          ref: ${{ github.event.pull_request.head.sha || github.sha }}
+          fetch-depth: 0
           persist-credentials: false
 
-      - uses: actions/setup-go@v6
+      - id: go
+        uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod # tracing needs Go 1.24 or later; if go.mod names an older one, set go-version
+          go-version: stable
+          cache: false # its key is shared with your other jobs, so it would never store the traced builds
+
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/.cache/msgpath
+            ~/go/pkg/mod
+          key: msgpath-${{ runner.arch }}-${{ steps.go.outputs.go-version }}-${{ github.sha }}
+          restore-keys: msgpath-${{ runner.arch }}-${{ steps.go.outputs.go-version }}-
 
       - id: install
-        run: go install github.com/msgpath/msgpath/cmd/msgpath@main # pin a commit for repeatable results
-        env:
-          GOTOOLCHAIN: auto # msgpath may need a newer Go than your module
+        run: go install github.com/msgpath/msgpath/cmd/msgpath-check@main # pin a commit for repeatable results
 
-      - run: msgpath check --base HEAD^ --format github
+      - name: msgpath check
+        env:
+          PREVIOUS: ${{ github.event.merge_group.base_sha || github.event.before }}
+        run: |
+          target=${GITHUB_BASE_REF:+origin/$GITHUB_BASE_REF}
+          base=$(git merge-base HEAD "${target:-$PREVIOUS}")
+          msgpath-check --base "$base" --format github

@@ -403,3 +403,17 @@ func TestCounters(t *testing.T) {
 		}
 	}
 }
+
+// TestLightCommand: every CI run of a user installs msgpath-check, so it links nothing heavy, however indirectly.
+func TestLightCommand(t *testing.T) {
+	heavy := slices.Concat(noLibp2p, []string{goose, sqlite, pgx})
+	isHeavy := func(p pkg) bool { return matchAny(heavy, p.ImportPath) }
+	if !slices.ContainsFunc(list(t, root, "", "-deps", "./cmd/msgpath"), isHeavy) {
+		t.Fatal("msgpath links nothing heavy either, so this test cannot fail")
+	}
+	for _, p := range list(t, root, "", "-deps", "./cmd/msgpath-check") {
+		if isHeavy(p) {
+			t.Errorf("msgpath-check links %s", p.ImportPath)
+		}
+	}
+}
