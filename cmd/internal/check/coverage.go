@@ -32,7 +32,8 @@ func newCoverage(ctx context.Context, t *tree, changed []function) (*coverage, e
 			c.importers[path] = []string{path}
 		}
 	}
-	list := []string{"go", "list", "-e", "-test", `-f={{.ImportPath}}{{range .Deps}},{{.}}{{end}}`, "--"}
+	// With -buildvcs, the go command runs git status, which rewrites the user's index.
+	list := []string{"go", "list", "-e", "-test", "-buildvcs=false", `-f={{.ImportPath}}{{range .Deps}},{{.}}{{end}}`, "--"}
 	listing, err := command.Text(ctx, t.dir, t.env, append(list, t.patterns...)...)
 	for line := range strings.SplitSeq(listing, "\n") {
 		names := strings.Split(line, ",")

@@ -21,6 +21,8 @@ func TestMergeBase(t *testing.T) {
 		{"commits that are not pushed", "checkout -q master", "one"},
 		{"the remote's choice", "update-ref refs/remotes/origin/dev/x two; symbolic-ref refs/remotes/origin/HEAD refs/remotes/origin/dev/x", "two"},
 		{"a detached HEAD", "checkout -q three", "two"},
+		{"a contributor's fork", "update-ref refs/remotes/contributor/dev/x three; branch -f main three", "two"},
+		{"the project of which origin is a fork", "branch -D main; update-ref refs/remotes/upstream/master one; branch -D master", "one"},
 		{"another history", "checkout -q --orphan lone; commit -qm lone", "no commit in common"},
 	} {
 		for line := range strings.SplitSeq(step.commands, ";") {
