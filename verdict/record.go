@@ -39,6 +39,8 @@ type Record struct {
 	Chains        []Chain           `json:"chains,omitempty" jsonschema:"of a trace: the calls that led to each event"`
 	Startup       []Chain           `json:"startup,omitempty" jsonschema:"of a trace: chains that do not recur with the messages, and are in no fact"`
 	Acceptance    []Criterion       `json:"acceptance,omitempty" jsonschema:"outcomes of the checks of bench all --accept"`
+
+	Aliasing *Aliasing `json:"-"` // only msgpath check measures it, and stores no record
 }
 
 // Series is one scenario on one path. All its runs did the same work. No name has a

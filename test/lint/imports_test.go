@@ -164,7 +164,7 @@ var rules = map[string]rule{
 	"cmd/internal/annotate":                {may: []string{"verdict/...", "internal/escape"}},
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/commits", "internal/command"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/msgpath/internal/benchdiff"}},
-	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/command", "internal/escape", "internal/evidence/...", "internal/textfile", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
+	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/command", "internal/escape", "internal/evidence/...", "internal/textfile", "internal/trace/alias", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
 	"cmd/internal/commits":                 {may: []string{"internal/command"}},
 	"cmd/msgpath/internal/dist":            {may: []string{"internal/command"}},
 	"cmd/msgpath/internal/provezero":       {may: []string{"counters", "internal/sitelist", "internal/command"}, never: noSQL},
@@ -173,6 +173,8 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/uncounted":       {},
 
 	"cmd/internal/trace":                {may: []string{"verdict", "internal/command", "internal/escape", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/trace/alias":              {may: []string{"verdict", "internal/command", "internal/evidence", "internal/procgroup", "internal/trace/instrument"}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/trace/alias/fence":        {},
 	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/evidence/event", "internal/evidence/format", "internal/evidence/rule"}},
 	"internal/trace/instrument":         {may: []string{"internal/trace/recorder/..."}},
 	"internal/trace/recorder":           {},

@@ -38,6 +38,8 @@ type Result struct {
 	Advice  []Cause  `json:"advice,omitempty"`  // changes that only unit tests show
 
 	AcceptsRise bool `json:"acceptsRise,omitempty"` // [Review] has moved a changed count from Causes to Rises
+
+	Aliasing string `json:"aliasing,omitempty"` // what the aliasing check examined, or why it did not run
 }
 
 // Problem is a reason to fail other than a changed count.
@@ -45,6 +47,8 @@ type Problem struct {
 	Exit     int    `json:"exit"`
 	Kind     string `json:"kind,omitempty"` // stays the same when Sentence is reworded, such as "missing-rows"
 	Sentence string `json:"sentence"`
+
+	Lines []string `json:"lines,omitempty"` // source lines that cause it, if they are known
 
 	about []string // series, runs or call sites
 }
@@ -208,6 +212,7 @@ func Join(results ...Result) (all Result) {
 		all.Caveats = append(all.Caveats, r.Caveats...)
 		all.Advice = append(all.Advice, r.Advice...)
 		all.AcceptsRise = all.AcceptsRise || r.AcceptsRise
+		all.Aliasing = cmp.Or(all.Aliasing, r.Aliasing)
 	}
 	if all.Equal+len(all.Causes)+len(all.Problems)+len(all.Measured)+len(all.Rises) == 0 {
 		all.Problems = []Problem{newProblem(outcome.NothingCompared, nothingCompared)}

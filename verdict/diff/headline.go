@@ -16,15 +16,18 @@ const (
 	better   = "BETTER"
 	costlier = "COSTLIER" // a rise that does not fail the comparison
 	cheaper  = "CHEAPER"
+	unsafe   = "UNSAFE" // a failure that corrupts data
 
 	notCompared = "NOT COMPARED" // the base of a change has nothing valid to compare with
 )
 
 // Statement is one line of a headline.
 type Statement struct {
-	Verdict  string // UNUSABLE, WORSE, NOTHING COMPARED, COSTLIER, BETTER, SAME, NOT COMPARED or CHEAPER
+	Verdict  string // UNUSABLE, UNSAFE, WORSE, NOTHING COMPARED, COSTLIER, BETTER, SAME, NOT COMPARED or CHEAPER
 	Sentence string
 	Cause    *Cause // set if the statement is about one
+
+	Lines []string // source lines that it blames
 }
 
 // Headline returns what the comparison established, the worst first. Every output format begins
@@ -34,10 +37,10 @@ func (r Result) Headline() (all []Statement) {
 		Statement
 		outcome int
 	}
-	var findings []ranked
+	var corruptions, findings []ranked
 	var improvements []Statement
 	for i, c := range r.Causes {
-		s := Statement{c.verdict(), c.Sentence, &r.Causes[i]}
+		s := Statement{c.verdict(), c.Sentence, &r.Causes[i], c.Lines}
 		if c.Better {
 			improvements = append(improvements, s)
 		} else {
@@ -45,8 +48,14 @@ func (r Result) Headline() (all []Statement) {
 		}
 	}
 	for _, p := range r.Problems {
-		findings = append(findings, ranked{Statement{Verdict: verdictOf(p.Exit), Sentence: p.Sentence}, p.Exit})
+		s := ranked{Statement{Verdict: p.verdict(), Sentence: p.Sentence, Lines: p.Lines}, p.Exit}
+		if s.Verdict == unsafe {
+			corruptions = append(corruptions, s)
+		} else {
+			findings = append(findings, s)
+		}
 	}
+	findings = append(corruptions, findings...) // the first among failures
 	slices.SortStableFunc(findings, func(a, b ranked) int { return outcome.Compare(b.outcome, a.outcome) })
 	for _, f := range findings {
 		all = append(all, f.Statement)
@@ -94,6 +103,13 @@ func (r Result) unjudgedTime() string {
 		clause += fmt.Sprintf(" in %d of %d benchmarks", len(unjudged), len(r.Times))
 	}
 	return clause + ": use " + unjudged[0].format.HowToTime()
+}
+
+func (p Problem) verdict() string {
+	if p.is(outcome.InvalidBytes) {
+		return unsafe
+	}
+	return verdictOf(p.Exit)
 }
 
 func (c Cause) verdict() string {

@@ -53,7 +53,7 @@ func WriteCSV(w io.Writer, r Result) error {
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', 9, 64) }
 	rows := [][]string{{"verdict", "scenario", "path", "node", "site", "metric", "before", "after", "explanation"}}
 	for _, p := range r.Problems {
-		rows = append(rows, []string{verdictOf(p.Exit), "", "", "", "", "", "", "", p.Sentence})
+		rows = append(rows, []string{p.verdict(), "", "", "", "", "", "", "", p.Sentence})
 	}
 	for _, c := range r.Causes {
 		for _, p := range c.Places {
@@ -66,6 +66,9 @@ func WriteCSV(w io.Writer, r Result) error {
 	}
 	for _, sentence := range r.Rises {
 		rows = append(rows, []string{costlier, "", "", "", "", "", "", "", sentence})
+	}
+	if r.Aliasing != "" {
+		rows = append(rows, []string{"Aliasing", "", "", "", "", "", "", "", r.Aliasing})
 	}
 	for _, clause := range r.Caveats {
 		rows = append(rows, []string{notCompared, "", "", "", "", "", "", "", clause})
@@ -101,6 +104,9 @@ func write(w io.Writer, document string) error {
 // lines returns the headline, followed by the advice and the notes.
 func (r Result) lines() []Statement {
 	all := r.Headline()
+	if r.Aliasing != "" {
+		all = append(all, Statement{Verdict: "Aliasing", Sentence: r.Aliasing})
+	}
 	for i, advice := range r.Advice {
 		all = append(all, Statement{Verdict: "Advice", Sentence: advice.Sentence, Cause: &r.Advice[i]})
 	}

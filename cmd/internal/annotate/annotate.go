@@ -32,13 +32,14 @@ func WriteDiff(w io.Writer, r diff.Result) error {
 			rest = append(rest, s.Verdict+": "+s.Sentence)
 		case "COSTLIER":
 			out.add("warning", "msgpath diff", nil, s.Sentence)
+		case "UNSAFE":
+			out.add("error", "msgpath diff", repo.locate(s.Lines), s.Verdict+": "+s.Sentence)
 		default:
-			var at []location
-			if s.Cause != nil {
-				at = repo.locate(s.Cause.Lines)
-			}
-			out.add("error", "msgpath diff", at, s.Sentence)
+			out.add("error", "msgpath diff", repo.locate(s.Lines), s.Sentence)
 		}
+	}
+	if r.Aliasing != "" {
+		rest = append(rest, "Aliasing: "+r.Aliasing)
 	}
 	for _, advice := range r.Advice {
 		if advice.Better {

@@ -85,11 +85,15 @@ func (c *check) run(ctx context.Context) error {
 	case lacking && (c.Base != "" || c.Times):
 		return fmt.Errorf("--base and --times need a commit to compare with, and %w", why)
 	case lacking:
+		defer c.skipAliasing(why.Error())
 		return c.againstLock(ctx, why)
 	case err != nil:
 		return err
 	}
-	return c.againstBase(ctx, base)
+	if err := c.againstBase(ctx, base); err != nil {
+		return err
+	}
+	return c.checkAliasing(ctx, base.tree)
 }
 
 // openWorkingTree finds the benchmarks and the lock of the working tree.

@@ -30,6 +30,8 @@ const (
 	Slower Problem = "slower"
 	// MoreAllocations is a rise of sampled allocations or allocated bytes under --strict-allocs.
 	MoreAllocations Problem = "more-allocations"
+	// InvalidBytes is a use of bytes after their release, which the base does not have.
+	InvalidBytes Problem = "invalid-bytes"
 )
 
 // Problems that leave a comparison unexamined.
@@ -60,7 +62,7 @@ func (p Problem) Outcome() int {
 		return Passed
 	case NothingInCommon, NothingCompared, TimeNotCompared, AllocationsNotCompared:
 		return Unexamined
-	case MissingRows, AmbiguousName, MissingSite, MissingMetric, EffectsChanged, Slower, MoreAllocations:
+	case MissingRows, AmbiguousName, MissingSite, MissingMetric, EffectsChanged, Slower, MoreAllocations, InvalidBytes:
 		return Failed
 	}
 	return Invalid

@@ -1,0 +1,76 @@
+package check
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/trace/alias"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// checkAliasing runs the aliasing check if the change removes a copy or an allocation, and adds
+// what it finds to the result.
+func (c *check) checkAliasing(ctx context.Context, base *tree) error {
+	if c.outcome.Result == nil {
+		return nil
+	}
+	change, err := alias.Compare(base.forAliasing(), c.head.forAliasing())
+	if err != nil || !change.RemovesCopy() && !improves(*c.outcome.Result) {
+		return err
+	}
+	if !c.Settings.RunsTests() {
+		c.reportAliasing(verdict.Record{}, unchecked(trace.SettingsFile+" turns tests off"))
+		return nil
+	}
+	before, after, err := change.Examine(ctx, alias.Options{Root: c.root(), Scratch: c.scratch, Logf: c.logf})
+	if err != nil {
+		return err
+	}
+	for i, use := range after.Aliasing.Uses {
+		after.Aliasing.Uses[i].Accepted = c.reasonFor(use.ID)
+	}
+	c.reportAliasing(before, after)
+	return nil
+}
+
+// skipAliasing says beside an improvement why the aliasing check cannot run.
+func (c *check) skipAliasing(why string) {
+	if c.outcome.Result != nil && improves(*c.outcome.Result) {
+		c.reportAliasing(verdict.Record{}, unchecked(why))
+	}
+}
+
+func (c *check) reportAliasing(before, after verdict.Record) {
+	*c.outcome.Result = diff.WithAliasing(*c.outcome.Result, before, after)
+}
+
+func unchecked(why string) verdict.Record {
+	return verdict.Record{Aliasing: &verdict.Aliasing{Unchecked: why}}
+}
+
+func improves(r diff.Result) bool {
+	return len(r.Falls) > 0 || slices.ContainsFunc(r.Causes, func(c diff.Cause) bool { return c.Better })
+}
+
+// reasonFor returns the reason with which the settings accept a finding. Without one they do not.
+func (c *check) reasonFor(id string) string {
+	for _, a := range c.Settings.Accept {
+		if slices.Equal(strings.Fields(a.Finding), strings.Fields(id)) {
+			return strings.TrimSpace(a.Reason)
+		}
+	}
+	return ""
+}
+
+func (t *tree) forAliasing() alias.Tree {
+	dirs := make(map[string]string)
+	for path, p := range t.packages {
+		if p.Dir != "" && len(p.GoFiles) > 0 {
+			dirs[path] = p.Dir
+		}
+	}
+	return alias.Tree{Dir: t.dir, Env: t.env, Packages: dirs}
+}

@@ -1,0 +1,100 @@
+package alias
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// baseRuns is how often the base gets the chance to show a use that depends on scheduling.
+const baseRuns = 3
+
+// examineBase measures in the base what the run of a package leaves to compare.
+func (x *examination) examineBase(ctx context.Context, head *build, uses []verdict.AliasUse, suspects []verdict.AliasHeap) error {
+	mayBeOld := func() bool {
+		certain, doubtful := evidence.NewUses(x.before, verdict.Aliasing{Uses: uses})
+		return slices.ContainsFunc(append(certain, doubtful...), func(use verdict.AliasUse) bool { return use.Kind != "copy" })
+	}
+	if !mayBeOld() && len(suspects) == 0 {
+		return nil
+	}
+	x.Logf("checking aliasing in the base's %s", head.pkg)
+	base, dir, err := x.buildBase(ctx, head.pkg)
+	if err != nil || base == nil {
+		return err
+	}
+	defer os.Remove(base.binary)
+	for i := 0; i < baseRuns && mayBeOld(); i++ {
+		r, err := base.run(ctx, dir)
+		if err != nil {
+			return err
+		}
+		x.before.Uses = append(x.before.Uses, x.usesOf(base, r)...)
+		if r.endedEarly {
+			x.before.Partial = true
+			break
+		}
+	}
+	for _, suspect := range suspects {
+		was, err := base.liveHeap(ctx, dir, suspect)
+		if err != nil {
+			return err
+		}
+		is, err := head.liveHeap(ctx, x.head.Packages[head.pkg], suspect)
+		if err != nil {
+			return err
+		}
+		x.before.Heaps, x.after.Heaps = append(x.before.Heaps, was...), append(x.after.Heaps, is...)
+	}
+	return nil
+}
+
+// buildBase builds the base's package with the working tree's tests, because a new test may show an
+// old fault. Failing that, it takes the base's own. It returns the directory in which the tests
+// find their data, and no build if neither compiles.
+func (x *examination) buildBase(ctx context.Context, pkg string) (b *build, dir string, err error) {
+	baseDir, headDir := x.base.Packages[pkg], x.head.Packages[pkg]
+	if baseDir == "" {
+		x.before.Partial = true
+		return nil, "", nil
+	}
+	b = &build{toolchain: x.toolchain, tree: x.base, pkg: pkg, scratch: x.Scratch}
+	if b.tests, err = borrowTests(headDir, baseDir); err != nil {
+		return nil, "", err
+	}
+	if err = b.compile(ctx); !errors.Is(err, errBuild) {
+		return b, headDir, err
+	}
+	x.before.Partial = true
+	b.tests = nil
+	err = b.compile(ctx)
+	if errors.Is(err, errBuild) || err == nil && b.binary == "" {
+		return nil, "", nil
+	}
+	return b, baseDir, err
+}
+
+// borrowTests returns an overlay that gives one directory the test files of another.
+func borrowTests(from, to string) (overlay, error) {
+	old, err := readGoFiles(to, isTestFile)
+	if err != nil {
+		return nil, err
+	}
+	current, err := readGoFiles(from, isTestFile)
+	if err != nil {
+		return nil, err
+	}
+	files := make(overlay)
+	for name := range old {
+		files[filepath.Join(to, name)] = nil
+	}
+	for name, text := range current {
+		files[filepath.Join(to, name)] = text
+	}
+	return files, nil
+}

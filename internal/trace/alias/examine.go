@@ -1,0 +1,165 @@
+package alias
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Options of [Change.Examine].
+type Options struct {
+	Root    string // files below it are named relative to it
+	Scratch string // a directory for temporary files
+	Logf    func(format string, args ...any)
+}
+
+// An examination is the state of one call of Examine.
+type examination struct {
+	*Change
+	Options
+	toolchain toolchain
+
+	before, after verdict.Aliasing
+	watched       map[string]bool // lines, as they are shown
+	reached       map[string]bool // lines of restored copies: whether they were watched
+	failures      int
+}
+
+// Examine runs the tests and benchmarks of the changed packages under the check, and those of the base
+// as far as a comparison needs them. Both records have an Aliasing and nothing else.
+func (c *Change) Examine(ctx context.Context, o Options) (before, after verdict.Record, err error) {
+	if o.Scratch, err = os.MkdirTemp(o.Scratch, "alias-"); err != nil {
+		return before, after, err
+	}
+	defer os.RemoveAll(o.Scratch)
+	x := &examination{Change: c, Options: o, watched: make(map[string]bool), reached: make(map[string]bool)}
+	err = x.examineAll(ctx)
+	if why, ok := errors.AsType[unsupported](err); ok {
+		x.after, err = verdict.Aliasing{Unchecked: string(why)}, nil
+	}
+	if err != nil {
+		return before, after, fmt.Errorf("check aliasing: %w", err)
+	}
+	return verdict.Record{Aliasing: &x.before}, verdict.Record{Aliasing: &x.after}, nil
+}
+
+func (x *examination) examineAll(ctx context.Context) (err error) {
+	if len(x.packages) == 0 {
+		return unsupported("no Go file of the checked packages has changed")
+	}
+	if x.toolchain, err = findToolchain(ctx, x.head, x.Scratch); err != nil {
+		return err
+	}
+	for _, pkg := range x.packages {
+		x.Logf("checking aliasing in the tests of %s", pkg)
+		if err := x.examine(ctx, pkg); err != nil {
+			return err
+		}
+	}
+	if x.after.Packages == 0 {
+		return unsupported(strings.Join(x.after.Limitations, ", and "))
+	}
+	x.after.Places = len(x.watched)
+	var missed []string
+	for line, wasWatched := range x.reached {
+		if !wasWatched {
+			missed = append(missed, line)
+		}
+	}
+	if slices.Sort(missed); len(missed) > 0 {
+		x.limit("no bytes were watched at %s, where a copy was removed", strings.Join(missed, ", "))
+	}
+	if x.failures > 0 {
+		x.limit("%d failed, which tests of allocations and pools may do under this check", x.failures)
+	}
+	return nil
+}
+
+func (x *examination) limit(format string, args ...any) {
+	x.after.Limitations = append(x.after.Limitations, fmt.Sprintf(format, args...))
+}
+
+// examine runs one package of the working tree.
+func (x *examination) examine(ctx context.Context, pkg string) error {
+	b := &build{toolchain: x.toolchain, tree: x.head, pkg: pkg, scratch: x.Scratch, change: x.Change, restore: true}
+	err := b.compile(ctx)
+	if errors.Is(err, errBuild) && len(b.restored) > 0 { // what looked like bytes may be a constant, or several values
+		x.noteRestored(b)
+		b.restore = false
+		err = b.compile(ctx)
+	}
+	switch {
+	case errors.Is(err, errBuild):
+		x.Logf("%v", err)
+		x.limit("the tests of %s do not build", pkg)
+		return nil
+	case err != nil:
+		return err
+	case b.binary == "":
+		x.limit("%s has no tests", pkg)
+		return nil
+	}
+	defer os.Remove(b.binary)
+	r, err := b.run(ctx, x.head.Packages[pkg])
+	if err != nil {
+		return err
+	}
+	if !x.count(b, r) {
+		return nil
+	}
+	uses := x.usesOf(b, r)
+	x.after.Uses = append(x.after.Uses, uses...)
+	return x.examineBase(ctx, b, uses, suspectsOf(b, r, x.Root))
+}
+
+func (x *examination) noteRestored(b *build) {
+	for _, f := range b.restored {
+		line := b.placeOf(stack{f}, x.Root).At
+		x.reached[line] = x.watched[line]
+	}
+}
+
+// count adds a run to what was examined, and reports whether it has examined anything.
+func (x *examination) count(b *build, r run) bool {
+	has := func(name string) bool {
+		return slices.ContainsFunc(r.events, func(e event) bool { return e.name == name })
+	}
+	switch {
+	case !has("started"):
+		x.limit("the check did not start in the tests of %s", b.pkg)
+		return false
+	case r.endedEarly:
+		x.limit("the run of %s crashed or timed out", b.pkg)
+	case r.tests+r.benchmarks == 0:
+		x.limit("no test of %s ran", b.pkg)
+		return false
+	}
+	if has("full") {
+		x.limit("the run of %s used up the memory for watching", b.pkg)
+	}
+	x.after.Packages++
+	x.after.Tests += r.tests
+	x.after.Benchmarks += r.benchmarks
+	x.failures += r.failures
+	for _, e := range r.events {
+		if e.name == "lent" {
+			x.watched[b.placeOf(e.made, x.Root).At] = true
+		}
+	}
+	x.noteRestored(b)
+	return true
+}
+
+func (x *examination) usesOf(b *build, r run) (uses []verdict.AliasUse) {
+	for _, e := range r.events {
+		if use, ok := b.useOf(e, x.Root); ok && !slices.Contains(uses, use) {
+			uses = append(uses, use)
+		}
+	}
+	return uses
+}

@@ -1,0 +1,16 @@
+// Package fence is the part of the aliasing check that runs inside a test binary. Package alias
+// compiles its source into the standard library, and nothing imports it from here.
+//
+// A loan is a copy of some bytes on pages of its own, which the program gets in place of the original.
+// When the bytes stop being valid, the pages are closed. The next access faults, is reported with its
+// call stack, and then succeeds.
+//
+// # Invariants
+//
+//   - Pages are never reused, so a fault belongs to exactly one loan.
+//   - One lock guards all loans, and the signal handler takes it too. Its holder therefore cannot be
+//     preempted, and reads only memory that cannot fault.
+//   - The signal handler neither allocates nor writes a pointer.
+//   - Each report is written at once, so a panic or a kill loses none.
+//   - What is not certain is not reported, and what cannot be lent is left as it is.
+package fence

@@ -1,0 +1,41 @@
+package fence
+
+import (
+	"runtime"
+	"unsafe"
+)
+
+// This file stands in for what package runtime of a test binary provides. The overlay replaces it.
+
+// hooks are called by the standard library.
+var hooks = new(struct {
+	// Fault runs in the signal handler. If it returns true, the instruction runs again.
+	Fault func(address uintptr, write, known bool, at stack) bool
+	// Get returns what sync.Pool.Get is to return in place of x.
+	Get func(pool uintptr, x any) any
+	// Put reports whether sync.Pool.Put is to drop x.
+	Put func(pool uintptr, x any) bool
+	// Lend returns what package bufio is to return in place of a part of its buffer.
+	Lend func(b []byte, peeked bool) []byte
+	// Advance says that package bufio reads on in a buffer, and whether it moves the content.
+	Advance func(start, size uintptr, slides bool)
+	// Overwrite says that a range is the target of a read, or of a write to a bytes.Buffer.
+	Overwrite func(start, size uintptr)
+	// Kernel says that a system call is about to access a range.
+	Kernel func(start, size uintptr, write bool)
+})
+
+var (
+	// pin keeps the goroutine from being preempted until unpin.
+	pin, unpin = runtime.LockOSThread, runtime.UnlockOSThread
+
+	// objectSize returns the size of the heap object at an address, and whether the address is
+	// in the heap or in a global variable. Other memory may be unmapped at any time.
+	objectSize = func(unsafe.Pointer) (size uintptr, isGo bool) { return 0, false }
+
+	// frameAt describes an entry of a stack, without allocating.
+	frameAt = func(uintptr) (function, file string, line int) { return "", "", 0 }
+
+	// stackHash identifies the innermost calls of the goroutine, much faster than runtime.Callers.
+	stackHash = func() uintptr { return 0 }
+)

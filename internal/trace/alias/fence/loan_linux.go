@@ -1,0 +1,191 @@
+package fence
+
+import (
+	"sync/atomic"
+	"syscall"
+	"unsafe"
+)
+
+// A kind says what is lent. The names are part of the reports.
+type kind uint8
+
+const (
+	removedCopy  kind = iota // what the base copied, and the change only refers to
+	unsafeString             // a string that shares the memory of a slice
+	pooled                   // a buffer from a sync.Pool
+	line                     // the result of Scanner.Bytes, ReadSlice or ReadLine
+	peeked                   // the result of Reader.Peek
+	argument                 // of a method that must not keep it
+)
+
+var kindNames = [...]string{"copy", "string", "pool", "bufio", "bufio", "argument"}
+
+// An ending says why a loan is over. The names are part of the reports.
+type ending uint8
+
+const (
+	notEnded    ending = iota
+	putBack            // into its pool
+	advanced           // package bufio has read on
+	returned           // the method has returned
+	overwritten        // by a known call
+	changed            // by code that is not known
+	written            // by another holder
+)
+
+var endingNames = [...]string{"", "put", "advanced", "returned", "overwritten", "changed", "written"}
+
+// isRelease reports whether the holder has lost the memory, and not only its content.
+func (e ending) isRelease() bool { return e == putBack || e == advanced || e == returned }
+
+const (
+	closed    = syscall.PROT_NONE
+	readOnly  = syscall.PROT_READ
+	readWrite = syscall.PROT_READ | syscall.PROT_WRITE
+
+	arenaSize    = 1 << 30
+	smallestPage = 4096
+	maxLoans     = 1 << 14 // each splits a mapping, of which Linux allows 65,530
+	maxSize      = 1 << 22 // of one loan
+)
+
+// A span is a range of addresses.
+type span struct{ start, size uintptr }
+
+func spanOf(b []byte) span {
+	return span{uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b))}
+}
+
+func (s span) overlaps(t span) bool {
+	return s.size > 0 && t.size > 0 && s.start < t.start+t.size && t.start < s.start+s.size
+}
+
+type loan struct {
+	kind       kind
+	bytes      span // what the program holds
+	pages      span
+	protection uintptr
+
+	origin   []byte // what the program would hold without the check
+	snapshot []byte // of a view: the origin's content at the start
+	isSpare  bool   // the capacity of a view beyond its length
+	home     home   // of a pooled buffer
+	serial   uint32 // number of the loans that were watched before
+
+	firstWrite uintptr // address within bytes, or 0
+	isShared   bool    // a view of an argument that has outlived the call
+	ending     ending
+
+	made, shared, ended stack
+}
+
+// isView reports whether the program itself would hold the origin, and see its changes.
+func (l *loan) isView() bool { return l.kind == removedCopy || l.kind == unsafeString }
+
+var (
+	locked   atomic.Bool
+	arena    []byte // nil while the check is off
+	pageSize = syscall.Getpagesize()
+	used     int // bytes of the arena
+	loans    [maxLoans]loan
+	count    atomic.Int32                     // of loans
+	owners   [arenaSize / smallestPage]uint16 // for each page, the index of its loan plus 1
+)
+
+// acquire takes the lock in the signal handler, which cannot be preempted anyway.
+func acquire() {
+	for !locked.CompareAndSwap(false, true) {
+		_, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0)
+	}
+}
+
+func lock() {
+	pin()
+	acquire()
+}
+
+func unlock() {
+	locked.Store(false)
+	unpin()
+}
+
+func inArena(address uintptr) bool { return address-spanOf(arena).start < uintptr(len(arena)) }
+
+// loanAt returns the loan whose pages contain an address, or nil.
+func loanAt(address uintptr) *loan {
+	if !inArena(address) {
+		return nil
+	}
+	owner := owners[(address-spanOf(arena).start)/uintptr(pageSize)]
+	if owner == 0 {
+		return nil
+	}
+	return &loans[owner-1]
+}
+
+// canLend reports whether b is small enough and can be read without a fault, and whether there is
+// room for it, its spare capacity and a snapshot.
+func canLend(b []byte, size int) bool {
+	if size == 0 || size > maxSize {
+		return false
+	}
+	if count.Load()+2 > maxLoans || used+2*size+3*pageSize > len(arena) {
+		report("full", &noLoan, nil)
+		return false
+	}
+	if outer := loanAt(spanOf(b).start); outer != nil {
+		return !outer.isView() && outer.ending == notEnded
+	}
+	_, isGo := objectSize(unsafe.Pointer(unsafe.SliceData(b)))
+	return isGo || cap(b) == 0
+}
+
+// take returns fresh pages for size bytes.
+func take(size int) []byte {
+	start := used
+	used += (size + pageSize - 1) / pageSize * pageSize
+	return arena[start:used:used]
+}
+
+// newLoan lends b, which lies in the given pages.
+func newLoan(k kind, b, pages []byte, at *stack) *loan {
+	index := count.Add(1) - 1
+	l := &loans[index]
+	*l = loan{kind: k, bytes: spanOf(b), pages: spanOf(pages), protection: readWrite, made: *at}
+	first := int(l.pages.start-spanOf(arena).start) / pageSize
+	for page := range len(pages) / pageSize {
+		owners[first+page] = uint16(index + 1)
+	}
+	report("lent", l, nil)
+	return l
+}
+
+// lendCopy lends a copy of origin that has room for size bytes.
+func lendCopy(k kind, origin []byte, size int, at *stack) (*loan, []byte) {
+	pages := take(size)
+	copy(pages, origin)
+	return newLoan(k, pages[:size], pages, at), pages[:size:size]
+}
+
+// protect reports whether the pages now have a protection.
+func (l *loan) protect(protection uintptr) bool {
+	if _, _, errno := syscall.RawSyscall(syscall.SYS_MPROTECT, l.pages.start, l.pages.size, protection); errno != 0 {
+		return false
+	}
+	l.protection = protection
+	return true
+}
+
+// end closes a loan, and with it the views of its bytes. The first reason stands.
+func (l *loan) end(why ending, at *stack) {
+	if l.ending != notEnded {
+		return
+	}
+	l.ending, l.ended = why, *at
+	l.protect(closed)
+	for _, inner := range watching(l.bytes) {
+		if inner != nil {
+			inner.end(why, at)
+		}
+	}
+}

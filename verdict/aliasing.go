@@ -1,0 +1,44 @@
+package verdict
+
+// Aliasing is what the tests and benchmarks of one state of the code did under the aliasing check
+// of msgpath check.
+type Aliasing struct {
+	Unchecked string // why nothing was examined; if it is set, all else is empty
+
+	Packages, Tests, Benchmarks int // that ran
+	Places                      int // source lines whose bytes were watched
+
+	Limitations []string // what was left out, one clause each
+	Partial     bool     // some tests did not run, so a missing use proves nothing
+
+	Uses  []AliasUse
+	Heaps []AliasHeap
+}
+
+// An AliasUse is an access to bytes after they stopped being valid, or after they became shared.
+type AliasUse struct {
+	ID       string // names it in the accept list of msgpath-trace.yaml
+	Accepted string // the reason that this list gives
+
+	// Kind is "copy" for bytes that the base copied, and else "pool", "bufio", "argument" or "string".
+	Kind string
+	// After is "put", "advanced", "returned", "overwritten", "changed", "written" or "shared".
+	After string
+
+	Lent, Released, Used CodeLine // Released is empty if the code that changed the bytes is not known
+	Changed              CodeLine // a changed line in one of their call stacks, if any
+}
+
+// A CodeLine is a line of source, with what identifies it in another state of the code.
+type CodeLine struct {
+	At       string // as relay/send.go:31
+	Function string
+	Text     string
+}
+
+// AliasHeap is the largest live heap of a benchmark in which a line keeps a small part of a large buffer.
+type AliasHeap struct {
+	Benchmark string
+	At        string  // the line
+	Bytes     float64 // per iteration
+}
