@@ -49,6 +49,10 @@ func lendView(origin []byte, k kind) []byte {
 			earlier.endIfChanged()
 		}
 	}
+	if outer := loanAt(spanOf(origin).start); outer != nil && outer.isView() {
+		report("lent", &loan{kind: k, made: at}, nil) // the outer view watches these bytes
+		return origin
+	}
 	length, size := len(origin), cap(origin)
 	if !canLend(origin, size) {
 		return origin
