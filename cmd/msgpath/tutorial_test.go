@@ -151,3 +151,9 @@ func (r *reader) runFor(exit, text string) string {
 	}
 	return string(out)
 }
+
+// TestTracePage runs this section too, but compiles libp2p first.
+func TestAliasingTutorial(t *testing.T) {
+	testutil.Slow(t)
+	newReader(t).follow(section(t, "docs/trace.md", "## Aliasing"))
+}

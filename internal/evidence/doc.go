@@ -36,6 +36,9 @@
 // 6. A strict option is set. Sampled allocations then fail by rule.AllocationsRose. A time fails if it
 // is slower at rule.Alpha and rule.TimeIsMaterial. Against msgpath's own lock, a fall fails too.
 //
+// 7. The aliasing check of msgpath check saw a use of invalid bytes that [NewUses] finds new, and that
+// the settings do not accept.
+//
 // # How a budget fails
 //
 // Rule 1 applies, and so does a [Gap] of rows if there is a base. A count must stay within its bounds in

@@ -1,0 +1,75 @@
+package diff
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+func pooledUse() verdict.AliasUse {
+	return verdict.AliasUse{
+		ID: "alias p.Encode", Kind: "pool", After: "put",
+		Lent:     verdict.CodeLine{At: "a.go:1", Function: "p.Encode", Text: "get()"},
+		Released: verdict.CodeLine{At: "a.go:2", Function: "p.Encode", Text: "put()"},
+		Used:     verdict.CodeLine{At: "b.go:3", Function: "p.Send", Text: "send()"},
+	}
+}
+
+func withUses(partial bool, uses ...verdict.AliasUse) verdict.Record {
+	return verdict.Record{Aliasing: &verdict.Aliasing{Packages: 1, Tests: 2, Places: 3, Partial: partial, Uses: uses}}
+}
+
+func TestUnsafeIsInEveryFormat(t *testing.T) {
+	causes := []Cause{{Sentence: "more"}, {Better: true, Sentence: "less"}}
+	r := WithAliasing(Result{Causes: causes}, withUses(false), withUses(false, pooledUse()))
+	if r.Exit != verdict.ExitFailed || r.Verdict != "UNSAFE" {
+		t.Errorf("exit code %d, verdict %s", r.Exit, r.Verdict)
+	}
+	for name, write := range map[string]func(io.Writer, Result) error{"text": WriteText, "markdown": WriteMarkdown, "csv": WriteCSV, "json": WriteJSON} {
+		var out strings.Builder
+		if err := write(&out, r); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []string{"UNSAFE", "a.go:1", "a.go:2", "b.go:3", "3 lines in 2 tests"} {
+			if !strings.Contains(out.String(), want) {
+				t.Errorf("%s lacks %q:\n%s", name, want, &out)
+			}
+		}
+	}
+}
+
+func TestWhichUsesFail(t *testing.T) {
+	edited := func(edit func(*verdict.AliasUse)) verdict.AliasUse {
+		use := pooledUse()
+		edit(&use)
+		return use
+	}
+	elsewhere := verdict.CodeLine{At: "c.go:4", Function: "p.Log", Text: "log()"}
+	restored := edited(func(u *verdict.AliasUse) { u.Kind, u.Changed = "copy", u.Lent })
+	tests := []struct {
+		name   string
+		before verdict.Record
+		use    verdict.AliasUse
+		fails  bool
+	}{
+		{"new", withUses(false), pooledUse(), true},
+		{"old", withUses(false, pooledUse()), pooledUse(), false},
+		{"old and renamed", withUses(false, pooledUse()), edited(func(u *verdict.AliasUse) { u.Lent.Function = "p.encode" }), false},
+		{"old, with another first use", withUses(false, pooledUse()), edited(func(u *verdict.AliasUse) { u.Used = elsewhere }), false},
+		{"old loan, used by a changed line", withUses(false, pooledUse()), edited(func(u *verdict.AliasUse) { u.Used, u.Changed = elsewhere, elsewhere }), true},
+		{"base did not finish", withUses(true), pooledUse(), false},
+		{"removed copy, base did not finish", withUses(true), restored, true},
+		{"accepted", withUses(false), edited(func(u *verdict.AliasUse) { u.Accepted = "it is harmless" }), false},
+		{"shared", withUses(false), edited(func(u *verdict.AliasUse) { u.After = "shared" }), false},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			r := WithAliasing(Result{}, tt.before, withUses(false, tt.use))
+			if fails := r.Exit == verdict.ExitFailed; fails != tt.fails {
+				t.Errorf("fails: %v, want %v: %+v", fails, tt.fails, r)
+			}
+		})
+	}
+}
