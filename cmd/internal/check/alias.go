@@ -13,19 +13,22 @@ import (
 
 // checkAliasing runs the aliasing check if the change removes a copy or an allocation, and adds
 // what it finds to the result.
-func (c *check) checkAliasing(ctx context.Context, base *tree) error {
-	if c.outcome.Result == nil {
+func (c *check) checkAliasing(ctx context.Context, change *alias.Change) error {
+	if !change.RemovesCopy() && !c.improves() {
 		return nil
-	}
-	change, err := alias.Compare(base.forAliasing(), c.head.forAliasing())
-	if err != nil || !change.RemovesCopy() && !improves(*c.outcome.Result) {
-		return err
 	}
 	if !c.Settings.RunsTests() {
 		c.reportAliasing(verdict.Record{}, unchecked(trace.SettingsFile+" turns tests off"))
 		return nil
 	}
-	before, after, err := change.Examine(ctx, alias.Options{Root: c.root(), Scratch: c.scratch, Logf: c.logf})
+	before, after, err := change.Examine(ctx, alias.Options{
+		Root:      c.root(),
+		Scratch:   c.scratch,
+		TestFlags: c.head.test.flags,
+		TimeLimit: c.head.test.limit,
+		Progress:  c.progress,
+		Logf:      c.logf,
+	})
 	if err != nil {
 		return err
 	}
@@ -38,7 +41,7 @@ func (c *check) checkAliasing(ctx context.Context, base *tree) error {
 
 // skipAliasing says beside an improvement why the aliasing check cannot run.
 func (c *check) skipAliasing(why string) {
-	if c.outcome.Result != nil && improves(*c.outcome.Result) {
+	if c.outcome.Result != nil && c.improves() {
 		c.reportAliasing(verdict.Record{}, unchecked(why))
 	}
 }
@@ -51,8 +54,11 @@ func unchecked(why string) verdict.Record {
 	return verdict.Record{Aliasing: &verdict.Aliasing{Unchecked: why}}
 }
 
-func improves(r diff.Result) bool {
-	return len(r.Falls) > 0 || slices.ContainsFunc(r.Causes, func(c diff.Cause) bool { return c.Better })
+// improves reports whether the trace of a benchmark or of a unit test shows a saving.
+func (c *check) improves() bool {
+	r := c.outcome.Result
+	isBetter := func(c diff.Cause) bool { return c.Better }
+	return len(r.Falls) > 0 || slices.ContainsFunc(r.Causes, isBetter) || slices.ContainsFunc(c.advice, isBetter)
 }
 
 // reasonFor returns the reason with which the settings accept a finding. Without one they do not.

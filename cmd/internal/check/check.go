@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/trace/alias"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
@@ -90,10 +91,14 @@ func (c *check) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
+	change, err := alias.Compare(base.forAliasing(), c.head.forAliasing()) // before the base gets new test files
+	if err != nil {
+		return err
+	}
 	if err := c.againstBase(ctx, base); err != nil {
 		return err
 	}
-	return c.checkAliasing(ctx, base.tree)
+	return c.checkAliasing(ctx, change)
 }
 
 // openWorkingTree finds the benchmarks and the lock of the working tree.

@@ -23,7 +23,7 @@ func (x *examination) examineBase(ctx context.Context, head *build, uses []verdi
 	if !mayBeOld() && len(suspects) == 0 {
 		return nil
 	}
-	x.Logf("checking aliasing in the base's %s", head.pkg)
+	x.Progress("checking aliasing in the base's %s", head.pkg)
 	base, dir, err := x.buildBase(ctx, head.pkg)
 	if err != nil || base == nil {
 		return err
@@ -63,15 +63,21 @@ func (x *examination) buildBase(ctx context.Context, pkg string) (b *build, dir 
 		x.before.Partial = true
 		return nil, "", nil
 	}
-	b = &build{toolchain: x.toolchain, tree: x.base, pkg: pkg, scratch: x.Scratch}
-	if b.tests, err = borrowTests(headDir, baseDir); err != nil {
+	b = &build{toolchain: x.toolchain, tree: x.base, pkg: pkg, Options: x.Options}
+	current, err := readGoFiles(headDir, isTestFile)
+	if err != nil {
+		return nil, "", err
+	}
+	if b.tests, err = replaceTests(baseDir, current); err != nil {
 		return nil, "", err
 	}
 	if err = b.compile(ctx); !errors.Is(err, errBuild) {
 		return b, headDir, err
 	}
 	x.before.Partial = true
-	b.tests = nil
+	if b.tests, err = replaceTests(baseDir, x.previous[headDir].tests); err != nil {
+		return nil, "", err
+	}
 	err = b.compile(ctx)
 	if errors.Is(err, errBuild) || err == nil && b.binary == "" {
 		return nil, "", nil
@@ -79,22 +85,18 @@ func (x *examination) buildBase(ctx context.Context, pkg string) (b *build, dir 
 	return b, baseDir, err
 }
 
-// borrowTests returns an overlay that gives one directory the test files of another.
-func borrowTests(from, to string) (overlay, error) {
-	old, err := readGoFiles(to, isTestFile)
-	if err != nil {
-		return nil, err
-	}
-	current, err := readGoFiles(from, isTestFile)
+// replaceTests returns an overlay in which a directory has only the given test files.
+func replaceTests(dir string, tests map[string][]byte) (overlay, error) {
+	old, err := readGoFiles(dir, isTestFile)
 	if err != nil {
 		return nil, err
 	}
 	files := make(overlay)
 	for name := range old {
-		files[filepath.Join(to, name)] = nil
+		files[filepath.Join(dir, name)] = nil
 	}
-	for name, text := range current {
-		files[filepath.Join(to, name)] = text
+	for name, text := range tests {
+		files[filepath.Join(dir, name)] = text
 	}
 	return files, nil
 }

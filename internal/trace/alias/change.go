@@ -28,10 +28,12 @@ type Change struct {
 // previousCode is the base's version of a package.
 type previousCode struct {
 	functions map[string]*ast.FuncDecl
-	lines     map[string]bool // see squeezed
+	lines     map[string]bool   // see squeezed
+	tests     map[string][]byte // by their base names
 }
 
-// Compare finds the packages of head that differ from those of base.
+// Compare finds the packages of head that differ from those of base. Later changes to the test files
+// of base have no effect.
 func Compare(base, head Tree) (*Change, error) {
 	c := &Change{base: base, head: head, previous: make(map[string]*previousCode)}
 	isCode := func(name string) bool { return !isTestFile(name) }
@@ -44,9 +46,14 @@ func Compare(base, head Tree) (*Change, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !maps.EqualFunc(was, is, bytes.Equal) {
-			c.add(path, was, is)
+		if maps.EqualFunc(was, is, bytes.Equal) {
+			continue
 		}
+		tests, err := readGoFiles(base.Packages[path], isTestFile)
+		if err != nil {
+			return nil, err
+		}
+		c.add(path, was, is, tests)
 	}
 	return c, nil
 }
@@ -54,8 +61,8 @@ func Compare(base, head Tree) (*Change, error) {
 // RemovesCopy reports whether the source suggests that the change saves a copy or an allocation.
 func (c *Change) RemovesCopy() bool { return c.removesCopy }
 
-func (c *Change) add(path string, was, is map[string][]byte) {
-	previous := &previousCode{functions: make(map[string]*ast.FuncDecl), lines: make(map[string]bool)}
+func (c *Change) add(path string, was, is, oldTests map[string][]byte) {
+	previous := &previousCode{functions: make(map[string]*ast.FuncDecl), lines: make(map[string]bool), tests: oldTests}
 	saved := make(map[string]int)
 	for _, name := range slices.Sorted(maps.Keys(was)) {
 		for line := range strings.Lines(string(was[name])) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -15,7 +16,12 @@ import (
 type Options struct {
 	Root    string // files below it are named relative to it
 	Scratch string // a directory for temporary files
-	Logf    func(format string, args ...any)
+
+	TestFlags []string      // for each test binary, such as -test.short
+	TimeLimit time.Duration // for the tests of a package, and again for its benchmarks
+
+	Progress func(format string, args ...any) // says what runs next
+	Logf     func(format string, args ...any) // gets the errors of the compiler
 }
 
 // An examination is the state of one call of Examine.
@@ -56,7 +62,7 @@ func (x *examination) examineAll(ctx context.Context) (err error) {
 		return err
 	}
 	for _, pkg := range x.packages {
-		x.Logf("checking aliasing in the tests of %s", pkg)
+		x.Progress("checking aliasing in the tests of %s", pkg)
 		if err := x.examine(ctx, pkg); err != nil {
 			return err
 		}
@@ -86,7 +92,7 @@ func (x *examination) limit(format string, args ...any) {
 
 // examine runs one package of the working tree.
 func (x *examination) examine(ctx context.Context, pkg string) error {
-	b := &build{toolchain: x.toolchain, tree: x.head, pkg: pkg, scratch: x.Scratch, change: x.Change, restore: true}
+	b := &build{toolchain: x.toolchain, tree: x.head, pkg: pkg, Options: x.Options, change: x.Change, restore: true}
 	err := b.compile(ctx)
 	if errors.Is(err, errBuild) && len(b.restored) > 0 { // what looked like bytes may be a constant, or several values
 		x.noteRestored(b)

@@ -30,9 +30,18 @@ func changeIn(t testing.TB, name string) *Change {
 	return changeOf(t, string(archive))
 }
 
+func optionsFor(t testing.TB, c *Change) Options {
+	return Options{Root: c.head.Dir, Scratch: t.TempDir(), TimeLimit: 10 * time.Minute, Progress: func(string, ...any) {}, Logf: t.Logf}
+}
+
 func resultOf(t testing.TB, c *Change) diff.Result {
 	t.Helper()
-	before, after, err := c.Examine(t.Context(), Options{Root: c.head.Dir, Scratch: t.TempDir(), Logf: t.Logf})
+	return resultWith(t, c, optionsFor(t, c))
+}
+
+func resultWith(t testing.TB, c *Change, o Options) diff.Result {
+	t.Helper()
+	before, after, err := c.Examine(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,17 +120,17 @@ func marksIn(t *testing.T, tree Tree, mark string) map[string]string {
 func TestHangingTestIsStopped(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
-	defer func(old time.Duration) { timeLimit = old }(timeLimit)
-	timeLimit = time.Second
-	r := resultOf(t, changeOf(t, `-- f.go --
+	c := changeOf(t, `-- f.go --
 package shapes
 +const added = 1
 -- f_test.go --
 package shapes
 import ("testing"; "time")
 func TestHangs(*testing.T) { time.Sleep(time.Hour) }
-`))
-	if r.Exit != 0 || !strings.Contains(r.Aliasing, "timed out") {
+`)
+	o := optionsFor(t, c)
+	o.TimeLimit = time.Second
+	if r := resultWith(t, c, o); r.Exit != 0 || !strings.Contains(r.Aliasing, "timed out") {
 		t.Errorf("exit code %d: %s", r.Exit, r.Aliasing)
 	}
 }

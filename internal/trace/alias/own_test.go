@@ -28,7 +28,7 @@ func TestOwnZeroCopyPath(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, after, err := c.Examine(t.Context(), Options{Root: root, Scratch: t.TempDir(), Logf: t.Logf})
+	_, after, err := c.Examine(t.Context(), optionsFor(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}

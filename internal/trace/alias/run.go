@@ -12,9 +12,6 @@ import (
 	"github.com/msgpath/msgpath/internal/procgroup"
 )
 
-// timeLimit is for the tests of a package, and again for its benchmarks.
-var timeLimit = 5 * time.Minute
-
 // A run is what the tests and benchmarks of a package did.
 type run struct {
 	tests, benchmarks, failures int
@@ -53,9 +50,10 @@ func (b *build) run(ctx context.Context, dir string) (r run, err error) {
 
 // execute returns what the test binary printed, however it ended.
 func (b *build) execute(ctx context.Context, dir string, env []string, args ...string) ([]byte, error) {
-	limited, cancel := context.WithTimeout(ctx, timeLimit)
+	limited, cancel := context.WithTimeout(ctx, b.TimeLimit)
 	defer cancel()
-	binary := exec.CommandContext(limited, b.binary, args...)
+	// A test that counts allocations may fail under the check, and must not stop the others.
+	binary := exec.CommandContext(limited, b.binary, slices.Concat(b.TestFlags, []string{"-test.failfast=false"}, args)...)
 	binary.Dir = dir
 	binary.Env = slices.Concat(binary.Environ(), b.tree.Env, env)
 	procgroup.Isolate(binary) // a test that hangs may have started servers
