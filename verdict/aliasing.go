@@ -20,7 +20,7 @@ type AliasUse struct {
 	ID       string // names it in the accept list of msgpath-trace.yaml
 	Accepted string // the reason that this list gives
 
-	// Kind is "copy" for bytes that the base copied, and else "pool", "bufio", "argument" or "string".
+	// Kind is "uncopied" for bytes that the base copied, and else "pool", "bufio", "argument" or "string".
 	Kind string
 	// After is "put", "advanced", "returned", "overwritten", "changed", "written" or "shared".
 	After string

@@ -21,7 +21,7 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 			return sameLoan && (!isChanged || sameLine(old.Used, use.Used))
 		}
 		switch {
-		case use.Kind != "copy" && slices.ContainsFunc(before.Uses, isSame):
+		case use.Kind != "uncopied" && slices.ContainsFunc(before.Uses, isSame):
 		case isChanged || !before.Partial:
 			certain = append(certain, use)
 		default:

@@ -47,7 +47,7 @@ func TestWhichUsesFail(t *testing.T) {
 		return use
 	}
 	elsewhere := verdict.CodeLine{At: "c.go:4", Function: "p.Log", Text: "log()"}
-	restored := edited(func(u *verdict.AliasUse) { u.Kind, u.Changed = "copy", u.Lent })
+	restored := edited(func(u *verdict.AliasUse) { u.Kind, u.Changed = "uncopied", u.Lent })
 	tests := []struct {
 		name   string
 		before verdict.Record

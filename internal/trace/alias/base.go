@@ -18,7 +18,7 @@ const baseRuns = 3
 func (x *examination) examineBase(ctx context.Context, head *build, uses []verdict.AliasUse, suspects []verdict.AliasHeap) error {
 	mayBeOld := func() bool {
 		certain, doubtful := evidence.NewUses(x.before, verdict.Aliasing{Uses: uses})
-		return slices.ContainsFunc(append(certain, doubtful...), func(use verdict.AliasUse) bool { return use.Kind != "copy" })
+		return slices.ContainsFunc(append(certain, doubtful...), func(use verdict.AliasUse) bool { return use.Kind != "uncopied" })
 	}
 	if !mayBeOld() && len(suspects) == 0 {
 		return nil

@@ -125,8 +125,8 @@ package shapes
 +const added = 1
 -- f_test.go --
 package shapes
-import ("testing"; "time")
-func TestHangs(*testing.T) { time.Sleep(time.Hour) }
+import "testing"
+func TestHangs(*testing.T) { for {} }
 `)
 	o := optionsFor(t, c)
 	o.TimeLimit = time.Second

@@ -15,7 +15,7 @@ import (
 // suspectsOf returns for each line that takes a small part of a large buffer one benchmark that runs it.
 func suspectsOf(b *build, r run, root string) (suspects []verdict.AliasHeap) {
 	for _, e := range r.events {
-		if e.name != "part" || e.kind != "copy" {
+		if e.name != "part" || e.kind != "uncopied" {
 			continue
 		}
 		at := b.placeOf(e.made, root).At

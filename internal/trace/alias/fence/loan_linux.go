@@ -18,7 +18,7 @@ const (
 	argument                 // of a method that must not keep it
 )
 
-var kindNames = [...]string{"copy", "string", "pool", "bufio", "bufio", "argument"}
+var kindNames = [...]string{"uncopied", "string", "pool", "bufio", "bufio", "argument"}
 
 // An ending says why a loan is over. The names are part of the reports.
 type ending uint8
