@@ -75,7 +75,7 @@ func (x *examination) buildBase(ctx context.Context, pkg string) (b *build, dir 
 		return b, headDir, err
 	}
 	x.before.Partial = true
-	if b.tests, err = replaceTests(baseDir, x.previous[headDir].tests); err != nil {
+	if b.tests, err = replaceTests(baseDir, x.oldTests[pkg]); err != nil {
 		return nil, "", err
 	}
 	err = b.compile(ctx)

@@ -20,22 +20,22 @@ type Tree struct {
 // A Change is the difference between the packages of two trees, without their tests.
 type Change struct {
 	base, head  Tree
-	packages    []string                 // import paths of those that differ
-	previous    map[string]*previousCode // by their directory in head
+	packages    []string                     // import paths of those that differ
+	previous    map[string]*previousCode     // by their directory in head
+	oldTests    map[string]map[string][]byte // the base's test files, by import path and base name
 	removesCopy bool
 }
 
 // previousCode is the base's version of a package.
 type previousCode struct {
 	functions map[string]*ast.FuncDecl
-	lines     map[string]bool   // see squeezed
-	tests     map[string][]byte // by their base names
+	lines     map[string]bool // see squeezed
 }
 
 // Compare finds the packages of head that differ from those of base. Later changes to the test files
 // of base have no effect.
 func Compare(base, head Tree) (*Change, error) {
-	c := &Change{base: base, head: head, previous: make(map[string]*previousCode)}
+	c := &Change{base: base, head: head, previous: make(map[string]*previousCode), oldTests: make(map[string]map[string][]byte)}
 	isCode := func(name string) bool { return !isTestFile(name) }
 	for _, path := range slices.Sorted(maps.Keys(head.Packages)) {
 		was, err := readGoFiles(base.Packages[path], isCode)
@@ -46,14 +46,12 @@ func Compare(base, head Tree) (*Change, error) {
 		if err != nil {
 			return nil, err
 		}
-		if maps.EqualFunc(was, is, bytes.Equal) {
-			continue
-		}
-		tests, err := readGoFiles(base.Packages[path], isTestFile)
-		if err != nil {
+		if c.oldTests[path], err = readGoFiles(base.Packages[path], isTestFile); err != nil {
 			return nil, err
 		}
-		c.add(path, was, is, tests)
+		if !maps.EqualFunc(was, is, bytes.Equal) {
+			c.add(path, was, is)
+		}
 	}
 	return c, nil
 }
@@ -61,8 +59,8 @@ func Compare(base, head Tree) (*Change, error) {
 // RemovesCopy reports whether the source suggests that the change saves a copy or an allocation.
 func (c *Change) RemovesCopy() bool { return c.removesCopy }
 
-func (c *Change) add(path string, was, is, oldTests map[string][]byte) {
-	previous := &previousCode{functions: make(map[string]*ast.FuncDecl), lines: make(map[string]bool), tests: oldTests}
+func (c *Change) add(path string, was, is map[string][]byte) {
+	previous := &previousCode{functions: make(map[string]*ast.FuncDecl), lines: make(map[string]bool)}
 	saved := make(map[string]int)
 	for _, name := range slices.Sorted(maps.Keys(was)) {
 		for line := range strings.Lines(string(was[name])) {

@@ -63,6 +63,8 @@ func TestRemovesCopy(t *testing.T) {
 		{"buffer becomes a field", "-var x bytes.Buffer\n+x := &e.buffer", true},
 		{"pool", "+pool.Put(x)", true},
 		{"unsafe string", "+x = unsafe.String(p, n)", true},
+		{"bytes of a buffer", "-x = marshal(v)\n+x = e.buffer.Bytes()", true},
+		{"reused slice", "-e.b = nil\n+e.b = e.b[:0]", true},
 		{"new copy", "-x = b\n+x = bytes.Clone(b)", false},
 		{"moved copy", "-x = bytes.Clone(b)\nuse()\n+x = bytes.Clone( b )", false},
 		{"other edit", "x = bytes.Clone(b)\n+n++", false},

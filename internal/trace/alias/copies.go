@@ -155,7 +155,7 @@ func uncopied(base, head *ast.FuncDecl) (values []ast.Expr) {
 }
 
 // countWork adds a weight for each expression of a file that may copy or allocate. A loop around it
-// makes it another one. A use of a pool or of package unsafe stands for work that is saved.
+// makes it another one. Code that borrows or reuses memory stands for work that is saved.
 func countWork(work map[string]int, s *source, weight int) {
 	ast.PreorderStack(s.file, nil, func(n ast.Node, above []ast.Node) bool {
 		switch n := n.(type) {
@@ -163,7 +163,11 @@ func countWork(work map[string]int, s *source, weight int) {
 			switch name := textOf(n.Fun); {
 			case copiedBy(n) != "" || allocator.MatchString(name):
 				work[fmt.Sprint(loopsIn(above), textOf(n))] += weight
-			case strings.HasSuffix(name, ".Put") || strings.HasPrefix(name, "unsafe."):
+			case borrower.MatchString(name):
+				work[textOf(n)] -= weight
+			}
+		case *ast.SliceExpr:
+			if n.High != nil && textOf(n.High) == "0" {
 				work[textOf(n)] -= weight
 			}
 		case *ast.SelectorExpr:
@@ -175,7 +179,10 @@ func countWork(work map[string]int, s *source, weight int) {
 	})
 }
 
-var allocator = regexp.MustCompile(`^(make|new|bytes\.NewBuffer|slices\.Concat|io\.ReadAll|.*\.Read(Bytes|String))$`)
+var (
+	allocator = regexp.MustCompile(`^(make|new|bytes\.NewBuffer|slices\.Concat|io\.ReadAll|.*\.Read(Bytes|String))$`)
+	borrower  = regexp.MustCompile(`^unsafe\.|\.(Put|Bytes|Peek|ReadSlice|ReadLine)$`)
+)
 
 func loopsIn(nodes []ast.Node) (loops int) {
 	for _, n := range nodes {

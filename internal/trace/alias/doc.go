@@ -15,6 +15,7 @@
 //     the loan of their origin, with a Read into it, with any other change of its content, and with a
 //     write through another view.
 //
+// If a changed package has no tests, or they miss a removed copy, those of a few importers run too.
 // If anything but a restored copy is misused, the base runs too, with the same tests if they compile.
 // Package evidence decides which uses are new, and package diff words them.
 //
@@ -27,7 +28,7 @@
 //
 // # What it cannot see
 //
-//   - Bytes that no test or benchmark of a changed package reads after their release.
+//   - Bytes that none of these tests and benchmarks reads after their release.
 //   - Most calls of a hot line: after 16 loans for a call stack it makes ever fewer. It watches
 //     the origins of the last 64, and lends nothing above 4 MiB.
 //   - Free lists other than sync.Pool, buffers behind a pointer in a pooled struct, memory of C or

@@ -31,8 +31,9 @@ type examination struct {
 	toolchain toolchain
 
 	before, after verdict.Aliasing
-	watched       map[string]bool // lines, as they are shown
-	reached       map[string]bool // lines of restored copies: whether they were watched
+	watched       map[string]bool   // lines, as they are shown
+	restored      map[string]string // packages, by the lines of their restored copies
+	untested      []string          // packages without tests
 	failures      int
 }
 
@@ -43,7 +44,7 @@ func (c *Change) Examine(ctx context.Context, o Options) (before, after verdict.
 		return before, after, err
 	}
 	defer os.RemoveAll(o.Scratch)
-	x := &examination{Change: c, Options: o, watched: make(map[string]bool), reached: make(map[string]bool)}
+	x := &examination{Change: c, Options: o, watched: make(map[string]bool), restored: make(map[string]string)}
 	err = x.examineAll(ctx)
 	if why, ok := errors.AsType[unsupported](err); ok {
 		x.after, err = verdict.Aliasing{Unchecked: string(why)}, nil
@@ -62,18 +63,20 @@ func (x *examination) examineAll(ctx context.Context) (err error) {
 		return err
 	}
 	for _, pkg := range x.packages {
-		x.Progress("checking aliasing in the tests of %s", pkg)
 		if err := x.examine(ctx, pkg); err != nil {
 			return err
 		}
+	}
+	if err := x.examineImporters(ctx); err != nil {
+		return err
 	}
 	if x.after.Packages == 0 {
 		return unsupported(strings.Join(x.after.Limitations, ", and "))
 	}
 	x.after.Places = len(x.watched)
 	var missed []string
-	for line, wasWatched := range x.reached {
-		if !wasWatched {
+	for line := range x.restored {
+		if !x.watched[line] {
 			missed = append(missed, line)
 		}
 	}
@@ -92,6 +95,7 @@ func (x *examination) limit(format string, args ...any) {
 
 // examine runs one package of the working tree.
 func (x *examination) examine(ctx context.Context, pkg string) error {
+	x.Progress("checking aliasing in the tests of %s", pkg)
 	b := &build{toolchain: x.toolchain, tree: x.head, pkg: pkg, Options: x.Options, change: x.Change, restore: true}
 	err := b.compile(ctx)
 	if errors.Is(err, errBuild) && len(b.restored) > 0 { // what looked like bytes may be a constant, or several values
@@ -108,6 +112,7 @@ func (x *examination) examine(ctx context.Context, pkg string) error {
 		return err
 	case b.binary == "":
 		x.limit("%s has no tests", pkg)
+		x.untested = append(x.untested, pkg)
 		return nil
 	}
 	defer os.Remove(b.binary)
@@ -125,8 +130,7 @@ func (x *examination) examine(ctx context.Context, pkg string) error {
 
 func (x *examination) noteRestored(b *build) {
 	for _, f := range b.restored {
-		line := b.placeOf(stack{f}, x.Root).At
-		x.reached[line] = x.watched[line]
+		x.restored[b.placeOf(stack{f}, x.Root).At] = b.own[f.file].pkg
 	}
 }
 
