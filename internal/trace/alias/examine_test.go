@@ -55,8 +55,8 @@ func TestShapes(t *testing.T) {
 		{"unsafe", `^watched the bytes of \d+ lines in 5 tests and 1 benchmark of 1 package$`},
 		{"harmless", `^watched the bytes of \d+ lines in 4 tests and 2 benchmarks of 1 package$`},
 		{"importers", `^watched the bytes of \d+ lines in 3 tests and 0 benchmarks of 3 packages; \S+/bare has no tests$`},
-		{"obstacles", `in 3 tests and 0 benchmarks of 2 packages; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
-			`\S+/untested has no tests; no bytes were watched at constant/constant.go:8, crash/crash.go:14, where .*; 2 failed`},
+		{"obstacles", `in 4 tests and 0 benchmarks of 2 packages; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
+			`\S+/untested has no tests; no bytes were watched at constant/constant.go:8, crash/crash.go:21, where .*; 2 failed`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -133,6 +133,27 @@ func TestHangs(*testing.T) { for {} }
 	o.TimeLimit = time.Second
 	if r := resultWith(t, c, o); r.Exit != 0 || !strings.Contains(r.Aliasing, "timed out") {
 		t.Errorf("exit code %d: %s", r.Exit, r.Aliasing)
+	}
+}
+
+func TestFlagsOfTests(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	c := changeOf(t, `-- f.go --
+package shapes
++const added = 1
+-- f_test.go --
+package shapes
+import "testing"
+func TestFails(t *testing.T) { t.Fail() }
+func TestPanics(*testing.T) { panic(1) }
+func TestSkipped(*testing.T) {}
+func TestShort(t *testing.T) { if !testing.Short() { t.Fail() } }
+`)
+	o := optionsFor(t, c)
+	o.TestFlags = []string{"-test.short", "-test.failfast", "-test.skip=Skipped"}
+	if r := resultWith(t, c, o); !regexp.MustCompile(`in 3 tests .*; 2 failed`).MatchString(r.Aliasing) {
+		t.Error(r.Aliasing)
 	}
 }
 
