@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/trace/alias"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
@@ -85,11 +86,19 @@ func (c *check) run(ctx context.Context) error {
 	case lacking && (c.Base != "" || c.Times):
 		return fmt.Errorf("--base and --times need a commit to compare with, and %w", why)
 	case lacking:
+		defer c.skipAliasing(why.Error())
 		return c.againstLock(ctx, why)
 	case err != nil:
 		return err
 	}
-	return c.againstBase(ctx, base)
+	change, err := alias.Compare(base.forAliasing(), c.head.forAliasing()) // before the base gets new test files
+	if err != nil {
+		return err
+	}
+	if err := c.againstBase(ctx, base); err != nil {
+		return err
+	}
+	return c.checkAliasing(ctx, change)
 }
 
 // openWorkingTree finds the benchmarks and the lock of the working tree.
