@@ -30,13 +30,18 @@ func TestTracePage(t *testing.T) {
 	newReader(t).follow(readPage(t, "docs/trace.md"))
 }
 
-// The README shows the check of the tutorial's edit.
+// The README shows the checks of two edits in the manual.
 func TestReadmeCheck(t *testing.T) {
 	testutil.Slow(t)
 	r := newReader(t)
 	edit, _, _ := strings.Cut(section(t, "docs/trace.md", "### 1. Check a change"), "```sh slow exit=1\nmsgpath check")
 	r.follow(edit)
-	r.follow(section(t, "README.md", "## Check your own code"))
+	newCopy, rest, _ := strings.Cut(section(t, "README.md", "## Check your own code"), "```\nUNSAFE")
+	r.follow(newCopy)
+	unsafe, _, found := strings.Cut(rest, "```")
+	if !found || !strings.Contains(section(t, "docs/trace.md", "## Aliasing"), "\nUNSAFE"+unsafe) {
+		t.Errorf("the README shows UNSAFE%s, which is not the tested output in docs/trace.md", unsafe)
+	}
 }
 
 // The README's commands for tracing run on the relay of the tutorial.
