@@ -89,10 +89,14 @@ func (b *build) nameOf(file, root string) string {
 	return path.Join(b.own[file].pkg, filepath.Base(file))
 }
 
-var instanceOrLiteral = regexp.MustCompile(`\[.*\]|(\.func|\.deferwrap|\.gowrap|-range)\d+.*`)
+var (
+	instanceOrLiteral = regexp.MustCompile(`\[.*\]|(\.func|\.deferwrap|\.gowrap|-range)\d+.*`)
+	majorVersion      = regexp.MustCompile(`(?:/|%2e)v\d+((?:_test)?\.[^/]*)$`) // the linker escapes the dot of yaml.v3
+)
 
 // functionName returns a name such as relay.(*Topic).validate. A function literal has that of the
 // function around it, because its number changes with unrelated edits.
 func functionName(f frame) string {
-	return path.Base(instanceOrLiteral.ReplaceAllString(f.function, ""))
+	name := instanceOrLiteral.ReplaceAllString(f.function, "")
+	return path.Base(majorVersion.ReplaceAllString(name, "$1"))
 }
