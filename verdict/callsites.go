@@ -7,21 +7,22 @@ import (
 	"strings"
 )
 
-// CallSite is what happens at one source line, in each of some traces.
+// CallSite sums the events of one kind at one source line. Its slices have one element for each trace that was
+// given to [CallSites].
 type CallSite struct {
-	Call         // in the last trace that has it
+	Call         // function and line, from the last trace that has the site
 	Event, Codec string
 	Library      bool
-	Caller       Call // set where the line is a helper's that several callers share
+	Caller       Call // the calling function; set only if the line is in a helper with several callers
 
-	// By trace: means over its runs, per message, or totals where it declares none.
+	// Means per message over each trace's runs. They are totals if the trace does not declare what a message is.
 	Count, Bytes, Seconds []float64
 
-	Chains [][]Chain // by trace
+	Chains [][]Chain // call stacks of the site in each trace
 }
 
-// CallSites returns the call sites of the series with a path, those with most bytes first. The
-// same call in two versions of the code is one site, though its line may have moved.
+// CallSites returns the call sites of the series that have the given path, in descending order of bytes. The
+// same call in two versions of the code is one site, even if its line has moved.
 func CallSites(traces []Record, path string) []CallSite {
 	type work struct {
 		event, codec, function, caller string
@@ -73,9 +74,9 @@ func CallSites(traces []Record, path string) []CallSite {
 	return sites
 }
 
-// SplitByPackage returns the traces once for each package whose series with a path must be shown on
-// its own, because one record has several. Otherwise it returns them once, as they are: the
-// programs of different traces stand side by side.
+// SplitByPackage groups traces for display. If one trace has the given path in several packages, it returns a
+// group for each package, with every trace narrowed to that package. Otherwise it returns the traces as a
+// single group, so that different programs are shown side by side.
 func SplitByPackage(traces []Record, path string) (parts [][]Record) {
 	var scenarios []string
 	several := false

@@ -140,8 +140,8 @@ func readSettingsCell(cell string) map[string]string {
 	return settings
 }
 
-// WriteCSV writes the columns of the published baseline, then path, role, run, the other events,
-// allocations and the settings. There is a row for each usable run and role.
+// WriteCSV writes bench.csv, with a row for each valid run and role. It has the columns of the published
+// baseline, followed by path, role, run, the other events, allocations and the settings.
 func WriteCSV(w io.Writer, r Record) error {
 	var rows [][]string
 	index := r.Index()

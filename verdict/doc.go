@@ -1,15 +1,20 @@
-// Package verdict holds what a benchmark found out, as one [Record] that every tool
-// reads: to compare it (package diff), to judge it by a budget (package gate), or to
-// show it (package report).
+// Package verdict holds benchmark results in one model, the [Record], and reads and writes their file formats.
+// Package diff compares two records, package gate checks one against a budget, and package report renders
+// them.
 //
-// A Record is mainly three lists. Runs say what was run and whether it proves anything. Facts
-// are counts: exact, and equal in every run of the same code. Samples are times and
-// memory: noisy. Sums, medians and percentages are computed where they are printed and
-// stand in no file.
+// A Record is mainly three lists:
 //
-// [Read] takes a result of msgpath, a lock file, a trace, the CSV of the published baseline,
-// a table of call sites, the results of bench inbox and bench sustained, and the output of anybody's go test -bench.
+//   - Runs say what was run, and whether the run is valid. The API calls an invalid run unusable.
+//   - Facts are exact counts of events, such as decodes, by call site. They are equal in every run of the same code.
+//   - Samples are noisy measurements, such as times and memory.
 //
-// The package measures nothing and starts no goroutine. Of msgpath's own relay, it knows only the
-// names of the scenarios and paths.
+// All three belong to a [Series], which is one scenario (a benchmark) on one path (a variant of the code).
+// Sums, medians and percentages are computed on demand and never stored.
+//
+// [Read] accepts the results of msgpath bench, lock files, traces, CSV, and the output of any go test -bench.
+// The "published baseline" is the benchmark result that logos-delivery has published. A trace has one of three
+// format versions, called format 1 to 3.
+//
+// The package measures nothing and starts no goroutine. Of msgpath's own relay, it knows only the names of the
+// scenarios and paths.
 package verdict

@@ -7,18 +7,18 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/analysis"
 )
 
-// Events are the names of what is counted, in the order in which tables show them: decode, hash,
-// id_hash, encode, copy, sign, verify, compress, decompress, alloc, read and write.
+// Events are the names of the counted events, in the order in which tables show them: decode, hash, id_hash,
+// encode, copy, sign, verify, compress, decompress, alloc, read and write.
 var Events = event.Names(event.Kind.IsKnown)
 
 // CounterEvents are the events that package counters counts.
 var CounterEvents = event.Names(event.Kind.HasCounter)
 
-// TraceEvents are the kinds of work on a message that msgpath trace counts. To a trace, a gossip id
-// is a hash like any other. Since format 3 it also counts heap allocations and system calls.
+// TraceEvents are the events of message processing that msgpath trace counts. A trace counts a gossip id as an
+// ordinary hash. Since format 3 it also counts heap allocations and system calls.
 var TraceEvents = slices.Clone(analysis.Events)
 
-// Verbs has, for each event, what a call site does to a message and what was done to the message.
+// Verbs maps each event to its verb and past participle, such as "decodes" and "decoded".
 var Verbs = func() map[string][2]string {
 	verbs := make(map[string][2]string)
 	for _, kind := range event.All() {
@@ -27,10 +27,11 @@ var Verbs = func() map[string][2]string {
 	return verbs
 }()
 
-// IsExact reports whether a metric is a sum of facts: equal in every run of the same code.
+// IsExact reports whether a metric is a sum of facts, such as decodes/msg, and so equal in every run of the
+// same code.
 func IsExact(metric string) bool { return eventOf(metric).IsKnown() }
 
-// ExactMetrics returns the names of all sums of facts, counts first, as tables show them.
+// ExactMetrics returns the names of all metrics for which [IsExact] holds, counts before bytes.
 func ExactMetrics() (names []string) {
 	for _, kind := range event.All() {
 		names = append(names, kind.CountMetric())

@@ -110,16 +110,17 @@ func (r *Record) firstFormat(has func(format.Format) bool) format.Format {
 // IsTrace reports whether msgpath trace made the record.
 func (r *Record) IsTrace() bool { return r.firstFormat(format.Format.IsTrace) != "" }
 
-// HasUnits reports whether r is a trace of format 2 or later, or the lock of one.
+// HasUnits reports whether r is a trace of format 2 or later, or the lock of one. Such a trace says in
+// Run.Unit what a message is.
 func (r *Record) HasUnits() bool { return r.firstFormat(format.Format.HasSteadyCounts) != "" }
 
-// Tolerance returns by how much a count per message may differ between two runs of the same
-// code: 0 where the code counts, a tenth in a trace, and a quarter in one of format 1.
+// Tolerance returns by how much a count per message may differ between two runs of the same code: 0 for
+// counters in the code, 0.1 for a trace, and 0.25 for a trace of format 1.
 func (r *Record) Tolerance() float64 {
 	return rule.CountTolerance(r.firstFormat(format.Format.IsTrace))
 }
 
-// RoundCount returns a count as it is kept for later comparisons.
+// RoundCount rounds a count per message to the precision at which lock files and budgets store it.
 func (r *Record) RoundCount(count float64) float64 {
 	return rule.RoundCount(r.firstFormat(format.Format.IsTrace), count)
 }

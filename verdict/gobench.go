@@ -279,9 +279,8 @@ func (line *row) splitBySite(sites []Fact) {
 	line.samples = append(line.samples, totals...)
 }
 
-// WriteBench writes a Go benchmark line for each usable run and role, which
-// "benchstat -col /path" compares. Lines of one role have counts alone, and benchstat
-// reports any difference of these.
+// WriteBench writes a Go benchmark line for each valid run and role, for comparison by "benchstat -col /path".
+// The line of a single role has only counts. They are marked as exact, so benchstat reports any difference.
 func WriteBench(w io.Writer, r Record) error {
 	var config []benchfmt.Config
 	for i, names := range [][]string{benchEnvironment, benchSettings} {

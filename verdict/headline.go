@@ -8,8 +8,8 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// Headline says what happens to each message of a traced series: "relay: 2,050 messages of
-// 65.0 kB, each decoded 6 times, hashed 5 times and encoded once." It is "" if no run is usable.
+// Headline summarises the work per message of a traced series: "relay: 2,050 messages of 65.0 kB, each decoded
+// 6 times, hashed 5 times and encoded once." It returns "" if no run is valid.
 func (r *Record) Headline(path string) string {
 	runs := r.runsWith(path)
 	if len(runs) == 0 {

@@ -4,10 +4,10 @@ package verdict
 // with it in the same run. The difference between the two is the noise of an A/A comparison.
 const TwinTime = "A/A time/msg"
 
-// Timing is the setting that says how runs were timed. Whole runs have none. Times that were
-// measured in different ways cannot be compared.
+// Timing is the key in Record.Settings that says how runs were timed. It is absent for uninterrupted runs.
+// Times that were measured in different ways cannot be compared.
 const Timing = "timing"
 
-// Pairing is the key, in the environment, of an ID that two records share if their runs with
-// the same number were interleaved with each other.
+// Pairing is the key in Record.Environment of a session ID. If two records have the same ID, their runs with
+// equal numbers were interleaved, and can be compared as pairs.
 const Pairing = "pairing"

@@ -14,8 +14,8 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// ShortLine returns a source line with the last folder alone, as relay/validate.go:86. It skips
-// a folder that is a major version.
+// ShortLine shortens a source position to its last directory, file and line, such as relay/validate.go:86. It
+// skips a directory that is a major version, such as v2.
 func ShortLine(line string) string {
 	dir := path.Dir(line)
 	if majorVersion.MatchString(dir) {
@@ -29,8 +29,7 @@ var majorVersion = regexp.MustCompile(`/v\d+$`)
 // String returns the function and its line, as "relay.(*Topic).validate (relay/validate.go:86)".
 func (c Call) String() string { return fmt.Sprintf("%s (%s)", c.Function, ShortLine(c.Line)) }
 
-// Reason says in plain words why the work is redundant. Findings with the same reason are
-// one paragraph, which lists where the work is done.
+// Reason explains why the work is redundant. Reports group findings with the same reason under it.
 func (f Finding) Reason() string {
 	earlier := event.Of(f.Did)
 	done := event.Of(f.Event).Participle()
@@ -63,9 +62,9 @@ type ledger struct {
 	out    strings.Builder
 }
 
-// WriteLedger writes traces for a terminal: redundant work, then what happens to each message
-// and where, then what the traces lack. Several traces stand side by side under
-// their names. With all, nothing is left out, and the calls that led to each event follow.
+// WriteLedger writes the text report of traces: the redundant work, the events per message by call site, and
+// what the traces do not cover. Several traces are shown side by side under their names. If all is true, no
+// call site is left out, and the call stacks follow.
 func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 	l := ledger{names: names, traces: slices.Clone(traces), all: all}
 	for i := range l.traces {
@@ -223,7 +222,8 @@ func (f Finding) like(g Finding) bool {
 		f.At.Function == g.At.Function && f.Other.Function == g.Other.Function
 }
 
-// Often says what the numbers of a finding do not: how often it happens, and how sure it is.
+// Often returns the qualifiers that a report prints beside a finding, such as "2 times, same goroutine". It
+// returns "" if there are none.
 func (f Finding) Often() string {
 	var notes []string
 	if count := math.Round(100*f.Count) / 100; math.Abs(count-1) > 0.05 {

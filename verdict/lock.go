@@ -23,13 +23,13 @@ const (
 	unreached    = "unreached "
 )
 
-// WriteLock writes the facts of r for version control, sorted, a line for each place:
+// WriteLock writes the facts of r as a lock file for version control, with one sorted line for each [Place]:
 //
 //	macro zerocopy B relay.validator decode 1.000 65046.750
 //
-// says that in macro on path zerocopy, node B decoded each message once at site
-// relay.validator, on average 65046.75 bytes. Declared sites at which nothing happened
-// follow. All runs must be usable and have the same facts, and traces nearly the same.
+// This line says that in the scenario macro on the path zerocopy, node B decoded each message once at the site
+// relay.validator, on average 65046.75 bytes. Declared sites without events follow. All runs must be valid and
+// have the same facts; those of traces may differ within their tolerance.
 func WriteLock(w io.Writer, r Record) error {
 	if len(r.Runs) == 0 {
 		return errors.New("verdict: write lock: the result has no run: a table needs a row below its header")

@@ -11,7 +11,7 @@ import (
 const (
 	// WakuSuffix marks a series on Waku's network, with its gossip ids, message hash and mesh parameters.
 	WakuSuffix = "+waku"
-	// LineSuffix ends the path of a series whose nodes stand in a line, and so receive no duplicates.
+	// LineSuffix ends the path of a series whose nodes are connected in a line, and so receive no duplicates.
 	LineSuffix = "+line"
 )
 
@@ -22,7 +22,7 @@ const (
 	DeliveryDecodes   = "decodes/delivery"
 	DeliveryHashes    = "hashes/delivery"
 	DeliveryIDHashes  = "id hashes/delivery"
-	AllocatedPayloads = "payloads allocated/delivery" // Allocated by the mean size of a payload
+	AllocatedPayloads = "payloads allocated/delivery" // Allocated, divided by the mean payload size
 )
 
 // WireBytes is the metric of the bytes that simulated links have carried, in both directions. In macro a
@@ -31,8 +31,8 @@ const WireBytes = "wire bytes/delivery"
 
 const atSite, perDelivery = " at ", "/delivery"
 
-// AtSite returns the metric of one call site's share of a sampled count. A site without such
-// events has no sample.
+// AtSite returns the name of the metric for one call site's share of a sampled count, such as
+// decodes/delivery. A site without such events has no sample.
 func AtSite(metric, site string) string { return metric + atSite + site }
 
 // CutSite is the inverse of [AtSite]. ok is false for any other metric.
@@ -41,10 +41,10 @@ func CutSite(name string) (metric, site string, ok bool) {
 	return metric, site, ok && strings.HasSuffix(metric, perDelivery)
 }
 
-// IsLine reports whether the nodes stand in a line.
+// IsLine reports whether the nodes of s are connected in a line, so that none receives duplicates.
 func (s Series) IsLine() bool { return strings.HasSuffix(s.Path, LineSuffix) }
 
-// Line returns the series that has the nodes of s in a line.
+// Line returns the variant of s whose nodes are connected in a line.
 func (s Series) Line() Series { return Series{s.Scenario, s.Path + LineSuffix} }
 
 // IsWaku reports whether the nodes are on Waku's network.

@@ -15,11 +15,11 @@ import (
 // A Ratio is a metric of one series divided by the same metric of another. Their runs are
 // interleaved, so each pair of runs has its own ratio, and drift in machine load cancels out.
 type Ratio struct {
-	Name    string  // what is compared, as "raw gossipsub / zerocopy"
-	Metric  string  // of a sample or a sum of facts, as CPUTime
-	Of, By  Series  // without By, the metric itself is judged: it is a ratio already
-	AtLeast float64 // goal; 0: none
-	AtMost  float64 // goal; 0: none
+	Name    string  // label, such as "raw gossipsub / zerocopy"
+	Metric  string  // a sampled or exact metric, such as CPUTime
+	Of, By  Series  // numerator and denominator; with a zero By, the metric of Of is checked as it is
+	AtLeast float64 // lower bound of the goal; 0: none
+	AtMost  float64 // upper bound of the goal; 0: none
 }
 
 // HasGoal reports whether the ratio has a goal.
@@ -30,20 +30,20 @@ func (r Ratio) HasGoal() bool { return r.AtLeast != 0 || r.AtMost != 0 }
 const (
 	RatioPass         = "PASS"         // the whole interval meets the goal
 	RatioFail         = "FAIL"         // no part of the interval meets the goal
-	RatioInconclusive = "INCONCLUSIVE" // the goal is within the interval, or fewer than 6 runs have no interval
+	RatioInconclusive = "INCONCLUSIVE" // the goal is within the interval, or there is no interval because of fewer than 6 runs
 	RatioMissing      = notAvailable   // no run has both values
 )
 
-// A JudgedRatio is what the runs of a record say about a ratio.
+// A JudgedRatio is the measured value of a [Ratio], and whether it meets its goal.
 type JudgedRatio struct {
 	Ratio
-	Runs      int     // runs that have both values
-	Median    float64 // of the ratio of each run; NaN without runs
+	Runs      int     // number of runs that have both values
+	Median    float64 // median of the ratios of those runs; NaN without runs
 	Low, High float64 // 95 % confidence interval of the median; infinite for fewer than 6 runs
 	Outcome   string
 }
 
-// JudgeRatios judges ratios by the usable runs of a record.
+// JudgeRatios computes each ratio from the valid runs of r, and checks it against its goal.
 func JudgeRatios(r Record, ratios []Ratio) []JudgedRatio {
 	judged := make([]JudgedRatio, 0, len(ratios))
 	for _, ratio := range ratios {
@@ -109,9 +109,9 @@ func WriteRatios(w io.Writer, ratios []JudgedRatio, markdown bool) error {
 	return nil
 }
 
-// RatioTables returns two tables, each with its head as the first row. One has the ratios without
-// a goal, with a row for each name and a column for each metric. The other has a row for each goal,
-// and beside them for each figure that is no ratio of two series.
+// RatioTables returns two tables, each with its header as the first row. compared has the ratios without a
+// goal, with a row for each name and a column for each metric. goals has a row for each ratio with a goal and,
+// if there is any, for each figure of a single series.
 func RatioTables(ratios []JudgedRatio) (compared, goals [][]string) {
 	compared, goals = [][]string{{"ratio, median (95 %)", "runs"}}, [][]string{{"ratio", "metric", "goal", "outcome", "median (95 %)", "runs"}}
 	var others []JudgedRatio
@@ -136,7 +136,7 @@ func RatioTables(ratios []JudgedRatio) (compared, goals [][]string) {
 	return compared, goals
 }
 
-// Goal returns the goal for people, as "≤ 0.85", and "" if there is none.
+// Goal formats the goal, such as "≤ 0.85". It returns "" if there is none.
 func (r Ratio) Goal() (goal string) {
 	if r.AtLeast != 0 {
 		goal = fmt.Sprintf("≥ %.2f", r.AtLeast)

@@ -15,9 +15,9 @@ import (
 	"github.com/msgpath/msgpath/verdict/internal/sheet"
 )
 
-// ReadFiles reads files about the same code as one record, with their runs numbered on.
-// The same runs must not be given twice: in one file and its copy, or in two formats.
-// The name "-" is standard input, which a process can read once.
+// ReadFiles reads several results of the same code into one record, and numbers their runs consecutively. It
+// is an error to give the same runs twice, as in a file and its copy, or in two formats. The name "-" is
+// standard input, which a process can read only once.
 func ReadFiles(names ...string) (Record, error) { return ReadFilesFunc(textfile.Read, names...) }
 
 // ReadFilesFunc is [ReadFiles] with a function that returns the contents of a file.
@@ -65,11 +65,17 @@ func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) 
 	return all, nil
 }
 
-// Read reads a result of msgpath in JSON, also of bench inbox and bench sustained, its CSV or
-// sites.csv, the CSV of the published baseline or the output of its harness, a lock file, a trace,
-// or the output of any go test -bench, in UTF-8 or UTF-16 and up to 64 MiB. An invalid run is
-// marked as unusable: it lost or duplicated a message, appears twice, did not count, or its test
-// binary did not finish.
+// Read parses a result, and detects its format from the content. The text may be UTF-8 or UTF-16, and up to 64
+// MiB. The formats are:
+//
+//   - the JSON of msgpath bench, including bench inbox and bench sustained
+//   - bench.csv and sites.csv
+//   - the CSV of the published baseline, and the output of its harness
+//   - lock files and traces
+//   - the output of any go test -bench
+//
+// An invalid run is no error, but has its reason in Run.Unusable. A run is invalid if it lost or duplicated a
+// message, appears twice or counted nothing, or if its test binary did not finish.
 func Read(text []byte) (r Record, err error) {
 	r, _, err = readSyntax(text)
 	return r, err

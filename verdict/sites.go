@@ -29,8 +29,8 @@ var (
 	}
 )
 
-// WriteSites writes what each site of each node counted in each usable run, as totals of
-// the run. A node at which nothing was counted has one line with the site n/a.
+// WriteSites writes sites.csv: the total counts of each call site, for each node and valid run. A node without
+// any event has one row with the site n/a.
 func WriteSites(w io.Writer, r Record) error {
 	rows := [][]string{slices.Concat(siteNames, siteTotals, []string{"msgs"})}
 	facts := make(map[nodeKey][]Fact)

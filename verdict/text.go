@@ -25,7 +25,7 @@ import (
 // notAvailable stands for what was not measured.
 const notAvailable = "n/a"
 
-// Median returns the median, NaN of no values.
+// Median returns the median of values, or NaN if there are none.
 func Median(values []float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
@@ -34,8 +34,8 @@ func Median(values []float64) float64 {
 	return benchmath.AssumeNothing.Summary(sample, 0.95).Center
 }
 
-// FormatValue prints a value of a metric for people: "134 µs", "142 kB", "8,669", "1.5".
-// Counts below 1,000 have all their decimals, other values three digits.
+// FormatValue formats a value of a metric with its unit: "134 µs", "142 kB", "8,669", "1.5". Counts below
+// 1,000 keep all their decimals, and other values have three significant digits.
 func FormatValue(metric string, v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return notAvailable
@@ -64,8 +64,8 @@ func FormatValue(metric string, v float64) string {
 	return digits
 }
 
-// FormatRange prints the least and the greatest value of a metric, as "2 to 3", and
-// returns "" where both look alike.
+// FormatRange formats the minimum and maximum of values, such as "2 to 3". It returns "" if both are formatted
+// alike.
 func FormatRange(metric string, values []float64) string {
 	if len(values) == 0 {
 		return ""
@@ -97,8 +97,9 @@ func EscapeMarkdown(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// Table renders rows under a head for a terminal, or as Markdown. The first columns are
-// words and aligned left, the others numbers. Cells are plain text, which Table escapes.
+// Table renders rows for a terminal, or as Markdown. The first row is the header. words is the number of
+// leading text columns, which are aligned left; the other columns are aligned right. Cells are plain text,
+// which Table escapes.
 func Table(rows [][]string, words int, markdown bool) string {
 	asText := escape.Line
 	if markdown {
@@ -133,8 +134,8 @@ func Table(rows [][]string, words int, markdown bool) string {
 	return t.Render() + "\n"
 }
 
-// ExplainPaths says what the paths of r mean that the project's own relay has. It belongs
-// where a reader first meets them.
+// ExplainPaths returns a legend for the paths in r that belong to msgpath's own relay, such as zerocopy. It
+// returns "" if r has none.
 func ExplainPaths(r Record) string {
 	var names []string
 	for _, s := range r.Series() {
@@ -189,8 +190,8 @@ var summaries = []summary{
 	}},
 }
 
-// WriteSummary writes what a reader wants to know first of a benchmark run: how often each
-// path decodes, hashes and copies a message, and at what cost.
+// WriteSummary writes the main results of a benchmark: the decodes, hashes and copies per message of each
+// path, with its time and memory.
 func WriteSummary(w io.Writer, r Record, markdown bool) error {
 	x := r.Index()
 	var out strings.Builder
@@ -291,8 +292,8 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 	return err
 }
 
-// Counts returns a table of how often each event happened at each site of each node, for
-// each message, with the series side by side. Its first row is the head.
+// Counts returns a table of the events per message at each call site of each node, with the series side by
+// side. Its first row is the header.
 func (r *Record) Counts(series []Series) [][]string { return r.Index().Counts(series) }
 
 // Counts is [Record.Counts].
@@ -353,8 +354,9 @@ func WriteCounts(w io.Writer, r Record, markdown bool) error {
 	return err
 }
 
-// Noise says in a sentence how the measurement was disturbed, "" for not visibly. Only the load shows
-// that there was other work: a virtual machine is also slowed by neighbours that it cannot see.
+// Noise returns a sentence that warns of a busy machine or of scattered timings, or "" if there is no sign of
+// either. It calls the machine busy only if the load average shows that, because scatter can also come from
+// other virtual machines on the host.
 func Noise(r Record) string {
 	x := r.Index()
 	var signs []string

@@ -13,8 +13,8 @@ import (
 
 // Units of a traced run say what one of its messages is. Format 1 has none.
 const (
-	UnitIteration = analysis.Iteration // of a benchmark
-	UnitCall      = analysis.Call      // of the function named by --per
+	UnitIteration = analysis.Iteration // one iteration of a benchmark
+	UnitCall      = analysis.Call      // one call of the function named by --per
 	UnitEstimate  = analysis.Estimate  // nothing was declared: chains are totals, and facts are estimates
 )
 
@@ -24,20 +24,20 @@ const (
 	SizeFromCopies = rule.SizeFromCopies
 )
 
-// Call is a line of a traced program that works on messages.
+// Call is a function and a source line in a traced program.
 type Call struct {
 	Function string `json:"function" jsonschema:"as relay.(*Topic).validate"`
 	Line     string `json:"line" jsonschema:"as import/path/file.go:12"`
 }
 
-// Source is what a trace knows about the program's own source, as it was compiled.
+// Source describes the source code of a traced program, as it was compiled.
 type Source struct {
-	Texts        map[string]string // of the lines that are in call stacks, as "codec/frame.go:23"
-	Fingerprints map[string]string // by file, as "codec/frame.go": four characters for each line
+	Texts        map[string]string // text of each line in a call stack, by position, such as "codec/frame.go:23"
+	Fingerprints map[string]string // hashes of all lines, four characters each, by file, such as "codec/frame.go"
 }
 
-// Chain is one call stack by which a traced program came to an event. Its numbers times the
-// Messages of its run, or 1 if that has none, are exact totals.
+// Chain is one call stack that led to an event in a traced program. Its figures are per message: multiplied by
+// the Messages of its run, they are exact totals. If the run has no Messages, they are totals already.
 type Chain struct {
 	Place
 	Run     int      `json:"run" jsonschema:"number of the run, from 1"`
@@ -60,13 +60,13 @@ type Chain struct {
 // Kinds of findings.
 const (
 	Repeated  = analysis.Repeated  // the same work was done on the same bytes before
-	Reencoded = analysis.Reencoded // the program encodes, and had the very bytes
+	Reencoded = analysis.Reencoded // the program encodes bytes that it had already
 	ForHash   = analysis.ForHash   // in format 1: what is encoded is only hashed, signed or verified
 	OneField  = analysis.OneField  // the code reads one field of what it decodes
 )
 
-// Finding is redundant work of a traced program. It is advice, and enters no count. Its numbers
-// are per message, as those of a [Chain].
+// Finding is redundant work in a traced program. It is advisory and affects no count. Its figures are per
+// message, like those of a [Chain].
 type Finding struct {
 	Series
 	Run           int     `json:"run" jsonschema:"number of the run, from 1"`
@@ -92,7 +92,7 @@ type Finding struct {
 const (
 	SettingMinBytes  = "smallest buffer"  // from --min-bytes
 	SettingEvents    = "added events"     // from --event, separated by spaces
-	SettingUnmatched = "unmatched events" // likewise, but they name no function and count nothing
+	SettingUnmatched = "unmatched events" // added events that match no function, and so count nothing
 )
 
 func readTrace(data []byte) (Record, error) {

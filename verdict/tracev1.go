@@ -48,9 +48,9 @@ func (r *Record) countChains() {
 	r.Chains = slices.DeleteFunc(r.Chains, func(c Chain) bool { return c.Library && c.Count < 0.01 })
 }
 
-// AlignSites names the call sites of a trace as another one does. A function that decodes for
-// one caller is a call site. With two callers these are, and the function is passed by.
-// It is for format 1: later ones always name the nearest function.
+// AlignSites renames the call sites of r to match those of other, if both are traces of format 1. In that
+// format, a helper with one caller is itself the call site, but with several callers each caller is. So adding
+// a caller can rename a site. Later formats always name the nearest function, and are left unchanged.
 func (r *Record) AlignSites(other *Record) {
 	if len(r.Chains) == 0 || !other.IsTrace() || r.HasUnits() || other.HasUnits() {
 		return

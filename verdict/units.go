@@ -8,8 +8,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
-// HigherIsBetter reports whether more of a metric is better, judging by its name: it is for a
-// rate, except for one of errors, drops and the like.
+// HigherIsBetter reports whether a higher value of a metric is better, judging by its name. That holds for
+// rates, except those of errors, drops and the like.
 func HigherIsBetter(metric string) bool { return unit.IsThroughput(metric) }
 
 // HigherIsBetter is like the function, but follows the Unit lines of Go benchmark output.
@@ -20,9 +20,8 @@ func (r *Record) HigherIsBetter(metric string) bool {
 	return HigherIsBetter(metric)
 }
 
-// MetricOf returns the metric under which a record keeps a unit that go test prints, or a column
-// of a CSV, and the factor that converts such a value: "p99-sec" and 1e-9 for "p99-ns". Any other
-// name is returned as it is.
+// MetricOf maps a unit of go test, or a column of a CSV, to the name of its metric and the factor that
+// converts its values. For "p99-ns" it returns "p99-sec" and 1e-9. Any other name is returned unchanged.
 func (run Run) MetricOf(name string) (metric string, factor float64) {
 	for _, c := range columns {
 		if c.metric != "" && strings.EqualFold(c.name, name) {

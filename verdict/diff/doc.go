@@ -11,11 +11,11 @@
 //
 // If several apply, 3 takes precedence over 1, and 1 over 4.
 //
-// Times and allocations only inform, unless [Options] say otherwise, but [Result.Headline] states
+// Times and allocations are advisory unless [Options] say otherwise, but [Result.Headline] states
 // each significant rise. One time metric of each series is tested: by a paired t-test if the runs were
 // interleaved, and else by a Mann-Whitney U test. All series share one false-positive rate of 1 %.
 //
-// A record with counts alone, as msgpath.lock, is a side like any other. A series that only
-// the lock has is reported as missing; narrow the lock with [verdict.Record.Only] to what a
-// run was meant to do. The package reads no file and does not know which counts are right.
+// Either side may be a record with only counts, such as msgpath.lock. A series that only the
+// lock has is reported as missing, so narrow the lock with [verdict.Record.Only] to the series
+// that were run. The package reads no file and does not know which counts are right.
 package diff

@@ -13,7 +13,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Cause is one change of the code, with every place at which it shows.
+// Cause groups the changed counts that one change of the code explains, such as a new decode that shows on
+// several paths.
 type Cause struct {
 	Sentence string   `json:"sentence"`
 	Better   bool     `json:"better,omitempty"`
@@ -24,15 +25,15 @@ type Cause struct {
 	Source map[string]string `json:"source,omitempty"` // text of Lines, where a trace has recorded it
 }
 
-// Change is the change of one fact. Its numbers are for each message.
+// Change is the difference of one count between the two sides. Its figures are per message.
 type Change struct {
 	verdict.Place
 	Before      float64 `json:"before"`
 	After       float64 `json:"after"`
 	BytesBefore float64 `json:"bytesBefore"`
 	BytesAfter  float64 `json:"bytesAfter"`
-	Runs        int     `json:"runs"` // runs after the change that show it
-	Of          int     `json:"of"`   // runs after the change
+	Runs        int     `json:"runs"` // number of runs after the change that show the difference
+	Of          int     `json:"of"`   // number of all runs after the change
 
 	lines []string
 

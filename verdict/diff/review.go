@@ -9,21 +9,20 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Acceptance is a record of counts that are intended, even if they are higher than before.
+// Acceptance holds counts that were accepted as intended, even if they are higher than before.
 type Acceptance struct {
 	Counts verdict.Record
 	Reason string // follows "accepted, because" in a note
 }
 
-// Review is [Compare] for a change under review, whose sides are known to be of the same project.
+// Review is [Compare] for a change under review, where both sides are known to come from the same project. If
+// they have no series in common, the earlier series count as vanished.
 //
-// A rise passes, as one of [Result.Rises] and with a note, if wherever it shows an acceptance has
-// the count that was measured: one that is higher or lower excuses nothing. If the sides have no
-// series in common, those from before have vanished.
+// A rise passes if an [Acceptance] has exactly the measured count at every place where the rise shows. It is
+// then listed in Result.Rises, with a note. An accepted count that is higher or lower does not apply.
 //
-// If a trace has three or more runs after the change, a rise must show in all of them, and lines
-// whose work only varies between runs are left out. Compare does that only for allocations and
-// system calls.
+// If a trace has three or more runs after the change, a rise must show in all of them, and lines whose work
+// only varies between runs are ignored. Compare does that only for allocations and system calls.
 func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Result {
 	changed := make(map[verdict.Place]bool)
 	r := compare(before, after, o, &review{changed: changed})

@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Answers about the time of a series.
+// Values of Time.Answer.
 const (
 	Slower    = "slower"
 	Faster    = "faster"
@@ -24,18 +24,18 @@ const (
 	NotJudged = "not judged"
 )
 
-// Time compares one metric of a series over all its runs.
+// Time is the comparison of one sampled metric of a series, over all its runs.
 type Time struct {
 	verdict.Series
 	Metric     string  `json:"metric"`
-	Before     float64 `json:"before"` // median
-	After      float64 `json:"after"`  // median
+	Before     float64 `json:"before"` // median before the change
+	After      float64 `json:"after"`  // median after the change
 	RunsBefore int     `json:"runsBefore"`
 	RunsAfter  int     `json:"runsAfter"`
-	Answer     string  `json:"answer,omitempty"` // absent for a metric that is never judged
+	Answer     string  `json:"answer,omitempty"` // Slower, Faster, NoChange or NotJudged; absent for a metric that is never tested
 	Reason     string  `json:"reason,omitempty"`
-	P          float64 `json:"p,omitempty"`     // how often identical builds differ as much
-	Ratio      float64 `json:"ratio,omitempty"` // of interleaved runs: after / before, averaged over the pairs
+	P          float64 `json:"p,omitempty"`     // p-value of the difference
+	Ratio      float64 `json:"ratio,omitempty"` // after / before, averaged over the pairs; only for interleaved runs
 
 	format format.Format // of the side after the change
 	values sides
@@ -165,8 +165,7 @@ func formatP(p float64) string {
 	return fmt.Sprintf("p = %.4f", p)
 }
 
-// uTest returns how often two sides of the same code differ as much as these or more, by
-// the Mann-Whitney U test.
+// uTest returns the p-value of the Mann-Whitney U test.
 func uTest(before, after []float64) float64 {
 	sample := func(values []float64) *benchmath.Sample {
 		return benchmath.NewSample(slices.Clone(values), &benchmath.DefaultThresholds)

@@ -20,13 +20,12 @@ import (
 // Budget is one file of limits.
 type Budget struct {
 	File     string            `yaml:"-"`
-	Format   string            // of the run that the limits were taken from, as [verdict.Run.Format]; may be absent
-	Settings map[string]string // all but counts are limited for runs with these settings only
+	Format   string            // format of the run that the limits were taken from, as in [verdict.Run.Format]; may be absent
+	Settings map[string]string // limits on times and memory apply only to runs with these settings
 	Limits   []Limit
 
-	// Partial is set by a caller who ran only a part of what the budget is for. Limits for other
-	// scenarios, paths and settings are then skipped. A figure that is missing from what did run
-	// still fails.
+	// Partial is set by a caller that ran only some of the benchmarks in the budget. Limits for other scenarios,
+	// paths and settings are then skipped. A figure that is missing from a benchmark that did run still fails.
 	Partial bool `yaml:"-"`
 
 	text string `yaml:"-"` // for inferFormat
@@ -44,25 +43,25 @@ type Limit struct {
 	Min      *Number
 	Max      *Number
 	Equal    *Number
-	Change   *Number // the most by which the figure may be worse than in the base
-	Better   string  // higher or lower: which change is worse; absent: as the run says
-	Traced   *Traced // in place of these: no more work than an earlier trace had
-	Warn     bool    // a figure outside is a warning and no failure
+	Change   *Number // largest allowed regression from the base
+	Better   string  // "higher" or "lower": the better direction for Change; absent: inferred from the run
+	Traced   *Traced // replaces the bounds above: allows no more work than an earlier trace had
+	Warn     bool    // a figure out of bounds causes a warning instead of a failure
 	Reason   string
 	Optional bool // the limit is skipped, and does not fail, where it matches nothing
 
 	v1 *v1Rule `yaml:"-"` // set in a budget with "version: 1"
 }
 
-// Names are the names that a limit is for, one or a list. In each of them * stands for
-// any characters, and \* for a star.
+// Names is one name or a list of names that a limit matches. In each, * is a wildcard for any characters, and
+// \* is a literal star.
 type Names []string
 
-// Number is a number as it stands in a budget.
+// Number is a bound in a budget, with an optional unit.
 type Number struct {
-	Value        float64 // in base units: seconds, bytes
-	Percent      bool    // of the base
-	Text         string  // as written
+	Value        float64 // value in base units, such as seconds or bytes
+	Percent      bool    // the number is a percentage of the base
+	Text         string  // the number as it was written
 	unit         string
 	line, column int
 }
@@ -222,7 +221,7 @@ var units = map[string]struct {
 
 var number = regexp.MustCompile(`^([-+0-9.eE]+?) ?(%|[A-Za-zµ]*)$`)
 
-// UnmarshalYAML reads a number, a unit or % behind it.
+// UnmarshalYAML reads a number, which may be followed by a unit or %.
 func (q *Number) UnmarshalYAML(n *yaml.Node) error {
 	wrong := fmt.Errorf("want a number, for example 2, 14 kB, 3 ms or 5%%, not %s", cmp.Or(n.Value, "a list"))
 	m := number.FindStringSubmatch(n.Value)

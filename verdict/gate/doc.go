@@ -1,26 +1,26 @@
-// Package gate judges a run by budgets: limits that people agreed on and wrote down. It
-// measures nothing, reads no results and knows no relay.
+// Package gate checks benchmark results against budgets, which are files of limits. It
+// measures nothing and reads no result files.
 //
 // A budget is a YAML file. Unknown fields are errors.
 //
-//	settings: {messages: 1000}   # all but counts are judged only in runs with these
+//	settings: {messages: 1000}   # limits on times and memory apply only to runs with these
 //	limits:
 //	  - name: a relayed message is decoded once on the zero-copy path
 //	    scenario: macro          # absent: every scenario
 //	    path: zerocopy           # absent: every path
 //	    node: receiver           # name or role; absent: the sum over all nodes
 //	    site: relay.validator    # absent: the sum over all sites
-//	    metric: decodes/msg      # of counts, memory or times, as "latency p99"
+//	    metric: decodes/msg      # a count, or a metric of memory or time such as "latency p99"
 //	    max: 1                   # or min, or both, or equal
-//	    change: 2%               # how much worse than in the base, also as a number
-//	    better: higher           # for change; absent: lower, except for rates and by Unit lines
-//	    traced: {count: 4, steady: 1, bytes: 9 kB, size: 4 kB}  # in place of these, see [Traced]
-//	    warn: true               # say so and do not fail
+//	    change: 2%               # allowed regression from the base, relative or absolute
+//	    better: higher           # direction for change; absent: inferred from the metric
+//	    traced: {count: 4, steady: 1, bytes: 9 kB, size: 4 kB}  # replaces the bounds: see [Traced]
+//	    warn: true               # warn instead of failing
 //	    optional: true           # skip the limit where it matches nothing
 //	    reason: the validator decodes, and everything after it shares the result
 //
-// All of scenario to metric can be lists, and all but metric can have * for any characters.
-// The limit then holds for each figure by itself. This budget allows no count to rise
+// The fields from scenario to metric take lists, and all but metric take the wildcard *.
+// The limit then applies to each matching figure. This budget allows no count to rise
 // anywhere:
 //
 //	limits:
@@ -32,9 +32,9 @@
 // Numbers take B, kB, MB, GB (powers of 1000), ns, µs, ms and s. A metric may also be a unit as go
 // test prints it, such as allocs/op or p99-ns, and a bare number is then in that unit.
 //
-// A count must hold in every single run, because it is exact; memory and times in the
-// median. A figure that was not counted or measured never passes. A limit that matches
+// A count must be within its limit in every run, because it is exact. Memory and times are checked
+// by their median. A figure that was not counted or measured never passes. A limit that matches
 // nothing in the run, or is for other settings, fails unless it is optional.
 //
-// Everything is a function of its arguments. There is nothing to run and nothing to close.
+// The package keeps no state and starts no goroutine.
 package gate

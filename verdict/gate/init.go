@@ -49,9 +49,8 @@ const firstTraceLines = `# A budget for "msgpath gate --budget THIS-FILE TRACE",
 
 var errNothingToLimit = errors.New("the run has no counts and no allocations to limit: measure with counterstest.PerOp or go test -benchmem")
 
-// Init writes a first budget: what the run counted and allocated is the most that is
-// allowed. It is an error if the run has neither, or is invalid. For a delivery benchmark it
-// limits effects and throughput.
+// Init returns a first budget, whose limits are the counts of a run and, with a margin, its allocations. It is
+// an error if the run has neither, or is invalid. For a delivery benchmark it limits effects and throughput.
 func Init(run verdict.Record) ([]byte, error) {
 	if err := evidence.Require(run); err != nil {
 		return nil, err

@@ -17,46 +17,46 @@ import (
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
-// Status is what came of a limit at one place.
+// Status is the outcome of one limit for one figure.
 type Status string
 
 // Values of a Status.
 const (
 	Failed     Status = "failed"
 	NotKnown   Status = "n/a"          // the figure is needed and was not counted or measured
-	Warning    Status = "warning"      // outside a limit that only warns
+	Warning    Status = "warning"      // the figure is out of bounds, but the limit only warns
 	Unexamined Status = "not examined" // the limit matches nothing, or is for other settings; fails the gate
 	Skipped    Status = "skipped"      // not examined, which the budget allows
 	Holds      Status = "holds"
 )
 
-// Report is what Judge found.
+// Report is the result of [Judge].
 type Report struct {
-	Unusable []string `json:"unusable"` // why runs prove nothing
+	Unusable []string `json:"unusable"` // reasons why runs are invalid
 	Results  []Result `json:"results"`  // in the order of the budgets
 	Notes    []string `json:"notes,omitempty"`
 	Strict   bool     `json:"strict,omitempty"` // set by the caller: warnings and skipped limits fail too
 }
 
-// Result is what came of one limit for one figure.
+// Result is the check of one figure against one limit.
 type Result struct {
 	Status Status `json:"status"`
 	File   string `json:"file"`
 	Line   int    `json:"line"`
-	Limit  string `json:"limit"` // its name
+	Limit  string `json:"limit"` // name of the limit
 	Reason string `json:"reason,omitempty"`
 
 	verdict.Series
 	Node    string   `json:"node,omitempty"` // name or role; absent: all
 	Site    string   `json:"site,omitempty"` // absent: all
 	Metric  string   `json:"metric,omitempty"`
-	Allowed string   `json:"allowed,omitempty"` // as "at most 1"
-	Value   *float64 `json:"value,omitempty"`   // of counts the worst run, else the median
+	Allowed string   `json:"allowed,omitempty"` // the bound, such as "at most 1"
+	Value   *float64 `json:"value,omitempty"`   // the worst run for a count, otherwise the median
 	Base    *float64 `json:"base,omitempty"`
-	Runs    int      `json:"runs,omitempty"`    // that were judged one by one
-	Outside int      `json:"outside,omitempty"` // runs that do not hold a limit of counts
+	Runs    int      `json:"runs,omitempty"`    // number of runs that were checked individually
+	Outside int      `json:"outside,omitempty"` // number of those runs that are out of bounds
 	At      []string `json:"at,omitempty"`      // sites and source lines behind a count that failed
-	Cause   string   `json:"cause,omitempty"`   // why there is no value, or none that can be judged; or a warning about the limit
+	Cause   string   `json:"cause,omitempty"`   // why the figure could not be checked, or a warning about the limit
 	Nearest string   `json:"nearest,omitempty"` // names in the run that resemble one that matches nothing
 	Sources []string `json:"sources,omitempty"` // the source lines in At
 
@@ -64,8 +64,8 @@ type Result struct {
 	factor  float64 // from that unit to the unit of Metric
 }
 
-// Judge compares a run with budgets. Limits of a change need the base that the run is
-// compared with. Counts must hold in every single run, other figures in the median.
+// Judge checks a run against budgets. Limits with the field change need a base to compare the run with;
+// otherwise base may be nil. Counts are checked in every run, and other figures by their median.
 func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
 	s := newSubject(run, base)
 	report := Report{Unusable: append([]string{}, unusable("", *s.run.Record)...), Results: []Result{}}

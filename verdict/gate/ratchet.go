@@ -28,11 +28,12 @@ func (c Change) String() string {
 	return fmt.Sprintf("line %d: %s: %s instead of %s", c.Line, oneLine(c.Limit), c.New, c.Old)
 }
 
-// Ratchet lowers max and equal of counts to what a run measured, and returns the text with
-// these numbers changed and nothing else. It never raises a number, and leaves alone min
-// (a claim, not a cost), change, and limits of memory and times, because these scatter.
-// The fields of traced are replaced together, if the run does less work.
-// Judge the run first: the counts of a run that fails a limit are no new standard.
+// Ratchet lowers the bounds max and equal of counts to what a run measured. It returns the budget's text with
+// only those numbers changed, and never raises one. The fields of traced are replaced together, if the run
+// does less work.
+//
+// It leaves min and change alone, and also limits on memory and times, because those figures are noisy. Call
+// [Judge] first: a run that fails a limit should not set new ones.
 func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, error) {
 	b, err := Parse(file, text)
 	if err != nil {

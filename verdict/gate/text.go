@@ -64,7 +64,7 @@ func WriteMarkdown(w io.Writer, r Report) error {
 	return err
 }
 
-// WriteJSON writes the report for a program, with its exit code.
+// WriteJSON writes the report as JSON, with its exit code.
 func WriteJSON(w io.Writer, r Report) error {
 	var document strings.Builder
 	out := json.NewEncoder(&document)
@@ -82,17 +82,17 @@ func WriteJSON(w io.Writer, r Report) error {
 	return err
 }
 
-// Entry is a paragraph about the failed limits of one name, or about one cause for which limits
-// could not be judged.
+// Entry is one paragraph of a printed report. It covers the failed limits of one name, or the limits that
+// could not be checked for one reason.
 type Entry struct {
 	Status Status
 	Title  string
-	Lines  []string // no line breaks or control characters, here and in Title
+	Lines  []string // details; like Title, they have no line breaks or control characters
 
 	Sources []string // the source lines behind the counts that failed
 }
 
-// Entries returns what a reader must know, the worst first.
+// Entries returns the paragraphs of the printed report, the worst first.
 func (r Report) Entries() (all []Entry) {
 	for _, why := range abridge.List(r.Unusable, "%d more runs") {
 		all = append(all, Entry{Status: "invalid run", Title: oneLine(why)})
@@ -237,7 +237,7 @@ func (r Report) summary() string {
 // id tells limits apart.
 func (x Result) id() string { return fmt.Sprintf("%s:%d:%s", x.File, x.Line, x.Limit) }
 
-// Figure names what was judged, as "macro zerocopy, node B: decodes/msg".
+// Figure names the figure that was checked, such as "macro zerocopy, node B: decodes/msg".
 func (x Result) Figure() string {
 	places := slices.DeleteFunc([]string{x.Name(), x.Node, x.Site}, func(s string) bool { return s == "" })
 	return strings.TrimPrefix(strings.Join(places, ", ")+": "+cmp.Or(x.written, x.Metric), ": ")

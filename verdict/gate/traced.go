@@ -20,9 +20,9 @@ type Traced struct {
 	Count  *Number
 	Steady *Number // the count without its dependence on sizes, buffer growth and scheduling
 	Bytes  *Number
-	Size   *Number // of a message
-	Stacks *Number // that copy, per message; optional
-	From   string  // of Size: "declared", "copies", or absent
+	Size   *Number // size of one message, in bytes
+	Stacks *Number // number of call stacks that copy, per message; optional
+	From   string  // origin of Size: "declared", "copies", or absent
 
 	node *yaml.Node `yaml:"-"` // for Ratchet
 }

@@ -74,7 +74,7 @@ type BaselineScenario struct {
 	Verified                  bool    `json:"verified" jsonschema:"whether the database had exactly one effect of each accepted message"`
 }
 
-// Accept is how fast messages were accepted.
+// Accept is the throughput and latency of accepting messages.
 type Accept struct {
 	ElapsedMs         float64 `json:"elapsedMs" jsonschema:"from the first call to the last answer"`
 	RequestsPerSecond float64 `json:"requestsPerSecond" jsonschema:"answered calls in a second"`
@@ -84,7 +84,7 @@ type Accept struct {
 // Latency is a distribution in milliseconds: the keys are percentiles, as p50 and p99.9.
 type Latency map[string]float64
 
-// Worker is how fast messages were handled.
+// Worker is the throughput of handling messages.
 type Worker struct {
 	DrainMs            float64 `json:"drainMs" jsonschema:"from the first claim to the last completion"`
 	CompletedPerSecond float64 `json:"completedPerSecond" jsonschema:"completed messages in a second"`
@@ -98,7 +98,7 @@ type Errors struct {
 	Worker map[string]int `json:"worker" jsonschema:"of workers; failures that the workload asks for are not among them"`
 }
 
-// Control is a rate beside the rate of a simpler way to do the same, both in one run.
+// Control compares the rate of the inbox with that of a simpler implementation, measured in the same run.
 type Control struct {
 	Name      string   `json:"name" jsonschema:"what was measured, for example accept by 64 callers"`
 	Control   string   `json:"control" jsonschema:"the simpler implementation, for example one autocommitted INSERT for each message"`
@@ -126,17 +126,17 @@ type Measured struct {
 	LatencyMs Latency `json:"latencyMs,omitempty" jsonschema:"time of a call"`
 }
 
-// Milliseconds returns a duration as it stands in results, with three decimals.
+// Milliseconds converts a duration to milliseconds, rounded to three decimals as in results.
 func Milliseconds(d time.Duration) float64 {
 	return float64(d.Round(time.Microsecond).Microseconds()) / 1000
 }
 
-// PerSecond returns a rate as it stands in results, with three decimals.
+// PerSecond returns the rate of n events in d, rounded to three decimals as in results.
 func PerSecond(n int, d time.Duration) float64 {
 	return math.Round(1000*float64(n)/d.Seconds()) / 1000
 }
 
-// Problems returns why the run proves nothing, a sentence each, and nil for a run that does.
+// Problems returns the reasons why the run is invalid, one sentence each, or nil if it is valid.
 func (b Baseline) Problems() (problems []string) {
 	for _, s := range b.Scenarios {
 		bad := func(format string, args ...any) {

@@ -19,7 +19,7 @@ type Results struct {
 	Sustained []Sustained
 }
 
-// IsResult reports whether a text is meant for Read, by its first kind.
+// IsResult reports whether text looks like a document for [Read], judging by the field kind of its first run.
 func IsResult(text []byte) bool {
 	kind := kindOf(text)
 	return kind == KindBaseline || kind == KindSustained || kind == kindPublished

@@ -56,7 +56,7 @@ const (
 	FirstInFirstOut = "first-in-first-out" // the oldest message first, whoever its tenant is
 )
 
-// Load is one scenario of a Sustained: a schedule of messages, and what became of them.
+// Load is one scenario of a [Sustained]: a schedule of incoming messages, and its results.
 type Load struct {
 	Name   string  `json:"name" jsonschema:"for example published_schedule"`
 	Order  string  `json:"order,omitempty" jsonschema:"which message is handled next: round-robin among tenants, or first-in-first-out; absent where it is not known"`
@@ -83,19 +83,19 @@ type Load struct {
 	Verified   bool     `json:"verified" jsonschema:"whether the database had exactly one effect of each accepted message"`
 }
 
-// Phase is a part of a schedule with an even rate.
+// Phase is a part of a schedule with a constant rate.
 type Phase struct {
 	Seconds   float64 `json:"seconds" jsonschema:"length"`
 	PerSecond float64 `json:"perSecond" jsonschema:"messages in a second"`
 }
 
-// Tenant is what one tenant saw.
+// Tenant has the completions and latency of one tenant.
 type Tenant struct {
 	Completed    int     `json:"completed" jsonschema:"completed messages"`
 	CompletionMs Latency `json:"completionMs" jsonschema:"time from acceptance to completion"`
 }
 
-// Sample is the state at one second.
+// Sample is the state of a [Load] at one second of its run.
 type Sample struct {
 	Second    float64 `json:"second" jsonschema:"since the schedule began"`
 	Target    int     `json:"target" jsonschema:"messages that the schedule had so far"`
@@ -115,7 +115,7 @@ type Peaks struct {
 	PoolQueueSeconds *int `json:"poolQueueSeconds,omitempty" jsonschema:"samples in which a caller waited for a connection; absent without a pool"`
 }
 
-// Storage is what the database took, and what deleting payloads gave back.
+// Storage is the size of the database before and after payloads were purged.
 type Storage struct {
 	Seeded            Size    `json:"seeded" jsonschema:"with the retained receipts alone"`
 	CompletedReceipts int     `json:"completedReceipts" jsonschema:"completed receipts when the purge began"`
@@ -129,7 +129,7 @@ type Storage struct {
 	Duplicates        int     `json:"duplicates" jsonschema:"those answered as duplicates with their first receipt, and without an effect"`
 }
 
-// Size is how much a database takes. A part that was not measured is absent.
+// Size is the disk usage of a database. A part that was not measured is absent.
 type Size struct {
 	PayloadBytes *int64 `json:"payloadBytes,omitempty" jsonschema:"sum of the lengths of all payloads"`
 	HeapBytes    *int64 `json:"heapBytes,omitempty" jsonschema:"tables"`
@@ -138,7 +138,7 @@ type Size struct {
 	LogBytes     *int64 `json:"logBytes,omitempty" jsonschema:"write-ahead log written since the database was created"`
 }
 
-// Observed says whether a run had the pressure that it is about.
+// Observed says whether the run produced the overload that it is meant to measure.
 type Observed struct {
 	Backlog   bool  `json:"backlog" jsonschema:"whether messages came faster than they were handled, and were handled later"`
 	PoolQueue *bool `json:"poolQueue,omitempty" jsonschema:"whether callers waited for a connection; absent without a pool"`
@@ -166,7 +166,7 @@ func (l *Load) findPeaks() {
 	}
 }
 
-// Problems returns why the run proves nothing, a sentence each, and nil for a run that does.
+// Problems returns the reasons why the run is invalid, one sentence each, or nil if it is valid.
 func (r Sustained) Problems() (problems []string) {
 	name := ""
 	bad := func(format string, args ...any) { problems = append(problems, name+fmt.Sprintf(format, args...)) }

@@ -144,8 +144,8 @@ func (d *document) runs(run verdict.Record) {
 	d.block("</details>")
 }
 
-// WriteDelivery writes the answer and the tables of a delivery report for a terminal, without
-// the published figures.
+// WriteDelivery writes the summary and the tables of a delivery report for a terminal, without the published
+// figures.
 func WriteDelivery(w io.Writer, p Page) error {
 	v := newDeliveryView(p, inbox.Results{})
 	var out strings.Builder

@@ -21,24 +21,25 @@ import (
 	"github.com/msgpath/msgpath/verdict/internal/paths"
 )
 
-// Page is what a reader is shown. Only Run is needed, or Delivery alone.
+// Page is the content of a report. Only Run is required, or else Delivery.
 type Page struct {
-	Run        verdict.Record  // the state of the code that the page is about
+	Run        verdict.Record  // the result to show
 	Before     *verdict.Record // what Run was compared with: an earlier run, or a lock file
-	BeforeName string          // as a file; "" is the commit
-	Diff       *diff.Result    // of Before and Run
-	Gate       *gate.Report    // of Run
-	Delivery   inbox.Results   // of the delivery benchmarks
-	Pictures   string          // path from the document to the folder of WritePictures, "" for none
+	BeforeName string          // label of Before, such as its file name; "": its commit
+	Diff       *diff.Result    // comparison of Before and Run
+	Gate       *gate.Report    // check of Run against budgets
+	Delivery   inbox.Results   // results of the delivery benchmarks
+	Pictures   string          // path from the document to the directory of WritePictures, "" for none
 
-	// DeliveryFiles has the result file of each run of Delivery, those of Baseline first, as a
-	// slash-separated path from the document. It may be nil, and a path "".
+	// DeliveryFiles has the result file of each run in Delivery, those of Delivery.Baseline first. Each is a
+	// slash-separated path relative to the document. The slice may be nil, and a path may be "".
 	DeliveryFiles []string
 
 	// Ratios between the series of Run. One that misses its goal fails the page.
 	Ratios []verdict.JudgedRatio
 
-	// Traces are shown side by side in place of Before and Run. Of two, the first is before a change.
+	// Traces are shown side by side in place of Before and Run. If there are two, the first is from before a
+	// change.
 	Traces []Trace
 }
 
@@ -69,7 +70,7 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"color": func(node int) int { return segment{Number: node}.Color() },
 }).Parse(strings.TrimSpace(traceText) + pageText))
 
-// WriteHTML writes the page as one file that loads nothing and needs no script.
+// WriteHTML writes the page as one self-contained HTML file without scripts.
 func WriteHTML(w io.Writer, p Page) error {
 	var out bytes.Buffer // written whole or not at all
 	if err := pageTemplate.Execute(&out, newView(p).withTraces(p)); err != nil {

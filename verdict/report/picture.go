@@ -34,11 +34,14 @@ var (
 	nodeInk = []color.RGBA{ink, {255, 255, 255, 255}, {255, 255, 255, 255}}
 )
 
-// WritePictures writes counts.svg and throughput.svg into a folder: how often each path
-// decodes and hashes a message, and how many messages it relays in a second. Of a mesh it also
-// writes mesh.svg, the cost of first copies and duplicates. A picture for which the run has no
-// figures is left out. It is an error if none is left. A delivery report has a picture for each
-// section with curves or bars.
+// WritePictures writes SVG charts into dir:
+//
+//   - counts.svg: the decodes and hashes per message of each path
+//   - throughput.svg: the messages per second of each path
+//   - mesh.svg, for a mesh: the cost of first copies and of duplicates
+//   - for a delivery report, one chart for each section with curves or bars
+//
+// A chart for which the run has no figures is left out. It is an error if none remains.
 func WritePictures(dir string, p Page) error {
 	if p.IsDelivery() {
 		var errs []error
