@@ -214,7 +214,7 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 			}
 			counted = counted || len(run.Counted) > 0
 			if len(run.Counted) > 0 && len(run.Nodes) == 2 {
-				sum = "; 6 = 2 + 4 is publisher and receiver"
+				sum = " With two nodes, a count reads total = publisher + receiver."
 			}
 		}
 	}
@@ -227,7 +227,7 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 	if messages != nil {
 		each = ", with " + amount(messages) + " messages each"
 	}
-	paragraph(fmt.Sprintf("Runs of each %s: %s%s. Times are medians%s.", kind, amount(runs), each, sum))
+	paragraph(fmt.Sprintf("Runs of each %s: %s%s. Times are medians.%s", kind, amount(runs), each, sum))
 	if paths := ExplainPaths(r); paths != "" {
 		paragraph(paths)
 	}

@@ -26,7 +26,7 @@ type diffCommand struct {
 	MoreAfter    []string `name:"after" placeholder:"FILE" sep:"none" help:"Another file of the same side; may be repeated."`
 	Format       string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for GitHub Actions annotations."`
 	StrictTimes  bool     `help:"Exit with 1 also if a scenario and path became slower, and with 4 if there are too few runs, or the times are not comparable."`
-	StrictAllocs bool     `help:"Exit with 1 also if allocations rose by more than 1 % or allocated bytes by more than 2 %, or in a trace the steady ones, and with 4 if there are none to compare."`
+	StrictAllocs bool     `help:"Exit with 1 also if allocations rose by more than 1 % or allocated bytes by more than 2 %, and with 4 if there are none to compare. For a trace, the margins are 0.5 steady allocations per message and 2 % + 64 B."`
 }
 
 // Run compares two sides.
