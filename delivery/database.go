@@ -142,12 +142,12 @@ type Entry struct {
 	// entry is a Duplicate of that.
 	Aliases []Alias
 	// Reserve gives a new entry with a Tenant a second, reserved receipt for the tenant "", unless there is
-	// one. By this a process without Options.Tenant knows the message.
+	// one. It lets a process without Options.Tenant recognise the message.
 	Reserve bool
 
 	// Exact, unless it is zero, is the receipt that an exact copy of the message has without key and tenant.
 	// If the queue has it, even as a reserved one, the entry is a Duplicate of that. If not, it is reserved for
-	// the message, unless the entry is a Conflict. By this a process without the key knows the message.
+	// the message, unless the entry is a Conflict. It lets a process without the key recognise it.
 	Exact Alias
 	// ChosenKey is the Message.Key that the caller of Enqueue or Accept has set. Exact copies with different
 	// ones are different messages. So what such an entry reserves as Exact does not count for another that has
@@ -164,7 +164,7 @@ func (e *Entry) Plain() bool {
 	return e.Key == Identity{} && len(e.Aliases) == 0 && !e.Reserve && e.Exact == Alias{} && e.ChosenKey == ""
 }
 
-// Alias describes a receipt.
+// Alias names a receipt by its tenant and identity, for Entry.Aliases and Entry.Exact.
 type Alias struct {
 	Tenant      string
 	Identity    Identity
@@ -201,7 +201,7 @@ type Outcome struct {
 	Note string
 }
 
-// Action is what becomes of a message.
+// Action is how the lease of a claimed message ends.
 type Action uint8
 
 // Actions that end a lease.
@@ -209,7 +209,7 @@ const (
 	Done    Action = iota // the work is completed
 	Retry                 // the attempt failed, and another follows
 	Bury                  // the message is dead: no attempt follows
-	Release               // there was no attempt after all
+	Release               // the message returns to the queue, and no attempt is counted
 )
 
 // Stuck is a message that was attempted and is not completed.

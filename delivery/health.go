@@ -141,7 +141,7 @@ func Diagnose(ctx context.Context, db Operator, s Status) (Health, error) {
 	return h, err
 }
 
-// Diagnose is [Diagnose] on the Delivery's database.
+// Diagnose calls the function [Diagnose] with the Delivery's database.
 func (d *Delivery[Tx]) Diagnose(ctx context.Context, s Status) (Health, error) {
 	return Diagnose(ctx, d.db, s)
 }

@@ -33,7 +33,7 @@ var securities = map[string]libp2p.Option{
 
 // Bounds of Options.MuxerWindow in bytes.
 const (
-	MinMuxerWindow = 256 << 10 // every peer may send as much, by yamux's protocol
+	MinMuxerWindow = 256 << 10 // yamux's initial window, which every peer may fill
 	MaxMuxerWindow = 16 << 20  // a window grows up to this
 )
 

@@ -27,14 +27,13 @@ import (
 // Options say what a Node does. The zero value is a node without addresses, peers and
 // topics.
 type Options struct {
-	// Relay has Counts, Path, Topics, Stages and others. Accepted, Store, Restore and Application
-	// are the node's own. The Stages are the application's. They see each message once it is
-	// stored, one at a time. If they are too slow they miss messages, which Relay().Stats()
-	// counts as relay.DropApplication. CheckSharing covers the node's own consumers too; its
-	// result is Relay().SharingError().
+	// Relay configures the relay. The node sets Accepted, Store, Restore and Application itself. Stages are the
+	// application's stages: they get each message once it is stored, one at a time. If they are too slow they miss
+	// messages, which Relay().Stats() counts as relay.DropApplication. CheckSharing covers the node's own
+	// consumers too, and Relay().SharingError() has its result.
 	Relay relay.Options
 
-	Waku *WakuOptions // makes the node part of a Waku network; nil: of this project's own
+	Waku *WakuOptions // makes the node part of a Waku network; nil: of msgpath's own network
 
 	Identity crypto.PrivKey // nil: a new key, forgotten at the end: Ed25519, or secp256k1 with Waku
 	Listen   []string       // multiaddrs, "/ip4/127.0.0.1/tcp/0", each of which must work; none: dials only
@@ -71,8 +70,8 @@ type Options struct {
 
 	Archive string // "", "memory", "sqlite::memory:", "sqlite:FILE", "postgres://…"; "": keeps nothing
 
-	// SQLite says when an Archive in a file is on the disk; its ReadOnly is for PostgreSQL too.
-	// RetainBytes, Exclusive, Logger and Reopened are the node's own.
+	// SQLite configures an Archive in a file, such as how often it is fsynced. Its ReadOnly applies to PostgreSQL
+	// too. The node sets RetainBytes, Exclusive, Logger and Reopened itself.
 	SQLite sqlite.Options
 
 	// Backend opens an archive of the caller's own, in place of Archive, which is
@@ -88,7 +87,7 @@ type Options struct {
 	// and messages without a timestamp, are relayed and then dropped. 0: any timestamp is stored.
 	// With Waku they are delivered and only not stored, and 0 is WakuArchiveWindow.
 	// It is also the default of Relay.ArchiveWindow, with or without an archive.
-	// A node whose own clock is off by more than this is not ready: see the package's documentation.
+	// A node whose own clock is off by more than this is not ready: see Clock skew in docs/node.md.
 	ArchiveWindow time.Duration
 	Retention     archive.Retention // which messages are deleted from the archive and the sync set
 
@@ -124,11 +123,11 @@ type Options struct {
 	// not dialed. None: those in Peers.
 	ConfirmPeers []string
 
-	Logger *slog.Logger // nil: discarded, except for a missing Fsync; at debug level every message is logged
+	Logger *slog.Logger // nil: logs are discarded, except the warning of a Backend without Fsync; at debug level every message is logged
 }
 
-// DefaultSyncInterval is the SyncOptions.Interval of a node with a Delivery. With the sessions for new
-// connections it uses what peers allow by the default of SyncOptions.PeerRate.
+// DefaultSyncInterval is the SyncOptions.Interval of a node with a Delivery. Together with the sessions for
+// new connections, it stays within the default SyncOptions.PeerRate of its peers.
 const DefaultSyncInterval = 30 * time.Second
 
 // withSync returns o with store-sync turned on if a Delivery can rely on it.

@@ -68,9 +68,9 @@ func (n *Node) shown(p peer.ID) []string {
 	return slices.DeleteFunc(n.set.Topics(), func(topic string) bool { return lacks[topic] })
 }
 
-// Join joins a topic in addition to the configured ones. Store sync fetches the topic's messages from
-// then on, also old ones. After Relay().Join it would not ask peers of an earlier release for
-// those that it has refused, until SyncOptions.RefusalTTL is over.
+// Join joins a topic in addition to the configured ones. Store sync fetches the topic's messages from then on,
+// also old ones. Prefer it to Relay().Join, which does not clear store sync's record of refused messages:
+// peers of an earlier release would not be asked for those again until SyncOptions.RefusalTTL has passed.
 func (n *Node) Join(topic string, validators ...relay.Validator) error {
 	if n.lightClient() {
 		return fmt.Errorf("node: join %q: a light client has no relay", topic)

@@ -14,12 +14,12 @@ import (
 type Findings struct {
 	Messages  int64         // number of messages read
 	Damaged   []message.Key // keys of the corrupt messages
-	Structure []string      // what is wrong with the database itself; it may hide messages
+	Structure []string      // faults in the database itself, which may hide messages
 }
 
-// VerifyArchive reads everything in an archive, which is named as in Options.Archive, also while a node
-// uses it.
-// It changes nothing. progress is called with the messages that were read, and with all.
+// VerifyArchive reads and checks every message of an archive, which is named as in Options.Archive. It changes
+// nothing, and may run while a node uses the archive. It calls progress with the number of messages read so
+// far, and their total.
 func VerifyArchive(ctx context.Context, name string, progress func(done, total int64)) (f Findings, err error) {
 	open, err := parseArchive(Options{Archive: name, SQLite: sqlite.Options{ReadOnly: true}})
 	if err == nil && open == nil {

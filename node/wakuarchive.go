@@ -31,10 +31,10 @@ var errArchiveBehind = errors.New("the archive's queue is full and does not move
 
 // A sideArchive puts the archive beside the path of a message, as a Waku network needs it: subscribers
 // get what the archive refuses, and go on getting messages while its database is away. A slow archive still
-// slows the relay down. A stuck one misses messages, which store-sync can fetch later.
+// slows the relay down. A stuck one misses messages, which store sync can fetch later.
 type sideArchive struct {
 	queue    int  // Options.ArchiveQueue
-	syncs    bool // store-sync may bring a message again
+	syncs    bool // store sync may bring a message again
 	patience time.Duration
 	logger   *slog.Logger
 

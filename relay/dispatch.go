@@ -166,9 +166,9 @@ const applicationTime = 5 * time.Second
 
 var errSlow = errors.New("relay: the application's stages are too slow")
 
-// RunApplication runs the stages of Options.Application until ctx ends, and then on the messages
-// that wait. Call it with a context that outlives Run and the store. After 5 s more the stages'
-// own context ends, and the messages that still wait are dropped.
+// RunApplication runs the stages of Options.Application until ctx ends, and then drains their queue. Call it
+// with a context that outlives Run and the store. If draining takes more than 5 s, the stages' context ends
+// and the remaining messages are dropped.
 func (r *Relay) RunApplication(ctx context.Context) error {
 	work, cancel := context.WithCancel(inApplication.context(context.WithoutCancel(ctx)))
 	defer cancel()

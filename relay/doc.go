@@ -7,7 +7,7 @@
 // caller's goroutine; it then reaches the node's own handler and the observers of
 // [Sent]. [Relay.PublishBytes] does so with a message that is encoded already.
 // [Relay.Receive] takes a message that did not come by gossip through the validators to
-// the store and the stages. Stages that may be slow run apart, by [Relay.RunApplication].
+// the store and the stages. Stages that may be slow run in a separate goroutine: see [Relay.RunApplication].
 //
 // How far one message.Envelope is carried along that way is one value, [Path]. No
 // consumer knows which it is. Only package node also reads it, to coalesce writes.
@@ -31,30 +31,32 @@
 //
 // # Flow control
 //
-// A slow peer exerts no backpressure on other peers. Each peer has an outbound queue of its own, in which control goes before
-// messages. A copy is dropped when it has waited there for 10 s, or when the queue holds
-// Options.OutboundQueue messages or the bytes of 1,024 of the largest (by default 150 MiB). A node
-// that forwards never slows a source for the sake of another peer. While a link stays overloaded, the
-// 10 s sink to 2 s, so that a copy that crosses several such links is still in time.
+// The table "Message loss and backpressure" in docs/node.md says who waits and what is lost. These are the
+// mechanisms behind it.
 //
-// The times of links in this section are those of the defaults. They shrink in proportion when
-// Options.ArchiveWindow or Options.SeenTTL is below 20 s, and so do the amounts that a stage may publish.
+// Each peer has its own outbound queue, so a slow peer exerts no backpressure on others. Control frames
+// overtake messages there. A copy is dropped when it has waited for 10 s, or when the queue holds
+// Options.OutboundQueue messages or the bytes of 1,024 messages of the largest size. While a link stays
+// overloaded, the wait falls to 2 s, so that a copy that crosses several such links still arrives in time.
 //
-// Publish waits until one subscriber's queue holds less than 2 s of traffic, at the recent rate of its
-// link. Slower subscribers lose their copies. Publish is also limited to Options.PeerRate, with a burst of
-// 5 s at that rate and at most 10,000 messages. An application that lags slows Publish, down to a quarter
-// of that rate, and does not slow peers. All these waits of one call end after 5 s, with [ErrBusy].
+// Publish waits until one subscriber's queue holds less than 2 s of traffic, at the recent rate of its link.
+// It is also limited to Options.PeerRate, with a burst of 5 s at that rate and at most 10,000 messages. An
+// application that lags slows Publish, down to a quarter of that rate. All these waits of one call end after
+// 5 s, with [ErrBusy].
 //
 // A stage that publishes does not wait. It gets ErrBusy when every link is 5 s behind, or holds 8 s of
 // traffic and at least 4 MiB or 4,096 messages.
 //
-// Publish and the peers' streams wait for validation and for a topic's handler as long as these make
-// progress. After 5 s without progress, Publish returns ErrBusy, and peers' messages are forwarded
-// and dropped: a node whose database is away still relays.
+// These times of links are the defaults. They shrink in proportion when Options.ArchiveWindow or
+// Options.SeenTTL is below 20 s, and so do the amounts that a stage may publish.
 //
-// The mesh takes every peer that asks (but see Waku), and every other subscriber is told of every message.
-// A peer that connects again is served on the new connection at once, although the old one
-// may still look alive.
+// Publish and the peers' streams wait for validation and for a topic's handler as long as these make
+// progress. After 5 s without progress, Publish returns ErrBusy, and peers' messages are forwarded but
+// not delivered. So a node whose database is unavailable still relays.
+//
+// The mesh takes every peer that asks, except in a Waku network. Every other subscriber gets an announcement
+// (IHAVE) of each message. A peer that reconnects is served on the new connection at once, although the old
+// one may still look alive.
 //
 // # Accounting for drops
 //
@@ -106,8 +108,8 @@
 // In a Waku network, answers to IWANT go out in small, spaced RPCs: go-waku's validation queue holds 32
 // messages, and it drops the rest of an RPC.
 //
-// A node knows only its own SeenTTL and archive window. A receiver with less than half of them can take a
-// copy that has waited for a new message, or refuse it.
+// A node knows only its own SeenTTL and archive window. If a receiver's are less than half as long, it can
+// mistake a delayed copy for a new message, or refuse it as too old.
 //
 // # Limits
 //
@@ -116,8 +118,8 @@
 // gossipsub ends the stream of
 // a peer whose RPC is malformed, over MaxRPCSize, or has more than 512 KiB of control.
 //
-// One peer cannot take the time that the node has for all: see Options.PeerRate. The
-// limit counts for each identity; that one address brings few of them is up to the host.
+// Options.PeerRate keeps one peer from starving the others. It applies to each peer id, so the host must
+// limit how many ids can connect from one address.
 //
 // gossipsub keeps the bytes of each message for about five seconds. It knows a message for
 // SeenTTL and about a minute more. On PathZerocopy a cache of at most 32 MiB has the messages

@@ -33,8 +33,7 @@ func (e Event) String() string {
 	return fmt.Sprintf("Event(%d)", uint8(e))
 }
 
-// Observation is one event. On later paths than PathBaseline Message and Hash are
-// not set.
+// Observation is one event. Message and Hash are set only on PathBaseline.
 type Observation struct {
 	Event   Event
 	Topic   string

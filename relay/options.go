@@ -17,10 +17,9 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// A Stage consumes one message. An error is counted and logged and does not
-// keep later stages from running. The Envelope is shared and read-only. A Stage
-// may run at once for messages of different topics. Its context ends when Run
-// has returned.
+// A Stage consumes one message. An error is counted and logged, and does not keep later stages from running.
+// The Envelope is shared and read-only. A Stage may run concurrently for messages of different topics. Its
+// context ends when Run has returned.
 type Stage func(context.Context, *message.Envelope) error
 
 // A Validator decides on one message before it is delivered and forwarded. An
@@ -94,9 +93,9 @@ type Options struct {
 	Restore Stage
 	Stages  []Stage // run in order on each message once it is stored, and hold up the store meanwhile
 
-	// Application has the stages that may be slow or hang. RunApplication runs them behind
-	// the others, in order, on one message at a time. While as many messages wait as
-	// Subscription says, others are dropped and counted as DropApplication.
+	// Application has the stages that may be slow or hang. RunApplication runs them after the others, in order, on
+	// one message at a time. Their queue holds Subscription messages; further ones are dropped and counted as
+	// DropApplication.
 	Application []Stage
 
 	// CheckSharing detects a validator, observer, store or stage that writes to a message's
@@ -105,9 +104,9 @@ type Options struct {
 	// every call, so it is meant for tests and debugging. It changes no count.
 	CheckSharing bool
 
-	// BackoffFile is where a node of NetworkWaku notes which peers it must not ask for a place in
-	// their meshes yet. Set it if the host keeps its identity over a restart: without it, peers that
-	// have pruned the node in the minute before penalise its return. The file may be deleted at any time.
+	// BackoffFile is where a node of NetworkWaku saves its gossipsub backoffs, during which it must not graft a
+	// peer. Set it if the host keeps its identity over a restart: without it, peers that pruned the node in the
+	// minute before penalise its return. The file may be deleted at any time.
 	BackoffFile string
 
 	// AllowNoPeers lets Publish succeed with no peer subscribed to the topic.
@@ -133,15 +132,15 @@ type Options struct {
 
 	ValidateInline Inline // where messages are decoded and validated
 
-	OutboundQueue   int // messages queued for each peer; 0: 65,536. See Flow control in the package's document for the other bounds
+	OutboundQueue   int // messages queued for each peer; 0: 65,536. The package comment has the other bounds, under Flow control
 	ValidateQueue   int // messages queued for validation; 0: 1024
 	ValidateWorkers int // goroutines that take from ValidateQueue; 0: one for each CPU
 
-	Validations  int           // validations at once on all topics, but for those inline; 0: 8192
+	Validations  int           // concurrent validations on all topics, not counting inline ones; 0: 8192
 	Subscription int           // messages queued for each topic's handler, and for Application; 0: DefaultSubscription
 	SeenTTL      time.Duration // how long after its last copy (NetworkWaku: its first) a message is known; 0: 2 minutes
-	MaxRPCSize   int           // bytes read; 0: 1 MiB, and with NetworkWaku more if the largest message needs it
-	RouterLogger *slog.Logger  // of gossipsub itself; nil: discarded
+	MaxRPCSize   int           // size of the largest RPC that is read, in bytes; 0: 1 MiB, and with NetworkWaku more if the largest message needs it
+	RouterLogger *slog.Logger  // logger of gossipsub itself; nil: discarded
 	Logger       *slog.Logger  // nil: discarded
 
 	// Deprecated: Use Path.

@@ -13,8 +13,9 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// ErrOtherTopic refuses a message of NetworkWaku whose bytes went over another topic within SeenTTL.
-// Waku's nodes would drop it as a duplicate. Unlike with ErrDuplicate, the topic has not got it.
+// ErrOtherTopic is returned with NetworkWaku for a message whose bytes were relayed on another topic within
+// SeenTTL. Waku's nodes would drop it as a duplicate. Unlike after ErrDuplicate, the topic's subscribers do
+// not have the message.
 var ErrOtherTopic = errors.New("the same bytes were just relayed on another topic: change the message, its timestamp for example")
 
 // Publish seals m for a joined topic and sends it to all peers that are subscribed to
@@ -36,7 +37,7 @@ var ErrOtherTopic = errors.New("the same bytes were just relayed on another topi
 // topic's context and not ctx, so Publish waits for a slow one.
 //
 // A nil error means that the message is queued for every subscriber. It is no receipt: see
-// Flow control in the package's document for the peers that may still miss it.
+// Flow control in the package comment for the peers that may still miss it.
 func (r *Relay) Publish(ctx context.Context, name string, m *pb.WakuMessage) (message.Hash, error) {
 	return r.publish(ctx, name, m, nil)
 }

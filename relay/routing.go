@@ -9,7 +9,7 @@ const (
 	// RoutingGossipsub sends it to all of them.
 	RoutingGossipsub Routing = iota
 	// RoutingTrees sends it along a tree for each publisher, so that a node receives about one copy and not
-	// five. See Trees in the package's document for the price. NetworkWaku refuses it.
+	// five. See Trees in the package comment for the cost. NetworkWaku refuses it.
 	RoutingTrees
 )
 

@@ -73,7 +73,7 @@ type Stats struct {
 	PublishNoPeers            uint64 // Publish answered ErrNoPeers
 	PublishRefused            uint64 // Publish answered another error
 
-	Delivered uint64         // passed every stage
+	Delivered uint64         // messages that passed every stage
 	Known     uint64         // accepted and not delivered, because the store or the stages had them already
 	Causes    [causes]uint64 // rejected or dropped, by Cause
 }

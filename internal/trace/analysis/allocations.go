@@ -13,7 +13,7 @@ import (
 // map that outlives the messages, a goroutine that has to wait.
 func (r *Run) setSteadyAllocations(messages float64, inlinable map[string]bool) {
 	type place struct{ site, allocator, how string }
-	places := make(map[place][]*Chain) // which caller comes by may be chance too
+	places := make(map[place][]*Chain) // merges callers, which may vary between runs too
 	for i := range r.Chains {
 		if c := &r.Chains[i]; c.kind() == event.Alloc && !c.Startup {
 			at := place{c.Frames[c.Site].source, c.Frames[c.allocator()].source, c.Frames[0].Symbol}

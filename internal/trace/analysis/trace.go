@@ -118,7 +118,7 @@ type Finding struct {
 }
 
 // ID names a finding by its functions, which outlast its lines. Those of a repeat are sorted,
-// because which of two goroutines comes first is chance.
+// because the order of two goroutines depends on scheduling.
 func (f Finding) ID() string {
 	if f.Kind == OneField {
 		return f.Event + " " + f.At.Function + " " + f.Field

@@ -52,7 +52,7 @@ func (t *v1File) findings() (all []v1Finding) {
 		byFamily[at.family].add(f, share, share*at.bytes/at.count, share*at.time/at.count/1e9, sameGoroutine/at.family.buffers)
 	}
 	slices.SortStableFunc(t.repeats, func(a, b v1Repeat) int { return cmp.Compare(b.times, a.times) })
-	first := make(map[*v1Site]*v1Site) // who mostly did the work before: which goroutine is faster is chance
+	first := make(map[*v1Site]*v1Site) // the site that usually did the work first; the order depends on scheduling
 	for _, r := range t.repeats {
 		if first[r.later] == nil {
 			first[r.later] = r.earlier
