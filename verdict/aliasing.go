@@ -1,12 +1,12 @@
 package verdict
 
-// Aliasing is what the tests and benchmarks of one state of the code did under the aliasing check
-// of msgpath check.
+// Aliasing is the result of the aliasing check of msgpath check, which runs the tests and benchmarks of one
+// version of the code and looks for uses of bytes that are no longer valid.
 type Aliasing struct {
 	Unchecked string // why nothing was examined; if it is set, all else is empty
 
-	Packages, Tests, Benchmarks int // that ran
-	Places                      int // source lines whose bytes were watched
+	Packages, Tests, Benchmarks int // numbers of packages, tests and benchmarks that ran
+	Places                      int // number of source lines whose bytes were watched
 
 	Limitations []string // what was left out, one clause each
 	Partial     bool     // some tests did not run, so a missing use proves nothing
@@ -17,8 +17,8 @@ type Aliasing struct {
 
 // An AliasUse is an access to bytes after they stopped being valid, or after they became shared.
 type AliasUse struct {
-	ID       string // names it in the accept list of msgpath-trace.yaml
-	Accepted string // the reason that this list gives
+	ID       string // name of the use in the accept list of msgpath-trace.yaml
+	Accepted string // the reason in that list, if the use is accepted
 
 	// Kind is "uncopied" for bytes that the base copied, and else "pool", "bufio", "argument" or "string".
 	Kind string
@@ -31,7 +31,7 @@ type AliasUse struct {
 
 // A CodeLine is a line of source, with what identifies it in another state of the code.
 type CodeLine struct {
-	At       string // as relay/send.go:31
+	At       string // position, such as relay/send.go:31
 	Function string
 	Text     string
 }
@@ -39,6 +39,6 @@ type CodeLine struct {
 // AliasHeap is the largest live heap of a benchmark in which a line keeps a small part of a large buffer.
 type AliasHeap struct {
 	Benchmark string
-	At        string  // the line
-	Bytes     float64 // per iteration
+	At        string  // position of that line
+	Bytes     float64 // live bytes per iteration
 }
