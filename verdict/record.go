@@ -19,8 +19,8 @@ const (
 	SchemaVersion = 3
 )
 
-// Record is everything known of one state of the code. Its lookups scan it: in a loop over
-// series or sites, use [Record.Index].
+// Record holds all results for one version of the code. Its lookups scan it, so use [Record.Index] in a loop
+// over series or sites.
 type Record struct {
 	Kind          string            `json:"kind" jsonschema:"marks the document: msgpath-bench"`
 	SchemaVersion int               `json:"schemaVersion" jsonschema:"version of this schema"`
@@ -43,8 +43,8 @@ type Record struct {
 	Aliasing *Aliasing `json:"-"` // only msgpath check measures it, and stores no record
 }
 
-// Series is one scenario on one path. All its runs did the same work. No name has a
-// space.
+// Series identifies one scenario (a benchmark) on one path (a variant of the code). All its runs did the same
+// work. Neither name contains a space.
 type Series struct {
 	Scenario string `json:"scenario" jsonschema:"micro, macro, or the name of a Go benchmark"`
 	Path     string `json:"path,omitempty" jsonschema:"baseline, envelope, zerocopy, raw, or a variant of a benchmark suite"`
@@ -57,8 +57,8 @@ func (s Series) Name() string { return strings.TrimSuffix(s.Scenario+" "+s.Path,
 // Label names a series in a table of its group, see [Record.Groups].
 func (s Series) Label() string { return cmp.Or(s.Path, s.Scenario) }
 
-// Messages is the path of a traced program that is no benchmark. In format 1 every trace has it,
-// and its other series are about other buffers.
+// Messages is the path of a traced program that is not a benchmark. Every trace of format 1 has this path, and
+// its other series describe buffers that are not the messages.
 const Messages = "messages"
 
 // LightSuffix ends the path of a series in which each message is pushed to light peers too.
@@ -67,8 +67,8 @@ const LightSuffix = "+light"
 // HasLightPeers reports whether messages are pushed to light peers.
 func (s Series) HasLightPeers() bool { return strings.HasSuffix(s.Path, LightSuffix) }
 
-// Place is what a fact is about: one kind of event at one call site of one node. Node and
-// Site are "-" in formats that only have totals.
+// Place is the key of a [Fact]: one kind of event at one call site of one node. Node and Site are "-" in
+// formats that only have totals.
 type Place struct {
 	Series
 	Node  string `json:"node" jsonschema:"name of the node, as A"`
@@ -76,9 +76,8 @@ type Place struct {
 	Event string `json:"event" jsonschema:"decode, hash, id_hash, encode, copy, sign, verify, compress, decompress, alloc, read or write"`
 }
 
-// Fact is how often an event happened in one run, and with how many bytes, both for each
-// message. An event that did not happen has no fact; Run.Counted says whether that means
-// 0 or n/a.
+// Fact is the count and the bytes of an event per message, in one run. An event that did not happen has no
+// fact; Run.Counted says whether that means 0 or n/a.
 type Fact struct {
 	Place
 	Run   int     `json:"run" jsonschema:"number of the run, from 1"`
@@ -104,7 +103,8 @@ type Sample struct {
 	Value  float64 `json:"value" jsonschema:"seconds, bytes or a number"`
 }
 
-// Run says what a run was, apart from its measurements.
+// Run describes one execution of a series, and says whether it is valid. Its measurements are in Record.Facts
+// and Record.Samples.
 type Run struct {
 	Series
 	Number     int      `json:"run" jsonschema:"number of the run, from 1"`
@@ -122,7 +122,7 @@ type Run struct {
 	SizeFrom   string  `json:"sizeFrom,omitempty" jsonschema:"of a trace: declared if b.SetBytes gives the size of a message, copies if only they show it"`
 	CopyStacks float64 `json:"copyStacks,omitempty" jsonschema:"of a trace: call stacks that copy, per message and each at most once"`
 
-	Source Source `json:"-"` // of a trace, since format 3
+	Source Source `json:"-"` // the traced program's source, since format 3
 }
 
 // Node is one node of a run.
@@ -142,38 +142,37 @@ const (
 	RoleReceiver  = "receiver"
 )
 
-// Metrics of samples that msgpath measures itself. A Go benchmark brings its own.
+// Sampled metrics that msgpath measures itself; a Go benchmark reports its own. For a latency, Sample.At is
+// the percentile. An open loop is a benchmark that sends at a fixed rate.
 const (
 	CPUTime        = "CPU time/msg"          // user and system time of the process
 	WallTime       = "time/msg"              // from the first publish to the last delivery
-	Rate           = "messages/s"            // computed from WallTime, in no file
-	MessageTime    = "message time"          // At a percentile: from publish (in micro: injection) to the receiver's application
-	Latency        = "latency"               // At a percentile: from publish to the archive's commit
-	Allocated      = "allocated bytes/msg"   // of the process
-	Allocations    = "allocations/msg"       // of the process
-	Unexplained    = "unexplained bytes/msg" // computed: allocated and neither counted as copied nor as encoded
+	Rate           = "messages/s"            // throughput; computed from WallTime and not stored
+	MessageTime    = "message time"          // latency from publish (in micro: injection) to the receiver's application
+	Latency        = "latency"               // latency from publish to the archive's commit
+	Allocated      = "allocated bytes/msg"   // bytes allocated by the whole process
+	Allocations    = "allocations/msg"       // allocations of the whole process
+	Unexplained    = "unexplained bytes/msg" // Allocated less the counted copies and encodes; not stored
 	PeakHeap       = "peak heap bytes"       // largest sample of HeapBytes
 	LiveHeap       = "live heap bytes"       // live heap after the run minus before it
-	HeapBytes      = "heap bytes"            // At a number of delivered messages
-	Collections    = "garbage collections"   // during the run
+	HeapBytes      = "heap bytes"            // heap size after Sample.At delivered messages
+	Collections    = "garbage collections"   // number of garbage collections during the run
 	TraceTime      = "trace time/msg"        // CPU time that msgpath trace took for recording
-	MessageCount   = "messages"              // of a run, in no file
-	MessageSize    = "message bytes"         // of a trace: size of the messages, on average
-	Missed         = "late sends"            // of an open loop: messages sent more than an interval late
-	IntendedTime   = "latency from intended" // of an open loop, At a percentile: from the intended send time to the application
+	MessageCount   = "messages"              // number of messages in a run; not stored as a sample
+	MessageSize    = "message bytes"         // mean size of a message in a trace
+	Missed         = "late sends"            // open loop: messages sent more than an interval late
+	IntendedTime   = "latency from intended" // open loop: latency from the intended send time to the application
 	IntendedCommit = "commit from intended"  // the same to the archive's commit
-	SentTime       = "latency from sent"     // of an open loop, At a percentile: from the call of publish to the application
+	SentTime       = "latency from sent"     // open loop: latency from the call of publish to the application
 	SentCommit     = "commit from sent"      // the same to the archive's commit
 )
 
-// Primary are the metrics that decide whether a series became slower: the first that it
-// has is judged, all others only inform. Each further one would cost the others some of
-// the error that a comparison may make.
+// Primary lists the metrics that can decide whether a series became slower. Only the first one that a series
+// has is tested, because every further test would take a share of the false-positive rate.
 var Primary = []string{CPUTime, WallTime, "time/op"}
 
-// Conditions are settings and parts of the environment on which times and memory depend
-// besides the code. Two records can be compared if both name the first three alike, and
-// neither names any other differently.
+// Conditions are the keys of the settings and of the environment that affect times and memory. Two records are
+// comparable if they agree on the first three, and on every other one that both have.
 var Conditions = []string{
 	"cpu", "go", "rate", "cores", "gomaxprocs", "goos", "goarch", "tags", "gogc", "gomemlimit",
 	"workload", "messages", "warm-up", "window", "light peers", "cold", "nodes", "degree",
@@ -182,8 +181,8 @@ var Conditions = []string{
 // Condition returns a setting or a part of the environment, "" if the record has neither.
 func (r *Record) Condition(name string) string { return cmp.Or(r.Settings[name], r.Environment[name]) }
 
-// OtherCondition returns the first of Conditions that keeps two records from being compared,
-// "" if none does.
+// OtherCondition returns the first of [Conditions] that makes two records incomparable, or "" if there is
+// none.
 func OtherCondition(a, b *Record) string {
 	for i, name := range Conditions {
 		x, y := a.Condition(name), b.Condition(name)
@@ -194,15 +193,15 @@ func OtherCondition(a, b *Record) string {
 	return ""
 }
 
-// Where narrows a sum of facts to nodes and a call site. Its zero value is everything.
+// Where selects the facts of some nodes and call sites. Its zero value selects all.
 type Where struct {
 	Node string // name or role of a node; "" or RoleAll: every node
 	Site string // "": every site
 }
 
-// Values returns a metric of each usable run of a series, in their order. The metric is a
-// metric of samples, a sum of facts, Rate or Unexplained; "latency p99" is a percentile. Runs
-// that lack the metric are left out: RunsOf has more elements then.
+// Values returns the value of a metric in each valid run of a series, in order. The metric may be sampled, a
+// sum of facts, Rate or Unexplained, or a percentile such as "latency p99". Runs that lack the metric are left
+// out, so the result can be shorter than that of RunsOf.
 func (r *Record) Values(of Series, metric string, where Where) (values []float64) {
 	return valuesIn(r, of, metric, where)
 }
@@ -216,8 +215,7 @@ func valuesIn(r lookup, of Series, metric string, where Where) (values []float64
 	return values
 }
 
-// FactsBehind returns the facts that a metric adds up in one run, and false where the
-// sum is n/a.
+// FactsBehind returns the facts whose sum is a metric in one run. known is false if the sum is n/a.
 func (r *Record) FactsBehind(run Run, metric string, where Where) (facts []Fact, known bool) {
 	return selectFacts(r.Facts, run, metric, where)
 }
@@ -334,9 +332,9 @@ func (r *Record) Series() (all []Series) {
 	return all
 }
 
-// SeriesFor returns the series of r that another record of the same code must have too. Those
-// with light peers, on Waku's network or in a line are among them only if the other has such:
-// msgpath.lock has them, and most runs do not.
+// SeriesFor returns the series of r that another record of the same code must have too. Series with light
+// peers, on Waku's network or in a line are included only if other has one of that kind, because msgpath.lock
+// has them and most runs do not.
 func (r *Record) SeriesFor(other *Record) []Series {
 	series, others := r.Series(), other.Series()
 	for _, optional := range []func(Series) bool{Series.HasLightPeers, Series.IsWaku, Series.IsLine} {
@@ -386,7 +384,7 @@ func (r *Record) LinesAt(p Place) []string {
 	return nil
 }
 
-// Only returns the record without the runs that keep refuses.
+// Only returns the record with only those runs for which keep returns true.
 func (r *Record) Only(keep func(of Series, run int) bool) Record {
 	out := *r
 	out.Runs = slices.DeleteFunc(slices.Clone(r.Runs), func(x Run) bool { return !keep(x.Series, x.Number) })
@@ -423,8 +421,8 @@ func (r *Record) KeepFastest() Record {
 	return out
 }
 
-// Append adds the runs of another file about the same code, numbered on. Settings are those of
-// the first file, but the added events of traces are joined.
+// Append adds the runs of another record of the same code, and continues the numbering. r keeps its settings,
+// except that the added events of traces are merged.
 func (r *Record) Append(more Record) {
 	if r.Environment == nil && r.Settings == nil {
 		r.Kind, r.SchemaVersion, r.MeasuredAt = more.Kind, more.SchemaVersion, more.MeasuredAt
@@ -505,6 +503,6 @@ func ComparePlaces(a, b Place) int {
 const (
 	ExitOK         = outcome.Passed     // 0
 	ExitFailed     = outcome.Failed     // 1: a verdict failed
-	ExitUnusable   = outcome.Invalid    // 3: a run proves nothing, because it lost a message or did not count
+	ExitUnusable   = outcome.Invalid    // 3: a run is invalid, because it lost a message or did not count
 	ExitUnexamined = outcome.Unexamined // 4: nothing was examined
 )

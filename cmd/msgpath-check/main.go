@@ -17,7 +17,7 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
-// Exit codes beside those of a verdict.
+// Exit codes that do not come from a verdict.
 const (
 	exitUsage       = 2
 	exitInterrupted = 130

@@ -14,15 +14,15 @@ import (
 	"github.com/msgpath/msgpath/verdict/internal/paths"
 )
 
-// Result is what a comparison found, in the order in which a reader wants it.
+// Result is the outcome of a comparison, with the most important fields first.
 type Result struct {
 	Exit     int       `json:"exit"`               // exit code of the process, as verdict.ExitFailed
-	Verdict  string    `json:"verdict"`            // that of the first statement of the headline
+	Verdict  string    `json:"verdict"`            // verdict of the headline's first statement
 	Causes   []Cause   `json:"causes,omitempty"`   // changes of the code, the worse first
-	Problems []Problem `json:"problems,omitempty"` // what vanished or proves nothing, the worst first
-	Notes    []string  `json:"notes,omitempty"`    // what was not compared and is no fault
+	Problems []Problem `json:"problems,omitempty"` // missing or invalid evidence, the worst first
+	Notes    []string  `json:"notes,omitempty"`    // remarks that do not affect the exit code
 	Legend   string    `json:"legend,omitempty"`   // what the paths in Causes mean, if they are msgpath's own
-	Equal    int       `json:"equal"`              // counts that did not change
+	Equal    int       `json:"equal"`              // number of counts that did not change
 	Times    []Time    `json:"times,omitempty"`    // the judged metric of each series
 	Others   []Time    `json:"others,omitempty"`   // metrics that are shown and never judged
 
@@ -55,13 +55,12 @@ type Problem struct {
 
 // Options change how a comparison ends. By default counts alone decide the exit code.
 type Options struct {
-	// StrictTimes fails the comparison for a series that became slower. It is for sides that
-	// were interleaved: a machine that was busier for one side looks like slower code. A time
-	// that cannot be judged fails too.
+	// StrictTimes fails the comparison if a series became slower, or if its time cannot be tested. Use it only for
+	// interleaved runs: otherwise a difference in machine load looks like slower code.
 	StrictTimes bool
 
-	// EveryChange fails the comparison for a change for the better too. It is for a lock file:
-	// what the lock still allows could come back unseen.
+	// EveryChange also fails the comparison if a count fell. Use it for a lock file, because a stale lock would
+	// let the removed work come back unnoticed.
 	EveryChange bool
 
 	// StrictAllocs fails the comparison for more allocations or allocated bytes, and if no
@@ -192,8 +191,8 @@ func (r *Result) conclude() {
 
 const nothingCompared = "no count is known, and no time could be compared"
 
-// Join returns one result with the findings of several about the same change, such as a comparison
-// of counts and one of times. Its exit code is the worst of theirs and of their problems.
+// Join merges several results for the same change, such as a comparison of counts and one of times. Its exit
+// code is the worst of theirs and of their problems.
 func Join(results ...Result) (all Result) {
 	for _, r := range results {
 		all.Exit = outcome.Worst(all.Exit, r.Exit)

@@ -25,7 +25,7 @@ const (
 type Statement struct {
 	Verdict  string // UNUSABLE, UNSAFE, WORSE, NOTHING COMPARED, COSTLIER, BETTER, SAME, NOT COMPARED or CHEAPER
 	Sentence string
-	Cause    *Cause // set if the statement is about one
+	Cause    *Cause // the changed count that the statement describes, or nil
 
 	Lines []string // source lines that it blames
 }

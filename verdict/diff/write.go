@@ -45,8 +45,8 @@ func WriteMarkdown(w io.Writer, r Result) error {
 	return write(w, short.Comment(out.String(), "Times", r.tables(true)...))
 }
 
-// WriteCSV writes a line for each problem, each place that changed and each metric. Values
-// are for each message, in seconds and bytes.
+// WriteCSV writes a row for each problem, each changed count and each metric. Values are per message, in
+// seconds and bytes.
 func WriteCSV(w io.Writer, r Result) error {
 	var out strings.Builder
 	lines := csv.NewWriter(&out)
@@ -85,7 +85,7 @@ func WriteCSV(w io.Writer, r Result) error {
 	return write(w, out.String())
 }
 
-// WriteJSON writes r as it is.
+// WriteJSON writes r as JSON.
 func WriteJSON(w io.Writer, r Result) error {
 	document, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {

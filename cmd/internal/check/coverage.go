@@ -78,7 +78,7 @@ func (c *coverage) programOf(pkg string) program {
 // coveredBlock matches a line of a profile whose block has run: FILE:LINE.COLUMN,LINE.COLUMN STATEMENTS COUNT.
 var coveredBlock = regexp.MustCompile(`(?m)^(.+):(\d+)\.\d+,\d+\.\d+ \d+ [1-9]\d*$`)
 
-// entered returns those of some functions that a run in a package enters.
+// entered runs a workload in a package, and returns the functions that it enters.
 func (c *coverage) entered(ctx context.Context, pkg string, w workload, functions []function) (entered []function, err error) {
 	file := filepath.Join(c.tree.scratch, "coverage.out")
 	defer os.Remove(file)

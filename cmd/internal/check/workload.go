@@ -14,7 +14,7 @@ import (
 type workload struct {
 	what  string // for messages, such as "the benchmark"
 	flags []string
-	limit time.Duration // 0: only that of testOptions
+	limit time.Duration // 0: only the limit in testOptions applies
 }
 
 // benchmarkRun returns the workload of the benchmarks that a -bench pattern selects.

@@ -56,7 +56,7 @@ func mainRemote(branches []branch) string {
 
 // MergeBase returns the commit at which HEAD left the default branch, and that branch's name.
 //
-// The branch's local copy and that of the [mainRemote] may each be out of date, so the latest commit that
+// The local branch and its copy on the [mainRemote] may each be out of date, so the latest commit that
 // HEAD shares with one of them counts. On the branch itself, the commits that are not pushed are the change.
 func MergeBase(ctx context.Context, dir string) (hash, name string, err error) {
 	branches, err := listBranches(ctx, dir)
