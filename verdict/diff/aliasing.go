@@ -113,12 +113,11 @@ func examined(a verdict.Aliasing) string {
 }
 
 func heapRises(before, after []verdict.AliasHeap) (notes []string) {
-	size := func(bytes float64) string { return verdict.FormatValue("B/op", bytes) }
 	for _, is := range after {
 		i := slices.IndexFunc(before, func(was verdict.AliasHeap) bool { return was.Benchmark == is.Benchmark })
 		if i >= 0 && rule.LiveHeapRose(before[i].Bytes, is.Bytes) {
-			notes = append(notes, fmt.Sprintf("%s keeps a small part of a large buffer, and the live heap of %s rose from %s to %s per message",
-				is.At, is.Benchmark, size(before[i].Bytes), size(is.Bytes)))
+			notes = append(notes, fmt.Sprintf("%s keeps a small part of a large buffer, and the live heap of %s rose by about %s per message",
+				is.At, is.Benchmark, verdict.FormatValue("B/op", is.Bytes-before[i].Bytes)))
 		}
 	}
 	return notes

@@ -84,7 +84,7 @@ func (x *examination) examineAll(ctx context.Context) (err error) {
 		x.limit("no bytes were watched at %s, where a copy was removed", strings.Join(missed, ", "))
 	}
 	if x.failures > 0 {
-		x.limit("%d failed, which tests of allocations and pools may do under this check", x.failures)
+		x.limit("%d failed there, which does not fail the check", x.failures)
 	}
 	return nil
 }

@@ -157,6 +157,39 @@ func TestShort(t *testing.T) { if !testing.Short() { t.Fail() } }
 	}
 }
 
+// The new test does not compile in the base, and check copies it there if it has a benchmark.
+func TestOldFaultIsFoundByTheBasesOwnTests(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	c := changeOf(t, `-- f.go --
+package shapes
+import "sync"
+var pool = sync.Pool{New: func() any { return new([8]byte) }}
+-func Old() []byte {
++func New() []byte {
+	a := pool.Get().(*[8]byte)
+	a[0] = 1
+	pool.Put(a)
+	return a[:]
+}
+-- f_test.go --
+package shapes
+import "testing"
+-func TestIt(t *testing.T) { t.Log(Old()[0]) }
++func TestIt(t *testing.T) { t.Log(New()[0]) }
+`)
+	if err := os.WriteFile(filepath.Join(c.base.Dir, "f_test.go"), []byte("package shapes\nvar _ = New"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	before, _, err := c.Examine(t.Context(), optionsFor(t, c))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(before.Aliasing.Uses) == 0 {
+		t.Errorf("the base has no use: %+v", before.Aliasing)
+	}
+}
+
 func TestOtherPlatformIsNotChecked(t *testing.T) {
 	c := changeIn(t, "unsafe")
 	c.head.Env = append(c.head.Env, "GOOS=darwin", "GOARCH=arm64")
