@@ -25,6 +25,8 @@ type AliasUse struct {
 	// After is "put", "advanced", "returned", "overwritten", "changed", "written" or "shared".
 	After string
 
+	Sporadic bool // a repeat of the run did not show it
+
 	Lent, Released, Used CodeLine // Released is empty if the code that changed the bytes is not known
 	Changed              CodeLine // a changed line in one of their call stacks, if any
 }

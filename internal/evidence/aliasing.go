@@ -8,7 +8,7 @@ import (
 )
 
 // NewUses returns the uses of invalid bytes that a change has introduced, and apart from them those
-// that the base may have too, in tests that did not run there.
+// that the base may have too, in tests that did not run there or only in some runs.
 //
 // Bytes that the base copied are new by construction. Any other use is old if the base has one with
 // the same borrower and release. Only the first use of a loan is seen, and in concurrent code that
@@ -22,7 +22,7 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 		}
 		switch {
 		case use.Kind != "uncopied" && slices.ContainsFunc(before.Uses, isSame):
-		case isChanged || !before.Partial:
+		case !use.Sporadic && (isChanged || !before.Partial):
 			certain = append(certain, use)
 		default:
 			doubtful = append(doubtful, use)

@@ -38,7 +38,10 @@ func WithAliasing(r Result, before, after verdict.Record) Result {
 		}
 	}
 	for _, use := range onePerLine(doubtful) {
-		if use.After != "shared" {
+		switch {
+		case use.Sporadic:
+			r.Notes = append(r.Notes, describe(use)+"; only some runs show that, so the base may do it too")
+		case use.After != "shared":
 			r.Notes = append(r.Notes, describe(use)+"; the base may do that too, but not all tests ran there")
 		}
 	}

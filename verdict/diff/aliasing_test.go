@@ -61,6 +61,7 @@ func TestWhichUsesFail(t *testing.T) {
 		{"old loan, used by a changed line", withUses(false, pooledUse()), edited(func(u *verdict.AliasUse) { u.Used, u.Changed = elsewhere, elsewhere }), true},
 		{"base did not finish", withUses(true), pooledUse(), false},
 		{"removed copy, base did not finish", withUses(true), restored, true},
+		{"only in some runs", withUses(false), edited(func(u *verdict.AliasUse) { u.Sporadic, u.Changed = true, u.Lent }), false},
 		{"accepted", withUses(false), edited(func(u *verdict.AliasUse) { u.Accepted = "it is harmless" }), false},
 		{"shared", withUses(false), edited(func(u *verdict.AliasUse) { u.After = "shared" }), false},
 	}

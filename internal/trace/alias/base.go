@@ -11,8 +11,9 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// baseRuns is how often the base gets the chance to show a use that depends on scheduling.
-const baseRuns = 3
+// runsPerSide is how many runs must show a use in the working tree, and not in the base, for it to be new.
+// Whether an old fault shows can depend on scheduling, and on what the collector has left in a pool.
+const runsPerSide = 3
 
 // examineBase measures in the base what the run of a package leaves to compare.
 func (x *examination) examineBase(ctx context.Context, head *build, uses []verdict.AliasUse, suspects []verdict.AliasHeap) error {
@@ -29,7 +30,7 @@ func (x *examination) examineBase(ctx context.Context, head *build, uses []verdi
 		return err
 	}
 	defer os.Remove(base.binary)
-	for i := 0; i < baseRuns && mayBeOld(); i++ {
+	for i := 0; i < runsPerSide && mayBeOld(); i++ {
 		r, err := base.run(ctx, dir)
 		if err != nil {
 			return err
@@ -50,6 +51,29 @@ func (x *examination) examineBase(ctx context.Context, head *build, uses []verdi
 			return err
 		}
 		x.before.Heaps, x.after.Heaps = append(x.before.Heaps, was...), append(x.after.Heaps, is...)
+	}
+	return nil
+}
+
+// markSporadic repeats the run of the working tree, and marks the uses that seem new but do not recur.
+// A restored copy needs no repeat, because the base cannot have its uses.
+func (x *examination) markSporadic(ctx context.Context, head *build, uses []verdict.AliasUse) error {
+	needsRepeat := func(use verdict.AliasUse) bool {
+		certain, _ := evidence.NewUses(x.before, verdict.Aliasing{Uses: []verdict.AliasUse{use}})
+		return len(certain) > 0 && use.Kind != "uncopied" && use.After != "shared"
+	}
+	for i := 1; i < runsPerSide && slices.ContainsFunc(uses, needsRepeat); i++ {
+		r, err := head.run(ctx, x.head.Packages[head.pkg])
+		if err != nil {
+			return err
+		}
+		again := x.usesOf(head, r)
+		for j, use := range uses {
+			isSameLoan := func(other verdict.AliasUse) bool { return other.Lent == use.Lent && other.After == use.After }
+			if needsRepeat(use) && !slices.ContainsFunc(again, isSameLoan) {
+				uses[j].Sporadic = true
+			}
+		}
 	}
 	return nil
 }

@@ -17,6 +17,7 @@
 //
 // If a changed package has no tests, or they miss a removed copy, those of a few importers run too.
 // If anything but a restored copy is misused, the base runs too, with the same tests if they compile.
+// A use that the base lacks must recur in each repeat of the run, or it is only a note.
 // Package evidence decides which uses are new, and package diff words them.
 //
 // # Invariants

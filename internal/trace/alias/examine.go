@@ -124,8 +124,14 @@ func (x *examination) examine(ctx context.Context, pkg string) error {
 		return nil
 	}
 	uses := x.usesOf(b, r)
+	if err := x.examineBase(ctx, b, uses, suspectsOf(b, r, x.Root)); err != nil {
+		return err
+	}
+	if err := x.markSporadic(ctx, b, uses); err != nil {
+		return err
+	}
 	x.after.Uses = append(x.after.Uses, uses...)
-	return x.examineBase(ctx, b, uses, suspectsOf(b, r, x.Root))
+	return nil
 }
 
 func (x *examination) noteRestored(b *build) {

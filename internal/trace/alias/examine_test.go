@@ -157,6 +157,35 @@ func TestShort(t *testing.T) { if !testing.Short() { t.Fail() } }
 	}
 }
 
+// The fault is old, and shows in only one of all the runs of both sides.
+func TestSporadicUseIsANote(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	c := changeOf(t, `-- f.go --
+package shapes
+import "sync"
+var pool = sync.Pool{New: func() any { return new([8]byte) }}
+func Leak() []byte {
+	a := pool.Get().(*[8]byte)
+	a[0] = 1
+-	pool.Put(a)
++	defer pool.Put(a)
+	return a[:]
+}
+-- f_test.go --
+package shapes
+import ("os"; "testing")
+func TestOnce(t *testing.T) {
+	if os.Mkdir("ran", 0o700) == nil {
+		t.Log(Leak()[0])
+	}
+}
+`)
+	if r := resultOf(t, c); r.Exit != 0 || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "only some runs") {
+		t.Errorf("exit code %d, notes %q", r.Exit, r.Notes)
+	}
+}
+
 // The new test does not compile in the base, and check copies it there if it has a benchmark.
 func TestOldFaultIsFoundByTheBasesOwnTests(t *testing.T) {
 	testutil.Slow(t)
