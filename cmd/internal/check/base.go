@@ -77,7 +77,8 @@ func (c *check) findBase(ctx context.Context) (top, commit string, err error) {
 	}
 	c.logf("comparing with %.7s (%s)", commit, origin)
 	if unchanged {
-		c.note("the working tree is the base, so no change was checked; --base HEAD~ checks the last commit")
+		c.caveat("no change was checked")
+		c.note("the working tree is the base; --base HEAD~ checks the last commit")
 	}
 	if shared, _ := command.Text(ctx, dir, nil, "git", "merge-base", head, commit); shared != "" && shared != commit {
 		c.note("%s has commits that HEAD lacks, and they count as undone; --base %.7s is the merge base", c.Base, shared)
@@ -117,28 +118,8 @@ func (c *check) openBase(ctx context.Context) (*base, error) {
 	if b.change, err = commits.Since(ctx, top, commit); err != nil {
 		return nil, err
 	}
-	if b.to, err = makeBaseDir(top, filepath.Dir(c.scratch)); err != nil {
+	if err := c.openCopy(ctx, b, "the base", b.change.Undo); err != nil {
 		return nil, err
-	}
-	c.checkout = b.to
-	if err := b.change.Undo(ctx, b.to); err != nil {
-		return nil, fmt.Errorf("check out %.7s: %w", commit, err)
-	}
-	if c.env["GOMOD"] != "" && b.copyOf(c.env["GOMOD"]) == "" {
-		return nil, noBase("the base does not have this module")
-	}
-	below, _ := relative(top, c.head.dir)
-	if b.tree, err = c.newTree("the base", filepath.Join(b.to, below), "base"); err != nil {
-		return nil, err
-	}
-	if err := os.MkdirAll(b.dir, 0o755); err != nil { // the change may have added it
-		return nil, err
-	}
-	if err = b.configure(ctx); err == nil {
-		_, err = b.list(ctx, c.Packages, c.bench)
-	}
-	if b.isBroken = err != nil; b.isBroken {
-		c.logf("in the base: %v", err)
 	}
 	if names := b.ignoredSources(c.head); len(names) > 0 {
 		c.note("both sides use the present Go files that git ignores (%d, such as %s), so a change there is not seen", len(names), names[0])
@@ -148,6 +129,34 @@ func (c *check) openBase(ctx context.Context) (*base, error) {
 	}
 	b.cache, err = openCache(b)
 	return b, err
+}
+
+// openCopy makes the directory of b, fills it with write, and finds its benchmarks.
+func (c *check) openCopy(ctx context.Context, b *base, name string, write func(ctx context.Context, dir string) error) (err error) {
+	if b.to, err = makeBaseDir(b.from, filepath.Dir(c.scratch)); err != nil {
+		return err
+	}
+	c.copies = append(c.copies, b.to)
+	if err := write(ctx, b.to); err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	if c.env["GOMOD"] != "" && b.copyOf(c.env["GOMOD"]) == "" {
+		return noBase(name + " does not have this module")
+	}
+	below, _ := relative(b.from, c.head.dir)
+	if b.tree, err = c.newTree(name, filepath.Join(b.to, below), fmt.Sprint("copy", len(c.copies))); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(b.dir, 0o755); err != nil { // the change may have added it
+		return err
+	}
+	if err = b.configure(ctx); err == nil {
+		_, err = b.list(ctx, c.Packages, c.bench)
+	}
+	if b.isBroken = err != nil; b.isBroken {
+		c.logf("in %s: %v", name, err)
+	}
+	return nil
 }
 
 // makeBaseDir makes the directory of a repository's base in a temporary directory.

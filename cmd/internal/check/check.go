@@ -49,13 +49,13 @@ func BenchmarkHandle(b *testing.B) {
 // check is the state of one call of Run.
 type check struct {
 	Options
-	bench    pattern
-	env      goEnvironment // of the working tree
-	scratch  string
-	checkout string // temporary directory of the base, once it exists
-	head     *tree
-	lock     lock // of the working tree
-	outcome  Outcome
+	bench   pattern
+	env     goEnvironment // of the working tree
+	scratch string
+	copies  []string // temporary directories of the base, and of any other copy
+	head    *tree
+	lock    lock // of the working tree
+	outcome Outcome
 
 	remarks
 	lastProgress time.Time
@@ -65,8 +65,11 @@ type check struct {
 // invalid run of the result, and no error.
 func Run(ctx context.Context, o Options) (Outcome, error) {
 	c := &check{Options: o}
-	defer func() { _ = os.RemoveAll(c.checkout) }()
-	defer func() { _ = os.RemoveAll(c.scratch) }()
+	defer func() {
+		for _, dir := range append(c.copies, c.scratch) {
+			_ = os.RemoveAll(dir)
+		}
+	}()
 	if err := cmp.Or(c.run(ctx), ctx.Err()); err != nil {
 		return Outcome{}, cmp.Or(ctx.Err(), err)
 	}
@@ -191,6 +194,11 @@ func (c *check) measure(ctx context.Context, base *base) (was, is side, err erro
 			return nil, nil, err
 		}
 		c.logFailure(c.head, b, after.failure)
+		if before.failure != nil {
+			if before, err = base.measurePassing(ctx, before, after); err != nil {
+				return nil, nil, err
+			}
+		}
 		if err := c.repeatIfDifferent(ctx, base, &before, &after); err != nil {
 			return nil, nil, err
 		}

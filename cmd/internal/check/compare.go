@@ -36,10 +36,16 @@ func (c *check) againstBase(ctx context.Context, base *base) error {
 		}
 	}
 	c.reportNestedModules(base)
+	c.reportOtherFiles(base)
 	if !slices.ContainsFunc(is, func(m measurement) bool { return m.failure != nil }) {
 		if err := c.reportCoverage(ctx, base, is); err != nil {
 			return err
 		}
+	}
+
+	problems, err := c.confirmRepairs(ctx, base, was, is)
+	if err != nil {
+		return err
 	}
 
 	// Last, because it changes the base's files.
@@ -56,6 +62,9 @@ func (c *check) againstBase(ctx context.Context, base *base) error {
 	after.Runs = append(after.Runs, is.invalidRuns(before)...)
 	if err := c.judgeChange(base, before, after, added); err != nil {
 		return err
+	}
+	if len(problems) > 0 {
+		*c.outcome.Result = diff.Join(*c.outcome.Result, diff.Result{Problems: problems})
 	}
 	if len(timed[0].Runs)+len(timed[1].Runs) > 0 {
 		times := diff.Compare(timed[0], timed[1], diff.Options{})
@@ -85,30 +94,33 @@ func (c *check) judgeChange(base *base, before, after, added verdict.Record) err
 	if err := c.update(before, after, revision{old: old, base: base.commit[:12], gone: gone}); err != nil {
 		return err
 	}
-	before = c.withoutRemoved(before, slices.DeleteFunc(gone, func(run verdict.Run) bool { return !c.lock.recordsRemoval(run, old) }))
+	removed := slices.DeleteFunc(gone, func(run verdict.Run) bool { return !c.lock.recordsRemoval(run, old) })
+	before = c.withoutRemoved(before, removed)
 
 	// What the base cannot run is not the fault of the change, which may be its repair.
-	repairs := false
 	var uncompared []string
 	for _, run := range after.Runs {
 		if run.Number == 1 && !isInvalid(run) && !matched.Before.Has(run.Series) {
 			uncompared = append(uncompared, fullName(run))
-			repairs = repairs || base.isBroken || base.has(benchmarkOf(run))
 		}
 	}
 	if len(uncompared) > 0 {
 		c.caveat("not compared, because the base cannot run it: %s", some(uncompared))
+	} else if len(before.Runs) == 0 && len(removed) > 0 {
+		c.caveat("no benchmark is left")
 	}
-	isReplacement := len(gone) > 0 && len(uncompared) > 0
-	if len(before.Runs) == 0 && (repairs || isReplacement) && evidence.Require(after) == nil {
+	if len(before.Runs) == 0 && len(uncompared)+len(removed) > 0 && evidence.Require(after) == nil {
 		c.outcome.Result = &diff.Result{}
 		return nil
 	}
 	if len(before.Runs) > 0 {
 		after = only(after, func(run verdict.Run) bool { return isInvalid(run) || matched.Before.Has(run.Series) })
 	}
+	// A new benchmark that the lock has may be a renamed one, so only the lock can accept its rise.
+	recorded := evidence.Match(c.lock.Record, added).Before
+	added = only(added, func(run verdict.Run) bool { return !recorded.Has(run.Series) })
 	c.judge(before, after,
-		diff.Acceptance{Counts: c.lock.recordedSince(old), Reason: "this change records it in " + lockFile},
+		diff.Acceptance{Counts: c.lock.acceptedSince(old), Reason: "this change records it in " + lockFile},
 		diff.Acceptance{Counts: added, Reason: "the benchmark is new"})
 	return nil
 }
@@ -145,6 +157,7 @@ func (c *check) againstLock(ctx context.Context, why noBase) error {
 	switch {
 	case len(before.Runs) > 0:
 		c.logf("comparing with %s, because %s", c.outcome.LockFile, why)
+		c.caveat("compared with %s, and with no commit", lockFile)
 	case len(c.head.benchmarks) == 0:
 		c.noBenchmark()
 		return nil
@@ -210,9 +223,6 @@ func (c *check) judge(before, after verdict.Record, accepted ...diff.Acceptance)
 	if slices.ContainsFunc(result.Problems, func(p diff.Problem) bool { return outcome.Problem(p.Kind) == outcome.MissingRows }) {
 		c.note("to record a removed or renamed benchmark, run msgpath check --update and commit %s", lockFile)
 	}
-	if len(before.Runs) == 0 && result.Exit == verdict.ExitUnexamined {
-		c.note("every benchmark is new and cannot run on the base, so later changes are the first that can be checked")
-	}
 }
 
 func (c *check) noBenchmark() {
@@ -230,7 +240,10 @@ func (c *check) noBenchmark() {
 
 // nothing ends a check that has nothing to give to diff.
 func (c *check) nothing(why string) {
-	kind := outcome.NothingCompared
-	problem := diff.Problem{Exit: kind.Outcome(), Kind: string(kind), Sentence: why}
+	problem := problemOf(outcome.NothingCompared, why)
 	c.outcome.Result = new(diff.Join(diff.Result{Problems: []diff.Problem{problem}}))
+}
+
+func problemOf(kind outcome.Problem, sentence string) diff.Problem {
+	return diff.Problem{Exit: kind.Outcome(), Kind: string(kind), Sentence: sentence}
 }

@@ -8,6 +8,7 @@ import (
 	"go/scanner"
 	"go/token"
 	"go/types"
+	"iter"
 	"maps"
 	"os"
 	"path/filepath"
@@ -15,7 +16,7 @@ import (
 	"strings"
 )
 
-// A function is the declaration of a function or a method in one tree.
+// A function is the declaration of a function, a method, or a variable that holds a function literal.
 type function struct {
 	pkg         *goPackage
 	name        string // such as Handle or (*Relay).Next
@@ -48,18 +49,41 @@ func (p *goPackage) functionsIn(files func(*goPackage) []string) (all []function
 		source, _ := os.ReadFile(filepath.Join(p.Dir, file))
 		positions := token.NewFileSet()
 		syntax, _ := parser.ParseFile(positions, file, append(source, '\n'), parser.SkipObjectResolution)
-		for _, declaration := range syntax.Decls {
-			f, isFunction := declaration.(*ast.FuncDecl)
-			if !isFunction || f.Body == nil {
-				continue
-			}
-			start := positions.PositionFor(f.Pos(), false)
-			end := positions.PositionFor(f.End(), false)
+		for name, node := range declaredFunctions(syntax) {
+			start := positions.PositionFor(node.Pos(), false)
+			end := positions.PositionFor(node.End(), false)
 			code := source[start.Offset:min(max(end.Offset, start.Offset), len(source))]
-			all = append(all, function{pkg: p, name: nameOf(f), file: file, first: start.Line, last: end.Line, tokens: tokensOf(code)})
+			all = append(all, function{pkg: p, name: name, file: file, first: start.Line, last: end.Line, tokens: tokensOf(code)})
 		}
 	}
 	return all
+}
+
+// declaredFunctions yields the top-level declarations that contain statements, with their names.
+func declaredFunctions(file *ast.File) iter.Seq2[string, ast.Node] {
+	return func(yield func(string, ast.Node) bool) {
+		wanted := true
+		ast.Inspect(file, func(node ast.Node) bool {
+			switch node := node.(type) {
+			case *ast.FuncDecl:
+				wanted = wanted && (node.Body == nil || yield(nameOf(node), node))
+				return false
+			case *ast.ValueSpec:
+				wanted = wanted && (!hasFunctionLiteral(node) || yield(node.Names[0].Name, node))
+				return false
+			}
+			return true
+		})
+	}
+}
+
+func hasFunctionLiteral(spec *ast.ValueSpec) bool {
+	for node := range ast.Preorder(spec) {
+		if _, isLiteral := node.(*ast.FuncLit); isLiteral {
+			return true
+		}
+	}
+	return false
 }
 
 func sourceFiles(p *goPackage) []string { return slices.Concat(p.GoFiles, p.CgoFiles) }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -24,8 +23,7 @@ type lock struct {
 }
 
 // markHead begins a comment that names a benchmark whose rise an update accepted, and the base. It
-// shows the rise to a reviewer of a new lock. It also records a rise to counts that a stale lock
-// happens to have already, which would change no row.
+// shows the rise to a reviewer, and the benchmark's rows limit it.
 const markHead = "# accepted: "
 
 func markOf(run verdict.Run) string {
@@ -84,12 +82,10 @@ func parseLock(text []byte) (l lock, err error) {
 // stand beside them.
 func (l lock) isOfTraces() bool { return len(l.Runs) == 0 || l.HasUnits() }
 
-// recordedSince returns the series that were written into the lock since it was old.
-func (l lock) recordedSince(old lock) verdict.Record {
-	was, is := evidence.Match(old.Record, l.Record).Before, l.Index()
-	return only(l.Record, func(run verdict.Run) bool {
-		return !was.Has(run.Series) || !reflect.DeepEqual(was.Of(run.Series).Facts, is.Of(run.Series).Facts) || l.hasNewMark(markOf(run), old)
-	})
+// acceptedSince returns the series whose rise was accepted since the lock was old. A row alone accepts
+// nothing, because it may be older than an improvement of the base.
+func (l lock) acceptedSince(old lock) verdict.Record {
+	return only(l.Record, func(run verdict.Run) bool { return l.hasNewMark(markOf(run), old) })
 }
 
 // A revision is what an update records beside the measured counts.

@@ -30,6 +30,7 @@ const probeIterations = 20
 // A measurement is the outcome of one benchmark on one side.
 type measurement struct {
 	benchmark
+	selected   pattern // its sub-benchmarks
 	iterations int
 	trace      []byte   // nil if the benchmark failed or skipped itself
 	repeats    [][]byte // further traces
@@ -82,7 +83,7 @@ func timeFor(iterations int, times []float64, setUp time.Duration) time.Duration
 
 // measureWithin traces so many iterations. It also returns what the benchmark printed.
 func (t *tree) measureWithin(ctx context.Context, b benchmark, bench pattern, iterations int, limit time.Duration) (measurement, []byte, error) {
-	m := measurement{benchmark: b, iterations: iterations}
+	m := measurement{benchmark: b, selected: bench, iterations: iterations}
 	w := benchmarkRun(bench.within(b.function), iterations)
 	w.limit = limit
 	traces, printed, err := t.traces(ctx, b.pkg, w)
@@ -159,7 +160,7 @@ func (b *base) measure(ctx context.Context, of benchmark, bench pattern, iterati
 		}
 		if data := b.cache.get(key(l.iterations)); isValid(data) {
 			b.reused++
-			return measurement{benchmark: of, iterations: l.iterations, trace: data}, nil
+			return measurement{benchmark: of, selected: bench, iterations: l.iterations, trace: data}, nil
 		}
 	}
 	m, err = b.tree.measure(ctx, of, bench, iterations)

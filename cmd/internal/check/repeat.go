@@ -45,7 +45,7 @@ func (c *check) repeatIfDifferent(ctx context.Context, base *base, before, after
 
 // repeat measures again, and adds the trace to m.
 func (c *check) repeat(ctx context.Context, t *tree, m *measurement) (again measurement, err error) {
-	again, err = t.measure(ctx, m.benchmark, c.bench, m.iterations)
+	again, err = t.measure(ctx, m.benchmark, m.selected, m.iterations)
 	if c.logFailure(t, m.benchmark, again.failure); again.trace != nil {
 		m.repeats = append(m.repeats, again.trace)
 	}

@@ -92,6 +92,7 @@ func readGoEnvironment(ctx context.Context, dir string) (env goEnvironment, err 
 	delete(env, "GOGCCFLAGS") // names a new temporary directory each time
 	// With -mod=mod the go command would edit go.mod.
 	env["GOFLAGS"] = modFlag.ReplaceAllString(env["GOFLAGS"], "-mod=readonly")
+	env["GOFLAGS"] = jsonFlag.ReplaceAllString(env["GOFLAGS"], " ") // it is meant for go test, and changes what go list prints
 	if env["GOWORK"] == "off" {
 		env["GOWORK"] = ""
 	}
@@ -104,7 +105,10 @@ func readGoEnvironment(ctx context.Context, dir string) (env goEnvironment, err 
 	return env, nil
 }
 
-var modFlag = regexp.MustCompile(`--?mod=(mod|readonly)\b`)
+var (
+	modFlag  = regexp.MustCompile(`--?mod=(mod|readonly)\b`)
+	jsonFlag = regexp.MustCompile(`(^|\s)--?json(=\w+)?(\s|$)`)
+)
 
 // vendors reports whether the go command takes dependencies from the vendor directory in dir.
 func (env goEnvironment) vendors(dir string) bool {

@@ -78,7 +78,8 @@ func MergeBase(ctx context.Context, dir string) (hash, name string, err error) {
 		}
 	}
 	candidates := []string{declared, "main", "master", "trunk"}
-	if len(copies) == 0 { // the only branch
+	// The only branch is the default one, unless it is all that CI has fetched of a pull request.
+	if len(copies) == 0 && hasLocalChanges(ctx, dir) {
 		candidates = append(candidates, current)
 	}
 	i := slices.IndexFunc(candidates, func(name string) bool { return name != "" && (name == current || copies[name] != nil) })
@@ -94,6 +95,11 @@ func MergeBase(ctx context.Context, dir string) (hash, name string, err error) {
 		err = fmt.Errorf("HEAD and %s have no commit in common", name)
 	}
 	return hash, name, err
+}
+
+func hasLocalChanges(ctx context.Context, dir string) bool {
+	changes, _ := command.Text(ctx, dir, nil, "git", "--no-optional-locks", "status", "--porcelain") // a broken repository has none
+	return changes != ""
 }
 
 // Unshallow returns the command that fetches the history and the branches that the repository at

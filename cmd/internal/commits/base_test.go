@@ -13,8 +13,9 @@ func TestMergeBase(t *testing.T) {
 	top := filepath.Dir(repository(t, "one", "two", "three"))
 	git(t, top, "branch", "-M", "work")
 	for _, step := range []struct{ name, commands, want string }{
-		{"the only branch", "", "three"},
-		{"no default branch", "branch release one", "no default branch"},
+		{"the only branch, as CI fetches it", "", "no default branch"},
+		{"the only branch, with an edit", "rm -q module/go.mod", "three"},
+		{"no default branch", "reset -q --hard; branch release one", "no default branch"},
 		{"a local one", "branch master one", "one"},
 		{"a remote copy that is ahead", "update-ref refs/remotes/origin/master two", "two"},
 		{"a local copy that is ahead", "update-ref refs/remotes/origin/master one; branch -f master two", "two"},

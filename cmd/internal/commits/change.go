@@ -97,7 +97,7 @@ func (c *Change) sparseness(ctx context.Context) (func(name string) bool, error)
 // git ignores, lacks those that a sparse checkout lacks, and needs no download from a partial clone's
 // remote or an LFS server for files that have not changed.
 func (c *Change) Undo(ctx context.Context, tree string) error {
-	if err := c.copyTree(ctx, tree); err != nil {
+	if err := c.copyTree(ctx, tree, c.Paths); err != nil {
 		return err
 	}
 	repository, err := command.Text(ctx, c.top, nil, "git", "rev-parse", "--absolute-git-dir")
@@ -107,3 +107,6 @@ func (c *Change) Undo(ctx context.Context, tree string) error {
 	differs := setOf(c.Paths)
 	return checkout(ctx, repository, c.top, c.commit, tree, func(name string) bool { return differs[name] })
 }
+
+// Copy writes the working tree with the change into the absolute, empty directory tree.
+func (c *Change) Copy(ctx context.Context, tree string) error { return c.copyTree(ctx, tree, nil) }

@@ -26,6 +26,9 @@ func undone(t *testing.T, top, commit string) map[string]string {
 	files := make(map[string]string)
 	err = fs.WalkDir(os.DirFS(tree), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
+			if inside, _ := os.ReadDir(filepath.Join(tree, name)); len(inside) == 0 {
+				files[name] = "an empty directory"
+			}
 			return err
 		}
 		text, err := os.ReadFile(filepath.Join(tree, name))
@@ -99,4 +102,25 @@ func TestUndoOfSparsePartialClone(t *testing.T) {
 	}
 	write(t, filepath.Join(top, "service/code"), "new")
 	wantFiles(t, undone(t, top, "HEAD~"), map[string]string{"service/code": "old"})
+}
+
+func TestUndoKeepsEmptyDirectoriesAndTheMeaningOfLinks(t *testing.T) {
+	dir := t.TempDir()
+	top := filepath.Join(dir, "repository")
+	write(t, filepath.Join(dir, "corpus"), "outside")
+	for _, err := range []error{
+		os.MkdirAll(filepath.Join(top, "empty"), 0o755),
+		os.Symlink("../corpus", filepath.Join(top, "outward")),
+		os.Symlink("code", filepath.Join(top, "relative")),
+		os.Symlink(filepath.Join(top, "code"), filepath.Join(top, "absolute")),
+	} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	commitFiles(t, top, map[string]string{"code": "old"})
+	write(t, filepath.Join(top, "code"), "new")
+	wantFiles(t, undone(t, top, "HEAD"), map[string]string{
+		"code": "old", "relative": "old", "absolute": "old", "outward": "outside", "empty": "an empty directory",
+	})
 }

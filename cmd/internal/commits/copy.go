@@ -16,10 +16,10 @@ const (
 	mostCopiedFiles = 10_000
 )
 
-// copyTree copies the working tree of a change into the directory tree, without the paths that
-// differ and without git's own files.
-func (c *Change) copyTree(ctx context.Context, tree string) error {
-	differs := setOf(c.Paths)
+// copyTree copies the working tree of a change into the directory tree, without some paths and
+// without git's own files. A directory that loses all its files is left out too.
+func (c *Change) copyTree(ctx context.Context, tree string, without []string) error {
+	omitted := setOf(without)
 	ignored := setOf(c.Ignored)
 	return filepath.WalkDir(c.top, func(from string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrPermission) { // the benchmarks cannot read it either
@@ -31,16 +31,50 @@ func (c *Change) copyTree(ctx context.Context, tree string) error {
 		path, _ := filepath.Rel(c.top, from) // it is below
 		name := filepath.ToSlash(path)
 		to := filepath.Join(tree, path)
+		isLinked := ignored[name] && isLarge(from)
 		switch {
-		case entry.Name() == ".git" || differs[name] || from == tree:
+		case entry.Name() == ".git" || omitted[name] || from == tree:
 			return skip(entry)
-		case ignored[name] && isLarge(from) && os.Symlink(from, to) == nil:
+		case entry.IsDir() && !isLinked && !isEmpty(from):
+			return ctx.Err()
+		}
+		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+			return err
+		}
+		switch {
+		case isLinked && os.Symlink(from, to) == nil:
 			return skip(entry)
 		case entry.IsDir():
-			return errors.Join(ctx.Err(), os.Mkdir(to, 0o755))
+			return os.Mkdir(to, 0o755)
+		case entry.Type() == fs.ModeSymlink:
+			return c.copyLink(from, to, tree)
 		}
 		return copyFile(from, to, entry)
 	})
+}
+
+func isEmpty(dir string) bool {
+	entries, _ := os.ReadDir(dir) // the copy of one that cannot be read is empty
+	return len(entries) == 0
+}
+
+// copyLink copies a symbolic link into the directory tree. If it leads into the working tree, the copy
+// leads to the same place in tree. If it leads out, the copy has the same target.
+func (c *Change) copyLink(from, to, tree string) error {
+	target, err := os.Readlink(from)
+	if err != nil {
+		return err
+	}
+	absolute := target
+	if !filepath.IsAbs(target) {
+		absolute = filepath.Join(filepath.Dir(from), target)
+	}
+	if rest, err := filepath.Rel(c.top, absolute); err != nil || !filepath.IsLocal(rest) {
+		target = absolute
+	} else if target, err = filepath.Rel(filepath.Dir(to), filepath.Join(tree, rest)); err != nil {
+		return err
+	}
+	return os.Symlink(target, to)
 }
 
 func skip(entry fs.DirEntry) error {
@@ -69,16 +103,9 @@ func isLarge(name string) bool {
 	return exceeds()
 }
 
-// copyFile copies a regular file or a symbolic link. It leaves out sockets and pipes, files that the
+// copyFile copies a regular file. It leaves out sockets and pipes, files that the
 // user may not read, and those that another program has just removed.
 func copyFile(from, to string, entry fs.DirEntry) error {
-	if entry.Type() == fs.ModeSymlink {
-		target, err := os.Readlink(from)
-		if err != nil {
-			return err
-		}
-		return os.Symlink(target, to)
-	}
 	if !entry.Type().IsRegular() {
 		return nil
 	}

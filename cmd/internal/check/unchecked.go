@@ -65,3 +65,28 @@ func (c *check) reportNestedModules(base *base) {
 		c.note("to check a nested module, run msgpath check in its directory, or add it to go.work")
 	}
 }
+
+// reportOtherFiles names the changed Go files of the main modules that are in no checked package, or
+// that a build constraint leaves out. Coverage says nothing about them.
+func (c *check) reportOtherFiles(base *base) {
+	checked := make(map[string]bool)
+	for _, p := range c.head.packages {
+		for _, file := range sourceFiles(p) {
+			checked[filepath.Join(p.Dir, file)] = true
+		}
+	}
+	var others []string
+	for _, path := range base.change.Paths {
+		file := filepath.Join(base.from, path)
+		module := filepath.Dir(enclosing(filepath.Dir(file), "go.mod"))
+		inModule, _ := relative(module, file)
+		isSource := filepath.Ext(path) == ".go" && !strings.HasSuffix(path, "_test.go") && exists(file)
+		isHidden := slices.ContainsFunc(strings.Split(filepath.ToSlash(inModule), "/"), isHiddenFromGo)
+		if isSource && !isHidden && !checked[file] && slices.Contains(c.head.modules, module) {
+			others = append(others, path)
+		}
+	}
+	if len(others) > 0 {
+		c.caveat("the change also touches Go files outside these packages or this build: %s", some(others))
+	}
+}
