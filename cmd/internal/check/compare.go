@@ -105,7 +105,7 @@ func (c *check) judgeChange(base *base, before, after, added verdict.Record) err
 		}
 	}
 	if len(uncompared) > 0 {
-		c.caveat("not compared, because the base cannot run it: %s", some(uncompared))
+		c.caveat("the base cannot run these benchmarks, so they were not compared: %s", some(uncompared))
 	} else if len(before.Runs) == 0 && len(removed) > 0 {
 		c.caveat("no benchmark is left")
 	}
