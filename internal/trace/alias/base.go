@@ -12,7 +12,7 @@ import (
 )
 
 // runsPerSide is how many runs must show a use in the working tree, and not in the base, for it to be new.
-// Whether an old fault shows can depend on scheduling, and on what the collector has left in a pool.
+// Whether an old fault shows can depend on scheduling.
 const runsPerSide = 3
 
 // examineBase measures in the base what the run of a package leaves to compare.

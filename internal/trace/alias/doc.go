@@ -40,5 +40,5 @@
 //     or gets its view later.
 //
 // A write to a view does not reach its origin, a raw system call on closed pages returns EFAULT, and
-// pools drop objects. A test that depends on one of these fails under the check.
+// pools drop lent objects but keep others across collections. A test that depends on one of these fails under the check.
 package alias

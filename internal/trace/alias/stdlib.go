@@ -31,8 +31,9 @@ func atStart(file, header, code string) hook {
 var hooks = []hook{
 	atStart("runtime/signal_unix.go", `sighandler\(`, "if sig == _SIGSEGV && msgpathFault(&sigctxt{info, ctxt}, gp) { return }"),
 
-	{"sync/pool.go", `func \(p \*Pool\) Get\(\) any \{`, "$0 return msgpath.MsgpathGet(unsafe.Pointer(p), p.msgpathGet()) }; func (p *Pool) msgpathGet() any {"},
-	atStart("sync/pool.go", `\(p \*Pool\) Put\(`, "if msgpath.MsgpathPut(unsafe.Pointer(p), x) { return }"),
+	{"sync/pool.go", `(?m)^\tNew func\(\) any$`, "$0; msgpathStack msgpathStack"},
+	{"sync/pool.go", `func \(p \*Pool\) Get\(\) any \{`, "$0 return msgpath.MsgpathGet(unsafe.Pointer(p), p.msgpathPop()) }; func (p *Pool) msgpathGet() any {"},
+	atStart("sync/pool.go", `\(p \*Pool\) Put\(`, "if msgpath.MsgpathPut(unsafe.Pointer(p), x) || p.msgpathPush(x) { return }"),
 
 	{"bufio/scan.go", `(?m)return s\.token$`, "return msgpath.MsgpathLend(s.token, false)"},
 	atStart("bufio/scan.go", `\(s \*Scanner\) Scan\(`, "msgpath.MsgpathAdvance(s.buf, false)"),
@@ -79,7 +80,11 @@ func standardLibrary(goroot, goarch string) (overlay, error) {
 		files[name] = pattern.ReplaceAll(files[name], []byte(h.replacement))
 	}
 
-	added := map[string]string{"runtime/msgpath.go": "inject/runtime.go.txt", "runtime/msgpath_arch.go": "inject/" + goarch + ".go.txt"}
+	added := map[string]string{
+		"runtime/msgpath.go":      "inject/runtime.go.txt",
+		"runtime/msgpath_arch.go": "inject/" + goarch + ".go.txt",
+		"sync/msgpath.go":         "inject/sync.go.txt",
+	}
 	fence, _ := fs.Glob(injected, "fence/*") // the pattern is valid
 	for _, name := range fence {
 		added[fencePath+strings.TrimPrefix(name, "fence")] = name
