@@ -122,6 +122,10 @@ func (t *topic) copyOf(m *pubsub.Message) trees.Copy {
 	return trees.Copy{ID: m.ID, Topic: t.name, From: trees.Peer(m.ReceivedFrom), Label: t.intake.label(m.Message)}
 }
 
+func (f *forest) reading(from peer.ID, begun bool) {
+	f.step(func(now time.Duration) []trees.Control { f.router.Reading(now, trees.Peer(from), begun); return nil })
+}
+
 func (f *forest) arrived(c trees.Copy) {
 	f.step(func(now time.Duration) []trees.Control { f.router.Arrived(now, c); return nil })
 }

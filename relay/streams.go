@@ -59,6 +59,7 @@ func (r *Relay) reader(from peer.ID, account *account) (reader peerio.Reader) {
 	}
 	if r.forest != nil {
 		joined := func(name string) bool { return r.joined(name) != nil }
+		reader.Reading = func(begun bool) { r.forest.reading(from, begun) }
 		reader.Control = func(field []byte) []byte {
 			if account != nil && account.banned() {
 				return nil

@@ -90,6 +90,24 @@ func TestFramesEndAtError(t *testing.T) {
 	}
 }
 
+// TestFramesReportReading: a message ends with its last byte, whether it passes through or is replaced.
+func TestFramesReportReading(t *testing.T) {
+	rpc := framed(mixedRPC(t))
+	for name, replace := range map[string]func([]byte) []byte{"passed": nil, "replaced": func([]byte) []byte { return nil }} {
+		for size, want := range map[int][]bool{len(rpc): {true, false, true, false, true, false}, 100: {true}} {
+			var got []bool
+			f := Frames(t.Context(), iotest.OneByteReader(bytes.NewReader(rpc[:size])), len(rpc), Reader{
+				Admit:   func(context.Context, int, bool) error { return nil },
+				Replace: replace,
+				Reading: func(begun bool) { got = append(got, begun) },
+			})
+			if _, err := io.Copy(io.Discard, f); !slices.Equal(got, want) {
+				t.Errorf("%s, %d bytes: reports %v, want %v; error %v", name, size, got, want, err)
+			}
+		}
+	}
+}
+
 // FuzzFrames: the parts of an RPC make up what the protobuf decoder reads from the whole, and
 // none has a message that was not admitted.
 func FuzzFrames(f *testing.F) {

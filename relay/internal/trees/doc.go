@@ -32,10 +32,13 @@
 // have the message when it is asked: the caller keeps it for MaxRepair longer than a copy would wait in a queue.
 //
 // Copies that wait for a narrow link look like withheld ones, and their repair would congest it further. So while
-// late copies keep arriving, requests start small and grow with the speed of the answers, and a neighbour whose
-// answer took over half a second is left alone for a minute. A peer that imitates a narrow link thereby gains a few
-// round trips for a backlog. Where every honest neighbour has answered that slowly it gains more, but no request
-// is put off for longer than the argument of [New]. A link that takes half a second for one message looks silent.
+// a message is partly read or late copies keep arriving, requests start with one id and grow with the speed of the
+// answers, and a neighbour whose answer took over half a second is left alone for a minute. A peer that imitates a
+// narrow link thereby gains a few round trips for a backlog. Where every honest neighbour has answered that slowly
+// it gains more, but no request is put off for longer than the argument of [New].
+//
+// yamux passes on only whole frames of up to 64 KiB. A link that takes half a second for one frame can therefore
+// look silent between two messages. Smaller frames would cost more system calls on every link.
 //
 // A peer can also push routes out of the table with fresh labels. It takes 4,096 valid messages to make one
 // message of each publisher flood the mesh again.

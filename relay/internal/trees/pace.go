@@ -3,7 +3,7 @@ package trees
 import "time"
 
 const (
-	firstRequest = 4           // ids in the first request to a peer
+	firstRequest = 1           // ids in the first request to a peer; one message may fill a link for seconds
 	slowTime     = time.Minute // how long a peer counts as slow after an answer that took retryTime
 )
 
@@ -55,8 +55,33 @@ func (r *Router) noteRequest(now time.Duration, c Control) {
 func (r *Router) noteFlow(now time.Duration, from Peer) {
 	pace := r.paces[from]
 	if prompt := len(pace.unanswered) > 0 && now-pace.askedAt <= retryTime; !prompt {
-		r.flowingUntil = now + retryTime
+		r.flowingUntil = max(r.flowingUntil, now+retryTime)
 	}
+}
+
+// Reading notes that a message from a peer has begun to arrive, or that it has ended. The next one may take as long
+// before its beginning is seen, because a multiplexer passes on only whole frames. On a wide link that is no time.
+func (r *Router) Reading(now time.Duration, from Peer, begun bool) {
+	if begun {
+		r.reading[from] = now
+		return
+	}
+	if began, ok := r.reading[from]; ok {
+		took := min(now-began, r.maxDelay)
+		r.flowingUntil = max(r.flowingUntil, now+took)
+		delete(r.reading, from)
+	}
+}
+
+// congested reports whether copies seem to be queued for this node: one is arriving now, or a late or slow one has
+// just arrived. A message that is unfinished after maxDelay is taken for lost with its stream.
+func (r *Router) congested(now time.Duration) bool {
+	for _, began := range r.reading {
+		if now-began < r.maxDelay {
+			return true
+		}
+	}
+	return now < r.flowingUntil
 }
 
 // noteAnswer ends the outstanding request of the copy's sender, if the copy is its last.

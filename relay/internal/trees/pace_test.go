@@ -51,7 +51,7 @@ func TestTricklingParent(t *testing.T) {
 	}{
 		{1000, 100 * time.Millisecond, retryTime},
 		{10_000, 100 * time.Millisecond, retryTime},
-		{100, 300 * time.Millisecond, retryTime + 2*300*time.Millisecond},
+		{100, 300 * time.Millisecond, retryTime + 3*300*time.Millisecond},
 		{1000, time.Second, maxDelay},
 	} {
 		if got := trickle(t, c.backlog, c.roundTrip); got > c.latest {

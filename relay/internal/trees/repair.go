@@ -137,9 +137,10 @@ func (r *Router) announce(now time.Duration, l *link, out []Control) []Control {
 // ask returns one Want for each peer that is to be asked now.
 //
 // Announcements overtake the copies that wait for a narrow link, and answers would add to that wait. So while
-// wanted messages keep arriving unasked, requests keep to each peer's pace. To ask nobody then would be simpler, but
+// the link seems congested, requests keep to each peer's pace. To ask nobody then would be simpler, but
 // a hostile parent could make messages trickle, and a parent behind a narrow link of its own would never be replaced.
 func (r *Router) ask(now time.Duration) (out []Control) {
+	congested := r.congested(now)
 	place := make(map[Peer]int)
 	request := func(p Peer, id string, paced bool) (sent bool) {
 		i, begun := place[p]
@@ -163,7 +164,7 @@ func (r *Router) ask(now time.Duration) (out []Control) {
 		case r.wanted[w.id] != w:
 			return true
 		case age >= retryTime:
-			paced := now < r.flowingUntil && age < r.maxDelay
+			paced := congested && age < r.maxDelay
 			w.waiting = slices.DeleteFunc(w.waiting, func(p Peer) bool { return request(p, w.id, paced) })
 			if len(w.waiting) == 0 { // a later announcement starts a new request
 				delete(r.wanted, w.id)

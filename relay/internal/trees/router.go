@@ -72,9 +72,10 @@ type Router struct {
 	wants      []*want // oldest first, with some that are no longer wanted
 	ticked     time.Duration
 
-	paces        map[Peer]pace // of the peers that were asked lately
-	flowingUntil time.Duration // until when copies seem to be queued for this node: see noteFlow
-	maxDelay     time.Duration // longest time from an announcement to the request
+	paces        map[Peer]pace          // of the peers that were asked lately
+	reading      map[Peer]time.Duration // when the message began that is arriving from a peer
+	flowingUntil time.Duration          // until when copies seem to be queued for this node: see congested
+	maxDelay     time.Duration          // longest time from an announcement to the request
 }
 
 // A message is one that has arrived lately.
@@ -129,7 +130,8 @@ func New(maxDelay time.Duration) *Router {
 	return &Router{
 		messages: make(map[string]*message), routes: make(map[routeKey]*route),
 		links: make(map[Peer]*link), wanted: make(map[string]*want),
-		paces: make(map[Peer]pace), maxDelay: max(maxDelay, retryTime),
+		paces: make(map[Peer]pace), reading: make(map[Peer]time.Duration),
+		maxDelay: max(maxDelay, retryTime),
 	}
 }
 
@@ -149,6 +151,7 @@ func (r *Router) Remove(p Peer) {
 	}
 	delete(r.links, p)
 	delete(r.paces, p)
+	delete(r.reading, p)
 	r.announcing = slices.DeleteFunc(r.announcing, func(l *link) bool { return l.peer == p })
 }
 
@@ -282,6 +285,7 @@ func (r *Router) expire(now time.Duration) {
 		r.forget(r.longestUnused())
 	}
 	maps.DeleteFunc(r.paces, func(_ Peer, p pace) bool { return now > max(p.askedAt+slowTime, p.slowUntil) })
+	maps.DeleteFunc(r.reading, func(_ Peer, began time.Duration) bool { return now-began > r.maxDelay })
 	maps.DeleteFunc(r.links, func(_ Peer, l *link) bool {
 		maps.DeleteFunc(l.told, func(_ *route, at time.Duration) bool { return now-at > sweepTime })
 		return l.closed == routeSet{} && len(l.told)+len(l.pending) == 0

@@ -66,6 +66,8 @@ func (s *script) step(t *testing.T, line string) string {
 		s.Asked(peer, id)
 	case "close":
 		s.Closed(peer, id)
+	case "begins", "ends": // PEER: a message on its stream
+		s.Reading(s.now, Peer(f[1]), f[0] == "begins")
 	case "remove": // PEER
 		s.Remove(Peer(f[1]))
 	case "wait": // DURATION
@@ -208,8 +210,32 @@ var traces = map[string]string{
 		have m4 A
 		have m5 A
 		have m5 B
-		wait 450ms -> want A m1,m2,m3,m4
+		wait 450ms -> want A m1
 		wait 50ms -> want A m1,m2,m3,m4,m5; want B m5`,
+	"while a message is arriving and for as long again, each announcer is asked for one": `
+		begins A
+		have m1 B
+		have m1 C
+		have m2 B
+		have m2 C
+		wait 1s -> want B m1; want C m1
+		ends A
+		wait 950ms
+		wait 50ms -> want B m1,m2; want C m2`,
+	"messages that arrive quickly put off no request": `
+		have m1 B
+		have m2 B
+		wait 450ms -> want B m1
+		begins A
+		wait 20ms
+		ends A
+		wait 30ms -> want B m1,m2`,
+	"nor does one that was never finished": `
+		begins A
+		wait 5s
+		have m1 B
+		have m2 B
+		wait 500ms -> want B m1; want B m1,m2`,
 	"a peer that answers slowly is not asked while messages keep arriving": `
 		have m1 B
 		wait 1s -> want B m1; want B m1
@@ -235,7 +261,7 @@ var traces = map[string]string{
 	"a sole announcer is asked twice": `
 		have m1 A
 		have m2 A
-		wait 450ms -> want A m1,m2
+		wait 450ms -> want A m1
 		have m2 A
 		wait 5s -> want A m1,m2`,
 	"a message that is known and forgotten is asked for once": `
