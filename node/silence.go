@@ -22,10 +22,15 @@ import (
 // yamux's own keep-alive cannot be made that short. It demands the answer to one ping, and on a busy narrow link
 // the ping or its answer waits behind the data. There the receiver still gets the data, and the sender gets the
 // receiver's pings, which are at most 10 s apart: that is how long yamux waits for an answer.
+//
+// Other implementations and earlier releases ping less often. So a write that has waited for room and then succeeds
+// counts like bytes that arrive: only the peer's acknowledgements make room. On a silent connection a write
+// succeeds at once or never.
 const (
 	pingInterval = 4 * time.Second
 	silenceLimit = 13 * time.Second
-	silenceCheck = time.Second // period of the checks
+	silenceCheck = time.Second            // period of the checks
+	blockedWrite = 100 * time.Millisecond // a write that takes longer has waited for room
 )
 
 // A silenceWatch closes the connections that have gone silent, as behind a NAT that has forgotten them. They would
@@ -40,7 +45,7 @@ type silenceWatch struct {
 }
 
 type watchedConn struct {
-	received uint64        // bytes, at the last check
+	progress uint64        // at the last check
 	quiet    time.Duration // counted in checks, so that a suspension of this process does not count
 	reported bool
 }
@@ -70,23 +75,23 @@ func (w *silenceWatch) check(ctx context.Context, c network.Conn, state *watched
 	var (
 		metered  *meteredConn
 		overQUIC *quic.Conn
-		received uint64
-		timedOut bool // yamux has closed the connection, because it took no more bytes
+		progress uint64 // bytes that show the peer to be alive
+		timedOut bool   // yamux has closed the connection, because it took no more bytes
 	)
 	switch {
 	case state.reported:
 		return
 	case c.As(&metered):
-		received = metered.received.Load()
+		progress = metered.progress.Load()
 		timedOut = metered.timedOut.Load()
 	case c.As(&overQUIC):
-		received = overQUIC.ConnectionStats().BytesReceived
+		progress = overQUIC.ConnectionStats().BytesReceived
 	default:
 		return
 	}
 	state.quiet += silenceCheck
-	if received != state.received {
-		state.received = received
+	if progress != state.progress {
+		state.progress = progress
 		state.quiet = 0
 	}
 
@@ -144,18 +149,22 @@ func (s meteredSession) As(target any) bool {
 // A meteredConn is the connection below a multiplexer.
 type meteredConn struct {
 	net.Conn
-	received atomic.Uint64 // bytes
+	progress atomic.Uint64 // bytes that were read, or written after a wait for room
 	timedOut atomic.Bool   // a write has passed its deadline
 }
 
 func (c *meteredConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.received.Add(uint64(n))
+	c.progress.Add(uint64(n))
 	return n, err
 }
 
 func (c *meteredConn) Write(b []byte) (int, error) {
+	began := time.Now()
 	n, err := c.Conn.Write(b)
+	if err == nil && time.Since(began) > blockedWrite {
+		c.progress.Add(uint64(n))
+	}
 	if err != nil && os.IsTimeout(err) {
 		c.timedOut.Store(true)
 	}

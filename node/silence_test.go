@@ -10,11 +10,13 @@ import (
 	"testing"
 	"time"
 
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/relay"
@@ -101,6 +103,28 @@ func TestBusyLinkIsNotSilent(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A peer with libp2p's defaults pings every 30 s, and its answers to the node's pings come as late as the data.
+func TestBusyLinkToQuietPeerIsNotSilent(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		log := make(p2ptest.Log, 1000)
+		publisher, quiet := newStation(t, relaying, logTo(log)), p2ptest.Host(t)
+		gossip, err := pubsub.NewGossipSub(t.Context(), quiet, relay.GossipOptions(counters.Set{}, relay.Options{})...)
+		publisher.must(err)
+		topic, err := gossip.Join(shard0)
+		publisher.must(err)
+		_, err = topic.Subscribe()
+		publisher.must(err)
+		p2ptest.NetworkOf(t).SetDefault(p2ptest.Link{Delay: 50 * time.Millisecond, BitsPerSecond: 100_000})
+		p2ptest.Connect(t, publisher.host, quiet)
+		conn := publisher.host.Network().Conns()[0]
+		time.Sleep(3 * time.Second) // so that the link fills just before a ping
+		accepted := offer(20, 10_000, 2*time.Minute, publisher)
+		if warnings := silenceWarnings(log); conn.IsClosed() || len(warnings) > 0 || len(accepted) < 150 {
+			t.Errorf("closed: %v; warnings at %v; %d messages accepted", conn.IsClosed(), warnings, len(accepted))
+		}
+	})
 }
 
 // udpCable forwards the packets of one client to a QUIC address, until silent is set.
