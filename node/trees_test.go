@@ -37,7 +37,7 @@ func TestTreesOnNarrowLink(t *testing.T) {
 		"small messages": {1, 200, 1500},
 		"large messages": {5, 15, 100_000},
 		"slow messages":  {2, 5, 140_000},
-		"slow triples":   {2, 3, 140_000},
+		"slow bursts":    {3, 8, 140_000},
 		"wider link":     {20, 50, 100_000},
 	} {
 		t.Run(name, func(t *testing.T) {
