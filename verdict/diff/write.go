@@ -45,15 +45,15 @@ func WriteMarkdown(w io.Writer, r Result) error {
 	return write(w, short.Comment(out.String(), "Times", r.tables(true)...))
 }
 
-// WriteCSV writes a line for each problem, each place that changed and each metric. Values
-// are for each message, in seconds and bytes.
+// WriteCSV writes a row for each problem, each changed count and each metric. Values are per message, in
+// seconds and bytes.
 func WriteCSV(w io.Writer, r Result) error {
 	var out strings.Builder
 	lines := csv.NewWriter(&out)
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', 9, 64) }
 	rows := [][]string{{"verdict", "scenario", "path", "node", "site", "metric", "before", "after", "explanation"}}
 	for _, p := range r.Problems {
-		rows = append(rows, []string{verdictOf(p.Exit), "", "", "", "", "", "", "", p.Sentence})
+		rows = append(rows, []string{p.verdict(), "", "", "", "", "", "", "", p.Sentence})
 	}
 	for _, c := range r.Causes {
 		for _, p := range c.Places {
@@ -66,6 +66,9 @@ func WriteCSV(w io.Writer, r Result) error {
 	}
 	for _, sentence := range r.Rises {
 		rows = append(rows, []string{costlier, "", "", "", "", "", "", "", sentence})
+	}
+	if r.Aliasing != "" {
+		rows = append(rows, []string{"Aliasing", "", "", "", "", "", "", "", r.Aliasing})
 	}
 	for _, clause := range r.Caveats {
 		rows = append(rows, []string{notCompared, "", "", "", "", "", "", "", clause})
@@ -82,7 +85,7 @@ func WriteCSV(w io.Writer, r Result) error {
 	return write(w, out.String())
 }
 
-// WriteJSON writes r as it is.
+// WriteJSON writes r as JSON.
 func WriteJSON(w io.Writer, r Result) error {
 	document, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
@@ -101,6 +104,9 @@ func write(w io.Writer, document string) error {
 // lines returns the headline, followed by the advice and the notes.
 func (r Result) lines() []Statement {
 	all := r.Headline()
+	if r.Aliasing != "" {
+		all = append(all, Statement{Verdict: "Aliasing", Sentence: r.Aliasing})
+	}
 	for i, advice := range r.Advice {
 		all = append(all, Statement{Verdict: "Advice", Sentence: advice.Sentence, Cause: &r.Advice[i]})
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/trace/alias"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
@@ -48,13 +49,13 @@ func BenchmarkHandle(b *testing.B) {
 // check is the state of one call of Run.
 type check struct {
 	Options
-	bench    pattern
-	env      goEnvironment // of the working tree
-	scratch  string
-	checkout string // temporary directory of the base, once it exists
-	head     *tree
-	lock     lock // of the working tree
-	outcome  Outcome
+	bench   pattern
+	env     goEnvironment // of the working tree
+	scratch string
+	copies  []string // temporary directories of the base, and of any other copy
+	head    *tree
+	lock    lock // of the working tree
+	outcome Outcome
 
 	remarks
 	lastProgress time.Time
@@ -64,8 +65,11 @@ type check struct {
 // invalid run of the result, and no error.
 func Run(ctx context.Context, o Options) (Outcome, error) {
 	c := &check{Options: o}
-	defer func() { _ = os.RemoveAll(c.checkout) }()
-	defer func() { _ = os.RemoveAll(c.scratch) }()
+	defer func() {
+		for _, dir := range append(c.copies, c.scratch) {
+			_ = os.RemoveAll(dir)
+		}
+	}()
 	if err := cmp.Or(c.run(ctx), ctx.Err()); err != nil {
 		return Outcome{}, cmp.Or(ctx.Err(), err)
 	}
@@ -85,11 +89,19 @@ func (c *check) run(ctx context.Context) error {
 	case lacking && (c.Base != "" || c.Times):
 		return fmt.Errorf("--base and --times need a commit to compare with, and %w", why)
 	case lacking:
+		defer c.skipAliasing(why.Error())
 		return c.againstLock(ctx, why)
 	case err != nil:
 		return err
 	}
-	return c.againstBase(ctx, base)
+	change, err := alias.Compare(base.forAliasing(), c.head.forAliasing()) // before the base gets new test files
+	if err != nil {
+		return err
+	}
+	if err := c.againstBase(ctx, base); err != nil {
+		return err
+	}
+	return c.checkAliasing(ctx, change)
 }
 
 // openWorkingTree finds the benchmarks and the lock of the working tree.
@@ -182,6 +194,11 @@ func (c *check) measure(ctx context.Context, base *base) (was, is side, err erro
 			return nil, nil, err
 		}
 		c.logFailure(c.head, b, after.failure)
+		if before.failure != nil {
+			if before, err = base.measurePassing(ctx, before, after); err != nil {
+				return nil, nil, err
+			}
+		}
 		if err := c.repeatIfDifferent(ctx, base, &before, &after); err != nil {
 			return nil, nil, err
 		}

@@ -32,7 +32,8 @@ func newCoverage(ctx context.Context, t *tree, changed []function) (*coverage, e
 			c.importers[path] = []string{path}
 		}
 	}
-	list := []string{"go", "list", "-e", "-test", `-f={{.ImportPath}}{{range .Deps}},{{.}}{{end}}`, "--"}
+	// With -buildvcs, the go command runs git status, which rewrites the user's index.
+	list := []string{"go", "list", "-e", "-test", "-buildvcs=false", `-f={{.ImportPath}}{{range .Deps}},{{.}}{{end}}`, "--"}
 	listing, err := command.Text(ctx, t.dir, t.env, append(list, t.patterns...)...)
 	for line := range strings.SplitSeq(listing, "\n") {
 		names := strings.Split(line, ",")
@@ -77,7 +78,7 @@ func (c *coverage) programOf(pkg string) program {
 // coveredBlock matches a line of a profile whose block has run: FILE:LINE.COLUMN,LINE.COLUMN STATEMENTS COUNT.
 var coveredBlock = regexp.MustCompile(`(?m)^(.+):(\d+)\.\d+,\d+\.\d+ \d+ [1-9]\d*$`)
 
-// entered returns those of some functions that a run in a package enters.
+// entered runs a workload in a package, and returns the functions that it enters.
 func (c *coverage) entered(ctx context.Context, pkg string, w workload, functions []function) (entered []function, err error) {
 	file := filepath.Join(c.tree.scratch, "coverage.out")
 	defer os.Remove(file)

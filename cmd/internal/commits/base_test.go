@@ -13,14 +13,17 @@ func TestMergeBase(t *testing.T) {
 	top := filepath.Dir(repository(t, "one", "two", "three"))
 	git(t, top, "branch", "-M", "work")
 	for _, step := range []struct{ name, commands, want string }{
-		{"the only branch", "", "three"},
-		{"no default branch", "branch release one", "no default branch"},
+		{"the only branch, as CI fetches it", "", "no default branch"},
+		{"the only branch, with an edit", "rm -q module/go.mod", "three"},
+		{"no default branch", "reset -q --hard; branch release one", "no default branch"},
 		{"a local one", "branch master one", "one"},
 		{"a remote copy that is ahead", "update-ref refs/remotes/origin/master two", "two"},
 		{"a local copy that is ahead", "update-ref refs/remotes/origin/master one; branch -f master two", "two"},
 		{"commits that are not pushed", "checkout -q master", "one"},
 		{"the remote's choice", "update-ref refs/remotes/origin/dev/x two; symbolic-ref refs/remotes/origin/HEAD refs/remotes/origin/dev/x", "two"},
 		{"a detached HEAD", "checkout -q three", "two"},
+		{"a contributor's fork", "update-ref refs/remotes/contributor/dev/x three; branch -f main three", "two"},
+		{"the project of which origin is a fork", "branch -D main; update-ref refs/remotes/upstream/master one; branch -D master", "one"},
 		{"another history", "checkout -q --orphan lone; commit -qm lone", "no commit in common"},
 	} {
 		for line := range strings.SplitSeq(step.commands, ";") {
