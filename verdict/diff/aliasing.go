@@ -110,8 +110,12 @@ func examined(a verdict.Aliasing) string {
 		}
 		return fmt.Sprint(n, " ", noun)
 	}
-	sentence := fmt.Sprintf("watched the bytes of %s in %s and %s of %s",
-		count(a.Places, "line"), count(a.Tests, "test"), count(a.Benchmarks, "benchmark"), count(a.Packages, "package"))
+	watched := "watched the bytes of " + count(a.Places, "line")
+	if a.Places == 0 {
+		watched = "found no bytes to watch"
+	}
+	sentence := fmt.Sprintf("%s in %s and %s of %s",
+		watched, count(a.Tests, "test"), count(a.Benchmarks, "benchmark"), count(a.Packages, "package"))
 	return strings.Join(append([]string{sentence}, a.Limitations...), "; ")
 }
 

@@ -74,3 +74,11 @@ func TestWhichUsesFail(t *testing.T) {
 		})
 	}
 }
+
+func TestNothingWatchedIsSaidPlainly(t *testing.T) {
+	after := verdict.Record{Aliasing: &verdict.Aliasing{Packages: 1, Tests: 2}}
+	const want = "found no bytes to watch in 2 tests and 0 benchmarks of 1 package"
+	if got := WithAliasing(Result{}, verdict.Record{}, after).Aliasing; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
