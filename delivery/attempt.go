@@ -147,7 +147,7 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 		}
 		stop := watch(func(returned <-chan struct{}) { w.relieve(h, returned) })
 		leave := w.cooldown.enter(ctx)
-		t := &transaction[Tx]{workers: w, run: ctx, token: h.token, took: h.took, jobs: jobs, margin: margin, began: time.Now()}
+		t := &transaction[Tx]{workers: w, run: ctx, token: h.token, took: h.took, jobs: jobs, margin: margin, try: try, began: time.Now()}
 		written, err := t.transact()
 		begun := int(t.begun.Load())
 		if errors.Is(err, ErrGaveWay) {

@@ -23,6 +23,7 @@ type transaction[Tx any] struct {
 	jobs   []job[Tx]
 	began  time.Time
 	margin time.Duration
+	try    int // earlier transactions for these jobs
 
 	begun atomic.Int64 // how many effects have begun
 	left  []job[Tx]    // costly jobs for which there was no time; valid after a commit
@@ -59,7 +60,7 @@ func (t *transaction[Tx]) transact() (written []Outcome, err error) {
 		ids[i] = j.ID
 	}
 	written, err = await(patient, d, func() ([]Outcome, error) {
-		marked := handling.Mark(ctx, handling.Transaction{Token: t.token, Messages: ids, RollBack: rollBack, Stalled: t.warnStalled})
+		marked := handling.Mark(ctx, handling.Transaction{Token: t.token, Messages: ids, Repeats: t.try, RollBack: rollBack, Stalled: t.warnStalled})
 		if db, ok := d.db.(Completer[Tx]); ok && len(t.jobs) == 1 {
 			return t.complete(marked, db, apply)
 		}

@@ -24,7 +24,7 @@ type sqlClient struct {
 	latest *atomic.Pointer[pgx.Conn] // connection of the latest transaction, for its settings; nil with another driver
 }
 
-func (c sqlClient) connections() perpool.Pool { return perpool.SQL{DB: c.db} }
+func (c sqlClient) connections() perpool.Pool { return perpool.SQL{DB: c.db, MayBeStacked: true} }
 
 // connectOutside needs the driver pgx, because database/sql does not reveal its data source.
 func (c sqlClient) connectOutside(ctx context.Context) (*pgx.Conn, func(), error) {

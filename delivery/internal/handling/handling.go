@@ -9,6 +9,7 @@ import (
 type Transaction struct {
 	Token    int64   // token of the claim that has leased its messages
 	Messages []int64 // ids of its messages
+	Repeats  int     // earlier transactions for these messages that have just been rolled back
 
 	// RollBack ends the transaction and the context of its handlers.
 	RollBack context.CancelCauseFunc

@@ -23,6 +23,10 @@ const (
 	// stallAfter is how long the pool must stand still for a warning, and for a rollback if the database cannot be
 	// asked. It is half of SQLite's busy timeout, so the writers that wait for the handler do not fail.
 	stallAfter = 5 * time.Second
+
+	// mostAssumptions is how often the same handlers are rolled back for waiters that are only assumed. Without
+	// a bound, a slow handler beside a full and idle pool would never complete.
+	mostAssumptions = 3
 )
 
 // ErrFull is wrapped by the cause with which a Watch rolls a transaction back.
@@ -86,7 +90,7 @@ func (w Watch) judge(ctx context.Context, t handling.Transaction) {
 		case blocks:
 			t.RollBack(fmt.Errorf("%w, and other transactions wait for the handler's locks", ErrFull))
 			return
-		case stalled && err != nil:
+		case stalled && err != nil && t.Repeats < mostAssumptions:
 			t.RollBack(fmt.Errorf("%w, and other transactions may wait for the handler's locks: %w", ErrFull, err))
 			return
 		}

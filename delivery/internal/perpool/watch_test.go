@@ -71,6 +71,7 @@ func TestRule(t *testing.T) {
 		size    int
 		clients []clients
 		blocks  answer
+		repeats int
 		lasts   time.Duration // until the rollback, or else handler
 		warns   bool
 	}{
@@ -81,6 +82,9 @@ func TestRule(t *testing.T) {
 		},
 		{name: "nobody waits for a lock", size: 3, clients: []clients{{n: 9, query: stuck}}, blocks: no, lasts: handler, warns: true},
 		{name: "database cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, lasts: late, warns: true},
+		{name: "database still cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, lasts: handler, warns: true},
+		{name: "lock cycle again", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, blocks: yes, lasts: soon},
+		{name: "crowded pool", size: 10, clients: []clients{{n: 300, query: 250 * time.Millisecond}}, blocks: yes, lasts: handler},
 		{name: "database does not answer", size: 3, clients: []clients{{n: 2, query: stuck}}, blocks: silent, lasts: late, warns: true},
 		{name: "free connection", size: 3, clients: []clients{{n: 1, query: stuck}}, blocks: yes, lasts: handler},
 		{name: "unbounded pool", clients: []clients{{n: 9, query: stuck}}, blocks: yes, lasts: handler},
@@ -110,8 +114,8 @@ func TestRule(t *testing.T) {
 				defer rollBack(nil)
 				warnings := make(chan int, 100)
 				began := time.Now()
-				stop := Watch{Pool: SQL{db}, Blocks: c.blocks}.Start(handling.Mark(ctx, handling.Transaction{
-					RollBack: rollBack, Stalled: func(size int, _ time.Duration) { warnings <- size },
+				stop := Watch{Pool: SQL{DB: db}, Blocks: c.blocks}.Start(handling.Mark(ctx, handling.Transaction{
+					Repeats: c.repeats, RollBack: rollBack, Stalled: func(size int, _ time.Duration) { warnings <- size },
 				}))
 				_ = lifecycle.Sleep(ctx, handler)
 				stop()
@@ -128,6 +132,31 @@ func TestRule(t *testing.T) {
 			})
 		})
 	}
+}
+
+// drained is a driver whose own pool has no connection left.
+type drained struct{ driver.Connector }
+
+func (drained) Connect(ctx context.Context) (driver.Conn, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestLockCycleThroughPoolBelow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := sql.OpenDB(drained{})
+		defer db.Close()
+		ctx, rollBack := context.WithCancelCause(t.Context())
+		defer rollBack(nil)
+		blocks := func(context.Context, handling.Transaction) (bool, error) { return true, nil }
+		watch := Watch{Pool: SQL{DB: db, MayBeStacked: true}, Blocks: blocks}
+		stop := watch.Start(handling.Mark(ctx, handling.Transaction{RollBack: rollBack}))
+		defer stop()
+		_ = lifecycle.Sleep(ctx, 2*askAfter)
+		if cause := context.Cause(ctx); !errors.Is(cause, ErrFull) {
+			t.Errorf("the handler's context has the cause %v", cause)
+		}
+	})
 }
 
 // A transaction of the application is not watched.
