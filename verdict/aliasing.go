@@ -20,7 +20,8 @@ type AliasUse struct {
 	ID       string // name of the use in the accept list of msgpath-trace.yaml
 	Accepted string // the reason in that list, if the use is accepted
 
-	// Kind is "uncopied" for bytes that the base copied, and else "pool", "bufio", "argument" or "string".
+	// Kind is "uncopied" for bytes that the base copied, "reused" for bytes that it allocated for each
+	// use, and else "pool", "bufio", "argument" or "string".
 	Kind string
 	// After is "put", "advanced", "returned", "overwritten", "changed", "written" or "shared".
 	After string

@@ -65,7 +65,11 @@ func (c *check) improves() bool {
 func (c *check) reasonFor(id string) string {
 	for _, a := range c.Settings.Accept {
 		if slices.Equal(strings.Fields(a.Finding), strings.Fields(id)) {
-			return strings.TrimSpace(a.Reason)
+			reason := strings.TrimSpace(a.Reason)
+			if reason == "" {
+				c.note("%s does not accept %q, because it gives no reason", trace.SettingsFile, id)
+			}
+			return reason
 		}
 	}
 	return ""

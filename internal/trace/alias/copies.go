@@ -92,6 +92,8 @@ func flowsOf(n ast.Node) (flows []flow) {
 	case *ast.CallExpr:
 		if name := textOf(n.Fun); name != "len" && name != "cap" && copiedBy(n) == "" {
 			numbered(name, n.Args)
+		} else if name == "append" && len(n.Args) > 0 {
+			flows = append(flows, flow{n.Args[0], "append to"})
 		}
 	}
 	return flows
@@ -136,13 +138,14 @@ func uncopied(base, head *ast.FuncDecl) (values []ast.Expr) {
 	for _, f := range was.flows {
 		if was.isCopy(f.value) {
 			hadCopy[f.sink] = true
-		} else {
+		}
+		if copiedBy(f.value) == "" {
 			hadOriginal[f.sink+" "+textOf(f.value)] = true
 		}
 	}
 	isGone := func(e ast.Expr) bool { return was.copies[rootOf(e)] > is.copies[rootOf(e)] }
 	for _, f := range is.flows {
-		if !hadCopy[f.sink] || hadOriginal[f.sink+" "+textOf(f.value)] || is.isCopy(f.value) {
+		if !hadCopy[f.sink] || hadOriginal[f.sink+" "+textOf(f.value)] || copiedBy(f.value) != "" {
 			continue
 		}
 		// A call may be a conversion, such as json.RawMessage(b) or bytesToString(b).

@@ -11,9 +11,10 @@
 //     until the buffer's content moves.
 //   - The argument of the module's own Write, UnmarshalJSON, UnmarshalText and UnmarshalBinary, until
 //     the method returns.
-//   - Each unsafe string, and each copy that the change removes, which is put back. These views end with
-//     the loan of their origin, with a Read into it, with any other change of its content, and with a
-//     write through another view.
+//   - Each unsafe string, each copy that the change removes, which is put back, and each buffer that the
+//     change reuses where the base returned, sent or stored a new one. These views end with the loan of
+//     their origin, with a Read into it, with any other change of its content, and with a write through
+//     another view.
 //
 // If a changed package has no tests, or they miss a removed copy, those of a few importers run too.
 // If anything but a restored copy is misused, the base runs too, with the same tests if they compile.
@@ -36,6 +37,7 @@
 //     mmap, and contracts of other libraries, such as that of sql.RawBytes. A restored copy still shows
 //     when such memory on the Go heap is overwritten.
 //   - A removed copy whose source is renamed, or moves to another function, in the same change.
+//   - New content in the origin of a view of zeros, because code may slice a buffer before it fills it.
 //   - Any write to a view but the first, and its effect on a holder that has the origin itself
 //     or gets its view later.
 //

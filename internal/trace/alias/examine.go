@@ -81,7 +81,7 @@ func (x *examination) examineAll(ctx context.Context) (err error) {
 		}
 	}
 	if slices.Sort(missed); len(missed) > 0 {
-		x.limit("no bytes were watched at %s, where a copy was removed", strings.Join(missed, ", "))
+		x.limit("no bytes were watched at %s, where a copy or an allocation was removed", strings.Join(missed, ", "))
 	}
 	if x.failures > 0 {
 		x.limit("%d failed there, which does not fail the check", x.failures)
@@ -163,8 +163,9 @@ func (x *examination) count(b *build, r run) bool {
 	x.after.Benchmarks += r.benchmarks
 	x.failures += r.failures
 	for _, e := range r.events {
-		if e.name == "lent" {
-			x.watched[b.placeOf(e.made, x.Root).At] = true
+		// What a test borrows for itself says nothing about the code.
+		if at := b.placeOf(e.made, x.Root).At; e.name == "lent" && !strings.Contains(at, "_test.go:") {
+			x.watched[at] = true
 		}
 	}
 	x.noteRestored(b)

@@ -52,8 +52,8 @@ func TestShapes(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
 	tests := []struct{ name, examined string }{
-		{"unsafe", `^watched the bytes of \d+ lines in 5 tests and 1 benchmark of 1 package$`},
-		{"harmless", `^watched the bytes of \d+ lines in 5 tests and 2 benchmarks of 1 package$`},
+		{"unsafe", `^watched the bytes of \d+ lines in 6 tests and 1 benchmark of 1 package$`},
+		{"harmless", `^watched the bytes of \d+ lines in 6 tests and 2 benchmarks of 1 package$`},
 		{"importers", `^watched the bytes of \d+ lines in 3 tests and 0 benchmarks of 3 packages; \S+/bare has no tests$`},
 		{"obstacles", `in 4 tests and 0 benchmarks of 2 packages; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
 			`\S+/untested has no tests; no bytes were watched at constant/constant.go:8, crash/crash.go:21, where .*; 2 failed`},

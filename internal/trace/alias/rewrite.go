@@ -20,16 +20,23 @@ func (s *source) prepend(f *ast.FuncDecl, statement string) {
 	s.insert(f.Body.Lbrace+1, " "+strings.ReplaceAll(statement, "fence.", fenceName+".")+";")
 }
 
-// restoreCopies watches the values that the base copied, and returns their lines.
+// restoreCopies watches the values that the base copied or allocated for each use, and returns their lines.
 func (s *source) restoreCopies(previous *previousCode) (lines []int) {
 	for _, f := range s.functions() {
 		old := previous.functions[nameOf(f)]
 		if old == nil {
 			continue
 		}
-		for _, value := range uncopied(old, f) {
+		copies := uncopied(old, f)
+		for _, value := range copies {
 			s.wrap(value, "Restore")
 			lines = append(lines, s.line(value.Pos()))
+		}
+		for _, value := range reused(old, f) {
+			if !slices.Contains(copies, value) {
+				s.wrap(value, "Reuse")
+				lines = append(lines, s.line(value.Pos()))
+			}
 		}
 	}
 	return lines
@@ -88,6 +95,23 @@ func byteParameters(f *ast.FuncDecl) (names []string) {
 	return names
 }
 
+// namedParameters returns the receiver and the parameters whose types may be defined as byte slices.
+func namedParameters(f *ast.FuncDecl) (names []string) {
+	fields := f.Type.Params.List
+	if f.Recv != nil {
+		fields = slices.Concat(f.Recv.List, fields)
+	}
+	for _, field := range fields {
+		switch field.Type.(type) {
+		case *ast.Ident, *ast.SelectorExpr:
+			for _, name := range field.Names {
+				names = append(names, name.Name)
+			}
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "_" })
+}
+
 // watchArguments lends what a method must not keep. It also marks where a view can come to share a
 // caller's memory: in functions that make one, and if so asked in all exported ones.
 func (s *source) watchArguments(exported bool) {
@@ -100,6 +124,11 @@ func (s *source) watchArguments(exported bool) {
 		if makesView || exported && f.Name.IsExported() {
 			for _, name := range byteParameters(f) {
 				s.prepend(f, "defer fence.Leave(fence.Mark(), "+name+")")
+			}
+		}
+		if makesView {
+			for _, name := range namedParameters(f) {
+				s.prepend(f, "defer fence.Leave(fence.Mark(), fence.Bytes("+name+"))")
 			}
 		}
 	}

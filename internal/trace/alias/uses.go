@@ -32,7 +32,7 @@ func (b *build) useOf(e event, root string) (use verdict.AliasUse, ok bool) {
 		Lent: b.placeOf(e.made, root), Released: b.placeOf(e.ended, root), Used: b.placeOf(e.used, root),
 	}
 	isChanged := func(f frame) bool { return b.change != nil && b.change.isChanged(f.file, b.textOf(f)) }
-	if e.kind == "uncopied" {
+	if e.kind == "uncopied" || e.kind == "reused" {
 		use.Changed = use.Lent
 	} else if i := slices.IndexFunc(frames, isChanged); i >= 0 {
 		use.Changed = b.placeOf(frames[i:], root)

@@ -1,6 +1,10 @@
 package fence
 
-import "slices"
+import (
+	"reflect"
+	"slices"
+	"unsafe"
+)
 
 // Borrow replaces the argument of a method that must not keep it with a loan. The method defers
 // [Return] with the result.
@@ -41,19 +45,51 @@ func Detach(p []byte) []byte {
 // Mark returns the first argument of [Leave], at the start of a function.
 func Mark() uint32 { return everWatched.Load() }
 
-// Leave marks the views of a function's argument that were made during the call. A later use of
-// one shows that a result shares the caller's memory.
+// Bytes returns x if its type is defined as a byte slice, and else nil.
+func Bytes[T any](x T) []byte {
+	if !isBytes(reflect.TypeFor[T]()) {
+		return nil
+	}
+	return *(*[]byte)(unsafe.Pointer(&x))
+}
+
+// given has the latest arguments of calls that have returned. A constructor may have kept one, of which
+// a method makes a view later. The entries keep their memory from being reused.
+var (
+	given [16]struct {
+		bytes []byte
+		at    stack
+	}
+	everGiven int
+)
+
+// Leave marks the views of a function's argument that were made during the call, and remembers the
+// argument for later views. A use of such a view shows that a result shares the caller's memory.
 func Leave(mark uint32, p []byte) {
-	if mark == everWatched.Load() || !isWatched(spanOf(p)) {
+	hasViews := mark != everWatched.Load() && isWatched(spanOf(p))
+	if !hasViews && (arena == nil || len(p) == 0 || !isSampled()) {
 		return
 	}
 	at := callers()
 	lock()
 	defer unlock()
+	entry := &given[everGiven%len(given)]
+	entry.bytes, entry.at = p, at
+	everGiven++
 	for _, l := range watching(spanOf(p)) {
 		if l != nil && l.snapshot != nil && l.serial >= mark {
 			l.isShared, l.shared = true, at
 			l.protect(closed)
+		}
+	}
+}
+
+// noteGiver records which call was given the origin of a new view, if any. That call may be long past, so
+// it only tells whose doing a later change of the origin is, and causes no note of its own.
+func (l *loan) noteGiver() {
+	for i := max(0, everGiven-len(given)); i < everGiven; i++ {
+		if entry := &given[i%len(given)]; spanOf(entry.bytes).overlaps(spanOf(l.origin)) {
+			l.shared = entry.at
 		}
 	}
 }

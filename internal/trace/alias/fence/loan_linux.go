@@ -16,9 +16,10 @@ const (
 	line                     // the result of Scanner.Bytes, ReadSlice or ReadLine
 	peeked                   // the result of Reader.Peek
 	argument                 // of a method that must not keep it
+	reusedBuffer             // what the base allocated for each use, and the change takes from older memory
 )
 
-var kindNames = [...]string{"uncopied", "string", "pool", "bufio", "bufio", "argument"}
+var kindNames = [...]string{"uncopied", "string", "pool", "bufio", "bufio", "argument", "reused"}
 
 // An ending says why a loan is over. The names are part of the reports.
 type ending uint8
@@ -69,6 +70,7 @@ type loan struct {
 	origin   []byte // what the program would hold without the check
 	snapshot []byte // of a view: the origin's content at the start
 	isSpare  bool   // the capacity of a view beyond its length
+	isBlank  bool   // a view of zeros, whose origin the program may be about to fill for the first time
 	home     home   // of a pooled buffer
 	serial   uint32 // number of the loans that were watched before
 
@@ -80,7 +82,9 @@ type loan struct {
 }
 
 // isView reports whether the program itself would hold the origin, and see its changes.
-func (l *loan) isView() bool { return l.kind == removedCopy || l.kind == unsafeString }
+func (l *loan) isView() bool {
+	return l.kind == removedCopy || l.kind == reusedBuffer || l.kind == unsafeString
+}
 
 var (
 	locked   atomic.Bool

@@ -2,12 +2,16 @@ package fence
 
 import (
 	"reflect"
+	"slices"
 	"unsafe"
 )
 
 // Restore puts back a copy that the change has removed, and watches what happens to its origin.
 // It returns a value that is no string or byte slice as it is.
 func Restore[T any](x T) T { return view(x, removedCopy) }
+
+// Reuse does the same for bytes that the base allocated for each use.
+func Reuse[T any](x T) T { return view(x, reusedBuffer) }
 
 // String does the same for a string that was made from a slice with package unsafe.
 func String[T any](x T) T { return view(x, unsafeString) }
@@ -65,6 +69,8 @@ func lendView(origin []byte, k kind) []byte {
 	l := newLoan(k, b[:length], pages, &at)
 	l.origin, l.snapshot = origin, take(length)[:length]
 	copy(l.snapshot, origin)
+	l.isBlank = !slices.ContainsFunc(origin, func(c byte) bool { return c != 0 })
+	l.noteGiver()
 	l.protect(closed)
 	watch(l)
 	if size > length {
@@ -93,7 +99,7 @@ func (l *loan) endIfChanged() {
 	}
 	if outer := loanAt(spanOf(l.origin).start); outer != nil && outer.ending != notEnded {
 		l.end(outer.ending, &outer.ended) // it was no longer watched
-	} else if string(l.origin) != string(l.snapshot) {
+	} else if !l.isBlank && string(l.origin) != string(l.snapshot) {
 		l.end(changed, &noLoan.ended)
 	}
 }
@@ -129,7 +135,7 @@ func overwrite(start, size uintptr) {
 	lock()
 	defer unlock()
 	for _, l := range watching(target) {
-		if l != nil && l.holds(target) {
+		if l != nil && !l.isBlank && l.holds(target) {
 			l.end(overwritten, &at)
 		}
 	}
