@@ -25,9 +25,8 @@ const (
 type Statement struct {
 	Verdict  string // UNUSABLE, UNSAFE, WORSE, NOTHING COMPARED, COSTLIER, BETTER, SAME, NOT COMPARED or CHEAPER
 	Sentence string
-	Cause    *Cause // the changed count that the statement describes, or nil
-
-	Lines []string // source lines that it blames
+	Cause    *Cause   // the changed count that the statement describes, or nil
+	Problem  *Problem // the problem that it describes, or nil
 }
 
 // Headline returns what the comparison established, the worst first. Every output format begins
@@ -40,15 +39,15 @@ func (r Result) Headline() (all []Statement) {
 	var corruptions, findings []ranked
 	var improvements []Statement
 	for i, c := range r.Causes {
-		s := Statement{c.verdict(), c.Sentence, &r.Causes[i], c.Lines}
+		s := Statement{Verdict: c.verdict(), Sentence: c.Sentence, Cause: &r.Causes[i]}
 		if c.Better {
 			improvements = append(improvements, s)
 		} else {
 			findings = append(findings, ranked{s, verdict.ExitFailed})
 		}
 	}
-	for _, p := range r.Problems {
-		s := ranked{Statement{Verdict: p.verdict(), Sentence: p.Sentence, Lines: p.Lines}, p.Exit}
+	for i, p := range r.Problems {
+		s := ranked{Statement{Verdict: p.verdict(), Sentence: p.Sentence, Problem: &r.Problems[i]}, p.Exit}
 		if s.Verdict == unsafe {
 			corruptions = append(corruptions, s)
 		} else {

@@ -17,6 +17,17 @@ var DiffWriters = map[string]func(io.Writer, diff.Result) error{
 	"text": diff.WriteText, "markdown": diff.WriteMarkdown, "csv": diff.WriteCSV, "json": diff.WriteJSON, "github": WriteDiff,
 }
 
+// linesOf returns the source lines that a statement blames.
+func linesOf(s diff.Statement) []string {
+	switch {
+	case s.Cause != nil:
+		return s.Cause.Lines
+	case s.Problem != nil:
+		return s.Problem.Lines
+	}
+	return nil
+}
+
 // WriteDiff writes an error for each regression and problem, a warning for each rise that does not
 // fail, and one notice with the rest of the headline and the notes.
 func WriteDiff(w io.Writer, r diff.Result) error {
@@ -33,9 +44,9 @@ func WriteDiff(w io.Writer, r diff.Result) error {
 		case "COSTLIER":
 			out.add("warning", "msgpath diff", nil, s.Sentence)
 		case "UNSAFE":
-			out.add("error", "msgpath diff", repo.locate(s.Lines), s.Verdict+": "+s.Sentence)
+			out.add("error", "msgpath diff", repo.locate(linesOf(s)), s.Verdict+": "+s.Sentence)
 		default:
-			out.add("error", "msgpath diff", repo.locate(s.Lines), s.Sentence)
+			out.add("error", "msgpath diff", repo.locate(linesOf(s)), s.Sentence)
 		}
 	}
 	if r.Aliasing != "" {
