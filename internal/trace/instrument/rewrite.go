@@ -123,7 +123,7 @@ func (r *rewriting) changed() map[string][]byte {
 	if len(files)+len(r.notes)+len(r.directives) == 0 {
 		return files
 	}
-	hook := "package " + r.name + "\n\nimport \"unsafe\"\n\n" + entryPoints() + injected("hook.go.txt") + strings.Join(r.directives, "")
+	hook := "package " + r.name + "\n\nimport " + prefix + "unsafe \"unsafe\"\n\n" + entryPoints() + injected("hook.go.txt") + strings.Join(r.directives, "")
 	if len(r.notes) > 0 {
 		slices.Sort(r.notes)
 		hook += "\nfunc init() { msgpath_Note(" + strconv.Quote(strings.Join(slices.Compact(r.notes), "\n")+"\n") + ") }\n"
