@@ -39,12 +39,19 @@ const defaultStallTimeout = 5 * time.Second
 // slowdown is the factor by which an application that lags may slow Publish, from PeerRate.
 const slowdown = 4
 
+// A busyError is an [ErrBusy] with its reason.
+type busyError string
+
+func (e busyError) Error() string { return ErrBusy.Error() + ": " + string(e) }
+
+func (busyError) Unwrap() error { return ErrBusy }
+
 // Why admission ends at its deadline.
-var (
-	errCrowded     = fmt.Errorf("%w: too many calls are waiting", ErrBusy)
-	errRate        = fmt.Errorf("%w: this node publishes faster than its peer rate", ErrBusy)
-	errLagging     = fmt.Errorf("%w: this node publishes faster than its application takes messages", ErrBusy)
-	errHandlerFull = fmt.Errorf("%w: this node's store or stages take no message in time", ErrBusy)
+const (
+	errCrowded     busyError = "too many calls are waiting"
+	errRate        busyError = "this node publishes faster than its peer rate"
+	errLagging     busyError = "this node publishes faster than its application takes messages"
+	errHandlerFull busyError = "this node's store or stages take no message in time"
 )
 
 // A caller is where a call of Publish comes from, by a value in its context. A stage that
@@ -226,7 +233,7 @@ func (t *topic) waitForHandler(ctx context.Context, deadline time.Time) error {
 	bounded, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	if t.handling.take(bounded) != nil {
-		return cmp.Or(context.Cause(ctx), errHandlerFull)
+		return cmp.Or[error](context.Cause(ctx), errHandlerFull)
 	}
 	return nil
 }
