@@ -126,6 +126,7 @@ func isRPCDecode(c verdict.Chain) bool {
 // streamWrappers are the node's functions between gossipsub and the transport.
 var streamWrappers = []string{
 	"peerio.(*queue).write", "peerio.(*frames).Read", "peerio.(*frames).hold", "peerio.(*Host).SetStreamHandler", "coalesce.(*conn).Write",
+	"node.(*meteredConn).Write",
 }
 
 // checkPayloadCopies compares the copies of the lock with the payloads that the trace saw copied
@@ -149,6 +150,7 @@ func checkPayloadCopies(t *testing.T, lock verdict.Record, series verdict.Series
 		switch {
 		case site.Library || inEncode(site.Chains[0][0]):
 		case slices.Contains(streamWrappers, site.Function) && payloads < 1.05: // libp2p's one copy below each
+		case site.Function == "node.(*meteredConn).Read" && payloads < 2: // by TLS below it: out of the record, and its buffer sliding
 		case site.Function == "relay.detach" && payloads < 1.05: // in place of the copy by gossipsub's RPC decoder
 		case site.Function == "peerio.appendMessage" && payloads < 1.05: // in place of the copy by its encoder
 		case site.Function == "coalesce.(*socket).Write" && payloads < 1.05: // of encrypted records, to save system calls
