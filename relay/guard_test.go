@@ -63,8 +63,10 @@ func TestGuardPaces(t *testing.T) {
 // TestGuardBans: a peer whose messages are invalid is cut off, and again when it comes back.
 // Peers that also send valid messages stay.
 func TestGuardBans(t *testing.T) {
+	var refused count
 	picky := func(_ context.Context, env *message.Envelope) error {
 		if m, err := env.Message(siteAsk); err != nil || len(m.GetPayload()) == 8 {
+			refused.add()
 			return errRefused
 		}
 		return nil
@@ -74,6 +76,7 @@ func TestGuardBans(t *testing.T) {
 	mixed.send(topicA, samples(t, 0, 100, 16)...)
 	n.passed.wait(t, "valid messages", 100)
 	mixed.send(topicA, samples(t, 100, 199, 8)...)
+	refused.wait(t, "invalid messages", 99) // a later message may overtake them, and Close drops what is not validated
 	hostile.send(topicA, samples(t, 200, 300, 8)...)
 	hostile.cutOff("after 100 invalid messages")
 	if err := n.guard.inspect(hostile.host.ID(), new(pubsub.RPC)); !errors.Is(err, errBanned) {
