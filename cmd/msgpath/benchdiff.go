@@ -21,7 +21,7 @@ type benchDiffCommand struct {
 	After       string   `arg:"" default:"HEAD" help:"Commit, branch or tag to measure; uncommitted changes are not measured."`
 	Scenario    string   `enum:"micro,macro,all,mesh" default:"all" help:"micro, macro, all for both, or mesh if both commits have it."`
 	Path        []string `help:"Paths, comma separated. Default: all."`
-	Rounds      *int     `placeholder:"N" help:"Pairs of runs for each scenario and path; more detect smaller changes. Default: ${diff_rounds}."`
+	Rounds      *int     `placeholder:"N" help:"Pairs of runs for each scenario and path; more detect smaller changes. Default: enough to detect 5 %, within three minutes for a scenario."`
 	Messages    int      `default:"${diff_messages}" help:"Measured messages per run."`
 	AllCPUs     bool     `name:"all-cpus" help:"Time macro on all CPUs instead of one. Noisier, but includes lock contention."`
 	StrictTimes bool     `help:"Exit with 1 also if a scenario and path became slower."`
@@ -30,10 +30,7 @@ type benchDiffCommand struct {
 }
 
 func benchDiffVars() kong.Vars {
-	return kong.Vars{
-		"diff_messages": strconv.Itoa(benchdiff.DefaultMessages),
-		"diff_rounds":   fmt.Sprintf("%d in micro, %d in macro", benchdiff.DefaultRoundsMicro, benchdiff.DefaultRoundsMacro),
-	}
+	return kong.Vars{"diff_messages": strconv.Itoa(benchdiff.DefaultMessages)}
 }
 
 // Run builds two commits, measures them, and prints what differs.

@@ -11,7 +11,7 @@
 //
 // A benchmark runs 1,000 times, or 200 if an iteration takes more than 2 ms, 100 above 20 ms, and 20
 // above 100 ms. The cache is valid while the commit, msgpath, the toolchain, the settings, the files
-// that both sides share and the environment are unchanged. Times come from 20 interleaved pairs of
+// that both sides share and the environment are unchanged. Times come from interleaved pairs of
 // untraced processes. Each is the process's CPU time less that of a run with two iterations, so work
 // under b.StopTimer within the loop counts too.
 //

@@ -8,13 +8,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/msgpath/msgpath/cmd/internal/rounds"
 	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// The number of rounds is fixed before the first, as the paired test requires.
 const (
-	rounds       = 20
 	roundSeconds = 0.1 // of one side, without the benchmark's set-up
 	shortRun     = 2   // iterations; with 1, go test would call the benchmark function only once
 )
@@ -34,9 +33,21 @@ func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (r
 		// The slower side decides, so that a large regression does not make the rounds long.
 		iterations[i] = min(trees[0].iterationsPerRound(ctx, of), trees[1].iterationsPerRound(ctx, of))
 	}
-	for round := range rounds { // outermost, so that a noisy spell costs each benchmark one round
-		c.progress("timing, round %d of %d", round+1, rounds)
+	counts, err := rounds.Choose(len(runs), len(runs), func(i int) (before, after float64, err error) {
+		c.progress("measuring the noise of %s", fullName(runs[i]))
+		before, _ = trees[0].cpuTime(ctx, runs[i], iterations[i]) // the first round reports a failure
+		after, _ = trees[1].cpuTime(ctx, runs[i], iterations[i])
+		return before, after, ctx.Err()
+	})
+	if err != nil {
+		return records, err
+	}
+	for round := range slices.Max(counts) { // outermost, so that a noisy spell costs each benchmark one round
+		c.progress("timing, round %d of %d", round+1, slices.Max(counts))
 		for i, of := range runs {
+			if round >= counts[i] {
+				continue
+			}
 			for _, side := range []int{round % 2, 1 - round%2} {
 				run := verdict.Run{Series: of.Series, Number: round + 1, Format: string(format.GoTest)}
 				seconds, err := trees[side].cpuTime(ctx, of, iterations[i])

@@ -18,12 +18,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// Defaults, sized to detect a slowdown of 5 % in micro and of 10 % in macro.
-const (
-	DefaultMessages    = 300
-	DefaultRoundsMicro = 24
-	DefaultRoundsMacro = 12
-)
+// DefaultMessages is the number of measured messages in one run.
+const DefaultMessages = 300
 
 // memoryRuns are enough for a median that one disturbed run does not decide.
 const memoryRuns = 3
@@ -33,7 +29,7 @@ type Options struct {
 	Scenario string   // micro, macro or all
 	Paths    []string // patterns, as msgpath bench takes them; nil: all
 	Messages int
-	Rounds   int       // 0: the scenario's default
+	Rounds   int       // 0: a pilot chooses the number
 	AllCPUs  bool      // time macro on all CPUs
 	Out      string    // directory for before/bench.json and after/bench.json
 	Log      io.Writer // for progress and the early comparison of counts
@@ -154,16 +150,6 @@ func (o Options) command(program string, flags ...string) []string {
 		command = append(command, "--path="+pattern)
 	}
 	return append(command, flags...)
-}
-
-func (o Options) rounds(scenario string) int {
-	switch {
-	case o.Rounds > 0:
-		return o.Rounds
-	case scenario == bench.Micro:
-		return DefaultRoundsMicro
-	}
-	return DefaultRoundsMacro
 }
 
 func (o Options) write(results Results) error {

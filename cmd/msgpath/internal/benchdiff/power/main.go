@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/bench"
+	"github.com/msgpath/msgpath/cmd/internal/rounds"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/benchdiff"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/interleave"
@@ -191,8 +192,9 @@ func report(plants []*plant, trials, alarms int) (missed error) {
 			fmt.Sprintf("%d of %d; median change %+.1f %%", p.detected, trials, 100*(verdict.Median(p.ratios)-1)), 10*p.detected >= 9*trials)
 	}
 	add("identical builds, any scenario and path", "different in at most 1 of 20", fmt.Sprintf("%d of %d", alarms, trials*len(plants)), 20*alarms <= trials*len(plants))
+	limit := rounds.Limit.Seconds()
 	for _, p := range plants {
-		add("time for all paths of "+p.Scenario, "at most 60 s", fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.seconds), slices.Max(p.seconds)), slices.Max(p.seconds) <= 60)
+		add("time for all paths of "+p.Scenario, fmt.Sprintf("at most %.0f s", limit), fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.seconds), slices.Max(p.seconds)), slices.Max(p.seconds) <= limit)
 	}
 	fmt.Print(verdict.Table(rows, len(rows[0]), true))
 	return missed
