@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -39,6 +40,7 @@ func (a *Archive) Run(ctx context.Context) error {
 	for {
 		select {
 		case first := <-a.items:
+			a.yieldToProducers()
 			if err := a.commit(insertCtx, first); err != nil {
 				return err
 			}
@@ -47,6 +49,15 @@ func (a *Archive) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return a.commitQueued(insertCtx)
 		}
+	}
+}
+
+// yieldToProducers lets runnable goroutines add to a batch that is not full. The scheduler runs a goroutine
+// that a channel has woken before all others, so the batch would begin with messages that are about to be stored
+// still outside. An idle node loses no time by this.
+func (a *Archive) yieldToProducers() {
+	if 1+len(a.items) < a.options.Batch {
+		runtime.Gosched()
 	}
 }
 
