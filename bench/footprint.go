@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/msgpath/msgpath/archive/sqlite"
+	"github.com/msgpath/msgpath/internal/sqlitepage"
 )
 
 // Parts of the estimate of a run's memory, in bytes.
@@ -70,8 +71,8 @@ func archivePages(payloads iter.Seq2[int, int]) int {
 	for size, messages := range payloads {
 		bytes += row * messages
 		if size < sqlite.InlineBytes {
-			bytes += messages * size * 11 / 10
+			bytes += messages * size * 3 / 2
 		}
 	}
-	return bytes/sqlite.MemoryPageBytes + fixed
+	return bytes/sqlitepage.MemoryBytes + fixed
 }

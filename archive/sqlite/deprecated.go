@@ -7,4 +7,6 @@ const (
 	EpochRows    = partitionRows   // rows in a partition of the hash index
 	SegmentBytes = segmentBytes    // size at which a segment is full
 	SyncBytes    = checkpointBytes // bytes inserted between two checkpoints
+
+	MemoryPageBytes = 16384 // upper bound on the page size of a database in memory
 )

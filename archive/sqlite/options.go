@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/option"
+	"github.com/msgpath/msgpath/internal/sqlitepage"
 )
 
 // Sync says when inserted messages are on the disk, where a loss of power cannot take
@@ -42,9 +43,6 @@ const (
 	// A disk lets writes wait while it synchronises. Work on other messages makes up for
 	// many short waits, but not for a long one.
 	PartBytes = 4 << 20
-	// MemoryPageBytes is the page size of a database in memory. A file has SQLite's
-	// own 4096, of which the log holds fewer bytes for each row.
-	MemoryPageBytes = 16384
 
 	// checkpointBytes is how much is inserted before a checkpoint. A loss of power may
 	// cost as much, and Open then reads as much. With four times as much, inserts would
@@ -159,7 +157,7 @@ func (d *Database) limits() limits { return d.options.limits(d.stored.Load()) }
 func (o Options) connection(name string, pragmas ...string) url.Values {
 	settings := url.Values{"_txlock": {"immediate"}}
 	if name == Memory {
-		pragmas = append(pragmas, fmt.Sprintf("page_size(%d)", MemoryPageBytes))
+		pragmas = append(pragmas, fmt.Sprintf("page_size(%d)", sqlitepage.MemoryBytes))
 	} else {
 		settings.Set("_busy_timeout", strconv.FormatInt(busyTimeout.Milliseconds(), 10))
 		settings.Set("_journal_mode", "WAL")

@@ -39,7 +39,7 @@ func TestOptionsSetTheConnections(t *testing.T) {
 		o    Options
 		want map[string]string
 	}{
-		{Memory, Options{}, map[string]string{"journal_mode": "memory", "page_size": "16384"}},
+		{Memory, Options{}, map[string]string{"journal_mode": "memory", "page_size": "8192"}},
 		{"each.db", Options{Sync: SyncEach}, map[string]string{"journal_mode": "wal", "synchronous": "2"}},
 		{"pragma.db", Options{pragmas: []string{"synchronous(OFF)"}}, map[string]string{"journal_mode": "wal", "synchronous": "0"}},
 	} {
