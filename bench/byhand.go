@@ -199,39 +199,3 @@ func (t *byHand) Close() error {
 	}
 	return err
 }
-
-// hashAlone hashes each message and does nothing else with it. No path of micro can be
-// faster.
-type hashAlone struct {
-	*gathering
-	options NodeOptions
-	batch   *batch
-}
-
-func newHashAlone(o NodeOptions) Target { return &hashAlone{options: o} }
-
-func (h *hashAlone) Start(ctx context.Context, messages []*pb.WakuMessage) error {
-	return startWhole(ctx, h, messages)
-}
-
-func (h *hashAlone) open(_ context.Context, messages int, _ []string) error {
-	h.gathering = newGathering(messages, 0)
-	return nil
-}
-
-func (h *hashAlone) load(b *batch) error {
-	h.batch = b
-	return nil
-}
-
-func (h *hashAlone) Publish(_ context.Context, i int) error {
-	_ = h.options.Hash.Sum(PubsubTopic, h.batch.message(i)) //msgpath:uncounted of a target that has no node
-	return h.arrive(0, Delivery{Index: i, At: time.Now()})
-}
-
-func (*hashAlone) keepsMessages() bool                      { return false }
-func (*hashAlone) Flush(context.Context) error              { return nil }
-func (*hashAlone) Nodes(context.Context) ([]Account, error) { return nil, nil }
-func (*hashAlone) Losses() []string                         { return nil }
-func (*hashAlone) Verify(context.Context) (int, error)      { return 0, nil }
-func (*hashAlone) Close() error                             { return nil }

@@ -64,7 +64,7 @@ func treesRatio(of, by verdict.Series, metric string, most float64) verdict.Rati
 func treesGoals(ours, raw verdict.Series, p Profile) []verdict.Ratio {
 	switch p.String() {
 	case smallProfile().String():
-		return []verdict.Ratio{treesRatio(ours, raw, verdict.CPUTime, 0.40)}
+		return []verdict.Ratio{treesRatio(ours, raw, verdict.CPUTime, 0.28)}
 	case DefaultProfile().String():
 		return []verdict.Ratio{
 			treesRatio(ours, raw, verdict.CPUTime, 0.30),

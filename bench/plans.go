@@ -55,9 +55,11 @@ func limits() ([]Arm, []verdict.Ratio) {
 	raw := verdict.Series{Scenario: Macro, Path: PathRaw}
 	cheap := verdict.Series{Scenario: Macro, Path: "raw+cheap-id"}
 	hash := verdict.Series{Scenario: Micro, Path: "hash-alone"}
+	buffered := verdict.Series{Scenario: Micro, Path: "hash-alone+new-buffers"}
 	arms := []Arm{
 		{Series: raw, Target: NewRaw},
 		{Series: hash, Target: newHashAlone},
+		{Series: buffered, Target: func(o NodeOptions) Target { return &hashAlone{options: o, newBuffers: true} }},
 		{Series: cheap, Target: func(o NodeOptions) Target { return &gossipOnly{options: o, cheapID: true} }},
 	}
 	of := func(scenario string, path relay.Path, name, archive string) verdict.Series {
@@ -67,14 +69,17 @@ func limits() ([]Arm, []verdict.Ratio) {
 		return a.Series
 	}
 	unstored := of(Macro, relay.PathZerocopy, "+no-archive", Discard)
+	microUnstored := of(Micro, relay.PathZerocopy, "+no-archive", Discard)
 	return arms, []verdict.Ratio{
 		{Name: "raw / zerocopy, no archive", Metric: verdict.CPUTime, Of: raw, By: unstored, AtLeast: 0.95},
 		{Name: "raw, cheap id / zerocopy", Metric: verdict.CPUTime, Of: cheap, By: unstored, AtLeast: 0.80},
 		{Name: "raw / zerocopy, in memory", Metric: verdict.CPUTime, Of: raw, By: of(Macro, relay.PathZerocopy, "", DefaultArchive), AtLeast: 0.80},
-		{Name: "raw / zerocopy, on disk", Metric: verdict.CPUTime, Of: raw, By: of(Macro, relay.PathZerocopy, "+disk", Disk), AtLeast: 0.60},
+		{Name: "raw / zerocopy, on disk", Metric: verdict.CPUTime, Of: raw, By: of(Macro, relay.PathZerocopy, "+disk", Disk), AtLeast: 0.85},
 		{Name: "zerocopy / baseline, no archive", Metric: verdict.LiveHeap, Of: unstored, By: of(Macro, relay.PathBaseline, "+no-archive", Discard), AtMost: 1.01},
-		{Name: "hashing / micro, no archive", Metric: verdict.CPUTime, Of: hash, By: of(Micro, relay.PathZerocopy, "+no-archive", Discard), AtLeast: 0.75},
-		{Name: "hashing / micro, in memory", Metric: verdict.CPUTime, Of: hash, By: of(Micro, relay.PathZerocopy, "", DefaultArchive), AtLeast: 0.50},
+		{Name: "hashing / micro, no archive", Metric: verdict.CPUTime, Of: hash, By: microUnstored, AtLeast: 0.85},
+		{Name: "hashing / micro, in memory", Metric: verdict.CPUTime, Of: hash, By: of(Micro, relay.PathZerocopy, "", DefaultArchive), AtLeast: 0.60},
+		{Name: "hashing / hashing in new buffers", Metric: verdict.CPUTime, Of: hash, By: buffered},
+		{Name: "hashing in new buffers / micro, no archive", Metric: verdict.CPUTime, Of: buffered, By: microUnstored},
 	}
 }
 

@@ -1,0 +1,73 @@
+package bench
+
+import (
+	"context"
+	"time"
+
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// hashAlone hashes each message and does nothing else with it. No path of micro can be
+// faster.
+type hashAlone struct {
+	*gathering
+	options NodeOptions
+
+	// newBuffers has each message hashed in a new buffer, in which a node of micro gets it too. The cache
+	// misses and garbage collections that this causes are the benchmark's cost, and not the node's.
+	newBuffers bool
+
+	first    int // number of the first of messages
+	messages []*pb.WakuMessage
+}
+
+func newHashAlone(o NodeOptions) Target { return &hashAlone{options: o} }
+
+func (h *hashAlone) Start(ctx context.Context, messages []*pb.WakuMessage) error {
+	return startWhole(ctx, h, messages)
+}
+
+func (h *hashAlone) open(_ context.Context, messages int, _ []string) error {
+	h.gathering = newGathering(messages, 0)
+	return nil
+}
+
+func (h *hashAlone) load(b *batch) error {
+	h.first, h.messages = b.first, b.messages
+	if !h.newBuffers {
+		return nil
+	}
+	h.messages = nil
+	for _, m := range b.messages {
+		received, err := inNewBuffer(m)
+		if err != nil {
+			return err
+		}
+		h.messages = append(h.messages, received)
+	}
+	return nil
+}
+
+// inNewBuffer returns a copy of m whose payload lies in its encoded bytes.
+//
+//msgpath:uncounted outside the measurement
+func inNewBuffer(m *pb.WakuMessage) (*pb.WakuMessage, error) {
+	wire, err := encode(m)
+	if err != nil {
+		return nil, err
+	}
+	return message.Aliasing.Decode(wire)
+}
+
+func (h *hashAlone) Publish(_ context.Context, i int) error {
+	_ = h.options.Hash.Sum(PubsubTopic, h.messages[i-h.first]) //msgpath:uncounted of a target that has no node
+	return h.arrive(0, Delivery{Index: i, At: time.Now()})
+}
+
+func (*hashAlone) keepsMessages() bool                      { return false }
+func (*hashAlone) Flush(context.Context) error              { return nil }
+func (*hashAlone) Nodes(context.Context) ([]Account, error) { return nil, nil }
+func (*hashAlone) Losses() []string                         { return nil }
+func (*hashAlone) Verify(context.Context) (int, error)      { return 0, nil }
+func (*hashAlone) Close() error                             { return nil }
