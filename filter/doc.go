@@ -48,8 +48,8 @@
 // See [Options]. When the table of peers is full, a newcomer takes the place of a
 // disconnected peer, or of one from an address that has more places. A peer that does not read pins at most Queue messages, of up to
 // 150 KiB each in the Waku network. A request has at most 64 KiB and 100 content
-// topics, a topic at most 256 bytes: a full table has 51 MB of names per 100 peers. The
-// host's resource manager bounds requests and streams at once. Memory for a frame is
+// topics of up to 1,024 bytes. A peer has room for 256 bytes per topic on average, so a full table has 51 MB of
+// names per 100 peers. The host's resource manager bounds requests and streams at once. Memory for a frame is
 // allocated as its bytes arrive, not as its length announces.
 //
 // Requests are rate limited only with Options.RequestRate: see [Options.ForWaku]. The package
