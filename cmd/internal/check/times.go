@@ -19,8 +19,29 @@ const (
 )
 
 // time measures the CPU time of the benchmarks behind runs, on untraced builds of the base and the
-// working tree. Each round is a pair of fresh processes, in the order A B, B A.
-func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (records [2]verdict.Record, err error) {
+// working tree. If a benchmark fails, also in the pilot, the records have only that run.
+func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) ([2]verdict.Record, error) {
+	records, err := c.timeRounds(ctx, trees, runs)
+	failed, ok := errors.AsType[*timingFailure](err)
+	if !ok {
+		return records, err
+	}
+	c.logFailure(trees[failed.side], benchmarkOf(failed.of), failed.failure)
+	for side := range records { // on both sides, or the benchmark would seem to have vanished
+		records[side] = verdict.Record{Runs: []verdict.Run{{Series: failed.of.Series, Number: 1, Format: string(format.GoTest)}}}
+	}
+	records[failed.side].Runs[0].Unusable = failed.why + " without tracing"
+	return records, nil
+}
+
+// A timingFailure is the failure of a benchmark on one side.
+type timingFailure struct {
+	*failure
+	of   verdict.Run
+	side int
+}
+
+func (c *check) timeRounds(ctx context.Context, trees [2]*tree, runs []verdict.Run) (records [2]verdict.Record, err error) {
 	if len(runs) == 0 {
 		return records, nil
 	}
@@ -33,39 +54,41 @@ func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) (r
 		// The slower side decides, so that a large regression does not make the rounds long.
 		iterations[i] = min(trees[0].iterationsPerRound(ctx, of), trees[1].iterationsPerRound(ctx, of))
 	}
-	counts, err := rounds.Choose(len(runs), len(runs), func(i int) (before, after float64, err error) {
+	plan, err := rounds.Choose(len(runs), len(runs), func(i int) (before, after float64, err error) {
 		c.progress("measuring the noise of %s", fullName(runs[i]))
-		before, _ = trees[0].cpuTime(ctx, runs[i], iterations[i]) // the first round reports a failure
-		after, _ = trees[1].cpuTime(ctx, runs[i], iterations[i])
-		return before, after, ctx.Err()
+		seconds, err := timePair(ctx, trees, runs[i], iterations[i], 0)
+		return seconds[0], seconds[1], err
 	})
 	if err != nil {
 		return records, err
 	}
-	for round := range slices.Max(counts) { // outermost, so that a noisy spell costs each benchmark one round
-		c.progress("timing, round %d of %d", round+1, slices.Max(counts))
-		for i, of := range runs {
-			if round >= counts[i] {
-				continue
-			}
-			for _, side := range []int{round % 2, 1 - round%2} {
-				run := verdict.Run{Series: of.Series, Number: round + 1, Format: string(format.GoTest)}
-				seconds, err := trees[side].cpuTime(ctx, of, iterations[i])
-				if failed, ok := errors.AsType[*failure](err); ok {
-					c.logFailure(trees[side], benchmarkOf(of), failed)
-					run.Unusable = failed.why + " without tracing"
-					records[1-side].Runs, records[1-side].Samples = nil, nil
-					records[side].Runs, records[side].Samples = []verdict.Run{run}, nil
-					return records, nil
-				} else if err != nil {
-					return records, err
-				}
-				records[side].Runs = append(records[side].Runs, run)
-				records[side].Samples = append(records[side].Samples, verdict.Sample{Series: run.Series, Metric: verdict.CPUTime, Run: run.Number, Value: seconds})
-			}
+	for round, i := range plan.All() {
+		of := runs[i]
+		c.progress("timing %s, round %d", fullName(of), round)
+		seconds, err := timePair(ctx, trees, of, iterations[i], round%2) // A B, B A
+		if err != nil {
+			return records, err
+		}
+		for side := range records {
+			record := &records[side]
+			record.Runs = append(record.Runs, verdict.Run{Series: of.Series, Number: round, Format: string(format.GoTest)})
+			record.Samples = append(record.Samples, verdict.Sample{Series: of.Series, Metric: verdict.CPUTime, Run: round, Value: seconds[side]})
 		}
 	}
 	return records, nil
+}
+
+// timePair returns the CPU time of an iteration on both sides, each in fresh processes. The side first begins.
+func timePair(ctx context.Context, trees [2]*tree, of verdict.Run, iterations, first int) (seconds [2]float64, err error) {
+	for _, side := range []int{first, 1 - first} {
+		seconds[side], err = trees[side].cpuTime(ctx, of, iterations)
+		if failed, ok := errors.AsType[*failure](err); ok {
+			return seconds, &timingFailure{failure: failed, of: of, side: side}
+		} else if err != nil {
+			return seconds, err
+		}
+	}
+	return seconds, nil
 }
 
 func (t *tree) iterationsPerRound(ctx context.Context, of verdict.Run) int {

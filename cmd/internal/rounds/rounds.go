@@ -1,13 +1,7 @@
-// Package rounds chooses how many pairs of runs a comparison of times takes, for msgpath bench-diff
-// and msgpath check --times.
-//
-// A pilot estimates the variance of each series, and [Choose] returns the number of rounds that detects a
-// slowdown of 5 % with that variance. The pilot's own pairs are discarded. The number of rounds is then
-// independent of the data that the t-test sees, so the test keeps its false-positive rate. It would lose
-// that rate if rounds were added until a difference showed.
 package rounds
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"time"
@@ -21,92 +15,105 @@ const (
 	// Limit is the time for the pilot and the rounds of one group of series.
 	Limit = 3 * time.Minute
 
-	// Fewest is the number of rounds of the quietest series. It is taken even if that exceeds [Limit].
+	// Fewest is the least number of rounds that a pilot chooses. They are run even if that exceeds [Limit].
 	Fewest = 10
 
 	slowdown    = 0.05
 	power       = 0.95 // probability of detecting slowdown
 	pilotRounds = 10
+	pilotLimit  = Limit / 3
 
 	// A pilot of 10 underestimates the standard deviation by more than this factor in one case of five
 	// (Browne 1995: plan with the 80 % upper confidence limit).
 	pilotError = 1.3
 
-	// reserve is the share of Limit that is not planned, because the machine may slow down.
-	reserve = 0.15
+	// untilDeadline is a number of rounds that no comparison reaches within Limit.
+	untilDeadline = 1_000_000
 )
 
-// A Pair runs both sides of a series once, and returns their times. A time of 0 marks an invalid run.
+// A Plan is the rounds of a group of series.
+type Plan struct {
+	counts   []int         // rounds, by series
+	deadline time.Time     // zero: none
+	pairTime time.Duration // mean of the pilot
+}
+
+// Fixed returns a plan with the same number of rounds for each series, and no time limit.
+func Fixed(series, count int) Plan {
+	return Plan{counts: slices.Repeat([]int{count}, series)}
+}
+
+// A Pair runs both sides of a series once, and returns their times, which are above 0.
 type Pair func(series int) (before, after float64, err error)
 
-// Choose runs a pilot for a group of series, and returns the number of rounds for each. compared is the
-// number of series in all groups, which share the false-positive rate.
-func Choose(series, compared int, pair Pair) ([]int, error) {
+// Choose runs a pilot for a group of series, and returns their plan. compared is the number of series in
+// all groups, which share the false-positive rate. A group that is too slow for a pilot gets all rounds that
+// fit into [Limit]. An error of pair ends the pilot, and is returned.
+func Choose(series, compared int, pair Pair) (Plan, error) {
 	started := time.Now()
-	pilots := make([]pilot, series)
-	for range pilotRounds {
-		for i := range pilots {
-			if err := pilots[i].add(i, pair); err != nil {
-				return nil, err
+	plan := Fixed(series, untilDeadline)
+	plan.deadline = started.Add(Limit)
+	logRatios := make([][]float64, series)
+	for round := 1; round <= pilotRounds; round++ {
+		for i := range series {
+			before, after, err := pair(i)
+			if err != nil {
+				return Plan{}, err
 			}
+			logRatios[i] = append(logRatios[i], math.Log(after/before))
 		}
-		if time.Since(started) > Limit/2 { // the rest is too short for more than Fewest rounds
-			break
+		roundTime := time.Since(started) / time.Duration(round)
+		plan.pairTime = roundTime / time.Duration(max(series, 1))
+		if roundTime*pilotRounds > pilotLimit && round < pilotRounds {
+			return plan, nil
 		}
 	}
-	counts := make([]int, series)
-	for i, p := range pilots {
-		counts[i] = p.roundsNeeded(rule.Alpha / float64(compared))
+	for i := range series {
+		plan.counts[i] = sampleSize(stats.StdDev(logRatios[i]), rule.Alpha/float64(compared))
 	}
-	left := time.Duration((1-reserve)*float64(Limit)) - time.Since(started)
-	return within(left, counts, pilots), nil
+	return plan, nil
 }
 
-// A pilot has the first pairs of one series.
-type pilot struct {
-	logRatios []float64
-	pairs     int
-	took      time.Duration
-}
-
-func (p *pilot) add(series int, pair Pair) error {
-	started := time.Now()
-	before, after, err := pair(series)
-	p.took += time.Since(started)
-	p.pairs++
-	if before > 0 && after > 0 {
-		p.logRatios = append(p.logRatios, math.Log(after/before))
-	}
-	return err
-}
-
-// roundsNeeded returns the sample size of a two-sided paired t-test at a significance level.
-func (p pilot) roundsNeeded(alpha float64) int {
-	if len(p.logRatios) < pilotRounds { // an invalid run fails the comparison anyway
-		return Fewest
-	}
+// sampleSize returns the rounds of a two-sided paired t-test, for the standard deviation of a pilot's log
+// ratios and a significance level.
+func sampleSize(deviation, alpha float64) int {
 	critical := stats.StdNormal.InvCDF(1 - alpha/2)
-	effect := math.Log1p(slowdown) / (pilotError * stats.StdDev(p.logRatios))
+	effect := math.Log1p(slowdown) / (pilotError * deviation)
 	normal := math.Pow((critical+stats.StdNormal.InvCDF(power))/effect, 2)
 	correction := critical * critical / 2 // from the normal to the t distribution (Guenther 1981)
-	return max(Fewest, int(math.Ceil(normal+correction)))
+	return max(Fewest, int(math.Ceil(min(normal+correction, untilDeadline))))
 }
 
-// within lowers the largest numbers of rounds until all fit into a time. So a series that is too noisy
-// to decide cannot take the rounds of the others.
-func within(limit time.Duration, counts []int, pilots []pilot) []int {
-	duration := func(most int) (total time.Duration) {
-		for i, p := range pilots {
-			total += time.Duration(min(counts[i], most)) * p.took / time.Duration(p.pairs)
+// All yields each round, numbered from 1, with each series that has a pair in it. So a noisy period costs
+// each series one round, and a series that is too noisy to decide cannot take the time of the others.
+//
+// It starts no round that may end after the deadline, allowing for twice the longest so far.
+func (p Plan) All() iter.Seq2[int, int] {
+	return func(yield func(round, series int) bool) {
+		var longest time.Duration
+		for round := 1; slices.ContainsFunc(p.counts, func(count int) bool { return count >= round }); round++ {
+			started := time.Now()
+			if round > Fewest && !p.deadline.IsZero() && started.Add(2*longest).After(p.deadline) {
+				return
+			}
+			for series, count := range p.counts {
+				if round <= count && !yield(round, series) {
+					return
+				}
+			}
+			longest = max(longest, time.Since(started))
 		}
-		return total
 	}
-	most := Fewest
-	for slices.ContainsFunc(counts, func(n int) bool { return n > most }) && duration(most+1) <= limit {
-		most++
+}
+
+// Pairs estimates how many pairs [Plan.All] will yield, for a display of progress.
+func (p Plan) Pairs() (pairs int) {
+	for _, count := range p.counts {
+		pairs += count
 	}
-	for i := range counts {
-		counts[i] = min(counts[i], most)
+	if p.pairTime == 0 {
+		return pairs
 	}
-	return counts
+	fitting := int(time.Until(p.deadline) / p.pairTime)
+	return min(pairs, max(fitting, Fewest*len(p.counts)))
 }

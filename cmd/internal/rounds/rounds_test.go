@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,22 +26,27 @@ func (m machine) pair(series int) (before, after float64, err error) {
 	return 1, (1 + m.slowdown) * math.Exp(m.deviation[series]*m.random.NormFloat64()), nil
 }
 
-func (m machine) choose(t *testing.T) []int {
+// run makes the pilot and the rounds, and returns the times of each series, before and after.
+func (m machine) run(t *testing.T) [][][2]float64 {
 	t.Helper()
-	counts, err := Choose(len(m.deviation), len(m.deviation), m.pair)
+	plan, err := Choose(len(m.deviation), len(m.deviation), m.pair)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return counts
+	times := make([][][2]float64, len(m.deviation))
+	for _, series := range plan.All() {
+		before, after, _ := m.pair(series)
+		times[series] = append(times[series], [2]float64{before, after})
+	}
+	return times
 }
 
 // answer times the first series for as many rounds as a pilot chooses, and returns what diff says.
 func (m machine) answer(t *testing.T) string {
 	var sides [2]verdict.Record
 	series := verdict.Series{Scenario: "micro", Path: "zerocopy"}
-	for round := range m.choose(t)[0] {
-		before, after, _ := m.pair(0)
-		for side, seconds := range []float64{before, after} {
+	for round, pair := range m.run(t)[0] {
+		for side, seconds := range pair {
 			r := &sides[side]
 			r.Environment = map[string]string{verdict.Pairing: "test"}
 			r.Runs = append(r.Runs, verdict.Run{Series: series, Number: round + 1, Format: string(format.GoTest)})
@@ -77,29 +81,41 @@ func TestNoisySeriesGetsTheTimeThatOthersLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{0, 0.04, 5}, each: time.Second}
 		started := time.Now()
-		counts := m.choose(t)
-		total := time.Since(started) + time.Duration(counts[0]+counts[1]+counts[2])*m.each
-		if counts[0] != Fewest || counts[1] <= Fewest || counts[2] <= counts[1] || total > Limit || total < Limit*3/4 {
-			t.Errorf("rounds %v take %s with the pilot, and the limit is %s", counts, total, Limit)
+		times := m.run(t)
+		quiet, usual, noisy := len(times[0]), len(times[1]), len(times[2])
+		if total := time.Since(started); quiet != Fewest || usual <= Fewest || noisy <= usual || total > Limit || total < Limit*9/10 {
+			t.Errorf("%d, %d and %d rounds take %s with the pilot, and the limit is %s", quiet, usual, noisy, total, Limit)
 		}
 	})
 }
 
-func TestSlowSeriesGetFewestRoundsAfterShortPilot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{1, 1}, each: time.Minute}
-		started := time.Now()
-		if counts := m.choose(t); !slices.Equal(counts, []int{Fewest, Fewest}) || time.Since(started) > Limit {
-			t.Errorf("rounds %v after a pilot of %s", counts, time.Since(started))
-		}
-	})
-}
-
-func TestInvalidRunsAndErrors(t *testing.T) {
-	counts, err := Choose(1, 1, func(int) (float64, float64, error) { return 1, 0, nil })
-	if err != nil || !slices.Equal(counts, []int{Fewest}) {
-		t.Errorf("invalid runs: rounds %v, %v", counts, err)
+func TestSlowSeriesSpendTheirTimeOnRoundsAndNotOnPilot(t *testing.T) {
+	for each, want := range map[time.Duration]int{4 * time.Second: 20, time.Minute: Fewest} {
+		synctest.Test(t, func(t *testing.T) {
+			m := machine{random: rand.New(rand.NewPCG(1, 2)), deviation: []float64{0, 0}, each: each}
+			started := time.Now()
+			rounds := len(m.run(t)[1])
+			if pilot := time.Since(started) - time.Duration(2*rounds)*each; rounds != want || pilot != 2*each {
+				t.Errorf("pairs of %s: %d rounds after a pilot of %s, want %d after one round", each, rounds, pilot, want)
+			}
+		})
 	}
+}
+
+func TestFixedRoundsHaveNoTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plan, pairs := Fixed(2, 30), 0
+		for range plan.All() {
+			time.Sleep(time.Minute)
+			pairs++
+		}
+		if pairs != 60 || plan.Pairs() != 60 {
+			t.Errorf("%d pairs of %d planned, want 60", pairs, plan.Pairs())
+		}
+	})
+}
+
+func TestErrorEndsPilot(t *testing.T) {
 	interrupted := errors.New("interrupted")
 	if _, err := Choose(1, 1, func(int) (float64, float64, error) { return 0, 0, interrupted }); !errors.Is(err, interrupted) {
 		t.Errorf("got %v, want the error of the pair", err)

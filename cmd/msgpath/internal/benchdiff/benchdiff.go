@@ -140,7 +140,7 @@ func (o Options) time(ctx context.Context, programs [2]string) (Results, error) 
 		return o.timeWholeRuns(ctx, whole)
 	}
 	common := slices.DeleteFunc(offered[0], func(s verdict.Series) bool { return !slices.Contains(offered[1], s) })
-	return o.TimeSlices(ctx, workers, common)
+	return o.timeSlices(ctx, workers, common)
 }
 
 // command returns a call of msgpath bench.

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,77 +19,107 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// TimeSlices times each series in rounds of two interleaved workers.
-func (o Options) TimeSlices(ctx context.Context, workers [2][]string, series []verdict.Series) (results Results, err error) {
-	counts, err := o.chooseRounds(ctx, workers, series)
-	if err != nil {
-		return Results{}, err
-	}
-	steps, most := 0, 0
-	for _, count := range counts {
-		steps += count
-		most = max(most, count)
-	}
-	progress := bench.NewProgress(o.Log, steps)
-	defer progress.Done()
-	for round := 1; round <= most; round++ { // outermost, so that a noisy spell costs each series one round
-		for _, s := range series {
-			if round > counts[s] {
-				continue
-			}
-			progress.Step(fmt.Sprintf("round %d of %s", round, s.Name()))
-			pair, err := o.runPair(ctx, workers, s)
-			if err != nil {
-				return Results{}, err
-			}
-			for side, record := range pair {
-				results[side].Append(record)
-			}
+// timeSlices times each scenario in turn.
+func (o Options) timeSlices(ctx context.Context, workers [2][]string, series []verdict.Series) (results Results, err error) {
+	timing := Timing{Workers: workers, Compared: len(series), Rounds: o.Rounds, Log: o.Log}
+	var parts []Results
+	for _, scenario := range byScenario(series) {
+		part, err := timing.Run(ctx, scenario)
+		if err != nil {
+			return Results{}, err
 		}
+		parts = append(parts, part)
 	}
+	return Join(parts...), nil
+}
+
+// byScenario returns the series of each scenario, in the order of their first appearance.
+func byScenario(series []verdict.Series) (groups [][]verdict.Series) {
+	for _, s := range series {
+		i := slices.IndexFunc(groups, func(group []verdict.Series) bool { return group[0].Scenario == s.Scenario })
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], s)
+	}
+	return groups
+}
+
+// Join returns the results of several calls of [Timing.Run] as one comparison of paired runs.
+func Join(parts ...Results) (results Results) {
 	pairing := rand.Text()
-	for _, record := range results {
+	for side := range results {
+		record := &results[side]
+		for _, part := range parts {
+			record.Append(part[side])
+		}
 		if record.Environment != nil { // else no worker has reported
 			record.Environment[verdict.Pairing] = pairing
 			delete(record.Settings, "runs") // of one worker
 		}
 	}
+	return results
+}
+
+// Timing says how series are timed, in rounds of two interleaved workers.
+type Timing struct {
+	Workers  [2][]string // commands, before and after the change
+	Compared int         // number of series in the whole comparison
+	Rounds   int         // 0: a pilot chooses the number
+	Log      io.Writer   // for progress; nil: none
+}
+
+// Run times the series of one scenario, which share a time limit.
+func (t Timing) Run(ctx context.Context, series []verdict.Series) (results Results, err error) {
+	plan, err := t.plan(ctx, series)
+	if invalid, ok := errors.AsType[invalidPair](err); ok {
+		return Results(invalid), nil
+	} else if err != nil {
+		return Results{}, err
+	}
+	progress := bench.NewProgress(t.Log, plan.Pairs())
+	defer progress.Done()
+	for round, i := range plan.All() {
+		progress.Step(fmt.Sprintf("round %d of %s", round, series[i].Name()))
+		pair, err := t.runPair(ctx, series[i])
+		if err != nil {
+			return Results{}, err
+		}
+		for side, record := range pair {
+			results[side].Append(record)
+		}
+	}
 	return results, nil
 }
 
-func (o Options) runPair(ctx context.Context, workers [2][]string, s verdict.Series) ([]verdict.Record, error) {
-	return interleave.Run(ctx, []interleave.Job{{Command: workers[0], Series: s}, {Command: workers[1], Series: s}}, o.Log)
+func (t Timing) plan(ctx context.Context, series []verdict.Series) (rounds.Plan, error) {
+	if t.Rounds > 0 {
+		return rounds.Fixed(len(series), t.Rounds), nil
+	}
+	if t.Log != nil {
+		fmt.Fprintf(t.Log, "msgpath: measuring the noise of %s, to choose the number of rounds\n", series[0].Scenario)
+	}
+	return rounds.Choose(len(series), t.Compared, func(i int) (before, after float64, err error) {
+		pair, err := t.runPair(ctx, series[i])
+		if err != nil {
+			return 0, 0, err
+		}
+		before, after = cpuTime(pair[0]), cpuTime(pair[1])
+		if before == 0 || after == 0 {
+			return 0, 0, invalidPair(pair)
+		}
+		return before, after, nil
+	})
 }
 
-// chooseRounds returns the number of rounds of each series. Each scenario has a pilot and a time limit of its own.
-func (o Options) chooseRounds(ctx context.Context, workers [2][]string, series []verdict.Series) (map[verdict.Series]int, error) {
-	counts := make(map[verdict.Series]int)
-	for _, s := range series {
-		counts[s] = o.Rounds
-	}
-	for _, first := range series {
-		if counts[first] > 0 {
-			continue
-		}
-		if o.Log != nil {
-			fmt.Fprintf(o.Log, "msgpath: measuring the noise of %s, to choose the number of rounds\n", first.Scenario)
-		}
-		scenario := slices.DeleteFunc(slices.Clone(series), func(s verdict.Series) bool { return s.Scenario != first.Scenario })
-		chosen, err := rounds.Choose(len(scenario), len(series), func(i int) (before, after float64, err error) {
-			pair, err := o.runPair(ctx, workers, scenario[i])
-			if err != nil {
-				return 0, 0, err
-			}
-			return cpuTime(pair[0]), cpuTime(pair[1]), nil
-		})
-		if err != nil {
-			return nil, err
-		}
-		for i, s := range scenario {
-			counts[s] = chosen[i]
-		}
-	}
-	return counts, nil
+// An invalidPair ends a pilot, and is the scenario's result. To discard it with the pilot's other pairs
+// would hide a message that is lost only now and then.
+type invalidPair Results
+
+func (invalidPair) Error() string { return "a run of the pilot is invalid" }
+
+func (t Timing) runPair(ctx context.Context, s verdict.Series) ([]verdict.Record, error) {
+	return interleave.Run(ctx, []interleave.Job{{Command: t.Workers[0], Series: s}, {Command: t.Workers[1], Series: s}}, t.Log)
 }
 
 // cpuTime returns the CPU time per message of a record with one run, or 0 if that is invalid.

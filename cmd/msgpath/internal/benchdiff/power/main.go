@@ -4,7 +4,8 @@
 //
 // The program is its own worker. A slowdown is extra hashing per message on the path zerocopy,
 // with the dose calibrated once before the trials. The other paths of such a trial are those
-// of the preceding A/A trial, since nothing is planted in them.
+// of the preceding A/A trial, since nothing is planted in them. So is the number of rounds: a
+// constant slowdown does not change the variance from which a pilot chooses it.
 package main
 
 import (
@@ -57,18 +58,14 @@ func serve(ctx context.Context, dose int) error {
 
 func worker(dose int) []string { return []string{os.Args[0], "-worker", strconv.Itoa(dose)} }
 
-// measure times series with a dose planted after the change.
-func measure(ctx context.Context, dose int, series ...verdict.Series) (benchdiff.Results, error) {
-	return benchdiff.Options{}.TimeSlices(ctx, [2][]string{worker(0), worker(dose)}, series)
+// measure times a series with a dose planted after the change.
+func measure(ctx context.Context, dose, count int, s verdict.Series) (benchdiff.Results, error) {
+	return benchdiff.Timing{Workers: [2][]string{worker(0), worker(dose)}, Rounds: count}.Run(ctx, []verdict.Series{s})
 }
 
 // compare returns what bench-diff would print for all parts together.
 func compare(parts ...benchdiff.Results) ([]diff.Time, error) {
-	var all benchdiff.Results
-	for _, part := range parts {
-		all[0].Append(part[0])
-		all[1].Append(part[1])
-	}
+	all := benchdiff.Join(parts...)
 	result := diff.Compare(all[0], all[1], diff.Options{})
 	if result.Exit != verdict.ExitOK || len(result.Times) == 0 || slices.ContainsFunc(result.Times, func(t diff.Time) bool { return t.Answer == diff.NotJudged }) {
 		return nil, fmt.Errorf("invalid trial: %s %v %v", result.Verdict, result.Problems, result.Times)
@@ -89,8 +86,8 @@ type plant struct {
 
 // calibrate scales down a dose that is large enough to be measured precisely.
 func (p *plant) calibrate(ctx context.Context) error {
-	const large = 1000
-	results, err := measure(ctx, large, p.Series)
+	const large, count = 1000, 40
+	results, err := measure(ctx, large, count, p.Series)
 	if err != nil {
 		return err
 	}
@@ -104,7 +101,11 @@ func (p *plant) calibrate(ctx context.Context) error {
 
 // try replaces the plant's series in the results of identical builds.
 func (p *plant) try(ctx context.Context, identical []benchdiff.Results) error {
-	planted, err := measure(ctx, p.dose, p.Series)
+	count := 0
+	for _, part := range identical {
+		count += len(part[0].Index().RunsOf(p.Series))
+	}
+	planted, err := measure(ctx, p.dose, count, p.Series)
 	if err != nil {
 		return err
 	}
@@ -125,13 +126,14 @@ func (p *plant) try(ctx context.Context, identical []benchdiff.Results) error {
 
 // identical times all paths of each plant's scenario with nothing planted.
 func identical(ctx context.Context, plants []*plant) (parts []benchdiff.Results, alarm bool, err error) {
+	series, err := interleave.Offered(ctx, worker(0))
+	if err != nil {
+		return nil, false, err
+	}
+	timing := benchdiff.Timing{Workers: [2][]string{worker(0), worker(0)}, Compared: len(series)}
 	for _, p := range plants {
-		series, err := interleave.Offered(ctx, worker(0))
-		if err != nil {
-			return nil, false, err
-		}
 		began := time.Now()
-		part, err := measure(ctx, 0, slices.DeleteFunc(series, func(s verdict.Series) bool { return s.Scenario != p.Scenario })...)
+		part, err := timing.Run(ctx, slices.DeleteFunc(slices.Clone(series), func(s verdict.Series) bool { return s.Scenario != p.Scenario }))
 		if err != nil {
 			return nil, false, err
 		}
@@ -145,7 +147,7 @@ func identical(ctx context.Context, plants []*plant) (parts []benchdiff.Results,
 
 func logTimes(trial string, times []diff.Time) {
 	for _, t := range times {
-		log.Printf("%s, %s: %s, %s: %s", trial, t.Name(), t.Change(), t.Answer, t.Reason)
+		log.Printf("%s, %s: %s in %d rounds, %s: %s", trial, t.Name(), t.Change(), t.RunsAfter, t.Answer, t.Reason)
 	}
 }
 
