@@ -54,9 +54,9 @@ func (c *check) timeRounds(ctx context.Context, trees [2]*tree, runs []verdict.R
 		// The slower side decides, so that a large regression does not make the rounds long.
 		iterations[i] = min(trees[0].iterationsPerRound(ctx, of), trees[1].iterationsPerRound(ctx, of))
 	}
-	plan, err := rounds.Choose(len(runs), len(runs), func(i int) (before, after float64, err error) {
+	plan, err := rounds.Choose(len(runs), len(runs), func(round, i int) (before, after float64, err error) {
 		c.progress("measuring the noise of %s", fullName(runs[i]))
-		seconds, err := timePair(ctx, trees, runs[i], iterations[i], 0)
+		seconds, err := timePair(ctx, trees, runs[i], iterations[i], round)
 		return seconds[0], seconds[1], err
 	})
 	if err != nil {
@@ -65,7 +65,7 @@ func (c *check) timeRounds(ctx context.Context, trees [2]*tree, runs []verdict.R
 	for round, i := range plan.All() {
 		of := runs[i]
 		c.progress("timing %s, round %d", fullName(of), round)
-		seconds, err := timePair(ctx, trees, of, iterations[i], round%2) // A B, B A
+		seconds, err := timePair(ctx, trees, of, iterations[i], round)
 		if err != nil {
 			return records, err
 		}
@@ -78,9 +78,10 @@ func (c *check) timeRounds(ctx context.Context, trees [2]*tree, runs []verdict.R
 	return records, nil
 }
 
-// timePair returns the CPU time of an iteration on both sides, each in fresh processes. The side first begins.
-func timePair(ctx context.Context, trees [2]*tree, of verdict.Run, iterations, first int) (seconds [2]float64, err error) {
-	for _, side := range []int{first, 1 - first} {
+// timePair returns the CPU time of an iteration on both sides, each in fresh processes. Consecutive rounds
+// have the order A B, B A.
+func timePair(ctx context.Context, trees [2]*tree, of verdict.Run, iterations, round int) (seconds [2]float64, err error) {
+	for _, side := range []int{1 - round%2, round % 2} {
 		seconds[side], err = trees[side].cpuTime(ctx, of, iterations)
 		if failed, ok := errors.AsType[*failure](err); ok {
 			return seconds, &timingFailure{failure: failed, of: of, side: side}

@@ -43,8 +43,8 @@ func Fixed(series, count int) Plan {
 	return Plan{counts: slices.Repeat([]int{count}, series)}
 }
 
-// A Pair runs both sides of a series once, and returns their times, which are above 0.
-type Pair func(series int) (before, after float64, err error)
+// A Pair runs both sides of a series once, and returns their times. Rounds are numbered from 1.
+type Pair func(round, series int) (before, after float64, err error)
 
 // Choose runs a pilot for a group of series, and returns their plan. compared is the number of series in
 // all groups, which share the false-positive rate. A group that is too slow for a pilot gets all rounds that
@@ -56,7 +56,7 @@ func Choose(series, compared int, pair Pair) (Plan, error) {
 	logRatios := make([][]float64, series)
 	for round := 1; round <= pilotRounds; round++ {
 		for i := range series {
-			before, after, err := pair(i)
+			before, after, err := pair(round, i)
 			if err != nil {
 				return Plan{}, err
 			}
@@ -77,6 +77,9 @@ func Choose(series, compared int, pair Pair) (Plan, error) {
 // sampleSize returns the rounds of a two-sided paired t-test, for the standard deviation of a pilot's log
 // ratios and a significance level.
 func sampleSize(deviation, alpha float64) int {
+	if math.IsNaN(deviation) { // a time was 0, below the clock's resolution
+		return untilDeadline
+	}
 	critical := stats.StdNormal.InvCDF(1 - alpha/2)
 	effect := math.Log1p(slowdown) / (pilotError * deviation)
 	normal := math.Pow((critical+stats.StdNormal.InvCDF(power))/effect, 2)

@@ -21,7 +21,7 @@ type machine struct {
 	each      time.Duration
 }
 
-func (m machine) pair(series int) (before, after float64, err error) {
+func (m machine) pair(_, series int) (before, after float64, err error) {
 	time.Sleep(m.each)
 	return 1, (1 + m.slowdown) * math.Exp(m.deviation[series]*m.random.NormFloat64()), nil
 }
@@ -34,8 +34,8 @@ func (m machine) run(t *testing.T) [][][2]float64 {
 		t.Fatal(err)
 	}
 	times := make([][][2]float64, len(m.deviation))
-	for _, series := range plan.All() {
-		before, after, _ := m.pair(series)
+	for round, series := range plan.All() {
+		before, after, _ := m.pair(round, series)
 		times[series] = append(times[series], [2]float64{before, after})
 	}
 	return times
@@ -70,7 +70,8 @@ func TestPowerAndFalsePositiveRate(t *testing.T) {
 					detections++
 				}
 			}
-			if alarms > trials/40 || detections < trials*9/10 {
+			// At the promised rate of 1 %, more than 10 false alarms in 400 have a probability of 0.3 %.
+			if alarms > 10 || detections < trials*9/10 {
 				t.Errorf("deviation %v: %d false alarms and %d detections in %d trials each", deviation, alarms, detections, trials)
 			}
 		}
@@ -115,9 +116,36 @@ func TestFixedRoundsHaveNoTimeLimit(t *testing.T) {
 	})
 }
 
+func TestRoundsGrowWithSeriesThatShareTheFalsePositiveRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// The log ratios alternate between +0.1 and -0.1. With 1.3 times their standard deviation of 0.105,
+		// the effect is 0.356, and ((z + 1.645) / 0.356)² + z²/2 is 143.9 for z = 2.576 and 189.3 for z = 3.189.
+		for compared, want := range map[int]int{1: 144, 7: 190} {
+			plan, err := Choose(1, compared, func(round, _ int) (float64, float64, error) {
+				return 1, math.Exp(0.2*float64(round%2) - 0.1), nil
+			})
+			if err != nil || plan.Pairs() != want {
+				t.Errorf("%d series compared: %d rounds, %v; want %d", compared, plan.Pairs(), err, want)
+			}
+		}
+	})
+}
+
+func TestTimesOfZeroGetAllRoundsThatFit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plan, err := Choose(1, 1, func(int, int) (float64, float64, error) {
+			time.Sleep(time.Second)
+			return 0, 0, nil
+		})
+		if want := int(Limit.Seconds()) - pilotRounds; err != nil || plan.Pairs() != want {
+			t.Errorf("%d rounds, %v; want %d", plan.Pairs(), err, want)
+		}
+	})
+}
+
 func TestErrorEndsPilot(t *testing.T) {
 	interrupted := errors.New("interrupted")
-	if _, err := Choose(1, 1, func(int) (float64, float64, error) { return 0, 0, interrupted }); !errors.Is(err, interrupted) {
+	if _, err := Choose(1, 1, func(int, int) (float64, float64, error) { return 0, 0, interrupted }); !errors.Is(err, interrupted) {
 		t.Errorf("got %v, want the error of the pair", err)
 	}
 }

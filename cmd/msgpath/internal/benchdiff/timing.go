@@ -99,16 +99,15 @@ func (t Timing) plan(ctx context.Context, series []verdict.Series) (rounds.Plan,
 	if t.Log != nil {
 		fmt.Fprintf(t.Log, "msgpath: measuring the noise of %s, to choose the number of rounds\n", series[0].Scenario)
 	}
-	return rounds.Choose(len(series), t.Compared, func(i int) (before, after float64, err error) {
+	return rounds.Choose(len(series), t.Compared, func(_, i int) (before, after float64, err error) {
 		pair, err := t.runPair(ctx, series[i])
 		if err != nil {
 			return 0, 0, err
 		}
-		before, after = cpuTime(pair[0]), cpuTime(pair[1])
-		if before == 0 || after == 0 {
+		if pair[0].Runs[0].Unusable != "" || pair[1].Runs[0].Unusable != "" {
 			return 0, 0, invalidPair(pair)
 		}
-		return before, after, nil
+		return cpuTime(pair[0]), cpuTime(pair[1]), nil
 	})
 }
 
@@ -122,7 +121,7 @@ func (t Timing) runPair(ctx context.Context, s verdict.Series) ([]verdict.Record
 	return interleave.Run(ctx, []interleave.Job{{Command: t.Workers[0], Series: s}, {Command: t.Workers[1], Series: s}}, t.Log)
 }
 
-// cpuTime returns the CPU time per message of a record with one run, or 0 if that is invalid.
+// cpuTime returns the CPU time per message of a record with one run, or 0 if it has none.
 func cpuTime(r verdict.Record) float64 {
 	if values := r.Index().Values(r.Runs[0].Series, verdict.CPUTime, verdict.Where{}); len(values) > 0 {
 		return values[0]

@@ -3,6 +3,7 @@ package benchdiff
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/msgpath/msgpath/cmd/internal/rounds"
@@ -11,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-var timed = verdict.Series{Scenario: "micro", Path: "zerocopy"}
+var timed = []verdict.Series{{Scenario: "micro", Path: "zerocopy"}, {Scenario: "macro", Path: "raw"}, {Scenario: "micro", Path: "baseline"}}
 
 // TestMain makes the test binary a worker if it is called with "worker FILE". Its run takes a constant time, and is
 // invalid if it can remove FILE.
@@ -19,12 +20,12 @@ func TestMain(m *testing.M) {
 	if len(os.Args) != 3 || os.Args[1] != "worker" {
 		os.Exit(m.Run())
 	}
-	err := interleave.Serve(os.Stdin, os.Stdout, []verdict.Series{timed}, func(verdict.Series, interleave.Pause) (verdict.Record, error) {
-		record := verdict.Record{Runs: []verdict.Run{{Series: timed, Number: 1, Format: string(format.Bench), Messages: 1}}}
+	err := interleave.Serve(os.Stdin, os.Stdout, timed, func(s verdict.Series, _ interleave.Pause) (verdict.Record, error) {
+		record := verdict.Record{Environment: map[string]string{"cpu": "any"}, Runs: []verdict.Run{{Series: s, Number: 1, Format: string(format.Bench), Messages: 1}}}
 		if os.Remove(os.Args[2]) == nil {
 			record.Runs[0].Unusable = "a message was lost"
 		} else {
-			record.Samples = []verdict.Sample{{Series: timed, Run: 1, Metric: verdict.CPUTime, Value: 1}}
+			record.Samples = []verdict.Sample{{Series: s, Run: 1, Metric: verdict.CPUTime, Value: 1}}
 		}
 		return record, nil
 	})
@@ -42,28 +43,34 @@ func timeWorkers(t *testing.T, count int, failOnce bool) Results {
 			t.Fatal(err)
 		}
 	}
-	timing := Timing{Compared: 1, Rounds: count}
+	var workers [2][]string
 	for side, name := range sideNames {
-		timing.Workers[side] = []string{os.Args[0], "worker", filepath.Join(dir, name)}
+		workers[side] = []string{os.Args[0], "worker", filepath.Join(dir, name)}
 	}
-	results, err := timing.Run(t.Context(), []verdict.Series{timed})
+	results, err := Options{Rounds: count}.timeSlices(t.Context(), workers, timed)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return results
 }
 
-func TestPilotIsNotPartOfResults(t *testing.T) {
+func TestResultsArePairedRoundsWithoutPilot(t *testing.T) {
 	for count, want := range map[int]int{0: rounds.Fewest, 3: 3} {
-		if results := timeWorkers(t, count, false); len(results[0].Runs) != want || len(results[1].Runs) != want {
-			t.Errorf("Rounds %d: %d and %d runs, want %d", count, len(results[0].Runs), len(results[1].Runs), want)
+		results := timeWorkers(t, count, false)
+		for _, s := range timed {
+			if before, after := len(results[0].Index().RunsOf(s)), len(results[1].Index().RunsOf(s)); before != want || after != want {
+				t.Errorf("Rounds %d: %s has %d and %d runs, want %d", count, s.Name(), before, after, want)
+			}
+		}
+		if pairing := results[0].Environment[verdict.Pairing]; pairing == "" || results[1].Environment[verdict.Pairing] != pairing {
+			t.Errorf("Rounds %d: the sides are not marked as paired", count)
 		}
 	}
 }
 
 func TestInvalidRunOfPilotIsReported(t *testing.T) {
 	runs := timeWorkers(t, 0, true)[1].Runs
-	if len(runs) != 1 || runs[0].Unusable != "a message was lost" {
+	if !slices.ContainsFunc(runs, func(run verdict.Run) bool { return run.Unusable == "a message was lost" }) {
 		t.Errorf("got the runs %+v, want the invalid one", runs)
 	}
 }

@@ -5,7 +5,8 @@
 // The program is its own worker. A slowdown is extra hashing per message on the path zerocopy,
 // with the dose calibrated once before the trials. The other paths of such a trial are those
 // of the preceding A/A trial, since nothing is planted in them. So is the number of rounds: a
-// constant slowdown does not change the variance from which a pilot chooses it.
+// constant slowdown does not change the variance from which a pilot chooses it. The planted series
+// runs by itself, so its rounds follow each other more closely than in a whole comparison.
 package main
 
 import (
