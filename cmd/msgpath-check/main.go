@@ -44,7 +44,7 @@ func run(ctx context.Context) int {
 		fmt.Fprintf(os.Stderr, "msgpath: %s\nmsgpath: see msgpath-check --help\n", escape.Text(err.Error()))
 		return exitUsage
 	}
-	exit, err := command.Execute(ctx, os.Stdout, os.Stderr)
+	exit, err := command.Execute(ctx, parser.Model.Name, os.Stdout, os.Stderr)
 	switch {
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(os.Stderr, "msgpath: interrupted; no result was written")

@@ -84,7 +84,7 @@ func testWorkflow(t *testing.T, user shell) {
 		{"lines move", `echo '// A comment.' >>notes/notes.go`, 0, false, "^::notice.*SAME"},
 		{"second decode", secondDecode, 1, false, `^::error file=notes/notes\.go,line=13,`},
 		{"second decode in the merge queue", secondDecode, 1, true, `^::error file=notes/notes\.go,line=14,`},
-		{"benchmark renamed away", `sed -i s/BenchmarkHandle/handle/ relay_test.go`, 1, false, "^::error.*no longer measured"},
+		{"benchmark renamed away", `sed -i s/BenchmarkHandle/handle/ relay_test.go`, 1, false, "^::error.*no longer measured(?s:.*)run msgpath-check --update"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			origin := user.in(t.TempDir())

@@ -34,7 +34,7 @@ func WithAliasing(r Result, before, after verdict.Record) Result {
 			p := newProblem(outcome.InvalidBytes, describe(use))
 			p.Lines = []string{culprit(use).At}
 			r.Problems = append(r.Problems, p)
-			r.Notes = append(r.Notes, fmt.Sprintf("if that use is harmless, add %q with a reason to the accept list of msgpath-trace.yaml", "finding: "+use.ID))
+			r.Notes = append(r.Notes, fmt.Sprintf("%q, with a reason in the accept list of msgpath-trace.yaml, accepts that use if it is harmless", "finding: "+use.ID))
 		}
 	}
 	for _, use := range onePerLine(doubtful) {

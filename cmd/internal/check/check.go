@@ -20,6 +20,7 @@ import (
 
 // Options say what to check.
 type Options struct {
+	Name     string   // "msgpath check" or "msgpath-check", for the commands that notes suggest
 	Packages []string // as the go command takes them; nil: ./...
 	Base     string   // a commit; "": the merge base with the default branch
 	Bench    string   // as go test takes it; "": all benchmarks

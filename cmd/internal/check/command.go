@@ -16,15 +16,16 @@ type Command struct {
 	Base     string   `placeholder:"REV" help:"Commit, branch or tag to compare with. Default: the merge base with the default branch, or without git msgpath.lock."`
 	Bench    string   `placeholder:"PATTERN" help:"Run only the benchmarks that match, as with go test -bench."`
 	Update   bool     `help:"Write the measured counts into msgpath.lock and keep those of other benchmarks. This accepts an intended rise, and a removed or renamed benchmark."`
-	Times    bool     `help:"Also compare CPU time, on untraced builds and interleaved. It does not change the exit code."`
+	Times    bool     `help:"Also compare CPU time, on untraced builds and interleaved. A slowdown does not change the exit code."`
 	Format   string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for GitHub Actions annotations."`
 }
 
 // Execute checks the working tree with its settings, prints the verdict and returns the exit code.
-func (c *Command) Execute(ctx context.Context, stdout, stderr io.Writer) (exit int, err error) {
-	o := Options{Packages: c.Packages, Base: c.Base, Bench: c.Bench, Update: c.Update, Times: c.Times, Log: stderr}
-	if name := trace.FindSettings("."); name != "" {
-		if o.Settings, err = trace.ReadSettings(name); err != nil {
+// name is how the user calls the command.
+func (c *Command) Execute(ctx context.Context, name string, stdout, stderr io.Writer) (exit int, err error) {
+	o := Options{Name: name, Packages: c.Packages, Base: c.Base, Bench: c.Bench, Update: c.Update, Times: c.Times, Log: stderr}
+	if file := trace.FindSettings("."); file != "" {
+		if o.Settings, err = trace.ReadSettings(file); err != nil {
 			return 0, err
 		}
 	}

@@ -162,7 +162,7 @@ func (c *check) againstLock(ctx context.Context, why noBase) error {
 		c.noBenchmark()
 		return nil
 	case !c.Update:
-		c.nothing(fmt.Sprintf("%s, and %s has none of these benchmarks: record them with msgpath check --update", why, lockFile))
+		c.nothing(fmt.Sprintf("%s, and %s has none of these benchmarks: record them with %s --update", why, lockFile, c.Name))
 		return nil
 	}
 	_, is, err := c.measure(ctx, nil)
@@ -218,10 +218,10 @@ func (c *check) judge(before, after verdict.Record, accepted ...diff.Acceptance)
 	result := diff.Review(before, after, c.diffOptions(), accepted...)
 	c.outcome.Result = &result
 	if slices.ContainsFunc(result.Causes, func(c diff.Cause) bool { return !c.Better }) {
-		c.note("to accept an intended rise, run msgpath check --update and commit %s", lockFile)
+		c.note("to accept an intended rise, run %s --update and commit %s", c.Name, lockFile)
 	}
 	if slices.ContainsFunc(result.Problems, func(p diff.Problem) bool { return outcome.Problem(p.Kind) == outcome.MissingRows }) {
-		c.note("to record a removed or renamed benchmark, run msgpath check --update and commit %s", lockFile)
+		c.note("to record a removed or renamed benchmark, run %s --update and commit %s", c.Name, lockFile)
 	}
 }
 
@@ -231,7 +231,7 @@ func (c *check) noBenchmark() {
 		sentence += " that matches --bench " + c.Bench
 	}
 	if dirs := slices.DeleteFunc(c.head.nestedModules(), func(dir string) bool { return !hasBenchmarks(dir) }); len(dirs) > 0 {
-		sentence += "; a nested module has benchmarks, so run msgpath check there: " + c.namesOf(dirs)
+		sentence += "; a nested module has benchmarks, so run " + c.Name + " there: " + c.namesOf(dirs)
 	} else {
 		c.outcome.Advice = exampleBenchmark
 	}

@@ -100,7 +100,7 @@ func readGoEnvironment(ctx context.Context, dir string) (env goEnvironment, err 
 		env["GOMOD"] = ""
 	}
 	if env["GOMOD"] == "" && env["GOWORK"] == "" {
-		return nil, fmt.Errorf("%s is in no Go module: run msgpath check in a directory with go.mod or go.work, or below one", dir)
+		return nil, fmt.Errorf("%s is in no Go module: run the check in a directory with go.mod or go.work, or below one", dir)
 	}
 	return env, nil
 }

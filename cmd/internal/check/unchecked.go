@@ -62,7 +62,7 @@ func (c *check) reportNestedModules(base *base) {
 	}
 	if dirs := slices.DeleteFunc(c.head.nestedModules(), func(dir string) bool { return !changed[dir] }); len(dirs) > 0 {
 		c.caveat("the change also touches a nested module, whose benchmarks did not run: %s", c.namesOf(dirs))
-		c.note("to check a nested module, run msgpath check in its directory, or add it to go.work")
+		c.note("to check a nested module, run %s in its directory, or add it to go.work", c.Name)
 	}
 }
 
