@@ -71,7 +71,7 @@ func checkLock(w io.Writer, run verdict.Record, whole bool) (code int, err error
 	}
 	switch compared.Exit {
 	case verdict.ExitFailed:
-		_, err = fmt.Fprintln(w, "If the counts are meant to change, run make lock and make documents, and commit the result.")
+		_, err = fmt.Fprintln(w, "If the counts are meant to change, run make lock and .ci/documents baseline, and commit the result.")
 	case verdict.ExitOK:
 		_, err = fmt.Fprintln(w, "Counters do not see uncounted work, such as a new copy. make vet and make bench-msgpath do.")
 	}

@@ -10,7 +10,7 @@ import (
 
 const (
 	document   = "docs/baseline.md"
-	regenerate = "regenerate it (make documents) and commit it"
+	regenerate = "regenerate it (.ci/documents baseline) and commit it"
 )
 
 // compareDocument reads the document from HEAD, so an uncommitted one does not count.
