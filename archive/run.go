@@ -52,9 +52,8 @@ func (a *Archive) Run(ctx context.Context) error {
 	}
 }
 
-// yieldToProducers lets runnable goroutines add to a batch that is not full. The scheduler runs a goroutine
-// that a channel has woken before all others, so the batch would begin with messages that are about to be stored
-// still outside. An idle node loses no time by this.
+// yieldToProducers lets runnable goroutines add to a batch that is not full. The scheduler runs the woken
+// archive ahead of its producers, which would keep batches small. An idle node loses no time by this.
 func (a *Archive) yieldToProducers() {
 	if 1+len(a.items) < a.options.Batch {
 		runtime.Gosched()

@@ -30,12 +30,12 @@ func redials() retry.Backoff {
 
 // KeepConnected treats a peer like one of Options.Peers: it dials the peer, and dials it again whenever
 // the dial fails or the connection is lost. It returns when ctx ends, or when the peer has been unreachable
-// or in another cluster for the duration patience. With a patience of 0 it never gives up. The caller must end
+// or in another cluster for giveUpAfter. If that is 0, it never gives up. The caller must end
 // ctx when the node stops.
 //
 // It pauses before each redial, also after a dial that worked: a peer that hangs up at once is not
 // dialed in a busy loop.
-func (n *Node) KeepConnected(ctx context.Context, p peer.AddrInfo, patience time.Duration) {
+func (n *Node) KeepConnected(ctx context.Context, p peer.AddrInfo, giveUpAfter time.Duration) {
 	if p.ID == n.host.ID() {
 		n.logger.Warn("configured peer is this node itself; not dialed", "peer", p.ID)
 		return
@@ -63,7 +63,7 @@ func (n *Node) KeepConnected(ctx context.Context, p peer.AddrInfo, patience time
 		if err != nil {
 			level := slog.LevelWarn
 			// A peer that is not needed for ever may simply have left.
-			if time.Since(lostAt) < restartTime || patience > 0 && !lostAt.IsZero() {
+			if time.Since(lostAt) < restartTime || giveUpAfter > 0 && !lostAt.IsZero() {
 				level = slog.LevelInfo
 			}
 			if failures.Due() > 0 {
@@ -92,8 +92,8 @@ func (n *Node) KeepConnected(ctx context.Context, p peer.AddrInfo, patience time
 		} else if err == nil {
 			usableAt = lostAt
 		}
-		if patience > 0 && time.Since(usableAt) > patience {
-			n.logger.Warn("peer is no longer dialed", "peer", p.ID, "after", patience)
+		if giveUpAfter > 0 && time.Since(usableAt) > giveUpAfter {
+			n.logger.Warn("peer is no longer dialed", "peer", p.ID, "after", giveUpAfter)
 			return
 		}
 		if lifecycle.Sleep(ctx, pause) != nil {
