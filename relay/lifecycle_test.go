@@ -147,11 +147,13 @@ func TestJoinLeaveRejoin(t *testing.T) {
 func TestLeaveHandsOverAccepted(t *testing.T) {
 	var n *node
 	var busy *gate
+	sent := make(map[message.Hash]bool) // a slow peer may ask for a second copy at any time
 	hold := func(o Observation) {
 		switch {
 		case o.Event == Received && o.Topic == topicA:
 			_ = busy.pass(context.Background(), nil)
-		case o.Event == Sent && o.Topic == topicB:
+		case o.Event == Sent && o.Topic == topicB && !sent[o.Hash]:
+			sent[o.Hash] = true
 			if left := n.joined(topicB); left == nil || !left.subscribed.Load() {
 				t.Error("a peer gets a message after the farewell")
 			}

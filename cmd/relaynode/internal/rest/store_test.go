@@ -92,5 +92,6 @@ func TestStore(t *testing.T) {
 	address := url.QueryEscape(server.address())
 	server.get("/store/v3/messages?peerAddr="+address).has(200, "messageHash")
 	server.stop()
-	stranger.get("/store/v3/messages?peerAddr=" + address).has(500)
+	unconnected := start(t, lightNode(), Options{}) // stranger may not have noticed yet that its connection has ended
+	unconnected.get("/store/v3/messages?peerAddr=" + address).has(500)
 }
