@@ -140,7 +140,7 @@ trace-overhead: need-go ## measure the CPU time that tracing adds to a gossipsub
 	go test -timeout=30m -run=NONE -bench=Overhead -benchtime=60x ./cmd/internal/trace
 
 .PHONY: timing-power
-timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; one to two hours
+timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; about an hour
 	go run -tags=$(tag) ./cmd/msgpath/internal/benchdiff/power
 
 .PHONY: soak

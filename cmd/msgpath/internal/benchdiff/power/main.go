@@ -2,6 +2,9 @@
 // slowdown, and how often it calls identical builds different. It prints a Markdown table and
 // exits with 1 if a goal is missed.
 //
+// A trial times identical builds in both scenarios. Each scenario then counts as one comparison, with
+// the whole false-positive rate, as bench-diff --scenario would judge it.
+//
 // The program is its own worker. A slowdown is extra hashing per message on the path zerocopy,
 // with the dose calibrated once before the trials. The other paths of such a trial are those
 // of the preceding A/A trial, since nothing is planted in them. So is the number of rounds: a
@@ -31,7 +34,7 @@ import (
 )
 
 func main() {
-	trials := flag.Int("trials", 10, "trials of each slowdown; twice as many compare identical builds")
+	trials := flag.Int("trials", 10, "trials of each slowdown; each also compares identical builds in both scenarios")
 	dose := flag.Int("worker", -1, "be a worker that computes so many extra hashes per message and node")
 	flag.Parse()
 	var err error
@@ -125,25 +128,32 @@ func (p *plant) try(ctx context.Context, identical []benchdiff.Results) error {
 	return nil
 }
 
-// identical times all paths of each plant's scenario with nothing planted.
-func identical(ctx context.Context, plants []*plant) (parts []benchdiff.Results, alarm bool, err error) {
+// identical times all paths of each plant's scenario with nothing planted. alarms is the number of
+// scenarios that were called different.
+func identical(ctx context.Context, plants []*plant) (parts []benchdiff.Results, alarms int, err error) {
 	series, err := interleave.Offered(ctx, worker(0))
 	if err != nil {
-		return nil, false, err
+		return nil, 0, err
 	}
 	timing := benchdiff.Timing{Workers: [2][]string{worker(0), worker(0)}, Compared: len(series)}
 	for _, p := range plants {
 		began := time.Now()
 		part, err := timing.Run(ctx, slices.DeleteFunc(slices.Clone(series), func(s verdict.Series) bool { return s.Scenario != p.Scenario }))
 		if err != nil {
-			return nil, false, err
+			return nil, 0, err
 		}
 		parts, p.seconds = append(parts, part), append(p.seconds, time.Since(began).Seconds())
 		log.Printf("%s took %.0f s", p.Scenario, time.Since(began).Seconds())
+		times, err := compare(part)
+		if err != nil {
+			return nil, 0, err
+		}
+		logTimes("identical", times)
+		if slices.ContainsFunc(times, func(t diff.Time) bool { return t.Answer != diff.NoChange }) {
+			alarms++
+		}
 	}
-	times, err := compare(parts...)
-	logTimes("identical", times)
-	return parts, slices.ContainsFunc(times, func(t diff.Time) bool { return t.Answer != diff.NoChange }), err
+	return parts, alarms, nil
 }
 
 func logTimes(trial string, times []diff.Time) {
@@ -166,16 +176,16 @@ func study(ctx context.Context, trials int) error {
 		}
 	}
 	alarms := 0
-	for trial := range trials * len(plants) {
-		parts, alarm, err := identical(ctx, plants)
+	for range trials {
+		parts, different, err := identical(ctx, plants)
 		if err != nil {
 			return err
 		}
-		if alarm {
-			alarms++
-		}
-		if err := plants[trial%len(plants)].try(ctx, parts); err != nil {
-			return err
+		alarms += different
+		for _, p := range plants {
+			if err := p.try(ctx, parts); err != nil {
+				return err
+			}
 		}
 	}
 	return report(plants, trials, alarms)
@@ -194,7 +204,7 @@ func report(plants []*plant, trials, alarms int) (missed error) {
 		add(fmt.Sprintf("%.0f %% planted in %s", 100*p.slowdown, p.Name()), "slower in 9 of 10",
 			fmt.Sprintf("%d of %d; median change %+.1f %%", p.detected, trials, 100*(verdict.Median(p.ratios)-1)), 10*p.detected >= 9*trials)
 	}
-	add("identical builds, any scenario and path", "different in at most 1 of 20", fmt.Sprintf("%d of %d", alarms, trials*len(plants)), 20*alarms <= trials*len(plants))
+	add("identical builds, all paths of one scenario", "different in at most 1 of 20", fmt.Sprintf("%d of %d", alarms, trials*len(plants)), 20*alarms <= trials*len(plants))
 	limit := rounds.Limit.Seconds()
 	for _, p := range plants {
 		add("time for all paths of "+p.Scenario, fmt.Sprintf("at most %.0f s", limit), fmt.Sprintf("median %.0f s, maximum %.0f s", verdict.Median(p.seconds), slices.Max(p.seconds)), slices.Max(p.seconds) <= limit)
