@@ -15,9 +15,9 @@ import (
 	"golang.org/x/perf/benchmath"
 	"golang.org/x/perf/benchunit"
 
+	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/verdict/internal/abridge"
 	"github.com/msgpath/msgpath/verdict/internal/paths"
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )

@@ -107,11 +107,11 @@ var rules = map[string]rule{
 	"bench/internal/inbox":    {may: []string{"bench/internal/latency", "delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
 
 	"bench/budgets":  {may: []string{""}},
-	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/escape", "verdict/internal/...", "internal/textfile", "internal/trace/analysis", "internal/evidence/event", "internal/evidence/format", "internal/evidence/outcome", "internal/evidence/rule"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/diff":   {may: []string{"verdict/internal/...", "counters", "verdict", "internal/escape", "internal/evidence/..."}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/gate":   {may: []string{"verdict/internal/...", "counters", "verdict", "internal/escape", "internal/evidence/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/abridge", "internal/escape", "verdict/internal/...", "internal/textfile", "internal/trace/analysis", "internal/evidence/event", "internal/evidence/format", "internal/evidence/outcome", "internal/evidence/rule"}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/diff":   {may: []string{"verdict/internal/...", "counters", "verdict", "internal/abridge", "internal/escape", "internal/evidence/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/gate":   {may: []string{"verdict/internal/...", "counters", "verdict", "internal/abridge", "internal/escape", "internal/evidence/..."}, never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/inbox":  {never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/report": {may: []string{"verdict/internal/...", "verdict", "verdict/diff", "verdict/gate", "verdict/inbox", "internal/escape", "internal/evidence/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/report": {may: []string{"verdict/internal/...", "verdict", "verdict/diff", "verdict/gate", "verdict/inbox", "internal/abridge", "internal/escape", "internal/evidence/..."}, never: slices.Concat(noLibp2p, noSQL)},
 	"crashlab":       {never: slices.Concat(noLibp2p, noSQL, noIO)},
 	"crashlab/actor": {may: []string{
 		"counters", "crashlab", "delivery", "delivery/sqlite", "delivery/postgres", "internal/crashpoint", "message", "message/pb",
@@ -131,6 +131,7 @@ var rules = map[string]rule{
 
 	"examples/orders": {may: public},
 
+	"internal/abridge":             {},
 	"internal/address":             {never: slices.Concat(noRoot, noSQL)},
 	"node/internal/clock":          {may: []string{"counters", "message"}, never: slices.Concat(noRoot, noSQL)},
 	"node/internal/coalesce":       {never: slices.Concat(noRoot, noSQL)},
@@ -144,7 +145,6 @@ var rules = map[string]rule{
 	"internal/evidence/rule":       {may: []string{"internal/evidence/event", "internal/evidence/format"}},
 	"verdict/internal/paths":       {},
 	"verdict/internal/unit":        {},
-	"verdict/internal/abridge":     {},
 	"verdict/internal/gotest":      {},
 	"internal/identified":          {never: slices.Concat(noRoot, noSQL)},
 	"internal/identity":            {may: []string{"message", "message/pb"}, never: slices.Concat(noLibp2p, noSQL)},
@@ -176,7 +176,7 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/uncounted":       {},
 
 	"cmd/internal/trace":                {may: []string{"verdict", "internal/command", "internal/escape", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
-	"internal/trace/alias":              {may: []string{"verdict", "internal/command", "internal/evidence", "internal/procgroup", "internal/trace/instrument"}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/trace/alias":              {may: []string{"verdict", "internal/abridge", "internal/command", "internal/evidence", "internal/procgroup", "internal/trace/instrument"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/trace/alias/fence":        {},
 	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/evidence/event", "internal/evidence/format", "internal/evidence/rule"}},
 	"internal/trace/instrument":         {may: []string{"internal/trace/recorder/..."}},

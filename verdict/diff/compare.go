@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	short "github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
-	short "github.com/msgpath/msgpath/verdict/internal/abridge"
 	"github.com/msgpath/msgpath/verdict/internal/paths"
 )
 

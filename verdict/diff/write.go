@@ -11,9 +11,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	short "github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
-	short "github.com/msgpath/msgpath/verdict/internal/abridge"
 )
 
 // WriteText writes r for a terminal of 100 columns. Its first word is the verdict.

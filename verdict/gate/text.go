@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict"
-	"github.com/msgpath/msgpath/verdict/internal/abridge"
 )
 
 // WriteText writes the report for a terminal: what failed and why, then warnings, then how

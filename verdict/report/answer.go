@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
 	"github.com/msgpath/msgpath/verdict/inbox"
-	"github.com/msgpath/msgpath/verdict/internal/abridge"
 )
 
 // answer is the top of the page: the verdict, what caused it, and what is fine.

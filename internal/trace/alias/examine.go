@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -34,7 +35,7 @@ type examination struct {
 	watched       map[string]bool   // lines, as they are shown
 	restored      map[string]string // packages, by the lines of their restored copies
 	untested      []string          // packages without tests
-	failures      int
+	failed        []string          // tests and benchmarks
 }
 
 // Examine runs the tests and benchmarks of the changed packages under the check, and those of the base
@@ -83,8 +84,8 @@ func (x *examination) examineAll(ctx context.Context) (err error) {
 	if slices.Sort(missed); len(missed) > 0 {
 		x.limit("no bytes were watched at %s, where a copy or an allocation was removed", strings.Join(missed, ", "))
 	}
-	if x.failures > 0 {
-		x.limit("%d failed there, which does not fail the check", x.failures)
+	if len(x.failed) > 0 {
+		x.limit("%s failed there, which does not fail the check", strings.Join(abridge.List(x.failed, "%d more"), ", "))
 	}
 	return nil
 }
@@ -161,7 +162,7 @@ func (x *examination) count(b *build, r run) bool {
 	x.after.Packages++
 	x.after.Tests += r.tests
 	x.after.Benchmarks += r.benchmarks
-	x.failures += r.failures
+	x.failed = append(x.failed, r.failed...)
 	for _, e := range r.events {
 		// What a test borrows for itself says nothing about the code.
 		if at := b.placeOf(e.made, x.Root).At; e.name == "lent" && !strings.Contains(at, "_test.go:") {

@@ -56,7 +56,7 @@ func TestShapes(t *testing.T) {
 		{"harmless", `^watched the bytes of \d+ lines in 6 tests and 2 benchmarks of 1 package$`},
 		{"importers", `^watched the bytes of \d+ lines in 3 tests and 0 benchmarks of 3 packages; \S+/bare has no tests$`},
 		{"obstacles", `in 4 tests and 0 benchmarks of 2 packages; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
-			`\S+/untested has no tests; no bytes were watched at constant/constant.go:8, crash/crash.go:21, where .*; 2 failed`},
+			`\S+/untested has no tests; no bytes were watched at constant/constant.go:8, crash/crash.go:21, where .*; TestFails, TestPanics failed there`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -152,7 +152,7 @@ func TestShort(t *testing.T) { if !testing.Short() { t.Fail() } }
 `)
 	o := optionsFor(t, c)
 	o.TestFlags = []string{"-test.short", "-test.failfast", "-test.skip=Skipped"}
-	if r := resultWith(t, c, o); !regexp.MustCompile(`in 3 tests .*; 2 failed`).MatchString(r.Aliasing) {
+	if r := resultWith(t, c, o); !regexp.MustCompile(`in 3 tests .*; TestFails, TestPanics failed`).MatchString(r.Aliasing) {
 		t.Error(r.Aliasing)
 	}
 }

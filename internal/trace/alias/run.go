@@ -15,15 +15,16 @@ import (
 
 // A run is what the tests and benchmarks of a package did.
 type run struct {
-	tests, benchmarks, failures int
-	endedEarly                  bool
-	events                      []event
+	tests, benchmarks int
+	failed            []string // tests and benchmarks
+	endedEarly        bool
+	events            []event
 }
 
 var (
 	testResult      = regexp.MustCompile(`(?m)^--- (PASS|FAIL): (Test|Example|Fuzz)`)
 	benchmarkResult = regexp.MustCompile(`(?m)\s\d+\s+[\d.]+ ns/op`)
-	failure         = regexp.MustCompile(`(?m)^--- FAIL: `)
+	failure         = regexp.MustCompile(`(?m)^--- FAIL: (\S+)`)
 	lastLine        = regexp.MustCompile(`(?m)^(PASS|FAIL)$`)
 )
 
@@ -94,7 +95,9 @@ func testsDone(printed []byte) (names []string) {
 func (r *run) add(printed []byte) {
 	r.tests += len(testResult.FindAll(printed, -1))
 	r.benchmarks += len(benchmarkResult.FindAll(printed, -1))
-	r.failures += len(failure.FindAll(printed, -1))
+	for _, m := range failure.FindAllSubmatch(printed, -1) {
+		r.failed = append(r.failed, string(m[1]))
+	}
 	r.endedEarly = r.endedEarly || !lastLine.Match(printed)
 }
 
