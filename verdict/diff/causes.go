@@ -218,7 +218,7 @@ func (c Cause) source() (texts map[string]string) {
 }
 
 // quoted returns the first source lines of a cause with their numbers, as "23 |  spare = bytes.Clone(wire)".
-// Lines of several files have the files' names.
+// Lines of several files have the files' names. Those of an improvement come from the old code, and say so.
 func (c *Cause) quoted() (lines []string) {
 	if c == nil || len(c.Source) == 0 {
 		return nil
@@ -229,6 +229,9 @@ func (c *Cause) quoted() (lines []string) {
 		if text := c.Source[line]; text != "" && len(lines) < mostParts {
 			if oneFile {
 				line = line[len(file)+1:]
+			}
+			if c.Better {
+				line = "old line " + line
 			}
 			lines = append(lines, escape.Line(line+" |  "+text))
 		}
