@@ -18,8 +18,7 @@ type hashAlone struct {
 	// misses and garbage collections that this causes are the benchmark's cost, and not the node's.
 	newBuffers bool
 
-	first    int // number of the first of messages
-	messages []*pb.WakuMessage
+	batch *batch
 }
 
 func newHashAlone(o NodeOptions) Target { return &hashAlone{options: o} }
@@ -34,17 +33,17 @@ func (h *hashAlone) open(_ context.Context, messages int, _ []string) error {
 }
 
 func (h *hashAlone) load(b *batch) error {
-	h.first, h.messages = b.first, b.messages
+	h.batch = b
 	if !h.newBuffers {
 		return nil
 	}
-	h.messages = nil
+	h.batch = &batch{first: b.first}
 	for _, m := range b.messages {
 		received, err := inNewBuffer(m)
 		if err != nil {
 			return err
 		}
-		h.messages = append(h.messages, received)
+		h.batch.messages = append(h.batch.messages, received)
 	}
 	return nil
 }
@@ -61,7 +60,7 @@ func inNewBuffer(m *pb.WakuMessage) (*pb.WakuMessage, error) {
 }
 
 func (h *hashAlone) Publish(_ context.Context, i int) error {
-	_ = h.options.Hash.Sum(PubsubTopic, h.messages[i-h.first]) //msgpath:uncounted of a target that has no node
+	_ = h.options.Hash.Sum(PubsubTopic, h.batch.message(i)) //msgpath:uncounted of a target that has no node
 	return h.arrive(0, Delivery{Index: i, At: time.Now()})
 }
 
