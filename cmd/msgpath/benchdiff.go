@@ -21,7 +21,7 @@ type benchDiffCommand struct {
 	After       string   `arg:"" default:"HEAD" help:"Commit, branch or tag to measure; uncommitted changes are not measured."`
 	Scenario    string   `enum:"micro,macro,all,mesh" default:"all" help:"micro, macro, all for both, or mesh if both commits have it."`
 	Path        []string `help:"Paths, comma separated. Default: all."`
-	Rounds      *int     `placeholder:"N" help:"Pairs of runs for each scenario and path; more detect smaller changes. Default: enough to detect 5 %, within three minutes for a scenario."`
+	Rounds      *int     `placeholder:"N" help:"Pairs of runs for each scenario and path; more detect smaller changes. Default: enough to detect 5 %, within three minutes for a scenario, but at least 10."`
 	Messages    int      `default:"${diff_messages}" help:"Measured messages per run."`
 	AllCPUs     bool     `name:"all-cpus" help:"Time macro on all CPUs instead of one. Noisier, but includes lock contention."`
 	StrictTimes bool     `help:"Exit with 1 also if a scenario and path became slower."`
