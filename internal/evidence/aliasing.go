@@ -7,6 +7,9 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
+// Uncopied is the [verdict.AliasUse.Kind] of bytes that the base copied.
+const Uncopied = "uncopied"
+
 // NewUses returns the uses of invalid bytes that a change has introduced, and apart from them those
 // that the base may have too, in tests that did not run there or only in some runs.
 //
@@ -21,14 +24,26 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 			return sameLoan && (!isChanged || sameLine(old.Used, use.Used))
 		}
 		switch {
-		case use.Kind != "uncopied" && slices.ContainsFunc(before.Uses, isSame):
+		case use.Kind != Uncopied && slices.ContainsFunc(before.Uses, isSame):
 		case !use.Sporadic && (isChanged || !before.Partial):
 			certain = append(certain, use)
 		default:
 			doubtful = append(doubtful, use)
 		}
 	}
-	return certain, doubtful
+	return withoutExplained(certain, certain), withoutExplained(doubtful, certain)
+}
+
+// withoutExplained leaves out each use that involves no changed line, if one of known does and has the same
+// release and access. The check samples each call stack by itself, so in a loop it sees one fault through both
+// a removed copy and its origin. Accepting the origin's finding would hide every later fault of that pool or reader.
+func withoutExplained(uses, known []verdict.AliasUse) []verdict.AliasUse {
+	return slices.DeleteFunc(slices.Clone(uses), func(use verdict.AliasUse) bool {
+		explains := func(other verdict.AliasUse) bool {
+			return other.Changed.At != "" && other.After == use.After && other.Released == use.Released && other.Used == use.Used
+		}
+		return use.Changed.At == "" && use.Released.At != "" && slices.ContainsFunc(known, explains)
+	})
 }
 
 // sameLine survives moved lines, and either an edit of the line or a renamed function. All tests count as one.

@@ -57,7 +57,7 @@ func culprit(use verdict.AliasUse) verdict.CodeLine { return cmp.Or(use.Changed,
 // before other kinds, and a known release before an unknown one.
 func onePerLine(uses []verdict.AliasUse) (kept []verdict.AliasUse) {
 	rank := func(use verdict.AliasUse) int {
-		return slices.Index([]bool{use.After == "shared", use.Kind != "uncopied" && use.Kind != "reused", use.Released.At == "", true}, true)
+		return slices.Index([]bool{use.After == "shared", use.Kind != evidence.Uncopied && use.Kind != "reused", use.Released.At == "", true}, true)
 	}
 	for _, use := range uses {
 		i := slices.IndexFunc(kept, func(other verdict.AliasUse) bool { return culprit(other).At == culprit(use).At })

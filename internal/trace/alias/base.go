@@ -19,7 +19,7 @@ const runsPerSide = 3
 func (x *examination) examineBase(ctx context.Context, head *build, uses []verdict.AliasUse, suspects []verdict.AliasHeap) error {
 	mayBeOld := func() bool {
 		certain, doubtful := evidence.NewUses(x.before, verdict.Aliasing{Uses: uses})
-		return slices.ContainsFunc(append(certain, doubtful...), func(use verdict.AliasUse) bool { return use.Kind != "uncopied" })
+		return slices.ContainsFunc(append(certain, doubtful...), func(use verdict.AliasUse) bool { return use.Kind != evidence.Uncopied })
 	}
 	if !mayBeOld() && len(suspects) == 0 {
 		return nil
@@ -60,7 +60,7 @@ func (x *examination) examineBase(ctx context.Context, head *build, uses []verdi
 func (x *examination) markSporadic(ctx context.Context, head *build, uses []verdict.AliasUse) error {
 	needsRepeat := func(use verdict.AliasUse) bool {
 		certain, _ := evidence.NewUses(x.before, verdict.Aliasing{Uses: []verdict.AliasUse{use}})
-		return len(certain) > 0 && use.Kind != "uncopied" && use.After != "shared"
+		return len(certain) > 0 && use.Kind != evidence.Uncopied && use.After != "shared"
 	}
 	for i := 1; i < runsPerSide && slices.ContainsFunc(uses, needsRepeat); i++ {
 		r, err := head.run(ctx, x.head.Packages[head.pkg])

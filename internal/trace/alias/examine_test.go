@@ -118,6 +118,38 @@ func marksIn(t *testing.T, tree Tree, mark string) map[string]string {
 	return marks
 }
 
+// In a loop, the pool and the restored copy sample different calls.
+func TestRemovedCopyOfPooledBytesIsOneFinding(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	r := resultOf(t, changeOf(t, `-- f.go --
+package shapes
+import ("bytes"; "sync")
+var pool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+func buffer() *bytes.Buffer { return pool.Get().(*bytes.Buffer) }
+func Encode(text string) []byte {
+	out := buffer()
+	out.Reset()
+	out.WriteString(text)
+-	encoded := bytes.Clone(out.Bytes())
++	encoded := out.Bytes()
+	pool.Put(out)
+	return encoded
+}
+-- f_test.go --
+package shapes
+import ("strings"; "testing")
+func TestEncode(t *testing.T) {
+	for i := range 200 {
+		if text := strings.Repeat("a", i%3); string(Encode(text)) != text { t.Fail() }
+	}
+}
+`))
+	if len(r.Problems) != 1 || !strings.HasPrefix(r.Problems[0].Sentence, "f.go:9 no longer copies") {
+		t.Errorf("want one problem, at the removed copy: %+v", r.Problems)
+	}
+}
+
 func TestHangingTestIsStopped(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)

@@ -9,13 +9,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
 // suspectsOf returns for each line that takes a small part of a large buffer one benchmark that runs it.
 func suspectsOf(b *build, r run, root string) (suspects []verdict.AliasHeap) {
 	for _, e := range r.events {
-		if e.name != "part" || e.kind != "uncopied" {
+		if e.name != "part" || e.kind != evidence.Uncopied {
 			continue
 		}
 		at := b.placeOf(e.made, root).At

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -32,7 +33,7 @@ func (b *build) useOf(e event, root string) (use verdict.AliasUse, ok bool) {
 		Lent: b.placeOf(e.made, root), Released: b.placeOf(e.ended, root), Used: b.placeOf(e.used, root),
 	}
 	isChanged := func(f frame) bool { return b.change != nil && b.change.isChanged(f.file, b.textOf(f)) }
-	if e.kind == "uncopied" || e.kind == "reused" {
+	if e.kind == evidence.Uncopied || e.kind == "reused" {
 		use.Changed = use.Lent
 	} else if i := slices.IndexFunc(frames, isChanged); i >= 0 {
 		use.Changed = b.placeOf(frames[i:], root)
