@@ -31,19 +31,7 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 			doubtful = append(doubtful, use)
 		}
 	}
-	return withoutExplained(certain, certain), withoutExplained(doubtful, certain)
-}
-
-// withoutExplained leaves out each use that involves no changed line, if one of known does and has the same
-// release and access. The check samples each call stack by itself, so in a loop it sees one fault through both
-// a removed copy and its origin. Accepting the origin's finding would hide every later fault of that pool or reader.
-func withoutExplained(uses, known []verdict.AliasUse) []verdict.AliasUse {
-	return slices.DeleteFunc(slices.Clone(uses), func(use verdict.AliasUse) bool {
-		explains := func(other verdict.AliasUse) bool {
-			return other.Changed.At != "" && other.After == use.After && other.Released == use.Released && other.Used == use.Used
-		}
-		return use.Changed.At == "" && use.Released.At != "" && slices.ContainsFunc(known, explains)
-	})
+	return certain, doubtful
 }
 
 // sameLine survives moved lines, and either an edit of the line or a renamed function. All tests count as one.

@@ -37,7 +37,7 @@
 // is slower at rule.Alpha and rule.TimeIsMaterial. Against msgpath's own lock, a fall fails too.
 //
 // 7. The aliasing check of msgpath check saw a use of invalid bytes that [NewUses] finds new, and that
-// the settings do not accept.
+// the settings do not accept. A result that only shares its caller's memory is a note.
 //
 // # How a budget fails
 //

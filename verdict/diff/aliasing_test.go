@@ -75,20 +75,6 @@ func TestWhichUsesFail(t *testing.T) {
 	}
 }
 
-func TestAcceptedCopyCoversOnlyTheSameAccessToItsOrigin(t *testing.T) {
-	accepted := pooledUse()
-	accepted.Kind, accepted.Accepted = "uncopied", "it is harmless"
-	accepted.Lent = verdict.CodeLine{At: "a.go:5", Function: "p.Encode", Text: "b = buffer"}
-	accepted.Changed = accepted.Lent
-	otherUse, otherRelease := pooledUse(), pooledUse()
-	otherUse.Used.At, otherRelease.Released.At = "c.go:4", "c.go:4"
-	for use, want := range map[verdict.AliasUse]int{pooledUse(): verdict.ExitOK, otherUse: verdict.ExitFailed, otherRelease: verdict.ExitFailed} {
-		if r := WithAliasing(Result{}, withUses(false), withUses(false, use, accepted)); r.Exit != want {
-			t.Errorf("released at %s and used at %s: exit code %d, want %d", use.Released.At, use.Used.At, r.Exit, want)
-		}
-	}
-}
-
 func TestNothingWatchedIsSaidPlainly(t *testing.T) {
 	after := verdict.Record{Aliasing: &verdict.Aliasing{Packages: 1, Tests: 2}}
 	const want = "found no bytes to watch in 2 tests and 0 benchmarks of 1 package"

@@ -85,7 +85,7 @@ func (x *examination) examineAll(ctx context.Context) (err error) {
 		x.limit("no bytes were watched at %s, where a copy or an allocation was removed", strings.Join(missed, ", "))
 	}
 	if len(x.failed) > 0 {
-		x.limit("%s failed there, which does not fail the check", strings.Join(abridge.List(x.failed, "%d more"), ", "))
+		x.limit("%s failed in this run, which does not fail the check", strings.Join(abridge.List(x.failed, "%d more"), ", "))
 	}
 	return nil
 }

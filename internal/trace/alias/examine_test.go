@@ -56,7 +56,7 @@ func TestShapes(t *testing.T) {
 		{"harmless", `^watched the bytes of \d+ lines in 6 tests and 2 benchmarks of 1 package$`},
 		{"importers", `^watched the bytes of \d+ lines in 3 tests and 0 benchmarks of 3 packages; \S+/bare has no tests$`},
 		{"obstacles", `in 4 tests and 0 benchmarks of 2 packages; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
-			`\S+/untested has no tests; no bytes were watched at constant/constant.go:8, crash/crash.go:21, where .*; TestFails, TestPanics failed there`},
+			`\S+/untested has no tests; no bytes were watched at constant/constant.go:8, crash/crash.go:21, where .*; TestFails, TestPanics failed in this run`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -118,35 +118,54 @@ func marksIn(t *testing.T, tree Tree, mark string) map[string]string {
 	return marks
 }
 
-// In a loop, the pool and the restored copy sample different calls.
-func TestRemovedCopyOfPooledBytesIsOneFinding(t *testing.T) {
+// Empty texts make the pool and the restored copy count different calls. Forward has a fault of its own, with the
+// same innermost lines and without a changed one.
+func TestEachFaultOfOnePoolIsOneFinding(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
 	r := resultOf(t, changeOf(t, `-- f.go --
 package shapes
 import ("bytes"; "sync")
-var pool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-func buffer() *bytes.Buffer { return pool.Get().(*bytes.Buffer) }
-func Encode(text string) []byte {
-	out := buffer()
+var encoders, forwarders sync.Pool
+func fill(buffer any, text string) *bytes.Buffer {
+	out, ok := buffer.(*bytes.Buffer)
+	if !ok { out = new(bytes.Buffer) }
 	out.Reset()
 	out.WriteString(text)
+	return out
+}
+func release(pool *sync.Pool, out *bytes.Buffer) { pool.Put(out) }
+func send(data []byte) string { return string(data) }
+func Encode(text string) string {
+	out := fill(encoders.Get(), text)
 -	encoded := bytes.Clone(out.Bytes())
 +	encoded := out.Bytes()
-	pool.Put(out)
-	return encoded
+	release(&encoders, out)
+	return send(encoded)
+}
+func Forward(text string) string {
+	out := fill(forwarders.Get(), text)
+	data := out.Bytes()
++	release(&forwarders, out)
+	sent := send(data)
+-	release(&forwarders, out)
+	return sent
 }
 -- f_test.go --
 package shapes
 import ("strings"; "testing")
-func TestEncode(t *testing.T) {
+func TestSend(t *testing.T) {
 	for i := range 200 {
-		if text := strings.Repeat("a", i%3); string(Encode(text)) != text { t.Fail() }
+		if text := strings.Repeat("a", i%3); Encode(text) != text || Forward(text) != text { t.Fail() }
 	}
 }
 `))
-	if len(r.Problems) != 1 || !strings.HasPrefix(r.Problems[0].Sentence, "f.go:9 no longer copies") {
-		t.Errorf("want one problem, at the removed copy: %+v", r.Problems)
+	var lines []string
+	for _, p := range r.Problems {
+		lines = append(lines, p.Lines...)
+	}
+	if slices.Sort(lines); !slices.Equal(lines, []string{"f.go:15", "f.go:20"}) {
+		t.Errorf("want the removed copy and the pool of Forward: %+v", r.Problems)
 	}
 }
 

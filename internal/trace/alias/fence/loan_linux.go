@@ -76,6 +76,7 @@ type loan struct {
 
 	firstWrite uintptr // address within bytes, or 0
 	isShared   bool    // a view of an argument that has outlived the call
+	wasCopied  bool    // a removed copy had its origin here
 	ending     ending
 
 	made, shared, ended stack

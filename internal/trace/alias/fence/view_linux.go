@@ -42,7 +42,11 @@ func isBytes(t reflect.Type) bool {
 // The spare capacity starts on a page of its own. Two holders that append to the same bytes then
 // conflict only if one reads what it has appended.
 func lendView(origin []byte, k kind) []byte {
-	if len(origin) == 0 || !isSampled() {
+	if len(origin) == 0 {
+		return origin
+	}
+	withLoan := k == removedCopy && isFirstCopyOfLoan(origin)
+	if !isSampled() && !withLoan {
 		return origin
 	}
 	at := callers()
@@ -83,6 +87,23 @@ func lendView(origin []byte, k kind) []byte {
 		report("part", l, nil)
 	}
 	return b[:length]
+}
+
+// isFirstCopyOfLoan reports whether origin lies in a loan from which no copy has been restored yet. That copy
+// is sampled with its loan. Otherwise a fault would show through the loan too, as a second finding at the pool
+// or reader, and accepting that would hide all their later faults.
+func isFirstCopyOfLoan(origin []byte) bool {
+	if !inArena(spanOf(origin).start) {
+		return false
+	}
+	lock()
+	defer unlock()
+	l := loanAt(spanOf(origin).start)
+	if l == nil || l.wasCopied {
+		return false
+	}
+	l.wasCopied = true
+	return true
 }
 
 // isSmallPart reports whether b would keep a much larger object alive.
