@@ -27,7 +27,7 @@ const rlnCluster = 1
 // They set Relay.Network and Relay.Hash, add the shards' topics to Relay.Topics, and change the
 // defaults of Identity, Filter, ArchiveQueue and ArchiveWindow.
 type WakuOptions struct {
-	Cluster uint16 // not 1, which needs RLN
+	Cluster uint16 // id of the Waku cluster; 1 is refused, because it needs RLN
 
 	// Shards are relayed from the start. None: those in Relay.Topics or, without any, all NetworkShards.
 	Shards []uint16

@@ -241,10 +241,10 @@ func (t *topic) waitForHandler(ctx context.Context, deadline time.Time) error {
 // meshHasRoom reports whether a peer in the mesh is known to be subscribed and its link has room, without
 // the turn of gossipsub's event loop that a list of all subscribers takes.
 func (t *topic) meshHasRoom() bool {
-	r, ahead := t.relay, t.inFlight.load()
+	r, inFlight := t.relay, t.inFlight.load()
 	return t.mesh.has(func(p peer.ID) bool {
 		b, _ := r.streams.Backlog(p, nil)
-		return b.HasRoom(ahead, false) && r.streams.Subscribed(p, t.name) && r.streams.Serves(p) && r.publishesTo(p)
+		return b.HasRoom(inFlight, false) && r.streams.Subscribed(p, t.name) && r.streams.Serves(p) && r.publishesTo(p)
 	})
 }
 
@@ -261,11 +261,11 @@ func (t *topic) waitForLink(ctx context.Context, from caller, deadline time.Time
 	r := t.relay
 	for !t.meshHasRoom() && (!r.opts.AllowNoPeers || !r.streams.Alone()) {
 		subscribers := slices.DeleteFunc(t.gossip.ListPeers(), func(p peer.ID) bool { return !r.publishesTo(p) })
-		ahead := t.inFlight.load()
+		inFlight := t.inFlight.load()
 		moving := false
 		for _, p := range subscribers {
 			b, linked := r.streams.Backlog(p, t.inFlight.roomFreed)
-			if !linked || b.HasRoom(ahead, from == inHandler) { // a link begins with its first RPC
+			if !linked || b.HasRoom(inFlight, from == inHandler) { // a link begins with its first RPC
 				return nil
 			}
 			moving = moving || b.Stalled < r.admissionTimeout()

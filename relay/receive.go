@@ -18,9 +18,9 @@ func (r *Relay) Format() message.Format { return r.format }
 // caller's goroutine. The message is not forwarded, observers do not see it, and
 // gossipsub does not know it: the store decides whether it was delivered before.
 //
-// The error wraps ErrNotJoined or ErrRejected, or is ctx's, env's or the store's. All
-// but the first are counted, as for any message. After a nil error the store answers
-// by calling Stored.
+// The error wraps ErrNotJoined or ErrRejected, or comes from ctx, from decoding env or from the store. Each
+// error but ErrNotJoined is counted in the relay's statistics, as for any message. After a nil error, the store
+// reports its result by calling Stored.
 func (r *Relay) Receive(ctx context.Context, env *message.Envelope) error {
 	t := r.joined(env.Topic())
 	if t == nil || !t.intake.begin() {

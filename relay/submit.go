@@ -21,9 +21,9 @@ func (r *Relay) Wrap(topic string, data []byte) *message.Envelope { return r.wra
 // of env, which comes from Wrap, as they are, and reuses a decode that the caller has made. It takes
 // env over.
 //
-// It returns the number of peers that the message is queued for: those that could be sent to both
-// before and after. The errors are Publish's. With ErrDuplicate the number is of the peers that
-// this node relays the topic with.
+// It returns the number of peers that the message is queued for, which are those that were reachable both
+// before and after the send. It returns the same errors as [Relay.Publish]. With ErrDuplicate, the number
+// is that of the peers with which this node relays the topic.
 //
 // Without a peer the error is ErrNoPeers, also with AllowNoPeers, but this node's store and stages
 // get the message, once within SeenTTL. A retry sends it to the peers that have come since. The
