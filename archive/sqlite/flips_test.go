@@ -1,11 +1,13 @@
 package sqlite
 
 import (
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -27,26 +29,7 @@ func TestFlippedBits(t *testing.T) {
 	if os.Getenv("MSGPATH_LONG_TESTS") != "" {
 		flips = 1_000
 	}
-	dir := testutil.MemoryDir(t)
-	name := filepath.Join(dir, "archive.db")
-	d, err := Open(t.Context(), name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var rows []archive.Row
-	want := make(map[message.Hash]*pb.WakuMessage)
-	for i := range 300 {
-		r := archivetest.Numbered(uint64(i), 1_700_000_000_000_000_000+int64(i), 100+i%2*4000)
-		rows, want[r.Key.Hash] = append(rows, r), r.Message
-	}
-	mustInsert(t, d, rows)
-	if err := d.Close(); err != nil {
-		t.Fatal(err)
-	}
-	file, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	name, file, rows, want := fileToDamage(t)
 	failed := make(map[string]int)
 	random := rand.New(rand.NewPCG(1, 2))
 	for range flips {
@@ -68,6 +51,66 @@ func TestFlippedBits(t *testing.T) {
 	if float64(sum) > most*float64(flips) {
 		t.Errorf("%d of %d flips cost more than a message, want at most %v", sum, flips, most)
 	}
+}
+
+// With the high bit set in its last byte, the size of a record takes in the rowid that follows. The row is then
+// unreadable and out of order, so the search for the next readable row arrives at it again and again.
+func TestDeleteEndsIfRowsAreOutOfOrder(t *testing.T) {
+	single(t)
+	t.Parallel()
+	name, file, rows, want := fileToDamage(t)
+	file[offsetOfRowid(t, file, 185)-1] |= 0x80
+	if err := os.WriteFile(name, file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if why := useDamaged(t, name, rows, want); !strings.HasPrefix(why, "messages cannot be deleted") || !strings.Contains(why, "malformed") {
+		t.Errorf("got %q, want Delete to report the corruption", why)
+	}
+}
+
+// offsetOfRowid finds a rowid of two bytes, from 128 to 16,383, in the leaves of a file's tables. The layout is in
+// https://sqlite.org/fileformat.html#b_tree_pages.
+func offsetOfRowid(t *testing.T, file []byte, rowid int) int {
+	const tableLeaf, headerBytes = 13, 8
+	pageBytes := int(binary.BigEndian.Uint16(file[16:]))
+	for page := pageBytes; page < len(file); page += pageBytes {
+		if file[page] != tableLeaf {
+			continue
+		}
+		for cell := range int(binary.BigEndian.Uint16(file[page+3:])) {
+			at := page + int(binary.BigEndian.Uint16(file[page+headerBytes+2*cell:]))
+			for file[at] >= 0x80 { // the size of the record is a varint
+				at++
+			}
+			if file[at+1] == 0x80|byte(rowid>>7) && file[at+2] == byte(rowid&0x7f) {
+				return at + 1
+			}
+		}
+	}
+	t.Fatalf("no row has the rowid %d", rowid)
+	return 0
+}
+
+// fileToDamage returns a closed archive of 300 messages, the content of its file, and the messages.
+func fileToDamage(t *testing.T) (name string, file []byte, rows []archive.Row, want map[message.Hash]*pb.WakuMessage) {
+	name = filepath.Join(testutil.MemoryDir(t), "archive.db")
+	d, err := Open(t.Context(), name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want = make(map[message.Hash]*pb.WakuMessage)
+	for i := range 300 {
+		r := archivetest.Numbered(uint64(i), 1_700_000_000_000_000_000+int64(i), 100+i%2*4000)
+		rows, want[r.Key.Hash] = append(rows, r), r.Message
+	}
+	mustInsert(t, d, rows)
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if file, err = os.ReadFile(name); err != nil {
+		t.Fatal(err)
+	}
+	return name, file, rows, want
 }
 
 // useDamaged reads everything in a file with a flipped bit, and deletes it. It returns what does not

@@ -84,6 +84,7 @@ func (d *Database) dropUnindexable(ctx context.Context) error {
 // unindexable returns the rows whose topics SQLite cannot read.
 func unindexable(ctx context.Context, db *sql.DB) (rowids []int64, err error) {
 	for last := int64(0); ; rowids = append(rowids, last) {
+		from := last
 		rows, err := db.QueryContext(ctx, "SELECT rowid FROM messages NOT INDEXED WHERE rowid > ? AND topic || content_topic || 'x' <> ''", last)
 		if err == nil {
 			for err == nil && rows.Next() {
@@ -96,6 +97,9 @@ func unindexable(ctx context.Context, db *sql.DB) (rowids []int64, err error) {
 		}
 		// This fails too if a page is corrupt and not just one record.
 		if err := db.QueryRowContext(ctx, "SELECT min(rowid) FROM messages WHERE rowid > ?", last).Scan(&last); err != nil {
+			return nil, err
+		}
+		if last <= from { // a corrupt page has its rows out of order, and the search would never end
 			return nil, err
 		}
 	}
