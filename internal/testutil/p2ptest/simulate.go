@@ -26,13 +26,13 @@ func Simulate(t *testing.T, test func(*testing.T)) {
 	if raceEnabled {
 		defer useOneProcessor()()
 	}
-	var minutes atomic.Int64
-	defer watch(t.Name(), &minutes)()
+	var ticks atomic.Int64
+	defer watch(t.Name(), &ticks)()
 	today := time.Now()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(today)) // so that timestamps from outside the test are not years ahead
 		networks.Store(testing.TB(t), newNetwork())
-		stop := every(time.Minute, func() { minutes.Add(1) })
+		stop := every(tick, func() { ticks.Add(1) })
 		t.Cleanup(func() { // runs last
 			stop()
 			networks.Delete(testing.TB(t))
@@ -51,19 +51,23 @@ func NetworkOf(t testing.TB) *Network {
 	return nil
 }
 
+// tick is the step of virtual time that shows a simulation to be running. Under the race detector, a virtual
+// minute of heavy traffic takes longer than [watch] waits.
+const tick = 10 * time.Second
+
 // watch panics with all stacks if a simulation hangs, which go test would report only at its timeout.
 // synctest detects no deadlock here, because hosts always have a timer running.
-func watch(test string, minutes *atomic.Int64) (stop func()) {
-	const patience, longest = 5 * time.Minute, 7 * 24 * 60
-	last, changed := minutes.Load(), time.Now()
+func watch(test string, ticks *atomic.Int64) (stop func()) {
+	const limit, longest = 5 * time.Minute, int64(7 * 24 * time.Hour / tick)
+	last, changed := ticks.Load(), time.Now()
 	return every(time.Second, func() {
-		switch now := minutes.Load(); {
+		switch now := ticks.Load(); {
 		case now > longest:
 			debug.SetTraceback("all")
 			panic(test + " has not ended after a week of virtual time")
 		case now != last:
 			last, changed = now, time.Now()
-		case time.Since(changed) > patience:
+		case time.Since(changed) > limit:
 			debug.SetTraceback("all")
 			panic(test + ": virtual time stands still: look for a goroutine that runs, or waits for a mutex or a socket")
 		}
@@ -74,9 +78,9 @@ func watch(test string, minutes *atomic.Int64) (stop func()) {
 func every(period time.Duration, f func()) (stop func()) {
 	stopped := make(chan struct{})
 	go func() {
-		for tick := time.Tick(period); ; {
+		for ticks := time.Tick(period); ; {
 			select {
-			case <-tick:
+			case <-ticks:
 				f()
 			case <-stopped:
 				return
