@@ -22,8 +22,8 @@ func (r *Relay) Wrap(topic string, data []byte) *message.Envelope { return r.wra
 // env over.
 //
 // It returns the number of peers that the message is queued for, which are those that were reachable both
-// before and after the send. It returns the same errors as [Relay.Publish]. With ErrDuplicate, the number
-// is that of the peers with which this node relays the topic.
+// before and after the send. It returns the same errors as [Relay.Publish]. With ErrDuplicate, it returns
+// the number of this node's relay peers for the topic.
 //
 // Without a peer the error is ErrNoPeers, also with AllowNoPeers, but this node's store and stages
 // get the message, once within SeenTTL. A retry sends it to the peers that have come since. The

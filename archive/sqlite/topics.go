@@ -100,7 +100,7 @@ func unindexable(ctx context.Context, db *sql.DB) (rowids []int64, err error) {
 			return nil, err
 		}
 		if last <= from { // a corrupt page has its rows out of order, and the search would never end
-			return nil, err
+			return nil, err // the scan's corruption error
 		}
 	}
 }

@@ -218,7 +218,8 @@ func (c Cause) source() (texts map[string]string) {
 }
 
 // quoted returns the first source lines of a cause with their numbers, as "23 |  spare = bytes.Clone(wire)".
-// Lines of several files have the files' names. Those of an improvement come from the old code, and say so.
+// If the cause spans several files, each line has its file name. An improvement quotes the baseline's source,
+// with the prefix "old line".
 func (c *Cause) quoted() (lines []string) {
 	if c == nil || len(c.Source) == 0 {
 		return nil
