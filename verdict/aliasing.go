@@ -3,17 +3,51 @@ package verdict
 // Aliasing is the result of the aliasing check of msgpath check, which runs the tests and benchmarks of one
 // version of the code and looks for uses of bytes that are no longer valid.
 type Aliasing struct {
-	Unchecked string // why nothing was examined; if it is set, all else is empty
+	Unchecked string // why nothing was examined; if it is set, only Copies and Strict may be too
 
 	Packages, Tests, Benchmarks int // numbers of packages, tests and benchmarks that ran
-	Places                      int // number of source lines whose bytes were watched
+
+	// Places is the number of source lines whose bytes were watched.
+	//
+	// Deprecated: It counts unchanged code too, and no verdict shows it. Use Copies.
+	Places int
 
 	Limitations []string // what was left out, one clause each
 	Partial     bool     // some tests did not run, so a missing use proves nothing
 
 	Uses  []AliasUse
 	Heaps []AliasHeap
+
+	Copies []AliasCopy // one for each copy that the change removes, and each buffer that it now reuses
+	Strict bool        // a copy that needs a review fails the check, unless it is accepted
 }
+
+// An AliasCopy is a copy that a change has removed, with what the tests showed about its bytes.
+type AliasCopy struct {
+	// ID is its name in the accept list of msgpath-trace.yaml, such as "review udp.handlePacket". It is
+	// never that of an [AliasUse], so accepting a review does not hide a later use of invalid bytes.
+	ID       string
+	Accepted string // the reason in that list, if the copy is accepted
+
+	Line  CodeLine // in the new code; the first line of its function if it could not be located
+	State CopyState
+
+	Call   string   // for CopyOutlives, the function that the bytes outlive
+	Used   CodeLine // for CopyOutlives, the later use
+	Reason string   // for CopyUnwatched, a clause such as "no test ran it"; for CopyShared, the test's name
+}
+
+// A CopyState says what is known about the bytes of a removed copy.
+type CopyState string
+
+// The states of a removed copy. All but CopyInvalid and CopyContained need a review.
+const (
+	CopyInvalid   CopyState = "invalid"   // they were used after they became invalid, which an AliasUse describes
+	CopyOutlives  CopyState = "outlives"  // they were used after the call that no longer copies them
+	CopyShared    CopyState = "shared"    // putting the copy back breaks a test, so the program wants the sharing
+	CopyUnwatched CopyState = "unwatched" // no test ran the line, or it could not be located or watched
+	CopyContained CopyState = "contained" // in the tests that ran, they were used only within the call
+)
 
 // An AliasUse is an access to bytes after they stopped being valid, or after they became shared.
 type AliasUse struct {

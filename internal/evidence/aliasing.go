@@ -7,8 +7,50 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Uncopied is the [verdict.AliasUse.Kind] of bytes that the base copied.
-const Uncopied = "uncopied"
+// A Loan says how code came by bytes that it does not own. It is the [verdict.AliasUse.Kind].
+type Loan string
+
+// The kinds of loans.
+const (
+	LoanUncopied Loan = "uncopied" // the base copied the bytes
+	LoanReused   Loan = "reused"   // the base allocated them for each use
+	LoanString   Loan = "string"   // a string was made of them without a copy
+	LoanPool     Loan = "pool"     // they are from a sync.Pool
+	LoanBufio    Loan = "bufio"    // they are in the buffer of package bufio
+	LoanArgument Loan = "argument" // they are the argument of a method that must not keep it, such as Write
+)
+
+// Uncopied is LoanUncopied as a string.
+const Uncopied = string(LoanUncopied)
+
+// LoanOf returns the kind of loan of a use.
+func LoanOf(use verdict.AliasUse) Loan { return Loan(use.Kind) }
+
+// IsRemovedCopy reports whether the loan exists because the change removed a copy or an allocation.
+func (l Loan) IsRemovedCopy() bool { return l == LoanUncopied || l == LoanReused }
+
+// An Ending says why borrowed bytes stopped being valid. It is the [verdict.AliasUse.After].
+type Ending string
+
+// The endings of loans.
+const (
+	EndPut         Ending = "put"         // they went back to their pool
+	EndAdvanced    Ending = "advanced"    // package bufio has read on
+	EndReturned    Ending = "returned"    // the method that borrowed them has returned
+	EndOverwritten Ending = "overwritten" // a known call has reused their buffer
+	EndChanged     Ending = "changed"     // unknown code has overwritten them
+	EndWritten     Ending = "written"     // another holder has written to them
+
+	// EndShared is no ending: the bytes are valid, and only outlive a call. It is never a fault.
+	// [verdict.CopyOutlives] says the same about a removed copy.
+	EndShared Ending = "shared"
+)
+
+// EndingOf returns the ending of the loan of a use.
+func EndingOf(use verdict.AliasUse) Ending { return Ending(use.After) }
+
+// IsRelease reports whether the holder has lost the memory, and not only its content.
+func (e Ending) IsRelease() bool { return e == EndPut || e == EndAdvanced || e == EndReturned }
 
 // NewUses returns the uses of invalid bytes that a change has introduced, and apart from them those
 // that the base may have too, in tests that did not run there or only in some runs.
@@ -24,7 +66,7 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 			return sameLoan && (!isChanged || sameLine(old.Used, use.Used))
 		}
 		switch {
-		case use.Kind != Uncopied && slices.ContainsFunc(before.Uses, isSame):
+		case LoanOf(use) != LoanUncopied && slices.ContainsFunc(before.Uses, isSame):
 		case !use.Sporadic && (isChanged || !before.Partial):
 			certain = append(certain, use)
 		default:

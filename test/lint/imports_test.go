@@ -179,7 +179,8 @@ var rules = map[string]rule{
 	"internal/trace/alias":              {may: []string{"verdict", "internal/abridge", "internal/command", "internal/evidence", "internal/procgroup", "internal/trace/instrument"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/trace/alias/fence":        {},
 	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/evidence/event", "internal/evidence/format", "internal/evidence/rule"}},
-	"internal/trace/instrument":         {may: []string{"internal/trace/recorder/..."}},
+	"internal/trace/edit":               {},
+	"internal/trace/instrument":         {may: []string{"internal/trace/edit", "internal/trace/recorder/..."}},
 	"internal/trace/recorder":           {},
 	"internal/trace/recorder/tracefile": {may: []string{"internal/trace/recorder"}},
 

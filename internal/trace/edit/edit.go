@@ -1,0 +1,80 @@
+package edit
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"go/ast"
+	"go/parser"
+	"go/scanner"
+	"go/token"
+	"slices"
+)
+
+// A File is a parsed Go file and the texts that are to be inserted into it.
+type File struct {
+	Name   string
+	Text   []byte    // without a byte order mark, which Go allows only at the very start
+	Syntax *ast.File // with comments, and without resolved objects
+
+	positions  *token.File
+	insertions []insertion
+}
+
+type insertion struct {
+	offset int
+	text   string
+}
+
+// genericMethod is what the parser of a release before Go 1.27 says about a generic method. Its tree
+// of such a method is complete all the same.
+const genericMethod = "method must have no type parameters"
+
+// Parse parses the text of a file. It accepts generic methods whichever release of Go has built this
+// program. Its error is the first other syntax error.
+func Parse(name string, text []byte) (*File, error) {
+	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	set := token.NewFileSet()
+	syntax, err := parser.ParseFile(set, name, text, parser.SkipObjectResolution|parser.ParseComments|parser.AllErrors)
+	list, isList := errors.AsType[scanner.ErrorList](err)
+	if err != nil && !isList {
+		return nil, err
+	}
+	for _, e := range list {
+		if e.Msg != genericMethod {
+			return nil, e
+		}
+	}
+	return &File{Name: name, Text: text, Syntax: syntax, positions: set.File(syntax.FileStart)}, nil
+}
+
+// Offset returns the index of a position in Text.
+func (f *File) Offset(at token.Pos) int { return f.positions.Offset(at) }
+
+// Line returns the line of Text in which a position is, whatever //line directives say.
+func (f *File) Line(at token.Pos) int { return f.positions.PositionFor(at, false).Line }
+
+// Position returns a position as //line directives adjust it, which is how call stacks and coverage
+// name it.
+func (f *File) Position(at token.Pos) token.Position { return f.positions.Position(at) }
+
+// Insert puts text before a position. Texts at one position keep the order of the calls.
+func (f *File) Insert(at token.Pos, text string) {
+	f.insertions = append(f.insertions, insertion{f.Offset(at), text})
+}
+
+// Edited reports whether anything has been inserted.
+func (f *File) Edited() bool { return len(f.insertions) > 0 }
+
+// Bytes returns a copy of Text with all insertions so far.
+func (f *File) Bytes() []byte {
+	slices.SortStableFunc(f.insertions, func(a, b insertion) int { return cmp.Compare(a.offset, b.offset) })
+	var out []byte
+	done := 0
+	for _, in := range f.insertions {
+		out = append(out, f.Text[done:in.offset]...)
+		out = append(out, in.text...)
+		done = in.offset
+	}
+	return append(out, f.Text[done:]...)
+}
