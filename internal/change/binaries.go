@@ -1,0 +1,53 @@
+package change
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/gotree"
+)
+
+// Alters reports whether the test binary of a package can differ between the sides: by a Go, C or embedded
+// file, by its imports, or by the version or settings of a module. Files that it reads at run time do not
+// count, because both sides read the same.
+func (c *Change) Alters(importPath string) bool {
+	before, after := c.Base.Packages[importPath], c.Head.Packages[importPath]
+	if before == nil || after == nil || before.TestGODEBUG != after.TestGODEBUG || c.EditsTests(importPath) {
+		return true
+	}
+	return !slices.EqualFunc(c.Base.Deps(importPath), c.Head.Deps(importPath), c.buildsAlike)
+}
+
+// buildsAlike reports whether two packages are built from the same files in the same way.
+func (c *Change) buildsAlike(before, after *gotree.Package) bool {
+	if before.ImportPath != after.ImportPath || (before.Error == nil) != (after.Error == nil) {
+		return false
+	}
+	was, is := moduleOf(before), moduleOf(after)
+	return was.Source() == is.Source() && was.GoVersion == is.GoVersion && !c.differ(before.Inputs(), after.Inputs())
+}
+
+func moduleOf(p *gotree.Package) *gotree.Module { return cmp.Or(p.Module, new(gotree.Module)) }
+
+// An Upgrade is a dependency of which the sides use different versions. It may be a downgrade.
+type Upgrade struct {
+	Module        string
+	Before, After string // versions, or what replaces the module
+}
+
+// Upgrades returns the dependencies whose versions differ in the test binary of a package.
+func (c *Change) Upgrades(importPath string) (upgrades []Upgrade) {
+	versions := make(map[string]string)
+	for _, p := range c.Base.Deps(importPath) {
+		versions[moduleOf(p).Path] = moduleOf(p).Source()
+	}
+	for _, p := range c.Head.Deps(importPath) {
+		m := moduleOf(p)
+		upgrade := Upgrade{Module: m.Path, Before: versions[m.Path], After: m.Source()}
+		isBoth := upgrade.Before != "" && upgrade.After != ""
+		if isBoth && upgrade.Before != upgrade.After && !slices.Contains(upgrades, upgrade) {
+			upgrades = append(upgrades, upgrade)
+		}
+	}
+	return upgrades
+}

@@ -1,0 +1,71 @@
+package change
+
+import (
+	"go/ast"
+	"go/token"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/trace/edit"
+)
+
+// EditsTests reports whether the test files of a package differ, or what they embed.
+func (c *Change) EditsTests(importPath string) bool {
+	return c.differ(c.Base.Packages[importPath].TestInputs(), c.Head.Packages[importPath].TestInputs())
+}
+
+func (c *Change) testsOf(importPath string) (before, after *Code) {
+	was, is := c.Base.Packages[importPath], c.Head.Packages[importPath]
+	return readCode(c.Base, was, was.TestFiles()), readCode(c.Head, is, is.TestFiles())
+}
+
+// EditsBenchmarks reports whether the benchmarks that the base has in a package may do something else in
+// the working tree. They may unless the change only adds declarations to the test files and edits tests.
+func (c *Change) EditsBenchmarks(importPath string) bool {
+	if !c.EditsTests(importPath) {
+		return false
+	}
+	before, after := c.testsOf(importPath)
+	isEmbedded := func(name string) bool { return !slices.Contains(after.Package.TestFiles(), name) && c.Touches(name) }
+	if before.Unparsed != nil || after.Unparsed != nil || slices.ContainsFunc(after.Package.TestInputs(), isEmbedded) {
+		return true
+	}
+	kept := after.declarations()
+	isGone := func(tokens string) bool { return !slices.Contains(kept, tokens) }
+	runsUnasked := func(f *Function) bool { return f.Name == "init" || f.Name == "TestMain" }
+	return slices.ContainsFunc(before.declarations(), isGone) || slices.ContainsFunc(after.without(before), runsUnasked)
+}
+
+// declarations returns the tokens of all declarations that a benchmark may use.
+func (c *Code) declarations() (all []string) {
+	for _, file := range c.Files {
+		for _, declaration := range file.Syntax.Decls {
+			if isOfBenchmarks(declaration) {
+				all = append(all, tokensAt(file, declaration))
+			}
+		}
+	}
+	return all
+}
+
+func isOfBenchmarks(declaration ast.Decl) bool {
+	switch d := declaration.(type) {
+	case *ast.GenDecl:
+		return d.Tok != token.IMPORT
+	case *ast.FuncDecl:
+		name := edit.FuncName(d)
+		return !isTest(name) && !gotree.HasTestPrefix(name, "Example") && !gotree.HasTestPrefix(name, "Fuzz")
+	}
+	return true
+}
+
+func isTest(name string) bool {
+	return gotree.HasTestPrefix(name, "Test") && name != "TestMain" && token.IsIdentifier(name)
+}
+
+// UnchangedTests returns the test functions that a package has with the same code on both sides.
+func (c *Change) UnchangedTests(importPath string) []*Function {
+	before, after := c.testsOf(importPath)
+	changed := after.without(before)
+	return slices.DeleteFunc(after.Functions, func(f *Function) bool { return !isTest(f.Name) || slices.Contains(changed, f) })
+}

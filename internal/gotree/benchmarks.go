@@ -1,0 +1,58 @@
+package gotree
+
+import (
+	"go/scanner"
+	"go/token"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// A Benchmark is a top-level benchmark function, with its sub-benchmarks.
+type Benchmark struct{ Package, Function string }
+
+func (b Benchmark) String() string { return b.Function + " in " + b.Package }
+
+// Benchmarks returns the benchmarks of the checked packages, whether or not [Options.Bench] selects them.
+func (t *Tree) Benchmarks() (all []Benchmark, err error) {
+	for _, p := range t.Checked {
+		var functions []string
+		for _, file := range p.TestFiles() {
+			source, err := t.ReadFile(file)
+			if err != nil {
+				return nil, err
+			}
+			functions = append(functions, BenchmarksIn(source)...)
+		}
+		for i, function := range functions {
+			// The package and its external tests may use one name, and go test then runs both.
+			if slices.Index(functions, function) == i {
+				all = append(all, Benchmark{p.ImportPath, function})
+			}
+		}
+	}
+	return all, nil
+}
+
+// BenchmarksIn returns the benchmark functions of a test file. It only splits the file into tokens,
+// so that syntax of a later Go hides no benchmark.
+func BenchmarksIn(source []byte) (functions []string) {
+	var tokens scanner.Scanner
+	tokens.Init(token.NewFileSet().AddFile("", -1, len(source)), source, nil, 0)
+	for previous := token.ILLEGAL; previous != token.EOF; {
+		_, kind, text := tokens.Scan()
+		if previous == token.FUNC && HasTestPrefix(text, "Benchmark") {
+			functions = append(functions, text)
+		}
+		previous = kind
+	}
+	return functions
+}
+
+// HasTestPrefix reports whether go test takes a function for a Test, a Benchmark and so on by its name.
+func HasTestPrefix(name, prefix string) bool {
+	rest, found := strings.CutPrefix(name, prefix)
+	next, _ := utf8.DecodeRuneInString(rest)
+	return found && !unicode.IsLower(next)
+}

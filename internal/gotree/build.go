@@ -1,0 +1,82 @@
+package gotree
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/command"
+)
+
+// A Build says which test binary to build, and how.
+type Build struct {
+	Package string
+	Flags   []string  // of go test; they win over GOFLAGS
+	Go      GoCommand // nil: the go command in PATH
+}
+
+// A GoCommand runs go with args in dir, with env added to the environment. If that fails, its error is
+// a *[command.Error].
+type GoCommand func(ctx context.Context, dir string, env, args []string) error
+
+func plainGo(ctx context.Context, dir string, env, args []string) error {
+	_, err := command.Output(ctx, dir, env, append([]string{"go"}, args...)...)
+	return err
+}
+
+// A BuildError is a test binary that does not compile or link.
+type BuildError struct {
+	Package string
+	Output  string // of the go command
+}
+
+func (e *BuildError) Error() string {
+	return "the tests of " + e.Package + " do not build:\n" + e.Output
+}
+
+// ErrNoTests is the error of [Tree.Build] for a package without test files.
+var ErrNoTests = errors.New("the package has no tests")
+
+// A Binary is the test binary of a package.
+type Binary struct {
+	Tree    *Tree
+	Package *Package
+	File    string
+}
+
+// Build builds the test binary of a package that the tree has.
+func (t *Tree) Build(ctx context.Context, b Build) (*Binary, error) {
+	p := t.Packages[b.Package]
+	if len(p.TestFiles()) == 0 {
+		return nil, ErrNoTests
+	}
+	dir, err := os.MkdirTemp(t.Scratch, "build-")
+	if err != nil {
+		return nil, err
+	}
+	binary := &Binary{Tree: t, Package: p, File: filepath.Join(dir, filepath.Base(b.Package)+".test")}
+	if runtime.GOOS == "windows" {
+		binary.File += ".exe"
+	}
+	// vet would fail in a directory that only the overlay has.
+	args, err := t.goArgs([]string{"test"}, slices.Concat([]string{"-c", "-vet=off", "-o", binary.File}, b.Flags, []string{b.Package})...)
+	if err != nil {
+		return nil, err
+	}
+	if b.Go == nil {
+		b.Go = plainGo
+	}
+	err = b.Go(ctx, t.Dir, slices.Clip(t.env), args)
+	if failed, ok := errors.AsType[*command.Error](err); ok && ctx.Err() == nil {
+		return nil, &BuildError{Package: b.Package, Output: failed.Stderr}
+	} else if err != nil {
+		return nil, errors.Join(ctx.Err(), err)
+	}
+	return binary, nil
+}
+
+// Remove deletes the binary before its tree is closed, because it is large.
+func (b *Binary) Remove() { _ = os.RemoveAll(filepath.Dir(b.File)) }

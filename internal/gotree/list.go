@@ -1,0 +1,154 @@
+package gotree
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"go/build"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// A listed is one entry of go list -test -deps: a package, its variant for a test, or a test's main package.
+type listed struct {
+	Package
+	ForTest        string
+	DepOnly        bool
+	DefaultGODEBUG string
+}
+
+const listedFields = "ImportPath,Name,Dir,Standard,Module,Error,Imports,ForTest,DepOnly,DefaultGODEBUG," +
+	"GoFiles,CgoFiles,CFiles,CXXFiles,MFiles,HFiles,FFiles,SFiles,SwigFiles,SwigCXXFiles,SysoFiles,EmbedFiles," +
+	"TestGoFiles,XTestGoFiles,TestEmbedFiles,XTestEmbedFiles,TestImports,XTestImports"
+
+// list reads the graph of packages.
+func (t *Tree) list(ctx context.Context) error {
+	modules, err := t.output(ctx, []string{"list"}, "-m", "-f={{.Dir}}")
+	if err != nil {
+		return err
+	}
+	t.Modules = strings.Split(strings.TrimSpace(string(modules)), "\n")
+	// With -buildvcs, the go command runs git status, which rewrites the user's index.
+	flags := []string{"-e", "-test", "-deps", "-buildvcs=false", "-json=" + listedFields, "--"}
+	out, err := t.output(ctx, []string{"list"}, append(flags, t.expandedPatterns()...)...)
+	if err != nil {
+		return err
+	}
+	var entries []*listed
+	for listing := json.NewDecoder(bytes.NewReader(out)); listing.More(); {
+		entry := new(listed)
+		if err := listing.Decode(entry); err != nil {
+			return fmt.Errorf("read the output of go list: %w", err)
+		}
+		entries = append(entries, entry)
+	}
+	t.addPackages(entries)
+	return nil
+}
+
+// addPackages keeps one package for each import path.
+func (t *Tree) addPackages(entries []*listed) {
+	t.Packages, t.Checked = make(map[string]*Package), nil
+	var variants, mains []*listed
+	for _, entry := range entries {
+		entry.ImportPath = withoutVariant(entry.ImportPath)
+		for _, imports := range [][]string{entry.Imports, entry.TestImports, entry.XTestImports} {
+			for i, path := range imports {
+				imports[i] = withoutVariant(path)
+			}
+		}
+		switch tested := t.Packages[strings.TrimSuffix(entry.ImportPath, ".test")]; {
+		case entry.ForTest != "":
+			variants = append(variants, entry)
+		case tested != nil && entry.Name == "main" && tested.Dir == entry.Dir:
+			mains = append(mains, entry)
+		default:
+			t.Packages[entry.ImportPath] = &entry.Package
+			if !entry.DepOnly {
+				t.Checked = append(t.Checked, &entry.Package)
+			}
+		}
+	}
+	for _, entry := range mains {
+		t.Packages[strings.TrimSuffix(entry.ImportPath, ".test")].TestGODEBUG = entry.DefaultGODEBUG
+	}
+	// A package that imports the one under test, and that only its tests import, is listed only as a variant.
+	for _, entry := range variants {
+		if t.Packages[entry.ImportPath] == nil && entry.ImportPath != entry.ForTest+"_test" {
+			t.Packages[entry.ImportPath] = &entry.Package
+		}
+	}
+	slices.SortFunc(t.Checked, func(a, b *Package) int { return cmp.Compare(a.ImportPath, b.ImportPath) })
+}
+
+// withoutVariant returns x for "x [y.test]", which is x compiled for the test of y.
+func withoutVariant(path string) string {
+	path, _, _ = strings.Cut(path, " [")
+	return path
+}
+
+// unmatchedPatterns returns the errors of the patterns that name no package.
+func (t *Tree) unmatchedPatterns() (err error) {
+	for _, p := range t.Checked {
+		if p.Error != nil && len(p.SourceFiles())+len(p.TestFiles()) == 0 {
+			err = errors.Join(err, errors.New(p.Error.Err))
+		}
+	}
+	return err
+}
+
+// localPath returns the absolute form of a pattern that names directories, without symbolic links.
+func (t *Tree) localPath(pattern string) (path string, isLocal bool) {
+	if !filepath.IsAbs(pattern) {
+		return filepath.Join(t.Dir, pattern), build.IsLocalImport(filepath.ToSlash(pattern))
+	}
+	if resolved, err := filepath.EvalSymlinks(pattern); err == nil {
+		return resolved, true
+	}
+	return pattern, true
+}
+
+// wildcardRoot returns the directory of a pattern that names all packages below it, or "".
+func (t *Tree) wildcardRoot(pattern string) string {
+	dir, isWildcard := strings.CutSuffix(filepath.ToSlash(pattern), "/...")
+	if root, isLocal := t.localPath(dir); isWildcard && isLocal && !strings.Contains(dir, "...") {
+		return root
+	}
+	return ""
+}
+
+// expandedPatterns returns the patterns for go list. To the go command, ./... ends at the next go.mod, even
+// if that module is in the workspace. So each module below a wildcard gets a pattern of its own.
+func (t *Tree) expandedPatterns() (patterns []string) {
+	for _, pattern := range t.Patterns {
+		root := t.wildcardRoot(pattern)
+		if root == "" {
+			if filepath.IsAbs(pattern) {
+				pattern, _ = t.localPath(pattern)
+			}
+			patterns = append(patterns, pattern)
+			continue
+		}
+		isInModule := false
+		var below []string
+		for _, module := range t.Modules {
+			if _, inside := Relative(module, root); inside {
+				isInModule = true
+			} else if _, inside := Relative(root, module); inside {
+				below = append(below, filepath.Join(module, "..."))
+			}
+		}
+		if filepath.IsAbs(pattern) {
+			pattern = filepath.Join(root, "...")
+		}
+		if isInModule || len(below) == 0 {
+			patterns = append(patterns, pattern)
+		}
+		patterns = append(patterns, below...)
+	}
+	return patterns
+}

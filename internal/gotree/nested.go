@@ -1,0 +1,35 @@
+package gotree
+
+import (
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// NestedModules returns the directories of the modules that a wildcard would reach if they were in the
+// workspace. The go command leaves them out without a word.
+func (t *Tree) NestedModules() (dirs []string) {
+	for _, pattern := range t.Patterns {
+		root := t.wildcardRoot(pattern)
+		if root == "" {
+			continue
+		}
+		_ = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
+			switch {
+			case err != nil: // the go command cannot read it either
+			case entry.IsDir() && name != root && IsHidden(entry.Name()):
+				return filepath.SkipDir
+			case entry.Name() == "go.mod" && !slices.Contains(t.Modules, filepath.Dir(name)):
+				dirs = append(dirs, filepath.Dir(name))
+			}
+			return nil
+		})
+	}
+	return dirs
+}
+
+// IsHidden reports whether a directory with this name has none of a module's own packages.
+func IsHidden(dir string) bool {
+	return strings.HasPrefix(dir, ".") || strings.HasPrefix(dir, "_") || slices.Contains([]string{"testdata", "vendor", "node_modules"}, dir)
+}

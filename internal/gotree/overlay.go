@@ -1,0 +1,102 @@
+package gotree
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// An Overlay says for the absolute names of some files which file the go command reads in their place.
+// A file that maps to "" does not exist.
+type Overlay map[string]string
+
+// overlayFile is the format of the flag -overlay.
+type overlayFile struct{ Replace Overlay }
+
+// ReadFile returns the text of a file as the go command sees it.
+func (o Overlay) ReadFile(name string) ([]byte, error) {
+	actual := o.actual(name)
+	if actual == "" {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
+	}
+	return os.ReadFile(actual)
+}
+
+// Has reports whether the go command sees a file.
+func (o Overlay) Has(name string) bool {
+	_, err := os.Stat(o.actual(name))
+	return err == nil
+}
+
+func (o Overlay) actual(name string) string {
+	if replacement, replaced := o[name]; replaced {
+		return replacement
+	}
+	return name
+}
+
+// Enclosing returns the file with a name in dir or in the nearest directory above, or "".
+func (o Overlay) Enclosing(dir, name string) string {
+	for ; !o.Has(filepath.Join(dir, name)); dir = filepath.Dir(dir) {
+		if dir == filepath.Dir(dir) {
+			return ""
+		}
+	}
+	return filepath.Join(dir, name)
+}
+
+// readUserOverlay returns the overlay that GOFLAGS names. The go command takes only one, so every tree has
+// to include it.
+func readUserOverlay(env Env, dir string) (Overlay, error) {
+	overlay := make(Overlay)
+	name, _ := env.Flag("overlay")
+	if name == "" {
+		return overlay, nil
+	}
+	absolute := func(name string) string {
+		if name == "" || filepath.IsAbs(name) {
+			return name
+		}
+		return filepath.Join(dir, name)
+	}
+	var file overlayFile
+	text, err := os.ReadFile(absolute(name))
+	if err == nil {
+		err = json.Unmarshal(text, &file)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("GOFLAGS: -overlay=%s: %w", name, err)
+	}
+	for original, replacement := range file.Replace {
+		overlay[filepath.Clean(absolute(original))] = absolute(replacement)
+	}
+	return overlay, nil
+}
+
+// flag saves the overlay in the directory scratch, and returns the flag that names it.
+func (o Overlay) flag(scratch string) (string, error) {
+	file, err := os.CreateTemp(scratch, "overlay-*.json")
+	if err != nil {
+		return "", err
+	}
+	err = json.NewEncoder(file).Encode(overlayFile{o})
+	return "-overlay=" + file.Name(), errors.Join(err, file.Close())
+}
+
+// Relative returns a path relative to dir, and whether it is dir or within it.
+func Relative(dir, path string) (string, bool) {
+	rest, err := filepath.Rel(dir, path)
+	return rest, err == nil && filepath.IsLocal(rest)
+}
+
+// RealPath returns an absolute path without symbolic links, which is how git names directories.
+func RealPath(name string) (string, error) {
+	name, err := filepath.Abs(name)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(name)
+}

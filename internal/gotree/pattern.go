@@ -1,0 +1,107 @@
+package gotree
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// A Pattern selects benchmarks as the flag -bench of go test does. It has alternatives, each of
+// which has an expression for each level of a name. Without alternatives it selects all.
+type Pattern [][]*regexp.Regexp
+
+// ParsePattern splits text at each | and / that is outside of brackets and parentheses.
+func ParsePattern(text string) (Pattern, error) {
+	if text == "" {
+		return nil, nil
+	}
+	p := Pattern{nil}
+	start, brackets, parentheses := 0, 0, 0
+	for i := 0; i <= len(text); i++ {
+		end := i == len(text)
+		switch {
+		case end || (text[i] == '/' || text[i] == '|') && brackets == 0 && parentheses == 0:
+			level, err := regexp.Compile(strings.ReplaceAll(text[start:i], " ", "_")) // as b.Run changes a name
+			if err != nil {
+				return nil, fmt.Errorf("--bench %s: %w", text, err)
+			}
+			p[len(p)-1], start = append(p[len(p)-1], level), i+1
+			if !end && text[i] == '|' {
+				p = append(p, nil)
+			}
+		case text[i] == '\\' && i+1 < len(text):
+			i++
+		case text[i] == '[':
+			brackets++
+		case text[i] == ']':
+			brackets = max(0, brackets-1)
+		case text[i] == '(' && brackets == 0:
+			parentheses++
+		case text[i] == ')' && brackets == 0:
+			parentheses--
+		}
+	}
+	return p, nil
+}
+
+// Enters reports whether p selects a top-level benchmark, or some of its sub-benchmarks.
+func (p Pattern) Enters(function string) bool { return len(p.within(function)) > 0 }
+
+// Selects reports whether go test would report the benchmark with a full name.
+func (p Pattern) Selects(name string) bool {
+	parts := strings.Split(name, "/")
+	for _, levels := range p {
+		matches := len(levels) <= len(parts)
+		for i := 0; matches && i < len(levels); i++ {
+			matches = levels[i].MatchString(parts[i])
+		}
+		if matches {
+			return true
+		}
+	}
+	return len(p) == 0
+}
+
+// flag returns the value of -bench for what p selects of some benchmarks, or of all if there are no names.
+func (p Pattern) flag(names []string) string {
+	var alternatives []string
+	for _, name := range names {
+		alternatives = append(alternatives, p.within(name)...)
+	}
+	switch {
+	case len(names) > 0:
+	case len(p) == 0:
+		return "."
+	default:
+		for _, levels := range p {
+			alternatives = append(alternatives, levels[0].String()+joinLevels(levels[1:]))
+		}
+	}
+	return strings.Join(alternatives, "|")
+}
+
+// within returns the alternatives of -bench for what p selects of one benchmark. The full name of a
+// sub-benchmark comes from a run, so p has selected it already.
+func (p Pattern) within(name string) (alternatives []string) {
+	if len(p) == 0 || strings.Contains(name, "/") {
+		return []string{Exactly(name)}
+	}
+	for _, levels := range p {
+		if levels[0].MatchString(name) {
+			alternatives = append(alternatives, Exactly(name)+joinLevels(levels[1:]))
+		}
+	}
+	return alternatives
+}
+
+func joinLevels(levels []*regexp.Regexp) (text string) {
+	for _, level := range levels {
+		text += "/" + level.String()
+	}
+	return text
+}
+
+// Exactly returns the pattern of go test for one full name.
+func Exactly(name string) string {
+	return "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
+}

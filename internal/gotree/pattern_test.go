@@ -1,0 +1,40 @@
+package gotree
+
+import "testing"
+
+func TestPattern(t *testing.T) {
+	for _, tt := range []struct {
+		text, within string // of BenchmarkDecode
+		selects      bool   // BenchmarkDecode/big_one
+	}{
+		{"", "^BenchmarkDecode$", true},
+		{"Dec", "^BenchmarkDecode$", true},
+		{"^Dec", "", false},
+		{"(En|De)code", "^BenchmarkDecode$", true},
+		{"Decode/small", "^BenchmarkDecode$/small", false},
+		{"/big one", "^BenchmarkDecode$/big_one", true},
+		{"Decode/big/deeper", "^BenchmarkDecode$/big/deeper", false},
+		{"Encode/big|Decode/small|code/[/|]", "^BenchmarkDecode$/small|^BenchmarkDecode$/[/|]", false},
+		{`Decode\|x`, "", false},
+	} {
+		p, err := ParsePattern(tt.text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if within, selects := p.flag([]string{"BenchmarkDecode"}), p.Selects("BenchmarkDecode/big_one"); within != tt.within || selects != tt.selects {
+			t.Errorf("%q: got %q and %v, want %q and %v", tt.text, within, selects, tt.within, tt.selects)
+		}
+	}
+	if got, want := Exactly("BenchmarkA/size=1.5(x)"), `^BenchmarkA$/^size=1\.5\(x\)$`; got != want {
+		t.Errorf("Exactly: got %s, want %s", got, want)
+	}
+}
+
+func TestPatternOfAllBenchmarks(t *testing.T) {
+	for text, want := range map[string]string{"": ".", "Encode/big|Decode": "Encode/big|Decode", "/a b": "/a_b"} {
+		p, err := ParsePattern(text)
+		if got := p.flag(nil); err != nil || got != want {
+			t.Errorf("%q: got %q and %v, want %q", text, got, err, want)
+		}
+	}
+}

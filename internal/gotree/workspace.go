@@ -1,0 +1,83 @@
+package gotree
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/mod/modfile"
+)
+
+// vendorList returns the vendor/modules.txt that the go command uses on disk, or "".
+func (t *Tree) vendorList() string {
+	root := t.Go.Root()
+	if t.work != "" {
+		root = filepath.Dir(t.work)
+	}
+	name := filepath.Join(root, "vendor", "modules.txt")
+	if _, err := os.Stat(name); err != nil || modFlag.MatchString(t.Go["GOFLAGS"]) {
+		return ""
+	}
+	return name
+}
+
+// useWorkspace makes the go command use a go.work as this side has it, or none for "".
+//
+// It gets a copy in a temporary directory, because it maintains go.work.sum beside that file. The copy
+// leaves out the modules that this side lacks, since a go.work that is not committed applies to both sides.
+func (t *Tree) useWorkspace(file string) error {
+	t.work = file
+	switch {
+	case file == "":
+		t.env = append(t.env, "GOWORK=off")
+		return nil
+	case t.vendorList() != "": // it must be beside the file, and agree with it
+		t.env = append(t.env, "GOWORK="+file)
+		return nil
+	}
+	text, err := t.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	work, err := modfile.ParseWork(file, text, nil)
+	if err != nil {
+		return err
+	}
+	for _, replace := range work.Replace {
+		if replace.New.Version == "" {
+			setLastToken(replace.Syntax, moduleDir(file, replace.New.Path))
+		}
+	}
+	for _, use := range work.Use {
+		dir := moduleDir(file, use.Path)
+		setLastToken(use.Syntax, dir)
+		if replacement, replaced := t.Overlay[filepath.Join(dir, "go.mod")]; replaced && replacement == "" {
+			use.Syntax.Token = nil
+		}
+	}
+	work.Syntax.Cleanup()
+	sums, err := t.ReadFile(file + ".sum")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	dir, err := os.MkdirTemp(t.Scratch, "workspace-")
+	if err != nil {
+		return err
+	}
+	copied := filepath.Join(dir, "go.work")
+	t.env = append(t.env, "GOWORK="+copied)
+	return errors.Join(os.WriteFile(copied, modfile.Format(work.Syntax), 0o600), os.WriteFile(copied+".sum", sums, 0o600))
+}
+
+// moduleDir returns the directory for a path that is written in a go.mod or go.work.
+func moduleDir(file, path string) string {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(filepath.Dir(file), path)
+}
+
+func setLastToken(line *modfile.Line, text string) {
+	line.Token[len(line.Token)-1] = modfile.AutoQuote(text)
+}
