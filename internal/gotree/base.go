@@ -31,7 +31,7 @@ func (t *Tree) Base(ctx context.Context, undo Overlay) (*Tree, error) {
 	base.Overlay = t.throughLinks(undo)
 	for name, replacement := range t.Overlay { // the user's
 		if replacement != "" {
-			replacement = undo.actual(replacement)
+			replacement = undo.Actual(replacement)
 		}
 		base.Overlay[name] = replacement
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +20,10 @@ type Env map[string]string
 
 var (
 	modFlag  = regexp.MustCompile(`--?mod=(mod|readonly)\b`)
-	jsonFlag = regexp.MustCompile(`(^|\s)--?json(=\w+)?(\s|$)`)
+
+	// droppedFlag matches the words of GOFLAGS that are meant for the user's own go test. -json changes what
+	// go list prints, and a build with coverage reads its files past the overlay.
+	droppedFlag = regexp.MustCompile(`^["']?--?(json|cover|covermode|coverpkg|coverprofile)(=|["']?$)`)
 )
 
 func readEnv(ctx context.Context, dir string) (env Env, err error) {
@@ -33,7 +37,7 @@ func readEnv(ctx context.Context, dir string) (env Env, err error) {
 	delete(env, "GOGCCFLAGS") // names a new temporary directory each time
 	// With -mod=mod the go command would edit go.mod.
 	env["GOFLAGS"] = modFlag.ReplaceAllString(env["GOFLAGS"], "-mod=readonly")
-	env["GOFLAGS"] = jsonFlag.ReplaceAllString(env["GOFLAGS"], " ") // it is meant for go test, and changes what go list prints
+	env["GOFLAGS"] = strings.Join(slices.DeleteFunc(flagWord.FindAllString(env["GOFLAGS"], -1), droppedFlag.MatchString), " ")
 	if env["GOWORK"] == "off" {
 		env["GOWORK"] = ""
 	}

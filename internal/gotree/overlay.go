@@ -18,7 +18,7 @@ type overlayFile struct{ Replace Overlay }
 
 // ReadFile returns the text of a file as the go command sees it.
 func (o Overlay) ReadFile(name string) ([]byte, error) {
-	actual := o.actual(name)
+	actual := o.Actual(name)
 	if actual == "" {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	}
@@ -27,11 +27,12 @@ func (o Overlay) ReadFile(name string) ([]byte, error) {
 
 // Has reports whether the go command sees a file.
 func (o Overlay) Has(name string) bool {
-	_, err := os.Stat(o.actual(name))
+	_, err := os.Stat(o.Actual(name))
 	return err == nil
 }
 
-func (o Overlay) actual(name string) string {
+// Actual returns the file that the go command reads for a name, or "" if the overlay removes it.
+func (o Overlay) Actual(name string) string {
 	if replacement, replaced := o[name]; replaced {
 		return replacement
 	}

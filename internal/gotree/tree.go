@@ -75,7 +75,7 @@ func Open(ctx context.Context, o Options) (t *Tree, err error) {
 }
 
 func (t *Tree) load(ctx context.Context) error {
-	t.env = []string{"GOFLAGS=" + t.Go["GOFLAGS"]}
+	t.env = []string{"GOFLAGS=" + cmp.Or(t.Go["GOFLAGS"], " ")} // if it were empty, that of go env -w would apply
 	if err := t.useWorkspace(t.Go["GOWORK"]); err != nil {
 		return err
 	}
@@ -119,10 +119,13 @@ func (t *Tree) Edited(texts map[string][]byte) (*Tree, error) {
 }
 
 // WithTests returns the tree with the test files that another has in a package, and with what they embed.
-// Both trees must have that package.
+// Only the other tree needs to have that package.
 func (t *Tree) WithTests(other *Tree, pkg string) *Tree {
 	mixed := t.clone()
 	ours, theirs := t.Packages[pkg], other.Packages[pkg]
+	if ours == nil || ours.Dir == "" {
+		ours = &Package{ImportPath: pkg, Name: theirs.Name, Dir: theirs.Dir, Module: theirs.Module}
+	}
 	for _, name := range ours.TestFiles() {
 		mixed.Overlay[name] = ""
 	}
