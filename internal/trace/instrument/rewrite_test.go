@@ -1,0 +1,70 @@
+package instrument
+
+import (
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/tools/txtar"
+
+	"github.com/msgpath/msgpath/internal/testutil/golden"
+)
+
+// TestRewrite shows what the compiler gets in place of the package in each archive. The files "events"
+// and "per" of an archive are the settings.
+func TestRewrite(t *testing.T) {
+	for _, name := range []string{"events", "generated", "messages", "pieces"} {
+		t.Run(name, func(t *testing.T) {
+			r := rewrite(t, filepath.Join("testdata", name+".txtar"))
+			var got txtar.Archive
+			changed := r.changed()
+			delete(changed, hookFile) // it has the notes, and is otherwise the same in every package
+			for _, file := range slices.Sorted(maps.Keys(changed)) {
+				got.Files = append(got.Files, txtar.File{Name: file, Data: changed[file]})
+				if is, was := strings.Count(string(changed[file]), "\n"), strings.Count(string(r.texts[file]), "\n"); is != was {
+					t.Errorf("%s has %d lines, and had %d", file, is, was)
+				}
+			}
+			got.Files = append(got.Files, txtar.File{Name: "notes", Data: []byte(strings.Join(slices.Compact(r.notes), "\n"))})
+			golden.Equal(t, filepath.Join("testdata", name+".golden"), txtar.Format(&got))
+		})
+	}
+}
+
+func rewrite(t *testing.T, archiveName string) *rewriting {
+	t.Helper()
+	archive, err := txtar.ParseFile(archiveName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var config Config
+	u := unit{pkg: "example.org/wire", linked: "example.org/wire", own: true, texts: make(map[string][]byte)}
+	for _, f := range archive.Files {
+		switch text := strings.TrimSpace(string(f.Data)); f.Name {
+		case "events":
+			config.Events = strings.Split(text, "\n")
+		case "per":
+			config.Per = text
+		default:
+			u.texts[f.Name] = f.Data
+		}
+	}
+	events, err := parseEvents(config.Events)
+	if err != nil {
+		t.Fatal(err)
+	}
+	per, err := parsePer(config.Per)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := u.parse()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.instrument(events, nil, per); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
