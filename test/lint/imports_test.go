@@ -177,12 +177,12 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/selftest":        {may: []string{"", "bench", "counters", "message", "message/pb", "relay", "verdict/...", "internal/command", "internal/evidence/..."}},
 	"cmd/msgpath/internal/uncounted":       {},
 
-	"cmd/internal/trace":                {may: []string{"verdict", "internal/command", "internal/escape", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"cmd/internal/trace":                {may: []string{"verdict", "internal/command", "internal/escape", "internal/evidence/event", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/trace/alias":              {may: []string{"verdict", "internal/abridge", "internal/command", "internal/evidence", "internal/procgroup", "internal/trace/instrument"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/trace/alias/fence":        {},
 	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/evidence/event", "internal/evidence/format", "internal/evidence/rule"}},
 	"internal/trace/edit":               {},
-	"internal/trace/instrument":         {may: []string{"internal/trace/edit", "internal/trace/recorder/..."}},
+	"internal/trace/instrument":         {may: []string{"internal/evidence/event", "internal/trace/edit", "internal/trace/recorder/..."}},
 	"internal/trace/recorder":           {},
 	"internal/trace/recorder/tracefile": {may: []string{"internal/trace/recorder"}},
 

@@ -5,35 +5,37 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	kinds "github.com/msgpath/msgpath/internal/evidence/event"
 )
 
 // codecNames are names of functions that look like a codec's, by kind.
 var codecNames = []struct {
-	kind string
+	kind kinds.Kind
 	name *regexp.Regexp
 }{
-	{"decode", regexp.MustCompile(`^(Unmarshal|Decode|Deserialize)(String|Bytes|Strict|All)?$`)},
-	{"encode", regexp.MustCompile(`^(Marshal|Encode|Serialize)(ToString|ToBytes|All)?$`)},
-	{"hash", regexp.MustCompile(`^(Sum|Checksum|Hash)\d*$`)},
-	{"decompress", regexp.MustCompile(`^(Decompress|Uncompress)\w*$`)},
-	{"compress", regexp.MustCompile(`^Compress\w*$`)},
+	{kinds.Decode, regexp.MustCompile(`^(Unmarshal|Decode|Deserialize)(String|Bytes|Strict|All)?$`)},
+	{kinds.Encode, regexp.MustCompile(`^(Marshal|Encode|Serialize)(ToString|ToBytes|All)?$`)},
+	{kinds.Hash, regexp.MustCompile(`^(Sum|Checksum|Hash)\d*$`)},
+	{kinds.Decompress, regexp.MustCompile(`^(Decompress|Uncompress)\w*$`)},
+	{kinds.Compress, regexp.MustCompile(`^Compress\w*$`)},
 }
 
 var compressorPath = regexp.MustCompile(`compress|brotli|snappy|zstd|zip|lz[4om]|/xz`)
 
-// kindByName returns the kind of event that a function's name suggests, "" for none.
-func kindByName(name string) string {
+// kindByName returns the kind of event that a function's name suggests, if any.
+func kindByName(name string) kinds.Kind {
 	for _, c := range codecNames {
 		if c.name.MatchString(name) {
 			return c.kind
 		}
 	}
-	return ""
+	return kinds.Unknown
 }
 
 func (r *rewriting) imports() (paths []string) {
 	for _, s := range r.files {
-		for _, i := range s.file.Imports {
+		for _, i := range s.Syntax.Imports {
 			paths = append(paths, strings.Trim(i.Path.Value, "\"`"))
 		}
 	}
@@ -46,8 +48,8 @@ func (r *rewriting) noteImports() {
 		r.note("imports", path)
 	}
 	for _, s := range r.files {
-		ast.Inspect(s.file, func(n ast.Node) bool {
-			if name, ok := n.(*ast.SelectorExpr); ok && kindByName(name.Sel.Name) != "" {
+		ast.Inspect(s.Syntax, func(n ast.Node) bool {
+			if name, ok := n.(*ast.SelectorExpr); ok && kindByName(name.Sel.Name).IsKnown() {
 				r.note("calls", name.Sel.Name)
 			}
 			return true
@@ -61,7 +63,7 @@ func (r *rewriting) usedCodecs() map[string]bool {
 	used := make(map[string]bool)
 	for _, s := range r.files {
 		paths := make(map[string]string) // by name
-		for _, i := range s.file.Imports {
+		for _, i := range s.Syntax.Imports {
 			path := strings.Trim(i.Path.Value, "\"`")
 			name := strings.TrimPrefix(shortName(path), "go-")
 			if i.Name != nil {
@@ -69,8 +71,8 @@ func (r *rewriting) usedCodecs() map[string]bool {
 			}
 			paths[name] = path
 		}
-		for n := range ast.Preorder(s.file) {
-			if use, ok := n.(*ast.SelectorExpr); ok && (strings.HasPrefix(use.Sel.Name, "New") || kindByName(use.Sel.Name) != "") {
+		for n := range ast.Preorder(s.Syntax) {
+			if use, ok := n.(*ast.SelectorExpr); ok && (strings.HasPrefix(use.Sel.Name, "New") || kindByName(use.Sel.Name).IsKnown()) {
 				if pkg, ok := use.X.(*ast.Ident); ok {
 					used[paths[pkg.Name]] = true
 				}
@@ -86,7 +88,7 @@ func (r *rewriting) noteCodecs(events []event) {
 	if r.name == "main" || r.pkg == "encoding/binary" || strings.Contains("/"+r.pkg+"/", "/internal/") && !r.own {
 		return
 	}
-	covered := make(map[string]bool)
+	covered := make(map[kinds.Kind]bool)
 	for _, e := range r.found {
 		covered[e.kind] = true
 	}
@@ -94,25 +96,25 @@ func (r *rewriting) noteCodecs(events []event) {
 	r.functions(func(_ *source, f *ast.FuncDecl) { methods[function{recv: receiver(f), name: f.Name.Name}] = true })
 	var found []event
 	r.functions(func(_ *source, f *ast.FuncDecl) {
-		if e := r.candidate(f, methods); e.kind != "" && !covered[e.kind] {
+		if e := r.candidate(f, methods); e.kind.IsKnown() && !covered[e.kind] {
 			found = append(found, e)
 		}
 	})
 	if len(found) == 0 {
 		return
 	}
-	delegates, used := make(map[string]bool), r.usedCodecs()
+	delegates, used := make(map[kinds.Kind]bool), r.usedCodecs()
 	for _, e := range events {
 		delegates[e.kind] = delegates[e.kind] || used[e.pkg]
 	}
-	has := func(kind string) bool {
+	has := func(kind kinds.Kind) bool {
 		return slices.ContainsFunc(found, func(e event) bool { return e.kind == kind })
 	}
 	for _, e := range found {
-		if e.kind == "decode" && !has("encode") || e.kind == "encode" && !has("decode") {
+		if e.kind == kinds.Decode && !has(kinds.Encode) || e.kind == kinds.Encode && !has(kinds.Decode) {
 			continue
 		}
-		r.note("codec", r.pkg, e.name, strings.TrimSuffix(e.String()+":"+e.data, ":"), map[bool]string{true: "delegates"}[delegates[e.kind]])
+		r.note("codec", r.pkg, e.name, strings.TrimSuffix(e.String()+":"+e.bytes.code, ":"), map[bool]string{true: "delegates"}[delegates[e.kind]])
 	}
 }
 
@@ -122,18 +124,18 @@ func (r *rewriting) candidate(f *ast.FuncDecl, methods map[function]bool) event 
 	compressor := compressorPath.MatchString(r.pkg)
 	switch {
 	case e.name == "Write" && methods[function{recv: e.recv, name: "Sum"}] && methods[function{recv: e.recv, name: "BlockSize"}]:
-		e.kind = "hash"
-	case e.recv != "" && (!ast.IsExported(e.recv) || e.kind == "hash"): // a method Sum appends to its argument
+		e.kind = kinds.Hash
+	case e.recv != "" && (!ast.IsExported(e.recv) || e.kind == kinds.Hash): // a method Sum appends to its argument
 		return event{}
-	case compressor && (e.kind == "encode" || e.name == "Write" && e.recv == "Writer"):
-		e.kind = "compress"
-	case compressor && (e.kind == "decode" || e.name == "Read" && e.recv == "Reader"):
-		e.kind = "decompress"
+	case compressor && (e.kind == kinds.Encode || e.name == "Write" && e.recv == "Writer"):
+		e.kind = kinds.Compress
+	case compressor && (e.kind == kinds.Decode || e.name == "Read" && e.recv == "Reader"):
+		e.kind = kinds.Decompress
 	}
 	if names := namesIn(f.Type.Params, isBytes); len(names) > 1 && slices.Contains(names, "src") {
-		e.data = "src"
+		e.bytes = parseExpression("src")
 	}
-	if e.bytesOf(f) == "" || f.Body == nil && f.Recv != nil {
+	if _, known := e.bytesOf(f); !known || f.Body == nil && f.Recv != nil {
 		return event{}
 	}
 	return e

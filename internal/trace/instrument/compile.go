@@ -1,7 +1,6 @@
 package instrument
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"os"
@@ -34,8 +33,8 @@ func (c *invocation) compile() error {
 	var files map[string][]byte
 	switch c.pkg {
 	case "runtime":
-		at := slices.IndexFunc(r.files, func(s *source) bool { return filepath.Base(s.name) == "stubs.go" })
-		files, err = r.runtimeFiles(at >= 0 && c.memmove(filepath.Dir(r.files[at].name)) != nil)
+		at := slices.IndexFunc(r.files, func(s *source) bool { return filepath.Base(s.Name) == "stubs.go" })
+		files, err = r.runtimeFiles(at >= 0 && memmove(filepath.Dir(r.files[at].Name)) != nil)
 	case "os":
 		files = osFiles(os.Getenv("GOOS"))
 	default:
@@ -45,28 +44,35 @@ func (c *invocation) compile() error {
 		err = c.compileWith(files)
 	}
 	if err != nil {
-		return fmt.Errorf("package %s of this release of Go cannot be traced; %s to %s are supported:\n%v", c.pkg, Oldest, newest, err)
+		return fmt.Errorf("package %s of this release of Go cannot be traced; %s to %s are supported:\n%v", c.pkg, Oldest, Newest, err)
 	}
 	return nil
 }
 
-// isFile reports whether an argument is a source file, provided that all later ones are. An import
-// path may end in .go too, as github.com/nats-io/nats.go.
-func (c *invocation) isFile(i int) bool { return strings.HasSuffix(c.args[i], ".go") }
+// firstFile returns the index of the first source file among the arguments. The files come last, and
+// an import path may end in .go too, as github.com/nats-io/nats.go.
+func (c *invocation) firstFile() int {
+	first := len(c.args)
+	for first > 0 && strings.HasSuffix(c.overlay.nameOf(c.args[first-1]), ".go") {
+		first--
+	}
+	return first
+}
 
-// readUnit reads the files, which come last.
+// readUnit reads the source files.
 func (c *invocation) readUnit() (u unit, err error) {
-	u = unit{pkg: c.pkg, linked: c.flag("-p"), own: !slices.Contains(c.args, "-std"), texts: make(map[string][]byte)}
-	for i, arg := range slices.Backward(c.args) {
-		if !c.isFile(i) {
-			break
-		}
+	if c.overlay, err = c.readOverlay(); err != nil {
+		return u, err
+	}
+	u = unit{pkg: c.pkg, linked: c.flag("-p"), own: !slices.Contains(c.args, "-std"), texts: make(map[string][]byte), overlay: c.overlay}
+	for _, arg := range c.args[c.firstFile():] {
 		text, err := os.ReadFile(arg)
 		if err != nil {
 			return u, err
 		}
-		u.texts[arg] = bytes.TrimPrefix(text, []byte("\ufeff")) // allowed only at the very start
-		u.own = u.own && isOwn(originalOf(arg, text), c.pkg)
+		name := c.overlay.nameOf(arg)
+		u.texts[name] = text
+		u.own = u.own && isOwn(originalOf(name, text), c.pkg)
 	}
 	return u, nil
 }
@@ -123,13 +129,11 @@ func (c *invocation) compileEvents(r *rewriting) error {
 
 // compileWith runs the compiler with some files replaced or added. Its error has the compiler's output.
 func (c *invocation) compileWith(files map[string][]byte) error {
-	args, firstFile := slices.Clone(c.args), len(c.args)
-	for firstFile > 0 && c.isFile(firstFile-1) {
-		firstFile--
-	}
+	args, firstFile := slices.Clone(c.args), c.firstFile()
+	dir := filepath.Dir(c.overlay.nameOf(args[len(args)-1]))
 	for i, name := range slices.Sorted(maps.Keys(files)) {
 		copied, text := filepath.Join(c.dir, fmt.Sprintf("%d_%s", i, filepath.Base(name))), files[name]
-		if at := slices.Index(args, name); at >= 0 {
+		if at := slices.IndexFunc(args, func(arg string) bool { return c.overlay.nameOf(arg) == name }); at >= 0 {
 			args[at] = copied
 		} else { // seems to stand beside the package's files, so that -trimpath covers it
 			// The hook's variables are initialized before the package runs any code. The file
@@ -137,7 +141,7 @@ func (c *invocation) compileWith(files map[string][]byte) error {
 			if at = len(args); name == hookFile {
 				at = firstFile
 			}
-			args, name = slices.Insert(args, at, copied), filepath.Join(filepath.Dir(c.args[len(c.args)-1]), name)
+			args, name = slices.Insert(args, at, copied), filepath.Join(dir, name)
 		}
 		original, err := filepath.Abs(name)
 		if err != nil {

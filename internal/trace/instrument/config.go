@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
 )
@@ -58,7 +59,7 @@ func (c Config) digest(tool string) ([]byte, error) {
 	if tool == "link" {
 		fmt.Fprint(sum, c.MinBytes)
 	}
-	for _, files := range []fs.FS{ownSource, injectFiles, recorder.Source, tracefile.Source} {
+	for _, files := range []fs.FS{ownSource, injectFiles, edit.Source, recorder.Source, tracefile.Source} {
 		err := fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || strings.HasSuffix(name, "_test.go") {
 				return err

@@ -9,6 +9,9 @@
 //   - Packages of own modules get their source as text.
 //   - Package os gets the code that creates the trace file.
 //
+// A file that the go command's -overlay replaces has the name of the original, and the text of the
+// replacement.
+//
 // No edit moves a line. A digest of this package and its [Config] is part of every key of the
 // build cache, so traced packages never reach an ordinary build.
 //

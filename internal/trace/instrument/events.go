@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	kinds "github.com/msgpath/msgpath/internal/evidence/event"
 )
 
 // Events lists what is counted, and explains how to add to it.
@@ -19,10 +21,12 @@ var Events string
 // formatEnds is the comment in Events behind the last event that a format of traces had.
 var formatEnds = regexp.MustCompile(`^# Traces of format \d+ lack the rest`)
 
-// kinds are the events that a trace may have.
-var kinds = []string{"decode", "encode", "hash", "copy", "sign", "verify", "compress", "decompress", "read", "write"}
+// listable are the kinds of events that a list may name.
+var listable = []kinds.Kind{
+	kinds.Decode, kinds.Encode, kinds.Hash, kinds.Copy, kinds.Sign, kinds.Verify, kinds.Compress, kinds.Decompress, kinds.Read, kinds.Write,
+}
 
-// meter is the kind of a line that adds to $metered and is no event itself.
+// meter stands in place of the kind in a line that adds to $metered and is no event itself.
 const meter = "meter"
 
 // function names functions or methods.
@@ -35,11 +39,12 @@ type function struct {
 // event names functions that do one kind of work on bytes.
 type event struct {
 	function
-	kind     string
-	data     string // expression for the bytes, "" for the default
-	optional bool   // only some versions of the package have it
-	user     bool   // from --event
-	since    int    // the first format of traces that had it
+	kind     kinds.Kind // unknown for a meter
+	isMeter  bool
+	bytes    expression
+	optional bool // only some versions of the package have it
+	user     bool // from --event
+	since    int  // the first format of traces that had it
 }
 
 var eventForm = regexp.MustCompile(`^(\??)(\w+)=(\*|[^\s:()=]+)\.(?:\((\*?\w*|\*)\)\.)?(\w+)(?::(.+))?$`)
@@ -50,15 +55,25 @@ func parseEvent(text string) (event, error) {
 	if m == nil {
 		return event{}, fmt.Errorf("event %q: want EVENT=PACKAGE.FUNCTION or EVENT=PACKAGE.(*TYPE).METHOD, as decode=example.org/x.(*Block).UnmarshalSSZ", text)
 	}
-	e := event{optional: m[1] != "", kind: m[2], function: function{m[3], strings.TrimPrefix(m[4], "*"), m[5]}, data: m[6]}
+	e := event{
+		function: function{m[3], strings.TrimPrefix(m[4], "*"), m[5]},
+		kind:     kinds.Of(m[2]),
+		isMeter:  m[2] == meter,
+		bytes:    parseExpression(m[6]),
+		optional: m[1] != "",
+	}
 	if m[4] == "*" {
 		e.recv = "*"
 	}
 	switch {
-	case e.kind == meter && !strings.HasPrefix(e.data, "#"):
+	case e.isMeter && e.bytes.form != formNumber:
 		return event{}, fmt.Errorf("event %q: a meter needs a number of bytes, as :#len(b)", text)
-	case e.kind != meter && !slices.Contains(kinds, e.kind):
-		return event{}, fmt.Errorf("event %q: want one of %s before the =", text, strings.Join(kinds, ", "))
+	case !e.isMeter && !slices.Contains(listable, e.kind):
+		var names []string
+		for _, kind := range listable {
+			names = append(names, kind.String())
+		}
+		return event{}, fmt.Errorf("event %q: want one of %s before the =", text, strings.Join(names, ", "))
 	}
 	return e, nil
 }
@@ -96,22 +111,19 @@ func (e event) in(pkg string) event {
 
 // inPieces reports whether the method is fed a piece at a time.
 func (e event) inPieces() bool {
-	return e.recv != "" && e.data == "" && (e.name == "Write" || e.name == "Read") && e.kind != "decode" && e.kind != "encode"
+	return e.recv != "" && e.bytes.form == formDefault && (e.name == "Write" || e.name == "Read") && !e.isCodec()
 }
+
+func (e event) isCodec() bool { return e.kind == kinds.Decode || e.kind == kinds.Encode }
 
 // isUpdate reports whether f advances a running checksum, which is its first parameter and its result.
 func (e event) isUpdate(f *ast.FuncDecl) bool {
-	if e.kind != "hash" || e.name != "Update" || e.data != "" || f.Body == nil || firstParameter(f) == "" || f.Type.Results.NumFields() != 1 {
+	if e.kind != kinds.Hash || e.name != "Update" || e.bytes.form != formDefault || f.Body == nil || firstParameter(f) == "" || f.Type.Results.NumFields() != 1 {
 		return false
 	}
 	return slices.ContainsFunc([]string{"uint32", "uint64"}, func(name string) bool {
 		return isIdent(f.Type.Params.List[0].Type, name) && isIdent(f.Type.Results.List[0].Type, name)
 	})
-}
-
-// isMeasured reports whether only the number of the event's bytes is known.
-func (e event) isMeasured() bool {
-	return strings.HasPrefix(e.data, "#") || strings.HasPrefix(e.data, "+")
 }
 
 var untelling = regexp.MustCompile(`^(v\d+|go)$`)
@@ -148,14 +160,25 @@ func (e event) matches(f *ast.FuncDecl) bool {
 	if f.Body == nil || results.NumFields() == 0 || !isIdent(results.List[len(results.List)-1].Type, "error") {
 		return false
 	}
-	fits := e.data != "" && (!strings.Contains(e.data, "dAtA") || bytesIn(f) == "dAtA") && (!strings.Contains(e.data, "($in, $0)") || returnsBytes(f))
-	return fits || e.kind == "encode" && returnsBytes(f) || e.kind == "decode" && f.Type.Params.NumFields() == 1 && bytesIn(f) != ""
+	lacksGogo := e.bytes.wantsGogo && bytesIn(f) != "dAtA"
+	lacksResult := e.bytes.wantsAppender && !returnsBytes(f)
+	switch {
+	case e.bytes.form != formDefault && !lacksGogo && !lacksResult:
+		return true
+	case e.kind == kinds.Encode:
+		return returnsBytes(f)
+	}
+	return e.kind == kinds.Decode && f.Type.Params.NumFields() == 1 && bytesIn(f) != ""
 }
 
 // String returns e as it stands in the list, without its expression.
 func (e event) String() string {
-	if e.recv != "" {
-		return e.kind + "=" + e.pkg + ".(" + e.recv + ")." + e.name
+	kind := e.kind.String()
+	if e.isMeter {
+		kind = meter
 	}
-	return e.kind + "=" + e.pkg + "." + e.name
+	if e.recv != "" {
+		return kind + "=" + e.pkg + ".(" + e.recv + ")." + e.name
+	}
+	return kind + "=" + e.pkg + "." + e.name
 }

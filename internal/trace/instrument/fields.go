@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	kinds "github.com/msgpath/msgpath/internal/evidence/event"
 )
 
 // onlyField notes each decode into a local variable of which the function then reads one
@@ -16,13 +18,13 @@ import (
 func (r *rewriting) onlyField(events []event) {
 	var decodes []string
 	for _, e := range events {
-		if e.kind == "decode" && !e.isMeasured() { // a stream's method is not called on the message
+		if e.kind == kinds.Decode && !e.bytes.isMeasured() { // a stream's method is not called on the message
 			decodes = append(decodes, e.name)
 		}
 	}
 	narrow := make(map[string]bool) // types with one field, of which nothing could be spared
 	for _, s := range r.files {
-		ast.Inspect(s.file, func(n ast.Node) bool {
+		ast.Inspect(s.Syntax, func(n ast.Node) bool {
 			if spec, ok := n.(*ast.TypeSpec); ok {
 				t, ok := spec.Type.(*ast.StructType)
 				narrow[spec.Name.Name] = ok && t.Fields.NumFields() == 1
@@ -36,7 +38,7 @@ func (r *rewriting) onlyField(events []event) {
 		}
 		for name, call := range decodedInto(f.Body, decodes, narrow) {
 			if field := fieldRead(f.Body, name, call); field != "" {
-				at := r.set.Position(call.Pos())
+				at := s.Position(call.Pos())
 				r.note("only", fmt.Sprintf("%s:%d", path.Join(r.pkg, filepath.Base(at.Filename)), at.Line), field)
 			}
 		}

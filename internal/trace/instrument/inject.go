@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
-	"go/parser"
 	"go/scanner"
 	"go/token"
-	"go/version"
 	"io/fs"
 	"os"
 	"regexp"
@@ -18,6 +16,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/msgpath/msgpath/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
 )
@@ -25,13 +24,7 @@ import (
 //go:embed inject
 var injectFiles embed.FS
 
-func injected(name string) string {
-	text, err := injectFiles.ReadFile("inject/" + name)
-	if err != nil {
-		panic(err) // the name is a constant of this package
-	}
-	return string(text)
-}
+func injected(name string) string { return string(must(injectFiles.ReadFile("inject/" + name))) }
 
 // prefix keeps injected names apart from those of their host.
 const prefix = "msgpath_"
@@ -44,28 +37,28 @@ var hostNames = []string{
 
 // guest is a package of ours that is compiled into another.
 type guest struct {
-	set   *token.FileSet
 	files []*source
 	names []string // declared at its top level
 }
 
 func loadGuest(files fs.FS, extraNames ...string) guest {
-	g := guest{set: token.NewFileSet(), names: extraNames}
-	entries, err := fs.ReadDir(files, ".")
+	g := guest{names: extraNames}
+	entries := must(fs.ReadDir(files, "."))
 	for _, entry := range entries {
-		s := &source{name: entry.Name()}
-		if s.text, err = fs.ReadFile(files, s.name); err != nil {
-			break
-		}
-		if s.file, err = parser.ParseFile(g.set, s.name, s.text, parser.SkipObjectResolution); err != nil {
-			break
-		}
-		g.files, g.names = append(g.files, s), append(g.names, declaredIn(s.file)...)
-	}
-	if err != nil {
-		panic(err) // the files are embedded, and compile
+		text := must(fs.ReadFile(files, entry.Name()))
+		file := must(edit.Parse(entry.Name(), text))
+		g.files = append(g.files, &source{file})
+		g.names = append(g.names, declaredIn(file.Syntax)...)
 	}
 	return g
+}
+
+// must is for reading the files that are embedded in this program, which exist and compile.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
 }
 
 func declaredIn(file *ast.File) (names []string) {
@@ -95,10 +88,10 @@ var guestImport = regexp.MustCompile(`(?m)^\t"(os|.*/recorder)"$`)
 // into returns a file of the guest as a file of package host. Every identifier that is spelled
 // like a top-level name gets the prefix, which is harmless for fields and locals.
 func (g guest) into(host string, s *source) []byte {
-	text := guestImport.ReplaceAll(s.text, nil)
-	text = bytes.Replace(text, []byte("package "+s.file.Name.Name), []byte("package "+host), 1)
+	text := guestImport.ReplaceAll(s.Text, nil)
+	text = bytes.Replace(text, []byte("package "+s.Syntax.Name.Name), []byte("package "+host), 1)
 	var tokens scanner.Scanner
-	file := token.NewFileSet().AddFile(s.name, -1, len(text))
+	file := token.NewFileSet().AddFile(s.Name, -1, len(text))
 	tokens.Init(file, text, nil, 0)
 	var out []byte
 	done, qualifier := 0, ""
@@ -129,9 +122,9 @@ var recorderGuest = sync.OnceValue(func() guest { return loadGuest(recorder.Sour
 // exported calls do with the name and signature of each exported function of the recorder.
 func exported(do func(name, signature string)) {
 	for _, s := range recorderGuest().files {
-		for _, d := range s.file.Decls {
+		for _, d := range s.Syntax.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.IsExported() {
-				signature := string(s.text[s.offset(f.Name.End()):s.offset(f.Body.Lbrace)])
+				signature := string(s.Text[s.Offset(f.Name.End()):s.Offset(f.Body.Lbrace)])
 				// The host may be written in a version of Go without any.
 				do(prefix+f.Name.Name, strings.NewReplacer("WholeWords", strconv.Itoa(recorder.WholeWords), " any", " interface{}").Replace(signature))
 			}
@@ -162,23 +155,23 @@ func (r *rewriting) runtimeFiles(countMoves bool) (map[string][]byte, error) {
 	s.addField(s.structNamed("g"), "msgpath msgpath_local")
 	host := injected("runtime.go.txt")
 	exported(func(name, _ string) { host += "\n//go:linkname " + name + "\n" })
-	files := map[string][]byte{s.name: s.apply(), "msgpath_host.go": []byte(host), "msgpath_moves.go": []byte(injected("nomoves.go.txt"))}
+	files := map[string][]byte{s.Name: s.Bytes(), "msgpath_host.go": []byte(host), "msgpath_moves.go": []byte(injected("nomoves.go.txt"))}
 	files["msgpath_allocs.go"] = []byte(injected("noallocs.go.txt"))
 	r.functions(func(s *source, f *ast.FuncDecl) {
-		switch name := localName(f); {
+		switch name := edit.FuncName(f); {
 		case name == "preMallocgcDebug" && firstParameter(f) == "size":
 			s.prepend(f.Body, "msgpath_allocating(size)")
-			files[s.name], files["msgpath_allocs.go"] = s.apply(), []byte(injected("allocs.go.txt"))
+			files[s.Name], files["msgpath_allocs.go"] = s.Bytes(), []byte(injected("allocs.go.txt"))
 		case name == "clearpools":
 			s.prepend(f.Body, "poolcleanup := msgpath_unlessBenchmark(poolcleanup)")
-			files[s.name] = s.apply()
+			files[s.Name] = s.Bytes()
 		}
 	})
 	if countMoves {
 		files["msgpath_moves.go"] = []byte(injected("moves.go.txt"))
 	}
 	for _, s := range recorderGuest().files {
-		files[prefix+s.name] = recorderGuest().into("runtime", s)
+		files[prefix+s.Name] = recorderGuest().into("runtime", s)
 	}
 	return files, nil
 }
@@ -195,28 +188,33 @@ func osFiles(goos string) map[string][]byte {
 	}
 	files, g := map[string][]byte{"msgpath_start.go": []byte(start)}, loadGuest(tracefile.Source)
 	for _, s := range g.files {
-		if s.name == "open.go" || s.name == mapper {
-			files[prefix+s.name] = g.into("os", s)
+		if s.Name == "open.go" || s.Name == mapper {
+			files[prefix+s.Name] = g.into("os", s)
 		}
 	}
 	return files
 }
 
-// Releases of Go whose runtime the recorder has been tested with. Later ones get no counting
-// memmove: a mistake there would corrupt the program instead of failing to compile.
+// The oldest and the newest release of Go whose runtime the recorder has been tested with. A later one
+// is instrumented all the same. A mistake in its memmove would not fail to compile, so the caller must
+// verify the result by running it.
 const (
 	Oldest = "go1.24"
-	newest = "go1.27"
+	Newest = "go1.27"
 )
+
+// CountsCopies reports whether there is a counting memmove for a platform.
+func CountsCopies(goos, goarch string) bool {
+	return goos != "plan9" && (goarch == "amd64" || goarch == "arm64")
+}
 
 var memmoveText = regexp.MustCompile(`(?m)^TEXT (runtime)?·memmove<ABIInternal>\(SB\)`)
 
 // countingMemmove returns the assembly that replaces the runtime's memmove_GOARCH.s, or nil if
-// copies cannot be counted for this release of Go and architecture.
-func countingMemmove(release, goarch, original string) []byte {
+// copies cannot be counted on this platform, or the original is not of the expected form.
+func countingMemmove(goos, goarch, original string) []byte {
 	text, err := os.ReadFile(original)
-	tested := version.IsValid(release) && version.Compare(version.Lang(release), newest) <= 0
-	if err != nil || !tested || goarch != "amd64" && goarch != "arm64" || len(memmoveText.FindAll(text, -1)) != 1 {
+	if err != nil || !CountsCopies(goos, goarch) || len(memmoveText.FindAll(text, -1)) != 1 {
 		return nil
 	}
 	text = memmoveText.ReplaceAllLiteral(text, []byte("TEXT runtime·msgpath_memmove<ABIInternal>(SB)"))

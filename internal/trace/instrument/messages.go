@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
 // perForm is a function as a report names it, with or without the path of its package.
@@ -61,15 +63,15 @@ func (r *rewriting) messages(per function) {
 	r.functions(func(s *source, f *ast.FuncDecl) {
 		if r.declares(per, f) {
 			s.prepend(f.Body, "defer msgpath_Return(msgpath_Call())")
-			r.note(perMark, r.pkg+"."+localName(f))
+			r.note(perMark, r.pkg+"."+edit.FuncName(f))
 			r.noteInlinable(f)
 		}
-		if code := testingHooks[localName(f)]; r.pkg == "testing" && code != "" {
+		if code := testingHooks[edit.FuncName(f)]; r.pkg == "testing" && code != "" {
 			s.prepend(f.Body, code)
 		}
 	})
 	for _, s := range r.files {
-		if r.pkg != "testing" && slices.ContainsFunc(s.file.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == `"testing"` }) {
+		if r.pkg != "testing" && slices.ContainsFunc(s.Syntax.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == `"testing"` }) {
 			s.numberIterations()
 		}
 	}
@@ -87,7 +89,7 @@ func (s *source) numberIterations() {
 		name, ok := field.X.(*ast.Ident)
 		return ok && benchmarks[name.Name]
 	}
-	ast.Inspect(s.file, func(n ast.Node) bool {
+	ast.Inspect(s.Syntax, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncType:
 			for _, name := range namesIn(n.Params, isBenchmark) {

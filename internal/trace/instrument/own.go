@@ -40,13 +40,13 @@ const maxFileText = 1 << 20
 // these, a comparison can tell new lines from old ones without either source at hand.
 func (r *rewriting) noteFiles() {
 	for _, s := range r.files {
-		name, text := r.set.Position(s.file.Package).Filename, s.text
+		name, text := s.Position(s.Syntax.Package).Filename, s.Text
 		if strings.HasPrefix(filepath.Base(name), "_") { // the go command's
 			continue
 		}
-		if name != s.name { // cgo and -cover hand the compiler altered copies
+		if name != s.Name { // cgo and -cover hand the compiler altered copies
 			var err error
-			if text, err = os.ReadFile(name); err != nil || filepath.Ext(name) != ".go" {
+			if text, err = r.overlay.read(name); err != nil || filepath.Ext(name) != ".go" {
 				continue
 			}
 		}

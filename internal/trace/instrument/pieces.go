@@ -5,6 +5,8 @@ import (
 	"go/ast"
 	"slices"
 
+	kinds "github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
@@ -28,11 +30,11 @@ func (r *rewriting) pieces(wholes map[string]event) {
 				s.addField(t, "msgpathWhole "+wholeType)
 			}
 		}
-		ast.Inspect(s.file, func(n ast.Node) bool {
+		ast.Inspect(s.Syntax, func(n ast.Node) bool {
 			if literal, ok := n.(*ast.CompositeLit); ok && len(literal.Elts) > 0 {
 				name, _ := literal.Type.(*ast.Ident)
-				if _, keyed := literal.Elts[0].(*ast.KeyValueExpr); !keyed && name != nil && wholes[name.Name].kind != "" {
-					s.put(literal.Elts[len(literal.Elts)-1].End(), ", "+wholeType+"{}")
+				if _, keyed := literal.Elts[0].(*ast.KeyValueExpr); !keyed && name != nil && wholes[name.Name].kind.IsKnown() {
+					s.Insert(literal.Elts[len(literal.Elts)-1].End(), ", "+wholeType+"{}")
 				}
 			}
 			return true
@@ -43,9 +45,10 @@ func (r *rewriting) pieces(wholes map[string]event) {
 		if !ok || f.Body == nil {
 			return
 		}
-		symbol := r.symbol(localName(f))
-		r.note("event", e.kind, symbol, "stream") // whatever it hashes or compresses inside is a part of its event
-		if self := first(namesIn(f.Recv, anyType)); self != "" && hasPointerReceiver(f) {
+		symbol := r.symbol(edit.FuncName(f))
+		r.note("event", e.kind.String(), symbol, "stream") // whatever it hashes or compresses inside is a part of its event
+		_, isPointer := edit.Receiver(f)
+		if self := first(namesIn(f.Recv, anyType)); self != "" && isPointer {
 			if code := e.pieceCode(f, "&"+self+".msgpathWhole", r.label(e, symbol)); code != "" {
 				s.prepend(f.Body, s.nameResults(f, code))
 			}
@@ -69,7 +72,7 @@ func (e event) pieceCode(f *ast.FuncDecl, whole, label string) string {
 	}
 	begin, digest := "msgpathStart := msgpath_BeginPiece("+whole+", 1<<30)", "0"
 	switch {
-	case e.kind != "hash" || f.Type.Results.NumFields() != 1:
+	case e.kind != kinds.Hash || f.Type.Results.NumFields() != 1:
 	case name == "Sum" && returnsBytes(f) && bytesIn(f) != "":
 		begin, digest = begin+"; msgpathPrefix := "+bytesIn(f), "msgpath_Key(0, msgpathAppended(msgpathPrefix, $0))"
 	case name == "Sum32" || name == "Sum64":

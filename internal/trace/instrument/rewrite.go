@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
-	"go/parser"
-	"go/scanner"
-	"go/token"
 	"maps"
 	"path"
 	"path/filepath"
@@ -14,22 +11,24 @@ import (
 	"strconv"
 	"strings"
 
+	kinds "github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
 // unit is a package as the compiler gets it.
 type unit struct {
-	pkg    string            // import path
-	linked string            // the same, but "main" for a command
-	own    bool              // neither the standard library's nor a dependency's
-	texts  map[string][]byte // by file name
+	pkg     string            // import path
+	linked  string            // the same, but "main" for a command
+	own     bool              // neither the standard library's nor a dependency's
+	texts   map[string][]byte // by file name, which for a replacement is that of the original
+	overlay overlay
 }
 
 // rewriting puts calls of the recorder into the source of one package.
 type rewriting struct {
 	unit
 	name       string // of the package
-	set        *token.FileSet
 	files      []*source
 	found      []event  // those that matched a function
 	notes      []string // lines for every trace of the program
@@ -41,15 +40,14 @@ const hookFile = "msgpath_hook.go"
 
 // parse reads the package's files. Its error is the first syntax error.
 func (u unit) parse() (*rewriting, error) {
-	r := &rewriting{unit: u, set: token.NewFileSet()}
+	r := &rewriting{unit: u}
 	for _, name := range slices.Sorted(maps.Keys(u.texts)) {
-		file, err := parser.ParseFile(r.set, name, u.texts[name], parser.SkipObjectResolution|parser.ParseComments|parser.AllErrors)
-		list, _ := errors.AsType[scanner.ErrorList](err)
-		// Before Go 1.27 the parser rejects generic methods, but its tree of them is complete.
-		if at := slices.IndexFunc(list, func(e *scanner.Error) bool { return e.Msg != "method must have no type parameters" }); at >= 0 {
-			return nil, list[at]
+		file, err := edit.Parse(name, u.texts[name])
+		if err != nil {
+			return nil, err
 		}
-		r.files, r.name = append(r.files, &source{name: name, text: u.texts[name], file: file}), file.Name.Name
+		r.files = append(r.files, &source{file})
+		r.name = file.Syntax.Name.Name
 	}
 	return r, nil
 }
@@ -99,8 +97,8 @@ func (r *rewriting) instrument(events, broken []event, per function) error {
 	}
 	r.pieces(wholes)
 	for _, s := range r.files {
-		if r.own && len(r.found) > 0 && ast.IsGenerated(s.file) {
-			r.note("generated", path.Join(r.pkg, filepath.Base(s.name)))
+		if r.own && len(r.found) > 0 && ast.IsGenerated(s.Syntax) {
+			r.note("generated", path.Join(r.pkg, filepath.Base(s.Name)))
 		}
 	}
 	if r.own {
@@ -116,8 +114,8 @@ func (r *rewriting) instrument(events, broken []event, per function) error {
 func (r *rewriting) changed() map[string][]byte {
 	files := make(map[string][]byte)
 	for _, s := range r.files {
-		if len(s.edits) > 0 {
-			files[s.name] = s.apply()
+		if s.Edited() {
+			files[s.Name] = s.Bytes()
 		}
 	}
 	if len(files)+len(r.notes)+len(r.directives) == 0 {
@@ -136,7 +134,7 @@ func (r *rewriting) changed() map[string][]byte {
 func (r *rewriting) functions(do func(*source, *ast.FuncDecl)) {
 	nosplit := func(c *ast.Comment) bool { return c.Text == "//go:nosplit" }
 	for _, s := range r.files {
-		for _, d := range s.file.Decls {
+		for _, d := range s.Syntax.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && (f.Doc == nil || !slices.ContainsFunc(f.Doc.List, nosplit)) {
 				do(s, f)
 			}
@@ -144,72 +142,100 @@ func (r *rewriting) functions(do func(*source, *ast.FuncDecl)) {
 	}
 }
 
-// event instruments one function. It returns false if its bytes are unknown.
+// event instruments one function. It returns false if its bytes are unknown, or out of reach.
 func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
-	data := e.bytesOf(f)
-	wrapper := e.pkg == "*" && !ast.IsGenerated(s.file) && (e.kind == "decode" || e.kind == "encode")
+	x, known := e.bytesOf(f)
+	isAssembly := f.Body == nil
 	switch {
-	case data == "" || f.Body == nil && (f.Recv != nil || e.kind == "encode" || e.kind == meter || strings.Contains(data, "$")):
+	case !known || isAssembly && !e.canWrap(f, x):
 		return false
-	case e.kind == meter:
-		s.prepend(f.Body, "msgpath_Meter(int("+data[1:]+"))")
-		return true
-	}
-	role := map[bool]string{true: "wrapper", false: "codec"}[wrapper]
-	symbol := r.symbol(localName(f))
-	if f.Body == nil {
-		symbol = r.symbol("msgpath_" + f.Name.Name)
-	}
-	r.note("event", e.kind, symbol, role)
-	r.noteInlinable(f)
-	if data == "none" {
+	case e.isMeter:
+		s.prepend(f.Body, "msgpath_Meter(int("+x.code+"))")
 		return true
 	}
 
-	flags := map[string]int{
-		"decode": recorder.Decode, "encode": recorder.Encode, "sign": recorder.AnySize, "verify": recorder.AnySize, "copy": recorder.NoRepeat,
-		"read": recorder.AnySize, "write": recorder.AnySize,
-	}[e.kind]
-	if wrapper {
+	isWrapper := e.pkg == "*" && !ast.IsGenerated(s.Syntax) && e.isCodec()
+	role := "codec"
+	if isWrapper {
+		role = "wrapper"
+	}
+	symbol := r.symbol(edit.FuncName(f))
+	if isAssembly {
+		symbol = r.symbol("msgpath_" + f.Name.Name)
+	}
+	r.note("event", e.kind.String(), symbol, role)
+	r.noteInlinable(f)
+	if x.form == formNone {
+		return true
+	}
+
+	code := e.code(f, x, r.label(e, symbol), e.flags(isWrapper))
+	if x.usesInput {
+		code = inputCopy + " := " + firstParameter(f) + "; " + code
+	}
+	if isAssembly {
+		r.wrapAssembly(s, f, code)
+		return true
+	}
+	if x.form == formOffset && x.usesMeter {
+		s.meterWrites(f.Body)
+	}
+	s.prepend(f.Body, s.nameResults(f, code))
+	return true
+}
+
+// canWrap reports whether [rewriting.wrapAssembly] can count a function without a body. It has
+// only the function's named parameters.
+func (e event) canWrap(f *ast.FuncDecl, x expression) bool {
+	hasPlaceholders := x.usesInput || x.usesResults || x.usesMeter
+	return f.Recv == nil && e.kind != kinds.Encode && !e.isMeter && !hasPlaceholders
+}
+
+// flags returns what the recorder must know about an event.
+func (e event) flags(isWrapper bool) (flags int) {
+	switch e.kind {
+	case kinds.Decode:
+		flags = recorder.Decode
+	case kinds.Encode:
+		flags = recorder.Encode
+	case kinds.Copy:
+		flags = recorder.NoRepeat
+	case kinds.Sign, kinds.Verify, kinds.Read, kinds.Write:
+		flags = recorder.AnySize
+	}
+	if isWrapper {
 		flags |= recorder.Wrapper
 	}
 	if e.inPieces() { // of a type without room for state: each piece is an event
 		flags |= recorder.NoRepeat
 	}
-	begin, label := fmt.Sprintf("msgpath_Begin(%d)", flags), r.label(e, symbol)
+	return flags
+}
+
+// code returns the statements that count a call of f, whose bytes x gives.
+func (e event) code(f *ast.FuncDecl, x expression, label string, flags int) string {
+	value := x.expanded()
+	key := e.keyOf(f, value)
+	begin := fmt.Sprintf("msgpath_Begin(%d)", flags)
 	end := func(call, n, bytes, key string) string {
 		return fmt.Sprintf("msgpath_End(%s, %s, %d, %s, %s, %s)", call, label, flags, n, bytes, key)
 	}
-	var code, capture string
-	if strings.Contains(data, "$in") { // the function may assign to it
-		data, capture = strings.ReplaceAll(data, "$in", "msgpathIn"), "msgpathIn := "+firstParameter(f)+"; "
-	}
-	switch expr := strings.ReplaceAll(data[1:], "$metered", "msgpath_Metered()"); {
+	switch {
 	case e.isUpdate(f):
-		code = atExit(fmt.Sprintf("msgpathCall, msgpathBytes, msgpathKey, msgpathFrom := %s, %s, uint64(%s), uint64(%s)", begin, data, e.keyOf(f, data), firstParameter(f)),
+		return atExit(fmt.Sprintf("msgpathCall, msgpathBytes, msgpathKey, msgpathFrom := %s, %s, uint64(%s), uint64(%s)", begin, value, key, firstParameter(f)),
 			fmt.Sprintf("msgpath_EndUpdate(msgpathCall, %s, msgpathBytes, msgpathKey, msgpathFrom, uint64($0))", label))
-	case data[0] == '+':
-		code = atExit("msgpathCall, msgpathBefore := "+begin+", int64("+expr+")", end("msgpathCall", "int(int64("+expr+")-msgpathBefore)", "nil", "0"))
-		if strings.Contains(data, "$metered") {
-			s.meterWrites(f.Body)
-		}
-	case data[0] == '#':
-		code = atExit("msgpathCall := "+begin, end("msgpathCall", "int("+expr+")", "nil", "0"))
-	case e.kind == "encode" || strings.Contains(data, "$"):
-		code = atExit("msgpathCall, msgpathKey := "+begin+", uint64("+e.keyOf(f, data)+")", "msgpathBytes := "+data+"; "+end("msgpathCall", "len(msgpathBytes)", "msgpathBytes", "msgpathKey"))
-	default:
-		wanted := "msgpath_Wanted(len(msgpathBytes))"
-		if flags&recorder.AnySize != 0 {
-			wanted = "len(msgpathBytes) > 0"
-		}
-		code = fmt.Sprintf("if msgpathBytes := %s; %s { defer %s }", data, wanted, end(begin, "len(msgpathBytes)", "msgpathBytes", e.keyOf(f, data)))
+	case x.form == formOffset:
+		return atExit("msgpathCall, msgpathBefore := "+begin+", int64("+value+")", end("msgpathCall", "int(int64("+value+")-msgpathBefore)", "nil", "0"))
+	case x.form == formNumber:
+		return atExit("msgpathCall := "+begin, end("msgpathCall", "int("+value+")", "nil", "0"))
+	case e.kind == kinds.Encode || x.usesResults: // the bytes exist only once the function returns
+		return atExit("msgpathCall, msgpathKey := "+begin+", uint64("+key+")", "msgpathBytes := "+value+"; "+end("msgpathCall", "len(msgpathBytes)", "msgpathBytes", "msgpathKey"))
 	}
-	if code = capture + code; f.Body == nil {
-		r.wrapAssembly(s, f, code)
-	} else {
-		s.prepend(f.Body, s.nameResults(f, code))
+	wanted := "msgpath_Wanted(len(msgpathBytes))"
+	if flags&recorder.AnySize != 0 {
+		wanted = "len(msgpathBytes) > 0"
 	}
-	return true
+	return fmt.Sprintf("if msgpathBytes := %s; %s { defer %s }", value, wanted, end(begin, "len(msgpathBytes)", "msgpathBytes", key))
 }
 
 // noteInlinable notes a function that returns a value and may be small enough to be inlined.
@@ -224,7 +250,7 @@ func (r *rewriting) noteInlinable(f *ast.FuncDecl) {
 		nodes++
 	}
 	if nodes <= budget {
-		r.note("inlinable", r.symbol(localName(f)))
+		r.note("inlinable", r.symbol(edit.FuncName(f)))
 	}
 }
 
@@ -232,31 +258,14 @@ func (r *rewriting) noteInlinable(f *ast.FuncDecl) {
 // on which the linker of Go 1.24 and 1.25 crashes in the packages of the FIPS module.
 func atExit(now, later string) string { return "{ " + now + "; defer func() { " + later + " }() }" }
 
-// bytesOf returns the expression for the event's bytes in f, "" if there is none.
-func (e event) bytesOf(f *ast.FuncDecl) string {
-	data := e.data
-	if in := firstParameter(f); strings.Contains(data, "$in") && in == "" || strings.Contains(data, "$stream") && (in == "" || in == bytesIn(f)) ||
-		strings.Contains(data, "($in, $0)") && (in != bytesIn(f) || !returnsBytes(f)) { // another library's method of the same name
-		data = ""
-	}
-	data = strings.ReplaceAll(data, "$stream", "$in")
-	switch {
-	case data != "":
-		return data
-	case e.kind == "encode" && returnsBytes(f):
-		return "$0"
-	}
-	return inputOf(f)
-}
-
 // keyOf returns an expression for the input of f besides its bytes: keys, seeds, signatures, a
 // compressor's level. A decode of the same bytes repeats the work whatever it decodes into.
 func (e event) keyOf(f *ast.FuncDecl, data string) string {
 	var inputs []string
 	switch e.kind {
-	case "hash", "sign", "verify":
+	case kinds.Hash, kinds.Sign, kinds.Verify:
 		inputs = slices.Concat(namesIn(f.Recv, anyType), namesIn(f.Type.Params, anyType))
-	case "compress":
+	case kinds.Compress:
 		inputs = slices.Concat(namesIn(f.Recv, anyType), namesIn(f.Type.Params, func(t ast.Expr) bool { return !isBytes(t) }))
 	}
 	key := "0"
@@ -273,8 +282,8 @@ func (s *source) meterWrites(body *ast.BlockStmt) {
 	ast.Inspect(body, func(n ast.Node) bool {
 		if call, ok := n.(*ast.CallExpr); ok && len(call.Args) == 1 {
 			if method, ok := call.Fun.(*ast.SelectorExpr); ok && method.Sel.Name == "Write" {
-				s.put(call.Args[0].Pos(), "msgpath_written(")
-				s.put(call.Args[0].End(), ")")
+				s.Insert(call.Args[0].Pos(), "msgpath_written(")
+				s.Insert(call.Args[0].End(), ")")
 			}
 		}
 		return true
@@ -289,9 +298,9 @@ func (r *rewriting) wrapAssembly(s *source, f *ast.FuncDecl, code string) {
 	if f.Type.Results.NumFields() > 0 {
 		call = "return " + call
 	}
-	signature := strings.Join(strings.Fields(string(s.text[s.offset(f.Name.End()):s.offset(f.End())])), " ")
-	s.put(f.Name.Pos(), "msgpath_asm_")
-	s.put(f.End(), fmt.Sprintf("; func %s%s { %s; %s }", name, signature, code, call))
+	signature := strings.Join(strings.Fields(string(s.Text[s.Offset(f.Name.End()):s.Offset(f.End())])), " ")
+	s.Insert(f.Name.Pos(), "msgpath_asm_")
+	s.Insert(f.End(), fmt.Sprintf("; func %s%s { %s; %s }", name, signature, code, call))
 	r.directives = append(r.directives,
 		fmt.Sprintf("//go:linkname msgpath_asm_%s %s\n", name, r.symbol(name)),
 		fmt.Sprintf("//go:linkname %s %s\n", name, r.symbol("msgpath_"+name)))
@@ -299,8 +308,8 @@ func (r *rewriting) wrapAssembly(s *source, f *ast.FuncDecl, code string) {
 
 // label returns a string literal that tells the analysis what an event's stacks count.
 func (r *rewriting) label(e event, symbol string) string {
-	fields := []string{e.kind, shortName(r.pkg), symbol}
-	if e.inPieces() || e.isMeasured() {
+	fields := []string{e.kind.String(), shortName(r.pkg), symbol}
+	if e.inPieces() || e.bytes.isMeasured() {
 		fields = append(fields, "stream")
 	}
 	if e.since > 1 {

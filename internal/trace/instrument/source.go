@@ -4,45 +4,32 @@ import (
 	"fmt"
 	"go/ast"
 	"go/token"
-	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
 // source is one file and the texts that are inserted into it.
-type source struct {
-	name  string
-	text  []byte
-	file  *ast.File
-	edits []edit
-}
-
-type edit struct {
-	at   int
-	text string
-}
-
-func (s *source) offset(at token.Pos) int { return int(at - s.file.FileStart) }
-
-func (s *source) put(at token.Pos, text string) { s.edits = append(s.edits, edit{s.offset(at), text}) }
+type source struct{ *edit.File }
 
 // prepend inserts statements at the start of a block.
 func (s *source) prepend(body *ast.BlockStmt, statements string) {
-	s.put(body.Lbrace+1, " "+statements+";")
+	s.Insert(body.Lbrace+1, " "+statements+";")
 }
 
 // addField appends a field to a struct.
 func (s *source) addField(t *ast.StructType, field string) {
 	if n := len(t.Fields.List); n > 0 {
-		s.put(t.Fields.List[n-1].End(), "; "+field)
+		s.Insert(t.Fields.List[n-1].End(), "; "+field)
 	} else {
-		s.put(t.Fields.Closing, field)
+		s.Insert(t.Fields.Closing, field)
 	}
 }
 
 // structNamed returns the declaration of a struct type in the file, or nil.
 func (s *source) structNamed(name string) *ast.StructType {
-	for _, d := range s.file.Decls {
+	for _, d := range s.Syntax.Decls {
 		if d, ok := d.(*ast.GenDecl); ok && d.Tok == token.TYPE {
 			for _, spec := range d.Specs {
 				if spec := spec.(*ast.TypeSpec); spec.Name.Name == name {
@@ -67,17 +54,17 @@ func (s *source) nameResults(f *ast.FuncDecl, code string) string {
 		if len(field.Names) == 0 {
 			name := fmt.Sprint("msgpathResult", len(names))
 			if names = append(names, name); results.Opening.IsValid() {
-				s.put(field.Type.Pos(), name+" ")
+				s.Insert(field.Type.Pos(), name+" ")
 			} else {
-				s.put(field.Type.Pos(), "("+name+" ")
-				s.put(field.Type.End(), ")")
+				s.Insert(field.Type.Pos(), "("+name+" ")
+				s.Insert(field.Type.End(), ")")
 			}
 		}
 		for _, id := range field.Names {
 			name := id.Name
 			if name == "_" {
 				name = fmt.Sprint("msgpathResult", len(names), "_")
-				s.put(id.Pos(), strings.TrimSuffix(name, "_"))
+				s.Insert(id.Pos(), strings.TrimSuffix(name, "_"))
 			}
 			names = append(names, name)
 		}
@@ -88,56 +75,10 @@ func (s *source) nameResults(f *ast.FuncDecl, code string) string {
 	return code
 }
 
-// apply returns the text with all edits in it.
-func (s *source) apply() []byte {
-	slices.SortStableFunc(s.edits, func(a, b edit) int { return a.at - b.at })
-	var out []byte
-	done := 0
-	for _, e := range s.edits {
-		out = append(append(out, s.text[done:e.at]...), e.text...)
-		done = e.at
-	}
-	return append(out, s.text[done:]...)
-}
-
 // receiver returns the type of a method without its star, "" for a function.
 func receiver(f *ast.FuncDecl) string {
-	if f.Recv.NumFields() == 0 {
-		return ""
-	}
-	t := f.Recv.List[0].Type
-	if star, ok := t.(*ast.StarExpr); ok {
-		t = star.X
-	}
-	switch generic := t.(type) {
-	case *ast.IndexExpr:
-		t = generic.X
-	case *ast.IndexListExpr:
-		t = generic.X
-	}
-	if name, ok := t.(*ast.Ident); ok {
-		return name.Name
-	}
-	return "?"
-}
-
-func hasPointerReceiver(f *ast.FuncDecl) bool {
-	if f.Recv.NumFields() == 0 {
-		return false
-	}
-	_, pointer := f.Recv.List[0].Type.(*ast.StarExpr)
-	return pointer
-}
-
-// localName returns "F", "T.M" or "(*T).M".
-func localName(f *ast.FuncDecl) string {
-	switch {
-	case hasPointerReceiver(f):
-		return "(*" + receiver(f) + ")." + f.Name.Name
-	case f.Recv != nil:
-		return receiver(f) + "." + f.Name.Name
-	}
-	return f.Name.Name
+	name, _ := edit.Receiver(f)
+	return name
 }
 
 func isIdent(t ast.Expr, name string) bool {

@@ -28,23 +28,26 @@ func Tool(args []string) int {
 	return 0
 }
 
-// invocation is one call of the compiler, the assembler or the linker.
+// invocation is one call of the compiler, the assembler, cgo or the linker.
 type invocation struct {
 	Config
 	tool string
 	args []string
 	pkg  string // import path
 	dir  string // for altered files
+
+	overlay overlay // of the compiler, once it has read its files
 }
 
 func runTool(args []string) error {
 	if len(args) == 0 {
 		return errors.New("the go command calls this; you want: msgpath trace go build")
 	}
-	c := invocation{tool: args[0], args: args[1:]}
+	c := &invocation{tool: args[0], args: args[1:]}
 	c.pkg, _, _ = strings.Cut(os.Getenv("TOOLEXEC_IMPORTPATH"), " ") // "x [x.test]" is package x compiled for its test
 	name := strings.TrimSuffix(filepath.Base(c.tool), ".exe")
-	if name != "compile" && name != "link" && (name != "asm" || c.pkg != "runtime") {
+	step := map[string]func() error{"compile": c.compile, "asm": c.assemble, "cgo": c.cgo, "link": c.link}[name]
+	if step == nil || name == "asm" && c.pkg != "runtime" {
 		return c.run(c.args)
 	}
 	var err error
@@ -61,7 +64,7 @@ func runTool(args []string) error {
 		return err
 	}
 	defer os.RemoveAll(c.dir)
-	return map[string]func() error{"compile": c.compile, "asm": c.assemble, "link": c.link}[name]()
+	return step()
 }
 
 func (c *invocation) run(args []string) error {
@@ -98,13 +101,8 @@ func memmoveFile() string { return "memmove_" + os.Getenv("GOARCH") + ".s" }
 
 // memmove returns the replacement of the memmoveFile in the runtime's directory, or nil. The
 // compiler and the assembler must come to the same answer.
-func (c *invocation) memmove(dir string) []byte {
-	out, _ := exec.Command(c.tool, "-V").Output() // "asm version go1.26.8"; a failure shows when the tool runs
-	words := strings.Fields(string(out))
-	if len(words) < 3 || os.Getenv("GOOS") == "plan9" {
-		return nil
-	}
-	return countingMemmove(words[2], os.Getenv("GOARCH"), filepath.Join(dir, memmoveFile()))
+func memmove(dir string) []byte {
+	return countingMemmove(os.Getenv("GOOS"), os.Getenv("GOARCH"), filepath.Join(dir, memmoveFile()))
 }
 
 // assemble runs the assembler on package runtime, with a memmove that counts.
@@ -113,7 +111,7 @@ func (c *invocation) assemble() error {
 	if at < 0 {
 		return c.run(c.args)
 	}
-	if text := c.memmove(filepath.Dir(c.args[at])); text != nil {
+	if text := memmove(filepath.Dir(c.args[at])); text != nil {
 		c.args[at] = filepath.Join(c.dir, memmoveFile())
 		if err := os.WriteFile(c.args[at], text, 0o600); err != nil {
 			return err
