@@ -67,7 +67,14 @@ func (g *traceGo) Run(ctx context.Context, all *commands, out *output) error {
 	if trace.PrintsJSON(g.Args, os.Getenv("GOFLAGS")) {
 		shown = out.stderr
 	}
-	return all.Trace.run(out, shown, trace.RunsPrograms(g.Args), func(o trace.Options) (int, error) { return trace.Go(ctx, g.Args, o) })
+	return all.Trace.run(out, shown, trace.RunsPrograms(g.Args), func(o trace.Options) (int, error) {
+		if dir, builds := trace.BuildDir(g.Args); builds {
+			if err := trace.Verify(ctx, o, dir); err != nil {
+				return 0, err
+			}
+		}
+		return trace.Go(ctx, g.Args, o)
+	})
 }
 
 type traceMake struct {
@@ -76,7 +83,12 @@ type traceMake struct {
 
 // Run runs make, and reports on the programs that it ran.
 func (m *traceMake) Run(ctx context.Context, all *commands, out *output) error {
-	return all.Trace.run(out, out.stdout, true, func(o trace.Options) (int, error) { return trace.Make(ctx, m.Args, o) })
+	return all.Trace.run(out, out.stdout, true, func(o trace.Options) (int, error) {
+		if err := trace.Verify(ctx, o, "."); err != nil {
+			return 0, err
+		}
+		return trace.Make(ctx, m.Args, o)
+	})
 }
 
 // run runs a traced command. If that runs programs, it writes their reports to shown.

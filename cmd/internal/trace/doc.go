@@ -2,7 +2,8 @@
 // path: which functions decode, encode, hash, copy, sign and compress how many bytes, called
 // from where, and how often. Nobody's source changes.
 //
-// This package runs the go command and reads the [Settings]. Below it:
+// This package runs the go command and reads the [Settings]. On a release of Go that is newer
+// than msgpath, [Verify] tries the instrumentation out first. Below it:
 //
 //   - instrument is the go command's -toolexec, which alters what the compiler reads.
 //   - recorder runs inside of the traced program and writes the trace.

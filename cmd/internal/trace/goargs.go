@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"fmt"
 	"go/version"
 	"slices"
@@ -65,12 +66,38 @@ func PrintsJSON(args []string, flags string) bool {
 	return g.name == "test" && arg != "" && !strings.HasSuffix(arg, "=false")
 }
 
-// isTooOld reports whether GOVERSION names a release that cannot be traced. Distributions add words
-// behind the release, and a development build has one before it.
-func isTooOld(release string) bool {
-	words := strings.Fields(release)
-	at := slices.IndexFunc(words, version.IsValid)
-	return at >= 0 && version.Compare(words[at], instrument.Oldest) < 0
+// BuildDir returns the directory in which a go command builds a program, and false if it builds none.
+func BuildDir(args []string) (dir string, builds bool) {
+	g := parseGo(args)
+	switch len(g.chdir) {
+	case 1:
+		_, dir, _ = strings.Cut(g.chdir[0], "=")
+	case 2:
+		dir = g.chdir[1]
+	}
+	return cmp.Or(dir, "."), g.builds()
+}
+
+// majorRelease returns a release such as go1.27 for a value of GOVERSION, or "" if it names none.
+// Distributions add words behind the release, and a development build has one before it.
+func majorRelease(goVersion string) string {
+	words := strings.Fields(goVersion)
+	if at := slices.IndexFunc(words, version.IsValid); at >= 0 {
+		return version.Lang(words[at])
+	}
+	return ""
+}
+
+// isTooOld reports whether GOVERSION names a release that cannot be traced.
+func isTooOld(goVersion string) bool {
+	release := majorRelease(goVersion)
+	return release != "" && version.Compare(release, instrument.Oldest) < 0
+}
+
+// isUntested reports whether GOVERSION names a release later than [LastTested], or none at all.
+func isUntested(goVersion string) bool {
+	release := majorRelease(goVersion)
+	return release == "" || version.Compare(release, LastTested) > 0
 }
 
 // quote makes a text one word of -toolexec or GOFLAGS. The go command knows no escapes there, and

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == instrument.ToolCommand { // the go command calls what called it
 		os.Exit(instrument.Tool(os.Args[2:]))
 	}
-	testscript.Main(m, map[string]func(){"trace": traceMain, "ledger": ledgerMain})
+	testscript.Main(m, map[string]func(){"trace": traceMain, "ledger": ledgerMain, "sources": sourcesMain, "verify": verifyMain})
 }
 
 // custom are the only settings besides the default with which scripts build: each further one
@@ -51,6 +51,42 @@ func traceMain() {
 		code = 2
 	}
 	os.Exit(code)
+}
+
+// verifyMain calls Verify as if its argument were the last release that was tested.
+func verifyMain() {
+	LastTested = os.Args[1]
+	err := Verify(context.Background(), Options{Stdout: os.Stdout, Stderr: os.Stderr}, ".")
+	if _, isUnverified := errors.AsType[*UnverifiedError](err); isUnverified {
+		fmt.Fprintln(os.Stderr, "unverified:", err)
+		os.Exit(4)
+	}
+	if err != nil {
+		panic(err)
+	}
+}
+
+// sourcesMain prints what the traces in the working directory know about own files, and removes them.
+// That is the number of fingerprints of each file, and each line that copies with its text.
+func sourcesMain() {
+	var lines []string
+	for _, name := range Traces(".") {
+		r, err := verdict.ReadFiles(name)
+		if err = errors.Join(err, os.Remove(name)); err != nil {
+			panic(err)
+		}
+		source := r.Runs[0].Source
+		for file, fingerprints := range source.Fingerprints {
+			lines = append(lines, fmt.Sprintf("%s has %d lines", file, len(fingerprints)/4))
+		}
+		for _, c := range r.Chains {
+			if event.Of(c.Event) == event.Copy && source.Texts[c.Line] != "" {
+				lines = append(lines, c.Line+" "+source.Texts[c.Line])
+			}
+		}
+	}
+	slices.Sort(lines)
+	fmt.Println(strings.Join(slices.Compact(lines), "\n"))
 }
 
 // ledgerMain prints the traces in the working directory, and removes them unless its first

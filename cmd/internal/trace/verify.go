@@ -1,0 +1,148 @@
+package trace
+
+import (
+	"bytes"
+	"context"
+	_ "embed" // the program with known counts
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// LastTested is the latest release of Go whose instrumentation [Verify] trusts. It is a variable so
+// that tests can lower it.
+var LastTested = instrument.Newest
+
+//go:embed known.go.txt
+var knownProgram []byte
+
+// knownCounts are the events of the function knownSite in each iteration of knownProgram.
+var knownCounts = []struct {
+	kind         event.Kind
+	count, bytes float64
+}{
+	{event.Copy, 2, 2000},
+	{event.Hash, 1, 2000},
+	{event.Alloc, 1, 4096},
+}
+
+const (
+	knownSite       = ".knownWork"
+	knownIterations = 100
+	knownTimeLimit  = time.Minute // a wrong memmove may as well hang the program
+)
+
+// An UnverifiedError says that tracing does not work with a release of Go that is newer than msgpath.
+type UnverifiedError struct {
+	Release string
+	Cause   error
+}
+
+func (e *UnverifiedError) Error() string {
+	return fmt.Sprintf("msgpath was tested with releases up to %[1]s, and cannot trace correctly with %[2]s: "+
+		"upgrade msgpath, or set GOTOOLCHAIN=%[1]s.0. A program with known counts %[3]v", LastTested, e.Release, e.Cause)
+}
+
+func (e *UnverifiedError) Unwrap() error { return e.Cause }
+
+// Verify makes sure that the release of Go which builds in dir can be traced. It returns at once for a
+// release that msgpath was tested with, and for a platform on which no copies are counted. With a later
+// release it traces a small program whose counts are known, and fails with an [*UnverifiedError] if
+// they are wrong. [Go] and [Make] do not call it, so that a caller with many builds pays only once.
+func Verify(ctx context.Context, o Options, dir string) error {
+	setup, err := command.Text(ctx, "", o.Env, "go", "-C", dir, "env", "GOOS", "GOARCH", "GOVERSION")
+	if err != nil {
+		return err
+	}
+	goos, setup, _ := strings.Cut(setup, "\n")
+	goarch, release, _ := strings.Cut(setup, "\n")
+	if !isUntested(release) || !instrument.CountsCopies(goos, goarch) {
+		return nil
+	}
+	if goos != runtime.GOOS || goarch != runtime.GOARCH {
+		fmt.Fprintf(o.Stderr, "msgpath: tracing was not tested with %s, and can be verified only for this machine, not for %s/%s\n", release, goos, goarch)
+		o.Env = append(slices.Clip(o.Env), "GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)
+	}
+
+	scratch, err := os.MkdirTemp("", "msgpath-verify-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(scratch)
+	source := filepath.Join(scratch, "known_test.go")
+	if err := os.WriteFile(source, knownProgram, 0o600); err != nil {
+		return err
+	}
+	// The user's directory and settings select the same toolchain and the same entries of the build
+	// cache as the builds that follow. The size of the smallest event matters only to the linker.
+	var log strings.Builder
+	o.Stdout, o.Stderr, o.MinBytes = &log, &log, 0
+	program := filepath.Join(scratch, "known.exe")
+	code, err := Go(ctx, []string{"-C", dir, "test", "-c", "-vet=off", "-o", program, source}, o)
+	switch {
+	case err != nil:
+		return err
+	case code != 0:
+		err = fmt.Errorf("does not build:\n%s", strings.TrimSpace(log.String()))
+	default:
+		err = runKnown(ctx, program)
+	}
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return &UnverifiedError{Release: release, Cause: err}
+}
+
+// runKnown runs the built knownProgram. Its error is a predicate, such as "fails".
+func runKnown(ctx context.Context, program string) error {
+	ctx, cancel := context.WithTimeout(ctx, knownTimeLimit)
+	defer cancel()
+	folder := filepath.Dir(program)
+	run := exec.CommandContext(ctx, program, "-test.bench=.", fmt.Sprintf("-test.benchtime=%dx", knownIterations))
+	run.Env = append(os.Environ(), "MSGPATH_TRACE="+folder)
+	if out, err := run.CombinedOutput(); err != nil {
+		return fmt.Errorf("fails (%w):\n%s", err, bytes.TrimSpace(out))
+	}
+	traces := Traces(folder)
+	if len(traces) == 0 {
+		return errors.New("writes no trace")
+	}
+	r, err := verdict.ReadFiles(traces...)
+	if err != nil {
+		return fmt.Errorf("writes a broken trace: %w", err)
+	}
+	return checkKnown(r)
+}
+
+// checkKnown compares the trace of knownProgram with knownCounts.
+func checkKnown(r verdict.Record) error {
+	if len(r.Runs) != 1 || r.Runs[0].Unusable != "" || r.Runs[0].Messages != knownIterations {
+		return fmt.Errorf("does not show as one valid benchmark of %d iterations", knownIterations)
+	}
+	for _, want := range knownCounts {
+		var count, size float64
+		for _, c := range r.Chains {
+			if event.Of(c.Event) == want.kind && strings.HasSuffix(c.Site, knownSite) {
+				count += c.Count
+				size += c.Bytes
+			}
+		}
+		const rounding = 1e-6
+		if math.Abs(count-want.count) > rounding || math.Abs(size-want.bytes) > rounding {
+			return fmt.Errorf("shows %g %s with %g bytes in place of %g with %g", count, want.kind.CountMetric(), size, want.count, want.bytes)
+		}
+	}
+	return nil
+}
