@@ -65,6 +65,8 @@ func (r Result) Headline() (all []Statement) {
 	all = append(all, improvements...)
 	caveats := strings.Join(r.Caveats, "; ")
 	switch hasVerdict := r.Equal > 0 || len(all) == 0 && len(r.Measured) > 0; {
+	case r.Unaffected != "":
+		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: strings.TrimSuffix(r.Unaffected+"; "+caveats, "; ")})
 	case caveats != "" && !hasVerdict:
 		all = append(all, Statement{Verdict: notCompared, Sentence: caveats})
 	case caveats != "":
