@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type Options struct {
 	Env    []string // added to the environment
 	Stdout io.Writer
 	Stderr io.Writer
+
+	Progress io.Writer // for the number of compiled packages; nil is Stderr
 }
 
 // Go runs the go command with args, as build -o relay ./cmd/relay, so that what it builds
@@ -127,7 +130,7 @@ func (o Options) run(ctx context.Context, program string, args []string) (code i
 	reported := make(chan struct{})
 	go func() {
 		defer close(reported)
-		reportProgress(done, compiled, o.Stderr)
+		reportProgress(done, compiled, cmp.Or(o.Progress, o.Stderr))
 	}()
 	err = command.Run()
 	close(done)
