@@ -103,7 +103,7 @@ func (r Result) unjudgedTime() string {
 	if len(unjudged) < len(r.Times) {
 		clause += fmt.Sprintf(" in %d of %d benchmarks", len(unjudged), len(r.Times))
 	}
-	return clause + ": use " + unjudged[0].format.HowToTime()
+	return clause + ": use " + unjudged[0].remedy
 }
 
 func (p Problem) verdict() string {

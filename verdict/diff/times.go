@@ -11,7 +11,6 @@ import (
 	"golang.org/x/perf/benchmath"
 
 	"github.com/msgpath/msgpath/internal/evidence"
-	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -37,7 +36,7 @@ type Time struct {
 	P          float64 `json:"p,omitempty"`     // p-value of the difference
 	Ratio      float64 `json:"ratio,omitempty"` // after / before, averaged over the pairs; only for interleaved runs
 
-	format format.Format // of the side after the change
+	remedy string // what can judge the time
 	values sides
 	paired *pairedTest // nil: the runs are independent
 }
@@ -65,6 +64,7 @@ func compareTimes(was, is *verdict.Index, pairs []evidence.Pair) (judged, shown 
 	before, after := was.Record, is.Record
 	for _, p := range pairs {
 		paired := interleaved(before, after) && slices.EqualFunc(was.RunsOf(p.Series), is.RunsOf(p.Series), func(a, b verdict.Run) bool { return a.Number == b.Number })
+		remedy := evidence.FormatOf(p.After[0]).HowToTime(evidence.FormatOf(p.Before[0]))
 		for _, metric := range slices.Concat(verdict.Primary, others) {
 			primary := slices.Contains(verdict.Primary, metric)
 			if primary && len(judged) > 0 && judged[len(judged)-1].Series == p.Series {
@@ -74,7 +74,7 @@ func compareTimes(was, is *verdict.Index, pairs []evidence.Pair) (judged, shown 
 			if len(b) == 0 || len(a) == 0 {
 				continue
 			}
-			t := Time{Series: p.Series, Metric: metric, Before: verdict.Median(b), After: verdict.Median(a), RunsBefore: len(b), RunsAfter: len(a), format: evidence.FormatOf(p.After[0]), values: sides{b, a}}
+			t := Time{Series: p.Series, Metric: metric, Before: verdict.Median(b), After: verdict.Median(a), RunsBefore: len(b), RunsAfter: len(a), remedy: remedy, values: sides{b, a}}
 			if paired {
 				if t.paired = newPairedTest(t.values); t.paired != nil {
 					t.Ratio = math.Exp(t.paired.mean)
@@ -102,9 +102,9 @@ func (c *comparison) reportTimeCaveats(times []Time) {
 	for _, t := range times {
 		switch {
 		case t.Answer == NotJudged:
-			c.note(fmt.Sprintf("time was not judged (%s), so a slowdown would pass; use %s", t.Reason, t.format.HowToTime()), "")
+			c.note(fmt.Sprintf("time was not judged (%s), so a slowdown would pass; use %s", t.Reason, t.remedy), "")
 		case t.Answer != NoChange && !interleaved(c.Before.Record, c.After.Record):
-			c.note("the runs are not paired, so another machine or another load may be the cause of a change in time; to rule that out, use "+t.format.HowToTime(), "")
+			c.note("the runs are not paired, so another machine or another load may be the cause of a change in time; to rule that out, use "+t.remedy, "")
 		}
 	}
 }

@@ -79,13 +79,16 @@ func (f Format) HowToMeasureAllocations() string {
 	return "give a bench.json, or a CSV with the columns allocations_per_msg and allocated_MB"
 }
 
-// HowToTime returns the command that can judge the time of what f has measured.
-func (f Format) HowToTime() string {
+// HowToTime returns what can judge the time of a result in f against one from before a change. It names
+// bench-diff only for msgpath's own results, because that command works only in a checkout of msgpath.
+func (f Format) HowToTime(before Format) string {
 	switch {
+	case f.IsTable() != before.IsTable(): // a table names no machine
+		return "results of one format on both sides"
 	case f == GoTest || f.IsTrace():
 		return "msgpath check --times"
-	case f == Inbox:
-		return "msgpath diff with several --before and --after"
+	case f == Inbox || f.IsTable():
+		return "msgpath diff with several --before and --after, measured alternately"
 	}
 	return "msgpath bench-diff BASE"
 }

@@ -1,6 +1,9 @@
 package format
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestLockKeepsItsSource(t *testing.T) {
 	for _, f := range sources {
@@ -24,6 +27,26 @@ func TestParse(t *testing.T) {
 	for _, name := range []string{"", "trace-4", "lock of bench"} {
 		if f, err := Parse(name); err == nil {
 			t.Errorf("Parse(%q) = %q, want an error", name, f)
+		}
+	}
+}
+
+// A table may come from any program, in whose repository bench-diff cannot run.
+func TestHowToTime(t *testing.T) {
+	for _, tt := range []struct {
+		before, after Format
+		want          string
+	}{
+		{Bench, Bench, "bench-diff"},
+		{BenchText, Bench, "bench-diff"},
+		{GoTest, GoTest, "check --times"},
+		{Inbox, Inbox, "--before and --after"},
+		{CSV, CSV, "--before and --after"},
+		{CSV, Bench, "one format"},
+		{Bench, CSV, "one format"},
+	} {
+		if got := tt.after.HowToTime(tt.before); !strings.Contains(got, tt.want) {
+			t.Errorf("the advice for %s against %s is %q, want %s", tt.after, tt.before, got, tt.want)
 		}
 	}
 }
