@@ -15,6 +15,9 @@ import (
 // publishedColumns is how many columns the published baseline has.
 const publishedColumns = 13
 
+// perMegabyte is the factor of the columns in MB.
+const perMegabyte = 1e-6
+
 // columns are the columns of the baseline that was published for a Nim relay
 // (logos-messaging/logos-delivery), in its order and number formats. Path, role, run, the
 // other events, allocations and the settings follow in our files.
@@ -33,9 +36,9 @@ var columns = []struct {
 	{"ns_per_msg_p99", MessageTime + " p99", 1e9, false, 0},
 	{"decodes_per_msg", "decodes/msg", 1, false, 3},
 	{"hashes_per_msg", "hashes/msg", 1, false, 3},
-	{"hashed_MB", "hashed bytes/msg", 1e-6, true, 2},
-	{"decoded_MB", "decoded bytes/msg", 1e-6, true, 2},
-	{"occupied_mem_delta_MB", LiveHeap, 1e-6, false, 2},
+	{"hashed_MB", "hashed bytes/msg", perMegabyte, true, 2},
+	{"decoded_MB", "decoded bytes/msg", perMegabyte, true, 2},
+	{"occupied_mem_delta_MB", LiveHeap, perMegabyte, false, 2},
 	{"gc_collections", Collections, 1, false, 0},
 	{name: "path"},
 	{name: "role"},
@@ -43,11 +46,11 @@ var columns = []struct {
 	{"id_hashes_per_msg", "id hashes/msg", 1, false, 3},
 	{"encodes_per_msg", "encodes/msg", 1, false, 3},
 	{"copies_per_msg", "copies/msg", 1, false, 3},
-	{"id_hashed_MB", "id-hashed bytes/msg", 1e-6, true, 6},
-	{"encoded_MB", "encoded bytes/msg", 1e-6, true, 6},
-	{"copied_MB", "copied bytes/msg", 1e-6, true, 6},
+	{"id_hashed_MB", "id-hashed bytes/msg", perMegabyte, true, 6},
+	{"encoded_MB", "encoded bytes/msg", perMegabyte, true, 6},
+	{"copied_MB", "copied bytes/msg", perMegabyte, true, 6},
 	{"allocations_per_msg", Allocations, 1, false, 3},
-	{"allocated_MB", Allocated, 1e-6, true, 6},
+	{"allocated_MB", Allocated, perMegabyte, true, 6},
 	{name: "settings"},
 }
 

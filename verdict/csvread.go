@@ -53,10 +53,13 @@ func readCSV(text []byte) (r Record, err error) {
 		delete(r.Settings, "profile")
 	}
 	maps.Copy(r.Settings, in.settings())
-	r.addRows(rows)
 	if ofHarness {
-		r.markHarnessFailures(string(text))
+		r.Environment = map[string]string{format.HarnessKey: "logos-delivery"}
+		if err := applyHarnessLog(string(text), rows); err != nil {
+			return r, err
+		}
 	}
+	r.addRows(rows)
 	return r, nil
 }
 
@@ -131,6 +134,7 @@ func (in *csvReader) positiveInteger(source sheet.Row, column string) (int, erro
 // identify reads which run and role a row is about.
 func (in *csvReader) identify(source sheet.Row) (line row, err error) {
 	line.format = format.CSV
+	line.fileLine = source.Line
 	scenario := in.cell(source, "scenario")
 	line.Series, line.run = seriesOf(scenario, in.cell(source, "path"))
 	line.role = cmp.Or(strings.ToLower(in.cell(source, "role")), RoleAll)
@@ -167,6 +171,9 @@ func (in *csvReader) measurements(source sheet.Row, line *row) error {
 			return fmt.Errorf("column %s: %w", c.name, err)
 		}
 		v /= c.factor
+		if c.factor == perMegabyte {
+			v = math.Round(v) // bytes are whole, and the division is not exact
+		}
 		if c.total {
 			v /= float64(line.messages)
 		}

@@ -13,6 +13,7 @@ import (
 // row is one line of a CSV or of benchmark output: sums over all nodes of a role in a run.
 type row struct {
 	runKey
+	fileLine int // of a row of a CSV
 	format   format.Format
 	pkg      string
 	messages int
@@ -62,7 +63,7 @@ func (r *Record) addRows(rows []row) {
 		}
 		run := &r.Runs[i]
 		if seen[nodeKey{line.runKey, line.role}] {
-			run.Unusable = fmt.Sprintf("run %d is there twice", run.Number)
+			run.Unusable = fmt.Sprintf("run %d is there twice: give each measurement as a file of its own, to diff with --before and --after", run.Number)
 			continue
 		}
 		seen[nodeKey{line.runKey, line.role}] = true

@@ -24,6 +24,10 @@ const (
 
 var sources = []Format{Bench, Sites, BenchText, CSV, GoTest, Inbox, Trace1, Trace2, Trace3}
 
+// HarnessKey is set in the environment of a [CSV] that was read from the log of another project's harness.
+// The table alone does not say who wrote it.
+const HarnessKey = "harness"
+
 const lockPrefix = "lock of "
 
 // Parse returns the format in which something was measured, as a lock or a budget names it.
