@@ -22,6 +22,7 @@ type subject struct {
 	sitesOf     map[verdict.Series][]string // cache of sitesIn
 	incomplete  catalog                     // series of the base that lost rows
 	lost        map[verdict.Series]string   // what each of them lost
+	aligned     map[verdict.Series]bool     // has a path on only one side
 	counting    map[verdict.Series]bool     // has a run that is not evidence.Silent
 	notes       []string
 	suggestions map[string]string // by cause
@@ -67,8 +68,12 @@ func (s *subject) setComparison(c evidence.Comparison) {
 		}
 	}
 	s.incomplete = newCatalog(incomplete, s.base)
-	if slices.ContainsFunc(c.Pairs, func(p evidence.Pair) bool { return p.Foreign }) {
-		s.note(evidence.PathsAligned)
+	s.aligned = make(map[verdict.Series]bool)
+	for _, p := range c.Pairs {
+		if p.Foreign {
+			s.aligned[p.Series] = true
+			s.note(evidence.PathsAligned)
+		}
 	}
 }
 

@@ -215,7 +215,7 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 	}
 	unjudged := Status("") // of the change
 	if l.Change != nil {
-		unjudged, cause = r.before(run, base)
+		unjudged, cause = r.before(s)
 	}
 	if l.Change != nil && cause == "" {
 		by := l.Change.in(r.Metric, r.factor)
@@ -303,7 +303,8 @@ func (r *Result) values(record *verdict.Index) (values []float64, cause string) 
 
 // before sets Base: of a count the worst run, so that a record always holds against
 // itself, else the median. It returns a cause where there is nothing to compare with.
-func (r *Result) before(run, base *verdict.Index) (Status, string) {
+func (r *Result) before(s *subject) (Status, string) {
+	run, base := s.run, s.base
 	if base == nil {
 		return NotKnown, "the limit is for a change: give the run before as --base"
 	}
@@ -312,6 +313,9 @@ func (r *Result) before(run, base *verdict.Index) (Status, string) {
 	}
 	if changes := evidence.TraceChanges(base.Settings, run.Settings); len(changes) > 0 && base.HasUnits() && run.HasUnits() {
 		return NotKnown, strings.Join(changes, "; ")
+	}
+	if cause := s.otherMeaning(r); cause != "" {
+		return Unexamined, cause
 	}
 	other := "" // a count may be compared with any run
 	if slices.Contains(evidence.Allocations, r.Metric) || r.Metric == verdict.Unexplained {

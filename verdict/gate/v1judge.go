@@ -139,7 +139,7 @@ func (f *v1Figure) obstacle(b Budget, rule *v1Rule, s *subject) (_ Status, cause
 		return NotKnown, cause
 	}
 	if rule.relative && s.base == nil {
-		return f.before(s.run, nil)
+		return f.before(s)
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.Settings)) {
 		if got := v1Condition(s.run, name); got != b.Settings[name] && !verdict.IsExact(f.Metric) {
@@ -154,6 +154,9 @@ func (f *v1Figure) obstacle(b Budget, rule *v1Rule, s *subject) (_ Status, cause
 	}
 	if _, cause := f.values(s.base); cause != "" {
 		return NotKnown, "base: " + cause
+	}
+	if cause := s.otherMeaning(&f.Result); cause != "" {
+		return Skipped, cause
 	}
 	for _, name := range f.conditions() {
 		if now, before := v1Condition(s.run, name), v1Condition(s.base, name); now != before || name == "cpu" && now == "" {
