@@ -18,6 +18,7 @@ import (
 	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict/internal/paths"
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
@@ -148,6 +149,9 @@ const copiesNote = "The count of copies excludes transport copies, and those of 
 
 // countsCopies reports whether r has copy counts of this project's node.
 func countsCopies(r Record) bool {
+	if r.firstFormat(format.Format.IsTable) != "" && ExplainPaths(r) == "" {
+		return false // a table of another program
+	}
 	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Path != "" && !run.Traced && event.Copy.In(run.Counted) })
 }
 
@@ -274,7 +278,11 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 		paragraph(copiesNote)
 	}
 	if !counted && slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unusable == "" }) {
-		paragraph("This build does not count decodes, hashes and copies: build with -tags msgpathcounters.")
+		if source := r.formatOf(r.Runs[0]); source.IsTable() {
+			paragraph("Nothing was counted: " + source.HowToCount() + ".")
+		} else {
+			paragraph("This build does not count decodes, hashes and copies: build with -tags msgpathcounters.")
+		}
 	}
 	var invalid []string
 	for _, run := range r.Runs {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/abridge"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
@@ -59,6 +60,11 @@ func (p Page) hasInvalidRun() bool {
 	return slices.ContainsFunc(p.Run.Runs, func(run verdict.Run) bool { return run.Unusable != "" }) ||
 		slices.ContainsFunc(p.Delivery.Baseline, func(run inbox.Baseline) bool { return run.Problems() != nil }) ||
 		slices.ContainsFunc(p.Delivery.Sustained, func(run inbox.Sustained) bool { return run.Problems() != nil })
+}
+
+// comparesWithLock reports whether Before is a lock file.
+func (p Page) comparesWithLock() bool {
+	return p.Before != nil && len(p.Before.Runs) > 0 && format.Format(p.Before.FormatOf(p.Before.Runs[0])).IsLock()
 }
 
 // leavesTimeUnjudged reports whether both sides have a time on which the comparison has no verdict.
@@ -164,12 +170,16 @@ func newAnswer(p Page) (a answer) {
 	}
 	a.Passed = strings.Join(passed, ", ")
 
+	than, as := "than before", "as before"
+	if p.comparesWithLock() { // also on a first run, where there is no "before"
+		than, as = "than the lock file", "as the lock file"
+	}
 	a.Class, a.Sign, a.Word = "open", "", "What a message costs"
 	switch exit := p.ExitCode(); {
 	case exit == verdict.ExitUnusable:
 		a.Class, a.Sign, a.Word = "fail", "✕", "No verdict"
 	case p.Diff != nil && p.Diff.Exit == verdict.ExitFailed:
-		a.Class, a.Sign, a.Word = "fail", "✕", "Worse than before"
+		a.Class, a.Sign, a.Word = "fail", "✕", "Worse "+than
 	case p.Gate != nil && p.Gate.ExitCode() == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "A limit failed"
 	case verdict.RatioExitCode(p.Run, p.Ratios) == verdict.ExitFailed:
@@ -181,7 +191,7 @@ func newAnswer(p Page) (a answer) {
 	case exit == verdict.ExitUnexamined:
 		a.Class, a.Sign, a.Word = "open", "?", "Nothing was examined"
 	case len(rises) > 0:
-		a.Class, a.Sign, a.Word = "open", "!", "Costlier than before"
+		a.Class, a.Sign, a.Word = "open", "!", "Costlier "+than
 	case len(better) > 0 && p.leavesTimeUnjudged():
 		a.Class, a.Sign, a.Word = "open", "?", "Better counts, but time was not judged"
 	case p.leavesTimeUnjudged() && p.Diff.Equal > 0:
@@ -189,9 +199,9 @@ func newAnswer(p Page) (a answer) {
 	case p.leavesTimeUnjudged():
 		a.Class, a.Sign, a.Word = "open", "?", "No rise shown, but time was not judged"
 	case len(better) > 0:
-		a.Class, a.Sign, a.Word = "pass", "✓", "Better than before"
+		a.Class, a.Sign, a.Word = "pass", "✓", "Better "+than
 	case p.Diff != nil && p.Diff.Equal > 0:
-		a.Class, a.Sign, a.Word = "pass", "✓", "Same counts as before"
+		a.Class, a.Sign, a.Word = "pass", "✓", "Same counts "+as
 	case p.Diff != nil:
 		a.Class, a.Sign, a.Word = "pass", "✓", "No rise shown"
 	case p.Gate != nil && slices.ContainsFunc(p.Gate.Results, func(r gate.Result) bool { return r.Status == gate.Warning }):

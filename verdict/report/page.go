@@ -14,6 +14,7 @@ import (
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -123,6 +124,13 @@ var scenarios = map[string]string{
 	"mesh":  "Many nodes over loopback TCP. Counts are those of a node that receives the first copy and forwards it once. Costs are per delivery: one message at one node.",
 }
 
+// isOwn reports whether a series is of the project's own benchmark. Another program may use the names of its
+// scenarios, so a table must also name one of its paths.
+func isOwn(run *verdict.Index, s verdict.Series) bool {
+	source := format.Format(run.FormatOf(run.Of(s).Runs[0])).Source()
+	return source == format.Bench || len(paths.PartsOf([]string{s.Path})) > 0
+}
+
 func newView(p Page) view {
 	if p.IsDelivery() {
 		return newDeliveryView(p, inbox.Published())
@@ -153,7 +161,10 @@ func newView(p Page) view {
 	}
 	v.Paths = paths.PartsOf(names)
 	for _, all := range run.Groups() {
-		s := scenario{Name: all[0].Scenario, Meaning: scenarios[all[0].Scenario]}
+		s := scenario{Name: all[0].Scenario}
+		if isOwn(run, all[0]) {
+			s.Meaning = scenarios[s.Name]
+		}
 		if all[0].Path == "" {
 			s.Name = "benchmarks"
 		}
@@ -222,6 +233,8 @@ func copiesNote(r *verdict.Record) string {
 		return "Copies are the calls of memmove, in all packages. Loops, assignments of arrays, C code and the kernel copy without it."
 	case r.IsTrace():
 		return "A trace of format 1 counts copies only in traced functions, such as bytes.Clone. A count of 0 excludes copy and append, and libp2p's copies made with them."
+	case format.Format(r.FormatOf(r.Runs[0])).Source().IsTable() && verdict.ExplainPaths(*r) == "":
+		return "" // another program counted them, by its own rules
 	}
 	return "Copies are counted only at instrumented call sites. A count of 0 excludes transport copies and those of the database and the kernel."
 }
