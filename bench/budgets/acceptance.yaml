@@ -4,7 +4,8 @@
 #
 # The first group is the acceptance gate of the published benchmark of the Nim relay
 # logos-messaging/logos-delivery (phase 1). The lower bounds fail too: a baseline path that
-# does less no longer reproduces what was measured there.
+# does less no longer reproduces what was measured there. They are not applied to the results
+# of that relay itself.
 limits:
   - name: a relayed message is decoded at least 4 times on the baseline path
     scenario: macro

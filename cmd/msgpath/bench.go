@@ -65,7 +65,7 @@ type pathCommand struct {
 	Strict bool `group:"Checks:" help:"Exit with 1 also if a goal of a benchmark suite is undecided."`
 
 	Out      string `group:"Output:" placeholder:"DIR" help:"Directory for report.html, bench.json, bench.csv, sites.csv, bench.txt and, with --rate, latency/*.hgrm. Default: out, or out/NAME for mesh and the benchmark suites."`
-	CSV      string `group:"Output:" name:"csv" placeholder:"-|seed" help:"-: print only the CSV on stdout; seed: only one path, in the 13 columns and three rows of logos-delivery's message-path baseline."`
+	CSV      string `group:"Output:" name:"csv" placeholder:"-|seed" help:"-: print only the CSV on stdout; seed: only one path, in the 13 columns and three rows of logos-delivery's message-path baseline. Its percentiles, memory and collections are measured differently there."`
 	JSON     string `group:"Output:" name:"json" placeholder:"-" help:"-: print only the JSON on stdout."`
 	Markdown bool   `group:"Output:" help:"Print tables as Markdown."`
 

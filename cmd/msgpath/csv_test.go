@@ -48,7 +48,7 @@ func TestVerdictsOnCSV(t *testing.T) {
 		"diff, copied":        {[]string{"diff", clean, copied}, 0, `\ACOSTLIER: allocated bytes/msg rose in micro zerocopy`},
 		"strict diff, copied": {[]string{"diff", "--strict-allocs", clean, copied}, 1, `\AWORSE: allocated bytes/msg rose in micro zerocopy`},
 		"no such columns":     {[]string{"gate", "../../verdict/testdata/schema2.csv"}, 0, `not checked:\s+allocated\s+bytes/msg`},
-		"logos-delivery":      {[]string{"gate", "../../verdict/testdata/published.csv"}, 0, `(?s)compared with path baseline.* 5 limits pass`},
+		"logos-delivery":      {[]string{"gate", "../../verdict/testdata/published.csv"}, 0, `(?s)compared with path baseline.* 3 limits pass`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out bytes.Buffer

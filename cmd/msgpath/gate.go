@@ -81,7 +81,7 @@ func (g *gateCheck) Run(ctx context.Context, out *output) error {
 			budgets = partial(budgets)
 		}
 	}
-	report := gate.Judge(budgets, run, base)
+	report := judgeLimits(budgets, run, base)
 	report.Strict = g.strict
 	out.code = report.ExitCode()
 	matched := slices.ContainsFunc(report.Results, func(r gate.Result) bool { return r.Scenario != "" })

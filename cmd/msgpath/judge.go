@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath"
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
@@ -50,6 +51,45 @@ func partial(budgets []gate.Budget) []gate.Budget {
 		budgets[i].Partial = true
 	}
 	return budgets
+}
+
+// foreignNote follows a verdict of the built-in budgets on the result of another relay.
+const foreignNote = "the built-in budgets describe msgpath's own relay, so only their upper bounds were applied: " +
+	"write a budget for your current counts with msgpath gate init"
+
+// judgeLimits checks a run against budgets. The lower bounds of the built-in ones guard msgpath's reproduction
+// of another relay. That relay itself may do less, so they do not apply to rows without a path.
+func judgeLimits(budgets []gate.Budget, run verdict.Record, base *verdict.Record) gate.Report {
+	hasBuiltIn := slices.ContainsFunc(budgets, isBuiltIn)
+	if !hasBuiltIn || !isForeign(run) {
+		return gate.Judge(budgets, run, base)
+	}
+	budgets = slices.Clone(budgets)
+	for i, b := range budgets {
+		if isBuiltIn(b) {
+			budgets[i].Limits = slices.DeleteFunc(slices.Clone(b.Limits), func(l gate.Limit) bool { return l.Min != nil })
+		}
+	}
+	limits := gate.Judge(budgets, run, base)
+	limits.Notes = append(limits.Notes, foreignNote)
+	return limits
+}
+
+func isBuiltIn(b gate.Budget) bool {
+	_, err := msgpath.Budget(b.File)
+	return err == nil
+}
+
+// isForeign reports whether the built-in budgets reach a record only because its rows stand for the baseline path.
+func isForeign(run verdict.Record) bool {
+	checked := evidence.Check(run)
+	index := checked.Index()
+	for _, s := range checked.Series() {
+		if !evidence.StandsForBaseline(index, s) {
+			return false
+		}
+	}
+	return len(run.Runs) > 0
 }
 
 // readLock returns msgpath.lock, whole or the part about the scenarios and paths of a run.

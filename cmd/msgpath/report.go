@@ -104,7 +104,7 @@ func (r *reportCommand) page() (report.Page, error) {
 		if err != nil {
 			return page, err
 		}
-		limits := gate.Judge(budgets, run, page.Before)
+		limits := judgeLimits(budgets, run, page.Before)
 		page.Gate = &limits
 	}
 	return page, nil
