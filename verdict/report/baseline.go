@@ -35,12 +35,15 @@ func newBaseline(run *verdict.Index) *baseline {
 	return &baseline{
 		Text: []string{
 			publishedSource,
-			agreement(run) + " The baseline path is built to repeat that relay's work, so equal counts check the " +
-				"reproduction and are no independent confirmation. Times and memory come from different machines, " +
-				"runtimes and harnesses, and do not rank the two relays.",
+			agreement(run) + " The baseline path is built to repeat that relay's decodes and message hashes, so equal counts " +
+				"check the reproduction and are no independent confirmation. It does not repeat the rest of that relay's work. " +
+				"In a run of its harness, that relay computes 4 gossip ids per message in macro, and copies a payload 35 times " +
+				"in micro and about 160 times in macro. The copies in this report are only those of instrumented call sites.",
+			"Times and memory are not compared. They come from different machines and runtimes, and four columns of the " +
+				"CSV have another meaning in that harness; docs/reference.md lists them.",
 			"Micro injects messages at the validator of one node, so no observer runs. Macro adds the receiver's " +
-				"observers and the publishing node. The source has one counter for both nodes and attributes 5 of its " +
-				"6 decodes. Here each node has its own counters, and the publisher's handler also receives what it publishes.",
+				"observers and the publishing node. In both relays, the publisher's handler also receives what it publishes. " +
+				"The source has one counter for both nodes, and its document lists only the first of the publisher's two decodes.",
 		},
 		Figures: compareFigures(run), Nodes: compareNodes(run), Caveats: caveats(run),
 	}
@@ -58,7 +61,7 @@ func agreement(run *verdict.Index) string {
 	}
 	for _, f := range publishedFigures {
 		if f.metric == "decodes/msg" || f.metric == "hashes/msg" {
-			check(microBaseline, f.metric, f.micro1)
+			check(microBaseline, f.metric, f.micro)
 			check(macroBaseline, f.metric, f.macro)
 		}
 	}
@@ -70,13 +73,13 @@ func agreement(run *verdict.Index) string {
 
 func compareFigures(run *verdict.Index) grid {
 	g := grid{
-		Caption: "Published runs and the medians of the baseline path",
-		Head:    []string{"metric", "micro, published 1", "micro, published 2", "micro, measured", "macro, published", "macro, measured"},
+		Caption: "The published counts and bytes, and those of the baseline path",
+		Head:    []string{"metric", "micro, published", "micro, measured", "macro, published", "macro, measured"},
 	}
 	for _, f := range publishedFigures {
 		median := func(s verdict.Series) float64 { return verdict.Median(run.Values(s, f.metric, verdict.Where{})) }
 		row := []string{f.metric}
-		for _, v := range []float64{f.micro1, f.micro2, median(microBaseline), f.macro, median(macroBaseline)} {
+		for _, v := range []float64{f.micro, median(microBaseline), f.macro, median(macroBaseline)} {
 			row = append(row, verdict.FormatValue(f.metric, v))
 		}
 		g.Rows = append(g.Rows, row)
@@ -85,7 +88,7 @@ func compareFigures(run *verdict.Index) grid {
 }
 
 func compareNodes(run *verdict.Index) grid {
-	g := grid{Caption: "Where each node decodes and hashes on the baseline path", Head: []string{"node", "metric", "published", "measured"}}
+	g := grid{Caption: "Where each node decodes and hashes on the baseline path", Head: []string{"node", "metric", "Nim relay", "measured"}}
 	for _, p := range publishedBreakdown {
 		counts, _, known := countsOf(run, p.series, p.metric, verdict.Where{Node: p.role})
 		var sites []string
@@ -113,12 +116,13 @@ func caveats(run *verdict.Index) []string {
 		"Runs were timed as " + cmp.Or(run.Settings[verdict.Timing], "whole runs") + ". Times taken by different methods cannot be compared; " +
 			"docs/performance.md describes the methods, CPU pinning and the heap ballast.",
 		fmt.Sprintf("The log level was %s. It affects times but not counts, because no log statement on the path decodes or hashes. "+
-			"The published counts hold for level ERROR, at which that relay skips hashes that it needs only for logging.",
+			"The published counts hold for level ERROR. At that level the Nim relay skips one hash, and three of its five in macro "+
+			"serve only log lines that are off.",
 			cmp.Or(run.Environment["log level"], "not recorded")),
 		"The receiver runs an archive and store sync but, as in the published run, no filter. " +
 			"With --light-peers it runs one, which hashes again on the baseline path; msgpath.lock has those counts as baseline+light.",
 		"Live heap bytes (occupied_mem_delta_MB) is the growth of the Go heap of the whole process over a run. It includes " +
-			"caches, excludes memory that SQLite allocates, and shows only the order of magnitude. Decoded and hashed bytes are exact.",
+			"caches and the payloads of an archive in memory, excludes memory that SQLite allocates, and shows only the order of magnitude. Decoded and hashed bytes are exact.",
 		"Hashes do not include the gossip ID, which is listed separately as id hashes.",
 	}
 }

@@ -42,6 +42,11 @@ func TestBaselineDocument(t *testing.T) {
 	if text := string(written(t, WriteMarkdown, p)); strings.Count(text, "```csv\nscenario,msgs,") != 2 || strings.Contains(text, "Acceptance") {
 		t.Errorf("want two CSV blocks and no verdict on unchecked criteria:\n%s", text)
 	}
+	for _, row := range newView(p).Baseline.Figures.Rows {
+		if !verdict.IsExact(row[0]) {
+			t.Errorf("%s is compared with the published run, whose harness measures it differently", row[0])
+		}
+	}
 	i := slices.IndexFunc(p.Run.Facts, func(f verdict.Fact) bool { return f.Series == macroBaseline && f.Event == "hash" })
 	p.Run.Facts[i].Count++
 	shows(t, p, "macro has 5 to 6 hashes/msg instead of 5")
