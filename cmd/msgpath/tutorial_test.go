@@ -21,7 +21,11 @@ var (
 	fileName = regexp.MustCompile(`^[^\n]* // ([\w.]+)\n`)
 )
 
-func TestGatingPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/gating.md")) }
+// TestCopiesRecipe follows the section that needs valgrind.
+func TestGatingPage(t *testing.T) {
+	recipe := section(t, "docs/gating.md", copiesRecipe)
+	newReader(t).follow(strings.Replace(readPage(t, "docs/gating.md"), recipe, "", 1))
+}
 
 func TestCountersPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/counters.md")) }
 
