@@ -60,18 +60,16 @@ func treesRatio(of, by verdict.Series, metric string, most float64) verdict.Rati
 	return verdict.Ratio{Name: name, Metric: metric, Of: of, By: by, AtMost: most}
 }
 
-// treesGoals returns the goals of trees on zerocopy in the default mesh on loopback.
+// treesGoals returns the goals of trees on zerocopy in the default mesh on loopback. Small messages have
+// none, because gossipsub and the transport take half of their time.
 func treesGoals(ours, raw verdict.Series, p Profile) []verdict.Ratio {
-	switch p.String() {
-	case smallProfile().String():
-		return []verdict.Ratio{treesRatio(ours, raw, verdict.CPUTime, 0.28)}
-	case DefaultProfile().String():
-		return []verdict.Ratio{
-			treesRatio(ours, raw, verdict.CPUTime, 0.30),
-			treesRatio(raw, verdict.Series{}, verdict.CopiesReceived, 0), treesRatio(ours, verdict.Series{}, verdict.CopiesReceived, 1.2),
-		}
+	if p.String() != DefaultProfile().String() {
+		return nil
 	}
-	return nil
+	return []verdict.Ratio{
+		treesRatio(ours, raw, verdict.CPUTime, 0.30),
+		treesRatio(raw, verdict.Series{}, verdict.CopiesReceived, 0), treesRatio(ours, verdict.Series{}, verdict.CopiesReceived, 1.2),
+	}
 }
 
 // MeshRatios returns the ratio of each path's mesh to that of bare gossipsub, and the goals that
@@ -122,7 +120,11 @@ func meshGoalsPlan() Plan {
 			against(arms[1], arms[2:], verdict.CPUTime), against(arms[2], arms[:1], verdict.CPUTime))
 		if c.network != relay.NetworkWaku {
 			trees, limit := treesArm(relay.PathZerocopy.String(), c.suffix, nil), oneCopyArm(c.suffix)
-			p.Ratios = slices.Concat(p.Ratios, treesGoals(trees.Series, arms[1].Series, c.profile),
+			toRaw := treesGoals(trees.Series, arms[1].Series, c.profile)
+			if toRaw == nil {
+				toRaw = []verdict.Ratio{treesRatio(trees.Series, arms[1].Series, verdict.CPUTime, 0)}
+			}
+			p.Ratios = slices.Concat(p.Ratios, toRaw,
 				against(arms[1], []Arm{limit}, verdict.CPUTime), []verdict.Ratio{treesRatio(trees.Series, limit.Series, verdict.CPUTime, 0)})
 			arms = append(arms, trees, limit)
 		}

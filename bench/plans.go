@@ -50,7 +50,8 @@ func against(first Arm, others []Arm, metrics ...string) (ratios []verdict.Ratio
 }
 
 // limits compares this project's node with its bounds: bare gossipsub in macro, and hashing
-// alone in micro. A ratio of 1 would mean that the node adds nothing to the bound.
+// alone in micro. A ratio of 1 would mean that the node adds nothing to the bound. The ratios of micro
+// and of the archive on disk have no goal: they mostly measure SQLite and the benchmark's own buffers.
 func limits() ([]Arm, []verdict.Ratio) {
 	raw := verdict.Series{Scenario: Macro, Path: PathRaw}
 	cheap := verdict.Series{Scenario: Macro, Path: "raw+cheap-id"}
@@ -74,10 +75,11 @@ func limits() ([]Arm, []verdict.Ratio) {
 		{Name: "raw / zerocopy, no archive", Metric: verdict.CPUTime, Of: raw, By: unstored, AtLeast: 0.95},
 		{Name: "raw, cheap id / zerocopy", Metric: verdict.CPUTime, Of: cheap, By: unstored, AtLeast: 0.80},
 		{Name: "raw / zerocopy, in memory", Metric: verdict.CPUTime, Of: raw, By: of(Macro, relay.PathZerocopy, "", DefaultArchive), AtLeast: 0.80},
-		{Name: "raw / zerocopy, on disk", Metric: verdict.CPUTime, Of: raw, By: of(Macro, relay.PathZerocopy, "+disk", Disk), AtLeast: 0.85},
+		{Name: "raw / zerocopy, on disk", Metric: verdict.CPUTime, Of: raw, By: of(Macro, relay.PathZerocopy, "+disk", Disk)},
 		{Name: "zerocopy / baseline, no archive", Metric: verdict.LiveHeap, Of: unstored, By: of(Macro, relay.PathBaseline, "+no-archive", Discard), AtMost: 1.01},
-		{Name: "hashing / micro, no archive", Metric: verdict.CPUTime, Of: hash, By: microUnstored, AtLeast: 0.85},
-		{Name: "hashing / micro, in memory", Metric: verdict.CPUTime, Of: hash, By: of(Micro, relay.PathZerocopy, "", DefaultArchive), AtLeast: 0.60},
+		{Name: "hashing / micro, no archive", Metric: verdict.CPUTime, Of: hash, By: microUnstored},
+		{Name: "hashing / micro, --archive memory", Metric: verdict.CPUTime, Of: hash, By: of(Micro, relay.PathZerocopy, "+memory", "memory")},
+		{Name: "hashing / micro, in memory", Metric: verdict.CPUTime, Of: hash, By: of(Micro, relay.PathZerocopy, "", DefaultArchive)},
 		{Name: "hashing / hashing in new buffers", Metric: verdict.CPUTime, Of: hash, By: buffered},
 		{Name: "hashing in new buffers / micro, no archive", Metric: verdict.CPUTime, Of: buffered, By: microUnstored},
 	}
