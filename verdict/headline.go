@@ -2,10 +2,10 @@ package verdict
 
 import (
 	"fmt"
-	"math"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
 // Headline summarises the work per message of a traced series: "relay: 2,050 messages of 65.0 kB, each decoded
@@ -53,7 +53,7 @@ func (x *Index) workOnEach(run Run) string {
 	copies := ""
 	isSteady := x.formatOf(run).HasSteadyCounts()
 	for _, kind := range event.All() {
-		count := math.Round(100*Median(x.Values(run.Series, kind.CountMetric(), Where{}))) / 100
+		count := unit.RoundEvents(Median(x.Values(run.Series, kind.CountMetric(), Where{})))
 		switch {
 		case !(count > 0) || kind.IsCost():
 		case kind == event.Copy && isSteady: // most copies are of a part of a message
@@ -84,7 +84,7 @@ func (x *Index) workOnEach(run Run) string {
 func (x *Index) costsOfEach(run Run) string {
 	var costs []string
 	for _, kind := range event.All() {
-		count := math.Round(100*Median(x.Values(run.Series, kind.CountMetric(), Where{}))) / 100
+		count := unit.RoundEvents(Median(x.Values(run.Series, kind.CountMetric(), Where{})))
 		switch {
 		case !(count > 0) || !kind.IsCost():
 		case kind == event.Alloc:

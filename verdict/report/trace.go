@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
 // shownSites is the number of call sites with a bar. The others go into a table.
@@ -175,11 +177,12 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 		}
 		s.Rest.Rows = append(s.Rest.Rows, cells)
 	}
+	s.Sites = abridge.Last(s.Sites, func(row siteRow) bool { return row.Change == "" })
 	return s
 }
 
 func events(count float64) string {
-	if text := number(math.Round(100*count) / 100); text != "1" {
+	if text := number(unit.RoundEvents(count)); text != "1" {
 		return text + " events"
 	}
 	return "1 event"

@@ -33,7 +33,15 @@ func hostileTraces(t *testing.T) Page {
 	return p
 }
 
-// TestTracePage reads the page in the browser: call sites by bytes with bars to scale, then findings.
+func TestEventsAreRounded(t *testing.T) {
+	for count, want := range map[float64]string{40.94: "41 events", 1.824: "1.82 events", 1.001: "1 event", 0.04: "0.04 events"} {
+		if got := events(count); got != want {
+			t.Errorf("%v is shown as %q, want %q", count, got, want)
+		}
+	}
+}
+
+// TestTracePage reads the page in the browser: changed call sites first and then by bytes, with bars to scale, then findings.
 func TestTracePage(t *testing.T) {
 	ctx := browsertest.Start(t)
 	file := filepath.Join(t.TempDir(), "page.html")
@@ -47,13 +55,13 @@ func TestTracePage(t *testing.T) {
 		const share = bar => Math.round(10 * bar.offsetWidth / bar.parentElement.offsetWidth) / 10;
 		return [
 			...all(".traced h2, .traced h3").sort((a, b) => top(a) - top(b)).map(e => e.innerText),
-			...all(".sites summary").slice(0, 4).map(row => [all("b", row)[0].innerText, ...all(".shift", row).map(e => e.innerText), ...all(".lane i", row).map(share)].join(" ")),
+			...all(".sites summary").slice(0, 5).map(row => [all("b", row)[0].innerText, ...all(".shift", row).map(e => e.innerText), ...all(".lane i", row).map(share)].join(" ")),
 			...all(".cards pre").map(e => e.innerText),
 		];
 	})()`))
 	want := []string{
 		"Bytes processed per message, by call site", "Redundant work",
-		"copy gone 1 0", "decode 0.5 0.5", "decode gone 0.5 0", "hash 0.5 0.5",
+		"copy gone 1 0", "decode gone 0.5 0", "copy new 0 0.5", "copy gone 0.5 0", "decode 0.5 0.5",
 		"parse(wire)", "parse(wire) // again",
 	}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {

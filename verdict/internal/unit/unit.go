@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -46,4 +47,13 @@ func Seconds(metric string) float64 {
 		}
 	}
 	return 0
+}
+
+// RoundEvents rounds a traced number of events per message for a summary: to a whole number from 10 on, where
+// the fraction is noise, and to two decimals below.
+func RoundEvents(count float64) float64 {
+	if count >= 10 {
+		return math.Round(count)
+	}
+	return math.Round(100*count) / 100
 }
