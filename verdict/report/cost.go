@@ -97,9 +97,14 @@ func (c *cost) scale() bool {
 // percentiles.
 type curve struct {
 	Title, First, Last string // the ends of the horizontal axis
-	Top                string // of the vertical axis, which begins at 0
 	Lines              []curveLine
+
+	metric string  // of the vertical axis, which begins at 0
+	top    float64 // the largest value
 }
+
+// Top returns the label of the vertical axis's end.
+func (c curve) Top() string { return verdict.FormatValue(c.metric, c.top) }
 
 type curveLine struct {
 	Name   string      // of a path or a run
@@ -187,7 +192,7 @@ func newCurve(metric string, all []positions) (curve, bool) {
 		return curve{}, false
 	}
 	first, last := at[0], at[len(at)-1]
-	c := curve{Title: metric + " over delivered messages", First: number(first), Last: number(last), Top: verdict.FormatValue(metric, top)}
+	c := curve{Title: metric + " over delivered messages", First: number(first), Last: number(last), metric: metric, top: top}
 	across := func(at float64) float64 { return at }
 	if metric != verdict.HeapBytes {
 		c.Title, c.First, c.Last = metric+" by percentile", "p"+c.First, "p"+c.Last

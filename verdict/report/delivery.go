@@ -354,12 +354,13 @@ func pictureName(scenario string) string {
 
 // storageSection shows what a purge gives back, and says how to plan for it.
 func storageSection(columns []column[inbox.Sustained]) section {
-	sizes := cost{Metric: "tables and indexes after the purge", Hint: "light bars: before"}
+	sizes := cost{Metric: "MiB of tables and indexes after the purge", Hint: "light bars: before"}
+	label := func(bytes *int64) string { return strings.TrimSuffix(mebibytes(bytes), " MiB") } // neighbours would collide
 	for _, c := range columns {
 		if before, after := c.Of.Storage.Before.TotalBytes, c.Of.Storage.After.TotalBytes; before != nil && after != nil {
 			a, b := float64(*after), float64(*before)
-			sizes.Bars = append(sizes.Bars, bar{Name: c.Name, Low: a, Mid: a, High: a, Text: mebibytes(after)},
-				bar{Name: "before", Light: true, Low: b, Mid: b, High: b, Text: mebibytes(before)})
+			sizes.Bars = append(sizes.Bars, bar{Name: c.Name, Low: a, Mid: a, High: a, Text: label(after)},
+				bar{Name: "before", Light: true, Low: b, Mid: b, High: b, Text: label(before)})
 		}
 	}
 	type run = inbox.Sustained
@@ -415,7 +416,7 @@ func newLoadCurve(title string, runs []column[inbox.Load], value func(inbox.Samp
 			}
 		}
 	}
-	c := curve{Title: title, First: "0 s", Last: verdict.FormatValue("time", longest), Top: verdict.FormatValue(title, top)}
+	c := curve{Title: title, First: "0 s", Last: verdict.FormatValue("time", longest), metric: title, top: top}
 	for i, run := range runs {
 		line, most := curveLine{Name: run.Name, Number: i}, 0.0
 		for _, s := range run.Of.Samples {

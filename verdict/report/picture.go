@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"image/color"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -36,7 +37,7 @@ var (
 
 // WritePictures writes SVG charts into dir:
 //
-//   - counts.svg: the decodes and hashes per message of each path
+//   - counts.svg: the decodes, hashes and copies per message of each path
 //   - throughput.svg: the messages per second of each path
 //   - mesh.svg, for a mesh: the cost of first copies and of duplicates
 //   - for a delivery report, one chart for each section with curves or bars
@@ -62,10 +63,8 @@ func WritePictures(dir string, p Page) error {
 	r := p.Run.Index()
 	var counts, throughput []*plot.Plot
 	for _, s := range newView(p).Scenarios {
-		for _, c := range s.Charts[:min(2, len(s.Charts))] { // of the first scenario that was counted
-			if len(counts) < 2 && slices.ContainsFunc(c.Stacks, func(s stack) bool { return len(s.Segments) > 0 }) {
-				counts = append(counts, drawChart(c, s.Name))
-			}
+		if counts == nil {
+			counts = drawCounts(s)
 		}
 		if p := drawRates(r, s); p != nil {
 			throughput = append(throughput, p)
@@ -78,8 +77,61 @@ func WritePictures(dir string, p Page) error {
 	if s := newSplit(r); s != nil {
 		mesh = append(mesh, s.draw())
 	}
-	return errors.Join(writePicture(dir, "counts.svg", len(counts), counts), writePicture(dir, "throughput.svg", len(throughput), throughput),
+	across := len(counts)
+	if across > maxCharts {
+		across = 2
+	}
+	return errors.Join(writePicture(dir, "counts.svg", across, counts), writePicture(dir, "throughput.svg", len(throughput), throughput),
 		writePicture(dir, splitPicture, 1, mesh))
+}
+
+// maxCharts is the number of events in counts.svg.
+const maxCharts = 3
+
+// drawCounts draws the first charts of a scenario, and a key if it has several nodes. It returns nil if no
+// event happened.
+func drawCounts(s scenario) (plots []*plot.Plot) {
+	happened := false
+	for _, c := range s.Charts[:min(maxCharts, len(s.Charts))] {
+		if slices.ContainsFunc(c.Stacks, func(s stack) bool { return s.Total != notAvailable }) {
+			plots = append(plots, drawChart(c, s.Name))
+		}
+		happened = happened || slices.ContainsFunc(c.Stacks, func(s stack) bool { return len(s.Segments) > 0 })
+	}
+	if !happened {
+		return nil
+	}
+	if len(s.Nodes) > 0 {
+		plots = append(plots, drawKey(s))
+	}
+	return plots
+}
+
+// drawKey names the nodes that have a color of their own, and says what each does.
+func drawKey(s scenario) *plot.Plot {
+	verbs := map[string]string{verdict.RolePublisher: " publishes", verdict.RoleReceiver: " receives"}
+	p := plot.New()
+	p.HideAxes()
+	setLegendStyle(&p.Legend, 11)
+	p.Legend.Left = true
+	p.Legend.XOffs = panelWidth / 8
+	p.Legend.YOffs = -panelHeight / 3
+	for i, n := range s.Nodes[:min(len(s.Nodes), len(nodeColor))] {
+		p.Legend.Add(n.Name+verbs[n.Role], &plotter.Polygon{Color: nodeColor[i]})
+	}
+	if s.Meaning != "" { // the project's own relay
+		p.Legend.Add("")
+		p.Legend.Add("Copies in the transport are not counted.")
+	}
+	return p
+}
+
+func setLegendStyle(l *plot.Legend, size vg.Length) {
+	l.Top = true
+	l.ThumbnailWidth = 16
+	l.Padding = 3
+	l.TextStyle = textStyle(size, ink)
+	l.TextStyle.XAlign, l.TextStyle.YAlign = draw.XLeft, draw.YBottom // the legend moves the text itself
 }
 
 // drawChart draws a bar for each path, stacked by node and call site.
@@ -156,17 +208,57 @@ func drawRates(r *verdict.Index, s scenario) *plot.Plot {
 
 // drawCurve draws lines over time. Their names stand at the right, where no line is.
 func drawCurve(c curve) *plot.Plot {
-	p := newPlot(c.Title+", up to "+c.Top, []string{""}, 100)
-	p.X.Min, p.X.Max, p.Y.Max = 0, 140, 105
-	p.X.Tick.Marker = plot.ConstantTicks{{Value: 2, Label: c.First}, {Value: 100, Label: c.Last}}
-	p.Legend.Top, p.Legend.TextStyle, p.Legend.ThumbnailWidth, p.Legend.Padding = true, textStyle(10, ink), 16, 3
-	p.Legend.TextStyle.XAlign, p.Legend.TextStyle.YAlign = draw.XLeft, draw.YBottom // the legend moves the text itself
+	p := newPlot(c.Title, []string{""}, 100)
+	p.X.Min, p.X.Max, p.Y.Max = 0, 150, 105
+	p.X.Tick.Marker = plot.ConstantTicks{{Value: 0, Label: c.First}, {Value: 100, Label: c.Last}}
+	addValueAxis(p, c)
+	setLegendStyle(&p.Legend, 10)
 	for _, l := range c.Lines {
 		line := &plotter.Line{XYs: l.Points, LineStyle: lineStyle[l.Color()]}
 		p.Add(line)
 		p.Legend.Add(l.Name+" "+l.End, line)
 	}
 	return p
+}
+
+// addValueAxis gives the plot of a curve a vertical axis with round values, and a grid line at each.
+func addValueAxis(p *plot.Plot, c curve) {
+	const width = 44 // of every such axis, so that the curves of a picture line up
+	axisLine := draw.LineStyle{Color: ink, Width: 0.5}
+	gridLine := draw.LineStyle{Color: color.Gray{0xdd}, Width: 0.5}
+	p.Y.LineStyle = axisLine
+	p.Y.Tick.LineStyle = axisLine
+	p.Y.Tick.Length = 3
+	p.Y.Tick.Label = textStyle(10, ink)
+	p.Y.Tick.Label.XAlign = draw.XRight
+
+	var ticks plot.ConstantTicks
+	var widest vg.Length
+	step := roundStep(c.top)
+	for i := 0.0; step > 0 && i*step <= c.top; i++ {
+		tick := plot.Tick{Value: 100 * i * step / c.top, Label: verdict.FormatValue(c.metric, i*step)}
+		if i == 0 {
+			tick.Label = "0" // with a unit of time, it would look like the start of the other axis
+		}
+		ticks = append(ticks, tick)
+		widest = max(widest, p.Y.Tick.Label.Width(tick.Label))
+		p.Add(&plotter.Line{XYs: plotter.XYs{{X: 0, Y: tick.Value}, {X: 100, Y: tick.Value}}, LineStyle: gridLine})
+	}
+	p.Y.Tick.Marker = ticks
+	p.Y.Label.Text = " " // an axis without a label has no padding
+	p.Y.Label.TextStyle = textStyle(1, ink)
+	p.Y.Label.Padding = max(0, width-widest)
+}
+
+// roundStep returns 1, 2 or 5 times a power of ten, such that two to four steps fit below top.
+func roundStep(top float64) float64 {
+	power := math.Pow(10, math.Floor(math.Log10(top/2)))
+	for _, factor := range []float64{5, 2} {
+		if factor*power <= top/2 {
+			return factor * power
+		}
+	}
+	return power
 }
 
 // drawCost draws a bar for each run and, left of it, the light bar that it is compared with.
@@ -182,6 +274,7 @@ func drawCost(c cost) *plot.Plot {
 	}
 	p := newPlot(title, names, 100)
 	p.NominalX(names...) // whole: the picture is wide
+	p.Y.Padding = 0
 	x, shift := -1.0, 0.0
 	if len(names) < len(c.Bars) {
 		shift = 0.2

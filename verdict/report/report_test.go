@@ -209,18 +209,21 @@ func TestHeading(t *testing.T) {
 	result := func(exit int, causes ...diff.Cause) Page {
 		return Page{Diff: &diff.Result{Exit: exit, Causes: causes}}
 	}
+	lock := pages(t)["lock"].Run
 	for want, p := range map[string]Page{
-		"What a message costs":        {Run: record(false)},
-		"No verdict":                  pages(t)["unusable"],
-		"Worse than before":           result(verdict.ExitFailed),
-		"Nothing was examined":        result(verdict.ExitUnexamined),
-		"Better than before":          result(verdict.ExitOK, diff.Cause{Better: true}),
-		"No rise shown":               result(verdict.ExitOK),
-		"Same counts as before":       {Diff: &diff.Result{Equal: 1}},
-		"Costlier than before":        {Diff: &diff.Result{Equal: 1, Rises: []string{"time/op rose"}, Causes: []diff.Cause{{Better: true}}}},
-		"Not everything was examined": {Diff: &diff.Result{Equal: 1}, Gate: &gate.Report{Results: []gate.Result{{Status: gate.Unexamined, Cause: "the run has no raw"}}}},
-		"A limit failed":              {Gate: regression().Gate},
-		"All limits pass":             {Gate: &gate.Report{Results: regression().Gate.Results[1:]}},
+		"Same counts as the lock file": {Before: &lock, Diff: &diff.Result{Equal: 1}},
+		"Worse than the lock file":     {Before: &lock, Diff: &diff.Result{Exit: verdict.ExitFailed}},
+		"What a message costs":         {Run: record(false)},
+		"No verdict":                   pages(t)["unusable"],
+		"Worse than before":            result(verdict.ExitFailed),
+		"Nothing was examined":         result(verdict.ExitUnexamined),
+		"Better than before":           result(verdict.ExitOK, diff.Cause{Better: true}),
+		"No rise shown":                result(verdict.ExitOK),
+		"Same counts as before":        {Diff: &diff.Result{Equal: 1}},
+		"Costlier than before":         {Diff: &diff.Result{Equal: 1, Rises: []string{"time/op rose"}, Causes: []diff.Cause{{Better: true}}}},
+		"Not everything was examined":  {Diff: &diff.Result{Equal: 1}, Gate: &gate.Report{Results: []gate.Result{{Status: gate.Unexamined, Cause: "the run has no raw"}}}},
+		"A limit failed":               {Gate: regression().Gate},
+		"All limits pass":              {Gate: &gate.Report{Results: regression().Gate.Results[1:]}},
 	} {
 		if got := newAnswer(p).Word; got != want {
 			t.Errorf("heading %q, want %q", got, want)
@@ -334,6 +337,27 @@ func TestPictures(t *testing.T) {
 			}
 			if err != io.EOF {
 				t.Errorf("%s %s: %v", name, filepath.Base(file), err)
+			}
+		}
+	}
+}
+
+func TestPicturesAreLabelled(t *testing.T) {
+	dir := t.TempDir()
+	if err := errors.Join(WritePictures(dir, session(t)), WritePictures(dir, delivery(t))); err != nil {
+		t.Fatal(err)
+	}
+	for name, labels := range map[string][]string{
+		"counts.svg": {"Decodes per message, macro", "Hashes per message, macro", "Copies per message, macro", "A publishes", "B receives"},
+		"burst.svg":  {"0"},
+	} {
+		svg, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, label := range labels {
+			if !bytes.Contains(svg, []byte(">"+label+"</text>")) {
+				t.Errorf("%s lacks the label %q", name, label)
 			}
 		}
 	}
