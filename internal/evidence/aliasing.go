@@ -66,6 +66,7 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 			return sameLoan && (!isChanged || sameLine(old.Used, use.Used))
 		}
 		switch {
+		case EndingOf(use) == EndShared:
 		case LoanOf(use) != LoanUncopied && slices.ContainsFunc(before.Uses, isSame):
 		case !use.Sporadic && (isChanged || !before.Partial):
 			certain = append(certain, use)
@@ -74,6 +75,49 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 		}
 	}
 	return certain, doubtful
+}
+
+// RemovedCopies are the copies that a change has removed, by what the verdict says about them.
+type RemovedCopies struct {
+	Unsafe    []verdict.AliasCopy // a use of invalid bytes is reported for them
+	ToReview  []verdict.AliasCopy
+	Accepted  []verdict.AliasCopy // their review, or each of their uses, is accepted
+	Contained []verdict.AliasCopy
+}
+
+// SortCopies puts each removed copy into exactly one group. uses are the certain ones of [NewUses].
+//
+// A copy needs a review unless something else accounts for it. That includes one which is invalid
+// only by a doubtful use, so that no copy passes without a word.
+func SortCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (sorted RemovedCopies) {
+	for _, c := range copies {
+		own := usesOf(c, uses)
+		switch {
+		case slices.ContainsFunc(own, func(use verdict.AliasUse) bool { return use.Accepted == "" }):
+			sorted.Unsafe = append(sorted.Unsafe, c)
+		case len(own) == 0 && c.State == verdict.CopyContained:
+			sorted.Contained = append(sorted.Contained, c)
+		case len(own) > 0 || c.Accepted != "":
+			sorted.Accepted = append(sorted.Accepted, c)
+		default:
+			sorted.ToReview = append(sorted.ToReview, c)
+		}
+	}
+	return sorted
+}
+
+// usesOf returns the uses that blame the line of a removed copy. A copy that is known to be invalid also
+// has those that blame its function, because a call stack may name another line of the same statement.
+func usesOf(c verdict.AliasCopy, uses []verdict.AliasUse) (own []verdict.AliasUse) {
+	isCopy := func(line verdict.CodeLine) bool {
+		return line.At == c.Line.At || c.State == verdict.CopyInvalid && line.Function != "" && line.Function == c.Line.Function
+	}
+	for _, use := range uses {
+		if isCopy(use.Lent) || use.Changed.At != "" && isCopy(use.Changed) {
+			own = append(own, use)
+		}
+	}
+	return own
 }
 
 // sameLine survives moved lines, and either an edit of the line or a renamed function. All tests count as one.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
@@ -13,38 +12,37 @@ import (
 )
 
 // WithAliasing adds to r what the aliasing check found in the same change. Each use of invalid bytes
-// that only after has is a problem with the verdict UNSAFE, unless it is accepted.
+// that only after has is a problem with the verdict UNSAFE, unless it is accepted. Each other removed
+// copy has the verdict REVIEW, unless it is accepted or its bytes were used only within the call.
+// A REVIEW fails only if after is [verdict.Aliasing.Strict].
 func WithAliasing(r Result, before, after verdict.Record) Result {
 	if after.Aliasing == nil {
 		return r
 	}
 	was, is := *cmp.Or(before.Aliasing, &verdict.Aliasing{Partial: true}), *after.Aliasing
-	r.Aliasing = examined(is)
-	r.Problems, r.Notes = slices.Clone(r.Problems), slices.Clone(r.Notes)
+	r.Problems, r.Reviews, r.Notes = slices.Clone(r.Problems), slices.Clone(r.Reviews), slices.Clone(r.Notes)
 
 	certain, doubtful := evidence.NewUses(was, is)
 	for _, use := range onePerLine(certain) {
-		switch {
-		case use.After == "shared":
-			r.Notes = append(r.Notes, fmt.Sprintf("%s now shares its caller's memory: the bytes are used at %s after %s has returned",
-				culprit(use).At, use.Used.At, use.Released.Function))
-		case use.Accepted != "":
+		if use.Accepted != "" {
 			r.Notes = append(r.Notes, fmt.Sprintf("%s; accepted, because %s", describe(use), use.Accepted))
-		default:
-			p := newProblem(outcome.InvalidBytes, describe(use))
-			p.Lines = []string{culprit(use).At}
-			r.Problems = append(r.Problems, p)
-			r.Notes = append(r.Notes, fmt.Sprintf("%q, with a reason in the accept list of msgpath-trace.yaml, accepts that use if it is harmless", "finding: "+use.ID))
+			continue
 		}
+		p := newProblem(outcome.InvalidBytes, describe(use))
+		p.ID, p.Lines = use.ID, []string{culprit(use).At}
+		r.Problems = append(r.Problems, p)
 	}
 	for _, use := range onePerLine(doubtful) {
-		switch {
-		case use.Sporadic:
+		if use.Sporadic {
 			r.Notes = append(r.Notes, describe(use)+"; only some runs show that, so the base may do it too")
-		case use.After != "shared":
+		} else {
 			r.Notes = append(r.Notes, describe(use)+"; the base may do that too, but not all tests ran there")
 		}
 	}
+
+	copies := evidence.SortCopies(is.Copies, certain)
+	r.addReviews(copies.ToReview, is.Strict)
+	r.Aliasing = examined(is, copies)
 	r.Notes = unique(append(r.Notes, heapRises(was.Heaps, is.Heaps)...))
 	r.conclude()
 	return r
@@ -53,44 +51,54 @@ func WithAliasing(r Result, before, after verdict.Record) Result {
 // culprit returns the changed line, or else the borrowing call.
 func culprit(use verdict.AliasUse) verdict.CodeLine { return cmp.Or(use.Changed, use.Lent) }
 
-// onePerLine keeps for each culprit the use that says most: a fault before a note, a removed copy
-// before other kinds, and a known release before an unknown one.
+// onePerLine keeps for each culprit the use that says most.
 func onePerLine(uses []verdict.AliasUse) (kept []verdict.AliasUse) {
-	rank := func(use verdict.AliasUse) int {
-		return slices.Index([]bool{use.After == "shared", use.Kind != evidence.Uncopied && use.Kind != "reused", use.Released.At == "", true}, true)
-	}
 	for _, use := range uses {
 		i := slices.IndexFunc(kept, func(other verdict.AliasUse) bool { return culprit(other).At == culprit(use).At })
 		if i < 0 {
 			kept = append(kept, use)
-		} else if rank(use) > rank(kept[i]) {
+		} else if saysMore(use, kept[i]) {
 			kept[i] = use
 		}
 	}
 	return kept
 }
 
-var (
-	borrowings = map[string]string{
-		"uncopied": "no longer copies, and its bytes",
-		"reused":   "no longer has a buffer of its own, and its bytes",
-		"string":   "makes a string without a copy, and its bytes",
-		"pool":     "takes bytes from a pool, which",
-		"bufio":    "borrows bytes from bufio, which",
-		"argument": "must not keep its argument, whose bytes",
+// saysMore reports whether a use tells a reader more than another at the same line. One that fails
+// goes before an accepted one, a removed copy before other loans, and a known release before an unknown one.
+func saysMore(use, other verdict.AliasUse) bool {
+	fails, otherFails := use.Accepted == "", other.Accepted == ""
+	if fails != otherFails {
+		return fails
 	}
-	endings = map[string]string{
-		"put":         "they went back to a sync.Pool",
-		"advanced":    "bufio has read on",
-		"returned":    "the method that borrowed them has returned",
-		"overwritten": "their buffer was reused",
-		"changed":     "they were overwritten",
-		"written":     "another holder wrote to them",
+	isCopy, otherIsCopy := evidence.LoanOf(use).IsRemovedCopy(), evidence.LoanOf(other).IsRemovedCopy()
+	if isCopy != otherIsCopy {
+		return isCopy
+	}
+	return use.Released.At != "" && other.Released.At == ""
+}
+
+var (
+	borrowings = map[evidence.Loan]string{
+		evidence.LoanUncopied: "no longer copies, and its bytes",
+		evidence.LoanReused:   "no longer has a buffer of its own, and its bytes",
+		evidence.LoanString:   "makes a string without a copy, and its bytes",
+		evidence.LoanPool:     "takes bytes from a pool, which",
+		evidence.LoanBufio:    "borrows bytes from bufio, which",
+		evidence.LoanArgument: "must not keep its argument, whose bytes",
+	}
+	endings = map[evidence.Ending]string{
+		evidence.EndPut:         "they went back to a sync.Pool",
+		evidence.EndAdvanced:    "bufio has read on",
+		evidence.EndReturned:    "the method that borrowed them has returned",
+		evidence.EndOverwritten: "their buffer was reused",
+		evidence.EndChanged:     "they were overwritten",
+		evidence.EndWritten:     "another holder wrote to them",
 	}
 )
 
 func describe(use verdict.AliasUse) string {
-	sentence := fmt.Sprintf("%s %s are used at %s after %s", use.Lent.At, borrowings[use.Kind], use.Used.At, endings[use.After])
+	sentence := fmt.Sprintf("%s %s are used at %s after %s", use.Lent.At, borrowings[evidence.LoanOf(use)], use.Used.At, endings[evidence.EndingOf(use)])
 	if use.Released.At != "" {
 		sentence += " (" + use.Released.At + ")"
 	}
@@ -98,26 +106,6 @@ func describe(use verdict.AliasUse) string {
 		sentence = at + " has changed: " + sentence
 	}
 	return sentence
-}
-
-// examined says what the check has seen. It never says that the change is safe.
-func examined(a verdict.Aliasing) string {
-	if a.Unchecked != "" {
-		return "not checked, because " + a.Unchecked
-	}
-	count := func(n int, noun string) string {
-		if n != 1 {
-			noun += "s"
-		}
-		return fmt.Sprint(n, " ", noun)
-	}
-	watched := "watched the bytes of " + count(a.Places, "line")
-	if a.Places == 0 {
-		watched = "found no bytes to watch"
-	}
-	sentence := fmt.Sprintf("%s in %s and %s of %s",
-		watched, count(a.Tests, "test"), count(a.Benchmarks, "benchmark"), count(a.Packages, "package"))
-	return strings.Join(append([]string{sentence}, a.Limitations...), "; ")
 }
 
 func heapRises(before, after []verdict.AliasHeap) (notes []string) {

@@ -18,7 +18,7 @@ func pooledUse() verdict.AliasUse {
 }
 
 func withUses(partial bool, uses ...verdict.AliasUse) verdict.Record {
-	return verdict.Record{Aliasing: &verdict.Aliasing{Packages: 1, Tests: 2, Places: 3, Partial: partial, Uses: uses}}
+	return verdict.Record{Aliasing: &verdict.Aliasing{Packages: 1, Tests: 2, Partial: partial, Uses: uses}}
 }
 
 func TestUnsafeIsInEveryFormat(t *testing.T) {
@@ -32,7 +32,7 @@ func TestUnsafeIsInEveryFormat(t *testing.T) {
 		if err := write(&out, r); err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range []string{"UNSAFE", "a.go:1", "a.go:2", "b.go:3", "3 lines in 2 tests"} {
+		for _, want := range []string{"UNSAFE", "a.go:1", "a.go:2", "b.go:3", "ran 2 tests", "alias p.Encode"} {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("%s lacks %q:\n%s", name, want, &out)
 			}
@@ -75,10 +75,16 @@ func TestWhichUsesFail(t *testing.T) {
 	}
 }
 
-func TestNothingWatchedIsSaidPlainly(t *testing.T) {
-	after := verdict.Record{Aliasing: &verdict.Aliasing{Packages: 1, Tests: 2}}
-	const want = "found no bytes to watch in 2 tests and 0 benchmarks of 1 package"
-	if got := WithAliasing(Result{}, verdict.Record{}, after).Aliasing; got != want {
-		t.Errorf("got %q, want %q", got, want)
+func TestTheUseThatSaysMostIsReported(t *testing.T) {
+	removed, unreleased, accepted := pooledUse(), pooledUse(), pooledUse()
+	removed.Kind = "uncopied"
+	unreleased.Released = verdict.CodeLine{}
+	accepted.Kind, accepted.Accepted = "uncopied", "it is harmless"
+	for _, pair := range []struct{ less, more verdict.AliasUse }{{pooledUse(), removed}, {unreleased, pooledUse()}, {accepted, unreleased}} {
+		for _, uses := range [][]verdict.AliasUse{{pair.less, pair.more}, {pair.more, pair.less}} {
+			if got := onePerLine(uses); len(got) != 1 || got[0] != pair.more {
+				t.Errorf("got %+v, want %+v", got, pair.more)
+			}
+		}
 	}
 }

@@ -44,6 +44,12 @@ type Result struct {
 	AcceptsRise bool `json:"acceptsRise,omitempty"` // [Review] has moved a changed count from Causes to Rises
 
 	Aliasing string `json:"aliasing,omitempty"` // what the aliasing check examined, or why it did not run
+
+	Reviews []Problem `json:"reviews,omitempty"` // removed copies that need a review, and do not fail the comparison
+
+	// Skipped says why nothing had to be compared, such as that the change reaches no benchmark. A
+	// result that has it passes without any count.
+	Skipped string `json:"skipped,omitempty"`
 }
 
 // Problem is a reason to fail other than a changed count.
@@ -53,6 +59,7 @@ type Problem struct {
 	Sentence string `json:"sentence"`
 
 	Lines []string `json:"lines,omitempty"` // source lines that cause it, if they are known
+	ID    string   `json:"id,omitempty"`    // its name in the accept list of msgpath-trace.yaml, if it can be accepted there
 
 	about []string // series, runs or call sites
 }
@@ -217,8 +224,10 @@ func Join(results ...Result) (all Result) {
 		all.AcceptsRise = all.AcceptsRise || r.AcceptsRise
 		all.Unaffected = cmp.Or(all.Unaffected, r.Unaffected)
 		all.Aliasing = cmp.Or(all.Aliasing, r.Aliasing)
+		all.Reviews = append(all.Reviews, r.Reviews...)
+		all.Skipped = cmp.Or(all.Skipped, r.Skipped)
 	}
-	if all.Equal+len(all.Causes)+len(all.Problems)+len(all.Measured)+len(all.Rises) == 0 {
+	if all.Skipped == "" && all.Equal+len(all.Causes)+len(all.Problems)+len(all.Measured)+len(all.Rises) == 0 {
 		all.Problems = []Problem{newProblem(outcome.NothingCompared, nothingCompared)}
 	}
 	all.conclude()

@@ -17,13 +17,14 @@ const (
 	costlier = "COSTLIER" // a rise that does not fail the comparison
 	cheaper  = "CHEAPER"
 	unsafe   = "UNSAFE" // a failure that corrupts data
+	toReview = "REVIEW" // a removed copy about which the tests leave a question
 
 	notCompared = "NOT COMPARED" // the base of a change has nothing valid to compare with
 )
 
 // Statement is one line of a headline.
 type Statement struct {
-	Verdict  string // UNUSABLE, UNSAFE, WORSE, NOTHING COMPARED, COSTLIER, BETTER, SAME, NOT COMPARED or CHEAPER
+	Verdict  string // UNUSABLE, UNSAFE, WORSE, NOTHING COMPARED, REVIEW, COSTLIER, BETTER, SAME, NOT COMPARED or CHEAPER
 	Sentence string
 	Cause    *Cause   // the changed count that the statement describes, or nil
 	Problem  *Problem // the problem that it describes, or nil
@@ -59,19 +60,23 @@ func (r Result) Headline() (all []Statement) {
 	for _, f := range findings {
 		all = append(all, f.Statement)
 	}
+	for i, p := range r.Reviews {
+		all = append(all, Statement{Verdict: toReview, Sentence: p.Sentence, Problem: &r.Reviews[i]})
+	}
 	for _, sentence := range r.Rises {
 		all = append(all, Statement{Verdict: costlier, Sentence: sentence})
 	}
 	all = append(all, improvements...)
 	caveats := strings.Join(r.Caveats, "; ")
-	switch hasVerdict := r.Equal > 0 || len(all) == 0 && len(r.Measured) > 0; {
+	isQuiet := len(all) == len(r.Reviews) // a review is no verdict on the work
+	switch hasVerdict := r.Equal > 0 || isQuiet && (len(r.Measured) > 0 || r.Skipped != ""); {
 	case r.Unaffected != "":
 		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: strings.TrimSuffix(r.Unaffected+"; "+caveats, "; ")})
 	case caveats != "" && !hasVerdict:
 		all = append(all, Statement{Verdict: notCompared, Sentence: caveats})
 	case caveats != "":
 		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime() + "; " + caveats})
-	case r.Equal > 0 || len(all) == 0:
+	case hasVerdict || len(all) == 0:
 		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime()})
 	}
 	for _, sentence := range r.Falls {
@@ -82,6 +87,9 @@ func (r Result) Headline() (all []Statement) {
 
 // same names what was compared and did not get worse.
 func (r Result) same() string {
+	if r.Equal == 0 && len(r.Measured) == 0 && r.Skipped != "" {
+		return r.Skipped
+	}
 	if r.Equal == 0 {
 		return "nothing was counted, and no rise is shown in " + list(r.Measured)
 	}
@@ -107,8 +115,11 @@ func (r Result) unjudgedTime() string {
 }
 
 func (p Problem) verdict() string {
-	if p.is(outcome.InvalidBytes) {
+	switch outcome.Problem(p.Kind) {
+	case outcome.InvalidBytes:
 		return unsafe
+	case outcome.Unreviewed:
+		return toReview
 	}
 	return verdictOf(p.Exit)
 }

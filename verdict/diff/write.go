@@ -25,6 +25,9 @@ func WriteText(w io.Writer, r Result) error {
 			out.WriteString("  " + source + "\n")
 		}
 	}
+	if sentence, entries := r.HowToAccept(); sentence != "" { // not indented, so that it can be pasted
+		out.WriteString(sentence + "\n" + strings.Join(entries, "\n") + "\n")
+	}
 	for _, table := range r.tables(false) {
 		out.WriteString("\n" + table)
 	}
@@ -41,6 +44,9 @@ func WriteMarkdown(w io.Writer, r Result) error {
 			out.WriteString("\n      " + strings.Join(source, "\n      ") + "\n\n")
 		}
 	}
+	if sentence, entries := r.HowToAccept(); sentence != "" {
+		out.WriteString("- " + sentence + "\n\n      " + strings.Join(entries, "\n      ") + "\n\n")
+	}
 	r.Times = short.Last(r.Times, func(t Time) bool { return t.Answer != Slower && t.Answer != Faster })
 	return write(w, short.Comment(out.String(), "Times", r.tables(true)...))
 }
@@ -52,7 +58,7 @@ func WriteCSV(w io.Writer, r Result) error {
 	lines := csv.NewWriter(&out)
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', 9, 64) }
 	rows := [][]string{{"verdict", "scenario", "path", "node", "site", "metric", "before", "after", "explanation"}}
-	for _, p := range r.Problems {
+	for _, p := range slices.Concat(r.Problems, r.Reviews) {
 		rows = append(rows, []string{p.verdict(), "", "", "", "", "", "", "", p.Sentence})
 	}
 	for _, c := range r.Causes {
@@ -69,6 +75,12 @@ func WriteCSV(w io.Writer, r Result) error {
 	}
 	if r.Aliasing != "" {
 		rows = append(rows, []string{"Aliasing", "", "", "", "", "", "", "", r.Aliasing})
+	}
+	for _, id := range r.acceptable() {
+		rows = append(rows, []string{"Accept", "", "", "", "", "", "", "", "finding: " + yamlScalar(id)})
+	}
+	if r.Skipped != "" {
+		rows = append(rows, []string{"Skipped", "", "", "", "", "", "", "", r.Skipped})
 	}
 	for _, clause := range r.Caveats {
 		rows = append(rows, []string{notCompared, "", "", "", "", "", "", "", clause})

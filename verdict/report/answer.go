@@ -95,7 +95,7 @@ func newAnswer(p Page) (a answer) {
 				better = append(better, f)
 			case s.Verdict == "COSTLIER":
 				rises = append(rises, f)
-			case s.Verdict == "SAME" || s.Verdict == "CHEAPER" || s.Verdict == "NOT COMPARED":
+			case s.Verdict == "SAME" || s.Verdict == "CHEAPER" || s.Verdict == "NOT COMPARED" || s.Verdict == "REVIEW" && s.Problem.Exit == verdict.ExitOK:
 				a.Compared = append(a.Compared, finding{Text: s.Verdict[:1] + strings.ToLower(s.Verdict[1:]) + ": " + s.Sentence})
 			case s.Cause == nil:
 				a.Failures = append(a.Failures, f)

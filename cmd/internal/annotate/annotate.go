@@ -28,8 +28,17 @@ func linesOf(s diff.Statement) []string {
 	return nil
 }
 
-// WriteDiff writes an error for each regression and problem, a warning for each rise that does not
-// fail, and one notice with the rest of the headline and the notes.
+// aliasingMessage returns the lines of an UNSAFE or a REVIEW, which end with the entry that accepts it.
+func aliasingMessage(s diff.Statement) []string {
+	lines := []string{s.Verdict + ": " + s.Sentence}
+	if sentence, entries := (diff.Result{Problems: []diff.Problem{*s.Problem}}).HowToAccept(); sentence != "" {
+		lines = slices.Concat(lines, []string{sentence}, entries)
+	}
+	return lines
+}
+
+// WriteDiff writes an error for each regression and problem, a warning for each review and rise that
+// does not fail, and one notice with the rest of the headline and the notes.
 func WriteDiff(w io.Writer, r diff.Result) error {
 	repo, err := findCheckout()
 	if err != nil {
@@ -43,8 +52,12 @@ func WriteDiff(w io.Writer, r diff.Result) error {
 			rest = append(rest, s.Verdict+": "+s.Sentence)
 		case "COSTLIER":
 			out.add("warning", "msgpath diff", nil, s.Sentence)
-		case "UNSAFE":
-			out.add("error", "msgpath diff", repo.locate(linesOf(s)), s.Verdict+": "+s.Sentence)
+		case "UNSAFE", "REVIEW":
+			level := "error"
+			if s.Problem.Exit == verdict.ExitOK {
+				level = "warning"
+			}
+			out.add(level, "msgpath diff", repo.locate(linesOf(s)), aliasingMessage(s)...)
 		default:
 			out.add("error", "msgpath diff", repo.locate(linesOf(s)), s.Sentence)
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
 )
@@ -31,6 +32,22 @@ func TestEachCauseComesBeforeAnyRepetition(t *testing.T) {
 		got := strings.Split(out.String(), "\n")
 		if strings.Count(out.String(), "::error file=go.mod") < 6 || !strings.Contains(got[0], "::copies") || !strings.Contains(got[1], "::decodes") {
 			t.Errorf("%s:\n%s", name, &out)
+		}
+	}
+}
+
+func TestReviewIsAtItsLine(t *testing.T) {
+	removed := verdict.AliasCopy{ID: "review p.F", Line: verdict.CodeLine{At: "go.mod:2"}, State: verdict.CopyUnwatched, Reason: "no test ran it"}
+	for strict, level := range map[bool]string{false: "warning", true: "error"} {
+		after := verdict.Record{Aliasing: &verdict.Aliasing{Copies: []verdict.AliasCopy{removed}, Strict: strict}}
+		var out strings.Builder
+		if err := WriteDiff(&out, diff.WithAliasing(diff.Result{}, verdict.Record{}, after)); err != nil {
+			t.Fatal(err)
+		}
+		first, _, _ := strings.Cut(out.String(), "\n")
+		start := "::" + level + " file=go.mod,line=2,title=msgpath diff::REVIEW: go.mod:2 no longer copies"
+		if !strings.HasPrefix(first, start) || !strings.Contains(first, "%0Aaccept:%0A  - finding: review p.F%0A    reason:") {
+			t.Errorf("strict %v:\n%s", strict, &out)
 		}
 	}
 }

@@ -32,6 +32,8 @@ const (
 	MoreAllocations Problem = "more-allocations"
 	// InvalidBytes is a use of bytes after their release, which the base does not have.
 	InvalidBytes Problem = "invalid-bytes"
+	// Unreviewed is a removed copy that needs a review. It is a problem only under aliasing: strict.
+	Unreviewed Problem = "unreviewed"
 )
 
 // Problems that leave a comparison unexamined.
@@ -62,7 +64,7 @@ func (p Problem) Outcome() int {
 		return Passed
 	case NothingInCommon, NothingCompared, TimeNotCompared, AllocationsNotCompared:
 		return Unexamined
-	case MissingRows, AmbiguousName, MissingSite, MissingMetric, EffectsChanged, Slower, MoreAllocations, InvalidBytes:
+	case MissingRows, AmbiguousName, MissingSite, MissingMetric, EffectsChanged, Slower, MoreAllocations, InvalidBytes, Unreviewed:
 		return Failed
 	}
 	return Invalid

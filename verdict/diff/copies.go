@@ -1,0 +1,117 @@
+package diff
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// addReviews asks for a review of each removed copy that needs one.
+func (r *Result) addReviews(copies []verdict.AliasCopy, strict bool) {
+	for _, c := range copies {
+		p := newProblem(outcome.Unreviewed, question(c))
+		p.ID, p.Lines = c.ID, []string{c.Line.At}
+		if strict {
+			r.Problems = append(r.Problems, p)
+		} else {
+			p.Exit = outcome.Passed
+			r.Reviews = append(r.Reviews, p)
+		}
+	}
+}
+
+// question says what is known about a removed copy, and what is left for a reviewer to decide.
+func question(c verdict.AliasCopy) string {
+	removal := c.Line.At + " no longer copies, and "
+	switch c.State {
+	case verdict.CopyOutlives:
+		return removal + fmt.Sprintf("its bytes outlive %s: they are used at %s. Is their buffer ever reused?", c.Call, c.Used.At)
+	case verdict.CopyShared:
+		return removal + c.Reason + " fails if the copy is put back. Is the sharing intended?"
+	case verdict.CopyInvalid:
+		return removal + "its bytes may be used after they became invalid. Is their buffer ever reused?"
+	}
+	return removal + "its bytes were not watched, because " + c.Reason + ". Do they outlive the call?"
+}
+
+// examined is the line "Aliasing". It says what ran and accounts for every removed copy, and never
+// says that the change is safe.
+func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
+	var clauses []string
+	switch {
+	case a.Unchecked != "":
+		clauses = []string{"not checked, because " + a.Unchecked}
+	case a.Tests+a.Benchmarks == 0:
+		clauses = []string{"no test ran"}
+	default:
+		clauses = []string{fmt.Sprintf("ran %s and %s of %s", counted(a.Tests, "test", "tests"), counted(a.Benchmarks, "benchmark", "benchmarks"), counted(a.Packages, "package", "packages"))}
+	}
+
+	var states []string
+	add := func(copies []verdict.AliasCopy, one, several string) {
+		if len(copies) > 0 {
+			states = append(states, counted(len(copies), one, several))
+		}
+	}
+	add(copies.Unsafe, "unsafe", "unsafe")
+	add(copies.ToReview, "to review", "to review")
+	add(copies.Accepted, "accepted", "accepted")
+	add(copies.Contained, "used only within its call", "used only within their calls")
+	switch {
+	case len(a.Copies) > 0:
+		clauses = append(clauses, counted(len(a.Copies), "removed copy", "removed copies")+": "+strings.Join(states, ", "))
+	case a.Unchecked == "":
+		clauses = append(clauses, "found no removed copy")
+	}
+	return strings.Join(append(clauses, a.Limitations...), "; ")
+}
+
+func counted(n int, one, several string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprint(n, " ", several)
+}
+
+// acceptable returns the IDs of the findings that an entry in the settings would accept.
+func (r Result) acceptable() (ids []string) {
+	for _, p := range slices.Concat(r.Problems, r.Reviews) {
+		if p.ID != "" {
+			ids = append(ids, p.ID)
+		}
+	}
+	return unique(ids)
+}
+
+// HowToAccept returns a sentence, and the lines of YAML that accept each UNSAFE and REVIEW of r once
+// the user has filled in the reasons. Both are empty if r has no such finding.
+func (r Result) HowToAccept() (sentence string, entries []string) {
+	ids := r.acceptable()
+	if len(ids) == 0 {
+		return "", nil
+	}
+	entries = []string{"accept:"}
+	for _, id := range ids {
+		// A reason that was pasted would accept the finding without anybody having given one.
+		entries = append(entries, "  - finding: "+yamlScalar(id), "    reason: # why this is correct")
+	}
+	if len(ids) > 1 {
+		return "To accept them, add this to msgpath-trace.yaml and give the reasons:", entries
+	}
+	return "To accept it, add this to msgpath-trace.yaml and give the reason:", entries
+}
+
+var plainScalar = regexp.MustCompile(`^\pL[\pL\pN_ ./()*%-]*$`)
+
+func yamlScalar(text string) string {
+	if plainScalar.MatchString(text) {
+		return text
+	}
+	return strconv.Quote(text) // YAML has all of Go's escapes
+}
