@@ -107,7 +107,7 @@ func TestCheckLock(t *testing.T) {
 		code   int
 		says   string
 	}{
-		{"no difference", func(*verdict.Fact) {}, verdict.ExitOK, "SAME: all counts"},
+		{"no difference", func(*verdict.Fact) {}, verdict.ExitOK, "SAME: all "},
 		{"a rise", func(f *verdict.Fact) { f.Count++ }, verdict.ExitFailed, "once more"},
 		{"a fall", func(f *verdict.Fact) { f.Count /= 2 }, verdict.ExitFailed, "fewer"},
 	} {

@@ -29,11 +29,12 @@ type Result struct {
 	Effects int `json:"effects,omitempty"` // how many of Equal are verdict.Effects
 
 	Counted  []string `json:"counted,omitempty"`  // events that both sides count, as "decodes"
+	Absent   []string `json:"absent,omitempty"`   // those of Counted that traces have in none of their unchanged counts
 	Measured []string `json:"measured,omitempty"` // times and allocations that were compared, as "time/op"
 	Rises    []string `json:"rises,omitempty"`    // what is slower or allocates more, and does not fail the comparison
 	Falls    []string `json:"falls,omitempty"`    // what is faster or allocates less
 
-	// Only msgpath check sets these. They do not change the exit code.
+	// These do not change the exit code. Only msgpath check gives advice.
 	Caveats []string `json:"caveats,omitempty"` // clauses of the headline that say what the benchmarks did not cover
 	Advice  []Cause  `json:"advice,omitempty"`  // changes that only unit tests show
 
@@ -77,6 +78,9 @@ type Options struct {
 	// StrictAllocs fails the comparison for more allocations or allocated bytes, and if no
 	// series has any to compare.
 	StrictAllocs bool
+
+	// Scope shortens the notes to what concerns the change. With nil, they name everything.
+	Scope *Scope
 }
 
 // comparison is the state of one call of Compare.
@@ -86,10 +90,12 @@ type comparison struct {
 	remarks   []Problem         // those of the kind outcome.Note become notes
 	position  map[remarkKey]int // in remarks
 
-	changed map[event.Kind]bool                                   // events of traces that rose or fell
-	advice  []Change                                              // of a trace's costs that do not decide the exit code
-	noise   map[string]float64                                    // lines whose work depends on scheduling, and how much
-	chains  map[*verdict.Index]map[verdict.Series][]verdict.Chain // cache of stacksOf
+	changed  map[event.Kind]bool                                   // events of traces that rose or fell
+	occurred map[event.Kind]bool                                   // events of traces that did not change and are not 0
+	silent   []evidence.Pair                                       // traces that have nothing but costs on either side
+	advice   []Change                                              // of a trace's costs that do not decide the exit code
+	noise    map[string]noisyLine                                  // by line, or without call stacks by call site
+	chains   map[*verdict.Index]map[verdict.Series][]verdict.Chain // cache of stacksOf
 
 	review           *review // nil in [Compare]
 	gatedAllocations bool    // some were compared under StrictAllocs
@@ -137,20 +143,21 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 		goneSites:  make(map[string]bool),
 		position:   make(map[remarkKey]int),
 		changed:    make(map[event.Kind]bool),
-		noise:      make(map[string]float64),
+		noise:      make(map[string]noisyLine),
+		occurred:   make(map[event.Kind]bool),
 		chains:     make(map[*verdict.Index]map[verdict.Series][]verdict.Chain),
 		review:     review,
 	}
 	c.reportEvidence()
-	for _, note := range unique(slices.Concat(evidence.Caveats(before), evidence.Caveats(after))) {
-		c.note(note, "")
-	}
+	c.reportCaveats(o.Scope)
 
 	changes, equal := c.compareFacts(o)
 	r := Result{Causes: causesOf(changes), Legend: legendOf(changes), Effects: c.compareEffects()}
 	r.Equal = equal + r.Effects
 	r.Counted = c.counted(r.Effects > 0)
-	c.reportNoise()
+	r.Absent = c.absent(r.Counted)
+	r.Caveats = c.silentTraces()
+	c.reportNoise(o.Scope)
 
 	r.Times, r.Others = compareTimes(c.Before, c.After, c.Pairs)
 	c.reportTimeCaveats(r.Times)
@@ -205,7 +212,9 @@ const nothingCompared = "no count is known, and no time could be compared"
 // Join merges several results for the same change, such as a comparison of counts and one of times. Its exit
 // code is the worst of theirs and of their problems.
 func Join(results ...Result) (all Result) {
+	var present []string
 	for _, r := range results {
+		present = append(present, without(r.Counted, r.Absent)...)
 		all.Exit = outcome.Worst(all.Exit, r.Exit)
 		all.Causes = append(all.Causes, r.Causes...)
 		all.Problems = append(all.Problems, r.Problems...)
@@ -227,6 +236,7 @@ func Join(results ...Result) (all Result) {
 		all.Reviews = append(all.Reviews, r.Reviews...)
 		all.Skipped = cmp.Or(all.Skipped, r.Skipped)
 	}
+	all.Absent = without(all.Counted, present)
 	if all.Skipped == "" && all.Equal+len(all.Causes)+len(all.Problems)+len(all.Measured)+len(all.Rises) == 0 {
 		all.Problems = []Problem{newProblem(outcome.NothingCompared, nothingCompared)}
 	}

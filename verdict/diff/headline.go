@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,11 +94,20 @@ func (r Result) same() string {
 	if r.Equal == 0 {
 		return "nothing was counted, and no rise is shown in " + list(r.Measured)
 	}
-	which := "all"
-	if len(r.Causes) > 0 || r.AcceptsRise {
-		which = "all other"
+	counts := counted(r.Equal, "count", "counts")
+	switch {
+	case len(r.Causes) > 0 || r.AcceptsRise:
+		counts = counted(r.Equal, "other count", "other counts")
+	case r.Equal > 1:
+		counts = "all " + counts
 	}
-	return fmt.Sprintf("%s counts of %s (%d)", which, list(r.Counted), r.Equal)
+	switch present := without(r.Counted, r.Absent); {
+	case len(present) == 0:
+		return counts
+	case len(r.Absent) > 0:
+		return counts + ", including " + list(present)
+	}
+	return counts + " of " + list(r.Counted)
 }
 
 // unjudgedTime returns a clause that keeps SAME from being read as a verdict on time, or "" if every
@@ -137,13 +147,44 @@ func (c *comparison) counted(effects bool) (names []string) {
 	for _, kind := range event.All() {
 		isChangedCost := kind.IsCost() && c.changed[kind]
 		if !isChangedCost && slices.ContainsFunc(c.Pairs, func(p evidence.Pair) bool { return kind.In(p.Events) }) {
-			names = append(names, strings.TrimSuffix(kind.CountMetric(), "/msg"))
+			names = append(names, pluralOf(kind))
 		}
 	}
 	if effects {
 		names = append(names, "effects per message")
 	}
 	return names
+}
+
+func pluralOf(kind event.Kind) string { return strings.TrimSuffix(kind.CountMetric(), "/msg") }
+
+// absent returns those of the counted events that SAME leaves out. A trace counts a dozen kinds, of
+// which most programs have two or three. Other formats have the events that their authors chose.
+func (c *comparison) absent(counted []string) (names []string) {
+	for _, kind := range event.All() {
+		isChosen := slices.ContainsFunc(c.Pairs, func(p evidence.Pair) bool { return !p.HasSteadyCounts() && kind.In(p.Events) })
+		if slices.Contains(counted, pluralOf(kind)) && !isChosen && !c.occurred[kind] {
+			names = append(names, pluralOf(kind))
+		}
+	}
+	return names
+}
+
+// silentTraces returns a caveat if some traces have no event on the bytes of a message. Their messages
+// may be too small to count, and then one more copy would pass.
+func (c *comparison) silentTraces() []string {
+	if len(c.silent) == 0 {
+		return nil
+	}
+	size := "nothing of " + c.After.Settings[verdict.SettingMinBytes] + " or more"
+	if c.After.Settings[verdict.SettingMinBytes] == "" {
+		size = "nothing large enough"
+	}
+	where := fmt.Sprintf("%d of %d benchmarks", len(c.silent), len(c.Pairs))
+	if len(c.silent) == 1 {
+		where = cmp.Or(c.benchmarkOf(c.silent[0]), c.silent[0].Name())
+	}
+	return []string{size + " was decoded, hashed, encoded or copied in " + where + ": lower min-bytes to count smaller events"}
 }
 
 // shifts returns a sentence for each metric that changed in some series, with the largest change

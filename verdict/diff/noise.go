@@ -42,7 +42,7 @@ func (c *comparison) dropNoisyLines(before, after []tracedRun) {
 			if byStack {
 				name = chain.Line
 			}
-			c.noise[name] = max(c.noise[name], line.Noise())
+			c.noise[name] = noisyLine{site: chain.Site, noise: max(c.noise[name].noise, line.Noise())}
 		}
 		return kept, noisy
 	}
@@ -60,12 +60,28 @@ func (c *comparison) dropNoisyLines(before, after []tracedRun) {
 	}
 }
 
-// reportNoise names what [comparison.dropNoisyLines] left out. A long list is cut, so the lines
-// that can hide most come first.
-func (c *comparison) reportNoise() {
-	noisiestFirst := func(a, b string) int { return cmp.Or(cmp.Compare(c.noise[b], c.noise[a]), cmp.Compare(a, b)) }
+// A noisyLine is a line whose work depends on scheduling.
+type noisyLine struct {
+	site  string
+	noise float64 // how much it can hide
+}
+
+// reportNoise names what [comparison.dropNoisyLines] left out within a scope, and counts the rest. A
+// long list is cut, so the lines that can hide most come first.
+func (c *comparison) reportNoise(scope *Scope) {
+	noisiestFirst := func(a, b string) int {
+		return cmp.Or(cmp.Compare(c.noise[b].noise, c.noise[a].noise), cmp.Compare(a, b))
+	}
+	outside := 0
 	for _, line := range slices.SortedFunc(maps.Keys(c.noise), noisiestFirst) {
-		c.note("not compared, because the work there varies between runs of the same code", line)
+		if scope.has(c.noise[line].site) {
+			c.note("not compared, because the work there varies between runs of the same code", line)
+		} else {
+			outside++
+		}
+	}
+	if outside > 0 {
+		c.note("not compared, because the work varies between runs: "+counted(outside, "place", "places")+" in unchanged functions", "")
 	}
 }
 

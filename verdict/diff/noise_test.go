@@ -153,3 +153,46 @@ func TestNoiseAndAcceptance(t *testing.T) {
 		}
 	}
 }
+
+// TestScope: the notes on a change name only what concerns it.
+func TestScope(t *testing.T) {
+	const old, added = "example.org/fast looks like a codec. To count it, add x", "example.org/faster looks like a codec. To count it, add y"
+	before, after := repeats("copy", map[string]string{"log run": "223"}), repeats("copy", map[string]string{"log run": "323"})
+	before.Untraced, after.Untraced = []string{old}, []string{old, added}
+	untraced := []string{"not traced, and msgpath trace says why: example.org/fast", "not traced: " + added}
+	const named = "not compared, because the work there varies between runs of the same code: shop.go:1"
+	for name, tt := range map[string]struct {
+		scope *diff.Scope
+		want  []string
+	}{
+		"none":             {nil, []string{"not traced: " + old, "not traced: " + added, named}},
+		"the function":     {&diff.Scope{Functions: []string{"serve", "handle"}}, append(untraced, named)},
+		"a method like it": {&diff.Scope{Functions: []string{"(*T).handle", "dle"}}, append(untraced, "not compared, because the work varies between runs: 1 place in unchanged functions")},
+	} {
+		if r := diff.Review(before, after, diff.Options{Scope: tt.scope}); r.Verdict != "SAME" || !slices.Equal(r.Notes, tt.want) {
+			t.Errorf("%s: got %s with the notes %q, want SAME with %q", name, r.Verdict, r.Notes, tt.want)
+		}
+	}
+}
+
+// TestSameNamesWhatOccurred: a trace counts many events that a program does not have.
+func TestSameNamesWhatOccurred(t *testing.T) {
+	once := func(event, count string) verdict.Record {
+		r := repeats(event, map[string]string{"log run": count})
+		r.Settings = map[string]string{verdict.SettingMinBytes: "64 B"}
+		return r
+	}
+	const small = "; nothing of 64 B or more was decoded, hashed, encoded or copied in BenchmarkHandle: lower min-bytes to count smaller events"
+	for want, r := range map[string]diff.Result{
+		"all 2 counts, including copies":                   diff.Compare(once("copy", "1"), once("copy", "1"), diff.Options{}),
+		"1 other count":                                    diff.Compare(once("copy", "1"), once("copy", "0"), diff.Options{}),
+		"all 2 counts, including heap allocations" + small: diff.Compare(once("alloc", "1"), once("alloc", "1"), diff.Options{}),
+		"all 2 counts" + small:                             diff.Compare(once("copy", "0"), once("copy", "0"), diff.Options{}),
+	} {
+		for _, r := range []diff.Result{r, diff.Join(r, diff.Result{})} {
+			if all := r.Headline(); all[len(all)-1].Sentence != want || r.Exit != verdict.ExitOK {
+				t.Errorf("got exit code %d and %+v, want %q", r.Exit, all, want)
+			}
+		}
+	}
+}

@@ -68,9 +68,9 @@ func TestTraces(t *testing.T) {
 		exit          int
 		says          string
 	}{
-		"fewer messages": {many, few, verdict.ExitOK, "SAME: all counts"},
-		"more messages":  {few, many, verdict.ExitOK, "SAME: all counts"},
-		"lock":           {lock(many, few), few, verdict.ExitOK, "SAME: all counts"},
+		"fewer messages": {many, few, verdict.ExitOK, "SAME: all "},
+		"more messages":  {few, many, verdict.ExitOK, "SAME: all "},
+		"lock":           {lock(many, few), few, verdict.ExitOK, "SAME: all "},
 		"worse":          {many, worse, verdict.ExitFailed, "WORSE: relay.go:11 decodes every message once more, on messages (relay)"},
 		"better":         {worse, many, verdict.ExitOK, "BETTER: relay.go:11 decodes every message once less, on messages (relay)"},
 		"worse lock":     {lock(many), worse, verdict.ExitFailed, "decodes every message once more, on messages (relay)"},
@@ -78,7 +78,7 @@ func TestTraces(t *testing.T) {
 		"one less":       {many, once, verdict.ExitOK, "BETTER: relay.go:11 decodes every message once less, on messages (relay) SAME: "},
 		"lock of one":    {lock(once), many, verdict.ExitFailed, "WORSE: relay.decode (relay.go:10 and relay.go:11) decodes every message once more, on messages (relay) SAME: "},
 		"lock of two":    {lock(many), once, verdict.ExitOK, "BETTER: the code decodes every message once less, on messages (relay) SAME: "},
-		"two locks":      {lock(few), lock(many), verdict.ExitOK, "SAME: all counts"},
+		"two locks":      {lock(few), lock(many), verdict.ExitOK, "SAME: all "},
 	} {
 		var text strings.Builder
 		result := Compare(test.before, test.after, Options{EveryChange: name == "lock"})

@@ -48,12 +48,17 @@ func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, 
 	if o.StrictAllocs && slices.ContainsFunc(slices.Concat(p.Before, p.After), lacksAllocations) {
 		c.report(outcome.NotCounted, "allocations must not rise, and a trace has not counted them", p.Name())
 	}
+	isSilent := true
 	for i, name := range p.Events {
 		kind := event.Of(name)
 		before := c.tracedRuns(c.Before, p.Before, kind)
 		after := c.tracedRuns(c.After, p.After, kind)
 		if i == 0 {
 			c.reportSize(p, before[0].work, after[0].work)
+		}
+		occurs := slices.ContainsFunc(slices.Concat(before, after), func(run tracedRun) bool { return !rule.IsNegligible(kind, run.work.Amount) })
+		if occurs && !kind.IsCost() {
+			isSilent = false
 		}
 		repeats := evidence.TreatsAsRepeats(kind, len(after), c.review != nil)
 		if repeats {
@@ -62,6 +67,7 @@ func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, 
 		found := rule.CompareRuns(kind, worksOf(before), worksOf(after), repeats)
 		if found.By == rule.Unchanged {
 			equal++
+			c.occurred[kind] = c.occurred[kind] || occurs
 			continue
 		}
 		c.changed[kind] = true
@@ -82,6 +88,9 @@ func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, 
 		} else {
 			changes = append(changes, explained...)
 		}
+	}
+	if isSilent {
+		c.silent = append(c.silent, p)
 	}
 	return changes, equal
 }
