@@ -15,39 +15,62 @@ func (f *file) resolve(s *stack) *Chain {
 	if s.chain != nil || s.part {
 		return s.chain
 	}
-	c := &Chain{Event: s.label[0], Codec: printable(s.label[1])}
-	for _, pc := range s.pcs {
-		for _, call := range f.calls[pc] {
-			if len(c.Frames) < maxFrames && call.frame.Symbol != "runtime.goexit" {
-				c.Frames = append(c.Frames, call.frame)
-			}
-		}
-	}
-	c.moved = s.label[0] == recorder.CopyLabel && s.label[2] == ""
-	begins := slices.IndexFunc(c.Frames, func(frame Frame) bool {
-		if c.inRuntime() {
-			return !isRecorder(frame) && !strings.HasPrefix(frame.Symbol, "runtime.systemstack") && (c.moved || !isAllocator(frame))
-		}
-		return plainSymbol(frame) == s.label[2] // behind the closures that run at its end
-	})
-	if c.Frames = c.Frames[max(begins, 0):]; len(c.Frames) == 0 {
-		c.Frames = []Frame{f.notes.frame("unknown", "unknown", 0)}
-	}
-	if at := slices.IndexFunc(c.Frames, func(f Frame) bool { return f.Symbol == "testing.(*B).runN" }); at > 0 {
-		c.Frames = c.Frames[:at] // the first run of a benchmark has other callers than the last
-	}
-	nested := false
-	if s.part, nested = f.isPart(c, slices.Contains(s.label[3:], "stream")); s.part || (c.moved || c.isCost()) && isBookkeeping(c.Frames) {
+	c := &Chain{Event: s.label.event, Codec: printable(s.label.codec)}
+	c.moved = s.label.event == recorder.CopyLabel && s.label.symbol == ""
+	c.Frames = f.framesOf(s, c)
+
+	isPart, isNested := f.isPart(c, s.label.isStream)
+	if isPart || (c.moved || c.isCost()) && isBookkeeping(c.Frames) {
 		s.part = true
 		return nil
 	}
 	c.attribute(f.libraryCaller(c))
-	// In place of a codec that it did not cover, format 2 counted a method that wraps it.
-	c.NewCodec = !c.isCost() && slices.Contains(s.label[3:], "format3") &&
-		!slices.ContainsFunc(c.Frames, func(frame Frame) bool { return f.notes.roles[[2]string{c.Event, plainSymbol(frame)}] == "wrapper" })
-	c.InFormatOne = !nested && !c.isCost() && !slices.Contains(s.label[3:], "recent") && (!c.moved || c.Frames[0].Symbol == "bytes.Clone")
+	if !c.isCost() {
+		// In place of a codec that it did not cover, format 2 counted a method that wraps it.
+		c.NewCodec = s.label.sinceThree && !f.hasWrapper(c)
+		isOtherCopy := c.moved && c.Frames[0].Symbol != "bytes.Clone"
+		c.InFormatOne = !s.label.sinceTwo && !isNested && !isOtherCopy
+	}
 	s.chain = c
 	return c
+}
+
+// framesOf returns the frames of the chain c of a stack, from the event to the benchmark. There is
+// at least one.
+func (f *file) framesOf(s *stack, c *Chain) (frames []Frame) {
+	for _, pc := range s.pcs {
+		for _, call := range f.calls[pc] {
+			if len(frames) < maxFrames && call.frame.Symbol != "runtime.goexit" {
+				frames = append(frames, call.frame)
+			}
+		}
+	}
+	if len(frames) == 0 {
+		return []Frame{f.notes.frame("unknown", "unknown", 0)}
+	}
+	if at := slices.IndexFunc(frames, func(frame Frame) bool { return c.beginsAt(frame, s.label) }); at > 0 {
+		frames = frames[at:]
+	}
+	if at := slices.IndexFunc(frames, func(frame Frame) bool { return frame.Symbol == "testing.(*B).runN" }); at > 0 {
+		frames = frames[:at] // the first run of a benchmark has other callers than the last
+	}
+	return frames
+}
+
+// beginsAt reports whether a frame is the event itself, and not the code that has recorded it.
+func (c *Chain) beginsAt(frame Frame, l label) bool {
+	switch {
+	case !c.inRuntime():
+		return plainSymbol(frame) == l.symbol // behind the closures that run at its end
+	case isRecorder(frame) || strings.HasPrefix(frame.Symbol, "runtime.systemstack"):
+		return false
+	}
+	return c.moved || !isAllocator(frame)
+}
+
+// hasWrapper reports whether a hand-written method for the same kind of event is in the chain.
+func (f *file) hasWrapper(c *Chain) bool {
+	return slices.ContainsFunc(c.Frames, func(frame Frame) bool { return f.notes.roles[[2]string{c.Event, plainSymbol(frame)}] == "wrapper" })
 }
 
 // inRuntime reports whether the runtime has counted the event, and not an instrumented function.

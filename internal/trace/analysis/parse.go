@@ -36,8 +36,29 @@ type call struct {
 	frame        Frame // set by describeCalls
 }
 
+// A label says what the events of a stack are. Package instrument writes it as fields between tabs.
+type label struct {
+	event, codec string
+	symbol       string // of the instrumented function; "" if the runtime has counted the event
+
+	isStream   bool // it is counted in pieces, or only the number of its bytes is known
+	sinceTwo   bool // traces of format 1 lacked it
+	sinceThree bool // so did those of format 2
+}
+
+func parseLabel(text string) label {
+	fields := append(strings.Split(text, "\t"), "", "")
+	flags := fields[3:]
+	return label{
+		event: fields[0], codec: fields[1], symbol: fields[2],
+		isStream:   slices.Contains(flags, "stream"),
+		sinceTwo:   slices.Contains(flags, "recent"),
+		sinceThree: slices.Contains(flags, "format3"),
+	}
+}
+
 type stack struct {
-	label []string // event, codec, symbol of the event's function, and flags
+	label label
 	pcs   []uint64
 	chain *Chain // resolved on first use
 	part  bool   // of another event, or the recorder's own work
@@ -152,9 +173,9 @@ func (f *file) add(kind, at uint64, r record) error {
 	case recorder.TextRecord:
 		f.texts[position{r.first, int(int32(n[1]))}] = printable(strings.TrimSpace(strings.ReplaceAll(r.second, "\t", " ")))
 	case recorder.StackRecord:
-		label := append(strings.Split(r.first, "\t"), "", "")
-		if !slices.Contains(allEvents, label[0]) {
-			return fmt.Errorf("has the event %.40q", label[0])
+		label := parseLabel(r.first)
+		if !slices.Contains(allEvents, label.event) {
+			return fmt.Errorf("has the event %.40q", label.event)
 		}
 		f.stacks[at] = &stack{label: label, pcs: n[1:]}
 	case recorder.WindowRecord:
