@@ -196,3 +196,47 @@ func TestSameNamesWhatOccurred(t *testing.T) {
 		}
 	}
 }
+
+// TestPoolStopsRecycling: the misses of a pool are not steady, so only repeated runs can fail.
+func TestPoolStopsRecycling(t *testing.T) {
+	// misses adds so many allocations without a steady count to the 9 of a line beside them, which vary a little.
+	misses := func(counts string) verdict.Record {
+		r := repeats("alloc", map[string]string{"get run": counts, "log run": strings.Repeat("9", len(counts))})
+		for i := range r.Chains {
+			c := &r.Chains[i]
+			c.Steady, c.SteadyBytes = 0, 0
+			if c.Count == 9 {
+				c.Count += 0.3
+			}
+		}
+		for i := range r.Facts {
+			f := &r.Facts[i]
+			f.Count, f.Steady, f.SteadyBytes = f.Count+0.3, 0, 0
+		}
+		return r
+	}
+	strict := diff.Options{StrictAllocs: true}
+	for name, tt := range map[string]struct {
+		before, after, accepted string
+		o                       diff.Options
+		want                    string
+	}{
+		"one run a side":         {"0", "3", "", strict, "COSTLIER: shop.go:1 allocates 300 B more per message"},
+		"repeated runs":          {"00000", "34343", "", strict, "WORSE: shop.go:1 allocates 300 B more per message"},
+		"a lock before":          {"0", "34343", "", strict, "COSTLIER"},
+		"advisory allocations":   {"00000", "34343", "", diff.Options{}, "COSTLIER"},
+		"noise":                  {"00300", "34343", "", strict, "SAME"},
+		"a repair":               {"34343", "00000", "", strict, "BETTER"},
+		"accepted":               {"00000", "34343", "3", strict, "COSTLIER"},
+		"more than was accepted": {"00000", "78787", "3", strict, "WORSE"},
+	} {
+		var accepted []diff.Acceptance
+		if tt.accepted != "" {
+			accepted = append(accepted, diff.Acceptance{Counts: misses(tt.accepted), Reason: "it is wanted"})
+		}
+		first := diff.Review(misses(tt.before), misses(tt.after), tt.o, accepted...).Headline()[0]
+		if got := first.Verdict + ": " + first.Sentence; !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+}

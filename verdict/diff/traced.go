@@ -71,6 +71,10 @@ func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, 
 			continue
 		}
 		c.changed[kind] = true
+		// One run before the change cannot show its own noise. An accepted count is held to the measured
+		// runs all the same, or it would excuse a further rise.
+		isClaim := c.review != nil && c.review.claimed != nil
+		found.IsConfirmed = found.IsConfirmed && (rule.AreRepeats(len(before)) || isClaim)
 
 		total := Change{
 			Place: verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: name},
@@ -83,7 +87,7 @@ func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, 
 		// A fall is a cause if that cannot fail the comparison: a lock that allows more allocations is
 		// stale only if they are enforced.
 		isHarmlessFall := !found.Rose && !o.EveryChange
-		if rule.IsAdvisory(kind, found.By, o.StrictAllocs || isHarmlessFall) {
+		if rule.IsAdvisory(kind, found, o.StrictAllocs || isHarmlessFall) {
 			c.advice = append(c.advice, slices.DeleteFunc(explained, func(change Change) bool { return change.implied })...)
 		} else {
 			changes = append(changes, explained...)
@@ -163,7 +167,7 @@ func (c *comparison) explain(total Change, before, after tracedRun, by rule.Meas
 		if by.InBytes() {
 			change.Before, change.After = p.is.Count, p.is.Count
 		}
-		if total.kind() == event.Alloc && by != rule.ByCount {
+		if total.kind() == event.Alloc && by.IsSteady() {
 			p.was.Bytes, p.is.Bytes = p.was.SteadyBytes, p.is.SteadyBytes
 			// The steady count of a line that varies is 1 or 2, however often it allocates. It has decided, but all
 			// allocations of a line that is new or gone belong to the change.

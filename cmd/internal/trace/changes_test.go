@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
@@ -121,6 +122,7 @@ func TestChanges(t *testing.T) {
 		"LibraryBytes":         {1, `WORSE: {Marshal(4100)} allocates 4.00 kB more per message`, 1},
 		"LibraryCount":         {0, `COSTLIER: {Marshal(8)} allocates once more`, 0},
 		"PoolNeverFilled":      {1, `WORSE: {var buffers} allocates once more per message \(32.8 kB\)`, 1},
+		"PoolStopsRecycling":   {0, `COSTLIER: {var packets} allocates 3.46 more times`, 0},
 		"Collections":          {0, ``, 0},
 		"Chance":               {0, ``, 0},
 		"LinesThatTookTurns":   {0, `SAME`, 0},
@@ -145,6 +147,18 @@ func TestChanges(t *testing.T) {
 			}
 		})
 	}
+
+	t.Run("a pool that stops recycling fails once the runs are repeated", func(t *testing.T) {
+		var before, after verdict.Record
+		for range rule.RunsPerSide {
+			before.Append(traceBenchmarks(t, oldProgram, "BENCH=PoolStopsRecycling"))
+			after.Append(traceBenchmarks(t, newProgram, "BENCH=PoolStopsRecycling"))
+		}
+		result := diff.Review(before, after, strict)
+		if result.Exit != verdict.ExitFailed || !strings.HasPrefix(result.Causes[0].Sentence, lineOf("{var packets}")+" allocates") {
+			t.Errorf("%+v", result)
+		}
+	})
 
 	t.Run("counts", func(t *testing.T) {
 		for _, want := range []struct {

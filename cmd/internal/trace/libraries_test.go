@@ -18,6 +18,7 @@ import (
 	"golang.org/x/perf/benchmath"
 
 	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
@@ -87,6 +88,7 @@ func checkRepeats(t *testing.T, program string, variables ...string) verdict.Rec
 		t.Fatalf("no allocations are counted: %+v", first.Runs)
 	}
 	previous, remarked := first, 0
+	all := []verdict.Record{first}
 	for i := range repeats {
 		next := traceBenchmarks(t, program, variables...)
 		if checkVerdicts(t, first, next, strict, verdict.ExitOK); i > 0 {
@@ -96,10 +98,27 @@ func checkRepeats(t *testing.T, program string, variables ...string) verdict.Rec
 			remarked++
 			t.Log(result.Verdict, result.Headline()[0].Sentence)
 		}
-		previous = next
+		previous, all = next, append(all, next)
 	}
+	reviewRepeats(t, all)
 	t.Logf("%d of %d comparisons are other than SAME", remarked, repeats)
 	return first
+}
+
+// reviewRepeats compares consecutive traces of one program as check does once it has repeated a
+// benchmark: the sides take turns. Only such runs can fail by allocations that are not steady.
+func reviewRepeats(t *testing.T, traces []verdict.Record) {
+	const both = 2 * rule.RunsPerSide
+	for start := 0; start+both <= len(traces); start++ {
+		var before, after verdict.Record
+		for i := start; i < start+both; i += 2 {
+			before.Append(traces[i])
+			after.Append(traces[i+1])
+		}
+		if result := diff.Review(before, after, diff.Options{StrictAllocs: true}); result.Exit != verdict.ExitOK {
+			t.Errorf("the %d traces from %d on: %s: %s", both, start, result.Verdict, result.Headline()[0].Sentence)
+		}
+	}
 }
 
 // TestStability: unchanged gRPC and gossipsub benchmarks pass, and added work does not.

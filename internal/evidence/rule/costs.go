@@ -83,9 +83,10 @@ func rawCountRose(before, after Work) bool {
 	return events > eventSlack(before) && (isExact || isLarge)
 }
 
-// IsAdvisory reports whether a change that [Rise] has found is only reported, and cannot fail a
-// comparison. Work on a message's bytes is never advisory. Costs are, unless they are enforced. Their
-// raw count always is, because it includes scheduling noise, and system calls have no other figure.
-func IsAdvisory(kind event.Kind, by Measure, costsEnforced bool) bool {
-	return kind.IsCost() && (!costsEnforced || by == ByCount)
+// IsAdvisory reports whether a change is only reported, and cannot fail a comparison. Work on a
+// message's bytes is never advisory. Costs are, unless they are enforced. Their raw figures include
+// scheduling noise, so they are advisory even then, unless repeated runs have confirmed them. System
+// calls have only raw figures, which nothing confirms.
+func IsAdvisory(kind event.Kind, c Change, costsEnforced bool) bool {
+	return kind.IsCost() && (!costsEnforced || !c.By.IsSteady() && !c.IsConfirmed)
 }

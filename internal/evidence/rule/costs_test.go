@@ -60,9 +60,12 @@ func TestRawCountRose(t *testing.T) {
 
 func TestIsAdvisory(t *testing.T) {
 	table[bool]{
-		"work":                 {IsAdvisory(event.Hash, ByCount, false), false},
-		"allocations":          {IsAdvisory(event.Alloc, BySteady, false), true},
-		"enforced allocations": {IsAdvisory(event.Alloc, BySteady, true), false},
-		"their raw count":      {IsAdvisory(event.Alloc, ByCount, true), true},
+		"work":                 {IsAdvisory(event.Hash, Change{By: ByCount}, false), false},
+		"allocations":          {IsAdvisory(event.Alloc, Change{By: BySteady}, false), true},
+		"enforced allocations": {IsAdvisory(event.Alloc, Change{By: BySteady}, true), false},
+		"their raw count":      {IsAdvisory(event.Alloc, Change{By: ByCount}, true), true},
+		"their raw bytes":      {IsAdvisory(event.Alloc, Change{By: ByBytes}, true), true},
+		"confirmed":            {IsAdvisory(event.Alloc, Change{By: ByBytes, IsConfirmed: true}, true), false},
+		"and not enforced":     {IsAdvisory(event.Alloc, Change{By: ByBytes, IsConfirmed: true}, false), true},
 	}.check(t)
 }

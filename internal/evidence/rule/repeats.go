@@ -25,6 +25,10 @@ type Change struct {
 	Rose  bool
 	Runs  int // runs after the change that show it
 	First int // index of the first of them
+
+	// IsConfirmed says that the allocations of repeated runs are so far apart that they are no noise,
+	// steady or not. That is how a pool shows that stops, or starts, recycling.
+	IsConfirmed bool
 }
 
 // CompareRuns applies [Rise] to several runs on each side.
@@ -36,18 +40,30 @@ func CompareRuns(kind event.Kind, before, after []Work, repeats bool) Change {
 	allWorse := len(worse) == len(after)
 	if allWorse || len(worse) > 0 && !repeats {
 		first := worse[0]
-		return Change{By: Rise(kind, before[0], after[first]), Rose: true, Runs: len(worse), First: first}
+		confirmed := kind == event.Alloc && repeats && stoppedRecycling(before, after)
+		return Change{By: riseOrLeak(kind, before[0], after[first]), Rose: true, Runs: len(worse), First: first, IsConfirmed: confirmed}
 	}
 	if len(exceeding(kind, before, after)) == len(before) {
-		return Change{By: Rise(kind, after[0], before[0]), Runs: len(after)}
+		confirmed := kind == event.Alloc && repeats && stoppedRecycling(after, before)
+		return Change{By: riseOrLeak(kind, after[0], before[0]), Runs: len(after), IsConfirmed: confirmed}
 	}
 	return Change{}
+}
+
+// riseOrLeak is [Rise], and else the raw bytes if a pool seems to recycle less. One run proves nothing
+// by them, so a budget does not ask. But they are a reason to repeat it.
+func riseOrLeak(kind event.Kind, before, after Work) Measure {
+	by := Rise(kind, before, after)
+	if by == Unchanged && kind == event.Alloc && recyclesLess(before, after) {
+		return ByBytes
+	}
+	return by
 }
 
 // exceeding returns the indexes of the runs that do more work than each of the others.
 func exceeding(kind event.Kind, runs, others []Work) (indexes []int) {
 	for i, run := range runs {
-		matches := func(other Work) bool { return Rise(kind, other, run) == Unchanged }
+		matches := func(other Work) bool { return riseOrLeak(kind, other, run) == Unchanged }
 		if !slices.ContainsFunc(others, matches) {
 			indexes = append(indexes, i)
 		}

@@ -38,6 +38,9 @@ const (
 // InBytes reports whether the figure is a number of bytes.
 func (m Measure) InBytes() bool { return m == ByBytes || m == BySteadyBytes }
 
+// IsSteady reports whether the figure leaves out what depends on scheduling.
+func (m Measure) IsSteady() bool { return m == BySteady || m == BySteadyBytes }
+
 // Of returns the figure. For Unchanged it returns the count.
 func (m Measure) Of(a Amount) float64 {
 	switch m {
