@@ -6,10 +6,12 @@ import (
 	"reflect"
 	"testing"
 
+	cdp "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/msgpath/msgpath/internal/testutil/browsertest"
+	"github.com/msgpath/msgpath/internal/testutil/golden"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -66,5 +68,31 @@ func TestTracePage(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+}
+
+// TestTracePicture regenerates the screenshot of docs/trace.md. Rendering differs between versions of
+// Chromium, so nothing checks that the committed one is current.
+func TestTracePicture(t *testing.T) {
+	if !*golden.Update {
+		t.Skip("make documents runs this with -update")
+	}
+	ctx := browsertest.Start(t)
+	file := filepath.Join(t.TempDir(), "page.html")
+	if err := os.WriteFile(file, written(t, WriteHTML, twoTraces(t)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	const width = 1180
+	browsertest.Open(t, ctx, "file://"+file, width, "light")
+	height, err := chromedp.Run(ctx, chromedp.Evaluate[float64](`document.querySelector(".sites").getBoundingClientRect().bottom + 8`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	picture, err := chromedp.Call(ctx, cdp.CaptureScreenshot, cdp.CaptureScreenshotParams{Clip: &cdp.Viewport{Width: width, Height: height, Scale: 1}})
+	if err == nil {
+		err = os.WriteFile("../../docs/img/trace.png", picture.Data, 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
