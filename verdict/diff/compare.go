@@ -38,10 +38,6 @@ type Result struct {
 	Caveats []string `json:"caveats,omitempty"` // clauses of the headline that say what the benchmarks did not cover
 	Advice  []Cause  `json:"advice,omitempty"`  // changes that only unit tests show
 
-	// Unaffected says why no count can differ, if msgpath check has therefore compared none. It is the
-	// sentence of SAME.
-	Unaffected string `json:"unaffected,omitempty"`
-
 	AcceptsRise bool `json:"acceptsRise,omitempty"` // [Review] has moved a changed count from Causes to Rises
 
 	Aliasing string `json:"aliasing,omitempty"` // what the aliasing check examined, or why it did not run
@@ -231,7 +227,6 @@ func Join(results ...Result) (all Result) {
 		all.Caveats = append(all.Caveats, r.Caveats...)
 		all.Advice = append(all.Advice, r.Advice...)
 		all.AcceptsRise = all.AcceptsRise || r.AcceptsRise
-		all.Unaffected = cmp.Or(all.Unaffected, r.Unaffected)
 		all.Aliasing = cmp.Or(all.Aliasing, r.Aliasing)
 		all.Reviews = append(all.Reviews, r.Reviews...)
 		all.Skipped = cmp.Or(all.Skipped, r.Skipped)

@@ -71,8 +71,6 @@ func (r Result) Headline() (all []Statement) {
 	caveats := strings.Join(r.Caveats, "; ")
 	isQuiet := len(all) == len(r.Reviews) // a review is no verdict on the work
 	switch hasVerdict := r.Equal > 0 || isQuiet && (len(r.Measured) > 0 || r.Skipped != ""); {
-	case r.Unaffected != "":
-		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: strings.TrimSuffix(r.Unaffected+"; "+caveats, "; ")})
 	case caveats != "" && !hasVerdict:
 		all = append(all, Statement{Verdict: notCompared, Sentence: caveats})
 	case caveats != "":
