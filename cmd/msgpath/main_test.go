@@ -18,6 +18,7 @@ import (
 	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/corpus"
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
@@ -26,6 +27,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if release := os.Getenv("TEST_LAST_GO"); release != "" { // a script makes this release of Go an untested one
+		trace.LastTested = release
+	}
 	testscript.Main(postgrestest.Main(m), map[string]func(){"msgpath": main})
 }
 

@@ -2,6 +2,7 @@ package change
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -27,6 +28,11 @@ type Package struct {
 type Line struct {
 	File   string
 	Number int
+}
+
+// Compare orders lines by file and number.
+func (l Line) Compare(other Line) int {
+	return cmp.Or(cmp.Compare(l.File, other.File), cmp.Compare(l.Number, other.Number))
 }
 
 // Of compares a working tree with its base.

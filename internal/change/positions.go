@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"go/token"
 	"path/filepath"
+	"strconv"
 	"strings"
 )
 
@@ -27,6 +28,13 @@ func (f *Function) inModule(path string) string {
 type Position struct {
 	Path   string
 	Number int
+}
+
+// PositionOf parses a position such as codec/frame.go:12.
+func PositionOf(at string) Position {
+	colon := strings.LastIndex(at, ":")
+	number, _ := strconv.Atoi(at[colon+1:]) // no function has a line 0
+	return Position{Path: at[:max(colon, 0)], Number: number}
 }
 
 // A FunctionLine is a line of a function.

@@ -19,7 +19,7 @@ import (
 type Env map[string]string
 
 var (
-	modFlag  = regexp.MustCompile(`--?mod=(mod|readonly)\b`)
+	modFlag = regexp.MustCompile(`--?mod=(mod|readonly)\b`)
 
 	// droppedFlag matches the words of GOFLAGS that are meant for the user's own go test. -json changes what
 	// go list prints, and a build with coverage reads its files past the overlay.

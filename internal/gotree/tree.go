@@ -38,7 +38,7 @@ type Tree struct {
 	Checked  []*Package          // those that Patterns name, ordered by import path
 	Broken   error               // why the go command cannot list a base's packages; it then has none
 
-	env  []string // added for the go command and the test binaries
+	env  []string // added for the go command
 	work string   // the go.work of this side, or ""
 }
 
@@ -87,6 +87,9 @@ func (t *Tree) load(ctx context.Context) error {
 
 // Close removes the temporary files of a working tree, and of all trees that were derived from it.
 func (t *Tree) Close() { _ = os.RemoveAll(t.Scratch) }
+
+// Env returns the variables that the go command needs in addition to see the tree's modules.
+func (t *Tree) Env() []string { return slices.Clone(t.env) }
 
 // clone returns a tree whose overlay, environment and map of packages can be changed.
 func (t *Tree) clone() *Tree {

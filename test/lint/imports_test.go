@@ -168,7 +168,7 @@ var rules = map[string]rule{
 	"cmd/internal/annotate":                {may: []string{"verdict/...", "internal/escape"}},
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/commits", "cmd/internal/rounds", "internal/command"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/rounds", "cmd/msgpath/internal/benchdiff"}},
-	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/command", "internal/escape", "internal/evidence/...", "internal/textfile", "internal/trace/alias", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/rounds", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
+	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/change", "internal/command", "internal/escape", "internal/evidence/...", "internal/gotree", "internal/textfile", "internal/trace/alias", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/rounds", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
 	"cmd/internal/rounds":                  {may: []string{"internal/evidence/rule"}},
 	"cmd/internal/commits":                 {may: []string{"internal/command"}},
 	"cmd/msgpath/internal/dist":            {may: []string{"internal/command"}},

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
@@ -19,34 +17,38 @@ import (
 // testRuns is how often each side runs a test. Only a count that is the same in all of them is reported.
 const testRuns = 3
 
-// adviseFromTests compares the work of the changed functions in unit tests that enter the missed ones.
+// A testedWork is the work of the changed functions in the runs of one unit test.
 //
-// The result is only advice, because tests also run set-up and error paths, where one more allocation
+// It gives only advice, because tests also run set-up and error paths, where one more allocation
 // does not matter. The unit is a whole test, because a count per call misleads for a read loop.
-func (c *check) adviseFromTests(ctx context.Context, base *base, cover *coverage, changed, missed []function) error {
-	tests, err := c.findTests(ctx, base, cover, missed)
+type testedWork struct {
+	test          string
+	before, after []testWork
+}
+
+// traceTests adds to c the work in unit tests that enter its missed functions.
+func (s *session) traceTests(ctx context.Context, c *coverage, p *profiler) error {
+	c.searched = true
+	tests, err := s.findTests(ctx, c, p)
 	if err != nil {
 		return err
 	}
-	if len(tests) == 0 {
-		c.note("no unchanged test was found that runs them")
-	}
-	replaced := changedFunctions(base.tree, c.head)
+	replaced := change.LinesOf(s.change.ReplacedFunctions())
 	for _, test := range tests {
-		c.progress("tracing %s", test.function)
-		before, err := base.workOf(ctx, test, replaced)
-		if c.isSkipped(test.function+" on the base", err) {
+		s.log.progress("tracing %s", test.function)
+		before, err := s.base.workOf(ctx, test, replaced)
+		if c.leavesOut(test.function+" on the base", err) {
 			continue
 		} else if err != nil {
 			return err
 		}
-		after, err := c.head.workOf(ctx, test, changed)
-		if c.isSkipped(test.function, err) {
+		after, err := s.head.workOf(ctx, test, p.lines)
+		if c.leavesOut(test.function, err) {
 			continue
 		} else if err != nil {
 			return err
 		}
-		c.compareTest(test, before, after)
+		c.tests = append(c.tests, testedWork{test.function, before, after})
 	}
 	return nil
 }
@@ -69,22 +71,22 @@ func (w testWork) total(kind event.Kind) (sum int) {
 }
 
 // workOf traces a test several times.
-func (t *tree) workOf(ctx context.Context, test unitTest, functions []function) (runs []testWork, err error) {
+func (s *side) workOf(ctx context.Context, test unitTest, lines map[change.Position]change.FunctionLine) (runs []testWork, err error) {
 	for range testRuns {
-		traces, _, err := t.traces(ctx, test.pkg, test.run())
+		traces, _, err := s.traces(ctx, test.pkg, test.run())
 		if err != nil {
 			return nil, err
 		}
 		work := make(testWork)
 		for _, traced := range traces {
-			work.add(traced.record, functions)
+			work.add(traced.record, lines)
 		}
 		runs = append(runs, work)
 	}
 	return runs, nil
 }
 
-func (w testWork) add(r verdict.Record, functions []function) {
+func (w testWork) add(r verdict.Record, lines map[change.Position]change.FunctionLine) {
 	messages := make(map[verdict.Series]int)
 	for _, run := range r.Runs {
 		messages[run.Series] = run.Messages
@@ -95,39 +97,26 @@ func (w testWork) add(r verdict.Record, functions []function) {
 		if isSystemCall || slices.ContainsFunc(chain.Frames, refillsPool) { // both depend on scheduling
 			continue
 		}
-		if line, passes := innermostLine(chain.Frames, functions); passes {
+		if at, line, passes := innermostLine(chain.Frames, lines); passes {
 			if w[kind] == nil {
 				w[kind] = make(map[sourceLine]int)
 			}
-			w[kind][line] += int(math.Round(chain.Count * float64(max(messages[chain.Series], 1))))
+			w[kind][sourceLine{at, line.Text}] += int(math.Round(chain.Count * float64(max(messages[chain.Series], 1))))
 		}
 	}
 }
 
 func refillsPool(frame string) bool { return strings.HasPrefix(frame, "sync.(*Pool).") }
 
-// innermostLine returns the first line of a call stack that is in one of the functions.
-func innermostLine(frames []string, functions []function) (sourceLine, bool) {
+// innermostLine returns the first frame of a call stack that is one of some lines, and its position.
+func innermostLine(frames []string, lines map[change.Position]change.FunctionLine) (at string, line change.FunctionLine, found bool) {
 	for _, frame := range frames {
-		_, at, _ := strings.Cut(frame, " ")
-		file, digits, _ := strings.Cut(at, ":")
-		number, _ := strconv.Atoi(digits) // no function has a line 0
-		for _, f := range functions {
-			if f.contains(file, number) {
-				return sourceLine{at: at, text: f.line(number)}, true
-			}
+		_, at, _ = strings.Cut(frame, " ")
+		if line, found = lines[change.PositionOf(at)]; found {
+			break
 		}
 	}
-	return sourceLine{}, false
-}
-
-// line returns the text of a line of the function's file, or "" if the file has changed meanwhile.
-func (f function) line(number int) string {
-	source, _ := os.ReadFile(filepath.Join(f.pkg.Dir, f.file))
-	if lines := strings.Split(string(source), "\n"); number <= len(lines) {
-		return strings.TrimSpace(lines[number-1])
-	}
-	return ""
+	return at, line, found
 }
 
 // constantTotal returns the total of one kind of event, and whether all runs have the same.
@@ -136,14 +125,14 @@ func constantTotal(runs []testWork, kind event.Kind) (int, bool) {
 	return total, !slices.ContainsFunc(runs, func(w testWork) bool { return w.total(kind) != total })
 }
 
-// compareTest adds advice for the counts that differ between the sides and not between their runs.
-func (c *check) compareTest(test unitTest, before, after []testWork) {
+// advise adds advice for the counts that differ between the sides and not between their runs.
+func (t testedWork) advise(r *remarks) {
 	advice := diff.Cause{Better: true}
 	var changes []string
 	varies := false
 	for _, kind := range event.All() {
-		was, wasConstant := constantTotal(before, kind)
-		is, isConstant := constantTotal(after, kind)
+		was, wasConstant := constantTotal(t.before, kind)
+		is, isConstant := constantTotal(t.after, kind)
 		if !wasConstant || !isConstant {
 			varies = true
 			continue
@@ -153,21 +142,21 @@ func (c *check) compareTest(test unitTest, before, after []testWork) {
 		}
 		changes = append(changes, fmt.Sprintf("%s: %d instead of %d", strings.TrimSuffix(kind.CountMetric(), "/msg"), is, was))
 		if is > was && advice.Better {
-			line := risenLine(before[0][kind], after[0][kind])
+			line := risenLine(t.before[0][kind], t.after[0][kind])
 			advice = diff.Cause{Lines: []string{line.at}, Source: map[string]string{line.at: line.text}}
 		}
 	}
 	switch {
 	case len(changes) > 0:
-		advice.Sentence = fmt.Sprintf("the changed functions do less work in %s (%s)", test.function, strings.Join(changes, "; "))
+		advice.Sentence = fmt.Sprintf("the changed functions do less work in %s (%s)", t.test, strings.Join(changes, "; "))
 		if !advice.Better {
-			advice.Sentence = fmt.Sprintf("%s does more work in %s (%s)", advice.Lines[0], test.function, strings.Join(changes, "; "))
+			advice.Sentence = fmt.Sprintf("%s does more work in %s (%s)", advice.Lines[0], t.test, strings.Join(changes, "; "))
 		}
-		c.advice = append(c.advice, advice)
+		r.advice = append(r.advice, advice)
 	case varies:
-		c.noteAbout("the changed functions show no change, but their work varies between runs of", test.function)
+		r.noteAbout("the changed functions show no change, but their work varies between runs of", t.test)
 	default:
-		c.noteAbout("the changed functions have the same counts as before in", test.function)
+		r.noteAbout("the changed functions have the same counts as before in", t.test)
 	}
 }
 

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/gotree"
 )
 
 // keepTraces is how long a trace that is not used stays in the cache.
@@ -22,42 +26,50 @@ const keepTraces = 7 * 24 * time.Hour
 var sessionVariable = regexp.MustCompile(`^((PWD|OLDPWD|SHLVL|_|COLUMNS|LINES|WINDOWID)=|TERM|ITERM_|TMUX|SSH_|VSCODE_|XDG_SESSION_|GIT_|GITHUB_|RUNNER_|ACTIONS_)`)
 
 // A cache keeps the traces of a base. It only saves time, so it ignores a directory that cannot be
-// read or written.
+// read or written. Its zero value keeps nothing.
+//
+// A trace is valid while the commit, msgpath, the toolchain, the settings, the environment, the test files
+// and the files that both sides share are unchanged.
 type cache struct {
 	dir       string // "" if the user has no cache directory
 	condition []byte // digest of what all of the base's traces depend on
 }
 
-func openCache(b *base) (cache, error) {
+// openCache returns the cache of a base. shared are the files and directories that git does not have.
+func openCache(c *change.Change, commit string, shared []string) (cache, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
 		return cache{}, nil
 	}
 	sum := sha256.New()
-	fmt.Fprintf(sum, "%s %q %d", b.commit, b.goEnv, runtime.NumCPU())
+	fmt.Fprintf(sum, "%s %q %q %d", commit, c.Head.Dir, c.Head.Go, runtime.NumCPU())
 	fmt.Fprintf(sum, " %q", slices.DeleteFunc(slices.Sorted(slices.Values(os.Environ())), sessionVariable.MatchString))
 	self, err := os.Executable()
 	if err != nil {
 		return cache{}, err
 	}
-	files := []string{self}
-	if work := b.workspace(); work != "" {
-		files = append(files, work)
+	if err := copyFile(sum, self); err != nil {
+		return cache{}, err
 	}
-	for _, name := range files {
-		if err := copyFile(sum, name); err != nil {
-			return cache{}, err
-		}
+	// The base is built with some files of the working tree, and may read any at run time.
+	fmt.Fprint(sum, digestOf(c.Head, append(slices.Sorted(maps.Keys(c.Head.Overlay)), c.Head.Go["GOWORK"])))
+	for _, path := range slices.Concat(shared, c.OtherFiles()) {
+		fmt.Fprintf(sum, " %q", path)
+		describeFiles(sum, path)
 	}
-	for _, dir := range b.shared {
-		describeFiles(sum, dir)
+	opened := cache{dir: filepath.Join(dir, "msgpath", "check"), condition: sum.Sum(nil)} //msgpath:uncounted of settings, not a message
+	opened.evict()
+	return opened, nil
+}
+
+// digestOf returns a digest of the names and texts of some files.
+func digestOf(t *gotree.Tree, names []string) string {
+	sum := sha256.New()
+	for _, name := range names {
+		text, _ := t.ReadFile(name) // one that cannot be read fails the build, if it matters
+		fmt.Fprintf(sum, "%q %q", name, text)
 	}
-	for _, path := range b.change.Ignored {
-		describeFiles(sum, filepath.Join(b.from, path))
-	}
-	c := cache{dir: filepath.Join(dir, "msgpath", "check"), condition: sum.Sum(nil)} //msgpath:uncounted of settings, not a message
-	c.evict()
-	return c, nil
+	return fmt.Sprintf("%x", sum.Sum(nil)) //msgpath:uncounted of source files, not a message
 }
 
 func copyFile(w io.Writer, name string) error {

@@ -1,128 +1,215 @@
 package check
 
 import (
-	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// againstBase traces both sides and compares them, and then says what the benchmarks did not cover.
-func (c *check) againstBase(ctx context.Context, base *base) error {
-	was, is, err := c.measure(ctx, base)
-	if err != nil {
-		return err
-	}
-	before, err := was.validRecord()
-	if err != nil {
-		return err
-	}
-	after, err := is.record()
-	if err != nil {
-		return err
-	}
-	existing := evidence.Match(before, after)
-	keepSizes(base.tree, c.head, existing, &after)
-	var timed [2]verdict.Record
-	if c.Times {
-		if timed, err = c.timeExisting(ctx, base, existing, after); err != nil {
-			return err
-		}
-	}
-	c.reportNestedModules(base)
-	c.reportOtherFiles(base)
-	if !slices.ContainsFunc(is, func(m measurement) bool { return m.failure != nil }) {
-		if err := c.reportCoverage(ctx, base, is); err != nil {
-			return err
-		}
-	}
+// compared are the series of all trials, sorted by their part in the verdict.
+type compared struct {
+	before, after verdict.Record // those that are valid on both sides
+	all           verdict.Record // those that are valid in the working tree
+	added         verdict.Record // those of after whose benchmarks are new
 
-	problems, err := c.confirmRepairs(ctx, base, was, is)
-	if err != nil {
-		return err
-	}
-
-	// Last, because it changes the base's files.
-	added := only(after, func(run verdict.Run) bool {
-		return !existing.Before.Has(run.Series) && !base.has(benchmarkOf(run))
-	})
-	adopted, err := c.measureAdded(ctx, base, added, is)
-	if err != nil {
-		return err
-	}
-	if before, err = append(was, adopted...).validRecord(); err != nil {
-		return err
-	}
-	after.Runs = append(after.Runs, is.invalidRuns(before)...)
-	if err := c.judgeChange(base, before, after, added); err != nil {
-		return err
-	}
-	if len(problems) > 0 {
-		*c.outcome.Result = diff.Join(*c.outcome.Result, diff.Result{Problems: problems})
-	}
-	if len(timed[0].Runs)+len(timed[1].Runs) > 0 {
-		times := diff.Compare(timed[0], timed[1], diff.Options{})
-		times.Notes = nil // after a failure, they would list the series that were not timed
-		*c.outcome.Result = diff.Join(*c.outcome.Result, times)
-	}
-	return nil
+	edited     []verdict.Run // those of after that are compared with another version of their benchmark
+	uncompared []verdict.Run // those of all that the base cannot run
+	vanished   []verdict.Run
 }
 
-// timeExisting times the benchmarks that both sides have.
-func (c *check) timeExisting(ctx context.Context, base *base, existing evidence.Comparison, after verdict.Record) ([2]verdict.Record, error) {
-	all := withoutRepeats(after)
-	both := only(all, func(run verdict.Run) bool {
-		return !isInvalid(run) && existing.Before.Has(run.Series) && base.has(benchmarkOf(run))
-	})
-	if len(both.Runs) < len(all.Runs) {
-		c.note("only benchmarks that the base has in the same package are timed: %d of %d", len(both.Runs), len(all.Runs))
+func (j *judgement) sortTrials() (c compared) {
+	add := func(to *verdict.Record, more verdict.Record) {
+		if len(more.Runs) > 0 {
+			to.Append(more)
+		}
 	}
-	return c.time(ctx, [2]*tree{base.tree, c.head}, both.Runs)
+	for _, t := range j.measured.trials {
+		before, after := t.pair()
+		_, all := t.records()
+		add(&c.before, before)
+		add(&c.after, after)
+		add(&c.all, all)
+		if t.isNew && len(after.Runs) > 0 {
+			add(&c.added, after)
+			j.noteAbout("new, and also run on the base's code", t.Function)
+		}
+		if !t.hasOneWorkload() {
+			c.edited = append(c.edited, slices.DeleteFunc(t.after.valid(), func(run verdict.Run) bool { return !hasSeries(after.Runs, run) })...)
+		}
+		c.uncompared = append(c.uncompared, t.before.lacks(t.after)...)
+		c.vanished = append(c.vanished, t.vanished()...)
+	}
+	return c
 }
 
-// judgeChange updates the lock if that is wanted, and compares the sides. added are the runs of new benchmarks.
-func (c *check) judgeChange(base *base, before, after, added verdict.Record) error {
-	old, _ := readLock(base.copyOf(filepath.Join(c.root(), lockFile))) // if it is damaged, the change has replaced all rows
-	matched := evidence.Match(before, after)
-	gone := goneRuns(matched)
-	if err := c.update(before, after, revision{old: old, base: base.commit[:12], gone: gone}); err != nil {
-		return err
+// againstBase judges the trials of a change.
+func (j *judgement) againstBase() (*diff.Result, error) {
+	o := j.opened
+	c := j.sortTrials()
+	j.reportTrials()
+	if err := j.update(c.before, c.all, revision{old: o.oldLock, base: o.commit[:12], gone: c.vanished}); err != nil {
+		return nil, err
 	}
-	removed := slices.DeleteFunc(gone, func(run verdict.Run) bool { return !c.lock.recordsRemoval(run, old) })
-	before = c.withoutRemoved(before, removed)
-
+	recordsRemoval := j.reportVanished(c.vanished)
 	// What the base cannot run is not the fault of the change, which may be its repair.
-	var uncompared []string
-	for _, run := range after.Runs {
-		if run.Number == 1 && !isInvalid(run) && !matched.Before.Has(run.Series) {
-			uncompared = append(uncompared, fullName(run))
+	if len(c.uncompared) > 0 {
+		j.caveat("the base cannot run these benchmarks, so they were not compared: %s", some(fullNames(c.uncompared)))
+	}
+	if len(j.measured.trials) == 0 && len(o.unreached) > 0 {
+		return &diff.Result{Skipped: fmt.Sprintf("the change alters no benchmark's test binary, so %s did not run", count(o.unreached, "benchmark"))}, nil
+	}
+	if len(o.unreached) > 0 {
+		j.caveat("the change cannot affect %s, which did not run", count(o.unreached, "other benchmark"))
+	}
+
+	switch {
+	case len(c.before.Runs) > 0:
+		return j.reviewChange(c), nil
+	case len(j.problems) > 0 || len(c.all.Runs) > 0 || j.measured.anotherWorks:
+	case len(o.present) == 0 && recordsRemoval:
+		j.caveat("no benchmark is left")
+	case slices.ContainsFunc(j.measured.trials, func(t trial) bool { return t.after.isBroken() }):
+		j.problem(outcome.NothingCompared, "no benchmark works, in the working tree or in the base")
+	default:
+		j.noBenchmark()
+	}
+	return &diff.Result{}, nil
+}
+
+func count(benchmarks []gotree.Benchmark, noun string) string {
+	if len(benchmarks) != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(len(benchmarks), " ", noun)
+}
+
+// reportVanished fails the series whose removal the lock does not record, and reports whether it records any.
+func (j *judgement) reportVanished(vanished []verdict.Run) (recordsRemoval bool) {
+	var names []string
+	for _, run := range vanished {
+		if j.lock.recordsRemoval(run, j.opened.oldLock) {
+			j.noteRemoval(run)
+			recordsRemoval = true
+		} else {
+			names = append(names, run.Name())
 		}
 	}
-	if len(uncompared) > 0 {
-		c.caveat("the base cannot run these benchmarks, so they were not compared: %s", some(uncompared))
-	} else if len(before.Runs) == 0 && len(removed) > 0 {
-		c.caveat("no benchmark is left")
+	if len(names) > 0 {
+		j.problem(outcome.MissingRows, "no longer measured: "+some(names))
+		j.offerRemoval()
 	}
-	if len(before.Runs) == 0 && len(uncompared)+len(removed) > 0 && evidence.Require(after) == nil {
-		c.outcome.Result = &diff.Result{}
-		return nil
-	}
-	if len(before.Runs) > 0 {
-		after = only(after, func(run verdict.Run) bool { return isInvalid(run) || matched.Before.Has(run.Series) })
-	}
+	return recordsRemoval
+}
+
+func (j *judgement) noteRemoval(run verdict.Run) {
+	j.noteAbout("removed or renamed, as this change records in "+lockFile, fullName(run))
+}
+
+func (j *judgement) offerRemoval() {
+	j.note("to record a removed or renamed benchmark, run %s --update and commit %s", j.Name, lockFile)
+}
+
+// reviewChange compares the series that both sides have.
+func (j *judgement) reviewChange(c compared) *diff.Result {
 	// A new benchmark that the lock has may be a renamed one, so only the lock can accept its rise.
-	recorded := evidence.Match(c.lock.Record, added).Before
-	added = only(added, func(run verdict.Run) bool { return !recorded.Has(run.Series) })
-	c.judge(before, after,
-		diff.Acceptance{Counts: c.lock.acceptedSince(old), Reason: "this change records it in " + lockFile},
+	recorded := evidence.Match(j.lock.Record, c.added).Before
+	added := only(c.added, func(run verdict.Run) bool { return !recorded.Has(run.Series) })
+	result := j.review(c.before, c.after,
+		diff.Acceptance{Counts: j.lock.acceptedSince(j.opened.oldLock), Reason: "this change records it in " + lockFile},
 		diff.Acceptance{Counts: added, Reason: "the benchmark is new"})
-	return nil
+
+	if len(c.edited) > 0 {
+		j.caveat("the base cannot run these benchmarks as edited, so they were compared with its own version, and a fall is no improvement: %s", some(fullNames(c.edited)))
+	}
+	isSameWorkload := func(place diff.Change) bool {
+		return !slices.ContainsFunc(c.edited, func(run verdict.Run) bool { return run.Series == place.Series })
+	}
+	result.Causes = slices.DeleteFunc(result.Causes, func(cause diff.Cause) bool {
+		mayBeTheEdit := cause.Better && !slices.ContainsFunc(cause.Places, isSameWorkload)
+		if mayBeTheEdit {
+			j.note("%s; the edit of the benchmark may be the cause", cause.Sentence)
+		}
+		return mayBeTheEdit
+	})
+	for i, cause := range result.Causes {
+		result.Causes[i].Sentence += j.upgradesBehind(cause, c)
+	}
+	return result
+}
+
+// upgradesBehind returns a clause for each changed dependency that is in the call stacks of a cause.
+func (j *judgement) upgradesBehind(cause diff.Cause, c compared) (clauses string) {
+	chains := c.after.Chains
+	if cause.Better {
+		chains = c.before.Chains
+	}
+	for _, u := range j.opened.upgrades {
+		isInModule := func(frame string) bool { return strings.Contains(frame, " "+u.Module+"/") }
+		isBehind := func(chain verdict.Chain) bool {
+			isCounted := func(p diff.Change) bool { return p.Series == chain.Series && p.Event == chain.Event }
+			isAtCause := slices.Contains(cause.Lines, chain.Line) || len(cause.Lines) == 0
+			return isAtCause && slices.ContainsFunc(cause.Places, isCounted) && slices.ContainsFunc(chain.Frames, isInModule)
+		}
+		if slices.ContainsFunc(chains, isBehind) {
+			clauses += fmt.Sprintf("; it calls %s, which has changed from %s to %s", u.Module, u.Before, u.After)
+		}
+	}
+	return clauses
+}
+
+// againstLock judges the trials of a working tree that has no base.
+func (j *judgement) againstLock() (*diff.Result, error) {
+	o := j.opened
+	switch {
+	case len(o.baseline.Runs) > 0:
+		j.caveat("compared with %s, and with no commit", lockFile)
+	case len(o.present) == 0:
+		j.noBenchmark()
+		return &diff.Result{}, nil
+	case !j.Update:
+		j.problem(outcome.NothingCompared, fmt.Sprintf("%s, and %s has none of these benchmarks: record them with %s --update", o.noCommit, lockFile, j.Name))
+		return &diff.Result{}, nil
+	}
+	j.reportTrials()
+	var records []verdict.Record
+	before := o.baseline
+	for _, t := range j.measured.trials {
+		if t.after.isBroken() { // it has not vanished
+			before = only(before, func(run verdict.Run) bool { return !isRunOf(t.Benchmark, run) })
+		} else {
+			records = append(records, t.after.record())
+		}
+	}
+	after := join(records...)
+	gone := goneRuns(evidence.Match(before, after))
+	if err := j.update(verdict.Record{}, after, revision{gone: gone}); err != nil {
+		return nil, err
+	}
+
+	var accepted []diff.Acceptance
+	if j.outcome.Lock != nil {
+		for _, run := range gone {
+			j.noteRemoval(run)
+		}
+		before = only(before, func(run verdict.Run) bool { return !hasSeries(gone, run) })
+		accepted = []diff.Acceptance{{Counts: after, Reason: "it is now recorded in " + lockFile}}
+	}
+	switch {
+	case len(before.Runs) > 0:
+		return j.review(before, after, accepted...), nil
+	case j.outcome.Lock != nil:
+		return nil, nil
+	case len(j.problems) == 0:
+		j.noBenchmark()
+	}
+	return &diff.Result{}, nil
 }
 
 // goneRuns returns the first run of each series that only the baseline has.
@@ -135,115 +222,69 @@ func goneRuns(c evidence.Comparison) (gone []verdict.Run) {
 	return gone
 }
 
-// withoutRemoved returns a baseline without the series whose removal the lock records.
-func (c *check) withoutRemoved(before verdict.Record, removed []verdict.Run) verdict.Record {
-	for _, run := range removed {
-		c.noteAbout("removed or renamed, as this change records in "+lockFile, fullName(run))
-	}
-	return only(before, func(run verdict.Run) bool {
-		return !slices.ContainsFunc(removed, func(r verdict.Run) bool { return r.Package == run.Package && r.Path == run.Path })
-	})
-}
-
-// againstLock traces the working tree and compares it with the lock.
-func (c *check) againstLock(ctx context.Context, why noBase) error {
-	whole := c.head.dir == c.root() && slices.Contains(c.Packages, everything)
-	before := only(c.lock.Record, func(run verdict.Run) bool {
-		// A lock of an earlier release names no packages.
-		named := func(b benchmark) bool { return b.function == benchmarkOf(run).function }
-		listed := c.head.packages[run.Package] != nil || run.Package == "" && slices.ContainsFunc(c.head.benchmarks, named)
-		return isBenchmark(run) && c.bench.selects(fullName(run)) && (whole || listed)
-	})
-	switch {
-	case len(before.Runs) > 0:
-		c.logf("comparing with %s, because %s", c.outcome.LockFile, why)
-		c.caveat("compared with %s, and with no commit", lockFile)
-	case len(c.head.benchmarks) == 0:
-		c.noBenchmark()
-		return nil
-	case !c.Update:
-		c.nothing(fmt.Sprintf("%s, and %s has none of these benchmarks: record them with %s --update", why, lockFile, c.Name))
-		return nil
-	}
-	_, is, err := c.measure(ctx, nil)
-	if err != nil {
-		return err
-	}
-	after, err := is.record()
-	if err != nil {
-		return err
-	}
-	after.Runs = append(after.Runs, is.invalidRuns(before)...)
-	gone := goneRuns(evidence.Match(before, after))
-	if err := c.update(verdict.Record{}, after, revision{gone: gone}); err != nil {
-		return err
-	}
-	if c.outcome.Lock == nil {
-		c.judge(before, after)
-	} else if before = c.withoutRemoved(before, gone); len(before.Runs) > 0 {
-		c.judge(before, after, diff.Acceptance{Counts: after, Reason: "it is now recorded in " + lockFile})
-	}
-	return nil
-}
-
-// update records the runs of the working tree in the lock, if that is wanted and all are valid.
-func (c *check) update(before, after verdict.Record, r revision) (err error) {
-	if !c.Update || len(after.Runs)+len(r.gone) == 0 || evidence.Require(after) != nil {
+// update records the runs of the working tree in the lock, if that is wanted and no benchmark is newly broken.
+func (j *judgement) update(before, after verdict.Record, r revision) (err error) {
+	isBroken := slices.ContainsFunc(j.measured.trials, trial.isNewlyBroken)
+	if !j.Update || isBroken || len(after.Runs)+len(r.gone) == 0 || evidence.Require(after) != nil {
 		return nil
 	}
 	r.rose = make(map[verdict.Series]bool)
-	for _, cause := range diff.Review(before, after, c.diffOptions()).Causes {
+	for _, cause := range diff.Review(before, after, j.diffOptions()).Causes {
 		for _, place := range cause.Places {
 			r.rose[place.Series] = r.rose[place.Series] || !cause.Better
 		}
 	}
-	if c.outcome.Lock, err = c.lock.updated(withoutRepeats(after), r); err == nil {
-		c.lock, err = parseLock(c.outcome.Lock)
+	if j.outcome.Lock, err = j.lock.updated(withoutRepeats(after), r); err == nil {
+		j.lock, err = parseLock(j.outcome.Lock)
 	}
 	if err != nil {
-		return fmt.Errorf("--update: %s: %w", c.outcome.LockFile, err)
+		return fmt.Errorf("--update: %s: %w", j.outcome.LockFile, err)
 	}
 	return nil
 }
 
-func (c *check) diffOptions() diff.Options {
-	return diff.Options{StrictAllocs: c.Settings.StrictAllocs()}
+func (o Options) diffOptions() diff.Options {
+	return diff.Options{StrictAllocs: o.Settings.StrictAllocs()}
 }
 
-func (c *check) judge(before, after verdict.Record, accepted ...diff.Acceptance) {
-	if len(before.Runs)+len(after.Runs) == 0 {
-		c.noBenchmark()
-		return
+func (j *judgement) review(before, after verdict.Record, accepted ...diff.Acceptance) *diff.Result {
+	options := j.diffOptions()
+	if j.opened.noCommit == "" {
+		options.Scope = &diff.Scope{Functions: j.opened.functions}
 	}
-	result := diff.Review(before, after, c.diffOptions(), accepted...)
-	c.outcome.Result = &result
+	result := diff.Review(before, after, options, accepted...)
 	if slices.ContainsFunc(result.Causes, func(c diff.Cause) bool { return !c.Better }) {
-		c.note("to accept an intended rise, run %s --update and commit %s", c.Name, lockFile)
+		j.note("to accept an intended rise, run %s --update and commit %s", j.Name, lockFile)
 	}
 	if slices.ContainsFunc(result.Problems, func(p diff.Problem) bool { return outcome.Problem(p.Kind) == outcome.MissingRows }) {
-		c.note("to record a removed or renamed benchmark, run %s --update and commit %s", c.Name, lockFile)
+		j.offerRemoval()
 	}
+	return &result
 }
 
-func (c *check) noBenchmark() {
-	sentence := "no benchmark ran in " + strings.Join(c.Packages, " ")
-	if c.Bench != "" {
-		sentence += " that matches --bench " + c.Bench
-	}
-	if dirs := slices.DeleteFunc(c.head.nestedModules(), func(dir string) bool { return !hasBenchmarks(dir) }); len(dirs) > 0 {
-		sentence += "; a nested module has benchmarks, so run " + c.Name + " there: " + c.namesOf(dirs)
-	} else {
-		c.outcome.Advice = exampleBenchmark
-	}
-	c.nothing(sentence)
-}
+const exampleBenchmark = `A benchmark sends one message through your code in each iteration. In a _test.go file:
 
-// nothing ends a check that has nothing to give to diff.
-func (c *check) nothing(why string) {
-	problem := problemOf(outcome.NothingCompared, why)
-	c.outcome.Result = new(diff.Join(diff.Result{Problems: []diff.Problem{problem}}))
+func BenchmarkHandle(b *testing.B) {
+	for message := exampleMessage(); b.Loop(); {
+		handle(message)
+	}
 }
+`
 
-func problemOf(kind outcome.Problem, sentence string) diff.Problem {
-	return diff.Problem{Exit: kind.Outcome(), Kind: string(kind), Sentence: sentence}
+func (j *judgement) noBenchmark() {
+	patterns := j.Packages
+	if len(patterns) == 0 {
+		patterns = []string{gotree.Everything}
+	}
+	sentence := "no benchmark ran in " + strings.Join(patterns, " ")
+	switch nested := j.opened.nestedWithBenchmarks; {
+	case j.Bench != "":
+		sentence += " that matches --bench " + j.Bench
+	case len(nested) > 0:
+		sentence += "; a nested module has benchmarks, so run " + j.Name + " there: " + some(nested)
+	default:
+		j.note("to let only the aliasing check decide, write \"benchmarks: false\" into %s", trace.SettingsFile)
+		j.outcome.Advice = exampleBenchmark
+	}
+	j.problem(outcome.NothingCompared, sentence)
 }

@@ -11,58 +11,106 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// A coverage finds out which changed functions of the working tree a benchmark or a test enters.
+// coverage is the observations of the step cover.
+type coverage struct {
+	changed []*change.Function
+	missed  []*change.Function // by all benchmarks
+	leftOut []leftOut
+
+	searched  bool // for unit tests that enter the missed functions
+	searchCut bool // by searchTime
+	tests     []testedWork
+}
+
+// A leftOut is a benchmark or test that could not say which functions it enters, or how much work they do.
+type leftOut struct {
+	name string
+	*failure
+}
+
+// leavesOut reports whether an error is the failure of a benchmark or test, and then records it.
+func (c *coverage) leavesOut(name string, err error) bool {
+	f, ok := errors.AsType[*failure](err)
+	if ok {
+		c.leftOut = append(c.leftOut, leftOut{name, f})
+	}
+	return ok
+}
+
+// cover finds the changed functions that no measured benchmark enters, and then tries the unit tests on them.
+func (s *session) cover(ctx context.Context, m measurements) (c coverage, err error) {
+	isTraceable := m.unverified == "" && !slices.ContainsFunc(m.trials, trial.isNewlyBroken)
+	if s.change == nil || !s.wantsBenchmarks() || !isTraceable {
+		return c, nil
+	}
+	c.changed = s.change.Functions()
+	c.missed = slices.Clone(c.changed)
+	p := newProfiler(s.head, c.changed)
+	for _, pkg := range p.reaching(c.changed) {
+		for _, t := range m.trials {
+			if t.Package != pkg || !t.after.works() || !slices.Contains(p.reaching(c.missed), pkg) {
+				continue
+			}
+			s.log.progress("looking for changed functions in %s", t.Benchmark)
+			names := t.after.names
+			if t.after.isBroken() {
+				names = fullNames(t.after.valid())
+			}
+			entered, err := p.entered(ctx, pkg, benchmarkRun(names, t.after.iterations))
+			if err != nil && !c.leavesOut(t.Function+" with coverage", err) {
+				return c, err
+			}
+			c.missed = slices.DeleteFunc(c.missed, func(f *change.Function) bool { return entered[f] })
+		}
+	}
+	if len(c.missed) == 0 || !s.Settings.RunsTests() {
+		return c, nil
+	}
+	return c, s.traceTests(ctx, &c, p)
+}
+
+// A profiler finds out which changed functions of the working tree a benchmark or a test enters.
 //
 // It has test binaries and runs of its own. Counters of coverage change what the compiler inlines,
 // and with that what a function allocates, so no count may come from a binary that has them.
-type coverage struct {
-	tree      *tree
+type profiler struct {
+	head      *side
 	packages  []string            // that have changed functions
-	importers map[string][]string // for each of them, the packages whose tests import it, itself first
+	importers map[string][]string // for each of them, the other packages whose tests import it
+	lines     map[change.Position]change.FunctionLine
 }
 
-func newCoverage(ctx context.Context, t *tree, changed []function) (*coverage, error) {
-	c := &coverage{tree: t, importers: make(map[string][]string)}
+func newProfiler(head *side, changed []*change.Function) *profiler {
+	p := &profiler{head: head, importers: make(map[string][]string), lines: change.LinesOf(changed)}
 	for _, f := range changed {
-		if path := f.pkg.ImportPath; c.importers[path] == nil {
-			c.packages = append(c.packages, path)
-			c.importers[path] = []string{path}
-		}
-	}
-	// With -buildvcs, the go command runs git status, which rewrites the user's index.
-	list := []string{"go", "list", "-e", "-test", "-buildvcs=false", `-f={{.ImportPath}}{{range .Deps}},{{.}}{{end}}`, "--"}
-	listing, err := command.Text(ctx, t.dir, t.env, append(list, t.patterns...)...)
-	for line := range strings.SplitSeq(listing, "\n") {
-		names := strings.Split(line, ",")
-		importer, isTest := strings.CutSuffix(names[0], ".test")
-		if !isTest || t.packages[importer] == nil {
+		path := f.Package.ImportPath
+		if slices.Contains(p.packages, path) {
 			continue
 		}
-		for _, name := range names[1:] {
-			path, _, _ := strings.Cut(name, " ") // "x [y.test]" is x compiled for the test of y
-			if all := c.importers[path]; all != nil && !slices.Contains(all, importer) {
-				c.importers[path] = append(all, importer)
-			}
+		p.packages = append(p.packages, path)
+		for _, importer := range head.Importers(path) {
+			p.importers[path] = append(p.importers[path], importer.ImportPath)
 		}
 	}
-	return c, err
+	return p
 }
 
 // reaching returns the packages whose tests can enter some of the functions, the functions' own first.
-func (c *coverage) reaching(functions []function) (packages []string) {
+func (p *profiler) reaching(functions []*change.Function) (packages []string) {
 	add := func(path string) {
 		if !slices.Contains(packages, path) {
 			packages = append(packages, path)
 		}
 	}
 	for _, f := range functions {
-		add(f.pkg.ImportPath)
+		add(f.Package.ImportPath)
 	}
 	for _, own := range slices.Clone(packages) {
-		for _, importer := range c.importers[own] {
+		for _, importer := range p.importers[own] {
 			add(importer)
 		}
 	}
@@ -71,86 +119,59 @@ func (c *coverage) reaching(functions []function) (packages []string) {
 
 // programOf returns the test binary that has coverage of the changed packages. It is traced too, and
 // runs with tracing off, so that all other packages are in the build cache already.
-func (c *coverage) programOf(pkg string) program {
-	return program{pkg: pkg, traced: true, covered: strings.Join(c.packages, ",")}
+func (p *profiler) programOf(pkg string) program {
+	return program{pkg: pkg, traced: true, covered: strings.Join(p.packages, ",")}
 }
 
 // coveredBlock matches a line of a profile whose block has run: FILE:LINE.COLUMN,LINE.COLUMN STATEMENTS COUNT.
 var coveredBlock = regexp.MustCompile(`(?m)^(.+):(\d+)\.\d+,\d+\.\d+ \d+ [1-9]\d*$`)
 
-// entered runs a workload in a package, and returns the functions that it enters.
-func (c *coverage) entered(ctx context.Context, pkg string, w workload, functions []function) (entered []function, err error) {
-	file := filepath.Join(c.tree.scratch, "coverage.out")
+// entered runs benchmarks or tests of a package, and returns the changed functions that they enter.
+func (p *profiler) entered(ctx context.Context, pkg string, r gotree.Run) (map[*change.Function]bool, error) {
+	file := filepath.Join(p.head.Scratch, "coverage.out")
 	defer os.Remove(file)
-	w.flags = append(slices.Clip(w.flags), "-test.coverprofile="+file)
-	if _, _, err := c.tree.run(ctx, c.programOf(pkg), w, "MSGPATH_TRACE=off"); err != nil {
+	r.Flags = []string{"-test.coverprofile=" + file}
+	r.Env = []string{"MSGPATH_TRACE=off"}
+	if _, err := p.head.run(ctx, p.programOf(pkg), r); err != nil {
 		return nil, err
 	}
 	profile, err := os.ReadFile(file)
 	if err != nil {
-		return nil, &failure{why: "it wrote no profile of coverage"}
+		return nil, &failure{kind: didNotRun}
 	}
-	blocks := coveredBlock.FindAllStringSubmatch(string(profile), -1)
-	for _, f := range functions {
-		isInside := func(block []string) bool {
-			line, _ := strconv.Atoi(block[2]) // digits
-			return f.contains(block[1], line)
-		}
-		if slices.ContainsFunc(blocks, isInside) {
-			entered = append(entered, f)
+	entered := make(map[*change.Function]bool)
+	for _, block := range coveredBlock.FindAllStringSubmatch(string(profile), -1) {
+		number, _ := strconv.Atoi(block[2]) // digits
+		if line, found := p.lines[change.Position{Path: block[1], Number: number}]; found {
+			entered[line.Function] = true
 		}
 	}
 	return entered, nil
 }
 
-// reportCoverage names the changed functions that no measured benchmark enters, and then tries the
-// unit tests on them.
-func (c *check) reportCoverage(ctx context.Context, base *base, measured side) error {
-	changed := changedFunctions(c.head, base.tree)
-	if len(changed) == 0 {
-		return nil
+// describe adds the coverage and the advice to the remarks.
+func (c coverage) describe(r *remarks) {
+	switch {
+	case len(c.missed) == 0:
+		return
+	case len(c.changed) == 1:
+		r.caveat("no benchmark ran the changed function")
+	default:
+		r.caveat("%d of %d changed functions ran in no benchmark", len(c.missed), len(c.changed))
 	}
-	cover, err := newCoverage(ctx, c.head, changed)
-	if err != nil {
-		return err
+	for _, f := range c.missed {
+		r.noteAbout("not run by any benchmark", f.String())
 	}
-	missed, err := c.missedBy(ctx, measured, cover, changed)
-	if err != nil || len(missed) == 0 {
-		return err
+	for _, l := range c.leftOut {
+		r.noteAbout(fmt.Sprintf("left out, because it %v", l.failure), l.name)
 	}
-	if len(changed) == 1 {
-		c.caveat("no benchmark ran the changed function")
-	} else {
-		c.caveat("%d of %d changed functions ran in no benchmark", len(missed), len(changed))
+	switch {
+	case c.searchCut:
+		r.note("the search for tests of those functions ended after %s", searchTime)
+	case c.searched && len(c.tests) == 0:
+		r.note("no advice, because no unchanged test runs these functions")
 	}
-	var names []string
-	for _, f := range missed {
-		names = append(names, f.String())
+	for _, t := range c.tests {
+		t.advise(r)
 	}
-	c.note("not run by any benchmark: %s", some(names))
-	if !c.Settings.RunsTests() {
-		return nil
-	}
-	return c.adviseFromTests(ctx, base, cover, changed, missed)
-}
-
-// missedBy runs benchmarks again until they have entered all functions, and returns those that none enters.
-func (c *check) missedBy(ctx context.Context, measured side, cover *coverage, functions []function) (missed []function, err error) {
-	missed = slices.Clone(functions)
-	for _, pkg := range cover.reaching(functions) {
-		for _, m := range measured {
-			if m.pkg != pkg || m.trace == nil || !slices.Contains(cover.reaching(missed), pkg) {
-				continue
-			}
-			c.progress("looking for changed functions in %s", m.benchmark)
-			entered, err := cover.entered(ctx, pkg, benchmarkRun(c.bench.within(m.function), m.iterations), missed)
-			if failed, ok := errors.AsType[*failure](err); ok {
-				c.noteAbout(fmt.Sprintf("with coverage, %s, so its functions count as not run", failed.why), m.function)
-			} else if err != nil {
-				return nil, err
-			}
-			missed = slices.DeleteFunc(missed, func(f function) bool { return slices.Contains(entered, f) })
-		}
-	}
-	return missed, nil
 }

@@ -1,20 +1,18 @@
-// Package check compares the benchmarks of a working tree with those of the commit that it is
-// based on, for msgpath check.
+// Package check compares a working tree with the commit that it is based on, for msgpath check.
 //
-// [Run] copies the working tree without its change to a temporary directory, builds the test binaries of
-// both sides with tracing, and runs each top-level benchmark in a process of its own, with the same
-// number of iterations on both sides. A benchmark that differs is traced again, to tell a change from a
-// race. The base's first traces are cached. Without a repository, the baseline is msgpath.lock.
+// [Run] observes first and judges once. Each step returns a value, and none reads the verdict:
 //
-// Coverage then shows which changed functions no benchmark ran, and unit tests give advice on those.
-// Neither changes the exit code. A change that removes a copy also goes through package alias.
+//   - open finds the base, which is the same directory with an overlay, the change, and the benchmarks
+//     whose test binaries the change can alter. Without a repository, the baseline is msgpath.lock.
+//   - measure traces each of those benchmarks in a process of its own, with the same number of iterations
+//     on both sides. A benchmark that differs is traced again, to tell a change from a race.
+//   - cover finds the changed functions that no benchmark ran, and traces unit tests for advice on them.
+//   - watch runs package alias on every package whose code has changed.
+//   - time compares CPU time, if that is wanted.
 //
-// A benchmark runs 1,000 times, or 200 if an iteration takes more than 2 ms, 100 above 20 ms, and 20
-// above 100 ms. The cache is valid while the commit, msgpath, the toolchain, the settings, the files
-// that both sides share and the environment are unchanged. Times come from interleaved pairs of
-// untraced processes. Each is the process's CPU time less that of a run with two iterations, so work
-// under b.StopTimer within the loop counts too.
+// judge turns the observations into the result and the new lock, without any I/O. The comment of package
+// evidence lists its rules.
 //
-// The package runs git and the go command, and writes only to temporary directories and the user's
-// cache. Verdicts come from package diff.
+// Counts, coverage and aliasing come from three builds, because the last two change what a program
+// allocates. The package writes only to temporary directories and the user's cache.
 package check

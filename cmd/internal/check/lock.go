@@ -133,7 +133,11 @@ func (l lock) updated(measured verdict.Record, r revision) ([]byte, error) {
 	}
 	rows := only(l.Record, func(run verdict.Run) bool {
 		_, full := run.Names()
-		return !replaced[full]
+		// Of a removed package, only the names of the top-level benchmarks are known.
+		isPartOf := func(gone verdict.Run) bool {
+			return run.Package == gone.Package && strings.HasPrefix(run.Path, gone.Path+"/")
+		}
+		return !replaced[full] && !slices.ContainsFunc(r.gone, isPartOf)
 	})
 	rows, err := joinLocks(rows, measured)
 	if err != nil {

@@ -1,255 +1,234 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"os"
+	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
-	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A length is a number of iterations, for benchmarks whose iteration takes at most some seconds.
-type length struct {
-	iterations int
-	seconds    float64
+// measurements are the observations of the step measure.
+type measurements struct {
+	trials []trial
+
+	// anotherWorks says that an unreached benchmark works. That is tried only if none of the trials does.
+	anotherWorks bool
+
+	unverified string // why nothing was traced with this release of Go
 }
 
-// lengths are few and far apart, so that most machines choose the same for a lock. More iterations
-// spread what happens only now and then, such as a refill of a pool, more thinly.
-var lengths = []length{{1000, 0.002}, {200, 0.02}, {100, 0.1}}
+// listIterations is the length of a run that only shows which series a benchmark has.
+const listIterations = 2
 
-// probeIterations is the length of the run that times a benchmark, and the result of a slow one.
-const probeIterations = 20
-
-// A measurement is the outcome of one benchmark on one side.
-type measurement struct {
-	benchmark
-	selected   pattern // its sub-benchmarks
-	iterations int
-	trace      []byte   // nil if the benchmark failed or skipped itself
-	repeats    [][]byte // further traces
-	failure    *failure
-}
-
-// measure traces a benchmark. With 0 iterations it chooses their number.
-func (t *tree) measure(ctx context.Context, b benchmark, bench pattern, iterations int) (m measurement, err error) {
-	if iterations > 0 {
-		m, _, err = t.measureWithin(ctx, b, bench, iterations, 0)
+// measure traces the benchmarks that the change can affect.
+func (s *session) measure(ctx context.Context, o opening) (m measurements, err error) {
+	if o.noCommit != "" && len(o.baseline.Runs) == 0 && !s.Update {
+		return m, nil
+	}
+	all := slices.Concat(without(o.present, o.unreached), without(o.former, o.present))
+	if len(all) == 0 {
+		return m, nil
+	}
+	err = trace.Verify(ctx, trace.Options{Settings: s.Settings, Env: s.head.Env(), Stderr: s.log, Progress: s.log}, s.head.Dir)
+	if unverified, ok := errors.AsType[*trace.UnverifiedError](err); ok {
+		return measurements{unverified: unverified.Error()}, nil
+	} else if err != nil {
 		return m, err
 	}
-	if _, err := t.build(ctx, program{pkg: b.pkg, traced: true}); ctx.Err() != nil { // not to be timed
-		return m, err
-	}
-	started := time.Now()
-	probe, printed, err := t.measureWithin(ctx, b, bench, probeIterations, 0)
-	if probe.trace == nil {
-		return probe, err
-	}
-	setUp := time.Since(started)
-	times := iterationTimes(printed)
-	for _, l := range lengthsFor(times) {
-		m, _, err = t.measureWithin(ctx, b, bench, l.iterations, timeFor(l.iterations, times, setUp))
-		if m.failure == nil || !m.failure.timedOut {
+
+	slices.SortStableFunc(all, func(a, b gotree.Benchmark) int { return cmp.Compare(a.Package, b.Package) })
+	logged := make(map[*failure]bool) // the benchmarks of a package share the failure of its build
+	for i, b := range all {
+		s.log.progress("%d of %d: %s", i+1, len(all), b)
+		t := trial{Benchmark: b, isNew: !slices.Contains(o.former, b), isRemoved: !slices.Contains(o.present, b)}
+		if s.change == nil {
+			err = s.tryAgainstLock(ctx, &t, o.baseline)
+		} else {
+			err = s.try(ctx, &t)
+		}
+		if err != nil {
 			return m, err
 		}
+		s.logFailure(t, logged)
+		m.trials = append(m.trials, t)
 	}
-	return probe, nil
-}
-
-// lengthsFor returns the lengths that the slowest sub-benchmark allows, longest first.
-func lengthsFor(times []float64) []length {
-	return slices.DeleteFunc(slices.Clone(lengths), func(l length) bool { return slices.Max(times) > l.seconds })
-}
-
-// timeFor returns how long a run may take if its cost is proportional to its iterations. A benchmark that
-// needs longer gets fewer, because its cost grows faster than b.N, as when it searches all earlier messages.
-func timeFor(iterations int, times []float64, setUp time.Duration) time.Duration {
-	const (
-		slowerMachine = 4 // by which the load of the machine may slow a run
-		least         = 5 * time.Second
-	)
-	expected := setUp
-	for _, seconds := range times {
-		expected += time.Duration(float64(iterations) * seconds * float64(time.Second))
-	}
-	return slowerMachine*expected + least
-}
-
-// measureWithin traces so many iterations. It also returns what the benchmark printed.
-func (t *tree) measureWithin(ctx context.Context, b benchmark, bench pattern, iterations int, limit time.Duration) (measurement, []byte, error) {
-	m := measurement{benchmark: b, selected: bench, iterations: iterations}
-	w := benchmarkRun(bench.within(b.function), iterations)
-	w.limit = limit
-	traces, printed, err := t.traces(ctx, b.pkg, w)
-	if failed, ok := errors.AsType[*failure](err); ok {
-		m.failure = failed
-		return m, nil, nil
-	}
-	for _, traced := range traces {
-		if m.trace == nil && slices.ContainsFunc(traced.record.Runs, isBenchmark) {
-			m.trace = traced.data
-		}
-	}
-	return m, printed, err
-}
-
-// iterationTimes returns 0, and the seconds of an iteration of each result in the output of a test binary.
-func iterationTimes(printed []byte) []float64 {
-	times := []float64{0}
-	results, _ := verdict.Read(printed) // a benchmark may hide its time, or garble it with its logs
-	for _, s := range results.Samples {
-		if s.Metric == "time/op" {
-			times = append(times, s.Value)
-		}
-	}
-	return times
-}
-
-// A traceFile is the trace of one process.
-type traceFile struct {
-	data   []byte
-	record verdict.Record
-}
-
-// traces runs the traced test binary of a package. There are several traces if it starts itself as a helper.
-func (t *tree) traces(ctx context.Context, pkg string, w workload) (traces []traceFile, printed []byte, err error) {
-	folder, err := os.MkdirTemp(t.scratch, "traces-")
-	if err != nil {
-		return nil, nil, err
-	}
-	defer os.RemoveAll(folder)
-	if printed, _, err = t.run(ctx, program{pkg: pkg, traced: true}, w, "MSGPATH_TRACE="+folder); err != nil {
-		return nil, nil, err
-	}
-	for _, file := range trace.Traces(folder) {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			return nil, nil, err
-		}
-		record, err := verdict.Read(data)
-		if err != nil {
-			return nil, nil, &failure{why: "its trace cannot be read", output: err.Error()}
-		}
-		traces = append(traces, traceFile{data, record})
-	}
-	if len(traces) == 0 {
-		return nil, nil, &failure{why: "the test binary wrote no trace", output: string(printed)}
-	}
-	return traces, printed, nil
-}
-
-func isBenchmark(run verdict.Run) bool { return run.Unit == verdict.UnitIteration }
-
-func isInvalid(run verdict.Run) bool { return run.Unusable != "" }
-
-// measure is that of a tree, but it takes the trace from the cache if it can.
-func (b *base) measure(ctx context.Context, of benchmark, bench pattern, iterations int) (m measurement, err error) {
-	p := b.packages[of.pkg]
-	key := func(iterations int) string {
-		return fmt.Sprintf("%q %q %d %q %q %d %q", of.pkg, bench.within(of.function), iterations, p.adopted, b.settings.Events, b.settings.MinBytes, b.settings.Per)
-	}
-	for _, l := range append(slices.Clip(lengths), length{iterations: probeIterations}) {
-		if iterations != 0 && iterations != l.iterations {
-			continue
-		}
-		if data := b.cache.get(key(l.iterations)); isValid(data) {
-			b.reused++
-			return measurement{benchmark: of, selected: bench, iterations: l.iterations, trace: data}, nil
-		}
-	}
-	m, err = b.tree.measure(ctx, of, bench, iterations)
-	if m.failure != nil && m.failure.why == doesNotBuild && p.adopted == nil && b.useOwnEvents() {
-		fmt.Fprintf(b.log, "msgpath: building the base again, with the events of its own %s\n", trace.SettingsFile)
-		clear(b.programs)
-		return b.measure(ctx, of, bench, iterations)
-	}
-	if isValid(m.trace) {
-		b.cache.put(key(m.iterations), m.trace)
+	s.logReuse(m.trials)
+	if !slices.ContainsFunc(m.trials, func(t trial) bool { return t.after.works() || t.isNewlyBroken() }) {
+		m.anotherWorks, err = s.anyWorks(ctx, o.unreached)
 	}
 	return m, err
 }
 
-func isValid(data []byte) bool {
-	record, err := verdict.Read(data)
-	return err == nil && !slices.ContainsFunc(record.Runs, isInvalid)
+func without(benchmarks, others []gotree.Benchmark) []gotree.Benchmark {
+	return slices.DeleteFunc(slices.Clone(benchmarks), func(b gotree.Benchmark) bool { return slices.Contains(others, b) })
 }
 
-// A side is the measurements of one tree.
-type side []measurement
+func (s *session) tryAgainstLock(ctx context.Context, t *trial, baseline verdict.Record) (err error) {
+	if t.after, err = s.head.measure(ctx, t.Benchmark, 0); err != nil {
+		return err
+	}
+	rows := only(baseline, func(run verdict.Run) bool { return isRunOf(t.Benchmark, run) })
+	if s.differs(rows, t.after.record()) {
+		return s.repeat(ctx, t)
+	}
+	return nil
+}
 
-// record joins the traces.
-func (s side) record() (verdict.Record, error) {
-	var names []string
-	traces := make(map[string][]byte)
-	for _, m := range s {
-		for i, data := range append([][]byte{m.trace}, m.repeats...) {
-			if name := fmt.Sprintf("run %d of %s", i+1, m.benchmark); data != nil {
-				names, traces[name] = append(names, name), data
-			}
+// try measures a benchmark on both sides.
+func (s *session) try(ctx context.Context, t *trial) (err error) {
+	if t.isRemoved {
+		t.own, err = s.listOwn(ctx, t.Benchmark)
+		return err
+	}
+	t.isEdited = s.change.EditsBenchmarks(t.Package)
+	knowsOwn, err := s.measureBefore(ctx, t)
+	if err != nil {
+		return err
+	}
+	iterations := 0
+	if t.before.works() {
+		iterations = t.before.iterations
+	}
+	if t.after, err = s.head.measure(ctx, t.Benchmark, iterations); err != nil {
+		return err
+	}
+	if t.before.failure.is(failed) {
+		if err := s.measurePassing(ctx, t); err != nil {
+			return err
 		}
 	}
-	r, err := verdict.ReadFilesFunc(func(name string) ([]byte, error) { return traces[name], nil }, names...)
-	// One run of a traced build says nothing about time.
-	r.Samples = slices.DeleteFunc(r.Samples, func(s verdict.Sample) bool { return s.Metric == verdict.CPUTime })
-	return r, err
-}
-
-// validRecord is record without the series that have an invalid run.
-func (s side) validRecord() (verdict.Record, error) {
-	r, err := s.record()
-	invalid := make(map[verdict.Series]bool)
-	for _, run := range r.Runs {
-		invalid[run.Series] = invalid[run.Series] || isInvalid(run)
-	}
-	return only(r, func(run verdict.Run) bool { return !invalid[run.Series] }), err
-}
-
-// invalidRuns returns the failures as runs. They take the place of all series that the other side
-// has of their benchmarks, so that these have neither vanished nor are new.
-func (s side) invalidRuns(other verdict.Record) (runs []verdict.Run) {
-	for _, m := range s {
-		if m.failure == nil {
-			continue
-		}
-		like := slices.DeleteFunc(slices.Clone(other.Runs), func(run verdict.Run) bool { return benchmarkOf(run) != m.benchmark || run.Number > 1 })
-		if len(like) == 0 {
-			like = []verdict.Run{{Series: verdict.Series{Scenario: m.pkg, Path: strings.TrimPrefix(m.function, "Benchmark")}}}
-		}
-		for _, run := range like {
-			runs = append(runs, verdict.Run{
-				Series: run.Series, Number: 1, Package: m.pkg, Unusable: m.failure.why,
-				Format: string(format.Trace3), Traced: true, Unit: verdict.UnitIteration,
-			})
+	if s.differs(t.pair()) {
+		if err := s.repeat(ctx, t); err != nil {
+			return err
 		}
 	}
-	return runs
-}
-
-// fullName returns the name that go test prints for a run.
-func fullName(run verdict.Run) string {
-	if run.Path == "Benchmark" { // the function has no other name
-		return run.Path
+	switch {
+	case knowsOwn:
+	case t.after.isBroken():
+		t.own, err = s.base.measure(ctx, t.Benchmark, t.after.iterations)
+	case t.isEdited:
+		t.own, err = s.listOwn(ctx, t.Benchmark)
+	default:
+		t.own = t.before
 	}
-	return "Benchmark" + run.Path
+	return err
 }
 
-// benchmarkOf returns the function that made a run.
-func benchmarkOf(run verdict.Run) benchmark {
-	function, _, _ := strings.Cut(fullName(run), "/")
-	return benchmark{run.Package, function}
-}
-
-// only returns the series of r whose runs keep accepts.
-func only(r verdict.Record, keep func(verdict.Run) bool) verdict.Record {
-	kept := make(map[verdict.Series]bool)
-	for _, run := range r.Runs {
-		kept[run.Series] = keep(run)
+// measureBefore runs the working tree's benchmark on the base's code, or failing that the base's own version.
+// It reports whether that has settled [trial.own] too.
+func (s *session) measureBefore(ctx context.Context, t *trial) (knowsOwn bool, err error) {
+	if s.base.Broken != nil || !s.change.EditsTests(t.Package) {
+		t.before, err = s.base.measure(ctx, t.Benchmark, 0)
+		t.own = t.before
+		return true, err
 	}
-	return r.Only(func(s verdict.Series, _ int) bool { return kept[s] })
+	t.before, err = s.sideBefore(*t).measure(ctx, t.Benchmark, 0)
+	if err != nil || t.isNew || t.before.works() && !t.before.isBroken() {
+		return t.isNew, err
+	}
+	t.own, err = s.base.measure(ctx, t.Benchmark, 0)
+	if !t.before.works() || t.own.works() && !t.own.isBroken() {
+		t.before = t.own
+		t.usesOwnTests = true
+	}
+	return true, err
+}
+
+// sideBefore returns the side on which [trial.before] runs.
+func (s *session) sideBefore(t trial) *side {
+	if t.usesOwnTests || s.base.Broken != nil || !s.change.EditsTests(t.Package) {
+		return s.base
+	}
+	if s.mixed[t.Package] == nil {
+		for _, other := range s.mixed { // packages are traced one after another
+			other.removePrograms()
+		}
+		mixed := *s.base
+		mixed.Tree = s.base.WithTests(s.head.Tree, t.Package)
+		mixed.programs = nil
+		mixed.newTests = digestOf(s.head.Tree, s.head.Packages[t.Package].TestInputs())
+		s.mixed[t.Package] = &mixed
+	}
+	return s.mixed[t.Package]
+}
+
+// listOwn finds out which series the base's own version of a benchmark has.
+func (s *session) listOwn(ctx context.Context, b gotree.Benchmark) (measurement, error) {
+	if exists(s.base.Packages[b.Package].Dir) {
+		return s.base.measure(ctx, b, listIterations)
+	}
+	// A removed package has no directory to run in, so its benchmarks count as working.
+	series := verdict.Series{Scenario: path.Base(b.Package), Path: cmp.Or(strings.TrimPrefix(b.Function, "Benchmark"), b.Function)}
+	run := verdict.Run{Series: series, Number: 1, Package: b.Package, Traced: true, Unit: verdict.UnitIteration}
+	return measurement{traces: []verdict.Record{{Runs: []verdict.Run{run}}}}, nil
+}
+
+// measurePassing traces the sub-benchmarks that pass on the base by themselves, if a crash there has kept
+// some from running. Otherwise a change that repairs one of them could add any work to the others.
+func (s *session) measurePassing(ctx context.Context, t *trial) error {
+	valid, invalid := t.before.runs()
+	neverRan := slices.DeleteFunc(t.before.lacks(t.after), func(run verdict.Run) bool { return hasSeries(invalid, run) })
+	base := s.sideBefore(*t)
+	passing := fullNames(valid)
+	for _, name := range fullNames(neverRan) {
+		alone, err := base.sample(ctx, t.Package, []string{name}, t.after.iterations, 0)
+		if err != nil {
+			return err
+		}
+		if alone.works() && !alone.isBroken() {
+			passing = append(passing, name)
+		}
+	}
+	if len(passing) == len(valid) {
+		return nil
+	}
+	together, err := base.sample(ctx, t.Package, passing, t.after.iterations, 0)
+	t.before = together.measurement
+	return err
+}
+
+// anyWorks reports whether one of some benchmarks works in the working tree.
+func (s *session) anyWorks(ctx context.Context, benchmarks []gotree.Benchmark) (bool, error) {
+	for _, b := range benchmarks {
+		s.log.progress("looking for a benchmark that works: %s", b)
+		if m, err := s.head.measure(ctx, b, listIterations); err != nil || m.works() {
+			return m.works(), err
+		}
+	}
+	return false, nil
+}
+
+// logFailure writes the output of the working tree if that has failed, and else that of the base.
+func (s *session) logFailure(t trial, logged map[*failure]bool) {
+	f, where := t.after.failure, s.head.Name
+	if f == nil && !t.isNew && !t.isRemoved {
+		f, where = t.before.failure, s.base.Name
+	}
+	if f == nil || logged[f] || f.is(doesNotBuild) && f.output == "" {
+		return
+	}
+	logged[f] = true
+	what := t.String()
+	if f.is(doesNotBuild) {
+		what = t.Package
+	}
+	s.log.logf("in %s, %s %v\n%s", where, what, f, f.output)
+}
+
+func (s *session) logReuse(trials []trial) {
+	reused := 0
+	for _, t := range trials {
+		if t.before.isCached {
+			reused++
+		}
+	}
+	if reused > 0 {
+		s.log.logf("reused %d of the base's %d traces", reused, len(trials))
+	}
 }

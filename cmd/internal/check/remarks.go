@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
@@ -58,25 +56,4 @@ func some(names []string) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 	}
 	return strings.Join(names, ", ")
-}
-
-func (c *check) logf(format string, args ...any) {
-	fmt.Fprintln(c.Log, "msgpath:", escape.Text(fmt.Sprintf(format, args...)))
-}
-
-// progressInterval keeps the log of a quick check short, and shows that a slow one is alive.
-const progressInterval = 15 * time.Second
-
-// progress says what the check is doing, unless it has just done so.
-func (c *check) progress(format string, args ...any) {
-	if time.Since(c.lastProgress) >= progressInterval {
-		c.lastProgress = time.Now()
-		c.logf(format, args...)
-	}
-}
-
-func (c *check) logFailure(t *tree, b benchmark, f *failure) {
-	if f != nil {
-		c.logf("%s", strings.TrimSpace(fmt.Sprintf("in %s, %s: %s\n%s", t.name, b, f.why, f.output)))
-	}
 }

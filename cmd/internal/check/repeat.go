@@ -9,56 +9,41 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// repeatIfDifferent traces a benchmark again if its first trace differs from the baseline, so that
-// diff can tell a change from a race. The sides take turns, because a cached trace may be from a
-// time when the machine was less busy. If base is nil, the lock is the baseline.
-func (c *check) repeatIfDifferent(ctx context.Context, base *base, before, after *measurement) (err error) {
-	was := only(c.lock.Record, func(run verdict.Run) bool {
-		b := benchmarkOf(run)
-		return b == after.benchmark || b == benchmark{function: after.function} // an earlier release named no packages
-	})
-	if base != nil {
-		if was, err = (side{*before}).validRecord(); err != nil {
-			return err
-		}
-	}
-	is, err := side{*after}.record()
-	if twins := len(is.Runs) > len(is.Series()); err != nil || twins || !c.differs(was, is) {
-		return err // the runs of two benchmarks with one name would be taken for each other's repeats
-	}
-	c.progress("%s differs: tracing it %d more times", after.benchmark, rule.RunsPerSide-1)
+// repeat traces a benchmark again, so that diff can tell a change from a race. The sides take turns, because
+// a cached trace may be from a time when the machine was less busy. Against a lock, only the working tree runs.
+func (s *session) repeat(ctx context.Context, t *trial) error {
+	s.log.progress("%s differs: tracing it %d more times", t.Benchmark, rule.RunsPerSide-1)
 	for range rule.RunsPerSide - 1 {
-		if base != nil {
-			if again, err := c.repeat(ctx, base.tree, before); err != nil {
+		if s.change != nil {
+			again, err := s.sideBefore(*t).sample(ctx, t.Package, t.before.names, t.before.iterations, 0)
+			if err != nil {
 				return err
-			} else if again.failure != nil { // the base has passed before, and the change is not at fault
-				c.note("%s failed in a further run of the base, which is left out", before.benchmark)
+			}
+			if again.isWorseThan(t.before) { // the base has passed before, and the change is not at fault
+				t.repeatFailed = true
+			} else {
+				t.before.traces = append(t.before.traces, again.traces...)
 			}
 		}
-		if again, err := c.repeat(ctx, c.head, after); err != nil || again.failure != nil {
-			*after = again
+		again, err := s.head.sample(ctx, t.Package, t.after.names, t.after.iterations, 0)
+		if err != nil || again.isWorseThan(t.after) {
+			t.after = again.measurement
 			return err
 		}
+		t.after.traces = append(t.after.traces, again.traces...)
 	}
 	return nil
 }
 
-// repeat measures again, and adds the trace to m.
-func (c *check) repeat(ctx context.Context, t *tree, m *measurement) (again measurement, err error) {
-	again, err = t.measure(ctx, m.benchmark, m.selected, m.iterations)
-	if c.logFailure(t, m.benchmark, again.failure); again.trace != nil {
-		m.repeats = append(m.repeats, again.trace)
-	}
-	return again, err
-}
-
 // differs reports whether the verdict would name a change, even one that decides nothing, or allocations have
 // moved between lines: a line that allocates less by chance can hide a new one.
-func (c *check) differs(before, after verdict.Record) bool {
-	if len(before.Runs) == 0 || len(after.Runs) == 0 {
+func (o Options) differs(before, after verdict.Record) bool {
+	// The runs of two benchmarks with one name would be taken for each other's repeats.
+	hasTwins := len(after.Runs) > len(after.Series())
+	if len(before.Runs) == 0 || len(after.Runs) == 0 || hasTwins {
 		return false
 	}
-	if r := diff.Review(before, after, c.diffOptions()); len(r.Causes)+len(r.Rises)+len(r.Falls) > 0 {
+	if r := diff.Review(before, after, o.diffOptions()); len(r.Causes)+len(r.Rises)+len(r.Falls) > 0 {
 		return true
 	}
 	type line struct{ benchmark, function, text string } // the text * is for the whole function

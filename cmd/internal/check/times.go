@@ -10,6 +10,7 @@ import (
 
 	"github.com/msgpath/msgpath/cmd/internal/rounds"
 	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -18,83 +19,115 @@ const (
 	shortRun     = 2   // iterations; with 1, go test would call the benchmark function only once
 )
 
-// time measures the CPU time of the benchmarks behind runs, on untraced builds of the base and the
-// working tree. If a benchmark fails, also in the pilot, the records have only that run.
-func (c *check) time(ctx context.Context, trees [2]*tree, runs []verdict.Run) ([2]verdict.Record, error) {
-	records, err := c.timeRounds(ctx, trees, runs)
-	failed, ok := errors.AsType[*timingFailure](err)
-	if !ok {
-		return records, err
-	}
-	c.logFailure(trees[failed.side], benchmarkOf(failed.of), failed.failure)
-	for side := range records { // on both sides, or the benchmark would seem to have vanished
-		records[side] = verdict.Record{Runs: []verdict.Run{{Series: failed.of.Series, Number: 1, Format: string(format.GoTest)}}}
-	}
-	records[failed.side].Runs[0].Unusable = failed.why + " without tracing"
-	return records, nil
+// timings are the observations of the step time: interleaved pairs of untraced processes.
+type timings struct {
+	before, after verdict.Record // if a benchmark has failed, also in the pilot, they have only that run
+	timed, of     int            // numbers of series
+}
+
+// A timed is a series whose time is compared.
+type timed struct {
+	verdict.Run
+	before, after *side
+	iterations    int
 }
 
 // A timingFailure is the failure of a benchmark on one side.
 type timingFailure struct {
 	*failure
-	of   verdict.Run
-	side int
+	of   timed
+	side *side
 }
 
-func (c *check) timeRounds(ctx context.Context, trees [2]*tree, runs []verdict.Run) (records [2]verdict.Record, err error) {
-	if len(runs) == 0 {
-		return records, nil
+// time measures the CPU time of the series that both sides run alike.
+func (s *session) time(ctx context.Context, trials []trial) (t timings, err error) {
+	if !s.Times {
+		return t, nil
 	}
-	pairing := rand.Text()
-	for side := range records {
-		records[side].Environment = map[string]string{verdict.Pairing: pairing}
+	var all []timed
+	for _, tried := range keepApart(trials) {
+		t.of += len(tried.after.valid())
+		for _, run := range tried.after.valid() {
+			if tried.hasOneWorkload() && hasSeries(tried.before.valid(), run) {
+				all = append(all, timed{Run: run, before: s.sideBefore(tried), after: s.head})
+			}
+		}
 	}
-	iterations := make([]int, len(runs))
-	for i, of := range runs {
+	if t.timed = len(all); t.timed == 0 {
+		return t, nil
+	}
+	t.before, t.after, err = s.timeRounds(ctx, all)
+	failed, ok := errors.AsType[*timingFailure](err)
+	if !ok {
+		return t, err
+	}
+	s.log.logf("in %s, %s %v\n%s", failed.side.Name, fullName(failed.of.Run), failed.failure, failed.output)
+	runOf := func(side *side) verdict.Record { // on both sides, or the benchmark would seem to have vanished
+		run := verdict.Run{Series: failed.of.Series, Number: 1, Format: string(format.GoTest)}
+		if side == failed.side {
+			run.Unusable = fmt.Sprintf("the benchmark %v without tracing", failed.failure)
+		}
+		return verdict.Record{Runs: []verdict.Run{run}}
+	}
+	t.before, t.after = runOf(failed.of.before), runOf(failed.of.after)
+	return t, nil
+}
+
+func (s *session) timeRounds(ctx context.Context, all []timed) (before, after verdict.Record, err error) {
+	for i, of := range all {
 		// The slower side decides, so that a large regression does not make the rounds long.
-		iterations[i] = min(trees[0].iterationsPerRound(ctx, of), trees[1].iterationsPerRound(ctx, of))
+		all[i].iterations = min(of.before.iterationsPerRound(ctx, of.Run), of.after.iterationsPerRound(ctx, of.Run))
 	}
-	plan, err := rounds.Choose(len(runs), len(runs), func(round, i int) (before, after float64, err error) {
-		c.progress("measuring the noise of %s", fullName(runs[i]))
-		seconds, err := timePair(ctx, trees, runs[i], iterations[i], round)
-		return seconds[0], seconds[1], err
+	plan, err := rounds.Choose(len(all), len(all), func(round, i int) (before, after float64, err error) {
+		s.log.progress("measuring the noise of %s", fullName(all[i].Run))
+		return all[i].pair(ctx, round)
 	})
 	if err != nil {
-		return records, err
+		return before, after, err
 	}
+	before.Environment = map[string]string{verdict.Pairing: rand.Text()}
+	after.Environment = before.Environment
 	for round, i := range plan.All() {
-		of := runs[i]
-		c.progress("timing %s, round %d", fullName(of), round)
-		seconds, err := timePair(ctx, trees, of, iterations[i], round)
+		of := all[i]
+		s.log.progress("timing %s, round %d", fullName(of.Run), round)
+		was, is, err := of.pair(ctx, round)
 		if err != nil {
-			return records, err
+			return before, after, err
 		}
-		for side := range records {
-			record := &records[side]
-			record.Runs = append(record.Runs, verdict.Run{Series: of.Series, Number: round, Format: string(format.GoTest)})
-			record.Samples = append(record.Samples, verdict.Sample{Series: of.Series, Metric: verdict.CPUTime, Run: round, Value: seconds[side]})
-		}
+		addRound(&before, of.Series, round, was)
+		addRound(&after, of.Series, round, is)
 	}
-	return records, nil
+	return before, after, nil
 }
 
-// timePair returns the CPU time of an iteration on both sides, each in fresh processes. Consecutive rounds
+func addRound(r *verdict.Record, of verdict.Series, round int, seconds float64) {
+	r.Runs = append(r.Runs, verdict.Run{Series: of, Number: round, Format: string(format.GoTest)})
+	r.Samples = append(r.Samples, verdict.Sample{Series: of, Metric: verdict.CPUTime, Run: round, Value: seconds})
+}
+
+// pair returns the CPU time of an iteration on both sides, each in fresh processes. Consecutive rounds
 // have the order A B, B A.
-func timePair(ctx context.Context, trees [2]*tree, of verdict.Run, iterations, round int) (seconds [2]float64, err error) {
-	for _, side := range []int{1 - round%2, round % 2} {
-		seconds[side], err = trees[side].cpuTime(ctx, of, iterations)
-		if failed, ok := errors.AsType[*failure](err); ok {
-			return seconds, &timingFailure{failure: failed, of: of, side: side}
+func (t timed) pair(ctx context.Context, round int) (before, after float64, err error) {
+	order := []*side{t.before, t.after}
+	if round%2 == 0 {
+		slices.Reverse(order)
+	}
+	seconds := make(map[*side]float64)
+	for _, side := range order {
+		seconds[side], err = side.cpuTime(ctx, t.Run, t.iterations)
+		if f, ok := errors.AsType[*failure](err); ok {
+			return 0, 0, &timingFailure{failure: f, of: t, side: side}
 		} else if err != nil {
-			return seconds, err
+			return 0, 0, err
 		}
 	}
-	return seconds, nil
+	return seconds[t.before], seconds[t.after], nil
 }
 
-func (t *tree) iterationsPerRound(ctx context.Context, of verdict.Run) int {
-	printed, _, _ := t.run(ctx, program{pkg: of.Package}, benchmarkRunFor(exactly(fullName(of)), fmt.Sprint(roundSeconds, "s"))) // the first round reports a failure
-	if each := slices.Max(iterationTimes(printed)); each > 0 {
+func (s *side) iterationsPerRound(ctx context.Context, of verdict.Run) int {
+	r := gotree.Run{Benchmarks: []string{fullName(of)}, Benchtime: fmt.Sprint(roundSeconds, "s")}
+	result, _ := s.run(ctx, program{pkg: of.Package}, r) // the first round reports a failure
+	if each := slices.Max(iterationTimes(result.Output)); each > 0 {
 		return int(min(roundSeconds/each, 1e9)) + 1
 	}
 	return lengths[0].iterations
@@ -103,20 +136,21 @@ func (t *tree) iterationsPerRound(ctx context.Context, of verdict.Run) int {
 // cpuTime returns the CPU time of one iteration.
 //
 // Only a process's total is known, so that of a short run is subtracted: it has the same start-up
-// and set-up. Each round has its own, or one error in it would bias all.
-func (t *tree) cpuTime(ctx context.Context, of verdict.Run, iterations int) (seconds float64, err error) {
-	p, bench := program{pkg: of.Package}, exactly(fullName(of))
-	var totals [2]float64
-	for i, n := range []int{shortRun, shortRun + iterations} {
-		printed, cpu, err := t.run(ctx, p, benchmarkRun(bench, n))
-		if err != nil {
-			return 0, err
+// and set-up. Each round has its own, or one error in it would bias all. Work under b.StopTimer
+// within the loop counts too.
+func (s *side) cpuTime(ctx context.Context, of verdict.Run, iterations int) (seconds float64, err error) {
+	total := func(iterations int) (float64, error) {
+		result, err := s.run(ctx, program{pkg: of.Package}, benchmarkRun([]string{fullName(of)}, iterations))
+		if err == nil && !bytes.Contains(result.Output, []byte(fullName(of))) {
+			return 0, &failure{kind: didNotRun, output: string(result.Output)}
 		}
-		if !bytes.Contains(printed, []byte(fullName(of))) {
-			return 0, &failure{why: "the benchmark did not run", output: string(printed)}
-		}
-		totals[i] = cpu.Seconds()
+		return result.CPU.Seconds(), err
 	}
+	short, err := total(shortRun)
+	if err != nil {
+		return 0, err
+	}
+	long, err := total(shortRun + iterations)
 	const least = 1e-6 // the ratio of a pair needs times above 0
-	return max(totals[1]-totals[0], least) / float64(iterations), nil
+	return max(long-short, least) / float64(iterations), err
 }

@@ -58,8 +58,8 @@ func mainRemote(branches []branch) string {
 //
 // The local branch and its copy on the [mainRemote] may each be out of date, so the latest commit that
 // HEAD shares with one of them counts. On the branch itself, the commits that are not pushed are the change.
-func MergeBase(ctx context.Context, dir string) (hash, name string, err error) {
-	branches, err := listBranches(ctx, dir)
+func (w *WorkingTree) MergeBase(ctx context.Context) (hash, name string, err error) {
+	branches, err := listBranches(ctx, w.Top)
 	if err != nil {
 		return "", "", err
 	}
@@ -79,7 +79,7 @@ func MergeBase(ctx context.Context, dir string) (hash, name string, err error) {
 	}
 	candidates := []string{declared, "main", "master", "trunk"}
 	// The only branch is the default one, unless it is all that CI has fetched of a pull request.
-	if len(copies) == 0 && hasLocalChanges(ctx, dir) {
+	if len(copies) == 0 && len(w.edited)+len(w.untracked) > 0 {
 		candidates = append(candidates, current)
 	}
 	i := slices.IndexFunc(candidates, func(name string) bool { return name != "" && (name == current || copies[name] != nil) })
@@ -90,25 +90,20 @@ func MergeBase(ctx context.Context, dir string) (hash, name string, err error) {
 	if copies[name] == nil {
 		copies[name] = []string{"HEAD"}
 	}
-	hash, err = command.Text(ctx, dir, nil, append([]string{"git", "merge-base", "HEAD"}, copies[name]...)...)
+	hash, err = command.Text(ctx, w.Top, nil, append([]string{"git", "merge-base", "HEAD"}, copies[name]...)...)
 	if failed, ok := errors.AsType[*command.Error](err); ok && failed.Stderr == "" {
 		err = fmt.Errorf("HEAD and %s have no commit in common", name)
 	}
 	return hash, name, err
 }
 
-func hasLocalChanges(ctx context.Context, dir string) bool {
-	changes, _ := command.Text(ctx, dir, nil, "git", "--no-optional-locks", "status", "--porcelain") // a broken repository has none
-	return changes != ""
-}
-
-// Unshallow returns the command that fetches the history and the branches that the repository at
-// dir lacks, or "" if it is no shallow clone.
-func Unshallow(ctx context.Context, dir string) string {
-	if shallow, _ := command.Text(ctx, dir, nil, "git", "rev-parse", "--is-shallow-repository"); shallow != "true" {
+// Unshallow returns the command that fetches the history and the branches that the repository
+// lacks, or "" if it is no shallow clone.
+func (w *WorkingTree) Unshallow(ctx context.Context) string {
+	if shallow, _ := command.Text(ctx, w.Top, nil, "git", "rev-parse", "--is-shallow-repository"); shallow != "true" {
 		return ""
 	}
-	remotes, _ := command.Text(ctx, dir, nil, "git", "remote") // origin is the best guess without them
+	remotes, _ := command.Text(ctx, w.Top, nil, "git", "remote") // origin is the best guess without them
 	remote := "origin"
 	if all := strings.Fields(remotes); len(all) > 0 && !slices.Contains(all, remote) {
 		remote = all[0]

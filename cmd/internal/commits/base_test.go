@@ -31,7 +31,7 @@ func TestMergeBase(t *testing.T) {
 				git(t, top, strings.Fields(line)...)
 			}
 		}
-		got, _, err := MergeBase(t.Context(), top)
+		got, _, err := open(t, top).MergeBase(t.Context())
 		if err != nil {
 			got = err.Error()
 		} else {

@@ -74,10 +74,14 @@ func checkout(ctx context.Context, repository, top, commit, tree string, wanted 
 	}
 	for path, commit := range pinned {
 		if err := checkoutSubmodule(ctx, repository, top, path, commit, tree); err != nil {
-			return fmt.Errorf("submodule %s: %w\nIf it lacks that commit, run: git -C %s fetch origin %s", path, err, filepath.Join(top, path), commit)
+			return submoduleError(err, top, path, commit)
 		}
 	}
 	return ctx.Err()
+}
+
+func submoduleError(err error, top, path, commit string) error {
+	return fmt.Errorf("submodule %s: %w\nIf it lacks that commit, run: git -C %s fetch origin %s", path, err, filepath.Join(top, path), commit)
 }
 
 func checkoutSubmodule(ctx context.Context, repository, top, path, commit, tree string) error {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -25,7 +26,20 @@ type Settings struct {
 	Accept   []Acceptance // findings that are intended
 
 	Allocations string // "strict", the default, or "advisory"
+	Aliasing    string // "advisory", the default, or "strict"
 	Tests       *bool  // false keeps msgpath check from running any test
+	Benchmarks  *bool  // false leaves the verdict of msgpath check to the aliasing check
+}
+
+// RunsBenchmarks reports whether msgpath check compares the project's benchmarks.
+func (s Settings) RunsBenchmarks() bool { return s.Benchmarks == nil || *s.Benchmarks }
+
+// StrictAliasing reports whether a removed copy that needs a review fails msgpath check.
+func (s Settings) StrictAliasing() bool { return s.Aliasing == "strict" }
+
+// TracesAs reports whether two settings give the same traced programs.
+func (s Settings) TracesAs(other Settings) bool {
+	return s.Per == other.Per && s.MinBytes == other.MinBytes && slices.Equal(s.Events, other.Events)
 }
 
 // RunsTests reports whether msgpath check may run the project's tests.
@@ -86,10 +100,16 @@ func parseSettings(text []byte) (s Settings, err error) {
 	}
 	if err := yaml.Load(text, &s, yaml.WithKnownFields()); err != nil {
 		cause := unknownField.ReplaceAllString(strings.TrimPrefix(err.Error(), "yaml: "), `unknown field "$1"`)
-		return s, fmt.Errorf("%s; want per, min-bytes, allocations, tests, a list of events, and under accept a list with finding and reason", cause)
+		return s, fmt.Errorf("%s; want per, min-bytes, allocations, aliasing, tests, benchmarks, a list of events, and under accept a list with finding and reason", cause)
 	}
 	if s.Allocations != "" && s.Allocations != "strict" && s.Allocations != "advisory" {
 		return s, fmt.Errorf("allocations: %q: want strict or advisory", s.Allocations)
+	}
+	if s.Aliasing != "" && s.Aliasing != "strict" && s.Aliasing != "advisory" {
+		return s, fmt.Errorf("aliasing: %q: want strict or advisory", s.Aliasing)
+	}
+	if !s.RunsTests() && !s.RunsBenchmarks() {
+		return s, errors.New("tests and benchmarks are both false, which leaves nothing to check: remove one of them")
 	}
 	for i, a := range s.Accept {
 		if a.Finding == "" {

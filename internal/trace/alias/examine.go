@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/abridge"
+	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -18,7 +19,9 @@ type Options struct {
 	Root    string // files below it are named relative to it
 	Scratch string // a directory for temporary files
 
-	TestFlags []string      // for each test binary, such as -test.short
+	TestFlags []string // for each test binary, such as -test.short
+	Traced    []change.Line
+	Skip      string
 	TimeLimit time.Duration // for the tests of a package, and again for its benchmarks
 
 	Progress func(format string, args ...any) // says what runs next

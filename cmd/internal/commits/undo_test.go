@@ -3,7 +3,6 @@
 package commits
 
 import (
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,31 +11,38 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// undone returns the files of the working tree at top without its change since a commit.
+func open(t *testing.T, top string) *WorkingTree {
+	t.Helper()
+	w, err := Open(t.Context(), top)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+// undone returns the files of the working tree at top, as the overlay that undoes its change shows them.
 func undone(t *testing.T, top, commit string) map[string]string {
 	t.Helper()
-	change, err := Since(t.Context(), top, commit)
+	w := open(t, top)
+	overlay, err := w.Undo(t.Context(), commit, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree := t.TempDir()
-	if err := change.Undo(t.Context(), tree); err != nil {
-		t.Fatal(err)
+	for name := range filesBelow(w.Top) {
+		if _, replaced := overlay[name]; !replaced {
+			overlay[name] = name
+		}
 	}
 	files := make(map[string]string)
-	err = fs.WalkDir(os.DirFS(tree), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			if inside, _ := os.ReadDir(filepath.Join(tree, name)); len(inside) == 0 {
-				files[name] = "an empty directory"
-			}
-			return err
+	for name, replacement := range overlay {
+		if replacement == "" {
+			continue
 		}
-		text, err := os.ReadFile(filepath.Join(tree, name))
-		files[name] = string(text)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
+		text, err := os.ReadFile(replacement)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[filepath.ToSlash(name[len(w.Top)+1:])] = string(text)
 	}
 	return files
 }
@@ -104,23 +110,32 @@ func TestUndoOfSparsePartialClone(t *testing.T) {
 	wantFiles(t, undone(t, top, "HEAD~"), map[string]string{"service/code": "old"})
 }
 
-func TestUndoKeepsEmptyDirectoriesAndTheMeaningOfLinks(t *testing.T) {
-	dir := t.TempDir()
-	top := filepath.Join(dir, "repository")
-	write(t, filepath.Join(dir, "corpus"), "outside")
-	for _, err := range []error{
-		os.MkdirAll(filepath.Join(top, "empty"), 0o755),
-		os.Symlink("../corpus", filepath.Join(top, "outward")),
-		os.Symlink("code", filepath.Join(top, "relative")),
-		os.Symlink(filepath.Join(top, "code"), filepath.Join(top, "absolute")),
-	} {
-		if err != nil {
+func TestUndoOfChangedLinks(t *testing.T) {
+	top := t.TempDir()
+	link := func(name, target string) {
+		_ = os.Remove(filepath.Join(top, name))
+		if err := os.Symlink(target, filepath.Join(top, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	commitFiles(t, top, map[string]string{"code": "old"})
-	write(t, filepath.Join(top, "code"), "new")
-	wantFiles(t, undone(t, top, "HEAD"), map[string]string{
-		"code": "old", "relative": "old", "absolute": "old", "outward": "outside", "empty": "an empty directory",
-	})
+	link("file", "v1/code")
+	link("current", "v1")
+	commitFiles(t, top, map[string]string{"v1/code": "one", "v2/code": "two"})
+	link("file", "v2/code")
+	link("current", "v2")
+	write(t, filepath.Join(top, "v1/code"), "edited")
+	wantFiles(t, undone(t, top, "HEAD"), map[string]string{"v1/code": "one", "v2/code": "two", "file": "one", "current/code": "one"})
+}
+
+func TestUndoKeepsWhatASubmoduleIgnores(t *testing.T) {
+	inner, top := t.TempDir(), t.TempDir()
+	commitFiles(t, inner, map[string]string{".gitignore": "generated\n", "code": "old"})
+	git(t, top, "init", "-q")
+	git(t, top, "-c", "protocol.file.allow=always", "submodule", "-q", "add", inner, "lib")
+	commitFiles(t, top, map[string]string{"lib/generated": "kept"})
+	commitFiles(t, filepath.Join(top, "lib"), map[string]string{"code": "new", "added": "new"})
+	write(t, filepath.Join(top, "lib/untracked"), "new")
+	got := undone(t, top, "HEAD")
+	delete(got, ".gitmodules")
+	wantFiles(t, got, map[string]string{"lib/.gitignore": "generated\n", "lib/code": "old", "lib/generated": "kept"})
 }

@@ -1,0 +1,76 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// A breakage is some benchmarks or packages that do not work for one reason.
+type breakage struct {
+	reason string // such as "the benchmark failed"
+	names  []string
+}
+
+type breakages []breakage
+
+func (all *breakages) add(reason, name string) {
+	i := slices.IndexFunc(*all, func(b breakage) bool { return b.reason == reason })
+	switch {
+	case i < 0:
+		*all = append(*all, breakage{reason, []string{name}})
+	case !slices.Contains((*all)[i].names, name):
+		(*all)[i].names = append((*all)[i].names, name)
+	}
+}
+
+// addTrial adds what does not work of a benchmark in the working tree.
+func (all *breakages) addTrial(t trial) {
+	f := t.after.failure
+	_, invalid := t.after.runs()
+	switch {
+	case f.is(doesNotBuild):
+		all.add("the tests do not build", t.Package)
+	case len(invalid) == 0:
+		all.add(fmt.Sprintf("the benchmark %v", f), t.Function)
+	}
+	for _, run := range invalid {
+		isPart := func(other verdict.Run) bool { return strings.HasPrefix(other.Path, run.Path+"/") }
+		if !slices.ContainsFunc(invalid, isPart) { // a benchmark fails with each of its sub-benchmarks
+			all.add(run.Unusable, fullName(run))
+		}
+	}
+}
+
+// reportTrials fails the benchmarks that the change breaks, and names those that were broken before, those
+// that skipped themselves, and the remedy for a time limit.
+func (j *judgement) reportTrials() {
+	var newly, already breakages
+	for _, t := range j.measured.trials {
+		switch {
+		case t.isNewlyBroken():
+			newly.addTrial(t)
+		case t.after.isBroken():
+			already.addTrial(t)
+		case t.isRemoved && !t.own.works():
+			j.caveat("%s is removed, and did not work on the base", t.Function)
+		case !t.isRemoved && !t.after.works() && !t.after.isBroken() && j.Bench == "":
+			j.noteAbout("skipped", t.Function)
+		}
+		if t.repeatFailed {
+			j.note("%s failed in a further run of the base, which is left out", t.Benchmark)
+		}
+		if t.after.failure.is(timedOut) || t.before.failure.is(timedOut) {
+			j.noteAbout("stopped by the time limit, which GOFLAGS=-timeout=10m raises", t.Function)
+		}
+	}
+	for _, b := range newly {
+		j.problem(outcome.InvalidRun, fmt.Sprintf("in the working tree, %s: %s", b.reason, some(b.names)))
+	}
+	for _, b := range already {
+		j.caveat("broken on both sides (%s), and so not compared: %s", b.reason, some(b.names))
+	}
+}

@@ -1,0 +1,260 @@
+package check
+
+import (
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+const codec = "example.org/shop/codec"
+
+// A traced is one series of a trace, in which a message is copied so many times.
+type traced struct {
+	name   string // without "Benchmark"
+	copies float64
+	bytes  float64 // of each copy; 0 is 4,000
+	fails  bool
+}
+
+func traceOf(pkg string, all ...traced) measurement {
+	var r verdict.Record
+	for _, s := range all {
+		series := verdict.Series{Scenario: path.Base(pkg), Path: s.name}
+		run := verdict.Run{
+			Series: series, Number: 1, Format: string(format.Trace3), Package: pkg, Messages: 1000, Traced: true, Unit: verdict.UnitIteration,
+			Counted: []string{"copy", "alloc"}, Nodes: []verdict.Node{{Name: "-", Role: verdict.RoleAll, Delivered: 1000}}, SizeFrom: verdict.SizeFromCopies,
+		}
+		if s.fails {
+			run.Unusable = "the benchmark failed"
+			r.Runs = append(r.Runs, run)
+			continue
+		}
+		if s.bytes == 0 {
+			s.bytes = 4000
+		}
+		place := verdict.Place{Series: series, Node: "-", Site: "codec.Handle", Event: "copy"}
+		r.Runs = append(r.Runs, run)
+		r.Samples = append(r.Samples, verdict.Sample{Series: series, Metric: verdict.MessageSize, Run: 1, Value: s.bytes})
+		r.Facts = append(r.Facts, verdict.Fact{Place: place, Run: 1, Count: s.copies, Steady: s.copies, Bytes: s.copies * s.bytes})
+		r.Chains = append(r.Chains, verdict.Chain{
+			Place: place, Run: 1, Line: "codec/frame.go:9", Count: s.copies, Steady: s.copies, Bytes: s.copies * s.bytes,
+			Frames: []string{"link.Send example.org/link/link.go:5", "codec.Handle codec/frame.go:9"},
+		})
+	}
+	m := measurement{iterations: 1000, traces: []verdict.Record{r}}
+	if m.isBroken() {
+		m.failure = &failure{kind: failed}
+	}
+	return m
+}
+
+func copying(copies float64) measurement {
+	return traceOf(codec, traced{name: "Handle", copies: copies})
+}
+
+func failing(kind failureKind) measurement {
+	return measurement{failure: &failure{kind: kind, limit: 2 * time.Minute}}
+}
+
+var (
+	handle = gotree.Benchmark{Package: codec, Function: "BenchmarkHandle"}
+	other  = gotree.Benchmark{Package: "example.org/shop/other", Function: "BenchmarkOther"}
+)
+
+// unedited is a trial of a benchmark whose test files are the same on both sides.
+func unedited(before, after measurement) trial {
+	return trial{Benchmark: handle, before: before, own: before, after: after}
+}
+
+func sound() trial {
+	m := traceOf(other.Package, traced{name: "Other", copies: 1})
+	return trial{Benchmark: other, before: m, own: m, after: m}
+}
+
+func observed(trials ...trial) observations {
+	o := observations{Options: Options{Name: "msgpath check"}, measured: measurements{trials: trials}}
+	o.opened.commit = strings.Repeat("a", 40)
+	for _, t := range trials {
+		if !t.isRemoved {
+			o.opened.present = append(o.opened.present, t.Benchmark)
+		}
+	}
+	return o
+}
+
+func with(o observations, change func(*observations)) observations {
+	change(&o)
+	return o
+}
+
+func unreached(o *observations) {
+	o.opened.present = append(o.opened.present, other)
+	o.opened.unreached = append(o.opened.unreached, other)
+}
+
+func watching(after verdict.Aliasing, settings trace.Settings) func(*observations) {
+	return func(o *observations) {
+		after.Packages, after.Tests = 1, 1
+		o.watched = &aliasing{after: after}
+		o.Settings = settings
+	}
+}
+
+func accepting(finding, reason string) trace.Settings {
+	return trace.Settings{Aliasing: "strict", Accept: []trace.Acceptance{{Finding: finding, Reason: reason}}}
+}
+
+// printed returns the exit code and the text of a verdict, on one line.
+func printed(t *testing.T, o observations) (int, string) {
+	t.Helper()
+	found, err := judge(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	if err := diff.WriteText(&text, *found.Result); err != nil {
+		t.Fatal(err)
+	}
+	return found.Result.Exit, strings.Join(strings.Fields(text.String()), " ")
+}
+
+func TestJudge(t *testing.T) {
+	line := verdict.CodeLine{At: "codec/frame.go:9", Function: "codec.Handle"}
+	outlives := verdict.Aliasing{Copies: []verdict.AliasCopy{{ID: "review codec.Handle", Line: line, State: verdict.CopyOutlives, Call: "Handle", Used: line}}}
+	invalid := verdict.Aliasing{
+		Copies: []verdict.AliasCopy{{ID: "review codec.Handle", Line: line, State: verdict.CopyInvalid}},
+		Uses:   []verdict.AliasUse{{ID: "alias codec.Handle", Kind: string(evidence.LoanUncopied), After: string(evidence.EndPut), Lent: line, Changed: line, Used: line}},
+	}
+	noBenchmarks := trace.Settings{Benchmarks: new(false)}
+	parts := func(first, second traced) measurement {
+		first.name, second.name = "Handle/a", "Handle/b"
+		return traceOf(codec, first, second)
+	}
+	once, twice, fails := traced{copies: 1}, traced{copies: 2}, traced{fails: true}
+
+	for _, tt := range []struct {
+		name       string
+		seen       observations
+		exit       int
+		has, lacks string
+	}{
+		{"the same counts", observed(unedited(copying(1), copying(1))), 0, "SAME", "Aliasing"},
+		{"one more copy", observed(unedited(copying(1), copying(2))), 1, "WORSE", ""},
+		{"one copy less", observed(unedited(copying(2), copying(1))), 0, "BETTER", ""},
+		{
+			"a copy that has grown is no larger message",
+			observed(unedited(traceOf(codec, traced{name: "Handle", copies: 1, bytes: 250}), copying(1))), 1, "more of every message is copied", "",
+		},
+		{
+			"an upgrade behind a rise",
+			with(observed(unedited(copying(1), copying(2))), func(o *observations) {
+				o.opened.upgrades = []change.Upgrade{{Module: "example.org/log", Before: "v2.0.0", After: "v2.1.0"}, {Module: "example.org/link", Before: "v1.0.0", After: "v1.1.0"}}
+			}),
+			1, "it calls example.org/link, which has changed from v1.0.0 to v1.1.0", "it calls example.org/log",
+		},
+
+		{"no benchmark", observed(), 4, `"benchmarks: false"`, ""},
+		{"only a skipped one", observed(unedited(measurement{}, measurement{})), 4, "NOTHING COMPARED", ""},
+		{"none is reached", with(observed(), unreached), 0, "SAME: the change alters no benchmark's test binary", ""},
+		{"one is not reached", with(observed(unedited(copying(1), copying(1))), unreached), 0, "cannot affect 1 other benchmark,", ""},
+		{"a release of Go that fails", with(observed(), func(o *observations) { o.measured.unverified = "too new" }), 4, "NOTHING COMPARED: too new", ""},
+
+		{"broken on both sides", observed(unedited(failing(failed), failing(failed)), sound()), 0, "not compared: BenchmarkHandle", ""},
+		{"hangs on both sides", observed(unedited(failing(timedOut), failing(timedOut)), sound()), 0, "GOFLAGS=-timeout=10m", ""},
+		{"builds on neither side", observed(unedited(failing(doesNotBuild), failing(doesNotBuild)), sound()), 0, "not compared: " + codec, ""},
+		{"all are broken", observed(unedited(failing(failed), failing(failed))), 4, "no benchmark works", ""},
+		{"all are broken, the unreached too", with(observed(unedited(failing(failed), failing(failed))), unreached), 4, "no benchmark works", ""},
+		{
+			"only an unreached one works",
+			with(observed(unedited(failing(failed), failing(failed))), func(o *observations) { unreached(o); o.measured.anotherWorks = true }),
+			0, "NOT COMPARED", "SAME",
+		},
+		{"the change breaks it", observed(unedited(copying(1), failing(failed)), sound()), 3, "UNUSABLE", "no longer measured"},
+		{"the change makes it hang", observed(unedited(copying(1), failing(timedOut))), 3, "did not finish in 2m0s", ""},
+		{"the change breaks the build of a failing one", observed(unedited(failing(failed), failing(doesNotBuild)), sound()), 3, "do not build", ""},
+		{"an edit breaks it on both sides", observed(trial{Benchmark: handle, before: failing(failed), own: copying(1), after: failing(failed)}), 3, "UNUSABLE", ""},
+		{"a new one fails", observed(trial{Benchmark: handle, isNew: true, before: failing(failed), after: failing(failed)}, sound()), 3, "UNUSABLE", ""},
+		{"the change repairs it", observed(unedited(failing(failed), copying(1))), 0, "NOT COMPARED: the base cannot run", ""},
+		{"a rise beside a broken sub-benchmark", observed(unedited(parts(fails, once), parts(fails, twice))), 1, "not compared: BenchmarkHandle/a", ""},
+		{"a second sub-benchmark breaks", observed(unedited(parts(fails, once), parts(fails, fails))), 3, "BenchmarkHandle/b", ""},
+
+		{"removed", observed(trial{Benchmark: handle, isRemoved: true, own: copying(1)}, sound()), 1, "no longer measured: codec Handle", ""},
+		{"removed while none is reached", with(observed(trial{Benchmark: handle, isRemoved: true, own: copying(1)}), unreached), 1, "no longer measured", "SAME"},
+		{"now skipped", observed(trial{Benchmark: handle, own: copying(1)}, sound()), 1, "no longer measured", ""},
+		{"removed, and broken before", observed(trial{Benchmark: handle, isRemoved: true, own: failing(failed)}, sound()), 0, "did not work on the base", ""},
+		{
+			"removed with an update",
+			with(observed(trial{Benchmark: handle, isRemoved: true, own: copying(1)}, sound()), func(o *observations) { o.Update = true }),
+			0, "as this change records", "",
+		},
+		{"a rise with an update", with(observed(unedited(copying(1), copying(2))), func(o *observations) { o.Update = true }), 0, "COSTLIER", ""},
+		{"a rise in a new one", observed(trial{Benchmark: handle, isNew: true, before: copying(1), after: copying(2)}), 0, "the benchmark is new", ""},
+		{
+			"a fall against the base's own version",
+			observed(trial{Benchmark: handle, isEdited: true, usesOwnTests: true, before: copying(2), own: copying(2), after: copying(1)}),
+			0, "its own version", "BETTER",
+		},
+		{
+			"a rise against the base's own version",
+			observed(trial{Benchmark: handle, isEdited: true, usesOwnTests: true, before: copying(1), own: copying(1), after: copying(2)}),
+			1, "WORSE", "",
+		},
+
+		{"invalid bytes, though none is reached", with(with(observed(), unreached), watching(invalid, trace.Settings{})), 1, "UNSAFE", ""},
+		{"invalid bytes, accepted", with(observed(sound()), watching(invalid, accepting("alias codec.Handle", "one goroutine"))), 0, "one goroutine", "UNSAFE"},
+		{"invalid bytes after an accepted review", with(observed(sound()), watching(invalid, accepting("review codec.Handle", "never reused"))), 1, "UNSAFE", ""},
+		{"a review", with(observed(sound()), watching(outlives, trace.Settings{})), 0, "REVIEW", ""},
+		{"a review, strict", with(observed(sound()), watching(outlives, trace.Settings{Aliasing: "strict"})), 1, "REVIEW", ""},
+		{"a review, accepted", with(observed(sound()), watching(outlives, accepting("review codec.Handle", "never reused"))), 0, "Aliasing", "REVIEW"},
+		{"a review, accepted without a reason", with(observed(sound()), watching(outlives, accepting("review codec.Handle", ""))), 1, "gives no reason", ""},
+		{"no benchmarks wanted", with(observed(), watching(verdict.Aliasing{}, noBenchmarks)), 0, "only aliasing decides", "SAME"},
+		{"no benchmarks wanted, and invalid bytes", with(observed(), watching(invalid, noBenchmarks)), 1, "UNSAFE", ""},
+		{
+			"no benchmarks wanted, and no commit",
+			with(observed(), func(o *observations) { o.Settings, o.opened.noCommit = noBenchmarks, "this is no git repository" }),
+			4, "needs a commit", "",
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			exit, text := printed(t, tt.seen)
+			if exit != tt.exit || !strings.Contains(text, tt.has) || tt.lacks != "" && strings.Contains(text, tt.lacks) {
+				t.Errorf("got exit code %d and\n%s\nwant %d, with %q and without %q", exit, text, tt.exit, tt.has, tt.lacks)
+			}
+		})
+	}
+}
+
+func TestBenchmarksOfOneNameInTwoPackagesStayApart(t *testing.T) {
+	twin := func(copies float64) measurement {
+		return traceOf("example.org/mail/codec", traced{name: "Handle", copies: copies})
+	}
+	second := unedited(twin(3), twin(4))
+	second.Package = "example.org/mail/codec"
+	found, err := judge(observed(unedited(copying(5), copying(5)), second))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if causes := found.Result.Causes; len(causes) != 1 || causes[0].Places[0].Scenario != second.Package {
+		t.Errorf("got the causes %+v, want one in %s", causes, second.Package)
+	}
+}
+
+func TestUpdateWritesNoLockIfTheChangeBreaksABenchmark(t *testing.T) {
+	for _, before := range []measurement{copying(1), failing(failed)} {
+		o := observed(unedited(before, failing(failed)), sound())
+		o.Update = true
+		found, err := judge(o)
+		if err != nil || (found.Lock != nil) != before.isBroken() {
+			t.Errorf("broken before: %v; got the lock %q and %v", before.isBroken(), found.Lock, err)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package check
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/escape"
+)
+
+// progressInterval keeps the log of a quick check short.
+const progressInterval = 15 * time.Second
+
+// A logger writes what a check is doing, and the output of what fails.
+type logger struct {
+	mu      sync.Mutex
+	w       io.Writer
+	last    time.Time   // of the latest line of progress
+	pending *time.Timer // writes the line of what is running now
+}
+
+func (l *logger) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(p)
+}
+
+// logf writes a message. Its later lines may be the output of the user's code, so none of them can pass
+// for a command of GitHub Actions, which begins a line with :: or has ##[ anywhere.
+func (l *logger) logf(format string, args ...any) {
+	fmt.Fprint(l, logLine(format, args...))
+}
+
+func logLine(format string, args ...any) string {
+	text := escape.Text(strings.TrimSpace(fmt.Sprintf(format, args...)))
+	return "msgpath: " + strings.NewReplacer("\n", "\n  | ", "##[", "## [").Replace(text) + "\n"
+}
+
+// progress says what runs next. If the last such line is recent, it waits, and says so only if that is
+// still running by then.
+func (l *logger) progress(format string, args ...any) {
+	line := logLine(format, args...)
+	write := func() {
+		l.last = time.Now()
+		fmt.Fprint(l.w, line)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cancelPending()
+	wait := progressInterval - time.Since(l.last)
+	if wait <= 0 {
+		write()
+		return
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(wait, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.pending == timer {
+			write()
+		}
+	})
+	l.pending = timer
+}
+
+func (l *logger) cancelPending() {
+	if l.pending != nil {
+		l.pending.Stop()
+		l.pending = nil
+	}
+}
+
+// stop drops a line of progress that is still waiting.
+func (l *logger) stop() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cancelPending()
+}

@@ -1,0 +1,182 @@
+package check
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/cmd/internal/commits"
+	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/gotree"
+)
+
+// A scope says what a change consists of, and which parts of it no comparison can see.
+type scope struct {
+	isEmpty   bool   // the working tree is the base
+	mergeBase string // if --base has commits that HEAD lacks
+
+	functions []string // names of those that have changed, on either side
+	upgrades  []change.Upgrade
+
+	nestedWithBenchmarks []string // modules outside the workspace, if the checked packages have no benchmark
+	changedNested        []string // modules outside the workspace that have changed Go files
+	uncheckedSources     []string // changed Go files of no checked package, or of another platform
+	runtimeFiles         []string // other changed files that are no input of a build
+	ignoredSources       []string // Go files that git ignores
+	sharedModules        []string // absolute directories of modules that git does not have
+}
+
+// describeChange fills the part of a scope that needs a base.
+func (s *session) describeChange(ctx context.Context, into *scope, checkout *commits.WorkingTree, commit string) {
+	into.isEmpty = checkout.Is(commit)
+	if s.Base != "" {
+		if shared := checkout.SharedWith(ctx, commit); shared != commit {
+			into.mergeBase = shared
+		}
+	}
+	for _, f := range slices.Concat(s.change.Functions(), s.change.ReplacedFunctions()) {
+		into.functions = append(into.functions, f.Name)
+	}
+	for _, p := range s.head.Checked {
+		for _, upgrade := range s.change.Upgrades(p.ImportPath) {
+			if !slices.Contains(into.upgrades, upgrade) {
+				into.upgrades = append(into.upgrades, upgrade)
+			}
+		}
+	}
+
+	nested := s.changedNestedModules()
+	unchecked := s.uncheckedSources()
+	runtimeFiles := slices.DeleteFunc(s.change.OtherFiles(), func(name string) bool {
+		isOurs := filepath.Base(name) == lockFile || filepath.Base(name) == trace.SettingsFile
+		return isOurs || slices.Contains(unchecked, name) || isBelow(name, nested...)
+	})
+	into.changedNested = s.namesOf(nested)
+	into.uncheckedSources = relativeTo(checkout.Top, unchecked)
+	into.runtimeFiles = relativeTo(checkout.Top, runtimeFiles)
+
+	for _, p := range s.head.Checked {
+		ignored := slices.DeleteFunc(p.SourceFiles(), func(name string) bool { return !isBelow(name, checkout.Ignored...) })
+		into.ignoredSources = append(into.ignoredSources, relativeTo(checkout.Top, ignored)...)
+	}
+	for _, p := range s.base.Packages {
+		if !p.Module.IsLocal() || slices.Contains(into.sharedModules, p.Module.Dir) {
+			continue
+		}
+		if dir, err := gotree.RealPath(p.Module.Dir); p.Module.Dir != "" && err == nil && !checkout.Tracks(dir) {
+			into.sharedModules = append(into.sharedModules, p.Module.Dir)
+		}
+	}
+	slices.Sort(into.sharedModules)
+}
+
+// moduleOf returns the directory of the module that a file of the working tree is in.
+func (s *session) moduleOf(file string) string {
+	return filepath.Dir(s.head.Enclosing(filepath.Dir(file), "go.mod"))
+}
+
+// changedNestedModules returns the modules outside the workspace that have changed Go files.
+func (s *session) changedNestedModules() []string {
+	changed := make(map[string]bool)
+	for _, name := range s.change.Files {
+		if filepath.Ext(name) == ".go" || filepath.Base(name) == "go.mod" {
+			changed[s.moduleOf(name)] = true
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(s.head.NestedModules(), func(dir string) bool { return !changed[dir] })
+}
+
+// uncheckedSources returns the changed Go files of the main modules that are in no checked package, or
+// that a build constraint leaves out. Neither coverage nor the aliasing check says anything about them.
+func (s *session) uncheckedSources() (files []string) {
+	var checked []string
+	for _, p := range s.head.Checked {
+		checked = append(checked, p.SourceFiles()...)
+	}
+	for _, name := range s.change.Files {
+		if filepath.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || !s.head.Has(name) || slices.Contains(checked, name) {
+			continue
+		}
+		module := s.moduleOf(name)
+		inModule, _ := gotree.Relative(module, name)
+		isHidden := slices.ContainsFunc(strings.Split(filepath.ToSlash(inModule), "/"), gotree.IsHidden)
+		if !isHidden && slices.Contains(s.head.Modules, module) {
+			files = append(files, name)
+		}
+	}
+	return files
+}
+
+// lacksBenchmarks reports whether no test file below a directory declares a benchmark.
+func lacksBenchmarks(dir string) bool {
+	found := false
+	_ = filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
+		if err == nil && !found && strings.HasSuffix(name, "_test.go") {
+			source, _ := os.ReadFile(name) // a file that cannot be read has none
+			found = len(gotree.BenchmarksIn(source)) > 0
+		}
+		return nil
+	})
+	return !found
+}
+
+// isBelow reports whether a file is one of some paths, or within one.
+func isBelow(name string, paths ...string) bool {
+	return slices.ContainsFunc(paths, func(path string) bool {
+		return name == path || strings.HasPrefix(name, path+string(filepath.Separator))
+	})
+}
+
+func relativeTo(dir string, paths []string) (names []string) {
+	for _, path := range paths {
+		name, _ := gotree.Relative(dir, path)
+		names = append(names, filepath.ToSlash(name))
+	}
+	return names
+}
+
+// namesOf returns directories as the user would type them.
+func (s *session) namesOf(dirs []string) []string {
+	names := relativeTo(s.head.Dir, dirs)
+	for i, name := range names {
+		names[i] = "./" + name
+	}
+	return names
+}
+
+// describe adds to the remarks what the comparison has not seen.
+func (s scope) describe(r *remarks, o Options) {
+	if s.isEmpty {
+		r.caveat("no change was checked")
+		r.note("the working tree is the base; --base HEAD~ checks the last commit")
+	}
+	if s.mergeBase != "" {
+		r.note("%s has commits that HEAD lacks, and they count as undone; --base %.7s is the merge base", o.Base, s.mergeBase)
+	}
+	if len(s.changedNested) > 0 {
+		r.caveat("the change also touches a nested module, whose benchmarks did not run: %s", some(s.changedNested))
+		r.note("to check a nested module, run %s in its directory, or add it to go.work", o.Name)
+	}
+	if len(s.uncheckedSources) > 0 {
+		r.caveat("the change also touches Go files outside these packages or this build: %s", some(s.uncheckedSources))
+	}
+	if len(s.runtimeFiles) > 0 {
+		r.note("no build has these changed files, so both sides read the present ones: %s", some(s.runtimeFiles))
+	}
+	if len(s.ignoredSources) > 0 {
+		r.note("both sides use the present Go files that git ignores (%d, such as %s), so a change there is not seen", len(s.ignoredSources), s.ignoredSources[0])
+	}
+	for _, dir := range s.sharedModules {
+		r.note("the base commit does not have %s, so both sides use its present files and a change there is not seen", dir)
+	}
+	for _, u := range s.upgrades {
+		r.noteAbout("changed dependencies", u.Module+" from "+u.Before+" to "+u.After)
+	}
+}

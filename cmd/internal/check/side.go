@@ -1,0 +1,174 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/gotree"
+)
+
+// A side is a tree with the test binaries that have been built of it.
+type side struct {
+	*gotree.Tree
+	settings trace.Settings
+	log      *logger
+	programs map[program]built
+
+	// Only for the base:
+	isBase    bool
+	ownEvents []string // those of its own settings
+	cache     cache
+	newTests  string // a digest of the working tree's test files, if it has them in place of its own
+}
+
+// A program is the test binary of a package.
+type program struct {
+	pkg     string
+	traced  bool
+	covered string // packages that have coverage, as -coverpkg takes them
+}
+
+type built struct {
+	binary *gotree.Binary
+	err    error
+}
+
+// A failure is a benchmark or test that does not build or pass. It is an observation, whereas any other
+// error ends the check.
+type failure struct {
+	kind   failureKind
+	limit  time.Duration // that it has exceeded
+	output string
+}
+
+type failureKind int
+
+const (
+	failed failureKind = iota
+	doesNotBuild
+	timedOut
+	leftNoTrace
+	didNotRun
+)
+
+func (f *failure) is(kind failureKind) bool { return f != nil && f.kind == kind }
+
+// Error returns a predicate that follows the name of a benchmark or test.
+func (f *failure) Error() string {
+	switch f.kind {
+	case doesNotBuild:
+		return "does not build"
+	case timedOut:
+		return fmt.Sprintf("did not finish in %s", f.limit)
+	case leftNoTrace:
+		return "left no readable trace"
+	case didNotRun:
+		return "did not run"
+	}
+	return "failed"
+}
+
+// run runs a program. If it has started, the result is valid beside a *failure.
+func (s *side) run(ctx context.Context, p program, r gotree.Run) (gotree.Result, error) {
+	binary, err := s.build(ctx, p)
+	if err != nil {
+		return gotree.Result{}, err
+	}
+	result, err := binary.Run(ctx, r)
+	switch {
+	case err != nil || result.Passed:
+		return result, err
+	case result.TimedOut:
+		return result, &failure{kind: timedOut, limit: result.Limit, output: string(result.Output)}
+	}
+	return result, &failure{kind: failed, output: string(result.Output) + result.State}
+}
+
+// build returns a program, which it builds on first use.
+func (s *side) build(ctx context.Context, p program) (*gotree.Binary, error) {
+	if b, done := s.programs[p]; done {
+		return b.binary, b.err
+	}
+	if s.programs == nil {
+		s.programs = make(map[program]built)
+	}
+	for other, b := range s.programs { // packages are traced one after another, and a binary is large
+		if other.traced && b.binary != nil && (other.covered == "") == (p.covered == "") {
+			b.binary.Remove()
+			delete(s.programs, other)
+		}
+	}
+	binary, err := s.compile(ctx, p)
+	if broken, ok := errors.AsType[*gotree.BuildError](err); ok {
+		err = s.explain(ctx, p, broken)
+	}
+	s.programs[p] = built{binary, err}
+	return binary, err
+}
+
+// removePrograms frees the disk of all binaries.
+func (s *side) removePrograms() {
+	for p, b := range s.programs {
+		if b.binary != nil {
+			b.binary.Remove()
+			delete(s.programs, p)
+		}
+	}
+}
+
+func (s *side) compile(ctx context.Context, p program) (*gotree.Binary, error) {
+	b := gotree.Build{Package: p.pkg}
+	if p.covered != "" {
+		b.Flags = []string{"-covermode=atomic", "-coverpkg=" + p.covered}
+	}
+	if !p.traced {
+		return s.Build(ctx, b)
+	}
+	b.Go = s.tracedGo(s.settings)
+	binary, err := s.Build(ctx, b)
+	if _, broken := errors.AsType[*gotree.BuildError](err); broken && s.isBase && !slices.Equal(s.ownEvents, s.settings.Events) {
+		// The base may lack a function that the change has introduced or renamed, and an event for it
+		// fails the build.
+		own := s.settings
+		own.Events = s.ownEvents
+		b.Go = s.tracedGo(own)
+		return s.Build(ctx, b)
+	}
+	return binary, err
+}
+
+func (s *side) tracedGo(settings trace.Settings) gotree.GoCommand {
+	return func(ctx context.Context, dir string, env, args []string) error {
+		var output strings.Builder
+		o := trace.Options{Settings: settings, Env: env, Stdout: &output, Stderr: &output, Progress: s.log}
+		code, err := trace.Go(ctx, append([]string{"-C", dir}, args...), o)
+		if err == nil && code != 0 {
+			return &command.Error{Args: append([]string{"go"}, args...), Err: fmt.Errorf("exit status %d", code), Stderr: strings.TrimSpace(output.String())}
+		}
+		return err
+	}
+}
+
+// explain returns a *failure if the user's code does not build, and another error if only tracing breaks it.
+// New test files often do not compile on the base, and the base's own then take their place, so that needs
+// no second build.
+func (s *side) explain(ctx context.Context, p program, broken *gotree.BuildError) error {
+	theirs := &failure{kind: doesNotBuild, output: broken.Output}
+	if !p.traced || p.covered != "" || s.newTests != "" {
+		return theirs
+	}
+	plain, err := s.Build(ctx, gotree.Build{Package: p.pkg})
+	if _, alsoBroken := errors.AsType[*gotree.BuildError](err); alsoBroken {
+		return theirs
+	} else if err != nil {
+		return err
+	}
+	plain.Remove()
+	return fmt.Errorf("in %s, the tests of %s build with go test, but not with tracing:\n%s", s.Name, p.pkg, broken.Output)
+}

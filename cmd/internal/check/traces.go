@@ -1,0 +1,114 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// A traceFile is the trace of one process.
+type traceFile struct {
+	data   []byte
+	record verdict.Record
+}
+
+// traces runs the traced test binary of a package. There are several traces if it starts itself as a helper.
+// They come with a *failure too, unless the run has timed out: how far that got is a matter of chance.
+func (s *side) traces(ctx context.Context, pkg string, r gotree.Run) (traces []traceFile, printed []byte, err error) {
+	folder, err := os.MkdirTemp(s.Scratch, "traces-")
+	if err != nil {
+		return nil, nil, err
+	}
+	defer os.RemoveAll(folder)
+	r.Env = []string{"MSGPATH_TRACE=" + folder}
+	result, runErr := s.run(ctx, program{pkg: pkg, traced: true}, r)
+	if f, _ := errors.AsType[*failure](runErr); runErr != nil && !f.is(failed) {
+		return nil, nil, runErr
+	}
+	lacking := &failure{kind: leftNoTrace, output: string(result.Output)}
+	for _, file := range trace.Traces(folder) {
+		data, err := os.ReadFile(file)
+		if err != nil {
+			return nil, nil, err
+		}
+		record, err := verdict.Read(data)
+		if err != nil {
+			lacking.output = err.Error()
+			traces = nil
+			break
+		}
+		traces = append(traces, traceFile{data, record})
+	}
+	if runErr == nil && len(traces) == 0 {
+		return nil, nil, lacking
+	}
+	return traces, result.Output, runErr
+}
+
+func benchmarkRun(names []string, iterations int) gotree.Run {
+	return gotree.Run{Benchmarks: names, Benchtime: strconv.Itoa(iterations) + "x"}
+}
+
+// A sample is a measurement with one trace, and what else its process has left.
+type sample struct {
+	measurement
+	data    []byte // of the trace
+	printed []byte
+}
+
+// sample traces some benchmarks of a package once. With the limit 0, only that of the tree applies.
+func (s *side) sample(ctx context.Context, pkg string, names []string, iterations int, limit time.Duration) (sample, error) {
+	r := benchmarkRun(names, iterations)
+	r.Limit = limit
+	traces, printed, err := s.traces(ctx, pkg, r)
+	got := sample{measurement: measurement{names: names, iterations: iterations}, printed: printed}
+	if f, ok := errors.AsType[*failure](err); ok {
+		got.failure, err = f, nil
+	}
+	hasBenchmark := func(t traceFile) bool { return slices.ContainsFunc(t.record.Runs, isBenchmark) }
+	if i := slices.IndexFunc(traces, hasBenchmark); i >= 0 {
+		got.traces = []verdict.Record{traces[i].record}
+		got.data = traces[i].data
+	}
+	return got, err
+}
+
+// measure traces a benchmark, or takes its trace from the cache. With 0 iterations it chooses their number.
+func (s *side) measure(ctx context.Context, b gotree.Benchmark, iterations int) (measurement, error) {
+	if s.Broken != nil {
+		return measurement{failure: &failure{kind: doesNotBuild}}, nil
+	}
+	key := func(iterations int) string {
+		return fmt.Sprintf("%q %q %d %q %q %q %d %q", b, s.Bench, iterations, s.newTests, s.settings.Events, s.ownEvents, s.settings.MinBytes, s.settings.Per)
+	}
+	names := []string{b.Function}
+	candidates := []int{iterations}
+	if iterations == 0 {
+		candidates = allIterations()
+	}
+	for _, n := range candidates {
+		if record, err := verdict.Read(s.cache.get(key(n))); err == nil {
+			return measurement{names: names, iterations: n, traces: []verdict.Record{record}, isCached: true}, nil
+		}
+	}
+
+	var got sample
+	var err error
+	if iterations == 0 {
+		got, err = s.chooseIterations(ctx, b)
+	} else {
+		got, err = s.sample(ctx, b.Package, names, iterations, 0)
+	}
+	if err == nil && got.works() && !got.isBroken() {
+		s.cache.put(key(got.iterations), got.data)
+	}
+	return got.measurement, err
+}

@@ -1,0 +1,80 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// A trial is all that was observed of one benchmark.
+type trial struct {
+	gotree.Benchmark
+	isNew     bool // the base's own test files lack it
+	isRemoved bool // the working tree lacks it
+	isEdited  bool // the change may have altered what it does
+
+	// before and after are compared. before is the base's code with the working tree's test files, so that an
+	// edit of a benchmark neither fails nor hides a copy.
+	before, after measurement
+	usesOwnTests  bool // before has the base's own test files, because it cannot run the working tree's
+
+	// own is the base with its own test files. It shows what has vanished, and what was broken already.
+	own measurement
+
+	repeatFailed bool // on the base; that run is left out
+}
+
+// hasOneWorkload reports whether both sides ran the same benchmark.
+func (t trial) hasOneWorkload() bool { return !t.usesOwnTests || !t.isEdited }
+
+// isNewlyBroken reports whether the benchmark fails, hangs or does not build where it worked on the base.
+func (t trial) isNewlyBroken() bool {
+	baseRunsIt := t.before.works() && !t.before.isBroken()
+	return t.after.isWorseThan(t.own) || t.after.isBroken() && baseRunsIt
+}
+
+// vanished returns the series that the base has, and that the working tree neither runs nor fails.
+func (t trial) vanished() []verdict.Run {
+	if t.after.isBroken() {
+		return nil // if it lacks any, it is newly broken
+	}
+	return t.after.lacks(t.own)
+}
+
+// records returns the valid series of both sides.
+func (t trial) records() (before, after verdict.Record) {
+	before, after = t.before.record(), t.after.record()
+	if t.hasOneWorkload() {
+		keepSizes(before, after)
+	}
+	return before, after
+}
+
+// pair returns the series that are compared. Both the verdict and the decision to repeat come from them.
+func (t trial) pair() (before, after verdict.Record) {
+	was, is := t.records()
+	before = only(was, func(run verdict.Run) bool { return hasSeries(is.Runs, run) })
+	after = only(is, func(run verdict.Run) bool { return hasSeries(was.Runs, run) })
+	return before, after
+}
+
+// keepSizes gives all runs of a series the message size of its first run on the base, where only copies show
+// that size. Otherwise a copy that grew from a header to the payload would pass for a larger message.
+func keepSizes(before, after verdict.Record) {
+	sizes := make(map[verdict.Series]float64)
+	for _, was := range before.Runs {
+		isInferred := func(is verdict.Run) bool { return is.Series == was.Series && is.SizeFrom == verdict.SizeFromCopies }
+		size := before.Sample(was, verdict.MessageSize, 0)
+		if was.Number == 1 && isInferred(was) && slices.ContainsFunc(after.Runs, isInferred) && size > 0 {
+			sizes[was.Series] = size
+		}
+	}
+	for _, samples := range [][]verdict.Sample{before.Samples, after.Samples} {
+		for i, s := range samples {
+			if size, kept := sizes[s.Series]; kept && s.Metric == verdict.MessageSize {
+				samples[i].Value = size
+			}
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package commits
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/command"
+)
+
+// A WorkingTree is the state of a checkout, as one git status shows it.
+type WorkingTree struct {
+	Top     string   // its root, without symbolic links
+	Head    string   // the commit
+	Ignored []string // absolute names of the files and directories that git ignores
+
+	edited    []string // tracked files and submodules that differ from Head, relative to Top and with slashes
+	untracked []string // likewise, the files that git does not ignore
+}
+
+// NoCommit is the error of [Open] that says why there is no commit to compare with.
+type NoCommit string
+
+func (n NoCommit) Error() string { return string(n) }
+
+// ForgetHookEnvironment unsets what git exports to hooks, if the repository can be found without it. With
+// GIT_DIR, git takes the working directory for the root, and a test that runs git would act on the
+// user's repository.
+func ForgetHookEnvironment(dir string) {
+	if !isInRepository(dir) {
+		return
+	}
+	for _, name := range []string{"GIT_DIR", "GIT_COMMON_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_PREFIX"} {
+		_ = os.Unsetenv(name) // it fails only for a malformed name
+	}
+}
+
+func isInRepository(dir string) bool {
+	for ; !exists(filepath.Join(dir, ".git")); dir = filepath.Dir(dir) {
+		if dir == filepath.Dir(dir) {
+			return false
+		}
+	}
+	return true
+}
+
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
+}
+
+// Open reads the state of the checkout around an absolute directory. It writes nothing into the repository.
+func Open(ctx context.Context, dir string) (*WorkingTree, error) {
+	if !isInRepository(dir) && os.Getenv("GIT_DIR") == "" {
+		return nil, NoCommit("this is no git repository")
+	}
+	top, err := command.Text(ctx, dir, nil, "git", "rev-parse", "--show-toplevel")
+	if errors.Is(err, exec.ErrNotFound) {
+		return nil, NoCommit("git is not installed")
+	} else if err != nil {
+		return nil, err
+	}
+	w := &WorkingTree{Top: filepath.Clean(top)}
+	if w.Head, err = Resolve(ctx, w.Top, "HEAD"); err != nil {
+		return nil, cmp.Or[error](ctx.Err(), NoCommit("the branch has no commit yet"))
+	}
+	status, err := w.list(ctx, "status", "-z", "--porcelain", "--no-renames", "--untracked-files=all", "--ignored=matching", "--ignore-submodules=none")
+	for _, entry := range status {
+		name := strings.TrimSuffix(entry[len("XY "):], "/")
+		switch entry[:len("XY")] {
+		case "!!":
+			w.Ignored = append(w.Ignored, filepath.Join(w.Top, name))
+		case "??":
+			w.untracked = append(w.untracked, name)
+		default:
+			w.edited = append(w.edited, name)
+		}
+	}
+	return w, err
+}
+
+// list runs a git command whose output is separated by NUL.
+func (w *WorkingTree) list(ctx context.Context, args ...string) ([]string, error) {
+	out, err := command.Output(ctx, w.Top, nil, append([]string{"git", "--no-optional-locks", "--literal-pathspecs"}, args...)...)
+	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 }), err
+}
+
+// Is reports whether the working tree is a commit. An untracked file that is neither code nor test
+// data, such as a log, makes no difference.
+func (w *WorkingTree) Is(commit string) bool {
+	matters := func(name string) bool {
+		return slices.Contains([]string{".go", ".s", ".c", ".h"}, path.Ext(name)) || strings.Contains(name, "testdata/")
+	}
+	return commit == w.Head && len(w.edited) == 0 && !slices.ContainsFunc(w.untracked, matters)
+}
+
+// Tracks reports whether an absolute directory is in the working tree, and neither ignored nor another checkout
+// that git knows nothing of.
+func (w *WorkingTree) Tracks(dir string) bool {
+	contains := func(outer string) bool {
+		rest, err := filepath.Rel(outer, dir)
+		return err == nil && filepath.IsLocal(rest)
+	}
+	isUntracked := func(name string) bool { return contains(filepath.Join(w.Top, name)) }
+	return contains(w.Top) && !slices.ContainsFunc(w.Ignored, contains) && !slices.ContainsFunc(w.untracked, isUntracked)
+}
+
+// SharedWith returns the latest commit that HEAD shares with another, or "" if git finds none.
+func (w *WorkingTree) SharedWith(ctx context.Context, commit string) string {
+	shared, _ := command.Text(ctx, w.Top, nil, "git", "merge-base", w.Head, commit)
+	return shared
+}
