@@ -1,6 +1,7 @@
-// Package evidence, with the packages below it, holds every decision behind a verdict. Readers accept
-// whatever is well formed, and this package decides whether it is enough. Packages diff and gate walk
-// the records, apply these rules and word the result.
+// Package evidence, with the packages below it, holds the tolerances and rules behind a verdict. Readers
+// accept whatever is well formed, and this package decides whether it is enough. Packages diff and gate
+// walk the records, apply these rules and word the result. This comment lists every rule that decides an
+// exit code, and names the code of those that are elsewhere.
 //
 //   - evidence decides what is valid and what can be compared: [Check] and [Match]
 //   - evidence/rule has all tolerances and noise rules
@@ -32,12 +33,42 @@
 // lines that rule.IsNoisy finds are left out. rule.CompareRuns then applies rule.Rise: the steady count
 // rose, a loop runs more often, the bytes rose, or the steady allocations or their bytes rose. A rise
 // fails unless rule.IsAdvisory, or unless msgpath check has a record that accepts exactly that count.
+// Allocations that are not steady, as when a pool stops recycling, fail only if the repeated runs of the
+// two sides are clearly apart (rule/recycling.go).
 //
 // 6. A strict option is set. Sampled allocations then fail by rule.AllocationsRose. A time fails if it
 // is slower at rule.Alpha and rule.TimeIsMaterial. Against msgpath's own lock, a fall fails too.
 //
-// 7. The aliasing check of msgpath check saw a use of invalid bytes that [NewUses] finds new, and that
-// the settings do not accept. A result that only shares its caller's memory is a note.
+// # How msgpath check fails
+//
+// The function judge of cmd/internal/check applies rules 1 to 5 to the benchmarks that work on both sides,
+// and adds these. Without a commit, the lock is the base, and every broken benchmark counts as newly broken.
+//
+//   - Only benchmarks whose test binary the change can alter take part (change.Change.Alters), unless
+//     --bench or --update is given or the settings of tracing have changed. If that leaves none, it passes.
+//   - Both sides run the working tree's test files. If the base cannot, it runs its own. A fall in an
+//     edited benchmark is then no improvement. What the base cannot run at all is not compared, and passes.
+//   - A benchmark is invalid if it fails, hangs or does not build, and the base has none of that name or
+//     runs it (trial.isNewlyBroken). One that is broken on both sides is not compared.
+//   - If no benchmark works or exists, the outcome is unexamined, unless the settings turn benchmarks off or
+//     the lock records the removal of the last. So it is if a newer Go fails trace.Verify.
+//   - A series that the base's own test files have, and the working tree lacks or skips, is missing unless
+//     the change records its removal in the lock.
+//   - If both sides run the same benchmark and only copies show the size of its message, they get the same
+//     size (keepSizes).
+//   - A benchmark whose first traces differ is traced rule.RunsPerSide times. A further run that fails is
+//     left out on the base, and is invalid in the working tree.
+//   - A rise is accepted if the change marks it in the lock, or if its benchmark is new and not in the lock.
+//     The accepted counts must agree with the measured ones (diff.Review).
+//   - Which copies and allocations are steady is decided when a trace is read, in allocations.go and
+//     chains.go of internal/trace/analysis. Growth of a buffer is known partly by the names of functions.
+//   - A use of invalid bytes fails if [NewUses] finds it new and the settings do not accept it. Package
+//     internal/trace/alias decides what a use is: one that the base may have too must recur in three runs,
+//     and a test's release of its own memory is none.
+//   - A removed copy that needs a review fails only with the setting aliasing: strict, unless it is accepted.
+//
+// There is no verdict, and the exit code is 2, if the check itself cannot examine the change: if the base's
+// dependencies cannot be downloaded, a file compiles but cannot be parsed, or only rewriting breaks a build.
 //
 // # How a budget fails
 //
