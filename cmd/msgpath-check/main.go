@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/msgpath/msgpath/cmd/internal/check"
+	"github.com/msgpath/msgpath/cmd/internal/version"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
@@ -23,7 +24,11 @@ const (
 	exitInterrupted = 130
 )
 
-const description = "Fails if a change makes a Go module's benchmarks do more work per message. This is the same as msgpath check.\n\n" +
+const name = "msgpath-check"
+
+const description = "Fails if a change makes a Go module's benchmarks do more work per message (WORSE). " +
+	"It also runs the tests of the changed packages, and fails if they use bytes that are no longer valid (UNSAFE). " +
+	"This is the same as msgpath check.\n\n" +
 	"Exit codes: 0 passed; 1 failed; 2 usage error, or a file cannot be read or written; " +
 	"3 a benchmark failed or does not build; 4 nothing was examined; 130 interrupted."
 
@@ -38,13 +43,17 @@ func main() {
 }
 
 func run(ctx context.Context) int {
-	var command check.Command
-	parser := kong.Must(&command, kong.Name("msgpath-check"), kong.Description(description))
+	var command struct {
+		check.Command `embed:""`
+
+		Version kong.VersionFlag `help:"Print the version and the commit."`
+	}
+	parser := kong.Must(&command, kong.Name(name), kong.Description(description), kong.Vars{"version": version.Text(name)})
 	if _, err := parser.Parse(os.Args[1:]); err != nil {
 		fmt.Fprintf(os.Stderr, "msgpath: %s\nmsgpath: see msgpath-check --help\n", escape.Text(err.Error()))
 		return exitUsage
 	}
-	exit, err := command.Execute(ctx, parser.Model.Name, os.Stdout, os.Stderr)
+	exit, err := command.Execute(ctx, name, os.Stdout, os.Stderr)
 	switch {
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(os.Stderr, "msgpath: interrupted; no result was written")

@@ -13,11 +13,11 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
-	"runtime/debug"
 	"syscall"
 
 	"github.com/alecthomas/kong"
 
+	"github.com/msgpath/msgpath/cmd/internal/version"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/redact"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
@@ -134,7 +134,7 @@ func newParser(ctx context.Context, c *commands, out *output) (*kong.Kong, error
 		kong.Help(printHelp),
 		kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.Bind(out, c),
-		kong.Vars{"version": version()},
+		kong.Vars{"version": version.Text("msgpath")},
 		flagVars(benchVars().CloneWith(benchDiffVars()).CloneWith(proveZeroVars())),
 		c.deprecated.option(),
 	)
@@ -156,26 +156,6 @@ func flagVars(vars kong.Vars) kong.Option {
 			return next(nil)
 		})
 	})
-}
-
-// version returns the module's version, its commit, and whether this build counts.
-func version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "msgpath, unknown version"
-	}
-	text := "msgpath " + info.Main.Version
-	for _, s := range info.Settings {
-		switch {
-		case s.Key == "vcs.revision":
-			text += ", commit " + s.Value
-		case s.Key == "vcs.modified" && s.Value == "true":
-			text += " with uncommitted changes"
-		case s.Key == "-tags":
-			text += ", built with -tags " + s.Value
-		}
-	}
-	return text + ", " + info.GoVersion
 }
 
 type schemaCommand struct {

@@ -126,7 +126,7 @@ var rules = map[string]rule{
 		"", "bench", "verdict/...", "counters", "message", "relay", "crashlab/...", "node", "delivery/...",
 		"internal/escape", "internal/evidence/...", "internal/pgserver", "internal/redact", "internal/selfbuild", "internal/textfile", "internal/trace/...", "cmd/internal/...", "cmd/msgpath/internal/...",
 	}},
-	"cmd/msgpath-check": {may: []string{"cmd/internal/check", "internal/escape", "internal/trace/instrument"}},
+	"cmd/msgpath-check": {may: []string{"cmd/internal/check", "cmd/internal/version", "internal/escape", "internal/trace/instrument"}},
 	"cmd/relaynode":     {may: []string{"archive/sqlite", "node", "relay", "message", "corpus", "filter", "counters", "waku/...", "archive", "internal/escape", "internal/redact", "cmd/relaynode/internal/rest", "internal/textfile", "internal/option", "internal/topiclimit", "cmd/relaynode/internal/restclient"}},
 
 	"examples/orders": {may: public},
@@ -169,6 +169,7 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/commits", "cmd/internal/rounds", "internal/command"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/rounds", "cmd/msgpath/internal/benchdiff"}},
 	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/change", "internal/command", "internal/escape", "internal/evidence/...", "internal/gotree", "internal/textfile", "internal/trace/alias", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/rounds", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
+	"cmd/internal/version":                 {},
 	"cmd/internal/rounds":                  {may: []string{"internal/evidence/rule"}},
 	"cmd/internal/commits":                 {may: []string{"internal/command"}},
 	"cmd/msgpath/internal/dist":            {may: []string{"internal/command"}},
