@@ -2,25 +2,29 @@ package install
 
 import (
 	"cmp"
+	"maps"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
 // workflow is the part of a GitHub workflow that the test runs.
 type workflow struct {
+	Env  map[string]string
 	Jobs map[string]struct{ Steps []step }
 }
 
 type step struct {
-	ID, Uses, Run string
-	Env, With     map[string]string
+	ID, If, Uses, Run string
+	Env, With         map[string]string
 }
 
-// An event is what a runner knows of the reason for a run: the values of expressions, and GITHUB_BASE_REF.
+// An event is what a runner knows of the reason for a run: the values of expressions.
 type event map[string]string
 
 var expression = regexp.MustCompile(`\$\{\{(.*?)\}\}`)
@@ -37,54 +41,112 @@ func (e event) expand(text string) string {
 	})
 }
 
-// run does what a runner does for an event in origin. It returns the log and the exit code of the
-// last step that ran.
-func (w workflow) run(t *testing.T, origin shell, e event) (log string, code int) {
+func readWorkflow(t *testing.T) (w workflow) {
 	t.Helper()
-	runner := origin.in(t.TempDir()).with("ORIGIN="+origin.dir, "GITHUB_BASE_REF="+e["github.base_ref"])
+	if err := yaml.Unmarshal([]byte(read(t, root, "examples/github-actions/msgpath.yml")), &w); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+// checkout returns a script that does what actions/checkout does. Repositories are named by their paths.
+func checkout(s step, e event) string {
+	repository := cmp.Or(e.expand(s.With["repository"]), e["github.repository"])
+	ref := cmp.Or(e.expand(s.With["ref"]), e["github.sha"])
+	fetch := "git fetch -q origin"
+	if depth := s.With["fetch-depth"]; depth != "0" {
+		fetch += " --depth=" + cmp.Or(depth, "1") + " " + ref
+	}
+	dir := cmp.Or(s.With["path"], ".")
+	return "git init -q " + dir + "; cd " + dir + "; git remote add origin 'file://" + repository + "'; " + fetch + "; git checkout -q " + ref
+}
+
+// run does what a runner does for an event. It returns the log and the exit code of the last step that
+// ran. Unlike on GitHub, temp is shared by all runs, so that they share the build cache.
+func (w workflow) run(t *testing.T, user shell, temp string, e event) (log string, code int) {
+	t.Helper()
+	e = maps.Clone(e)
+	runner := user.in(t.TempDir()).with("RUNNER_TEMP=" + temp)
+	runner.run(t, `rm -rf "$RUNNER_TEMP/msgpath" "$GOBIN/msgpath-check"`)
+	for name, value := range w.Env {
+		e["env."+name] = value
+		runner = runner.with(name + "=" + value)
+	}
 	for _, s := range w.Jobs["check"].Steps {
 		sh, script := runner, s.Run
 		for name, value := range s.Env {
 			sh = sh.with(name + "=" + e.expand(value))
 		}
-		switch {
-		case strings.HasPrefix(s.Uses, "actions/checkout@"):
-			script = `git init -q; git remote add origin "file://$ORIGIN"; git fetch -q origin`
-			if depth := s.With["fetch-depth"]; depth != "0" {
-				script += " --depth=" + cmp.Or(depth, "1")
-			}
-			script += "; git checkout -q " + cmp.Or(e.expand(s.With["ref"]), e["github.sha"])
-		case s.ID == "install":
-			script = documented(t, "From a local clone") + script
-		default:
+		if strings.HasPrefix(s.Uses, "actions/checkout@") {
+			script = checkout(s, e)
+		}
+		if s.ID != "install" { // which shares the build cache of the other tests
 			sh = sh.with("GOFLAGS=", "CGO_ENABLED=") // a runner's defaults
 		}
 		var out string
 		out, code = sh.try(t, script)
 		log += out + "\n"
 		if code != 0 {
-			break
+			return log, code
 		}
 	}
+	runner.run(t, `test -z "$(git status --porcelain)"`)
 	return log, code
 }
 
-func testWorkflow(t *testing.T, user shell) {
-	var w workflow
-	if err := yaml.Unmarshal([]byte(read(t, root, "examples/github-actions/msgpath.yml")), &w); err != nil {
-		t.Fatal(err)
+// TestWorkflowSettings covers the steps that only GitHub can run.
+func TestWorkflowSettings(t *testing.T) {
+	w := readWorkflow(t)
+	if got := "go" + w.Env["GO_RELEASE"]; got != instrument.Newest {
+		t.Errorf("the workflow uses %s, and the newest tested release is %s", got, instrument.Newest)
 	}
+	saves := 0
+	for _, s := range w.Jobs["check"].Steps {
+		if action, _, _ := strings.Cut(s.Uses, "@"); action == "actions/cache" || action == "actions/cache/save" {
+			saves++
+			match(t, s.If, `&& github.event_name == 'push' }}$`)
+		}
+	}
+	if saves != 1 {
+		t.Errorf("%d steps save the cache, want 1", saves)
+	}
+}
+
+// Events about the repository of testWorkflow. commit returns the hash of a revision.
+func pullRequest(commit func(string) string) event {
+	return event{"github.sha": commit("merge"), "github.base_ref": "trunk", "github.event.pull_request.head.sha": commit("change")}
+}
+
+// behindFailedEntry is the entry of a merge queue that follows the change.
+func behindFailedEntry(commit func(string) string) event {
+	return event{"github.sha": commit("next"), "github.event.merge_group.base_ref": "refs/heads/trunk", "github.event.merge_group.base_sha": commit("merge")}
+}
+
+func push(commit func(string) string) event {
+	return event{"github.sha": commit("merge"), "github.event.before": commit("trunk")}
+}
+
+func firstPush(commit func(string) string) event {
+	return event{"github.sha": commit("merge"), "github.event.before": strings.Repeat("0", 40)}
+}
+
+func testWorkflow(t *testing.T, user shell) {
+	w, temp := readWorkflow(t), t.TempDir()
+	w.Env["MSGPATH_REPOSITORY"] = user.run(t, `echo "$CHECKOUT"`)
+	w.Env["MSGPATH_COMMIT"] = user.run(t, `git -C "$CHECKOUT" rev-parse main`)
 	const secondDecode = `sed -i 's/return note, nil/return note, json.Unmarshal(data, note)/' notes/notes.go`
 	for _, tt := range []struct {
 		name, change string
+		event        func(commit func(string) string) event
 		code         int
-		inQueue      bool
 		log          string // a pattern
 	}{
-		{"lines move", `echo '// A comment.' >>notes/notes.go`, 0, false, "^::notice.*SAME"},
-		{"second decode", secondDecode, 1, false, `^::error file=notes/notes\.go,line=13,`},
-		{"second decode in the merge queue", secondDecode, 1, true, `^::error file=notes/notes\.go,line=14,`},
-		{"benchmark renamed away", `sed -i s/BenchmarkHandle/handle/ relay_test.go`, 1, false, "^::error.*no longer measured(?s:.*)run msgpath-check --update"},
+		{"lines move", `echo '// A comment.' >>notes/notes.go`, pullRequest, 0, "^::notice.*SAME"},
+		{"second decode", secondDecode, pullRequest, 1, `^::error file=notes/notes\.go,line=13,`},
+		{"second decode earlier in the merge queue", secondDecode, behindFailedEntry, 1, `^::error file=notes/notes\.go,line=14,`},
+		{"second decode is pushed", secondDecode, push, 1, `^::error file=notes/notes\.go,line=14,`},
+		{"first push", secondDecode, firstPush, 0, "^::notice.*Nothing was checked"},
+		{"benchmark renamed away", `sed -i s/BenchmarkHandle/handle/ relay_test.go`, pullRequest, 1, "^::error.*no longer measured(?s:.*)run msgpath-check --update"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			origin := user.in(t.TempDir())
@@ -95,17 +157,15 @@ func testWorkflow(t *testing.T, user shell) {
 				git init -q -b trunk; git add .; git commit -qm base
 				git checkout -qb change; `+tt.change+`; git commit -qam change
 				git checkout -q trunk; sed -i '1i // The target branch moves all lines.' notes/notes.go; git commit -qam later
-				git checkout -qb merge; git merge -q --no-ff -m merge change`)
-			commit := func(branch string) string { return origin.run(t, "git rev-parse "+branch) }
-			e := event{"github.sha": commit("merge"), "github.base_ref": "trunk", "github.event.pull_request.head.sha": commit("change")}
-			if tt.inQueue {
-				e = event{"github.sha": commit("merge"), "github.event.merge_group.base_sha": commit("trunk")}
-			}
-			log, code := w.run(t, origin, e)
+				git checkout -qb merge; git merge -q --no-ff -m merge change
+				git checkout -qb next; git commit -q --allow-empty -m next`)
+			e := tt.event(func(revision string) string { return origin.run(t, "git rev-parse "+revision) })
+			e["github.repository"] = origin.dir
+			log, code := w.run(t, user, temp, e)
 			if code != tt.code || strings.Contains(log, "::error") != (code != 0) {
 				t.Errorf("exit code %d, want %d, and error annotations only on failure:\n%s", code, tt.code, log)
 			}
-			match(t, log, tt.log)
+			match(t, log, tt.log, "^msgpath-check .*commit "+w.Env["MSGPATH_COMMIT"]+", go1")
 		})
 	}
 }
