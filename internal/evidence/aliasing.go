@@ -20,9 +20,6 @@ const (
 	LoanArgument Loan = "argument" // they are the argument of a method that must not keep it, such as Write
 )
 
-// Uncopied is LoanUncopied as a string.
-const Uncopied = string(LoanUncopied)
-
 // LoanOf returns the kind of loan of a use.
 func LoanOf(use verdict.AliasUse) Loan { return Loan(use.Kind) }
 

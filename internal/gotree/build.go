@@ -78,5 +78,11 @@ func (t *Tree) Build(ctx context.Context, b Build) (*Binary, error) {
 	return binary, nil
 }
 
+// Compiles reports whether the code of a package compiles, without its tests.
+func (t *Tree) Compiles(ctx context.Context, pkg string) bool {
+	_, err := t.output(ctx, []string{"build"}, "-buildvcs=false", "-o", os.DevNull, pkg)
+	return err == nil
+}
+
 // Remove deletes the binary before its tree is closed, because it is large.
 func (b *Binary) Remove() { _ = os.RemoveAll(filepath.Dir(b.File)) }

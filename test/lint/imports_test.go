@@ -136,6 +136,7 @@ var rules = map[string]rule{
 	"node/internal/clock":          {may: []string{"counters", "message"}, never: slices.Concat(noRoot, noSQL)},
 	"node/internal/coalesce":       {never: slices.Concat(noRoot, noSQL)},
 	"internal/change":              {may: []string{"internal/gotree", "internal/trace/edit"}},
+	"internal/change/changetest":   {may: []string{"internal/change", "internal/gotree"}},
 	"internal/command":             {},
 	"internal/gotree":              {may: []string{"internal/command", "internal/procgroup"}},
 	"internal/crashpoint":          {},
@@ -179,7 +180,7 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/uncounted":       {},
 
 	"cmd/internal/trace":                {may: []string{"verdict", "internal/command", "internal/escape", "internal/evidence/event", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
-	"internal/trace/alias":              {may: []string{"verdict", "internal/abridge", "internal/command", "internal/evidence", "internal/procgroup", "internal/trace/instrument"}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/trace/alias":              {may: []string{"verdict", "internal/abridge", "internal/change", "internal/command", "internal/evidence", "internal/gotree", "internal/trace/edit", "internal/trace/instrument"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/trace/alias/fence":        {},
 	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/evidence/event", "internal/evidence/format", "internal/evidence/rule"}},
 	"internal/trace/edit":               {},

@@ -3,11 +3,10 @@ package alias
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -15,112 +14,95 @@ import (
 // Whether an old fault shows can depend on scheduling.
 const runsPerSide = 3
 
-// examineBase measures in the base what the run of a package leaves to compare.
-func (x *examination) examineBase(ctx context.Context, head *build, uses []verdict.AliasUse, suspects []verdict.AliasHeap) error {
-	mayBeOld := func() bool {
-		certain, doubtful := evidence.NewUses(x.before, verdict.Aliasing{Uses: uses})
-		return slices.ContainsFunc(append(certain, doubtful...), func(use verdict.AliasUse) bool { return use.Kind != evidence.Uncopied })
+// A lazyBase is the base's test binary of a package, which most changes never need.
+type lazyBase struct {
+	*examination
+	pkg string
+
+	isTried bool
+	built   *build
+}
+
+// get builds the base's package with the working tree's tests, because a new test may show an old fault.
+// Failing that, it takes the base's own. It returns nil if neither compiles.
+func (l *lazyBase) get(ctx context.Context) (*build, error) {
+	if l.isTried {
+		return l.built, nil
 	}
-	if !mayBeOld() && len(suspects) == 0 {
-		return nil
+	l.isTried = true
+	base := l.change.Base
+	if base.Packages[l.pkg] == nil {
+		l.before.Partial = true
+		return nil, nil
 	}
-	x.Progress("checking aliasing in the base's %s", head.pkg)
-	base, dir, err := x.buildBase(ctx, head.pkg)
-	if err != nil || base == nil {
-		return err
+	l.Progress("checking aliasing in the base's %s", l.pkg)
+	for _, t := range []*gotree.Tree{base.WithTests(l.change.Head, l.pkg), base} {
+		b, err := l.build(ctx, t, l.pkg, nil)
+		if !isBuildError(err) && !errors.Is(err, gotree.ErrNoTests) {
+			l.built = b
+			return b, err
+		}
+		l.before.Partial = true
 	}
-	defer os.Remove(base.binary)
-	for i := 0; i < runsPerSide && mayBeOld(); i++ {
-		r, err := base.run(ctx, dir)
+	return nil, nil
+}
+
+func (l *lazyBase) remove() {
+	if l.built != nil {
+		l.built.Remove()
+	}
+}
+
+// isSettled reports whether a use needs no comparison with the base: either the base had a copy of
+// its bytes, or it has shown the same use.
+func (x *examination) isSettled(u use) bool {
+	certain, doubtful := evidence.NewUses(x.before, verdict.Aliasing{Uses: []verdict.AliasUse{u.AliasUse}})
+	return u.copy != nil || len(certain)+len(doubtful) == 0
+}
+
+// findOldUses runs the base until it has shown each use that may be old, or often enough.
+func (x *examination) findOldUses(ctx context.Context, base *lazyBase, uses []use) error {
+	for range runsPerSide {
+		if !slices.ContainsFunc(uses, func(u use) bool { return !x.isSettled(u) }) {
+			break
+		}
+		b, err := base.get(ctx)
+		if b == nil {
+			return err
+		}
+		r, err := b.runAll(ctx)
 		if err != nil {
 			return err
 		}
-		x.before.Uses = append(x.before.Uses, x.usesOf(base, r)...)
+		for _, u := range x.usesOf(b, r) {
+			x.before.Uses = append(x.before.Uses, u.AliasUse)
+		}
 		if r.endedEarly {
 			x.before.Partial = true
 			break
 		}
 	}
-	for _, suspect := range suspects {
-		was, err := base.liveHeap(ctx, dir, suspect)
-		if err != nil {
-			return err
-		}
-		is, err := head.liveHeap(ctx, x.head.Packages[head.pkg], suspect)
-		if err != nil {
-			return err
-		}
-		x.before.Heaps, x.after.Heaps = append(x.before.Heaps, was...), append(x.after.Heaps, is...)
-	}
 	return nil
 }
 
 // markSporadic repeats the run of the working tree, and marks the uses that seem new but do not recur.
-// A restored copy needs no repeat, because the base cannot have its uses.
-func (x *examination) markSporadic(ctx context.Context, head *build, uses []verdict.AliasUse) error {
-	needsRepeat := func(use verdict.AliasUse) bool {
-		certain, _ := evidence.NewUses(x.before, verdict.Aliasing{Uses: []verdict.AliasUse{use}})
-		return len(certain) > 0 && use.Kind != evidence.Uncopied && use.After != "shared"
+func (x *examination) markSporadic(ctx context.Context, head *build, uses []use) error {
+	needsRepeat := func(u use) bool {
+		certain, _ := evidence.NewUses(x.before, verdict.Aliasing{Uses: []verdict.AliasUse{u.AliasUse}})
+		return u.copy == nil && len(certain) > 0
 	}
 	for i := 1; i < runsPerSide && slices.ContainsFunc(uses, needsRepeat); i++ {
-		r, err := head.run(ctx, x.head.Packages[head.pkg])
+		r, err := head.runAll(ctx)
 		if err != nil {
 			return err
 		}
 		again := x.usesOf(head, r)
-		for j, use := range uses {
-			isSameLoan := func(other verdict.AliasUse) bool { return other.Lent == use.Lent && other.After == use.After }
-			if needsRepeat(use) && !slices.ContainsFunc(again, isSameLoan) {
+		for j, u := range uses {
+			isSameLoan := func(other use) bool { return other.Lent == u.Lent && other.After == u.After }
+			if needsRepeat(u) && !slices.ContainsFunc(again, isSameLoan) {
 				uses[j].Sporadic = true
 			}
 		}
 	}
 	return nil
-}
-
-// buildBase builds the base's package with the working tree's tests, because a new test may show an
-// old fault. Failing that, it takes the base's own. It returns the directory in which the tests
-// find their data, and no build if neither compiles.
-func (x *examination) buildBase(ctx context.Context, pkg string) (b *build, dir string, err error) {
-	baseDir, headDir := x.base.Packages[pkg], x.head.Packages[pkg]
-	if baseDir == "" {
-		x.before.Partial = true
-		return nil, "", nil
-	}
-	b = &build{toolchain: x.toolchain, tree: x.base, pkg: pkg, Options: x.Options}
-	current, err := readGoFiles(headDir, isTestFile)
-	if err != nil {
-		return nil, "", err
-	}
-	if b.tests, err = replaceTests(baseDir, current); err != nil {
-		return nil, "", err
-	}
-	if err = b.compile(ctx); !errors.Is(err, errBuild) {
-		return b, headDir, err
-	}
-	x.before.Partial = true
-	if b.tests, err = replaceTests(baseDir, x.oldTests[pkg]); err != nil {
-		return nil, "", err
-	}
-	err = b.compile(ctx)
-	if errors.Is(err, errBuild) || err == nil && b.binary == "" {
-		return nil, "", nil
-	}
-	return b, baseDir, err
-}
-
-// replaceTests returns an overlay in which a directory has only the given test files.
-func replaceTests(dir string, tests map[string][]byte) (overlay, error) {
-	old, err := readGoFiles(dir, isTestFile)
-	if err != nil {
-		return nil, err
-	}
-	files := make(overlay)
-	for name := range old {
-		files[filepath.Join(dir, name)] = nil
-	}
-	for name, text := range tests {
-		files[filepath.Join(dir, name)] = text
-	}
-	return files, nil
 }

@@ -1,198 +1,131 @@
 package alias
 
 import (
+	"cmp"
 	"fmt"
-	"go/ast"
+	"path"
 	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/verdict"
 )
 
-// This file compares the two versions of a function by their syntax alone. A wrong guess costs
-// little: a value that is watched without need never changes, and so is never reported.
+// A removedCopy is a copy that the change removes, with what the runs have shown of it so far.
+type removedCopy struct {
+	change.Copy
+	number int // by which package fence knows it, from 1
+	line   verdict.CodeLine
 
-// copier matches the functions and conversions of one argument that probably copy it.
-var copier = regexp.MustCompile(`^(string|\[\]byte|(.*\.)?(\w*(Clone|Copy)|clone|copy|[dD]up)\w*)$`)
-
-// copiedBy returns the text of the bytes that an expression copies, or "".
-func copiedBy(e ast.Expr) string {
-	call, ok := ast.Unparen(e).(*ast.CallExpr)
-	if !ok {
-		return ""
-	}
-	name := textOf(call.Fun)
-	switch len(call.Args) {
-	case 0:
-		for _, method := range []string{".String", ".Text"} {
-			if receiver, ok := strings.CutSuffix(name, method); ok {
-				return receiver + ".Bytes()"
-			}
-		}
-	case 1:
-		if copier.MatchString(name) {
-			return rootOf(call.Args[0])
-		}
-	case 2:
-		if name == "copy" || name == "append" && call.Ellipsis.IsValid() {
-			return rootOf(call.Args[1])
-		}
-	}
-	return ""
+	breaksBuild bool      // the code does not compile with it
+	isReached   bool      // its place has run
+	isLent      bool      // it has been put back
+	isUsed      bool      // its bytes have been accessed or returned
+	later       *laterUse // after its call
+	brokenTest  string    // that fails if it is put back
 }
 
-// rootOf returns the text of an expression without slicing. It is "" for a literal.
-func rootOf(e ast.Expr) string {
-	switch e := ast.Unparen(e).(type) {
-	case *ast.SliceExpr:
-		return rootOf(e.X)
-	case *ast.BasicLit:
-		return ""
-	default:
-		return textOf(e)
-	}
+// A laterUse shows that the bytes of a removed copy outlive a call.
+type laterUse struct {
+	call     string
+	at       verdict.CodeLine
+	isReturn bool
 }
 
-// A flow is a value and where it goes, such as "return 0 of 2" or "= n.Body".
-type flow struct {
-	value ast.Expr
-	sink  string
+func newRemovedCopy(c change.Copy, number int, root string) *removedCopy {
+	file, pkg := c.Function.File, c.Function.Package.ImportPath
+	symbol := path.Dir(pkg) + "/" + strings.ReplaceAll(path.Base(pkg), ".", "%2e") + "." + c.Function.Name // as the linker writes it
+	return &removedCopy{Copy: c, number: number, line: verdict.CodeLine{
+		At:       fmt.Sprint(nameOf(file.Name, pkg, root), ":", c.Line),
+		Function: functionName(frame{function: symbol}),
+		Text:     strings.TrimSpace(strings.Split(string(file.Text), "\n")[c.Line-1]),
+	}}
 }
 
-// flowsOf returns the values that a node assigns, returns, sends or passes.
-func flowsOf(n ast.Node) (flows []flow) {
-	numbered := func(name string, values []ast.Expr) {
-		for i, value := range values {
-			flows = append(flows, flow{value, fmt.Sprint(name, " ", i, " of ", len(values))})
-		}
+func (c *removedCopy) isLocated() bool { return len(c.Values) > 0 }
+
+// copyOf returns the removed copy that an event is about, or nil.
+func (x *examination) copyOf(e event) *removedCopy {
+	if e.copy < 1 || e.copy > len(x.copies) {
+		return nil
 	}
-	switch n := n.(type) {
-	case *ast.AssignStmt:
-		if len(n.Lhs) == len(n.Rhs) {
-			for i, value := range n.Rhs {
-				flows = append(flows, flow{value, "= " + textOf(n.Lhs[i])})
-			}
-		}
-	case *ast.ValueSpec:
-		if len(n.Names) == len(n.Values) {
-			for i, value := range n.Values {
-				flows = append(flows, flow{value, "= " + n.Names[i].Name})
-			}
-		}
-	case *ast.SendStmt:
-		flows = append(flows, flow{n.Value, "send " + textOf(n.Chan)})
-	case *ast.ReturnStmt:
-		numbered("return", n.Results)
-	case *ast.CompositeLit:
-		for i, value := range n.Elts {
-			if pair, ok := value.(*ast.KeyValueExpr); ok {
-				flows = append(flows, flow{pair.Value, "field " + textOf(pair.Key)})
-			} else {
-				flows = append(flows, flow{value, fmt.Sprint("element ", i)})
-			}
-		}
-	case *ast.CallExpr:
-		if name := textOf(n.Fun); name != "len" && name != "cap" && copiedBy(n) == "" {
-			numbered(name, n.Args)
-		} else if name == "append" && len(n.Args) > 0 {
-			flows = append(flows, flow{n.Args[0], "append to"})
-		}
-	}
-	return flows
+	return x.copies[e.copy-1]
 }
 
-// A usage is what one version of a function copies, and where its values go.
-type usage struct {
-	copies  map[string]int  // by the text of the source
-	targets map[string]bool // variables that hold a copy
-	flows   []flow
-}
-
-func usageOf(f *ast.FuncDecl) usage {
-	u := usage{copies: make(map[string]int), targets: make(map[string]bool)}
-	for n := range ast.Preorder(f.Body) {
-		if call, ok := n.(*ast.CallExpr); ok && copiedBy(call) != "" {
-			u.copies[copiedBy(call)]++
-			if textOf(call.Fun) == "copy" {
-				u.targets[rootOf(call.Args[0])] = true
-			}
-		}
-		for _, f := range flowsOf(n) {
-			u.flows = append(u.flows, f)
-			if variable, ok := strings.CutPrefix(f.sink, "= "); ok && copiedBy(f.value) != "" {
-				u.targets[variable] = true
-			}
-		}
-	}
-	return u
-}
-
-// isCopy reports whether a value is a copy, or a variable that holds one.
-func (u usage) isCopy(value ast.Expr) bool { return copiedBy(value) != "" || u.targets[rootOf(value)] }
-
-// uncopied returns the expressions of a function that stand where its base had a copy of the same bytes.
-func uncopied(base, head *ast.FuncDecl) (values []ast.Expr) {
-	was, is := usageOf(base), usageOf(head)
-	hadCopy, hadOriginal := make(map[string]bool), make(map[string]bool)
-	for variable := range was.targets {
-		hadCopy["= "+variable] = true
-	}
-	for _, f := range was.flows {
-		if was.isCopy(f.value) {
-			hadCopy[f.sink] = true
-		}
-		if copiedBy(f.value) == "" {
-			hadOriginal[f.sink+" "+textOf(f.value)] = true
-		}
-	}
-	isGone := func(e ast.Expr) bool { return was.copies[rootOf(e)] > is.copies[rootOf(e)] }
-	for _, f := range is.flows {
-		if !hadCopy[f.sink] || hadOriginal[f.sink+" "+textOf(f.value)] || copiedBy(f.value) != "" {
+// noteCopies records what a run shows about the removed copies, apart from uses of invalid bytes.
+func (x *examination) noteCopies(b *build, r run) {
+	for _, e := range r.events {
+		c := x.copyOf(e)
+		if c == nil {
 			continue
 		}
-		// A call may be a conversion, such as json.RawMessage(b) or bytesToString(b).
-		call, isCall := f.value.(*ast.CallExpr)
-		if isGone(f.value) || isCall && len(call.Args) == 1 && isGone(call.Args[0]) {
-			values = append(values, f.value)
+		switch e.kind {
+		case reached:
+			c.isReached = true
+		case lent:
+			c.isLent = true
+		case contained:
+			c.isUsed = true
+		case elsewhere, outlived:
+			c.isUsed = true
+			isAwaited := e.kind == elsewhere && slices.ContainsFunc(e.used, isPipeRead)
+			if !isAwaited && (c.later == nil || c.later.isReturn && !e.isReturn) { // an access says more than a return
+				c.later = &laterUse{call: c.callIn(b.ownFrames(e.made)), at: b.placeOf(e.used), isReturn: e.isReturn}
+			}
 		}
 	}
-	return values
 }
 
-// countWork adds a weight for each expression of a file that may copy or allocate. A loop around it
-// makes it another one. Code that borrows or reuses memory stands for work that is saved.
-func countWork(work map[string]int, s *source, weight int) {
-	ast.PreorderStack(s.file, nil, func(n ast.Node, above []ast.Node) bool {
-		switch n := n.(type) {
-		case *ast.CallExpr:
-			switch name := textOf(n.Fun); {
-			case copiedBy(n) != "" || allocator.MatchString(name):
-				work[fmt.Sprint(loopsIn(above), textOf(n))] += weight
-			case borrower.MatchString(name):
-				work[textOf(n)] -= weight
-			}
-		case *ast.SliceExpr:
-			if n.High != nil && textOf(n.High) == "0" {
-				work[textOf(n)] -= weight
-			}
-		case *ast.SelectorExpr:
-			if textOf(n) == "bytes.Buffer" {
-				work[fmt.Sprint(len(above), "buffer")] += weight
-			}
-		}
-		return true
-	})
+// isPipeRead reports whether a frame reads the slice of a writer that is blocked until it is done.
+func isPipeRead(f frame) bool {
+	return f.function == "io.(*pipe).read" || f.function == "net.(*pipe).read"
 }
 
-var (
-	allocator = regexp.MustCompile(`^(make|new|bytes\.NewBuffer|slices\.Concat|io\.ReadAll|.*\.Read(Bytes|String))$`)
-	borrower  = regexp.MustCompile(`^unsafe\.|\.(Put|Bytes|Peek|ReadSlice|ReadLine)$`)
-)
+var functionLiteral = regexp.MustCompile(`\.func\d+[.\d]*$`)
 
-func loopsIn(nodes []ast.Node) (loops int) {
-	for _, n := range nodes {
-		switch n.(type) {
-		case *ast.ForStmt, *ast.RangeStmt:
-			loops++
-		}
+// callIn names the innermost call of a stack in which the copy was put back.
+func (c *removedCopy) callIn(made stack) string {
+	if len(made) > 0 && functionLiteral.MatchString(made[0].function) {
+		return "a function literal in " + c.Function.Name
 	}
-	return loops
+	return c.Function.Name
+}
+
+// statesOfCopies gives each removed copy its one state.
+func (x *examination) statesOfCopies() (copies []verdict.AliasCopy) {
+	certain, _ := evidence.NewUses(x.before, x.after)
+	for _, c := range x.copies {
+		state := verdict.AliasCopy{ID: "review " + strings.ReplaceAll(c.line.Function, "%2e", "."), Line: c.line}
+		hasOwnUse := slices.ContainsFunc(x.uses, func(u use) bool { return u.copy == c })
+		// Bytes that are invalid from the start get no copy, and their own loan reports them.
+		isBlamed := slices.ContainsFunc(certain, func(u verdict.AliasUse) bool { return u.ID == useID(c.line) })
+		switch {
+		case hasOwnUse || c.isReached && !c.isLent && isBlamed:
+			state.State = verdict.CopyInvalid
+		case c.brokenTest != "":
+			state.State, state.Reason = verdict.CopyShared, c.brokenTest
+		case c.later != nil:
+			state.State, state.Call, state.Used = verdict.CopyOutlives, c.later.call, c.later.at
+		case c.isUsed && c.Reason == "":
+			state.State = verdict.CopyContained
+		default:
+			state.State, state.Reason = verdict.CopyUnwatched, cmp.Or(c.Reason, x.after.Unchecked, c.whyUnused())
+		}
+		copies = append(copies, state)
+	}
+	return copies
+}
+
+func (c *removedCopy) whyUnused() string {
+	switch {
+	case c.isLent:
+		return "no test used them"
+	case c.isReached:
+		return "in the tests they were empty, too large, or in memory that cannot be watched"
+	case c.breaksBuild:
+		return "the code does not compile with the copy put back"
+	}
+	return "no test ran it"
 }

@@ -4,13 +4,36 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence"
 )
 
 // An event is a report of package fence, whose function report describes the format.
 type event struct {
-	name, kind                string
-	made, shared, ended, used stack
+	kind     eventKind
+	loan     evidence.Loan
+	ending   evidence.Ending // "" while the loan lasts
+	copy     int             // number of the removed copy, or 0
+	isInput  bool            // a test has passed the bytes to the code
+	isReturn bool            // the use is no access, but a return of the bytes
+
+	made, ended, used stack
 }
+
+type eventKind string
+
+// Package fence documents the kinds of events.
+const (
+	started   eventKind = "started"
+	full      eventKind = "full"
+	reached   eventKind = "reached"
+	lent      eventKind = "lent"
+	part      eventKind = "part"
+	contained eventKind = "contained"
+	elsewhere eventKind = "elsewhere"
+	outlived  eventKind = "outlived"
+	invalid   eventKind = "invalid"
+)
 
 // A stack begins with the innermost call.
 type stack []frame
@@ -25,9 +48,22 @@ type frame struct {
 func parseEvents(text string) (events []event) {
 	for _, line := range slices.Compact(slices.Sorted(strings.Lines(text))) {
 		line, isWhole := strings.CutSuffix(line, "\n")
-		if f := strings.Split(line, "\t"); isWhole && len(f) == 6 {
-			events = append(events, event{f[0], f[1], parseStack(f[2]), parseStack(f[3]), parseStack(f[4]), parseStack(f[5])})
+		f := strings.Split(line, "\t")
+		if !isWhole || len(f) != 9 {
+			continue
 		}
+		number, _ := strconv.Atoi(f[3]) // 0 is no copy
+		events = append(events, event{
+			kind:     eventKind(f[0]),
+			loan:     evidence.Loan(f[1]),
+			ending:   evidence.Ending(f[2]),
+			copy:     number,
+			isInput:  f[4] == "true",
+			isReturn: f[5] == "true",
+			made:     parseStack(f[6]),
+			ended:    parseStack(f[7]),
+			used:     parseStack(f[8]),
+		})
 	}
 	return events
 }

@@ -7,22 +7,20 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Options of [Change.Examine].
+// Options of [Examine].
 type Options struct {
 	Root    string // files below it are named relative to it
 	Scratch string // a directory for temporary files
 
-	TestFlags []string // for each test binary, such as -test.short
-	Traced    []change.Line
-	Skip      string
-	TimeLimit time.Duration // for the tests of a package, and again for its benchmarks
+	Traced []change.Line // lines of the base through which the traces show fewer copies than before
+	Skip   string        // if it is set, nothing runs, and this clause says why
 
 	Progress func(format string, args ...any) // says what runs next
 	Logf     func(format string, args ...any) // gets the errors of the compiler
@@ -30,44 +28,59 @@ type Options struct {
 
 // An examination is the state of one call of Examine.
 type examination struct {
-	*Change
 	Options
+	change    *change.Change
 	toolchain toolchain
+	copies    []*removedCopy
 
 	before, after verdict.Aliasing
-	watched       map[string]bool   // lines, as they are shown
-	restored      map[string]string // packages, by the lines of their restored copies
-	untested      []string          // packages without tests
-	failed        []string          // tests and benchmarks
+	uses          []use    // of the working tree
+	untested      []string // changed packages of which no test ran
+	failed        []string // tests and benchmarks
 }
 
 // Examine runs the tests and benchmarks of the changed packages under the check, and those of the base
-// as far as a comparison needs them. Both records have an Aliasing and nothing else.
-func (c *Change) Examine(ctx context.Context, o Options) (before, after verdict.Record, err error) {
-	if o.Scratch, err = os.MkdirTemp(o.Scratch, "alias-"); err != nil {
-		return before, after, err
+// as far as a comparison needs them.
+//
+// An error means that the check itself has failed. What the user's tests or platform keep it from
+// examining is in the result.
+func Examine(ctx context.Context, c *change.Change, o Options) (before, after verdict.Aliasing, err error) {
+	x := &examination{Options: o, change: c}
+	for i, found := range c.RemovedCopies(o.Traced) {
+		x.copies = append(x.copies, newRemovedCopy(found, i+1, o.Root))
 	}
-	defer os.RemoveAll(o.Scratch)
-	x := &examination{Change: c, Options: o, watched: make(map[string]bool), restored: make(map[string]string)}
-	err = x.examineAll(ctx)
-	if why, ok := errors.AsType[unsupported](err); ok {
-		x.after, err = verdict.Aliasing{Unchecked: string(why)}, nil
+	switch {
+	case o.Skip != "":
+		x.after.Unchecked = o.Skip
+	case len(c.Packages) == 0:
+		x.after.Unchecked = "no code of the checked packages has changed"
+	default:
+		x.after.Unchecked = whyUnsupported(c.Head.Go)
 	}
-	if err != nil {
-		return before, after, fmt.Errorf("check aliasing: %w", err)
+	if x.after.Unchecked == "" {
+		if err := x.examineAll(ctx); err != nil {
+			return before, after, fmt.Errorf("check aliasing: %w", err)
+		}
 	}
-	return verdict.Record{Aliasing: &x.before}, verdict.Record{Aliasing: &x.after}, nil
+	x.after.Uses = reportable(x.uses)
+	x.after.Copies = x.statesOfCopies()
+	return x.before, x.after, nil
 }
 
-func (x *examination) examineAll(ctx context.Context) (err error) {
-	if len(x.packages) == 0 {
-		return unsupported("no Go file of the checked packages has changed")
-	}
-	if x.toolchain, err = findToolchain(ctx, x.head, x.Scratch); err != nil {
+func (x *examination) examineAll(ctx context.Context) error {
+	scratch, err := os.MkdirTemp(x.Scratch, "alias-")
+	if err != nil {
 		return err
 	}
-	for _, pkg := range x.packages {
-		if err := x.examine(ctx, pkg); err != nil {
+	defer os.RemoveAll(scratch)
+	if x.toolchain, err = newToolchain(x.change.Head.Go, scratch); err != nil {
+		return fmt.Errorf("%w; %s", err, remedy)
+	}
+	for _, p := range x.change.Packages {
+		if err := x.checkParsed(ctx, p); err != nil {
+			return err
+		}
+		if err := x.examine(ctx, p.ImportPath); err != nil {
 			return err
 		}
 	}
@@ -75,17 +88,7 @@ func (x *examination) examineAll(ctx context.Context) (err error) {
 		return err
 	}
 	if x.after.Packages == 0 {
-		return unsupported(strings.Join(x.after.Limitations, ", and "))
-	}
-	x.after.Places = len(x.watched)
-	var missed []string
-	for line := range x.restored {
-		if !x.watched[line] {
-			missed = append(missed, line)
-		}
-	}
-	if slices.Sort(missed); len(missed) > 0 {
-		x.limit("no bytes were watched at %s, where a copy or an allocation was removed", strings.Join(missed, ", "))
+		x.after = verdict.Aliasing{Unchecked: strings.Join(x.after.Limitations, ", and ")}
 	}
 	if len(x.failed) > 0 {
 		x.limit("%s failed in this run, which does not fail the check", strings.Join(abridge.List(x.failed, "%d more"), ", "))
@@ -93,94 +96,91 @@ func (x *examination) examineAll(ctx context.Context) (err error) {
 	return nil
 }
 
+// checkParsed returns an error if a file of a changed package is valid Go and could not be parsed, so that
+// a removed copy may have been overlooked.
+func (x *examination) checkParsed(ctx context.Context, p *change.Package) error {
+	for t, code := range map[*gotree.Tree]*change.Code{x.change.Base: p.Before, x.change.Head: p.After} {
+		if code.Unparsed != nil && t.Compiles(ctx, p.ImportPath) {
+			return fmt.Errorf("cannot parse a file of %s; %s: %w", t.Name, remedy, code.Unparsed)
+		}
+	}
+	return ctx.Err()
+}
+
 func (x *examination) limit(format string, args ...any) {
 	x.after.Limitations = append(x.after.Limitations, fmt.Sprintf(format, args...))
 }
 
-// examine runs one package of the working tree.
+// examine runs one package of the working tree, and what else its results call for.
 func (x *examination) examine(ctx context.Context, pkg string) error {
-	x.Progress("checking aliasing in the tests of %s", pkg)
-	b := &build{toolchain: x.toolchain, tree: x.head, pkg: pkg, Options: x.Options, change: x.Change, restore: true}
-	err := b.compile(ctx)
-	if errors.Is(err, errBuild) && len(b.restored) > 0 { // what looked like bytes may be a constant, or several values
-		x.noteRestored(b)
-		b.restore = false
-		err = b.compile(ctx)
-	}
-	switch {
-	case errors.Is(err, errBuild):
-		x.Logf("%v", err)
-		x.limit("the tests of %s do not build", pkg)
-		return nil
-	case err != nil:
-		return err
-	case b.binary == "":
+	if len(x.change.Head.Packages[pkg].TestFiles()) == 0 {
 		x.limit("%s has no tests", pkg)
 		x.untested = append(x.untested, pkg)
 		return nil
 	}
-	defer os.Remove(b.binary)
-	r, err := b.run(ctx, x.head.Packages[pkg])
+	x.Progress("checking aliasing in the tests of %s", pkg)
+	head, err := x.build(ctx, x.change.Head, pkg, x.copies)
+	if isBuildError(err) {
+		x.Logf("%v", err)
+		x.limit("the tests of %s do not build", pkg)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer head.Remove()
+	r, err := head.runAll(ctx)
 	if err != nil {
 		return err
 	}
-	if !x.count(b, r) {
-		return nil
-	}
-	uses := x.usesOf(b, r)
-	if err := x.examineBase(ctx, b, uses, suspectsOf(b, r, x.Root)); err != nil {
+	if err := x.count(pkg, r); err != nil {
 		return err
 	}
-	if err := x.markSporadic(ctx, b, uses); err != nil {
+	x.noteCopies(head, r)
+
+	base := &lazyBase{examination: x, pkg: pkg}
+	defer base.remove()
+	uses, err := x.withoutWantedSharing(ctx, head, base, r, x.usesOf(head, r))
+	if err != nil {
 		return err
 	}
-	x.after.Uses = append(x.after.Uses, uses...)
-	return nil
-}
-
-func (x *examination) noteRestored(b *build) {
-	for _, f := range b.restored {
-		x.restored[b.placeOf(stack{f}, x.Root).At] = b.own[f.file].pkg
+	if err := x.findOldUses(ctx, base, uses); err != nil {
+		return err
 	}
+	if err := x.markSporadic(ctx, head, uses); err != nil {
+		return err
+	}
+	x.uses = append(x.uses, uses...)
+	return x.compareHeaps(ctx, head, base, r)
 }
 
-// count adds a run to what was examined, and reports whether it has examined anything.
-func (x *examination) count(b *build, r run) bool {
-	has := func(name string) bool {
-		return slices.ContainsFunc(r.events, func(e event) bool { return e.name == name })
+// count adds a run to what was examined.
+func (x *examination) count(pkg string, r run) error {
+	if !r.has(started) && len(r.cases) > 0 {
+		return errors.New("the check did not start in the tests of " + pkg + "; it needs 1 GiB of address space, so see ulimit -v")
 	}
 	switch {
-	case !has("started"):
-		x.limit("the check did not start in the tests of %s", b.pkg)
-		return false
 	case r.endedEarly:
-		x.limit("the run of %s crashed or timed out", b.pkg)
-	case r.tests+r.benchmarks == 0:
-		x.limit("no test of %s ran", b.pkg)
-		return false
+		x.limit("the run of %s crashed or timed out", pkg)
+	case len(r.cases) == 0:
+		x.limit("no test of %s ran", pkg)
+		x.untested = append(x.untested, pkg)
+		if !r.has(invalid) && !r.has(lent) { // as TestMain may have caused
+			return nil
+		}
 	}
-	if has("full") {
-		x.limit("the run of %s used up the memory for watching", b.pkg)
+	if r.has(full) {
+		x.limit("the run of %s used up the memory for watching", pkg)
 	}
 	x.after.Packages++
-	x.after.Tests += r.tests
-	x.after.Benchmarks += r.benchmarks
-	x.failed = append(x.failed, r.failed...)
-	for _, e := range r.events {
-		// What a test borrows for itself says nothing about the code.
-		if at := b.placeOf(e.made, x.Root).At; e.name == "lent" && !strings.Contains(at, "_test.go:") {
-			x.watched[at] = true
+	for _, c := range r.cases {
+		if c.IsBenchmark() {
+			x.after.Benchmarks++
+		} else {
+			x.after.Tests++
+		}
+		if c.Status == gotree.Failed && !slices.Contains(x.failed, c.Name) {
+			x.failed = append(x.failed, c.Name)
 		}
 	}
-	x.noteRestored(b)
-	return true
-}
-
-func (x *examination) usesOf(b *build, r run) (uses []verdict.AliasUse) {
-	for _, e := range r.events {
-		if use, ok := b.useOf(e, x.Root); ok && !slices.Contains(uses, use) {
-			uses = append(uses, use)
-		}
-	}
-	return uses
+	return nil
 }

@@ -1,7 +1,6 @@
 package alias
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,10 +10,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/change/changetest"
 	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
+
+// TestMain keeps the settings of this module from the go commands that the tests start.
+func TestMain(m *testing.M) {
+	for _, variable := range []string{"GOWORK=off", "GOFLAGS=", testutil.FastCompiler} {
+		name, value, _ := strings.Cut(variable, "=")
+		os.Setenv(name, value)
+	}
+	m.Run()
+}
 
 func needLinux(t testing.TB) {
 	if runtime.GOOS != "linux" {
@@ -22,7 +34,13 @@ func needLinux(t testing.TB) {
 	}
 }
 
-func changeIn(t testing.TB, name string) *Change {
+func changeOf(t testing.TB, archive string) *change.Change {
+	t.Helper()
+	return changetest.Of(t, archive, gotree.Options{})
+}
+
+func changeIn(t testing.TB, name string) *change.Change {
+	t.Helper()
 	archive, err := os.ReadFile(filepath.Join("testdata", name+".txtar"))
 	if err != nil {
 		t.Fatal(err)
@@ -30,57 +48,69 @@ func changeIn(t testing.TB, name string) *Change {
 	return changeOf(t, string(archive))
 }
 
-func optionsFor(t testing.TB, c *Change) Options {
-	return Options{Root: c.head.Dir, Scratch: t.TempDir(), TimeLimit: 10 * time.Minute, Progress: func(string, ...any) {}, Logf: t.Logf}
+func optionsFor(t testing.TB, c *change.Change) Options {
+	return Options{Root: c.Head.Dir, Scratch: t.TempDir(), Progress: t.Logf, Logf: t.Logf}
 }
 
-func resultOf(t testing.TB, c *Change) diff.Result {
+func resultOf(t testing.TB, c *change.Change) diff.Result {
 	t.Helper()
 	return resultWith(t, c, optionsFor(t, c))
 }
 
-func resultWith(t testing.TB, c *Change, o Options) diff.Result {
+func resultWith(t testing.TB, c *change.Change, o Options) diff.Result {
 	t.Helper()
-	before, after, err := c.Examine(t.Context(), o)
+	before, after, err := Examine(t.Context(), c, o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return diff.WithAliasing(diff.Result{}, before, after)
+	return diff.WithAliasing(diff.Result{}, verdict.Record{Aliasing: &before}, verdict.Record{Aliasing: &after})
 }
 
+// In the files of testdata, the comments "unsafe: PATTERN", "review: PATTERN" and "note: PATTERN" mark each
+// line that a sentence must begin with, and "use" marks the lines that it may name as the use.
 func TestShapes(t *testing.T) {
-	testutil.Slow(t)
 	needLinux(t)
 	tests := []struct{ name, examined string }{
-		{"unsafe", `^watched the bytes of \d+ lines in 6 tests and 1 benchmark of 1 package$`},
-		{"harmless", `^watched the bytes of \d+ lines in 6 tests and 2 benchmarks of 1 package$`},
-		{"importers", `^watched the bytes of \d+ lines in 3 tests and 0 benchmarks of 3 packages; \S+/bare has no tests$`},
-		{"obstacles", `in 4 tests and 0 benchmarks of 2 packages; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
-			`\S+/untested has no tests; no bytes were watched at constant/constant.go:8, crash/crash.go:21, where .*; TestFails, TestPanics failed in this run`},
+		{"quick", `^ran 1 test and 0 benchmarks of 1 package; 3 removed copies: 1 unsafe, 1 to review, 1 used only within its call$`},
+		{"unsafe", `^ran \d+ tests and 1 benchmark of 1 package; \d+ removed copies: \d+ unsafe$`},
+		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ removed copies: \d+ to review, \d+ used only within their calls$`},
+		{"importers", `^ran 3 tests and 0 benchmarks of 3 packages; 2 removed copies: 2 unsafe; \S+/bare has no tests$`},
+		{"obstacles", `^ran 5 tests and 0 benchmarks of 2 packages; .*; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
+			`\S+/untested has no tests; TestFails, TestPanics, TestExits failed in this run`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			c := changeIn(t, tt.name)
-			r := resultOf(t, c)
-			if !regexp.MustCompile(tt.examined).MatchString(r.Aliasing) {
-				t.Errorf("examined: %s\nwant %s", r.Aliasing, tt.examined)
+			if tt.name != "quick" {
+				testutil.Slow(t)
 			}
-			var unsafe []string
-			for _, p := range r.Problems {
-				unsafe = append(unsafe, p.Sentence)
-			}
-			notes := slices.DeleteFunc(r.Notes, func(note string) bool { return strings.Contains(note, "accept list") })
-			compareWithMarks(t, c.head, "unsafe: ", unsafe)
-			compareWithMarks(t, c.head, "note: ", notes)
+			checkMarks(t, changeIn(t, tt.name), tt.examined)
 		})
 	}
 }
 
-var usedAt = regexp.MustCompile(`used at (\S+)`)
-
-func compareWithMarks(t *testing.T, tree Tree, mark string, sentences []string) {
+func checkMarks(t *testing.T, c *change.Change, examined string) {
 	t.Helper()
-	wanted, uses := marksIn(t, tree, mark), marksIn(t, tree, "use")
+	r := resultOf(t, c)
+	if !regexp.MustCompile(examined).MatchString(r.Aliasing) {
+		t.Errorf("examined: %s\nwant %s", r.Aliasing, examined)
+	}
+	compareWithMarks(t, c, "unsafe: ", sentencesOf(r.Problems))
+	compareWithMarks(t, c, "review: ", sentencesOf(r.Reviews))
+	compareWithMarks(t, c, "note: ", r.Notes)
+}
+
+func sentencesOf(problems []diff.Problem) (sentences []string) {
+	for _, p := range problems {
+		sentences = append(sentences, p.Sentence)
+	}
+	return sentences
+}
+
+var usedAt = regexp.MustCompile(`used at (\S+:\d+)`)
+
+func compareWithMarks(t *testing.T, c *change.Change, mark string, sentences []string) {
+	t.Helper()
+	wanted, uses := changetest.Marks(t, c, mark), changetest.Marks(t, c, "use")
 	for _, sentence := range sentences {
 		line, _, _ := strings.Cut(sentence, " ")
 		if pattern, ok := wanted[line]; !ok || !regexp.MustCompile(pattern).MatchString(sentence) {
@@ -96,26 +126,6 @@ func compareWithMarks(t *testing.T, tree Tree, mark string, sentences []string) 
 	for line, pattern := range wanted {
 		t.Errorf("missing %s%s %s", mark, line, pattern)
 	}
-}
-
-// marksIn returns the rest of each comment that begins with mark, by its line.
-func marksIn(t *testing.T, tree Tree, mark string) map[string]string {
-	marks := make(map[string]string)
-	for _, dir := range tree.Packages {
-		files, err := readGoFiles(dir, func(string) bool { return true })
-		if err != nil {
-			t.Fatal(err)
-		}
-		for name, text := range files {
-			name = strings.TrimPrefix(filepath.Join(dir, name), tree.Dir+"/")
-			for i, line := range strings.Split(string(text), "\n") {
-				if _, rest, ok := strings.Cut(line, " // "+mark); ok {
-					marks[fmt.Sprint(name, ":", i+1)] = rest
-				}
-			}
-		}
-	}
-	return marks
 }
 
 // Empty texts make the pool and the restored copy count different calls. Forward has a fault of its own, with the
@@ -172,6 +182,7 @@ func TestSend(t *testing.T) {
 func TestHangingTestIsStopped(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
+	t.Setenv("GOFLAGS", "-timeout=1s")
 	c := changeOf(t, `-- f.go --
 package shapes
 +const added = 1
@@ -180,9 +191,7 @@ package shapes
 import "testing"
 func TestHangs(*testing.T) { for {} }
 `)
-	o := optionsFor(t, c)
-	o.TimeLimit = time.Second
-	if r := resultWith(t, c, o); r.Exit != 0 || !strings.Contains(r.Aliasing, "timed out") {
+	if r := resultOf(t, c); r.Exit != 0 || !strings.Contains(r.Aliasing, "timed out") {
 		t.Errorf("exit code %d: %s", r.Exit, r.Aliasing)
 	}
 }
@@ -190,6 +199,7 @@ func TestHangs(*testing.T) { for {} }
 func TestFlagsOfTests(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
+	t.Setenv("GOFLAGS", "-short -failfast -skip=Skipped")
 	c := changeOf(t, `-- f.go --
 package shapes
 +const added = 1
@@ -201,9 +211,7 @@ func TestPanics(*testing.T) { panic(1) }
 func TestSkipped(*testing.T) {}
 func TestShort(t *testing.T) { if !testing.Short() { t.Fail() } }
 `)
-	o := optionsFor(t, c)
-	o.TestFlags = []string{"-test.short", "-test.failfast", "-test.skip=Skipped"}
-	if r := resultWith(t, c, o); !regexp.MustCompile(`in 3 tests .*; TestFails, TestPanics failed`).MatchString(r.Aliasing) {
+	if r := resultOf(t, c); !regexp.MustCompile(`ran 3 tests .*; TestFails, TestPanics failed`).MatchString(r.Aliasing) {
 		t.Error(r.Aliasing)
 	}
 }
@@ -237,7 +245,7 @@ func TestOnce(t *testing.T) {
 	}
 }
 
-// The new test does not compile in the base, and check copies it there if it has a benchmark.
+// The new test does not compile in the base.
 func TestOldFaultIsFoundByTheBasesOwnTests(t *testing.T) {
 	testutil.Slow(t)
 	needLinux(t)
@@ -258,24 +266,25 @@ import "testing"
 -func TestIt(t *testing.T) { t.Log(Old()[0]) }
 +func TestIt(t *testing.T) { t.Log(New()[0]) }
 `)
-	if err := os.WriteFile(filepath.Join(c.base.Dir, "f_test.go"), []byte("package shapes\nvar _ = New"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	before, _, err := c.Examine(t.Context(), optionsFor(t, c))
+	before, _, err := Examine(t.Context(), c, optionsFor(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(before.Aliasing.Uses) == 0 {
-		t.Errorf("the base has no use: %+v", before.Aliasing)
+	if len(before.Uses) == 0 {
+		t.Errorf("the base has no use: %+v", before)
 	}
 }
 
 func TestOtherPlatformIsNotChecked(t *testing.T) {
-	c := changeIn(t, "unsafe")
-	c.head.Env = append(c.head.Env, "GOOS=darwin", "GOARCH=arm64")
-	const want = "not checked, because it needs Linux on amd64 or arm64, and this is darwin/arm64"
-	if r := resultOf(t, c); r.Aliasing != want || r.Exit != 0 {
+	c := changeIn(t, "quick")
+	c.Head.Go["GOOS"], c.Head.Go["GOARCH"] = "darwin", "arm64"
+	const why = "because it needs Linux on amd64 or arm64, and this is darwin/arm64"
+	r := resultOf(t, c)
+	if !strings.HasPrefix(r.Aliasing, "not checked, "+why) || r.Exit != 0 {
 		t.Errorf("exit code %d: %s", r.Exit, r.Aliasing)
+	}
+	if len(r.Reviews) != 3 || !strings.Contains(r.Reviews[0].Sentence, why) {
+		t.Errorf("want a review of each removed copy: %+v", r.Reviews)
 	}
 }
 
@@ -287,22 +296,26 @@ func BenchmarkCost(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	files, err := readGoFiles(filepath.Join(goroot, "src/encoding/csv"), func(name string) bool { return !strings.HasPrefix(name, "example") })
+	names, err := filepath.Glob(filepath.Join(goroot, "src/encoding/csv/[rw]*.go"))
 	if err != nil {
 		b.Fatal(err)
 	}
 	archive := "-- edit.go --\npackage csv\n+const added = 1\n"
-	for name, text := range files {
-		archive += "-- " + name + " --\n" + strings.ReplaceAll(strings.ReplaceAll(string(text), "\n-", "\n -"), "\n+", "\n +")
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			b.Fatal(err)
+		}
+		archive += "-- " + filepath.Base(name) + " --\n" + strings.NewReplacer("\n-", "\n -", "\n+", "\n +").Replace(string(text))
 	}
 	c := changeOf(b, archive)
 	goTest := func() {
-		if _, err := command.Output(b.Context(), c.head.Dir, c.head.Env, "go", "test", "-count=1", "./..."); err != nil {
+		if _, err := command.Output(b.Context(), c.Head.Dir, nil, "go", "test", "-count=1", "./..."); err != nil {
 			b.Fatal(err)
 		}
 	}
 	check := func() {
-		if r := resultOf(b, c); !strings.HasPrefix(r.Aliasing, "watched") {
+		if r := resultOf(b, c); !strings.HasPrefix(r.Aliasing, "ran") {
 			b.Fatal(r.Aliasing)
 		}
 	}

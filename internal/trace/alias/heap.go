@@ -10,40 +10,67 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// suspectsOf returns for each line that takes a small part of a large buffer one benchmark that runs it.
-func suspectsOf(b *build, r run, root string) (suspects []verdict.AliasHeap) {
+// compareHeaps measures on both sides the benchmarks that may now keep large buffers alive.
+func (x *examination) compareHeaps(ctx context.Context, head *build, base *lazyBase, r run) error {
+	for _, candidate := range x.heapCandidates(head, r) {
+		b, err := base.get(ctx)
+		if b == nil {
+			return err
+		}
+		was, err := b.liveHeap(ctx, candidate)
+		if err != nil {
+			return err
+		}
+		is, err := head.liveHeap(ctx, candidate)
+		if err != nil {
+			return err
+		}
+		x.before.Heaps = append(x.before.Heaps, was...)
+		x.after.Heaps = append(x.after.Heaps, is...)
+	}
+	return nil
+}
+
+// heapCandidates returns one benchmark for each removed copy of a small part of a large buffer. Bytes that
+// are used only within their call keep nothing alive.
+func (x *examination) heapCandidates(b *build, r run) (candidates []verdict.AliasHeap) {
 	for _, e := range r.events {
-		if e.name != "part" || e.kind != evidence.Uncopied {
+		c := x.copyOf(e)
+		if e.kind != part || e.loan != evidence.LoanUncopied || c == nil || c.isUsed && c.later == nil {
 			continue
 		}
-		at := b.placeOf(e.made, root).At
 		for _, f := range b.ownFrames(e.made) {
 			name := strings.TrimPrefix(path.Ext(functionName(f)), ".")
-			isKnown := slices.ContainsFunc(suspects, func(s verdict.AliasHeap) bool { return s.At == at || s.Benchmark == name })
-			if isTestFile(f.file) && strings.HasPrefix(name, "Benchmark") && !isKnown {
-				suspects = append(suspects, verdict.AliasHeap{Benchmark: name, At: at})
+			isKnown := slices.ContainsFunc(candidates, func(h verdict.AliasHeap) bool { return h.At == c.line.At || h.Benchmark == name })
+			if isTestFile(f.file) && gotree.HasTestPrefix(name, "Benchmark") && !isKnown {
+				candidates = append(candidates, verdict.AliasHeap{Benchmark: name, At: c.line.At})
 			}
 		}
 	}
-	return suspects
+	return candidates
 }
 
 // collection is the part of a line of GODEBUG=gctrace=1 that ends with the live heap.
 var collection = regexp.MustCompile(`\d+->\d+->(\d+) MB`)
 
 // liveHeap runs a benchmark with the check off and frequent collections. It returns one result, or
-// none if the benchmark fails.
-func (b *build) liveHeap(ctx context.Context, dir string, of verdict.AliasHeap) ([]verdict.AliasHeap, error) {
+// none if the benchmark fails or this side lacks it.
+func (b *build) liveHeap(ctx context.Context, of verdict.AliasHeap) ([]verdict.AliasHeap, error) {
 	const iterations = 1000
-	env := []string{"GODEBUG=gctrace=1,gcstoptheworld=1", "GOGC=25"} // a concurrent collection counts new garbage as live
-	printed, err := b.execute(ctx, dir, env, "-test.run=^$", "-test.bench=^"+of.Benchmark+"$", fmt.Sprint("-test.benchtime=", iterations, "x"))
-	if err != nil || !benchmarkResult.Match(printed) {
+	result, err := b.Run(ctx, gotree.Run{
+		Benchmarks: []string{of.Benchmark},
+		Benchtime:  fmt.Sprint(iterations, "x"),
+		Framed:     true,
+		Env:        []string{"GODEBUG=gctrace=1,gcstoptheworld=1", "GOGC=25"}, // a concurrent collection counts new garbage as live
+	})
+	if err != nil || !slices.Contains(result.Cases, gotree.Case{Name: of.Benchmark, Status: gotree.Passed}) {
 		return nil, err
 	}
-	for _, m := range collection.FindAllSubmatch(printed, -1) {
+	for _, m := range collection.FindAllSubmatch(result.Output, -1) {
 		megabytes, _ := strconv.ParseFloat(string(m[1]), 64) // digits
 		of.Bytes = max(of.Bytes, megabytes*(1<<20)/iterations)
 	}

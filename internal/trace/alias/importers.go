@@ -2,36 +2,22 @@ package alias
 
 import (
 	"context"
-	"go/parser"
-	"go/token"
-	"maps"
 	"slices"
-	"strconv"
 )
 
-// mostImporters bounds the cost of a change to a package that a whole module uses.
-const mostImporters = 3
+// maxImporters bounds the cost of a change to a package that a whole module uses.
+const maxImporters = 3
 
 // examineImporters runs the tests of unchanged packages that import a changed one, as long as that
 // one's own tests leave a gap. Many projects keep their tests in a package of their own.
 func (x *examination) examineImporters(ctx context.Context) error {
-	tried := 0
-	for _, pkg := range slices.Sorted(maps.Keys(x.head.Packages)) {
-		if len(x.gaps()) == 0 || tried == mostImporters {
+	var tried []string
+	for len(tried) < maxImporters {
+		pkg := x.nextImporter(tried)
+		if pkg == "" {
 			break
 		}
-		if slices.Contains(x.packages, pkg) {
-			continue
-		}
-		files, err := readGoFiles(x.head.Packages[pkg], func(string) bool { return true })
-		if err != nil {
-			return err
-		}
-		hasTests := slices.ContainsFunc(slices.Collect(maps.Keys(files)), isTestFile)
-		if !hasTests || !importsAny(files, x.gaps()) {
-			continue
-		}
-		tried++
+		tried = append(tried, pkg)
 		if err := x.examine(ctx, pkg); err != nil {
 			return err
 		}
@@ -39,28 +25,30 @@ func (x *examination) examineImporters(ctx context.Context) error {
 	return nil
 }
 
-// gaps returns the changed packages that have no tests, or a removed copy that no test has reached.
-func (x *examination) gaps() []string {
-	gaps := slices.Clone(x.untested)
-	for line, pkg := range x.restored {
-		if !x.watched[line] {
+// nextImporter returns an importer that may close a gap, or "".
+func (x *examination) nextImporter(tried []string) string {
+	for _, gap := range x.gaps() {
+		for _, p := range x.change.Head.Importers(gap) {
+			if x.change.Package(p.ImportPath) == nil && !slices.Contains(tried, p.ImportPath) {
+				return p.ImportPath
+			}
+		}
+	}
+	return ""
+}
+
+// gaps returns the packages with a removed copy whose bytes no test has used, and then those that have
+// changed functions and no tests.
+func (x *examination) gaps() (gaps []string) {
+	for _, c := range x.copies {
+		if c.isLocated() && !c.isUsed && !c.breaksBuild {
+			gaps = append(gaps, c.Function.Package.ImportPath)
+		}
+	}
+	for _, f := range x.change.Functions() {
+		if pkg := f.Package.ImportPath; slices.Contains(x.untested, pkg) && !slices.Contains(gaps, pkg) {
 			gaps = append(gaps, pkg)
 		}
 	}
 	return gaps
-}
-
-func importsAny(files map[string][]byte, packages []string) bool {
-	for _, text := range files {
-		file, err := parser.ParseFile(token.NewFileSet(), "", text, parser.ImportsOnly)
-		if err != nil {
-			continue
-		}
-		for _, spec := range file.Imports {
-			if path, _ := strconv.Unquote(spec.Path.Value); slices.Contains(packages, path) {
-				return true
-			}
-		}
-	}
-	return false
 }

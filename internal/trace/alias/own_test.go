@@ -2,44 +2,38 @@ package alias
 
 import (
 	"os"
-	"path/filepath"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// The zerocopy path shares one buffer among all consumers of a message. With an empty base, every
-// line of its packages counts as changed.
+// The zerocopy path shares one buffer among all consumers of a message. The base lacks its packages, so
+// every line of them counts as changed.
 func TestOwnZeroCopyPath(t *testing.T) {
 	needLinux(t)
 	if os.Getenv("MSGPATH_LONG_TESTS") == "" {
 		t.Skip("compiles libp2p once more; set MSGPATH_LONG_TESTS")
 	}
-	root, err := filepath.Abs("../../..")
+	t.Setenv("GOWORK", "")
+	t.Setenv("GOFLAGS", "-timeout=10m")
+	t.Setenv("MSGPATH_SLOW_TESTS", "")
+	t.Setenv("MSGPATH_LONG_TESTS", "")
+	head, err := gotree.Open(t.Context(), gotree.Options{Dir: "../../..", Patterns: []string{"./message", "./relay"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := []string{"MSGPATH_SLOW_TESTS=", "MSGPATH_LONG_TESTS=", testutil.FastCompiler}
-	head := Tree{Dir: root, Env: env, Packages: make(map[string]string)}
-	for _, name := range []string{"message", "relay"} {
-		head.Packages["github.com/msgpath/msgpath/"+name] = filepath.Join(root, name)
-	}
-	c, err := Compare(Tree{}, head)
+	defer head.Close()
+	c := change.Of(&gotree.Tree{}, head)
+	_, after, err := Examine(t.Context(), c, optionsFor(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, after, err := c.Examine(t.Context(), optionsFor(t, c))
-	if err != nil {
-		t.Fatal(err)
+	t.Logf("%d tests, %d benchmarks: %q", after.Tests, after.Benchmarks, after.Limitations)
+	if after.Packages != len(head.Checked) || after.Tests == 0 {
+		t.Errorf("too little was examined: %+v", after)
 	}
-	a := after.Aliasing
-	t.Logf("%d lines, %d tests, %d benchmarks: %q", a.Places, a.Tests, a.Benchmarks, a.Limitations)
-	if a.Packages != len(head.Packages) || a.Places == 0 {
-		t.Errorf("too little was examined: %+v", a)
-	}
-	for _, use := range a.Uses {
-		if use.After != "shared" {
-			t.Errorf("invalid bytes are used: %+v", use)
-		}
+	for _, use := range after.Uses {
+		t.Errorf("invalid bytes are used: %+v", use)
 	}
 }

@@ -3,118 +3,133 @@ package alias
 import (
 	"context"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/msgpath/msgpath/internal/procgroup"
+	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// A run is what the tests and benchmarks of a package did.
+// A run is what some tests and benchmarks of a package did.
 type run struct {
-	tests, benchmarks int
-	failed            []string // tests and benchmarks
-	endedEarly        bool
-	events            []event
+	cases      []gotree.Case // those that passed or failed; one that ended its process has failed
+	endedEarly bool
+	events     []event
 }
 
-var (
-	testResult      = regexp.MustCompile(`(?m)^--- (PASS|FAIL): (Test|Example|Fuzz)`)
-	benchmarkResult = regexp.MustCompile(`(?m)\s\d+\s+[\d.]+ ns/op`)
-	failure         = regexp.MustCompile(`(?m)^--- FAIL: (\S+)`)
-	lastLine        = regexp.MustCompile(`(?m)^(PASS|FAIL)$`)
-)
+func (r run) has(kind eventKind) bool {
+	return slices.ContainsFunc(r.events, func(e event) bool { return e.kind == kind })
+}
 
-// run runs the tests and then the benchmarks in dir. Each get a process, so that a crash of one
-// leaves the other its chance.
-func (b *build) run(ctx context.Context, dir string) (r run, err error) {
-	reports := b.binary + ".reports"
+// tests returns the names of the tests with a status.
+func (r run) tests(status gotree.Status) (names []string) {
+	for _, c := range r.cases {
+		if c.Status == status && !c.IsBenchmark() {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// A test that counts allocations may fail under the check, and must not stop the others.
+var keepGoing = []string{"-test.failfast=false"}
+
+// runAll runs the tests, and then the benchmarks that the user has selected. Each get a process, so that a
+// crash of one leaves the other its chance.
+func (b *build) runAll(ctx context.Context) (run, error) {
+	return b.withReports(func(r *run, env []string) error {
+		if err := b.addTests(ctx, r, ".", env); err != nil || !b.hasBenchmarks() {
+			return err
+		}
+		result, err := b.Run(ctx, gotree.Run{Benchtime: "10x", Framed: true, Flags: keepGoing, Env: env})
+		r.add(result)
+		return err
+	})
+}
+
+// runTests runs the named tests, with further variables in the environment.
+func (b *build) runTests(ctx context.Context, names []string, more ...string) (run, error) {
+	return b.withReports(func(r *run, env []string) error {
+		return b.addTests(ctx, r, anyOf(names), append(env, more...))
+	})
+}
+
+func anyOf(names []string) string {
+	var quoted []string
+	for _, name := range names {
+		quoted = append(quoted, regexp.QuoteMeta(name))
+	}
+	return "^(" + strings.Join(quoted, "|") + ")$"
+}
+
+// withReports calls start with the environment that turns the check on, and collects the events.
+func (b *build) withReports(start func(r *run, env []string) error) (r run, err error) {
+	reports := b.File + ".reports"
 	if err := os.WriteFile(reports, nil, 0o600); err != nil {
 		return r, err
 	}
-	env := []string{"MSGPATH_FENCE=" + reports}
-	if err := b.runTests(ctx, &r, dir, env); err != nil {
+	if err := start(&r, []string{"MSGPATH_FENCE=" + reports}); err != nil {
 		return r, err
 	}
-	printed, err := b.execute(ctx, dir, env, "-test.run=^$", "-test.bench=.", "-test.benchtime=10x")
-	if err != nil {
-		return r, err
-	}
-	r.add(printed)
 	text, err := os.ReadFile(reports)
 	r.events = parseEvents(string(text))
 	return r, err
 }
 
-// runTests runs the tests. After a crash it starts again, with those that have not had their turn.
-func (b *build) runTests(ctx context.Context, r *run, dir string, env []string) error {
-	const (
-		mostStarts      = 10
-		longestArgument = 128 << 10 // of Linux
-	)
-	deadline := time.Now().Add(b.TimeLimit)
-	skip := "-test.skip=^$"
-	for _, flag := range b.TestFlags {
-		if pattern, ok := strings.CutPrefix(flag, "-test.skip="); ok && pattern != "" {
-			skip = flag
+func (b *build) hasBenchmarks() bool {
+	for _, name := range b.Package.TestFiles() {
+		text := strings.Join(b.files[name].lines, "\n")
+		if slices.ContainsFunc(gotree.BenchmarksIn([]byte(text)), b.Tree.Bench.Enters) {
+			return true
 		}
 	}
-	for range mostStarts {
-		printed, err := b.execute(ctx, dir, env, "-test.v", skip)
+	return false
+}
+
+// addTests runs the tests that match a pattern. After a crash it starts again, with those that have not
+// had their turn.
+func (b *build) addTests(ctx context.Context, r *run, pattern string, env []string) error {
+	const (
+		maxStarts   = 10
+		maxArgument = 100 << 10 // Linux allows 128 KiB
+	)
+	start := time.Now()
+	next := gotree.Run{Tests: pattern, Framed: true, Flags: keepGoing, Env: env}
+	var done []string
+	for range maxStarts {
+		result, err := b.Run(ctx, next)
 		if err != nil {
 			return err
 		}
-		r.add(printed)
-		done := testsDone(printed)
-		skip += "|^(" + strings.Join(done, "|") + ")$"
-		if lastLine.Match(printed) || len(done) == 0 || len(skip) >= longestArgument || time.Now().After(deadline) {
+		ended := r.add(result)
+		done = append(done, ended...)
+		next.Skip = anyOf(done)
+		if result.Finished || len(ended) == 0 || len(next.Skip) > maxArgument || time.Since(start) >= b.Tree.Limit {
 			break
 		}
 	}
 	return nil
 }
 
-var (
-	testEnded   = regexp.MustCompile(`(?m)^--- (?:PASS|FAIL|SKIP): ([\pL\pN_]+)`)
-	testRunning = regexp.MustCompile(`(?m)^=== (?:RUN|CONT) +([\pL\pN_]+)`)
-)
-
-// testsDone returns the test functions that have ended, and the one that was the last to run.
-func testsDone(printed []byte) (names []string) {
-	running := testRunning.FindAllSubmatch(printed, -1)
-	for _, m := range append(testEnded.FindAllSubmatch(printed, -1), running[max(len(running)-1, 0):]...) {
-		names = append(names, string(m[1]))
+// add records what one process did, and returns the cases that have had their turn. If the process
+// ended while some were running, the last of those is taken for the cause.
+func (r *run) add(result gotree.Result) (ended []string) {
+	r.endedEarly = r.endedEarly || !result.Finished
+	for i, c := range slices.Backward(result.Cases) {
+		if c.Status == gotree.Running {
+			result.Cases[i].Status = gotree.Failed
+			break
+		}
 	}
-	return names
-}
-
-// add counts what one process has printed.
-func (r *run) add(printed []byte) {
-	r.tests += len(testResult.FindAll(printed, -1))
-	r.benchmarks += len(benchmarkResult.FindAll(printed, -1))
-	for _, m := range failure.FindAllSubmatch(printed, -1) {
-		r.failed = append(r.failed, string(m[1]))
+	for _, c := range result.Cases {
+		switch c.Status {
+		case gotree.Passed, gotree.Failed:
+			r.cases = append(r.cases, c)
+			ended = append(ended, c.Name)
+		case gotree.Skipped:
+			ended = append(ended, c.Name)
+		}
 	}
-	r.endedEarly = r.endedEarly || !lastLine.Match(printed)
-}
-
-// execute returns what the test binary printed, however it ended.
-func (b *build) execute(ctx context.Context, dir string, env []string, args ...string) ([]byte, error) {
-	limited, cancel := context.WithTimeout(ctx, b.TimeLimit)
-	defer cancel()
-	// A test that counts allocations may fail under the check, and must not stop the others.
-	binary := exec.CommandContext(limited, b.binary, slices.Concat(b.TestFlags, []string{"-test.failfast=false"}, args)...)
-	binary.Dir = dir
-	binary.Env = slices.Concat(binary.Environ(), b.tree.Env, env)
-	procgroup.Isolate(binary) // a test that hangs may have started servers
-	binary.Cancel = func() error { return procgroup.Signal(binary.Process, syscall.SIGKILL) }
-	binary.WaitDelay = time.Second // for the output of a process that it left running
-	printed, err := binary.CombinedOutput()
-	if binary.ProcessState != nil || ctx.Err() != nil {
-		err = ctx.Err()
-	}
-	return printed, err
+	return ended
 }

@@ -1,7 +1,6 @@
 package fence
 
 import (
-	"reflect"
 	"slices"
 	"unsafe"
 )
@@ -15,7 +14,7 @@ func Borrow(p *[]byte) (start uintptr) {
 	at := callers()
 	lock()
 	defer unlock()
-	if !canLend(*p, len(*p)) {
+	if !canLend(argument, *p, len(*p)) {
 		return 0
 	}
 	_, *p = lendCopy(argument, *p, len(*p), &at)
@@ -42,54 +41,41 @@ func Detach(p []byte) []byte {
 	return p
 }
 
-// Mark returns the first argument of [Leave], at the start of a function.
-func Mark() uint32 { return everWatched.Load() }
-
-// Bytes returns x if its type is defined as a byte slice, and else nil.
-func Bytes[T any](x T) []byte {
-	if !isBytes(reflect.TypeFor[T]()) {
-		return nil
-	}
-	return *(*[]byte)(unsafe.Pointer(&x))
-}
-
-// given has the latest arguments of calls that have returned. A constructor may have kept one, of which
-// a method makes a view later. The entries keep their memory from being reused.
+// inputs has the latest slices that tests have passed to the code. A constructor may have kept one,
+// of which a method makes a view later. The entries keep their memory from being reused.
 var (
-	given [16]struct {
-		bytes []byte
-		at    stack
-	}
-	everGiven int
+	inputs     [16][]byte
+	everInputs int
 )
 
-// Leave marks the views of a function's argument that were made during the call, and remembers the
-// argument for later views. A use of such a view shows that a result shares the caller's memory.
-func Leave(mark uint32, p []byte) {
-	hasViews := mark != everWatched.Load() && isWatched(spanOf(p))
-	if !hasViews && (arena == nil || len(p) == 0 || !isSampled()) {
+// Input remembers an argument if it is a byte slice and the caller is a test. A test that changes its
+// own input and then looks at a result is testing a deliberate alias.
+func Input[T any](x T) {
+	if arena == nil || !isSlice[T]() {
 		return
 	}
-	at := callers()
+	b := *(*[]byte)(hide(unsafe.Pointer(&x)))
+	if len(b) == 0 || !isCalledByTest() {
+		return
+	}
+	// Bytes on a stack must not be stored, and get no view.
+	if !inArena(spanOf(b).start) && !isGoMemory(unsafe.Pointer(&b[0])) {
+		return
+	}
 	lock()
 	defer unlock()
-	entry := &given[everGiven%len(given)]
-	entry.bytes, entry.at = p, at
-	everGiven++
-	for _, l := range watching(spanOf(p)) {
-		if l != nil && l.snapshot != nil && l.serial >= mark {
-			l.isShared, l.shared = true, at
-			l.protect(closed)
-		}
+	if !slices.ContainsFunc(inputs[:], func(known []byte) bool { return spanOf(known) == spanOf(b) }) {
+		inputs[everInputs%len(inputs)] = b
+		everInputs++
 	}
 }
 
-// noteGiver records which call was given the origin of a new view, if any. That call may be long past, so
-// it only tells whose doing a later change of the origin is, and causes no note of its own.
-func (l *loan) noteGiver() {
-	for i := max(0, everGiven-len(given)); i < everGiven; i++ {
-		if entry := &given[i%len(given)]; spanOf(entry.bytes).overlaps(spanOf(l.origin)) {
-			l.shared = entry.at
-		}
-	}
+func isInput(b []byte) bool {
+	return slices.ContainsFunc(inputs[:], func(input []byte) bool { return spanOf(input).overlaps(spanOf(b)) })
+}
+
+// hide keeps what p points to from escaping to the heap, which would fail tests that count allocations.
+func hide(p unsafe.Pointer) unsafe.Pointer {
+	address := uintptr(p)
+	return *(*unsafe.Pointer)(unsafe.Pointer(&address))
 }

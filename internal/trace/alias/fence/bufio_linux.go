@@ -7,12 +7,12 @@ func lendBuffered(b []byte, isPeeked bool) []byte {
 	at := callers()
 	lock()
 	defer unlock()
-	if !canLend(b, len(b)) {
-		return b
-	}
 	k := line
 	if isPeeked {
 		k = peeked
+	}
+	if !canLend(k, b, len(b)) {
+		return b
 	}
 	l, lent := lendCopy(k, b, len(b), &at)
 	l.origin = b

@@ -10,7 +10,7 @@ import (
 // hooks are called by the standard library.
 var hooks = new(struct {
 	// Fault runs in the signal handler. If it returns true, the instruction runs again.
-	Fault func(address uintptr, write, known bool, at stack) bool
+	Fault func(address uintptr, write, known bool, goroutine uint64, at stack) bool
 	// Get returns what sync.Pool.Get is to return in place of x.
 	Get func(pool uintptr, x any) any
 	// Put reports whether sync.Pool.Put is to drop x.
@@ -19,7 +19,9 @@ var hooks = new(struct {
 	Lend func(b []byte, peeked bool) []byte
 	// Advance says that package bufio reads on in a buffer, and whether it moves the content.
 	Advance func(start, size uintptr, slides bool)
-	// Overwrite says that a range is the target of a read, or of a write to a bytes.Buffer.
+	// Reading says that a read into a range begins. It may block, and may store nothing.
+	Reading func(start, size uintptr)
+	// Overwrite says that a read, or a write to a bytes.Buffer, has stored bytes in a range.
 	Overwrite func(start, size uintptr)
 	// Kernel says that a system call is about to access a range.
 	Kernel func(start, size uintptr, write bool)
@@ -28,6 +30,9 @@ var hooks = new(struct {
 var (
 	// pin keeps the goroutine from being preempted until unpin.
 	pin, unpin = runtime.LockOSThread, runtime.UnlockOSThread
+
+	// goroutine identifies the calling goroutine.
+	goroutine = func() uint64 { return 0 }
 
 	// objectSize returns the size of the heap object at an address, and whether the address is
 	// in the heap or in a global variable. Other memory may be unmapped at any time.

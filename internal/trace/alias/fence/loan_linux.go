@@ -70,16 +70,24 @@ type loan struct {
 	origin   []byte // what the program would hold without the check
 	snapshot []byte // of a view: the origin's content at the start
 	isSpare  bool   // the capacity of a view beyond its length
-	isBlank  bool   // a view of zeros, whose origin the program may be about to fill for the first time
-	home     home   // of a pooled buffer
-	serial   uint32 // number of the loans that were watched before
+	isInput  bool   // a test has passed the origin to the code
+	depth    int    // number of the views in which the origin lies
+
+	home    home // of a pooled buffer
+	isOwned bool // the pooled buffer is surely no constant
+
+	copy      int    // number of the removed copy, or 0
+	goroutine uint64 // that has made the view
+	previous  *loan  // in the view's [Scope]
+	hasLeft   bool   // the call that made the view has returned
+	staysOpen bool   // another goroutine may be in a system call with these bytes
+	closings  int    // by watchAgain
 
 	firstWrite uintptr // address within bytes, or 0
-	isShared   bool    // a view of an argument that has outlived the call
 	wasCopied  bool    // a removed copy had its origin here
 	ending     ending
 
-	made, shared, ended stack
+	made, ended stack
 }
 
 // isView reports whether the program itself would hold the origin, and see its changes.
@@ -128,22 +136,37 @@ func loanAt(address uintptr) *loan {
 	return &loans[owner-1]
 }
 
-// canLend reports whether b is small enough and can be read without a fault, and whether there is
-// room for it, its spare capacity and a snapshot.
-func canLend(b []byte, size int) bool {
+// hasRoom reports whether a loan of a size fits, with its spare capacity and a snapshot. The last
+// quarter is reserved for removed copies, so that a long test cannot crowd them out.
+func hasRoom(k kind, size int) bool {
 	if size == 0 || size > maxSize {
 		return false
 	}
-	if count.Load()+2 > maxLoans || used+2*size+3*pageSize > len(arena) {
-		report("full", &noLoan, nil)
+	quarters := 3
+	if k == removedCopy || k == reusedBuffer {
+		quarters = 4
+	}
+	if int(count.Load())+2 > maxLoans/4*quarters || used+2*size+3*pageSize > len(arena)/4*quarters {
+		report(full, &noLoan, &noUse)
 		return false
 	}
+	return true
+}
+
+// isStable reports whether b can be read without a fault for as long as no loan around it ends.
+func isStable(b []byte) bool {
 	if outer := loanAt(spanOf(b).start); outer != nil {
 		return !outer.isView() && outer.ending == notEnded
 	}
-	_, isGo := objectSize(unsafe.Pointer(unsafe.SliceData(b)))
-	return isGo || cap(b) == 0
+	return cap(b) == 0 || isGoMemory(unsafe.Pointer(unsafe.SliceData(b)))
 }
+
+func isGoMemory(p unsafe.Pointer) bool {
+	_, isGo := objectSize(p)
+	return isGo
+}
+
+func canLend(k kind, b []byte, size int) bool { return hasRoom(k, size) && isStable(b) }
 
 // take returns fresh pages for size bytes.
 func take(size int) []byte {
@@ -161,7 +184,6 @@ func newLoan(k kind, b, pages []byte, at *stack) *loan {
 	for page := range len(pages) / pageSize {
 		owners[first+page] = uint16(index + 1)
 	}
-	report("lent", l, nil)
 	return l
 }
 
@@ -170,6 +192,11 @@ func lendCopy(k kind, origin []byte, size int, at *stack) (*loan, []byte) {
 	pages := take(size)
 	copy(pages, origin)
 	return newLoan(k, pages[:size], pages, at), pages[:size:size]
+}
+
+func (l *loan) content() []byte {
+	start := l.bytes.start - spanOf(arena).start
+	return arena[start : start+l.bytes.size]
 }
 
 // protect reports whether the pages now have a protection.

@@ -2,6 +2,7 @@ package fence
 
 import (
 	"reflect"
+	"slices"
 	"unsafe"
 )
 
@@ -12,11 +13,17 @@ type home struct{ pool, offset uintptr }
 // get moves the buffers of a pooled object into loans.
 func get(pool uintptr, x any) any {
 	layout := layoutOf(reflect.TypeOf(x))
-	if len(layout.fields) == 0 || !isSampled() {
+	if len(layout.fields) == 0 {
 		return x
 	}
 	o, ok := layout.open(x)
 	if !ok {
+		return x
+	}
+	for _, f := range o.fields {
+		leavePool(spanOf(o.buffer(f)))
+	}
+	if !isSampled() {
 		return x
 	}
 	at := callers()
@@ -33,12 +40,12 @@ func lendFields(pool uintptr, o object, at *stack) {
 		if f.isBuffer {
 			size = max(size, smallestPage) // or its first use would grow into the heap
 		}
-		if inArena(spanOf(*b).start) || o.isEntangled(f) || !canLend(*b, size) {
+		if inArena(spanOf(*b).start) || o.isEntangled(f) || !canLend(pooled, *b, size) {
 			continue
 		}
-		l, lent := lendCopy(pooled, (*b)[:cap(*b)], size, at)
-		l.home = home{pool, f.offset}
-		l.protect(readOnly)
+		// The pages stay writable, because the kernel may fill them in a system call that no hook sees.
+		l, lent := lendCopy(pooled, o.buffer(f), size, at)
+		l.origin, l.home, l.isOwned = o.buffer(f), home{pool, f.offset}, f.isOwned
 		*b = lent[:len(*b)]
 	}
 }
@@ -46,9 +53,6 @@ func lendFields(pool uintptr, o object, at *stack) {
 // put ends the loans of an object's buffers, and the views of them. If there was a loan, the pool
 // drops the object, as a pool may at any time, so no later owner can have a right to those pages.
 func put(pool uintptr, x any) (drop bool) {
-	if count.Load() == 0 {
-		return false
-	}
 	layout := layoutOf(reflect.TypeOf(x))
 	if len(layout.fields) == 0 {
 		return false
@@ -58,8 +62,10 @@ func put(pool uintptr, x any) (drop bool) {
 		return false
 	}
 	for _, f := range o.fields {
-		b := *o.slice(f)
-		buffer := spanOf(b[:cap(b)])
+		buffer := spanOf(o.buffer(f))
+		if buffer.size > 0 && f.isOwned && !inArena(buffer.start) {
+			enterPool(o.buffer(f))
+		}
 		if buffer.size > 0 && (inArena(buffer.start) || f.isOwned && isWatched(buffer)) {
 			drop = release(buffer, home{pool, f.offset}, f.isOwned) || drop
 		}
@@ -73,10 +79,13 @@ func release(buffer span, h home, isOwned bool) bool {
 	lock()
 	defer unlock()
 	l := loanAt(buffer.start)
-	// A slice that was never written may be a constant, and one that starts later has been split.
-	if l != nil && l.kind == pooled && l.home == h && l.firstWrite != 0 && l.bytes.start == buffer.start {
+	isWhole := l != nil && l.kind == pooled && l.home == h && l.bytes.start == buffer.start // else it has been split
+	if isWhole && l.ending == notEnded && !l.mayBeConstant() {
 		l.end(putBack, &at)
 		return true
+	}
+	if l != nil && l.copy != 0 && isOwned && l.bytes.start == buffer.start {
+		l.end(putBack, &at) // without the check, its origin would go to the pool
 	}
 	if l == nil && isOwned {
 		for _, view := range watching(buffer) {
@@ -88,6 +97,14 @@ func release(buffer span, h home, isOwned bool) bool {
 	return l != nil && l.ending != notEnded
 }
 
+// mayBeConstant reports whether a slice of a pooled struct has content that nobody has changed since Get.
+func (l *loan) mayBeConstant() bool {
+	if l.isOwned || !slices.ContainsFunc(l.origin, func(c byte) bool { return c != 0 }) {
+		return false
+	}
+	return string(l.content()) == string(l.origin)
+}
+
 // An object is a pooled value, with its byte slices at hand.
 type object struct {
 	*layout
@@ -96,17 +113,20 @@ type object struct {
 
 func (o object) slice(f field) *[]byte { return (*[]byte)(unsafe.Add(o.base, f.offset)) }
 
+// buffer returns a slice with all its capacity.
+func (o object) buffer(f field) []byte {
+	b := *o.slice(f)
+	return b[:cap(b)]
+}
+
 // isEntangled reports whether a slice points into the object or into another of its slices.
 // Moving it would separate them.
 func (o object) isEntangled(f field) bool {
-	whole := func(f field) span {
-		b := *o.slice(f)
-		return spanOf(b[:cap(b)])
-	}
+	whole := spanOf(o.buffer(f))
 	for _, other := range o.fields {
-		if other != f && whole(f).overlaps(whole(other)) {
+		if other != f && whole.overlaps(spanOf(o.buffer(other))) {
 			return true
 		}
 	}
-	return whole(f).overlaps(span{uintptr(o.base), o.size})
+	return whole.overlaps(span{uintptr(o.base), o.size})
 }

@@ -6,28 +6,46 @@ import (
 	"unsafe"
 )
 
+// An event is the first field of a report.
+type event string
+
+const (
+	started   event = "started"   // the check is on
+	full      event = "full"      // there is no room for a loan
+	reached   event = "reached"   // the place of a removed copy has run
+	lent      event = "lent"      // the copy has been put back
+	part      event = "part"      // its origin is a small part of a large object
+	contained event = "contained" // it is used during the call that made it
+	elsewhere event = "elsewhere" // it is used during that call, by another goroutine
+	outlived  event = "outlived"  // it is used after that call
+	invalid   event = "invalid"   // a loan of any kind is used after its end
+)
+
 var (
 	output   int  // descriptor of the file of reports
 	noLoan   loan // for reports about the process
+	noUse    use
 	reported [1 << 16]uint64
 	text     [1 << 16]byte // of the report that is being written
 	length   int
 )
 
 // report appends a line to the output, unless the same line was written before. Its fields are
-// separated by tabs: the event, the kind of loan, and the stacks where the loan was made, was shared,
-// ended and was used. A stack is a list of function, file and line, each followed by a zero byte.
-func report(event string, l *loan, used *stack) {
-	if used == nil {
-		used = &noLoan.made
-	}
-	stacks := [...]*stack{&l.made, &l.shared, &l.ended, used}
-	if !isFirst(event, &stacks) {
+// separated by tabs: the event; the loan's kind, ending and number of the removed copy; whether a test
+// passed its origin; whether the use is a return; and the stacks where the loan was made, ended and was
+// used. A stack is a list of function, file and line, each followed by a zero byte.
+func report(e event, l *loan, u *use) {
+	length = 0
+	add(string(e), '\t')
+	add(kindNames[l.kind], '\t')
+	add(endingNames[l.ending], '\t')
+	addNumber(l.copy, '\t')
+	add(strconv.FormatBool(l.isInput), '\t')
+	add(strconv.FormatBool(u.isReturn), '\t')
+	stacks := [...]*stack{&l.made, &l.ended, &u.at}
+	if !isFirst(text[:length], &stacks) {
 		return
 	}
-	length = 0
-	add(event, '\t')
-	add(kindNames[l.kind], '\t')
 	for _, s := range stacks {
 		for _, pc := range s {
 			if pc != 0 {
@@ -40,11 +58,11 @@ func report(event string, l *loan, used *stack) {
 	_, _, _ = syscall.RawSyscall(syscall.SYS_WRITE, uintptr(output), uintptr(unsafe.Pointer(&text)), uintptr(length))
 }
 
-func isFirst(event string, stacks *[4]*stack) bool {
+func isFirst(fields []byte, stacks *[3]*stack) bool {
 	const mix = 0x9e3779b97f4a7c15
 	hash := uint64(1)
-	for i := range len(event) {
-		hash = (hash ^ uint64(event[i])) * mix
+	for _, c := range fields {
+		hash = (hash ^ uint64(c)) * mix
 	}
 	for _, s := range stacks {
 		for _, pc := range s {
@@ -63,11 +81,15 @@ func addFrame(pc uintptr) {
 	if length+len(function)+len(file)+reserve > len(text) {
 		return
 	}
-	var digits [20]byte
 	add(function, 0)
 	add(file, 0)
-	length += copy(text[length:], strconv.AppendInt(digits[:0], int64(line), 10))
-	add("", 0)
+	addNumber(line, 0)
+}
+
+func addNumber(n int, end byte) {
+	var digits [20]byte
+	length += copy(text[length:], strconv.AppendInt(digits[:0], int64(n), 10))
+	add("", end)
 }
 
 func add(s string, end byte) {

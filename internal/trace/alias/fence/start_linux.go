@@ -1,9 +1,15 @@
 package fence
 
-import "syscall"
+import (
+	"strconv"
+	"syscall"
+)
+
+// onlyCopy is the number of the one removed copy that is put back. With 0 none is, and with -1 all are.
+var onlyCopy = -1
 
 // init turns the check on if MSGPATH_FENCE names a file for the reports. Without it, the program
-// behaves like an ordinary build.
+// behaves like an ordinary build. MSGPATH_FENCE_COPY sets onlyCopy.
 func init() {
 	name, wanted := syscall.Getenv("MSGPATH_FENCE")
 	if !wanted {
@@ -17,8 +23,14 @@ func init() {
 	if arena, err = syscall.Mmap(-1, 0, arenaSize, readWrite, private); err != nil {
 		return
 	}
+	if number, isSet := syscall.Getenv("MSGPATH_FENCE_COPY"); isSet {
+		if onlyCopy, err = strconv.Atoi(number); err != nil {
+			return
+		}
+	}
 	hooks.Fault, hooks.Kernel = fault, kernel
 	hooks.Get, hooks.Put = get, put
-	hooks.Lend, hooks.Advance, hooks.Overwrite = lendBuffered, advance, overwrite
-	report("started", &noLoan, nil)
+	hooks.Lend, hooks.Advance = lendBuffered, advance
+	hooks.Reading, hooks.Overwrite = reading, overwrite
+	report(started, &noLoan, &noUse)
 }

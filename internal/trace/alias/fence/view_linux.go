@@ -2,50 +2,63 @@ package fence
 
 import (
 	"reflect"
-	"slices"
 	"unsafe"
 )
 
-// Restore puts back a copy that the change has removed, and watches what happens to its origin.
+// Restore puts back the removed copy with a number, and watches what happens to its origin.
 // It returns a value that is no string or byte slice as it is.
-func Restore[T any](x T) T { return view(x, removedCopy) }
+func Restore[T any](s *Scope, number int, x T) T {
+	return replace(x, viewer{removedCopy, number, s})
+}
 
 // Reuse does the same for bytes that the base allocated for each use.
-func Reuse[T any](x T) T { return view(x, reusedBuffer) }
+func Reuse[T any](s *Scope, number int, x T) T {
+	return replace(x, viewer{reusedBuffer, number, s})
+}
 
-// String does the same for a string that was made from a slice with package unsafe.
-func String[T any](x T) T { return view(x, unsafeString) }
+// String watches a string that was made from a slice with package unsafe.
+func String[T any](x T) T { return replace(x, viewer{kind: unsafeString}) }
 
-func view[T any](x T, k kind) T {
-	if arena == nil {
-		return x
-	}
-	switch t := reflect.TypeFor[T](); {
-	case t.Kind() == reflect.String:
+// A viewer is a call that asks for a view.
+type viewer struct {
+	kind  kind
+	copy  int    // 0 for a string
+	scope *Scope // nil for a string
+}
+
+func replace[T any](x T, v viewer) T {
+	isExcluded := v.copy != 0 && onlyCopy >= 0 && v.copy != onlyCopy
+	switch {
+	case arena == nil || isExcluded:
+	case reflect.TypeFor[T]().Kind() == reflect.String:
 		s := (*string)(unsafe.Pointer(&x))
-		b := lendView(unsafe.Slice(unsafe.StringData(*s), len(*s)), k)
+		b := v.view(unsafe.Slice(unsafe.StringData(*s), len(*s)))
 		*s = unsafe.String(unsafe.SliceData(b), len(b))
-	case isBytes(t):
+	case isSlice[T]():
 		b := (*[]byte)(unsafe.Pointer(&x))
-		*b = lendView(*b, k)
+		*b = v.view(*b)
 	}
 	return x
 }
+
+func isSlice[T any]() bool { return isBytes(reflect.TypeFor[T]()) }
 
 func isBytes(t reflect.Type) bool {
 	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
 }
 
-// lendView returns a copy of origin. Its pages are closed from the start, so that its first use
-// finds out whether the origin has changed.
-//
-// The spare capacity starts on a page of its own. Two holders that append to the same bytes then
-// conflict only if one reads what it has appended.
-func lendView(origin []byte, k kind) []byte {
+// view returns a copy of origin, or origin if this call is not watched. The copy's pages are closed
+// from the start, so that its first use finds out whether the origin has changed.
+func (v viewer) view(origin []byte) []byte {
 	if len(origin) == 0 {
+		if v.copy != 0 && isSampled() { // with a counter of its own
+			lock()
+			defer unlock()
+			report(reached, &loan{kind: v.kind, copy: v.copy}, &noUse)
+		}
 		return origin
 	}
-	withLoan := k == removedCopy && isFirstCopyOfLoan(origin)
+	withLoan := v.kind == removedCopy && isFirstCopyOfLoan(origin)
 	if !isSampled() && !withLoan {
 		return origin
 	}
@@ -57,36 +70,88 @@ func lendView(origin []byte, k kind) []byte {
 			earlier.endIfChanged()
 		}
 	}
-	if outer := loanAt(spanOf(origin).start); outer != nil && outer.isView() {
-		report("lent", &loan{kind: k, made: at}, nil) // the outer view watches these bytes
-		return origin
+	l, b := v.lend(origin, &at)
+	if v.copy == 0 {
+		return b
 	}
+	if l == nil {
+		report(reached, &loan{kind: v.kind, copy: v.copy}, &noUse)
+		return b
+	}
+	report(lent, l, &noUse)
+	if isSmallPart(origin) {
+		report(part, l, &noUse)
+	}
+	return b
+}
+
+// lend returns no loan, and origin itself, if that cannot be watched.
+func (v viewer) lend(origin []byte, at *stack) (*loan, []byte) {
+	outer := loanAt(spanOf(origin).start)
+	switch {
+	case !hasRoom(v.kind, len(origin)):
+	case isStable(origin):
+		size := cap(origin)
+		if !hasRoom(v.kind, size) {
+			size = len(origin)
+		}
+		return v.lendWithOrigin(origin[:len(origin):size], at)
+	case outer != nil && v.copy != 0 && outer.canNest(origin):
+		defer outer.protect(outer.protection)
+		outer.protect(outer.protection | readOnly)
+		l, b := v.lendWithOrigin(origin[:len(origin):len(origin)], at)
+		l.depth = outer.depth + 1
+		l.isInput = outer.isInput
+		return l, b
+	case outer == nil && v.kind == removedCopy:
+		// This is a constant, or memory of C or mmap. The base read it here, but later it may be unmapped.
+		l, b := lendCopy(v.kind, origin, len(origin), at)
+		v.adopt(l, closed)
+		return l, b
+	}
+	return nil, origin
+}
+
+// canNest reports whether a part of l can be the origin of another view, as when a change removes
+// several copies along one path.
+func (l *loan) canNest(b []byte) bool {
+	const maxDepth = 4 // the signal handler follows the chain on a small stack
+	l.endIfChanged()
+	isWithin := spanOf(b).start+spanOf(b).size <= l.bytes.start+l.bytes.size
+	return l.isView() && l.ending == notEnded && l.depth < maxDepth && isWithin
+}
+
+// lendWithOrigin makes a view that ends when its origin changes. Its spare capacity starts on a page of
+// its own. Two holders that append to the same bytes then conflict only if one reads what it has appended.
+func (v viewer) lendWithOrigin(origin []byte, at *stack) (*loan, []byte) {
 	length, size := len(origin), cap(origin)
-	if !canLend(origin, size) {
-		return origin
-	}
 	pages, sparePages := take(length), take(size-length)
-	start := len(pages) - length
-	b := unsafe.Slice(&pages[start], size)
+	b := unsafe.Slice(&pages[len(pages)-length], size)
 	copy(b, origin[:size])
 
-	l := newLoan(k, b[:length], pages, &at)
+	l := newLoan(v.kind, b[:length], pages, at)
 	l.origin, l.snapshot = origin, take(length)[:length]
 	copy(l.snapshot, origin)
-	l.isBlank = !slices.ContainsFunc(origin, func(c byte) bool { return c != 0 })
-	l.noteGiver()
-	l.protect(closed)
+	l.isInput = isInput(origin)
+	v.adopt(l, closed)
 	watch(l)
 	if size > length {
-		spare := newLoan(k, b[length:], sparePages, &at)
+		spare := newLoan(v.kind, b[length:], sparePages, at)
 		spare.origin, spare.isSpare = origin[length:size], true
-		spare.protect(readOnly)
+		spare.isInput = l.isInput
+		v.adopt(spare, readOnly)
 		watch(spare)
 	}
-	if isSmallPart(origin) {
-		report("part", l, nil)
+	return l, b[:length]
+}
+
+// adopt ties a new view to the call that has asked for it.
+func (v viewer) adopt(l *loan, protection uintptr) {
+	l.copy, l.goroutine = v.copy, goroutine()
+	if v.scope != nil {
+		l.previous, v.scope.last = v.scope.last, l
 	}
-	return b[:length]
+	l.protect(protection)
 }
 
 // isFirstCopyOfLoan reports whether origin lies in a loan from which no copy has been restored yet. That copy
@@ -111,53 +176,4 @@ func isSmallPart(b []byte) bool {
 	const factor, least = 8, 4096
 	size, _ := objectSize(unsafe.Pointer(unsafe.SliceData(b)))
 	return size >= least && size >= factor*uintptr(len(b))
-}
-
-// endIfChanged ends a view whose origin no longer has its first content.
-func (l *loan) endIfChanged() {
-	if l.snapshot == nil || l.ending != notEnded {
-		return
-	}
-	if outer := loanAt(spanOf(l.origin).start); outer != nil && outer.ending != notEnded {
-		l.end(outer.ending, &outer.ended) // it was no longer watched
-	} else if !l.isBlank && string(l.origin) != string(l.snapshot) {
-		l.end(changed, &noLoan.ended)
-	}
-}
-
-// writtenOrigin returns the byte that the first write through a view would have changed.
-func (l *loan) writtenOrigin() span {
-	return span{spanOf(l.origin).start + l.firstWrite - l.bytes.start, 1}
-}
-
-// holds reports whether a view depends on the content of s. Spare capacity matters only
-// once something has been appended.
-func (l *loan) holds(s span) bool {
-	return !l.isSpare || l.firstWrite != 0 && s.overlaps(l.writtenOrigin())
-}
-
-// endOtherHolders ends the views that would have seen the first write through l.
-func (l *loan) endOtherHolders(at *stack) {
-	target := l.writtenOrigin()
-	for _, other := range watching(target) {
-		if other != nil && other != l && other.isView() && other.holds(target) {
-			other.end(written, at)
-		}
-	}
-}
-
-// overwrite ends the loans whose origin is about to get, or has got, other content.
-func overwrite(start, size uintptr) {
-	target := span{start, size}
-	if !isWatched(target) {
-		return
-	}
-	at := callers()
-	lock()
-	defer unlock()
-	for _, l := range watching(target) {
-		if l != nil && !l.isBlank && l.holds(target) {
-			l.end(overwritten, &at)
-		}
-	}
 }

@@ -13,8 +13,7 @@ var (
 )
 
 func watch(l *loan) {
-	l.serial = everWatched.Add(1) - 1
-	entry := &watched[l.serial%uint32(len(watched))]
+	entry := &watched[(everWatched.Add(1)-1)%uint32(len(watched))]
 	origin := spanOf(l.origin)
 	entry.loan = l
 	entry.start.Store(origin.start)

@@ -1,0 +1,89 @@
+// Package changetest makes a change from the text of an archive, for tests.
+package changetest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/gotree"
+)
+
+// Of writes the two sides of a txtar archive and compares them. A line that begins with "-" is only in the
+// base, and one with "+" only in the working tree. Unless the archive has a go.mod, its module is
+// example.org/shapes. o.Dir is ignored.
+func Of(t testing.TB, archive string, o gotree.Options) *change.Change {
+	t.Helper()
+	var err error
+	if o.Dir, err = gotree.RealPath(t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	baseDir, undo := t.TempDir(), make(gotree.Overlay)
+	files := txtar.Parse([]byte("-- go.mod --\nmodule example.org/shapes\n\ngo 1.24\n")).Files
+	for _, file := range append(files, txtar.Parse([]byte(archive)).Files...) {
+		name := filepath.Join(o.Dir, file.Name)
+		before, after := side(file.Data, "-", "+"), side(file.Data, "+", "-")
+		write(t, name, after)
+		if before != after {
+			undo[name] = filepath.Join(baseDir, file.Name)
+			write(t, undo[name], before)
+		}
+	}
+	head, err := gotree.Open(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(head.Close)
+	base, err := head.Base(t.Context(), undo)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return change.Of(base, head)
+}
+
+func side(data []byte, own, other string) string {
+	var text strings.Builder
+	for line := range strings.Lines(string(data)) {
+		if !strings.HasPrefix(line, other) {
+			text.WriteString(strings.TrimPrefix(line, own))
+		}
+	}
+	return text.String()
+}
+
+func write(t testing.TB, name, text string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Marks returns the rest of each comment of the working tree that begins with mark, by its position,
+// such as codec/frame.go:12.
+func Marks(t testing.TB, c *change.Change, mark string) map[string]string {
+	t.Helper()
+	marks := make(map[string]string)
+	for _, p := range c.Head.Checked {
+		for _, name := range append(p.SourceFiles(), p.TestFiles()...) {
+			text, err := os.ReadFile(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			name, _ = gotree.Relative(c.Head.Dir, name)
+			for i, line := range strings.Split(string(text), "\n") {
+				if _, rest, ok := strings.Cut(line, " // "+mark); ok {
+					marks[fmt.Sprint(filepath.ToSlash(name), ":", i+1)], _, _ = strings.Cut(rest, " // ")
+				}
+			}
+		}
+	}
+	return marks
+}

@@ -1,0 +1,185 @@
+package change
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"slices"
+	"strings"
+)
+
+// A Copy is a copy of bytes that the change removes, or a buffer that the base allocated for each use and
+// that the change takes from memory that lives longer.
+type Copy struct {
+	Function *Function // of the working tree
+	Line     int       // in its file, whatever //line directives say
+	IsReuse  bool      // the base had a buffer of its own, and not necessarily a copy
+
+	Values []Range // the expressions of that file that now stand where the base had its own bytes
+	Reason string  // if there are none, a clause that says why
+}
+
+// A Range is a part of the text of a file.
+type Range struct{ Start, End int }
+
+// RemovedCopies compares the two versions of each edited function. A copy is whatever the source of the
+// called functions shows to be one.
+//
+// traced has the lines of the base through which the traces show fewer copies than before. A call that
+// cannot be followed counts as a copy there, and a line that nothing accounts for becomes a Copy
+// without values.
+func (c *Change) RemovedCopies(traced []Line) (copies []Copy) {
+	before, after := newPrograms(c)
+	var all []*comparison
+	for _, p := range c.Packages {
+		comparisons := p.comparisons(before, after, traced)
+		for _, x := range comparisons {
+			copies = append(copies, x.removedCopies()...)
+		}
+		all = append(all, comparisons...)
+	}
+	return append(copies, unexplained(all, copies)...)
+}
+
+// comparisons pairs each edited function with its version in the base.
+func (p *Package) comparisons(before, after *program, traced []Line) (comparisons []*comparison) {
+	replaced, edited := p.Before.without(p.After), p.After.without(p.Before)
+	if len(replaced) == 0 {
+		return nil
+	}
+	for _, is := range edited {
+		was := predecessor(is, replaced, edited)
+		if was == nil {
+			continue
+		}
+		x := &comparison{was: was, is: is, before: before.bodyOf(was), after: after.bodyOf(is)}
+		x.traced = slices.DeleteFunc(slices.Clone(traced), func(l Line) bool { return was.textAt(l) == "" })
+		x.before.isTraced = func(n ast.Node) bool { return slices.Contains(x.traced, before.lineOf(n.Pos())) }
+		comparisons = append(comparisons, x)
+	}
+	for _, x := range comparisons {
+		x.skipEditedCallees(comparisons)
+	}
+	packageHasFewer := countCopies(after, edited) < countCopies(before, replaced)
+	for _, x := range comparisons {
+		x.hasFewerCopies = packageHasFewer && x.after.countCopies() < x.before.countCopies()
+	}
+	return comparisons
+}
+
+func countCopies(p *program, functions []*Function) (n int) {
+	for _, f := range functions {
+		n += p.bodyOf(f).countCopies()
+	}
+	return n
+}
+
+func (p *program) lineOf(at token.Pos) Line {
+	position := p.positions.Position(at)
+	return Line{File: position.Filename, Number: position.Line}
+}
+
+// textAt returns a line of a function without its spaces, or "" if the line is elsewhere.
+func (f *Function) textAt(l Line) string {
+	for _, line := range LinesOf([]*Function{f}) {
+		if line.Line == l {
+			return squeezed(line.Text)
+		}
+	}
+	return ""
+}
+
+// lines returns the lines of a function without their spaces.
+func (f *Function) lines() (lines []string) {
+	for line := range strings.Lines(string(f.File.Text[f.File.Offset(f.Node.Pos()):f.File.Offset(f.Node.End())])) {
+		lines = append(lines, squeezed(line))
+	}
+	return lines
+}
+
+// predecessor returns the base's version of a function, or nil. For a new name, that is the removed function
+// that has most of its lines, if it has at least half.
+func predecessor(f *Function, replaced, edited []*Function) (best *Function) {
+	if i := slices.IndexFunc(replaced, func(old *Function) bool { return old.Name == f.Name }); i >= 0 {
+		return replaced[i]
+	}
+	const shortest = len("return") + 1 // shorter lines are in any function
+	lines := slices.DeleteFunc(f.lines()[1:], func(line string) bool { return len(line) < shortest })
+	most := 0
+	for _, old := range replaced {
+		if slices.ContainsFunc(edited, func(other *Function) bool { return other.Name == old.Name }) {
+			continue
+		}
+		oldLines := old.lines()
+		common := len(slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !slices.Contains(oldLines, line) }))
+		if common > most && 2*common >= len(lines) {
+			best, most = old, common
+		}
+	}
+	return best
+}
+
+// skipEditedCallees keeps a copy that another edited function has lost from counting again in this caller.
+func (x *comparison) skipEditedCallees(all []*comparison) {
+	var opaque []token.Pos
+	for _, callee := range all {
+		if x.before.callsFunction(callee.before) && x.after.callsFunction(callee.after) {
+			opaque = append(opaque, callee.before.namePosition(), callee.after.namePosition())
+		}
+	}
+	x.before.isOpaque = func(f *types.Func) bool { return slices.Contains(opaque, f.Pos()) }
+	x.after.isOpaque = x.before.isOpaque
+}
+
+func (b *body) namePosition() token.Pos {
+	if d, ok := b.node.(*ast.FuncDecl); ok {
+		return d.Name.Pos()
+	}
+	return b.node.Pos()
+}
+
+func (b *body) callsFunction(callee *body) bool {
+	return slices.ContainsFunc(b.calls, func(call *ast.CallExpr) bool { return b.isCallOf(call, callee) })
+}
+
+func (b *body) isCallOf(call *ast.CallExpr, callee *body) bool {
+	named := b.calleeOf(call)
+	return named != nil && named.Pos() == callee.namePosition()
+}
+
+// unexplained returns a copy for each function in which the traces show fewer copies and the source does
+// not. A line that is unchanged probably only leads to another, so it counts only if there is no other.
+func unexplained(all []*comparison, found []Copy) (copies []Copy) {
+	hasCopy := func(x *comparison) bool {
+		return slices.ContainsFunc(found, func(c Copy) bool { return c.Function == x.is })
+	}
+	explained := slices.DeleteFunc(slices.Clone(all), func(x *comparison) bool { return !hasCopy(x) })
+	var unchanged []Copy
+	for _, x := range all {
+		lines := slices.DeleteFunc(slices.Clone(x.traced), func(l Line) bool { return x.callsAnyAt(l, explained) })
+		if hasCopy(x) || len(lines) == 0 {
+			continue
+		}
+		c := Copy{Function: x.is, Line: x.is.File.Line(x.is.Node.Pos()), Reason: "the trace shows it, but it could not be located in the source"}
+		if slices.ContainsFunc(lines, func(l Line) bool { return !slices.Contains(x.is.lines(), x.was.textAt(l)) }) {
+			copies = append(copies, c)
+		} else {
+			unchanged = append(unchanged, c)
+		}
+	}
+	if len(found)+len(copies) == 0 && len(unchanged) > 0 {
+		return unchanged[:1]
+	}
+	return copies
+}
+
+// callsAnyAt reports whether a line of the base calls one of some functions.
+func (x *comparison) callsAnyAt(l Line, callees []*comparison) bool {
+	for _, call := range x.before.calls {
+		isCallee := func(callee *comparison) bool { return x.before.isCallOf(call, callee.before) }
+		if x.before.program.lineOf(call.Lparen) == l && slices.ContainsFunc(callees, isCallee) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,324 @@
+package change
+
+import (
+	"fmt"
+	"go/ast"
+	"go/token"
+	"go/types"
+	"slices"
+	"strings"
+)
+
+// A comparison finds the removed copies of one function. It first sets aside the flows that both versions
+// have, with the same sink and the same origins, and then looks for a copy that each new flow has lost.
+type comparison struct {
+	was, is       *Function
+	before, after *body
+
+	traced         []Line // those of was
+	hasFewerCopies bool   // both the function and its package
+
+	kept, gone []*flow // of the base: those that the working tree has too, and the others
+}
+
+// A loss is the copy or allocation of the base that a flow of the working tree lacks.
+type loss struct {
+	node    ast.Node
+	isReuse bool
+}
+
+func (x *comparison) removedCopies() (copies []Copy) {
+	var losses []ast.Node // by the index of their copy
+	for _, f := range x.newFlows() {
+		lost, ok := x.lossOf(f)
+		if !ok || f.block == nil { // outside of any call, as in the value of a global variable
+			continue
+		}
+		x.after.restored[f] = true // so that the places to which the value goes from here have lost nothing
+		clear(x.after.known)
+		i := slices.Index(losses, lost.node)
+		if i < 0 {
+			i = len(losses)
+			losses = append(losses, lost.node)
+			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(f.value.Pos()), IsReuse: lost.isReuse})
+		}
+		if x.isFilledLater(f, lost) {
+			copies[i].Reason = "the slice is now taken before its buffer is filled, so the copy cannot be put back"
+		} else {
+			copies[i].Values = append(copies[i].Values, Range{x.offsetOf(f.value.Pos()), x.offsetOf(f.value.End())})
+		}
+	}
+	for _, old := range x.gone {
+		isLocated := slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return slices.Contains(losses, o.node) })
+		if !isLocated && x.wasSelfCopy(old) {
+			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: "it could not be located, because its statement is gone"})
+		}
+	}
+	return append(copies, x.removedDeepCopies()...)
+}
+
+func (x *comparison) offsetOf(at token.Pos) int { return x.after.program.positions.File(at).Offset(at) }
+
+func (x *comparison) lineOf(at token.Pos) int {
+	return x.after.program.positions.PositionFor(at, false).Line
+}
+
+// newFlows sorts the base's flows of bytes into kept and gone, and returns those of the working tree that
+// the base lacks and that can be wrapped in a call.
+func (x *comparison) newFlows() (added []*flow) {
+	x.gone = x.before.flowsOfBytes()
+	for _, f := range x.after.flowsOfBytes() {
+		signature := x.after.signatureOf(f)
+		i := slices.IndexFunc(x.gone, func(old *flow) bool { return old.sink == f.sink && x.before.signatureOf(old) == signature })
+		if i >= 0 {
+			x.kept = append(x.kept, x.gone[i])
+			x.gone = slices.Delete(x.gone, i, i+1)
+		} else if isBytes(x.after.info.TypeOf(f.value)) { // and not one of several results
+			added = append(added, f)
+		}
+	}
+	return added
+}
+
+func (b *body) flowsOfBytes() []*flow {
+	return slices.DeleteFunc(slices.Clone(b.flows), func(f *flow) bool {
+		return f.value == nil || !isBytes(b.typeOf(f)) || len(b.originsAt(f)) == 0
+	})
+}
+
+func (b *body) signatureOf(f *flow) string {
+	var parts []string
+	for _, o := range b.originsAt(f) {
+		parts = append(parts, fmt.Sprint(o.isPrivate(), o.name))
+	}
+	slices.Sort(parts)
+	return strings.Join(parts, "\n")
+}
+
+// originsAt returns the origins of a flow that have content. Memory from outside of a loop is shared by
+// its iterations, unless a return ends them.
+func (b *body) originsAt(f *flow) (origins []origin) {
+	for _, o := range b.originsOfFlow(f) {
+		isRepeated := f.loop != nil && f.sink.keeps() && f.sink.kind != toResult
+		if o.isPrivate() && o.name != restored && isRepeated && !contains(f.loop, o.node.Pos()) {
+			o.kind = shared
+		}
+		if o.kind != empty {
+			origins = append(origins, o)
+		}
+	}
+	return origins
+}
+
+// lossOf tries the rules from the strongest evidence to the weakest.
+func (x *comparison) lossOf(f *flow) (loss, bool) {
+	if x.after.isStoredBack(f) {
+		return loss{}, false
+	}
+	hasSink := func(old *flow) bool { return old.sink == f.sink }
+	gone, kept := filter(x.gone, hasSink), filter(x.kept, hasSink)
+	candidates := gone
+	if f.sink.keeps() { // a new path may go around a copy that stays
+		candidates = slices.Concat(gone, kept)
+	}
+	if node := x.copyOfSameBytes(f, candidates); node != nil {
+		return loss{node: node}, true
+	}
+	if lost, ok := x.privateBytes(f, gone); ok {
+		return lost, true
+	}
+	isHandedOn := f.sink.kind != toVariable && f.sink.kind != toAppend && isByteSlice(x.after.typeOf(f))
+	if x.hasFewerCopies && isHandedOn && !x.after.isCopiedByCallee(f) { // the sink has changed too
+		if node := x.copyOfSameBytes(f, filter(x.gone, x.isCopyGone)); node != nil {
+			return loss{node: node}, true
+		}
+	}
+	return loss{}, false
+}
+
+// isStoredBack reports whether a flow gives a field its own buffer again, as e.b = append(e.b[:0], x) does.
+// The holders of those bytes are where they go from there.
+func (b *body) isStoredBack(f *flow) bool {
+	if f.target == nil || f.sink.kind != toMemory {
+		return false
+	}
+	buffer := f.value
+	for {
+		call, isCall := unsliced(buffer).(*ast.CallExpr)
+		if !isCall || len(call.Args) == 0 {
+			break
+		}
+		buffer = call.Args[0]
+	}
+	return b.isSameVariable(unsliced(buffer), f.target)
+}
+
+// isCopiedByCallee reports whether a flow is an argument of a function that makes a copy of it.
+func (b *body) isCopiedByCallee(f *flow) bool {
+	i := slices.IndexFunc(b.calls, func(call *ast.CallExpr) bool { return slices.Contains(call.Args, f.value) })
+	if i < 0 {
+		return false
+	}
+	callee := b.bodyOfCallee(b.calls[i])
+	if callee == nil {
+		return false
+	}
+	isArgument := func(o origin) bool { return o.parameter == slices.Index(b.argumentsOf(b.calls[i]), f.value)+1 }
+	isCopy := func(o origin) bool { return o.isCopy() && slices.ContainsFunc(o.sources, isArgument) }
+	return slices.ContainsFunc(callee.flows, func(inner *flow) bool { return slices.ContainsFunc(callee.originsOfFlow(inner), isCopy) })
+}
+
+// copyOfSameBytes returns the copy that one of some flows of the base had of the bytes that f now has.
+func (x *comparison) copyOfSameBytes(f *flow, candidates []*flow) ast.Node {
+	origins := x.after.originsAt(f)
+	for _, old := range candidates {
+		oldOrigins := x.before.originsAt(old)
+		for _, was := range filter(oldOrigins, origin.isCopy) {
+			for _, is := range origins {
+				passesOn := is.kind == unknown && slices.ContainsFunc(is.sources, func(o origin) bool { return was.hasSource(o.name) })
+				isSameBytes := was.hasSource(is.name) || passesOn && slices.Contains(x.gone, old)
+				isAsBefore := hasName(oldOrigins, is.name) && (is.kind == unknown || hasName(origins, was.name))
+				clonedString := was.copiesString && isString(x.before.typeOf(old)) // which may be an unsafe one
+				if isSameBytes && !isAsBefore && (x.canChange(f, is) || clonedString) {
+					return was.node
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// canChange reports whether the bytes of a flow from an origin may be overwritten.
+func (x *comparison) canChange(f *flow, o origin) bool {
+	return isByteSlice(x.after.typeOf(f)) || o.isCast
+}
+
+// privateBytes finds a sink that had only bytes of its own, and now gets memory that others can reach.
+func (x *comparison) privateBytes(f *flow, gone []*flow) (loss, bool) {
+	var was []origin
+	for _, old := range gone {
+		was = append(was, x.before.originsAt(old)...)
+	}
+	if len(was) == 0 || slices.ContainsFunc(was, func(o origin) bool { return !o.isPrivate() && !o.isCopy() }) {
+		return loss{}, false
+	}
+	copies, private := filter(was, origin.isCopy), filter(was, origin.isPrivate)
+	for _, is := range x.after.originsAt(f) {
+		isCallers := is.parameter > 0 && is.path == "" // the allocation has probably moved there
+		switch {
+		case is.isPrivate() || is.kind == unknown || !x.canChange(f, is):
+		case is.kind == shared && len(copies) > 0 && x.hasFewerCopies && x.isCopyGone(gone[0]):
+			return loss{node: copies[0].node}, true
+		case len(private) == len(was) && f.sink.keeps() && !isCallers:
+			return loss{node: private[0].node, isReuse: true}, true
+		}
+	}
+	return loss{}, false
+}
+
+// isCopyGone reports whether a flow of the base has a copy that no flow of the working tree has.
+func (x *comparison) isCopyGone(old *flow) bool {
+	for _, was := range filter(x.before.originsAt(old), origin.isCopy) {
+		hasIt := func(f *flow) bool {
+			return slices.ContainsFunc(x.after.originsOfFlow(f), func(is origin) bool { return is.isCopy() && is.name == was.name })
+		}
+		if !slices.ContainsFunc(x.after.flowsOfBytes(), hasIt) {
+			return true
+		}
+	}
+	return false
+}
+
+// isFilledLater reports whether a call that is given the buffer has moved from before the copy to after f.
+func (x *comparison) isFilledLater(f *flow, lost loss) bool {
+	buffer := textOf(unsliced(f.value))
+	for _, call := range x.after.calls {
+		isGiven := slices.ContainsFunc(call.Args, func(e ast.Expr) bool { return textOf(unsliced(e)) == buffer })
+		earlierBefore, laterBefore := x.before.countCalls(textOf(call), lost.node.Pos())
+		earlierAfter, laterAfter := x.after.countCalls(textOf(call), f.value.Pos())
+		if isGiven && !lost.isReuse && earlierAfter < earlierBefore && laterAfter > laterBefore {
+			return true
+		}
+	}
+	return false
+}
+
+// countCalls returns how many calls with a text end before a position, and how many begin after it.
+func (b *body) countCalls(text string, at token.Pos) (earlier, later int) {
+	for _, call := range b.calls {
+		switch {
+		case textOf(call) != text:
+		case call.End() <= at:
+			earlier++
+		case call.Pos() > at:
+			later++
+		}
+	}
+	return earlier, later
+}
+
+// wasSelfCopy reports whether the change deletes a statement such as b = clone(b) or c.Key = clone(m.Key),
+// after which the variable or field keeps the bytes that it had.
+func (x *comparison) wasSelfCopy(old *flow) bool {
+	if old.target == nil || !x.hasFewerCopies || !isByteSlice(x.before.typeOf(old)) || !x.isCopyGone(old) {
+		return false
+	}
+	if slices.ContainsFunc(x.after.flows, func(f *flow) bool { return f.sink == old.sink }) {
+		return false
+	}
+	isItself := func(o origin) bool { return strings.HasSuffix("."+o.name, "."+old.sink.name) }
+	return slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return o.kind == copied && slices.ContainsFunc(o.sources, isItself) })
+}
+
+// removedDeepCopies finds calls such as m.Clone() whose argument now goes where their result went.
+func (x *comparison) removedDeepCopies() (copies []Copy) {
+	const reason = "only a byte slice or a string can be watched"
+	for _, old := range x.before.flows {
+		original := x.before.deeplyCopied(old)
+		if original == "" {
+			continue
+		}
+		isOriginal := func(f *flow) bool { return f.sink == old.sink && f.value != nil && textOf(f.value) == original }
+		isCopy := func(f *flow) bool { return f.value != nil && textOf(f.value) == textOf(old.value) }
+		if len(filter(x.after.flows, isCopy)) >= len(filter(x.before.flows, isCopy)) {
+			continue
+		}
+		originals := filter(x.after.flows, isOriginal)
+		isDeleted := old.target != nil && textOf(old.target) == original && x.after.countAssignments(original) < x.before.countAssignments(original)
+		if len(originals) > len(filter(x.before.flows, isOriginal)) {
+			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(originals[0].value.Pos()), Reason: reason})
+		} else if isDeleted {
+			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: reason})
+		}
+	}
+	return slices.CompactFunc(copies, func(a, b Copy) bool { return a.Line == b.Line })
+}
+
+func (b *body) countAssignments(target string) int {
+	return len(filter(b.flows, func(f *flow) bool { return f.target != nil && textOf(f.target) == target }))
+}
+
+// deeplyCopied returns the only argument of a call whose function copies bytes and returns a value of
+// that argument's type, unless it is bytes itself. It returns "" for any other flow.
+func (b *body) deeplyCopied(f *flow) string {
+	call, ok := f.value.(*ast.CallExpr)
+	if !ok || b.typeOf(f) == nil || isBytes(b.typeOf(f)) {
+		return ""
+	}
+	arguments := b.argumentsOf(call)
+	if len(arguments) != 1 || !types.Identical(b.typeOf(f), b.info.TypeOf(arguments[0])) {
+		return ""
+	}
+	if callee := b.bodyOfCallee(call); callee == nil || callee.countCopies() == 0 {
+		return ""
+	}
+	return textOf(arguments[0])
+}
+
+func hasName(origins []origin, name string) bool {
+	return slices.ContainsFunc(origins, func(o origin) bool { return o.name == name })
+}
+
+func filter[T any](all []T, isWanted func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(x T) bool { return !isWanted(x) })
+}

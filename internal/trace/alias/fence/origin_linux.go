@@ -1,0 +1,95 @@
+package fence
+
+import "unsafe"
+
+// This file ends views when something happens to their origin.
+
+// endIfChanged ends a view whose origin no longer has its first content.
+func (l *loan) endIfChanged() {
+	if l.snapshot == nil || l.ending != notEnded {
+		return
+	}
+	if outer := loanAt(spanOf(l.origin).start); outer != nil {
+		outer.endIfChanged()
+		if outer.ending != notEnded {
+			l.end(outer.ending, &outer.ended) // it was no longer watched
+		}
+		if outer.protection == closed {
+			return
+		}
+	}
+	if string(l.origin) != string(l.snapshot) {
+		l.end(changed, &noLoan.ended)
+	}
+}
+
+// writtenOrigin returns the byte that the first write through a view would have changed.
+func (l *loan) writtenOrigin() span {
+	return span{spanOf(l.origin).start + l.firstWrite - l.bytes.start, 1}
+}
+
+// holds reports whether a view depends on the content of s. Spare capacity matters only
+// once something has been appended.
+func (l *loan) holds(s span) bool {
+	return !l.isSpare || l.firstWrite != 0 && s.overlaps(l.writtenOrigin())
+}
+
+// endOtherHolders ends the views that would have seen the first write through l.
+func (l *loan) endOtherHolders(at *stack) {
+	target := l.writtenOrigin()
+	for _, other := range watching(target) {
+		if other != nil && other != l && other.isView() && other.holds(target) {
+			other.end(written, at)
+		}
+	}
+}
+
+// reading watches the views of a range again, because the owner of the buffer has moved on.
+func reading(start, size uintptr) {
+	target := span{start, size}
+	if !isWatched(target) {
+		return
+	}
+	lock()
+	defer unlock()
+	for _, l := range watching(target) {
+		if l != nil && l.copy != 0 && !l.isSpare {
+			l.watchAgain()
+		}
+	}
+}
+
+// overwrite ends the loans whose origin has been stored to. The content may be the same as before,
+// as it is in a benchmark that repeats one message.
+func overwrite(start, size uintptr) {
+	target := span{start, size}
+	if !isWatched(target) {
+		return
+	}
+	at := callers()
+	lock()
+	defer unlock()
+	for _, l := range watching(target) {
+		if l != nil && l.holds(target) {
+			l.end(overwritten, &at)
+		}
+	}
+}
+
+// Copied returns n, the result of a call of copy with the destination dst.
+func Copied[T any](n int, dst T) int {
+	if everWatched.Load() != 0 && isSlice[T]() {
+		overwrite(spanOf(*(*[]byte)(unsafe.Pointer(&dst))).start, uintptr(n))
+	}
+	return n
+}
+
+// Appended returns the result of a call of append with the first argument old.
+func Appended[T any](result, old T) T {
+	if everWatched.Load() != 0 && isSlice[T]() {
+		b, before := *(*[]byte)(unsafe.Pointer(&result)), *(*[]byte)(unsafe.Pointer(&old))
+		added := spanOf(b[min(len(before), len(b)):])
+		overwrite(added.start, added.size)
+	}
+	return result
+}
