@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,21 +28,22 @@ func (all *breakages) add(reason, name string) {
 	}
 }
 
-// addTrial adds what does not work of a benchmark in the working tree.
-func (all *breakages) addTrial(t trial) {
-	f := t.after.failure
+// addTrial adds what does not work of a benchmark in the working tree, apart from some series.
+func (all *breakages) addTrial(t trial, except []verdict.Run) {
 	_, invalid := t.after.runs()
-	switch {
+	named := slices.DeleteFunc(slices.Clone(invalid), func(run verdict.Run) bool {
+		// A benchmark fails with each of its sub-benchmarks.
+		isPart := func(other verdict.Run) bool { return strings.HasPrefix(other.Path, run.Path+"/") }
+		return hasSeries(except, run) || slices.ContainsFunc(invalid, isPart)
+	})
+	switch f := t.after.failure; {
 	case f.is(doesNotBuild):
 		all.add("the tests do not build", t.Package)
-	case len(invalid) == 0:
-		all.add(fmt.Sprintf("the benchmark %v", f), t.Function)
+	case len(named) == 0:
+		all.add(fmt.Sprintf("the benchmark %v", cmp.Or(f, &failure{kind: failed})), t.Function)
 	}
-	for _, run := range invalid {
-		isPart := func(other verdict.Run) bool { return strings.HasPrefix(other.Path, run.Path+"/") }
-		if !slices.ContainsFunc(invalid, isPart) { // a benchmark fails with each of its sub-benchmarks
-			all.add(run.Unusable, fullName(run))
-		}
+	for _, run := range named {
+		all.add(run.Unusable, fullName(run))
 	}
 }
 
@@ -52,12 +54,13 @@ func (j *judgement) reportTrials() {
 	for _, t := range j.measured.trials {
 		switch {
 		case t.isNewlyBroken():
-			newly.addTrial(t)
+			_, brokenBefore := t.own.runs()
+			newly.addTrial(t, brokenBefore)
 		case t.after.isBroken():
-			already.addTrial(t)
+			already.addTrial(t, nil)
 		case t.isRemoved && !t.own.works():
 			j.caveat("%s is removed, and did not work on the base", t.Function)
-		case !t.isRemoved && !t.after.works() && !t.after.isBroken() && j.Bench == "":
+		case !t.isRemoved && !t.after.works() && j.Bench == "":
 			j.noteAbout("skipped", t.Function)
 		}
 		if t.repeatFailed {
