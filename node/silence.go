@@ -19,7 +19,7 @@ import (
 
 // A connection is dead when no byte has arrived on it for silenceLimit, although both sides ping.
 //
-// yamux's own keep-alive cannot be made that short. It demands the answer to one ping, and on a busy narrow link
+// yamux's own keep-alive cannot be used for this. It demands the answer to one ping, and on a busy narrow link
 // the ping or its answer waits behind the data. There the receiver still gets the data, and the sender gets the
 // receiver's pings, which are at most 10 s apart: that is how long yamux waits for an answer.
 //
@@ -28,7 +28,12 @@ import (
 // succeeds at once or never.
 const (
 	pingInterval = 4 * time.Second
-	silenceLimit = 13 * time.Second
+
+	// silenceLimit is the default archive window and one ping, because the last byte may have come that long before
+	// an outage. An earlier close would discard messages that an archive still accepts: TCP backs off, and after
+	// an outage of 8 s may retransmit them only at 16 s.
+	silenceLimit = WakuArchiveWindow + pingInterval
+
 	silenceCheck = time.Second            // period of the checks
 	blockedWrite = 100 * time.Millisecond // a write that takes longer has waited for room
 )

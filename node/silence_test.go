@@ -44,7 +44,7 @@ func silenceWarnings(log p2ptest.Log) (times []time.Time) {
 	return times
 }
 
-// Both sides of a connection that goes silent close it within 15 s, and warn once.
+// Both sides of a connection that goes silent close it within 26 s, and warn once.
 func TestSilentConnection(t *testing.T) {
 	for name, size := range map[string]int{"idle": 0, "light traffic": 200, "full buffers": 100_000} {
 		t.Run(name, func(t *testing.T) {
@@ -60,7 +60,7 @@ func TestSilentConnection(t *testing.T) {
 					time.Sleep(50 * time.Second)
 					offer(10, size, 20*time.Second, publisher)
 				}
-				time.Sleep(time.Until(silent.Add(15 * time.Second)))
+				time.Sleep(time.Until(silent.Add(26 * time.Second)))
 				for _, s := range []*station{publisher, subscriber} {
 					if peers := s.host.Network().Peers(); len(peers) > 0 {
 						t.Errorf("still connected to %v", peers)
@@ -70,9 +70,29 @@ func TestSilentConnection(t *testing.T) {
 					t.Errorf("%d more messages were accepted", len(accepted))
 				}
 				for i, log := range logs {
-					if at := silenceWarnings(log); len(at) != 1 || at[0].Before(silent) || at[0].Sub(silent) > 15*time.Second {
-						t.Errorf("node %d warned at %v, want once within 15 s after %v", i, at, silent)
+					if at := silenceWarnings(log); len(at) != 1 || at[0].Before(silent) || at[0].Sub(silent) > 26*time.Second {
+						t.Errorf("node %d warned at %v, want once within 26 s after %v", i, at, silent)
 					}
+				}
+			})
+		})
+	}
+}
+
+// A connection outlasts a silence after which an archive would still accept its messages, wherever that begins
+// between two pings.
+func TestSilenceWithinArchiveWindow(t *testing.T) {
+	for phase := range 4 {
+		t.Run(fmt.Sprint(phase, " s after a ping"), func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				a, b := newStation(t, relaying), newStation(t, relaying)
+				a.dial(b)
+				conn := a.host.Network().Conns()[0]
+				time.Sleep(time.Minute + time.Duration(phase)*time.Second)
+				p2ptest.NetworkOf(t).SetDefault(p2ptest.Link{Delay: time.Hour})
+				time.Sleep(WakuArchiveWindow)
+				if conn.IsClosed() {
+					t.Error("the connection was closed")
 				}
 			})
 		})

@@ -13,9 +13,9 @@ const (
 	// redialTime is the longest pause of a node between two dials, with room for the dials.
 	redialTime = 45 * time.Second
 
-	// hangUpTime is the 15 s in which a node closes a silent connection, with room for a busy machine. The
+	// hangUpTime is the 25 s in which a node closes a silent connection, with room for a busy machine. The
 	// transport alone would take 40 s.
-	hangUpTime = 25 * time.Second
+	hangUpTime = 35 * time.Second
 	// greetingTime is how long connected nodes may take to learn each other's topics. It must be
 	// over before a dead connection between them is found, which would hide that they use it.
 	greetingTime = 10 * time.Second
