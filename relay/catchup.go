@@ -11,8 +11,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// recentTime is how long gossipsub is sure to keep a message for peers that ask for it.
-const recentTime = 4 * time.Second
+// catchUpSpan is how much traffic a peer is told of outside a Waku network. It equals the default archive window,
+// which is longer than gossipsub keeps messages.
+//
+// It is not measured by the clock. gossipsub's cache ages by heartbeats, so after a suspension of the process
+// it still has messages that an archive would accept. Without any bound, each graft would announce thousands of
+// ids that the peer has forgotten, and its requests for them would crowd out those that can be answered.
+const catchUpSpan = 2 * longestWait
 
 // recent has the ids of a topic's latest messages. gossipsub announces messages only to peers
 // outside the mesh, so a peer that enters it would never hear of those since the last heartbeat.
@@ -50,13 +55,31 @@ func (r *recent) within(p period, limit int) (ids []string) {
 	return ids
 }
 
+// spanStart returns when the latest catchUpSpan of traffic began. A pause of any length counts as one heartbeat.
+func (r *recent) spanStart() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	start, left := time.Now().UnixNano(), catchUpSpan
+	for _, m := range slices.Backward(r.ids) {
+		if m.at >= start { // concurrent validators add ids slightly out of order
+			continue
+		}
+		left -= min(time.Duration(start-m.at), pubsub.GossipSubHeartbeatInterval)
+		if left < 0 {
+			break
+		}
+		start = m.at
+	}
+	return time.Unix(0, start)
+}
+
 // haves returns the announcement of the topic's messages of a period, nil if there are none.
 func (t *topic) haves(p period) []*pubsubpb.ControlIHave {
-	reach := t.relay.rules.recentTime
-	if t.relay.forest != nil { // a withheld copy must outlast a failed stream as a queued one does
-		reach = max(reach, t.relay.opts.maxWait())
+	first := time.Now().Add(-t.relay.rules.recentTime)
+	if t.relay.rules.recentTime == 0 {
+		first = t.recent.spanStart()
 	}
-	if first := time.Now().Add(-reach); p.from.Before(first) {
+	if p.from.Before(first) {
 		p.from = first
 	}
 	fit := (t.relay.opts.MaxRPCSize - rpcOverhead) / (digestedID + 2)

@@ -29,7 +29,7 @@ type rules struct {
 	mesh       func(Options) pubsub.GossipSubParams
 	seenFrom   timecache.Strategy // the copy of a message from which SeenTTL counts
 	peerTopics int                // that a peer may announce
-	recentTime time.Duration      // how far back a peer that enters the mesh is told of messages
+	recentTime time.Duration      // how far back a peer that enters the mesh is told of messages; 0: see catchUpSpan
 
 	idOmitsTopic bool // the gossip id is the SHA-256 of a message's bytes
 	scored       bool // peers keep scores, and penalise broken promises and ignored backoffs
@@ -48,7 +48,6 @@ var networks = [...]rules{
 		mesh:       meshParams,
 		seenFrom:   timecache.Strategy_LastSeen,
 		peerTopics: maxPeerTopics,
-		recentTime: recentTime,
 	},
 	NetworkWaku: {
 		name:       "waku",

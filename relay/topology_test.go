@@ -2,6 +2,7 @@ package relay
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
@@ -96,14 +97,45 @@ func TestCatchUp(t *testing.T) {
 	}
 }
 
-func TestRecent(t *testing.T) {
-	joined := topic{relay: &Relay{opts: Options{}.withDefaults(), rules: NetworkMsgpath.rules()}}
-	r, now := &joined.recent, time.Now()
-	r.add("expired", now.Add(-2*recentTime).UnixNano())
-	r.add("fresh", now.UnixNano())
-	if ids := joined.haves(period{from: time.Unix(0, 0)})[0].GetMessageIDs(); len(ids) != 1 || ids[0] != "fresh" {
-		t.Errorf("recent are %q", ids)
+// TestCatchUpReach: only a Waku network limits announcements by the clock. Elsewhere traffic displaces them.
+func TestCatchUpReach(t *testing.T) {
+	steady := make([]time.Duration, 100) // a message every second
+	for i := range steady {
+		steady[i] = time.Duration(len(steady)-i)*time.Second - time.Second/2
 	}
+	for _, c := range []struct {
+		name    string
+		network Network
+		ages    []time.Duration
+		want    int
+	}{
+		{"suspended for 6 s", NetworkMsgpath, []time.Duration{6 * time.Second}, 1},
+		{"suspended for an hour, and then a message", NetworkMsgpath, []time.Duration{time.Hour, 0}, 2},
+		{"suspended again and again", NetworkMsgpath, []time.Duration{3 * time.Minute, 2 * time.Minute, time.Minute}, 3},
+		{"out of order", NetworkMsgpath, []time.Duration{time.Minute, time.Hour, time.Second}, 3},
+		{"steady traffic", NetworkMsgpath, steady, 20},
+		{"Waku", NetworkWaku, []time.Duration{6 * time.Second, time.Second}, 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				joined := topic{relay: &Relay{opts: Options{}.withDefaults(), rules: c.network.rules()}}
+				for _, age := range c.ages {
+					joined.recent.add(age.String(), time.Now().Add(-age).UnixNano())
+				}
+				var ids []string
+				for _, have := range joined.haves(period{from: time.Unix(0, 0)}) {
+					ids = append(ids, have.GetMessageIDs()...)
+				}
+				if len(ids) != c.want {
+					t.Errorf("announced the messages of the ages %q, want the newest %d", ids, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestRecent(t *testing.T) {
+	r, now := new(recent), time.Now()
 	for range 50_000 {
 		r.add("many", now.UnixNano())
 	}
