@@ -36,6 +36,6 @@
 // # Limits
 //
 // A body has at most 4 MiB, or twice the largest message. 8 store queries and 128 other requests
-// run at once, each for 20 s at most, and another node has 5 s to answer. There are at most 64
-// streams, each with 32 MiB of waiting messages, and 2,048 subscriptions for relay and for filter.
+// run at once, each for 20 s from its arrival, or 5 s if it publishes. Another node has 5 s to answer. There are
+// at most 64 streams, each with 32 MiB of waiting messages, and 2,048 subscriptions for relay and for filter.
 package rest

@@ -3,6 +3,7 @@ package rest
 import (
 	"context"
 	_ "embed"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,6 +20,17 @@ type route struct {
 	pattern string // for http.ServeMux
 	serve   func(*Server, http.ResponseWriter, *http.Request) error
 	needs   need
+}
+
+var errPublishTime = fmt.Errorf("the node had no room for the message within %v of the request: try again", publishTime)
+
+// limit returns the context of a request that has just arrived.
+func (r route) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	publishes := strings.HasPrefix(r.pattern, "POST ") && strings.Contains(r.pattern, "/message")
+	if publishes {
+		return context.WithTimeoutCause(ctx, publishTime, errPublishTime)
+	}
+	return context.WithTimeout(ctx, requestTime)
 }
 
 // need is what a route requires of the node.
@@ -136,7 +148,7 @@ func (s *Server) serve(route route, w http.ResponseWriter, r *http.Request) erro
 	if route.pattern == "GET "+StorePath {
 		slots = s.queries
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), requestTime)
+	ctx, cancel := route.limit(r.Context())
 	defer cancel()
 	select {
 	case slots <- struct{}{}:

@@ -4,8 +4,11 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestBusyServer(t *testing.T) {
@@ -38,4 +41,40 @@ func TestBusyServer(t *testing.T) {
 	occupy("GET /info", 128)
 	expect("/info", 503, "busy with 128 other")
 	expect("/health", 200, "READY")
+}
+
+// A request's time begins with its arrival, however long it waits for a slot.
+func TestRequestTime(t *testing.T) {
+	publishing := []string{
+		"POST /relay/v1/messages/{pubsubTopic}", "POST /relay/v1/auto/messages", "POST " + MessagesPath,
+		"POST /lightpush/v3/message", "POST /lightpush/v1/message",
+	}
+	n := start(t, wakuNode(), Options{}).node
+	for _, r := range routes {
+		if r.needs == nothing || r.pattern == "GET "+MessagesPath {
+			continue
+		}
+		want := 20 * time.Second
+		if slices.Contains(publishing, r.pattern) {
+			want = 5 * time.Second
+		}
+		r.serve = func(_ *Server, _ http.ResponseWriter, request *http.Request) error {
+			<-request.Context().Done()
+			return nil
+		}
+		for _, wait := range []time.Duration{0, 3 * time.Second, time.Minute} {
+			synctest.Test(t, func(t *testing.T) {
+				slots := make(chan struct{}, 1)
+				slots <- struct{}{}
+				defer time.AfterFunc(wait, func() { <-slots }).Stop()
+				s := &Server{node: n, requests: slots, queries: slots}
+				arrival := time.Now()
+				err := s.serve(r, httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil))
+				refused := StatusOf(err) == http.StatusServiceUnavailable
+				if took := time.Since(arrival); took != want || refused != (wait > want) {
+					t.Errorf("%s with a slot after %v: ended after %v with the error %v, want %v", r.pattern, wait, took, err, want)
+				}
+			})
+		}
+	}
 }
