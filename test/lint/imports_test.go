@@ -193,6 +193,7 @@ var rules = map[string]rule{
 	"test/install":       {},
 	"test/lint":          {},
 	"test/operations":    {},
+	"test/outage":        {},
 
 	"internal/testutil/commandline": {may: []string{"internal/testutil/releases"}},
 	"internal/testutil/releases":    {},

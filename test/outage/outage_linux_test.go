@@ -1,0 +1,98 @@
+package outage
+
+import (
+	"bytes"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+)
+
+// A hub publishes while each of its leaves is cut off or suspended for a while. The faults begin a second apart, and
+// so at different times between two pings.
+func TestShortOutages(t *testing.T) {
+	needNetwork(t)
+	faults := []struct {
+		transport         string
+		delay             time.Duration
+		outage, suspended time.Duration
+	}{
+		{transport: tcp, delay: 2 * time.Millisecond, outage: 9500 * time.Millisecond},
+		{transport: tcp, delay: 10 * time.Millisecond, outage: 11 * time.Second},
+		{transport: tcp, delay: 20 * time.Millisecond, outage: 8 * time.Second},
+		{transport: tcp, delay: 40 * time.Millisecond, outage: 9500 * time.Millisecond},
+		{transport: quic, delay: 20 * time.Millisecond, outage: 9500 * time.Millisecond},
+		{transport: tcp, delay: 20 * time.Millisecond, suspended: 15 * time.Second},
+		{transport: tcp, delay: 20 * time.Millisecond}, // keeps the hub accepting
+	}
+	hub := start(t)
+	var leaves []*node
+	var lines []*wire
+	for _, f := range faults {
+		w := wireTo(hub, f.delay, 100_000_000)
+		lines = append(lines, w)
+		leaves = append(leaves, start(t, w.peer(f.transport)))
+	}
+	hub.awaitMesh(len(leaves))
+
+	var disturbing sync.WaitGroup
+	for i, f := range faults {
+		disturbing.Go(func() {
+			time.Sleep(time.Duration(2+i) * time.Second)
+			if f.outage > 0 {
+				lines[i].interrupt(f.outage)
+			}
+			if f.suspended > 0 {
+				suspend(f.suspended, leaves[i])
+			}
+		})
+	}
+	const messages = 50
+	accepted := hub.offer(messages, 1000, 500*time.Millisecond)
+	disturbing.Wait()
+	if len(accepted) != messages {
+		t.Errorf("the hub accepted %d of %d messages", len(accepted), messages)
+	}
+	for i, leaf := range leaves {
+		leaf.requireAll(fmt.Sprintf("leaf %d", i), accepted)
+	}
+}
+
+// A client offers three times what the link to the only subscriber carries. No message that gets a 200 is too old
+// for that subscriber's archive.
+func TestOverloadByREST(t *testing.T) {
+	needNetwork(t)
+	publisher := start(t)
+	subscriber := start(t, "--archive=memory", wireTo(publisher, 20*time.Millisecond, 1_000_000).peer(tcp))
+	publisher.awaitMesh(1)
+	const messages = 1800
+	accepted := publisher.offer(messages, 6000, time.Second/60)
+	t.Logf("accepted %d of %d messages", len(accepted), messages)
+	if len(accepted) < messages/4 || len(accepted) == messages {
+		t.Error("want about as many as the link carries, which is a third")
+	}
+	subscriber.requireAll("the subscriber", accepted)
+}
+
+// Three nodes in a line are suspended just after the middle one has received messages. The last one was connected
+// by then, but not yet in the mesh.
+func TestSuspensionBeforeGraft(t *testing.T) {
+	needNetwork(t)
+	publisher := start(t)
+	middle := start(t, publisher.peer())
+	middle.awaitMesh(1)
+	for range 30 {
+		last := start(t, middle.peer())
+		middle.await("the connection", func() bool { return bytes.Contains(middle.get("/admin/v1/peers"), []byte(last.id)) })
+		accepted := publisher.offer(5, 100, 0)
+		middle.await("the messages", func() bool { return middle.countOnce(accepted) == 5 })
+		if middle.meshPeers() == 1 && last.countOnce(accepted) == 0 {
+			suspend(6*time.Second, middle, last, publisher)
+			last.requireAll("the last node", accepted)
+			return
+		}
+		must(t, last.process.Kill()) // a heartbeat came first
+		middle.await("the last node to leave", func() bool { return middle.meshPeers() == 1 })
+	}
+	t.Skip("NOT tested: the last node always entered the mesh before the messages came")
+}
