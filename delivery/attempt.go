@@ -138,7 +138,7 @@ func (w *workers[Tx]) commitReady(ctx context.Context, h *hand[Tx]) {
 // After ctx has ended only costly jobs are committed.
 func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 	o := w.delivery.options
-	margin := o.margin()
+	margin, cycles := o.margin(), 0
 	for try := 0; ; try++ {
 		if ctx.Err() != nil {
 			if jobs = h.sift(jobs); len(jobs) == 0 {
@@ -147,7 +147,7 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 		}
 		stop := watch(func(returned <-chan struct{}) { w.relieve(h, returned) })
 		leave := w.cooldown.enter(ctx)
-		t := &transaction[Tx]{workers: w, run: ctx, token: h.token, took: h.took, jobs: jobs, margin: margin, try: try, began: time.Now()}
+		t := &transaction[Tx]{workers: w, run: ctx, token: h.token, took: h.took, jobs: jobs, margin: margin, cycles: cycles, began: time.Now()}
 		written, err := t.transact()
 		begun := int(t.begun.Load())
 		if errors.Is(err, ErrGaveWay) {
@@ -156,6 +156,7 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 		leave()
 		stop()
 		hung, isHung := errors.AsType[*overdue](err)
+		_, poolFull := errors.AsType[fullPool](err)
 		switch gaveWay, late := errors.Is(err, ErrGaveWay), errors.Is(err, errLate); {
 		case err == nil:
 			if crashpoint.Enabled {
@@ -183,6 +184,8 @@ func (w *workers[Tx]) commit(ctx context.Context, h *hand[Tx], jobs []job[Tx]) {
 			}
 			h.ready, h.apart = append(h.ready, jobs...), true
 			return
+		case poolFull: // not limited by maxTries: the time before the next rollback doubles until it exceeds Timeout
+			cycles++
 		case (gaveWay || late) && try >= maxTries-1:
 			// As a postponement it costs no attempt, but shows as stalled if it goes on.
 			if n := w.contended.Due(); n > 0 {

@@ -1,6 +1,7 @@
 package delivery_test
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -15,7 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
+	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/postgres"
@@ -108,6 +109,17 @@ func shopOnSQL(t *testing.T, url string, size int) *shop {
 	return shopOn(t, db, postgres.NewSQL(db), size)
 }
 
+// shopOnPoolBelow has the defaults of stdlib.OpenDBFromPool, with which database/sql does not know the size.
+func shopOnPoolBelow(t *testing.T, url string, size int) *shop {
+	pool, err := pgxpool.New(t.Context(), fmt.Sprint(url, "&pool_max_conns=", size))
+	must(t, err)
+	t.Cleanup(pool.Close)
+	db := stdlib.OpenDBFromPool(pool)
+	s := shopOn(t, db, postgres.NewSQL(db), 0)
+	s.size = size
+	return s
+}
+
 func shopOnSQLite(t *testing.T, size int) *shop {
 	db, err := sqlite.Open(filepath.Join(t.TempDir(), "app.db"))
 	must(t, err)
@@ -144,7 +156,7 @@ func onPostgres(t *testing.T, size int, test func(*shop)) {
 
 // backlog returns a service with n messages, which does not run yet.
 func (s *shop) backlog(o delivery.Options, n int, handle func(ctx context.Context, inTx execute) error) service {
-	o.Consumer, o.Logger = "billing", slog.New(slog.NewTextHandler(&s.log, nil))
+	o.Consumer, o.Logger = cmp.Or(o.Consumer, "billing"), slog.New(slog.NewTextHandler(&s.log, nil))
 	d := s.service(o, handle)
 	must(s.T, d.Migrate(s.Context()))
 	for i := range n {
@@ -259,7 +271,7 @@ func TestLockCycleOnSQLite(t *testing.T) {
 	t.Parallel()
 	s := shopOnSQLite(t, 6)
 	s.lockCycle(delivery.Options{}, 1, 2)
-	if log := s.log.String(); !strings.Contains(log, "stands still while a handler runs: read through the handler's transaction") {
+	if log := s.log.String(); !strings.Contains(log, "stays full while a handler runs: read through the handler's transaction") {
 		t.Errorf("the log lacks the warning: %s", log)
 	}
 }
@@ -328,7 +340,7 @@ func TestStallWithoutLocks(t *testing.T) {
 		t.Fatalf("got the stats %+v, want one failed attempt and no other repeat", stats)
 	}
 	must(t, <-request)
-	if log := s.log.String(); !strings.Contains(log, "stands still while a handler runs: read through the handler's transaction") {
+	if log := s.log.String(); !strings.Contains(log, "stays full while a handler runs: read through the handler's transaction") {
 		t.Errorf("the log lacks the warning: %s", log)
 	}
 }

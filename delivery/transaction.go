@@ -23,7 +23,7 @@ type transaction[Tx any] struct {
 	jobs   []job[Tx]
 	began  time.Time
 	margin time.Duration
-	try    int // earlier transactions for these jobs
+	cycles int // earlier transactions for these jobs that were rolled back for a full pool
 
 	begun atomic.Int64 // how many effects have begun
 	left  []job[Tx]    // costly jobs for which there was no time; valid after a commit
@@ -60,7 +60,10 @@ func (t *transaction[Tx]) transact() (written []Outcome, err error) {
 		ids[i] = j.ID
 	}
 	written, err = await(patient, d, func() ([]Outcome, error) {
-		marked := handling.Mark(ctx, handling.Transaction{Token: t.token, Messages: ids, Repeats: t.try, RollBack: rollBack, Stalled: t.warnStalled})
+		marked := handling.Mark(ctx, handling.Transaction{
+			Token: t.token, Messages: ids, Repeats: t.cycles, Workers: o.Workers,
+			RollBack: rollBack, FollowsCycle: func() bool { return t.cooldown.startedAfter(t.began) }, Stalled: t.warnStalled,
+		})
 		if db, ok := d.db.(Completer[Tx]); ok && len(t.jobs) == 1 {
 			return t.complete(marked, db, apply)
 		}
@@ -75,11 +78,11 @@ func (t *transaction[Tx]) transact() (written []Outcome, err error) {
 	return written, err
 }
 
-func (t *transaction[Tx]) warnStalled(size int, still time.Duration) {
+func (t *transaction[Tx]) warnStalled(size int, lasted time.Duration) {
 	if n := t.stalled.Due(); n > 0 {
-		t.delivery.log().Warn("the pool of connections is full and stands still while a handler runs: "+
+		t.delivery.log().Warn("the pool of connections stays full while a handler runs: "+
 			"read through the handler's transaction, or enlarge the pool",
-			"consumer", t.delivery.options.Consumer, "connections", size, "for", still, "times", n, "id", t.jobs[0].ID)
+			"consumer", t.delivery.options.Consumer, "connections", size, "for", lasted, "times", n, "id", t.jobs[0].ID)
 	}
 }
 

@@ -58,7 +58,7 @@ type workers[Tx any] struct {
 
 	costly             func(topic string) bool // whether prepare calls the application
 	failing, contended lifecycle.Warning       // of failed attempts, and of transactions that keep giving way
-	stalled            lifecycle.Warning       // of a pool that stands still
+	stalled            lifecycle.Warning       // of a pool that stays full
 	repeats            *repeatCauses
 	cooldown           *cooldown
 

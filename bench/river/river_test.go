@@ -4,7 +4,7 @@
 //	GOWORK=off go test -bench=. -benchtime=5x
 //
 // Each round drains River's jobs and then as many messages. The reported rates and their ratio are
-// medians of the rounds. A benchmark fails if its ratio is below the goal.
+// medians of the rounds. A benchmark fails if its ratio is below the goal. Inserting the backlog is not timed.
 package river
 
 import (
@@ -39,11 +39,13 @@ type mode struct {
 	backlog int     // messages and jobs
 	batch   int     // Options.Batch; all other options have their defaults
 	writes  bool    // whether a handler inserts a row in the transaction of its completion, or does nothing
+	apart   bool    // whether River's worker inserts that row outside the transaction, and so at least once
 	goal    float64 // least ratio of delivery's rate to River's
 }
 
 var modes = []mode{
 	{name: "default", backlog: 10_000, writes: true, goal: 1},
+	{name: "default-against-at-least-once", backlog: 10_000, writes: true, apart: true},
 	{name: "batched", backlog: 10_000, batch: delivery.DefaultBatch, writes: true, goal: 2},
 	{name: "batched-empty-handler", backlog: 30_000, batch: 500, goal: 2},
 }
@@ -117,14 +119,19 @@ func (job) Kind() string { return "nothing" }
 type worker struct {
 	river.WorkerDefaults[job]
 	pool    *pgxpool.Pool // nil: it does nothing
+	apart   bool          // as in mode
 	handled atomic.Int64
 }
 
-// Work is a transactional handler as River's manual describes it.
+// Work is a transactional handler as River's manual describes it, or an ordinary one, which River completes later.
 func (w *worker) Work(ctx context.Context, j *river.Job[job]) error {
 	defer w.handled.Add(1)
 	if w.pool == nil {
 		return nil
+	}
+	if w.apart {
+		_, err := w.pool.Exec(ctx, insertEffect, j.ID)
+		return err
 	}
 	return pgx.BeginFunc(ctx, w.pool, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, insertEffect, j.ID); err != nil {
@@ -139,7 +146,7 @@ func (w *worker) Work(ctx context.Context, j *river.Job[job]) error {
 func (m mode) drainRiver(b *testing.B, pool *pgxpool.Pool) float64 {
 	ctx := b.Context()
 	workers := river.NewWorkers()
-	w := new(worker)
+	w := &worker{apart: m.apart}
 	if m.writes {
 		w.pool = pool
 	}

@@ -38,18 +38,18 @@ var (
 func New(pool *pgxpool.Pool) *Database { return Options{}.New(pool) }
 
 // NewSQL returns a SQLDatabase on db, which the application closes. Its driver is pgx/stdlib or lib/pq.
-// If db is from stdlib.OpenDBFromPool, call db.SetMaxOpenConns with the size of that pool, which db does not reveal.
+// It may be from stdlib.OpenDBFromPool: see The pool in the package comment.
 func NewSQL(db *sql.DB) *SQLDatabase { return Options{}.NewSQL(db) }
 
 // New is [New] with options.
 func (o Options) New(pool *pgxpool.Pool) *Database {
-	c, s := pgxClient{pool}, seatsOfPgx.Share(pool, new(seats))
+	c, s := pgxClient{pool}, seatsOfPgx.Share(pool, newSeats())
 	return &Database{store[pgx.Tx]{client: c, seats: s, options: o, names: new(sync.Map)}}
 }
 
 // NewSQL is [NewSQL] with options.
 func (o Options) NewSQL(db *sql.DB) *SQLDatabase {
-	c, s := sqlClient{db, new(atomic.Pointer[pgx.Conn])}, seatsOfSQL.Share(db, new(seats))
+	c, s := sqlClient{db, new(atomic.Pointer[pgx.Conn])}, seatsOfSQL.Share(db, newSeats())
 	return &SQLDatabase{store[*sql.Tx]{client: c, seats: s, options: o, names: new(sync.Map)}}
 }
 

@@ -35,10 +35,19 @@
 // connections free, so they may also read through the pool, one connection at a time. But the application may take that
 // connection and then wait for a handler's lock, which is a deadlock that the server cannot see.
 //
-// So when the pool is full and has returned no connection for a second, the package opens one connection outside the
-// pool and asks the server. If a handler's transaction is idle and others wait for its locks, it is rolled back,
-// and the handler runs again at no cost in attempts. If the server cannot be asked, the transaction is rolled back
-// after 5 s. That is the case with lib/pq or a wrapped driver, and when the server or a pooler has no connection left.
+// So when the pool has stayed full for a second, the package opens one connection outside the pool and asks the
+// server. If a handler's transaction has been idle for that second and others wait for its locks, it is rolled back,
+// and the handler runs again at no cost in attempts. The time doubles before each further rollback. The handlers that
+// ran beside it need not be idle for a rollback, because they would close the same cycle next.
+//
+// If the server cannot be asked, a warning is logged within 5 s, and the transaction is rolled back once the pool has
+// returned no connection for 5 s. That is the case with lib/pq or a wrapped driver, and when the server or a pooler
+// has no connection left.
+//
+// A *sql.DB of stdlib.OpenDBFromPool does not reveal its size. If a *sql.DB has neither a bound nor idle connections,
+// the first handler counts them by taking one more than there are workers. A pool that has fewer is blocked for about
+// a second, and is counted again after a minute, after ten more, and so on. SetMaxOpenConns with the size of the pool
+// below avoids the count. A larger value, or SetMaxIdleConns without it, lets handlers take all connections.
 //
 // # Migrations
 //

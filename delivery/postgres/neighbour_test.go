@@ -42,6 +42,21 @@ func documentedGrants(t *testing.T) string {
 	return strings.Join(grants, "\n")
 }
 
+// The manual's way back to version 7 keeps the messages, and the tables can be migrated again.
+func TestDocumentedDowngrade(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/delivery.md")
+	check(t, err)
+	a := viaPgx.start(t, postgrestest.Database(t))
+	id := a.lease(1)
+	a.run(string(regexp.MustCompile("DELETE FROM delivery_version[^`]*").Find(page)))
+	a.require("SELECT max(version_id)::text FROM delivery_version", "[7]")
+	a.run(oldPut)
+	a.migrate().complete(id)
+	a.require("SELECT max(version_id)::text FROM delivery_version", "[8]")
+	a.require("SELECT count(*)::text FROM delivery_messages", "[2]")
+}
+
 // oldPut is how every earlier release stores a message without a key.
 const oldPut = `SELECT delivery_put(1, ARRAY[sha256(random()::text::bytea)], '{""}', '{a}', '{orders}', '{a}')`
 
@@ -144,7 +159,6 @@ func TestHandlersReadThroughPoolBelow(t *testing.T) {
 		check(t, err)
 		t.Cleanup(pool.Close)
 		db := stdlib.OpenDBFromPool(pool)
-		db.SetMaxOpenConns(int(pool.Config().MaxConns)) // as the manual says
 		t.Cleanup(func() { _ = db.Close() })
 		return o.NewSQL(db), nil
 	}

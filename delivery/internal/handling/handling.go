@@ -9,12 +9,15 @@ import (
 type Transaction struct {
 	Token    int64   // token of the claim that has leased its messages
 	Messages []int64 // ids of its messages
-	Repeats  int     // earlier transactions for these messages that have just been rolled back
+	Repeats  int     // earlier transactions for these messages that RollBack has just ended
+	Workers  int     // how many such transactions its Delivery runs at once
 
 	// RollBack ends the transaction and the context of its handlers.
 	RollBack context.CancelCauseFunc
-	// Stalled reports that a full pool of size connections has returned none for a time.
-	Stalled func(size int, still time.Duration)
+	// FollowsCycle reports whether RollBack has ended another transaction of the Delivery while this one ran.
+	FollowsCycle func() bool
+	// Stalled reports that a full pool of size connections may have blocked the handler for a time.
+	Stalled func(size int, lasted time.Duration)
 }
 
 type key struct{}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/msgpath/msgpath/delivery"
@@ -16,9 +17,15 @@ const (
 	// checkInterval is the time between two checks of a pool that moves. A faster transaction costs only a timer.
 	checkInterval = 250 * time.Millisecond
 
-	// askAfter is how long the pool must stand still before the database is asked about locks, and again between
+	// askAfter is how long the pool must stay full before the database is asked about locks, and again between
 	// two questions. It equals PostgreSQL's default deadlock_timeout.
 	askAfter = time.Second
+
+	// answerTime is how long the database has to answer. The first question ends before stallAfter.
+	answerTime = 3 * time.Second
+
+	// warnAfter is how long the pool must stay full for a warning if the database cannot be asked.
+	warnAfter = askAfter + answerTime
 
 	// stallAfter is how long the pool must stand still for a warning, and for a rollback if the database cannot be
 	// asked. It is half of SQLite's busy timeout, so the writers that wait for the handler do not fail.
@@ -30,18 +37,22 @@ const (
 )
 
 // ErrFull is wrapped by the cause with which a Watch rolls a transaction back.
-var ErrFull = fmt.Errorf("%w: the pool of connections is full and stands still", delivery.ErrGaveWay)
+var ErrFull = fmt.Errorf("%w: the pool of connections stays full", delivery.ErrGaveWay)
 
 // Watch breaks a lock cycle that the database cannot see: a handler waits for a connection, while the
 // application's writers hold all the others and wait for that handler's locks.
 //
-// It has one rule. A transaction of handlers is rolled back only if the pool is full, has returned no connection
-// for a fixed time, and others wait for the transaction's locks. Any other stall ends at Options.Timeout.
+// If the database can be asked, a transaction of handlers is rolled back when the pool has stayed full for askAfter,
+// the transaction has been idle for as long, and others wait for its locks. The pool need not stand still: writers
+// with deadlines keep it moving. That time doubles with each rollback, so a handler that is only slow completes.
+//
+// Otherwise waiters are assumed once the full pool has returned no connection for stallAfter. Any other stall ends
+// at Options.Timeout.
 type Watch struct {
 	Pool Pool
-	// Blocks reports whether others wait for a lock of t. If it is nil or fails, they are assumed to
-	// wait once the pool has stood still for stallAfter.
-	Blocks func(ctx context.Context, t handling.Transaction) (bool, error)
+	// Blocks reports whether others wait for a lock of t, which has run no statement for the time idle. If it is
+	// nil or fails, the database cannot be asked.
+	Blocks func(ctx context.Context, t handling.Transaction, idle time.Duration) (bool, error)
 }
 
 // Start watches the pool until stop is called, if ctx is that of a transaction of handlers.
@@ -63,49 +74,100 @@ func (w Watch) Start(ctx context.Context) (stop func()) {
 	}
 }
 
-// check applies the rule to t for as long as the pool stands still.
-func (w Watch) check(ctx context.Context, t handling.Transaction) {
-	still, moved := context.WithCancel(ctx)
-	var judging sync.WaitGroup
-	judging.Go(func() { w.judge(still, t) })
-	w.Pool.AwaitConnection(ctx)
-	moved()
-	judging.Wait()
+// A shortage is a time in which the pool stays full while a transaction runs.
+type shortage struct {
+	Watch
+	t          handling.Transaction
+	began      time.Time
+	warned     sync.Once
+	unanswered atomic.Pointer[error] // why the latest question has failed, or nil
 }
 
-// judge warns of a standstill that has just begun, and rolls t back if the rule says so. ctx ends with the standstill.
-func (w Watch) judge(ctx context.Context, t handling.Transaction) {
-	began := time.Now()
-	warn := sync.OnceFunc(func() { t.Stalled(w.Pool.Size(), stallAfter) })
-	for lifecycle.Sleep(ctx, askAfter) == nil {
-		blocks, err := w.ask(ctx, t)
+// check applies the rules to t for as long as the pool stays full.
+func (w Watch) check(ctx context.Context, t handling.Transaction) {
+	s := &shortage{Watch: w, t: t, began: time.Now()}
+	full, over := context.WithCancel(ctx)
+	var asking sync.WaitGroup
+	asking.Go(func() { s.askForWaiters(full) })
+	s.awaitEnd(ctx)
+	over()
+	asking.Wait()
+}
+
+// askForWaiters applies the rule for a database that can be asked, until ctx ends.
+func (s *shortage) askForWaiters(ctx context.Context) {
+	patience := askAfter << s.t.Repeats
+	asked := s.began
+	for lifecycle.Sleep(ctx, checkInterval) == nil {
+		// Handlers that have queued for the locks of a broken cycle close it again, one after another. If each had to
+		// be idle first, the application's writers would wait for the sum of these times.
+		idle := patience
+		if time.Since(s.began) >= patience && s.t.FollowsCycle() {
+			idle = 0
+		} else if time.Since(asked) < askAfter {
+			continue
+		}
+		asked = time.Now()
+		blocks, err := s.ask(ctx, idle)
 		if ctx.Err() != nil {
 			return
 		}
-		stalled := time.Since(began) >= stallAfter
-		if stalled {
-			warn()
+		if err != nil {
+			s.unanswered.Store(&err)
+			if time.Since(s.began) >= warnAfter {
+				s.warn()
+			}
+			continue
 		}
-		switch {
-		case blocks:
-			t.RollBack(fmt.Errorf("%w, and other transactions wait for the handler's locks", ErrFull))
-			return
-		case stalled && err != nil && t.Repeats < mostAssumptions:
-			t.RollBack(fmt.Errorf("%w, and other transactions may wait for the handler's locks: %w", ErrFull, err))
+		s.unanswered.Store(nil)
+		if blocks && time.Since(s.began) >= patience {
+			s.t.RollBack(fmt.Errorf("%w, and other transactions wait for the handler's locks", ErrFull))
 			return
 		}
 	}
 }
 
-// ask reports whether others in the pool wait for a lock of t.
-func (w Watch) ask(ctx context.Context, t handling.Transaction) (bool, error) {
-	if w.Pool.Size() == 1 { // the handler has the only connection
+// awaitEnd returns when the pool is no longer full, or ctx ends. Meanwhile it applies the rule for a standstill.
+func (s *shortage) awaitEnd(ctx context.Context) {
+	for {
+		stalled := s.standsStill(ctx)
+		if !stalled && !s.Pool.Full() {
+			return
+		}
+		if stalled {
+			s.warn()
+		}
+		if err := s.unanswered.Load(); stalled && err != nil && s.t.Repeats < mostAssumptions {
+			s.t.RollBack(fmt.Errorf("%w, and other transactions may wait for the handler's locks: %w", ErrFull, *err))
+			return
+		}
+		if lifecycle.Sleep(ctx, checkInterval) != nil {
+			return
+		}
+	}
+}
+
+// standsStill waits for the pool to move, and reports whether it has not done so within stallAfter.
+func (s *shortage) standsStill(ctx context.Context) bool {
+	limited, cancel := context.WithTimeout(ctx, stallAfter)
+	defer cancel()
+	s.Pool.AwaitConnection(limited)
+	return limited.Err() != nil && ctx.Err() == nil
+}
+
+func (s *shortage) warn() {
+	s.warned.Do(func() { s.t.Stalled(s.Pool.Size(), time.Since(s.began).Round(time.Second)) })
+}
+
+// ask reports whether others in the pool wait for a lock of the transaction, which has been idle for a time.
+func (s *shortage) ask(ctx context.Context, idle time.Duration) (bool, error) {
+	if s.Pool.Size() == 1 { // the handler has the only connection
 		return false, nil
 	}
-	if w.Blocks == nil {
+	if s.Blocks == nil {
 		return false, errors.New("the database cannot tell")
 	}
-	ctx, cancel := context.WithTimeout(ctx, stallAfter-askAfter)
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	return w.Blocks(ctx, t)
+	return s.Blocks(ctx, s.t, idle)
 }

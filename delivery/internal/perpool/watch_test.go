@@ -62,16 +62,23 @@ func TestRule(t *testing.T) {
 		soon    = checkInterval + askAfter
 		late    = checkInterval + stallAfter
 	)
-	type answer func(context.Context, handling.Transaction) (bool, error)
-	yes := func(context.Context, handling.Transaction) (bool, error) { return true, nil }
-	no := func(context.Context, handling.Transaction) (bool, error) { return false, nil }
-	silent := func(ctx context.Context, _ handling.Transaction) (bool, error) { <-ctx.Done(); return false, ctx.Err() }
+	type answer func(context.Context, handling.Transaction, time.Duration) (bool, error)
+	yes := func(context.Context, handling.Transaction, time.Duration) (bool, error) { return true, nil }
+	no := func(context.Context, handling.Transaction, time.Duration) (bool, error) { return false, nil }
+	notIdle := func(_ context.Context, _ handling.Transaction, idle time.Duration) (bool, error) {
+		return idle == 0, nil
+	}
+	silent := func(ctx context.Context, _ handling.Transaction, _ time.Duration) (bool, error) {
+		<-ctx.Done()
+		return false, ctx.Err()
+	}
 	for _, c := range []struct {
 		name    string
 		size    int
 		clients []clients
 		blocks  answer
 		repeats int
+		follows bool          // another cycle has just been broken
 		lasts   time.Duration // until the rollback, or else handler
 		warns   bool
 	}{
@@ -83,14 +90,19 @@ func TestRule(t *testing.T) {
 		{name: "nobody waits for a lock", size: 3, clients: []clients{{n: 9, query: stuck}}, blocks: no, lasts: handler, warns: true},
 		{name: "database cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, lasts: late, warns: true},
 		{name: "database still cannot tell", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, lasts: handler, warns: true},
-		{name: "lock cycle again", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, blocks: yes, lasts: soon},
-		{name: "crowded pool", size: 10, clients: []clients{{n: 300, query: 250 * time.Millisecond}}, blocks: yes, lasts: handler},
+		{name: "lock cycle again", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 3, blocks: yes, lasts: checkInterval + 8*askAfter, warns: true},
+		{name: "slow handler gets through", size: 3, clients: []clients{{n: 2, query: stuck}}, repeats: 6, blocks: yes, lasts: handler, warns: true},
+		{name: "lock held briefly", size: 10, clients: []clients{{n: 30, query: time.Second}}, blocks: notIdle, lasts: handler},
+		{name: "lock held briefly after a cycle", size: 10, clients: []clients{{n: 30, query: time.Second}}, follows: true, blocks: notIdle, lasts: soon},
+		{name: "crowded pool", size: 10, clients: []clients{{n: 300, query: 250 * time.Millisecond}}, blocks: no, lasts: handler},
+		{name: "writers with deadlines", size: 10, clients: []clients{{n: 30, query: 300 * time.Millisecond}}, blocks: yes, lasts: soon},
+		{name: "writers with deadlines, database cannot tell", size: 10, clients: []clients{{n: 30, query: 300 * time.Millisecond}}, lasts: handler, warns: true},
 		{name: "database does not answer", size: 3, clients: []clients{{n: 2, query: stuck}}, blocks: silent, lasts: late, warns: true},
 		{name: "free connection", size: 3, clients: []clients{{n: 1, query: stuck}}, blocks: yes, lasts: handler},
 		{name: "unbounded pool", clients: []clients{{n: 9, query: stuck}}, blocks: yes, lasts: handler},
 		{name: "pool of one", size: 1, clients: []clients{{n: 1, query: stuck}}, lasts: handler, warns: true},
-		{name: "busy pool", size: 10, clients: []clients{{n: 30, query: 200 * time.Millisecond}}, blocks: yes, lasts: handler},
-		{name: "slow queries", size: 10, clients: []clients{{n: 20, query: 2 * time.Second}}, lasts: handler},
+		{name: "busy pool", size: 10, clients: []clients{{n: 30, query: 200 * time.Millisecond}}, blocks: no, lasts: handler},
+		{name: "slow queries", size: 10, clients: []clients{{n: 20, query: 2 * time.Second}}, blocks: no, lasts: handler},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -112,10 +124,11 @@ func TestRule(t *testing.T) {
 
 				ctx, rollBack := context.WithCancelCause(t.Context())
 				defer rollBack(nil)
-				warnings := make(chan int, 100)
+				warnings := make(chan time.Duration, 100)
 				began := time.Now()
 				stop := Watch{Pool: SQL{DB: db}, Blocks: c.blocks}.Start(handling.Mark(ctx, handling.Transaction{
-					Repeats: c.repeats, RollBack: rollBack, Stalled: func(size int, _ time.Duration) { warnings <- size },
+					Repeats: c.repeats, RollBack: rollBack, FollowsCycle: func() bool { return c.follows },
+					Stalled: func(int, time.Duration) { warnings <- time.Since(began) },
 				}))
 				_ = lifecycle.Sleep(ctx, handler)
 				stop()
@@ -128,6 +141,11 @@ func TestRule(t *testing.T) {
 				}
 				if warned := len(warnings) > 0; warned != c.warns || len(warnings) > 1 {
 					t.Errorf("got %d warnings", len(warnings))
+				}
+				if c.blocks == nil && c.size > 1 && len(warnings) > 0 {
+					if after := <-warnings; after > 5*time.Second {
+						t.Errorf("warned after %v, want 5 s at most", after)
+					}
 				}
 			})
 		})
@@ -148,9 +166,9 @@ func TestLockCycleThroughPoolBelow(t *testing.T) {
 		defer db.Close()
 		ctx, rollBack := context.WithCancelCause(t.Context())
 		defer rollBack(nil)
-		blocks := func(context.Context, handling.Transaction) (bool, error) { return true, nil }
+		blocks := func(context.Context, handling.Transaction, time.Duration) (bool, error) { return true, nil }
 		watch := Watch{Pool: SQL{DB: db, MayBeStacked: true}, Blocks: blocks}
-		stop := watch.Start(handling.Mark(ctx, handling.Transaction{RollBack: rollBack}))
+		stop := watch.Start(handling.Mark(ctx, handling.Transaction{RollBack: rollBack, FollowsCycle: func() bool { return false }}))
 		defer stop()
 		_ = lifecycle.Sleep(ctx, 2*askAfter)
 		if cause := context.Cause(ctx); !errors.Is(cause, ErrFull) {

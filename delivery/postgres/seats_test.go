@@ -1,0 +1,120 @@
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/msgpath/msgpath/delivery/internal/perpool"
+)
+
+// poolBelow is a driver with a pool of its own. It holds a value for each connection that is in use.
+type poolBelow chan struct{}
+
+type connBelow struct {
+	driver.Conn
+	pool poolBelow
+}
+
+func (p poolBelow) Connect(ctx context.Context) (driver.Conn, error) {
+	select {
+	case p <- struct{}{}:
+		return connBelow{pool: p}, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (poolBelow) Driver() driver.Driver { return nil }
+
+func (c connBelow) Close() error {
+	<-c.pool
+	return nil
+}
+
+// seatAll has n handlers of Deliveries with four workers take a seat and a connection. It returns how many could.
+func seatAll(t *testing.T, s *seats, db *sql.DB, n int) (seated int) {
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	for ; seated < n && s.take(ctx, perpool.SQL{DB: db, MayBeStacked: true}, 4) == nil; seated++ {
+		conn, err := db.Conn(ctx)
+		if err != nil {
+			t.Fatalf("a seat without a connection: %v", err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		s.connected.Add(1)
+	}
+	return seated
+}
+
+func openBelow(t *testing.T, below poolBelow) *sql.DB {
+	db := sql.OpenDB(below)
+	db.SetMaxIdleConns(0)
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+func TestSeats(t *testing.T) {
+	for name, c := range map[string]struct{ below, bound, handlers, want int }{
+		"one connection":             {below: 1, handlers: 4, want: 1},
+		"defaults of both libraries": {below: 4, handlers: 4, want: 3},
+		"just enough":                {below: 5, handlers: 4, want: 4},
+		"two Deliveries":             {below: 7, handlers: 8, want: 6},
+		"roomy for three Deliveries": {below: 13, handlers: 12, want: 12},
+		"stated size":                {below: 100, bound: 7, handlers: 12, want: 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				db := openBelow(t, make(poolBelow, c.below))
+				db.SetMaxOpenConns(c.bound)
+				if seated := seatAll(t, newSeats(), db, c.handlers); seated != c.want {
+					t.Errorf("%d handlers run, want %d", seated, c.want)
+				}
+			})
+		})
+	}
+}
+
+// Connections that the application had during the first count are found by the next.
+func TestSeatsAreCountedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		below := make(poolBelow, 5)
+		s, db := newSeats(), openBelow(t, below)
+		for range 3 {
+			below <- struct{}{}
+		}
+		first := seatAll(t, s, db, 4)
+		for range 3 {
+			<-below
+		}
+		early := seatAll(t, s, db, 3)
+		time.Sleep(firstCountPause)
+		if later := seatAll(t, s, db, 4); first != 1 || early != 0 || later != 3 {
+			t.Errorf("seated %d handlers, then %d, and %d after the pause; want 1, 0 and 3", first, early, later)
+		}
+	})
+}
+
+// A pool that keeps idle connections is its own, and without a bound it is not counted.
+func TestUnboundedPoolIsNotCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		opened := make(poolBelow, 100)
+		db := sql.OpenDB(opened)
+		defer db.Close()
+		if err := db.PingContext(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		s := newSeats()
+		for range 50 {
+			if err := s.take(t.Context(), perpool.SQL{DB: db, MayBeStacked: true}, 4); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(opened) != 1 {
+			t.Errorf("%d connections are open, want the one that was", len(opened))
+		}
+	})
+}
