@@ -2,7 +2,11 @@ package change
 
 import (
 	"cmp"
+	"path"
+	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/msgpath/msgpath/internal/gotree"
 )
@@ -28,6 +32,57 @@ func (c *Change) buildsAlike(before, after *gotree.Package) bool {
 }
 
 func moduleOf(p *gotree.Package) *gotree.Module { return cmp.Or(p.Module, new(gotree.Module)) }
+
+// includable are the extensions of the files that a C compiler, an assembler or a linker reads by itself.
+var includable = []string{".h", ".hh", ".hpp", ".inc", ".c", ".cc", ".cpp", ".s", ".S", ".a", ".o"}
+
+// HiddenInputs returns the changed files that C or assembly in the test binary of a package may include from a
+// subdirectory. The go command does not know them, so neither an overlay nor the build cache applies to them.
+func (c *Change) HiddenInputs(importPath string) (files []string) {
+	for _, p := range c.Head.Deps(importPath) {
+		if !p.HasForeignCode() {
+			continue
+		}
+		for _, name := range c.OtherFiles() {
+			rest, inside := gotree.Relative(p.Dir, name)
+			// A file of a Go package that is no input belongs to another platform.
+			isInPackage := c.Head.IsPackageDir(filepath.Dir(name))
+			if inside && !isInPackage && !strings.Contains(rest, "testdata") && slices.Contains(includable, filepath.Ext(name)) {
+				files = append(files, name)
+			}
+		}
+	}
+	return files
+}
+
+// Moves returns the former import paths of the checked packages that have moved, by their new ones. A package
+// has moved if one of its name is gone and it is new, as after a new major version of its module.
+func (c *Change) Moves() map[string]string {
+	gone, added := onlyIn(c.Base, c.Head), onlyIn(c.Head, c.Base)
+	moves := make(map[string]string)
+	for name, paths := range added {
+		if len(paths) == 1 && len(gone[name]) == 1 {
+			moves[paths[0]] = gone[name][0]
+		}
+	}
+	return moves
+}
+
+var majorVersion = regexp.MustCompile(`/v\d+$`)
+
+// onlyIn returns the import paths of the checked packages with tests that the other tree lacks, by the names
+// under which a trace has their benchmarks.
+func onlyIn(t, other *gotree.Tree) map[string][]string {
+	paths := make(map[string][]string)
+	for _, p := range t.Checked {
+		theirs := other.Packages[p.ImportPath]
+		if len(p.TestFiles()) > 0 && len(theirs.SourceFiles())+len(theirs.TestFiles()) == 0 {
+			name := path.Base(majorVersion.ReplaceAllString(p.ImportPath, ""))
+			paths[name] = append(paths[name], p.ImportPath)
+		}
+	}
+	return paths
+}
 
 // An Upgrade is a dependency of which the sides use different versions. It may be a downgrade.
 type Upgrade struct {

@@ -23,12 +23,18 @@ var ErrNoModule = errors.New("the base does not have this module")
 // Base returns the working tree without its change. undo has the base's version of each file that may
 // differ, by names without symbolic links.
 //
-// A base that the go command cannot list is no error, but has [Tree.Broken] set, because the change may
-// be its repair. One whose dependencies cannot be downloaded is an error: it may well be sound.
+// A base whose module files keep the go command from listing it is no error, but has [Tree.Broken] set, because
+// the change may be its repair. One whose dependencies cannot be downloaded is an error: it may well be sound.
 func (t *Tree) Base(ctx context.Context, undo Overlay) (*Tree, error) {
 	base := t.clone()
 	base.Name = "the base"
 	base.Overlay = t.throughLinks(undo)
+	// CI often keeps these in the checkout without ignoring them.
+	for _, dir := range []string{t.Go["GOMODCACHE"], t.Go["GOCACHE"], t.Scratch} {
+		if dir, err := RealPath(dir); err == nil {
+			base.keep(dir)
+		}
+	}
 	for name, replacement := range t.Overlay { // the user's
 		if replacement != "" {
 			replacement = undo.Actual(replacement)
@@ -42,6 +48,9 @@ func (t *Tree) Base(ctx context.Context, undo Overlay) (*Tree, error) {
 
 	base.Broken = base.loadBase(ctx, t)
 	if base.Broken != nil {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(base.Overlay)), IsModuleFile) { // then only the overlay can be at fault
+			return nil, fmt.Errorf("list the packages of the base: %w", base.Broken)
+		}
 		base.Packages, base.Checked = make(map[string]*Package), nil
 	}
 	if base.Broken != nil || base.lacksPackagesOf(t) {
@@ -92,15 +101,19 @@ func (t *Tree) keepUncommittedModules() {
 		}
 		for _, replace := range file.Replace {
 			dir := moduleDir(name, replace.New.Path)
-			if replace.New.Version != "" || t.Has(filepath.Join(dir, "go.mod")) {
-				continue
+			if replace.New.Version == "" && !t.Has(filepath.Join(dir, "go.mod")) {
+				t.keep(dir)
 			}
-			maps.DeleteFunc(t.Overlay, func(name, _ string) bool {
-				_, inside := Relative(dir, name)
-				return inside
-			})
 		}
 	}
+}
+
+// keep leaves the files below a directory as they are on disk. A directory around the tree stays overlaid.
+func (t *Tree) keep(dir string) {
+	if _, isAround := Relative(dir, t.Dir); isAround {
+		return
+	}
+	maps.DeleteFunc(t.Overlay, func(name, _ string) bool { return strings.HasPrefix(name, dir+string(filepath.Separator)) })
 }
 
 func (t *Tree) loadBase(ctx context.Context, head *Tree) error {
@@ -119,7 +132,7 @@ func (t *Tree) loadBase(ctx context.Context, head *Tree) error {
 	if err := t.useWorkspace(work); err != nil {
 		return err
 	}
-	if _, changed := t.Overlay[t.vendorList()]; changed {
+	if _, changed := t.Overlay[t.vendorList()]; changed && !modFlag.MatchString(t.Go["GOFLAGS"]) {
 		return t.listWithOtherVendorList(ctx, head)
 	}
 	return t.list(ctx)
@@ -129,7 +142,7 @@ func (t *Tree) loadBase(ctx context.Context, head *Tree) error {
 // the overlay, and checks it against go.mod. So the base first gets the working tree's module files and its
 // own vendored sources. If it then lacks a package, its dependencies come from the module cache.
 func (t *Tree) listWithOtherVendorList(ctx context.Context, head *Tree) error {
-	if list, err := t.ReadFile(t.vendorList()); err == nil {
+	if list, err := t.ReadFile(t.vendorList()); err == nil && t.vendors() {
 		vendored := t.clone()
 		maps.DeleteFunc(vendored.Overlay, func(name, _ string) bool { return IsModuleFile(name) })
 		if vendored.list(ctx) == nil && !vendored.lacksPackagesOf(head) {

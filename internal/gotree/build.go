@@ -3,6 +3,7 @@ package gotree
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -66,6 +67,15 @@ func (t *Tree) Build(ctx context.Context, b Build) (*Binary, error) {
 	if err != nil {
 		return nil, err
 	}
+	made, err := t.makeRemovedDirs(b.Package)
+	defer func() {
+		for _, dir := range slices.Backward(made) {
+			_ = os.Remove(dir)
+		}
+	}()
+	if err != nil {
+		return nil, fmt.Errorf("build %s of %s: %w", b.Package, t.Name, err)
+	}
 	if b.Go == nil {
 		b.Go = plainGo
 	}
@@ -82,6 +92,28 @@ func (t *Tree) Build(ctx context.Context, b Build) (*Binary, error) {
 func (t *Tree) Compiles(ctx context.Context, pkg string) bool {
 	_, err := t.output(ctx, []string{"build"}, "-buildvcs=false", "-o", os.DevNull, pkg)
 	return err == nil
+}
+
+// makeRemovedDirs makes the missing directories of the packages with C or assembly that a test binary has,
+// and returns them, the outer first. The go command runs those tools in the package's directory, which only the
+// overlay has if the change has removed it. They stay empty, so git does not see them.
+func (t *Tree) makeRemovedDirs(pkg string) (made []string, err error) {
+	for _, p := range t.Deps(pkg) {
+		if !p.HasForeignCode() {
+			continue
+		}
+		var missing []string
+		for dir := p.Dir; !Overlay(nil).Has(dir); dir = filepath.Dir(dir) {
+			missing = append(missing, dir)
+		}
+		for _, dir := range slices.Backward(missing) {
+			if err := os.Mkdir(dir, 0o755); err != nil {
+				return made, err
+			}
+			made = append(made, dir)
+		}
+	}
+	return made, nil
 }
 
 // Remove deletes the binary before its tree is closed, because it is large.

@@ -74,6 +74,9 @@ func (p *Package) ForeignFiles() []string {
 	return p.absolute(p.CFiles, p.CXXFiles, p.MFiles, p.HFiles, p.FFiles, p.SFiles, p.SwigFiles, p.SwigCXXFiles, p.SysoFiles)
 }
 
+// HasForeignCode reports whether building the package needs cgo, a C compiler or the assembler.
+func (p *Package) HasForeignCode() bool { return len(p.CgoFiles)+len(p.ForeignFiles()) > 0 }
+
 // Inputs returns all files that the package is built from.
 func (p *Package) Inputs() []string {
 	if p == nil {
@@ -123,6 +126,16 @@ func (t *Tree) Deps(pkg string) (deps []*Package) {
 		deps = append(deps, found[path])
 	}
 	return deps
+}
+
+// IsPackageDir reports whether a directory is that of one of the tree's packages.
+func (t *Tree) IsPackageDir(dir string) bool {
+	for _, p := range t.Packages {
+		if p.Dir == dir {
+			return true
+		}
+	}
+	return false
 }
 
 // Importers returns the other checked packages whose test binaries contain a package. Those that import

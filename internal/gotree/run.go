@@ -1,6 +1,7 @@
 package gotree
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -25,6 +26,7 @@ type Run struct {
 	// Framed fills [Result.Cases]. It also makes testing.Verbose true, which can change what a benchmark does.
 	Framed bool
 
+	Dir   string        // "": that of the package
 	Flags []string      // further ones of the test binary
 	Env   []string      // added to the environment
 	Limit time.Duration // if it is not 0 and shorter than that of the tree, it replaces that
@@ -61,7 +63,7 @@ func (b *Binary) Run(ctx context.Context, r Run) (Result, error) {
 	defer cancel()
 
 	process := exec.CommandContext(limited, b.File, b.arguments(r, limit)...)
-	process.Dir = b.Package.Dir
+	process.Dir = cmp.Or(r.Dir, b.Package.Dir)
 	path := "PATH=" + filepath.Join(b.Tree.Go["GOROOT"], "bin") + string(os.PathListSeparator) + os.Getenv("PATH")
 	process.Env = slices.Concat(process.Environ(), []string{path}, r.Env)
 	procgroup.Isolate(process)

@@ -9,17 +9,19 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// vendorList returns the vendor/modules.txt that the go command uses on disk, or "".
+// vendorList returns where the go command looks for vendor/modules.txt.
 func (t *Tree) vendorList() string {
 	root := t.Go.Root()
 	if t.work != "" {
 		root = filepath.Dir(t.work)
 	}
-	name := filepath.Join(root, "vendor", "modules.txt")
-	if _, err := os.Stat(name); err != nil || modFlag.MatchString(t.Go["GOFLAGS"]) {
-		return ""
-	}
-	return name
+	return filepath.Join(root, "vendor", "modules.txt")
+}
+
+// vendors reports whether the go command takes dependencies from a vendor directory that is on disk.
+func (t *Tree) vendors() bool {
+	_, err := os.Stat(t.vendorList())
+	return err == nil && !modFlag.MatchString(t.Go["GOFLAGS"])
 }
 
 // useWorkspace makes the go command use a go.work as this side has it, or none for "".
@@ -32,7 +34,7 @@ func (t *Tree) useWorkspace(file string) error {
 	case file == "":
 		t.env = append(t.env, "GOWORK=off")
 		return nil
-	case t.vendorList() != "": // it must be beside the file, and agree with it
+	case t.vendors(): // it must be beside the file, and agree with it
 		t.env = append(t.env, "GOWORK="+file)
 		return nil
 	}

@@ -62,10 +62,13 @@ func (j *judgement) againstBase() (*diff.Result, error) {
 	if len(c.uncompared) > 0 {
 		j.caveat("the base cannot run these benchmarks, so they were not compared: %s", some(fullNames(c.uncompared)))
 	}
-	if len(j.measured.trials) == 0 && len(o.unreached) > 0 {
+	if len(o.hiddenInputs) > 0 {
+		j.problem(outcome.NothingCompared, "the base cannot be built with its own version of files that C or assembly includes from a subdirectory, "+
+			"so review their change by hand: "+some(o.hiddenInputs))
+	} else if len(j.measured.trials) == 0 && len(o.unreached) > 0 {
 		return &diff.Result{Skipped: fmt.Sprintf("the change alters no benchmark's test binary, so %s did not run", count(o.unreached, "benchmark"))}, nil
 	}
-	if len(o.unreached) > 0 {
+	if len(o.unreached) > 0 && len(o.hiddenInputs) == 0 {
 		j.caveat("the change cannot affect %s, which did not run", count(o.unreached, "other benchmark"))
 	}
 

@@ -166,6 +166,11 @@ func TestJudge(t *testing.T) {
 		{"only a skipped one", observed(unedited(measurement{}, measurement{})), 4, "NOTHING COMPARED", ""},
 		{"none is reached", with(observed(), unreached), 0, "SAME: the change alters no benchmark's test binary", ""},
 		{"one is not reached", with(observed(unedited(copying(1), copying(1))), unreached), 0, "cannot affect 1 other benchmark,", ""},
+		{
+			"an included file has changed",
+			with(observed(), func(o *observations) { unreached(o); o.opened.hiddenInputs = []string{"other/include/size.h"} }),
+			4, "other/include/size.h", "SAME",
+		},
 		{"a release of Go that fails", with(observed(), func(o *observations) { o.measured.unverified = "too new" }), 4, "NOTHING COMPARED: too new", ""},
 
 		{"broken on both sides", observed(unedited(failing(failed), failing(failed)), sound()), 0, "not compared: BenchmarkHandle", ""},
@@ -186,6 +191,16 @@ func TestJudge(t *testing.T) {
 		{"the change repairs it", observed(unedited(failing(failed), copying(1))), 0, "NOT COMPARED: the base cannot run", ""},
 		{"a rise beside a broken sub-benchmark", observed(unedited(parts(fails, once), parts(fails, twice))), 1, "not compared: BenchmarkHandle/a", ""},
 		{"a second sub-benchmark breaks", observed(unedited(parts(fails, once), parts(fails, fails))), 3, "BenchmarkHandle/b", ""},
+		{
+			"one that a crash of the base hid breaks",
+			observed(trial{Benchmark: handle, own: failing(failed), before: traceOf(codec, traced{name: "Handle/b", copies: 1}), after: parts(once, fails)}),
+			3, "BenchmarkHandle/b", "",
+		},
+		{
+			"one that crashed the base still fails",
+			observed(trial{Benchmark: handle, own: failing(failed), before: traceOf(codec, traced{name: "Handle/b", copies: 1}), after: parts(fails, once)}),
+			0, "not compared: BenchmarkHandle/a", "",
+		},
 
 		{"removed", observed(trial{Benchmark: handle, isRemoved: true, own: copying(1)}, sound()), 1, "no longer measured: codec Handle", ""},
 		{"removed while none is reached", with(observed(trial{Benchmark: handle, isRemoved: true, own: copying(1)}), unreached), 1, "no longer measured", "SAME"},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -84,9 +85,12 @@ func (s *session) tryAgainstLock(ctx context.Context, t *trial, baseline verdict
 func (s *session) try(ctx context.Context, t *trial) (err error) {
 	if t.isRemoved {
 		t.own, err = s.listOwn(ctx, t.Benchmark)
+		if t.own.failure.is(failed) && s.deletesFileBelow(s.head.Go.Root()) {
+			t.own = presumedToWork(t.Benchmark)
+		}
 		return err
 	}
-	t.isEdited = s.change.EditsBenchmarks(t.Package)
+	t.isEdited = s.change.EditsBenchmarks(t.Package) || s.base.pathOf(t.Package) != t.Package
 	knowsOwn, err := s.measureBefore(ctx, t)
 	if err != nil {
 		return err
@@ -110,14 +114,21 @@ func (s *session) try(ctx context.Context, t *trial) (err error) {
 	}
 	switch {
 	case knowsOwn:
-	case t.after.isBroken():
-		t.own, err = s.base.measure(ctx, t.Benchmark, t.after.iterations)
-	case t.isEdited:
+	case t.isEdited && !t.after.isBroken():
 		t.own, err = s.listOwn(ctx, t.Benchmark)
 	default:
 		t.own = t.before
 	}
+	if t.own.failure.is(failed) && t.after.isBroken() && s.deletesFileBelow(filepath.Join(s.head.Packages[t.Package].Dir, "testdata")) {
+		t.own = presumedToWork(t.Benchmark)
+	}
 	return err
+}
+
+// deletesFileBelow reports whether the change deletes a file below a directory that is no input of a build.
+// The base cannot read that file either, so its failure does not show that a benchmark was broken before.
+func (s *session) deletesFileBelow(dir string) bool {
+	return slices.ContainsFunc(s.change.OtherFiles(), func(name string) bool { return isBelow(name, dir) && !s.head.Has(name) })
 }
 
 // measureBefore runs the working tree's benchmark on the base's code, or failing that the base's own version.
@@ -152,6 +163,7 @@ func (s *session) sideBefore(t trial) *side {
 		mixed := *s.base
 		mixed.Tree = s.base.WithTests(s.head.Tree, t.Package)
 		mixed.programs = nil
+		mixed.moved = nil
 		mixed.newTests = digestOf(s.head.Tree, s.head.Packages[t.Package].TestInputs())
 		s.mixed[t.Package] = &mixed
 	}
@@ -160,20 +172,27 @@ func (s *session) sideBefore(t trial) *side {
 
 // listOwn finds out which series the base's own version of a benchmark has.
 func (s *session) listOwn(ctx context.Context, b gotree.Benchmark) (measurement, error) {
-	if exists(s.base.Packages[b.Package].Dir) {
-		return s.base.measure(ctx, b, listIterations)
+	if p := s.base.Packages[b.Package]; p != nil && !exists(p.Dir) { // a removed package has no directory to run in
+		return presumedToWork(b), nil
 	}
-	// A removed package has no directory to run in, so its benchmarks count as working.
+	return s.base.measure(ctx, b, listIterations)
+}
+
+// presumedToWork stands for a benchmark of the base that cannot be tried.
+func presumedToWork(b gotree.Benchmark) measurement {
 	series := verdict.Series{Scenario: path.Base(b.Package), Path: cmp.Or(strings.TrimPrefix(b.Function, "Benchmark"), b.Function)}
 	run := verdict.Run{Series: series, Number: 1, Package: b.Package, Traced: true, Unit: verdict.UnitIteration}
-	return measurement{traces: []verdict.Record{{Runs: []verdict.Run{run}}}}, nil
+	return measurement{traces: []verdict.Record{{Runs: []verdict.Run{run}}}}
 }
 
 // measurePassing traces the sub-benchmarks that pass on the base by themselves, if a crash there has kept
-// some from running. Otherwise a change that repairs one of them could add any work to the others.
+// some from running. Otherwise a change that repairs one of them could add any work to the others,
+// or break them.
 func (s *session) measurePassing(ctx context.Context, t *trial) error {
 	valid, invalid := t.before.runs()
-	neverRan := slices.DeleteFunc(t.before.lacks(t.after), func(run verdict.Run) bool { return hasSeries(invalid, run) })
+	neverRan := slices.DeleteFunc(slices.Concat(t.after.runs()), func(run verdict.Run) bool {
+		return hasSeries(valid, run) || hasSeries(invalid, run) || fullName(run) == t.Function
+	})
 	base := s.sideBefore(*t)
 	passing := fullNames(valid)
 	for _, name := range fullNames(neverRan) {

@@ -47,6 +47,8 @@ type opening struct {
 	former    []gotree.Benchmark // likewise in the base's own test files
 	unreached []gotree.Benchmark // those of present whose test binaries the change cannot alter
 
+	hiddenInputs []string // changed files that both sides' C or assembly would include in their present form
+
 	scope
 }
 
@@ -157,10 +159,12 @@ func (s *session) openBase(ctx context.Context, o *opening) error {
 	if o.former, err = s.benchmarksOf(tree); err != nil {
 		return err
 	}
+	s.followMoves(o.former)
 	if s.Bench == "" && !s.Update && ownSettings.TracesAs(s.Settings) {
 		o.unreached = s.unreached(o.present)
 	}
 	s.describeChange(ctx, &o.scope, checkout, commit)
+	o.hiddenInputs = relativeTo(checkout.Top, s.hiddenInputs(o.present))
 	s.base.cache, err = openCache(s.change, commit, slices.Concat(checkout.Ignored, o.sharedModules))
 	return err
 }
@@ -201,6 +205,19 @@ func settingsOf(base *gotree.Tree, top string) trace.Settings {
 	return settings
 }
 
+// followMoves lets the base run the benchmarks of a moved package under its new import path.
+func (s *session) followMoves(former []gotree.Benchmark) {
+	s.base.moved = make(map[string]move)
+	for to, from := range s.change.Moves() {
+		s.base.moved[to] = move{from: from, dir: s.head.Packages[to].Dir}
+		for i := range former {
+			if former[i].Package == from {
+				former[i].Package = to
+			}
+		}
+	}
+}
+
 // unreached returns the benchmarks whose test binaries are the same on both sides.
 func (s *session) unreached(benchmarks []gotree.Benchmark) (unreached []gotree.Benchmark) {
 	alters := make(map[string]bool)
@@ -213,6 +230,17 @@ func (s *session) unreached(benchmarks []gotree.Benchmark) (unreached []gotree.B
 		}
 	}
 	return unreached
+}
+
+// hiddenInputs returns the changed files of the benchmarks' test binaries that no overlay can undo.
+func (s *session) hiddenInputs(benchmarks []gotree.Benchmark) (files []string) {
+	for i, b := range benchmarks {
+		if i == 0 || b.Package != benchmarks[i-1].Package {
+			files = append(files, s.change.HiddenInputs(b.Package)...)
+		}
+	}
+	slices.Sort(files)
+	return slices.Compact(files)
 }
 
 func exists(name string) bool {

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,14 @@ type side struct {
 	isBase    bool
 	ownEvents []string // those of its own settings
 	cache     cache
-	newTests  string // a digest of the working tree's test files, if it has them in place of its own
+	newTests  string          // a digest of the working tree's test files, if it has them in place of its own
+	moved     map[string]move // by the import path in the working tree, under which this side runs them
+}
+
+// A move is a package that has another import path in the working tree.
+type move struct {
+	from string // its import path on the base
+	dir  string // in the working tree, where its test data is now
 }
 
 // A program is the test binary of a package.
@@ -80,6 +88,7 @@ func (s *side) run(ctx context.Context, p program, r gotree.Run) (gotree.Result,
 	if err != nil {
 		return gotree.Result{}, err
 	}
+	r.Dir = s.moved[p.pkg].dir
 	result, err := binary.Run(ctx, r)
 	switch {
 	case err != nil || result.Passed:
@@ -122,8 +131,11 @@ func (s *side) removePrograms() {
 	}
 }
 
+// pathOf returns the import path on this side of a package of the working tree.
+func (s *side) pathOf(pkg string) string { return cmp.Or(s.moved[pkg].from, pkg) }
+
 func (s *side) compile(ctx context.Context, p program) (*gotree.Binary, error) {
-	b := gotree.Build{Package: p.pkg}
+	b := gotree.Build{Package: s.pathOf(p.pkg)}
 	if p.covered != "" {
 		b.Flags = []string{"-covermode=atomic", "-coverpkg=" + p.covered}
 	}
@@ -163,7 +175,7 @@ func (s *side) explain(ctx context.Context, p program, broken *gotree.BuildError
 	if !p.traced || p.covered != "" || s.newTests != "" {
 		return theirs
 	}
-	plain, err := s.Build(ctx, gotree.Build{Package: p.pkg})
+	plain, err := s.Build(ctx, gotree.Build{Package: s.pathOf(p.pkg)})
 	if _, alsoBroken := errors.AsType[*gotree.BuildError](err); alsoBroken {
 		return theirs
 	} else if err != nil {

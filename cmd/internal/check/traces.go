@@ -39,7 +39,7 @@ func (s *side) traces(ctx context.Context, pkg string, r gotree.Run) (traces []t
 		if err != nil {
 			return nil, nil, err
 		}
-		record, err := verdict.Read(data)
+		record, err := readTrace(data, pkg)
 		if err != nil {
 			lacking.output = err.Error()
 			traces = nil
@@ -51,6 +51,15 @@ func (s *side) traces(ctx context.Context, pkg string, r gotree.Run) (traces []t
 		return nil, nil, lacking
 	}
 	return traces, result.Output, runErr
+}
+
+// readTrace reads the trace of a test binary, which may be that of the package before it moved.
+func readTrace(data []byte, pkg string) (verdict.Record, error) {
+	r, err := verdict.Read(data)
+	for i := range r.Runs {
+		r.Runs[i].Package = pkg
+	}
+	return r, err
 }
 
 func benchmarkRun(names []string, iterations int) gotree.Run {
@@ -95,7 +104,7 @@ func (s *side) measure(ctx context.Context, b gotree.Benchmark, iterations int) 
 		candidates = allIterations()
 	}
 	for _, n := range candidates {
-		if record, err := verdict.Read(s.cache.get(key(n))); err == nil {
+		if record, err := readTrace(s.cache.get(key(n)), b.Package); err == nil {
 			return measurement{names: names, iterations: n, traces: []verdict.Record{record}, isCached: true}, nil
 		}
 	}

@@ -30,8 +30,7 @@ func (t trial) hasOneWorkload() bool { return !t.usesOwnTests || !t.isEdited }
 
 // isNewlyBroken reports whether the benchmark fails, hangs or does not build where it worked on the base.
 func (t trial) isNewlyBroken() bool {
-	baseRunsIt := t.before.works() && !t.before.isBroken()
-	return t.after.isWorseThan(t.own) || t.after.isBroken() && baseRunsIt
+	return t.after.isWorseThan(t.own) || t.after.isBroken() && len(t.after.lacks(t.before)) > 0
 }
 
 // vanished returns the series that the base has, and that the working tree neither runs nor fails.
