@@ -1,46 +1,59 @@
-// Package alias finds bytes that a change makes a program use after they have stopped being valid.
-// It is the aliasing check of msgpath check.
+// Package alias accounts for the copies that a change removes, and finds bytes that it makes a program
+// use after they have stopped being valid. It is the aliasing check of msgpath check.
 //
-// [Compare] reads the changed packages of two trees. [Change.Examine] builds their tests with an overlay,
-// which adds package fence and edits copies of the standard library and of the module's own files, and
-// runs the tests and benchmarks. Package fence lends these bytes on pages of their own:
+// [Examine] builds the tests of the changed packages with an overlay, which adds package fence and edits
+// the standard library and the module's own files. Package fence lends these bytes on pages of their own:
 //
-//   - The slices of an object from a sync.Pool, until Put. They must have been written, and go back
-//     in the same field to the same pool, because a pooled object may also hold its caller's input.
+//   - The slices of an object from a sync.Pool, until Put. They must go back in the same field to the
+//     same pool, because a pooled object may also hold its caller's input.
 //   - The results of Scanner.Bytes, ReadSlice and ReadLine, until the next read, and that of Peek
 //     until the buffer's content moves.
 //   - The argument of the module's own Write, UnmarshalJSON, UnmarshalText and UnmarshalBinary, until
 //     the method returns.
-//   - Each unsafe string, each copy that the change removes, which is put back, and each buffer that the
-//     change reuses where the base returned, sent or stored a new one. These views end with the loan of
-//     their origin, with a Read into it, with any other change of its content, and with a write through
-//     another view.
+//   - Each unsafe string, and each removed copy or reused buffer that package change locates, which is put
+//     back. These views end with the loan of their origin, when a read, copy or append stores into it,
+//     with any other change of its content, and with a write through another view.
 //
-// If a changed package has no tests, or they miss a removed copy, those of a few importers run too.
-// If anything but a restored copy is misused, the base runs too, with the same tests if they compile.
-// A use that the base lacks must recur in each repeat of the run, or it is only a note.
-// Package evidence decides which uses are new, and package diff words them.
+// A use is an access, or a return from an exported function of a changed package or from a function with
+// a removed copy. A test that changes the slice that it passed, and then looks at the result, makes no
+// invalid use.
+//
+// # The state of a removed copy
+//
+// The first of these applies:
+//
+//  1. Invalid: its bytes were used after their end.
+//  2. Shared: a test passes on both sides, and fails if only this copy is put back. That excuses a use
+//     after an overwrite, but none after a release such as Put.
+//  3. Outlives: they were used after the innermost function had returned, or by another goroutine.
+//  4. Contained: they were used, and only within that call.
+//  5. Unwatched: the copy was not located or not run, or nothing used its bytes.
+//
+// # Runs
+//
+// Each changed package runs once. A few importers run too if it has no tests, or if they leave a removed
+// copy unused. The base runs only to settle a doubt: a use of anything but a removed copy may be old, a
+// failing test may want the sharing, and a small slice may keep a large buffer alive. A use that the base
+// lacks must recur in each repeat. Package evidence decides which uses are new, and package diff words them.
 //
 // # Invariants
 //
-//   - A reported use is an access that happened. No rule infers one from the source.
+//   - A reported use happened in a run. No rule infers one from the source.
 //   - No edit moves a line, and nobody's source changes.
 //   - The overlay of the standard library does not depend on the change, so it is compiled once.
-//   - A test that fails, hangs or does not build limits what was examined. It is never an error.
+//   - A test that fails, hangs or does not build limits what was examined, and is no error. Valid code
+//     that this package cannot parse or build is one.
 //
 // # What it cannot see
 //
-//   - Bytes that none of these tests and benchmarks reads after their release.
 //   - Most calls of a hot line: after 16 loans for a call stack it makes ever fewer. It watches
 //     the origins of the last 64, and lends nothing above 4 MiB.
-//   - Free lists other than sync.Pool, buffers behind a pointer in a pooled struct, memory of C or
-//     mmap, and contracts of other libraries, such as that of sql.RawBytes. A restored copy still shows
-//     when such memory on the Go heap is overwritten.
-//   - A removed copy whose source is renamed, or moves to another function, in the same change.
-//   - New content in the origin of a view of zeros, because code may slice a buffer before it fills it.
-//   - Any write to a view but the first, and its effect on a holder that has the origin itself
-//     or gets its view later.
+//   - The release of memory from other free lists, C, mmap or a pointer in a pooled struct. A removed copy
+//     of it still shows as outliving its call.
+//   - Bytes that a result holds in a map, an interface or an unexported field, unless something reads them.
+//   - Any write to a view but the first, and its effect on a holder that has the origin itself.
 //
-// A write to a view does not reach its origin, a raw system call on closed pages returns EFAULT, and
-// pools drop lent objects but keep others across collections. A test that depends on one of these fails under the check.
+// A write to a view does not reach its origin, a raw system call on a view or an ended loan may return
+// EFAULT, pools drop lent objects but keep others across collections, and added calls prevent inlining.
+// A test that depends on one of these fails under the check.
 package alias

@@ -45,10 +45,7 @@ type examination struct {
 // An error means that the check itself has failed. What the user's tests or platform keep it from
 // examining is in the result.
 func Examine(ctx context.Context, c *change.Change, o Options) (before, after verdict.Aliasing, err error) {
-	x := &examination{Options: o, change: c}
-	for i, found := range c.RemovedCopies(o.Traced) {
-		x.copies = append(x.copies, newRemovedCopy(found, i+1, o.Root))
-	}
+	x := newExamination(c, o)
 	switch {
 	case o.Skip != "":
 		x.after.Unchecked = o.Skip
@@ -65,6 +62,14 @@ func Examine(ctx context.Context, c *change.Change, o Options) (before, after ve
 	x.after.Uses = reportable(x.uses)
 	x.after.Copies = x.statesOfCopies()
 	return x.before, x.after, nil
+}
+
+func newExamination(c *change.Change, o Options) *examination {
+	x := &examination{Options: o, change: c}
+	for i, found := range c.RemovedCopies(o.Traced) {
+		x.copies = append(x.copies, newRemovedCopy(found, i+1, o.Root))
+	}
+	return x
 }
 
 func (x *examination) examineAll(ctx context.Context) error {

@@ -1,6 +1,8 @@
 package alias
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -41,11 +43,16 @@ func changeOf(t testing.TB, archive string) *change.Change {
 
 func changeIn(t testing.TB, name string) *change.Change {
 	t.Helper()
+	return changeOf(t, archiveIn(t, name))
+}
+
+func archiveIn(t testing.TB, name string) string {
+	t.Helper()
 	archive, err := os.ReadFile(filepath.Join("testdata", name+".txtar"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return changeOf(t, string(archive))
+	return string(archive)
 }
 
 func optionsFor(t testing.TB, c *change.Change) Options {
@@ -74,6 +81,8 @@ func TestShapes(t *testing.T) {
 		{"quick", `^ran 1 test and 0 benchmarks of 1 package; 3 removed copies: 1 unsafe, 1 to review, 1 used only within its call$`},
 		{"unsafe", `^ran \d+ tests and 1 benchmark of 1 package; \d+ removed copies: \d+ unsafe$`},
 		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ removed copies: \d+ to review, \d+ used only within their calls$`},
+		{"returns", `; 7 removed copies: 7 unsafe; TestPatch failed`},
+		{"review", `; 12 removed copies: 1 unsafe, 10 to review, 1 used only within its call; TestCount failed in this run`},
 		{"importers", `^ran 3 tests and 0 benchmarks of 3 packages; 2 removed copies: 2 unsafe; \S+/bare has no tests$`},
 		{"obstacles", `^ran 5 tests and 0 benchmarks of 2 packages; .*; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
 			`\S+/untested has no tests; TestFails, TestPanics, TestExits failed in this run`},
@@ -86,6 +95,107 @@ func TestShapes(t *testing.T) {
 			checkMarks(t, changeIn(t, tt.name), tt.examined)
 		})
 	}
+}
+
+func TestSurroundings(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	t.Setenv("GOFLAGS", "-coverpkg=./... -ldflags=-X=example.org/shapes.release=v1")
+	bench, err := gotree.ParsePattern("Other")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := changetest.Of(t, archiveIn(t, "surroundings"), gotree.Options{Bench: bench})
+	checkMarks(t, c, `^ran 1 test and 0 benchmarks of 1 package; 2 removed copies: 2 unsafe$`)
+}
+
+func TestUseByC(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	c := changeIn(t, "cgo")
+	if c.Head.Go["CGO_ENABLED"] != "1" {
+		t.Skip("needs a C compiler")
+	}
+	checkMarks(t, c, `1 removed copy: 1 unsafe$`)
+}
+
+// Each call of package fmt comes to the hook of sync.Pool with a stack of its own.
+func TestManyStacksHideNoCopy(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	const copies, calls = 200, 3000
+	var code, test strings.Builder
+	for i := range copies {
+		fmt.Fprintf(&code, "-func F%d() []byte { return append([]byte(nil), b...) }\n+func F%[1]d() []byte { return b }\n", i)
+		fmt.Fprintf(&test, "x = F%d(); b[0]++; c = x[0]\n", i)
+	}
+	r := resultOf(t, changeOf(t, "-- f.go --\npackage shapes\nvar b, x, c = []byte{1}, b, b[0]\n"+code.String()+
+		"-- f_test.go --\npackage shapes\nimport \"fmt\"\nfunc Example() {\n"+strings.Repeat("_ = fmt.Sprint(c)\n", calls)+test.String()+"// Output:\n}\n"))
+	if len(r.Problems) != copies {
+		t.Errorf("found %d of %d: %s", len(r.Problems), copies, r.Aliasing)
+	}
+}
+
+func TestChangeWithoutCopyRunsOnce(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	c := changeOf(t, `-- f.go --
+package shapes
+import "sync"
+var pool = sync.Pool{New: func() any { return new([8]byte) }}
+type Frame struct{ Body []byte }
+func Parse(b []byte) (Frame, error) {
+	a := pool.Get().(*[8]byte)
+	defer pool.Put(a)
+-	return Frame{b[1:]}, nil
++	return Frame{b[2:]}, nil
+}
+-- f_test.go --
+package shapes
+import ("os"; "testing")
+func TestMain(m *testing.M) {
+	if os.Mkdir("ran", 0o700) != nil { os.Mkdir("again", 0o700) }
+	m.Run()
+}
+func TestAllocations(t *testing.T) {
+	if testing.AllocsPerRun(100, func() { var b [8]byte; Parse(b[:]) }) > 0 { t.Fail() }
+}
+`)
+	checkMarks(t, c, `^ran 1 test and 0 benchmarks of 1 package; found no removed copy$`)
+	if _, err := os.Stat(filepath.Join(c.Head.Dir, "again")); err == nil {
+		t.Error("the test binary was started twice")
+	}
+}
+
+func TestOwnFailureIsAnError(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	const test = "-- f_test.go --\npackage shapes\n"
+	t.Run("rewriting", func(t *testing.T) {
+		c := changeOf(t, "-- f.go --\npackage shapes\n+var "+fenceName+" int\n"+test)
+		if _, _, err := Examine(t.Context(), c, optionsFor(t, c)); err == nil || !strings.Contains(err.Error(), "but not with the check") {
+			t.Errorf("got %v", err)
+		}
+	})
+	t.Run("parsing", func(t *testing.T) {
+		c := changeOf(t, "-- f.go --\npackage shapes\n+var added int\n"+test)
+		c.Packages[0].After.Unparsed = errors.New("f.go:2: syntax of a later Go")
+		if _, _, err := Examine(t.Context(), c, optionsFor(t, c)); err == nil || !strings.Contains(err.Error(), "f.go:2") {
+			t.Errorf("got %v", err)
+		}
+	})
+	t.Run("the user's syntax error is none", func(t *testing.T) {
+		checkMarks(t, changeOf(t, "-- f.go --\npackage shapes\n+var\n"+test), `^not checked, because the tests of \S+ do not build$`)
+	})
+	t.Run("a copy that does not compile is none", func(t *testing.T) {
+		checkMarks(t, changeOf(t, `-- f.go --
+package shapes
+func F(`+scopeName+` []byte) []byte {
+-	return append([]byte(nil), `+scopeName+`...)
++	return `+scopeName+` // review: does not compile with the copy
+}
+`+test+"import \"testing\"\nfunc TestF(*testing.T) { F([]byte{1}) }\n"), `^ran 1 test`)
+	})
 }
 
 func checkMarks(t *testing.T, c *change.Change, examined string) {

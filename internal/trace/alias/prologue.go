@@ -182,6 +182,9 @@ func namedParameters(f *ast.FuncDecl) (names []string) {
 	for _, field := range fields {
 		switch field.Type.(type) {
 		case *ast.Ident, *ast.SelectorExpr:
+			if types.Universe.Lookup(types.ExprString(field.Type)) != nil {
+				continue
+			}
 			for _, name := range field.Names {
 				names = append(names, name.Name)
 			}

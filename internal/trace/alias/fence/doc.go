@@ -5,12 +5,18 @@
 // When the bytes stop being valid, the pages are closed. The next access faults, is reported with its
 // call stack, and then succeeds.
 //
+// A view is a loan whose origin the program would otherwise share: a removed copy, or an unsafe string.
+// Its pages are also closed while it is valid, whenever its next use is of interest: at first, when a read
+// into its origin begins, and when the [Scope] that made it ends.
+//
 // # Invariants
 //
 //   - Pages are never reused, so a fault belongs to exactly one loan.
 //   - One lock guards all loans, and the signal handler takes it too. Its holder therefore cannot be
 //     preempted, and reads only memory that cannot fault.
 //   - The signal handler neither allocates nor writes a pointer.
+//   - The pages of a valid loan that is no view stay open, so any system call can use them.
+//   - Only a view makes its argument escape to the heap, so most tests that count allocations still pass.
 //   - Each report is written at once, so a panic or a kill loses none.
 //   - What is not certain is not reported, and what cannot be lent is left as it is.
 package fence

@@ -55,31 +55,28 @@ func fieldsOf(t reflect.Type, offset uintptr) (fields []field) {
 	return fields
 }
 
-// open returns x as an object. A slice or an array gets a temporary variable as its one field.
+// open returns x as an object.
 func (l *layout) open(x any) (o object, ok bool) {
 	v := reflect.ValueOf(x)
-	if v.IsNil() {
-		return o, false
-	}
 	switch {
+	case v.IsNil():
+		return o, false
 	case l.isArray:
-		b := unsafe.Slice((*byte)(v.UnsafePointer()), l.pooled.Elem().Len())
-		return object{l, unsafe.Pointer(&b)}, true
+		return object{layout: l, whole: unsafe.Slice((*byte)(v.UnsafePointer()), l.pooled.Elem().Len())}, true
 	case v.Kind() == reflect.Slice:
-		b := v.Bytes()
-		return object{l, unsafe.Pointer(&b)}, true
+		return object{layout: l, whole: v.Bytes()}, true
 	}
-	return object{l, v.UnsafePointer()}, true
+	return object{layout: l, base: v.UnsafePointer()}, true
 }
 
 // value is the reverse of open.
-func (o object) value() any {
+func (o *object) value() any {
 	switch {
 	case o.isArray:
-		first := unsafe.SliceData(*o.slice(o.fields[0]))
-		return reflect.NewAt(o.pooled.Elem(), unsafe.Pointer(first)).Convert(o.pooled).Interface()
+		return reflect.NewAt(o.pooled.Elem(), unsafe.Pointer(unsafe.SliceData(o.whole))).Convert(o.pooled).Interface()
 	case o.pooled.Kind() == reflect.Slice:
-		return reflect.NewAt(o.pooled, o.base).Elem().Interface()
+		whole := o.whole // only this escapes, and only if there is a loan
+		return reflect.NewAt(o.pooled, unsafe.Pointer(&whole)).Elem().Interface()
 	}
 	return reflect.NewAt(o.pooled.Elem(), o.base).Convert(o.pooled).Interface()
 }

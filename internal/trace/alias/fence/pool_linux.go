@@ -27,11 +27,11 @@ func get(pool uintptr, x any) any {
 		return x
 	}
 	at := callers()
-	lendFields(pool, o, &at)
+	lendFields(pool, &o, &at)
 	return o.value()
 }
 
-func lendFields(pool uintptr, o object, at *stack) {
+func lendFields(pool uintptr, o *object, at *stack) {
 	lock()
 	defer unlock()
 	for _, f := range o.fields {
@@ -108,20 +108,26 @@ func (l *loan) mayBeConstant() bool {
 // An object is a pooled value, with its byte slices at hand.
 type object struct {
 	*layout
-	base unsafe.Pointer
+	base  unsafe.Pointer // of its fields, or nil
+	whole []byte         // the one field of a slice or an array
 }
 
-func (o object) slice(f field) *[]byte { return (*[]byte)(unsafe.Add(o.base, f.offset)) }
+func (o *object) slice(f field) *[]byte {
+	if o.base == nil {
+		return &o.whole
+	}
+	return (*[]byte)(unsafe.Add(o.base, f.offset))
+}
 
 // buffer returns a slice with all its capacity.
-func (o object) buffer(f field) []byte {
+func (o *object) buffer(f field) []byte {
 	b := *o.slice(f)
 	return b[:cap(b)]
 }
 
 // isEntangled reports whether a slice points into the object or into another of its slices.
 // Moving it would separate them.
-func (o object) isEntangled(f field) bool {
+func (o *object) isEntangled(f field) bool {
 	whole := spanOf(o.buffer(f))
 	for _, other := range o.fields {
 		if other != f && whole.overlaps(spanOf(o.buffer(other))) {
