@@ -150,7 +150,7 @@ func (b *body) isStoredBack(f *flow) bool {
 		}
 		buffer = call.Args[0]
 	}
-	return b.isSameVariable(unsliced(buffer), f.target)
+	return textOf(unsliced(buffer)) == textOf(f.target)
 }
 
 // isCopiedByCallee reports whether a flow is an argument of a function that makes a copy of it.
