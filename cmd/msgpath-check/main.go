@@ -26,11 +26,7 @@ const (
 
 const name = "msgpath-check"
 
-const description = "Fails if a change makes a Go module's benchmarks do more work per message (WORSE). " +
-	"It also runs the tests of the changed packages, and fails if they use bytes that are no longer valid (UNSAFE). " +
-	"This is the same as msgpath check.\n\n" +
-	"Exit codes: 0 passed; 1 failed; 2 usage error, or a file cannot be read or written; " +
-	"3 a benchmark failed or does not build; 4 nothing was examined; 130 interrupted."
+const description = "Checks a change to a Go module. This is the same as msgpath check.\n\n" + check.Help
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == instrument.ToolCommand {

@@ -48,3 +48,12 @@ func TestHelpHasGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpOfCheckSaysThatTestsRun(t *testing.T) {
+	text := strings.Join(strings.Fields(help(t, "check", "--help")), " ")
+	for _, want := range []string{"runs your tests", "fails as UNSAFE", "Exit codes:"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("msgpath check --help lacks %q:\n%s", want, text)
+		}
+	}
+}

@@ -43,7 +43,7 @@ func main() {
 
 // commands is what the command line may say.
 type commands struct {
-	Check checkCommand `cmd:"" help:"Fail if a change makes a Go module's benchmarks do more work per message."`
+	Check checkCommand `cmd:"" help:"Run a Go module's benchmarks and tests; fail if a change adds work per message or removes a needed copy."`
 	Bench benchCommand `cmd:"" help:"Run a benchmark, check the results and write them."`
 	Diff  diffCommand  `cmd:"" help:"Compare results from before and after a change."`
 	Gate  gateCommand  `cmd:"" help:"Check results against budgets; create or tighten a budget."`

@@ -10,12 +10,19 @@ import (
 	"github.com/msgpath/msgpath/internal/textfile"
 )
 
+// Help describes the command in the --help of both programs.
+const Help = "It fails as WORSE if the benchmarks that a change can affect do more work per message. " +
+	"It also runs your tests of the changed packages, and fails as UNSAFE if they use bytes that are no longer valid. " +
+	"A removed copy that the tests leave open gets a REVIEW, which fails only with aliasing: strict in " + trace.SettingsFile + ".\n\n" +
+	"Exit codes: 0 passed; 1 failed; 2 usage error, or the check itself failed; " +
+	"3 the change breaks a benchmark; 4 nothing was compared; 130 interrupted."
+
 // Command is the command line of msgpath check and of msgpath-check.
 type Command struct {
-	Packages []string `arg:"" optional:"" name:"package" help:"Packages whose benchmarks to run. Default: ./..."`
+	Packages []string `arg:"" optional:"" name:"package" help:"Packages to check. Default: ./..."`
 	Base     string   `placeholder:"REV" help:"Commit, branch or tag to compare with. Default: the merge base with the default branch, or without git msgpath.lock."`
-	Bench    string   `placeholder:"PATTERN" help:"Run only the benchmarks that match, as with go test -bench."`
-	Update   bool     `help:"Write the measured counts into msgpath.lock and keep those of other benchmarks. This accepts an intended rise, and a removed or renamed benchmark."`
+	Bench    string   `placeholder:"PATTERN" help:"Run the benchmarks that match, as with go test -bench; tests still run. Default: those that the change can affect."`
+	Update   bool     `help:"Run all selected benchmarks, write their counts into msgpath.lock and keep those of others. This accepts an intended rise, and a removed or renamed benchmark."`
 	Times    bool     `help:"Also compare CPU time, on untraced builds and interleaved. A slowdown does not change the exit code."`
 	Format   string   `enum:"text,markdown,csv,json,github" default:"text" help:"text, markdown, csv, json, or github for GitHub Actions annotations."`
 }
