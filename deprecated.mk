@@ -20,7 +20,7 @@ check-rest: need-go
 .PHONY: example
 example: need-go
 	$(call deprecated,make test)
-	MSGPATH_SLOW_TESTS=1 go test -count=1 -tags=$(tag) -run='TracePage|GatingPage|CountersPage' ./cmd/msgpath
+	MSGPATH_SLOW_TESTS=1 go test -count=1 -tags=$(tag) -run='CheckPage|TracePage|GatingPage|CountersPage' ./cmd/msgpath
 
 .PHONY: performance
 performance: build

@@ -29,6 +29,11 @@ func TestGatingPage(t *testing.T) {
 
 func TestCountersPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/counters.md")) }
 
+func TestCheckPage(t *testing.T) {
+	testutil.Slow(t)
+	newReader(t).follow(readPage(t, "docs/check.md"))
+}
+
 func TestTracePage(t *testing.T) {
 	testutil.Slow(t)
 	newReader(t).follow(readPage(t, "docs/trace.md"))
@@ -38,13 +43,13 @@ func TestTracePage(t *testing.T) {
 func TestReadmeCheck(t *testing.T) {
 	testutil.Slow(t)
 	r := newReader(t)
-	edit, _, _ := strings.Cut(section(t, "docs/trace.md", "### 1. Check a change"), "```sh slow exit=1\nmsgpath check")
-	r.follow(edit)
+	edit, _, _ := strings.Cut(section(t, "docs/check.md", "### 2. Add a copy"), "```sh slow exit=1\nmsgpath check")
+	r.follow(section(t, "docs/check.md", "### 1. Set up") + edit)
 	newCopy, rest, _ := strings.Cut(section(t, "README.md", "## Check your own code"), "```\nUNSAFE")
 	r.follow(newCopy)
 	unsafe, _, found := strings.Cut(rest, "```")
-	if !found || !strings.Contains(section(t, "docs/trace.md", "## Aliasing"), "\nUNSAFE"+unsafe) {
-		t.Errorf("the README shows UNSAFE%s, which is not the tested output in docs/trace.md", unsafe)
+	if !found || !strings.Contains(section(t, "docs/check.md", "### 4. Remove a needed copy"), "\nUNSAFE"+unsafe) {
+		t.Errorf("the README shows UNSAFE%s, which is not the tested output in docs/check.md", unsafe)
 	}
 }
 
@@ -52,7 +57,7 @@ func TestReadmeCheck(t *testing.T) {
 func TestReadmeTracing(t *testing.T) {
 	testutil.Slow(t)
 	r := newReader(t)
-	files, _, _ := strings.Cut(section(t, "docs/trace.md", "### 2. Trace"), "```sh slow\n")
+	files, _, _ := strings.Cut(section(t, "docs/trace.md", "### 1. Trace"), "```sh slow\n")
 	r.follow(files)
 	r.follow(section(t, "README.md", "## Trace your own program"))
 }
@@ -159,10 +164,4 @@ func (r *reader) runFor(exit, text string) string {
 		r.Fatalf("got %v, want exit code %s:\n%s\n%s", err, exit, text, out)
 	}
 	return string(out)
-}
-
-// TestTracePage runs this section too, but compiles libp2p first.
-func TestAliasingTutorial(t *testing.T) {
-	testutil.Slow(t)
-	newReader(t).follow(section(t, "docs/trace.md", "## Aliasing"))
 }

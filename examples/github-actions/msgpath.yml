@@ -1,5 +1,6 @@
 # Fails a pull request that adds work per message, or that removes a copy which was needed.
 # Copy this file to .github/workflows/, fill in the first two values, and name your default branch under push.
+# docs/check.md of msgpath explains each verdict, and how to accept a change.
 name: msgpath
 
 env:

@@ -10,7 +10,7 @@
 //   - samples.go: sampled allocations and times
 //
 // Each threshold stands beside its predicate, with its reason. Each predicate has one table test,
-// with a case on either side of each threshold. docs/gating.md and docs/trace.md state the
+// with a case on either side of each threshold. docs/gating.md and docs/check.md state the
 // tolerances, so change them together.
 //
 // Before adding an exception, consider repeats.go: it measures the noise that an exception would
