@@ -17,8 +17,8 @@ import (
 
 	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/bench"
-	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"

@@ -47,7 +47,7 @@ func BenchmarkOne(b *testing.B) { b.Run("inner", func(*testing.B) {}) }
 
 func BenchmarkFails(b *testing.B) { b.Fatal() }
 
-func BenchmarkHangs(b *testing.B) { time.Sleep(time.Hour) }
+func BenchmarkHangs(b *testing.B) { <-time.After(time.Hour) }
 `
 
 func TestRun(t *testing.T) {

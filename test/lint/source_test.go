@@ -36,7 +36,7 @@ var (
 // offences returns what is wrong with the text of a file.
 func offences(name, text string) (errs []error) {
 	fakeTime := strings.Contains(text, `"testing/synctest"`) || strings.Contains(text, "Simulate(t, ") // sleeping is how its tests let time pass
-	paced := strings.HasPrefix(name, "test/operations/")                                               // its faults and bursts last a drawn time, on real nodes
+	paced := strings.HasPrefix(name, "test/operations/") || strings.HasPrefix(name, "test/outage/")    // their faults and bursts last a given time, on real nodes
 	isGo := strings.HasSuffix(name, ".go") && !strings.HasPrefix(text, generated)
 	for i, line := range strings.Split(text, "\n") {
 		for _, p := range machinePaths {

@@ -1,9 +1,10 @@
-//go:build !linux
-
 package outage
 
-import "testing"
+import "runtime"
 
-func TestNetworkNamespace(t *testing.T) {
-	t.Skip("outages over the kernel's TCP are NOT tested: they need Linux")
+// On other systems the tests are not even compiled, so this says that they are skipped.
+func init() {
+	if runtime.GOOS != "linux" {
+		println("outages over the kernel's TCP are NOT tested: they need Linux")
+	}
 }

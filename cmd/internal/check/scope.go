@@ -167,7 +167,7 @@ func (s scope) describe(r *remarks, o Options) {
 	if len(s.uncheckedSources) > 0 {
 		r.caveat("the change also touches Go files outside these packages or this build: %s", some(s.uncheckedSources))
 	}
-	if len(s.runtimeFiles) > 0 {
+	if len(s.runtimeFiles) > 0 && !s.isEmpty {
 		r.note("no build has these changed files, so both sides read the present ones: %s", some(s.runtimeFiles))
 	}
 	if len(s.ignoredSources) > 0 {

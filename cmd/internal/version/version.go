@@ -1,4 +1,3 @@
-// Package version describes the running program for its flag --version.
 package version
 
 import "runtime/debug"

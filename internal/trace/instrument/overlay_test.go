@@ -9,11 +9,11 @@ import (
 func TestOverlayOf(t *testing.T) {
 	replaced := overlay{{original: "/src/nats/a.go", actual: "/old/1"}}
 	for trimpath, want := range map[string]overlay{
-		"/work/b001=>": nil,
-		"/src/nats=>example.org/nats.go;/work/b001=>":                                  nil,
-		"/old/1=>/src/nats/a.go":                                                       replaced,
-		"/old/1=>/src/nats/a.go;/old/2=>/src/nats/a.s;/work/b001=>":                    replaced,
-		"/src/nats=>example.org/nats.go;/old/1=>example.org/nats.go/a.go;/work/b001=>": replaced,
+		"/build/b001=>": nil,
+		"/src/nats=>example.org/nats.go;/build/b001=>":                                  nil,
+		"/old/1=>/src/nats/a.go":                                                        replaced,
+		"/old/1=>/src/nats/a.go;/old/2=>/src/nats/a.s;/build/b001=>":                    replaced,
+		"/src/nats=>example.org/nats.go;/old/1=>example.org/nats.go/a.go;/build/b001=>": replaced,
 	} {
 		if got := overlayOf(trimpath); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", trimpath, got, want)

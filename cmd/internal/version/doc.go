@@ -1,0 +1,2 @@
+// Package version describes the running program for its flag --version.
+package version

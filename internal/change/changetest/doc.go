@@ -1,0 +1,2 @@
+// Package changetest makes a change from the text of an archive, for tests.
+package changetest
