@@ -15,12 +15,18 @@ type Copy struct {
 	Line     int       // in its file, whatever //line directives say
 	IsReuse  bool      // the base had a buffer of its own, and not necessarily a copy
 
-	Values []Range // the expressions of that file that now stand where the base had its own bytes
-	Reason string  // if there are none, a clause that says why
+	Values []Value // what now stands where the base had its own bytes
+	Reason string  // a clause that says why there are none, or why some are missing
 }
 
-// A Range is a part of the text of a file.
-type Range struct{ Start, End int }
+// A Value is an expression, by its offsets in the text of a file.
+type Value struct {
+	Start, End int
+
+	// If AssignedAt is not 0, the expression is a variable that gets one of several results of a call,
+	// and this is the end of that statement.
+	AssignedAt int
+}
 
 // RemovedCopies compares the two versions of each edited function. A copy is whatever the source of the
 // called functions shows to be one.
@@ -145,41 +151,4 @@ func (b *body) callsFunction(callee *body) bool {
 func (b *body) isCallOf(call *ast.CallExpr, callee *body) bool {
 	named := b.calleeOf(call)
 	return named != nil && named.Pos() == callee.namePosition()
-}
-
-// unexplained returns a copy for each function in which the traces show fewer copies and the source does
-// not. A line that is unchanged probably only leads to another, so it counts only if there is no other.
-func unexplained(all []*comparison, found []Copy) (copies []Copy) {
-	hasCopy := func(x *comparison) bool {
-		return slices.ContainsFunc(found, func(c Copy) bool { return c.Function == x.is })
-	}
-	explained := slices.DeleteFunc(slices.Clone(all), func(x *comparison) bool { return !hasCopy(x) })
-	var unchanged []Copy
-	for _, x := range all {
-		lines := slices.DeleteFunc(slices.Clone(x.traced), func(l Line) bool { return x.callsAnyAt(l, explained) })
-		if hasCopy(x) || len(lines) == 0 {
-			continue
-		}
-		c := Copy{Function: x.is, Line: x.is.File.Line(x.is.Node.Pos()), Reason: "the trace shows it, but it could not be located in the source"}
-		if slices.ContainsFunc(lines, func(l Line) bool { return !slices.Contains(x.is.lines(), x.was.textAt(l)) }) {
-			copies = append(copies, c)
-		} else {
-			unchanged = append(unchanged, c)
-		}
-	}
-	if len(found)+len(copies) == 0 && len(unchanged) > 0 {
-		return unchanged[:1]
-	}
-	return copies
-}
-
-// callsAnyAt reports whether a line of the base calls one of some functions.
-func (x *comparison) callsAnyAt(l Line, callees []*comparison) bool {
-	for _, call := range x.before.calls {
-		isCallee := func(callee *comparison) bool { return x.before.isCallOf(call, callee.before) }
-		if x.before.program.lineOf(call.Lparen) == l && slices.ContainsFunc(callees, isCallee) {
-			return true
-		}
-	}
-	return false
 }

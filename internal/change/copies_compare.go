@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"go/ast"
 	"go/token"
-	"go/types"
 	"slices"
 	"strings"
 )
@@ -19,6 +18,9 @@ type comparison struct {
 	hasFewerCopies bool   // both the function and its package
 
 	kept, gone []*flow // of the base: those that the working tree has too, and the others
+
+	copies []Copy
+	losses []ast.Node // for each of the located copies, its place in the base
 }
 
 // A loss is the copy or allocation of the base that a flow of the working tree lacks.
@@ -27,34 +29,52 @@ type loss struct {
 	isReuse bool
 }
 
-func (x *comparison) removedCopies() (copies []Copy) {
-	var losses []ast.Node // by the index of their copy
-	for _, f := range x.newFlows() {
-		lost, ok := x.lossOf(f)
-		if !ok || f.block == nil { // outside of any call, as in the value of a global variable
-			continue
+func (x *comparison) removedCopies() []Copy {
+	added := x.newFlows()
+	for _, f := range added {
+		if lost, ok := x.lossAtSink(f); ok {
+			x.add(f, lost)
 		}
-		x.after.restored[f] = true // so that the places to which the value goes from here have lost nothing
-		clear(x.after.known)
-		i := slices.Index(losses, lost.node)
-		if i < 0 {
-			i = len(losses)
-			losses = append(losses, lost.node)
-			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(f.value.Pos()), IsReuse: lost.isReuse})
-		}
-		if x.isFilledLater(f, lost) {
-			copies[i].Reason = "the slice is now taken before its buffer is filled, so the copy cannot be put back"
-		} else {
-			copies[i].Values = append(copies[i].Values, Range{x.offsetOf(f.value.Pos()), x.offsetOf(f.value.End())})
+	}
+	// Only a copy that no sink accounts for is looked for at other sinks, where the bytes may merely be filled.
+	moved := filter(x.gone, func(old *flow) bool { return x.hasFewerCopies && !x.isLocated(old) && x.isCopyGone(old) })
+	for _, f := range added {
+		if node := x.copyOfSameBytes(f, moved); node != nil && x.after.isHandedOn(f) {
+			x.add(f, loss{node: node})
 		}
 	}
 	for _, old := range x.gone {
-		isLocated := slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return slices.Contains(losses, o.node) })
-		if !isLocated && x.wasSelfCopy(old) {
-			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: "it could not be located, because its statement is gone"})
+		if !x.isLocated(old) && x.wasSelfCopy(old) {
+			x.copies = append(x.copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: "it could not be located, because its statement is gone"})
 		}
 	}
-	return append(copies, x.removedDeepCopies()...)
+	return append(x.copies, x.removedDeepCopies()...)
+}
+
+// add records a flow as a value of the copy that it has lost.
+func (x *comparison) add(f *flow, lost loss) {
+	x.after.restored[f] = true // so that the places to which the value goes from here have lost nothing
+	clear(x.after.known)
+	if !slices.Contains(x.losses, lost.node) {
+		x.losses = append(x.losses, lost.node)
+		x.copies = append(x.copies, Copy{Function: x.is, Line: x.lineOf(f.value.Pos()), IsReuse: lost.isReuse})
+	}
+	c := &x.copies[slices.Index(x.losses, lost.node)]
+	switch {
+	case x.isFilledLater(f, lost):
+		c.Reason = "the slice is now taken before its buffer is filled, so the copy cannot be put back"
+	case !x.after.isOneOfSeveral(f):
+		c.Values = append(c.Values, Value{Start: x.offsetOf(f.value.Pos()), End: x.offsetOf(f.value.End())})
+	case f.isStatement && f.sink.kind == toVariable:
+		c.Values = append(c.Values, Value{x.offsetOf(f.target.Pos()), x.offsetOf(f.target.End()), x.offsetOf(f.end)})
+	default:
+		c.Reason = "they are one of several results of a call, and in no variable"
+	}
+}
+
+// isLocated reports whether a flow of the base has a copy that is among those found so far.
+func (x *comparison) isLocated(old *flow) bool {
+	return slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return slices.Contains(x.losses, o.node) })
 }
 
 func (x *comparison) offsetOf(at token.Pos) int { return x.after.program.positions.File(at).Offset(at) }
@@ -64,7 +84,7 @@ func (x *comparison) lineOf(at token.Pos) int {
 }
 
 // newFlows sorts the base's flows of bytes into kept and gone, and returns those of the working tree that
-// the base lacks and that can be wrapped in a call.
+// the base lacks.
 func (x *comparison) newFlows() (added []*flow) {
 	x.gone = x.before.flowsOfBytes()
 	for _, f := range x.after.flowsOfBytes() {
@@ -73,11 +93,19 @@ func (x *comparison) newFlows() (added []*flow) {
 		if i >= 0 {
 			x.kept = append(x.kept, x.gone[i])
 			x.gone = slices.Delete(x.gone, i, i+1)
-		} else if isBytes(x.after.info.TypeOf(f.value)) { // and not one of several results
+		} else if x.after.canLose(f) {
 			added = append(added, f)
 		}
 	}
 	return added
+}
+
+// canLose reports whether a flow may be the place of a removed copy. One of several results that the header of
+// a statement assigns is left to the places where the variable is used.
+func (b *body) canLose(f *flow) bool {
+	isInHeader := b.isOneOfSeveral(f) && f.sink.kind == toVariable && !f.isStatement
+	isInCall := f.block != nil // and not in the value of a global variable
+	return isInCall && !isInHeader && f.sink.name != "_" && !b.isStoredBack(f)
 }
 
 func (b *body) flowsOfBytes() []*flow {
@@ -110,11 +138,8 @@ func (b *body) originsAt(f *flow) (origins []origin) {
 	return origins
 }
 
-// lossOf tries the rules from the strongest evidence to the weakest.
-func (x *comparison) lossOf(f *flow) (loss, bool) {
-	if x.after.isStoredBack(f) {
-		return loss{}, false
-	}
+// lossAtSink compares a flow with those that the base has to the same sink.
+func (x *comparison) lossAtSink(f *flow) (loss, bool) {
 	hasSink := func(old *flow) bool { return old.sink == f.sink }
 	gone, kept := filter(x.gone, hasSink), filter(x.kept, hasSink)
 	candidates := gone
@@ -124,16 +149,13 @@ func (x *comparison) lossOf(f *flow) (loss, bool) {
 	if node := x.copyOfSameBytes(f, candidates); node != nil {
 		return loss{node: node}, true
 	}
-	if lost, ok := x.privateBytes(f, gone); ok {
-		return lost, true
-	}
-	isHandedOn := f.sink.kind != toVariable && f.sink.kind != toAppend && isByteSlice(x.after.typeOf(f))
-	if x.hasFewerCopies && isHandedOn && !x.after.isCopiedByCallee(f) { // the sink has changed too
-		if node := x.copyOfSameBytes(f, filter(x.gone, x.isCopyGone)); node != nil {
-			return loss{node: node}, true
-		}
-	}
-	return loss{}, false
+	return x.privateBytes(f, gone)
+}
+
+// isHandedOn reports whether a flow takes a byte slice out of the function, and not to a callee that copies it.
+func (b *body) isHandedOn(f *flow) bool {
+	isLocal := f.sink.kind == toVariable || f.sink.kind == toAppend
+	return !isLocal && isByteSlice(b.typeOf(f)) && !b.isCopiedByCallee(f)
 }
 
 // isStoredBack reports whether a flow gives a field its own buffer again, as e.b = append(e.b[:0], x) does.
@@ -255,64 +277,6 @@ func (b *body) countCalls(text string, at token.Pos) (earlier, later int) {
 		}
 	}
 	return earlier, later
-}
-
-// wasSelfCopy reports whether the change deletes a statement such as b = clone(b) or c.Key = clone(m.Key),
-// after which the variable or field keeps the bytes that it had.
-func (x *comparison) wasSelfCopy(old *flow) bool {
-	if old.target == nil || !x.hasFewerCopies || !isByteSlice(x.before.typeOf(old)) || !x.isCopyGone(old) {
-		return false
-	}
-	if slices.ContainsFunc(x.after.flows, func(f *flow) bool { return f.sink == old.sink }) {
-		return false
-	}
-	isItself := func(o origin) bool { return strings.HasSuffix("."+o.name, "."+old.sink.name) }
-	return slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return o.kind == copied && slices.ContainsFunc(o.sources, isItself) })
-}
-
-// removedDeepCopies finds calls such as m.Clone() whose argument now goes where their result went.
-func (x *comparison) removedDeepCopies() (copies []Copy) {
-	const reason = "only a byte slice or a string can be watched"
-	for _, old := range x.before.flows {
-		original := x.before.deeplyCopied(old)
-		if original == "" {
-			continue
-		}
-		isOriginal := func(f *flow) bool { return f.sink == old.sink && f.value != nil && textOf(f.value) == original }
-		isCopy := func(f *flow) bool { return f.value != nil && textOf(f.value) == textOf(old.value) }
-		if len(filter(x.after.flows, isCopy)) >= len(filter(x.before.flows, isCopy)) {
-			continue
-		}
-		originals := filter(x.after.flows, isOriginal)
-		isDeleted := old.target != nil && textOf(old.target) == original && x.after.countAssignments(original) < x.before.countAssignments(original)
-		if len(originals) > len(filter(x.before.flows, isOriginal)) {
-			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(originals[0].value.Pos()), Reason: reason})
-		} else if isDeleted {
-			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: reason})
-		}
-	}
-	return slices.CompactFunc(copies, func(a, b Copy) bool { return a.Line == b.Line })
-}
-
-func (b *body) countAssignments(target string) int {
-	return len(filter(b.flows, func(f *flow) bool { return f.target != nil && textOf(f.target) == target }))
-}
-
-// deeplyCopied returns the only argument of a call whose function copies bytes and returns a value of
-// that argument's type, unless it is bytes itself. It returns "" for any other flow.
-func (b *body) deeplyCopied(f *flow) string {
-	call, ok := f.value.(*ast.CallExpr)
-	if !ok || b.typeOf(f) == nil || isBytes(b.typeOf(f)) {
-		return ""
-	}
-	arguments := b.argumentsOf(call)
-	if len(arguments) != 1 || !types.Identical(b.typeOf(f), b.info.TypeOf(arguments[0])) {
-		return ""
-	}
-	if callee := b.bodyOfCallee(call); callee == nil || callee.countCopies() == 0 {
-		return ""
-	}
-	return textOf(arguments[0])
 }
 
 func hasName(origins []origin, name string) bool {

@@ -3,4 +3,9 @@
 //
 // It sees only what the go command builds on this platform, so a file that a build constraint leaves out is
 // in no package. It reads files, and runs no program.
+//
+// [Change.RemovedCopies] checks the types of the edited functions, and follows each byte slice and string
+// back to its memory, also through the source of the functions that are called. It compares where those
+// values go in the two versions. A copy behind an interface, or in code that has moved to another
+// function, is found only if a trace shows it.
 package change

@@ -35,6 +35,8 @@ type flow struct {
 	block   ast.Node  // the innermost block or clause around it
 	loop    ast.Node  // the innermost loop around it, or nil
 	inOuter bool      // it is in no function literal
+
+	isStatement bool // it is an assignment after which another statement may stand
 }
 
 // A sink is where a value goes, in terms that survive most edits of the code around it.
@@ -115,6 +117,10 @@ func (f *flow) place(n ast.Node, above []ast.Node) {
 		case *ast.FuncLit:
 			f.inOuter = false
 		}
+	}
+	if assignment, ok := n.(*ast.AssignStmt); ok {
+		clause, isClause := f.block.(*ast.CommClause)
+		f.isStatement = above[len(above)-1] == f.block && (!isClause || clause.Comm != assignment)
 	}
 }
 
@@ -214,6 +220,11 @@ func (b *body) typeOf(f *flow) types.Type {
 		return tuple.At(f.result).Type()
 	}
 	return b.info.TypeOf(f.value)
+}
+
+func (b *body) isOneOfSeveral(f *flow) bool {
+	_, isTuple := b.info.TypeOf(f.value).(*types.Tuple)
+	return isTuple
 }
 
 // calleeOf returns the function, method or builtin that a call names, or nil.

@@ -91,7 +91,7 @@ func (b *body) originsOfFlow(f *flow) []origin {
 
 // originsOf returns the origins of an expression, or of one result of a call. A constant has none.
 func (b *body) originsOf(e ast.Expr, result int) []origin {
-	if i := slices.IndexFunc(b.flows, func(f *flow) bool { return f.value == e && b.restored[f] }); i >= 0 {
+	if i := slices.IndexFunc(b.flows, func(f *flow) bool { return f.value == e && f.result == result && b.restored[f] }); i >= 0 {
 		return b.originsOfFlow(b.flows[i])
 	}
 	if b.info.Types[e].Value != nil {

@@ -102,14 +102,21 @@ func (r rewriting) restoredCopies(file *edit.File) (wrappers []wrapper) {
 			function = "Reuse"
 		}
 		for _, value := range c.Values {
-			wrappers = append(wrappers, wrapper{
+			w := wrapper{
 				start:  file.Syntax.FileStart + token.Pos(value.Start),
 				end:    file.Syntax.FileStart + token.Pos(value.End),
 				before: fmt.Sprintf("%s.%s(&%s, %d, ", fenceName, function, scopeName, c.number),
 				after:  ")",
 				isView: true,
 				isCopy: true,
-			})
+			}
+			if value.AssignedAt != 0 { // the call gets a statement of its own
+				variable := string(file.Text[value.Start:value.End])
+				w.start = file.Syntax.FileStart + token.Pos(value.AssignedAt)
+				w.end = w.start
+				w.before = "; " + variable + " = " + w.before + variable
+			}
+			wrappers = append(wrappers, w)
 		}
 	}
 	return wrappers

@@ -1,0 +1,105 @@
+package change
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+	"strings"
+)
+
+// This file finds removed copies that cannot be put back.
+
+// wasSelfCopy reports whether the change deletes a statement such as b = clone(b) or c.Key = clone(m.Key),
+// after which the variable or field keeps the bytes that it had.
+func (x *comparison) wasSelfCopy(old *flow) bool {
+	if old.target == nil || !x.hasFewerCopies || !isByteSlice(x.before.typeOf(old)) || !x.isCopyGone(old) {
+		return false
+	}
+	if slices.ContainsFunc(x.after.flows, func(f *flow) bool { return f.sink == old.sink }) {
+		return false
+	}
+	isItself := func(o origin) bool { return strings.HasSuffix("."+o.name, "."+old.sink.name) }
+	return slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return o.kind == copied && slices.ContainsFunc(o.sources, isItself) })
+}
+
+// removedDeepCopies finds calls such as m.Clone() whose argument now goes where their result went.
+func (x *comparison) removedDeepCopies() (copies []Copy) {
+	const reason = "only a byte slice or a string can be watched"
+	for _, old := range x.before.flows {
+		original := x.before.deeplyCopied(old)
+		if original == "" {
+			continue
+		}
+		isOriginal := func(f *flow) bool { return f.sink == old.sink && f.value != nil && textOf(f.value) == original }
+		isCopy := func(f *flow) bool { return f.value != nil && textOf(f.value) == textOf(old.value) }
+		if len(filter(x.after.flows, isCopy)) >= len(filter(x.before.flows, isCopy)) {
+			continue
+		}
+		originals := filter(x.after.flows, isOriginal)
+		isDeleted := old.target != nil && textOf(old.target) == original && x.after.countAssignments(original) < x.before.countAssignments(original)
+		if len(originals) > len(filter(x.before.flows, isOriginal)) {
+			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(originals[0].value.Pos()), Reason: reason})
+		} else if isDeleted {
+			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: reason})
+		}
+	}
+	return slices.CompactFunc(copies, func(a, b Copy) bool { return a.Line == b.Line })
+}
+
+func (b *body) countAssignments(target string) int {
+	return len(filter(b.flows, func(f *flow) bool { return f.target != nil && textOf(f.target) == target }))
+}
+
+// deeplyCopied returns the only argument of a call whose function copies bytes and returns a value of
+// that argument's type, unless it is bytes itself. It returns "" for any other flow.
+func (b *body) deeplyCopied(f *flow) string {
+	call, ok := f.value.(*ast.CallExpr)
+	if !ok || b.typeOf(f) == nil || isBytes(b.typeOf(f)) {
+		return ""
+	}
+	arguments := b.argumentsOf(call)
+	if len(arguments) != 1 || !types.Identical(b.typeOf(f), b.info.TypeOf(arguments[0])) {
+		return ""
+	}
+	if callee := b.bodyOfCallee(call); callee == nil || callee.countCopies() == 0 {
+		return ""
+	}
+	return textOf(arguments[0])
+}
+
+// unexplained returns a copy for each function in which the traces show fewer copies and the source does
+// not. A line that is unchanged probably only leads to another, so it counts only if there is no other.
+func unexplained(all []*comparison, found []Copy) (copies []Copy) {
+	hasCopy := func(x *comparison) bool {
+		return slices.ContainsFunc(found, func(c Copy) bool { return c.Function == x.is })
+	}
+	explained := slices.DeleteFunc(slices.Clone(all), func(x *comparison) bool { return !hasCopy(x) })
+	var unchanged []Copy
+	for _, x := range all {
+		lines := slices.DeleteFunc(slices.Clone(x.traced), func(l Line) bool { return x.callsAnyAt(l, explained) })
+		if hasCopy(x) || len(lines) == 0 {
+			continue
+		}
+		c := Copy{Function: x.is, Line: x.is.File.Line(x.is.Node.Pos()), Reason: "the trace shows it, but it could not be located in the source"}
+		if slices.ContainsFunc(lines, func(l Line) bool { return !slices.Contains(x.is.lines(), x.was.textAt(l)) }) {
+			copies = append(copies, c)
+		} else {
+			unchanged = append(unchanged, c)
+		}
+	}
+	if len(found)+len(copies) == 0 && len(unchanged) > 0 {
+		return unchanged[:1]
+	}
+	return copies
+}
+
+// callsAnyAt reports whether a line of the base calls one of some functions.
+func (x *comparison) callsAnyAt(l Line, callees []*comparison) bool {
+	for _, call := range x.before.calls {
+		isCallee := func(callee *comparison) bool { return x.before.isCallOf(call, callee.before) }
+		if x.before.program.lineOf(call.Lparen) == l && slices.ContainsFunc(callees, isCallee) {
+			return true
+		}
+	}
+	return false
+}
