@@ -86,18 +86,34 @@ func (x *comparison) lineOf(at token.Pos) int {
 // newFlows sorts the base's flows of bytes into kept and gone, and returns those of the working tree that
 // the base lacks.
 func (x *comparison) newFlows() (added []*flow) {
-	x.gone = x.before.flowsOfBytes()
-	for _, f := range x.after.flowsOfBytes() {
+	before, after := x.before.flowsOfBytes(), x.after.flowsOfBytes()
+	x.gone = slices.Clone(before)
+	for _, f := range after {
 		signature := x.after.signatureOf(f)
-		i := slices.IndexFunc(x.gone, func(old *flow) bool { return old.sink == f.sink && x.before.signatureOf(old) == signature })
-		if i >= 0 {
-			x.kept = append(x.kept, x.gone[i])
-			x.gone = slices.Delete(x.gone, i, i+1)
+		equal := filter(x.gone, func(old *flow) bool { return old.sink == f.sink && x.before.signatureOf(old) == signature })
+		if len(equal) > 0 {
+			distance := func(old *flow) int {
+				difference := rankAtSink(old, before) - rankAtSink(f, after)
+				return max(difference, -difference)
+			}
+			nearest := slices.MinFunc(equal, func(a, b *flow) int { return distance(a) - distance(b) })
+			x.kept = append(x.kept, nearest)
+			x.gone = filter(x.gone, func(old *flow) bool { return old != nearest })
 		} else if x.after.canLose(f) {
 			added = append(added, f)
 		}
 	}
 	return added
+}
+
+// rankAtSink returns how many of some flows go to the same sink before f.
+func rankAtSink(f *flow, all []*flow) (rank int) {
+	for _, other := range all[:slices.Index(all, f)] {
+		if other.sink == f.sink {
+			rank++
+		}
+	}
+	return rank
 }
 
 // canLose reports whether a flow may be the place of a removed copy. One of several results that the header of
