@@ -65,8 +65,9 @@
 //   - Which copies and allocations are steady is decided when a trace is read, in allocations.go and
 //     chains.go of internal/trace/analysis. Growth of a buffer is known partly by the names of functions.
 //   - A use of invalid bytes fails if [NewUses] finds it new and the settings do not accept it. Package
-//     internal/trace/alias decides what a use is: one that the base may have too must recur in three runs,
-//     and a test's release of its own memory is none.
+//     internal/trace/alias decides what a use is. One that the base may have too must recur in three runs
+//     (base.go). A test's release of its own memory (uses.go) only needs a review, and so does an overwrite
+//     that a test relies on (sharing.go).
 //   - A removed copy that needs a review fails only with the setting aliasing: strict, unless it is accepted.
 //
 // There is no verdict, and the exit code is 2, if the check itself cannot examine the change: if the base's
