@@ -14,8 +14,13 @@ import (
 
 // addReviews asks for a review of each removed copy that needs one.
 func (r *Result) addReviews(copies []verdict.AliasCopy, strict bool) {
+	asked := make(map[string]bool) // one line may have had two copies of the same bytes
 	for _, c := range copies {
 		p := newProblem(outcome.Unreviewed, question(c))
+		if asked[c.ID+p.Sentence] {
+			continue
+		}
+		asked[c.ID+p.Sentence] = true
 		p.ID, p.Lines = c.ID, []string{c.Line.At}
 		if strict {
 			r.Problems = append(r.Problems, p)

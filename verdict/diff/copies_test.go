@@ -41,6 +41,13 @@ func TestReviewIsInEveryFormat(t *testing.T) {
 	}
 }
 
+func TestTwoCopiesOfOneLineAskOneQuestion(t *testing.T) {
+	removed := removedCopy("p.Encode", "a.go:1", verdict.CopyOutlives)
+	if r := withCopies(Result{Equal: 1}, verdict.Aliasing{Copies: []verdict.AliasCopy{removed, removed}}); len(r.Reviews) != 1 {
+		t.Errorf("got %d reviews, want 1", len(r.Reviews))
+	}
+}
+
 func TestEachRemovedCopyHasOneState(t *testing.T) {
 	accepted := func(c verdict.AliasCopy) verdict.AliasCopy {
 		c.Accepted = "nobody reuses the buffer"
