@@ -117,7 +117,7 @@ func drawKey(s scenario) *plot.Plot {
 	p.Legend.XOffs = panelWidth / 8
 	p.Legend.YOffs = -panelHeight / 3
 	for i, n := range s.Nodes[:min(len(s.Nodes), len(nodeColor))] {
-		p.Legend.Add(n.Name+verbs[n.Role], &plotter.Polygon{Color: nodeColor[i]})
+		p.Legend.Add(fit(n.Name, p.Legend.TextStyle, 3)+verbs[n.Role], &plotter.Polygon{Color: nodeColor[i]})
 	}
 	if s.Meaning != "" { // the project's own relay
 		p.Legend.Add("")
