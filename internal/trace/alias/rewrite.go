@@ -260,7 +260,7 @@ func withFence(file *edit.File, needsGenerics bool) []byte {
 		return text
 	}
 	header := file.Offset(file.Syntax.Package)
-	comments := buildConstraint.ReplaceAll(text[:header], []byte("// ")) // the file is already selected
+	comments := buildConstraint.ReplaceAll(text[:header], []byte("// "))                                   // the file is already selected
 	return slices.Concat([]byte("//go:build go1.21\n\n//line "+file.Name+":1\n"), comments, text[header:]) //msgpath:uncounted source text, not a message
 }
 
