@@ -15,12 +15,12 @@ import (
 
 // compared are the series of all trials, sorted by their part in the verdict.
 type compared struct {
-	before, after verdict.Record // those that are valid on both sides
-	all           verdict.Record // those that are valid in the working tree
-	added         verdict.Record // those of after whose benchmarks are new
+	before, after verdict.Record // series that are valid on both sides
+	all           verdict.Record // series that are valid in the working tree
+	added         verdict.Record // compared series of new benchmarks
 
-	edited     []verdict.Run // those of after that are compared with another version of their benchmark
-	uncompared []verdict.Run // those of all that the base cannot run
+	edited     []verdict.Run // series that are compared with the base's version of an edited benchmark
+	uncompared []verdict.Run // series that the base cannot run
 	vanished   []verdict.Run
 }
 

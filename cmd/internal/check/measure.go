@@ -223,7 +223,7 @@ func (s *session) anyWorks(ctx context.Context, benchmarks []gotree.Benchmark) (
 	return false, nil
 }
 
-// logFailure writes the output of the working tree if that has failed, and else that of the base.
+// logFailure logs the output of a failed benchmark. If both sides failed, it logs only the working tree's.
 func (s *session) logFailure(t trial, logged map[*failure]bool) {
 	f, where := t.after.failure, s.head.Name
 	if f == nil && !t.isNew && !t.isRemoved {

@@ -45,7 +45,7 @@ type opening struct {
 
 	present   []gotree.Benchmark // in the working tree, as far as --bench selects them
 	former    []gotree.Benchmark // likewise in the base's own test files
-	unreached []gotree.Benchmark // those of present whose test binaries the change cannot alter
+	unreached []gotree.Benchmark // present benchmarks whose test binaries the change cannot alter
 
 	hiddenInputs []string // changed files that both sides' C or assembly would include in their present form
 

@@ -23,7 +23,7 @@ type side struct {
 
 	// Only for the base:
 	isBase    bool
-	ownEvents []string // those of its own settings
+	ownEvents []string // the events in the base's own settings file
 	cache     cache
 	newTests  string          // a digest of the working tree's test files, if it has them in place of its own
 	moved     map[string]move // by the import path in the working tree, under which this side runs them

@@ -53,7 +53,8 @@ func (s *side) traces(ctx context.Context, pkg string, r gotree.Run) (traces []t
 	return traces, result.Output, runErr
 }
 
-// readTrace reads the trace of a test binary, which may be that of the package before it moved.
+// readTrace reads a trace and attributes its runs to pkg, because the base's binary of a moved package has
+// the old import path.
 func readTrace(data []byte, pkg string) (verdict.Record, error) {
 	r, err := verdict.Read(data)
 	for i := range r.Runs {
@@ -73,7 +74,7 @@ type sample struct {
 	printed []byte
 }
 
-// sample traces some benchmarks of a package once. With the limit 0, only that of the tree applies.
+// sample traces some benchmarks of a package once. A limit of 0 means the tree's time limit.
 func (s *side) sample(ctx context.Context, pkg string, names []string, iterations int, limit time.Duration) (sample, error) {
 	r := benchmarkRun(names, iterations)
 	r.Limit = limit
