@@ -34,20 +34,30 @@ func Checkout(ctx context.Context, top, commit, tree string) error {
 
 func everyPath(string) bool { return true }
 
-// checkout is [Checkout] for the paths that are wanted.
-func checkout(ctx context.Context, repository, top, commit, tree string, wanted func(path string) bool) error {
+// withOwnIndex returns a git command that has tree as its working tree and a temporary index, and a function
+// that removes that index.
+func withOwnIndex(ctx context.Context, repository, tree string) (git func(args ...string) ([]byte, error), remove func(), err error) {
 	scratch, err := os.MkdirTemp("", "msgpath-index-")
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	defer os.RemoveAll(scratch)
+	env := []string{"GIT_DIR=" + repository, "GIT_WORK_TREE=" + tree, "GIT_INDEX_FILE=" + filepath.Join(scratch, "index")}
+	git = func(args ...string) ([]byte, error) {
+		return command.Output(ctx, tree, env, slices.Concat([]string{"git"}, undisturbed, args)...)
+	}
+	return git, func() { _ = os.RemoveAll(scratch) }, nil
+}
+
+// checkout is [Checkout] for the paths that are wanted.
+func checkout(ctx context.Context, repository, top, commit, tree string, wanted func(path string) bool) error {
 	if err := os.MkdirAll(tree, 0o755); err != nil {
 		return err
 	}
-	env := []string{"GIT_DIR=" + repository, "GIT_WORK_TREE=" + tree, "GIT_INDEX_FILE=" + filepath.Join(scratch, "index")}
-	git := func(args ...string) ([]byte, error) {
-		return command.Output(ctx, tree, env, slices.Concat([]string{"git"}, undisturbed, args)...)
+	git, remove, err := withOwnIndex(ctx, repository, tree)
+	if err != nil {
+		return err
 	}
+	defer remove()
 	if _, err := git("read-tree", commit); err != nil {
 		return err
 	}

@@ -88,7 +88,11 @@ func Open(ctx context.Context, dir string) (*WorkingTree, error) {
 // list runs a git command whose output is separated by NUL.
 func (w *WorkingTree) list(ctx context.Context, args ...string) ([]string, error) {
 	out, err := command.Output(ctx, w.Top, nil, append([]string{"git", "--no-optional-locks", "--literal-pathspecs"}, args...)...)
-	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 }), err
+	return splitAtNUL(out), err
+}
+
+func splitAtNUL(out []byte) []string {
+	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 })
 }
 
 // Is reports whether the working tree is a commit. An untracked file that is neither code nor test

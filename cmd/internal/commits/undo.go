@@ -7,7 +7,6 @@ import (
 	"iter"
 	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -61,10 +60,11 @@ func (w *WorkingTree) pathsSince(ctx context.Context, commit string) ([]string, 
 	if err != nil {
 		return nil, err
 	}
-	isOmitted, err := w.sparseness(ctx)
+	omitted, err := w.omitted(ctx, commit)
 	if err != nil {
 		return nil, err
 	}
+	isOmitted := func(name string) bool { return omitted[name] }
 	paths := slices.Concat(w.edited, w.untracked, slices.DeleteFunc(committed, isOmitted))
 	slices.Sort(paths)
 	return slices.Compact(paths), nil
@@ -144,36 +144,4 @@ func filesBelow(root string) iter.Seq[string] {
 			return nil
 		})
 	}
-}
-
-// sparseness returns a function that reports whether a sparse checkout leaves out a path.
-//
-// The index says so for the files of HEAD. A file that HEAD has deleted is left out if its directory is
-// gone, and the nearest directory that exists has omitted files below it.
-func (w *WorkingTree) sparseness(ctx context.Context) (func(name string) bool, error) {
-	entries, err := w.list(ctx, "ls-files", "-z", "-t")
-	if err != nil {
-		return nil, err
-	}
-	isPresent := func(name string) bool { return exists(filepath.Join(w.Top, name)) }
-	omitted := make(map[string]bool) // files, and all directories above them
-	for _, entry := range entries {
-		name, skipsWorktree := strings.CutPrefix(entry, "S ")
-		if !skipsWorktree || isPresent(name) {
-			continue
-		}
-		for ; !omitted[name]; name = path.Dir(name) {
-			omitted[name] = true
-		}
-	}
-	return func(name string) bool {
-		dir := path.Dir(name)
-		if isPresent(dir) {
-			return omitted[name]
-		}
-		for !isPresent(dir) {
-			dir = path.Dir(dir)
-		}
-		return omitted[dir]
-	}, nil
 }

@@ -139,3 +139,23 @@ func TestUndoKeepsWhatASubmoduleIgnores(t *testing.T) {
 	delete(got, ".gitmodules")
 	wantFiles(t, got, map[string]string{"lib/.gitignore": "generated\n", "lib/code": "old", "lib/generated": "kept"})
 }
+
+// Only the patterns tell whether a deleted directory was part of a sparse checkout.
+func TestUndoRestoresWhatASparseCheckoutHasDeleted(t *testing.T) {
+	for _, patterns := range []string{
+		"--cone kept gone deep/gone",
+		"--cone --sparse-index kept gone deep/gone",
+		"--no-cone /kept/ gone/",
+	} {
+		t.Run(patterns, func(t *testing.T) {
+			top := t.TempDir()
+			base := map[string]string{"kept/code": "1", "gone/code": "2", "deep/gone/code": "3"}
+			commitFiles(t, top, base)
+			commitFiles(t, top, map[string]string{"other/same": "4", "other/deleted": "5", "deep/other/same": "6", "outside/deleted": "7"})
+			git(t, top, "rm", "-qr", "gone", "deep/gone", "other/deleted", "outside")
+			commitFiles(t, top, nil)
+			git(t, top, append([]string{"sparse-checkout", "set"}, strings.Fields(patterns)...)...)
+			wantFiles(t, undone(t, top, "HEAD~"), base)
+		})
+	}
+}
