@@ -142,6 +142,7 @@ var rules = map[string]rule{
 	"internal/crashpoint":          {},
 	"internal/escape":              {},
 	"internal/evidence":            {may: []string{"verdict", "internal/evidence/..."}},
+	"internal/evidence/accept":     {},
 	"internal/evidence/event":      {},
 	"internal/evidence/format":     {},
 	"internal/evidence/outcome":    {},
@@ -166,7 +167,7 @@ var rules = map[string]rule{
 	"internal/topiclimit":          {},
 
 	"cmd/msgpath/internal/acceptance":      {may: []string{"counters", "verdict", "internal/command"}},
-	"cmd/internal/annotate":                {may: []string{"verdict/...", "internal/escape"}},
+	"cmd/internal/annotate":                {may: []string{"verdict/...", "internal/escape", "internal/evidence/accept"}},
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/commits", "cmd/internal/rounds", "internal/command"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/rounds", "cmd/msgpath/internal/benchdiff"}},
 	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/change", "internal/command", "internal/escape", "internal/evidence/...", "internal/gotree", "internal/textfile", "internal/trace/alias", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/rounds", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},

@@ -2,9 +2,7 @@ package diff
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
@@ -92,31 +90,4 @@ func (r Result) acceptable() (ids []string) {
 		}
 	}
 	return unique(ids)
-}
-
-// HowToAccept returns a sentence, and the lines of YAML that accept each UNSAFE and REVIEW of r once
-// the user has filled in the reasons. Both are empty if r has no such finding.
-func (r Result) HowToAccept() (sentence string, entries []string) {
-	ids := r.acceptable()
-	if len(ids) == 0 {
-		return "", nil
-	}
-	entries = []string{"accept:"}
-	for _, id := range ids {
-		// A reason that was pasted would accept the finding without anybody having given one.
-		entries = append(entries, "  - finding: "+yamlScalar(id), "    reason: # why this is correct")
-	}
-	if len(ids) > 1 {
-		return "To accept them, add this to msgpath-trace.yaml and give the reasons:", entries
-	}
-	return "To accept it, add this to msgpath-trace.yaml and give the reason:", entries
-}
-
-var plainScalar = regexp.MustCompile(`^\pL[\pL\pN_ ./()*%-]*$`)
-
-func yamlScalar(text string) string {
-	if plainScalar.MatchString(text) {
-		return text
-	}
-	return strconv.Quote(text) // YAML has all of Go's escapes
 }

@@ -13,6 +13,7 @@ import (
 
 	short "github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/accept"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -25,7 +26,7 @@ func WriteText(w io.Writer, r Result) error {
 			out.WriteString("  " + source + "\n")
 		}
 	}
-	if sentence, entries := r.HowToAccept(); sentence != "" { // not indented, so that it can be pasted
+	if sentence, entries := accept.Instructions(r.acceptable()...); sentence != "" { // not indented, so that it can be pasted
 		out.WriteString(sentence + "\n" + strings.Join(entries, "\n") + "\n")
 	}
 	for _, table := range r.tables(false) {
@@ -44,7 +45,7 @@ func WriteMarkdown(w io.Writer, r Result) error {
 			out.WriteString("\n      " + strings.Join(source, "\n      ") + "\n\n")
 		}
 	}
-	if sentence, entries := r.HowToAccept(); sentence != "" {
+	if sentence, entries := accept.Instructions(r.acceptable()...); sentence != "" {
 		out.WriteString("- " + sentence + "\n\n      " + strings.Join(entries, "\n      ") + "\n\n")
 	}
 	r.Times = short.Last(r.Times, func(t Time) bool { return t.Answer != Slower && t.Answer != Faster })
@@ -77,7 +78,7 @@ func WriteCSV(w io.Writer, r Result) error {
 		rows = append(rows, []string{"Aliasing", "", "", "", "", "", "", "", r.Aliasing})
 	}
 	for _, id := range r.acceptable() {
-		rows = append(rows, []string{"Accept", "", "", "", "", "", "", "", "finding: " + yamlScalar(id)})
+		rows = append(rows, []string{"Accept", "", "", "", "", "", "", "", accept.Finding(id)})
 	}
 	if r.Skipped != "" {
 		rows = append(rows, []string{"Skipped", "", "", "", "", "", "", "", r.Skipped})

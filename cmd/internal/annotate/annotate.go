@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/accept"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -31,10 +32,11 @@ func linesOf(s diff.Statement) []string {
 // aliasingMessage returns the lines of an UNSAFE or a REVIEW, which end with the entry that accepts it.
 func aliasingMessage(s diff.Statement) []string {
 	lines := []string{s.Verdict + ": " + s.Sentence}
-	if sentence, entries := (diff.Result{Problems: []diff.Problem{*s.Problem}}).HowToAccept(); sentence != "" {
-		lines = slices.Concat(lines, []string{sentence}, entries)
+	if s.Problem.ID == "" {
+		return lines
 	}
-	return lines
+	sentence, entries := accept.Instructions(s.Problem.ID)
+	return slices.Concat(lines, []string{sentence}, entries)
 }
 
 // WriteDiff writes an error for each regression and problem, a warning for each review and rise that
