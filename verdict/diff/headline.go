@@ -96,7 +96,7 @@ func (r Result) same() string {
 	switch {
 	case len(r.Causes) > 0 || r.AcceptsRise:
 		counts = counted(r.Equal, "other count", "other counts")
-	case r.Equal > 1:
+	case r.Equal > 1 && len(r.Caveats) == 0: // a caveat may stand for counts that differ, or were left out
 		counts = "all " + counts
 	}
 	switch present := without(r.Counted, r.Absent); {

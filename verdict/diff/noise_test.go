@@ -184,10 +184,10 @@ func TestSameNamesWhatOccurred(t *testing.T) {
 	}
 	const small = "; nothing of 64 B or more was decoded, hashed, encoded or copied in BenchmarkHandle: lower min-bytes to count smaller events"
 	for want, r := range map[string]diff.Result{
-		"all 2 counts, including copies":                   diff.Compare(once("copy", "1"), once("copy", "1"), diff.Options{}),
-		"1 other count":                                    diff.Compare(once("copy", "1"), once("copy", "0"), diff.Options{}),
-		"all 2 counts, including heap allocations" + small: diff.Compare(once("alloc", "1"), once("alloc", "1"), diff.Options{}),
-		"all 2 counts" + small:                             diff.Compare(once("copy", "0"), once("copy", "0"), diff.Options{}),
+		"all 2 counts, including copies":               diff.Compare(once("copy", "1"), once("copy", "1"), diff.Options{}),
+		"1 other count":                                diff.Compare(once("copy", "1"), once("copy", "0"), diff.Options{}),
+		"2 counts, including heap allocations" + small: diff.Compare(once("alloc", "1"), once("alloc", "1"), diff.Options{}),
+		"2 counts" + small:                             diff.Compare(once("copy", "0"), once("copy", "0"), diff.Options{}),
 	} {
 		for _, r := range []diff.Result{r, diff.Join(r, diff.Result{})} {
 			if all := r.Headline(); all[len(all)-1].Sentence != want || r.Exit != verdict.ExitOK {

@@ -219,6 +219,11 @@ func TestJudge(t *testing.T) {
 			0, "its own version", "BETTER",
 		},
 		{
+			"such a fall is not among all counts",
+			observed(trial{Benchmark: handle, isEdited: true, usesOwnTests: true, before: copying(2), own: copying(2), after: copying(1)}, sound()),
+			0, "SAME: 3 counts", "SAME: all",
+		},
+		{
 			"a rise against the base's own version",
 			observed(trial{Benchmark: handle, isEdited: true, usesOwnTests: true, before: copying(1), own: copying(1), after: copying(2)}),
 			1, "WORSE", "",
