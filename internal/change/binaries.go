@@ -2,12 +2,11 @@ package change
 
 import (
 	"cmp"
-	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
@@ -43,7 +42,7 @@ func (c *Change) HiddenInputs(importPath string) (files []string) {
 		if !p.HasForeignCode() {
 			continue
 		}
-		for _, name := range c.OtherFiles() {
+		for _, name := range c.OtherFiles {
 			rest, inside := gotree.Relative(p.Dir, name)
 			// A file of a Go package that is no input belongs to another platform.
 			isInPackage := c.Head.IsPackageDir(filepath.Dir(name))
@@ -68,8 +67,6 @@ func (c *Change) Moves() map[string]string {
 	return moves
 }
 
-var majorVersion = regexp.MustCompile(`/v\d+$`)
-
 // onlyIn returns the import paths of the checked packages with tests that the other tree lacks, by the names
 // under which a trace has their benchmarks.
 func onlyIn(t, other *gotree.Tree) map[string][]string {
@@ -77,7 +74,7 @@ func onlyIn(t, other *gotree.Tree) map[string][]string {
 	for _, p := range t.Checked {
 		theirs := other.Packages[p.ImportPath]
 		if len(p.TestFiles()) > 0 && len(theirs.SourceFiles())+len(theirs.TestFiles()) == 0 {
-			name := path.Base(majorVersion.ReplaceAllString(p.ImportPath, ""))
+			name := evidence.ScenarioOf(p.ImportPath)
 			paths[name] = append(paths[name], p.ImportPath)
 		}
 	}

@@ -16,6 +16,10 @@ type Change struct {
 
 	Files    []string   // absolute names of those that differ or that one side lacks, sorted
 	Packages []*Package // the checked packages of Head whose code differs, apart from tests and comments
+
+	// OtherFiles are those of Files that are no input of any package of either side. A program that reads
+	// one at run time gets the working tree's on both sides.
+	OtherFiles []string
 }
 
 // A Package is a package whose code has changed.
@@ -44,6 +48,7 @@ func Of(base, head *gotree.Tree) *Change {
 		after, errAfter := head.ReadFile(name)
 		return (errBefore == nil) == (errAfter == nil) && bytes.Equal(before, after)
 	})
+	c.OtherFiles = c.filesOfNoPackage()
 	for _, p := range head.Checked {
 		if changed := c.compare(base.Packages[p.ImportPath], p); changed != nil {
 			c.Packages = append(c.Packages, changed)
@@ -116,9 +121,8 @@ func (c *Change) IsNewLine(file, text string) bool {
 	return false
 }
 
-// OtherFiles returns the changed files that are no input of any package of either side. A program that reads
-// one at run time gets the working tree's on both sides.
-func (c *Change) OtherFiles() []string {
+// filesOfNoPackage returns the changed files that the go command reads on neither side.
+func (c *Change) filesOfNoPackage() []string {
 	inputs := make(map[string]bool)
 	for _, t := range []*gotree.Tree{c.Base, c.Head} {
 		for _, p := range t.Packages {

@@ -93,7 +93,7 @@ func TestWhatAChangeReaches(t *testing.T) {
 			"edits benchmarks": c.EditsBenchmarks("example.org/shop/codec"),
 			"code":             len(c.Packages) > 0,
 			"functions":        len(c.Functions()) > 0,
-			"other files":      len(c.OtherFiles()) > 0,
+			"other files":      len(c.OtherFiles) > 0,
 		}
 		maps.DeleteFunc(facts, func(_ string, holds bool) bool { return !holds })
 		if got := strings.Join(slices.Sorted(maps.Keys(facts)), ", "); got != tt.want {

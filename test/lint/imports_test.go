@@ -135,7 +135,7 @@ var rules = map[string]rule{
 	"internal/address":             {never: slices.Concat(noRoot, noSQL)},
 	"node/internal/clock":          {may: []string{"counters", "message"}, never: slices.Concat(noRoot, noSQL)},
 	"node/internal/coalesce":       {never: slices.Concat(noRoot, noSQL)},
-	"internal/change":              {may: []string{"internal/gotree", "internal/trace/edit"}},
+	"internal/change":              {may: []string{"internal/evidence", "internal/gotree", "internal/trace/edit"}},
 	"internal/change/changetest":   {may: []string{"internal/change", "internal/gotree"}},
 	"internal/command":             {},
 	"internal/gotree":              {may: []string{"internal/command", "internal/procgroup"}},

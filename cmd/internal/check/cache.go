@@ -53,7 +53,7 @@ func openCache(c *change.Change, commit string, shared []string) (cache, error) 
 	}
 	// The base is built with some files of the working tree, and may read any at run time.
 	fmt.Fprint(sum, digestOf(c.Head, append(slices.Sorted(maps.Keys(c.Head.Overlay)), c.Head.Go["GOWORK"])))
-	for _, path := range slices.Concat(shared, c.OtherFiles()) {
+	for _, path := range slices.Concat(shared, c.OtherFiles) {
 		fmt.Fprintf(sum, " %q", path)
 		describeFiles(sum, path)
 	}

@@ -31,8 +31,8 @@ func (j *judgement) sortTrials() (c compared) {
 		}
 	}
 	for _, t := range j.measured.trials {
-		before, after := t.pair()
-		_, all := t.records()
+		former, all := t.records()
+		before, after := inCommon(former, all)
 		add(&c.before, before)
 		add(&c.after, after)
 		add(&c.all, all)

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -85,7 +86,7 @@ func (s *session) tryAgainstLock(ctx context.Context, t *trial, baseline verdict
 func (s *session) try(ctx context.Context, t *trial) (err error) {
 	if t.isRemoved {
 		t.own, err = s.listOwn(ctx, t.Benchmark)
-		if t.own.failure.is(failed) && s.deletesFileBelow(s.head.Go.Root()) {
+		if s.mayLackDeletedFile(*t) {
 			t.own = presumedToWork(t.Benchmark)
 		}
 		return err
@@ -119,16 +120,26 @@ func (s *session) try(ctx context.Context, t *trial) (err error) {
 	default:
 		t.own = t.before
 	}
-	if t.own.failure.is(failed) && t.after.isBroken() && s.deletesFileBelow(filepath.Join(s.head.Packages[t.Package].Dir, "testdata")) {
+	if t.after.isBroken() && s.mayLackDeletedFile(*t) {
 		t.own = presumedToWork(t.Benchmark)
 	}
 	return err
 }
 
-// deletesFileBelow reports whether the change deletes a file below a directory that is no input of a build.
-// The base cannot read that file either, so its failure does not show that a benchmark was broken before.
-func (s *session) deletesFileBelow(dir string) bool {
-	return slices.ContainsFunc(s.change.OtherFiles(), func(name string) bool { return isBelow(name, dir) && !s.head.Has(name) })
+// mayLackDeletedFile reports whether the base's own benchmark may have failed for lack of a file that the change
+// deletes. The base cannot read that file either, so its failure does not show that it was broken before.
+//
+// Any deleted file counts if the output speaks of a missing one. Otherwise only the package's test data does,
+// or deleting a document would make an old failure new.
+func (s *session) mayLackDeletedFile(t trial) bool {
+	if !t.own.failure.is(failed) {
+		return false
+	}
+	missesFile := strings.Contains(t.own.failure.output, syscall.ENOENT.Error())
+	testdata := filepath.Join(s.base.Packages[s.base.pathOf(t.Package)].Dir, "testdata")
+	return slices.ContainsFunc(s.change.OtherFiles, func(name string) bool {
+		return !s.head.Has(name) && (missesFile || isBelow(name, testdata))
+	})
 }
 
 // measureBefore runs the working tree's benchmark on the base's code, or failing that the base's own version.
@@ -180,7 +191,7 @@ func (s *session) listOwn(ctx context.Context, b gotree.Benchmark) (measurement,
 
 // presumedToWork stands for a benchmark of the base that cannot be tried.
 func presumedToWork(b gotree.Benchmark) measurement {
-	series := verdict.Series{Scenario: path.Base(b.Package), Path: cmp.Or(strings.TrimPrefix(b.Function, "Benchmark"), b.Function)}
+	series := verdict.Series{Scenario: evidence.ScenarioOf(b.Package), Path: cmp.Or(strings.TrimPrefix(b.Function, "Benchmark"), b.Function)}
 	run := verdict.Run{Series: series, Number: 1, Package: b.Package, Traced: true, Unit: verdict.UnitIteration}
 	return measurement{traces: []verdict.Record{{Runs: []verdict.Run{run}}}}
 }

@@ -51,7 +51,7 @@ func (s *session) describeChange(ctx context.Context, into *scope, checkout *com
 
 	nested := s.changedNestedModules()
 	unchecked := s.uncheckedSources()
-	runtimeFiles := slices.DeleteFunc(s.change.OtherFiles(), func(name string) bool {
+	runtimeFiles := slices.DeleteFunc(slices.Clone(s.change.OtherFiles), func(name string) bool {
 		isOurs := filepath.Base(name) == lockFile || filepath.Base(name) == trace.SettingsFile
 		return isOurs || slices.Contains(unchecked, name) || isBelow(name, nested...)
 	})

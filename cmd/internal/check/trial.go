@@ -51,8 +51,10 @@ func (t trial) records() (before, after verdict.Record) {
 }
 
 // pair returns the series that are compared. Both the verdict and the decision to repeat come from them.
-func (t trial) pair() (before, after verdict.Record) {
-	was, is := t.records()
+func (t trial) pair() (before, after verdict.Record) { return inCommon(t.records()) }
+
+// inCommon returns of two records the series that both have.
+func inCommon(was, is verdict.Record) (before, after verdict.Record) {
 	before = only(was, func(run verdict.Run) bool { return hasSeries(is.Runs, run) })
 	after = only(is, func(run verdict.Run) bool { return hasSeries(was.Runs, run) })
 	return before, after
