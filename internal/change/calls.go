@@ -195,17 +195,13 @@ func (b *body) isCast(s *types.Signature) bool {
 }
 
 // countCopies returns the number of calls that copy bytes.
-func (b *body) countCopies() (n int) {
-	for _, call := range b.calls {
-		isOwnCopy := func(o origin) bool { return o.kind == copied && o.node == call }
-		switch builtin := b.builtinOf(call); {
-		case builtin == "copy" || builtin == "append" && call.Ellipsis.IsValid():
-			if isBytes(b.info.TypeOf(call.Args[0])) {
-				n++
-			}
-		case isBytes(b.typeOf(&flow{value: call})) && slices.ContainsFunc(b.originsOf(call, 0), isOwnCopy):
-			n++
-		}
+func (b *body) countCopies() int { return len(filter(b.calls, b.isCopyCall)) }
+
+// isCopyCall reports whether a call copies bytes into a buffer, or returns a copy of those that it is given.
+func (b *body) isCopyCall(call *ast.CallExpr) bool {
+	if builtin := b.builtinOf(call); builtin == "copy" || builtin == "append" && call.Ellipsis.IsValid() {
+		return isBytes(b.info.TypeOf(call.Args[0]))
 	}
-	return n
+	isOwnCopy := func(o origin) bool { return o.kind == copied && o.node == call }
+	return isBytes(b.typeOf(&flow{value: call})) && slices.ContainsFunc(b.originsOf(call, 0), isOwnCopy)
 }

@@ -103,17 +103,23 @@ func (f *Function) lines() (lines []string) {
 	return lines
 }
 
+// hasNameOf ignores whether a receiver is a pointer, because a type cannot have both methods.
+func (f *Function) hasNameOf(other *Function) bool {
+	plain := strings.NewReplacer("(*", "", ")", "")
+	return plain.Replace(f.Name) == plain.Replace(other.Name)
+}
+
 // predecessor returns the base's version of a function, or nil. For a new name, that is the removed function
 // that has most of its lines, if it has at least half.
 func predecessor(f *Function, replaced, edited []*Function) (best *Function) {
-	if i := slices.IndexFunc(replaced, func(old *Function) bool { return old.Name == f.Name }); i >= 0 {
+	if i := slices.IndexFunc(replaced, func(old *Function) bool { return old.hasNameOf(f) }); i >= 0 {
 		return replaced[i]
 	}
 	const shortest = len("return") + 1 // shorter lines are in any function
 	lines := slices.DeleteFunc(f.lines()[1:], func(line string) bool { return len(line) < shortest })
 	most := 0
 	for _, old := range replaced {
-		if slices.ContainsFunc(edited, func(other *Function) bool { return other.Name == old.Name }) {
+		if slices.ContainsFunc(edited, old.hasNameOf) {
 			continue
 		}
 		oldLines := old.lines()

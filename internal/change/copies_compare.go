@@ -48,21 +48,37 @@ func (x *comparison) removedCopies() []Copy {
 			x.copies = append(x.copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: "it could not be located, because its statement is gone"})
 		}
 	}
-	return append(x.copies, x.removedDeepCopies()...)
+	x.copies = append(x.copies, x.removedDeepCopies()...)
+	x.addNewlyBorrowed()
+	return x.copies
 }
 
 // add records a flow as a value of the copy that it has lost.
 func (x *comparison) add(f *flow, lost loss) {
-	x.after.restored[f] = true // so that the places to which the value goes from here have lost nothing
-	clear(x.after.known)
+	x.after.restore(f)
 	if !slices.Contains(x.losses, lost.node) {
 		x.losses = append(x.losses, lost.node)
 		x.copies = append(x.copies, Copy{Function: x.is, Line: x.lineOf(f.value.Pos()), IsReuse: lost.isReuse})
 	}
 	c := &x.copies[slices.Index(x.losses, lost.node)]
-	switch {
-	case x.isFilledLater(f, lost):
+	if x.isFilledLater(f, lost) {
 		c.Reason = "the slice is now taken before its buffer is filled, so the copy cannot be put back"
+	} else {
+		x.addValue(c, f)
+	}
+}
+
+// restore gives a flow its copy back, so that the places to which the value goes from there have lost nothing.
+func (b *body) restore(f *flow) {
+	b.restored[f] = true
+	clear(b.known)
+}
+
+// addValue adds the value of a flow to a copy, or else the reason why it cannot be watched.
+func (x *comparison) addValue(c *Copy, f *flow) {
+	switch {
+	case !isBytes(x.after.typeOf(f)):
+		c.Reason = notBytes
 	case !x.after.isOneOfSeveral(f):
 		c.Values = append(c.Values, Value{Start: x.offsetOf(f.value.Pos()), End: x.offsetOf(f.value.End())})
 	case f.isStatement && f.sink.kind == toVariable:

@@ -9,6 +9,8 @@ import (
 
 // This file finds removed copies that cannot be put back.
 
+const notBytes = "only a byte slice or a string can be watched"
+
 // wasSelfCopy reports whether the change deletes a statement such as b = clone(b) or c.Key = clone(m.Key),
 // after which the variable or field keeps the bytes that it had.
 func (x *comparison) wasSelfCopy(old *flow) bool {
@@ -24,7 +26,6 @@ func (x *comparison) wasSelfCopy(old *flow) bool {
 
 // removedDeepCopies finds calls such as m.Clone() whose argument now goes where their result went.
 func (x *comparison) removedDeepCopies() (copies []Copy) {
-	const reason = "only a byte slice or a string can be watched"
 	for _, old := range x.before.flows {
 		original := x.before.deeplyCopied(old)
 		if original == "" {
@@ -38,9 +39,9 @@ func (x *comparison) removedDeepCopies() (copies []Copy) {
 		originals := filter(x.after.flows, isOriginal)
 		isDeleted := old.target != nil && textOf(old.target) == original && x.after.countAssignments(original) < x.before.countAssignments(original)
 		if len(originals) > len(filter(x.before.flows, isOriginal)) {
-			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(originals[0].value.Pos()), Reason: reason})
+			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(originals[0].value.Pos()), Reason: notBytes})
 		} else if isDeleted {
-			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: reason})
+			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: notBytes})
 		}
 	}
 	return slices.CompactFunc(copies, func(a, b Copy) bool { return a.Line == b.Line })

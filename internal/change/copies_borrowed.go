@@ -1,0 +1,140 @@
+package change
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+)
+
+// This file accounts for a copy whose bytes cannot be matched between the two versions, as when it was
+// inside a helper or a struct. The function has lost a call that copies, so whatever it newly hands on
+// without owning it may stand in for that copy.
+
+// addNewlyBorrowed records those values, if the function has lost more copies than are known so far.
+func (x *comparison) addNewlyBorrowed() {
+	if x.countLostCopies() <= len(x.copies) {
+		return
+	}
+	for _, f := range x.after.flows {
+		if x.after.isBorrowed(f) && x.isNewlyHandedOn(f) {
+			c := Copy{Function: x.is, Line: x.lineOf(f.value.Pos())}
+			x.addValue(&c, f)
+			x.after.restore(f)
+			x.copies = append(x.copies, c)
+		}
+	}
+}
+
+// countLostCopies counts by the called function, so that a new copy of something else hides no loss.
+func (x *comparison) countLostCopies() (lost int) {
+	before, after := x.before.copiesByCallee(), x.after.copiesByCallee()
+	for callee, n := range before {
+		lost += max(n-after[callee], 0)
+	}
+	return lost
+}
+
+func (b *body) copiesByCallee() map[string]int {
+	counts := make(map[string]int)
+	for _, call := range b.calls {
+		if b.makesCopy(call, helperDepth) {
+			counts[lastName(call.Fun)]++
+		}
+	}
+	return counts
+}
+
+// helperDepth is how many levels of callees are searched for the copy in a struct that a call returns.
+const helperDepth = 2
+
+// makesCopy reports whether a call copies bytes, or returns a value that holds such a copy.
+func (b *body) makesCopy(call *ast.CallExpr, depth int) bool {
+	if b.isCopyCall(call) {
+		return true
+	}
+	named, isFunction := b.calleeOf(call).(*types.Func)
+	result := b.typeOf(&flow{value: call})
+	switch {
+	case !isFunction || b.isOpaque(named):
+		return false
+	case isByteSlice(result):
+		results := b.program.resultsOf(named)
+		return len(results) > 0 && slices.ContainsFunc(results[0], origin.isCopy)
+	case depth == 0 || !holdsBytes(result):
+		return false
+	}
+	callee := b.bodyOfCallee(call)
+	return callee != nil && slices.ContainsFunc(callee.calls, func(inner *ast.CallExpr) bool { return callee.makesCopy(inner, depth-1) })
+}
+
+// isBorrowed reports whether a flow has bytes that others can reach and overwrite.
+func (b *body) isBorrowed(f *flow) bool {
+	if f.value == nil || !b.canLose(f) {
+		return false
+	}
+	t := b.typeOf(f)
+	if !isBytes(t) {
+		_, isLiteral := withoutAddress(f.value).(*ast.CompositeLit) // its elements are flows of their own
+		return !isLiteral && holdsBytes(t) && slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return o.kind == shared })
+	}
+	return slices.ContainsFunc(b.originsAt(f), func(o origin) bool {
+		isField := o.kind == allocated && o.path != "" // such as the buffer of a reader that was made here
+		return (o.kind == shared || o.kind == unknown || isField) && (isByteSlice(t) || o.isCast)
+	})
+}
+
+// isNewlyHandedOn reports whether a flow leaves the function in a way that the base lacks. An argument must
+// take the place of a copy, because any other may be a buffer that the callee fills.
+func (x *comparison) isNewlyHandedOn(f *flow) bool {
+	was := filter(x.before.flows, func(old *flow) bool { return old.sink == f.sink && old.value != nil })
+	if slices.ContainsFunc(was, func(old *flow) bool { return textOf(old.value) == textOf(f.value) && x.before.isBorrowed(old) }) {
+		return false
+	}
+	return f.sink.keeps() || f.sink.kind == toArgument && slices.ContainsFunc(was, x.before.hasCopy)
+}
+
+// hasCopy reports whether the value of a flow is or holds a copy.
+func (b *body) hasCopy(f *flow) bool {
+	isCopying := func(n ast.Node) bool {
+		call, isCall := n.(*ast.CallExpr)
+		return isCall && b.makesCopy(call, helperDepth)
+	}
+	return isCopying(f.value) || slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return o.isCopy() || isCopying(o.node) })
+}
+
+func withoutAddress(e ast.Expr) ast.Expr {
+	if unary, ok := ast.Unparen(e).(*ast.UnaryExpr); ok {
+		return ast.Unparen(unary.X)
+	}
+	return ast.Unparen(e)
+}
+
+// holdsBytes reports whether a value, or what it points to, has a byte slice among its fields or elements.
+// It follows no further pointer, since nearly any object leads to a buffer in that way.
+func holdsBytes(t types.Type) bool {
+	if t == nil {
+		return false
+	}
+	if pointer, ok := t.Underlying().(*types.Pointer); ok {
+		t = pointer.Elem()
+	}
+	const maxDepth = 4 // a type may contain a slice of itself
+	return containsBytes(t, maxDepth)
+}
+
+func containsBytes(t types.Type, depth int) bool {
+	if isByteSlice(t) || depth == 0 {
+		return isByteSlice(t)
+	}
+	switch t := t.Underlying().(type) {
+	case *types.Slice:
+		return containsBytes(t.Elem(), depth-1)
+	case *types.Array:
+		return containsBytes(t.Elem(), depth-1)
+	case *types.Map:
+		return containsBytes(t.Elem(), depth-1)
+	case *types.Struct:
+		return slices.ContainsFunc(slices.Collect(t.Fields()), func(field *types.Var) bool { return containsBytes(field.Type(), depth-1) })
+	}
+	return false
+}
