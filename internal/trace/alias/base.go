@@ -60,8 +60,9 @@ func (x *examination) isSettled(u use) bool {
 	return u.copy != nil || len(certain)+len(doubtful) == 0
 }
 
-// findOldUses runs the base until it has shown each use that may be old, or often enough.
-func (x *examination) findOldUses(ctx context.Context, base *lazyBase, uses []use) error {
+// findOldUses runs the base until it has shown each use that may be old, or often enough. head is the run
+// that showed them.
+func (x *examination) findOldUses(ctx context.Context, base *lazyBase, head run, uses []use) error {
 	for range runsPerSide {
 		if !slices.ContainsFunc(uses, func(u use) bool { return !x.isSettled(u) }) {
 			break
@@ -77,7 +78,7 @@ func (x *examination) findOldUses(ctx context.Context, base *lazyBase, uses []us
 		for _, u := range x.usesOf(b, r) {
 			x.before.Uses = append(x.before.Uses, u.AliasUse)
 		}
-		if r.endedEarly {
+		if r.endedEarly && !r.getsAsFarAs(head) {
 			x.before.Partial = true
 			break
 		}

@@ -148,7 +148,7 @@ func (x *examination) examine(ctx context.Context, pkg string) error {
 	if err != nil {
 		return err
 	}
-	if err := x.findOldUses(ctx, base, uses); err != nil {
+	if err := x.findOldUses(ctx, base, r, uses); err != nil {
 		return err
 	}
 	if err := x.markSporadic(ctx, head, uses); err != nil {

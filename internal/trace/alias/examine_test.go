@@ -198,6 +198,41 @@ func F(`+scopeName+` []byte) []byte {
 	})
 }
 
+// No changed line is on the stacks of this use, so only the base's run shows whether it is new.
+func TestCrashOfTheBase(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	const archive = `-- f.go --
+package shapes
+import "sync"
+var pool = sync.Pool{New: func() any { return new([8]byte) }}
+-const isCopied = true
++const isCopied = false
+func next() []byte {
+	a := pool.Get().(*[8]byte) // MARK
+	defer pool.Put(a)
+	if isCopied {
+		return append([]byte(nil), a[:]...)
+	}
+	return a[:]
+}
+-- f_test.go --
+package shapes
+import "testing"
+func TestCrash(t *testing.T) { if CRASHES { panic("old") } }
+func TestNext(t *testing.T) { t.Log(next()[0]) } // use
+`
+	tests := []struct{ name, crashes, mark string }{
+		{"in a test that crashes on both sides", "true", "unsafe: went back"},
+		{"in a test that now passes", "isCopied", "note: not all tests ran there"},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			checkMarks(t, changeOf(t, strings.NewReplacer("CRASHES", tt.crashes, "MARK", tt.mark).Replace(archive)), `^ran 2 tests`)
+		})
+	}
+}
+
 func checkMarks(t *testing.T, c *change.Change, examined string) {
 	t.Helper()
 	r := resultOf(t, c)

@@ -22,6 +22,20 @@ func (r run) has(kind eventKind) bool {
 	return slices.ContainsFunc(r.events, func(e event) bool { return e.kind == kind })
 }
 
+// getsAsFarAs reports whether each case of another run has had its turn in r, and has passed if it did there.
+// A test that crashes in both runs has then hidden nothing from one of them.
+func (r run) getsAsFarAs(other run) bool {
+	for _, c := range other.cases {
+		isMatch := func(own gotree.Case) bool {
+			return own.Name == c.Name && (own.Status == gotree.Passed || c.Status != gotree.Passed)
+		}
+		if !slices.ContainsFunc(r.cases, isMatch) {
+			return false
+		}
+	}
+	return true
+}
+
 // tests returns the names of the tests with a status.
 func (r run) tests(status gotree.Status) (names []string) {
 	for _, c := range r.cases {
