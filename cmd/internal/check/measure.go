@@ -57,6 +57,9 @@ func (s *session) measure(ctx context.Context, o opening) (m measurements, err e
 		if err != nil {
 			return m, err
 		}
+		if err := s.excuseFlaky(ctx, &t, m.trials); err != nil {
+			return m, err
+		}
 		s.logFailure(t, logged)
 		m.trials = append(m.trials, t)
 	}
