@@ -37,34 +37,43 @@ func (x *comparison) countLostCopies() (lost int) {
 func (b *body) copiesByCallee() map[string]int {
 	counts := make(map[string]int)
 	for _, call := range b.calls {
-		if b.makesCopy(call, helperDepth) {
+		if b.makesCopy(call) {
 			counts[lastName(call.Fun)]++
 		}
 	}
 	return counts
 }
 
-// helperDepth is how many levels of callees are searched for the copy in a struct that a call returns.
-const helperDepth = 2
-
-// makesCopy reports whether a call copies bytes, or returns a value that holds such a copy.
-func (b *body) makesCopy(call *ast.CallExpr, depth int) bool {
+// makesCopy reports whether a call copies bytes into new memory, or returns a value that holds a copy. Filling
+// an older buffer does not count, because that mostly moves into a helper which returns the buffer.
+func (b *body) makesCopy(call *ast.CallExpr) bool {
+	if b.builtinOf(call) == "copy" && b.isCopyCall(call) {
+		return slices.ContainsFunc(b.originsOf(call.Args[0], 0), origin.isPrivate)
+	}
 	if b.isCopyCall(call) {
-		return true
+		return slices.ContainsFunc(b.originsOf(call, 0), origin.isFreshCopy)
 	}
 	named, isFunction := b.calleeOf(call).(*types.Func)
-	result := b.typeOf(&flow{value: call})
-	switch {
-	case !isFunction || b.isOpaque(named):
+	if !isFunction || b.isOpaque(named) {
 		return false
-	case isByteSlice(result):
+	}
+	if isByteSlice(b.typeOf(&flow{value: call})) {
 		results := b.program.resultsOf(named)
-		return len(results) > 0 && slices.ContainsFunc(results[0], origin.isCopy)
-	case depth == 0 || !holdsBytes(result):
+		return len(results) > 0 && slices.ContainsFunc(results[0], origin.isFreshCopy)
+	}
+	const calleeDepth = 2 // as for the Clone of a message, which calls that of its header
+	return b.returnsHolderOfCopy(call, calleeDepth)
+}
+
+// returnsHolderOfCopy reports whether a call returns a value that holds bytes, and copies some on the way.
+func (b *body) returnsHolderOfCopy(call *ast.CallExpr, depth int) bool {
+	if depth == 0 || !holdsBytes(b.typeOf(&flow{value: call})) {
 		return false
 	}
 	callee := b.bodyOfCallee(call)
-	return callee != nil && slices.ContainsFunc(callee.calls, func(inner *ast.CallExpr) bool { return callee.makesCopy(inner, depth-1) })
+	return callee != nil && slices.ContainsFunc(callee.calls, func(inner *ast.CallExpr) bool {
+		return callee.isCopyCall(inner) || callee.returnsHolderOfCopy(inner, depth-1)
+	})
 }
 
 // isBorrowed reports whether a flow has bytes that others can reach and overwrite.
@@ -97,9 +106,9 @@ func (x *comparison) isNewlyHandedOn(f *flow) bool {
 func (b *body) hasCopy(f *flow) bool {
 	isCopying := func(n ast.Node) bool {
 		call, isCall := n.(*ast.CallExpr)
-		return isCall && b.makesCopy(call, helperDepth)
+		return isCall && b.makesCopy(call)
 	}
-	return isCopying(f.value) || slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return o.isCopy() || isCopying(o.node) })
+	return isCopying(f.value) || slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return o.isFreshCopy() || isCopying(o.node) })
 }
 
 func withoutAddress(e ast.Expr) ast.Expr {

@@ -42,6 +42,8 @@ func (o origin) isPrivate() bool { return o.kind == allocated || o.kind == copie
 
 func (o origin) isCopy() bool { return o.kind == copied || o.kind == refilled }
 
+func (o origin) isFreshCopy() bool { return o.kind == copied }
+
 func (o origin) hasSource(name string) bool {
 	return slices.ContainsFunc(o.sources, func(source origin) bool { return source.name == name })
 }
