@@ -2,9 +2,7 @@ package change
 
 import (
 	"cmp"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/gotree"
@@ -31,28 +29,6 @@ func (c *Change) buildsAlike(before, after *gotree.Package) bool {
 }
 
 func moduleOf(p *gotree.Package) *gotree.Module { return cmp.Or(p.Module, new(gotree.Module)) }
-
-// includable are the extensions of the files that a C compiler, an assembler or a linker reads by itself.
-var includable = []string{".h", ".hh", ".hpp", ".inc", ".c", ".cc", ".cpp", ".s", ".S", ".a", ".o"}
-
-// HiddenInputs returns the changed files that C or assembly in the test binary of a package may include from a
-// subdirectory. The go command does not know them, so neither an overlay nor the build cache applies to them.
-func (c *Change) HiddenInputs(importPath string) (files []string) {
-	for _, p := range c.Head.Deps(importPath) {
-		if !p.HasForeignCode() {
-			continue
-		}
-		for _, name := range c.OtherFiles {
-			rest, inside := gotree.Relative(p.Dir, name)
-			// A file of a Go package that is no input belongs to another platform.
-			isInPackage := c.Head.IsPackageDir(filepath.Dir(name))
-			if inside && !isInPackage && !strings.Contains(rest, "testdata") && slices.Contains(includable, filepath.Ext(name)) {
-				files = append(files, name)
-			}
-		}
-	}
-	return files
-}
 
 // Moves returns the former import paths of the checked packages that have moved, by their new ones. A package
 // has moved if one of its name is gone and it is new, as after a new major version of its module.

@@ -20,6 +20,8 @@ type Package struct {
 	CFiles, CXXFiles, MFiles, HFiles, FFiles, SFiles []string
 	SwigFiles, SwigCXXFiles, SysoFiles, EmbedFiles   []string
 
+	CgoCPPFLAGS, CgoCFLAGS, CgoCXXFLAGS, CgoLDFLAGS []string
+
 	tests
 }
 
@@ -126,16 +128,6 @@ func (t *Tree) Deps(pkg string) (deps []*Package) {
 		deps = append(deps, found[path])
 	}
 	return deps
-}
-
-// IsPackageDir reports whether a directory is that of one of the tree's packages.
-func (t *Tree) IsPackageDir(dir string) bool {
-	for _, p := range t.Packages {
-		if p.Dir == dir {
-			return true
-		}
-	}
-	return false
 }
 
 // Importers returns the other checked packages whose test binaries contain a package. Those that import

@@ -63,7 +63,7 @@ func (j *judgement) againstBase() (*diff.Result, error) {
 		j.caveat("the base cannot run these benchmarks, so they were not compared: %s", some(fullNames(c.uncompared)))
 	}
 	if len(o.hiddenInputs) > 0 {
-		j.problem(outcome.NothingCompared, "the go command does not track files that C or assembly includes from a subdirectory, "+
+		j.problem(outcome.NothingCompared, "the go command does not track files that C or assembly includes from another directory, "+
 			"so both sides may have the same version of "+some(o.hiddenInputs)+
 			"; to have the change compared, restore these files, and include changed copies from the package's own directory under new names")
 	} else if len(j.measured.trials) == 0 && len(o.unreached) > 0 {

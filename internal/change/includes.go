@@ -1,0 +1,77 @@
+package change
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/gotree"
+)
+
+// HiddenInputs returns the changed files that C or assembly in the test binary of a package includes or links
+// from another directory. The go command does not know them, so neither an overlay nor the build cache applies
+// to them.
+func (c *Change) HiddenInputs(importPath string) (files []string) {
+	for _, p := range c.Head.Deps(importPath) {
+		if p.HasForeignCode() && p.Module.IsLocal() {
+			isHidden := func(name string) bool { return c.Touches(name) && !slices.Contains(p.Inputs(), name) }
+			files = append(files, filter(includedBy(c.Head, p), isHidden)...)
+		}
+	}
+	return files
+}
+
+var (
+	// preprocessorLine matches any directive, because a macro can name the file too. In Go, it is in a comment.
+	preprocessorLine = regexp.MustCompile(`(?m)^[ \t/*]*#.*`)
+	quotedName       = regexp.MustCompile(`["<]([^"<>]+)[">]`)
+)
+
+// includedBy returns the files that the C and assembly of a package may read, under any condition. It does
+// not search the directories of the system or of pkg-config.
+func includedBy(t *gotree.Tree, p *gotree.Package) (files []string) {
+	directories, libraries := searchPath(p)
+	add := func(name, beside string) {
+		for _, dir := range append([]string{beside}, directories...) {
+			path := name
+			if !filepath.IsAbs(name) {
+				path = filepath.Join(dir, name)
+			}
+			if path = filepath.Clean(path); t.Has(path) && !slices.Contains(files, path) {
+				files = append(files, path)
+			}
+		}
+	}
+	for _, name := range slices.Concat(p.CgoFiles, p.ForeignFiles()) {
+		add(name, p.Dir)
+	}
+	for i := 0; i < len(files); i++ { // the list grows
+		text, _ := t.ReadFile(files[i]) // the compiler reports one that cannot be read
+		for _, line := range preprocessorLine.FindAll(text, -1) {
+			for _, match := range quotedName.FindAllSubmatch(line, -1) {
+				add(string(match[1]), filepath.Dir(files[i]))
+			}
+		}
+	}
+	for _, name := range libraries {
+		add(name, p.Dir)
+	}
+	return files
+}
+
+// searchPath returns the directories and the files that the #cgo lines of a package name.
+func searchPath(p *gotree.Package) (directories, files []string) {
+	directories = []string{p.Dir}
+	for _, word := range slices.Concat(p.CgoCPPFLAGS, p.CgoCFLAGS, p.CgoCXXFLAGS, p.CgoLDFLAGS) {
+		switch {
+		case strings.HasPrefix(word, "-I") || strings.HasPrefix(word, "-L"): // go list has made it absolute
+			directories = append(directories, word[len("-I"):])
+		case strings.HasPrefix(word, "-l"):
+			files = append(files, "lib"+word[len("-l"):]+".a")
+		case !strings.HasPrefix(word, "-"): // an archive, or the argument of a flag such as -isystem
+			directories, files = append(directories, word), append(files, word)
+		}
+	}
+	return directories, files
+}
