@@ -63,7 +63,9 @@ func (j *judgement) reportTrials() {
 		case !t.isRemoved && !t.after.works() && j.Bench == "":
 			j.noteAbout("skipped", t.Function)
 		}
-		if t.repeatFailed {
+		if t.isFlaky {
+			j.noteAbout("flaky on both sides, so only the passing runs were compared", t.Function)
+		} else if t.repeatFailed {
 			j.note("%s failed in a further run of the base, which is left out", t.Benchmark)
 		}
 		if t.after.failure.is(timedOut) || t.before.failure.is(timedOut) {

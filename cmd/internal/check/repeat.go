@@ -13,8 +13,12 @@ import (
 // a cached trace may be from a time when the machine was less busy. Against a lock, only the working tree runs.
 func (s *session) repeat(ctx context.Context, t *trial) error {
 	s.log.progress("%s differs: tracing it %d more times", t.Benchmark, rule.RunsPerSide-1)
-	for range rule.RunsPerSide - 1 {
-		if s.change != nil {
+	rounds := rule.RunsPerSide - 1
+	if t.isFlaky {
+		rounds = maxRetries
+	}
+	for range rounds {
+		if s.change != nil && len(t.before.traces) < rule.RunsPerSide {
 			again, err := s.sideBefore(*t).sample(ctx, t.Package, t.before.names, t.before.iterations, 0)
 			if err != nil {
 				return err
@@ -25,12 +29,18 @@ func (s *session) repeat(ctx context.Context, t *trial) error {
 				t.before.traces = append(t.before.traces, again.traces...)
 			}
 		}
-		again, err := s.head.sample(ctx, t.Package, t.after.names, t.after.iterations, 0)
-		if err != nil || again.isWorseThan(t.after) {
-			t.after = again.measurement
-			return err
+		if len(t.after.traces) < rule.RunsPerSide {
+			again, err := s.head.sample(ctx, t.Package, t.after.names, t.after.iterations, 0)
+			if err != nil {
+				return err
+			}
+			if !again.isWorseThan(t.after) {
+				t.after.traces = append(t.after.traces, again.traces...)
+			} else if !t.isFlaky {
+				t.after = again.measurement
+				return nil
+			}
 		}
-		t.after.traces = append(t.after.traces, again.traces...)
 	}
 	return nil
 }

@@ -63,7 +63,6 @@ const (
 	timedOut
 	leftNoTrace
 	didNotRun
-	failsSometimes
 )
 
 func (f *failure) is(kind failureKind) bool { return f != nil && f.kind == kind }
@@ -79,8 +78,6 @@ func (f *failure) Error() string {
 		return "left no readable trace"
 	case didNotRun:
 		return "did not run"
-	case failsSometimes:
-		return "fails in some runs"
 	}
 	return "failed"
 }

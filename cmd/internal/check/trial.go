@@ -23,6 +23,7 @@ type trial struct {
 	own measurement
 
 	repeatFailed bool // on the base; that run is left out
+	isFlaky      bool // some runs fail on each side, and are left out
 }
 
 // hasOneWorkload reports whether both sides ran the same benchmark.
