@@ -9,9 +9,9 @@ import (
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// HiddenInputs returns the changed files that C or assembly in the test binary of a package includes or links
-// from another directory. The go command does not know them, so neither an overlay nor the build cache applies
-// to them.
+// HiddenInputs returns the changed files that C or assembly in the test binary of a package includes or links,
+// and that are no input of its package. The go command does not know them, so neither an overlay nor the
+// build cache applies to them.
 func (c *Change) HiddenInputs(importPath string) (files []string) {
 	for _, p := range c.Head.Deps(importPath) {
 		if p.HasForeignCode() && p.Module.IsLocal() {
@@ -23,10 +23,23 @@ func (c *Change) HiddenInputs(importPath string) (files []string) {
 }
 
 var (
-	// preprocessorLine matches any directive, because a macro can name the file too. In Go, it is in a comment.
-	preprocessorLine = regexp.MustCompile(`(?m)^[ \t/*]*#.*`)
-	quotedName       = regexp.MustCompile(`["<]([^"<>]+)[">]`)
+	// In a Go file, a directive is in a comment.
+	inclusion  = regexp.MustCompile(`(?m)^[ \t/*]*[#.][ \t]*(?:include|import|incbin)[ \t]*["<]?([^"<>\s]+)`)
+	definition = regexp.MustCompile(`(?m)^[ \t/*]*#[ \t]*define[ \t]+(\w+)[ \t]+["<]([^"<>]+)`)
 )
+
+// includesOf returns the names that a text includes, also through a macro that it defines.
+func includesOf(text string) (names []string) {
+	for _, match := range inclusion.FindAllStringSubmatch(text, -1) {
+		names = append(names, match[1])
+	}
+	for _, match := range definition.FindAllStringSubmatch(text, -1) {
+		if slices.Contains(names, match[1]) {
+			names = append(names, match[2])
+		}
+	}
+	return names
+}
 
 // includedBy returns the files that the C and assembly of a package may read, under any condition. It does
 // not search the directories of the system or of pkg-config.
@@ -48,10 +61,8 @@ func includedBy(t *gotree.Tree, p *gotree.Package) (files []string) {
 	}
 	for i := 0; i < len(files); i++ { // the list grows
 		text, _ := t.ReadFile(files[i]) // the compiler reports one that cannot be read
-		for _, line := range preprocessorLine.FindAll(text, -1) {
-			for _, match := range quotedName.FindAllSubmatch(line, -1) {
-				add(string(match[1]), filepath.Dir(files[i]))
-			}
+		for _, name := range includesOf(string(text)) {
+			add(name, filepath.Dir(files[i]))
 		}
 	}
 	for _, name := range libraries {
@@ -63,7 +74,8 @@ func includedBy(t *gotree.Tree, p *gotree.Package) (files []string) {
 // searchPath returns the directories and the files that the #cgo lines of a package name.
 func searchPath(p *gotree.Package) (directories, files []string) {
 	directories = []string{p.Dir}
-	for _, word := range slices.Concat(p.CgoCPPFLAGS, p.CgoCFLAGS, p.CgoCXXFLAGS, p.CgoLDFLAGS) {
+	flags := strings.Join(slices.Concat(p.CgoCPPFLAGS, p.CgoCFLAGS, p.CgoCXXFLAGS, p.CgoLDFLAGS), ",")
+	for word := range strings.SplitSeq(flags, ",") { // -Wl has a list of its own
 		switch {
 		case strings.HasPrefix(word, "-I") || strings.HasPrefix(word, "-L"): // go list has made it absolute
 			directories = append(directories, word[len("-I"):])

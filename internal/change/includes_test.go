@@ -14,14 +14,18 @@ func TestHiddenInputs(t *testing.T) {
 package codec
 
 // #cgo CFLAGS: -I../include
-// #cgo LDFLAGS: -L${SRCDIR}/lib -lsearched ${SRCDIR}/lib/named.a
+// #cgo LDFLAGS: -L${SRCDIR}/lib -lsearched -Wl,${SRCDIR}/lib/named.a
 // #include <searched.h>
 // #include "own.h"
 import "C"
--- codec/own.h --
+-- codec/fast.S --
+.include "inner/macros.inc"
+-- codec/inner/macros.inc --
+`+changed+`-- codec/own.h --
 #include "inner/first.h"
 `+changed+`-- codec/inner/first.h --
 #define TABLE "table.def"
+#define SAMPLE "unused.h"
 #include TABLE
 #include "../../other/other.h"
 -- codec/inner/table.def --
@@ -41,7 +45,7 @@ package other
 		got = append(got, name)
 	}
 	slices.Sort(got)
-	want := []string{"codec/inner/table.def", "codec/lib/libsearched.a", "codec/lib/named.a", "include/searched.h", "other/other.h"}
+	want := []string{"codec/inner/macros.inc", "codec/inner/table.def", "codec/lib/libsearched.a", "codec/lib/named.a", "include/searched.h", "other/other.h"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -63,9 +63,9 @@ func (j *judgement) againstBase() (*diff.Result, error) {
 		j.caveat("the base cannot run these benchmarks, so they were not compared: %s", some(fullNames(c.uncompared)))
 	}
 	if len(o.hiddenInputs) > 0 {
-		j.problem(outcome.NothingCompared, "the go command does not track files that C or assembly includes from another directory, "+
+		j.problem(outcome.NothingCompared, "of the files that C or assembly includes, the go command tracks only the headers in the package's directory, "+
 			"so both sides may have the same version of "+some(o.hiddenInputs)+
-			"; to have the change compared, restore these files, and include changed copies from the package's own directory under new names")
+			"; to have the change compared, restore these files, and include changed copies from that directory under new names that end in .h")
 	} else if len(j.measured.trials) == 0 && len(o.unreached) > 0 {
 		return &diff.Result{Skipped: fmt.Sprintf("the change alters no benchmark's test binary, so %s did not run", count(o.unreached, "benchmark"))}, nil
 	}
