@@ -25,7 +25,8 @@ func (x *comparison) addNewlyBorrowed() {
 	}
 }
 
-// countLostCopies counts by the called function, so that a new copy of something else hides no loss.
+// countLostCopies counts by the called function, so that few new copies of something else hide a loss. A copy
+// that is only written differently counts too, and matters only if something is newly handed on.
 func (x *comparison) countLostCopies() (lost int) {
 	before, after := x.before.copiesByCallee(), x.after.copiesByCallee()
 	for callee, n := range before {
@@ -78,7 +79,7 @@ func (b *body) returnsHolderOfCopy(call *ast.CallExpr, depth int) bool {
 
 // isBorrowed reports whether a flow has bytes that others can reach and overwrite.
 func (b *body) isBorrowed(f *flow) bool {
-	if f.value == nil || !b.canLose(f) {
+	if f.value == nil || !b.canLose(f) || b.isUpdatedByCallee(f) {
 		return false
 	}
 	t := b.typeOf(f)
@@ -90,6 +91,14 @@ func (b *body) isBorrowed(f *flow) bool {
 		isField := o.kind == allocated && o.path != "" // such as the buffer of a reader that was made here
 		return (o.kind == shared || o.kind == unknown || isField) && (isByteSlice(t) || o.isCast)
 	})
+}
+
+// isUpdatedByCallee reports whether a flow assigns to something that its call is given, as in
+// t.lines, err = add(line, t.lines).
+func (b *body) isUpdatedByCallee(f *flow) bool {
+	call, isCall := f.value.(*ast.CallExpr)
+	isTarget := func(argument ast.Expr) bool { return textOf(unsliced(argument)) == textOf(f.target) }
+	return isCall && f.target != nil && b.builtinOf(call) == "" && slices.ContainsFunc(call.Args, isTarget)
 }
 
 // isNewlyHandedOn reports whether a flow leaves the function in a way that the base lacks. An argument must

@@ -193,15 +193,18 @@ func (b *body) isHandedOn(f *flow) bool {
 // isStoredBack reports whether a flow gives a field its own buffer again, as e.b = append(e.b[:0], x) does.
 // The holders of those bytes are where they go from there.
 func (b *body) isStoredBack(f *flow) bool {
-	return f.target != nil && f.sink.kind == toMemory && isMadeFrom(f.value, f.target)
-}
-
-// isMadeFrom reports whether a value is a slice of a buffer, or the result of a call that is given one.
-func isMadeFrom(value, buffer ast.Expr) bool {
-	if call, isCall := unsliced(value).(*ast.CallExpr); isCall {
-		return slices.ContainsFunc(call.Args, func(argument ast.Expr) bool { return isMadeFrom(argument, buffer) })
+	if f.target == nil || f.sink.kind != toMemory {
+		return false
 	}
-	return textOf(unsliced(value)) == textOf(buffer)
+	buffer := f.value
+	for {
+		call, isCall := unsliced(buffer).(*ast.CallExpr)
+		if !isCall || len(call.Args) == 0 {
+			break
+		}
+		buffer = call.Args[0]
+	}
+	return textOf(unsliced(buffer)) == textOf(f.target)
 }
 
 // isCopiedByCallee reports whether a flow is an argument of a function that makes a copy of it.
