@@ -219,12 +219,12 @@ func next() []byte {
 -- f_test.go --
 package shapes
 import "testing"
-func TestCrash(t *testing.T) { if CRASHES { panic("old") } }
+func TestCrash(t *testing.T) { if CRASHES { panic("old") }; t.Fail() }
 func TestNext(t *testing.T) { t.Log(next()[0]) } // use
 `
 	tests := []struct{ name, crashes, mark string }{
 		{"in a test that crashes on both sides", "true", "unsafe: went back"},
-		{"in a test that now passes", "isCopied", "note: not all tests ran there"},
+		{"in a test that now only fails", "isCopied", "note: not all tests ran there"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

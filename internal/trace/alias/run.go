@@ -15,6 +15,7 @@ import (
 type run struct {
 	cases      []gotree.Case // those that passed or failed; one that ended its process has failed
 	endedEarly bool
+	crashes    []string // the cases that ended their process
 	events     []event
 }
 
@@ -22,14 +23,12 @@ func (r run) has(kind eventKind) bool {
 	return slices.ContainsFunc(r.events, func(e event) bool { return e.kind == kind })
 }
 
-// getsAsFarAs reports whether each case of another run has had its turn in r, and has passed if it did there.
-// A test that crashes in both runs has then hidden nothing from one of them.
+// getsAsFarAs reports whether each case of another run has had its turn in r, and has crashed only if it
+// did there too. Such a crash hides nothing from one of the runs alone.
 func (r run) getsAsFarAs(other run) bool {
 	for _, c := range other.cases {
-		isMatch := func(own gotree.Case) bool {
-			return own.Name == c.Name && (own.Status == gotree.Passed || c.Status != gotree.Passed)
-		}
-		if !slices.ContainsFunc(r.cases, isMatch) {
+		hadTurn := slices.ContainsFunc(r.cases, func(own gotree.Case) bool { return own.Name == c.Name })
+		if !hadTurn || slices.Contains(r.crashes, c.Name) && !slices.Contains(other.crashes, c.Name) {
 			return false
 		}
 	}
@@ -133,6 +132,12 @@ func (r *run) add(result gotree.Result) (ended []string) {
 	for i, c := range slices.Backward(result.Cases) {
 		if c.Status == gotree.Running {
 			result.Cases[i].Status = gotree.Failed
+			break
+		}
+	}
+	for _, c := range slices.Backward(result.Cases) {
+		if c.Status == gotree.Failed && !result.Finished { // a test that panics is reported as failed first
+			r.crashes = append(r.crashes, c.Name)
 			break
 		}
 	}
