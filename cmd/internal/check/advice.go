@@ -154,7 +154,7 @@ func (t testedWork) advise(r *remarks) {
 		}
 		r.advice = append(r.advice, advice)
 	case varies:
-		r.noteAbout("the changed functions show no change, but their work varies between runs of", t.test)
+		r.noteAbout("no advice, because the work of the changed functions varies between runs of", t.test)
 	default:
 		r.noteAbout("the changed functions have the same counts as before in", t.test)
 	}
