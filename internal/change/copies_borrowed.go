@@ -85,7 +85,8 @@ func (b *body) isBorrowed(f *flow) bool {
 	t := b.typeOf(f)
 	if !isBytes(t) {
 		_, isLiteral := withoutAddress(f.value).(*ast.CompositeLit) // its elements are flows of their own
-		return !isLiteral && holdsBytes(t) && slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return o.kind == shared })
+		isShared := slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return o.kind == shared })
+		return !isLiteral && holdsBytes(t) && isShared && !b.hasCopy(f)
 	}
 	return slices.ContainsFunc(b.originsAt(f), func(o origin) bool {
 		isField := o.kind == allocated && o.path != "" // such as the buffer of a reader that was made here
