@@ -132,16 +132,16 @@ func (s *session) try(ctx context.Context, t *trial) (err error) {
 // mayLackDeletedFile reports whether the base's own benchmark may have failed for lack of a file that the change
 // deletes. The base cannot read that file either, so its failure does not show that it was broken before.
 //
-// Any deleted file counts if the output speaks of a missing one. Otherwise only the package's test data does,
-// or deleting a document would make an old failure new.
+// Any deleted file counts if the benchmark is removed, or if its output reports a missing file. Otherwise only
+// the package's test data does, or deleting a document would make an old failure new.
 func (s *session) mayLackDeletedFile(t trial) bool {
 	if !t.own.failure.is(failed) {
 		return false
 	}
-	missesFile := strings.Contains(t.own.failure.output, syscall.ENOENT.Error())
+	anyFileCounts := t.isRemoved || strings.Contains(t.own.failure.output, syscall.ENOENT.Error())
 	testdata := filepath.Join(s.base.Packages[s.base.pathOf(t.Package)].Dir, "testdata")
 	return slices.ContainsFunc(s.change.OtherFiles, func(name string) bool {
-		return !s.head.Has(name) && (missesFile || isBelow(name, testdata))
+		return !s.head.Has(name) && (anyFileCounts || isBelow(name, testdata))
 	})
 }
 
