@@ -17,8 +17,8 @@ type Change struct {
 	Files    []string   // absolute names of those that differ or that one side lacks, sorted
 	Packages []*Package // the checked packages of Head whose code differs, apart from tests and comments
 
-	// OtherFiles are those of Files that are no input of any package of either side. A program that reads
-	// one at run time gets the working tree's on both sides.
+	// OtherFiles are the changed files that are not a build input on either side. A program that reads
+	// one at run time gets the working tree's version on both sides.
 	OtherFiles []string
 }
 

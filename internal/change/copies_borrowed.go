@@ -62,7 +62,7 @@ func (b *body) makesCopy(call *ast.CallExpr) bool {
 		results := b.program.resultsOf(named)
 		return len(results) > 0 && slices.ContainsFunc(results[0], origin.isFreshCopy)
 	}
-	const calleeDepth = 2 // as for the Clone of a message, which calls that of its header
+	const calleeDepth = 2 // a message's Clone often calls its header's Clone
 	return b.returnsHolderOfCopy(call, calleeDepth)
 }
 

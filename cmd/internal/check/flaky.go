@@ -11,7 +11,7 @@ import (
 const maxRetries = 20
 
 // retryFlaky compares the passing runs of a benchmark that fails in only some runs of the working tree, and
-// in some of the base too. A single failure that the base never shows is still that of the change.
+// in some of the base too. A single failure that the base never shows is still blamed on the change.
 //
 // Once an earlier benchmark has settled the verdict, nothing is retried, because a change can break hundreds.
 func (s *session) retryFlaky(ctx context.Context, t *trial, earlier []trial) error {
