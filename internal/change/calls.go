@@ -121,7 +121,7 @@ func (b *body) atCall(results []origin, call *ast.CallExpr) (origins []origin) {
 		default:
 			found = []origin{{kind: o.kind, name: textOf(call), node: call, sources: sources}}
 		}
-		if o.isCast {
+		if o.isCast && !b.program.isStandard(b.calleeOf(call)) { // its strings never change
 			found = cast(found)
 		}
 		origins = append(origins, found...)

@@ -95,9 +95,13 @@ func (f *Function) textAt(l Line) string {
 	return ""
 }
 
+func (f *Function) text() string {
+	return string(f.File.Text[f.File.Offset(f.Node.Pos()):f.File.Offset(f.Node.End())])
+}
+
 // lines returns the lines of a function without their spaces.
 func (f *Function) lines() (lines []string) {
-	for line := range strings.Lines(string(f.File.Text[f.File.Offset(f.Node.Pos()):f.File.Offset(f.Node.End())])) {
+	for line := range strings.Lines(f.text()) {
 		lines = append(lines, squeezed(line))
 	}
 	return lines

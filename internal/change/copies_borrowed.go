@@ -17,12 +17,22 @@ func (x *comparison) addNewlyBorrowed() {
 	}
 	for _, f := range x.after.flows {
 		if x.after.isBorrowed(f) && x.isNewlyHandedOn(f) {
-			c := Copy{Function: x.is, Line: x.lineOf(f.value.Pos())}
+			c := Copy{Function: x.is, Line: x.lineFor(f, x.firstLostCall())}
 			x.addValue(&c, f)
 			x.after.restore(f)
 			x.copies = append(x.copies, c)
 		}
 	}
+}
+
+// firstLostCall returns the first call of the base that makes a copy on a line which is gone, or nil.
+func (x *comparison) firstLostCall() ast.Node {
+	for _, call := range x.before.calls {
+		if _, isGone := x.placeOf(call.Pos()); isGone && x.before.makesCopy(call) {
+			return call
+		}
+	}
+	return nil
 }
 
 // countLostCopies counts by the called function, so that few new copies of something else hide a loss. A copy
@@ -62,8 +72,8 @@ func (b *body) makesCopy(call *ast.CallExpr) bool {
 		results := b.program.resultsOf(named)
 		return len(results) > 0 && slices.ContainsFunc(results[0], origin.isFreshCopy)
 	}
-	const calleeDepth = 2 // a message's Clone often calls its header's Clone
-	return b.returnsHolderOfCopy(call, calleeDepth)
+	const cloneDepth = 2 // a message's Clone often calls its header's Clone
+	return b.returnsHolderOfCopy(call, cloneDepth)
 }
 
 // returnsHolderOfCopy reports whether a call returns a value that holds bytes, and copies some on the way.
@@ -79,7 +89,7 @@ func (b *body) returnsHolderOfCopy(call *ast.CallExpr, depth int) bool {
 
 // isBorrowed reports whether a flow has bytes that others can reach and overwrite.
 func (b *body) isBorrowed(f *flow) bool {
-	if f.value == nil || !b.canLose(f) || b.isUpdatedByCallee(f) {
+	if f.value == nil || !b.canLose(f) {
 		return false
 	}
 	t := b.typeOf(f)
@@ -92,14 +102,6 @@ func (b *body) isBorrowed(f *flow) bool {
 		isField := o.kind == allocated && o.path != "" // such as the buffer of a reader that was made here
 		return (o.kind == shared || o.kind == unknown || isField) && (isByteSlice(t) || o.isCast)
 	})
-}
-
-// isUpdatedByCallee reports whether a flow assigns to something that its call is given, as in
-// t.lines, err = add(line, t.lines).
-func (b *body) isUpdatedByCallee(f *flow) bool {
-	call, isCall := f.value.(*ast.CallExpr)
-	isTarget := func(argument ast.Expr) bool { return textOf(unsliced(argument)) == textOf(f.target) }
-	return isCall && f.target != nil && b.builtinOf(call) == "" && slices.ContainsFunc(call.Args, isTarget)
 }
 
 // isNewlyHandedOn reports whether a flow leaves the function in a way that the base lacks. An argument must

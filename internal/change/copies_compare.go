@@ -18,6 +18,8 @@ type comparison struct {
 	hasFewerCopies bool   // both the function and its package
 
 	kept, gone []*flow // of the base: those that the working tree has too, and the others
+	added      []*flow // of the working tree: those that the base lacks
+	lines      []int   // the result of keptLines
 
 	copies []Copy
 	losses []ast.Node // for each of the located copies, its place in the base
@@ -30,25 +32,30 @@ type loss struct {
 }
 
 func (x *comparison) removedCopies() []Copy {
-	added := x.newFlows()
-	for _, f := range added {
+	x.sortFlows()
+	for _, f := range x.added {
 		if lost, ok := x.lossAtSink(f); ok {
 			x.add(f, lost)
 		}
 	}
 	// Only a copy that no sink accounts for is looked for at other sinks, where the bytes may merely be filled.
 	moved := filter(x.gone, func(old *flow) bool { return x.hasFewerCopies && !x.isLocated(old) && x.isCopyGone(old) })
-	for _, f := range added {
+	for _, f := range x.added {
 		if node := x.copyOfSameBytes(f, moved); node != nil && x.after.isHandedOn(f) {
 			x.add(f, loss{node: node})
 		}
 	}
-	for _, old := range x.gone {
-		if !x.isLocated(old) && x.wasSelfCopy(old) {
-			x.copies = append(x.copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: "it could not be located, because its statement is gone"})
+	for _, f := range x.added {
+		if call := x.calleeThatCopied(f); call != nil {
+			x.add(f, loss{node: call})
 		}
 	}
-	x.copies = append(x.copies, x.removedDeepCopies()...)
+	for _, old := range x.gone {
+		if !x.isLocated(old) && x.wasSelfCopy(old) {
+			line, _ := x.placeOf(old.value.Pos())
+			x.copies = append(x.copies, Copy{Function: x.is, Line: line, Reason: "it could not be located, because its statement is gone"})
+		}
+	}
 	x.addNewlyBorrowed()
 	return x.copies
 }
@@ -58,7 +65,7 @@ func (x *comparison) add(f *flow, lost loss) {
 	x.after.restore(f)
 	if !slices.Contains(x.losses, lost.node) {
 		x.losses = append(x.losses, lost.node)
-		x.copies = append(x.copies, Copy{Function: x.is, Line: x.lineOf(f.value.Pos()), IsReuse: lost.isReuse})
+		x.copies = append(x.copies, Copy{Function: x.is, Line: x.lineFor(f, lost.node), IsReuse: lost.isReuse})
 	}
 	c := &x.copies[slices.Index(x.losses, lost.node)]
 	if x.isFilledLater(f, lost) {
@@ -95,18 +102,15 @@ func (x *comparison) isLocated(old *flow) bool {
 
 func (x *comparison) offsetOf(at token.Pos) int { return x.after.program.positions.File(at).Offset(at) }
 
-func (x *comparison) lineOf(at token.Pos) int {
-	return x.after.program.positions.PositionFor(at, false).Line
-}
-
-// newFlows sorts the base's flows of bytes into kept and gone, and returns those of the working tree that
-// the base lacks.
-func (x *comparison) newFlows() (added []*flow) {
+// sortFlows sorts the flows of bytes into kept, gone and added.
+func (x *comparison) sortFlows() {
 	before, after := x.before.flowsOfBytes(), x.after.flowsOfBytes()
 	x.gone = slices.Clone(before)
 	for _, f := range after {
 		signature := x.after.signatureOf(f)
-		equal := filter(x.gone, func(old *flow) bool { return old.sink == f.sink && x.before.signatureOf(old) == signature })
+		equal := filter(x.gone, func(old *flow) bool {
+			return old.sink == f.sink && x.before.calleeNameOf(old) == x.after.calleeNameOf(f) && x.before.signatureOf(old) == signature
+		})
 		if len(equal) > 0 {
 			distance := func(old *flow) int {
 				difference := rankAtSink(old, before) - rankAtSink(f, after)
@@ -116,10 +120,9 @@ func (x *comparison) newFlows() (added []*flow) {
 			x.kept = append(x.kept, nearest)
 			x.gone = filter(x.gone, func(old *flow) bool { return old != nearest })
 		} else if x.after.canLose(f) {
-			added = append(added, f)
+			x.added = append(x.added, f)
 		}
 	}
-	return added
 }
 
 // rankAtSink returns how many of some flows go to the same sink before f.
@@ -181,7 +184,14 @@ func (x *comparison) lossAtSink(f *flow) (loss, bool) {
 	if node := x.copyOfSameBytes(f, candidates); node != nil {
 		return loss{node: node}, true
 	}
-	return x.privateBytes(f, gone)
+	own := filter(gone, x.before.hasOwnBytes)
+	if len(own) > len(filter(filter(x.added, hasSink), x.after.hasOwnBytes)) {
+		return x.privateBytes(f, own)
+	}
+	if f.sink.kind == toResult && len(gone) == 0 && len(filter(kept, x.before.hasOwnBytes)) == len(kept) {
+		return x.privateBytes(f, kept) // a new path around the allocation
+	}
+	return loss{}, false
 }
 
 // isHandedOn reports whether a flow takes a byte slice out of the function, and not to a callee that copies it.
@@ -190,36 +200,35 @@ func (b *body) isHandedOn(f *flow) bool {
 	return !isLocal && isByteSlice(b.typeOf(f)) && !b.isCopiedByCallee(f)
 }
 
-// isStoredBack reports whether a flow gives a field its own buffer again, as e.b = append(e.b[:0], x) does.
-// The holders of those bytes are where they go from there.
+// isStoredBack reports whether a flow gives a field its own buffer again, as e.b = append(e.b[:0], x) and
+// t.lines, err = add(line, t.lines) do. The holders of those bytes are where they go from there.
 func (b *body) isStoredBack(f *flow) bool {
-	if f.target == nil || f.sink.kind != toMemory {
-		return false
-	}
-	buffer := f.value
-	for {
-		call, isCall := unsliced(buffer).(*ast.CallExpr)
-		if !isCall || len(call.Args) == 0 {
-			break
+	var isBuiltOnTarget func(ast.Expr) bool
+	isBuiltOnTarget = func(e ast.Expr) bool {
+		call, isCall := unsliced(e).(*ast.CallExpr)
+		switch {
+		case !isCall || len(call.Args) == 0:
+			return textOf(unsliced(e)) == textOf(f.target)
+		case b.builtinOf(call) == "append":
+			return isBuiltOnTarget(call.Args[0])
 		}
-		buffer = call.Args[0]
+		return slices.ContainsFunc(call.Args, isBuiltOnTarget)
 	}
-	return textOf(unsliced(buffer)) == textOf(f.target)
+	return f.target != nil && f.sink.kind == toMemory && isBuiltOnTarget(f.value)
 }
 
-// isCopiedByCallee reports whether a flow is an argument of a function that makes a copy of it.
-func (b *body) isCopiedByCallee(f *flow) bool {
-	i := slices.IndexFunc(b.calls, func(call *ast.CallExpr) bool { return slices.Contains(call.Args, f.value) })
-	if i < 0 {
-		return false
+// calleeThatCopied returns the call of the base that copied the bytes which a flow now hands on without a copy.
+func (x *comparison) calleeThatCopied(f *flow) *ast.CallExpr {
+	if x.after.restored[f] || !x.after.isHandedOn(f) || !f.sink.keeps() && !x.after.isPassedOn(f) {
+		return nil
 	}
-	callee := b.bodyOfCallee(b.calls[i])
-	if callee == nil {
-		return false
+	signature := x.after.signatureOf(f)
+	for _, old := range x.gone {
+		if x.before.signatureOf(old) == signature && x.before.isCopiedByCallee(old) && !slices.ContainsFunc(x.before.originsAt(old), origin.isPrivate) {
+			return old.call
+		}
 	}
-	isArgument := func(o origin) bool { return o.parameter == slices.Index(b.argumentsOf(b.calls[i]), f.value)+1 }
-	isCopy := func(o origin) bool { return o.isCopy() && slices.ContainsFunc(o.sources, isArgument) }
-	return slices.ContainsFunc(callee.flows, func(inner *flow) bool { return slices.ContainsFunc(callee.originsOfFlow(inner), isCopy) })
+	return nil
 }
 
 // copyOfSameBytes returns the copy that one of some flows of the base had of the bytes that f now has.
@@ -247,23 +256,25 @@ func (x *comparison) canChange(f *flow, o origin) bool {
 	return isByteSlice(x.after.typeOf(f)) || o.isCast
 }
 
-// privateBytes finds a sink that had only bytes of its own, and now gets memory that others can reach.
-func (x *comparison) privateBytes(f *flow, gone []*flow) (loss, bool) {
+// hasOwnBytes reports whether a flow always has new memory or a copy.
+func (b *body) hasOwnBytes(f *flow) bool {
+	return !slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return !o.isPrivate() && !o.isCopy() })
+}
+
+// privateBytes reports whether a flow has memory that others can reach, where some flows of the base had their own.
+func (x *comparison) privateBytes(f *flow, own []*flow) (loss, bool) {
 	var was []origin
-	for _, old := range gone {
+	for _, old := range own {
 		was = append(was, x.before.originsAt(old)...)
-	}
-	if len(was) == 0 || slices.ContainsFunc(was, func(o origin) bool { return !o.isPrivate() && !o.isCopy() }) {
-		return loss{}, false
 	}
 	copies, private := filter(was, origin.isCopy), filter(was, origin.isPrivate)
 	for _, is := range x.after.originsAt(f) {
-		isCallers := is.parameter > 0 && is.path == "" // the allocation has probably moved there
+		isGivenBack := is.parameter > 0 && is.path == "" && f.sink.kind == toResult // as by a function that appends
 		switch {
-		case is.isPrivate() || is.kind == unknown || !x.canChange(f, is):
-		case is.kind == shared && len(copies) > 0 && x.hasFewerCopies && x.isCopyGone(gone[0]):
+		case len(was) == 0 || is.isPrivate() || !x.canChange(f, is):
+		case is.kind == shared && len(copies) > 0 && x.hasFewerCopies && x.isCopyGone(own[0]):
 			return loss{node: copies[0].node}, true
-		case len(private) == len(was) && f.sink.keeps() && !isCallers:
+		case len(private) == len(was) && !isGivenBack && (f.sink.keeps() || slices.ContainsFunc(own, x.before.isPassedOn)):
 			return loss{node: private[0].node, isReuse: true}, true
 		}
 	}

@@ -78,9 +78,9 @@ func Hidden(s Store, b []byte) []byte {
 -	return s.Detach(b)
 +	return b // copy: b
 }
-func Elsewhere(s Store) { // unlocated: the trace shows it
+func Elsewhere(s Store) {
 -	s.Snapshot()
-}
+} // unlocated: the trace shows it
 func Caller(s Store) {
 -	Hidden(s, nil)
 +	Hidden(s, []byte{})

@@ -1,8 +1,6 @@
 package change
 
 import (
-	"go/ast"
-	"go/types"
 	"slices"
 	"strings"
 )
@@ -24,50 +22,6 @@ func (x *comparison) wasSelfCopy(old *flow) bool {
 	return slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return o.kind == copied && slices.ContainsFunc(o.sources, isItself) })
 }
 
-// removedDeepCopies finds calls such as m.Clone() whose argument now goes where their result went.
-func (x *comparison) removedDeepCopies() (copies []Copy) {
-	for _, old := range x.before.flows {
-		original := x.before.deeplyCopied(old)
-		if original == "" {
-			continue
-		}
-		isOriginal := func(f *flow) bool { return f.sink == old.sink && f.value != nil && textOf(f.value) == original }
-		isCopy := func(f *flow) bool { return f.value != nil && textOf(f.value) == textOf(old.value) }
-		if len(filter(x.after.flows, isCopy)) >= len(filter(x.before.flows, isCopy)) {
-			continue
-		}
-		originals := filter(x.after.flows, isOriginal)
-		isDeleted := old.target != nil && textOf(old.target) == original && x.after.countAssignments(original) < x.before.countAssignments(original)
-		if len(originals) > len(filter(x.before.flows, isOriginal)) {
-			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(originals[0].value.Pos()), Reason: notBytes})
-		} else if isDeleted {
-			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(x.after.node.Pos()), Reason: notBytes})
-		}
-	}
-	return slices.CompactFunc(copies, func(a, b Copy) bool { return a.Line == b.Line })
-}
-
-func (b *body) countAssignments(target string) int {
-	return len(filter(b.flows, func(f *flow) bool { return f.target != nil && textOf(f.target) == target }))
-}
-
-// deeplyCopied returns the only argument of a call whose function copies bytes and returns a value of
-// that argument's type, unless it is bytes itself. It returns "" for any other flow.
-func (b *body) deeplyCopied(f *flow) string {
-	call, ok := f.value.(*ast.CallExpr)
-	if !ok || b.typeOf(f) == nil || isBytes(b.typeOf(f)) {
-		return ""
-	}
-	arguments := b.argumentsOf(call)
-	if len(arguments) != 1 || !types.Identical(b.typeOf(f), b.info.TypeOf(arguments[0])) {
-		return ""
-	}
-	if callee := b.bodyOfCallee(call); callee == nil || callee.countCopies() == 0 {
-		return ""
-	}
-	return textOf(arguments[0])
-}
-
 // unexplained returns a copy for each function in which the traces show fewer copies and the source does
 // not. A line that is unchanged probably only leads to another, so it counts only if there is no other.
 func unexplained(all []*comparison, found []Copy) (copies []Copy) {
@@ -81,7 +35,7 @@ func unexplained(all []*comparison, found []Copy) (copies []Copy) {
 		if hasCopy(x) || len(lines) == 0 {
 			continue
 		}
-		c := Copy{Function: x.is, Line: x.is.File.Line(x.is.Node.Pos()), Reason: "the trace shows it, but it could not be located in the source"}
+		c := Copy{Function: x.is, Line: x.placeOfTraced(lines), Reason: "the trace shows it, but it could not be located in the source"}
 		if slices.ContainsFunc(lines, func(l Line) bool { return !slices.Contains(x.is.lines(), x.was.textAt(l)) }) {
 			copies = append(copies, c)
 		} else {
@@ -92,6 +46,17 @@ func unexplained(all []*comparison, found []Copy) (copies []Copy) {
 		return unchanged[:1]
 	}
 	return copies
+}
+
+// placeOfTraced returns the place of the first call on some lines of the base that the change has edited, and
+// else the first line of the function.
+func (x *comparison) placeOfTraced(lines []Line) int {
+	for _, call := range x.before.calls {
+		if line, isGone := x.placeOf(call.Lparen); isGone && slices.Contains(lines, x.before.program.lineOf(call.Lparen)) {
+			return line
+		}
+	}
+	return x.lineOf(x.after.node.Pos())
 }
 
 // callsAnyAt reports whether a line of the base calls one of some functions.

@@ -6,7 +6,8 @@
 //
 // [Change.RemovedCopies] checks the types of the edited functions, and follows each byte slice and string
 // back to its memory, also through the source of the functions that are called. It compares where those
-// values go in the two versions. If a function has lost a copy that this leaves unexplained, each shared
-// buffer that it newly stores, returns or passes on counts. A copy behind an interface, or in code that has
-// moved to another function, is found only if a trace shows it.
+// values go in the two versions, and reads a callee to see whether it copies or keeps an argument. If a
+// function has lost a copy that this leaves unexplained, each shared buffer that it newly stores, returns or
+// passes on counts. A copy that is behind an interface, or that a changed condition now skips, is found only
+// if a trace shows it.
 package change

@@ -31,6 +31,8 @@ type flow struct {
 	result int      // which result of value it is, if that has several
 	target ast.Expr // what is assigned to, or nil
 
+	call *ast.CallExpr // of which it is an argument, unless that is a builtin or starts a goroutine
+
 	end     token.Pos // from where on an assignment has effect
 	block   ast.Node  // the innermost block or clause around it
 	loop    ast.Node  // the innermost loop around it, or nil
@@ -202,7 +204,11 @@ func (b *body) arguments(call *ast.CallExpr, startsGoroutine bool) (flows []*flo
 		case startsGoroutine:
 			s.kind = toGoroutine
 		}
-		flows = append(flows, &flow{sink: s, value: value})
+		f := &flow{sink: s, value: value}
+		if s.kind == toArgument {
+			f.call = call
+		}
+		flows = append(flows, f)
 	}
 	return flows
 }

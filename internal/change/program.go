@@ -144,6 +144,8 @@ func (p *program) declarationOf(f *types.Func) (*ast.FuncDecl, *types.Info) {
 	return nil, nil
 }
 
+func (p *program) isStandard(o types.Object) bool { return p.standard[o.Pkg().Path()] != nil }
+
 func isString(t types.Type) bool {
 	if t == nil {
 		return false
