@@ -20,6 +20,8 @@ type Change struct {
 	// OtherFiles are the changed files that are not a build input on either side. A program that reads
 	// one at run time gets the working tree's version on both sides.
 	OtherFiles []string
+
+	moduleFiles map[string][]string // results of filesAround, by the module's directory
 }
 
 // A Package is a package whose code has changed.
@@ -41,7 +43,7 @@ func (l Line) Compare(other Line) int {
 
 // Of compares a working tree with its base.
 func Of(base, head *gotree.Tree) *Change {
-	c := &Change{Base: base, Head: head}
+	c := &Change{Base: base, Head: head, moduleFiles: make(map[string][]string)}
 	candidates := slices.Sorted(maps.Keys(base.Overlay)) // it includes those of head
 	c.Files = slices.DeleteFunc(candidates, func(name string) bool {
 		before, errBefore := base.ReadFile(name)

@@ -1,6 +1,7 @@
 package change
 
 import (
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,7 +17,7 @@ func (c *Change) HiddenInputs(importPath string) (files []string) {
 	for _, p := range c.Head.Deps(importPath) {
 		if p.HasForeignCode() && p.Module.IsLocal() {
 			isHidden := func(name string) bool { return c.Touches(name) && !slices.Contains(p.Inputs(), name) }
-			files = append(files, filter(includedBy(c.Head, p), isHidden)...)
+			files = append(files, filter(c.includedBy(p), isHidden)...)
 		}
 	}
 	return files
@@ -41,26 +42,22 @@ func includesOf(text string) (names []string) {
 	return names
 }
 
-// includedBy returns the files that the C and assembly of a package may read, under any condition. It does
-// not search the directories of the system or of pkg-config.
-func includedBy(t *gotree.Tree, p *gotree.Package) (files []string) {
+// includedBy returns the files that the C and assembly of a package may read, under any condition.
+func (c *Change) includedBy(p *gotree.Package) (files []string) {
 	directories, libraries := searchPath(p)
 	add := func(name, beside string) {
-		for _, dir := range append([]string{beside}, directories...) {
-			path := name
-			if !filepath.IsAbs(name) {
-				path = filepath.Join(dir, name)
-			}
-			if path = filepath.Clean(path); t.Has(path) && !slices.Contains(files, path) {
-				files = append(files, path)
-			}
+		found := filesNamed(c.Head, name, append([]string{beside}, directories...))
+		if len(found) == 0 && len(p.CgoFiles) > 0 { // pkg-config or the environment may name any other directory
+			suffix := string(filepath.Separator) + filepath.Clean(name)
+			found = filter(c.filesAround(p), func(path string) bool { return strings.HasSuffix(path, suffix) })
 		}
+		files = append(files, filter(found, func(path string) bool { return !slices.Contains(files, path) })...)
 	}
 	for _, name := range slices.Concat(p.CgoFiles, p.ForeignFiles()) {
 		add(name, p.Dir)
 	}
 	for i := 0; i < len(files); i++ { // the list grows
-		text, _ := t.ReadFile(files[i]) // the compiler reports one that cannot be read
+		text, _ := c.Head.ReadFile(files[i]) // the compiler reports one that cannot be read
 		for _, name := range includesOf(string(text)) {
 			add(name, filepath.Dir(files[i]))
 		}
@@ -68,6 +65,40 @@ func includedBy(t *gotree.Tree, p *gotree.Package) (files []string) {
 	for _, name := range libraries {
 		add(name, p.Dir)
 	}
+	return files
+}
+
+// filesNamed returns the files that a name stands for in some directories.
+func filesNamed(t *gotree.Tree, name string, directories []string) (files []string) {
+	for _, dir := range directories {
+		path := filepath.Clean(name)
+		if !filepath.IsAbs(name) {
+			path = filepath.Join(dir, name)
+		}
+		if t.Has(path) && !slices.Contains(files, path) {
+			files = append(files, path)
+		}
+	}
+	return files
+}
+
+// filesAround returns the files of a package's module, and the changed files outside of it.
+func (c *Change) filesAround(p *gotree.Package) []string {
+	if files, ok := c.moduleFiles[p.Module.Dir]; ok {
+		return files
+	}
+	files := filter(c.Files, c.Head.Has)
+	_ = filepath.WalkDir(p.Module.Dir, func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil: // the compiler cannot read it either
+		case entry.IsDir() && entry.Name() == ".git":
+			return filepath.SkipDir
+		case !entry.IsDir() && !c.Touches(name):
+			files = append(files, name)
+		}
+		return nil
+	})
+	c.moduleFiles[p.Module.Dir] = files
 	return files
 }
 

@@ -16,6 +16,8 @@ package codec
 // #cgo CFLAGS: -I../include
 // #cgo LDFLAGS: -L${SRCDIR}/lib -lsearched -Wl,${SRCDIR}/lib/named.a
 // #include <searched.h>
+// #include <lib/api.h>
+// #include <stdlib.h>
 // #include "own.h"
 import "C"
 -- codec/fast.S --
@@ -33,6 +35,10 @@ import "C"
 `+changed+`-- codec/lib/libsearched.a --
 `+changed+`-- codec/lib/named.a --
 `+changed+`-- include/searched.h --
+`+changed+`-- vendored/include/lib/api.h --
+#include "detail.h"
+-- vendored/include/lib/detail.h --
+`+changed+`-- vendored/own.h --
 `+changed+`-- include/README --
 `+changed+`-- other/other.go --
 package other
@@ -45,7 +51,11 @@ package other
 		got = append(got, name)
 	}
 	slices.Sort(got)
-	want := []string{"codec/inner/macros.inc", "codec/inner/table.def", "codec/lib/libsearched.a", "codec/lib/named.a", "include/searched.h", "other/other.h"}
+	want := []string{
+		"codec/inner/macros.inc", "codec/inner/table.def", "codec/lib/libsearched.a", "codec/lib/named.a",
+		"include/searched.h", "other/other.h",
+		"vendored/include/lib/detail.h", // through a directory that only the environment could name
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
