@@ -29,7 +29,7 @@ type Run struct {
 	Dir   string        // "": that of the package
 	Flags []string      // further ones of the test binary
 	Env   []string      // added to the environment
-	Limit time.Duration // if it is not 0 and shorter than that of the tree, it replaces that
+	Limit time.Duration // 0: that of the tree
 }
 
 // A Result is what one process of a test binary did.
@@ -51,10 +51,7 @@ const stackTime = 2 * time.Second
 
 // Run starts the binary as go test would, and waits for it. A binary that fails is no error.
 func (b *Binary) Run(ctx context.Context, r Run) (Result, error) {
-	limit := b.Tree.Limit
-	if r.Limit > 0 {
-		limit = min(limit, r.Limit)
-	}
+	limit := cmp.Or(r.Limit, b.Tree.Limit)
 	deadline := limit
 	if r.Benchtime == "" { // -test.timeout applies only to tests
 		deadline += stackTime

@@ -73,7 +73,7 @@ func (w testWork) total(kind event.Kind) (sum int) {
 // workOf traces a test several times.
 func (s *side) workOf(ctx context.Context, test unitTest, lines map[change.Position]change.FunctionLine) (runs []testWork, err error) {
 	for range testRuns {
-		traces, _, err := s.traces(ctx, test.pkg, test.run())
+		traces, _, err := s.traces(ctx, test.pkg, test.runIn(s.Tree))
 		if err != nil {
 			return nil, err
 		}

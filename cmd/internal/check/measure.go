@@ -57,7 +57,7 @@ func (s *session) measure(ctx context.Context, o opening) (m measurements, err e
 		if err != nil {
 			return m, err
 		}
-		if err := s.retryFlaky(ctx, &t, m.trials); err != nil {
+		if err := s.retry(ctx, &t, m.trials); err != nil {
 			return m, err
 		}
 		s.logFailure(t, logged)

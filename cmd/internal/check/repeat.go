@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"time"
 
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
@@ -13,13 +14,11 @@ import (
 // a cached trace may be from a time when the machine was less busy. Against a lock, only the working tree runs.
 func (s *session) repeat(ctx context.Context, t *trial) error {
 	s.log.progress("%s differs: tracing it %d more times", t.Benchmark, rule.RunsPerSide-1)
-	rounds := rule.RunsPerSide - 1
-	if t.isFlaky {
-		rounds = maxRetries
-	}
-	for range rounds {
+	started := time.Now()
+	mayReplaceFailed := func(round int) bool { return t.isFlaky && round <= maxRetries && time.Since(started) < s.head.Limit }
+	for round := 1; round < rule.RunsPerSide || mayReplaceFailed(round); round++ {
 		if s.change != nil && len(t.before.traces) < rule.RunsPerSide {
-			again, err := s.sideBefore(*t).sample(ctx, t.Package, t.before.names, t.before.iterations, 0)
+			again, err := s.sideBefore(*t).sample(ctx, t.Package, t.before.names, t.before.iterations, t.limit)
 			if err != nil {
 				return err
 			}
@@ -30,7 +29,7 @@ func (s *session) repeat(ctx context.Context, t *trial) error {
 			}
 		}
 		if len(t.after.traces) < rule.RunsPerSide {
-			again, err := s.head.sample(ctx, t.Package, t.after.names, t.after.iterations, 0)
+			again, err := s.head.sample(ctx, t.Package, t.after.names, t.after.iterations, t.limit)
 			if err != nil {
 				return err
 			}

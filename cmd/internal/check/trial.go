@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"time"
 
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
@@ -21,6 +22,8 @@ type trial struct {
 
 	// own is the base with its own test files. It shows what has vanished, and what was broken already.
 	own measurement
+
+	limit time.Duration // of a repeat; 0: the usual one
 
 	repeatFailed bool // on the base; that run is left out
 	isFlaky      bool // some runs fail on each side, and are left out

@@ -22,8 +22,8 @@ const (
 // A unitTest is a top-level test function.
 type unitTest struct{ pkg, function string }
 
-func (t unitTest) run() gotree.Run {
-	return gotree.Run{Tests: gotree.Exactly(t.function), Limit: testTimeLimit}
+func (t unitTest) runIn(tree *gotree.Tree) gotree.Run {
+	return gotree.Run{Tests: gotree.Exactly(t.function), Limit: min(testTimeLimit, tree.Limit)}
 }
 
 // findTests returns a few unchanged tests that enter some of the missed functions, each one that those before
@@ -51,7 +51,7 @@ func (s *session) findTests(ctx context.Context, c *coverage, p *profiler) (foun
 					break
 				}
 			}
-			entered, err := p.entered(ctx, pkg, test.run())
+			entered, err := p.entered(ctx, pkg, test.runIn(p.head.Tree))
 			if err != nil && !c.leavesOut(test.function, err) {
 				return nil, err
 			}
