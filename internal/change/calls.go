@@ -159,7 +159,10 @@ func (p *program) resultsOf(f *types.Func) [][]origin {
 func (b *body) bodyOfCallee(call *ast.CallExpr) *body {
 	if callee, ok := b.calleeOf(call).(*types.Func); ok {
 		if d, info := b.program.declarationOf(callee); d != nil {
-			return newBody(b.program, info, d)
+			if b.program.callees[d] == nil {
+				b.program.callees[d] = newBody(b.program, info, d)
+			}
+			return b.program.callees[d]
 		}
 	}
 	return nil

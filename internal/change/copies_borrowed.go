@@ -89,7 +89,7 @@ func (b *body) returnsHolderOfCopy(call *ast.CallExpr, depth int) bool {
 
 // isBorrowed reports whether a flow has bytes that others can reach and overwrite.
 func (b *body) isBorrowed(f *flow) bool {
-	if f.value == nil || !b.canLose(f) {
+	if f.value == nil || !b.canLose(f) || b.isUpdatedByCallee(f) {
 		return false
 	}
 	t := b.typeOf(f)
@@ -104,11 +104,20 @@ func (b *body) isBorrowed(f *flow) bool {
 	})
 }
 
+// isUpdatedByCallee reports whether a flow assigns to something that its call is given, as in
+// t.lines, err = add(line, t.lines).
+func (b *body) isUpdatedByCallee(f *flow) bool {
+	call, isCall := f.value.(*ast.CallExpr)
+	isTarget := func(argument ast.Expr) bool { return textOf(unsliced(argument)) == textOf(f.target) }
+	return isCall && f.target != nil && b.builtinOf(call) == "" && slices.ContainsFunc(call.Args, isTarget)
+}
+
 // isNewlyHandedOn reports whether a flow leaves the function in a way that the base lacks. An argument must
 // take the place of a copy, because any other may be a buffer that the callee fills.
 func (x *comparison) isNewlyHandedOn(f *flow) bool {
 	was := filter(x.before.flows, func(old *flow) bool { return old.sink == f.sink && old.value != nil })
-	if slices.ContainsFunc(was, func(old *flow) bool { return textOf(old.value) == textOf(f.value) && x.before.isBorrowed(old) }) {
+	isAsBefore := func(old *flow) bool { return textOf(old.value) == textOf(f.value) && x.before.isBorrowed(old) }
+	if slices.ContainsFunc(was, isAsBefore) || x.hasMovedIntoHelper(f) {
 		return false
 	}
 	return f.sink.keeps() || f.sink.kind == toArgument && slices.ContainsFunc(was, x.before.hasCopy)

@@ -1,11 +1,9 @@
 package change
 
 import (
-	"fmt"
 	"go/ast"
 	"go/token"
 	"slices"
-	"strings"
 )
 
 // A comparison finds the removed copies of one function. It first sets aside the flows that both versions
@@ -56,6 +54,7 @@ func (x *comparison) removedCopies() []Copy {
 			x.copies = append(x.copies, Copy{Function: x.is, Line: line, Reason: "it could not be located, because its statement is gone"})
 		}
 	}
+	x.copies = append(x.copies, x.removedDeepCopies()...)
 	x.addNewlyBorrowed()
 	return x.copies
 }
@@ -102,79 +101,11 @@ func (x *comparison) isLocated(old *flow) bool {
 
 func (x *comparison) offsetOf(at token.Pos) int { return x.after.program.positions.File(at).Offset(at) }
 
-// sortFlows sorts the flows of bytes into kept, gone and added.
-func (x *comparison) sortFlows() {
-	before, after := x.before.flowsOfBytes(), x.after.flowsOfBytes()
-	x.gone = slices.Clone(before)
-	for _, f := range after {
-		signature := x.after.signatureOf(f)
-		equal := filter(x.gone, func(old *flow) bool {
-			return old.sink == f.sink && x.before.calleeNameOf(old) == x.after.calleeNameOf(f) && x.before.signatureOf(old) == signature
-		})
-		if len(equal) > 0 {
-			distance := func(old *flow) int {
-				difference := rankAtSink(old, before) - rankAtSink(f, after)
-				return max(difference, -difference)
-			}
-			nearest := slices.MinFunc(equal, func(a, b *flow) int { return distance(a) - distance(b) })
-			x.kept = append(x.kept, nearest)
-			x.gone = filter(x.gone, func(old *flow) bool { return old != nearest })
-		} else if x.after.canLose(f) {
-			x.added = append(x.added, f)
-		}
-	}
-}
-
-// rankAtSink returns how many of some flows go to the same sink before f.
-func rankAtSink(f *flow, all []*flow) (rank int) {
-	for _, other := range all[:slices.Index(all, f)] {
-		if other.sink == f.sink {
-			rank++
-		}
-	}
-	return rank
-}
-
-// canLose reports whether a flow may be the place of a removed copy. One of several results that the header of
-// a statement assigns is left to the places where the variable is used.
-func (b *body) canLose(f *flow) bool {
-	isInHeader := b.isOneOfSeveral(f) && f.sink.kind == toVariable && !f.isStatement
-	isInCall := f.block != nil // and not in the value of a global variable
-	return isInCall && !isInHeader && f.sink.name != "_" && !b.isStoredBack(f)
-}
-
-func (b *body) flowsOfBytes() []*flow {
-	return slices.DeleteFunc(slices.Clone(b.flows), func(f *flow) bool {
-		return f.value == nil || !isBytes(b.typeOf(f)) || len(b.originsAt(f)) == 0
-	})
-}
-
-func (b *body) signatureOf(f *flow) string {
-	var parts []string
-	for _, o := range b.originsAt(f) {
-		parts = append(parts, fmt.Sprint(o.isPrivate(), o.name))
-	}
-	slices.Sort(parts)
-	return strings.Join(parts, "\n")
-}
-
-// originsAt returns the origins of a flow that have content. Memory from outside of a loop is shared by
-// its iterations, unless a return ends them.
-func (b *body) originsAt(f *flow) (origins []origin) {
-	for _, o := range b.originsOfFlow(f) {
-		isRepeated := f.loop != nil && f.sink.keeps() && f.sink.kind != toResult
-		if o.isPrivate() && o.name != restored && isRepeated && !contains(f.loop, o.node.Pos()) {
-			o.kind = shared
-		}
-		if o.kind != empty {
-			origins = append(origins, o)
-		}
-	}
-	return origins
-}
-
 // lossAtSink compares a flow with those that the base has to the same sink.
 func (x *comparison) lossAtSink(f *flow) (loss, bool) {
+	if x.hasMovedIntoHelper(f) {
+		return loss{}, false
+	}
 	hasSink := func(old *flow) bool { return old.sink == f.sink }
 	gone, kept := filter(x.gone, hasSink), filter(x.kept, hasSink)
 	candidates := gone
@@ -194,41 +125,47 @@ func (x *comparison) lossAtSink(f *flow) (loss, bool) {
 	return loss{}, false
 }
 
-// isHandedOn reports whether a flow takes a byte slice out of the function, and not to a callee that copies it.
-func (b *body) isHandedOn(f *flow) bool {
-	isLocal := f.sink.kind == toVariable || f.sink.kind == toAppend
-	return !isLocal && isByteSlice(b.typeOf(f)) && !b.isCopiedByCallee(f)
+// hasMovedIntoHelper reports whether a flow is the result of a call that stands for several branches of the base:
+// it is new memory on some path, and shares only what those did.
+func (x *comparison) hasMovedIntoHelper(f *flow) bool {
+	branches := filter(x.gone, func(old *flow) bool { return old.sink == f.sink })
+	isNewlyShared := func(is origin) bool {
+		hadIt := func(old *flow) bool { return slices.ContainsFunc(x.before.originsAt(old), is.isSameMemory) }
+		return !is.isPrivate() && !slices.ContainsFunc(branches, hadIt)
+	}
+	_, isCall := f.value.(*ast.CallExpr)
+	origins := x.after.originsAt(f)
+	return isCall && len(branches) > 1 && slices.ContainsFunc(origins, origin.isPrivate) && !slices.ContainsFunc(origins, isNewlyShared)
 }
 
-// isStoredBack reports whether a flow gives a field its own buffer again, as e.b = append(e.b[:0], x) and
-// t.lines, err = add(line, t.lines) do. The holders of those bytes are where they go from there.
-func (b *body) isStoredBack(f *flow) bool {
-	var isBuiltOnTarget func(ast.Expr) bool
-	isBuiltOnTarget = func(e ast.Expr) bool {
-		call, isCall := unsliced(e).(*ast.CallExpr)
-		switch {
-		case !isCall || len(call.Args) == 0:
-			return textOf(unsliced(e)) == textOf(f.target)
-		case b.builtinOf(call) == "append":
-			return isBuiltOnTarget(call.Args[0])
-		}
-		return slices.ContainsFunc(call.Args, isBuiltOnTarget)
-	}
-	return f.target != nil && f.sink.kind == toMemory && isBuiltOnTarget(f.value)
+// isHandedOn reports whether a flow takes a byte slice out of the function, and not to a callee that only copies it.
+func (b *body) isHandedOn(f *flow) bool {
+	isLocal := f.sink.kind == toVariable || f.sink.kind == toAppend
+	return !isLocal && isByteSlice(b.typeOf(f)) && (!b.isCopiedByCallee(f) || b.isKeptByCallee(f))
 }
 
 // calleeThatCopied returns the call of the base that copied the bytes which a flow now hands on without a copy.
 func (x *comparison) calleeThatCopied(f *flow) *ast.CallExpr {
-	if x.after.restored[f] || !x.after.isHandedOn(f) || !f.sink.keeps() && !x.after.isPassedOn(f) {
+	if x.after.restored[f] || slices.ContainsFunc(x.after.originsAt(f), origin.isPrivate) {
 		return nil
 	}
 	signature := x.after.signatureOf(f)
 	for _, old := range x.gone {
-		if x.before.signatureOf(old) == signature && x.before.isCopiedByCallee(old) && !slices.ContainsFunc(x.before.originsAt(old), origin.isPrivate) {
-			return old.call
+		if old.call != nil && x.before.signatureOf(old) == signature && !x.isStillCalled(old) && x.before.isCopiedByCallee(old) {
+			if x.after.isHandedOn(f) && (f.sink.keeps() || x.after.mayBeKeptByCallee(f)) {
+				return old.call
+			}
 		}
 	}
 	return nil
+}
+
+// isStillCalled reports whether the function to which a flow of the base went gets other bytes now, or the same
+// call reaches another function.
+func (x *comparison) isStillCalled(old *flow) bool {
+	return slices.ContainsFunc(x.added, func(f *flow) bool {
+		return f.call != nil && (x.after.calleeNameOf(f) == x.before.calleeNameOf(old) || textOf(f.call) == textOf(old.call))
+	})
 }
 
 // copyOfSameBytes returns the copy that one of some flows of the base had of the bytes that f now has.
@@ -274,11 +211,17 @@ func (x *comparison) privateBytes(f *flow, own []*flow) (loss, bool) {
 		case len(was) == 0 || is.isPrivate() || !x.canChange(f, is):
 		case is.kind == shared && len(copies) > 0 && x.hasFewerCopies && x.isCopyGone(own[0]):
 			return loss{node: copies[0].node}, true
-		case len(private) == len(was) && !isGivenBack && (f.sink.keeps() || slices.ContainsFunc(own, x.before.isPassedOn)):
+		case len(private) == len(was) && !isGivenBack && (f.sink.keeps() || x.isPassedOn(f, own)):
 			return loss{node: private[0].node, isReuse: true}, true
 		}
 	}
 	return loss{}, false
+}
+
+// isPassedOn reports whether a flow gives a full buffer to a function that may keep it, as some flows of the base did.
+func (x *comparison) isPassedOn(f *flow, own []*flow) bool {
+	wasPassedOn := func(old *flow) bool { return x.before.mayBeKeptByCallee(old) && !x.before.isBlank(old) }
+	return slices.ContainsFunc(own, wasPassedOn) && !x.after.isReleasedByCallee(f)
 }
 
 // isCopyGone reports whether a flow of the base has a copy that no flow of the working tree has.

@@ -1,6 +1,8 @@
 package change
 
 import (
+	"go/ast"
+	"go/types"
 	"slices"
 	"strings"
 )
@@ -20,6 +22,52 @@ func (x *comparison) wasSelfCopy(old *flow) bool {
 	}
 	isItself := func(o origin) bool { return strings.HasSuffix("."+o.name, "."+old.sink.name) }
 	return slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return o.kind == copied && slices.ContainsFunc(o.sources, isItself) })
+}
+
+// removedDeepCopies finds calls such as m.Clone() whose argument now goes where their result went. Unlike
+// addNewlyBorrowed, it also sees bytes behind a pointer or an interface, and a value that is only written to.
+func (x *comparison) removedDeepCopies() (copies []Copy) {
+	for _, old := range x.before.flows {
+		original := x.before.deeplyCopied(old)
+		if original == "" {
+			continue
+		}
+		isOriginal := func(f *flow) bool { return f.sink == old.sink && f.value != nil && textOf(f.value) == original }
+		isCopy := func(f *flow) bool { return f.value != nil && textOf(f.value) == textOf(old.value) }
+		if len(filter(x.after.flows, isCopy)) >= len(filter(x.before.flows, isCopy)) {
+			continue
+		}
+		originals := filter(x.after.flows, isOriginal)
+		isDeleted := old.target != nil && textOf(old.target) == original && x.after.countAssignments(original) < x.before.countAssignments(original)
+		if len(originals) > len(filter(x.before.flows, isOriginal)) {
+			copies = append(copies, Copy{Function: x.is, Line: x.lineOf(originals[0].value.Pos()), Reason: notBytes})
+		} else if isDeleted {
+			line, _ := x.placeOf(old.value.Pos())
+			copies = append(copies, Copy{Function: x.is, Line: line, Reason: notBytes})
+		}
+	}
+	return slices.CompactFunc(copies, func(a, b Copy) bool { return a.Line == b.Line })
+}
+
+func (b *body) countAssignments(target string) int {
+	return len(filter(b.flows, func(f *flow) bool { return f.target != nil && textOf(f.target) == target }))
+}
+
+// deeplyCopied returns the only argument of a call whose function copies bytes and returns a value of
+// that argument's type, unless it is bytes itself. It returns "" for any other flow.
+func (b *body) deeplyCopied(f *flow) string {
+	call, ok := f.value.(*ast.CallExpr)
+	if !ok || b.typeOf(f) == nil || isBytes(b.typeOf(f)) {
+		return ""
+	}
+	arguments := b.argumentsOf(call)
+	if len(arguments) != 1 || !types.Identical(b.typeOf(f), b.info.TypeOf(arguments[0])) {
+		return ""
+	}
+	if callee := b.bodyOfCallee(call); callee == nil || callee.countCopies() == 0 {
+		return ""
+	}
+	return textOf(arguments[0])
 }
 
 // unexplained returns a copy for each function in which the traces show fewer copies and the source does

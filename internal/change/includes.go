@@ -48,7 +48,7 @@ func (c *Change) includedBy(p *gotree.Package) (files []string) {
 	add := func(name, beside string) {
 		found := filesNamed(c.Head, name, append([]string{beside}, directories...))
 		if len(found) == 0 && len(p.CgoFiles) > 0 { // pkg-config or the environment may name any other directory
-			suffix := string(filepath.Separator) + filepath.Clean(name)
+			suffix := string(filepath.Separator) + strings.TrimLeft(filepath.Clean(name), "./")
 			found = filter(c.filesAround(p), func(path string) bool { return strings.HasSuffix(path, suffix) })
 		}
 		files = append(files, filter(found, func(path string) bool { return !slices.Contains(files, path) })...)

@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"go/types"
 	"slices"
+	"strings"
 )
 
 // This file follows a value back to the memory that it may refer to. It reads assignments in the order
@@ -43,6 +44,11 @@ func (o origin) isPrivate() bool { return o.kind == allocated || o.kind == copie
 func (o origin) isCopy() bool { return o.kind == copied || o.kind == refilled }
 
 func (o origin) isFreshCopy() bool { return o.kind == copied }
+
+// isSameMemory also matches a field with the result of a method that returns it, whose name lacks the path.
+func (o origin) isSameMemory(other origin) bool {
+	return o.path == other.path && strings.TrimSuffix(o.name, o.path) == strings.TrimSuffix(other.name, o.path)
+}
 
 func (o origin) hasSource(name string) bool {
 	return slices.ContainsFunc(o.sources, func(source origin) bool { return source.name == name })

@@ -21,6 +21,7 @@ type program struct {
 	packages  map[string]*source // by import path
 	standard  map[string]*source // shared by both sides
 	results   map[*ast.FuncDecl][][]origin
+	callees   map[*ast.FuncDecl]*body
 }
 
 // A source is a parsed package.
@@ -33,7 +34,12 @@ type source struct {
 func newPrograms(c *Change) (before, after *program) {
 	positions, standard := token.NewFileSet(), make(map[string]*source)
 	side := func(t *gotree.Tree) *program {
-		return &program{t, positions, make(map[string]*source), standard, make(map[*ast.FuncDecl][][]origin)}
+		return &program{
+			tree: t, positions: positions, standard: standard,
+			packages: make(map[string]*source),
+			results:  make(map[*ast.FuncDecl][][]origin),
+			callees:  make(map[*ast.FuncDecl]*body),
+		}
 	}
 	return side(c.Base), side(c.Head)
 }
