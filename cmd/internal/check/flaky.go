@@ -17,7 +17,7 @@ func (s *session) retry(ctx context.Context, t *trial, earlier []trial) error {
 	if s.change == nil || t.isNew || !hasRun || !t.isNewlyBroken() || slices.ContainsFunc(earlier, trial.isNewlyBroken) {
 		return nil
 	}
-	if t.after.failure.is(timedOut) {
+	if t.after.failure.is(timedOut) && t.before.works() {
 		if err := s.retrySlow(ctx, t); err != nil || !t.isNewlyBroken() {
 			return err
 		}
@@ -29,13 +29,14 @@ func (s *session) retry(ctx context.Context, t *trial, earlier []trial) error {
 // that, the load of the machine decides which run is stopped, so the working tree gets twice the base's time.
 func (s *session) retrySlow(ctx context.Context, t *trial) error {
 	s.log.progress("%s reached the time limit: timing the base", t.Benchmark)
-	if _, err := s.base.build(ctx, program{pkg: t.Package, traced: true}); ctx.Err() != nil { // not to be timed
+	base := s.sideBefore(*t)
+	if _, err := base.build(ctx, program{pkg: t.Package, traced: true}); ctx.Err() != nil { // not to be timed
 		return err
 	}
 	started := time.Now()
-	base, err := s.base.sample(ctx, t.Package, t.after.names, t.after.iterations, 0)
+	again, err := base.sample(ctx, t.Package, t.before.names, t.before.iterations, 2*base.Limit)
 	limit := 2 * time.Since(started)
-	if err != nil || limit <= s.base.Limit {
+	if err != nil || !again.works() || limit <= base.Limit {
 		return err
 	}
 	longer, err := s.head.sample(ctx, t.Package, t.after.names, t.after.iterations, limit)
@@ -43,9 +44,6 @@ func (s *session) retrySlow(ctx context.Context, t *trial) error {
 		return err
 	}
 	t.after, t.limit = longer.measurement, limit
-	if base.failure.is(timedOut) && longer.failure.is(timedOut) {
-		t.before, t.own = base.measurement, base.measurement
-	}
 	if s.differs(t.pair()) {
 		return s.repeat(ctx, t)
 	}
