@@ -116,7 +116,7 @@ func (x *comparison) lossAtSink(f *flow) (loss, bool) {
 		return loss{node: node}, true
 	}
 	own := filter(gone, x.before.hasOwnBytes)
-	if len(own) > len(filter(filter(x.added, hasSink), x.after.hasOwnBytes)) {
+	if len(own) > len(filter(filter(x.added, hasSink), x.after.hasNewMemory)) {
 		return x.privateBytes(f, own)
 	}
 	if f.sink.kind == toResult && len(gone) == 0 && len(filter(kept, x.before.hasOwnBytes)) == len(kept) {
@@ -196,6 +196,11 @@ func (x *comparison) canChange(f *flow, o origin) bool {
 // hasOwnBytes reports whether a flow always has new memory or a copy.
 func (b *body) hasOwnBytes(f *flow) bool {
 	return !slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return !o.isPrivate() && !o.isCopy() })
+}
+
+// hasNewMemory reports whether a flow always has memory that this call has allocated.
+func (b *body) hasNewMemory(f *flow) bool {
+	return !slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return !o.isPrivate() })
 }
 
 // privateBytes reports whether a flow has memory that others can reach, where some flows of the base had their own.
