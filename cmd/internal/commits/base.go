@@ -90,7 +90,11 @@ func (w *WorkingTree) MergeBase(ctx context.Context) (hash, name string, err err
 	if copies[name] == nil {
 		copies[name] = []string{"HEAD"}
 	}
-	hash, err = command.Text(ctx, w.Top, nil, append([]string{"git", "merge-base", "HEAD"}, copies[name]...)...)
+	refs := copies[name]
+	if name == current && refs[0] != "HEAD" { // the local branch would be another commit
+		name = remote + "/" + name
+	}
+	hash, err = command.Text(ctx, w.Top, nil, append([]string{"git", "merge-base", "HEAD"}, refs...)...)
 	if failed, ok := errors.AsType[*command.Error](err); ok && failed.Stderr == "" {
 		err = fmt.Errorf("HEAD and %s have no commit in common", name)
 	}

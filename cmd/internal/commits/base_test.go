@@ -18,8 +18,8 @@ func TestMergeBase(t *testing.T) {
 		{"no default branch", "reset -q --hard; branch release one", "no default branch"},
 		{"a local one", "branch master one", "one"},
 		{"a remote copy that is ahead", "update-ref refs/remotes/origin/master two", "two"},
-		{"a local copy that is ahead", "update-ref refs/remotes/origin/master one; branch -f master two", "two"},
-		{"commits that are not pushed", "checkout -q master", "one"},
+		{"a local copy that is ahead", "update-ref refs/remotes/origin/master one; branch -f master two", "two of master"},
+		{"commits that are not pushed", "checkout -q master", "one of origin/master"},
 		{"the remote's choice", "update-ref refs/remotes/origin/dev/x two; symbolic-ref refs/remotes/origin/HEAD refs/remotes/origin/dev/x", "two"},
 		{"a detached HEAD", "checkout -q three", "two"},
 		{"a contributor's fork", "update-ref refs/remotes/contributor/dev/x three; branch -f main three", "two"},
@@ -31,11 +31,11 @@ func TestMergeBase(t *testing.T) {
 				git(t, top, strings.Fields(line)...)
 			}
 		}
-		got, _, err := open(t, top).MergeBase(t.Context())
+		got, branch, err := open(t, top).MergeBase(t.Context())
 		if err != nil {
 			got = err.Error()
 		} else {
-			got = git(t, top, "log", "-1", "--format=%s", got)
+			got = git(t, top, "log", "-1", "--format=%s", got) + " of " + branch
 		}
 		if !strings.Contains(got, step.want) {
 			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
