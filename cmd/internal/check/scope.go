@@ -168,7 +168,7 @@ func (s scope) describe(r *remarks, o Options) {
 		r.caveat("the change also touches Go files outside these packages or this build: %s", some(s.uncheckedSources))
 	}
 	if len(s.runtimeFiles) > 0 && !s.isEmpty {
-		r.note("changed files that are not compiled, so a test reads their new version on both sides: %s", some(s.runtimeFiles))
+		r.note("changed but not compiled, so both sides have the new version: %s", some(s.runtimeFiles))
 	}
 	if len(s.ignoredSources) > 0 {
 		r.note("both sides use the present Go files that git ignores (%d, such as %s), so a change there is not seen", len(s.ignoredSources), s.ignoredSources[0])
