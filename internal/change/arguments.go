@@ -37,9 +37,9 @@ func (b *body) calleeNameOf(f *flow) string {
 	return ""
 }
 
-// isCopiedByCallee reports whether a flow is an argument of a function that makes a copy of it.
-func (b *body) isCopiedByCallee(f *flow) bool {
-	return b.followArgument(f, func(p parameter) bool {
+// isOnlyCopiedByCallee reports whether a flow is an argument of a function that copies it and does not keep it.
+func (b *body) isOnlyCopiedByCallee(f *flow) bool {
+	return !b.isKeptByCallee(f) && b.followArgument(f, func(p parameter) bool {
 		return slices.ContainsFunc(p.callee.calls, func(call *ast.CallExpr) bool {
 			return p.callee.isCopyCall(call) && slices.ContainsFunc(p.callee.copiedBy(call), p.isOrigin)
 		})

@@ -53,12 +53,19 @@ func (p *Package) comparisons(before, after *program, traced []Line) (comparison
 	if len(replaced) == 0 {
 		return nil
 	}
+	var added []*body
+	for _, f := range edited {
+		if !slices.ContainsFunc(replaced, f.hasNameOf) {
+			added = append(added, after.bodyOf(f))
+		}
+	}
 	for _, is := range edited {
 		was := predecessor(is, replaced, edited)
 		if was == nil {
 			continue
 		}
 		x := &comparison{was: was, is: is, before: before.bodyOf(was), after: after.bodyOf(is)}
+		x.helpers = filter(added, func(helper *body) bool { return helper.node != x.after.node && x.after.callsFunction(helper) })
 		x.traced = slices.DeleteFunc(slices.Clone(traced), func(l Line) bool { return was.textAt(l) == "" })
 		x.before.isTraced = func(n ast.Node) bool { return slices.Contains(x.traced, before.lineOf(n.Pos())) }
 		comparisons = append(comparisons, x)

@@ -36,9 +36,15 @@ func (x *comparison) firstLostCall() ast.Node {
 }
 
 // countLostCopies counts by the called function, so that few new copies of something else hide a loss. A copy
-// that is only written differently counts too, and matters only if something is newly handed on.
+// that is only written differently counts too, and matters only if something is newly handed on. One that has
+// moved into a new helper is not lost.
 func (x *comparison) countLostCopies() (lost int) {
 	before, after := x.before.copiesByCallee(), x.after.copiesByCallee()
+	for _, helper := range x.helpers {
+		for callee, n := range helper.copiesByCallee() {
+			after[callee] += n
+		}
+	}
 	for callee, n := range before {
 		lost += max(n-after[callee], 0)
 	}
@@ -96,7 +102,7 @@ func (b *body) isBorrowed(f *flow) bool {
 	if !isBytes(t) {
 		_, isLiteral := withoutAddress(f.value).(*ast.CompositeLit) // its elements are flows of their own
 		isShared := slices.ContainsFunc(b.originsAt(f), func(o origin) bool { return o.kind == shared })
-		return !isLiteral && holdsBytes(t) && isShared && !b.hasCopy(f)
+		return !isLiteral && holdsBytes(t) && isShared
 	}
 	return slices.ContainsFunc(b.originsAt(f), func(o origin) bool {
 		isField := o.kind == allocated && o.path != "" // such as the buffer of a reader that was made here
@@ -117,7 +123,7 @@ func (b *body) isUpdatedByCallee(f *flow) bool {
 func (x *comparison) isNewlyHandedOn(f *flow) bool {
 	was := filter(x.before.flows, func(old *flow) bool { return old.sink == f.sink && old.value != nil })
 	isAsBefore := func(old *flow) bool { return textOf(old.value) == textOf(f.value) && x.before.isBorrowed(old) }
-	if slices.ContainsFunc(was, isAsBefore) || x.hasMovedIntoHelper(f) {
+	if slices.ContainsFunc(was, isAsBefore) {
 		return false
 	}
 	return f.sink.keeps() || f.sink.kind == toArgument && slices.ContainsFunc(was, x.before.hasCopy)

@@ -11,6 +11,7 @@ import (
 type comparison struct {
 	was, is       *Function
 	before, after *body
+	helpers       []*body // the new functions that after calls
 
 	traced         []Line // those of was
 	hasFewerCopies bool   // both the function and its package
@@ -141,7 +142,7 @@ func (x *comparison) hasMovedIntoHelper(f *flow) bool {
 // isHandedOn reports whether a flow takes a byte slice out of the function, and not to a callee that only copies it.
 func (b *body) isHandedOn(f *flow) bool {
 	isLocal := f.sink.kind == toVariable || f.sink.kind == toAppend
-	return !isLocal && isByteSlice(b.typeOf(f)) && (!b.isCopiedByCallee(f) || b.isKeptByCallee(f))
+	return !isLocal && isByteSlice(b.typeOf(f)) && !b.isOnlyCopiedByCallee(f)
 }
 
 // calleeThatCopied returns the call of the base that copied the bytes which a flow now hands on without a copy.
@@ -151,10 +152,11 @@ func (x *comparison) calleeThatCopied(f *flow) *ast.CallExpr {
 	}
 	signature := x.after.signatureOf(f)
 	for _, old := range x.gone {
-		if old.call != nil && x.before.signatureOf(old) == signature && !x.isStillCalled(old) && x.before.isCopiedByCallee(old) {
-			if x.after.isHandedOn(f) && (f.sink.keeps() || x.after.mayBeKeptByCallee(f)) {
-				return old.call
-			}
+		if old.call == nil || x.before.signatureOf(old) != signature || x.isStillCalled(old) || !x.before.isOnlyCopiedByCallee(old) {
+			continue
+		}
+		if x.after.isHandedOn(f) && (f.sink.keeps() || x.after.mayBeKeptByCallee(f)) {
+			return old.call
 		}
 	}
 	return nil
