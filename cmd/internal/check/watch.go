@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -41,7 +42,11 @@ func fewerCopies(c *change.Change, trials []trial) (fewer []change.Line) {
 	for _, t := range trials {
 		before, after := t.pair()
 		for _, series := range before.Series() {
-			was, is := copiesThrough(before, series, replaced), copiesThrough(after, series, changed)
+			oldRuns, newRuns := copiesThrough(before, series, replaced), copiesThrough(after, series, changed)
+			if len(newRuns) == 0 {
+				continue
+			}
+			was, is := slices.MinFunc(oldRuns, copies.compare), slices.MaxFunc(newRuns, copies.compare) // a race is no fall
 			if fall := was.total - is.total; fall < 0 || !rule.WorthRepeating(fall) { // a line that was only reworded still copies
 				continue
 			}
@@ -64,17 +69,26 @@ type copies struct {
 	texts  map[change.Line]string
 }
 
-func copiesThrough(r verdict.Record, of verdict.Series, lines map[change.Position]change.FunctionLine) copies {
-	c := copies{byText: make(map[string]float64), texts: make(map[change.Line]string)}
-	for _, chain := range r.Chains {
-		if chain.Series != of || chain.Run != 1 || event.Of(chain.Event) != event.Copy {
+func (c copies) compare(other copies) int { return cmp.Compare(c.total, other.total) }
+
+// copiesThrough returns those of each run of a series.
+func copiesThrough(r verdict.Record, of verdict.Series, lines map[change.Position]change.FunctionLine) (runs []copies) {
+	for _, run := range r.Runs {
+		if run.Series != of {
 			continue
 		}
-		if _, line, passes := innermostLine(chain.Frames, lines); passes {
-			c.total += chain.Steady
-			c.byText[line.Text] += chain.Steady
-			c.texts[line.Line] = line.Text
+		c := copies{byText: make(map[string]float64), texts: make(map[change.Line]string)}
+		for _, chain := range r.Chains {
+			if chain.Series != of || chain.Run != run.Number || event.Of(chain.Event) != event.Copy {
+				continue
+			}
+			if _, line, passes := innermostLine(chain.Frames, lines); passes {
+				c.total += chain.Steady
+				c.byText[line.Text] += chain.Steady
+				c.texts[line.Line] = line.Text
+			}
 		}
+		runs = append(runs, c)
 	}
-	return c
+	return runs
 }

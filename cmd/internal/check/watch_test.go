@@ -1,0 +1,44 @@
+package check
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/msgpath/msgpath/internal/change/changetest"
+	"github.com/msgpath/msgpath/internal/gotree"
+)
+
+func TestFewerCopiesShowInAllRuns(t *testing.T) {
+	t.Setenv("GOWORK", "off")
+	t.Setenv("GOFLAGS", "")
+	c := changetest.Of(t, `-- codec/frame.go --
+package codec
+
+type Link interface {
+	Send([]byte)
+}
+
+// Handle calls Send at the line that traceOf names.
+func Handle(link Link, wire []byte) {
+	link.Send(wire)
++	link.Send(nil)
+}
+`, gotree.Options{})
+	runs := func(counts ...float64) (m measurement) {
+		for _, n := range counts {
+			m.traces = slices.Concat(m.traces, copying(n).traces)
+		}
+		return m
+	}
+	for name, test := range map[string]struct {
+		after measurement
+		want  int
+	}{
+		"in all runs":      {runs(1, 1, 1), 1},
+		"in the first run": {runs(1, 2, 1), 0},
+	} {
+		if got := fewerCopies(c, []trial{{before: runs(2, 2, 2), after: test.after}}); len(got) != test.want {
+			t.Errorf("with one copy less %s, got the lines %v, want %d", name, got, test.want)
+		}
+	}
+}
