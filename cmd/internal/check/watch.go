@@ -47,7 +47,7 @@ func fewerCopies(c *change.Change, trials []trial) (fewer []change.Line) {
 				continue
 			}
 			was, is := slices.MinFunc(oldRuns, copies.compare), slices.MaxFunc(newRuns, copies.compare) // a race is no fall
-			if fall := was.total - is.total; fall < 0 || !rule.WorthRepeating(fall) { // a line that was only reworded still copies
+			if fall := was.total - is.total; fall < 0 || !rule.WorthRepeating(fall) {                   // a line that was only reworded still copies
 				continue
 			}
 			for line, text := range was.texts {
