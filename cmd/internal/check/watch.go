@@ -46,8 +46,9 @@ func fewerCopies(c *change.Change, trials []trial) (fewer []change.Line) {
 			if len(newRuns) == 0 {
 				continue
 			}
-			was, is := slices.MinFunc(oldRuns, copies.compare), slices.MaxFunc(newRuns, copies.compare) // a race is no fall
-			if fall := was.total - is.total; fall < 0 || !rule.WorthRepeating(fall) {                   // a line that was only reworded still copies
+			// The closest runs count, so that a race is no fall.
+			was, is := slices.MinFunc(oldRuns, copies.compare), slices.MaxFunc(newRuns, copies.compare)
+			if fall := was.total - is.total; fall < 0 || !rule.WorthRepeating(fall) { // a line that was only reworded still copies
 				continue
 			}
 			for line, text := range was.texts {
