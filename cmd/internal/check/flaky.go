@@ -35,7 +35,7 @@ func (s *session) retrySlow(ctx context.Context, t *trial) error {
 	}
 	started := time.Now()
 	again, err := base.sample(ctx, t.Package, t.before.names, t.before.iterations, 2*base.Limit)
-	limit := 2 * time.Since(started)
+	limit := (2 * time.Since(started)).Round(time.Second)
 	if err != nil || !again.works() || limit <= base.Limit {
 		return err
 	}
