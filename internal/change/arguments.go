@@ -26,8 +26,8 @@ func (p parameter) isIn(f *flow) bool {
 	return slices.ContainsFunc(p.callee.originsOfFlow(f), p.isOrigin)
 }
 
-// calleeNameOf returns the full name of the function that a flow is an argument of, or "". It tells the Write
-// of a buffer, which copies, from that of a connection.
+// calleeNameOf returns the full name of the function that a flow is an argument of, or "". It distinguishes
+// (*bytes.Buffer).Write, which copies, from net.Conn.Write.
 func (b *body) calleeNameOf(f *flow) string {
 	if f.call != nil {
 		if callee, ok := b.calleeOf(f.call).(*types.Func); ok {

@@ -50,7 +50,7 @@ func LinesOf(functions []*Function) map[Position]FunctionLine {
 	lines := make(map[Position]FunctionLine)
 	for _, f := range functions {
 		next := f.Node.Pos()
-		for text := range strings.Lines(string(f.File.Text[f.File.Offset(next):f.File.Offset(f.Node.End())])) {
+		for text := range strings.Lines(f.text()) {
 			at := f.File.Position(next)
 			line := FunctionLine{Line: Line{File: at.Filename, Number: at.Line}, Function: f, Text: strings.TrimSpace(text)}
 			for _, path := range []string{f.path(f.File.Name), f.path(at.Filename)} {

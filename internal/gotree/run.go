@@ -29,7 +29,7 @@ type Run struct {
 	Dir   string        // "": that of the package
 	Flags []string      // further ones of the test binary
 	Env   []string      // added to the environment
-	Limit time.Duration // 0: that of the tree
+	Limit time.Duration // the timeout of this run; 0 means [Tree.Limit]
 }
 
 // A Result is what one process of a test binary did.

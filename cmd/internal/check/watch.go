@@ -72,7 +72,7 @@ type copies struct {
 
 func (c copies) compare(other copies) int { return cmp.Compare(c.total, other.total) }
 
-// copiesThrough returns those of each run of a series.
+// copiesThrough sums the copies whose call stacks pass through some lines, for each run of a series.
 func copiesThrough(r verdict.Record, of verdict.Series, lines map[change.Position]change.FunctionLine) (runs []copies) {
 	for _, run := range r.Runs {
 		if run.Series != of {
