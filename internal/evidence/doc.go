@@ -49,11 +49,13 @@
 //   - Both sides run the working tree's test files. If the base cannot, it runs its own. A fall in an
 //     edited benchmark is then no improvement. What the base cannot run at all is not compared, and passes.
 //   - A benchmark is invalid if it fails, hangs or does not build, and the base has none of that name or
-//     runs it (trial.isNewlyBroken). One that is broken on both sides is not compared, unless the
-//     change deletes some of its package's test data, which the base then lacks too.
+//     runs it (trial.isNewlyBroken). One that is broken on both sides is not compared, unless it may lack
+//     a file that the change deletes (mayLackDeletedFile), which the base then lacks too.
+//   - If a benchmark fails in only some runs on both sides, its passing runs are compared. If it times out
+//     and the base needs over half of the limit, it gets twice the base's time (flaky.go).
 //   - If no benchmark works or exists, the outcome is unexamined, unless the settings turn benchmarks off or
 //     the lock records the removal of the last. So it is if a newer Go fails trace.Verify, or if C or
-//     assembly may include a changed file from a subdirectory, which no overlay can undo.
+//     assembly may include a changed file other than a header in the package's own directory.
 //   - A series that the base's own test files have, and the working tree lacks or skips, is missing unless
 //     the change records its removal in the lock.
 //   - If both sides run the same benchmark and only copies show the size of its message, they get the same

@@ -155,7 +155,7 @@ func (s *session) namesOf(dirs []string) []string {
 func (s scope) describe(r *remarks, o Options) {
 	if s.isEmpty {
 		r.caveat("no change was checked")
-		r.note("the working tree is the base; --base HEAD~ checks the last commit")
+		r.note("no tracked file or input of a build differs from the base; --base HEAD~ checks the last commit")
 	}
 	if s.mergeBase != "" {
 		r.note("%s has commits that HEAD lacks, and they count as undone; --base %.7s is the merge base", o.Base, s.mergeBase)
