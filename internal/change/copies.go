@@ -17,6 +17,8 @@ type Copy struct {
 
 	Values []Value // what now stands where the base had its own bytes
 	Reason string  // a clause that says why there are none, or why some are missing
+
+	IsUnshared bool // there are none, because the function passes on no mutable bytes in its place
 }
 
 // A Value is an expression, by its offsets in the text of a file.
@@ -65,7 +67,7 @@ func (p *Package) comparisons(before, after *program, traced []Line) (comparison
 			continue
 		}
 		x := &comparison{was: was, is: is, before: before.bodyOf(was), after: after.bodyOf(is)}
-		x.helpers = filter(added, func(helper *body) bool { return helper.node != x.after.node && x.after.callsFunction(helper) })
+		x.helpers = x.after.reachedOf(added)
 		x.traced = slices.DeleteFunc(slices.Clone(traced), func(l Line) bool { return was.textAt(l) == "" })
 		x.before.isTraced = func(n ast.Node) bool { return slices.Contains(x.traced, before.lineOf(n.Pos())) }
 		comparisons = append(comparisons, x)
@@ -73,18 +75,7 @@ func (p *Package) comparisons(before, after *program, traced []Line) (comparison
 	for _, x := range comparisons {
 		x.skipEditedCallees(comparisons)
 	}
-	packageHasFewer := countCopies(after, edited) < countCopies(before, replaced)
-	for _, x := range comparisons {
-		x.hasFewerCopies = packageHasFewer && x.after.countCopies() < x.before.countCopies()
-	}
 	return comparisons
-}
-
-func countCopies(p *program, functions []*Function) (n int) {
-	for _, f := range functions {
-		n += p.bodyOf(f).countCopies()
-	}
-	return n
 }
 
 func (p *program) lineOf(at token.Pos) Line {
@@ -159,6 +150,20 @@ func (b *body) namePosition() token.Pos {
 		return d.Name.Pos()
 	}
 	return b.node.Pos()
+}
+
+// reachedOf returns those of some other functions that b calls, directly or through one of them.
+func (b *body) reachedOf(functions []*body) []*body {
+	reached := []*body{b}
+	for i := 0; i < len(reached); i++ { // the list grows
+		for _, f := range functions {
+			isKnown := slices.ContainsFunc(reached, func(known *body) bool { return known.node == f.node })
+			if !isKnown && reached[i].callsFunction(f) {
+				reached = append(reached, f)
+			}
+		}
+	}
+	return reached[1:]
 }
 
 func (b *body) callsFunction(callee *body) bool {

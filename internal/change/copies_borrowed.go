@@ -12,53 +12,18 @@ import (
 
 // addNewlyBorrowed records those values, if the function has lost more copies than are known so far.
 func (x *comparison) addNewlyBorrowed() {
-	if x.countLostCopies() <= len(x.copies) {
+	lost := x.lostAllocations()
+	if len(lost) <= len(x.copies) {
 		return
 	}
 	for _, f := range x.after.flows {
 		if x.after.isBorrowed(f) && x.isNewlyHandedOn(f) {
-			c := Copy{Function: x.is, Line: x.lineFor(f, x.firstLostCall())}
+			c := Copy{Function: x.is, Line: x.lineFor(f, lost[0].call)}
 			x.addValue(&c, f)
 			x.after.restore(f)
 			x.copies = append(x.copies, c)
 		}
 	}
-}
-
-// firstLostCall returns the first call of the base that makes a copy on a line which is gone, or nil.
-func (x *comparison) firstLostCall() ast.Node {
-	for _, call := range x.before.calls {
-		if _, isGone := x.placeOf(call.Pos()); isGone && x.before.makesCopy(call) {
-			return call
-		}
-	}
-	return nil
-}
-
-// countLostCopies counts by the called function, so that few new copies of something else hide a loss. A copy
-// that is only written differently counts too, and matters only if something is newly handed on. One that has
-// moved into a new helper is not lost.
-func (x *comparison) countLostCopies() (lost int) {
-	before, after := x.before.copiesByCallee(), x.after.copiesByCallee()
-	for _, helper := range x.helpers {
-		for callee, n := range helper.copiesByCallee() {
-			after[callee] += n
-		}
-	}
-	for callee, n := range before {
-		lost += max(n-after[callee], 0)
-	}
-	return lost
-}
-
-func (b *body) copiesByCallee() map[string]int {
-	counts := make(map[string]int)
-	for _, call := range b.calls {
-		if b.makesCopy(call) {
-			counts[lastName(call.Fun)]++
-		}
-	}
-	return counts
 }
 
 // makesCopy reports whether a call copies bytes into new memory, or returns a value that holds a copy. Filling
@@ -119,14 +84,17 @@ func (b *body) isUpdatedByCallee(f *flow) bool {
 }
 
 // isNewlyHandedOn reports whether a flow leaves the function in a way that the base lacks. An argument must
-// take the place of a copy, because any other may be a buffer that the callee fills.
+// take the place of a copy or be kept, because any other may be a buffer that the callee fills.
 func (x *comparison) isNewlyHandedOn(f *flow) bool {
 	was := filter(x.before.flows, func(old *flow) bool { return old.sink == f.sink && old.value != nil })
 	isAsBefore := func(old *flow) bool { return textOf(old.value) == textOf(f.value) && x.before.isBorrowed(old) }
 	if slices.ContainsFunc(was, isAsBefore) {
 		return false
 	}
-	return f.sink.keeps() || f.sink.kind == toArgument && slices.ContainsFunc(was, x.before.hasCopy)
+	if f.sink.kind != toArgument {
+		return f.sink.keeps()
+	}
+	return slices.ContainsFunc(was, x.before.hasCopy) || isBytes(x.after.typeOf(f)) && x.after.mayBeKeptByCallee(f)
 }
 
 // hasCopy reports whether the value of a flow is or holds a copy.

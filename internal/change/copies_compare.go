@@ -13,12 +13,12 @@ type comparison struct {
 	before, after *body
 	helpers       []*body // the new functions that after calls
 
-	traced         []Line // those of was
-	hasFewerCopies bool   // both the function and its package
+	traced []Line // those of was
 
-	kept, gone []*flow // of the base: those that the working tree has too, and the others
-	added      []*flow // of the working tree: those that the base lacks
-	lines      []int   // the result of keptLines
+	kept, gone []*flow  // of the base: those that the working tree has too, and the others
+	added      []*flow  // of the working tree: those that the base lacks
+	lines      []int    // the result of keptLines
+	lost       []copier // the result of lostCopiers
 
 	copies []Copy
 	losses []ast.Node // for each of the located copies, its place in the base
@@ -32,16 +32,17 @@ type loss struct {
 
 func (x *comparison) removedCopies() []Copy {
 	x.sortFlows()
+	x.lost = x.lostCopiers()
 	for _, f := range x.added {
 		if lost, ok := x.lossAtSink(f); ok {
 			x.add(f, lost)
 		}
 	}
 	// Only a copy that no sink accounts for is looked for at other sinks, where the bytes may merely be filled.
-	moved := filter(x.gone, func(old *flow) bool { return x.hasFewerCopies && !x.isLocated(old) && x.isCopyGone(old) })
+	unlocated := x.unlocatedCopiers()
 	for _, f := range x.added {
-		if node := x.copyOfSameBytes(f, moved); node != nil && x.after.isHandedOn(f) {
-			x.add(f, loss{node: node})
+		if call := x.copierOfSameBytes(f, unlocated); call != nil && x.after.isHandedOn(f) {
+			x.add(f, loss{node: call})
 		}
 	}
 	for _, f := range x.added {
@@ -49,14 +50,11 @@ func (x *comparison) removedCopies() []Copy {
 			x.add(f, loss{node: call})
 		}
 	}
-	for _, old := range x.gone {
-		if !x.isLocated(old) && x.wasSelfCopy(old) {
-			line, _ := x.placeOf(old.value.Pos())
-			x.copies = append(x.copies, Copy{Function: x.is, Line: line, Reason: "it could not be located, because its statement is gone"})
-		}
-	}
+	x.addSkipped()
 	x.copies = append(x.copies, x.removedDeepCopies()...)
 	x.addNewlyBorrowed()
+	x.addDeletedStores()
+	x.addLeftOver()
 	return x.copies
 }
 
@@ -93,11 +91,6 @@ func (x *comparison) addValue(c *Copy, f *flow) {
 	default:
 		c.Reason = "they are one of several results of a call, and in no variable"
 	}
-}
-
-// isLocated reports whether a flow of the base has a copy that is among those found so far.
-func (x *comparison) isLocated(old *flow) bool {
-	return slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return slices.Contains(x.losses, o.node) })
 }
 
 func (x *comparison) offsetOf(at token.Pos) int { return x.after.program.positions.File(at).Offset(at) }
@@ -139,10 +132,10 @@ func (x *comparison) hasMovedIntoHelper(f *flow) bool {
 	return isCall && len(branches) > 1 && slices.ContainsFunc(origins, origin.isPrivate) && !slices.ContainsFunc(origins, isNewlyShared)
 }
 
-// isHandedOn reports whether a flow takes a byte slice out of the function, and not to a callee that only copies it.
+// isHandedOn reports whether a flow takes bytes out of the function, and not to a callee that only copies it.
 func (b *body) isHandedOn(f *flow) bool {
 	isLocal := f.sink.kind == toVariable || f.sink.kind == toAppend
-	return !isLocal && isByteSlice(b.typeOf(f)) && !b.isOnlyCopiedByCallee(f)
+	return !isLocal && !b.isOnlyCopiedByCallee(f)
 }
 
 // calleeThatCopied returns the call of the base that copied the bytes which a flow now hands on without a copy.
@@ -151,11 +144,12 @@ func (x *comparison) calleeThatCopied(f *flow) *ast.CallExpr {
 		return nil
 	}
 	signature := x.after.signatureOf(f)
-	for _, old := range x.gone {
+	byDistance := func(a, b *flow) int { return x.distance(a.value, f) - x.distance(b.value, f) }
+	for _, old := range slices.SortedStableFunc(slices.Values(x.gone), byDistance) {
 		if old.call == nil || x.before.signatureOf(old) != signature || x.isStillCalled(old) || !x.before.isOnlyCopiedByCallee(old) {
 			continue
 		}
-		if x.after.isHandedOn(f) && (f.sink.keeps() || x.after.mayBeKeptByCallee(f)) {
+		if isByteSlice(x.after.typeOf(f)) && x.after.isHandedOn(f) && (f.sink.keeps() || x.after.mayBeKeptByCallee(f)) {
 			return old.call
 		}
 	}
@@ -216,7 +210,7 @@ func (x *comparison) privateBytes(f *flow, own []*flow) (loss, bool) {
 		isGivenBack := is.parameter > 0 && is.path == "" && f.sink.kind == toResult // as by a function that appends
 		switch {
 		case len(was) == 0 || is.isPrivate() || !x.canChange(f, is):
-		case is.kind == shared && len(copies) > 0 && x.hasFewerCopies && x.isCopyGone(own[0]):
+		case is.kind == shared && len(copies) > 0 && x.hasLostCopy(own[0]):
 			return loss{node: copies[0].node}, true
 		case len(private) == len(was) && !isGivenBack && (f.sink.keeps() || x.isPassedOn(f, own)):
 			return loss{node: private[0].node, isReuse: true}, true
@@ -229,19 +223,6 @@ func (x *comparison) privateBytes(f *flow, own []*flow) (loss, bool) {
 func (x *comparison) isPassedOn(f *flow, own []*flow) bool {
 	wasPassedOn := func(old *flow) bool { return x.before.mayBeKeptByCallee(old) && !x.before.isBlank(old) }
 	return slices.ContainsFunc(own, wasPassedOn) && !x.after.isReleasedByCallee(f)
-}
-
-// isCopyGone reports whether a flow of the base has a copy that no flow of the working tree has.
-func (x *comparison) isCopyGone(old *flow) bool {
-	for _, was := range filter(x.before.originsAt(old), origin.isCopy) {
-		hasIt := func(f *flow) bool {
-			return slices.ContainsFunc(x.after.originsOfFlow(f), func(is origin) bool { return is.isCopy() && is.name == was.name })
-		}
-		if !slices.ContainsFunc(x.after.flowsOfBytes(), hasIt) {
-			return true
-		}
-	}
-	return false
 }
 
 // isFilledLater reports whether a call that is given the buffer has moved from before the copy to after f.

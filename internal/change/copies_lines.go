@@ -125,3 +125,10 @@ func (x *comparison) keptLines() []int {
 func (x *comparison) lineOf(at token.Pos) int {
 	return x.after.program.positions.PositionFor(at, false).Line
 }
+
+// distance returns how many lines lie between the place of a node of the base and a flow of the working tree.
+func (x *comparison) distance(old ast.Node, f *flow) int {
+	line, _ := x.placeOf(old.Pos())
+	difference := line - x.lineOf(f.value.Pos())
+	return max(difference, -difference)
+}

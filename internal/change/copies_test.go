@@ -21,7 +21,7 @@ func changeOfArchive(t *testing.T, archive string) *change.Change {
 }
 
 // In the files of testdata, the comments "copy: VALUES" and "reuse: VALUES" mark the line of each removed
-// copy, and "unlocated: REASON" that of one without values.
+// copy, "unlocated: REASON" that of one without values, and "unshared: NOTE" that of one that needs none.
 func TestRemovedCopies(t *testing.T) {
 	for _, name := range []string{"removed", "kept"} {
 		t.Run(name, func(t *testing.T) {
@@ -41,7 +41,7 @@ func TestRemovedCopies(t *testing.T) {
 func compareCopies(t *testing.T, c *change.Change, copies []change.Copy) {
 	t.Helper()
 	want := make(map[string]string)
-	for _, mark := range []string{"copy: ", "reuse: ", "unlocated: "} {
+	for _, mark := range []string{"copy: ", "reuse: ", "unlocated: ", "unshared: "} {
 		for at, rest := range changetest.Marks(t, c, mark) {
 			want[at] = mark + rest
 		}
@@ -55,6 +55,9 @@ func compareCopies(t *testing.T, c *change.Change, copies []change.Copy) {
 		got := "copy: " + strings.Join(values, ", ")
 		if found.IsReuse {
 			got = "reuse: " + strings.Join(values, ", ")
+		}
+		if found.IsUnshared {
+			got = "unshared: " + strings.TrimPrefix(want[at], "unshared: ")
 		}
 		reason, isUnlocated := strings.CutPrefix(want[at], "unlocated: ")
 		if got != want[at] && (!isUnlocated || !strings.Contains(found.Reason, reason)) {
@@ -80,15 +83,20 @@ func Hidden(s Store, b []byte) []byte {
 }
 func Elsewhere(s Store) {
 -	s.Snapshot()
-} // unlocated: the trace shows it
+} // unlocated: only the trace shows
+func Beside(s Store, b []byte) {
+-	println(string(b))
+	_ = b // unshared: it does not explain the next line
+-	s.Snapshot()
+} // unlocated: only the trace shows
 func Caller(s Store) {
 -	Hidden(s, nil)
 +	Hidden(s, []byte{})
 }
 `)
-	if copies := c.RemovedCopies(nil); len(copies) > 0 {
+	if copies := c.RemovedCopies(nil); len(copies) != 1 || !copies[0].IsUnshared {
 		t.Errorf("without a trace, got %+v", copies)
 	}
 	file := filepath.Join(c.Head.Dir, "f.go")
-	compareCopies(t, c, c.RemovedCopies([]change.Line{{File: file, Number: 7}, {File: file, Number: 10}, {File: file, Number: 13}}))
+	compareCopies(t, c, c.RemovedCopies([]change.Line{{File: file, Number: 7}, {File: file, Number: 10}, {File: file, Number: 13}, {File: file, Number: 15}, {File: file, Number: 18}}))
 }

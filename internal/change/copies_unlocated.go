@@ -4,24 +4,25 @@ import (
 	"go/ast"
 	"go/types"
 	"slices"
-	"strings"
 )
 
 // This file finds removed copies that cannot be put back.
 
 const notBytes = "only a byte slice or a string can be watched"
 
-// wasSelfCopy reports whether the change deletes a statement such as b = clone(b) or c.Key = clone(m.Key),
-// after which the variable or field keeps the bytes that it had.
-func (x *comparison) wasSelfCopy(old *flow) bool {
-	if old.target == nil || !x.hasFewerCopies || !isByteSlice(x.before.typeOf(old)) || !x.isCopyGone(old) {
-		return false
+// addDeletedStores records each lost copy that the base stored in a place to which nothing new goes, as with
+// c.Key = clone(m.Key). Whoever reads that place now gets other bytes.
+func (x *comparison) addDeletedStores() {
+	unlocated := x.unlocatedCopiers()
+	for _, old := range x.gone {
+		isLost := slices.ContainsFunc(unlocated, func(c copier) bool { return slices.ContainsFunc(x.before.originsAt(old), c.makes) })
+		isStore := old.target != nil && old.sink.keeps() && isByteSlice(x.before.typeOf(old))
+		isReplaced := slices.ContainsFunc(x.added, func(f *flow) bool { return f.sink == old.sink })
+		if isLost && isStore && !isReplaced && len(x.copies) < len(x.lost) {
+			line, _ := x.placeOf(old.value.Pos())
+			x.copies = append(x.copies, Copy{Function: x.is, Line: line, Reason: "the statement that copied them is gone"})
+		}
 	}
-	if slices.ContainsFunc(x.after.flows, func(f *flow) bool { return f.sink == old.sink }) {
-		return false
-	}
-	isItself := func(o origin) bool { return strings.HasSuffix("."+o.name, "."+old.sink.name) }
-	return slices.ContainsFunc(x.before.originsAt(old), func(o origin) bool { return o.kind == copied && slices.ContainsFunc(o.sources, isItself) })
 }
 
 // removedDeepCopies finds calls such as m.Clone() whose argument now goes where their result went. Unlike
@@ -73,17 +74,14 @@ func (b *body) deeplyCopied(f *flow) string {
 // unexplained returns a copy for each function in which the traces show fewer copies and the source does
 // not. A line that is unchanged probably only leads to another, so it counts only if there is no other.
 func unexplained(all []*comparison, found []Copy) (copies []Copy) {
-	hasCopy := func(x *comparison) bool {
-		return slices.ContainsFunc(found, func(c Copy) bool { return c.Function == x.is })
-	}
-	explained := slices.DeleteFunc(slices.Clone(all), func(x *comparison) bool { return !hasCopy(x) })
+	explained := filter(all, func(x *comparison) bool { return len(x.copies) > 0 })
 	var unchanged []Copy
 	for _, x := range all {
-		lines := slices.DeleteFunc(slices.Clone(x.traced), func(l Line) bool { return x.callsAnyAt(l, explained) })
-		if hasCopy(x) || len(lines) == 0 {
+		lines := slices.DeleteFunc(slices.Clone(x.traced), func(l Line) bool { return x.callsAnyAt(l, explained) || x.isUnsharedAt(l) })
+		if len(lines) == 0 || slices.ContainsFunc(x.copies, func(c Copy) bool { return !c.IsUnshared }) {
 			continue
 		}
-		c := Copy{Function: x.is, Line: x.placeOfTraced(lines), Reason: "the trace shows it, but it could not be located in the source"}
+		c := Copy{Function: x.is, Line: x.placeOfTraced(lines), Reason: "only the trace shows the copy, and its line was not found"}
 		if slices.ContainsFunc(lines, func(l Line) bool { return !slices.Contains(x.is.lines(), x.was.textAt(l)) }) {
 			copies = append(copies, c)
 		} else {
@@ -94,6 +92,11 @@ func unexplained(all []*comparison, found []Copy) (copies []Copy) {
 		return unchanged[:1]
 	}
 	return copies
+}
+
+// isUnsharedAt reports whether a line of the base has a lost copy that [comparison.addLeftOver] accounts for.
+func (x *comparison) isUnsharedAt(l Line) bool {
+	return slices.ContainsFunc(x.lostAllocations(), func(c copier) bool { return x.before.program.lineOf(c.call.Lparen) == l })
 }
 
 // placeOfTraced returns the place of the first call on some lines of the base that the change has edited, and

@@ -35,7 +35,7 @@ type flow struct {
 
 	end     token.Pos // from where on an assignment has effect
 	block   ast.Node  // the innermost block or clause around it
-	loop    ast.Node  // the innermost loop around it, or nil
+	loop    ast.Node  // the body of the innermost loop around it, or nil
 	inOuter bool      // it is in no function literal
 
 	isStatement bool // it is an assignment after which another statement may stand
@@ -111,11 +111,13 @@ func (f *flow) place(n ast.Node, above []ast.Node) {
 		f.end = f.value.End()
 	}
 	for _, outer := range above {
-		switch outer.(type) {
+		switch outer := outer.(type) {
 		case *ast.BlockStmt, *ast.CaseClause, *ast.CommClause:
 			f.block = outer
-		case *ast.ForStmt, *ast.RangeStmt:
-			f.loop = outer
+		case *ast.ForStmt:
+			f.loop = outer.Body
+		case *ast.RangeStmt:
+			f.loop = outer.Body
 		case *ast.FuncLit:
 			f.inOuter = false
 		}
