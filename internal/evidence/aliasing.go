@@ -80,6 +80,7 @@ type RemovedCopies struct {
 	ToReview  []verdict.AliasCopy
 	Accepted  []verdict.AliasCopy // their review, or each of their uses, is accepted
 	Contained []verdict.AliasCopy
+	Unshared  []verdict.AliasCopy
 }
 
 // SortCopies puts each removed copy into exactly one group. uses are the certain ones of [NewUses].
@@ -94,6 +95,8 @@ func SortCopies(copies []verdict.AliasCopy, uses []verdict.AliasUse) (sorted Rem
 			sorted.Unsafe = append(sorted.Unsafe, c)
 		case len(own) == 0 && c.State == verdict.CopyContained:
 			sorted.Contained = append(sorted.Contained, c)
+		case len(own) == 0 && c.State == verdict.CopyUnshared:
+			sorted.Unshared = append(sorted.Unshared, c)
 		case len(own) > 0 || c.Accepted != "":
 			sorted.Accepted = append(sorted.Accepted, c)
 		default:

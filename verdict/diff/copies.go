@@ -37,6 +37,8 @@ func question(c verdict.AliasCopy) string {
 		return removal + fmt.Sprintf("its bytes outlive %s: they are used at %s. Is their buffer ever reused?", c.Call, c.Used.At)
 	case verdict.CopyShared:
 		return removal + c.Reason + " fails if the copy is put back. Is the sharing intended?"
+	case verdict.CopyWritten:
+		return removal + "its bytes are changed in place at " + c.Used.At + ". Does their owner expect that?"
 	case verdict.CopyInvalid:
 		return removal + "its bytes may be used after they became invalid. Is their buffer ever reused?"
 	}
@@ -66,6 +68,7 @@ func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 	add(copies.ToReview, "to review", "to review")
 	add(copies.Accepted, "accepted", "accepted")
 	add(copies.Contained, "used only within its call", "used only within their calls")
+	add(copies.Unshared, "with no mutable bytes passed on in its place", "with no mutable bytes passed on in their place")
 	switch {
 	case len(a.Copies) > 0:
 		clauses = append(clauses, counted(len(a.Copies), "removed copy", "removed copies")+": "+strings.Join(states, ", "))

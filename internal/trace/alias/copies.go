@@ -19,12 +19,13 @@ type removedCopy struct {
 	number int // by which package fence knows it, from 1
 	line   verdict.CodeLine
 
-	breaksBuild bool      // the code does not compile with it
-	isReached   bool      // its place has run
-	isLent      bool      // it has been put back
-	isUsed      bool      // its bytes have been accessed or returned
-	later       *laterUse // after its call
-	brokenTest  string    // that fails if it is put back
+	breaksBuild bool             // the code does not compile with it
+	isReached   bool             // its place has run
+	isLent      bool             // it has been put back
+	isUsed      bool             // its bytes have been accessed or returned
+	later       *laterUse        // after its call
+	write       verdict.CodeLine // that changes its bytes in place, if any
+	brokenTest  string           // that fails if it is put back
 }
 
 // A laterUse shows that the bytes of a removed copy outlive a call.
@@ -68,6 +69,8 @@ func (x *examination) noteCopies(b *build, r run) {
 			c.isLent = true
 		case contained:
 			c.isUsed = true
+		case modified:
+			c.write = cmp.Or(c.write, b.placeOf(e.used))
 		case elsewhere, outlived:
 			c.isUsed = true
 			isAwaited := e.kind == elsewhere && slices.ContainsFunc(e.used, isPipeRead)
@@ -108,6 +111,10 @@ func (x *examination) statesOfCopies() (copies []verdict.AliasCopy) {
 			state.State, state.Reason = verdict.CopyShared, c.brokenTest
 		case c.later != nil:
 			state.State, state.Call, state.Used = verdict.CopyOutlives, c.later.call, c.later.at
+		case c.write.At != "":
+			state.State, state.Used = verdict.CopyWritten, c.write
+		case c.IsUnshared:
+			state.State = verdict.CopyUnshared
 		case c.isUsed && c.Reason == "":
 			state.State = verdict.CopyContained
 		default:

@@ -26,8 +26,10 @@
 //  2. Shared: a test passes on both sides, and fails if only this copy is put back. That excuses a use
 //     after an overwrite, but none after a release such as Put.
 //  3. Outlives: they were used after the innermost function had returned, or by another goroutine.
-//  4. Contained: they were used, and only within that call.
-//  5. Unwatched: the copy was not located or not run, or nothing used its bytes.
+//  4. Written: they were changed in place, which the base did only to its copy.
+//  5. Unshared: package change has found no mutable bytes in its place.
+//  6. Contained: they were used, and only within that call.
+//  7. Unwatched: the copy was not located or not run, or nothing used its bytes.
 //
 // # Runs
 //

@@ -32,6 +32,7 @@ const (
 	contained eventKind = "contained"
 	elsewhere eventKind = "elsewhere"
 	outlived  eventKind = "outlived"
+	modified  eventKind = "modified"
 	invalid   eventKind = "invalid"
 )
 

@@ -69,6 +69,10 @@ func (l *loan) reportUse(u *use) {
 		if holder != l && holder.copy == 0 {
 			continue
 		}
+		holder.noteRelease()
+		if holder.kind == removedCopy && u.write {
+			report(modified, holder, u)
+		}
 		if holder.ending.isRelease() || holder.ending != notEnded && !u.write { // a mere writer sees no wrong content
 			report(invalid, holder, u)
 		}

@@ -23,6 +23,27 @@ func (l *loan) endIfChanged() {
 	}
 }
 
+// noteRelease gives a view that was overwritten the ending of its origin, if that has been released since.
+// A test may need the overwrite, but that is no excuse for a use after the release.
+func (l *loan) noteRelease() {
+	if l.ending == notEnded || l.ending.isRelease() {
+		return
+	}
+	origin := spanOf(l.origin)
+	for outer := loanAt(origin.start); outer != nil; outer = loanAt(spanOf(outer.origin).start) {
+		if outer.ending.isRelease() {
+			l.ending, l.ended = outer.ending, outer.ended
+			return
+		}
+		origin = spanOf(outer.origin)
+	}
+	for i := range idle {
+		if origin.overlaps(idle[i].span()) {
+			l.ending, l.ended = putBack, idle[i].put
+		}
+	}
+}
+
 // writtenOrigin returns the byte that the first write through a view would have changed.
 func (l *loan) writtenOrigin() span {
 	return span{spanOf(l.origin).start + l.firstWrite - l.bytes.start, 1}

@@ -18,6 +18,7 @@ const (
 	contained event = "contained" // it is used during the call that made it
 	elsewhere event = "elsewhere" // it is used during that call, by another goroutine
 	outlived  event = "outlived"  // it is used after that call
+	modified  event = "modified"  // it is written to, which would change its origin
 	invalid   event = "invalid"   // a loan of any kind is used after its end
 )
 
