@@ -48,7 +48,7 @@ const (
 	CopyWritten   CopyState = "written"   // they were changed in place, which their other holders see
 	CopyUnwatched CopyState = "unwatched" // no test ran the line, or it could not be located or watched
 	CopyContained CopyState = "contained" // in the tests that ran, they were used only within the call
-	CopyUnshared  CopyState = "unshared"  // the source passes on no mutable bytes in its place, so nothing was watched
+	CopyUnshared  CopyState = "unshared"  // the source has no mutable bytes in its place, so there was nothing to watch
 )
 
 // An AliasUse is an access to bytes after they stopped being valid, or after they became shared.

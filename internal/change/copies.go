@@ -18,7 +18,7 @@ type Copy struct {
 	Values []Value // what now stands where the base had its own bytes
 	Reason string  // a clause that says why there are none, or why some are missing
 
-	IsUnshared bool // there are none, because the function passes on no mutable bytes in its place
+	IsUnshared bool // there are none, because the edit of the function involves no mutable bytes
 }
 
 // A Value is an expression, by its offsets in the text of a file.

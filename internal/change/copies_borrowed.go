@@ -12,7 +12,7 @@ import (
 
 // addNewlyBorrowed records those values, if the function has lost more copies than are known so far.
 func (x *comparison) addNewlyBorrowed() {
-	lost := x.lostAllocations()
+	lost := filter(x.lost, x.before.fillsNewMemory)
 	if len(lost) <= len(x.copies) {
 		return
 	}
@@ -84,17 +84,14 @@ func (b *body) isUpdatedByCallee(f *flow) bool {
 }
 
 // isNewlyHandedOn reports whether a flow leaves the function in a way that the base lacks. An argument must
-// take the place of a copy or be kept, because any other may be a buffer that the callee fills.
+// take the place of a copy, because any other may be a buffer that the callee fills.
 func (x *comparison) isNewlyHandedOn(f *flow) bool {
 	was := filter(x.before.flows, func(old *flow) bool { return old.sink == f.sink && old.value != nil })
 	isAsBefore := func(old *flow) bool { return textOf(old.value) == textOf(f.value) && x.before.isBorrowed(old) }
 	if slices.ContainsFunc(was, isAsBefore) {
 		return false
 	}
-	if f.sink.kind != toArgument {
-		return f.sink.keeps()
-	}
-	return slices.ContainsFunc(was, x.before.hasCopy) || isBytes(x.after.typeOf(f)) && x.after.mayBeKeptByCallee(f)
+	return f.sink.keeps() || f.sink.kind == toArgument && slices.ContainsFunc(was, x.before.hasCopy)
 }
 
 // hasCopy reports whether the value of a flow is or holds a copy.

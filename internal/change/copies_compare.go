@@ -53,7 +53,6 @@ func (x *comparison) removedCopies() []Copy {
 	x.addSkipped()
 	x.copies = append(x.copies, x.removedDeepCopies()...)
 	x.addNewlyBorrowed()
-	x.addDeletedStores()
 	x.addLeftOver()
 	return x.copies
 }
@@ -71,6 +70,10 @@ func (x *comparison) add(f *flow, lost loss) {
 	} else {
 		x.addValue(c, f)
 	}
+}
+
+func (x *comparison) hasCopyAt(line int) bool {
+	return slices.ContainsFunc(x.copies, func(c Copy) bool { return c.Line == line })
 }
 
 // restore gives a flow its copy back, so that the places to which the value goes from there have lost nothing.

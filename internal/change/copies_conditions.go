@@ -26,7 +26,7 @@ func (x *comparison) addSkipped() {
 		}
 		// The base shared these bytes too at times, so a use after their end would not prove a new fault.
 		line := x.lineOf(condition.Pos())
-		if !slices.ContainsFunc(x.copies, func(c Copy) bool { return c.Line == line }) {
+		if !x.hasCopyAt(line) {
 			x.copies = append(x.copies, Copy{Function: x.is, Line: line, Reason: "the copy stays, under a changed condition"})
 		}
 	}

@@ -39,6 +39,18 @@ func (b *body) copiers() (all []copier) {
 	return all
 }
 
+func (b *body) fillsNewMemory(c copier) bool { return b.makesCopy(c.call) }
+
+// isInGoroutine reports whether a node is in a function literal that a go statement starts.
+func (b *body) isInGoroutine(n ast.Node) bool {
+	for node := range ast.Preorder(b.node) {
+		if start, ok := node.(*ast.GoStmt); ok && contains(start.Call.Fun, n.Pos()) {
+			return true
+		}
+	}
+	return false
+}
+
 // lostCopiers returns those of the base that have no counterpart in the working tree.
 func (x *comparison) lostCopiers() []copier {
 	lost := x.unpaired(x.before.copiers(), x.after.copiers())
@@ -58,7 +70,11 @@ func (x *comparison) unpaired(lost, present []copier) []copier {
 	for _, isSame := range []func(old, c copier) bool{isOnKeptLine, copier.hasTextOf, copier.hasSourceOf, copier.hasCalleeOf} {
 		var left []copier
 		for _, old := range lost {
-			if i := slices.IndexFunc(present, func(c copier) bool { return isSame(old, c) }); i >= 0 {
+			// A copy that has moved into a goroutine comes too late.
+			takesIt := func(c copier) bool {
+				return isSame(old, c) && (x.before.isInGoroutine(old.call) || !x.after.isInGoroutine(c.call))
+			}
+			if i := slices.IndexFunc(present, takesIt); i >= 0 {
 				present = slices.Delete(present, i, i+1)
 			} else {
 				left = append(left, old)
@@ -111,33 +127,4 @@ func (x *comparison) copierOfSameBytes(f *flow, candidates []copier) *ast.CallEx
 		return nil
 	}
 	return slices.MinFunc(same, func(a, b copier) int { return x.distance(a.call, f) - x.distance(b.call, f) }).call
-}
-
-// lostAllocations returns the lost copiers that filled new memory.
-func (x *comparison) lostAllocations() []copier {
-	return filter(x.lost, func(c copier) bool { return x.before.makesCopy(c.call) })
-}
-
-// addLeftOver records the lost copies of a function in which nothing stands for any of them, as when a
-// comparison no longer converts its operands. A new helper has no version in the base, so whatever it keeps
-// may be what was copied.
-func (x *comparison) addLeftOver() {
-	if len(x.copies) > 0 {
-		return
-	}
-	for _, lost := range x.lostAllocations() {
-		line, _ := x.placeOf(lost.call.Pos())
-		c := Copy{Function: x.is, Line: line}
-		if slices.ContainsFunc(x.helpers, (*body).keepsBorrowed) {
-			c.Reason = "they could not be located in the new functions that it calls"
-		} else {
-			c.IsUnshared = true
-		}
-		x.copies = append(x.copies, c)
-	}
-}
-
-// keepsBorrowed reports whether a function stores or sends bytes that others can reach.
-func (b *body) keepsBorrowed() bool {
-	return slices.ContainsFunc(b.flows, func(f *flow) bool { return f.sink.keeps() && f.sink.kind != toResult && b.isBorrowed(f) })
 }

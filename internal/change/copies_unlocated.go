@@ -10,19 +10,56 @@ import (
 
 const notBytes = "only a byte slice or a string can be watched"
 
-// addDeletedStores records each lost copy that the base stored in a place to which nothing new goes, as with
-// c.Key = clone(m.Key). Whoever reads that place now gets other bytes.
-func (x *comparison) addDeletedStores() {
-	unlocated := x.unlocatedCopiers()
-	for _, old := range x.gone {
-		isLost := slices.ContainsFunc(unlocated, func(c copier) bool { return slices.ContainsFunc(x.before.originsAt(old), c.makes) })
-		isStore := old.target != nil && old.sink.keeps() && isByteSlice(x.before.typeOf(old))
-		isReplaced := slices.ContainsFunc(x.added, func(f *flow) bool { return f.sink == old.sink })
-		if isLost && isStore && !isReplaced && len(x.copies) < len(x.lost) {
-			line, _ := x.placeOf(old.value.Pos())
-			x.copies = append(x.copies, Copy{Function: x.is, Line: line, Reason: "the statement that copied them is gone"})
+// addLeftOver records the lost copies that nothing stands for. Their source may still have taken their place
+// without a flow that shows it, as in a closure, a named result or a write in place.
+func (x *comparison) addLeftOver() {
+	for _, lost := range filter(x.unlocatedCopiers(), x.before.fillsNewMemory) {
+		if len(x.copies) >= len(filter(x.lost, x.before.fillsNewMemory)) {
+			return
+		}
+		line, _ := x.placeOf(lost.call.Pos())
+		if x.hasCopyAt(line) {
+			continue
+		}
+		c := Copy{Function: x.is, Line: line}
+		// Where one side of the copy is a string, its source cannot stand in for it without an edit.
+		if x.before.hasString(lost.call) && !x.editsSharedBytes() {
+			c.IsUnshared = true
+		} else {
+			c.Reason = "they could not be located in the new code"
+		}
+		x.copies = append(x.copies, c)
+	}
+}
+
+// hasString reports whether a call copies from a string or into one.
+func (b *body) hasString(call *ast.CallExpr) bool {
+	isFromString := len(call.Args) > 0 && isString(b.info.TypeOf(call.Args[len(call.Args)-1]))
+	copiesString := func(o origin) bool { return o.copiesString }
+	return isFromString || isString(b.typeOf(&flow{value: call})) || slices.ContainsFunc(b.originsOf(call, 0), copiesString)
+}
+
+// editsSharedBytes reports whether a changed line or a new helper has mutable bytes that others can reach.
+func (x *comparison) editsSharedBytes() bool {
+	isChanged := func(e ast.Expr) bool { return !slices.Contains(x.keptLines(), x.lineOf(e.Pos())) }
+	hasShared := func(helper *body) bool { return len(helper.sharedBytes()) > 0 }
+	return slices.ContainsFunc(x.after.sharedBytes(), isChanged) || slices.ContainsFunc(x.helpers, hasShared)
+}
+
+// sharedBytes returns the expressions that are byte slices or unsafe strings, and not only new memory.
+func (b *body) sharedBytes() (found []ast.Expr) {
+	for node := range ast.Preorder(b.node) {
+		e, _ := node.(ast.Expr)
+		t := b.info.Types[e]
+		if !t.IsValue() || !isBytes(t.Type) {
+			continue
+		}
+		isShared := func(o origin) bool { return !o.isPrivate() && o.kind != empty && (isByteSlice(t.Type) || o.isCast) }
+		if slices.ContainsFunc(b.originsOf(e, 0), isShared) {
+			found = append(found, e)
 		}
 	}
+	return found
 }
 
 // removedDeepCopies finds calls such as m.Clone() whose argument now goes where their result went. Unlike
@@ -96,7 +133,7 @@ func unexplained(all []*comparison, found []Copy) (copies []Copy) {
 
 // isUnsharedAt reports whether a line of the base has a lost copy that [comparison.addLeftOver] accounts for.
 func (x *comparison) isUnsharedAt(l Line) bool {
-	return slices.ContainsFunc(x.lostAllocations(), func(c copier) bool { return x.before.program.lineOf(c.call.Lparen) == l })
+	return slices.ContainsFunc(filter(x.lost, x.before.fillsNewMemory), func(c copier) bool { return x.before.program.lineOf(c.call.Lparen) == l })
 }
 
 // placeOfTraced returns the place of the first call on some lines of the base that the change has edited, and

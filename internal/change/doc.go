@@ -8,6 +8,6 @@
 // back to its memory, also through the source of the functions that are called. It compares where those
 // values go in the two versions, and reads a callee to see whether it copies or keeps an argument. If a
 // function has lost a copy that this leaves unexplained, each shared buffer that it newly stores, returns or
-// passes on counts, and without any the copy is listed as unshared. A copy that is behind an interface, or that
-// an option or a condition in another function now skips, is found only if a trace shows it.
+// passes on counts, and without any the copy is listed as not located. A copy that is behind an interface, or
+// that an option or a condition in another function now skips, is found only if a trace shows it.
 package change

@@ -68,7 +68,7 @@ func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 	add(copies.ToReview, "to review", "to review")
 	add(copies.Accepted, "accepted", "accepted")
 	add(copies.Contained, "used only within its call", "used only within their calls")
-	add(copies.Unshared, "with no mutable bytes passed on in its place", "with no mutable bytes passed on in their place")
+	add(copies.Unshared, "with no mutable bytes in its place", "with no mutable bytes in their place")
 	switch {
 	case len(a.Copies) > 0:
 		clauses = append(clauses, counted(len(a.Copies), "removed copy", "removed copies")+": "+strings.Join(states, ", "))

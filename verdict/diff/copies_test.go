@@ -66,7 +66,7 @@ func TestEachRemovedCopyHasOneState(t *testing.T) {
 		exit, strictExit int
 	}{
 		"contained":                   {inState(verdict.CopyContained), nil, "SAME", "used only within its call", 0, 0},
-		"unshared":                    {inState(verdict.CopyUnshared), nil, "SAME", "with no mutable bytes passed on in its place", 0, 0},
+		"unshared":                    {inState(verdict.CopyUnshared), nil, "SAME", "with no mutable bytes in its place", 0, 0},
 		"written":                     {inState(verdict.CopyWritten), nil, "REVIEW SAME", "to review", 0, 1},
 		"outlives":                    {inState(verdict.CopyOutlives), nil, "REVIEW SAME", "to review", 0, 1},
 		"shared":                      {inState(verdict.CopyShared), nil, "REVIEW SAME", "to review", 0, 1},
