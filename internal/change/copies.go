@@ -67,7 +67,8 @@ func (p *Package) comparisons(before, after *program, traced []Line) (comparison
 			continue
 		}
 		x := &comparison{was: was, is: is, before: before.bodyOf(was), after: after.bodyOf(is)}
-		x.helpers = x.after.reachedOf(added)
+		x.newFunctions = filter(added, func(f *body) bool { return f.node != x.after.node })
+		x.helpers = x.after.reachedOf(x.newFunctions)
 		x.traced = slices.DeleteFunc(slices.Clone(traced), func(l Line) bool { return was.textAt(l) == "" })
 		x.before.isTraced = func(n ast.Node) bool { return slices.Contains(x.traced, before.lineOf(n.Pos())) }
 		comparisons = append(comparisons, x)
@@ -157,8 +158,7 @@ func (b *body) reachedOf(functions []*body) []*body {
 	reached := []*body{b}
 	for i := 0; i < len(reached); i++ { // the list grows
 		for _, f := range functions {
-			isKnown := slices.ContainsFunc(reached, func(known *body) bool { return known.node == f.node })
-			if !isKnown && reached[i].callsFunction(f) {
+			if !slices.Contains(reached, f) && reached[i].callsFunction(f) {
 				reached = append(reached, f)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 
 // addNewlyBorrowed records those values, if the function has lost more copies than are known so far.
 func (x *comparison) addNewlyBorrowed() {
-	lost := filter(x.lost, x.before.fillsNewMemory)
+	lost := filter(x.lost, func(c copier) bool { return x.before.makesCopy(c.call) })
 	if len(lost) <= len(x.copies) {
 		return
 	}

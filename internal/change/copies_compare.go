@@ -11,7 +11,8 @@ import (
 type comparison struct {
 	was, is       *Function
 	before, after *body
-	helpers       []*body // the new functions that after calls
+	newFunctions  []*body // the others of its package that the base lacks
+	helpers       []*body // those of them that after calls, directly or not
 
 	traced []Line // those of was
 

@@ -39,8 +39,6 @@ func (b *body) copiers() (all []copier) {
 	return all
 }
 
-func (b *body) fillsNewMemory(c copier) bool { return b.makesCopy(c.call) }
-
 // isInGoroutine reports whether a node is in a function literal that a go statement starts.
 func (b *body) isInGoroutine(n ast.Node) bool {
 	for node := range ast.Preorder(b.node) {

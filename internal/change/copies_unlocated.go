@@ -13,12 +13,12 @@ const notBytes = "only a byte slice or a string can be watched"
 // addLeftOver records the lost copies that nothing stands for. Their source may still have taken their place
 // without a flow that shows it, as in a closure, a named result or a write in place.
 func (x *comparison) addLeftOver() {
-	for _, lost := range filter(x.unlocatedCopiers(), x.before.fillsNewMemory) {
-		if len(x.copies) >= len(filter(x.lost, x.before.fillsNewMemory)) {
+	for _, lost := range filter(x.unlocatedCopiers(), x.before.onlyCopies) {
+		if len(x.copies) >= len(filter(x.lost, x.before.onlyCopies)) {
 			return
 		}
 		line, _ := x.placeOf(lost.call.Pos())
-		if x.hasCopyAt(line) {
+		if x.hasCopyAt(line) || x.hasMoved(lost) {
 			continue
 		}
 		c := Copy{Function: x.is, Line: line}
@@ -30,6 +30,18 @@ func (x *comparison) addLeftOver() {
 		}
 		x.copies = append(x.copies, c)
 	}
+}
+
+// onlyCopies reports whether a call returns a copy of bytes or of its one argument. Any other function that
+// copies on its way, such as a constructor, may have been dropped for reasons of its own.
+func (b *body) onlyCopies(c copier) bool {
+	result := &flow{value: c.call}
+	return b.makesCopy(c.call) && (b.isCopyCall(c.call) || isBytes(b.typeOf(result)) || b.deeplyCopied(result) != "")
+}
+
+// hasMoved reports whether a new function has the same call, as when a function is split.
+func (x *comparison) hasMoved(lost copier) bool {
+	return slices.ContainsFunc(x.newFunctions, func(f *body) bool { return slices.ContainsFunc(f.copiers(), lost.hasTextOf) })
 }
 
 // hasString reports whether a call copies from a string or into one.
@@ -133,7 +145,7 @@ func unexplained(all []*comparison, found []Copy) (copies []Copy) {
 
 // isUnsharedAt reports whether a line of the base has a lost copy that [comparison.addLeftOver] accounts for.
 func (x *comparison) isUnsharedAt(l Line) bool {
-	return slices.ContainsFunc(filter(x.lost, x.before.fillsNewMemory), func(c copier) bool { return x.before.program.lineOf(c.call.Lparen) == l })
+	return slices.ContainsFunc(filter(x.lost, x.before.onlyCopies), func(c copier) bool { return x.before.program.lineOf(c.call.Lparen) == l })
 }
 
 // placeOfTraced returns the place of the first call on some lines of the base that the change has edited, and
