@@ -234,7 +234,11 @@ func TestMeshMemberOnSlowLink(t *testing.T) {
 		}
 		slow := newStation(t, kind)
 		slow.dialOver(5, others...)
-		slow.expectShare(offer(15, 16_000, 90*time.Second, others[0]), 85, 20*time.Second)
+		percent := 85
+		if kind == bareDefault { // its short queues drop messages at random, now and then over a fifth
+			percent = 70
+		}
+		slow.expectShare(offer(15, 16_000, 90*time.Second, others[0]), percent, 20*time.Second)
 	})
 }
 
