@@ -68,8 +68,8 @@
 //     chains.go of internal/trace/analysis. Growth of a buffer is known partly by the names of functions.
 //   - A use of invalid bytes fails if [NewUses] finds it new and the settings do not accept it. Package
 //     internal/trace/alias decides what a use is. One that the base may have too must recur in three runs
-//     (base.go). A test's release of its own memory (uses.go) only needs a review, and so does an overwrite
-//     that a test relies on (sharing.go).
+//     (base.go). A test's release of its own memory (uses.go) only needs a review, unless the test needs
+//     the copy. So does an overwrite that a test relies on (sharing.go).
 //   - A removed copy that needs a review fails only with the setting aliasing: strict, unless it is accepted.
 //
 // There is no verdict, and the exit code is 2, if the check itself cannot examine the change: if the base's

@@ -16,7 +16,7 @@
 //
 // A use is an access, or a return from an exported function of a changed package or from a function with
 // a removed copy. A test that changes the slice that it passed, and then looks at the result, makes no
-// invalid use.
+// invalid use, unless it passes only with the copy put back.
 //
 // # The state of a removed copy
 //

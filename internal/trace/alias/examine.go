@@ -144,7 +144,11 @@ func (x *examination) examine(ctx context.Context, pkg string) error {
 
 	base := &lazyBase{examination: x, pkg: pkg}
 	defer base.remove()
-	uses, err := x.withoutWantedSharing(ctx, head, base, r, x.usesOf(head, r))
+	uses, err := x.withoutHarmlessReuse(ctx, head, r, x.usesOf(head, r))
+	if err != nil {
+		return err
+	}
+	uses, err = x.withoutWantedSharing(ctx, head, base, r, uses)
 	if err != nil {
 		return err
 	}

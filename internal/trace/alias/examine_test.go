@@ -82,7 +82,7 @@ func TestShapes(t *testing.T) {
 		{"unsafe", `^ran \d+ tests and 1 benchmark of 1 package; \d+ removed copies: \d+ unsafe$`},
 		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ removed copies: \d+ to review, \d+ used only within their calls$`},
 		{"returns", `; 10 removed copies: 10 unsafe; TestPatchByCopy, TestPatch failed`},
-		{"review", `; 14 removed copies: 1 unsafe, 11 to review, 1 used only within its call, 1 with no mutable bytes in its place; TestCount failed in this run`},
+		{"review", `; 16 removed copies: 2 unsafe, 12 to review, 1 used only within its call, 1 with no mutable bytes in its place; TestCount failed in this run`},
 		{"importers", `^ran 3 tests and 0 benchmarks of 3 packages; 2 removed copies: 2 unsafe; \S+/bare has no tests$`},
 		{"obstacles", `^ran 5 tests and 0 benchmarks of 2 packages; .*; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
 			`\S+/untested has no tests; TestFails, TestPanics, TestExits failed in this run`},

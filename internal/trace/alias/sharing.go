@@ -38,6 +38,28 @@ func (x *examination) withoutWantedSharing(ctx context.Context, head *build, bas
 	return uses, nil
 }
 
+// withoutHarmlessReuse drops the uses after a test has reused its input, unless the test needs the copy: it
+// fails without any, and passes with them while it makes that use.
+func (x *examination) withoutHarmlessReuse(ctx context.Context, head *build, r run, uses []use) ([]use, error) {
+	var needed []use
+	if passed := r.tests(gotree.Passed); len(passed) > 0 && slices.ContainsFunc(uses, func(u use) bool { return u.isByTest }) {
+		without, err := head.runTests(ctx, passed, onlyCopy(0))
+		if err != nil {
+			return nil, err
+		}
+		for _, test := range without.tests(gotree.Failed) {
+			with, err := head.runTests(ctx, []string{test})
+			if err != nil {
+				return nil, err
+			}
+			if slices.Contains(with.tests(gotree.Passed), test) {
+				needed = append(needed, x.usesOf(head, with)...)
+			}
+		}
+	}
+	return slices.DeleteFunc(uses, func(u use) bool { return u.isByTest && !slices.Contains(needed, u) }), nil
+}
+
 // onlyCopy returns the variable with which package fence puts back only one copy, or none for 0.
 func onlyCopy(number int) string { return fmt.Sprint("MSGPATH_FENCE_COPY=", number) }
 

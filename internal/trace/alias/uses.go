@@ -13,19 +13,20 @@ type use struct {
 	verdict.AliasUse
 	copy     *removedCopy // whose bytes they are, or nil
 	isReturn bool
+	isByTest bool // a test has reused the input of the removed copy
 }
 
 // usesOf returns the uses of a run that concern the module's code.
 func (x *examination) usesOf(b *build, r run) (uses []use) {
 	for _, e := range r.events {
-		if e.kind != invalid || b.isReleasedByTest(e) {
+		if e.kind != invalid || b.isReleasedByTest(e) && x.copyOf(e) == nil {
 			continue
 		}
 		frames := b.ownFrames(slices.Concat(e.made, e.ended, e.used))
 		if !slices.ContainsFunc(frames, func(f frame) bool { return !isTestFile(f.file) }) {
 			continue
 		}
-		u := use{copy: x.copyOf(e), isReturn: e.isReturn, AliasUse: verdict.AliasUse{
+		u := use{copy: x.copyOf(e), isReturn: e.isReturn, isByTest: b.isReleasedByTest(e), AliasUse: verdict.AliasUse{
 			Kind:     string(e.loan),
 			After:    string(e.ending),
 			Lent:     b.placeOf(e.made),
