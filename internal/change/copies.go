@@ -153,7 +153,7 @@ func (b *body) namePosition() token.Pos {
 	return b.node.Pos()
 }
 
-// reachedOf returns those of some other functions that b calls, directly or through one of them.
+// reachedOf returns the given functions that b calls transitively, following only calls among them.
 func (b *body) reachedOf(functions []*body) []*body {
 	reached := []*body{b}
 	for i := 0; i < len(reached); i++ { // the list grows

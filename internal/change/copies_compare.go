@@ -11,10 +11,10 @@ import (
 type comparison struct {
 	was, is       *Function
 	before, after *body
-	newFunctions  []*body // the others of its package that the base lacks
-	helpers       []*body // those of them that after calls, directly or not
+	newFunctions  []*body // the other functions of the package that the base lacks
+	helpers       []*body // the newFunctions that this function calls transitively
 
-	traced []Line // those of was
+	traced []Line // the lines of the base's version with fewer copies in the traces
 
 	kept, gone []*flow  // of the base: those that the working tree has too, and the others
 	added      []*flow  // of the working tree: those that the base lacks
@@ -136,7 +136,7 @@ func (x *comparison) hasMovedIntoHelper(f *flow) bool {
 	return isCall && len(branches) > 1 && slices.ContainsFunc(origins, origin.isPrivate) && !slices.ContainsFunc(origins, isNewlyShared)
 }
 
-// isHandedOn reports whether a flow takes bytes out of the function, and not to a callee that only copies it.
+// isHandedOn reports whether a flow takes bytes out of the function, and not to a callee that only copies them.
 func (b *body) isHandedOn(f *flow) bool {
 	isLocal := f.sink.kind == toVariable || f.sink.kind == toAppend
 	return !isLocal && !b.isOnlyCopiedByCallee(f)

@@ -36,12 +36,13 @@ func (x *comparison) addSkipped() {
 // its bytes for the same sink, but not both. It returns nil if there is none.
 func (x *comparison) newConditionFor(f *flow) ast.Expr {
 	uncopied := copier{sources: x.after.originsAt(f)}
+	oldBranches, branches := x.before.branches(), x.after.branches()
 	for _, other := range filter(x.after.flowsOfBytes(), func(other *flow) bool { return other.sink == f.sink }) {
 		for _, copied := range filter(x.after.originsAt(other), uncopied.makes) {
-			for _, b := range x.after.branches() {
+			for _, b := range branches {
 				isOld := func(old branch) bool { return textOf(old.condition) == textOf(b.condition) }
 				isDeciding := contains(b.body, f.value.Pos()) != contains(b.body, copied.node.Pos())
-				if isDeciding && !slices.ContainsFunc(x.before.branches(), isOld) {
+				if isDeciding && !slices.ContainsFunc(oldBranches, isOld) {
 					return b.condition
 				}
 			}

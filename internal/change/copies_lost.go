@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// This file finds the calls that a function has lost, of those that copy. Each of them is accounted for,
-// also if no flow has taken its place.
+// This file pairs the copying calls of the two versions of a function, to find the removed ones.
 
 // A copier is a call that copies bytes, in terms that can be compared between the two versions.
 type copier struct {
@@ -49,17 +48,18 @@ func (b *body) isInGoroutine(n ast.Node) bool {
 	return false
 }
 
-// lostCopiers returns those of the base that have no counterpart in the working tree.
+// lostCopiers returns the copying calls of the base that have no counterpart in the working tree.
 func (x *comparison) lostCopiers() []copier {
-	lost := x.unpaired(x.before.copiers(), x.after.copiers())
-	if len(lost) == 0 { // reading the callees takes most of the time
+	before, after := x.before.copiers(), x.after.copiers()
+	if len(x.unpaired(before, slices.Clone(after))) == 0 { // reading the callees takes most of the time
 		return nil
 	}
-	return x.unpaired(x.before.copiers(), slices.Concat(x.after.copiers(), x.delegatedCopiers()))
+	return x.unpaired(before, append(after, x.delegatedCopiers()...))
 }
 
 // unpaired returns the copiers of the base that are left when each of the present ones has taken one. The
 // closest matches are paired first, so that a new copy of something else does not hide a lost one.
+// It modifies present.
 func (x *comparison) unpaired(lost, present []copier) []copier {
 	isOnKeptLine := func(old, c copier) bool {
 		_, isGone := x.placeOf(old.call.Pos())
@@ -83,8 +83,8 @@ func (x *comparison) unpaired(lost, present []copier) []copier {
 	return lost
 }
 
-// delegatedCopiers returns the calls into which a copy may have moved: those that now copy an argument, and
-// those of the new helpers.
+// delegatedCopiers returns the calls into which a copy may have moved: calls that now copy an argument, and
+// the copying calls in new helpers.
 func (x *comparison) delegatedCopiers() (delegated []copier) {
 	for _, f := range x.added {
 		if f.call != nil && !x.after.isCopyCall(f.call) && x.after.isOnlyCopiedByCallee(f) {

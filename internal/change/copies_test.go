@@ -21,7 +21,7 @@ func changeOfArchive(t *testing.T, archive string) *change.Change {
 }
 
 // In the files of testdata, the comments "copy: VALUES" and "reuse: VALUES" mark the line of each removed
-// copy, "unlocated: REASON" that of one without values, and "unshared: NOTE" that of one that needs none.
+// copy, "unlocated: REASON" marks a copy without values, and "unshared: NOTE" a copy with nothing to watch.
 func TestRemovedCopies(t *testing.T) {
 	for _, name := range []string{"removed", "kept"} {
 		t.Run(name, func(t *testing.T) {

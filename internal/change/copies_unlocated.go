@@ -13,8 +13,9 @@ const notBytes = "only a byte slice or a string can be watched"
 // addLeftOver records the lost copies that nothing stands for. Their source may still have taken their place
 // without a flow that shows it, as in a closure, a named result or a write in place.
 func (x *comparison) addLeftOver() {
+	removed := len(filter(x.lost, x.before.onlyCopies))
 	for _, lost := range filter(x.unlocatedCopiers(), x.before.onlyCopies) {
-		if len(x.copies) >= len(filter(x.lost, x.before.onlyCopies)) {
+		if len(x.copies) >= removed {
 			return
 		}
 		line, _ := x.placeOf(lost.call.Pos())
