@@ -48,15 +48,7 @@ func question(c verdict.AliasCopy) string {
 // examined is the line "Aliasing". It says what ran and accounts for every removed copy, and never
 // says that the change is safe.
 func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
-	var clauses []string
-	switch {
-	case a.Unchecked != "":
-		clauses = []string{"not checked, because " + a.Unchecked}
-	case a.Tests+a.Benchmarks == 0:
-		clauses = []string{"no test ran"}
-	default:
-		clauses = []string{fmt.Sprintf("ran %s and %s of %s", counted(a.Tests, "test", "tests"), counted(a.Benchmarks, "benchmark", "benchmarks"), counted(a.Packages, "package", "packages"))}
-	}
+	clauses := []string{whatRan(a)}
 
 	var states []string
 	add := func(copies []verdict.AliasCopy, one, several string) {

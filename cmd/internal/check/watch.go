@@ -28,6 +28,11 @@ func (s *session) watch(ctx context.Context, trials []trial) (*aliasing, error) 
 		Progress: s.log.progress,
 		Logf:     s.log.logf,
 	}
+	for _, t := range trials {
+		if t.after.failure.is(timedOut) {
+			o.Hung = append(o.Hung, t.Benchmark)
+		}
+	}
 	if !s.Settings.RunsTests() {
 		o.Skip = trace.SettingsFile + " turns tests off"
 	}

@@ -2,13 +2,9 @@ package alias
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
 
-	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
@@ -19,8 +15,9 @@ type Options struct {
 	Root    string // files below it are named relative to it
 	Scratch string // a directory for temporary files
 
-	Traced []change.Line // lines of the base through which the traces show fewer copies than before
-	Skip   string        // if it is set, nothing runs, and this clause says why
+	Traced []change.Line      // lines of the base through which the traces show fewer copies than before
+	Hung   []gotree.Benchmark // those that reached the time limit when they were measured
+	Skip   string             // if it is set, nothing runs, and this clause says why
 
 	Progress func(format string, args ...any) // says what runs next
 	Logf     func(format string, args ...any) // gets the errors of the compiler
@@ -34,9 +31,8 @@ type examination struct {
 	copies    []*removedCopy
 
 	before, after verdict.Aliasing
-	uses          []use    // of the working tree
-	untested      []string // changed packages of which no test ran
-	failed        []string // tests and benchmarks
+	uses          []use // of the working tree
+	tally
 }
 
 // Examine runs the tests and benchmarks of the changed packages under the check, and those of the base
@@ -92,12 +88,7 @@ func (x *examination) examineAll(ctx context.Context) error {
 	if err := x.examineImporters(ctx); err != nil {
 		return err
 	}
-	if x.after.Packages == 0 {
-		x.after = verdict.Aliasing{Unchecked: strings.Join(x.after.Limitations, ", and ")}
-	}
-	if len(x.failed) > 0 {
-		x.limit("%s failed in this run, which does not fail the check", strings.Join(abridge.List(x.failed, "%d more"), ", "))
-	}
+	x.sumUp()
 	return nil
 }
 
@@ -110,10 +101,6 @@ func (x *examination) checkParsed(ctx context.Context, p *change.Package) error 
 		}
 	}
 	return ctx.Err()
-}
-
-func (x *examination) limit(format string, args ...any) {
-	x.after.Limitations = append(x.after.Limitations, fmt.Sprintf(format, args...))
 }
 
 // examine runs one package of the working tree, and what else its results call for.
@@ -160,36 +147,4 @@ func (x *examination) examine(ctx context.Context, pkg string) error {
 	}
 	x.uses = append(x.uses, uses...)
 	return x.compareHeaps(ctx, head, base, r)
-}
-
-// count adds a run to what was examined.
-func (x *examination) count(pkg string, r run) error {
-	if !r.has(started) && len(r.cases) > 0 {
-		return errors.New("the check did not start in the tests of " + pkg + "; it needs 1 GiB of address space, so see ulimit -v")
-	}
-	switch {
-	case r.endedEarly:
-		x.limit("the run of %s crashed or timed out", pkg)
-	case len(r.cases) == 0:
-		x.limit("no test of %s ran", pkg)
-		x.untested = append(x.untested, pkg)
-		if !r.has(invalid) && !r.has(lent) { // as TestMain may have caused
-			return nil
-		}
-	}
-	if r.has(full) {
-		x.limit("the run of %s used up the memory for watching", pkg)
-	}
-	x.after.Packages++
-	for _, c := range r.cases {
-		if c.IsBenchmark() {
-			x.after.Benchmarks++
-		} else {
-			x.after.Tests++
-		}
-		if c.Status == gotree.Failed && !slices.Contains(x.failed, c.Name) {
-			x.failed = append(x.failed, c.Name)
-		}
-	}
-	return nil
 }
