@@ -53,7 +53,8 @@ func (t *Tree) Base(ctx context.Context, undo Overlay) (*Tree, error) {
 		}
 		base.Packages, base.Checked = make(map[string]*Package), nil
 	}
-	if base.Broken != nil || base.lacksPackagesOf(t) {
+	isVendored := base.moduleFiles != nil
+	if !isVendored && (base.Broken != nil || base.lacksPackagesOf(t)) {
 		if err := base.download(ctx); err != nil {
 			return nil, err
 		}
@@ -133,25 +134,8 @@ func (t *Tree) loadBase(ctx context.Context, head *Tree) error {
 		return err
 	}
 	if _, changed := t.Overlay[t.vendorList()]; changed && !modFlag.MatchString(t.Go["GOFLAGS"]) {
-		return t.listWithOtherVendorList(ctx, head)
+		return t.listWithOtherVendorList(ctx)
 	}
-	return t.list(ctx)
-}
-
-// listWithOtherVendorList lists a base whose vendor/modules.txt differs. The go command reads that file past
-// the overlay, and checks it against go.mod. So the base first gets the working tree's module files and its
-// own vendored sources. If it then lacks a package, its dependencies come from the module cache.
-func (t *Tree) listWithOtherVendorList(ctx context.Context, head *Tree) error {
-	if list, err := t.ReadFile(t.vendorList()); err == nil && t.vendors() {
-		vendored := t.clone()
-		maps.DeleteFunc(vendored.Overlay, func(name, _ string) bool { return IsModuleFile(name) })
-		if vendored.list(ctx) == nil && !vendored.lacksPackagesOf(head) {
-			vendored.setVendoredVersions(string(list))
-			*t = *vendored
-			return nil
-		}
-	}
-	t.env = append(t.env, "GOFLAGS="+t.Go["GOFLAGS"]+" -mod=readonly")
 	return t.list(ctx)
 }
 
@@ -159,21 +143,6 @@ func (t *Tree) listWithOtherVendorList(ctx context.Context, head *Tree) error {
 func IsModuleFile(name string) bool {
 	isVendorList := strings.HasSuffix(filepath.ToSlash(name), "/vendor/modules.txt")
 	return isVendorList || slices.Contains([]string{"go.mod", "go.sum", "go.work", "go.work.sum"}, filepath.Base(name))
-}
-
-// setVendoredVersions gives the modules the versions that the text of a vendor/modules.txt has.
-func (t *Tree) setVendoredVersions(list string) {
-	versions := make(map[string]string)
-	for line := range strings.Lines(list) {
-		if words := strings.Fields(line); len(words) == 3 && words[0] == "#" {
-			versions[words[1]] = words[2]
-		}
-	}
-	for _, p := range t.Packages {
-		if p.Module != nil {
-			p.Module.Version = cmp.Or(versions[p.Module.Path], p.Module.Version)
-		}
-	}
 }
 
 // lacksPackagesOf reports whether an imported package cannot be loaded, unless the other tree has that fault too.

@@ -40,6 +40,10 @@ type Tree struct {
 
 	env  []string // added for the go command
 	work string   // the go.work of this side, or ""
+
+	// moduleFiles make the go command use a vendor directory that it would refuse. They are no part of the
+	// change, so only the go command sees them.
+	moduleFiles Overlay
 }
 
 // Open lists the packages of a working tree. The caller must close it.
@@ -103,22 +107,33 @@ func (t *Tree) clone() *Tree {
 // Edited returns the tree with other texts for some files, by their absolute names. The text nil removes
 // a file. The graph of packages stays as it is.
 func (t *Tree) Edited(texts map[string][]byte) (*Tree, error) {
-	dir, err := os.MkdirTemp(t.Scratch, "edited-")
+	saved, err := t.save(texts)
 	if err != nil {
 		return nil, err
 	}
 	edited := t.clone()
+	maps.Copy(edited.Overlay, saved)
+	return edited, nil
+}
+
+// save writes texts into temporary files, and returns the overlay that puts them in place.
+func (t *Tree) save(texts map[string][]byte) (Overlay, error) {
+	dir, err := os.MkdirTemp(t.Scratch, "edited-")
+	if err != nil {
+		return nil, err
+	}
+	saved := make(Overlay)
 	for i, name := range slices.Sorted(maps.Keys(texts)) {
 		if texts[name] == nil {
-			edited.Overlay[name] = ""
+			saved[name] = ""
 			continue
 		}
-		edited.Overlay[name] = filepath.Join(dir, strconv.Itoa(i)+"_"+filepath.Base(name))
-		if err := os.WriteFile(edited.Overlay[name], texts[name], 0o600); err != nil {
+		saved[name] = filepath.Join(dir, strconv.Itoa(i)+"_"+filepath.Base(name))
+		if err := os.WriteFile(saved[name], texts[name], 0o600); err != nil {
 			return nil, err
 		}
 	}
-	return edited, nil
+	return saved, nil
 }
 
 // WithTests returns the tree with the test files that another has in a package, and with what they embed.
@@ -159,7 +174,9 @@ func (t *Tree) goArgs(verb []string, args ...string) ([]string, error) {
 	if len(t.Overlay) == 0 {
 		return slices.Concat(verb, args), nil
 	}
-	overlay, err := t.flag(t.Scratch)
+	all := maps.Clone(t.Overlay)
+	maps.Copy(all, t.moduleFiles)
+	overlay, err := all.flag(t.Scratch)
 	return slices.Concat(verb, []string{overlay}, args), err
 }
 

@@ -9,21 +9,6 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// vendorList returns where the go command looks for vendor/modules.txt.
-func (t *Tree) vendorList() string {
-	root := t.Go.Root()
-	if t.work != "" {
-		root = filepath.Dir(t.work)
-	}
-	return filepath.Join(root, "vendor", "modules.txt")
-}
-
-// vendors reports whether the go command takes dependencies from a vendor directory that is on disk.
-func (t *Tree) vendors() bool {
-	_, err := os.Stat(t.vendorList())
-	return err == nil && !modFlag.MatchString(t.Go["GOFLAGS"])
-}
-
 // useWorkspace makes the go command use a go.work as this side has it, or none for "".
 //
 // It gets a copy in a temporary directory, because it maintains go.work.sum beside that file. The copy
@@ -38,11 +23,7 @@ func (t *Tree) useWorkspace(file string) error {
 		t.env = append(t.env, "GOWORK="+file)
 		return nil
 	}
-	text, err := t.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	work, err := modfile.ParseWork(file, text, nil)
+	work, err := t.readWorkspace(file)
 	if err != nil {
 		return err
 	}
@@ -70,6 +51,14 @@ func (t *Tree) useWorkspace(file string) error {
 	copied := filepath.Join(dir, "go.work")
 	t.env = append(t.env, "GOWORK="+copied)
 	return errors.Join(os.WriteFile(copied, modfile.Format(work.Syntax), 0o600), os.WriteFile(copied+".sum", sums, 0o600))
+}
+
+func (t *Tree) readWorkspace(file string) (*modfile.WorkFile, error) {
+	text, err := t.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	return modfile.ParseWork(file, text, nil)
 }
 
 // moduleDir returns the directory for a path that is written in a go.mod or go.work.
