@@ -2,21 +2,70 @@ package change
 
 import (
 	"cmp"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
-// Alters reports whether the test binary of a package can differ between the sides: by a Go, C or embedded
-// file, by its imports, or by the version or settings of a module. Files that it reads at run time do not
-// count, because both sides read the same.
+// Alters reports whether the tests of a package can differ between the sides: by a Go, C or embedded file,
+// by their imports, by the version or settings of a module, or by the package's testdata. Other files that they
+// read at run time do not count, or a change of the README would select every package.
 func (c *Change) Alters(importPath string) bool {
 	before, after := c.Base.Packages[importPath], c.Head.Packages[importPath]
 	if before == nil || after == nil || before.TestGODEBUG != after.TestGODEBUG || c.EditsTests(importPath) {
 		return true
 	}
-	return !slices.EqualFunc(c.Base.Deps(importPath), c.Head.Deps(importPath), c.buildsAlike)
+	return c.editsTestData(after.Dir) || !slices.EqualFunc(c.Base.Deps(importPath), c.Head.Deps(importPath), c.buildsAlike)
+}
+
+// EditsTestDataAround reports whether the testdata in a directory differs, or one above it, which packages
+// often share.
+func (c *Change) EditsTestDataAround(dir string) bool {
+	for ; !c.editsTestData(dir); dir = filepath.Dir(dir) {
+		if dir == filepath.Dir(dir) {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Change) editsTestData(dir string) bool {
+	prefix := filepath.Join(dir, "testdata") + string(filepath.Separator)
+	return slices.ContainsFunc(c.Files, func(name string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// Data returns the changed files that are neither compiled as Go nor choose modules. They include embedded
+// files, which a test may read from the disk too.
+func (c *Change) Data() (files []string) {
+	for _, name := range c.Files {
+		_, isOther := slices.BinarySearch(c.OtherFiles, name)
+		isCompiled := filepath.Ext(name) == ".go" && !isOther
+		if !isCompiled && !gotree.IsModuleFile(name) {
+			files = append(files, name)
+		}
+	}
+	return files
+}
+
+// Includable returns the changed files that C or assembly of the user's in the test binary of a package could
+// include without the go command knowing: those that are no input of that code's own package. Neither an
+// overlay nor the build cache applies to such a file.
+func (c *Change) Includable(importPath string) (files []string) {
+	for _, p := range c.Head.Deps(importPath) {
+		if !p.HasForeignCode() || !p.Module.IsLocal() {
+			continue
+		}
+		inputs := slices.Concat(p.Inputs(), c.Base.Packages[p.ImportPath].Inputs())
+		for _, name := range c.Data() {
+			if filepath.Ext(name) != ".go" && !slices.Contains(inputs, name) {
+				files = append(files, name)
+			}
+		}
+	}
+	return files
 }
 
 // buildsAlike reports whether two packages are built from the same files in the same way.

@@ -17,11 +17,9 @@ type Change struct {
 	Files    []string   // absolute names of those that differ or that one side lacks, sorted
 	Packages []*Package // the checked packages of Head whose code differs, apart from tests and comments
 
-	// OtherFiles are the changed files that are not a build input on either side. A program that reads
-	// one at run time gets the working tree's version on both sides.
+	// OtherFiles are the changed files that are not a build input on either side. A program may read
+	// them at run time.
 	OtherFiles []string
-
-	moduleFiles map[string][]string // results of filesAround, by the module's directory
 }
 
 // A Package is a package whose code has changed.
@@ -43,7 +41,7 @@ func (l Line) Compare(other Line) int {
 
 // Of compares a working tree with its base.
 func Of(base, head *gotree.Tree) *Change {
-	c := &Change{Base: base, Head: head, moduleFiles: make(map[string][]string)}
+	c := &Change{Base: base, Head: head}
 	candidates := slices.Sorted(maps.Keys(base.Overlay)) // it includes those of head
 	c.Files = slices.DeleteFunc(candidates, func(name string) bool {
 		before, errBefore := base.ReadFile(name)

@@ -44,26 +44,25 @@
 // The function judge of cmd/internal/check applies rules 1 to 5 to the benchmarks that work on both sides,
 // and adds these. Without a commit, the lock is the base, and every broken benchmark counts as newly broken.
 //
-//   - Only benchmarks whose test binary the change can alter take part (change.Change.Alters), unless
+//   - Only benchmarks whose test binary or testdata the change can alter take part (change.Change.Alters), unless
 //     --bench or --update is given or the settings of tracing have changed. If that leaves none, it passes.
-//   - Both sides run the working tree's test files. If the base cannot, it runs its own. A fall in an
-//     edited benchmark is then no improvement. What the base cannot run at all is not compared, and passes.
+//   - Both sides run the working tree's test files and data. If the base cannot, it runs its own test files, and
+//     failing that its own data too (baseline.go). A fall in an edited benchmark, or with other data, is then
+//     no improvement. What the base cannot run at all is not compared, and passes.
 //   - A benchmark is invalid if it fails, hangs or does not build, and the base has none of that name or
-//     runs it (trial.isNewlyBroken). One that is broken on both sides is not compared, unless it may lack
-//     a file that the change deletes (mayLackDeletedFile), which the base then lacks too.
+//     runs it (trial.isNewlyBroken). One that is broken on both sides is not compared.
 //   - If a benchmark fails in only some runs on both sides, its passing runs are compared. If it times out
-//     and the base needs over half of the limit, it gets twice the base's time (flaky.go).
+//     and the base needs over half of the limit, it gets twice the base's time (failures.go).
 //   - If no benchmark works or exists, the outcome is unexamined, unless the settings turn benchmarks off or
-//     the lock records the removal of the last. So it is if a newer Go fails trace.Verify, or if C or
-//     assembly may include a changed file other than a header in the package's own directory.
+//     the lock records the removal of the last. So it is if a newer Go fails trace.Verify.
 //   - A series that the base's own test files have, and the working tree lacks or skips, is missing unless
 //     the change records its removal in the lock.
 //   - If both sides run the same benchmark and only copies show the size of its message, they get the same
 //     size (keepSizes).
 //   - A benchmark whose first traces differ is traced rule.RunsPerSide times. A further run that fails is
 //     left out on the base, and is invalid in the working tree.
-//   - A rise is accepted if the change marks it in the lock, or if its benchmark is new and not in the lock.
-//     The accepted counts must agree with the measured ones (diff.Review).
+//   - A rise is accepted if the change marks it in the lock, or if its series is new (trial.isNewSeries) and
+//     not in the lock. The accepted counts must agree with the measured ones (diff.Review).
 //   - Which copies and allocations are steady is decided when a trace is read, in allocations.go and
 //     chains.go of internal/trace/analysis. Growth of a buffer is known partly by the names of functions.
 //   - A use of invalid bytes fails if [NewUses] finds it new and the settings do not accept it. Package

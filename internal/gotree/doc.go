@@ -2,8 +2,8 @@
 // packages, and one way to build and run their tests.
 //
 // [Open] returns the working tree. Every other [Tree] is the same directory with an [Overlay], so all
-// sides have the same paths, share the build cache, and read the same files at run time. No file is
-// written into the user's directories.
+// sides have the same paths and share the build cache. They read the same files at run time, except in
+// a [View]. No file is written into the user's directories.
 //
 // [Binary.Run] passes a test binary what go test would pass. It differs in three ways: the time limit
 // also applies to benchmarks, it is [DefaultLimit] unless GOFLAGS has a -timeout, and the processes

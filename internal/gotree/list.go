@@ -23,7 +23,6 @@ type listed struct {
 
 const listedFields = "ImportPath,Name,Dir,Standard,Module,Error,Imports,ForTest,DepOnly,DefaultGODEBUG," +
 	"GoFiles,CgoFiles,CFiles,CXXFiles,MFiles,HFiles,FFiles,SFiles,SwigFiles,SwigCXXFiles,SysoFiles,EmbedFiles," +
-	"CgoCPPFLAGS,CgoCFLAGS,CgoCXXFLAGS,CgoLDFLAGS," +
 	"TestGoFiles,XTestGoFiles,TestEmbedFiles,XTestEmbedFiles,TestImports,XTestImports"
 
 // list reads the graph of packages.

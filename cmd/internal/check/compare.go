@@ -19,7 +19,7 @@ type compared struct {
 	all           verdict.Record // series that are valid in the working tree
 	added         verdict.Record // compared series of new benchmarks
 
-	edited     []verdict.Run // series that are compared with the base's version of an edited benchmark
+	edited     []verdict.Run // series that are compared with the base's version of an edited benchmark, or of its data
 	uncompared []verdict.Run // series that the base cannot run
 	vanished   []verdict.Run
 }
@@ -36,9 +36,14 @@ func (j *judgement) sortTrials() (c compared) {
 		add(&c.before, before)
 		add(&c.after, after)
 		add(&c.all, all)
-		if t.isNew && len(after.Runs) > 0 {
-			add(&c.added, after)
-			j.noteAbout("new, and also run on the base's code", t.Function)
+		added := only(after, t.isNewSeries)
+		add(&c.added, added)
+		for _, run := range added.Runs {
+			name := fullName(run)
+			if t.isNew {
+				name = t.Function
+			}
+			j.noteAbout("new, and also run on the base's code", name)
 		}
 		if !t.hasOneWorkload() {
 			c.edited = append(c.edited, slices.DeleteFunc(t.after.valid(), func(run verdict.Run) bool { return !hasSeries(after.Runs, run) })...)
@@ -62,14 +67,13 @@ func (j *judgement) againstBase() (*diff.Result, error) {
 	if len(c.uncompared) > 0 {
 		j.caveat("the base cannot run these benchmarks, so they were not compared: %s", some(fullNames(c.uncompared)))
 	}
-	if len(o.hiddenInputs) > 0 {
-		j.problem(outcome.NothingCompared, "of the files that C or assembly includes, the go command tracks only the headers in the package's directory, "+
-			"so both sides may have the same version of "+some(o.hiddenInputs)+
-			"; to have the change compared, restore these files, and include changed copies from that directory under new names that end in .h")
-	} else if len(j.measured.trials) == 0 && len(o.unreached) > 0 {
+	if len(o.includable) > 0 {
+		j.caveat("the base's C or assembly gets the new version of these changed files, if it includes them: %s", some(o.includable))
+	}
+	if len(j.measured.trials) == 0 && len(o.unreached) > 0 {
 		return &diff.Result{Skipped: fmt.Sprintf("the change alters no benchmark's test binary, so %s did not run", count(o.unreached, "benchmark"))}, nil
 	}
-	if len(o.unreached) > 0 && len(o.hiddenInputs) == 0 {
+	if len(o.unreached) > 0 {
 		j.caveat("the change cannot affect %s, which did not run", count(o.unreached, "other benchmark"))
 	}
 
@@ -130,7 +134,7 @@ func (j *judgement) reviewChange(c compared) *diff.Result {
 		diff.Acceptance{Counts: added, Reason: "the benchmark is new"})
 
 	if len(c.edited) > 0 {
-		j.caveat("the base cannot run these benchmarks as edited, so they were compared with its own version, and a fall is no improvement: %s", some(fullNames(c.edited)))
+		j.caveat("the base cannot run these benchmarks or their data as edited, so they were compared with its own version, and a fall is no improvement: %s", some(fullNames(c.edited)))
 	}
 	isSameWorkload := func(place diff.Change) bool {
 		return !slices.ContainsFunc(c.edited, func(run verdict.Run) bool { return run.Series == place.Series })
@@ -138,7 +142,7 @@ func (j *judgement) reviewChange(c compared) *diff.Result {
 	result.Causes = slices.DeleteFunc(result.Causes, func(cause diff.Cause) bool {
 		mayBeTheEdit := cause.Better && !slices.ContainsFunc(cause.Places, isSameWorkload)
 		if mayBeTheEdit {
-			j.note("%s; the edit of the benchmark may be the cause", cause.Sentence)
+			j.note("%s; the edit of the benchmark or its data may be the cause", cause.Sentence)
 		}
 		return mayBeTheEdit
 	})

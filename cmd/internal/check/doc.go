@@ -5,7 +5,8 @@
 //   - open finds the base, which is the same directory with an overlay, the change, and the benchmarks
 //     whose test binaries the change can alter. Without a repository, the baseline is msgpath.lock.
 //   - measure traces each of those benchmarks in a process of its own, with the same number of iterations
-//     on both sides. A benchmark that differs is traced again, to tell a change from a race.
+//     on both sides. An experiment has its rules, in three phases: choose the baseline, settle failures, and
+//     repeat a benchmark that differs, to tell a change from a race.
 //   - cover finds the changed functions that no benchmark ran, and traces unit tests for advice on them.
 //   - watch runs package alias on every package whose code has changed.
 //   - time compares CPU time, if that is wanted.

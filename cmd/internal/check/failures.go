@@ -10,75 +10,97 @@ import (
 // of every fifth run 99 times in 100.
 const maxRetries = 20
 
-// retry finds out whether the change is to blame for a benchmark that it seems to have broken. Once an earlier
-// benchmark has settled the verdict, nothing is retried, because a change can break hundreds.
-func (s *session) retry(ctx context.Context, t *trial, earlier []trial) error {
-	hasRun := t.after.iterations > 0 && !t.after.failure.is(doesNotBuild)
-	if s.change == nil || t.isNew || !hasRun || !t.isNewlyBroken() || slices.ContainsFunc(earlier, trial.isNewlyBroken) {
-		return nil
-	}
-	if t.after.failure.is(timedOut) && t.before.works() {
-		if err := s.retrySlow(ctx, t); err != nil || !t.isNewlyBroken() {
-			return err
+// settleFailures gets as much as it can from a benchmark that has failed on either side.
+func (e *experiment) settleFailures(ctx context.Context, t trial) (_ trial, err error) {
+	if t.before.failure.is(failed) {
+		if t.before, err = e.passingOnBase(ctx, t); err != nil {
+			return t, err
 		}
 	}
-	return s.retryFlaky(ctx, t)
+	return e.retry(ctx, t)
+}
+
+// passingOnBase traces the sub-benchmarks that pass on the base by themselves, if a crash there has kept
+// some from running. Otherwise a change that repairs one of them could add any work to the others,
+// or break them.
+func (e *experiment) passingOnBase(ctx context.Context, t trial) (measurement, error) {
+	valid, invalid := t.before.runs()
+	passing := fullNames(valid)
+	for _, run := range slices.Concat(t.after.runs()) {
+		name := fullName(run)
+		if hasSeries(valid, run) || hasSeries(invalid, run) || name == t.Function {
+			continue // it has had its turn
+		}
+		alone, err := e.runner.run(ctx, request{version: t.version, iterations: t.after.iterations, names: []string{name}})
+		if err != nil {
+			return t.before, err
+		}
+		if alone.isSound() {
+			passing = append(passing, name)
+		}
+	}
+	if len(passing) == len(valid) {
+		return t.before, nil
+	}
+	return e.runner.run(ctx, request{version: t.version, iterations: t.after.iterations, names: passing})
+}
+
+// retry finds out whether the change is to blame for a benchmark that it seems to have broken. If not, the
+// result has a passing run of the working tree.
+func (e *experiment) retry(ctx context.Context, t trial) (_ trial, err error) {
+	hasRun := t.after.iterations > 0 && !t.after.failure.is(doesNotBuild)
+	if e.lock != nil || !e.mayRetry || t.isNew || !hasRun || !t.isNewlyBroken() {
+		return t, nil
+	}
+	if t.after.failure.is(timedOut) && t.before.works() {
+		if t, err = e.retrySlow(ctx, t); err != nil || !t.isNewlyBroken() {
+			return t, err
+		}
+	}
+	return e.retryFlaky(ctx, t)
 }
 
 // retrySlow times the base after the working tree has reached the time limit. If the base needs over half of
 // that, the load of the machine decides which run is stopped, so the working tree gets twice the base's time.
-func (s *session) retrySlow(ctx context.Context, t *trial) error {
-	s.log.progress("%s reached the time limit: timing the base", t.Benchmark)
-	base := s.sideBefore(*t)
-	if _, err := base.build(ctx, program{pkg: t.Package, traced: true}); ctx.Err() != nil { // not to be timed
-		return err
+func (e *experiment) retrySlow(ctx context.Context, t trial) (trial, error) {
+	e.progress("%s reached the time limit: timing the base", t.Benchmark)
+	timed, err := e.again(ctx, t.version, t.before, 2*e.limit)
+	limit := (2 * timed.took).Round(time.Second)
+	if err != nil || !timed.works() || limit <= e.limit {
+		return t, err
 	}
-	started := time.Now()
-	again, err := base.sample(ctx, t.Package, t.before.names, t.before.iterations, 2*base.Limit)
-	limit := (2 * time.Since(started)).Round(time.Second)
-	if err != nil || !again.works() || limit <= base.Limit {
-		return err
-	}
-	longer, err := s.head.sample(ctx, t.Package, t.after.names, t.after.iterations, limit)
-	if err != nil {
-		return err
-	}
-	t.after, t.limit = longer.measurement, limit
-	if s.differs(t.pair()) {
-		return s.repeat(ctx, t)
-	}
-	return nil
+	t.limit = limit
+	t.after, err = e.again(ctx, workingTree, t.after, limit)
+	return t, err
 }
 
-// retryFlaky compares the passing runs of a benchmark that fails in only some runs of the working tree, and
-// in some of the base too. A single failure that the base never shows is still blamed on the change.
-func (s *session) retryFlaky(ctx context.Context, t *trial) error {
-	s.log.progress("%s failed: trying whether it is flaky on the base too", t.Benchmark)
-	passing, err := s.head.findRun(ctx, *t, func(m measurement) bool { return m.works() && !m.isWorseThan(t.own) })
+// retryFlaky looks for a passing run of the working tree, and for a failing one of the base. A single failure
+// that the base never shows is still blamed on the change.
+func (e *experiment) retryFlaky(ctx context.Context, t trial) (trial, error) {
+	e.progress("%s failed: trying whether it is flaky on the base too", t.Benchmark)
+	passing, err := e.findRun(ctx, workingTree, t.after, func(m measurement) bool { return m.works() && !m.isWorseThan(t.own) })
 	if passing == nil {
-		return err
+		return t, err
 	}
-	failing, err := s.base.findRun(ctx, *t, func(m measurement) bool { return m.isWorseThan(t.own) })
+	// The base runs its own version, so that an edit that makes the benchmark flaky is blamed too.
+	failing, err := e.findRun(ctx, t.ownVersion, t.after, func(m measurement) bool { return m.isWorseThan(t.own) })
 	if failing == nil {
-		return err
+		return t, err
 	}
 	t.after, t.isFlaky = *passing, true
-	if s.differs(t.pair()) {
-		return s.repeat(ctx, t)
-	}
-	return nil
+	return t, nil
 }
 
-// findRun runs a benchmark until it has some outcome. It returns nil after [maxRetries] runs or the time limit.
-func (s *side) findRun(ctx context.Context, t trial, isWanted func(measurement) bool) (*measurement, error) {
+// findRun repeats a measurement until it has some outcome. It returns nil after [maxRetries] runs or the time limit.
+func (e *experiment) findRun(ctx context.Context, v version, like measurement, isWanted func(measurement) bool) (*measurement, error) {
 	started := time.Now()
-	for i := 0; i < maxRetries && time.Since(started) < s.Limit; i++ {
-		again, err := s.sample(ctx, t.Package, t.after.names, t.after.iterations, 0)
+	for i := 0; i < maxRetries && time.Since(started) < e.limit; i++ {
+		m, err := e.again(ctx, v, like, 0)
 		if err != nil {
 			return nil, err
 		}
-		if isWanted(again.measurement) {
-			return &again.measurement, nil
+		if isWanted(m) {
+			return &m, nil
 		}
 	}
 	return nil, nil

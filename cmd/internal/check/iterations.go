@@ -33,19 +33,14 @@ func allIterations() (all []int) {
 
 // chooseIterations traces a benchmark with as many iterations as its cost allows.
 func (s *side) chooseIterations(ctx context.Context, b gotree.Benchmark) (sample, error) {
-	if _, err := s.build(ctx, program{pkg: b.Package, traced: true}); ctx.Err() != nil { // not to be timed
-		return sample{}, err
-	}
 	names := []string{b.Function}
-	started := time.Now()
 	probe, err := s.sample(ctx, b.Package, names, probeIterations, 0)
 	if err != nil || !probe.works() {
 		return probe, err
 	}
-	setUp := time.Since(started)
 	waits := iterationTimes(probe.printed)
 	for _, l := range lengthsFor(probe.traces[0]) {
-		expected := wallTime(l.iterations, waits, setUp)
+		expected := wallTime(l.iterations, waits, probe.took)
 		if expected > s.Limit/2 { // it mostly waits, or has very many sub-benchmarks
 			continue
 		}

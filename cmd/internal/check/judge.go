@@ -118,7 +118,7 @@ func keepApart(trials []trial) []trial {
 	first := make(map[verdict.Series]string) // packages
 	shared := make(map[verdict.Series]bool)
 	for _, t := range trials {
-		for _, run := range slices.Concat(t.before.valid(), t.after.valid(), t.own.valid()) {
+		for _, run := range slices.Concat(t.before.valid(), t.after.valid(), t.own.valid(), t.listed.valid()) {
 			if pkg, known := first[run.Series]; known && pkg != run.Package {
 				shared[run.Series] = true
 			}
@@ -142,6 +142,7 @@ func keepApart(trials []trial) []trial {
 		rename(&trials[i].before)
 		rename(&trials[i].after)
 		rename(&trials[i].own)
+		rename(&trials[i].listed)
 	}
 	return trials
 }

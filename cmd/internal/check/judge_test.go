@@ -68,16 +68,27 @@ func failing(kind failureKind) measurement {
 var (
 	handle = gotree.Benchmark{Package: codec, Function: "BenchmarkHandle"}
 	other  = gotree.Benchmark{Package: "example.org/shop/other", Function: "BenchmarkOther"}
+
+	kept    = subject{Benchmark: handle}
+	added   = subject{Benchmark: handle, isNew: true}
+	edited  = subject{Benchmark: handle, isEdited: true}
+	removed = subject{Benchmark: handle, isRemoved: true}
 )
 
 // unedited is a trial of a benchmark whose test files are the same on both sides.
 func unedited(before, after measurement) trial {
-	return trial{Benchmark: handle, before: before, own: before, after: after}
+	return trialOf(kept, baseline{before: before, version: ownTests, own: before}, after)
+}
+
+// trialOf returns a trial in which the base's own version was run only once.
+func trialOf(s subject, b baseline, after measurement) trial {
+	b.listed = b.own
+	return trial{subject: s, baseline: b, after: after}
 }
 
 func sound() trial {
 	m := traceOf(other.Package, traced{name: "Other", copies: 1})
-	return trial{Benchmark: other, before: m, own: m, after: m}
+	return trialOf(subject{Benchmark: other}, baseline{before: m, own: m}, m)
 }
 
 func observed(trials ...trial) observations {
@@ -167,9 +178,9 @@ func TestJudge(t *testing.T) {
 		{"none is reached", with(observed(), unreached), 0, "SAME: the change alters no benchmark's test binary", ""},
 		{"one is not reached", with(observed(unedited(copying(1), copying(1))), unreached), 0, "cannot affect 1 other benchmark,", ""},
 		{
-			"an included file has changed",
-			with(observed(), func(o *observations) { unreached(o); o.opened.hiddenInputs = []string{"other/include/size.h"} }),
-			4, "other/include/size.h", "SAME",
+			"C may include a changed file",
+			with(observed(), func(o *observations) { unreached(o); o.opened.includable = []string{"other/include/size.h"} }),
+			0, "if it includes them: other/include/size.h", "",
 		},
 		{"a release of Go that fails", with(observed(), func(o *observations) { o.measured.unverified = "too new" }), 4, "NOTHING COMPARED: too new", ""},
 
@@ -186,46 +197,46 @@ func TestJudge(t *testing.T) {
 		{"the change breaks it", observed(unedited(copying(1), failing(failed)), sound()), 3, "UNUSABLE", "no longer measured"},
 		{"the change makes it hang", observed(unedited(copying(1), failing(timedOut))), 3, "did not finish in 2m0s", ""},
 		{"the change breaks the build of a failing one", observed(unedited(failing(failed), failing(doesNotBuild)), sound()), 3, "do not build", ""},
-		{"an edit breaks it on both sides", observed(trial{Benchmark: handle, before: failing(failed), own: copying(1), after: failing(failed)}), 3, "UNUSABLE", ""},
-		{"a new one fails", observed(trial{Benchmark: handle, isNew: true, before: failing(failed), after: failing(failed)}, sound()), 3, "UNUSABLE", ""},
+		{"an edit breaks it on both sides", observed(trialOf(kept, baseline{before: failing(failed), own: copying(1)}, failing(failed))), 3, "UNUSABLE", ""},
+		{"a new one fails", observed(trialOf(added, baseline{before: failing(failed)}, failing(failed)), sound()), 3, "UNUSABLE", ""},
 		{"the change repairs it", observed(unedited(failing(failed), copying(1))), 0, "NOT COMPARED: the base cannot run", ""},
 		{"a rise beside a broken sub-benchmark", observed(unedited(parts(fails, once), parts(fails, twice))), 1, "not compared: BenchmarkHandle/a", ""},
 		{"a second sub-benchmark breaks", observed(unedited(parts(fails, once), parts(fails, fails))), 3, "BenchmarkHandle/b", ""},
 		{
 			"one that a crash of the base hid breaks",
-			observed(trial{Benchmark: handle, own: failing(failed), before: traceOf(codec, traced{name: "Handle/b", copies: 1}), after: parts(once, fails)}),
+			observed(trialOf(kept, baseline{own: failing(failed), before: traceOf(codec, traced{name: "Handle/b", copies: 1})}, parts(once, fails))),
 			3, "BenchmarkHandle/b", "",
 		},
 		{
 			"one that crashed the base still fails",
-			observed(trial{Benchmark: handle, own: failing(failed), before: traceOf(codec, traced{name: "Handle/b", copies: 1}), after: parts(fails, once)}),
+			observed(trialOf(kept, baseline{own: failing(failed), before: traceOf(codec, traced{name: "Handle/b", copies: 1})}, parts(fails, once))),
 			0, "not compared: BenchmarkHandle/a", "",
 		},
 
-		{"removed", observed(trial{Benchmark: handle, isRemoved: true, own: copying(1)}, sound()), 1, "no longer measured: codec Handle", ""},
-		{"removed while none is reached", with(observed(trial{Benchmark: handle, isRemoved: true, own: copying(1)}), unreached), 1, "no longer measured", "SAME"},
-		{"now skipped", observed(trial{Benchmark: handle, own: copying(1)}, sound()), 1, "no longer measured", ""},
-		{"removed, and broken before", observed(trial{Benchmark: handle, isRemoved: true, own: failing(failed)}, sound()), 0, "did not work on the base", ""},
+		{"removed", observed(trialOf(removed, baseline{own: copying(1)}, measurement{}), sound()), 1, "no longer measured: codec Handle", ""},
+		{"removed while none is reached", with(observed(trialOf(removed, baseline{own: copying(1)}, measurement{})), unreached), 1, "no longer measured", "SAME"},
+		{"now skipped", observed(trialOf(kept, baseline{own: copying(1)}, measurement{}), sound()), 1, "no longer measured", ""},
+		{"removed, and broken before", observed(trialOf(removed, baseline{own: failing(failed)}, measurement{}), sound()), 0, "did not work on the base", ""},
 		{
 			"removed with an update",
-			with(observed(trial{Benchmark: handle, isRemoved: true, own: copying(1)}, sound()), func(o *observations) { o.Update = true }),
+			with(observed(trialOf(removed, baseline{own: copying(1)}, measurement{}), sound()), func(o *observations) { o.Update = true }),
 			0, "as this change records", "",
 		},
 		{"a rise with an update", with(observed(unedited(copying(1), copying(2))), func(o *observations) { o.Update = true }), 0, "COSTLIER", ""},
-		{"a rise in a new one", observed(trial{Benchmark: handle, isNew: true, before: copying(1), after: copying(2)}), 0, "the benchmark is new", ""},
+		{"a rise in a new one", observed(trialOf(added, baseline{before: copying(1)}, copying(2))), 0, "the benchmark is new", ""},
 		{
 			"a fall against the base's own version",
-			observed(trial{Benchmark: handle, isEdited: true, usesOwnTests: true, before: copying(2), own: copying(2), after: copying(1)}),
+			observed(trialOf(edited, baseline{version: ownTests, before: copying(2), own: copying(2)}, copying(1))),
 			0, "its own version", "BETTER",
 		},
 		{
 			"such a fall is not among all counts",
-			observed(trial{Benchmark: handle, isEdited: true, usesOwnTests: true, before: copying(2), own: copying(2), after: copying(1)}, sound()),
+			observed(trialOf(edited, baseline{version: ownTests, before: copying(2), own: copying(2)}, copying(1)), sound()),
 			0, "SAME: 3 counts", "SAME: all",
 		},
 		{
 			"a rise against the base's own version",
-			observed(trial{Benchmark: handle, isEdited: true, usesOwnTests: true, before: copying(1), own: copying(1), after: copying(2)}),
+			observed(trialOf(edited, baseline{version: ownTests, before: copying(1), own: copying(1)}, copying(2))),
 			1, "WORSE", "",
 		},
 

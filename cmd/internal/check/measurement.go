@@ -3,6 +3,7 @@ package check
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/verdict"
@@ -16,6 +17,7 @@ type measurement struct {
 	traces     []verdict.Record // the first and its repeats
 	failure    *failure         // there may be a trace all the same, with the sub-benchmarks that passed
 	isCached   bool
+	took       time.Duration // of the first run, without its build
 }
 
 // runs returns the first run of each series that is valid in all traces, and apart from them an invalid
@@ -48,6 +50,15 @@ func (m measurement) works() bool { return len(m.valid()) > 0 }
 func (m measurement) isBroken() bool {
 	_, invalid := m.runs()
 	return m.failure != nil || len(invalid) > 0
+}
+
+// isSound reports whether the benchmark ran, and nothing in it failed.
+func (m measurement) isSound() bool { return m.works() && !m.isBroken() }
+
+// with returns the measurement with the trace of a repeat.
+func (m measurement) with(repeat measurement) measurement {
+	m.traces = slices.Concat(m.traces, repeat.traces)
+	return m
 }
 
 // lacks returns the valid series of another measurement of the benchmark that are not valid in m.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -21,10 +20,12 @@ type session struct {
 	log  *logger
 	head *side
 
-	// Without a base, these are nil.
+	// Without a base, these are empty.
 	change *change.Change
 	base   *side            // with its own test files
 	mixed  map[string]*side // by package: the base's code with the working tree's test files
+	viewed map[string]*side // by package: the base with its own data
+	top    string           // of the repository
 }
 
 func (s *session) close() {
@@ -47,7 +48,7 @@ type opening struct {
 	former    []gotree.Benchmark // likewise in the base's own test files
 	unreached []gotree.Benchmark // present benchmarks whose test binaries the change cannot alter
 
-	hiddenInputs []string // changed files that both sides' C or assembly would include in their present form
+	includable []string // changed files that C or assembly in a benchmark may include, and that no overlay undoes
 
 	scope
 }
@@ -103,7 +104,7 @@ func (s *session) openWorkingTree(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.head = &side{Tree: tree, settings: s.Settings, log: s.log}
+	s.head = &side{Tree: tree, settings: s.Settings, log: s.log, programs: make(map[program]built)}
 	return nil
 }
 
@@ -151,8 +152,10 @@ func (s *session) openBase(ctx context.Context, o *opening) error {
 	}
 	s.change = change.Of(tree, s.head.Tree)
 	ownSettings := settingsOf(tree, checkout.Top)
-	s.base = &side{Tree: tree, settings: s.Settings, log: s.log, isBase: true, ownEvents: ownSettings.Events}
+	s.base = &side{Tree: tree, settings: s.Settings, log: s.log, programs: make(map[program]built), isBase: true, ownEvents: ownSettings.Events}
 	s.mixed = make(map[string]*side)
+	s.viewed = make(map[string]*side)
+	s.top = checkout.Top
 
 	o.commit = commit
 	o.oldLock, _ = readLock(tree.Actual(filepath.Join(tree.Go.Root(), lockFile))) // if it is damaged, the change has replaced all rows
@@ -164,7 +167,7 @@ func (s *session) openBase(ctx context.Context, o *opening) error {
 		o.unreached = s.unreached(o.present)
 	}
 	s.describeChange(ctx, &o.scope, checkout, commit)
-	o.hiddenInputs = relativeTo(checkout.Top, s.hiddenInputs(o.present))
+	o.includable = relativeTo(checkout.Top, s.includable(o.present))
 	s.base.cache, err = openCache(s.change, commit, slices.Concat(checkout.Ignored, o.sharedModules))
 	return err
 }
@@ -232,18 +235,13 @@ func (s *session) unreached(benchmarks []gotree.Benchmark) (unreached []gotree.B
 	return unreached
 }
 
-// hiddenInputs returns the changed files of the benchmarks' test binaries that no overlay can undo.
-func (s *session) hiddenInputs(benchmarks []gotree.Benchmark) (files []string) {
+// includable returns the changed files that C or assembly in the benchmarks' test binaries may include.
+func (s *session) includable(benchmarks []gotree.Benchmark) (files []string) {
 	for i, b := range benchmarks {
 		if i == 0 || b.Package != benchmarks[i-1].Package {
-			files = append(files, s.change.HiddenInputs(b.Package)...)
+			files = append(files, s.change.Includable(b.Package)...)
 		}
 	}
 	slices.Sort(files)
-	return slices.Compact(files)
-}
-
-func exists(name string) bool {
-	_, err := os.Stat(name)
-	return err == nil
+	return slices.DeleteFunc(slices.Compact(files), isOurs)
 }

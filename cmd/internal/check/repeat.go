@@ -12,36 +12,44 @@ import (
 
 // repeat traces a benchmark again, so that diff can tell a change from a race. The sides take turns, because
 // a cached trace may be from a time when the machine was less busy. Against a lock, only the working tree runs.
-func (s *session) repeat(ctx context.Context, t *trial) error {
-	s.log.progress("%s differs: tracing it %d more times", t.Benchmark, rule.RunsPerSide-1)
+func (e *experiment) repeat(ctx context.Context, t trial) (trial, error) {
+	e.progress("%s differs: tracing it %d more times", t.Benchmark, rule.RunsPerSide-1)
 	started := time.Now()
-	mayReplaceFailed := func(round int) bool { return t.isFlaky && round <= maxRetries && time.Since(started) < s.head.Limit }
+	mayReplaceFailed := func(round int) bool { return t.isFlaky && round <= maxRetries && time.Since(started) < e.limit }
 	for round := 1; round < rule.RunsPerSide || mayReplaceFailed(round); round++ {
-		if s.change != nil && len(t.before.traces) < rule.RunsPerSide {
-			again, err := s.sideBefore(*t).sample(ctx, t.Package, t.before.names, t.before.iterations, t.limit)
+		if e.lock == nil && len(t.before.traces) < rule.RunsPerSide {
+			again, err := e.again(ctx, t.version, t.before, t.limit)
 			if err != nil {
-				return err
+				return t, err
 			}
 			if again.isWorseThan(t.before) { // the base has passed before, and the change is not at fault
 				t.repeatFailed = true
 			} else {
-				t.before.traces = append(t.before.traces, again.traces...)
+				t.before = t.before.with(again)
 			}
 		}
-		if len(t.after.traces) < rule.RunsPerSide {
-			again, err := s.head.sample(ctx, t.Package, t.after.names, t.after.iterations, t.limit)
-			if err != nil {
-				return err
+		if len(t.after.traces) >= rule.RunsPerSide {
+			continue
+		}
+		again, err := e.again(ctx, workingTree, t.after, t.limit)
+		switch {
+		case err != nil:
+			return t, err
+		case !again.isWorseThan(t.after):
+			t.after = t.after.with(again)
+		case !t.isFlaky:
+			// The first failure is settled like one in the first run.
+			failed := t
+			failed.after = again
+			settled, err := e.retry(ctx, failed)
+			if err != nil || settled.after.isWorseThan(t.after) {
+				return settled, err
 			}
-			if !again.isWorseThan(t.after) {
-				t.after.traces = append(t.after.traces, again.traces...)
-			} else if !t.isFlaky {
-				t.after = again.measurement
-				return nil
-			}
+			settled.after = t.after.with(settled.after)
+			t = settled
 		}
 	}
-	return nil
+	return t, nil
 }
 
 // differs reports whether the verdict would name a change, even one that decides nothing, or allocations have

@@ -52,8 +52,7 @@ func (s *session) describeChange(ctx context.Context, into *scope, checkout *com
 	nested := s.changedNestedModules()
 	unchecked := s.uncheckedSources()
 	runtimeFiles := slices.DeleteFunc(slices.Clone(s.change.OtherFiles), func(name string) bool {
-		isOurs := filepath.Base(name) == lockFile || filepath.Base(name) == trace.SettingsFile
-		return isOurs || slices.Contains(unchecked, name) || isBelow(name, nested...)
+		return isOurs(name) || slices.Contains(unchecked, name) || isBelow(name, nested...)
 	})
 	into.changedNested = s.namesOf(nested)
 	into.uncheckedSources = relativeTo(checkout.Top, unchecked)
@@ -72,6 +71,11 @@ func (s *session) describeChange(ctx context.Context, into *scope, checkout *com
 		}
 	}
 	slices.Sort(into.sharedModules)
+}
+
+// isOurs reports whether a file is one that msgpath reads.
+func isOurs(name string) bool {
+	return filepath.Base(name) == lockFile || filepath.Base(name) == trace.SettingsFile
 }
 
 // moduleOf returns the directory of the module that a file of the working tree is in.
@@ -168,7 +172,7 @@ func (s scope) describe(r *remarks, o Options) {
 		r.caveat("the change also touches Go files outside these packages or this build: %s", some(s.uncheckedSources))
 	}
 	if len(s.runtimeFiles) > 0 && !s.isEmpty {
-		r.note("changed but not compiled, so both sides have the new version: %s", some(s.runtimeFiles))
+		r.note("changed but not compiled, so the base reads the new version too, if it can: %s", some(s.runtimeFiles))
 	}
 	if len(s.ignoredSources) > 0 {
 		r.note("both sides use the present Go files that git ignores (%d, such as %s), so a change there is not seen", len(s.ignoredSources), s.ignoredSources[0])

@@ -27,6 +27,7 @@ type side struct {
 	cache     cache
 	newTests  string          // a digest of the working tree's test files, if it has them in place of its own
 	moved     map[string]move // by the import path in the working tree, under which this side runs them
+	view      *gotree.View    // in which its programs run, or nil
 }
 
 // A move is a package that has another import path in the working tree.
@@ -88,7 +89,7 @@ func (s *side) run(ctx context.Context, p program, r gotree.Run) (gotree.Result,
 	if err != nil {
 		return gotree.Result{}, err
 	}
-	r.Dir = s.moved[p.pkg].dir
+	r.Dir = s.dirOf(p.pkg)
 	result, err := binary.Run(ctx, r)
 	switch {
 	case err != nil || result.Passed:
@@ -103,9 +104,6 @@ func (s *side) run(ctx context.Context, p program, r gotree.Run) (gotree.Result,
 func (s *side) build(ctx context.Context, p program) (*gotree.Binary, error) {
 	if b, done := s.programs[p]; done {
 		return b.binary, b.err
-	}
-	if s.programs == nil {
-		s.programs = make(map[program]built)
 	}
 	for other, b := range s.programs { // packages are traced one after another, and a binary is large
 		if other.traced && b.binary != nil && (other.covered == "") == (p.covered == "") {
@@ -133,6 +131,15 @@ func (s *side) removePrograms() {
 
 // pathOf returns the import path on this side of a package of the working tree.
 func (s *side) pathOf(pkg string) string { return cmp.Or(s.moved[pkg].from, pkg) }
+
+// dirOf returns the directory in which this side runs a package of the working tree.
+func (s *side) dirOf(pkg string) string {
+	own := s.Packages[s.pathOf(pkg)].Dir
+	if s.view != nil {
+		return s.view.Path(own)
+	}
+	return cmp.Or(s.moved[pkg].dir, own)
+}
 
 func (s *side) compile(ctx context.Context, p program) (*gotree.Binary, error) {
 	b := gotree.Build{Package: s.pathOf(p.pkg)}

@@ -49,7 +49,11 @@ func (s *session) time(ctx context.Context, trials []trial) (t timings, err erro
 		t.of += len(tried.after.valid())
 		for _, run := range tried.after.valid() {
 			if tried.hasOneWorkload() && hasSeries(tried.before.valid(), run) {
-				all = append(all, timed{Run: run, before: s.sideBefore(tried), after: s.head})
+				base, err := s.sideOf(tried.version, tried.Package)
+				if err != nil {
+					return t, err
+				}
+				all = append(all, timed{Run: run, before: base, after: s.head})
 			}
 		}
 	}

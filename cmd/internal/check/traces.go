@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
@@ -45,12 +46,27 @@ func (s *side) traces(ctx context.Context, pkg string, r gotree.Run) (traces []t
 			traces = nil
 			break
 		}
-		traces = append(traces, traceFile{data, record})
+		traces = append(traces, traceFile{data, s.withoutView(record)})
 	}
 	if runErr == nil && len(traces) == 0 {
 		return nil, nil, lacking
 	}
 	return traces, result.Output, runErr
+}
+
+// withoutView gives sub-benchmarks that are named after an absolute path the names that they have in the checkout.
+func (s *side) withoutView(r verdict.Record) verdict.Record {
+	if s.view == nil {
+		return r
+	}
+	asName := strings.NewReplacer(" ", "_").Replace // as b.Run does
+	names := make(map[verdict.Series]verdict.Series)
+	for _, run := range r.Runs {
+		renamed := run.Series
+		renamed.Path = strings.ReplaceAll(run.Path, asName(s.view.Root), asName(s.view.Top))
+		names[run.Series] = renamed
+	}
+	return r.Renamed(names)
 }
 
 // readTrace reads a trace and attributes its runs to pkg, because the base's binary of a moved package has
@@ -78,8 +94,12 @@ type sample struct {
 func (s *side) sample(ctx context.Context, pkg string, names []string, iterations int, limit time.Duration) (sample, error) {
 	r := benchmarkRun(names, iterations)
 	r.Limit = limit
+	if _, err := s.build(ctx, program{pkg: pkg, traced: true}); ctx.Err() != nil { // not to be timed
+		return sample{}, err
+	}
+	started := time.Now()
 	traces, printed, err := s.traces(ctx, pkg, r)
-	got := sample{measurement: measurement{names: names, iterations: iterations}, printed: printed}
+	got := sample{measurement: measurement{names: names, iterations: iterations, took: time.Since(started)}, printed: printed}
 	if f, ok := errors.AsType[*failure](err); ok {
 		got.failure, err = f, nil
 	}
@@ -117,7 +137,7 @@ func (s *side) measure(ctx context.Context, b gotree.Benchmark, iterations int) 
 	} else {
 		got, err = s.sample(ctx, b.Package, names, iterations, 0)
 	}
-	if err == nil && got.works() && !got.isBroken() {
+	if err == nil && got.isSound() {
 		s.cache.put(key(got.iterations), got.data)
 	}
 	return got.measurement, err

@@ -8,20 +8,19 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A trial is all that was observed of one benchmark.
-type trial struct {
+// A subject is a benchmark, and what the change has done to it.
+type subject struct {
 	gotree.Benchmark
 	isNew     bool // the base's own test files lack it
 	isRemoved bool // the working tree lacks it
 	isEdited  bool // the change may have altered what it does
+}
 
-	// before and after are compared. before is the base's code with the working tree's test files, so that an
-	// edit of a benchmark neither fails nor hides a copy.
-	before, after measurement
-	usesOwnTests  bool // before has the base's own test files, because it cannot run the working tree's
-
-	// own is the base with its own test files. It shows what has vanished, and what was broken already.
-	own measurement
+// A trial is all that was observed of one benchmark.
+type trial struct {
+	subject
+	baseline
+	after measurement
 
 	limit time.Duration // of a repeat; 0: the usual one
 
@@ -30,7 +29,14 @@ type trial struct {
 }
 
 // hasOneWorkload reports whether both sides ran the same benchmark.
-func (t trial) hasOneWorkload() bool { return !t.usesOwnTests || !t.isEdited }
+func (t trial) hasOneWorkload() bool {
+	return t.version == newTests || t.version == ownTests && !t.isEdited
+}
+
+// isNewSeries reports whether the base has no such benchmark, or its own version ran to its end without a series.
+func (t trial) isNewSeries(run verdict.Run) bool {
+	return t.isNew || t.listed.isSound() && !hasSeries(t.listed.valid(), run)
+}
 
 // isNewlyBroken reports whether the benchmark fails, hangs or does not build where it worked on the base.
 func (t trial) isNewlyBroken() bool {
@@ -42,7 +48,7 @@ func (t trial) vanished() []verdict.Run {
 	if t.after.isBroken() {
 		return nil // if it lacks any, it is newly broken
 	}
-	return t.after.lacks(t.own)
+	return t.after.lacks(t.listed)
 }
 
 // records returns the valid series of both sides.

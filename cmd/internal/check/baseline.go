@@ -1,0 +1,85 @@
+package check
+
+import "context"
+
+// A baseline is what the base has shown of a benchmark.
+type baseline struct {
+	before  measurement // what the working tree is compared with
+	version version     // that before has run
+
+	// own shows what was broken already. It has the base's own test files, unless before is sound.
+	own measurement
+
+	// listed shows which series the base's own version has, and so which are new or have vanished.
+	listed     measurement
+	ownVersion version // that listed has run, or else ownTests
+}
+
+// listIterations is the length of a run that only shows which series a benchmark has.
+const listIterations = 2
+
+// chooseBaseline runs the base with as much of the working tree as it can run.
+func (e *experiment) chooseBaseline(ctx context.Context) (b baseline, err error) {
+	b.ownVersion = ownTests
+	switch {
+	case e.lock != nil:
+		return b, nil
+	case e.isRemoved:
+		b.listed, b.ownVersion, err = e.list(ctx)
+		b.own = b.listed
+		return b, err
+	case e.isNew && e.hasNewTests: // the base has no version of its own
+		b.before, err = e.runner.run(ctx, request{version: newTests})
+		return b, err
+	}
+
+	if e.hasNewTests {
+		if b.before, err = e.runner.run(ctx, request{version: newTests}); err != nil {
+			return b, err
+		}
+	}
+	b.own = b.before
+	if !b.before.isSound() {
+		if b.own, b.ownVersion, err = e.bestOf(ctx, 0, ownTests, ownData); err != nil {
+			return b, err
+		}
+		if !b.before.works() || b.own.isSound() {
+			b.before, b.version = b.own, b.ownVersion
+		}
+	}
+
+	// Other test files or other test data may have other rows.
+	b.listed = b.own
+	hasOtherTests := b.version == newTests && e.isEdited
+	hasOtherData := b.version != ownData && e.editsTestData
+	if b.before.isSound() && (hasOtherTests || hasOtherData) {
+		b.listed, b.ownVersion, err = e.list(ctx)
+	}
+	return b, err
+}
+
+// list finds out which series the base's own version has.
+func (e *experiment) list(ctx context.Context) (measurement, version, error) {
+	if e.editsTestData && e.hasOwnData {
+		return e.bestOf(ctx, listIterations, ownData, ownTests)
+	}
+	return e.bestOf(ctx, listIterations, ownTests, ownData)
+}
+
+// bestOf runs some versions of the base until one is sound. Failing that, it returns the first in which most
+// series work.
+func (e *experiment) bestOf(ctx context.Context, iterations int, versions ...version) (best measurement, of version, err error) {
+	for i, v := range versions {
+		if v == ownData && !e.hasOwnData {
+			continue
+		}
+		m, err := e.runner.run(ctx, request{version: v, iterations: iterations})
+		if err != nil || m.isSound() {
+			return m, v, err
+		}
+		if i == 0 || len(m.valid()) > len(best.valid()) {
+			best, of = m, v
+		}
+	}
+	return best, of, nil
+}

@@ -1,0 +1,218 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const usualLimit = 2 * time.Minute
+
+// A script has the outcomes of the runs of each version, separated by spaces. The last one repeats.
+//
+//	2        passes, and copies each message twice
+//	2@90s    does so in 90 seconds, if the time limit allows
+//	a=1,b=x  has two sub-benchmarks, of which the second fails
+//	a=!,b=1  crashes in the first, so the second runs only by itself
+//	x        fails
+//	build    does not build
+//	skip     skips itself
+type script map[version]string
+
+// A scripted is a runner that follows a script in virtual time.
+type scripted struct {
+	t      *testing.T
+	script script
+	runs   map[version]int
+}
+
+func (s *scripted) run(_ context.Context, q request) (measurement, error) {
+	outcomes := strings.Fields(s.script[q.version])
+	if len(outcomes) == 0 {
+		s.t.Fatalf("version %d ran, although the script has no outcome for it", q.version)
+	}
+	outcome, duration, _ := strings.Cut(outcomes[min(s.runs[q.version], len(outcomes)-1)], "@")
+	s.runs[q.version]++
+
+	took, _ := time.ParseDuration(duration) // none is 0
+	limit := max(q.limit, usualLimit)
+	time.Sleep(min(took, limit))
+	var m measurement
+	switch {
+	case took > limit:
+		m = failing(timedOut)
+	case outcome == "x":
+		m = failing(failed)
+	case outcome == "build":
+		m = failing(doesNotBuild)
+	case outcome != "skip":
+		m = s.trace(outcome, q.names)
+	}
+	m.names, m.iterations, m.took = q.names, 1000, min(took, limit)
+	if m.names == nil {
+		m.names = []string{handle.Function}
+	}
+	return m, nil
+}
+
+func (s *scripted) trace(outcome string, names []string) measurement {
+	var rows []traced
+	for row := range strings.SplitSeq(outcome, ",") {
+		name, result := "Handle", row
+		if sub, rest, found := strings.Cut(row, "="); found {
+			name, result = "Handle/"+sub, rest
+		}
+		if names != nil && !slices.Contains(names, handle.Function) && !slices.Contains(names, "Benchmark"+name) {
+			continue
+		}
+		if result == "!" {
+			m := traceOf(codec, rows...)
+			m.failure = &failure{kind: failed}
+			return m
+		}
+		copies, err := strconv.ParseFloat(result, 64)
+		rows = append(rows, traced{name: name, copies: copies, fails: err != nil})
+	}
+	return traceOf(codec, rows...)
+}
+
+// An experimentCase is a change, what its runs show, and the verdict.
+type experimentCase struct {
+	name       string
+	change     experiment
+	script     script
+	exit       int
+	has, lacks string
+	runs       string // of newTests, ownTests, ownData and workingTree; "": any number
+}
+
+func conductAll(t *testing.T, cases []experimentCase) {
+	for _, tt := range cases {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				runner := &scripted{t: t, script: tt.script, runs: make(map[version]int)}
+				e := tt.change
+				e.runner, e.limit, e.differs, e.progress = runner, usualLimit, Options{}.differs, t.Logf
+				tried, err := e.conduct(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				o := observed(tried, sound())
+				if e.lock != nil {
+					o = observed(tried)
+					o.opened.noCommit, o.opened.baseline = "this is no git repository", *e.lock
+				}
+				exit, text := printed(t, o)
+				if exit != tt.exit || !strings.Contains(text, tt.has) || tt.lacks != "" && strings.Contains(text, tt.lacks) {
+					t.Errorf("got exit code %d and\n%s\nwant %d, with %q and without %q", exit, text, tt.exit, tt.has, tt.lacks)
+				}
+				runs := fmt.Sprint(runner.runs[newTests], runner.runs[ownTests], runner.runs[ownData], runner.runs[workingTree])
+				if tt.runs != "" && runs != tt.runs {
+					t.Errorf("the versions ran %s times, want %s", runs, tt.runs)
+				}
+			})
+		})
+	}
+}
+
+// Changes, by what they touch.
+var (
+	ofCode      = experiment{subject: kept, mayRetry: true}
+	ofOtherFile = experiment{subject: kept, mayRetry: true, hasOwnData: true}
+	ofTestData  = experiment{subject: kept, mayRetry: true, hasOwnData: true, editsTestData: true}
+	ofTest      = experiment{subject: kept, mayRetry: true, hasNewTests: true}
+	ofBenchmark = experiment{subject: edited, mayRetry: true, hasNewTests: true}
+	ofAll       = experiment{subject: edited, mayRetry: true, hasNewTests: true, hasOwnData: true, editsTestData: true}
+)
+
+func TestChooseBaseline(t *testing.T) {
+	const (
+		worse   = "WORSE: codec.Handle copies every message once more"
+		ownOnly = "compared with its own version"
+	)
+	conductAll(t, []experimentCase{
+		{"unchanged work", ofCode, script{ownTests: "1", workingTree: "1"}, 0, "SAME: all", "", "0 1 0 1"},
+		{"a changed README", ofOtherFile, script{ownTests: "1", workingTree: "1"}, 0, "SAME: all", "", "0 1 0 1"},
+		{"a new test", ofTest, script{newTests: "1", workingTree: "1"}, 0, "SAME: all", "", "1 0 0 1"},
+		{"a new test of new code", ofTest, script{newTests: "build", ownTests: "2", workingTree: "1"}, 0, "BETTER", ownOnly, ""},
+
+		{"work added to the benchmark", ofBenchmark, script{newTests: "2", ownTests: "1", workingTree: "2"}, 0, "SAME: all", "", "1 1 0 1"},
+		{"work taken out of it hides no copy", ofBenchmark, script{newTests: "1", ownTests: "2", workingTree: "2"}, 1, worse, "", ""},
+		{"a fall in one that the base cannot run", ofBenchmark, script{newTests: "build", ownTests: "2", workingTree: "1"}, 0, ownOnly, "BETTER", ""},
+		{"a rise in one that the base cannot run", ofBenchmark, script{newTests: "build", ownTests: "1", workingTree: "2"}, 1, worse, "", ""},
+		{"a repaired benchmark", ofBenchmark, script{newTests: "1", ownTests: "x", workingTree: "1"}, 0, "SAME: all", "", ""},
+		{"a removed row", ofBenchmark, script{newTests: "a=1", ownTests: "a=1,b=1", workingTree: "a=1"}, 1, "no longer measured: codec Handle/b", "", ""},
+
+		{"a new row", ofBenchmark, script{newTests: "a=1,b=0", ownTests: "a=1", workingTree: "a=1,b=1"}, 0, "the benchmark is new: codec Handle/b", "", ""},
+		{"a new row excuses no old one", ofBenchmark, script{newTests: "a=1,b=1", ownTests: "a=1", workingTree: "a=2,b=2"}, 1, worse, "", ""},
+		{"a repaired row is not new", ofBenchmark, script{newTests: "a=1,b=1", ownTests: "a=1,b=x", workingTree: "a=1,b=2"}, 1, worse, "", ""},
+		{"a row behind a crash is not new", ofBenchmark, script{newTests: "a=1,b=1,c=1", ownTests: "a=1,b=!,c=1", workingTree: "a=1,b=1,c=2"}, 1, worse, "", ""},
+		{"no row of a skipped benchmark is new", ofBenchmark, script{newTests: "a=1", ownTests: "skip", workingTree: "a=2"}, 1, worse, "", ""},
+		{"a row for a new file", ofTestData, script{ownTests: "a=1,b=0", ownData: "a=1", workingTree: "a=1,b=1"}, 0, "the benchmark is new", "", ""},
+		{"the row of a deleted file", ofTestData, script{ownTests: "a=1", ownData: "a=1,b=1", workingTree: "a=1"}, 1, "no longer measured", "", ""},
+		{
+			"a removed row, if the base cannot run with its own data", ofAll,
+			script{newTests: "a=1", ownTests: "a=1,b=1", ownData: "x", workingTree: "a=1"},
+			1, "no longer measured", "", "",
+		},
+
+		{"larger data", ofTestData, script{ownTests: "2", ownData: "1", workingTree: "2"}, 0, "SAME: all", "", "0 1 1 1"},
+		{"a new format and a copy", ofTestData, script{ownTests: "x", ownData: "1", workingTree: "2"}, 1, worse, "", "0 1 5 5"},
+		{"a new format outside testdata", ofOtherFile, script{ownTests: "x", ownData: "1", workingTree: "2"}, 1, worse, "", ""},
+		{"a new format and a fall", ofTestData, script{ownTests: "x", ownData: "2", workingTree: "1"}, 0, ownOnly, "BETTER", ""},
+		{"a new format that the base skips", ofTestData, script{ownTests: "skip", ownData: "1", workingTree: "2"}, 1, worse, "", ""},
+		{"a new format of one row", ofTestData, script{ownTests: "a=1,b=x,c=x", ownData: "a=1,b=1,c=x", workingTree: "a=1,b=2,c=x"}, 1, worse, "", ""},
+		{"renamed data and new code", ofAll, script{newTests: "build", ownTests: "x", ownData: "1", workingTree: "2"}, 1, worse, "", ""},
+		{"data that breaks it", ofTestData, script{ownTests: "x", ownData: "1", workingTree: "x"}, 3, "UNUSABLE", "", ""},
+		{"broken with any data", ofOtherFile, script{ownTests: "x", ownData: "x", workingTree: "x"}, 0, "broken on both sides", "", "0 1 1 1"},
+
+		{"a new benchmark", experiment{subject: added, hasNewTests: true}, script{newTests: "1", workingTree: "2"}, 0, "the benchmark is new", "", ""},
+		{"one of new code", experiment{subject: added, hasNewTests: true}, script{newTests: "build", workingTree: "2"}, 0, "not compared", "", "1 0 0 1"},
+		{"a removed benchmark", experiment{subject: removed}, script{ownTests: "1"}, 1, "no longer measured", "", "0 1 0 0"},
+		{"one removed with its input", experiment{subject: removed, hasOwnData: true}, script{ownTests: "x", ownData: "1"}, 1, "no longer measured", "", ""},
+		{"a broken one removed", experiment{subject: removed, hasOwnData: true}, script{ownTests: "x", ownData: "x"}, 0, "did not work on the base", "", ""},
+	})
+}
+
+func TestSettleFailures(t *testing.T) {
+	const flaky = "flaky on both sides"
+	conductAll(t, []experimentCase{
+		{"a repaired crash excuses no rise", ofCode, script{ownTests: "a=!,b=1", workingTree: "a=1,b=2"}, 1, "in BenchmarkHandle/b", "", ""},
+		{"nor a new failure", ofCode, script{ownTests: "a=!,b=1", workingTree: "a=1,b=x"}, 3, "BenchmarkHandle/b", "", ""},
+		{"a row breaks beside a broken one", ofCode, script{ownTests: "a=x,b=1", workingTree: "a=x,b=x"}, 3, "BenchmarkHandle/b", "", ""},
+
+		{"it always fails", ofCode, script{ownTests: "1", workingTree: "x"}, 3, "UNUSABLE", "", "0 1 0 21"},
+		{"it fails once, and the base never", ofCode, script{ownTests: "1", workingTree: "x 1"}, 3, "UNUSABLE", "", "0 21 0 2"},
+		{"it fails now and then on both sides", ofCode, script{ownTests: "1 1 x 1", workingTree: "x 1"}, 0, flaky, "", "0 3 0 2"},
+		{"and has a rise", ofCode, script{ownTests: "1 1 x 1 x 1", workingTree: "x 2 x 2"}, 1, flaky, "", "0 8 0 7"},
+		{"an edit makes it flaky", ofBenchmark, script{newTests: "1 x", ownTests: "1", workingTree: "x 1"}, 3, "UNUSABLE", "", ""},
+		{"a base that fails on the new data is not flaky", ofAll, script{newTests: "1", ownTests: "x", ownData: "1", workingTree: "x 1"}, 3, "UNUSABLE", "", ""},
+		{"slow failures end at the time limit", ofCode, script{ownTests: "1", workingTree: "x@50s"}, 3, "UNUSABLE", "", "0 1 0 4"},
+		{"the verdict is settled already", experiment{subject: kept}, script{ownTests: "1", workingTree: "x"}, 3, "UNUSABLE", "", "0 1 0 1"},
+		{"a build is not retried", ofCode, script{ownTests: "1", workingTree: "build"}, 3, "do not build", "", "0 1 0 1"},
+
+		{"slow on both sides", ofCode, script{ownTests: "1@80s", workingTree: "2@125s"}, 1, "WORSE", flaky, "0 6 0 6"},
+		{"slow only in the working tree", ofCode, script{ownTests: "1@50s", workingTree: "1@125s"}, 3, "did not finish", "", ""},
+		{"a hang beside a slow base", ofCode, script{ownTests: "1@80s", workingTree: "1@1h"}, 3, "did not finish", "", ""},
+	})
+}
+
+func TestRepeat(t *testing.T) {
+	ofLocked := experiment{subject: kept, mayRetry: true, lock: new(copying(1).record())}
+	conductAll(t, []experimentCase{
+		{"a rise in all runs", ofCode, script{ownTests: "1", workingTree: "2"}, 1, "WORSE", "", "0 5 0 5"},
+		{"a race", ofCode, script{ownTests: "1 2 1 2 2", workingTree: "2 1 2 2 1"}, 0, "SAME", "", "0 5 0 5"},
+		{"a repeat of the base fails", ofCode, script{ownTests: "1 x 1", workingTree: "2"}, 1, "failed in a further run of the base", "", "0 5 0 5"},
+		{"a repeat of the working tree fails", ofCode, script{ownTests: "1", workingTree: "2 x 2"}, 3, "UNUSABLE", "", ""},
+		{"and the base fails too", ofCode, script{ownTests: "1 1 1 x 1", workingTree: "2 x 2"}, 1, "flaky on both sides", "", "0 7 0 6"},
+		{"a repeat is slow on both sides", ofCode, script{ownTests: "1@80s", workingTree: "2@110s 2@125s"}, 1, "WORSE", "flaky", "0 6 0 6"},
+		{"the counts of the lock", ofLocked, script{workingTree: "1"}, 0, "SAME", "", "0 0 0 1"},
+		{"a rise against the lock", ofLocked, script{workingTree: "2"}, 1, "WORSE", "", "0 0 0 5"},
+		{"a failed repeat against the lock", ofLocked, script{workingTree: "2 x 2"}, 3, "UNUSABLE", "", "0 0 0 2"},
+	})
+}

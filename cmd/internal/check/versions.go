@@ -1,0 +1,76 @@
+package check
+
+import (
+	"context"
+	"os"
+
+	"github.com/msgpath/msgpath/internal/gotree"
+)
+
+// A benchmarkRunner builds the versions of one benchmark, and runs them.
+type benchmarkRunner struct {
+	session   *session
+	benchmark gotree.Benchmark
+}
+
+func (r benchmarkRunner) run(ctx context.Context, q request) (measurement, error) {
+	side, err := r.session.sideOf(q.version, r.benchmark.Package)
+	if err != nil {
+		return measurement{}, err
+	}
+	if q.names == nil {
+		return side.measure(ctx, r.benchmark, q.iterations)
+	}
+	got, err := side.sample(ctx, r.benchmark.Package, q.names, q.iterations, q.limit)
+	return got.measurement, err
+}
+
+// sideOf returns the side that runs a version of a package's benchmarks. pkg is the path in the working tree.
+func (s *session) sideOf(v version, pkg string) (*side, error) {
+	switch {
+	case v == workingTree:
+		return s.head, nil
+	case s.base.Broken != nil:
+		return s.base, nil
+	case v == newTests:
+		return s.withNewTests(pkg), nil
+	case v == ownTests && exists(s.base.dirOf(pkg)): // a removed package has no directory to run in
+		return s.base, nil
+	}
+	return s.withOwnData(pkg)
+}
+
+func (s *session) withNewTests(pkg string) *side {
+	if s.mixed[pkg] == nil {
+		for _, other := range s.mixed { // packages are traced one after another
+			other.removePrograms()
+		}
+		mixed := *s.base
+		mixed.Tree = s.base.WithTests(s.head.Tree, pkg)
+		mixed.programs = make(map[program]built)
+		mixed.moved = nil
+		mixed.newTests = digestOf(s.head.Tree, s.head.Packages[pkg].TestInputs())
+		s.mixed[pkg] = &mixed
+	}
+	return s.mixed[pkg]
+}
+
+// withOwnData returns a side that shares the base's programs, and runs them in a view.
+func (s *session) withOwnData(pkg string) (*side, error) {
+	if s.viewed[pkg] == nil {
+		view, err := s.base.View(s.top, s.base.Packages[s.base.pathOf(pkg)].Dir, s.change.Files)
+		if err != nil {
+			return nil, err
+		}
+		viewed := *s.base
+		viewed.view = view
+		viewed.cache = cache{} // a trace can have the name of the view
+		s.viewed[pkg] = &viewed
+	}
+	return s.viewed[pkg], nil
+}
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
+}
