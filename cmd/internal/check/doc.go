@@ -1,6 +1,6 @@
 // Package check compares a working tree with the commit that it is based on, for msgpath check.
 //
-// [Run] observes first and judges once. Each step returns a value, and none reads the verdict:
+// [Run] observes first and judges once. Each step returns a value:
 //
 //   - open finds the base, which is the same directory with an overlay, the change, and the benchmarks
 //     whose test binaries the change can alter. Without a repository, the baseline is msgpath.lock.
