@@ -47,46 +47,6 @@ func Require(t testing.TB) {
 	}
 }
 
-// PerOp starts the measured part of a benchmark: it resets the timer and returns a function
-// that ends that part and reports the counts of set in between, divided by the number of
-// iterations: "decodes/op", "hashes/op", "id-hashes/op", "encodes/op", "copies/op", and for
-// events that happened "decoded-B/op" and so on. The same figures follow for each call site at
-// which they are not 0, as "relay.validator:decodes/op", so that msgpath can name the site of a
-// regression.
-//
-// It works with b.Loop and with b.N. Earlier counts, from set-up or a shorter trial run, are
-// left out, so the figures are the same at any -benchtime. Work in other goroutines must have
-// ended when the function is called.
-//
-// A build that does not count reports no such metric, and logs the missing tag.
-func PerOp(b *testing.B, set counters.Set) (report func()) {
-	before := counters.Load(set)
-	b.ResetTimer()
-	return func() {
-		b.StopTimer()
-		if !counters.Enabled {
-			b.Logf("counterstest: counts are n/a: this build does not count: go test -tags %s", Tag)
-			return
-		}
-		sites := counters.Since(before, counters.Load(set))
-		for _, e := range events {
-			b.ReportMetric(0, e.name+"/op")
-			e.report(b, "", counters.Total(sites))
-			for _, s := range sites {
-				e.report(b, s.Site+":", s.Counts)
-			}
-		}
-	}
-}
-
-// report reports the count and the bytes of an event, if it happened.
-func (e event) report(b *testing.B, prefix string, c counters.Counts) {
-	if n, bytes := e.of(c); n > 0 {
-		b.ReportMetric(float64(n)/float64(b.N), prefix+e.name+"/op")
-		b.ReportMetric(float64(bytes)/float64(b.N), prefix+e.bytes+"/op")
-	}
-}
-
 // event is one of the five that are counted.
 type event struct {
 	name, bytes string // units: "decodes", "decoded-B"

@@ -17,6 +17,8 @@
 //		}
 //	}
 //
+// With a Set for each node, call [PerOp] for each: their counts add up.
+//
 // # A build that does not count
 //
 // Without the build tag msgpathcounters there are no counts, and no test passes on them:

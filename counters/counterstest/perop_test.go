@@ -2,7 +2,11 @@ package counterstest_test
 
 import (
 	"flag"
+	"maps"
+	"runtime"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/counters/counterstest"
@@ -16,64 +20,176 @@ func work(set counters.Set) {
 	counters.Copy(set, siteB, 7)
 }
 
-// Both kinds of loop, each after a set-up that counts and is not to be seen.
-var loops = map[string]func(b *testing.B){
-	"b.Loop": func(b *testing.B) {
-		set := counters.New()
-		work(set)
-		defer counterstest.PerOp(b, set)()
-		for b.Loop() {
-			work(set)
-		}
-	},
-	"b.N": func(b *testing.B) {
-		work(shared)
-		defer counterstest.PerOp(b, shared)()
-		for range b.N {
-			work(shared)
-		}
-	},
-	"stopped timer": func(b *testing.B) {
-		defer counterstest.PerOp(b, shared)()
-		for range b.N {
-			b.StopTimer()
-			b.StartTimer()
-			work(shared)
-		}
-	},
+// workTimes returns all metrics of an operation that calls work n times.
+func workTimes(n float64) map[string]float64 {
+	return map[string]float64{
+		"decodes/op": 3 * n, "decoded-B/op": 30 * n, "copies/op": n, "copied-B/op": 7 * n,
+		"hashes/op": 0, "id-hashes/op": 0, "encodes/op": 0,
+		"counterstest_test.a:decodes/op": 3 * n, "counterstest_test.a:decoded-B/op": 30 * n,
+		"counterstest_test.b:copies/op": n, "counterstest_test.b:copied-B/op": 7 * n,
+	}
 }
 
-// shared is counted in by all trial runs of a benchmark.
-var shared = counters.New()
+// workLoop is the loop of a benchmark whose operation calls work for each of the sets.
+func workLoop(b *testing.B, sets ...counters.Set) {
+	for range b.N {
+		for _, set := range sets {
+			work(set)
+		}
+	}
+}
 
-// TestPerOp: the figures are whole numbers and the same however long a benchmark
-// runs and however many trial runs it took.
-func TestPerOp(t *testing.T) {
-	want := map[string]float64{"decodes/op": 3, "decoded-B/op": 30, "hashes/op": 0, "copies/op": 1, "copied-B/op": 7}
+// benchmark runs f for a -benchtime.
+func benchmark(t *testing.T, benchtime string, f func(*testing.B)) testing.BenchmarkResult {
+	t.Helper()
+	defer flag.Set("test.benchtime", flag.Lookup("test.benchtime").Value.String())
+	if err := flag.Set("test.benchtime", benchtime); err != nil {
+		t.Fatal(err)
+	}
+	result := testing.Benchmark(f)
+	if result.N == 0 {
+		t.Fatal("the benchmark did not run")
+	}
+	return result
+}
+
+// requireMetrics requires exactly these metrics, however long f runs and however many trial runs that
+// takes. A build that does not count must report none.
+func requireMetrics(t *testing.T, want map[string]float64, f func(*testing.B)) {
+	t.Helper()
 	if !counters.Enabled {
 		want = nil
 	}
-	benchtime := flag.Lookup("test.benchtime").Value.String()
-	defer flag.Set("test.benchtime", benchtime)
-	for name, loop := range loops {
-		for _, time := range []string{"1x", "7x", "1000x", "500us"} {
-			t.Run(name+" "+time, func(t *testing.T) {
-				if err := flag.Set("test.benchtime", time); err != nil {
-					t.Fatal(err)
-				}
-				result := testing.Benchmark(loop)
-				if result.N == 0 {
-					t.Fatal("the benchmark did not run")
-				}
-				for unit, value := range want {
-					if got, ok := result.Extra[unit]; !ok || got != value {
-						t.Errorf("%v %s, %v, in %d operations; want %v", got, unit, ok, result.N, value)
-					}
-				}
-				if !counters.Enabled && len(result.Extra) > 0 {
-					t.Errorf("a build that does not count reports %v", result.Extra)
-				}
-			})
+	for _, benchtime := range []string{"1x", "7x", "1000x", "500us"} {
+		if got := benchmark(t, benchtime, f).Extra; !maps.Equal(got, want) {
+			t.Errorf("-benchtime %s:\n got %v\nwant %v", benchtime, got, want)
 		}
 	}
+}
+
+func TestPerOp(t *testing.T) {
+	shared := counters.New() // all runs count in it
+	for _, c := range []struct {
+		name  string
+		works float64 // calls of work that an operation is to have
+		f     func(*testing.B)
+	}{
+		{"set-up is left out", 1, func(b *testing.B) {
+			work(shared)
+			defer counterstest.PerOp(b, shared)()
+			workLoop(b, shared)
+		}},
+		{"stopped timer", 1, func(b *testing.B) {
+			defer counterstest.PerOp(b, shared)()
+			for range b.N {
+				b.StopTimer()
+				b.StartTimer()
+				work(shared)
+			}
+		}},
+		{"two Sets add up, but not with those of trial runs", 3, func(b *testing.B) {
+			sender, receiver := counters.New(), counters.New()
+			defer counterstest.PerOp(b, sender)()
+			defer counterstest.PerOp(b, receiver)()
+			workLoop(b, sender, receiver, receiver)
+		}},
+		{"a Set that counts nothing hides nothing", 1, func(b *testing.B) {
+			defer counterstest.PerOp(b, counters.Set{})()
+			defer counterstest.PerOp(b, counters.New())()
+			defer counterstest.PerOp(b, shared)()
+			workLoop(b, shared)
+		}},
+		{"one Set after another, with a reset between them", 2, func(b *testing.B) {
+			for _, set := range []counters.Set{shared, counters.New()} {
+				report := counterstest.PerOp(b, set)
+				b.ResetTimer()
+				workLoop(b, set)
+				report()
+			}
+		}},
+		{"two nodes with one Set count once", 2, func(b *testing.B) {
+			defer counterstest.PerOp(b, shared)()
+			defer counterstest.PerOp(b, shared)()
+			workLoop(b, shared, shared)
+		}},
+		{"a report replaces that of a warm-up", 2, func(b *testing.B) {
+			other := counters.New()
+			defer counterstest.PerOp(b, other)()
+			report := counterstest.PerOp(b, shared)
+			counters.Hash(shared, siteA, 5)
+			report()
+			defer counterstest.PerOp(b, shared)()
+			workLoop(b, shared, other)
+		}},
+		{"reports in cleanups", 2, func(b *testing.B) {
+			other := counters.New()
+			b.Cleanup(counterstest.PerOp(b, shared))
+			b.Cleanup(counterstest.PerOp(b, other))
+			workLoop(b, shared, other)
+		}},
+		{"a goroutine for each node", 4, func(b *testing.B) {
+			var nodes sync.WaitGroup
+			for range 4 {
+				nodes.Add(1)
+				go func() {
+					defer nodes.Done()
+					set := counters.New()
+					defer counterstest.PerOp(b, set)()
+					workLoop(b, set)
+				}()
+			}
+			nodes.Wait()
+		}},
+		{"a Set for each goroutine of RunParallel", 1, func(b *testing.B) {
+			b.SetParallelism(4)
+			b.RunParallel(func(pb *testing.PB) {
+				set := counters.New()
+				defer counterstest.PerOp(b, set)()
+				for pb.Next() {
+					work(set)
+				}
+			})
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) { requireMetrics(t, workTimes(c.works), c.f) })
+	}
+}
+
+// No reset deletes the metrics of the first report here.
+func TestPerOpWithdrawsReplacedMetrics(t *testing.T) {
+	want := workTimes(1)
+	for _, unit := range []string{"hashed-B/op", "counterstest_test.a:hashes/op", "counterstest_test.a:hashed-B/op"} {
+		want[unit] = 0
+	}
+	requireMetrics(t, want, func(b *testing.B) {
+		set := counters.New()
+		first := counterstest.PerOp(b, set)
+		counters.Hash(set, siteA, 5)
+		second := counterstest.PerOp(b, set)
+		workLoop(b, set)
+		first()
+		second()
+	})
+}
+
+// A benchmark that has ended can be collected, together with its Sets.
+func TestPerOpKeepsNothingAfterRun(t *testing.T) {
+	freed := make(chan struct{})
+	func() {
+		held := new([64]byte)
+		runtime.SetFinalizer(held, func(*[64]byte) { close(freed) })
+		benchmark(t, "1x", func(b *testing.B) { // b refers to this function, and so to held
+			defer counterstest.PerOp(b, counters.New())()
+			held[0]++
+		})
+	}()
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
+		runtime.GC()
+		select {
+		case <-freed:
+			return
+		default:
+		}
+	}
+	t.Error("the benchmark is still referenced")
 }
