@@ -111,14 +111,20 @@ func TestConcurrentCounting(t *testing.T) {
 	set := counters.New()
 	var counting, reading sync.WaitGroup
 	stop := make(chan struct{})
-	reading.Go(func() { readUpwards(t, set, stop) })
+	reading.Add(1)
+	go func() {
+		defer reading.Done()
+		readUpwards(t, set, stop)
+	}()
+	counting.Add(goroutines)
 	for range goroutines {
-		counting.Go(func() {
+		go func() {
+			defer counting.Done()
 			for range each {
 				counters.Decode(set, siteA, 3)
 				counters.Hash(set, siteB, 5)
 			}
-		})
+		}()
 	}
 	counting.Wait()
 	close(stop)

@@ -1,3 +1,3 @@
 module github.com/msgpath/msgpath/counters
 
-go 1.26.0
+go 1.23

@@ -52,7 +52,7 @@ func TestLabelDoesNotAllocate(t *testing.T) {
 
 func BenchmarkLabelOff(b *testing.B) {
 	set := counters.New()
-	for b.Loop() {
+	for range b.N {
 		counters.Label(set, siteLabelled).End()
 	}
 }
@@ -61,7 +61,7 @@ func BenchmarkLabelOn(b *testing.B) {
 	set := counters.New()
 	counters.Labelling(true)
 	defer counters.Labelling(false)
-	for b.Loop() {
+	for range b.N {
 		counters.Label(set, siteLabelled).End()
 	}
 }

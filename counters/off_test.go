@@ -47,7 +47,7 @@ func TestLabelDoesNothing(t *testing.T) {
 	defer counters.Labelling(false)
 	set := counters.New()
 	counters.Name(set, "B")
-	pprof.Do(t.Context(), pprof.Labels("own", "label"), func(context.Context) {
+	pprof.Do(context.Background(), pprof.Labels("own", "label"), func(context.Context) {
 		labelled := counters.Label(set, counters.Site{})
 		during := labelsHere(t)
 		labelled.End()

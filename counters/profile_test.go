@@ -14,7 +14,7 @@ func labelsHere(t *testing.T) string {
 	if err := pprof.Lookup("goroutine").WriteTo(&b, 1); err != nil {
 		t.Fatal(err)
 	}
-	for stack := range strings.SplitSeq(b.String(), "\n\n") {
+	for _, stack := range strings.Split(b.String(), "\n\n") {
 		_, rest, labelled := strings.Cut(stack, "# labels: ")
 		if labelled && strings.Contains(stack, "labelsHere") {
 			line, _, _ := strings.Cut(rest, "\n")

@@ -3,5 +3,5 @@
 // GitHub workflow.
 //
 // The tests compile for three systems, so they run only with MSGPATH_INSTALL_TESTS set, as make
-// test-install does. They need Linux.
+// test-install does. They need Linux. The quick tests of the module counters always run.
 package install
