@@ -226,5 +226,5 @@ func (w *workers[Tx]) giveWay(begun int, id int64, err error) {
 		return
 	}
 	w.noteRepeats(begun, &w.repeats.fullPool, id, err)
-	w.cooldown.start()
+	w.cooldown.start(err)
 }

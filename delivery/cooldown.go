@@ -2,9 +2,11 @@ package delivery
 
 import (
 	"context"
-	"sync/atomic"
+	"errors"
+	"sync"
 	"time"
 
+	"github.com/msgpath/msgpath/delivery/internal/handling"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
@@ -14,39 +16,65 @@ const (
 	// cooldownTime is how long handlers then run one at a time. It also ends the wait for a turn, so that one
 	// slow handler does not stop the others.
 	cooldownTime = 5 * time.Second
+	// unconfirmedCooldownTime replaces cooldownTime if the database has not confirmed the cycle. Such a cycle is
+	// found only after a stall of 5 s, so with cooldownTime the application would stall most of the time.
+	unconfirmedCooldownTime = time.Minute
 )
 
 // cooldown is the backoff after a lock cycle through the pool. Without it the next handler would close the same cycle
 // at once: the application's requests have piled up, and handlers that wait for each other's locks fill the pool too.
 type cooldown struct {
-	since atomic.Pointer[time.Time] // when the last cycle was broken, or nil
-	turn  chan struct{}             // holds a value while a transaction runs during the cooldown
+	turn chan struct{} // holds a value while a transaction runs during the cooldown
+
+	mu    sync.Mutex
+	since time.Time // when the last cycle was broken, or zero
+	until time.Time // when the cooldown ends, or zero
 }
 
 func newCooldown() *cooldown { return &cooldown{turn: make(chan struct{}, 1)} }
 
-// start begins the cooldown.
-func (c *cooldown) start() { c.since.Store(new(time.Now())) }
+// start begins the cooldown after a rollback with this cause. It never shortens one: a server that has not
+// answered may do so for a moment, because a rollback has freed one of its connections.
+func (c *cooldown) start(cause error) {
+	lasts := cooldownTime
+	if errors.Is(cause, handling.ErrUnconfirmed) {
+		lasts = unconfirmedCooldownTime
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.since = time.Now()
+	if until := c.since.Add(lasts); until.After(c.until) {
+		c.until = until
+	}
+}
+
+// period returns when the last cycle was broken, and when the cooldown ends.
+func (c *cooldown) period() (since, until time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.since, c.until
+}
 
 // startedAfter reports whether a cycle has been broken since t.
 func (c *cooldown) startedAfter(t time.Time) bool {
-	since := c.since.Load()
-	return since != nil && since.After(t)
+	since, _ := c.period()
+	return since.After(t)
 }
 
 // enter waits until a transaction of handlers may begin, or ctx ends. The caller calls leave when it has ended.
 func (c *cooldown) enter(ctx context.Context) (leave func()) {
-	since := c.since.Load()
-	if since == nil || time.Since(*since) > cooldownTime {
+	_, until := c.period()
+	if time.Now().After(until) {
 		return func() {}
 	}
 	select {
 	case c.turn <- struct{}{}:
-	case <-time.After(cooldownTime - time.Since(*since)):
+	case <-time.After(time.Until(until)):
 		return func() {}
 	case <-ctx.Done():
 		return func() {}
 	}
-	_ = lifecycle.Sleep(ctx, drainTime-time.Since(*c.since.Load()))
+	since, _ := c.period() // the previous turn may have ended in another cycle
+	_ = lifecycle.Sleep(ctx, drainTime-time.Since(since))
 	return func() { <-c.turn }
 }

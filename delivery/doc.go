@@ -37,8 +37,8 @@
 // a transaction for about 50 ms: that is faster, but each sees the settings, locks and time of the others.
 //
 // A handler should read through its transaction. If it is caught in a lock cycle through the application's pool, it is
-// rolled back and runs again, as packages sqlite and postgres describe. Handlers then run one at a time for 5 s.
-// Stats.Repeated counts all such repeats.
+// rolled back and runs again, as packages sqlite and postgres describe. Handlers then run one at a time for 5 s,
+// or for a minute if the database has not confirmed the cycle. Stats.Repeated counts all such repeats.
 //
 // # When a handler fails
 //

@@ -2,8 +2,12 @@ package handling
 
 import (
 	"context"
+	"errors"
 	"time"
 )
+
+// ErrUnconfirmed is wrapped by the cause of a rollback for a lock cycle that the database has not confirmed.
+var ErrUnconfirmed = errors.New("other transactions may wait for the handler's locks")
 
 // Transaction is a transaction in which workers run handlers.
 type Transaction struct {

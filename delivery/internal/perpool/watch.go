@@ -138,7 +138,7 @@ func (s *shortage) awaitEnd(ctx context.Context) {
 			s.warn()
 		}
 		if err := s.unanswered.Load(); stalled && err != nil && s.t.Repeats < mostAssumptions {
-			s.t.RollBack(fmt.Errorf("%w, and other transactions may wait for the handler's locks: %w", ErrFull, *err))
+			s.t.RollBack(fmt.Errorf("%w, and %w: %w", ErrFull, handling.ErrUnconfirmed, *err))
 			return
 		}
 		if lifecycle.Sleep(ctx, checkInterval) != nil {

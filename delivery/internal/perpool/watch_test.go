@@ -139,6 +139,9 @@ func TestRule(t *testing.T) {
 				if cause := context.Cause(ctx); errors.Is(cause, delivery.ErrGaveWay) != (c.lasts < handler) {
 					t.Errorf("its context has the cause %v", cause)
 				}
+				if cause := context.Cause(ctx); errors.Is(cause, handling.ErrUnconfirmed) != (c.lasts == late) {
+					t.Errorf("its context has the cause %v, want an unconfirmed cycle exactly after a standstill", cause)
+				}
 				if warned := len(warnings) > 0; warned != c.warns || len(warnings) > 1 {
 					t.Errorf("got %d warnings", len(warnings))
 				}
