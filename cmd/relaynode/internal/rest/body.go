@@ -16,6 +16,29 @@ import (
 
 // readBody returns the body of r, which is one JSON value.
 func (s *Server) readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	body, err := s.awaitBody(w, r)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(body, new(skipped)); err != nil {
+		return nil, notJSON(err)
+	}
+	return body, nil
+}
+
+// An upload replaces a request's body that has been received before its route is served. It keeps the error
+// too, because routes differ in how they answer one.
+type upload struct {
+	io.ReadCloser
+	body []byte
+	err  error
+}
+
+// awaitBody waits for the body of r, and checks its type and size.
+func (s *Server) awaitBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	if u, ok := r.Body.(*upload); ok {
+		return u.body, u.err
+	}
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if kind != "application/json" && kind != "text/plain" {
 		return nil, errorf(http.StatusBadRequest, "Content-Type is %q: want application/json", kind)
@@ -29,14 +52,13 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) ([]byte, error
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, tooLarge
 	}
-	if err == nil {
-		err = json.Unmarshal(body, new(skipped))
-	}
 	if err != nil {
-		return nil, errorf(http.StatusBadRequest, "the body is not JSON: %v", err)
+		return nil, notJSON(err)
 	}
 	return body, nil
 }
+
+func notJSON(err error) error { return errorf(http.StatusBadRequest, "the body is not JSON: %v", err) }
 
 // skipped takes any JSON value, so that only the syntax is checked.
 type skipped struct{}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The routes that package restclient uses.
@@ -24,10 +25,13 @@ type route struct {
 
 var errPublishTime = fmt.Errorf("the node had no room for the message within %v of the request: try again", publishTime)
 
+func (r route) publishes() bool {
+	return strings.HasPrefix(r.pattern, "POST ") && strings.Contains(r.pattern, "/message")
+}
+
 // limit returns the context of a request that has just arrived.
 func (r route) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	publishes := strings.HasPrefix(r.pattern, "POST ") && strings.Contains(r.pattern, "/message")
-	if publishes {
+	if r.publishes() {
 		return context.WithTimeoutCause(ctx, publishTime, errPublishTime)
 	}
 	return context.WithTimeout(ctx, requestTime)
@@ -156,7 +160,22 @@ func (s *Server) serve(route route, w http.ResponseWriter, r *http.Request) erro
 	case <-ctx.Done():
 		return errorf(http.StatusServiceUnavailable, "the node is busy with %d other requests", cap(slots))
 	}
+	if route.publishes() {
+		deadline, _ := ctx.Deadline()
+		return s.serveUpload(route, w, r, time.Until(deadline))
+	}
 	return route.serve(s, w, r.WithContext(ctx))
+}
+
+// serveUpload receives the body of r, and only then starts the time that the request has left. A slow link is no
+// sign of overload, and would be as slow in a retry.
+func (s *Server) serveUpload(route route, w http.ResponseWriter, r *http.Request, left time.Duration) error {
+	body, err := s.awaitBody(w, r)
+	ctx, cancel := context.WithTimeoutCause(r.Context(), left, errPublishTime)
+	defer cancel()
+	r = r.WithContext(ctx)
+	r.Body = &upload{ReadCloser: r.Body, body: body, err: err}
+	return route.serve(s, w, r)
 }
 
 func (s *Server) check(n need) error {

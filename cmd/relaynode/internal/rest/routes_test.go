@@ -2,9 +2,11 @@ package rest
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -73,6 +75,54 @@ func TestRequestTime(t *testing.T) {
 				refused := StatusOf(err) == http.StatusServiceUnavailable
 				if took := time.Since(arrival); took != want || refused != (wait > want) {
 					t.Errorf("%s with a slot after %v: ended after %v with the error %v, want %v", r.pattern, wait, took, err, want)
+				}
+			})
+		}
+	}
+}
+
+// slowBody arrives after a delay.
+type slowBody struct {
+	io.Reader
+	delay time.Duration
+}
+
+func (b *slowBody) Read(p []byte) (int, error) {
+	time.Sleep(b.delay)
+	b.delay = 0
+	return b.Reader.Read(p)
+}
+
+// The upload of a message does not count against its 5 s, and the wait for a slot still does.
+func TestSlowUpload(t *testing.T) {
+	const sent, uploadTime = `{"payload":"aGVsbG8="}`, 6 * time.Second
+	n := start(t, wakuNode(), Options{}).node
+	for _, r := range routes {
+		if !r.publishes() {
+			continue
+		}
+		for _, wait := range []time.Duration{0, 3 * time.Second} {
+			synctest.Test(t, func(t *testing.T) {
+				slots := make(chan struct{}, 1)
+				slots <- struct{}{}
+				time.AfterFunc(wait, func() { <-slots })
+				r.serve = func(s *Server, w http.ResponseWriter, request *http.Request) error {
+					body, err := s.readBody(w, request)
+					received := time.Now()
+					<-request.Context().Done()
+					if left, want := time.Since(received), 5*time.Second-wait; left != want {
+						t.Errorf("%s with a slot after %v: %v left after the upload, want %v", r.pattern, wait, left, want)
+					}
+					if err != nil || string(body) != sent {
+						t.Errorf("%s: got the body %q and the error %v", r.pattern, body, err)
+					}
+					return context.Cause(request.Context())
+				}
+				request := httptest.NewRequest("POST", "/", &slowBody{strings.NewReader(sent), uploadTime})
+				request.Header.Set("Content-Type", "application/json")
+				s := &Server{node: n, requests: slots}
+				if err := s.serve(r, httptest.NewRecorder(), request); err != errPublishTime {
+					t.Errorf("%s ended with the error %v", r.pattern, err)
 				}
 			})
 		}

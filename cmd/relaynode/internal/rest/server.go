@@ -26,8 +26,8 @@ const (
 	maxRequests = 128              // at once, streams and queries aside; further ones wait
 	maxQueries  = 8                // at once: each holds up to 100 messages, and again as JSON
 
-	// publishTime replaces requestTime for a request that publishes, and includes its wait for a slot. The client
-	// has stamped the message, which must still cross the network within the archive window of 20 s.
+	// publishTime replaces requestTime for a request that publishes, and includes its wait for a slot, but not its
+	// upload. The client has stamped the message, which must still cross the network within the archive window of 20 s.
 	publishTime = 5 * time.Second
 
 	minBodyLimit = 4 << 20 // bytes; twice the largest message if that is more
