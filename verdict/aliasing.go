@@ -5,7 +5,8 @@ package verdict
 type Aliasing struct {
 	Unchecked string // why nothing was examined; if it is set, only Copies and Strict may be too
 
-	Packages, Tests, Benchmarks int // numbers of packages, tests and benchmarks that ran
+	Packages, Tests, Benchmarks int // numbers of packages, tests and benchmarks that ran and were watched
+	AllTests                    int // number of tests that those packages have, or 0 if it is not known
 
 	// Places is the number of source lines whose bytes were watched.
 	//

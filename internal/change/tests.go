@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/token"
 	"slices"
+	"strings"
 
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/trace/edit"
@@ -68,4 +69,26 @@ func (c *Change) UnchangedTests(importPath string) []*Function {
 	before, after := c.testsOf(importPath)
 	changed := after.without(before)
 	return slices.DeleteFunc(after.Functions, func(f *Function) bool { return !isTest(f.Name) || slices.Contains(changed, f) })
+}
+
+// TestsOfChange returns functions of a package's test files in the working tree, by name: those that are
+// new or edited, and the others that name a changed function or an edited helper. Names are not resolved,
+// so a method of another type counts too.
+func (c *Change) TestsOfChange(importPath string) (edited, naming []string) {
+	before, after := c.testsOf(importPath)
+	editedFunctions := after.without(before)
+	changed := make(map[string]bool)
+	for _, f := range slices.Concat(c.Functions(), editedFunctions) {
+		changed[f.Name[strings.LastIndex(f.Name, ".")+1:]] = true // Next, of (*Relay).Next
+	}
+	isChanged := func(word string) bool { return changed[word] }
+	for _, f := range after.Functions {
+		switch {
+		case slices.Contains(editedFunctions, f):
+			edited = append(edited, f.Name)
+		case slices.ContainsFunc(strings.Fields(f.Tokens), isChanged):
+			naming = append(naming, f.Name)
+		}
+	}
+	return edited, naming
 }

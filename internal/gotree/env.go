@@ -75,6 +75,14 @@ var flagWord = regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
 // DefaultLimit is the time that one process of a test binary gets, unless GOFLAGS has a -timeout.
 const DefaultLimit = 2 * time.Minute
 
+// SuiteLimit returns the time that go test gives to all tests of a package.
+func (t *Tree) SuiteLimit() time.Duration {
+	if _, isSet := t.Go.Flag("timeout"); isSet {
+		return t.Limit
+	}
+	return 10 * time.Minute
+}
+
 // noLimit stands for -timeout=0. It leaves room to add to it.
 const noLimit = time.Duration(math.MaxInt64 / 2)
 

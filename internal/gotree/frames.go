@@ -3,7 +3,6 @@ package gotree
 import (
 	"bytes"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -41,25 +40,43 @@ var (
 
 // readFrames sets the cases, and removes the marks from the output.
 func (r *Result) readFrames() {
-	for _, m := range frame.FindAllStringSubmatch(string(r.Output), -1) {
-		c := Case{Name: m[3], Status: statuses[m[1]+m[2]]}
-		if i := slices.IndexFunc(r.Cases, func(known Case) bool { return known.Name == c.Name }); i >= 0 {
-			r.Cases[i] = c
-		} else {
-			r.endBenchmark()
-			r.Cases = append(r.Cases, c)
-		}
+	r.framed = r.Output
+	r.Cases, r.Latest = casesIn(r.framed)
+	if r.Finished = lastLine.Match(r.framed); r.Finished {
+		endBenchmark(r.Cases)
 	}
-	if r.Finished = lastLine.Match(r.Output); r.Finished {
-		r.endBenchmark()
-	}
-	r.Output = bytes.ReplaceAll(r.Output, []byte(mark), nil)
+	r.Output = bytes.ReplaceAll(r.framed, []byte(mark), nil)
 }
 
-// endBenchmark marks the latest case as passed if it is a benchmark that still runs. Benchmarks run one
+// CasesAt returns the cases of a framed run as they stood when the process first printed a text, and
+// whether it did.
+func (r Result) CasesAt(text string) (cases []Case, found bool) {
+	before, _, found := bytes.Cut(r.framed, []byte(text))
+	if found {
+		cases, _ = casesIn(before)
+	}
+	return cases, found
+}
+
+func casesIn(framed []byte) (cases []Case, latest Case) {
+	indexes := make(map[string]int)
+	for _, m := range frame.FindAllStringSubmatch(string(framed), -1) {
+		latest = Case{Name: m[3], Status: statuses[m[1]+m[2]]}
+		if i, isKnown := indexes[latest.Name]; isKnown {
+			cases[i] = latest
+			continue
+		}
+		endBenchmark(cases)
+		indexes[latest.Name] = len(cases)
+		cases = append(cases, latest)
+	}
+	return cases, latest
+}
+
+// endBenchmark marks the last case as passed if it is a benchmark that still runs. Benchmarks run one
 // after another, and report only a failure or a skip.
-func (r *Result) endBenchmark() {
-	if last := len(r.Cases) - 1; last >= 0 && r.Cases[last].IsBenchmark() && r.Cases[last].Status == Running {
-		r.Cases[last].Status = Passed
+func endBenchmark(cases []Case) {
+	if last := len(cases) - 1; last >= 0 && cases[last].IsBenchmark() && cases[last].Status == Running {
+		cases[last].Status = Passed
 	}
 }

@@ -43,7 +43,10 @@ type Result struct {
 
 	// Only a framed run has these.
 	Cases    []Case // the top-level tests, examples, fuzz tests and benchmarks, in the order of their start
+	Latest   Case   // the case that was the last to start, pause, continue or end
 	Finished bool   // the binary has printed its last line, so it neither crashed nor timed out
+
+	framed []byte // the output with its marks
 }
 
 // stackTime is how long a test that has timed out may take to print its goroutines.
@@ -89,7 +92,7 @@ func (b *Binary) Run(ctx context.Context, r Run) (Result, error) {
 
 func (b *Binary) arguments(r Run, limit time.Duration) []string {
 	args := append([]string{"-test.paniconexit0", "-test.run=^$"}, b.Tree.Go.testFlags()...)
-	if limit != noLimit {
+	if limit < noLimit/2 { // what is left of no limit is none either
 		args = append(args, "-test.timeout="+limit.String())
 	}
 	if r.Tests != "" {

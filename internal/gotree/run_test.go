@@ -82,6 +82,11 @@ func TestRun(t *testing.T) {
 		t.Errorf("got %v and %v, want %v from the base's code\n%s", tests.Cases, err, want, tests.Output)
 	}
 
+	want = []Case{{"TestUnfinishedLine", Running}}
+	if early, found := tests.CasesAt("old"); !found || !slices.Equal(early, want) || tests.Latest != (Case{"TestSkipped", Skipped}) {
+		t.Errorf("got %v at the first output, and %v at the end", early, tests.Latest)
+	}
+
 	benchmarks, err := binary.Run(t.Context(), Run{Benchtime: "1x", Benchmarks: []string{"BenchmarkOne", "BenchmarkFails"}, Framed: true})
 	want = []Case{{"BenchmarkOne", Passed}, {"BenchmarkFails", Failed}}
 	if err != nil || !slices.Equal(benchmarks.Cases, want) || !benchmarks.Finished {
@@ -91,5 +96,15 @@ func TestRun(t *testing.T) {
 	hanging, err := binary.Run(t.Context(), Run{Benchtime: "1x", Framed: true, Limit: 100 * time.Millisecond})
 	if err != nil || !hanging.TimedOut || hanging.Finished {
 		t.Errorf("got %+v and %v, want a run that has timed out", hanging, err)
+	}
+}
+
+func TestSuiteLimit(t *testing.T) {
+	for flags, want := range map[string]time.Duration{"": 10 * time.Minute, "-timeout=2m": 2 * time.Minute, "-timeout=0": noLimit} {
+		tree := Tree{Go: Env{"GOFLAGS": flags}}
+		var err error
+		if tree.Limit, err = tree.Go.limit(); err != nil || tree.SuiteLimit() != want {
+			t.Errorf("GOFLAGS=%s: got %v and %v, want %v", flags, tree.SuiteLimit(), err, want)
+		}
 	}
 }

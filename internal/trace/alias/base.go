@@ -55,30 +55,49 @@ func (l *lazyBase) remove() {
 
 // isSettled reports whether a use needs no comparison with the base: either the base had a copy of
 // its bytes, or it has shown the same use.
-func (x *examination) isSettled(u use) bool {
-	certain, doubtful := evidence.NewUses(x.before, verdict.Aliasing{Uses: []verdict.AliasUse{u.AliasUse}})
-	return u.copy != nil || len(certain)+len(doubtful) == 0
+func (x *examination) isSettled(u use) bool { return u.copy != nil || !isUnknown(u, x.before) }
+
+// isUnknown reports whether a use is none of those that are known.
+func isUnknown(u use, known verdict.Aliasing) bool {
+	certain, doubtful := evidence.NewUses(known, verdict.Aliasing{Uses: []verdict.AliasUse{u.AliasUse}})
+	return len(certain)+len(doubtful) > 0
 }
 
 // findOldUses runs the base until it has shown each use that may be old, or often enough. head is the run
 // that showed them.
+//
+// An old fault shows in the working tree too, so the base needs only the tests of the processes that have
+// shown such a use, and those that the working tree lacks.
 func (x *examination) findOldUses(ctx context.Context, base *lazyBase, head run, uses []use) error {
+	open := func() []use { return slices.DeleteFunc(slices.Clone(uses), x.isSettled) }
 	for range runsPerSide {
-		if !slices.ContainsFunc(uses, func(u use) bool { return !x.isSettled(u) }) {
+		if len(open()) == 0 {
 			break
 		}
 		b, err := base.get(ctx)
 		if b == nil {
 			return err
 		}
-		r, err := b.runAll(ctx)
-		if err != nil {
-			return err
+		isComplete := true
+		for _, p := range head.processes {
+			if !x.showsAny(head.of, p, open()) {
+				continue
+			}
+			r, err := x.runBase(ctx, b, p.again())
+			if err != nil {
+				return err
+			}
+			isComplete = isComplete && (!r.endedEarly || r.getsAsFarAs(p))
 		}
-		for _, u := range x.usesOf(b, r) {
-			x.before.Uses = append(x.before.Uses, u.AliasUse)
+		for _, own := range b.jobsWithout(head.of.suite) {
+			if len(open()) == 0 {
+				break
+			}
+			if _, err := x.runBase(ctx, b, own); err != nil {
+				return err
+			}
 		}
-		if r.endedEarly && !r.getsAsFarAs(head) {
+		if !isComplete {
 			x.before.Partial = true
 			break
 		}
@@ -86,23 +105,47 @@ func (x *examination) findOldUses(ctx context.Context, base *lazyBase, head run,
 	return nil
 }
 
-// markSporadic repeats the run of the working tree, and marks the uses that seem new but do not recur.
+// runBase runs a job in the base, and adds its uses to the old ones.
+func (x *examination) runBase(ctx context.Context, b *build, j job) (run, error) {
+	r, err := b.runJob(ctx, j)
+	for _, u := range x.usesOf(b, r) {
+		x.before.Uses = append(x.before.Uses, u.AliasUse)
+	}
+	return r, err
+}
+
+// showsAny reports whether a process has shown one of some uses, or one that would count as the same in the base.
+func (x *examination) showsAny(b *build, p process, uses []use) bool {
+	var shown verdict.Aliasing
+	for _, u := range x.usesOf(b, run{events: parseEvents(p.reports)}) {
+		shown.Uses = append(shown.Uses, u.AliasUse)
+	}
+	return slices.ContainsFunc(uses, func(u use) bool { return !isUnknown(u, shown) })
+}
+
+// markSporadic repeats the processes of the working tree that have shown the uses which seem new, and marks
+// the uses that do not recur.
 func (x *examination) markSporadic(ctx context.Context, head *build, uses []use) error {
 	needsRepeat := func(u use) bool {
 		certain, _ := evidence.NewUses(x.before, verdict.Aliasing{Uses: []verdict.AliasUse{u.AliasUse}})
 		return u.copy == nil && len(certain) > 0
 	}
-	for i := 1; i < runsPerSide && slices.ContainsFunc(uses, needsRepeat); i++ {
-		r, err := head.runAll(ctx)
-		if err != nil {
-			return err
-		}
-		again := x.usesOf(head, r)
-		for j, u := range uses {
-			isSameLoan := func(other use) bool { return other.Lent == u.Lent && other.After == u.After }
-			if needsRepeat(u) && !slices.ContainsFunc(again, isSameLoan) {
-				uses[j].Sporadic = true
+	for range runsPerSide - 1 {
+		missing := slices.DeleteFunc(slices.Clone(uses), func(u use) bool { return !needsRepeat(u) })
+		for _, p := range head.processes {
+			if len(missing) == 0 || !x.showsAny(head, p, missing) {
+				continue
 			}
+			r, err := head.runJob(ctx, p.again())
+			if err != nil {
+				return err
+			}
+			for _, again := range x.usesOf(head, r) {
+				missing = slices.DeleteFunc(missing, func(u use) bool { return u.Lent == again.Lent && u.After == again.After })
+			}
+		}
+		for i, u := range uses {
+			uses[i].Sporadic = u.Sporadic || slices.Contains(missing, u)
 		}
 	}
 	return nil

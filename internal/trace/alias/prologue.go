@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
@@ -52,8 +53,7 @@ func (r rewriting) prologueOf(file *edit.File, f *ast.FuncDecl, wrappers []wrapp
 	}
 	makesView := slices.ContainsFunc(wrappers, func(w wrapper) bool { return w.isView && f.Pos() < w.start && w.end < f.End() })
 	switch {
-	case argument != "":
-		statements = append(statements, "defer fence.Return(fence.Borrow(&"+argument+"))")
+	case argument != "": // see lendArguments
 	case makesView:
 		statements = watchInputs(slices.Concat(byteParameters(f), namedParameters(f)))
 	case f.Name.IsExported() && (r.isChanged || r.isTested):
@@ -69,6 +69,38 @@ func (r rewriting) prologueOf(file *edit.File, f *ast.FuncDecl, wrappers []wrapp
 		statements = append(statements, openScope...)
 	}
 	return statements
+}
+
+// lendArguments edits the methods of a file that must not keep their argument, and reports whether one
+// of them is unchanged. It comes before the other edits, so that the loan ends after all deferred calls.
+func lendArguments(file *edit.File, changed []*change.Function) (hasUnchanged bool) {
+	for _, d := range file.Syntax.Decls {
+		f, ok := d.(*ast.FuncDecl)
+		if !ok || f.Body == nil || hasFixedStack(f) || borrowed(f) == "" {
+			continue
+		}
+		isThis := func(c *change.Function) bool { return c.File.Name == file.Name && c.Name == edit.FuncName(f) }
+		function := "BorrowAlways"
+		if !slices.ContainsFunc(changed, isThis) {
+			function, hasUnchanged = "Borrow", true
+		}
+		prepend(file, f.Body, []string{fmt.Sprintf("defer fence.Return(fence.%s(&%s))", function, borrowed(f))})
+	}
+	return hasUnchanged
+}
+
+// skipWhenCrowded makes the tests of a file spend no time in a process that cannot watch them. A test that
+// has no name for its parameter runs anyway.
+func skipWhenCrowded(file *edit.File) {
+	for _, d := range file.Syntax.Decls {
+		f, ok := d.(*ast.FuncDecl)
+		if !ok || !isTestFunction(f, "Test") {
+			continue
+		}
+		if names := f.Type.Params.List[0].Names; len(names) == 1 && names[0].Name != "_" {
+			prepend(file, f.Body, []string{"if fence.IsCrowdedOut() { " + names[0].Name + ".SkipNow() }"})
+		}
+	}
 }
 
 // hasOwnCopy reports whether a removed copy is in a body, and in no function literal within it.

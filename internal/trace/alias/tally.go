@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/gotree"
@@ -26,24 +27,22 @@ func (x *examination) count(pkg string, r run) error {
 	if !r.has(started) && len(r.cases) > 0 {
 		return errors.New("the check did not start in the tests of " + pkg + "; it needs 1 GiB of address space, so see ulimit -v")
 	}
-	switch {
-	case r.endedEarly:
-		x.limit("the run of %s crashed or timed out", pkg)
-	case len(r.cases) == 0:
+	if len(r.cases) == 0 && !r.endedEarly {
 		x.limit("no test of %s ran", pkg)
 		x.untested = append(x.untested, pkg)
 		if !r.has(invalid) && !r.has(lent) { // as TestMain may have caused
 			return nil
 		}
 	}
-	if r.has(full) {
-		x.limit("the run of %s used up the memory for watching", pkg)
-	}
+	x.explainGaps(pkg, r)
 	x.after.Packages++
+	x.after.AllTests += r.allTests
 	for _, c := range r.cases {
-		if c.IsBenchmark() {
+		switch {
+		case c.isUnwatched:
+		case c.IsBenchmark():
 			x.after.Benchmarks++
-		} else {
+		default:
 			x.after.Tests++
 		}
 		if c.Status == gotree.Failed && !slices.Contains(x.failed, c.Name) {
@@ -53,12 +52,73 @@ func (x *examination) count(pkg string, r run) error {
 	return nil
 }
 
+// explainGaps says why a run has watched less than its package has, and logs its crashes.
+func (x *examination) explainGaps(pkg string, r run) {
+	var logged []string
+	for _, p := range r.processes {
+		if p.crash != "" && !slices.Contains(logged, p.culprit()) {
+			logged = append(logged, p.culprit())
+			x.Logf("the run of %s crashed under the aliasing check:\n%s", pkg, p.crash)
+		}
+	}
+	if len(r.stopped) > 0 {
+		x.Logf("still running in %s at the time limit: %s", pkg, listed(r.stopped))
+	}
+
+	if r.hasCrashed {
+		x.limit("the run of %s crashed", pkg)
+	}
+	if r.sparesUnchanged {
+		x.limit("watching the arguments of unchanged methods, such as Write, crashed the run of %s, which continued without watching them", pkg)
+	}
+	for _, o := range r.overruns {
+		x.limit("the time limit of %s cut off %s of %s, and GOFLAGS=-timeout=%s raises it", brief(o.limit), o.what(), pkg, brief(o.advice()))
+	}
+	if slices.ContainsFunc(r.cases, func(c outcome) bool { return c.isUnwatched }) {
+		x.limit("the run of %s used up the memory for watching", pkg)
+	}
+	if len(r.hung) > 0 {
+		x.limit("left out %s, which reached the time limit when measured", listed(r.hung))
+	}
+}
+
+// An overrun is a time limit that has kept some tests, or some benchmarks, from ending.
+type overrun struct {
+	limit        time.Duration
+	cases        int
+	isBenchmarks bool
+}
+
+func (o overrun) what() string {
+	noun := "test"
+	if o.isBenchmarks {
+		noun = "benchmark"
+	}
+	if o.cases != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(o.cases, " ", noun)
+}
+
+// advice returns a longer limit. That of benchmarks is shorter by default, and the flag must not lower that of tests.
+func (o overrun) advice() time.Duration { return max(2*o.limit, 20*time.Minute) }
+
+// brief writes 10m for ten minutes, as a user would.
+func brief(d time.Duration) string {
+	if text, isWhole := strings.CutSuffix(d.String(), "m0s"); isWhole {
+		return text + "m"
+	}
+	return d.String()
+}
+
+func listed(names []string) string { return strings.Join(abridge.List(names, "%d more"), ", ") }
+
 // sumUp completes the account of what ran, after the last run.
 func (x *examination) sumUp() {
 	if x.after.Packages == 0 {
 		x.after = verdict.Aliasing{Unchecked: strings.Join(x.after.Limitations, ", and ")}
 	}
 	if len(x.failed) > 0 {
-		x.limit("%s failed in this run, which does not fail the check", strings.Join(abridge.List(x.failed, "%d more"), ", "))
+		x.limit("%s failed in this run, which does not fail the check", listed(x.failed))
 	}
 }

@@ -5,9 +5,18 @@ import (
 	"unsafe"
 )
 
-// Borrow replaces the argument of a method that must not keep it with a loan. The method defers
-// [Return] with the result.
+// Borrow is [BorrowAlways] for an unchanged method, whose loans can be turned off. A loan has no spare
+// capacity, and a working program may depend on that of the argument.
 func Borrow(p *[]byte) (start uintptr) {
+	if sparesUnchanged {
+		return 0
+	}
+	return BorrowAlways(p)
+}
+
+// BorrowAlways replaces the argument of a method that must not keep it with a loan. The method defers
+// [Return] with the result.
+func BorrowAlways(p *[]byte) (start uintptr) {
 	if arena == nil || len(*p) == 0 || !isSampled() {
 		return 0
 	}
@@ -21,7 +30,7 @@ func Borrow(p *[]byte) (start uintptr) {
 	return spanOf(*p).start
 }
 
-// Return ends the loan that [Borrow] has made, if any.
+// Return ends the loan that [BorrowAlways] has made, if any.
 func Return(start uintptr) {
 	if start == 0 {
 		return

@@ -147,7 +147,7 @@ func hasRoom(k kind, size int) bool {
 		quarters = 4
 	}
 	if int(count.Load())+2 > maxLoans/4*quarters || used+2*size+3*pageSize > len(arena)/4*quarters {
-		report(full, &noLoan, &noUse)
+		reportFull()
 		return false
 	}
 	return true

@@ -8,8 +8,11 @@ import (
 // onlyCopy is the number of the one removed copy that is put back. With 0 none is, and with -1 all are.
 var onlyCopy = -1
 
+// sparesUnchanged is set if unchanged methods get their arguments as they are.
+var sparesUnchanged bool
+
 // init turns the check on if MSGPATH_FENCE names a file for the reports. Without it, the program
-// behaves like an ordinary build. MSGPATH_FENCE_COPY sets onlyCopy.
+// behaves like an ordinary build. MSGPATH_FENCE_COPY sets onlyCopy, and MSGPATH_FENCE_SPARE sparesUnchanged.
 func init() {
 	name, wanted := syscall.Getenv("MSGPATH_FENCE")
 	if !wanted {
@@ -28,6 +31,7 @@ func init() {
 			return
 		}
 	}
+	_, sparesUnchanged = syscall.Getenv("MSGPATH_FENCE_SPARE")
 	hooks.Fault, hooks.Kernel = fault, kernel
 	hooks.Get, hooks.Put = get, put
 	hooks.Lend, hooks.Advance = lendBuffered, advance

@@ -1,0 +1,76 @@
+package alias
+
+import (
+	"go/ast"
+	"go/doc"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/trace/edit"
+)
+
+// A suite is the names of what a test binary can run. They come from its source, because -test.list would
+// run TestMain once more.
+type suite struct {
+	tests      []string // with the fuzz tests, and the examples that have an output
+	benchmarks []string // that the user has selected
+
+	edited, naming []string // see [change.Change.TestsOfChange]
+	hung           []string // benchmarks that reached the time limit when they were measured
+}
+
+// addCases adds the cases of a test file. The package and its external tests may use one name, which counts once.
+func (s *suite) addCases(file *edit.File, selected gotree.Pattern) {
+	for _, d := range file.Syntax.Decls {
+		f, ok := d.(*ast.FuncDecl)
+		switch {
+		case !ok:
+		case isTestFunction(f, "Test") || isTestFunction(f, "Fuzz"):
+			s.tests = withName(s.tests, f.Name.Name)
+		case isTestFunction(f, "Benchmark") && selected.Enters(f.Name.Name):
+			s.benchmarks = withName(s.benchmarks, f.Name.Name)
+		}
+	}
+	for _, example := range doc.Examples(file.Syntax) {
+		if example.Output != "" || example.EmptyOutput {
+			s.tests = withName(s.tests, "Example"+example.Name)
+		}
+	}
+}
+
+// isTestFunction reports whether go test takes a function for a Test, a Fuzz or a Benchmark.
+func isTestFunction(f *ast.FuncDecl, prefix string) bool {
+	if f.Recv != nil || f.Body == nil || f.Type.Params.NumFields() != 1 || !gotree.HasTestPrefix(f.Name.Name, prefix) {
+		return false
+	}
+	return f.Name.Name != "TestMain"
+}
+
+// jobsWithout returns jobs for the cases that another suite lacks.
+func (s suite) jobsWithout(other suite) (jobs []job) {
+	if tests := except(s.tests, other.tests); len(tests) > 0 {
+		jobs = append(jobs, job{names: tests})
+	}
+	if benchmarks := except(s.benchmarks, other.benchmarks); len(benchmarks) > 0 {
+		jobs = append(jobs, job{names: benchmarks, isBenchmarks: true})
+	}
+	return jobs
+}
+
+// withName adds a name unless the list has it.
+func withName(names []string, name string) []string {
+	if slices.Contains(names, name) {
+		return names
+	}
+	return append(names, name)
+}
+
+// among returns the names that a second list has too, in their own order.
+func among(names, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(others, name) })
+}
+
+// except returns the names that a second list lacks.
+func except(names, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(others, name) })
+}
