@@ -73,12 +73,13 @@ func (s *session) experimentOn(b gotree.Benchmark, o opening, earlier []trial) *
 		e.lock = new(only(o.baseline, func(run verdict.Run) bool { return isRunOf(b, run) }))
 		return e
 	}
+	hasMoved := s.base.pathOf(b.Package) != b.Package // its relative paths then lead to other files
 	if !e.isRemoved {
 		e.hasNewTests = s.base.Broken == nil && s.change.EditsTests(b.Package)
-		e.isEdited = s.change.EditsBenchmarks(b.Package) || s.base.pathOf(b.Package) != b.Package
+		e.isEdited = s.change.EditsBenchmarks(b.Package) || hasMoved
 	}
 	if !e.isNew {
-		e.hasOwnData = slices.ContainsFunc(s.change.Data(), func(name string) bool { return !isOurs(name) })
+		e.hasOwnData = hasMoved || slices.ContainsFunc(s.change.Data(), func(name string) bool { return !isOurs(name) })
 		e.editsTestData = s.change.EditsTestDataAround(s.base.Packages[s.base.pathOf(b.Package)].Dir)
 	}
 	return e
