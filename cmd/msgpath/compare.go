@@ -53,7 +53,7 @@ func isLock(r verdict.Record) bool {
 // printDiff prints a comparison, and sets the exit code.
 func (out *output) printDiff(result diff.Result, format string) error {
 	out.code = result.Exit
-	return annotate.DiffWriters[format](out.stdout, result)
+	return annotate.Output{Title: "msgpath diff"}.Write(out.stdout, format, result)
 }
 
 // checkLock prints how the counts of a run differ from msgpath.lock. Any difference is exit

@@ -1,4 +1,5 @@
 # Fails a pull request that adds work per message, or that removes a copy which was needed.
+# The verdict appears as annotations, and in the summary of the job.
 # Copy this file to .github/workflows/, fill in the first two values, and name your default branch under push.
 # docs/check.md of msgpath explains each verdict, and how to accept a change.
 name: msgpath
@@ -72,7 +73,7 @@ jobs:
           if [ -n "$TARGET" ]; then
             base=$(git merge-base HEAD "origin/${TARGET#refs/heads/}")
           elif ! base=$(git merge-base HEAD "$BEFORE" 2>/dev/null); then
-            echo "::notice title=msgpath::Nothing was checked, because this push has no earlier commit to compare with."
+            echo "::notice title=msgpath check::Nothing was checked, because this push has no earlier commit to compare with."
             exit 0
           fi
           unset TARGET BEFORE # traces are cached for one environment

@@ -77,6 +77,7 @@ func causesOf(changes []Change) (causes []Cause) {
 	for i := range causes {
 		causes[i].Sites, causes[i].Lines = unique(causes[i].Sites), unique(causes[i].Lines)
 		causes[i].Sentence, causes[i].Source = causes[i].sentence(), causes[i].source()
+		causes[i].composed = causes[i].Sentence
 	}
 	for _, c := range changes {
 		if c.implied { // it joins the cause that explains it, whose sentence stays as it is
@@ -125,31 +126,13 @@ func (c Cause) sentence() string {
 	case lines != "":
 		subject += " (" + lines + ")"
 	}
-	size := verdict.FormatValue("hashes/msg", math.Abs(delta))
-	change := size + " more times"
-	if size == "1" {
-		change = "once more"
-	} else if strings.Contains(size, ".") {
-		change += " on average"
-	}
-	if c.Better {
-		change = strings.NewReplacer("once more", "once less", "more", "fewer").Replace(change)
-	}
-
-	amount := "more"
-	if c.Better {
-		amount = "less"
-	}
+	change, amount := timesChanged(delta), direction(c.Better)
 	var text string
 	switch {
 	case ofBytes && first.kind() == event.Alloc:
 		text = fmt.Sprintf("%s allocates %s %s per message, %s", subject, verdict.FormatValue("bytes", math.Abs(delta)), amount, where(c.Places))
 	case first.kind().IsCost():
-		does := "allocates"
-		if first.kind() != event.Alloc {
-			does = "makes a " + first.Event + " system call"
-		}
-		text = fmt.Sprintf("%s %s %s per message%s, %s", subject, does, strings.TrimSuffix(change, " on average"), c.size(), where(c.Places))
+		text = fmt.Sprintf("%s %s %s per message%s, %s", subject, costVerb(first.kind()), strings.TrimSuffix(change, " on average"), c.size(), where(c.Places))
 	case ofBytes:
 		done := "processed at " + subject
 		if slices.Equal(c.Sites, []string{"-"}) {
@@ -179,9 +162,7 @@ func (c Cause) sentence() string {
 			text += fmt.Sprintf(", and %s it, %s", list(does[w]), w)
 		}
 	}
-	if p := c.Places[0]; p.Runs < p.Of {
-		text += fmt.Sprintf(", in %d of %d runs", p.Runs, p.Of)
-	}
+	text += first.inRuns()
 	if candidates != "" {
 		text += "; it is not known which line is new, and the candidates are " + candidates
 	}
@@ -190,16 +171,11 @@ func (c Cause) sentence() string {
 
 // size returns " (4.10 kB)" for the bytes by which a trace's count changed, and "" if they are not known.
 func (c Cause) size() string {
-	var sizes []float64
-	for _, p := range c.Places {
-		if bytes := p.BytesAfter - p.BytesBefore; p.traced && math.Abs(bytes) >= 0.5 && bytes < 0 == c.Better {
-			sizes = append(sizes, math.Round(math.Abs(bytes)))
-		}
-	}
+	sizes := bytesChanged(c.Places, c.Better)
 	if len(sizes) == 0 {
 		return ""
 	}
-	return " (" + cmp.Or(verdict.FormatRange("bytes", sizes), verdict.FormatValue("bytes", sizes[0])) + ")"
+	return " (" + formatSizes(sizes) + ")"
 }
 
 // source returns the value of [Cause.Source].

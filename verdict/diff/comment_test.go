@@ -45,7 +45,7 @@ func TestMarkdownFitsIntoComment(t *testing.T) {
 
 func TestSeparateRunsMayDifferByMachine(t *testing.T) {
 	r := Compare(manyBenchmarks(t, 1000), manyBenchmarks(t, 1200), Options{})
-	if notes := strings.Join(r.Notes, "\n"); r.Verdict != costlier || !strings.Contains(notes, "another machine") {
+	if notes := strings.Join(r.Notes, "\n"); r.Verdict != "COSTLIER" || !strings.Contains(notes, "another machine") {
 		t.Errorf("%s, with the notes %q", r.Verdict, notes)
 	}
 }

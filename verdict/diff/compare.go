@@ -3,6 +3,7 @@ package diff
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -47,6 +48,10 @@ type Result struct {
 	// Skipped says why nothing had to be compared, such as that the change reaches no benchmark. A
 	// result that has it passes without any count.
 	Skipped string `json:"skipped,omitempty"`
+
+	Totals []Totals `json:"totals,omitempty"` // of each traced series with a changed count, the most changed first
+
+	advisory map[string]Cause // the changed counts among Rises and Falls, by sentence
 }
 
 // Problem is a reason to fail other than a changed count.
@@ -92,6 +97,7 @@ type comparison struct {
 	advice   []Change                                              // of a trace's costs that do not decide the exit code
 	noise    map[string]noisyLine                                  // by line, or without call stacks by call site
 	chains   map[*verdict.Index]map[verdict.Series][]verdict.Chain // cache of stacksOf
+	totals   []Totals
 
 	review           *review // nil in [Compare]
 	gatedAllocations bool    // some were compared under StrictAllocs
@@ -148,7 +154,7 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 	c.reportCaveats(o.Scope)
 
 	changes, equal := c.compareFacts(o)
-	r := Result{Causes: causesOf(changes), Legend: legendOf(changes), Effects: c.compareEffects()}
+	r := Result{Causes: causesOf(changes), Legend: legendOf(changes), Effects: c.compareEffects(), Totals: c.totals}
 	r.Equal = equal + r.Effects
 	r.Counted = c.counted(r.Effects > 0)
 	r.Absent = c.absent(r.Counted)
@@ -194,8 +200,9 @@ func (o Options) outcomeOf(causes []Cause) int {
 	return verdict.ExitOK
 }
 
-// conclude sorts the problems, adds their outcomes to the exit code, and sets the verdict.
+// conclude sorts the totals and the problems, adds the problems' outcomes to the exit code, and sets the verdict.
 func (r *Result) conclude() {
+	r.Totals = slices.SortedStableFunc(slices.Values(r.Totals), mostChangedFirst)
 	slices.SortStableFunc(r.Problems, func(a, b Problem) int { return outcome.Compare(b.Exit, a.Exit) })
 	for _, p := range r.Problems {
 		r.Exit = outcome.Worst(r.Exit, p.Exit)
@@ -230,6 +237,12 @@ func Join(results ...Result) (all Result) {
 		all.Aliasing = cmp.Or(all.Aliasing, r.Aliasing)
 		all.Reviews = append(all.Reviews, r.Reviews...)
 		all.Skipped = cmp.Or(all.Skipped, r.Skipped)
+		all.Totals = append(all.Totals, r.Totals...)
+		if all.advisory == nil {
+			all.advisory = maps.Clone(r.advisory)
+		} else {
+			maps.Copy(all.advisory, r.advisory)
+		}
 	}
 	all.Absent = without(all.Counted, present)
 	if all.Skipped == "" && all.Equal+len(all.Causes)+len(all.Problems)+len(all.Measured)+len(all.Rises) == 0 {
@@ -307,7 +320,8 @@ func (c *comparison) requireVerdict(r Result, o Options) {
 // verdictOf is one word for an exit code.
 func verdictOf(exit int) string {
 	return map[int]string{
-		verdict.ExitOK: "SAME", verdict.ExitFailed: "WORSE", verdict.ExitUnusable: "UNUSABLE", verdict.ExitUnexamined: "NOTHING COMPARED",
+		verdict.ExitOK: outcome.VerdictSame, verdict.ExitFailed: outcome.VerdictWorse,
+		verdict.ExitUnusable: outcome.VerdictUnusable, verdict.ExitUnexamined: outcome.VerdictNothingCompared,
 	}[exit]
 }
 

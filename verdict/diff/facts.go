@@ -23,6 +23,8 @@ type Cause struct {
 	Places   []Change `json:"places"`
 
 	Source map[string]string `json:"source,omitempty"` // text of Lines, where a trace has recorded it
+
+	composed string // Sentence as this package wrote it; a caller may append to that
 }
 
 // Change is the difference of one count between the two sides. Its figures are per message.
@@ -43,6 +45,7 @@ type Change struct {
 	unsure    bool              // only some of the lines are the cause
 	implied   bool              // the allocation of a new copy or decode, which goes without saying
 	texts     map[string]string // by line
+	byLine    []Change          // the share of each line, if the change is of several and they explain it
 }
 
 func (c Change) kind() event.Kind { return event.Of(c.Event) }

@@ -12,17 +12,6 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Verdicts that no exit code has.
-const (
-	better   = "BETTER"
-	costlier = "COSTLIER" // a rise that does not fail the comparison
-	cheaper  = "CHEAPER"
-	unsafe   = "UNSAFE" // a failure that corrupts data
-	toReview = "REVIEW" // a removed copy about which the tests leave a question
-
-	notCompared = "NOT COMPARED" // the base of a change has nothing valid to compare with
-)
-
 // Statement is one line of a headline.
 type Statement struct {
 	Verdict  string // UNUSABLE, UNSAFE, WORSE, NOTHING COMPARED, REVIEW, COSTLIER, BETTER, SAME, NOT COMPARED or CHEAPER
@@ -31,26 +20,28 @@ type Statement struct {
 	Problem  *Problem // the problem that it describes, or nil
 }
 
-// Headline returns what the comparison established, the worst first. Every output format begins
-// with it.
+// Headline returns what the comparison established, the worst first. Text, Markdown and pages begin
+// with it. Causes of one verdict at one source line share a statement, whose Cause has the places of them all.
 func (r Result) Headline() (all []Statement) {
 	type ranked struct {
 		Statement
 		outcome int
 	}
 	var corruptions, findings []ranked
-	var improvements []Statement
+	var rises, falls []*Cause
 	for i, c := range r.Causes {
-		s := Statement{Verdict: c.verdict(), Sentence: c.Sentence, Cause: &r.Causes[i]}
 		if c.Better {
-			improvements = append(improvements, s)
+			falls = append(falls, &r.Causes[i])
 		} else {
-			findings = append(findings, ranked{s, verdict.ExitFailed})
+			rises = append(rises, &r.Causes[i])
 		}
+	}
+	for _, c := range entriesOf(rises) {
+		findings = append(findings, ranked{Statement{Verdict: c.verdict(), Sentence: c.Sentence, Cause: c}, verdict.ExitFailed})
 	}
 	for i, p := range r.Problems {
 		s := ranked{Statement{Verdict: p.verdict(), Sentence: p.Sentence, Problem: &r.Problems[i]}, p.Exit}
-		if s.Verdict == unsafe {
+		if s.Verdict == outcome.VerdictUnsafe {
 			corruptions = append(corruptions, s)
 		} else {
 			findings = append(findings, s)
@@ -62,24 +53,26 @@ func (r Result) Headline() (all []Statement) {
 		all = append(all, f.Statement)
 	}
 	for i, p := range r.Reviews {
-		all = append(all, Statement{Verdict: toReview, Sentence: p.Sentence, Problem: &r.Reviews[i]})
+		all = append(all, Statement{Verdict: outcome.VerdictReview, Sentence: p.Sentence, Problem: &r.Reviews[i]})
 	}
-	for _, sentence := range r.Rises {
-		all = append(all, Statement{Verdict: costlier, Sentence: sentence})
+	for _, sentence := range r.advisoryEntries(r.Rises) {
+		all = append(all, Statement{Verdict: outcome.VerdictCostlier, Sentence: sentence})
 	}
-	all = append(all, improvements...)
+	for _, c := range entriesOf(falls) {
+		all = append(all, Statement{Verdict: c.verdict(), Sentence: c.Sentence, Cause: c})
+	}
 	caveats := strings.Join(r.Caveats, "; ")
 	isQuiet := len(all) == len(r.Reviews) // a review is no verdict on the work
 	switch hasVerdict := r.Equal > 0 || isQuiet && (len(r.Measured) > 0 || r.Skipped != ""); {
 	case caveats != "" && !hasVerdict:
-		all = append(all, Statement{Verdict: notCompared, Sentence: caveats})
+		all = append(all, Statement{Verdict: outcome.VerdictNotCompared, Sentence: caveats})
 	case caveats != "":
 		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime() + "; " + caveats})
 	case hasVerdict || len(all) == 0:
 		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime()})
 	}
-	for _, sentence := range r.Falls {
-		all = append(all, Statement{Verdict: cheaper, Sentence: sentence})
+	for _, sentence := range r.advisoryEntries(r.Falls) {
+		all = append(all, Statement{Verdict: outcome.VerdictCheaper, Sentence: sentence})
 	}
 	return all
 }
@@ -125,16 +118,16 @@ func (r Result) unjudgedTime() string {
 func (p Problem) verdict() string {
 	switch outcome.Problem(p.Kind) {
 	case outcome.InvalidBytes:
-		return unsafe
+		return outcome.VerdictUnsafe
 	case outcome.Unreviewed:
-		return toReview
+		return outcome.VerdictReview
 	}
 	return verdictOf(p.Exit)
 }
 
 func (c Cause) verdict() string {
 	if c.Better {
-		return better
+		return outcome.VerdictBetter
 	}
 	return verdictOf(verdict.ExitFailed)
 }

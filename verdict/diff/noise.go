@@ -66,22 +66,27 @@ type noisyLine struct {
 	noise float64 // how much it can hide
 }
 
-// reportNoise names what [comparison.dropNoisyLines] left out within a scope, and counts the rest. A
+// reportNoise names, in one note, what [comparison.dropNoisyLines] left out within a scope, and counts the rest. A
 // long list is cut, so the lines that can hide most come first.
 func (c *comparison) reportNoise(scope *Scope) {
 	noisiestFirst := func(a, b string) int {
 		return cmp.Or(cmp.Compare(c.noise[b].noise, c.noise[a].noise), cmp.Compare(a, b))
 	}
+	var named []string
 	outside := 0
 	for _, line := range slices.SortedFunc(maps.Keys(c.noise), noisiestFirst) {
 		if scope.has(c.noise[line].site) {
-			c.note("not compared, because the work there varies between runs of the same code", line)
+			named = append(named, line)
 		} else {
 			outside++
 		}
 	}
+	named = abridge(named)
 	if outside > 0 {
-		c.note("not compared, because the work varies between runs: "+counted(outside, "place", "places")+" in unchanged functions", "")
+		named = append(named, counted(outside, "place", "places")+" in unchanged functions")
+	}
+	if len(named) > 0 {
+		c.note("not compared, because the work varies between runs: "+list(named), "")
 	}
 }
 

@@ -122,7 +122,7 @@ func TestNoiseIsNamed(t *testing.T) {
 		return r
 	}
 	r := diff.Review(copies(4, 4, 4, 4, 9), copies(8, 8, 8, 8, 8), diff.Options{})
-	if want := "not compared, because the work there varies between runs of the same code: shop.go:1"; r.Verdict != "SAME" || !slices.Contains(r.Notes, want) {
+	if want := "not compared, because the work varies between runs: shop.go:1"; r.Verdict != "SAME" || !slices.Contains(r.Notes, want) {
 		t.Errorf("got %s with the notes %q, want SAME with %q", r.Verdict, r.Notes, want)
 	}
 }
@@ -160,7 +160,7 @@ func TestScope(t *testing.T) {
 	before, after := repeats("copy", map[string]string{"log run": "223"}), repeats("copy", map[string]string{"log run": "323"})
 	before.Untraced, after.Untraced = []string{old}, []string{old, added}
 	untraced := []string{"not traced, and msgpath trace says why: example.org/fast", "not traced: " + added}
-	const named = "not compared, because the work there varies between runs of the same code: shop.go:1"
+	const named = "not compared, because the work varies between runs: shop.go:1"
 	for name, tt := range map[string]struct {
 		scope *diff.Scope
 		want  []string
@@ -172,6 +172,23 @@ func TestScope(t *testing.T) {
 		if r := diff.Review(before, after, diff.Options{Scope: tt.scope}); r.Verdict != "SAME" || !slices.Equal(r.Notes, tt.want) {
 			t.Errorf("%s: got %s with the notes %q, want SAME with %q", name, r.Verdict, r.Notes, tt.want)
 		}
+	}
+}
+
+// TestNoiseTakesOneNote has work that varies both in a changed function and elsewhere.
+func TestNoiseTakesOneNote(t *testing.T) {
+	racing := func(counts string) verdict.Record {
+		r := repeats("copy", map[string]string{"log run": counts, "send run": counts})
+		for i, c := range r.Chains {
+			if r.Runs[0].Source.Texts[c.Line] == "send" {
+				r.Chains[i].Site = "shop.send"
+			}
+		}
+		return r
+	}
+	r := diff.Review(racing("223"), racing("323"), diff.Options{Scope: &diff.Scope{Functions: []string{"handle"}}})
+	if want := []string{"not compared, because the work varies between runs: shop.go:1 and 1 place in unchanged functions"}; !slices.Equal(r.Notes, want) {
+		t.Errorf("the notes are %q", r.Notes)
 	}
 }
 

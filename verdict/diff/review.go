@@ -49,7 +49,7 @@ func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Res
 			notes = append(notes, note)
 			excused[note] = append(excused[note], p.Name())
 		}
-		r.Rises = append(r.Rises, c.Sentence)
+		r.addAdvisory(c)
 		r.AcceptsRise = true
 		return true
 	})

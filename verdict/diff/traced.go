@@ -81,6 +81,7 @@ func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, 
 			Runs:  found.Runs, Of: len(after), traced: true, benchmark: c.benchmarkOf(p),
 		}
 		explained := c.explain(total, before[0], after[found.First], found.By)
+		c.addTotal(p, before[0].work, after[found.First].work, found.By, explained)
 		for j, change := range explained {
 			explained[j].implied = kind == event.Alloc && found.Rose && change.isExplainedBy(changes)
 		}
@@ -130,11 +131,7 @@ func (c *comparison) benchmarkOf(p evidence.Pair) string {
 // reportAdvice reports the allocations and system calls that changed and decide nothing.
 func (c *comparison) reportAdvice(r *Result) {
 	for _, cause := range causesOf(c.advice) {
-		if cause.Better {
-			r.Falls = append(r.Falls, cause.Sentence)
-		} else {
-			r.Rises = append(r.Rises, cause.Sentence)
-		}
+		r.addAdvisory(cause)
 	}
 }
 
@@ -181,7 +178,8 @@ func (c *comparison) explain(total Change, before, after tracedRun, by rule.Meas
 		return change
 	}
 	var parts []part
-	if len(before.Source.Fingerprints) > 0 && len(after.Source.Fingerprints) > 0 {
+	hasSource := len(before.Source.Fingerprints) > 0 && len(after.Source.Fingerprints) > 0
+	if hasSource {
 		parts = partsByLine(before.stacks, after.stacks, by, delta)
 	} else {
 		parts = c.partsBySite(before, after, delta)
@@ -198,7 +196,12 @@ func (c *comparison) explain(total Change, before, after tracedRun, by rule.Meas
 			whole.lines, whole.unsure = append(whole.lines, p.lines...), whole.unsure || p.unsure
 		}
 	}
-	if !by.InBytes() && math.Abs(explained-1) < leastShare && len(changes) <= mostParts {
+	isExplained := math.Abs(explained-1) < leastShare && len(changes) <= mostParts
+	if isExplained && hasSource && total.kind() == event.Alloc && by == rule.BySteady {
+		total.texts = source.Texts
+		return withLibraryBytes(changes, total, before, after, delta)
+	}
+	if isExplained && !by.InBytes() {
 		return changes
 	}
 	if explained > 1+leastShare {
@@ -206,7 +209,38 @@ func (c *comparison) explain(total Change, before, after tracedRun, by rule.Meas
 		c.note("work has also moved between call sites, which msgpath trace report shows for two traces", "")
 	}
 	whole.lines = unique(whole.lines)
-	return []Change{fill(whole)}
+	sum := fill(whole)
+	if isExplained && hasSource {
+		sum.byLine = changes
+	}
+	return []Change{sum}
+}
+
+// withLibraryBytes completes the changes of a steady count of allocations, which has only those of own code.
+// A line gets all bytes that are allocated for it, and a line for which only a library allocates is added:
+//
+//	n := new(Note)     // 24 B, and a steady count of 1
+//	wire.Fill(n, data) // 41 kB, and none
+func withLibraryBytes(changes []Change, total Change, before, after tracedRun, delta float64) []Change {
+	less, more := before.work, after.work
+	if delta < 0 {
+		less, more = more, less
+	}
+	for _, p := range partsByLine(before.stacks, after.stacks, rule.ByBytes, delta) {
+		steadyShare := (p.is.SteadyBytes - p.was.SteadyBytes) / (after.work.SteadyBytes - before.work.SteadyBytes)
+		i := slices.IndexFunc(changes, func(c Change) bool { return slices.Equal(c.lines, p.lines) })
+		switch {
+		case i >= 0:
+			changes[i].BytesBefore, changes[i].BytesAfter = p.was.Bytes, p.is.Bytes
+		case rule.SteadyBytesRose(less, more) && steadyShare >= leastShare:
+			change := total
+			change.Site, change.lines = p.site, p.lines
+			change.Before, change.After = p.is.Count, p.is.Count
+			change.BytesBefore, change.BytesAfter = p.was.Bytes, p.is.Bytes
+			changes = append(changes, change)
+		}
+	}
+	return changes
 }
 
 // partsBySite compares the functions that are call sites. It is for a side without its source: a

@@ -14,6 +14,7 @@ import (
 	short "github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence/accept"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -26,16 +27,15 @@ func WriteText(w io.Writer, r Result) error {
 			out.WriteString("  " + source + "\n")
 		}
 	}
-	if sentence, entries := accept.Instructions(r.acceptable()...); sentence != "" { // not indented, so that it can be pasted
-		out.WriteString(sentence + "\n" + strings.Join(entries, "\n") + "\n")
-	}
+	out.WriteString(accept.List{}.Text(r.acceptable()...))
+	out.WriteString(r.totalsText(false))
 	for _, table := range r.tables(false) {
 		out.WriteString("\n" + table)
 	}
 	return write(w, out.String())
 }
 
-// WriteMarkdown writes r for a pull request, with its tables folded. It leaves out what
+// WriteMarkdown writes r for a pull request, with its tables of times folded. It leaves out what
 // would not fit into a comment on GitHub.
 func WriteMarkdown(w io.Writer, r Result) error {
 	var out strings.Builder
@@ -45,9 +45,8 @@ func WriteMarkdown(w io.Writer, r Result) error {
 			out.WriteString("\n      " + strings.Join(source, "\n      ") + "\n\n")
 		}
 	}
-	if sentence, entries := accept.Instructions(r.acceptable()...); sentence != "" {
-		out.WriteString("- " + sentence + "\n\n      " + strings.Join(entries, "\n      ") + "\n\n")
-	}
+	out.WriteString(accept.List{}.Markdown(r.acceptable()...))
+	out.WriteString(r.totalsText(true))
 	r.Times = short.Last(r.Times, func(t Time) bool { return t.Answer != Slower && t.Answer != Faster })
 	return write(w, short.Comment(out.String(), "Times", r.tables(true)...))
 }
@@ -72,7 +71,7 @@ func WriteCSV(w io.Writer, r Result) error {
 		}
 	}
 	for _, sentence := range r.Rises {
-		rows = append(rows, []string{costlier, "", "", "", "", "", "", "", sentence})
+		rows = append(rows, []string{outcome.VerdictCostlier, "", "", "", "", "", "", "", sentence})
 	}
 	if r.Aliasing != "" {
 		rows = append(rows, []string{"Aliasing", "", "", "", "", "", "", "", r.Aliasing})
@@ -84,7 +83,7 @@ func WriteCSV(w io.Writer, r Result) error {
 		rows = append(rows, []string{"Skipped", "", "", "", "", "", "", "", r.Skipped})
 	}
 	for _, clause := range r.Caveats {
-		rows = append(rows, []string{notCompared, "", "", "", "", "", "", "", clause})
+		rows = append(rows, []string{outcome.VerdictNotCompared, "", "", "", "", "", "", "", clause})
 	}
 	for _, advice := range r.Advice {
 		rows = append(rows, []string{"ADVICE", "", "", "", "", "", "", "", advice.Sentence})

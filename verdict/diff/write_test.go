@@ -89,7 +89,7 @@ func TestJSONReadsBack(t *testing.T) {
 	if err := in.Decode(&got); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Change{}, Problem{}, Time{})); diff != "" {
+	if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Result{}, Cause{}, Change{}, Problem{}, Time{})); diff != "" {
 		t.Errorf("what was read back differs (-want +got):\n%s", diff)
 	}
 	for format := range writers {

@@ -7,16 +7,11 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
-	"github.com/msgpath/msgpath/internal/evidence/accept"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
 )
-
-// DiffWriters are the formats of a comparison, by their names in --format.
-var DiffWriters = map[string]func(io.Writer, diff.Result) error{
-	"text": diff.WriteText, "markdown": diff.WriteMarkdown, "csv": diff.WriteCSV, "json": diff.WriteJSON, "github": WriteDiff,
-}
 
 // linesOf returns the source lines that a statement blames.
 func linesOf(s diff.Statement) []string {
@@ -30,18 +25,18 @@ func linesOf(s diff.Statement) []string {
 }
 
 // aliasingMessage returns the lines of an UNSAFE or a REVIEW, which end with the entry that accepts it.
-func aliasingMessage(s diff.Statement) []string {
+func (o Output) aliasingMessage(s diff.Statement) []string {
 	lines := []string{s.Verdict + ": " + s.Sentence}
 	if s.Problem.ID == "" {
 		return lines
 	}
-	sentence, entries := accept.Instructions(s.Problem.ID)
+	sentence, entries := o.Accepted.Instructions(s.Problem.ID)
 	return slices.Concat(lines, []string{sentence}, entries)
 }
 
-// WriteDiff writes an error for each regression and problem, a warning for each review and rise that
+// writeAnnotations writes an error for each regression and problem, a warning for each review and rise that
 // does not fail, and one notice with the rest of the headline and the notes.
-func WriteDiff(w io.Writer, r diff.Result) error {
+func (o Output) writeAnnotations(w io.Writer, r diff.Result) error {
 	repo, err := findCheckout()
 	if err != nil {
 		return err
@@ -50,18 +45,19 @@ func WriteDiff(w io.Writer, r diff.Result) error {
 	var rest []string
 	for _, s := range r.Headline() {
 		switch s.Verdict {
-		case "BETTER", "SAME", "CHEAPER", "NOT COMPARED": // the lines of an improvement are those of the old code
+		case outcome.VerdictBetter, outcome.VerdictSame, outcome.VerdictCheaper, outcome.VerdictNotCompared:
+			// The lines of an improvement are those of the old code.
 			rest = append(rest, s.Verdict+": "+s.Sentence)
-		case "COSTLIER":
-			out.add("warning", "msgpath diff", nil, s.Sentence)
-		case "UNSAFE", "REVIEW":
+		case outcome.VerdictCostlier:
+			out.add("warning", o.Title, nil, s.Sentence)
+		case outcome.VerdictUnsafe, outcome.VerdictReview:
 			level := "error"
 			if s.Problem.Exit == verdict.ExitOK {
 				level = "warning"
 			}
-			out.add(level, "msgpath diff", repo.locate(linesOf(s)), aliasingMessage(s)...)
+			out.add(level, o.Title, repo.locate(linesOf(s)), o.aliasingMessage(s)...)
 		default:
-			out.add("error", "msgpath diff", repo.locate(linesOf(s)), s.Sentence)
+			out.add("error", o.Title, repo.locate(linesOf(s)), s.Sentence)
 		}
 	}
 	if r.Aliasing != "" {
@@ -78,8 +74,9 @@ func WriteDiff(w io.Writer, r diff.Result) error {
 		rest = append(rest, r.Legend)
 	}
 	if rest = append(rest, r.Notes...); len(rest) > 0 {
-		out.add("notice", "msgpath diff", nil, rest...)
+		out.add("notice", o.Title, nil, rest...)
 	}
+	out.addSummary(o.Title, func(w io.Writer) error { return o.Write(w, "markdown", r) })
 	return out.flush(w)
 }
 
@@ -121,6 +118,7 @@ func WriteGate(w io.Writer, r gate.Report) error {
 	}
 	summary := append([]string{fmt.Sprintf("%d of %d checks pass", passed, len(r.Results))}, r.Notes...)
 	out.add("notice", "msgpath gate", nil, append(summary, skipped...)...)
+	out.addSummary("msgpath gate", func(w io.Writer) error { return gate.WriteMarkdown(w, r) })
 	return out.flush(w)
 }
 

@@ -1,14 +1,61 @@
 package annotate
 
 import (
+	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/evidence/accept"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
 )
+
+var check = Output{Title: "msgpath check"}
+
+func TestMain(m *testing.M) {
+	os.Unsetenv("GITHUB_STEP_SUMMARY") // of the job that runs these tests
+	m.Run()
+}
+
+func TestSummary(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "summary")
+	if err := os.WriteFile(name, []byte("earlier"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GITHUB_STEP_SUMMARY", name)
+	result := diff.Result{Causes: []diff.Cause{{Sentence: "copies"}}}
+	if err := errors.Join(check.Write(io.Discard, "github", result), check.Write(io.Discard, "text", result), WriteGate(io.Discard, gate.Report{})); err != nil {
+		t.Fatal(err)
+	}
+	const want = "earlier\n### msgpath check\n\n- **WORSE**: copies\n\n### msgpath gate\n\n"
+	if got, err := os.ReadFile(name); err != nil || !strings.HasPrefix(string(got), want) {
+		t.Errorf("the summary is %q, %v", got, err)
+	}
+
+	t.Setenv("GITHUB_STEP_SUMMARY", filepath.Join(name, "below a file"))
+	var out strings.Builder
+	if err := check.Write(&out, "github", result); err != nil || !strings.Contains(out.String(), "::copies\n::warning title=msgpath check::the verdict is not in the summary") {
+		t.Errorf("with a summary that cannot be written: %v\n%s", err, &out)
+	}
+}
+
+func TestEntriesFitTheSettings(t *testing.T) {
+	result := diff.Result{Reviews: []diff.Problem{{Sentence: "a", ID: "review p.F"}, {Sentence: "b", ID: "review p.F"}}}
+	for _, format := range []string{"text", "markdown", "github"} {
+		var out strings.Builder
+		if format == "github" {
+			result.Reviews = result.Reviews[:1] // each annotation has its own entry
+		}
+		err := Output{Accepted: accept.List{Form: accept.Block, Indent: 2}}.Write(&out, format, result)
+		if got := out.String(); err != nil || strings.Contains(got, "accept:") || strings.Count(got, "  - finding: review p.F") != 1 || !strings.Contains(got, "below the entries") {
+			t.Errorf("%s: %v\n%s", format, err, got)
+		}
+	}
+}
 
 // GitHub shows ten errors of a step. A cause with many lines or figures must leave room for the next.
 func TestEachCauseComesBeforeAnyRepetition(t *testing.T) {
@@ -19,7 +66,7 @@ func TestEachCauseComesBeforeAnyRepetition(t *testing.T) {
 	}
 	for name, write := range map[string]func(io.Writer) error{
 		"diff": func(w io.Writer) error {
-			return WriteDiff(w, diff.Result{Causes: []diff.Cause{{Sentence: "copies", Lines: lines}, {Sentence: "decodes", Lines: lines}}})
+			return check.Write(w, "github", diff.Result{Causes: []diff.Cause{{Sentence: "copies", Lines: lines}, {Sentence: "decodes", Lines: lines}}})
 		},
 		"gate": func(w io.Writer) error {
 			return WriteGate(w, gate.Report{Results: []gate.Result{failed(1, "copies"), failed(1, "copies"), failed(2, "decodes")}})
@@ -41,11 +88,11 @@ func TestReviewIsAtItsLine(t *testing.T) {
 	for strict, level := range map[bool]string{false: "warning", true: "error"} {
 		after := verdict.Record{Aliasing: &verdict.Aliasing{Copies: []verdict.AliasCopy{removed}, Strict: strict}}
 		var out strings.Builder
-		if err := WriteDiff(&out, diff.WithAliasing(diff.Result{}, verdict.Record{}, after)); err != nil {
+		if err := check.Write(&out, "github", diff.WithAliasing(diff.Result{}, verdict.Record{}, after)); err != nil {
 			t.Fatal(err)
 		}
 		first, _, _ := strings.Cut(out.String(), "\n")
-		start := "::" + level + " file=go.mod,line=2,title=msgpath diff::REVIEW: go.mod:2 no longer copies"
+		start := "::" + level + " file=go.mod,line=2,title=msgpath check::REVIEW: go.mod:2 no longer copies"
 		if !strings.HasPrefix(first, start) || !strings.Contains(first, "%0Aaccept:%0A  - finding: review p.F%0A    reason:") {
 			t.Errorf("strict %v:\n%s", strict, &out)
 		}

@@ -50,7 +50,7 @@ func (c *Command) Execute(ctx context.Context, name string, stdout, stderr io.Wr
 	}
 	if found.Result != nil {
 		exit = found.Result.Exit
-		err = annotate.DiffWriters[c.Format](stdout, *found.Result)
+		err = annotate.Output{Title: "msgpath check", Accepted: o.Settings.AcceptList}.Write(stdout, c.Format, *found.Result)
 	}
 	fmt.Fprint(stderr, found.Advice)
 	return exit, err

@@ -9,6 +9,7 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
@@ -36,6 +37,9 @@ func (j *judgement) sortTrials() (c compared) {
 		add(&c.before, before)
 		add(&c.after, after)
 		add(&c.all, all)
+		if len(after.Runs) > 0 {
+			j.comparedPackages = append(j.comparedPackages, t.Package)
+		}
 		added := only(after, t.isNewSeries)
 		add(&c.added, added)
 		for _, run := range added.Runs {
@@ -71,10 +75,10 @@ func (j *judgement) againstBase() (*diff.Result, error) {
 		j.caveat("the base's C or assembly gets the new version of these changed files, if it includes them: %s", some(o.includable))
 	}
 	if len(j.measured.trials) == 0 && len(o.unreached) > 0 {
-		return &diff.Result{Skipped: fmt.Sprintf("the change alters no benchmark's test binary, so %s did not run", count(o.unreached, "benchmark"))}, nil
+		return &diff.Result{Skipped: fmt.Sprintf("the change alters no benchmark's test binary, so %s did not run", plural.Of(len(o.unreached), "benchmark", "benchmarks"))}, nil
 	}
 	if len(o.unreached) > 0 {
-		j.caveat("the change cannot affect %s, which did not run", count(o.unreached, "other benchmark"))
+		j.caveat("the change cannot affect %s, which did not run", plural.Of(len(o.unreached), "other benchmark", "other benchmarks"))
 	}
 
 	switch {
@@ -89,13 +93,6 @@ func (j *judgement) againstBase() (*diff.Result, error) {
 		j.noBenchmark()
 	}
 	return &diff.Result{}, nil
-}
-
-func count(benchmarks []gotree.Benchmark, noun string) string {
-	if len(benchmarks) != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(len(benchmarks), " ", noun)
 }
 
 // reportVanished fails the series whose removal the lock does not record, and reports whether it records any.
@@ -136,9 +133,10 @@ func (j *judgement) reviewChange(c compared) *diff.Result {
 	if len(c.edited) > 0 {
 		j.caveat("the base cannot run these benchmarks or their data as edited, so they were compared with its own version, and a fall is no improvement: %s", some(fullNames(c.edited)))
 	}
-	isSameWorkload := func(place diff.Change) bool {
-		return !slices.ContainsFunc(c.edited, func(run verdict.Run) bool { return run.Series == place.Series })
+	isEdited := func(series verdict.Series) bool {
+		return slices.ContainsFunc(c.edited, func(run verdict.Run) bool { return run.Series == series })
 	}
+	isSameWorkload := func(place diff.Change) bool { return !isEdited(place.Series) }
 	result.Causes = slices.DeleteFunc(result.Causes, func(cause diff.Cause) bool {
 		mayBeTheEdit := cause.Better && !slices.ContainsFunc(cause.Places, isSameWorkload)
 		if mayBeTheEdit {
@@ -146,6 +144,8 @@ func (j *judgement) reviewChange(c compared) *diff.Result {
 		}
 		return mayBeTheEdit
 	})
+	// Totals of two workloads would show a fall that the verdict does not grant.
+	result.Totals = slices.DeleteFunc(result.Totals, func(t diff.Totals) bool { return isEdited(t.Series) })
 	for i, cause := range result.Causes {
 		result.Causes[i].Sentence += j.upgradesBehind(cause, c)
 	}

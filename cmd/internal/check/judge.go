@@ -17,6 +17,8 @@ type judgement struct {
 	problems []diff.Problem
 	lock     lock // of the working tree, after an update
 	outcome  Outcome
+
+	comparedPackages []string // whose benchmarks are compared with the base
 }
 
 // judge gives the verdict on all that a check has observed. It does no I/O.
@@ -33,7 +35,7 @@ func judge(o observations) (Outcome, error) {
 	}
 	result = j.withTimes(result)
 	result = j.withAliasing(result)
-	o.opened.describe(&j.remarks, o.Options)
+	o.opened.describe(&j.remarks, o.Options, j.comparedPackages)
 	o.covered.describe(&j.remarks)
 	j.addTo(&result)
 	j.outcome.Result = &result

@@ -112,6 +112,14 @@ func unreached(o *observations) {
 	o.opened.unreached = append(o.opened.unreached, other)
 }
 
+// changedOutside adds a changed file that is in no checked package, and in the test binary of one.
+func changedOutside(importer string) func(*observations) {
+	return func(o *observations) {
+		o.opened.uncheckedSources = []string{"lib/lib.go"}
+		o.opened.testedBy = map[string][]string{"lib/lib.go": {importer}}
+	}
+}
+
 func watching(after verdict.Aliasing, settings trace.Settings) func(*observations) {
 	return func(o *observations) {
 		after.Packages, after.Tests = 1, 1
@@ -223,6 +231,10 @@ func TestJudge(t *testing.T) {
 			0, "as this change records", "",
 		},
 		{"a rise with an update", with(observed(unedited(copying(1), copying(2))), func(o *observations) { o.Update = true }), 0, "COSTLIER", ""},
+		{"the totals of a fall", observed(unedited(copying(2), copying(1))), 0, "before after copied 8.00 kB 4.00 kB", ""},
+		{"no totals of two workloads", observed(trialOf(edited, baseline{version: ownTests, before: copying(2), own: copying(2)}, copying(1))), 0, "", "before after"},
+		{"a measured file outside the packages", with(observed(sound()), changedOutside(other.Package)), 0, "measured, but outside the named packages", "also touches"},
+		{"a file of benchmarks that did not run", with(observed(sound()), changedOutside(codec)), 0, "outside these packages or this build: lib/lib.go", "measured"},
 		{"a rise in a new one", observed(trialOf(added, baseline{before: copying(1)}, copying(2))), 0, "the benchmark is new", ""},
 		{
 			"a fall against the base's own version",

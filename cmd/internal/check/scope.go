@@ -28,6 +28,8 @@ type scope struct {
 	runtimeFiles         []string // other changed files that are no input of a build
 	ignoredSources       []string // Go files that git ignores
 	sharedModules        []string // absolute directories of modules that git does not have
+
+	testedBy map[string][]string // for each of uncheckedSources, the checked packages whose test binaries have it
 }
 
 // describeChange fills the part of a scope that needs a base.
@@ -57,6 +59,10 @@ func (s *session) describeChange(ctx context.Context, into *scope, checkout *com
 	into.changedNested = s.namesOf(nested)
 	into.uncheckedSources = relativeTo(checkout.Top, unchecked)
 	into.runtimeFiles = relativeTo(checkout.Top, runtimeFiles)
+	into.testedBy = make(map[string][]string)
+	for i, file := range unchecked {
+		into.testedBy[into.uncheckedSources[i]] = s.testedBy(file)
+	}
 
 	for _, p := range s.head.Checked {
 		ignored := slices.DeleteFunc(p.SourceFiles(), func(name string) bool { return !isBelow(name, checkout.Ignored...) })
@@ -118,6 +124,19 @@ func (s *session) uncheckedSources() (files []string) {
 	return files
 }
 
+// testedBy returns the checked packages whose test binaries are built from a Go file.
+func (s *session) testedBy(file string) (packages []string) {
+	for _, p := range s.head.Packages {
+		if p.Dir != filepath.Dir(file) || !slices.Contains(p.SourceFiles(), file) {
+			continue
+		}
+		for _, importer := range s.head.Importers(p.ImportPath) {
+			packages = append(packages, importer.ImportPath)
+		}
+	}
+	return packages
+}
+
 // lacksBenchmarks reports whether no test file below a directory declares a benchmark.
 func lacksBenchmarks(dir string) bool {
 	found := false
@@ -155,8 +174,8 @@ func (s *session) namesOf(dirs []string) []string {
 	return names
 }
 
-// describe adds to the remarks what the comparison has not seen.
-func (s scope) describe(r *remarks, o Options) {
+// describe adds to the remarks what the comparison of some packages' benchmarks has not seen.
+func (s scope) describe(r *remarks, o Options, compared []string) {
 	if s.isEmpty {
 		r.caveat("no change was checked")
 		r.note("no tracked file or input of a build differs from the base; --base HEAD~ checks the last commit")
@@ -168,8 +187,19 @@ func (s scope) describe(r *remarks, o Options) {
 		r.caveat("the change also touches a nested module, whose benchmarks did not run: %s", some(s.changedNested))
 		r.note("to check a nested module, run %s in its directory, or add it to go.work", o.Name)
 	}
-	if len(s.uncheckedSources) > 0 {
-		r.caveat("the change also touches Go files outside these packages or this build: %s", some(s.uncheckedSources))
+	var measured, unseen []string
+	for _, file := range s.uncheckedSources {
+		if slices.ContainsFunc(s.testedBy[file], func(pkg string) bool { return slices.Contains(compared, pkg) }) {
+			measured = append(measured, file)
+		} else {
+			unseen = append(unseen, file)
+		}
+	}
+	if len(measured) > 0 {
+		r.caveat("measured, but outside the named packages, so add theirs to check aliasing and coverage: %s", some(measured))
+	}
+	if len(unseen) > 0 {
+		r.caveat("the change also touches Go files outside these packages or this build: %s", some(unseen))
 	}
 	if len(s.runtimeFiles) > 0 && !s.isEmpty {
 		r.note("changed but not compiled, so the base reads the new version too, if it can: %s", some(s.runtimeFiles))

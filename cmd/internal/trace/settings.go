@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/msgpath/msgpath/internal/evidence/accept"
 	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
@@ -29,6 +30,8 @@ type Settings struct {
 	Aliasing    string // "advisory", the default, or "strict"
 	Tests       *bool  // false keeps msgpath check from running any test
 	Benchmarks  *bool  // false leaves the verdict of msgpath check to the aliasing check
+
+	AcceptList accept.List `yaml:"-"` // how the file writes Accept
 }
 
 // RunsBenchmarks reports whether msgpath check compares the project's benchmarks.
@@ -119,5 +122,24 @@ func parseSettings(text []byte) (s Settings, err error) {
 	if err := s.config().Validate(); err != nil {
 		return s, errors.New(strings.NewReplacer("--per", "per", "--min-bytes", "min-bytes").Replace(err.Error()))
 	}
-	return s, nil
+	s.AcceptList, err = acceptListOf(text)
+	return s, err
+}
+
+// acceptListOf finds out how valid settings write their list of accepted findings.
+func acceptListOf(text []byte) (accept.List, error) {
+	var file struct{ Accept yaml.Node }
+	if err := yaml.Load(text, &file); err != nil {
+		return accept.List{}, err
+	}
+	switch list := file.Accept; {
+	case list.IsZero():
+		return accept.List{}, nil
+	case len(list.Content) == 0:
+		return accept.List{Form: accept.Empty}, nil
+	case list.Style&yaml.FlowStyle != 0:
+		return accept.List{Form: accept.Flow}, nil
+	default:
+		return accept.List{Form: accept.Block, Indent: list.Column - 1}, nil
+	}
 }

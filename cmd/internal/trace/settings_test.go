@@ -3,15 +3,19 @@ package trace
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/msgpath/msgpath/internal/evidence/accept"
 )
 
 func TestParseSettings(t *testing.T) {
 	got, err := parseSettings([]byte("per: relay.(*Topic).validate\nmin-bytes: 32\nevents:\n  - decode=example.org/x.Parse\naccept:\n  - finding: hash a.f\n    reason: two owners\n"))
 	want := Settings{Per: "relay.(*Topic).validate", MinBytes: 32, Events: []string{"decode=example.org/x.Parse"}, Accept: []Acceptance{{"hash a.f", "two owners"}}}
+	want.AcceptList = accept.List{Form: accept.Block, Indent: 2}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
@@ -27,6 +31,37 @@ func TestParseSettings(t *testing.T) {
 	} {
 		if _, err := parseSettings([]byte(text)); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+// TestPastedEntry follows the instructions for a new entry, and requires valid settings that have it.
+func TestPastedEntry(t *testing.T) {
+	for _, tt := range []struct {
+		start, replaced, end string // the file; the printed lines go between its start and its end
+		instruction          string
+		entries              int
+	}{
+		{"", "", "", "add this", 1},
+		{"tests: true\n", "", "", "add this", 1},
+		{"", "accept:\n", "tests: true\n", "replace the empty", 1},
+		{"", "accept: []\n", "", "replace the empty", 1},
+		{"accept:\n  - finding: a\n    reason: b\n", "", "tests: true\n", "below the entries", 2},
+		{"accept:\n- finding: a\n  reason: b\n", "", "", "below the entries", 2},
+		{"accept:\n    # why\n    -   finding: a\n", "", "", "below the entries", 2},
+		{"accept: [", "", "{finding: a}]\n", "after the [", 2},
+	} {
+		file := tt.start + tt.replaced + tt.end
+		settings, err := parseSettings([]byte(file))
+		if err != nil {
+			t.Fatalf("%q: %v", file, err)
+		}
+		sentence, lines := settings.AcceptList.Instructions("review p.(*T).F")
+		pasted := tt.start + strings.Join(lines, "\n") + "\n" + tt.end
+		settings, err = parseSettings([]byte(pasted))
+		hasEntry := slices.Contains(settings.Accept, Acceptance{Finding: "review p.(*T).F"})
+		if err != nil || !hasEntry || len(settings.Accept) != tt.entries || !strings.Contains(sentence, tt.instruction) {
+			t.Errorf("%q: %s\n%s\ngot %v, %v", file, sentence, pasted, settings.Accept, err)
 		}
 	}
 }

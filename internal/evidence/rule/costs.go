@@ -20,7 +20,7 @@ func costRise(before, after Work) Measure {
 	switch {
 	case steadyAllocationsRose(before, after):
 		return BySteady
-	case steadyBytesRose(before, after):
+	case SteadyBytesRose(before, after):
 		return BySteadyBytes
 	case rawCountRose(before, after):
 		return ByCount
@@ -59,9 +59,9 @@ func backgroundRise(before, after Work) (rise float64) {
 	return rise
 }
 
-// steadyBytesRose reports whether every message allocates more bytes, in any code. The raw bytes must
+// SteadyBytesRose reports whether every message allocates more bytes, in any code. The raw bytes must
 // have changed by at least half as much, for the reason given at steadyAllocationsRose.
-func steadyBytesRose(before, after Work) bool {
+func SteadyBytesRose(before, after Work) bool {
 	slack := allocatedShare*before.SteadyBytes + copiedShare*before.Copies.Bytes + smallestEvent
 	high := before.SteadyBytes + slack
 	if !SameSize(before, after) {

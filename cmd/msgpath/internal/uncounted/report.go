@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/plural"
 )
 
 // A Report is what Examine found.
@@ -105,8 +107,8 @@ func (r Report) WriteText(w io.Writer) error {
 func (r Report) WriteExceptions(w io.Writer) error {
 	var text strings.Builder
 	for _, e := range r.Exceptions {
-		fmt.Fprintf(&text, "%v: %s (%s at %d %s)\n", e.Place, cmp.Or(e.Reason, "no reason"),
-			cmp.Or(strings.Join(e.Events, ", "), "nothing"), e.Sites, plural(e.Sites, "site"))
+		fmt.Fprintf(&text, "%v: %s (%s at %s)\n", e.Place, cmp.Or(e.Reason, "no reason"),
+			cmp.Or(strings.Join(e.Events, ", "), "nothing"), plural.Of(e.Sites, "site", "sites"))
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
@@ -122,7 +124,7 @@ func (r Report) WriteJSON(w io.Writer) error {
 
 // Summary says how much was found in how much.
 func (r Report) Summary() string {
-	return fmt.Sprintf("%d %s in %d %s", len(r.Findings), plural(len(r.Findings), "finding"), r.Packages, plural(r.Packages, "package"))
+	return plural.Of(len(r.Findings), "finding", "findings") + " in " + plural.Of(r.Packages, "package", "packages")
 }
 
 // Scope says in a few lines what was looked for, how much of it there is, and what
@@ -133,11 +135,4 @@ Messages are protobuf types, types called …Message, …Msg, …Envelope or …
 called Payload, Data, Body or Content. Not seen: other messages; what other modules do inside; codecs and hashes
 of libraries that vet does not know; a second event beside a counted one of the same kind in one function.
 `, r.Events["decode"], r.Events["encode"], r.Events["hash"], r.Events["copy"])
-}
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return noun
-	}
-	return noun + "s"
 }

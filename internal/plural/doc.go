@@ -1,0 +1,2 @@
+// Package plural writes a number with its noun.
+package plural

@@ -1,0 +1,11 @@
+package plural
+
+import "fmt"
+
+// Of returns "1 run" or "2 runs".
+func Of(n int, one, several string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprint(n, " ", several)
+}

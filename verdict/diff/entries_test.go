@@ -1,0 +1,228 @@
+package diff_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// relaySource has a line for each name. A line that no work names is not in that version.
+var relaySource = []string{"check", "deliver", "digest", "box", "fill", "parse", "send"}
+
+// A work is one call stack of a trace: lines of relaySource, from the call site outwards.
+type work struct {
+	event, stack         string
+	count, steady, bytes float64
+}
+
+// benchmark returns one run with messages of a declared size.
+func benchmark(name string, size float64, works ...work) (r verdict.Record) {
+	series := verdict.Series{Scenario: "relay", Path: name}
+	source := verdict.Source{Texts: make(map[string]string), Fingerprints: make(map[string]string)}
+	at := make(map[string]string)
+	for _, text := range relaySource {
+		if slices.ContainsFunc(works, func(w work) bool { return slices.Contains(strings.Fields(w.stack), text) }) {
+			at[text] = fmt.Sprint("relay.go:", len(at)+1)
+			source.Texts[at[text]] = text
+			source.Fingerprints["relay.go"] += fmt.Sprintf("%-4.4s", text)
+		}
+	}
+	r.Runs = []verdict.Run{{
+		Series: series, Number: 1, Messages: 1000, Traced: true, Unit: verdict.UnitIteration, Source: source, SizeFrom: verdict.SizeDeclared,
+		Counted: []string{"decode", "hash", "copy", "alloc"}, Nodes: []verdict.Node{{Name: "-", Role: verdict.RoleAll, Delivered: 1000}},
+	}}
+	r.Samples = []verdict.Sample{{Series: series, Metric: verdict.MessageSize, Run: 1, Value: size}}
+	for _, w := range works {
+		lines := strings.Fields(w.stack)
+		chain := verdict.Chain{
+			Place: verdict.Place{Series: series, Node: "-", Site: "relay." + lines[0], Event: w.event},
+			Run:   1, Line: at[lines[0]], Count: w.count, Steady: w.steady, Bytes: w.bytes,
+		}
+		if w.event == "alloc" {
+			chain.SteadyBytes = w.bytes
+		}
+		for _, line := range lines {
+			chain.Frames = append(chain.Frames, "relay."+line+" "+at[line])
+		}
+		r.Chains = append(r.Chains, chain)
+		i := slices.IndexFunc(r.Facts, func(f verdict.Fact) bool { return f.Place == chain.Place })
+		if i < 0 {
+			i, r.Facts = len(r.Facts), append(r.Facts, verdict.Fact{Place: chain.Place, Run: 1})
+		}
+		f := &r.Facts[i]
+		f.Count, f.Steady, f.Bytes, f.SteadyBytes = f.Count+w.count, f.Steady+w.steady, f.Bytes+w.bytes, f.SteadyBytes+chain.SteadyBytes
+	}
+	return r
+}
+
+// parsing is a call of a helper that allocates a struct itself, and has a library copy the payload into it.
+func parsing(caller string, size float64) []work {
+	return []work{
+		{"decode", "parse " + caller, 1, 1, size},
+		{"copy", "parse " + caller, 1, 0, size},
+		{"alloc", "box " + caller, 1, 1, 24},
+		{"alloc", "parse " + caller, 1, 0, size},
+	}
+}
+
+func twice(name string, size float64) verdict.Record {
+	return benchmark(name, size, slices.Concat(parsing("check", size), parsing("deliver", size))...)
+}
+
+func once(name string, size float64) verdict.Record {
+	return benchmark(name, size, parsing("check", size)...)
+}
+
+func joined(records ...verdict.Record) (all verdict.Record) {
+	for _, r := range records {
+		all.Append(r)
+	}
+	return all
+}
+
+func textOf(t *testing.T, write func(io.Writer, diff.Result) error, r diff.Result) string {
+	t.Helper()
+	var out strings.Builder
+	if err := write(&out, r); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+func TestDecodeOnce(t *testing.T) {
+	sent := work{"hash", "send", 1, 1, 40960}
+	before := benchmark("Relay", 40960, slices.Concat(parsing("check", 40960), parsing("deliver", 40960), []work{sent, {"hash", "digest", 2, 2, 81920}})...)
+	after := benchmark("Relay", 40960, append(parsing("check", 40960), sent)...)
+	r := diff.Compare(before, after, diff.Options{})
+	const want = `BETTER: relay.go:2 decodes every message once less (41.0 kB), copies 41.0 kB less and allocates 41.0
+        kB less, in BenchmarkRelay
+  old line 2 |  deliver
+BETTER: relay.go:3 hashes every message 2 fewer times (81.9 kB), in BenchmarkRelay
+  old line 3 |  digest
+
+BenchmarkRelay, per message of 41.0 kB   before    after
+  decodes                                     2        1
+  hashes                                      3        1
+  copied                                81.9 kB  41.0 kB
+  allocated                             82.0 kB  41.0 kB
+`
+	if got := textOf(t, diff.WriteText, r); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+
+	// Scripts get a record for each event.
+	if rows := strings.Count(textOf(t, diff.WriteCSV, r), "\nBETTER,"); rows != 4 {
+		t.Errorf("the CSV has %d rows for four events", rows)
+	}
+	var document diff.Result
+	if err := json.Unmarshal([]byte(textOf(t, diff.WriteJSON, r)), &document); err != nil {
+		t.Fatal(err)
+	}
+	const totals = "[{{relay Relay} BenchmarkRelay 40960 [{decode events false 2 1} {hash events false 3 1} {copy bytes false 81920 40960} {alloc bytes false 81968 40984}]}]"
+	if got := fmt.Sprint(document.Totals); got != totals || len(document.Causes) != 4 {
+		t.Errorf("the JSON has %d causes and the totals %s", len(document.Causes), got)
+	}
+}
+
+func TestEntries(t *testing.T) {
+	strict := diff.Options{StrictAllocs: true}
+	kept := work{"hash", "send", 1, 1, 4000}
+	suffixed := diff.Compare(twice("A", 4000), once("A", 4000), strict)
+	for i := range suffixed.Causes {
+		suffixed.Causes[i].Sentence += "; it calls a module"
+	}
+	for name, tt := range map[string]struct {
+		result diff.Result
+		want   []string
+	}{
+		"a rise does not name the allocation that it implies": {
+			diff.Compare(once("A", 4000), twice("A", 4000), strict),
+			[]string{"WORSE: relay.go:2 decodes every message once more (4.00 kB) and copies 4.00 kB more, in BenchmarkA"},
+		},
+		"an accepted rise": {
+			diff.Join(diff.Review(once("A", 4000), twice("A", 4000), strict, diff.Acceptance{Counts: twice("A", 4000), Reason: "it is wanted"})),
+			[]string{"COSTLIER: relay.go:2 decodes every message once more (4.00 kB) and copies 4.00 kB more, in BenchmarkA"},
+		},
+		"messages of several sizes": {
+			diff.Compare(joined(twice("A", 4000), twice("B", 9000)), joined(once("A", 4000), once("B", 9000)), strict),
+			[]string{"BETTER: relay.go:2 decodes every message once less (4.00 kB to 9.00 kB), copies 4.00 kB to 9.00 kB less and allocates 4.02 kB to 9.02 kB less, in BenchmarkA and BenchmarkB"},
+		},
+		"events in different benchmarks": {
+			diff.Compare(
+				joined(benchmark("A", 4000, kept, work{"decode", "check", 1, 1, 4000}), benchmark("B", 4000, kept, work{"hash", "check", 2, 2, 8000})),
+				joined(benchmark("A", 4000, kept), benchmark("B", 4000, kept)), strict),
+			[]string{"BETTER: relay.go:1 decodes every message once less (4.00 kB), in BenchmarkA; it hashes it 2 fewer times (8.00 kB), in BenchmarkB"},
+		},
+		"the bytes of two lines go to each": {
+			diff.Compare(benchmark("A", 4000, slices.Concat(parsing("check", 4000), parsing("deliver", 4000), parsing("send", 4000))...), benchmark("A", 4000, parsing("send", 4000)...), strict),
+			[]string{
+				"BETTER: relay.go:1 decodes every message once less (4.00 kB), copies 4.00 kB less and allocates 4.02 kB less, in BenchmarkA",
+				"BETTER: relay.go:2 decodes every message once less (4.00 kB), copies 4.00 kB less and allocates 4.02 kB less, in BenchmarkA",
+			},
+		},
+		"a line for which only a library allocates": {
+			diff.Compare(benchmark("A", 4000, kept, work{"alloc", "box", 1, 1, 24}, work{"alloc", "fill", 1, 0, 4000}), benchmark("A", 4000, kept), strict),
+			[]string{"BETTER: relay.go:1 allocates once less per message (24 B), in BenchmarkA", "BETTER: relay.go:2 allocates 4.00 kB less per message, in BenchmarkA"},
+		},
+		"a clause that a caller has added": {
+			suffixed,
+			[]string{"BETTER: relay.go:2 decodes every message once less (4.00 kB), copies 4.00 kB less and allocates 4.02 kB less, in BenchmarkA; it calls a module"},
+		},
+	} {
+		var got []string
+		for _, s := range tt.result.Headline() {
+			if s.Verdict != "SAME" {
+				got = append(got, s.Verdict+": "+s.Sentence)
+			}
+		}
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%s: got\n%s", name, strings.Join(got, "\n"))
+		}
+	}
+}
+
+// TestTotalsAgreeWithTheVerdict: a figure that noise or chunks would make look different is not shown.
+func TestTotalsAgreeWithTheVerdict(t *testing.T) {
+	strict := diff.Options{StrictAllocs: true}
+	kept := work{"hash", "send", 1, 1, 4000}
+	for name, tt := range map[string]struct {
+		result diff.Result
+		want   string
+	}{
+		"no change":            {diff.Compare(once("A", 4000), once("A", 4000), strict), ""},
+		"a small allocation":   {diff.Compare(benchmark("A", 4000, work{"alloc", "fill", 1, 1, 400e3}), benchmark("A", 4000, work{"alloc", "fill", 1, 1, 400e3}, work{"alloc", "box", 1, 1, 8}), strict), "heap allocations 1 2"},
+		"fewer chunks besides": {diff.Compare(benchmark("A", 4000, work{"hash", "send", 5, 1, 4000}), benchmark("A", 4000, kept, work{"hash", "digest", 1, 1, 4000}), strict), "steady hashes 1 2"},
+		"a race besides": {
+			diff.Review(repeats("copy", map[string]string{"log run": "929"}), repeats("copy", map[string]string{"log run": "292", "box run": "111"}), strict),
+			"copied 900 B 1.00 kB",
+		},
+	} {
+		_, table, _ := strings.Cut(strings.Join(strings.Fields(textOf(t, diff.WriteText, tt.result)), " "), "before after ")
+		if table != tt.want {
+			t.Errorf("%s: the totals are %q, want %q", name, table, tt.want)
+		}
+	}
+}
+
+func TestTextHasTheTotalsThatChangedMost(t *testing.T) {
+	var before, after verdict.Record
+	for i, name := range []string{"A", "B", "C", "D"} {
+		n := float64(i + 2)
+		before.Append(benchmark(name, 4000, work{"hash", "send", n, n, 4000 * n}))
+		after.Append(benchmark(name, 4000, work{"hash", "send", 1, 1, 4000}))
+	}
+	r := diff.Compare(before, after, diff.Options{})
+	text, markdown := textOf(t, diff.WriteText, r), textOf(t, diff.WriteMarkdown, r)
+	if strings.Count(text, ", per message") != 3 || strings.Contains(text, "BenchmarkA, per message") || !strings.HasSuffix(text, "has the totals of 1 more.\n") {
+		t.Errorf("text:\n%s", text)
+	}
+	if strings.Count(markdown, ", per message") != 4 || !strings.Contains(markdown, "| hashes | 5 | 1 |") {
+		t.Errorf("Markdown:\n%s", markdown)
+	}
+}

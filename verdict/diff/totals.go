@@ -1,0 +1,135 @@
+package diff
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Totals are the sums over all call sites of one traced series, for each event that has changed. They are
+// from the two runs that explain the change, in which work that only varies is the same.
+type Totals struct {
+	verdict.Series
+	Title        string  `json:"title"`                  // as BenchmarkHandle
+	MessageBytes float64 `json:"messageBytes,omitempty"` // 0 if it is not known, or differs between the sides
+	Rows         []Total `json:"rows"`
+}
+
+// A Total is one figure per message.
+type Total struct {
+	Event  string  `json:"event"`
+	Unit   string  `json:"unit"`             // "events" or "bytes"
+	Steady bool    `json:"steady,omitempty"` // the figure leaves out what depends on sizes and scheduling
+	Before float64 `json:"before"`
+	After  float64 `json:"after"`
+}
+
+// addTotal records the total of an event that has changed by some measure, as the changes explain it.
+func (c *comparison) addTotal(p evidence.Pair, before, after rule.Work, by rule.Measure, changes []Change) {
+	if n := len(c.totals); n == 0 || c.totals[n-1].Series != p.Series {
+		t := Totals{Series: p.Series, Title: cmp.Or(c.benchmarkOf(p), p.Name())}
+		if after.SizeFrom != rule.SizeFromCopies && rule.SameSize(before, after) {
+			t.MessageBytes = math.Round(after.Size)
+		}
+		c.totals = append(c.totals, t)
+	}
+	last := &c.totals[len(c.totals)-1]
+	last.Rows = append(last.Rows, totalOf(before.Amount, after.Amount, by, changes))
+	slices.SortStableFunc(last.Rows, func(a, b Total) int { return cmp.Compare(event.Of(a.Event), event.Of(b.Event)) })
+}
+
+// totalOf chooses the figure that stands for an event. Users know the raw figures from msgpath trace report
+// and go test -benchmem, so it takes one of those if it changed as the verdict says. Otherwise, as when
+// chunks or noise hide the change, it takes the figure that decided.
+func totalOf(before, after rule.Amount, by rule.Measure, changes []Change) Total {
+	kind := changes[0].kind()
+	row := func(m rule.Measure) Total {
+		t := Total{Event: kind.String(), Unit: "events", Steady: m.IsSteady(), Before: math.Round(100*m.Of(before)) / 100, After: math.Round(100*m.Of(after)) / 100}
+		if m.InBytes() {
+			t.Unit, t.Before, t.After = "bytes", math.Round(m.Of(before)), math.Round(m.Of(after))
+		}
+		return t
+	}
+	var saidEvents, saidBytes float64
+	for _, c := range changes {
+		saidEvents += c.After - c.Before
+		saidBytes += c.BytesAfter - c.BytesBefore
+	}
+	rose := by.Of(after) > by.Of(before)
+	agrees := func(t Total, said, tolerance float64) bool {
+		isVisible := t.format(t.Before) != t.format(t.After)
+		return isVisible && t.After > t.Before == rose && math.Abs(t.After-t.Before-said) <= tolerance*math.Abs(said)
+	}
+	// Most copies and allocations are of small parts of a message, so their bytes say more than their number.
+	prefersBytes := by.InBytes() || kind == event.Copy || kind == event.Alloc
+	switch {
+	case prefersBytes && agrees(row(rule.ByBytes), saidBytes, 0.25):
+		return row(rule.ByBytes)
+	case !by.InBytes() && agrees(row(rule.ByCount), saidEvents, leastShare):
+		return row(rule.ByCount)
+	}
+	return row(by)
+}
+
+func (t Total) format(value float64) string {
+	if t.Unit == "bytes" {
+		return verdict.FormatValue("bytes", value)
+	}
+	return verdict.FormatValue("hashes/msg", value)
+}
+
+// label returns "decodes" for a count, and "copied" for bytes.
+func (t Total) label() string {
+	kind := event.Of(t.Event)
+	switch {
+	case t.Unit == "bytes" && t.Steady:
+		return "steadily " + kind.Participle()
+	case t.Unit == "bytes":
+		return kind.Participle()
+	case t.Steady:
+		return "steady " + pluralOf(kind)
+	}
+	return pluralOf(kind)
+}
+
+// change returns the largest change of a row, as a share of its higher side.
+func (t Totals) change() (most float64) {
+	for _, row := range t.Rows {
+		most = max(most, math.Abs(row.After-row.Before)/max(row.After, row.Before, 0.01))
+	}
+	return most
+}
+
+// mostChangedFirst sorts the totals of a result.
+func mostChangedFirst(a, b Totals) int { return cmp.Compare(b.change(), a.change()) }
+
+// totalsText returns a table for each series that has changed, each after an empty line. A terminal gets
+// only the first few.
+func (r Result) totalsText(markdown bool) (text string) {
+	const shown = 3
+	for i, t := range r.Totals {
+		if !markdown && i == shown {
+			return text + fmt.Sprintf("\n--format markdown has the totals of %d more.\n", len(r.Totals)-shown)
+		}
+		title := t.Title + ", per message"
+		if t.MessageBytes > 0 {
+			title += " of " + verdict.FormatValue("bytes", t.MessageBytes)
+		}
+		indent := "  "
+		if markdown {
+			indent = ""
+		}
+		rows := [][]string{{title, "before", "after"}}
+		for _, row := range t.Rows {
+			rows = append(rows, []string{indent + row.label(), row.format(row.Before), row.format(row.After)})
+		}
+		text += "\n" + verdict.Table(rows, 1, markdown)
+	}
+	return text
+}
