@@ -13,7 +13,7 @@ type CallSite struct {
 	Call         // function and line, from the last trace that has the site
 	Event, Codec string
 	Library      bool
-	Caller       Call // the calling function; set only if the line is in a helper with several callers
+	Caller       Call // the call that tells this site from others of its line; set only if that is in a helper with several callers
 
 	// Means per message over each trace's runs. They are totals if the trace does not declare what a message is.
 	Count, Bytes, Seconds []float64
@@ -29,6 +29,7 @@ func CallSites(traces []Record, path string) []CallSite {
 		library                        bool
 	}
 	shared := sharedHelpers(traces, path)
+	forks := forksOf(traces, path)
 	var all []*CallSite
 	known := make(map[work][]*CallSite)
 	for i, r := range traces {
@@ -39,13 +40,16 @@ func CallSites(traces []Record, path string) []CallSite {
 		}
 		at := make(map[lines]*CallSite)
 		chains := slices.DeleteFunc(slices.Clone(r.Chains), func(c Chain) bool { return c.Path != path || runs == 0 })
+		for j, c := range chains {
+			if !shared[[2]string{c.Event, c.Site}] {
+				chains[j].Caller = Call{}
+			}
+		}
+		forks.nameStages(r.runsWith(path), chains)
 		slices.SortStableFunc(chains, func(a, b Chain) int {
 			return cmp.Or(compareLines(a.Line, b.Line), compareLines(a.Caller.Line, b.Caller.Line))
 		})
 		for _, c := range chains {
-			if !shared[[2]string{c.Event, c.Site}] {
-				c.Caller = Call{}
-			}
 			key := lines{work{c.Event, c.Codec, c.Site, c.Caller.Function, c.Library}, c.Line, c.Caller.Line}
 			site := at[key]
 			if site == nil {

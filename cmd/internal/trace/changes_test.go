@@ -113,6 +113,7 @@ func TestChanges(t *testing.T) {
 		"Uncovered":        {0, `SAME.* Note: not traced: example.org/quickjson looks like a codec`, 0},
 		"Small":            {0, `SAME`, 0},
 		"Gunzip":           {0, `SAME`, 0},
+		"ParseOnce":        {0, `BETTER: {delivered = parseNote} copies 41.0 kB less of every message and allocates 41.0 kB less, .* allocated 82.0 kB 41.0 kB `, 1},
 
 		"Allocation":           {1, `WORSE: {boxed = new} allocates once more per message \(32 B\), in BenchmarkAllocation \d+ \| boxed = new`, 1},
 		"AllocationInStd":      {1, `WORSE: {strconv.Itoa} allocates once more`, 1},
@@ -206,6 +207,33 @@ func TestChanges(t *testing.T) {
 		for want, r := range []verdict.Record{before, after} {
 			if report := gate.Judge([]gate.Budget{budget}, r, nil); report.ExitCode() != want {
 				t.Errorf("exit code %d, want %d: %+v", report.ExitCode(), want, report.Entries())
+			}
+		}
+	})
+
+	ledger := func(t *testing.T, traces ...verdict.Record) string {
+		var text strings.Builder
+		if err := verdict.WriteLedger(&text, []string{"old", "new"}[:len(traces)], traces, false); err != nil {
+			t.Fatal(err)
+		}
+		return strings.Join(strings.Fields(text.String()), " ")
+	}
+
+	t.Run("each stage that shares a helper has a row", func(t *testing.T) {
+		text := ledger(t, only(before, "Stages"), only(after, "Stages"))
+		if !regexp.MustCompile(`shop.sumOf \S+ ` + lineOf("{func publish}") + ` 1 \(900 B\) 1 \(900 B\) shop.sumOf \S+ \S+ 1 \(800 B\) ·`).MatchString(text) {
+			t.Error(text)
+		}
+	})
+
+	t.Run("a codec that is only imported concerns a verdict without events", func(t *testing.T) {
+		for benchmark, isSilent := range map[string]bool{"Stages": false, "Small": true} {
+			alone := traceBenchmarks(t, oldProgram, "BENCH="+benchmark+"$")
+			if _, text := compare(t, alone, alone, strict); strings.Contains(text, "quickjson") != isSilent {
+				t.Errorf("%s: %s", benchmark, text)
+			}
+			if text := ledger(t, alone); !strings.Contains(text, "quickjson looks like a codec") || strings.Contains(text, "lower min-bytes") != isSilent {
+				t.Errorf("%s: %s", benchmark, text)
 			}
 		}
 	})

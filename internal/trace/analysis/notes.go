@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 )
 
 // notes are what the build and the instrumented packages say about a program.
@@ -145,6 +148,9 @@ func activityOf(runs []Run) activity {
 // addGaps records what the trace does not cover. Of the packages that look like codecs it names those
 // that were seen at work on messages, and the dependencies that own code imports. One that may
 // delegate to a covered codec is named only if it was seen at work and did not.
+//
+// A mere import is only a limitation of the report. It concerns a verdict if a run has counted no event,
+// because that package may then be where the work is.
 func (n *notes) addGaps(t *Trace, seen activity) {
 	for _, what := range n.untraced {
 		t.addUntraced(what)
@@ -173,10 +179,23 @@ func (n *notes) addGaps(t *Trace, seen activity) {
 		if len(events) > 0 {
 			// A verdict may come from a command without the flag, and a report never does.
 			remedy := pkg + " looks like a codec. To count it, add "
-			t.Untraced = append(t.Untraced, remedy+"to the events of msgpath-trace.yaml: "+strings.Join(events, ", "))
+			if seen.working[pkg] || slices.ContainsFunc(t.Runs, Run.isSilent) {
+				t.Untraced = append(t.Untraced, remedy+"to the events of msgpath-trace.yaml: "+strings.Join(events, ", "))
+			}
 			t.Limitations = append(t.Limitations, "Not traced: "+remedy+"--event "+strings.Join(events, " --event "))
 		}
 	}
+}
+
+// isSilent reports whether a valid run has no event on the bytes of its messages.
+func (r Run) isSilent() bool {
+	var sum rule.Amount
+	for _, c := range r.Chains {
+		if !c.Startup && !c.isCost() {
+			sum = sum.Plus(c.total(), 1/float64(max(r.Messages, r.Estimated, 1)))
+		}
+	}
+	return r.Invalid == "" && rule.IsNegligible(event.Copy, sum)
 }
 
 // onlyFields has, by source line, the only field that is read of what the line decodes.

@@ -56,6 +56,10 @@ func (f *file) analyze() *Trace {
 	if short {
 		t.Limitations = append(t.Limitations, fmt.Sprintf("With fewer than %d messages, start-up work cannot be told from work on a few of them: trace a longer run.", rule.FewMessages))
 	}
+	if slices.ContainsFunc(t.Runs, Run.isSilent) {
+		t.Limitations = append(t.Limitations, fmt.Sprintf("A run without events has decoded, hashed, encoded or copied nothing of %.0f B or more. "+
+			"To count smaller events, lower min-bytes in msgpath-trace.yaml or pass --min-bytes.", n.minBytes))
+	}
 	for _, added := range t.Unmatched {
 		t.Limitations = append(t.Limitations, "Not traced: "+added+" is in no package of this program.")
 	}
