@@ -9,6 +9,7 @@ import (
 	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -26,6 +27,8 @@ type answer struct {
 	Notes             []finding
 	Passed            string // how much, "" for nothing
 	Limits            grid   // that hold
+
+	causeAt map[string]int // index in Causes, by source line
 }
 
 // finding is a sentence with what belongs to it.
@@ -72,12 +75,32 @@ func (p Page) leavesTimeUnjudged() bool {
 	return p.Diff != nil && slices.ContainsFunc(p.Diff.Times, func(t diff.Time) bool { return t.Answer == diff.NotJudged })
 }
 
-// newAnswer puts together what a comparison and budgets say. A limit that fails at a source
-// line that caused a change is listed with that cause: one cause is one entry.
-func newAnswer(p Page) (a answer) {
+// newAnswer puts together what a comparison, budgets and goals say.
+func newAnswer(p Page) answer {
+	a := answer{causeAt: make(map[string]int), Work: work(&p.Run)}
+	a.addInvalidRuns(p)
 	var better, rises []finding
-	var passed []string
-	causeAt := make(map[string]int) // index in a.Causes by source line
+	if p.Diff != nil {
+		better, rises = a.addComparison(p.Diff)
+	}
+	if p.Gate != nil {
+		a.addLimits(p)
+	}
+	a.addGoals(p)
+	if len(a.Causes)+len(a.Failures) == 0 {
+		a.Causes = append(rises, better...)
+	} else {
+		a.Causes, a.Notes = append(a.Causes, rises...), append(better, a.Notes...)
+	}
+	a.setHeading(p, len(rises) > 0, len(better) > 0)
+	if len(a.Causes)+len(a.Failures) == 0 {
+		a.Lead = lead(p.Run.Index())
+	}
+	return a
+}
+
+// addInvalidRuns lists them, unless a comparison or a budget does.
+func (a *answer) addInvalidRuns(p Page) {
 	var invalid []string
 	for _, run := range p.Run.Runs {
 		if run.Unusable != "" && p.Diff == nil && p.Gate == nil {
@@ -87,63 +110,74 @@ func newAnswer(p Page) (a answer) {
 	for _, sentence := range abridge.List(invalid, "%d more runs are invalid") {
 		a.Failures = append(a.Failures, finding{Text: sentence})
 	}
-	if p.Diff != nil {
-		for _, s := range p.Diff.Headline() {
-			f := finding{Text: s.Sentence}
-			switch {
-			case s.Verdict == "BETTER":
-				better = append(better, f)
-			case s.Verdict == "COSTLIER":
-				rises = append(rises, f)
-			case s.Verdict == "SAME" || s.Verdict == "CHEAPER" || s.Verdict == "NOT COMPARED" || s.Verdict == "REVIEW" && s.Problem.Exit == verdict.ExitOK:
-				a.Compared = append(a.Compared, finding{Text: s.Verdict[:1] + strings.ToLower(s.Verdict[1:]) + ": " + s.Sentence})
-			case s.Cause == nil:
-				a.Failures = append(a.Failures, f)
-			default:
-				for _, line := range s.Cause.Lines {
-					if _, taken := causeAt[line]; !taken {
-						causeAt[line] = len(a.Causes)
-					}
+}
+
+// addComparison adds the statements of a comparison, except the changes that do not fail. It returns those,
+// because their place depends on whether anything else has failed.
+func (a *answer) addComparison(r *diff.Result) (better, rises []finding) {
+	for _, s := range r.Headline() {
+		f := finding{Text: s.Sentence}
+		switch {
+		case s.Verdict == outcome.VerdictBetter:
+			better = append(better, f)
+		case s.Verdict == outcome.VerdictCostlier:
+			rises = append(rises, f)
+		case s.Cause != nil:
+			for _, line := range s.Cause.Lines {
+				if _, taken := a.causeAt[line]; !taken {
+					a.causeAt[line] = len(a.Causes)
 				}
-				a.Causes = append(a.Causes, f)
 			}
-		}
-		for _, note := range p.Diff.Notes {
-			a.Notes = append(a.Notes, finding{Text: note})
+			a.Causes = append(a.Causes, f)
+		case s.Problem == nil || s.Verdict == outcome.VerdictReview && s.Problem.Exit == verdict.ExitOK:
+			a.Compared = append(a.Compared, finding{Text: s.Verdict[:1] + strings.ToLower(s.Verdict[1:]) + ": " + s.Sentence})
+		default:
+			a.Failures = append(a.Failures, f)
 		}
 	}
-	if p.Gate != nil {
-		shown := *p.Gate
-		if p.Diff != nil && p.Diff.Exit == verdict.ExitUnusable {
-			shown.Unusable = nil // the comparison has listed the invalid runs
+	for _, note := range r.Notes {
+		a.Notes = append(a.Notes, finding{Text: note})
+	}
+	return better, rises
+}
+
+// addLimits adds what the budgets say. A limit that fails at a source line that caused a change is listed
+// with that cause: one cause is one entry.
+func (a *answer) addLimits(p Page) {
+	shown := *p.Gate
+	if p.Diff != nil && p.Diff.Exit == verdict.ExitUnusable {
+		shown.Unusable = nil // the comparison has listed the invalid runs
+	}
+	for _, e := range shown.Entries() {
+		if e.Status == gate.Warning || e.Status == gate.Skipped {
+			a.Notes = append(a.Notes, finding{Text: string(e.Status) + ": " + e.Title, Lines: e.Lines})
+			continue
 		}
-		for _, e := range shown.Entries() {
-			if e.Status == gate.Warning || e.Status == gate.Skipped {
-				a.Notes = append(a.Notes, finding{Text: string(e.Status) + ": " + e.Title, Lines: e.Lines})
-				continue
-			}
-			if i := slices.IndexFunc(e.Sources, func(line string) bool { _, ok := causeAt[line]; return ok }); i >= 0 {
-				cause := causeAt[e.Sources[i]]
-				a.Causes[cause].Lines = append(a.Causes[cause].Lines, "This breaks a limit: "+e.Title)
-			} else {
-				a.Failures = append(a.Failures, finding{Text: e.Title, Lines: e.Lines})
-			}
-		}
-		for _, note := range p.Gate.Notes {
-			a.Notes = append(a.Notes, finding{Text: note})
-		}
-		a.Limits = grid{Caption: "Limits that pass", Head: []string{"limit", "figure", "value", "allowed"}}
-		limits := make(map[string]bool)
-		for _, r := range p.Gate.Results {
-			if r.Status == gate.Holds {
-				limits[fmt.Sprint(r.File, r.Line)] = true
-				a.Limits.Rows = append(a.Limits.Rows, []string{r.Limit, r.Figure(), verdict.FormatValue(r.Metric, *r.Value), r.Allowed})
-			}
-		}
-		if len(limits) > 0 {
-			passed = append(passed, plural(len(limits), "limit passes", "limits pass"))
+		if i := slices.IndexFunc(e.Sources, func(line string) bool { _, ok := a.causeAt[line]; return ok }); i >= 0 {
+			cause := a.causeAt[e.Sources[i]]
+			a.Causes[cause].Lines = append(a.Causes[cause].Lines, "This breaks a limit: "+e.Title)
+		} else {
+			a.Failures = append(a.Failures, finding{Text: e.Title, Lines: e.Lines})
 		}
 	}
+	for _, note := range p.Gate.Notes {
+		a.Notes = append(a.Notes, finding{Text: note})
+	}
+	a.Limits = grid{Caption: "Limits that pass", Head: []string{"limit", "figure", "value", "allowed"}}
+	limits := make(map[string]bool)
+	for _, r := range p.Gate.Results {
+		if r.Status == gate.Holds {
+			limits[fmt.Sprint(r.File, r.Line)] = true
+			a.Limits.Rows = append(a.Limits.Rows, []string{r.Limit, r.Figure(), verdict.FormatValue(r.Metric, *r.Value), r.Allowed})
+		}
+	}
+	if len(limits) > 0 {
+		a.Passed = plural.Of(len(limits), "limit passes", "limits pass")
+	}
+}
+
+// addGoals adds the acceptance criteria and the ratios that do not pass.
+func (a *answer) addGoals(p Page) {
 	for _, c := range p.Run.Acceptance {
 		f := finding{Text: c.Outcome + ": " + c.Name, Lines: []string{c.Evidence}}
 		if c.Outcome == verdict.CriterionWarn || c.Outcome == verdict.CriterionFail {
@@ -163,13 +197,10 @@ func newAnswer(p Page) (a answer) {
 			a.Notes = append(a.Notes, f)
 		}
 	}
-	if len(a.Causes)+len(a.Failures) == 0 {
-		a.Causes = append(rises, better...)
-	} else {
-		a.Causes, a.Notes = append(a.Causes, rises...), append(better, a.Notes...)
-	}
-	a.Passed = strings.Join(passed, ", ")
+}
 
+// setHeading names the worst outcome on the page.
+func (a *answer) setHeading(p Page, isCostlier, isBetter bool) {
 	than, as := "than before", "as before"
 	if p.comparesWithLock() { // also on a first run, where there is no "before"
 		than, as = "than the lock file", "as the lock file"
@@ -190,15 +221,15 @@ func newAnswer(p Page) (a answer) {
 		a.Class, a.Sign, a.Word = "open", "?", "Not everything was examined"
 	case exit == verdict.ExitUnexamined:
 		a.Class, a.Sign, a.Word = "open", "?", "Nothing was examined"
-	case len(rises) > 0:
+	case isCostlier:
 		a.Class, a.Sign, a.Word = "open", "!", "Costlier "+than
-	case len(better) > 0 && p.leavesTimeUnjudged():
+	case isBetter && p.leavesTimeUnjudged():
 		a.Class, a.Sign, a.Word = "open", "?", "Better counts, but time was not judged"
 	case p.leavesTimeUnjudged() && p.Diff.Equal > 0:
 		a.Class, a.Sign, a.Word = "open", "?", "Same counts, but time was not judged"
 	case p.leavesTimeUnjudged():
 		a.Class, a.Sign, a.Word = "open", "?", "No rise shown, but time was not judged"
-	case len(better) > 0:
+	case isBetter:
 		a.Class, a.Sign, a.Word = "pass", "✓", "Better "+than
 	case p.Diff != nil && p.Diff.Equal > 0:
 		a.Class, a.Sign, a.Word = "pass", "✓", "Same counts "+as
@@ -209,11 +240,6 @@ func newAnswer(p Page) (a answer) {
 	case p.Gate != nil:
 		a.Class, a.Sign, a.Word = "pass", "✓", "All limits pass"
 	}
-	if len(a.Causes)+len(a.Failures) == 0 {
-		a.Lead = lead(p.Run.Index())
-	}
-	a.Work = work(&p.Run)
-	return a
 }
 
 // work lists the redundant work of a trace, by reason.
@@ -271,13 +297,6 @@ func lead(run *verdict.Index) string {
 		text += fmt.Sprintf(", in %s decoded %s and hashed %s", least.Name(), times(least.decodes), times(least.hashes))
 	}
 	return text + "."
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }
 
 func times(n float64) string {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -23,6 +24,7 @@ type stack struct {
 	Total    string // "6", or "n/a" where the event was not counted
 	Change   string // "+1" against the record before, "" without a change
 	Segments []segment
+	sum      float64 // of Total
 }
 
 // PathParts splits the path where a narrow stack may break its name.
@@ -33,6 +35,7 @@ type segment struct {
 	Number     int // of the node in its run, from 0
 	Count      float64
 	Status     string // added, removed, or "" for what was there before
+	amount     string // as "×2" or "4.00 kB", if Count is only the height
 }
 
 // Color returns which color of the style sheet the segment has.
@@ -54,8 +57,8 @@ func (s segment) Label() string {
 	if s.Node != "node" && s.Node != "-" {
 		text = s.Node + " " + text
 	}
-	if n := number(s.Count); n != "1" {
-		text += " ×" + n
+	if amount := cmp.Or(s.amount, "×"+number(s.Count)); amount != "×1" {
+		text += " " + amount
 	}
 	return map[string]string{added: "+ ", removed: "− "}[s.Status] + text
 }
@@ -77,7 +80,7 @@ func newChart(run, before *verdict.Index, all []verdict.Series, title string) ch
 		for _, p := range slices.SortedFunc(maps.Keys(places), verdict.ComparePlaces) {
 			add := func(count float64, status string) {
 				if count > 0.0005 { // not from rounding
-					s.Segments = append(s.Segments, segment{p.Node, p.Site, max(0, slices.Index(nodes, p.Node)), count, status})
+					s.Segments = append(s.Segments, segment{Node: p.Node, Site: p.Site, Number: max(0, slices.Index(nodes, p.Node)), Count: count, Status: status})
 					height += count
 				}
 			}
@@ -87,7 +90,7 @@ func newChart(run, before *verdict.Index, all []verdict.Series, title string) ch
 			sum, change = sum+is[p], change+is[p]-was[p]
 		}
 		if known {
-			s.Total = number(sum)
+			s.Total, s.sum = number(sum), sum
 		}
 		if math.Abs(change) > 0.0005 {
 			s.Change = fmt.Sprintf("%+.4g", change)

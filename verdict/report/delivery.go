@@ -12,6 +12,7 @@ import (
 
 	"gonum.org/v1/plot/plotter"
 
+	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
@@ -141,12 +142,12 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 	v.Class, v.Sign, v.Word = "fail", "✕", "No verdict"
 	if len(v.Failures) == 0 {
 		v.Class, v.Sign, v.Word = "pass", "✓", "Every message had one effect"
-		v.Lead = fmt.Sprintf("%s accepted %s messages. None was lost, and no effect was duplicated.", plural(len(runs), "run", "runs"), count(messages))
+		v.Lead = fmt.Sprintf("%s accepted %s messages. None was lost, and no effect was duplicated.", plural.Of(len(runs), "run", "runs"), count(messages))
 		if retried > 0 {
 			v.Lead += fmt.Sprintf(" %s attempts failed on purpose, were rolled back, and succeeded on retry.", count(retried))
 		}
 		if missed > 0 {
-			v.Lead += fmt.Sprintf(" %s missed.", plural(missed, "speedup goal was", "speedup goals were"))
+			v.Lead += fmt.Sprintf(" %s missed.", plural.Of(missed, "speedup goal was", "speedup goals were"))
 		}
 	}
 	return v

@@ -74,7 +74,7 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 // WriteHTML writes the page as one self-contained HTML file without scripts.
 func WriteHTML(w io.Writer, p Page) error {
 	var out bytes.Buffer // written whole or not at all
-	if err := pageTemplate.Execute(&out, newView(p).withTraces(p)); err != nil {
+	if err := pageTemplate.Execute(&out, newView(p).withTraces(p).withOpening()); err != nil {
 		return fmt.Errorf("report: write HTML: %w", err)
 	}
 	// html/template escapes markup, but not control characters or bidirectional overrides.
@@ -90,6 +90,8 @@ type view struct {
 	Measured string
 	Names    []string // of what was compared, or of the only run
 	answer
+	Headline    string  // what Opening shows, if that heads the page in place of the verdict
+	Opening     *blocks // below what failed, and above the rest of the answer
 	Noise       string
 	Paths       []paths.Part
 	Sections    []section // of a delivery report

@@ -18,6 +18,7 @@ const shownSites = 20
 
 // tracedSeries is one benchmark, or the messages of a service, in each trace of a page.
 type tracedSeries struct {
+	Blocks    *blocks // nil if the page opens with them
 	Headlines []string
 	Title     string // of the call sites
 	Totals    []eventTotal
@@ -109,7 +110,7 @@ func newTracedSeries(traces []Trace) (all []tracedSeries) {
 }
 
 func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) tracedSeries {
-	s := tracedSeries{Title: "Bytes processed per message, by call site", Findings: newFindingCards(traces, run)}
+	s := tracedSeries{Title: "Bytes processed per message, by call site", Blocks: newTracedBlocks(traces, run, sites), Findings: newFindingCards(traces, run)}
 	if run.Unit == verdict.UnitEstimate {
 		s.Title = "Bytes processed in total, by call site"
 	}
@@ -123,9 +124,7 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	bars := func(count, bytes []float64, most float64, event string) (all []siteBar) {
 		for i, t := range traces {
 			bar := siteBar{Bytes: verdict.FormatValue("bytes", bytes[i]), Count: events(count[i]), Width: fmt.Sprintf("%.1f", 100*bytes[i]/max(most, 1)), Earlier: i < len(traces)-1}
-			if !slices.ContainsFunc(t.Record.Runs, func(r verdict.Run) bool {
-				return r.Path == run.Path && r.Unusable == "" && slices.Contains(r.Counted, event)
-			}) {
+			if !t.counts(run.Path, event) {
 				bar.Bytes, bar.Count = notAvailable, ""
 			}
 			if len(traces) > 1 {

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	cdp "github.com/chromedp/cdproto/page"
@@ -13,6 +15,7 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil/browsertest"
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
 )
 
 // twoTraces is a change that drops a second decode and replaces io.ReadAll with bytes.Clone.
@@ -68,6 +71,34 @@ func TestTracePage(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+}
+
+// TestOpening reads the order of what pages begin and end with.
+func TestOpening(t *testing.T) {
+	passed := Page{Run: record(false), Diff: &diff.Result{Equal: 1, Notes: []string{"a note"}}}
+	noted := twoTraces(t)
+	noted.Run.Untraced = []string{"a library"}
+	reversed := twoTraces(t)
+	slices.Reverse(reversed.Traces)
+	const fell = "Decodes per message fell from 2 on baseline to 1 on zerocopy, copies from 1 to 0"
+	for name, tt := range map[string]struct {
+		page  Page
+		order []string
+	}{
+		"a pass":     {passed, []string{fell + "</h1>", "Same counts as before</p>", `class="charts"`, "a note"}},
+		"a failure":  {regression(), []string{"Worse than before</h1>", "What failed", "<h2>Decodes", "hashes rose from 2 to 3", `class="charts"`}},
+		"two traces": {noted, []string{">Decodes per message fell from 2 to 1", "</h1>", `class="charts"`, `class="sites"`, "How it was measured", "not traced: a library"}},
+		"a rise":     {reversed, []string{"Decodes per message rose from 1 to 2", "</h1>"}},
+	} {
+		_, rest, _ := strings.Cut(string(written(t, WriteHTML, tt.page)), "<main>")
+		for _, text := range tt.order {
+			var found bool
+			if _, rest, found = strings.Cut(rest, text); !found {
+				t.Errorf("%s: %q is missing, or too early", name, text)
+				break
+			}
+		}
 	}
 }
 

@@ -1,0 +1,202 @@
+package report
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/internal/unit"
+)
+
+// blocks is a picture of stacked blocks, one for each call site, with a headline that says what it shows.
+type blocks struct {
+	Headline string // "" if nothing differs between the stacks
+	Caption  string
+	Nodes    []verdict.Node // in the order of their colours
+	Charts   []chart
+}
+
+// withOpening moves the picture that shows most to the top of the page. Its headline becomes that of the
+// page, unless the verdict has something to warn of or a change to explain.
+func (v view) withOpening() view {
+	if len(v.Traced) > 0 {
+		first := max(0, slices.IndexFunc(v.Traced, func(s tracedSeries) bool { return s.Blocks != nil && s.Blocks.Headline != "" }))
+		v.Opening, v.Traced[first].Blocks = v.Traced[first].Blocks, nil
+	} else if len(v.Scenarios) > 0 && v.Scenarios[0].hasBlocks() && v.Split == nil {
+		s := &v.Scenarios[0]
+		v.Opening = &blocks{Headline: pathsHeadline(s.Charts), Caption: strings.TrimSuffix(s.Name+": "+s.Meaning, ": "), Nodes: s.Nodes, Charts: s.Charts}
+		s.Nodes, s.Charts = nil, nil
+	}
+	isQuiet := len(v.Causes)+len(v.Failures) == 0 && (v.Sign == "" || v.Class == "pass")
+	if v.Opening != nil && v.Opening.Headline != "" && isQuiet {
+		v.Headline, v.Opening.Headline, v.Lead = v.Opening.Headline, "", ""
+	}
+	return v
+}
+
+func (s scenario) hasBlocks() bool {
+	for _, c := range s.Charts {
+		if slices.ContainsFunc(c.Stacks, func(s stack) bool { return len(s.Segments) > 0 }) {
+			return true
+		}
+	}
+	return false
+}
+
+// pathsHeadline compares the paths of the project's own relay that share least and most. Other programs'
+// benchmarks need not be versions of each other, so it says nothing about them.
+func pathsHeadline(charts []chart) string {
+	position := func(path string) int {
+		return slices.IndexFunc(charts[0].Stacks, func(s stack) bool { return s.Path == path })
+	}
+	from, to := position("baseline"), position("zerocopy")
+	if to < 0 {
+		to = position("envelope")
+	}
+	if from < 0 || to < 0 {
+		return ""
+	}
+	return headlineOf(charts, from, to, true)
+}
+
+// headlineOf says which totals differ between two stacks of the charts: "Decodes per message fell from 6 on
+// baseline to 1 on zerocopy, hashes from 5 to 2". It returns "" if none does.
+func headlineOf(charts []chart, from, to int, namesPaths bool) (headline string) {
+	lastVerb := ""
+	for _, c := range charts {
+		was, is := c.Stacks[from], c.Stacks[to]
+		if !differ(was, is) {
+			continue
+		}
+		verb := " fell"
+		if is.sum > was.sum {
+			verb = " rose"
+		}
+		if headline != "" {
+			headline += ", " + strings.ToLower(c.Title)
+		} else {
+			headline = c.Title + " per message"
+			if namesPaths {
+				was.Total += " on " + was.Path
+				is.Total += " on " + is.Path
+			}
+		}
+		if verb != lastVerb {
+			headline += verb
+		}
+		headline += " from " + was.Total + " to " + is.Total
+		lastVerb = verb
+	}
+	return headline
+}
+
+// differ reports whether two totals are known and more than a twentieth apart. It is no verdict.
+func differ(a, b stack) bool {
+	known := a.Total != notAvailable && b.Total != notAvailable
+	return known && a.Total != b.Total && math.Abs(a.sum-b.sum) > max(a.sum, b.sum)/20
+}
+
+// newTracedBlocks draws a stack for each trace: of the events that differ, and of others while there is room.
+// It returns nil for a single trace, and where there are no figures per message.
+func newTracedBlocks(traces []Trace, run verdict.Run, sites []verdict.CallSite) *blocks {
+	isEstimate := func(t Trace) bool {
+		return slices.ContainsFunc(t.Record.Runs, func(r verdict.Run) bool { return r.Path == run.Path && r.Unit == verdict.UnitEstimate })
+	}
+	if len(traces) < 2 || slices.ContainsFunc(traces, isEstimate) {
+		return nil
+	}
+	var changed, same []chart
+	for _, kind := range event.All() {
+		if kind.IsCost() {
+			continue
+		}
+		c := newTracedChart(traces, run.Path, kind, sites)
+		switch {
+		case c.Most == 0:
+		case len(traces) == 2 && differ(c.Stacks[0], c.Stacks[1]):
+			changed = append(changed, c)
+		default:
+			same = append(same, c)
+		}
+	}
+	charts := slices.Concat(changed, same[:min(len(same), max(0, maxCharts-len(changed)))])
+	if len(charts) == 0 {
+		return nil
+	}
+	return &blocks{
+		Headline: headlineOf(changed, 0, 1, false), Caption: run.Name() + ": one block for each call site.",
+		Nodes: []verdict.Node{{Name: "libraries"}, {Name: "your code"}}, Charts: charts,
+	}
+}
+
+// newTracedChart stacks the call sites of one event. Most copies are of small parts of a message, so they
+// are drawn by their bytes. Its Most is 0 if the event hardly happened.
+func newTracedChart(traces []Trace, path string, kind event.Kind, sites []verdict.CallSite) chart {
+	name := strings.TrimSuffix(kind.CountMetric(), "/msg")
+	amount := func(site verdict.CallSite, trace int) float64 { return site.Count[trace] }
+	format := func(count float64) string { return number(unit.RoundEvents(count)) }
+	if kind == event.Copy {
+		name = "copied bytes"
+		amount = func(site verdict.CallSite, trace int) float64 { return site.Bytes[trace] }
+		format = func(bytes float64) string { return verdict.FormatValue("bytes", bytes) }
+	}
+	c := chart{Title: strings.ToUpper(name[:1]) + name[1:]}
+	for i, t := range traces {
+		s := stack{Path: t.Name, Total: notAvailable}
+		for _, site := range sites {
+			if event.Of(site.Event) != kind || amount(site, i) == 0 {
+				continue
+			}
+			call := cmp.Or(site.Caller, site.Call)
+			part := segment{Node: "-", Site: call.Function, Number: 1, Count: amount(site, i)}
+			if site.Library {
+				part.Number = 0
+			}
+			s.Segments = append(s.Segments, part)
+			s.sum += amount(site, i)
+		}
+		if t.counts(path, kind.String()) {
+			s.Total = format(s.sum)
+		}
+		c.Most = max(c.Most, s.sum)
+		c.Stacks = append(c.Stacks, s)
+	}
+	if c.Most < 0.05 {
+		return chart{}
+	}
+
+	// A block of height 1 has room for its label. Counts have their own height, unless there are too many.
+	const tallest = 10
+	scale := tallest / c.Most
+	if kind != event.Copy {
+		scale = min(scale, 1)
+	}
+	for i := range c.Stacks {
+		var visible []segment
+		for _, part := range c.Stacks[i].Segments {
+			part.amount = "×" + format(part.Count)
+			if kind == event.Copy {
+				part.amount = format(part.Count)
+			}
+			part.Count = math.Round(100*scale*part.Count) / 100
+			if part.Count >= 0.05 {
+				visible = append(visible, part)
+			}
+		}
+		// Own code is on top of the libraries, in the same order in every stack.
+		slices.SortStableFunc(visible, func(a, b segment) int { return cmp.Or(b.Number-a.Number, cmp.Compare(a.Site, b.Site)) })
+		c.Stacks[i].Segments = visible
+	}
+	c.Most *= scale
+	return c
+}
+
+// counts reports whether a valid run of the trace would have counted an event.
+func (t Trace) counts(path, event string) bool {
+	return slices.ContainsFunc(t.Record.Runs, func(r verdict.Run) bool {
+		return r.Path == path && r.Unusable == "" && slices.Contains(r.Counted, event)
+	})
+}
