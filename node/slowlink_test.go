@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -188,12 +189,17 @@ func (s *station) expectShare(ids []uint64, percent int, longest time.Duration) 
 	}
 }
 
-// withControl runs a slow test with bare gossipsub as its control, and then with nodes.
+// withControl runs a slow test with nodes, and with bare gossipsub as its control. The control shows that the limits
+// can be met, but runs none of our code, so it is a long test.
 func withControl(t *testing.T, control, nodes stationKind, test func(*testing.T, stationKind)) {
 	testutil.Slow(t)
-	for name, kind := range map[string]stationKind{"control": control, "node": nodes} {
-		t.Run(name, func(t *testing.T) { p2ptest.Simulate(t, func(t *testing.T) { test(t, kind) }) })
-	}
+	t.Run("control", func(t *testing.T) {
+		if os.Getenv("MSGPATH_LONG_TESTS") == "" {
+			t.Skip("runs only bare gossipsub; set MSGPATH_LONG_TESTS")
+		}
+		p2ptest.Simulate(t, func(t *testing.T) { test(t, control) })
+	})
+	t.Run("node", func(t *testing.T) { p2ptest.Simulate(t, func(t *testing.T) { test(t, nodes) }) })
 }
 
 // A plain gossipsub publisher sends 32 Mbit/s to a hub. One leaf of the hub has a link of 20 Mbit/s.
