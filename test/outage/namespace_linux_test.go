@@ -71,11 +71,17 @@ func runInNamespace() (status int, err error) {
 func needNetwork(t *testing.T) {
 	t.Helper()
 	testutil.Slow(t)
-	if errNoNetwork != nil && os.Getenv("MSGPATH_REQUIRE_NETNS") != "" {
-		t.Fatal(errNoNetwork)
-	}
 	if errNoNetwork != nil {
-		t.Skipf("outages over the kernel's TCP are NOT tested: %v: run as root, or allow user namespaces and /dev/net/tun", errNoNetwork)
+		notTested(t, "outages over the kernel's TCP: "+errNoNetwork.Error()+": run as root, or allow user namespaces and /dev/net/tun")
 	}
 	t.Parallel()
+}
+
+// notTested ends a test that could not set up its case. Where these tests are required, as in CI, that is a failure.
+func notTested(t *testing.T, reason string) {
+	t.Helper()
+	if os.Getenv("MSGPATH_REQUIRE_NETNS") != "" {
+		t.Fatal("NOT tested: " + reason)
+	}
+	t.Skip("NOT tested: " + reason)
 }

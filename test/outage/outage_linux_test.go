@@ -94,5 +94,5 @@ func TestSuspensionBeforeGraft(t *testing.T) {
 		must(t, last.process.Kill()) // a heartbeat came first
 		middle.await("the last node to leave", func() bool { return middle.meshPeers() == 1 })
 	}
-	t.Skip("NOT tested: the last node always entered the mesh before the messages came")
+	notTested(t, "the last node always entered the mesh before the messages came")
 }
