@@ -155,6 +155,26 @@ func TestPerOp(t *testing.T) {
 	}
 }
 
+func TestPerOpWithLoop(t *testing.T) {
+	type looping interface{ Loop() bool } // B has the method from Go 1.24, which this module does not require
+	if _, ok := testing.TB(new(testing.B)).(looping); !ok {
+		t.Skip("this version of Go has no b.Loop")
+	}
+	requireMetrics(t, workTimes(3), func(b *testing.B) {
+		sender, receiver := counters.New(), counters.New()
+		warmedUp := counterstest.PerOp(b, sender)
+		work(sender)
+		warmedUp() // stops the timer, which b.Loop needs
+		defer counterstest.PerOp(b, sender)()
+		defer counterstest.PerOp(b, receiver)()
+		for testing.TB(b).(looping).Loop() {
+			work(sender)
+			work(receiver)
+			work(receiver)
+		}
+	})
+}
+
 // No reset deletes the metrics of the first report here.
 func TestPerOpWithdrawsReplacedMetrics(t *testing.T) {
 	want := workTimes(1)
