@@ -19,8 +19,8 @@ type Aliasing struct {
 	Uses  []AliasUse
 	Heaps []AliasHeap
 
-	Copies []AliasCopy // one for each copy that the change removes, and each buffer that it now reuses
-	Strict bool        // a copy that needs a review fails the check, unless it is accepted
+	Copies []AliasCopy // one for each function and origin of bytes that the change newly shares
+	Strict bool        // a finding that needs a review fails the check, unless it is accepted
 }
 
 // An AliasUse is an access to bytes after they stopped being valid, or after they became shared.

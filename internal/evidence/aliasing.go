@@ -49,6 +49,12 @@ func EndingOf(use verdict.AliasUse) Ending { return Ending(use.After) }
 // IsRelease reports whether the holder has lost the memory, and not only its content.
 func (e Ending) IsRelease() bool { return e == EndPut || e == EndAdvanced || e == EndReturned }
 
+// IsKnownFromPut reports whether the bytes of a use had no loan, so that only the line of their Put is known.
+// Their buffer was empty at Get, or has grown since.
+func IsKnownFromPut(use verdict.AliasUse) bool {
+	return LoanOf(use) == LoanPool && use.Lent == use.Released
+}
+
 // NewUses returns the uses of invalid bytes that a change has introduced, and apart from them those
 // that the base may have too, in tests that did not run there or only in some runs.
 //
@@ -74,7 +80,7 @@ func NewUses(before, after verdict.Aliasing) (certain, doubtful []verdict.AliasU
 	return certain, doubtful
 }
 
-// RemovedCopies are the copies that a change has removed, by what the verdict says about them.
+// RemovedCopies are the findings about shared bytes, by what the verdict says about them.
 type RemovedCopies struct {
 	Unsafe    []verdict.AliasCopy // a use of invalid bytes is reported for them
 	ToReview  []verdict.AliasCopy

@@ -69,7 +69,7 @@
 //     internal/trace/alias decides what a use is. One that the base may have too must recur in three runs
 //     (base.go). A test's release of its own memory (uses.go) only needs a review, unless the test needs
 //     the copy. So does an overwrite that a test relies on (sharing.go).
-//   - A removed copy that needs a review fails only with the setting aliasing: strict, unless it is accepted.
+//   - A finding that needs a review fails only with the setting aliasing: strict, unless it is accepted.
 //
 // There is no verdict, and the exit code is 2, if the check itself cannot examine the change: if the base's
 // dependencies cannot be downloaded, a file compiles but cannot be parsed, or only rewriting breaks a build.

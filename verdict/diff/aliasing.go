@@ -12,8 +12,8 @@ import (
 )
 
 // WithAliasing adds to r what the aliasing check found in the same change. Each use of invalid bytes
-// that only after has is a problem with the verdict UNSAFE, unless it is accepted. Each other removed
-// copy has the verdict REVIEW, unless it is accepted or its bytes were used only within the call.
+// that only after has is a problem with the verdict UNSAFE, unless it is accepted. Each other
+// [verdict.AliasCopy] has the verdict REVIEW, unless it is accepted or its bytes were only read during a call.
 // A REVIEW fails only if after is [verdict.Aliasing.Strict].
 func WithAliasing(r Result, before, after verdict.Record) Result {
 	if after.Aliasing == nil {
@@ -101,6 +101,9 @@ func describe(use verdict.AliasUse) string {
 	sentence := fmt.Sprintf("%s %s are used at %s after %s", use.Lent.At, borrowings[evidence.LoanOf(use)], use.Used.At, endings[evidence.EndingOf(use)])
 	if use.Released.At != "" {
 		sentence += " (" + use.Released.At + ")"
+	}
+	if evidence.IsKnownFromPut(use) {
+		sentence = fmt.Sprintf("%s gives bytes back to a sync.Pool, and they are used at %s afterwards", use.Released.At, use.Used.At)
 	}
 	if at := culprit(use).At; at != use.Lent.At {
 		sentence = at + " has changed: " + sentence

@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// addReviews asks for a review of each removed copy that needs one.
+// addReviews asks for a review of each finding that needs one.
 func (r *Result) addReviews(copies []verdict.AliasCopy, strict bool) {
 	asked := make(map[string]bool) // one line may have had two copies of the same bytes
 	for _, c := range copies {
@@ -29,23 +30,25 @@ func (r *Result) addReviews(copies []verdict.AliasCopy, strict bool) {
 	}
 }
 
-// question says what is known about a removed copy, and what is left for a reviewer to decide.
+// question says what a line now shares, what a reviewer has to decide, and what the tests have shown.
 func question(c verdict.AliasCopy) string {
-	removal := c.Line.At + " no longer copies, and "
+	text := fmt.Sprintf("%s %s. %s", c.Line.At, cmp.Or(c.Finding, "no longer copies"), cmp.Or(c.Question, "Is the buffer ever reused?"))
 	switch c.State {
 	case verdict.CopyOutlives:
-		return removal + fmt.Sprintf("its bytes outlive %s: they are used at %s. Is their buffer ever reused?", c.Call, c.Used.At)
+		return text + fmt.Sprintf(" In the tests, the bytes outlive %s: they are used at %s.", c.Call, c.Used.At)
 	case verdict.CopyShared:
-		return removal + c.Reason + " fails if the copy is put back. Is the sharing intended?"
+		return text + " " + c.Reason + " fails if the bytes are copied, so the sharing may be intended."
 	case verdict.CopyWritten:
-		return removal + "its bytes are changed in place at " + c.Used.At + ". Does their owner expect that?"
+		return text + " In the tests, the bytes are changed in place at " + c.Used.At + "."
 	case verdict.CopyInvalid:
-		return removal + "its bytes may be used after they became invalid. Is their buffer ever reused?"
+		return text + " The bytes may be used after they became invalid."
+	case verdict.CopyUnwatched:
+		return text + " The bytes were not watched, because " + c.Reason + "."
 	}
-	return removal + "its bytes were not watched, because " + c.Reason + ". Do they outlive the call?"
+	return text
 }
 
-// examined is the line "Aliasing". It says what ran and accounts for every removed copy, and never
+// examined is the line "Aliasing". It says what ran and accounts for every finding, and never
 // says that the change is safe.
 func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 	clauses := []string{whatRan(a)}
@@ -59,13 +62,13 @@ func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 	add(copies.Unsafe, "unsafe", "unsafe")
 	add(copies.ToReview, "to review", "to review")
 	add(copies.Accepted, "accepted", "accepted")
-	add(copies.Contained, "used only within its call", "used only within their calls")
+	add(copies.Contained, "only read during a call", "only read during calls")
 	add(copies.Unshared, "with no mutable bytes in its place", "with no mutable bytes in their place")
 	switch {
 	case len(a.Copies) > 0:
-		clauses = append(clauses, counted(len(a.Copies), "removed copy", "removed copies")+": "+strings.Join(states, ", "))
+		clauses = append(clauses, counted(len(a.Copies), "finding", "findings")+": "+strings.Join(states, ", "))
 	case a.Unchecked == "":
-		clauses = append(clauses, "found no removed copy")
+		clauses = append(clauses, "found no newly shared bytes")
 	}
 	return strings.Join(append(clauses, a.Limitations...), "; ")
 }

@@ -24,6 +24,7 @@ func withCopies(r Result, a verdict.Aliasing) Result {
 func TestReviewIsInEveryFormat(t *testing.T) {
 	outlives := removedCopy("udp.handlePacket", "udp.go:41", verdict.CopyOutlives)
 	outlives.Call, outlives.Used.At = "handlePacket", "registry.go:88"
+	outlives.Finding, outlives.Question = "now keeps the caller's packet in r.last", "Does the caller reuse or change these bytes later?"
 	shared := removedCopy("udp.(*Frame).View", "frame.go:7", verdict.CopyShared)
 	shared.Reason = "TestViewSeesWrites"
 	unwatched := removedCopy("udp.handlePacket", "udp.go:45", verdict.CopyUnwatched)
@@ -65,8 +66,9 @@ func TestEachRemovedCopyHasOneState(t *testing.T) {
 		verdicts, state  string
 		exit, strictExit int
 	}{
-		"contained":                   {inState(verdict.CopyContained), nil, "SAME", "used only within its call", 0, 0},
+		"contained":                   {inState(verdict.CopyContained), nil, "SAME", "only read during a call", 0, 0},
 		"unshared":                    {inState(verdict.CopyUnshared), nil, "SAME", "with no mutable bytes in its place", 0, 0},
+		"open":                        {inState(verdict.CopyOpen), nil, "REVIEW SAME", "to review", 0, 1},
 		"written":                     {inState(verdict.CopyWritten), nil, "REVIEW SAME", "to review", 0, 1},
 		"outlives":                    {inState(verdict.CopyOutlives), nil, "REVIEW SAME", "to review", 0, 1},
 		"shared":                      {inState(verdict.CopyShared), nil, "REVIEW SAME", "to review", 0, 1},
@@ -83,7 +85,7 @@ func TestEachRemovedCopyHasOneState(t *testing.T) {
 		for strict, exit := range map[bool]int{false: tt.exit, true: tt.strictExit} {
 			r := withCopies(Result{Equal: 1}, verdict.Aliasing{Copies: []verdict.AliasCopy{tt.removed}, Uses: tt.uses, Strict: strict})
 			r = Join(r)
-			if got := verdictsOf(r); got != tt.verdicts || r.Exit != exit || !strings.HasSuffix(r.Aliasing, "; 1 removed copy: 1 "+tt.state) {
+			if got := verdictsOf(r); got != tt.verdicts || r.Exit != exit || !strings.HasSuffix(r.Aliasing, "; 1 finding: 1 "+tt.state) {
 				t.Errorf("%s, strict %v: got %s, exit code %d and %q, want %s, %d and %q", name, strict, got, r.Exit, r.Aliasing, tt.verdicts, exit, tt.state)
 			}
 		}
@@ -101,10 +103,10 @@ func verdictsOf(r Result) string {
 func TestAliasingLine(t *testing.T) {
 	unwatched := []verdict.AliasCopy{removedCopy("p.F", "a.go:1", verdict.CopyUnwatched)}
 	for want, a := range map[string]verdict.Aliasing{
-		"ran 2 tests and 0 benchmarks of 1 package; found no removed copy": {Packages: 1, Tests: 2},
-		"no test ran; 1 removed copy: 1 to review; p has no tests":         {Copies: unwatched, Limitations: []string{"p has no tests"}},
-		"not checked, because it needs Linux":                              {Unchecked: "it needs Linux"},
-		"not checked, because it needs Linux; 1 removed copy: 1 to review": {Unchecked: "it needs Linux", Copies: unwatched},
+		"ran 2 tests and 0 benchmarks of 1 package; found no newly shared bytes": {Packages: 1, Tests: 2},
+		"no test ran; 1 finding: 1 to review; p has no tests":                    {Copies: unwatched, Limitations: []string{"p has no tests"}},
+		"not checked, because it needs Linux":                                    {Unchecked: "it needs Linux"},
+		"not checked, because it needs Linux; 1 finding: 1 to review":            {Unchecked: "it needs Linux", Copies: unwatched},
 	} {
 		if got := WithAliasing(Result{}, verdict.Record{}, verdict.Record{Aliasing: &a}).Aliasing; got != want {
 			t.Errorf("got %q, want %q", got, want)

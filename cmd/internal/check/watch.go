@@ -3,12 +3,14 @@ package check
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/sharing"
 	"github.com/msgpath/msgpath/internal/trace/alias"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -22,9 +24,12 @@ func (s *session) watch(ctx context.Context, trials []trial) (*aliasing, error) 
 		return nil, nil
 	}
 	o := alias.Options{
-		Root:     s.head.Go.Root(),
-		Scratch:  s.head.Scratch,
-		Traced:   fewerCopies(s.change, trials),
+		Root:    s.head.Go.Root(),
+		Scratch: s.head.Scratch,
+		Traces: sharing.Traces{
+			FewerCopies:  lessWork(s.change, trials, event.Copy),
+			FewerDecodes: lessWork(s.change, trials, event.Decode),
+		},
 		Progress: s.log.progress,
 		Logf:     s.log.logf,
 	}
@@ -40,25 +45,37 @@ func (s *session) watch(ctx context.Context, trials []trial) (*aliasing, error) 
 	return &aliasing{before, after}, err
 }
 
-// fewerCopies returns the lines of the base's changed functions through which a benchmark copies less than before.
-func fewerCopies(c *change.Change, trials []trial) (fewer []change.Line) {
-	replaced := change.LinesOf(c.ReplacedFunctions())
-	changed := change.LinesOf(c.Functions())
+// lessWork returns the lines of the base's edited functions through which a benchmark has fewer events of some
+// kind than before.
+func lessWork(c *change.Change, trials []trial, kind event.Kind) (fewer []change.Line) {
+	// The work of a removed function counts at the line that called it, which the change has edited.
+	successors := make(map[*change.Function]*change.Function)
+	for _, p := range c.Packages {
+		for _, e := range p.Edits() {
+			if e.Before != nil {
+				successors[e.Before] = e.After
+			}
+		}
+	}
+	oldLines := change.LinesOf(slices.Collect(maps.Keys(successors)))
+	newLines := change.LinesOf(slices.Collect(maps.Values(successors)))
 	for _, t := range trials {
 		before, after := t.pair()
 		for _, series := range before.Series() {
-			oldRuns, newRuns := copiesThrough(before, series, replaced), copiesThrough(after, series, changed)
-			if len(newRuns) == 0 {
+			oldRuns, newRuns := workThrough(before, series, kind, oldLines), workThrough(after, series, kind, newLines)
+			if len(oldRuns) == 0 || len(newRuns) == 0 {
 				continue
 			}
 			// The closest runs count, so that a race is no fall.
-			was, is := slices.MinFunc(oldRuns, copies.compare), slices.MaxFunc(newRuns, copies.compare)
-			if fall := was.total - is.total; fall < 0 || !rule.WorthRepeating(fall) { // a line that was only reworded still copies
+			was, is := slices.MinFunc(oldRuns, lineWork.compare), slices.MaxFunc(newRuns, lineWork.compare)
+			if fall := was.total - is.total; fall < 0 || !rule.WorthRepeating(fall) { // the work has only moved
 				continue
 			}
-			for line, text := range was.texts {
-				if was.byText[text] > is.byText[text] && !slices.Contains(fewer, line) {
-					fewer = append(fewer, line)
+			for _, line := range was.lines {
+				// A line that was only reworded has lost its work to another of the same function.
+				hasLess := was.byFunction[line.Function] > is.byFunction[successors[line.Function]]
+				if hasLess && was.byText[line.Text] > is.byText[line.Text] && !slices.Contains(fewer, line.Line) {
+					fewer = append(fewer, line.Line)
 				}
 			}
 		}
@@ -67,34 +84,36 @@ func fewerCopies(c *change.Change, trials []trial) (fewer []change.Line) {
 	return fewer
 }
 
-// copies are the steady copies of a message whose call stacks pass through some lines. Lines are matched by
+// lineWork is the steady events of a message whose call stacks pass through some lines. Lines are matched by
 // their text, because the change has moved them.
-type copies struct {
-	total  float64
-	byText map[string]float64
-	texts  map[change.Line]string
+type lineWork struct {
+	total      float64
+	lines      []change.FunctionLine
+	byText     map[string]float64
+	byFunction map[*change.Function]float64
 }
 
-func (c copies) compare(other copies) int { return cmp.Compare(c.total, other.total) }
+func (w lineWork) compare(other lineWork) int { return cmp.Compare(w.total, other.total) }
 
-// copiesThrough sums the copies whose call stacks pass through some lines, for each run of a series.
-func copiesThrough(r verdict.Record, of verdict.Series, lines map[change.Position]change.FunctionLine) (runs []copies) {
+// workThrough sums the events of one kind whose call stacks pass through some lines, for each run of a series.
+func workThrough(r verdict.Record, of verdict.Series, kind event.Kind, lines map[change.Position]change.FunctionLine) (runs []lineWork) {
 	for _, run := range r.Runs {
 		if run.Series != of {
 			continue
 		}
-		c := copies{byText: make(map[string]float64), texts: make(map[change.Line]string)}
+		w := lineWork{byText: make(map[string]float64), byFunction: make(map[*change.Function]float64)}
 		for _, chain := range r.Chains {
-			if chain.Series != of || chain.Run != run.Number || event.Of(chain.Event) != event.Copy {
+			if chain.Series != of || chain.Run != run.Number || event.Of(chain.Event) != kind {
 				continue
 			}
 			if _, line, passes := innermostLine(chain.Frames, lines); passes {
-				c.total += chain.Steady
-				c.byText[line.Text] += chain.Steady
-				c.texts[line.Line] = line.Text
+				w.total += chain.Steady
+				w.lines = append(w.lines, line)
+				w.byText[line.Text] += chain.Steady
+				w.byFunction[line.Function] += chain.Steady
 			}
 		}
-		runs = append(runs, c)
+		runs = append(runs, w)
 	}
 	return runs
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/internal/change/changetest"
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/gotree"
 )
 
@@ -37,7 +38,7 @@ func Handle(link Link, wire []byte) {
 		"in all runs":      {runs(1, 1, 1), 1},
 		"in the first run": {runs(1, 2, 1), 0},
 	} {
-		if got := fewerCopies(c, []trial{{baseline: baseline{before: runs(2, 2, 2)}, after: test.after}}); len(got) != test.want {
+		if got := lessWork(c, []trial{{baseline: baseline{before: runs(2, 2, 2)}, after: test.after}}, event.Copy); len(got) != test.want {
 			t.Errorf("with one copy less %s, got the lines %v, want %d", name, got, test.want)
 		}
 	}

@@ -37,7 +37,7 @@ type Settings struct {
 // RunsBenchmarks reports whether msgpath check compares the project's benchmarks.
 func (s Settings) RunsBenchmarks() bool { return s.Benchmarks == nil || *s.Benchmarks }
 
-// StrictAliasing reports whether a removed copy that needs a review fails msgpath check.
+// StrictAliasing reports whether a finding that needs a review fails msgpath check.
 func (s Settings) StrictAliasing() bool { return s.Aliasing == "strict" }
 
 // TracesAs reports whether two settings give the same traced programs.

@@ -32,7 +32,7 @@ const (
 	MoreAllocations Problem = "more-allocations"
 	// InvalidBytes is a use of bytes after their release, which the base does not have.
 	InvalidBytes Problem = "invalid-bytes"
-	// Unreviewed is a removed copy that needs a review. It is a problem only under aliasing: strict.
+	// Unreviewed is a line that newly shares bytes, and needs a review. It is a problem only under aliasing: strict.
 	Unreviewed Problem = "unreviewed"
 )
 

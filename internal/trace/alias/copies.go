@@ -8,15 +8,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/sharing"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A removedCopy is a copy that the change removes, with what the runs have shown of it so far.
+// A removedCopy is a finding of package sharing, with what the runs have shown of it so far. If it has values,
+// the base had a copy or a buffer of its own there, which the runs put back.
 type removedCopy struct {
-	change.Copy
-	number int // by which package fence knows it, from 1
+	sharing.Finding
+	number int    // by which package fence knows it, from 1
+	file   string // as the verdict names it
 	line   verdict.CodeLine
 
 	breaksBuild bool             // the code does not compile with it
@@ -35,11 +37,12 @@ type laterUse struct {
 	isReturn bool
 }
 
-func newRemovedCopy(c change.Copy, number int, root string) *removedCopy {
+func newRemovedCopy(c sharing.Finding, number int, root string) *removedCopy {
 	file, pkg := c.Function.File, c.Function.Package.ImportPath
 	symbol := path.Dir(pkg) + "/" + strings.ReplaceAll(path.Base(pkg), ".", "%2e") + "." + c.Function.Name // as the linker writes it
-	return &removedCopy{Copy: c, number: number, line: verdict.CodeLine{
-		At:       fmt.Sprint(nameOf(file.Name, pkg, root), ":", c.Line),
+	name := nameOf(file.Name, pkg, root)
+	return &removedCopy{Finding: c, number: number, file: name, line: verdict.CodeLine{
+		At:       fmt.Sprint(name, ":", c.Line),
 		Function: functionName(frame{function: symbol}),
 		Text:     strings.TrimSpace(strings.Split(string(file.Text), "\n")[c.Line-1]),
 	}}
@@ -88,41 +91,103 @@ func isPipeRead(f frame) bool {
 
 var functionLiteral = regexp.MustCompile(`\.func\d+[.\d]*$`)
 
-// callIn names the innermost call of a stack in which the copy was put back.
+// callIn names the call that the bytes outlive. Unless the finding has a call of its own, that is the innermost
+// one of the stack in which the copy was put back.
 func (c *removedCopy) callIn(made stack) string {
+	if c.Review == sharing.UnlessOnlyRead {
+		return "that call"
+	}
 	if len(made) > 0 && functionLiteral.MatchString(made[0].function) {
 		return "a function literal in " + c.Function.Name
 	}
 	return c.Function.Name
 }
 
-// statesOfCopies gives each removed copy its one state.
+// statesOfCopies gives each finding its state. Of those that share a function and an origin, it keeps the
+// invalid ones, or else the one that says most.
 func (x *examination) statesOfCopies() (copies []verdict.AliasCopy) {
 	certain, _ := evidence.NewUses(x.before, x.after)
+	states := make(map[*removedCopy]verdict.AliasCopy)
+	var reported []*removedCopy
 	for _, c := range x.copies {
-		state := verdict.AliasCopy{ID: "review " + strings.ReplaceAll(c.line.Function, "%2e", "."), Line: c.line}
-		hasOwnUse := slices.ContainsFunc(x.uses, func(u use) bool { return u.copy == c })
-		// Bytes that are invalid from the start get no copy, and their own loan reports them.
-		isBlamed := slices.ContainsFunc(certain, func(u verdict.AliasUse) bool { return u.ID == useID(c.line) })
-		switch {
-		case hasOwnUse || c.isReached && !c.isLent && isBlamed:
-			state.State = verdict.CopyInvalid
-		case c.brokenTest != "":
-			state.State, state.Reason = verdict.CopyShared, c.brokenTest
-		case c.later != nil:
-			state.State, state.Call, state.Used = verdict.CopyOutlives, c.later.call, c.later.at
-		case c.write.At != "":
-			state.State, state.Used = verdict.CopyWritten, c.write
-		case c.IsUnshared:
-			state.State = verdict.CopyUnshared
-		case c.isUsed && c.Reason == "":
-			state.State = verdict.CopyContained
-		default:
-			state.State, state.Reason = verdict.CopyUnwatched, cmp.Or(c.Reason, x.after.Unchecked, c.whyUnused())
+		states[c] = x.stateOf(c, certain)
+		if c.isReported(states[c].State) {
+			reported = append(reported, c)
 		}
-		copies = append(copies, state)
+	}
+	for i, c := range reported {
+		isHidden := false
+		for j, other := range reported {
+			if i == j || other.Function != c.Function || other.Origin != c.Origin && other.Line != c.Line {
+				continue
+			}
+			if states[c].State == verdict.CopyInvalid && other.Line != c.Line {
+				continue // each line has its own use
+			}
+			lead := cmp.Or(cmp.Compare(c.rank(states[c].State), other.rank(states[other].State)), cmp.Compare(i, j))
+			isHidden = isHidden || lead > 0 && (c.Origin != "" || other.Line == c.Line)
+		}
+		if !isHidden {
+			copies = append(copies, states[c])
+		}
 	}
 	return copies
+}
+
+// rank is lowest for the finding that says most. The source says more than a run that asks by itself.
+func (c *removedCopy) rank(state verdict.CopyState) int {
+	order := []verdict.CopyState{
+		verdict.CopyInvalid, verdict.CopyShared, verdict.CopyOutlives, verdict.CopyWritten,
+		verdict.CopyOpen, verdict.CopyUnwatched, verdict.CopyContained,
+	}
+	if c.Review == sharing.IfKeptOrWritten && state != verdict.CopyInvalid {
+		return slices.Index(order, verdict.CopyUnwatched)
+	}
+	return slices.Index(order, state)
+}
+
+// isReported leaves out a copy that is gone with nothing shared in its place, unless a run has shown otherwise.
+func (c *removedCopy) isReported(state verdict.CopyState) bool {
+	switch c.Review {
+	case sharing.IfKeptOrWritten:
+		return state != verdict.CopyContained && state != verdict.CopyUnwatched && state != verdict.CopyOpen
+	case sharing.Never:
+		return state == verdict.CopyInvalid
+	}
+	return true
+}
+
+// stateOf says what the runs have shown about a finding. certain are the new uses of invalid bytes.
+func (x *examination) stateOf(c *removedCopy, certain []verdict.AliasUse) verdict.AliasCopy {
+	state := verdict.AliasCopy{
+		ID:       "review " + strings.ReplaceAll(c.line.Function, "%2e", "."),
+		Line:     c.line,
+		Finding:  c.Clause(c.file),
+		Question: c.Question,
+	}
+	hasOwnUse := slices.ContainsFunc(x.uses, func(u use) bool { return u.copy == c })
+	// Another loan can show the fault: that of the pool which the source names, or that of bytes which are
+	// invalid from the start and so get no copy.
+	isBlamed := slices.ContainsFunc(certain, func(u verdict.AliasUse) bool {
+		return u.ID == useID(c.line) && (c.HasHazard && !evidence.LoanOf(u).IsRemovedCopy() || c.isReached && !c.isLent)
+	})
+	switch {
+	case hasOwnUse || isBlamed:
+		state.State = verdict.CopyInvalid
+	case c.brokenTest != "":
+		state.State, state.Reason = verdict.CopyShared, c.brokenTest
+	case c.later != nil:
+		state.State, state.Call, state.Used = verdict.CopyOutlives, c.later.call, c.later.at
+	case c.write.At != "":
+		state.State, state.Used = verdict.CopyWritten, c.write
+	case c.isUsed && c.Review == sharing.UnlessOnlyRead:
+		state.State = verdict.CopyContained
+	case c.isUsed || !c.isLocated():
+		state.State = verdict.CopyOpen
+	default:
+		state.State, state.Reason = verdict.CopyUnwatched, cmp.Or(x.after.Unchecked, c.whyUnused())
+	}
+	return state
 }
 
 func (c *removedCopy) whyUnused() string {

@@ -1,5 +1,5 @@
-// Package alias accounts for the copies that a change removes, and finds bytes that it makes a program
-// use after they have stopped being valid. It is the aliasing check of msgpath check.
+// Package alias finds bytes that a change makes a program use after they have stopped being valid, and looks
+// in runs for the answers to the questions of package sharing. It is the aliasing check of msgpath check.
 //
 // [Examine] builds the tests of the changed packages with an overlay, which adds package fence and edits
 // the standard library and the module's own files. Package fence lends these bytes on pages of their own:
@@ -10,7 +10,7 @@
 //     until the buffer's content moves.
 //   - The argument of the module's own Write, UnmarshalJSON, UnmarshalText and UnmarshalBinary, until
 //     the method returns.
-//   - Each unsafe string, and each removed copy or reused buffer that package change locates, which is put
+//   - Each unsafe string, and each removed copy or reused buffer that package sharing locates, which is put
 //     back. These views end with the loan of their origin, when a read, copy or append stores into it,
 //     with any other change of its content, and with a write through another view.
 //
@@ -18,18 +18,21 @@
 // a removed copy. A test that changes the slice that it passed, and then looks at the result, makes no
 // invalid use, unless it passes only with the copy put back.
 //
-// # The state of a removed copy
+// # The state of a finding
 //
-// The first of these applies:
+// A finding of package sharing gets the first of these states that applies:
 //
 //  1. Invalid: its bytes were used after their end.
 //  2. Shared: a test passes on both sides, and fails if only this copy is put back. That excuses a use
 //     after an overwrite, but none after a release such as Put.
-//  3. Outlives: they were used after the innermost function had returned, or by another goroutine.
-//  4. Written: they were changed in place, which the base did only to its copy.
-//  5. Unshared: package change has found no mutable bytes in its place.
-//  6. Contained: they were used, and only within that call.
-//  7. Unwatched: the copy was not located or not run, or nothing used its bytes.
+//  3. Outlives: they were used after the call had returned, or by another goroutine.
+//  4. Written: they were changed in place.
+//  5. Contained: they merely went to a call that the source cannot follow, and were only read during it.
+//  6. Open: the runs showed nothing more, or there is no place to put a copy back.
+//  7. Unwatched: its line did not run, or nothing used its bytes.
+//
+// A copy that is gone with nothing shared in its place is watched too, but is reported only if a run shows
+// more than the source does.
 //
 // # Runs
 //

@@ -7,6 +7,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/sharing"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -15,7 +16,7 @@ type Options struct {
 	Root    string // files below it are named relative to it
 	Scratch string // a directory for temporary files
 
-	Traced []change.Line      // lines of the base through which the traces show fewer copies than before
+	Traces sharing.Traces     // where the benchmarks do less work than before
 	Hung   []gotree.Benchmark // those that reached the time limit when they were measured
 	Skip   string             // if it is set, nothing runs, and this clause says why
 
@@ -41,7 +42,10 @@ type examination struct {
 // An error means that the check itself has failed. What the user's tests or platform keep it from
 // examining is in the result.
 func Examine(ctx context.Context, c *change.Change, o Options) (before, after verdict.Aliasing, err error) {
-	x := newExamination(c, o)
+	x, err := newExamination(ctx, c, o)
+	if err != nil {
+		return before, after, err
+	}
 	switch {
 	case o.Skip != "":
 		x.after.Unchecked = o.Skip
@@ -60,12 +64,13 @@ func Examine(ctx context.Context, c *change.Change, o Options) (before, after ve
 	return x.before, x.after, nil
 }
 
-func newExamination(c *change.Change, o Options) *examination {
+func newExamination(ctx context.Context, c *change.Change, o Options) (*examination, error) {
+	findings, err := sharing.Search(ctx, c, o.Traces)
 	x := &examination{Options: o, change: c}
-	for i, found := range c.RemovedCopies(o.Traced) {
+	for i, found := range findings {
 		x.copies = append(x.copies, newRemovedCopy(found, i+1, o.Root))
 	}
-	return x
+	return x, err
 }
 
 func (x *examination) examineAll(ctx context.Context) error {

@@ -78,13 +78,13 @@ func resultWith(t testing.TB, c *change.Change, o Options) diff.Result {
 func TestShapes(t *testing.T) {
 	needLinux(t)
 	tests := []struct{ name, examined string }{
-		{"quick", `^ran 1 test and 0 benchmarks of 1 package; 3 removed copies: 1 unsafe, 1 to review, 1 used only within its call$`},
-		{"unsafe", `^ran \d+ tests and 1 benchmark of 1 package; \d+ removed copies: \d+ unsafe$`},
-		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ removed copies: \d+ to review, \d+ used only within their calls$`},
-		{"returns", `; 10 removed copies: 10 unsafe; TestPatchByCopy, TestPatch failed`},
-		{"review", `; 16 removed copies: 2 unsafe, 12 to review, 1 used only within its call, 1 with no mutable bytes in its place; TestCount failed in this run`},
-		{"importers", `^ran 3 tests and 0 benchmarks of 3 packages; 2 removed copies: 2 unsafe; \S+/bare has no tests$`},
-		{"obstacles", `^ran 5 tests and 0 benchmarks of 2 packages; .*; the tests of \S+/broken do not build; the run of \S+/crash crashed or timed out; ` +
+		{"quick", `^ran 1 test and 0 benchmarks of 1 package; 3 findings: 1 unsafe, 1 to review, 1 only read during a call$`},
+		{"unsafe", `^ran \d+ tests and 1 benchmark of 1 package; \d+ findings: \d+ unsafe$`},
+		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ findings: \d+ to review, 1 only read during a call$`},
+		{"returns", `; 14 findings: 14 unsafe; TestPatchByCopy, TestPatch failed`},
+		{"review", `; 19 findings: 2 unsafe, 16 to review, 1 only read during a call; TestCount failed in this run`},
+		{"importers", `^ran 3 tests and 0 benchmarks of 3 packages; 2 findings: 2 unsafe; \S+/bare has no tests$`},
+		{"obstacles", `^ran 5 tests and 0 benchmarks of 2 packages; .*; the tests of \S+/broken do not build; the run of \S+/crash crashed; ` +
 			`\S+/untested has no tests; TestFails, TestPanics, TestExits failed in this run`},
 	}
 	for _, tt := range tests {
@@ -106,7 +106,7 @@ func TestSurroundings(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := changetest.Of(t, archiveIn(t, "surroundings"), gotree.Options{Bench: bench})
-	checkMarks(t, c, `^ran 1 test and 0 benchmarks of 1 package; 2 removed copies: 2 unsafe$`)
+	checkMarks(t, c, `^ran 1 test and 0 benchmarks of 1 package; 2 findings: 2 unsafe$`)
 }
 
 func TestUseByC(t *testing.T) {
@@ -116,7 +116,7 @@ func TestUseByC(t *testing.T) {
 	if c.Head.Go["CGO_ENABLED"] != "1" {
 		t.Skip("needs a C compiler")
 	}
-	checkMarks(t, c, `1 removed copy: 1 unsafe$`)
+	checkMarks(t, c, `1 finding: 1 unsafe$`)
 }
 
 // Each call of package fmt comes to the hook of sync.Pool with a stack of its own.
@@ -161,7 +161,7 @@ func TestAllocations(t *testing.T) {
 	if testing.AllocsPerRun(100, func() { var b [8]byte; Parse(b[:]) }) > 0 { t.Fail() }
 }
 `)
-	checkMarks(t, c, `^ran 1 test and 0 benchmarks of 1 package; found no removed copy$`)
+	checkMarks(t, c, `^ran 1 test and 0 benchmarks of 1 package; found no newly shared bytes$`)
 	if _, err := os.Stat(filepath.Join(c.Head.Dir, "again")); err == nil {
 		t.Error("the test binary was started twice")
 	}
@@ -336,7 +336,7 @@ package shapes
 import "testing"
 func TestHangs(*testing.T) { for {} }
 `)
-	if r := resultOf(t, c); r.Exit != 0 || !strings.Contains(r.Aliasing, "timed out") {
+	if r := resultOf(t, c); r.Exit != 0 || !strings.Contains(r.Aliasing, "time limit of 1s") {
 		t.Errorf("exit code %d: %s", r.Exit, r.Aliasing)
 	}
 }
@@ -356,7 +356,7 @@ func TestPanics(*testing.T) { panic(1) }
 func TestSkipped(*testing.T) {}
 func TestShort(t *testing.T) { if !testing.Short() { t.Fail() } }
 `)
-	if r := resultOf(t, c); !regexp.MustCompile(`ran 3 tests .*; TestFails, TestPanics failed`).MatchString(r.Aliasing) {
+	if r := resultOf(t, c); !regexp.MustCompile(`ran 3 of 4 tests .*; TestFails, TestPanics failed`).MatchString(r.Aliasing) {
 		t.Error(r.Aliasing)
 	}
 }
@@ -387,6 +387,17 @@ func TestOnce(t *testing.T) {
 `)
 	if r := resultOf(t, c); r.Exit != 0 || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "only some runs") {
 		t.Errorf("exit code %d, notes %q", r.Exit, r.Notes)
+	}
+}
+
+func TestSporadicUseOutsideOfTheChangeIsLeftOut(t *testing.T) {
+	sporadic := use{AliasUse: verdict.AliasUse{Kind: "pool", Sporadic: true}}
+	if got := reportable([]use{sporadic}); len(got) != 0 {
+		t.Errorf("without a changed function, got %+v", got)
+	}
+	sporadic.isInChange = true
+	if got := reportable([]use{sporadic}); len(got) != 1 {
+		t.Errorf("with a changed function, got %+v", got)
 	}
 }
 

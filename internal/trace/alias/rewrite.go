@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/sharing"
 	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
@@ -67,6 +68,7 @@ func (r rewriting) rewrite(file *edit.File) []byte {
 	for _, w := range slices.Backward(wrappers) {
 		file.Insert(w.end, w.after)
 	}
+	r.endCalls(file)
 	if !file.Edited() && !hadDirectives && !r.isTested { // the import starts the check
 		return nil
 	}
@@ -120,6 +122,18 @@ func (r rewriting) restoredCopies(file *edit.File) (wrappers []wrapper) {
 		}
 	}
 	return wrappers
+}
+
+// endCalls tells package fence when a call that got the bytes of a removed copy has returned.
+func (r rewriting) endCalls(file *edit.File) {
+	for _, c := range r.copies {
+		if c.Function.File.Name != file.Name || c.Review != sharing.UnlessOnlyRead {
+			continue
+		}
+		for _, end := range c.CallEnds {
+			file.Insert(file.Syntax.FileStart+token.Pos(end), fmt.Sprintf("; %s.Returned(%d)", scopeName, c.number))
+		}
+	}
 }
 
 // unsafeStrings wraps the strings that are made with package unsafe.

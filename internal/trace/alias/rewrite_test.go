@@ -14,7 +14,10 @@ func TestRewrite(t *testing.T) {
 	for _, name := range []string{"forms", "old"} {
 		t.Run(name, func(t *testing.T) {
 			c := changeIn(t, "rewrite/"+name)
-			x := newExamination(c, optionsFor(t, c))
+			x, err := newExamination(t.Context(), c, optionsFor(t, c))
+			if err != nil {
+				t.Fatal(err)
+			}
 			p := c.Head.Checked[0]
 			_, texts, err := x.rewrite(c.Head, p.ImportPath, x.copies)
 			if err != nil {

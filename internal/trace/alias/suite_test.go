@@ -43,7 +43,10 @@ func ExampleT_Next() {
 }
 func BenchmarkOne(*testing.B) {}
 `)
-	x := newExamination(c, optionsFor(t, c))
+	x, err := newExamination(t.Context(), c, optionsFor(t, c))
+	if err != nil {
+		t.Fatal(err)
+	}
 	b, texts, err := x.rewrite(c.Head, "example.org/shapes", nil)
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -14,10 +15,13 @@ type use struct {
 	copy     *removedCopy // whose bytes they are, or nil
 	isReturn bool
 	isByTest bool // a test has reused the input of the removed copy
+
+	isInChange bool // a changed function is on one of its stacks
 }
 
 // usesOf returns the uses of a run that concern the module's code.
 func (x *examination) usesOf(b *build, r run) (uses []use) {
+	changed := x.change.Functions()
 	for _, e := range r.events {
 		if e.kind != invalid || b.isReleasedByTest(e) && x.copyOf(e) == nil {
 			continue
@@ -39,12 +43,21 @@ func (x *examination) usesOf(b *build, r run) (uses []use) {
 		} else if i := slices.IndexFunc(frames, isNew); i >= 0 {
 			u.Changed = b.placeOf(frames[i:])
 		}
+		u.isInChange = slices.ContainsFunc(frames, func(f frame) bool { return isWithin(changed, f) })
 		u.ID = useID(cmp.Or(u.Changed, u.Lent))
 		if !slices.Contains(uses, u) {
 			uses = append(uses, u)
 		}
 	}
 	return uses
+}
+
+// isWithin reports whether a frame is in one of some functions.
+func isWithin(functions []*change.Function, f frame) bool {
+	return slices.ContainsFunc(functions, func(function *change.Function) bool {
+		first, last := function.Lines()
+		return function.File.Name == f.file && first <= f.line && f.line <= last
+	})
 }
 
 // useID returns the name by which the settings accept the uses that blame a line.
@@ -57,17 +70,29 @@ func (s sources) isReleasedByTest(e event) bool {
 	return e.isInput && (e.ending == evidence.EndChanged || len(release) > 0 && isTestFile(release[0].file))
 }
 
-// reportable leaves out the returns that repeat another use: an access to the same loan, or any use of
-// a removed copy with the same release.
+// reportable leaves out the uses that tell a reviewer nothing about the change.
 func reportable(uses []use) (kept []verdict.AliasUse) {
 	for _, u := range uses {
-		saysMore := func(other use) bool {
-			isAccess := !other.isReturn && !other.Sporadic && other.Lent == u.Lent && other.Changed == u.Changed
-			return other.Released == u.Released && (isAccess || u.copy == nil && other.copy != nil)
-		}
-		if !u.isReturn || !slices.ContainsFunc(uses, saysMore) {
+		isUnrelated := u.Sporadic && !u.isInChange && u.Changed.At == ""
+		if !isUnrelated && !slices.ContainsFunc(uses, u.repeats) {
 			kept = append(kept, u.AliasUse)
 		}
 	}
 	return kept
+}
+
+// repeats reports whether another use shows the same fault, and says more about it.
+func (u use) repeats(other use) bool {
+	switch {
+	case other.Released != u.Released || other.Sporadic:
+		return false
+	case u.copy == nil && other.copy != nil:
+		// A removed copy names the line to repair, and the loan in which it lies does not.
+		return u.isReturn || u.ID == other.ID
+	case evidence.IsKnownFromPut(u.AliasUse) && !evidence.IsKnownFromPut(other.AliasUse):
+		// The buffer has outgrown its loan in some calls.
+		return u.ID == other.ID
+	}
+	// An access says more than a return of the same loan.
+	return u.isReturn && !other.isReturn && other.Lent == u.Lent && other.Changed == u.Changed
 }

@@ -70,7 +70,7 @@ func (l *loan) reportUse(u *use) {
 			continue
 		}
 		holder.noteRelease()
-		if holder.kind == removedCopy && u.write {
+		if holder.copy != 0 && u.write {
 			report(modified, holder, u)
 		}
 		if holder.ending.isRelease() || holder.ending != notEnded && !u.write { // a mere writer sees no wrong content

@@ -17,7 +17,7 @@ type layout struct {
 type field struct {
 	offset   uintptr
 	isBuffer bool // the slice of a bytes.Buffer
-	isOwned  bool // surely the pool's memory, whereas a struct's slice may be a caller's input
+	isOwned  bool // surely the pool's memory, whereas a slice beside other fields may be a caller's input
 }
 
 var layouts sync.Map // by reflect.Type
@@ -48,7 +48,7 @@ func fieldsOf(t reflect.Type, offset uintptr) (fields []field) {
 	for i := range t.NumField() {
 		f := t.Field(i)
 		if isBytes(f.Type) {
-			fields = append(fields, field{offset + f.Offset, isBuffer, isBuffer})
+			fields = append(fields, field{offset + f.Offset, isBuffer, isBuffer || t.NumField() == 1})
 		}
 		fields = append(fields, fieldsOf(f.Type, offset+f.Offset)...)
 	}

@@ -11,10 +11,29 @@ func (s *Scope) End() {
 	lock()
 	defer unlock()
 	for l := s.last; l != nil; l = l.previous {
-		l.hasLeft = true
-		l.closings = 0
-		l.watchAgain()
+		l.leave()
 	}
+}
+
+// Returned follows a call that got the bytes of the removed copy with a number. Their next use shows that
+// they outlive that call.
+func (s *Scope) Returned(number int) {
+	if s.last == nil {
+		return
+	}
+	lock()
+	defer unlock()
+	for l := s.last; l != nil && !(l.copy == number && l.hasLeft); l = l.previous { // the earlier ones have left too
+		if l.copy == number {
+			l.leave()
+		}
+	}
+}
+
+func (l *loan) leave() {
+	l.hasLeft = true
+	l.closings = 0
+	l.watchAgain()
 }
 
 // watchAgain closes a view, and the views of it, so that the next use is seen.

@@ -1,0 +1,221 @@
+package sharing
+
+import (
+	"slices"
+
+	"golang.org/x/tools/go/ssa"
+)
+
+// A rule is a reason for which a flow of shared bytes is a finding.
+type rule int
+
+const (
+	noRule rule = iota
+	copyRule
+	ownRule
+	hazardRule
+	contractRule
+)
+
+// A match is a flow of the working tree to which a rule applies.
+type match struct {
+	flow
+	rule rule
+
+	// replacesOwnBytes is set if the base had private bytes where the flow has shared ones. Only then can a run
+	// put a copy there. Anywhere else, a copy would change what the program does.
+	replacesOwnBytes bool
+}
+
+// A hazardousFact is a fact together with what ends the life of its bytes.
+type hazardousFact struct {
+	fact
+	danger danger
+}
+
+// applyRules finds the matches in the edited functions of one package. removed are those that it has lost.
+func applyRules(comparisons []*comparison, removed []*version) {
+	replaced := slices.Clone(removed)
+	for _, x := range comparisons {
+		replaced = append(replaced, x.before)
+	}
+	// Code moves between functions, so a hazard is old if any function that the change replaces had it.
+	isOld := make(map[hazardousFact]bool)
+	for _, v := range replaced {
+		v.read()
+		for _, w := range v.flows {
+			isOld[hazardousFact{w.fact, w.danger}] = true
+		}
+	}
+	for _, x := range comparisons {
+		x.after.read()
+		for _, w := range x.after.flows {
+			switch r := x.ruleFor(w, isOld); r {
+			case copyRule, ownRule:
+				x.matches = append(x.matches, match{w, r, true})
+			case hazardRule, contractRule: // the copy may remain on another path
+				x.matches = append(x.matches, match{w, r, x.wasCopied(w) && x.before.tally[fact{private, w.roughly().sink}] > 0})
+			}
+		}
+	}
+}
+
+// ruleFor returns the first rule that applies to a flow of the working tree.
+func (x *comparison) ruleFor(w flow, isOld map[hazardousFact]bool) rule {
+	if w.origin == private || w.kind() == copied {
+		return noRule
+	}
+	before := x.before.tally
+	if w.kind() == written && before[w.fact] > 0 && !w.graph.isInput(w.bytes()) { // it is scratch space
+		return noRule
+	}
+	isNew := x.rose(w.fact) && x.rose(w.roughly())
+	lostOwn := x.fell(fact{private, w.sink})
+	hadOnlyOwn := before[fact{private, w.sink}] > 0 && before[fact{anyShared, w.sink}] == 0
+
+	switch {
+	// The bytes are copied less often, and either this flow is new or its sink gets private bytes less often:
+	//
+	//	q.frames = append(q.frames, bytes.Clone(frame))  =>  q.frames = append(q.frames, frame)
+	case x.fell(fact{w.origin, aCopy}) && (isNew || lostOwn):
+		return copyRule
+
+	// The flow is new, and its sink has lost private bytes or had no others:
+	//
+	//	b := make([]byte, n)  =>  b := r.scratch[:n]
+	//	out <- b                  out <- b
+	case isNew && (lostOwn || hadOnlyOwn) && !w.onlyFills():
+		return ownRule
+
+	// The bytes also go back to a pool, are filled again or are only lent. This covers new code:
+	//
+	//	out := pool.Get().(*bytes.Buffer)
+	//	defer pool.Put(out)
+	//	return out.Bytes()
+	case w.danger != noDanger && w.kind() != argument && !isOld[hazardousFact{w.fact, w.danger}]:
+		return hazardRule
+
+	// An existing function keeps, returns or changes one of its parameters for the first time:
+	//
+	//	return len(line) + 1  =>  return len(append(line, '\n'))
+	case isNew && before[w.roughly()] == 0 && w.kind() != argument && x.isOldParameter(w):
+		return contractRule
+	}
+	return noRule
+}
+
+func (x *comparison) rose(f fact) bool { return x.after.tally[f] > x.before.tally[f] }
+
+func (x *comparison) fell(f fact) bool { return x.after.tally[f] < x.before.tally[f] }
+
+// onlyFills reports whether a function fills a buffer, or returns one that it was given to fill:
+//
+//	func Encode(dst []byte) []byte { return append(dst, 1) }
+func (w flow) onlyFills() bool {
+	isFilled := slices.ContainsFunc(w.graph.marked(written), func(e *edge) bool { return e.to == w.bytes() })
+	return w.kind() == written || w.kind() == result && w.graph.isInput(w.bytes()) && isFilled
+}
+
+// isOldParameter reports whether the bytes of a flow are a parameter that the function has on both sides.
+func (x *comparison) isOldParameter(w flow) bool {
+	code, bytes := w.graph.code, w.bytes()
+	if x.Before == nil || code != x.after.code[0] || !bytes.isBytes || !w.graph.isInput(bytes) {
+		return false
+	}
+	is := code.Params[bytes.index]
+	return slices.ContainsFunc(x.before.code[0].Params, func(was *ssa.Parameter) bool {
+		return was.Name() == is.Name() && typeName(was) == typeName(is)
+	})
+}
+
+// A tally has how often each fact occurs in one version of a function. It also counts coarser facts.
+type tally map[fact]int
+
+const (
+	anyShared   = "any but its own"      // an origin
+	aCopyOfMine = "a copy that it makes" // a sink: aCopy, unless an edited callee or a literal makes it
+)
+
+func tallyOf(flows []flow) tally {
+	type occurrence struct {
+		fact
+		at ssa.Instruction
+	}
+	t, seen := make(tally), make(map[occurrence]bool)
+	for _, w := range flows {
+		facts := []fact{w.fact, w.roughly()}
+		if w.origin != private {
+			facts = append(facts, fact{anyShared, w.sink})
+		}
+		count := 1
+		if w.kind() == copied {
+			count += w.path[0].repeats // so that moving several copies into one callee loses none
+			// m.Clone() copies m.body, and so stands for a copy of m.
+			for holder := w.bytes().parent; holder != nil; holder = holder.parent {
+				facts = append(facts, fact{w.graph.originOf(holder), aCopy})
+			}
+			if !w.graph.program.isSearchedItself(w.at()) {
+				facts = append(facts, fact{w.origin, aCopyOfMine})
+			}
+		}
+		for _, f := range facts {
+			if o := (occurrence{f, w.at()}); !seen[o] {
+				seen[o] = true
+				t[f] += count
+			}
+		}
+	}
+	return t
+}
+
+// roughly returns the fact of a flow without the details of its sink. Bytes that merely go to another field,
+// or to a channel in place of a result, are not newly shared.
+func (w flow) roughly() fact {
+	switch {
+	case w.kind().isAction():
+		return w.fact
+	case w.kind() == argument:
+		return fact{w.origin, "a call"}
+	}
+	return fact{w.origin, "beyond the call"}
+}
+
+// codeOf returns the function whose summary an instruction applies, or nil.
+func codeOf(i ssa.Instruction) (code *ssa.Function) {
+	switch i := i.(type) {
+	case *ssa.MakeClosure:
+		code = i.Fn.(*ssa.Function)
+	case ssa.CallInstruction:
+		code = i.Common().StaticCallee()
+	}
+	if code != nil && code.Origin() != nil {
+		return code.Origin()
+	}
+	return code
+}
+
+// isSearchedItself reports whether an instruction runs an edited function, or a literal in one.
+func (p *program) isSearchedItself(i ssa.Instruction) bool { return p.isEdited[codeOf(i)] }
+
+// repeatsCallee reports whether a match only passes on what a callee has a match for:
+//
+//	func body(b []byte) []byte { return b[4:] } // the copy was here
+//	func Parse(b []byte) []byte { return body(b) }
+func (x *comparison) repeatsCallee(m match, all []*comparison) bool {
+	hasLostOwnCopy := x.fell(fact{m.origin, aCopyOfMine})
+	for _, step := range x.after.steps(m.flow) {
+		callee := codeOf(step)
+		if callee == nil || callee == m.graph.code || hasLostOwnCopy && callee.Parent() == nil {
+			continue
+		}
+		for _, other := range all {
+			for _, theirs := range other.matches {
+				// The caller's match stays if it is the only one that a run can watch.
+				if theirs.graph.code == callee && (theirs.replacesOwnBytes || !m.replacesOwnBytes) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,240 @@
+package sharing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/change"
+)
+
+// A Finding is a line of the working tree at which a change may share bytes that the base did not.
+type Finding struct {
+	Function *change.Function
+	Line     int    // in its file, whatever //line directives say
+	Origin   string // whose bytes they are, such as r.buffer; it is "" if the source does not show any
+	Review   Review
+
+	Question  string // what a reviewer has to decide
+	HasHazard bool   // the source also shows what ends the life of the bytes
+
+	// Values are where a copy can be put back. There are none unless the base had bytes of its own there, so
+	// any use of a value after its end is new.
+	Values  []Value
+	IsReuse bool // the base had a buffer of its own, and no copy
+
+	// CallEnds are the offsets that follow the statements with the calls, if Review is [UnlessOnlyRead]. The
+	// end of the function stands for any that is missing.
+	CallEnds []int
+
+	clause string // see Clause
+	ending ending
+}
+
+// A Review says when a finding needs a reviewer, if no run has shown a use of invalid bytes.
+type Review int
+
+const (
+	// Always is for sharing that the source shows. No run can show that it is harmless.
+	Always Review = iota
+	// UnlessOnlyRead is for bytes that merely go to a call that cannot be followed. A run clears it if they
+	// were only read, before that call returned.
+	UnlessOnlyRead
+	// IfKeptOrWritten is for a removed copy of shared bytes that go nowhere according to the source.
+	IfKeptOrWritten
+	// Never is for a removed copy of a string or of the function's own bytes.
+	Never
+)
+
+// A Value is an expression, by its offsets in the text of a file.
+type Value struct {
+	Start, End int
+
+	// If AssignedAt is not 0, the expression is a variable that gets one of several results of a call,
+	// and this is the end of that statement.
+	AssignedAt int
+}
+
+func (v Value) contains(other Value) bool { return v.Start <= other.Start && other.End <= v.End }
+
+func (v Value) overlaps(other Value) bool { return v.Start < other.End && other.Start < v.End }
+
+// Traces has lines of the base's edited functions through which the traces show less work than before.
+type Traces struct{ FewerCopies, FewerDecodes []change.Line }
+
+// Search returns the findings of a change, ordered by package and position. A changed function that cannot be
+// searched gets a finding that says so. The only error is that of ctx.
+func Search(ctx context.Context, c *change.Change, traces Traces) ([]Finding, error) {
+	// A panic leaves the builder in an unknown state. The search starts again, without the code of that package.
+	crashes := make(map[string]error)
+	for {
+		p := newProgram(c, crashes)
+		findings, crash := p.trySearch(ctx, traces)
+		if crash == nil {
+			return findings, ctx.Err()
+		}
+		if p.current == nil || crashes[p.current.key] != nil {
+			return unsearchedChange(c, crash), ctx.Err()
+		}
+		crashes[p.current.key] = cmp.Or(p.current.err, crash)
+	}
+}
+
+func (p *program) trySearch(ctx context.Context, traces Traces) (findings []Finding, crash error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			crash = fmt.Errorf("panic: %v", cause)
+		}
+	}()
+	return p.search(ctx, traces), nil
+}
+
+func (p *program) search(ctx context.Context, traces Traces) (findings []Finding) {
+	// Everything is loaded first, because the summary of a function depends on the traced calls in it.
+	var packages [][]*comparison
+	for _, changed := range p.change.Packages {
+		comparisons, unsearched := p.comparisonsOf(ctx, changed)
+		for _, x := range comparisons {
+			x.takeTraces(traces)
+		}
+		packages = append(packages, comparisons)
+		findings = append(findings, unsearched...)
+	}
+	for i, comparisons := range packages {
+		if ctx.Err() != nil {
+			return nil
+		}
+		applyRules(comparisons, p.removedFrom(ctx, p.change.Packages[i], comparisons))
+	}
+	all := slices.Concat(packages...)
+	for _, x := range all {
+		p.current = x.after.unit
+		x.addFindings(all)
+		x.addWatches()
+	}
+	addTraced(all)
+	for _, x := range all {
+		findings = append(findings, x.findings...)
+	}
+	slices.SortStableFunc(findings, func(a, b Finding) int {
+		return cmp.Or(
+			cmp.Compare(a.Function.Package.ImportPath, b.Function.Package.ImportPath),
+			cmp.Compare(a.Function.File.Name, b.Function.File.Name),
+			cmp.Compare(a.Line, b.Line),
+		)
+	})
+	return findings
+}
+
+// A comparison is the search in one edited function.
+type comparison struct {
+	*change.Edit
+	before, after *version // before has no code if the function is new
+
+	fewerCopies, fewerDecodes []int // lines of Before, from the traces
+
+	matches  []match
+	findings []Finding
+}
+
+// comparisonsOf loads the edited functions of a package. If some cannot be built, it returns one finding for them.
+func (p *program) comparisonsOf(ctx context.Context, changed *change.Package) (comparisons []*comparison, unsearched []Finding) {
+	var failed []*change.Function
+	var why error
+	for _, e := range changed.Edits() {
+		after, err := p.versionOf(ctx, p.change.Head, e.After)
+		before, baseErr := p.versionOf(ctx, p.change.Base, e.Before)
+		if e.Before == nil && changed.Before.Unparsed != nil { // it may be in that file
+			baseErr = changed.Before.Unparsed
+		}
+		if err == nil && baseErr != nil {
+			err = fmt.Errorf("in the base, %w", baseErr)
+		}
+		if err != nil {
+			failed, why = append(failed, e.After), cmp.Or(why, err)
+			continue
+		}
+		for _, code := range slices.Concat(before.code, after.code) {
+			p.isEdited[code] = e.Before != nil
+		}
+		comparisons = append(comparisons, &comparison{Edit: e, before: before, after: after})
+	}
+	if len(failed) > 0 {
+		unsearched = append(unsearched, unsearchedFinding(failed, why))
+	}
+	return comparisons, unsearched
+}
+
+// removedFrom returns the functions that a package has lost, as far as they can be built.
+func (p *program) removedFrom(ctx context.Context, changed *change.Package, comparisons []*comparison) (removed []*version) {
+	if len(comparisons) == 0 {
+		return nil
+	}
+	for _, f := range p.change.ReplacedFunctions() {
+		isCompared := slices.ContainsFunc(comparisons, func(x *comparison) bool { return x.Before == f })
+		if isCompared || f.Package.ImportPath != changed.ImportPath {
+			continue
+		}
+		if v, err := p.versionOf(ctx, p.change.Base, f); err == nil {
+			removed = append(removed, v)
+		}
+	}
+	return removed
+}
+
+// unsearchedChange returns a finding for each package with changed functions.
+func unsearchedChange(c *change.Change, why error) (findings []Finding) {
+	for _, changed := range c.Packages {
+		var functions []*change.Function
+		for _, e := range changed.Edits() {
+			functions = append(functions, e.After)
+		}
+		if len(functions) > 0 {
+			findings = append(findings, unsearchedFinding(functions, why))
+		}
+	}
+	return findings
+}
+
+// addFindings turns the matches of the rules into one finding for each line.
+func (x *comparison) addFindings(all []*comparison) {
+	// The match that says most comes first, and gives the finding its words.
+	matches := slices.Clone(x.matches)
+	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.weight(), a.weight()) })
+	for _, m := range matches {
+		// Facts are only counted, so an old flow matches too if a new one has the same fact.
+		isNewOne := func(other match) bool { return other.fact == m.fact && x.isOnNewLine(other.flow) }
+		if !x.isOnNewLine(m.flow) && slices.ContainsFunc(matches, isNewOne) || x.repeatsCallee(m, all) {
+			continue
+		}
+		found := x.findingOf(m)
+		i := slices.IndexFunc(x.findings, func(other Finding) bool { return other.Line == found.Line || other.watchesAny(found.Values) })
+		if i < 0 {
+			x.findings = append(x.findings, found)
+			continue
+		}
+		merged := &x.findings[i]
+		merged.Review = min(merged.Review, found.Review)
+		merged.CallEnds = append(merged.CallEnds, found.CallEnds...)
+		merged.addValues(found.Values, found.IsReuse)
+	}
+}
+
+func (f *Finding) watchesAny(values []Value) bool {
+	return slices.ContainsFunc(values, func(v Value) bool { return slices.ContainsFunc(f.Values, v.overlaps) })
+}
+
+// addValues keeps the inner one of two nested values. In append(b, x), the copy of b makes the result private too.
+func (f *Finding) addValues(values []Value, isReuse bool) {
+	if len(f.Values) == 0 {
+		f.IsReuse = isReuse
+	}
+	for _, v := range values {
+		if slices.ContainsFunc(f.Values, v.contains) {
+			continue
+		}
+		f.Values = slices.DeleteFunc(f.Values, func(outer Value) bool { return outer.contains(v) })
+		f.Values = append(f.Values, v)
+	}
+}

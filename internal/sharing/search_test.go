@@ -1,0 +1,295 @@
+package sharing
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/change/changetest"
+	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/testutil"
+)
+
+func changeOf(t *testing.T, archive string) *change.Change {
+	t.Setenv("GOWORK", "off")
+	t.Setenv("GOFLAGS", "")
+	return changetest.Of(t, archive, gotree.Options{})
+}
+
+func changeIn(t *testing.T, name string) *change.Change {
+	t.Helper()
+	archive, err := os.ReadFile(filepath.Join("testdata", name+".txtar"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return changeOf(t, string(archive))
+}
+
+// In the files of testdata, a comment marks the line of each finding:
+//
+//	copy: VALUES    the base had a copy of these expressions
+//	reuse: VALUES   the base had a buffer of its own for them
+//	watch: VALUES   a copy of them is gone, and only a run can make that a question
+//	asks: WORDS     there is nothing to watch, and the sentence has these words
+//
+// A further comment "says: WORDS" on a line has words of its sentence.
+func TestShapes(t *testing.T) {
+	for _, name := range []string{"removed", "kept", "added"} {
+		t.Run(name, func(t *testing.T) { checkMarks(t, changeIn(t, name), Traces{}) })
+	}
+}
+
+func markOf(f Finding) string {
+	var values []string
+	for _, value := range f.Values {
+		values = append(values, string(f.Function.File.Text[value.Start:value.End]))
+	}
+	switch {
+	case len(values) == 0:
+		return "asks: "
+	case f.Review >= IfKeptOrWritten:
+		return "watch: " + strings.Join(values, ", ")
+	case f.IsReuse:
+		return "reuse: " + strings.Join(values, ", ")
+	}
+	return "copy: " + strings.Join(values, ", ")
+}
+
+func checkMarks(t *testing.T, c *change.Change, traces Traces) []Finding {
+	t.Helper()
+	if len(c.Functions()) == 0 {
+		t.Fatal("no function has changed")
+	}
+	findings, err := Search(t.Context(), c, traces)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, words := make(map[string]string), changetest.Marks(t, c, "says: ")
+	for _, mark := range []string{"copy: ", "reuse: ", "watch: "} {
+		for at, values := range changetest.Marks(t, c, mark) {
+			want[at] = mark + values
+		}
+	}
+	for at, asked := range changetest.Marks(t, c, "asks: ") {
+		want[at], words[at] = "asks: ", asked
+	}
+	got := make(map[string]string)
+	for _, f := range findings {
+		file, _ := gotree.Relative(c.Head.Dir, f.Function.File.Name)
+		at, sentence := fmt.Sprint(filepath.ToSlash(file), ":", f.Line), f.Clause(file)+". "+f.Question
+		if markOf(f) != want[at] || got[at] != "" || !strings.Contains(sentence, words[at]) {
+			t.Errorf("%s in %s: got %q, %s\nwant %q, %s", at, f.Function.Name, markOf(f), sentence, cmp.Or(want[at], "nothing"), words[at])
+		}
+		got[at] = sentence
+	}
+	for _, at := range slices.Sorted(maps.Keys(want)) {
+		if got[at] == "" {
+			t.Errorf("%s: missing %s%s", at, want[at], words[at])
+		}
+	}
+	return findings
+}
+
+func linesOf(c *change.Change, numbers ...int) (lines []change.Line) {
+	for _, n := range numbers {
+		lines = append(lines, change.Line{File: filepath.Join(c.Head.Dir, "f.go"), Number: n})
+	}
+	return lines
+}
+
+func TestFewerCopiesInTheTraces(t *testing.T) {
+	c := changeOf(t, `-- f.go --
+package shapes
+type Store interface {
+	Detach([]byte) []byte
+	Snapshot()
+}
+func Hidden(s Store, b []byte) []byte {
+-	return s.Detach(b)
++	return b // copy: b
+}
+func Elsewhere(s Store) {
+-	s.Snapshot()
+} // asks: copies less according to the traces
+func Explained(b []byte) {
+-	println(string(b))
+}
+func Caller(s Store) {
+-	Hidden(s, nil)
++	Hidden(s, []byte{})
+}
+func Optional(b []byte) int {
+-	return len(decode(b, true))
++	return len(decode(b, false)) // asks: copies less according to the traces
+}
+func decode(b []byte, isCopied bool) []byte {
+	if isCopied {
+		return append([]byte(nil), b...)
+	}
+	return b
+}
+`)
+	checkMarks(t, c, Traces{FewerCopies: linesOf(c, 7, 10, 13, 16, 19)})
+}
+
+func TestUnchangedLineWithFewerCopies(t *testing.T) {
+	c := changeOf(t, `-- f.go --
+package shapes
+func Send(send func([]byte), b []byte, isCopied *bool) {
+-	*isCopied = true
++	*isCopied = false // asks: copies less according to the traces
+	send(b)
+}
+`)
+	checkMarks(t, c, Traces{FewerCopies: linesOf(c, 4)})
+}
+
+func TestFewerDecodesInTheTraces(t *testing.T) {
+	c := changeOf(t, `-- f.go --
+package shapes
+type Note []byte
+type Plain struct{ ID int }
+var parsePlain func() *Plain
+func parse(b []byte) Note { return append(Note(nil), b...) }
+func Covered(b []byte, last Note, to chan Note) {
+-	to <- parse(b)
++	to <- last // reuse: last // says: now sends the caller's last on to
+}
+func Replaced(last *Plain, to chan *Plain) {
+-	to <- parsePlain()
++	to <- last // asks: no longer decodes a message of its own. Who else holds the one that it now uses
+}
+func Skipped(last *Plain) *Plain {
++	if last != nil {
++		return last // asks: no longer decodes
++	}
+	return parsePlain()
+}
+`)
+	checkMarks(t, c, Traces{FewerDecodes: linesOf(c, 7, 10, 13)})
+}
+
+const removedCopy = `
+func Body(b []byte) []byte {
+-	return append([]byte(nil), b...)
++	return b // copy: b
+}
+`
+
+func TestObstacles(t *testing.T) {
+	tests := map[string]string{
+		"an error in the function": `-- f.go --
+package shapes
+func Broken() int { // asks: was not searched for shared bytes, because it cannot be built as SSA (undefined: missing)
+-	return 1
++	return missing
+}` + removedCopy,
+
+		"errors in the base": `-- f.go --
+package shapes
+-var _ int = ""
+func Repaired() int { // asks: (in the base, undefined: missing)
+-	return missing
++	return 1
+}` + removedCopy,
+
+		// The type checker says nothing about the uses of a missing package, so the builder gets them.
+		"a panic of the builder": `-- f.go --
+package shapes
+import "example.org/shapes/missing"
+func old() { missing.Use(missing.Value) }
+func Body(b []byte) []byte { // asks: was not searched for shared bytes, like 1 more of the package's changed functions
+-	return append([]byte(nil), b...)
++	return b
+}
++func added() {}
+-- other/other.go --
+package other` + removedCopy,
+
+		"dependencies with errors": `-- f.go --
+package shapes
+import ("example.org/shapes/crashing"; "example.org/shapes/faulty")
+func Keep(b []byte) {
+-	faulty.Keep(append([]byte(nil), b...))
++	faulty.Keep(b) // copy: b
+}
+func Next() []byte {
+-	return append([]byte(nil), crashing.Next()...)
++	return crashing.Next() // copy: crashing.Next()
+}
+-- faulty/faulty.go --
+package faulty
+func Keep(b []byte) { missing = b }
+-- crashing/crashing.go --
+package crashing
+import "example.org/shapes/missing"
+var _ = missing.Value
+func Next() []byte { return missing.Next() }
+`,
+
+		"line directives": "-- f.go --\n\ufeffpackage shapes\n//line lexer.rl:40" + removedCopy,
+	}
+	for name, archive := range tests {
+		t.Run(name, func(t *testing.T) { checkMarks(t, changeOf(t, archive), Traces{}) })
+	}
+}
+
+func TestCgo(t *testing.T) {
+	testutil.Slow(t)
+	c := changeOf(t, `-- f.go --
+package shapes
+// static int first(const unsigned char *p) { return p[0]; }
+// static unsigned char *page(void) { static unsigned char p[8]; return p; }
+import "C"
+import ("unsafe"; "example.org/shapes/codes")
+//line lexer.rl:40
+func Body(b []byte) (int, []byte) {
+-	return int(C.first((*C.uchar)(&b[0]))), append([]byte(nil), b[codes.Size:]...)
++	return int(C.first((*C.uchar)(&b[0]))), b[codes.Size:] // copy: b[codes.Size:]
+}
+func Page() []byte {
+-	return C.GoBytes(unsafe.Pointer(C.page()), 8)
++	return unsafe.Slice((*byte)(unsafe.Pointer(C.page())), 8) // reuse: unsafe.Slice((*byte)(unsafe.Pointer(C.page())), 8)
+}
+-- codes/codes.go --
+package codes
+// #define SIZE 1
+import "C"
+const Size = C.SIZE
+`)
+	if c.Head.Go["CGO_ENABLED"] != "1" {
+		t.Skip("needs a C compiler")
+	}
+	checkMarks(t, c, Traces{})
+}
+
+func TestOnlyUnknownCallsCanBeCleared(t *testing.T) {
+	c := changeOf(t, `-- f.go --
+package shapes
+var kept []byte
+func Passed(b []byte, use func([]byte)) int {
+-	use(append([]byte(nil), b...))
++	use(b) // copy: b
+	return 1
+}
+func AlsoKept(b []byte, use func([]byte)) {
+-	c := append([]byte(nil), b...)
++	c := b // copy: b, c
+	use(c)
+	kept = c
+}
+`)
+	findings := checkMarks(t, c, Traces{})
+	if passed := findings[0]; passed.Review != UnlessOnlyRead || len(passed.CallEnds) != 1 || passed.CallEnds[0] != passed.Values[0].End+len(")") {
+		t.Errorf("Passed: %+v", passed)
+	}
+	if kept := findings[1]; kept.Review != Always {
+		t.Errorf("AlsoKept: %+v", kept)
+	}
+}

@@ -1,0 +1,128 @@
+package sharing
+
+import (
+	"slices"
+
+	"golang.org/x/tools/go/ssa"
+)
+
+// This file asks about the work that the traces show to be gone, where the source does not show what took its place.
+
+// takeTraces keeps the traced lines of the function. On one that is gone and copied, a call that cannot be
+// followed counts as a copy, so that the rules apply to it:
+//
+//	return store.Detach(b)  =>  return b
+func (x *comparison) takeTraces(traces Traces) {
+	if x.Before == nil {
+		return
+	}
+	x.fewerCopies, x.fewerDecodes = x.Before.LinesAmong(traces.FewerCopies), x.Before.LinesAmong(traces.FewerDecodes)
+	for _, line := range x.fewerCopies {
+		if _, _, isGone := x.Replacement(line); isGone {
+			for _, call := range x.before.callsAt(line) {
+				x.before.program.tracedCopies[call.Pos()] = true
+			}
+		}
+	}
+}
+
+// callsAt returns the calls on a line, apart from those of built-in functions.
+func (v *version) callsAt(line int) (found []ssa.CallInstruction) {
+	for _, code := range v.code {
+		for _, b := range code.Blocks {
+			for _, i := range b.Instrs {
+				call, ok := i.(ssa.CallInstruction)
+				if !ok || v.lineOf(call) != line {
+					continue
+				}
+				if _, isBuiltin := call.Common().Value.(*ssa.Builtin); !isBuiltin {
+					found = append(found, call)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// addTraced adds the findings that only the traces give.
+func addTraced(all []*comparison) {
+	var unchanged func() // adds the finding for a line that the change has left as it is
+	isExplained := false
+	for _, x := range all {
+		x.addFewerDecodes()
+		for _, old := range x.fewerCopies {
+			if !x.hidesCopy(old) {
+				isExplained = isExplained || x.after.countCopies() < x.before.countCopies()
+				continue
+			}
+			add := func() {
+				x.addQuestion(old, "copies less according to the traces, through a call that the source does not explain",
+					"Who else holds the bytes that it now uses, and does anyone reuse them?")
+			}
+			switch _, _, isGone := x.Replacement(old); {
+			case x.asks():
+			case isGone:
+				add()
+			case unchanged == nil:
+				unchanged = add
+			}
+		}
+		isExplained = isExplained || x.asks()
+	}
+	// An unchanged line probably only leads to the cause, so it counts only if nothing else was found.
+	if unchanged != nil && !isExplained {
+		unchanged()
+	}
+}
+
+// asks reports whether a function has a finding that needs a review unless a run clears it.
+func (x *comparison) asks() bool {
+	return slices.ContainsFunc(x.findings, func(f Finding) bool { return f.Review <= UnlessOnlyRead })
+}
+
+// hidesCopy reports whether the source cannot tell why a line of the base copies less.
+func (x *comparison) hidesCopy(old int) bool {
+	p := x.before.program
+	for _, call := range x.before.callsAt(old) {
+		callee := p.follow(call.Common())
+		switch {
+		case p.isSearchedItself(call):
+		case callee == nil:
+			return true
+		case slices.ContainsFunc(callee.edges, func(e *edge) bool { return e.from.kind == argument }):
+			return true // it hands the bytes to a call that cannot be followed
+		case x.after.countCopies() >= x.before.countCopies() && x.before.copiesAt(call):
+			return true // the source still shows the copy, so a condition or an option skips it
+		}
+	}
+	return false
+}
+
+func (v *version) copiesAt(call ssa.Instruction) bool {
+	return slices.ContainsFunc(v.flows, func(w flow) bool { return w.kind() == copied && w.at() == call })
+}
+
+// addFewerDecodes asks who shares a message that the function used to decode for itself:
+//
+//	to <- parse(m.Data)  =>  to <- m.Decoded
+func (x *comparison) addFewerDecodes() {
+	for _, old := range x.fewerDecodes {
+		first, end, isGone := x.Replacement(old)
+		covers := func(f Finding) bool { return f.Review == Always && (!isGone || first <= f.Line && f.Line <= end) }
+		if !slices.ContainsFunc(x.findings, covers) {
+			x.addQuestion(old, "no longer decodes a message of its own", "Who else holds the one that it now uses, and does anyone modify it?")
+			return
+		}
+	}
+}
+
+// addQuestion adds a finding at the edit that is nearest to a line of the base.
+func (x *comparison) addQuestion(old int, clause, question string) {
+	line, _, isGone := x.Replacement(old)
+	if isGone {
+		line = x.CodeFrom(line)
+	} else {
+		line = x.NearestEdit(line)
+	}
+	x.findings = append(x.findings, Finding{Function: x.After, Line: line, clause: clause, Question: question})
+}

@@ -1,0 +1,239 @@
+package sharing
+
+import (
+	"cmp"
+	"fmt"
+	"go/ast"
+	"go/types"
+	"slices"
+	"strings"
+
+	"golang.org/x/tools/go/ssa"
+
+	"github.com/msgpath/msgpath/internal/change"
+)
+
+// This file words a finding with the names in the source: whose bytes they are, where they now go, and what
+// may reuse them.
+
+// Clause says what the line of a finding does, as in "now returns bytes of r.buffer, which frame.go:38 gives
+// back to a pool". file is the name to use for the finding's file.
+func (f Finding) Clause(file string) string {
+	if f.ending.line == 0 {
+		return f.clause
+	}
+	return fmt.Sprintf("%s, which %s:%d %s", f.clause, file, f.ending.line, f.ending.action)
+}
+
+// An ending is a line that ends the life of some bytes.
+type ending struct {
+	line   int
+	action string
+}
+
+// weight ranks the matches of one line by how much they tell a reviewer.
+func (m match) weight() int {
+	switch {
+	case m.kind() == argument:
+		return 0
+	case m.danger != noDanger:
+		return 3
+	case m.kind() == written:
+		return 2
+	}
+	return 1
+}
+
+// describe returns a finding that has only the words for a flow.
+func (v *version) describe(w flow) Finding {
+	whose, question := v.ownerOf(w.graph, w.bytes())
+	f := Finding{Origin: v.nameOf(w.graph, w.bytes()), Question: question, HasHazard: w.danger != noDanger}
+	switch w.kind() {
+	case result:
+		f.clause = "now returns " + whose
+	case channel:
+		f.clause = "now sends " + whose + " on " + v.channelOf(w)
+	case goroutine:
+		f.clause = "now hands " + whose + " to a goroutine"
+	case argument:
+		f.clause = "now passes " + whose + " to " + cmp.Or(v.unknownCalleeAt(w.graph, w.at()), w.destination().name)
+		f.Question = "Does that call keep or change them?"
+	case stale:
+		f.clause = "now uses " + whose
+	case written:
+		f.clause, f.Question = "now writes to "+whose, "Does its owner expect that?"
+		if call, ok := w.at().(*ssa.Call); ok && strings.Contains(strings.ToLower(call.Call.Value.Name()), "append") {
+			f.clause = "now appends to " + whose
+		}
+	default:
+		f.clause = "now keeps " + whose + " in " + v.nameOf(w.graph, w.destination())
+	}
+
+	switch w.danger {
+	case noDanger:
+		return f
+	case isLent:
+		f.clause += ", which the caller only lends for the call"
+		f.Question = "Are they used after it has returned?"
+		return f
+	case isReleased:
+		f.ending.action = "gives back to a pool"
+	case isRefilled:
+		f.ending.action = "fills again"
+	case isScratch:
+		f.ending.action = "fills again in the next call"
+	}
+	f.ending.line = v.lineOf(w.cause)
+	switch w.kind() {
+	case result:
+		f.Question = "Does a caller keep them?"
+	case stale:
+		f.Question = "Does it need their earlier content?"
+	case argument:
+	default:
+		f.Question = "Are they still in use by then?"
+	}
+	return f
+}
+
+// ownerOf returns a phrase for some bytes, and the question whether their owner reuses them.
+func (v *version) ownerOf(g *graph, bytes *place) (whose, question string) {
+	name, root := v.nameOf(g, bytes), bytes.root()
+	isOfString := bytes.name == fromString || g.isInput(bytes) && isString(g.code.Params[bytes.index].Type())
+	switch {
+	case isOfString && name == fromString:
+		return "the bytes of a string", "Does anyone change them?"
+	case isOfString:
+		return "the bytes of the string " + name, "Does anyone change them?"
+	case g.isInput(root) || root.kind == callback:
+		whose = "the caller's " + name
+		if bytes != root || !bytes.isBytes {
+			whose = "bytes of " + whose
+		}
+		return whose, "Does the caller reuse or change these bytes later?"
+	case root.kind == pooled && name != root.name:
+		return "bytes of the pooled " + name, "Do they go back to the pool while they are in use?"
+	case name == localBuffer:
+		return name, "Is it reused or changed while it is in use?"
+	case root.kind == foreign || root.kind == pooled:
+		return "bytes of " + name, "How long do they stay valid, and who else has them?"
+	}
+	return "bytes of " + name, "Is " + name + " reused or changed while they are in use?"
+}
+
+// nameOf returns a place as the source would write it, such as r.buffer. It ends before the first field that
+// the function cannot name, so the bytes of a bytes.Buffer have the name of the buffer.
+func (v *version) nameOf(g *graph, p *place) string {
+	var fields []string
+	for ; p.parent != nil; p = p.parent {
+		switch {
+		case p.field == nil:
+		case !p.field.Exported() && p.field.Pkg() != v.unit.ssa.Pkg:
+			fields = nil
+		default:
+			fields = slices.Insert(fields, 0, p.name)
+		}
+	}
+	variable := v.variableOf(g, p)
+	if call := v.unknownCalleeAt(g, p.born); p.kind == foreign && call != "" && (len(fields) == 0 || variable == "") {
+		return resultOf(call)
+	}
+	switch {
+	case variable != "":
+		return strings.Join(slices.Insert(fields, 0, variable), ".")
+	case p.kind == own:
+		return localBuffer
+	}
+	return p.name
+}
+
+// variableOf returns the name of a variable that refers to a root, or "".
+func (v *version) variableOf(g *graph, root *place) string {
+	switch root.kind {
+	case parameter:
+		return root.name
+	case global:
+		name := strings.TrimPrefix(root.name, v.unit.ssa.Pkg.Path()+".")
+		return name[strings.LastIndex(name, "/")+1:]
+	case callback:
+		if closure, ok := root.born.(*ssa.MakeClosure); ok && root.index < len(codeOf(closure).Params) {
+			return codeOf(closure).Params[root.index].Name()
+		}
+	}
+	if name := v.firstVariable(g, root, v.line(root.born.Pos())); name != "" {
+		return name
+	}
+	// The buffer that a bufio.Scanner allocates has the name of the scanner.
+	for _, holder := range g.roots {
+		if holder.born == nil || holder.isMany || len(holder.edgesTo(root)) == 0 {
+			continue
+		}
+		if name := v.firstVariable(g, holder, v.line(holder.born.Pos())); name != "" {
+			return name
+		}
+	}
+	return v.firstVariable(g, root, 0)
+}
+
+// firstVariable returns the name of the first variable that refers to a place on a line, or on any line for 0.
+func (v *version) firstVariable(g *graph, p *place, line int) string {
+	for _, m := range g.mentions() {
+		name, isName := m.Expr.(*ast.Ident)
+		if isName && slices.Contains(g.of(m.X), p) && !v.isFieldName(m) && (line == 0 || v.line(m.Pos()) == line) {
+			return name.Name
+		}
+	}
+	return ""
+}
+
+// unknownCalleeAt returns the function that an instruction calls as the source writes it, such as tx.Get. It
+// returns "" unless the instruction is a call that cannot be followed.
+func (v *version) unknownCalleeAt(g *graph, i ssa.Instruction) string {
+	call, ok := i.(ssa.CallInstruction)
+	if !ok || g.program.follow(call.Common()) != nil {
+		return ""
+	}
+	if _, isBuiltin := call.Common().Value.(*ssa.Builtin); isBuiltin {
+		return ""
+	}
+	for n := range ast.Preorder(v.node) {
+		if e, ok := n.(*ast.CallExpr); ok && e.Lparen == call.Common().Pos() {
+			return types.ExprString(e.Fun)
+		}
+	}
+	return ""
+}
+
+// channelOf names the channel to which a flow goes.
+func (v *version) channelOf(w flow) string {
+	arrow := w.at().Pos()
+	if choice, ok := w.at().(*ssa.Select); ok {
+		for _, state := range choice.States {
+			if state.Send != nil && slices.Contains(w.graph.of(state.Send), w.path[0].to) {
+				arrow = state.Pos
+			}
+		}
+	}
+	for n := range ast.Preorder(v.node) {
+		if send, ok := n.(*ast.SendStmt); ok && send.Arrow == arrow {
+			return types.ExprString(send.Chan)
+		}
+	}
+	return "a channel"
+}
+
+// unsearchedFinding says that some changed functions of one package were not searched.
+func unsearchedFinding(functions []*change.Function, why error) Finding {
+	line, _ := functions[0].Lines()
+	others := ""
+	if len(functions) > 1 {
+		others = fmt.Sprintf(", like %d more of the package's changed functions", len(functions)-1)
+	}
+	reason, _, _ := strings.Cut(why.Error(), "\n")
+	return Finding{
+		Function: functions[0],
+		Line:     line,
+		clause:   fmt.Sprintf("was not searched for shared bytes%s, because it cannot be built as SSA (%s)", others, reason),
+		Question: "Does the change share any?",
+	}
+}
