@@ -1,6 +1,7 @@
 package gotree
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +15,6 @@ import (
 //
 // It has copies of those files, and symbolic links to the rest of the working tree. Each testdata beside the way
 // to a changed file or to the package is copied whole, because filepath.WalkDir does not follow links.
-// A program that takes its path from runtime.Caller still reads the working tree.
 type View struct {
 	Top  string // of the repository
 	Root string // what stands for Top
@@ -49,6 +49,34 @@ func (t *Tree) View(top, dir string, changed []string) (*View, error) {
 		return nil, fmt.Errorf("write the files of %s: %w", t.Name, err)
 	}
 	return v, nil
+}
+
+// In returns the tree in which the tests of a package also find a view if they begin at their source:
+//
+//	_, file, _, _ := runtime.Caller(0)
+//
+// The user's files that ask for their names get a //line directive. If there is none, it returns t itself.
+func (t *Tree) In(v *View, pkg string) (*Tree, error) {
+	names := t.Packages[pkg].TestFiles()
+	for _, p := range t.Deps(pkg) {
+		if p.IsOwn() {
+			names = append(names, p.SourceFiles()...)
+		}
+	}
+	texts := make(map[string][]byte)
+	for _, name := range names {
+		text, err := t.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		if bytes.Contains(text, []byte("runtime.Caller(")) {
+			texts[name] = fmt.Appendf(nil, "//line %s:1:1\n%s", v.Path(name), bytes.TrimPrefix(text, []byte("\ufeff")))
+		}
+	}
+	if len(texts) == 0 {
+		return t, nil
+	}
+	return t.Edited(texts)
 }
 
 // Path returns what stands for an absolute name. A name outside the repository stands for itself.

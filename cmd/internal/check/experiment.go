@@ -7,7 +7,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A version is a combination of code, test files and data with which a benchmark can run.
+// A version is a combination of code, test files and data with which a benchmark can run. Each version of the
+// base has less of the working tree than the one before.
 type version int
 
 const (

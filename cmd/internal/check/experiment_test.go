@@ -184,6 +184,10 @@ func TestSettleFailures(t *testing.T) {
 	conductAll(t, []experimentCase{
 		{"a repaired crash excuses no rise", ofCode, script{ownTests: "a=!,b=1", workingTree: "a=1,b=2"}, 1, "in BenchmarkHandle/b", "", ""},
 		{"nor a new failure", ofCode, script{ownTests: "a=!,b=1", workingTree: "a=1,b=x"}, 3, "BenchmarkHandle/b", "", ""},
+		{"the base skips a file in a new format", ofTestData, script{ownTests: "a=1", ownData: "a=1,b=1", workingTree: "a=1,b=2"}, 1, "in BenchmarkHandle/b", "", ""},
+		{"and has no row left", ofOtherFile, script{ownTests: "0", ownData: "a=1", workingTree: "a=2"}, 1, "in BenchmarkHandle/a", "no longer measured", ""},
+		{"it skips an edited row", ofBenchmark, script{newTests: "a=1", ownTests: "a=1,b=1", workingTree: "a=1,b=2"}, 1, "in BenchmarkHandle/b", "", ""},
+		{"it skips a new row", ofTestData, script{ownTests: "a=2", ownData: "a=1", workingTree: "a=2,b=1"}, 0, "not compared: BenchmarkHandle/b", "", ""},
 		{"a row breaks beside a broken one", ofCode, script{ownTests: "a=x,b=1", workingTree: "a=x,b=x"}, 3, "BenchmarkHandle/b", "", ""},
 
 		{"it always fails", ofCode, script{ownTests: "1", workingTree: "x"}, 3, "UNUSABLE", "", "0 1 0 21"},

@@ -4,20 +4,51 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/msgpath/msgpath/verdict"
 )
 
 // maxRetries is how often each side of a benchmark that may be flaky runs again. It finds a failure
 // of every fifth run 99 times in 100.
 const maxRetries = 20
 
-// settleFailures gets as much as it can from a benchmark that has failed on either side.
+// settleFailures gets as much as it can from a benchmark that has failed on either side, or skipped a row.
 func (e *experiment) settleFailures(ctx context.Context, t trial) (_ trial, err error) {
-	if t.before.failure.is(failed) {
-		if t.before, err = e.passingOnBase(ctx, t); err != nil {
-			return t, err
-		}
+	switch {
+	case t.before.failure.is(failed):
+		t.before, err = e.passingOnBase(ctx, t)
+	case t.before.isSound() && !t.isNew:
+		t.baseline, err = e.withSkippedRows(ctx, t)
+	}
+	if err != nil {
+		return t, err
 	}
 	return e.retry(ctx, t)
+}
+
+// withSkippedRows returns another baseline if the base has left out a row that its own version has. A benchmark
+// may skip the files that the code cannot read, and such a row would not be compared.
+func (e *experiment) withSkippedRows(ctx context.Context, t trial) (baseline, error) {
+	skipped := t.before.lacks(t.after)
+	for _, v := range []version{ownTests, ownData} {
+		if len(skipped) == 0 || v <= t.version || v == ownData && !e.hasOwnData {
+			continue
+		}
+		own, err := e.runner.run(ctx, request{version: v, iterations: t.after.iterations})
+		if err != nil {
+			return t.baseline, err
+		}
+		if !own.isSound() || !slices.ContainsFunc(skipped, func(run verdict.Run) bool { return hasSeries(own.valid(), run) }) {
+			continue
+		}
+		b := t.baseline
+		b.before, b.version, b.own = own, v, own
+		if v >= b.ownVersion {
+			b.listed, b.ownVersion = own, v
+		}
+		return b, nil
+	}
+	return t.baseline, nil
 }
 
 // passingOnBase traces the sub-benchmarks that pass on the base by themselves, if a crash there has kept

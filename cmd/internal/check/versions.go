@@ -55,19 +55,27 @@ func (s *session) withNewTests(pkg string) *side {
 	return s.mixed[pkg]
 }
 
-// withOwnData returns a side that shares the base's programs, and runs them in a view.
+// withOwnData returns a side that runs the base's programs in a view.
 func (s *session) withOwnData(pkg string) (*side, error) {
-	if s.viewed[pkg] == nil {
-		view, err := s.base.View(s.top, s.base.Packages[s.base.pathOf(pkg)].Dir, s.change.Files)
-		if err != nil {
-			return nil, err
-		}
-		viewed := *s.base
-		viewed.view = view
-		viewed.cache = cache{} // a trace can have the name of the view
-		s.viewed[pkg] = &viewed
+	if s.viewed[pkg] != nil {
+		return s.viewed[pkg], nil
 	}
-	return s.viewed[pkg], nil
+	own := s.base.pathOf(pkg)
+	view, err := s.base.View(s.top, s.base.Packages[own].Dir, s.change.Files)
+	if err != nil {
+		return nil, err
+	}
+	viewed := *s.base
+	viewed.view = view
+	viewed.cache = cache{} // a trace can have the name of the view
+	if viewed.Tree, err = s.base.In(view, own); err != nil {
+		return nil, err
+	}
+	if viewed.Tree != s.base.Tree {
+		viewed.programs = make(map[program]built)
+	}
+	s.viewed[pkg] = &viewed
+	return &viewed, nil
 }
 
 func exists(name string) bool {
