@@ -170,6 +170,12 @@ func TestEntries(t *testing.T) {
 			diff.Compare(benchmark("A", 4000, kept, work{"alloc", "box", 1, 1, 24}, work{"alloc", "fill", 1, 0, 4000}), benchmark("A", 4000, kept), strict),
 			[]string{"BETTER: relay.go:1 allocates once less per message (24 B), in BenchmarkA", "BETTER: relay.go:2 allocates 4.00 kB less per message, in BenchmarkA"},
 		},
+		"small allocations have moved besides": {
+			diff.Compare(
+				benchmark("A", 4000, slices.Concat(parsing("check", 4000), parsing("deliver", 4000), []work{{"alloc", "digest", 1, 1, 32}})...),
+				benchmark("A", 4000, append(parsing("check", 4000), work{"alloc", "fill", 1, 1, 32})...), strict),
+			[]string{"BETTER: relay.go:2 decodes every message once less (4.00 kB), copies 4.00 kB less and allocates 4.02 kB less, in BenchmarkA"},
+		},
 		"a clause that a caller has added": {
 			suffixed,
 			[]string{"BETTER: relay.go:2 decodes every message once less (4.00 kB), copies 4.00 kB less and allocates 4.02 kB less, in BenchmarkA; it calls a module"},

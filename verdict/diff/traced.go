@@ -210,10 +210,36 @@ func (c *comparison) explain(total Change, before, after tracedRun, by rule.Meas
 	}
 	whole.lines = unique(whole.lines)
 	sum := fill(whole)
-	if isExplained && hasSource {
+	switch {
+	case hasSource && isExplained:
 		sum.byLine = changes
+	case hasSource && total.kind() == event.Alloc && delta < 0:
+		sum.byLine = savedBytes(sum, before, after)
 	}
 	return []Change{sum}
+}
+
+// savedBytes returns the lines that no longer allocate the bytes of a fall, or nil if a few do not account for
+// them. Small allocations that move between lines confuse the count, and leave the bytes clear.
+func savedBytes(fall Change, before, after tracedRun) (changes []Change) {
+	saved, explained := fall.BytesAfter-fall.BytesBefore, 0.0
+	for _, p := range partsByLine(before.stacks, after.stacks, rule.ByBytes, saved) {
+		if share := (p.is.Bytes - p.was.Bytes) / saved; saved < 0 && share >= leastShare {
+			changes, explained = append(changes, fall.inBytesAt(p)), explained+share
+		}
+	}
+	if math.Abs(explained-1) >= leastShare {
+		return nil
+	}
+	return changes
+}
+
+// inBytesAt narrows the change of a total to the bytes of one part.
+func (c Change) inBytesAt(p part) Change {
+	c.Site, c.lines = p.site, p.lines
+	c.Before, c.After = p.is.Count, p.is.Count
+	c.BytesBefore, c.BytesAfter = p.was.Bytes, p.is.Bytes
+	return c
 }
 
 // withLibraryBytes completes the changes of a steady count of allocations, which has only those of own code.
@@ -233,11 +259,7 @@ func withLibraryBytes(changes []Change, total Change, before, after tracedRun, d
 		case i >= 0:
 			changes[i].BytesBefore, changes[i].BytesAfter = p.was.Bytes, p.is.Bytes
 		case rule.SteadyBytesRose(less, more) && steadyShare >= leastShare:
-			change := total
-			change.Site, change.lines = p.site, p.lines
-			change.Before, change.After = p.is.Count, p.is.Count
-			change.BytesBefore, change.BytesAfter = p.was.Bytes, p.is.Bytes
-			changes = append(changes, change)
+			changes = append(changes, total.inBytesAt(p))
 		}
 	}
 	return changes
