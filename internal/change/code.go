@@ -130,13 +130,3 @@ func tokensOf(code []byte) string {
 		}
 	}
 }
-
-// filter returns the elements that satisfy a condition, in a new slice.
-func filter[T any](all []T, keep func(T) bool) (kept []T) {
-	for _, element := range all {
-		if keep(element) {
-			kept = append(kept, element)
-		}
-	}
-	return kept
-}

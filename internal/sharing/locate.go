@@ -223,6 +223,9 @@ func (w flow) operandsOnPath(step ssa.Instruction) (values []ssa.Value) {
 			values = append(values, v)
 		}
 	}
+	if w.kind() == argument { // in XORKeyStream(b, b), the source comes last
+		slices.Reverse(values)
+	}
 	return values
 }
 

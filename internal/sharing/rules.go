@@ -66,7 +66,9 @@ func (x *comparison) ruleFor(w flow, isOld map[hazardousFact]bool) rule {
 		return noRule
 	}
 	before := x.before.tally
-	if w.kind() == written && before[w.fact] > 0 && !w.graph.isInput(w.bytes()) { // it is scratch space
+	// Every copy writes private bytes, so their count says nothing about a write. The base may also have written
+	// these bytes: a parameter as often, or a field that is scratch space.
+	if w.kind() == written && before[w.fact] > 0 && (!x.rose(w.fact) || !w.graph.isInput(w.bytes())) {
 		return noRule
 	}
 	isNew := x.rose(w.fact) && x.rose(w.roughly())

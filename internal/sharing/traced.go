@@ -46,32 +46,30 @@ func (v *version) callsAt(line int) (found []ssa.CallInstruction) {
 
 // addTraced adds the findings that only the traces give.
 func addTraced(all []*comparison) {
-	var unchanged func() // adds the finding for a line that the change has left as it is
+	const (
+		clause   = "copies less according to the traces, through a call that the source does not explain"
+		question = "Who else holds the bytes that it now uses, and does anyone reuse them?"
+	)
 	isExplained := false
 	for _, x := range all {
 		x.addFewerDecodes()
 		for _, old := range x.fewerCopies {
-			if !x.hidesCopy(old) {
-				isExplained = isExplained || x.after.countCopies() < x.before.countCopies()
-				continue
-			}
-			add := func() {
-				x.addQuestion(old, "copies less according to the traces, through a call that the source does not explain",
-					"Who else holds the bytes that it now uses, and does anyone reuse them?")
-			}
-			switch _, _, isGone := x.Replacement(old); {
-			case x.asks():
-			case isGone:
-				add()
-			case unchanged == nil:
-				unchanged = add
+			if _, _, isGone := x.Replacement(old); isGone && !x.asks() && x.hidesCopy(old) {
+				x.addQuestion(old, clause, question)
 			}
 		}
-		isExplained = isExplained || x.asks()
+		hasLostCopy := len(x.fewerCopies) > 0 && x.after.countCopies() < x.before.countCopies()
+		isExplained = isExplained || x.asks() || hasLostCopy
 	}
-	// An unchanged line probably only leads to the cause, so it counts only if nothing else was found.
-	if unchanged != nil && !isExplained {
-		unchanged()
+	if isExplained {
+		return
+	}
+	// An unchanged line probably only leads to the cause, so one counts only if nothing else was found.
+	for _, x := range all {
+		if i := slices.IndexFunc(x.fewerCopies, x.hidesCopy); i >= 0 {
+			x.addQuestion(x.fewerCopies[i], clause, question)
+			return
+		}
 	}
 }
 

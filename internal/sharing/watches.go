@@ -127,15 +127,27 @@ func (v *version) mentionsOf(g *graph, from int, isSource func(*place) bool) (fo
 // isHandedOn reports whether a copy can take the place of a mention. It cannot where the bytes are filled, and
 // it need not where only their length or one element is read.
 func (v *version) isHandedOn(g *graph, mention *ssa.DebugRef) bool {
-	switch parent := v.parent(mention.Expr).(type) {
+	bytes := g.of(mention.X)
+	call, isArgument := v.parent(mention.Expr).(*ast.CallExpr)
+	for _, e := range slices.Concat(g.marked(written), g.marked(refilled)) {
+		fillsArgument := isArgument && e.at.Pos() == call.Lparen // copy(b, x)
+		result, _ := e.at.(ssa.Value)
+		fillsResult := result == mention.X && g.isHanded(e.at, e.to) // append(b, x...)
+		if (fillsArgument || fillsResult) && slices.Contains(bytes, e.to) {
+			return false
+		}
+	}
+	switch v.parent(mention.Expr).(type) {
 	case *ast.IndexExpr, *ast.SliceExpr, *ast.BinaryExpr:
 		return false
 	case *ast.CallExpr:
-		if name := types.ExprString(parent.Fun); name == "len" || name == "cap" {
+		if name := types.ExprString(call.Fun); name == "len" || name == "cap" {
 			return false
 		}
-		for _, e := range slices.Concat(g.marked(written), g.marked(refilled)) {
-			if e.at.Pos() == parent.Lparen && hasOperand(e.at, mention.X) && slices.Contains(g.of(mention.X), e.to) {
+		// A call that gets the same bytes twice works in place, as XORKeyStream(b, b) does.
+		for _, other := range g.mentions() {
+			isSame := slices.ContainsFunc(g.of(other.X), func(p *place) bool { return slices.Contains(bytes, p) })
+			if isSame && other.Expr != mention.Expr && v.parent(other.Expr) == call && isBytes(other.X.Type()) {
 				return false
 			}
 		}

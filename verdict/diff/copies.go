@@ -68,7 +68,7 @@ func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 	case len(a.Copies) > 0:
 		clauses = append(clauses, counted(len(a.Copies), "finding", "findings")+": "+strings.Join(states, ", "))
 	case a.Unchecked == "":
-		clauses = append(clauses, "found no newly shared bytes")
+		clauses = append(clauses, "the search found no newly shared bytes")
 	}
 	return strings.Join(append(clauses, a.Limitations...), "; ")
 }

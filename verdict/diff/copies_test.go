@@ -103,10 +103,10 @@ func verdictsOf(r Result) string {
 func TestAliasingLine(t *testing.T) {
 	unwatched := []verdict.AliasCopy{removedCopy("p.F", "a.go:1", verdict.CopyUnwatched)}
 	for want, a := range map[string]verdict.Aliasing{
-		"ran 2 tests and 0 benchmarks of 1 package; found no newly shared bytes": {Packages: 1, Tests: 2},
-		"no test ran; 1 finding: 1 to review; p has no tests":                    {Copies: unwatched, Limitations: []string{"p has no tests"}},
-		"not checked, because it needs Linux":                                    {Unchecked: "it needs Linux"},
-		"not checked, because it needs Linux; 1 finding: 1 to review":            {Unchecked: "it needs Linux", Copies: unwatched},
+		"ran 2 tests and 0 benchmarks of 1 package; the search found no newly shared bytes": {Packages: 1, Tests: 2},
+		"no test ran; 1 finding: 1 to review; p has no tests":                               {Copies: unwatched, Limitations: []string{"p has no tests"}},
+		"not checked, because it needs Linux":                                               {Unchecked: "it needs Linux"},
+		"not checked, because it needs Linux; 1 finding: 1 to review":                       {Unchecked: "it needs Linux", Copies: unwatched},
 	} {
 		if got := WithAliasing(Result{}, verdict.Record{}, verdict.Record{Aliasing: &a}).Aliasing; got != want {
 			t.Errorf("got %q, want %q", got, want)

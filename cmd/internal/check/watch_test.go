@@ -43,3 +43,40 @@ func Handle(link Link, wire []byte) {
 		}
 	}
 }
+
+func TestFewerDecodesCountAtTheEditedCaller(t *testing.T) {
+	t.Setenv("GOWORK", "off")
+	t.Setenv("GOFLAGS", "")
+	c := changetest.Of(t, `-- codec/frame.go --
+package codec
+
+func Validate(m []byte) {
+-	parse(m)
++	last = parse(m)
+}
+func Deliver(m []byte) {
+-	again(m)
++	_ = last
+}
+-func again(m []byte) { parse(m) }
+`, gotree.Options{})
+	decoding := func(stacks ...[]string) measurement {
+		m := copying(1)
+		chain := m.traces[0].Chains[0]
+		m.traces[0].Chains = nil
+		for _, frames := range stacks {
+			chain.Event, chain.Frames = "decode", frames
+			m.traces[0].Chains = append(m.traces[0].Chains, chain)
+		}
+		return m
+	}
+	validate := []string{"codec.Validate codec/frame.go:4"}
+	deliver := []string{"codec.again codec/frame.go:9", "codec.Deliver codec/frame.go:7"}
+	trials := []trial{unedited(decoding(validate, deliver), decoding(validate))}
+	if got := lessWork(c, trials, event.Decode); len(got) != 1 || got[0].Number != 7 {
+		t.Errorf("got the lines %v, want only that of Deliver", got)
+	}
+	if got := lessWork(c, trials, event.Copy); len(got) != 0 {
+		t.Errorf("got the lines %v with fewer copies", got)
+	}
+}

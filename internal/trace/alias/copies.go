@@ -134,14 +134,17 @@ func (x *examination) statesOfCopies() (copies []verdict.AliasCopy) {
 	return copies
 }
 
-// rank is lowest for the finding that says most. The source says more than a run that asks by itself.
+// rank is lowest for the finding that says most. One that the source shows says more than one that only a run does.
 func (c *removedCopy) rank(state verdict.CopyState) int {
 	order := []verdict.CopyState{
 		verdict.CopyInvalid, verdict.CopyShared, verdict.CopyOutlives, verdict.CopyWritten,
-		verdict.CopyOpen, verdict.CopyUnwatched, verdict.CopyContained,
+		verdict.CopyOpen, verdict.CopyUnwatched,
 	}
-	if c.Review == sharing.IfKeptOrWritten && state != verdict.CopyInvalid {
-		return slices.Index(order, verdict.CopyUnwatched)
+	switch {
+	case state == verdict.CopyContained:
+		return len(order) + 1
+	case c.Review == sharing.IfKeptOrWritten && state != verdict.CopyInvalid:
+		return len(order)
 	}
 	return slices.Index(order, state)
 }

@@ -161,7 +161,7 @@ func TestAllocations(t *testing.T) {
 	if testing.AllocsPerRun(100, func() { var b [8]byte; Parse(b[:]) }) > 0 { t.Fail() }
 }
 `)
-	checkMarks(t, c, `^ran 1 test and 0 benchmarks of 1 package; found no newly shared bytes$`)
+	checkMarks(t, c, `^ran 1 test and 0 benchmarks of 1 package; the search found no newly shared bytes$`)
 	if _, err := os.Stat(filepath.Join(c.Head.Dir, "again")); err == nil {
 		t.Error("the test binary was started twice")
 	}
