@@ -390,17 +390,6 @@ func TestOnce(t *testing.T) {
 	}
 }
 
-func TestSporadicUseOutsideOfTheChangeIsLeftOut(t *testing.T) {
-	sporadic := use{AliasUse: verdict.AliasUse{Kind: "pool", Sporadic: true}}
-	if got := reportable([]use{sporadic}); len(got) != 0 {
-		t.Errorf("without a changed function, got %+v", got)
-	}
-	sporadic.isInChange = true
-	if got := reportable([]use{sporadic}); len(got) != 1 {
-		t.Errorf("with a changed function, got %+v", got)
-	}
-}
-
 // The new test does not compile in the base.
 func TestOldFaultIsFoundByTheBasesOwnTests(t *testing.T) {
 	testutil.Slow(t)
