@@ -121,8 +121,13 @@ func (e *entry) asCause() *Cause {
 		c.Sites = unique(append(c.Sites, change.Site))
 		key := clauseKey{kind: change.kind()}
 		delta, ofBytes := change.delta()
-		// Beside other work, the number of its allocations says less than their bytes.
-		isSideEffect := change.kind() == event.Alloc && e.changes[0].kind() != event.Alloc && len(bytesChanged([]Change{change}, c.Better)) > 0
+		// Beside other work, the number of its allocations says less than their bytes. If they are a trifle
+		// beside the bytes of that work, as a digest is beside its message, they are no gain worth naming.
+		first, bytes := e.changes[0], change.BytesAfter-change.BytesBefore
+		isSideEffect := change.kind() == event.Alloc && first.kind() != event.Alloc && len(bytesChanged([]Change{change}, c.Better)) > 0
+		if isSideEffect && c.Better && change.Series == first.Series && -bytes < (first.BytesBefore-first.BytesAfter)/100 {
+			continue
+		}
 		if !ofBytes && !isSideEffect {
 			key.times = timesChanged(delta)
 		}

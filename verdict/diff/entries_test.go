@@ -97,7 +97,7 @@ func textOf(t *testing.T, write func(io.Writer, diff.Result) error, r diff.Resul
 
 func TestDecodeOnce(t *testing.T) {
 	sent := work{"hash", "send", 1, 1, 40960}
-	before := benchmark("Relay", 40960, slices.Concat(parsing("check", 40960), parsing("deliver", 40960), []work{sent, {"hash", "digest", 2, 2, 81920}})...)
+	before := benchmark("Relay", 40960, slices.Concat(parsing("check", 40960), parsing("deliver", 40960), []work{sent, {"hash", "digest", 2, 2, 81920}, {"alloc", "digest", 2, 2, 64}})...)
 	after := benchmark("Relay", 40960, append(parsing("check", 40960), sent)...)
 	r := diff.Compare(before, after, diff.Options{})
 	const want = `BETTER: relay.go:2 decodes every message once less (41.0 kB), copies 41.0 kB less and allocates 41.0
@@ -117,15 +117,15 @@ BenchmarkRelay, per message of 41.0 kB   before    after
 	}
 
 	// Scripts get a record for each event.
-	if rows := strings.Count(textOf(t, diff.WriteCSV, r), "\nBETTER,"); rows != 4 {
-		t.Errorf("the CSV has %d rows for four events", rows)
+	if rows := strings.Count(textOf(t, diff.WriteCSV, r), "\nBETTER,"); rows != 5 {
+		t.Errorf("the CSV has %d rows for five events", rows)
 	}
 	var document diff.Result
 	if err := json.Unmarshal([]byte(textOf(t, diff.WriteJSON, r)), &document); err != nil {
 		t.Fatal(err)
 	}
-	const totals = "[{{relay Relay} BenchmarkRelay 40960 [{decode events false 2 1} {hash events false 3 1} {copy bytes false 81920 40960} {alloc bytes false 81968 40984}]}]"
-	if got := fmt.Sprint(document.Totals); got != totals || len(document.Causes) != 4 {
+	const totals = "[{{relay Relay} BenchmarkRelay 40960 [{decode events false 2 1} {hash events false 3 1} {copy bytes false 81920 40960} {alloc bytes false 82032 40984}]}]"
+	if got := fmt.Sprint(document.Totals); got != totals || len(document.Causes) != 5 {
 		t.Errorf("the JSON has %d causes and the totals %s", len(document.Causes), got)
 	}
 }
@@ -230,5 +230,12 @@ func TestTextHasTheTotalsThatChangedMost(t *testing.T) {
 	}
 	if strings.Count(markdown, ", per message") != 4 || !strings.Contains(markdown, "| hashes | 5 | 1 |") {
 		t.Errorf("Markdown:\n%s", markdown)
+	}
+}
+
+func TestSameLeavesOutSystemCalls(t *testing.T) {
+	r := diff.Result{Equal: 3, Counted: []string{"decodes", "hashes", "write syscalls"}, Absent: []string{"decodes"}}
+	if got := r.Headline()[0].Sentence; got != "all 3 counts, including hashes" {
+		t.Errorf("got %q", got)
 	}
 }

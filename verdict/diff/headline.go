@@ -92,7 +92,8 @@ func (r Result) same() string {
 	case r.Equal > 1 && len(r.Caveats) == 0: // a caveat may stand for counts that differ, or were left out
 		counts = "all " + counts
 	}
-	switch present := without(r.Counted, r.Absent); {
+	// Of a trace's events, the examples leave out system calls, which never decide a verdict.
+	switch present := without(r.Counted, append([]string{pluralOf(event.Read), pluralOf(event.Write)}, r.Absent...)); {
 	case len(present) == 0:
 		return counts
 	case len(r.Absent) > 0:

@@ -28,7 +28,6 @@ type testedWork struct {
 
 // traceTests adds to c the work in unit tests that enter its missed functions.
 func (s *session) traceTests(ctx context.Context, c *coverage, p *profiler) error {
-	c.searched = true
 	tests, err := s.findTests(ctx, c, p)
 	if err != nil {
 		return err

@@ -21,8 +21,7 @@ type coverage struct {
 	missed  []*change.Function // by all benchmarks
 	leftOut []leftOut
 
-	searched  bool // for unit tests that enter the missed functions
-	searchCut bool // by searchTime
+	searchCut bool // the search for unit tests that enter the missed functions, by searchTime
 	tests     []testedWork
 }
 
@@ -70,7 +69,27 @@ func (s *session) cover(ctx context.Context, m measurements) (c coverage, err er
 	if len(c.missed) == 0 || !s.Settings.RunsTests() {
 		return c, nil
 	}
-	return c, s.traceTests(ctx, &c, p)
+	search := coverage{missed: c.missed}
+	if err := s.traceTests(ctx, &search, p); err != nil {
+		return c, err
+	}
+	search.logSearch(s.log)
+	c.tests = search.tests
+	return c, nil
+}
+
+// logSearch says why the search for unit tests may have found fewer than there are. That is no part of the
+// verdict, which already names the functions as not run, and takes only advice from tests.
+func (c coverage) logSearch(log *logger) {
+	for _, l := range c.leftOut {
+		log.logf("no advice from %s, because it %v", l.name, l.failure)
+	}
+	switch {
+	case c.searchCut:
+		log.logf("the search for tests of the functions that no benchmark ran ended after %s", searchTime)
+	case len(c.tests) == 0:
+		log.logf("no advice, because no unchanged test runs the functions that no benchmark ran")
+	}
 }
 
 // A profiler finds out which changed functions of the working tree a benchmark or a test enters.
@@ -164,12 +183,6 @@ func (c coverage) describe(r *remarks) {
 	}
 	for _, l := range c.leftOut {
 		r.noteAbout(fmt.Sprintf("left out, because it %v", l.failure), l.name)
-	}
-	switch {
-	case c.searchCut:
-		r.note("the search for tests of those functions ended after %s", searchTime)
-	case c.searched && len(c.tests) == 0:
-		r.note("no advice, because no unchanged test runs these functions")
 	}
 	for _, t := range c.tests {
 		t.advise(r)
