@@ -26,6 +26,9 @@ type Change struct {
 type Package struct {
 	ImportPath    string
 	Before, After *Code // Before has no files if the base lacks the package
+
+	// Former is the base's code that After stands for. It is Before, unless the package had another import path.
+	Former *Code
 }
 
 // A Line is a line of a file, by its absolute name. Like a call stack, it follows //line directives.
@@ -51,6 +54,7 @@ func Of(base, head *gotree.Tree) *Change {
 	c.OtherFiles = c.filesOfNoPackage()
 	for _, p := range head.Checked {
 		if changed := c.compare(base.Packages[p.ImportPath], p); changed != nil {
+			changed.Former = c.formerCode(changed)
 			c.Packages = append(c.Packages, changed)
 		}
 	}
@@ -72,6 +76,23 @@ func (c *Change) compare(before, after *gotree.Package) *Package {
 		return nil
 	}
 	return p
+}
+
+// formerCode returns the base's code of a package, also if its module has been renamed or the package has moved.
+func (c *Change) formerCode(p *Package) *Code {
+	if len(p.Before.Package.SourceFiles()) > 0 {
+		return p.Before
+	}
+	former := c.Base.Packages[c.Moves()[p.ImportPath]]
+	for _, old := range c.Base.Checked {
+		if old.Dir == p.After.Package.Dir && len(old.SourceFiles()) > 0 {
+			former = old
+		}
+	}
+	if former == nil {
+		return p.Before
+	}
+	return readCode(c.Base, former, former.SourceFiles())
 }
 
 // differ reports whether two lists have other files, or a file that has changed.

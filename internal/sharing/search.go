@@ -145,8 +145,8 @@ func (p *program) comparisonsOf(ctx context.Context, changed *change.Package) (c
 	for _, e := range changed.Edits() {
 		after, err := p.versionOf(ctx, p.change.Head, e.After)
 		before, baseErr := p.versionOf(ctx, p.change.Base, e.Before)
-		if e.Before == nil && changed.Before.Unparsed != nil { // it may be in that file
-			baseErr = changed.Before.Unparsed
+		if e.Before == nil && changed.Former.Unparsed != nil { // it may be in that file
+			baseErr = changed.Former.Unparsed
 		}
 		if err == nil && baseErr != nil {
 			err = fmt.Errorf("in the base, %w", baseErr)
@@ -171,9 +171,8 @@ func (p *program) removedFrom(ctx context.Context, changed *change.Package, comp
 	if len(comparisons) == 0 {
 		return nil
 	}
-	for _, f := range p.change.ReplacedFunctions() {
-		isCompared := slices.ContainsFunc(comparisons, func(x *comparison) bool { return x.Before == f })
-		if isCompared || f.Package.ImportPath != changed.ImportPath {
+	for _, f := range changed.Replaced() {
+		if slices.ContainsFunc(comparisons, func(x *comparison) bool { return x.Before == f }) {
 			continue
 		}
 		if v, err := p.versionOf(ctx, p.change.Base, f); err == nil {

@@ -233,6 +233,14 @@ var _ = missing.Value
 func Next() []byte { return missing.Next() }
 `,
 
+		"a renamed module": `-- go.mod --
+-module example.org/shapes
++module example.org/shapes/v2
+-- f.go --
+package shapes
+type Batch struct{ parts [][]byte }
+func (b *Batch) Write(p []byte) { b.parts = append(b.parts, p) }` + removedCopy,
+
 		"line directives": "-- f.go --\n\ufeffpackage shapes\n//line lexer.rl:40" + removedCopy,
 	}
 	for name, archive := range tests {
