@@ -37,13 +37,13 @@ func TestSteadyAllocationsRose(t *testing.T) {
 func TestSteadyBytesRose(t *testing.T) {
 	before := allocated(5000, 4000)
 	table[bool]{
-		"within the tolerance":  {steadyBytesRose(before, allocated(5143, 4143)), false},
-		"beyond it":             {steadyBytesRose(before, allocated(5145, 4145)), true},
-		"in a long iteration":   {steadyBytesRose(before.withCopies(2), allocated(5145, 4145)), false},
-		"more misses of a pool": {steadyBytesRose(before, allocated(25_000, 4000)), false},
-		"bytes became steady":   {steadyBytesRose(before, allocated(5490, 5000)), false},
-		"and most are new":      {steadyBytesRose(before, allocated(5510, 5000)), true},
-		"larger messages":       {steadyBytesRose(before, allocated(10_000, 8000).sized(2000)), false},
+		"within the tolerance":  {SteadyBytesRose(before, allocated(5143, 4143)), false},
+		"beyond it":             {SteadyBytesRose(before, allocated(5145, 4145)), true},
+		"in a long iteration":   {SteadyBytesRose(before.withCopies(2), allocated(5145, 4145)), false},
+		"more misses of a pool": {SteadyBytesRose(before, allocated(25_000, 4000)), false},
+		"bytes became steady":   {SteadyBytesRose(before, allocated(5490, 5000)), false},
+		"and most are new":      {SteadyBytesRose(before, allocated(5510, 5000)), true},
+		"larger messages":       {SteadyBytesRose(before, allocated(10_000, 8000).sized(2000)), false},
 	}.check(t)
 }
 
