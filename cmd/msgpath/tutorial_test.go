@@ -53,6 +53,13 @@ func TestReadmeCheck(t *testing.T) {
 	}
 }
 
+func TestReadmeOpensWithATestedVerdict(t *testing.T) {
+	verdict := codeBlock.FindString(readPage(t, "README.md"))
+	if !strings.Contains(verdict, "BETTER") || !strings.Contains(section(t, "docs/check.md", "### 5. Decode once"), verdict) {
+		t.Errorf("the README opens with\n%s\nwhich is not the tested output in docs/check.md", verdict)
+	}
+}
+
 // The README's commands for tracing run on the relay of the tutorial.
 func TestReadmeTracing(t *testing.T) {
 	testutil.Slow(t)

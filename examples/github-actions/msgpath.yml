@@ -27,7 +27,7 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       # GitHub shows annotations on the lines of the pull request's head, which its merge commit may have moved.
       - uses: actions/checkout@v5
@@ -77,6 +77,7 @@ jobs:
             exit 0
           fi
           unset TARGET BEFORE # traces are cached for one environment
+          # In a large project, add --bench PATTERN and the packages of the message path.
           msgpath-check --base "$base" --format github
 
       # The caches of a repository share 10 GB, so pull requests add none.
