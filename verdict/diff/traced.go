@@ -257,7 +257,10 @@ func withLibraryBytes(changes []Change, total Change, before, after tracedRun, d
 		i := slices.IndexFunc(changes, func(c Change) bool { return slices.Equal(c.lines, p.lines) })
 		switch {
 		case i >= 0:
-			changes[i].BytesBefore, changes[i].BytesAfter = p.was.Bytes, p.is.Bytes
+			// The bytes of a similar stack elsewhere may have been set against those of the line.
+			if c := &changes[i]; math.Abs(p.is.Bytes-p.was.Bytes) > math.Abs(c.BytesAfter-c.BytesBefore) {
+				c.BytesBefore, c.BytesAfter = p.was.Bytes, p.is.Bytes
+			}
 		case rule.SteadyBytesRose(less, more) && steadyShare >= leastShare:
 			changes = append(changes, total.inBytesAt(p))
 		}
