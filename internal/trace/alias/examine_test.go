@@ -81,7 +81,7 @@ func TestShapes(t *testing.T) {
 		{"quick", `^ran 1 test and 0 benchmarks of 1 package; 3 findings: 1 unsafe, 1 to review, 1 only read during a call$`},
 		{"unsafe", `^ran \d+ tests and 1 benchmark of 1 package; \d+ findings: \d+ unsafe$`},
 		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ findings: \d+ to review, 1 only read during a call$`},
-		{"returns", `; 14 findings: 14 unsafe; TestPatchByCopy, TestPatch failed`},
+		{"returns", `; 14 findings: 14 unsafe; TestPatch failed`},
 		{"review", `; 19 findings: 2 unsafe, 16 to review, 1 only read during a call; TestCount failed in this run`},
 		{"importers", `^ran 3 tests and 0 benchmarks of 3 packages; 2 findings: 2 unsafe; \S+/bare has no tests$`},
 		{"obstacles", `^ran 5 tests and 0 benchmarks of 2 packages; .*; the tests of \S+/broken do not build; the run of \S+/crash crashed; ` +
