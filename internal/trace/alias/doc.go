@@ -36,10 +36,15 @@
 //
 // # Runs
 //
-// Each changed package runs once. A few importers run too if it has no tests, or if they leave a removed
-// copy unused. The base runs only to settle a doubt: a use of anything but a removed copy may be old, a
+// In each changed package, the tests of the change run first, then the whole suite, and then the benchmarks,
+// each with a time limit of its own. A fresh process continues after a crash, and when the room for loans has
+// run out. If the loans to unchanged methods have caused a crash, it continues without them.
+//
+// A few importers run too if a package has no tests, or if they leave a removed copy unused.
+// The base runs only to settle a doubt: a use of anything but a removed copy may be old, a
 // failing test may want the sharing, and a small slice may keep a large buffer alive. A use that the base
-// lacks must recur in each repeat. Package evidence decides which uses are new, and package diff words them.
+// lacks must recur in each repeat. Both sides repeat only the processes that have shown such a use.
+// Package evidence decides which uses are new, and package diff words them.
 //
 // # Invariants
 //
@@ -56,9 +61,10 @@
 //   - The release of memory from other free lists, C, mmap or a pointer in a pooled struct. A removed copy
 //     of it still shows as outliving its call.
 //   - Bytes that a result holds in a map, an interface or an unexported field, unless something reads them.
+//   - The later subtests of a test that has crashed.
 //   - Any write to a view but the first, and its effect on a holder that has the origin itself.
 //
 // A write to a view does not reach its origin, a raw system call on a view or an ended loan may return
-// EFAULT, pools drop lent objects but keep others across collections, and added calls prevent inlining.
-// A test that depends on one of these fails under the check.
+// EFAULT, pools drop lent objects but keep others across collections, added calls prevent inlining, and go:embed
+// reads the rewritten text of a Go file. A test that depends on one of these fails under the check.
 package alias

@@ -32,11 +32,10 @@ type outcome struct {
 	isCrash     bool // it has ended its process
 }
 
-// runAll runs the tests of the change, the other tests, and the benchmarks. Each of the three has a time
+// runAll runs the tests of the change, the whole suite, and the benchmarks. Each of the three has a time
 // limit and processes of its own, so that a long suite or a crash leaves the others their chance.
 func (s *scheduler) runAll(ctx context.Context) error {
 	edited, naming := among(s.tests, s.edited), among(s.tests, s.naming)
-	first := slices.Concat(edited, naming)
 
 	// A common name such as Close may be in most tests, so the edited ones go before them.
 	left := s.testLimit
@@ -49,22 +48,11 @@ func (s *scheduler) runAll(ctx context.Context) error {
 		}
 	}
 
-	// A test that did not pass by itself may need the state of the others. Without any test, TestMain still runs.
-	left = s.testLimit
-	passed := s.ended(first, gotree.Passed)
-	rest := except(s.tests, slices.Concat(passed, s.stopped))
-	if len(except(rest, s.ended(first, gotree.Failed, gotree.Skipped))) > 0 || len(s.tests) == 0 {
-		if err := s.run(ctx, job{names: rest}, &left); err != nil {
-			return err
-		}
-	}
-
-	// The reverse: a test may need the state of one that has passed in an earlier process.
-	needy := slices.Concat(s.ended(s.tests, gotree.Failed), s.ended(first, gotree.Skipped))
-	both := among(s.tests, slices.Concat(passed, needy))
-	wereTogether := len(except(both, edited)) == 0 || len(except(both, naming)) == 0
-	if len(needy) > 0 && len(passed) > 0 && !wereTogether {
-		if err := s.run(ctx, job{names: both}, &left); err != nil {
+	// Tests can depend on each other's state. One that lacks it may fail or skip, but may also pass without doing
+	// anything, so all of them run again in the order of go test. Without any test, TestMain still runs.
+	hasRunWhole := len(s.tests) > 0 && max(len(edited), len(naming)) == len(s.tests)
+	if rest := except(s.tests, s.stopped); !hasRunWhole && (len(rest) > 0 || len(s.tests) == 0) {
+		if err := s.runJob(ctx, job{names: rest}); err != nil {
 			return err
 		}
 	}
@@ -73,11 +61,6 @@ func (s *scheduler) runAll(ctx context.Context) error {
 		return s.runJob(ctx, job{names: names, isBenchmarks: true})
 	}
 	return nil
-}
-
-// ended returns those of some cases that have ended in one of some ways.
-func (s *scheduler) ended(names []string, statuses ...gotree.Status) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(statuses, s.outcomes[name].Status) })
 }
 
 // runJob runs a job within a time limit of its own.

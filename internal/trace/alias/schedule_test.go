@@ -114,13 +114,13 @@ func TestSchedule(t *testing.T) {
 	tests := []struct{ name, script, processes, ran, clauses, logged string }{
 		{"no test of the change", "A B BenchmarkC", "A B | BenchmarkC", "2 tests and 1 benchmark", "", ""},
 		{"only tests of the change", "A:edited B:edited:fails", "A B", "2 tests and 0 benchmarks", "; B" + failed, ""},
-		{"the order", "A B:naming C:edited D", "C | B | A D", "4 tests and 0 benchmarks", "", ""},
+		{"the order", "A B:naming C:edited D", "C | B | A B C D", "4 tests and 0 benchmarks", "", ""},
 		{"a test of the change needs another", "A B:edited:needs=A", "B | A B", "2 tests and 0 benchmarks", "", ""},
 		{"it is skipped", "A B:edited:skips", "B | A B", "1 of 2 tests and 0 benchmarks", "", ""},
-		{"another needs a test of the change", "A:naming B C:needs=A", "A | B C | A C", "3 tests and 0 benchmarks", "", ""},
+		{"another needs a test of the change", "A:naming B C:needs=A", "A | A B C", "3 tests and 0 benchmarks", "", ""},
 		{"an edited one needs it", "A:naming B:edited:needs=A", "B | A | A B", "2 tests and 0 benchmarks", "", ""},
 		{
-			"a long suite", "A B C D E F G H I J K L M:edited BenchmarkN", "M | A B C D E F G H I J K L | BenchmarkN",
+			"a long suite", "A B C D E F G H I J K L M:edited BenchmarkN", "M | A B C D E F G H I J K L M | BenchmarkN",
 			"11 of 13 tests and 1 benchmark", "; the time limit of 10m cut off 2 tests" + raise, "time limit: K",
 		},
 		{
