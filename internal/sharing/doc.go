@@ -15,6 +15,7 @@
 //	instructions.go                 what each instruction adds to it
 //	calls.go, conventions.go        calls that can be followed, and those that cannot
 //	flows.go, hazards.go            facts, and what ends the life of their bytes
+//	holders.go                      new bytes that go to several sinks
 //	rules.go                        the four rules
 //	locate.go, words.go             the line of a finding, the expression to watch, and the sentence
 //	watches.go, traced.go           removed copies that only a run or a trace can judge

@@ -18,8 +18,12 @@ func (x *comparison) findingOf(m match) Finding {
 	if m.replacesOwnBytes {
 		f.Values, f.IsReuse = x.valueOf(m, steps), !x.wasCopied(m.flow)
 	}
-	if m.kind() == argument && len(f.Values) > 0 {
+	switch {
+	case len(f.Values) == 0:
+	case m.kind() == argument:
 		f.Review, f.CallEnds = UnlessOnlyRead, x.after.endOfStatement(m.at())
+	case m.hasOtherHolder:
+		f.addValues(x.valuesOfOtherHolders(m.flow), false)
 	}
 	return f
 }

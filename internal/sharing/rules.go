@@ -62,6 +62,13 @@ func applyRules(comparisons []*comparison, removed []*version) {
 
 // ruleFor returns the first rule that applies to a flow of the working tree.
 func (x *comparison) ruleFor(w flow, isOld map[hazardousFact]bool) rule {
+	// Ordinary code gives new bytes to several holders, so only the copy rule applies to them:
+	//
+	//	cache[key] = p             cache[key] = p
+	//	return bytes.Clone(p)  =>  return p
+	if w.hasOtherHolder && x.fell(fact{private, aCopy}) && x.rose(fact{severalHolders, w.sink}) {
+		return copyRule
+	}
 	if w.origin == private || w.kind() == copied {
 		return noRule
 	}
@@ -134,8 +141,9 @@ func (x *comparison) isOldParameter(w flow) bool {
 type tally map[fact]int
 
 const (
-	anyShared   = "any but its own"      // an origin
-	aCopyOfMine = "a copy that it makes" // a sink: aCopy, unless an edited callee or a literal makes it
+	anyShared      = "any but its own"      // an origin
+	severalHolders = "its own, held twice"  // an origin
+	aCopyOfMine    = "a copy that it makes" // a sink: aCopy, unless an edited callee or a literal makes it
 )
 
 func tallyOf(flows []flow) tally {
@@ -148,6 +156,9 @@ func tallyOf(flows []flow) tally {
 		facts := []fact{w.fact, w.roughly()}
 		if w.origin != private {
 			facts = append(facts, fact{anyShared, w.sink})
+		}
+		if w.hasOtherHolder {
+			facts = append(facts, fact{severalHolders, w.sink})
 		}
 		count := 1
 		if w.kind() == copied {

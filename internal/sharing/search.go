@@ -202,8 +202,11 @@ func (x *comparison) addFindings(all []*comparison) {
 	matches := slices.Clone(x.matches)
 	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.weight(), a.weight()) })
 	for _, m := range matches {
-		// Facts are only counted, so an old flow matches too if a new one has the same fact.
-		isNewOne := func(other match) bool { return other.fact == m.fact && x.isOnNewLine(other.flow) }
+		// Facts are only counted, so an old flow matches too if a new one has the same fact. So does the old
+		// holder of bytes that get a second one.
+		isNewOne := func(other match) bool {
+			return (other.fact == m.fact || m.hasOtherHolder && m.isHeldWith(other.flow)) && x.isOnNewLine(other.flow)
+		}
 		if !x.isOnNewLine(m.flow) && slices.ContainsFunc(matches, isNewOne) || x.repeatsCallee(m, all) {
 			continue
 		}

@@ -138,6 +138,25 @@ func decode(b []byte, isCopied bool) []byte {
 	checkMarks(t, c, Traces{FewerCopies: linesOf(c, 7, 10, 13, 16, 19)})
 }
 
+func TestLostCopyExplainsTheTraces(t *testing.T) {
+	c := changeOf(t, `-- f.go --
+package shapes
+import ("bytes"; "crypto/sha256"; "io")
+func Digest(p []byte) [32]byte {
+-	return sha256.Sum256(bytes.Clone(p))
++	return sha256.Sum256(p) // watch: p
+}
+func Written(w io.Writer, p []byte) {
+-	w.Write(bytes.Clone(p))
++	w.Write(p) // watch: p
+}
+func CallIsGoneToo(snapshot func(int), p []byte) {
+-	snapshot(len(bytes.Clone(p)))
+} // asks: copies less according to the traces
+`)
+	checkMarks(t, c, Traces{FewerCopies: linesOf(c, 4, 7, 10)})
+}
+
 func TestUnchangedLineWithFewerCopies(t *testing.T) {
 	c := changeOf(t, `-- f.go --
 package shapes

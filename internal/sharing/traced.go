@@ -84,13 +84,33 @@ func (x *comparison) hidesCopy(old int) bool {
 	for _, call := range x.before.callsAt(old) {
 		callee := p.follow(call.Common())
 		switch {
-		case p.isSearchedItself(call):
+		case p.isSearchedItself(call), x.onlyLostCopyBeside(call):
 		case callee == nil:
 			return true
 		case slices.ContainsFunc(callee.edges, func(e *edge) bool { return e.from.kind == argument }):
 			return true // it hands the bytes to a call that cannot be followed
 		case x.after.countCopies() >= x.before.countCopies() && x.before.copiesAt(call):
 			return true // the source still shows the copy, so a condition or an option skips it
+		}
+	}
+	return false
+}
+
+// onlyLostCopyBeside reports whether a call of the base is still made, and its line has lost another copy:
+//
+//	sum = sha256.Sum256(bytes.Clone(p))  =>  sum = sha256.Sum256(p)
+func (x *comparison) onlyLostCopyBeside(call ssa.CallInstruction) bool {
+	p, old := x.before.program, x.before.lineOf(call)
+	first, end, isGone := x.Replacement(old)
+	isBeside := func(w flow) bool { return w.kind() == copied && w.at() != call && x.before.lineOf(w.at()) == old }
+	if !isGone || x.after.countCopies() >= x.before.countCopies() || !slices.ContainsFunc(x.before.flows, isBeside) {
+		return false
+	}
+	for line := first; line < end; line++ {
+		for _, now := range x.after.callsAt(line) {
+			if p.calleeOf(now.Common()).name == p.calleeOf(call.Common()).name {
+				return true
+			}
 		}
 	}
 	return false

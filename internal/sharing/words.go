@@ -71,6 +71,10 @@ func (v *version) describe(w flow) Finding {
 
 	switch w.danger {
 	case noDanger:
+		if w.hasOtherHolder {
+			f.clause += ", which have another holder too"
+			f.Question = "Does either holder change them?"
+		}
 		return f
 	case isLent:
 		f.clause += ", which the caller only lends for the call"
