@@ -13,7 +13,7 @@ import (
 // Help describes the command in the --help of both programs.
 const Help = "It fails as WORSE if the benchmarks that a change can affect do more work per message. " +
 	"It also runs your tests of the changed packages, and fails as UNSAFE if they use bytes that are no longer valid. " +
-	"A removed copy that the tests leave open gets a REVIEW, which fails only with aliasing: strict in " + trace.SettingsFile + ".\n\n" +
+	"Bytes that the change newly shares otherwise get a REVIEW, which fails only with aliasing: strict in " + trace.SettingsFile + ".\n\n" +
 	"Exit codes: 0 passed; 1 failed; 2 usage error, or the check itself failed; " +
 	"3 the change breaks a benchmark; 4 nothing was compared; 130 interrupted."
 
