@@ -72,7 +72,7 @@ func (v *version) describe(w flow) Finding {
 	switch w.danger {
 	case noDanger:
 		if w.hasOtherHolder {
-			f.clause += ", which have another holder too"
+			f.clause += ", and gives them to another holder too"
 			f.Question = "Does either holder change them?"
 		}
 		return f
