@@ -55,6 +55,7 @@ func mainRemote(branches []branch) string {
 }
 
 // MergeBase returns the commit at which HEAD left the default branch, and that branch's name.
+// The default branch is the HEAD of the [mainRemote], or else main, master or trunk.
 //
 // The local branch and its copy on the [mainRemote] may each be out of date, so the latest commit that
 // HEAD shares with one of them counts. On the branch itself, the commits that are not pushed are the change.
