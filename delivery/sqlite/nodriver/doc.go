@@ -11,6 +11,9 @@
 // commit, and must return the error of a failed statement: SQLite may have rolled back, and would commit
 // each further statement by itself.
 //
-// Packages node and archive/sqlite register modernc.org/sqlite too. docs/delivery.md shows how a program
-// that imports them replaces its own driver.
+// Packages node and archive/sqlite register modernc.org/sqlite too. To use them beside
+// github.com/glebarez/sqlite, copy msgpath's directory delivery/postgres/drivers/go-sqlite into your module
+// and add this to go.mod:
+//
+//	replace github.com/glebarez/go-sqlite => ./go-sqlite
 package nodriver

@@ -33,6 +33,21 @@
 // cluster. Filter servers are pinged every 30 s. A subscription is renewed, there or at another peer,
 // when its server forgets it, disconnects, or does not relay the shard while another peer does.
 //
+// # Minor differences from nwaku
+//
+// docs/rest.md has the main ones.
+//
+//   - Polling a content topic that is not subscribed, on a relayed shard, answers 200. nwaku answers 404
+//     until the topic's first message.
+//   - A pubsub topic of another cluster gets 400. nwaku checks only its form.
+//   - The admin routes are always on. nwaku needs --rest-admin.
+//   - GET /filter/v2/subscriptions/ without a request id gets 404. nwaku's tests expect a ping or
+//     "bad request id".
+//   - A negative pageSize gets 400. nwaku's tests expect the default.
+//   - A body above the limit gets 413. nwaku's limit is 16 MiB.
+//   - connectionStatus is Connected when every joined topic has a peer, or when a light client has a filter
+//     server and a light push server.
+//
 // # Limits
 //
 // A body has at most 4 MiB, or twice the largest message. 8 store queries and 128 other requests
