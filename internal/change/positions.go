@@ -13,7 +13,7 @@ func (f *Function) String() string {
 	return fmt.Sprintf("%s (%s:%d)", f.Name, f.inModule(f.path(f.File.Name)), f.File.Line(f.Node.Pos()))
 }
 
-// path returns a file of the function's package as profiles of coverage name it: example.org/shop/codec/frame.go.
+// path returns a file of the function's package as a trace names it outside of its main module: example.org/shop/codec/frame.go.
 func (f *Function) path(file string) string { return f.Package.ImportPath + "/" + filepath.Base(file) }
 
 // inModule returns a path as a trace names it in its main module: codec/frame.go.
@@ -24,7 +24,7 @@ func (f *Function) inModule(path string) string {
 	return strings.TrimPrefix(path, f.Package.Module.Path+"/")
 }
 
-// A Position is a line as traces and profiles of coverage name it, such as codec/frame.go and 12.
+// A Position is a line as traces name it, such as codec/frame.go and 12.
 type Position struct {
 	Path   string
 	Number int
@@ -44,8 +44,8 @@ type FunctionLine struct {
 	Text     string
 }
 
-// LinesOf returns the lines of functions, by each position under which a trace or a profile of coverage may
-// name them. Both follow //line directives, but a profile may keep the name of the real file.
+// LinesOf returns the lines of functions, by each position under which a trace may name them. A trace
+// follows //line directives.
 func LinesOf(functions []*Function) map[Position]FunctionLine {
 	lines := make(map[Position]FunctionLine)
 	for _, f := range functions {
@@ -53,10 +53,9 @@ func LinesOf(functions []*Function) map[Position]FunctionLine {
 		for text := range strings.Lines(f.text()) {
 			at := f.File.Position(next)
 			line := FunctionLine{Line: Line{File: at.Filename, Number: at.Line}, Function: f, Text: strings.TrimSpace(text)}
-			for _, path := range []string{f.path(f.File.Name), f.path(at.Filename)} {
-				lines[Position{path, at.Line}] = line
-				lines[Position{f.inModule(path), at.Line}] = line
-			}
+			path := f.path(at.Filename)
+			lines[Position{path, at.Line}] = line
+			lines[Position{f.inModule(path), at.Line}] = line
 			next += token.Pos(len(text))
 		}
 	}

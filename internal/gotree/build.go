@@ -63,7 +63,7 @@ func (t *Tree) Build(ctx context.Context, b Build) (*Binary, error) {
 		binary.File += ".exe"
 	}
 	// vet would fail in a directory that only the overlay has.
-	args, err := t.goArgs([]string{"test"}, slices.Concat([]string{"-c", "-vet=off", "-o", binary.File}, b.Flags, []string{b.Package})...)
+	args, err := t.goArgs([]string{"test"}, slices.Concat([]string{"-c", "-vet=off", "-o", binary.File}, t.withoutDebugging(), b.Flags, []string{b.Package})...)
 	if err != nil {
 		return nil, err
 	}
@@ -86,6 +86,18 @@ func (t *Tree) Build(ctx context.Context, b Build) (*Binary, error) {
 		return nil, errors.Join(ctx.Err(), err)
 	}
 	return binary, nil
+}
+
+// withoutDebugging returns the flags that leave out what only a debugger reads, as go test does without -c. They
+// would replace those of GOFLAGS, so these win.
+func (t *Tree) withoutDebugging() (flags []string) {
+	if _, isSet := t.Go.Flag("gcflags"); !isSet {
+		flags = append(flags, "-gcflags=-dwarf=false")
+	}
+	if _, isSet := t.Go.Flag("ldflags"); !isSet {
+		flags = append(flags, "-ldflags=-w")
+	}
+	return flags
 }
 
 // Compiles reports whether the code of a package compiles, without its tests.

@@ -19,6 +19,7 @@
 //	rules.go                        the four rules
 //	locate.go, words.go             the line of a finding, the expression to watch, and the sentence
 //	watches.go, traced.go           removed copies that only a run or a trace can judge
+//	tokens.go                       the lines that take the token of a bufio.Scanner
 //
 // # What it cannot see
 //

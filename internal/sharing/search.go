@@ -63,31 +63,39 @@ func (v Value) overlaps(other Value) bool { return v.Start < other.End && other.
 // Traces has lines of the base's edited functions through which the traces show less work than before.
 type Traces struct{ FewerCopies, FewerDecodes []change.Line }
 
-// Search returns the findings of a change, ordered by package and position. A changed function that cannot be
-// searched gets a finding that says so. The only error is that of ctx.
-func Search(ctx context.Context, c *change.Change, traces Traces) ([]Finding, error) {
+// A Result is what [Search] has found.
+type Result struct {
+	Findings           []Finding // ordered by package and position
+	Tokens, BaseTokens Tokens
+}
+
+// Search reads both sides of a change. A changed function that cannot be searched gets a finding that says so.
+// The only error is that of ctx.
+func Search(ctx context.Context, c *change.Change, traces Traces) (Result, error) {
 	// A panic leaves the builder in an unknown state. The search starts again, without the code of that package.
 	crashes := make(map[string]error)
 	for {
 		p := newProgram(c, crashes)
-		findings, crash := p.trySearch(ctx, traces)
+		result, crash := p.trySearch(ctx, traces)
 		if crash == nil {
-			return findings, ctx.Err()
+			return result, ctx.Err()
 		}
 		if p.current == nil || crashes[p.current.key] != nil {
-			return unsearchedChange(c, crash), ctx.Err()
+			return Result{Findings: unsearchedChange(c, crash)}, ctx.Err()
 		}
 		crashes[p.current.key] = cmp.Or(p.current.err, crash)
 	}
 }
 
-func (p *program) trySearch(ctx context.Context, traces Traces) (findings []Finding, crash error) {
+func (p *program) trySearch(ctx context.Context, traces Traces) (r Result, crash error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			crash = fmt.Errorf("panic: %v", cause)
 		}
 	}()
-	return p.search(ctx, traces), nil
+	r.Findings = p.search(ctx, traces)
+	p.addTokens(ctx, &r)
+	return r, nil
 }
 
 func (p *program) search(ctx context.Context, traces Traces) (findings []Finding) {

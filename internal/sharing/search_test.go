@@ -66,7 +66,8 @@ func checkMarks(t *testing.T, c *change.Change, traces Traces) []Finding {
 	if len(c.Functions()) == 0 {
 		t.Fatal("no function has changed")
 	}
-	findings, err := Search(t.Context(), c, traces)
+	result, err := Search(t.Context(), c, traces)
+	findings := result.Findings
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -108,7 +108,7 @@ var rules = map[string]rule{
 
 	"bench/budgets":  {may: []string{""}},
 	"verdict":        {may: []string{"counters", "verdict/inbox", "internal/abridge", "internal/escape", "verdict/internal/...", "internal/textfile", "internal/trace/analysis", "internal/evidence/event", "internal/evidence/format", "internal/evidence/outcome", "internal/evidence/rule"}, never: slices.Concat(noLibp2p, noSQL)},
-	"verdict/diff":   {may: []string{"verdict/internal/...", "counters", "verdict", "internal/abridge", "internal/escape", "internal/evidence/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"verdict/diff":   {may: []string{"verdict/internal/...", "counters", "verdict", "internal/abridge", "internal/escape", "internal/evidence/...", "internal/plural"}, never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/gate":   {may: []string{"verdict/internal/...", "counters", "verdict", "internal/abridge", "internal/escape", "internal/evidence/..."}, never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/inbox":  {never: slices.Concat(noLibp2p, noSQL)},
 	"verdict/report": {may: []string{"verdict/internal/...", "verdict", "verdict/diff", "verdict/gate", "verdict/inbox", "internal/abridge", "internal/escape", "internal/evidence/...", "internal/plural"}, never: slices.Concat(noLibp2p, noSQL)},
@@ -172,7 +172,7 @@ var rules = map[string]rule{
 	"cmd/internal/annotate":                {may: []string{"verdict/...", "internal/escape", "internal/evidence/accept", "internal/evidence/outcome"}},
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/commits", "cmd/internal/rounds", "internal/command"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/rounds", "cmd/msgpath/internal/benchdiff"}},
-	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/change", "internal/command", "internal/escape", "internal/evidence/...", "internal/gotree", "internal/plural", "internal/sharing", "internal/textfile", "internal/trace/alias", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/rounds", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
+	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/change", "internal/command", "internal/escape", "internal/evidence/...", "internal/gotree", "internal/plural", "internal/sharing", "internal/textfile", "internal/trace/alias", "internal/trace/instrument", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/rounds", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
 	"cmd/internal/version":                 {},
 	"cmd/internal/rounds":                  {may: []string{"internal/evidence/rule"}},
 	"cmd/internal/commits":                 {may: []string{"internal/command"}},
@@ -183,7 +183,7 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/uncounted":       {may: []string{"internal/plural"}},
 
 	"cmd/internal/trace":                {may: []string{"verdict", "internal/command", "internal/escape", "internal/evidence/accept", "internal/evidence/event", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
-	"internal/trace/alias":              {may: []string{"verdict", "internal/abridge", "internal/change", "internal/command", "internal/evidence", "internal/gotree", "internal/sharing", "internal/trace/edit", "internal/trace/instrument"}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/trace/alias":              {may: []string{"verdict", "internal/abridge", "internal/change", "internal/command", "internal/evidence", "internal/gotree", "internal/plural", "internal/sharing", "internal/trace/edit", "internal/trace/instrument", "internal/trace/recorder/tracefile"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/trace/alias/fence":        {},
 	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/evidence/event", "internal/evidence/format", "internal/evidence/rule"}},
 	"internal/trace/edit":               {},

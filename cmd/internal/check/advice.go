@@ -32,7 +32,7 @@ func (s *session) traceTests(ctx context.Context, c *coverage, p *profiler) erro
 	if err != nil {
 		return err
 	}
-	replaced := change.LinesOf(s.change.ReplacedFunctions())
+	replaced, changed := change.LinesOf(s.change.ReplacedFunctions()), change.LinesOf(s.change.Functions())
 	for _, test := range tests {
 		s.log.progress("tracing %s", test.function)
 		before, err := s.base.workOf(ctx, test, replaced)
@@ -41,7 +41,7 @@ func (s *session) traceTests(ctx context.Context, c *coverage, p *profiler) erro
 		} else if err != nil {
 			return err
 		}
-		after, err := s.head.workOf(ctx, test, p.lines)
+		after, err := s.head.workOf(ctx, test, changed)
 		if c.leavesOut(test.function, err) {
 			continue
 		} else if err != nil {

@@ -67,9 +67,13 @@ func observe(ctx context.Context, options Options) (o observations, err error) {
 	if o.timed, err = s.time(ctx, o.measured.trials); err != nil {
 		return o, err
 	}
-	if o.covered, err = s.cover(ctx, o.measured); err != nil {
+	examination, err := s.examination(ctx, o.measured)
+	if err != nil {
 		return o, err
 	}
-	o.watched, err = s.watch(ctx, o.measured.trials)
+	if o.covered, err = s.cover(ctx, o.measured, examination); err != nil {
+		return o, err
+	}
+	o.watched, err = watch(ctx, examination)
 	return o, err
 }

@@ -4,15 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/trace/alias"
 )
 
 // coverage is the observations of the step cover.
@@ -41,14 +37,14 @@ func (c *coverage) leavesOut(name string, err error) bool {
 }
 
 // cover finds the changed functions that no measured benchmark enters, and then tries the unit tests on them.
-func (s *session) cover(ctx context.Context, m measurements) (c coverage, err error) {
+func (s *session) cover(ctx context.Context, m measurements, x *alias.Examination) (c coverage, err error) {
 	isTraceable := m.unverified == "" && !slices.ContainsFunc(m.trials, trial.isNewlyBroken)
-	if s.change == nil || !s.wantsBenchmarks() || !isTraceable {
+	if x == nil || !s.wantsBenchmarks() || !isTraceable {
 		return c, nil
 	}
 	c.changed = s.change.Functions()
 	c.missed = slices.Clone(c.changed)
-	p := newProfiler(s.head, c.changed)
+	p := newProfiler(s.head, x, c.changed)
 	for _, pkg := range p.reaching(c.changed) {
 		for _, t := range m.trials {
 			if t.Package != pkg || !t.after.works() || !slices.Contains(p.reaching(c.missed), pkg) {
@@ -63,7 +59,7 @@ func (s *session) cover(ctx context.Context, m measurements) (c coverage, err er
 			if err != nil && !c.leavesOut(t.Function+" with coverage", err) {
 				return c, err
 			}
-			c.missed = slices.DeleteFunc(c.missed, func(f *change.Function) bool { return entered[f] })
+			c.missed = slices.DeleteFunc(c.missed, func(f *change.Function) bool { return slices.Contains(entered, f) })
 		}
 	}
 	if len(c.missed) == 0 || !s.Settings.RunsTests() {
@@ -94,17 +90,16 @@ func (c coverage) logSearch(log *logger) {
 
 // A profiler finds out which changed functions of the working tree a benchmark or a test enters.
 //
-// It has test binaries and runs of its own. Counters of coverage change what the compiler inlines,
-// and with that what a function allocates, so no count may come from a binary that has them.
+// It has runs of its own, and the test binaries of the aliasing check.
 type profiler struct {
-	head      *side
-	packages  []string            // that have changed functions
-	importers map[string][]string // for each of them, the other packages whose tests import it
-	lines     map[change.Position]change.FunctionLine
+	head        *side
+	examination *alias.Examination
+	packages    []string            // that have changed functions
+	importers   map[string][]string // for each of them, the other packages whose tests import it
 }
 
-func newProfiler(head *side, changed []*change.Function) *profiler {
-	p := &profiler{head: head, importers: make(map[string][]string), lines: change.LinesOf(changed)}
+func newProfiler(head *side, x *alias.Examination, changed []*change.Function) *profiler {
+	p := &profiler{head: head, examination: x, importers: make(map[string][]string)}
 	for _, f := range changed {
 		path := f.Package.ImportPath
 		if slices.Contains(p.packages, path) {
@@ -136,36 +131,31 @@ func (p *profiler) reaching(functions []*change.Function) (packages []string) {
 	return packages
 }
 
-// programOf returns the test binary that has coverage of the changed packages. It is traced too, and
-// runs with tracing off, so that all other packages are in the build cache already.
-func (p *profiler) programOf(pkg string) program {
-	return program{pkg: pkg, traced: true, covered: strings.Join(p.packages, ",")}
+// build returns the test binary of a package, or a *failure if the user's code does not build.
+func (p *profiler) build(ctx context.Context, pkg string) (*gotree.Binary, error) {
+	binary, err := p.examination.Marked(ctx, pkg)
+	if broken, ok := errors.AsType[*gotree.BuildError](err); ok {
+		return nil, &failure{kind: doesNotBuild, output: broken.Output}
+	}
+	return binary, err
 }
 
-// coveredBlock matches a line of a profile whose block has run: FILE:LINE.COLUMN,LINE.COLUMN STATEMENTS COUNT.
-var coveredBlock = regexp.MustCompile(`(?m)^(.+):(\d+)\.\d+,\d+\.\d+ \d+ [1-9]\d*$`)
-
 // entered runs benchmarks or tests of a package, and returns the changed functions that they enter.
-func (p *profiler) entered(ctx context.Context, pkg string, r gotree.Run) (map[*change.Function]bool, error) {
-	file := filepath.Join(p.head.Scratch, "coverage.out")
-	defer os.Remove(file)
-	r.Flags = []string{"-test.coverprofile=" + file}
-	r.Env = []string{"MSGPATH_TRACE=off"}
-	if _, err := p.head.run(ctx, p.programOf(pkg), r); err != nil {
+func (p *profiler) entered(ctx context.Context, pkg string, r gotree.Run) ([]*change.Function, error) {
+	binary, err := p.build(ctx, pkg)
+	if err != nil {
 		return nil, err
 	}
-	profile, err := os.ReadFile(file)
+	marks, err := p.examination.NewMarks()
 	if err != nil {
-		return nil, &failure{kind: didNotRun}
+		return nil, err
 	}
-	entered := make(map[*change.Function]bool)
-	for _, block := range coveredBlock.FindAllStringSubmatch(string(profile), -1) {
-		number, _ := strconv.Atoi(block[2]) // digits
-		if line, found := p.lines[change.Position{Path: block[1], Number: number}]; found {
-			entered[line.Function] = true
-		}
+	defer marks.Remove()
+	r.Env = []string{marks.Variable()}
+	if _, err := runBinary(ctx, binary, r); err != nil {
+		return nil, err
 	}
-	return entered, nil
+	return marks.Entered()
 }
 
 // describe adds the coverage and the advice to the remarks.

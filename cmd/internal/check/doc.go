@@ -14,6 +14,8 @@
 // judge turns the observations into the result and the new lock, without any I/O. The comment of package
 // evidence lists its rules.
 //
-// Counts, coverage and aliasing come from three builds, because the last two change what a program
-// allocates. The package writes only to temporary directories and the user's cache.
+// The steps cover and watch share one build, from which no count comes, because its edits change what a program
+// allocates. All builds share one standard library and the dependencies.
+//
+// The package writes only to temporary directories and the user's cache.
 package check

@@ -13,7 +13,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// lockFile is the name of the lock, which is beside go.mod.
+// lockFile is the name of the lock, which is beside the current module's go.mod, or else beside go.work.
 const lockFile = "msgpath.lock"
 
 // A lock is the content of a lock file. It is empty if there is no file.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/escape"
 )
 
@@ -19,6 +20,7 @@ type logger struct {
 	w       io.Writer
 	last    time.Time   // of the latest line of progress
 	pending *time.Timer // writes the line of what is running now
+	line    string      // that pending writes
 }
 
 func (l *logger) Write(p []byte) (int, error) {
@@ -26,6 +28,19 @@ func (l *logger) Write(p []byte) (int, error) {
 	defer l.mu.Unlock()
 	return l.w.Write(p)
 }
+
+// Show is that of a [trace.Display]. The line of what is being built comes first.
+func (l *logger) Show(status string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pending != nil {
+		l.writeProgress()
+	}
+	fmt.Fprint(l.w, status)
+}
+
+// IsTerminal is that of a [trace.Display].
+func (l *logger) IsTerminal() bool { return trace.DisplayOn(l.w).IsTerminal() }
 
 // logf writes a message. Its later lines may be the output of the user's code, so none of them can pass
 // for a command of GitHub Actions, which begins a line with :: or has ##[ anywhere.
@@ -41,17 +56,13 @@ func logLine(format string, args ...any) string {
 // progress says what runs next. If the last such line is recent, it waits, and says so only if that is
 // still running by then.
 func (l *logger) progress(format string, args ...any) {
-	line := logLine(format, args...)
-	write := func() {
-		l.last = time.Now()
-		fmt.Fprint(l.w, line)
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.cancelPending()
+	l.line = logLine(format, args...)
 	wait := progressInterval - time.Since(l.last)
 	if wait <= 0 {
-		write()
+		l.writeProgress()
 		return
 	}
 	var timer *time.Timer
@@ -59,10 +70,16 @@ func (l *logger) progress(format string, args ...any) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.pending == timer {
-			write()
+			l.writeProgress()
 		}
 	})
 	l.pending = timer
+}
+
+func (l *logger) writeProgress() {
+	l.cancelPending()
+	l.last = time.Now()
+	fmt.Fprint(l.w, l.line)
 }
 
 func (l *logger) cancelPending() {

@@ -26,6 +26,20 @@ func TestProgressNamesWhatKeepsRunning(t *testing.T) {
 	})
 }
 
+func TestProgressOfABuildFollowsItsSubject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		l := &logger{w: &out}
+		l.progress("first")
+		l.progress("second")
+		l.Show("compiled\r")
+		time.Sleep(time.Minute)
+		if got, want := out.String(), "msgpath: first\nmsgpath: second\ncompiled\r"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
 func TestOutputOfABenchmarkIsNoWorkflowCommand(t *testing.T) {
 	got := logLine("failed\n%s", "  ::error::one\ntwo ##[error]three")
 	if want := "msgpath: failed\n  |   ::error::one\n  | two ## [error]three\n"; got != want {

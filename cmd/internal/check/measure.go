@@ -27,7 +27,8 @@ func (s *session) measure(ctx context.Context, o opening) (m measurements, err e
 		return m, nil
 	}
 	all := slices.Concat(without(o.present, o.unreached), without(o.former, o.present))
-	if len(all) == 0 {
+	isWatched := s.change != nil && len(s.change.Packages) > 0 && s.Settings.RunsTests() // with the same instrumentation
+	if len(all) == 0 && !isWatched {
 		return m, nil
 	}
 	err = trace.Verify(ctx, trace.Options{Settings: s.Settings, Env: s.head.Env(), Stderr: s.log, Progress: s.log}, s.head.Dir)
@@ -49,7 +50,7 @@ func (s *session) measure(ctx context.Context, o opening) (m measurements, err e
 		m.trials = append(m.trials, t)
 	}
 	s.logReuse(m.trials)
-	if !slices.ContainsFunc(m.trials, func(t trial) bool { return t.after.works() || t.isNewlyBroken() }) {
+	if len(all) > 0 && !slices.ContainsFunc(m.trials, func(t trial) bool { return t.after.works() || t.isNewlyBroken() }) {
 		m.anotherWorks, err = s.anyWorks(ctx, o.unreached)
 	}
 	return m, err

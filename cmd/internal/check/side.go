@@ -12,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
 // A side is a tree with the test binaries that have been built of it.
@@ -38,9 +39,8 @@ type move struct {
 
 // A program is the test binary of a package.
 type program struct {
-	pkg     string
-	traced  bool
-	covered string // packages that have coverage, as -coverpkg takes them
+	pkg    string
+	traced bool
 }
 
 type built struct {
@@ -90,6 +90,10 @@ func (s *side) run(ctx context.Context, p program, r gotree.Run) (gotree.Result,
 		return gotree.Result{}, err
 	}
 	r.Dir = s.dirOf(p.pkg)
+	return runBinary(ctx, binary, r)
+}
+
+func runBinary(ctx context.Context, binary *gotree.Binary, r gotree.Run) (gotree.Result, error) {
 	result, err := binary.Run(ctx, r)
 	switch {
 	case err != nil || result.Passed:
@@ -106,7 +110,7 @@ func (s *side) build(ctx context.Context, p program) (*gotree.Binary, error) {
 		return b.binary, b.err
 	}
 	for other, b := range s.programs { // packages are traced one after another, and a binary is large
-		if other.traced && b.binary != nil && (other.covered == "") == (p.covered == "") {
+		if other.traced && b.binary != nil {
 			b.binary.Remove()
 			delete(s.programs, other)
 		}
@@ -142,36 +146,40 @@ func (s *side) dirOf(pkg string) string {
 }
 
 func (s *side) compile(ctx context.Context, p program) (*gotree.Binary, error) {
-	b := gotree.Build{Package: s.pathOf(p.pkg)}
-	if p.covered != "" {
-		b.Flags = []string{"-covermode=atomic", "-coverpkg=" + p.covered}
+	mode := instrument.Plain
+	if p.traced {
+		mode = instrument.Traced
 	}
-	if !p.traced {
-		return s.Build(ctx, b)
-	}
-	b.Go = s.tracedGo(s.settings)
-	binary, err := s.Build(ctx, b)
-	if _, broken := errors.AsType[*gotree.BuildError](err); broken && s.isBase && !slices.Equal(s.ownEvents, s.settings.Events) {
-		// The base may lack a function that the change has introduced or renamed, and an event for it
-		// fails the build.
-		own := s.settings
-		own.Events = s.ownEvents
-		b.Go = s.tracedGo(own)
-		return s.Build(ctx, b)
-	}
-	return binary, err
+	return s.Build(ctx, gotree.Build{Package: s.pathOf(p.pkg), Go: s.goCommand("go", mode)})
 }
 
-func (s *side) tracedGo(settings trace.Settings) gotree.GoCommand {
+// idleGo is an [alias.IdleGo].
+func (s *side) idleGo(program string) gotree.GoCommand { return s.goCommand(program, instrument.Idle) }
+
+// goCommand returns the command that builds this side's programs of one kind.
+func (s *side) goCommand(program string, mode instrument.Mode) gotree.GoCommand {
 	return func(ctx context.Context, dir string, env, args []string) error {
-		var output strings.Builder
-		o := trace.Options{Settings: settings, Env: env, Stdout: &output, Stderr: &output, Progress: s.log}
-		code, err := trace.Go(ctx, append([]string{"-C", dir}, args...), o)
-		if err == nil && code != 0 {
-			return &command.Error{Args: append([]string{"go"}, args...), Err: fmt.Errorf("exit status %d", code), Stderr: strings.TrimSpace(output.String())}
+		o := trace.Options{Settings: s.settings, Mode: mode, Program: program, Env: env, Progress: s.log}
+		err := runGo(ctx, dir, args, o)
+		_, isBroken := errors.AsType[*command.Error](err)
+		if isBroken && s.isBase && mode != instrument.Plain && !slices.Equal(s.ownEvents, s.settings.Events) {
+			// The base may lack a function that the change has introduced or renamed, and an event for it
+			// fails the build.
+			o.Events = s.ownEvents
+			return runGo(ctx, dir, args, o)
 		}
 		return err
 	}
+}
+
+func runGo(ctx context.Context, dir string, args []string, o trace.Options) error {
+	var output strings.Builder
+	o.Stdout, o.Stderr = &output, &output
+	code, err := trace.Go(ctx, append([]string{"-C", dir}, args...), o)
+	if err == nil && code != 0 {
+		return &command.Error{Args: append([]string{"go"}, args...), Err: fmt.Errorf("exit status %d", code), Stderr: strings.TrimSpace(output.String())}
+	}
+	return err
 }
 
 // explain returns a *failure if the user's code does not build, and another error if only tracing breaks it.
@@ -179,10 +187,10 @@ func (s *side) tracedGo(settings trace.Settings) gotree.GoCommand {
 // no second build.
 func (s *side) explain(ctx context.Context, p program, broken *gotree.BuildError) error {
 	theirs := &failure{kind: doesNotBuild, output: broken.Output}
-	if !p.traced || p.covered != "" || s.newTests != "" {
+	if !p.traced || s.newTests != "" {
 		return theirs
 	}
-	plain, err := s.Build(ctx, gotree.Build{Package: s.pathOf(p.pkg)})
+	plain, err := s.compile(ctx, program{pkg: p.pkg})
 	if _, alsoBroken := errors.AsType[*gotree.BuildError](err); alsoBroken {
 		return theirs
 	} else if err != nil {

@@ -43,7 +43,7 @@ func (s *session) findTests(ctx context.Context, c *coverage, p *profiler) (foun
 			s.log.progress("looking for changed functions in %s", test.function)
 			if i == 0 {
 				started := time.Now()
-				_, err := s.head.build(ctx, p.programOf(pkg))
+				_, err := p.build(ctx, pkg)
 				if len(found) == 0 && pkg == c.missed[0].Package.ImportPath { // a cold build must leave time for one package
 					deadline = deadline.Add(time.Since(started))
 				}
@@ -55,7 +55,7 @@ func (s *session) findTests(ctx context.Context, c *coverage, p *profiler) (foun
 			if err != nil && !c.leavesOut(test.function, err) {
 				return nil, err
 			}
-			isEntered := func(f *change.Function) bool { return entered[f] }
+			isEntered := func(f *change.Function) bool { return slices.Contains(entered, f) }
 			if slices.ContainsFunc(remaining, isEntered) {
 				found = append(found, test)
 				remaining = slices.DeleteFunc(remaining, isEntered)

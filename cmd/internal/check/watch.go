@@ -18,14 +18,18 @@ import (
 // aliasing is the observations of the step watch.
 type aliasing struct{ before, after verdict.Aliasing }
 
-// watch runs the aliasing check on the packages whose code has changed.
-func (s *session) watch(ctx context.Context, trials []trial) (*aliasing, error) {
+// examination prepares the aliasing check, whose binaries the step cover uses too. It returns nil if no package's
+// code has changed.
+func (s *session) examination(ctx context.Context, m measurements) (*alias.Examination, error) {
 	if s.change == nil || len(s.change.Packages) == 0 {
 		return nil, nil
 	}
+	trials := m.trials
 	o := alias.Options{
 		Root:    s.head.Go.Root(),
 		Scratch: s.head.Scratch,
+		HeadGo:  s.head.idleGo,
+		BaseGo:  s.base.idleGo,
 		Traces: sharing.Traces{
 			FewerCopies:  lessWork(s.change, trials, event.Copy),
 			FewerDecodes: lessWork(s.change, trials, event.Decode),
@@ -38,10 +42,21 @@ func (s *session) watch(ctx context.Context, trials []trial) (*aliasing, error) 
 			o.Hung = append(o.Hung, t.Benchmark)
 		}
 	}
-	if !s.Settings.RunsTests() {
+	switch {
+	case !s.Settings.RunsTests():
 		o.Skip = trace.SettingsFile + " turns tests off"
+	case m.unverified != "":
+		o.Skip = "this release of Go cannot be instrumented"
 	}
-	before, after, err := alias.Examine(ctx, s.change, o)
+	return alias.New(ctx, s.change, o)
+}
+
+// watch runs the aliasing check, if there is one.
+func watch(ctx context.Context, x *alias.Examination) (*aliasing, error) {
+	if x == nil {
+		return nil, nil
+	}
+	before, after, err := x.Run(ctx)
 	return &aliasing{before, after}, err
 }
 

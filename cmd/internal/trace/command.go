@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -29,7 +30,9 @@ type Options struct {
 	Stdout io.Writer
 	Stderr io.Writer
 
-	Progress io.Writer // for the number of compiled packages; nil is Stderr
+	Progress Display         // for the number of compiled packages; nil is Stderr
+	Mode     instrument.Mode // of the programs that it builds
+	Program  string          // the go command; "" is the one in PATH
 }
 
 // Go runs the go command with args, as build -o relay ./cmd/relay, so that what it builds
@@ -38,7 +41,7 @@ type Options struct {
 func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 	g := parseGo(args)
 	if !g.builds() {
-		return o.run(ctx, "go", args)
+		return o.run(ctx, o.program(), args, nil)
 	}
 	toolexec, _, err := o.prepare(ctx, g)
 	if err != nil {
@@ -48,8 +51,11 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 	if g.name == "test" {
 		added = append(added, uncached)
 	}
-	return o.run(ctx, "go", slices.Concat(g.chdir, []string{g.name}, added, g.rest))
+	start := slices.Concat(g.chdir, []string{g.name}, added)
+	return o.run(ctx, o.program(), slices.Concat(start, g.rest), slices.Concat(start, []string{"-n"}, g.rest))
 }
+
+func (o Options) program() string { return cmp.Or(o.Program, "go") }
 
 // Make runs make so that the go commands below it are traced. It returns make's exit code.
 func Make(ctx context.Context, args []string, o Options) (code int, err error) {
@@ -61,7 +67,7 @@ func Make(ctx context.Context, args []string, o Options) (code int, err error) {
 		return 0, err
 	}
 	o.Env = append(slices.Clip(o.Env), "GOFLAGS="+strings.Join([]string{toolexec, uncached, flags}, " "))
-	return o.run(ctx, "make", args)
+	return o.run(ctx, "make", args, nil)
 }
 
 // uncached is needed because a result from the cache has no trace. A -count of the user's wins.
@@ -73,7 +79,7 @@ func (o Options) prepare(ctx context.Context, g goCommand) (toolexec, flags stri
 		return "", "", err
 	}
 	// The directory decides which release of Go runs.
-	setup, err := command.Text(ctx, "", o.Env, slices.Concat([]string{"go"}, g.chdir, []string{"env", "GOVERSION", "GOFLAGS"})...)
+	setup, err := command.Text(ctx, "", o.Env, slices.Concat([]string{o.program()}, g.chdir, []string{"env", "GOVERSION", "GOFLAGS"})...)
 	if err != nil {
 		return "", "", err
 	}
@@ -91,8 +97,9 @@ func (o Options) prepare(ctx context.Context, g goCommand) (toolexec, flags stri
 	return "-toolexec=" + self + " " + instrument.ToolCommand, flags, err
 }
 
-// run runs a program with the environment that the tools of a traced build need.
-func (o Options) run(ctx context.Context, program string, args []string) (code int, err error) {
+// run runs a program with the environment that the tools of a traced build need. With the arguments
+// dryRun, if there are any, the program prints the commands that it has yet to run.
+func (o Options) run(ctx context.Context, program string, args, dryRun []string) (code int, err error) {
 	compiled, err := os.CreateTemp("", "msgpath-trace-*")
 	if err != nil {
 		return 0, err
@@ -103,7 +110,7 @@ func (o Options) run(ctx context.Context, program string, args []string) (code i
 	config := o.config()
 	command := exec.CommandContext(ctx, program, args...)
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, o.Stdout, o.Stderr
-	config.Progress = compiled.Name()
+	config.Progress, config.Mode = compiled.Name(), o.Mode
 	command.Env = slices.Concat(os.Environ(), o.Env, []string{config.Environment()})
 	if o.Folder != "" {
 		folder, err := filepath.Abs(o.Folder) // the program may run elsewhere, as tests do
@@ -126,42 +133,25 @@ func (o Options) run(ctx context.Context, program string, args []string) (code i
 	}
 	command.WaitDelay = 10 * time.Second
 
-	done := make(chan struct{})
-	reported := make(chan struct{})
-	go func() {
-		defer close(reported)
-		reportProgress(done, compiled, cmp.Or(o.Progress, o.Stderr))
-	}()
+	p := progress{display: cmp.Or(o.Progress, DisplayOn(o.Stderr)), file: compiled.Name()}
+	if dryRun != nil {
+		p.dryRun = func(ctx context.Context) []byte {
+			dry := exec.CommandContext(ctx, program, dryRun...)
+			dry.Env, dry.WaitDelay = command.Env, time.Second
+			commands, _ := dry.CombinedOutput() // without them, there is no total
+			return commands
+		}
+	}
+	building, finish := context.WithCancel(ctx)
+	var reporter sync.WaitGroup
+	reporter.Go(func() { p.report(building) })
 	err = command.Run()
-	close(done)
-	<-reported
+	finish()
+	reporter.Wait()
 	if _, exited := errors.AsType[*exec.ExitError](err); exited {
 		return max(1, command.ProcessState.ExitCode()), nil
 	}
 	return 0, err
-}
-
-// reportProgress says every ten seconds how many packages are compiled, as long as there
-// are new ones.
-func reportProgress(done <-chan struct{}, compiled *os.File, w io.Writer) {
-	tick := time.NewTicker(10 * time.Second)
-	defer tick.Stop()
-	for last := int64(0); ; {
-		select {
-		case <-done:
-			return
-		case <-tick.C:
-			info, err := compiled.Stat()
-			if err != nil || info.Size() == last {
-				continue
-			}
-			if last == 0 {
-				fmt.Fprintln(w, "msgpath: packages that were never traced with these settings are recompiled, which can take minutes")
-			}
-			last = info.Size()
-			fmt.Fprintf(w, "msgpath: %d packages compiled\n", last)
-		}
-	}
 }
 
 // Traces returns the traces in a folder.

@@ -16,7 +16,7 @@ const runsPerSide = 3
 
 // A lazyBase is the base's test binary of a package, which most changes never need.
 type lazyBase struct {
-	*examination
+	*Examination
 	pkg string
 
 	isTried bool
@@ -55,7 +55,7 @@ func (l *lazyBase) remove() {
 
 // isSettled reports whether a use needs no comparison with the base: either the base had a copy of
 // its bytes, or it has shown the same use.
-func (x *examination) isSettled(u use) bool { return u.copy != nil || !isUnknown(u, x.before) }
+func (x *Examination) isSettled(u use) bool { return u.copy != nil || !isUnknown(u, x.before) }
 
 // isUnknown reports whether a use is none of those that are known.
 func isUnknown(u use, known verdict.Aliasing) bool {
@@ -68,7 +68,7 @@ func isUnknown(u use, known verdict.Aliasing) bool {
 //
 // An old fault shows in the working tree too, so the base needs only the tests of the processes that have
 // shown such a use, and those that the working tree lacks.
-func (x *examination) findOldUses(ctx context.Context, base *lazyBase, head run, uses []use) error {
+func (x *Examination) findOldUses(ctx context.Context, base *lazyBase, head run, uses []use) error {
 	open := func() []use { return slices.DeleteFunc(slices.Clone(uses), x.isSettled) }
 	for range runsPerSide {
 		if len(open()) == 0 {
@@ -106,7 +106,7 @@ func (x *examination) findOldUses(ctx context.Context, base *lazyBase, head run,
 }
 
 // runBase runs a job in the base, and adds its uses to the old ones.
-func (x *examination) runBase(ctx context.Context, b *build, j job) (run, error) {
+func (x *Examination) runBase(ctx context.Context, b *build, j job) (run, error) {
 	r, err := b.runJob(ctx, j)
 	for _, u := range x.usesOf(b, r) {
 		x.before.Uses = append(x.before.Uses, u.AliasUse)
@@ -115,7 +115,7 @@ func (x *examination) runBase(ctx context.Context, b *build, j job) (run, error)
 }
 
 // showsAny reports whether a process has shown one of some uses, or one that would count as the same in the base.
-func (x *examination) showsAny(b *build, p process, uses []use) bool {
+func (x *Examination) showsAny(b *build, p process, uses []use) bool {
 	var shown verdict.Aliasing
 	for _, u := range x.usesOf(b, run{events: parseEvents(p.reports)}) {
 		shown.Uses = append(shown.Uses, u.AliasUse)
@@ -125,7 +125,7 @@ func (x *examination) showsAny(b *build, p process, uses []use) bool {
 
 // markSporadic repeats the processes of the working tree that have shown the uses which seem new, and marks
 // the uses that do not recur.
-func (x *examination) markSporadic(ctx context.Context, head *build, uses []use) error {
+func (x *Examination) markSporadic(ctx context.Context, head *build, uses []use) error {
 	needsRepeat := func(u use) bool {
 		certain, _ := evidence.NewUses(x.before, verdict.Aliasing{Uses: []verdict.AliasUse{u.AliasUse}})
 		return u.copy == nil && len(certain) > 0

@@ -51,7 +51,7 @@ func newRemovedCopy(c sharing.Finding, number int, root string) *removedCopy {
 func (c *removedCopy) isLocated() bool { return len(c.Values) > 0 }
 
 // copyOf returns the removed copy that an event is about, or nil.
-func (x *examination) copyOf(e event) *removedCopy {
+func (x *Examination) copyOf(e event) *removedCopy {
 	if e.copy < 1 || e.copy > len(x.copies) {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (x *examination) copyOf(e event) *removedCopy {
 }
 
 // noteCopies records what a run shows about the removed copies, apart from uses of invalid bytes.
-func (x *examination) noteCopies(b *build, r run) {
+func (x *Examination) noteCopies(b *build, r run) {
 	for _, e := range r.events {
 		c := x.copyOf(e)
 		if c == nil {
@@ -105,7 +105,7 @@ func (c *removedCopy) callIn(made stack) string {
 
 // statesOfCopies gives each finding its state. Of those that share a function and an origin, it keeps the
 // invalid ones, or else the one that says most.
-func (x *examination) statesOfCopies() (copies []verdict.AliasCopy) {
+func (x *Examination) statesOfCopies() (copies []verdict.AliasCopy) {
 	certain, _ := evidence.NewUses(x.before, x.after)
 	states := make(map[*removedCopy]verdict.AliasCopy)
 	var reported []*removedCopy
@@ -161,7 +161,7 @@ func (c *removedCopy) isReported(state verdict.CopyState) bool {
 }
 
 // stateOf says what the runs have shown about a finding. certain are the new uses of invalid bytes.
-func (x *examination) stateOf(c *removedCopy, certain []verdict.AliasUse) verdict.AliasCopy {
+func (x *Examination) stateOf(c *removedCopy, certain []verdict.AliasUse) verdict.AliasCopy {
 	state := verdict.AliasCopy{
 		ID:       "review " + strings.ReplaceAll(c.line.Function, "%2e", "."),
 		Line:     c.line,

@@ -1,12 +1,13 @@
 // Package alias finds bytes that a change makes a program use after they have stopped being valid, and looks
 // in runs for the answers to the questions of package sharing. It is the aliasing check of msgpath check.
 //
-// [Examine] builds the tests of the changed packages with an overlay, which adds package fence and edits
-// the standard library and the module's own files. Package fence lends these bytes on pages of their own:
+// An [Examination] builds the tests of the changed packages with an overlay, which adds package fence and edits
+// the module's own files. The standard library and the dependencies are those of the traced builds, where package
+// instrument has put dormant hooks. Package fence wakes them, and lends these bytes on pages of their own:
 //
 //   - The slices of an object from a sync.Pool, until Put. They must go back in the same field to the
 //     same pool, because a pooled object may also hold its caller's input.
-//   - The results of Scanner.Bytes, ReadSlice and ReadLine, until the next read, and that of Peek
+//   - The token of a Scanner and the results of ReadSlice and ReadLine, until the next read, and that of Peek
 //     until the buffer's content moves.
 //   - The argument of the module's own Write, UnmarshalJSON, UnmarshalText and UnmarshalBinary, until
 //     the method returns.
@@ -46,11 +47,14 @@
 // lacks must recur in each repeat. Both sides repeat only the processes that have shown such a use.
 // Package evidence decides which uses are new, and package diff words them.
 //
+// Each changed function sets one of the [Marks] when it is entered. They show what the runs have left out, and
+// the same binary tells the caller which functions a benchmark runs.
+//
 // # Invariants
 //
 //   - A reported use happened in a run. No rule infers one from the source.
 //   - No edit moves a line, and nobody's source changes.
-//   - The overlay of the standard library does not depend on the change, so it is compiled once.
+//   - Nothing in the standard library depends on the change, so it is compiled once.
 //   - A test that fails, hangs or does not build limits what was examined, and is no error. Valid code
 //     that this package cannot parse or build is one.
 //

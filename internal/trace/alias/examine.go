@@ -3,7 +3,6 @@ package alias
 import (
 	"context"
 	"fmt"
-	"os"
 
 	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/gotree"
@@ -11,10 +10,12 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Options of [Examine].
+// Options of [New].
 type Options struct {
 	Root    string // files below it are named relative to it
-	Scratch string // a directory for temporary files
+	Scratch string // a directory for temporary files, which the caller removes
+
+	HeadGo, BaseGo IdleGo // build the two sides
 
 	Traces sharing.Traces     // where the benchmarks do less work than before
 	Hung   []gotree.Benchmark // those that reached the time limit when they were measured
@@ -24,27 +25,35 @@ type Options struct {
 	Logf     func(format string, args ...any) // gets the errors of the compiler
 }
 
-// An examination is the state of one call of Examine.
-type examination struct {
+// An IdleGo returns a command that runs the go command in the file program, so that it builds in the mode
+// [instrument.Idle]. With the settings of the traced builds, it finds the standard library and the dependencies compiled.
+type IdleGo func(program string) gotree.GoCommand
+
+// An Examination is the aliasing check of one change.
+type Examination struct {
 	Options
 	change    *change.Change
+	functions []*change.Function // of the change
+	searched  sharing.Result
 	toolchain toolchain
 	copies    []*removedCopy
+	latest    headBuild
 
 	before, after verdict.Aliasing
-	uses          []use // of the working tree
+	uses          []use  // of the working tree
+	marks         *Marks // of the runs of the working tree
 	tally
 }
 
-// Examine runs the tests and benchmarks of the changed packages under the check, and those of the base
-// as far as a comparison needs them.
-//
-// An error means that the check itself has failed. What the user's tests or platform keep it from
-// examining is in the result.
-func Examine(ctx context.Context, c *change.Change, o Options) (before, after verdict.Aliasing, err error) {
-	x, err := newExamination(ctx, c, o)
+// New searches the source of a change, and builds nothing yet.
+func New(ctx context.Context, c *change.Change, o Options) (*Examination, error) {
+	searched, err := sharing.Search(ctx, c, o.Traces)
 	if err != nil {
-		return before, after, err
+		return nil, err
+	}
+	x := &Examination{Options: o, change: c, functions: c.Functions(), searched: searched}
+	for i, found := range searched.Findings {
+		x.copies = append(x.copies, newRemovedCopy(found, i+1, o.Root))
 	}
 	switch {
 	case o.Skip != "":
@@ -55,6 +64,20 @@ func Examine(ctx context.Context, c *change.Change, o Options) (before, after ve
 		x.after.Unchecked = whyUnsupported(c.Head.Go)
 	}
 	if x.after.Unchecked == "" {
+		if x.toolchain, err = newToolchain(c.Head.Go, o.Scratch); err != nil {
+			return nil, fmt.Errorf("check aliasing: %w", err)
+		}
+	}
+	return x, nil
+}
+
+// Run runs the tests and benchmarks of the changed packages under the check, and those of the base
+// as far as a comparison needs them. Call it once.
+//
+// An error means that the check itself has failed. What the user's tests or platform keep it from
+// examining is in the result.
+func (x *Examination) Run(ctx context.Context) (before, after verdict.Aliasing, err error) {
+	if x.after.Unchecked == "" {
 		if err := x.examineAll(ctx); err != nil {
 			return before, after, fmt.Errorf("check aliasing: %w", err)
 		}
@@ -64,23 +87,9 @@ func Examine(ctx context.Context, c *change.Change, o Options) (before, after ve
 	return x.before, x.after, nil
 }
 
-func newExamination(ctx context.Context, c *change.Change, o Options) (*examination, error) {
-	findings, err := sharing.Search(ctx, c, o.Traces)
-	x := &examination{Options: o, change: c}
-	for i, found := range findings {
-		x.copies = append(x.copies, newRemovedCopy(found, i+1, o.Root))
-	}
-	return x, err
-}
-
-func (x *examination) examineAll(ctx context.Context) error {
-	scratch, err := os.MkdirTemp(x.Scratch, "alias-")
-	if err != nil {
+func (x *Examination) examineAll(ctx context.Context) (err error) {
+	if x.marks, err = x.NewMarks(); err != nil {
 		return err
-	}
-	defer os.RemoveAll(scratch)
-	if x.toolchain, err = newToolchain(x.change.Head.Go, scratch); err != nil {
-		return fmt.Errorf("%w; %s", err, remedy)
 	}
 	for _, p := range x.change.Packages {
 		if err := x.checkParsed(ctx, p); err != nil {
@@ -93,13 +102,14 @@ func (x *examination) examineAll(ctx context.Context) error {
 	if err := x.examineImporters(ctx); err != nil {
 		return err
 	}
-	x.sumUp()
-	return nil
+	entered, err := x.marks.Entered()
+	x.sumUp(entered)
+	return err
 }
 
 // checkParsed returns an error if a file of a changed package is valid Go and could not be parsed, so that
 // a removed copy may have been overlooked.
-func (x *examination) checkParsed(ctx context.Context, p *change.Package) error {
+func (x *Examination) checkParsed(ctx context.Context, p *change.Package) error {
 	for t, code := range map[*gotree.Tree]*change.Code{x.change.Base: p.Before, x.change.Head: p.After} {
 		if code.Unparsed != nil && t.Compiles(ctx, p.ImportPath) {
 			return fmt.Errorf("cannot parse a file of %s; %s: %w", t.Name, remedy, code.Unparsed)
@@ -109,14 +119,14 @@ func (x *examination) checkParsed(ctx context.Context, p *change.Package) error 
 }
 
 // examine runs one package of the working tree, and what else its results call for.
-func (x *examination) examine(ctx context.Context, pkg string) error {
+func (x *Examination) examine(ctx context.Context, pkg string) error {
 	if len(x.change.Head.Packages[pkg].TestFiles()) == 0 {
 		x.limit("%s has no tests", pkg)
 		x.untested = append(x.untested, pkg)
 		return nil
 	}
 	x.Progress("checking aliasing in the tests of %s", pkg)
-	head, err := x.build(ctx, x.change.Head, pkg, x.copies)
+	head, err := x.buildHead(ctx, pkg)
 	if isBuildError(err) {
 		x.Logf("%v", err)
 		x.limit("the tests of %s do not build", pkg)
@@ -124,7 +134,7 @@ func (x *examination) examine(ctx context.Context, pkg string) error {
 	} else if err != nil {
 		return err
 	}
-	defer head.Remove()
+	head.marks = x.marks
 	r, err := head.runAll(ctx)
 	if err != nil {
 		return err
@@ -134,7 +144,7 @@ func (x *examination) examine(ctx context.Context, pkg string) error {
 	}
 	x.noteCopies(head, r)
 
-	base := &lazyBase{examination: x, pkg: pkg}
+	base := &lazyBase{Examination: x, pkg: pkg}
 	defer base.remove()
 	uses, err := x.withoutHarmlessReuse(ctx, head, r, x.usesOf(head, r))
 	if err != nil {

@@ -1,6 +1,7 @@
 package alias
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -17,12 +18,16 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
 // TestMain keeps the settings of this module from the go commands that the tests start.
 func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == instrument.ToolCommand { // the go command calls what called it
+		os.Exit(instrument.Tool(os.Args[2:]))
+	}
 	for _, variable := range []string{"GOWORK=off", "GOFLAGS=", testutil.FastCompiler} {
 		name, value, _ := strings.Cut(variable, "=")
 		os.Setenv(name, value)
@@ -56,7 +61,28 @@ func archiveIn(t testing.TB, name string) string {
 }
 
 func optionsFor(t testing.TB, c *change.Change) Options {
-	return Options{Root: c.Head.Dir, Scratch: t.TempDir(), Progress: t.Logf, Logf: t.Logf}
+	return Options{Root: c.Head.Dir, Scratch: t.TempDir(), HeadGo: idleGo, BaseGo: idleGo, Progress: t.Logf, Logf: t.Logf}
+}
+
+func idleGo(program string) gotree.GoCommand {
+	return func(ctx context.Context, dir string, env, args []string) error {
+		self, err := os.Executable()
+		if err != nil {
+			return err
+		}
+		toolexec := fmt.Sprintf("-toolexec='%s' %s", self, instrument.ToolCommand)
+		env = append(env, instrument.Config{Mode: instrument.Idle}.Environment())
+		_, err = command.Output(ctx, dir, env, slices.Concat([]string{program, args[0], toolexec}, args[1:])...)
+		return err
+	}
+}
+
+func examine(ctx context.Context, c *change.Change, o Options) (before, after verdict.Aliasing, err error) {
+	x, err := New(ctx, c, o)
+	if err != nil {
+		return before, after, err
+	}
+	return x.Run(ctx)
 }
 
 func resultOf(t testing.TB, c *change.Change) diff.Result {
@@ -66,7 +92,7 @@ func resultOf(t testing.TB, c *change.Change) diff.Result {
 
 func resultWith(t testing.TB, c *change.Change, o Options) diff.Result {
 	t.Helper()
-	before, after, err := Examine(t.Context(), c, o)
+	before, after, err := examine(t.Context(), c, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,11 +107,12 @@ func TestShapes(t *testing.T) {
 		{"quick", `^ran 1 test and 0 benchmarks of 1 package; 3 findings: 1 unsafe, 1 to review, 1 only read during a call$`},
 		{"unsafe", `^ran \d+ tests and 1 benchmark of 1 package; \d+ findings: \d+ unsafe$`},
 		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ findings: \d+ to review, 1 only read during a call$`},
+		{"library", `^ran 2 tests and 0 benchmarks of 1 package; \d+ findings: \d+ unsafe$`},
 		{"returns", `; 14 findings: 14 unsafe; TestPatch failed`},
-		{"review", `; 19 findings: 2 unsafe, 16 to review, 1 only read during a call; TestCount failed in this run`},
+		{"review", `; 19 findings: 2 unsafe, 16 to review, 1 only read during a call; nothing ran 1 of 22 changed functions; TestCount failed in this run`},
 		{"importers", `^ran 3 tests and 0 benchmarks of 3 packages; 2 findings: 2 unsafe; \S+/bare has no tests$`},
 		{"obstacles", `^ran 5 tests and 0 benchmarks of 2 packages; .*; the tests of \S+/broken do not build; the run of \S+/crash crashed; ` +
-			`\S+/untested has no tests; TestFails, TestPanics, TestExits failed in this run`},
+			`\S+/untested has no tests; nothing ran 1 of 4 changed functions; TestFails, TestPanics, TestExits failed in this run`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -173,14 +200,14 @@ func TestOwnFailureIsAnError(t *testing.T) {
 	const test = "-- f_test.go --\npackage shapes\n"
 	t.Run("rewriting", func(t *testing.T) {
 		c := changeOf(t, "-- f.go --\npackage shapes\n+var "+fenceName+" int\n"+test)
-		if _, _, err := Examine(t.Context(), c, optionsFor(t, c)); err == nil || !strings.Contains(err.Error(), "but not with the check") {
+		if _, _, err := examine(t.Context(), c, optionsFor(t, c)); err == nil || !strings.Contains(err.Error(), "but not with the check") {
 			t.Errorf("got %v", err)
 		}
 	})
 	t.Run("parsing", func(t *testing.T) {
 		c := changeOf(t, "-- f.go --\npackage shapes\n+var added int\n"+test)
 		c.Packages[0].After.Unparsed = errors.New("f.go:2: syntax of a later Go")
-		if _, _, err := Examine(t.Context(), c, optionsFor(t, c)); err == nil || !strings.Contains(err.Error(), "f.go:2") {
+		if _, _, err := examine(t.Context(), c, optionsFor(t, c)); err == nil || !strings.Contains(err.Error(), "f.go:2") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -411,7 +438,7 @@ import "testing"
 -func TestIt(t *testing.T) { t.Log(Old()[0]) }
 +func TestIt(t *testing.T) { t.Log(New()[0]) }
 `)
-	before, _, err := Examine(t.Context(), c, optionsFor(t, c))
+	before, _, err := examine(t.Context(), c, optionsFor(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}

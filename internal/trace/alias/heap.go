@@ -15,7 +15,7 @@ import (
 )
 
 // compareHeaps measures on both sides the benchmarks that may now keep large buffers alive.
-func (x *examination) compareHeaps(ctx context.Context, head *build, base *lazyBase, r run) error {
+func (x *Examination) compareHeaps(ctx context.Context, head *build, base *lazyBase, r run) error {
 	for _, candidate := range x.heapCandidates(head, r) {
 		b, err := base.get(ctx)
 		if b == nil {
@@ -37,7 +37,7 @@ func (x *examination) compareHeaps(ctx context.Context, head *build, base *lazyB
 
 // heapCandidates returns one benchmark for each removed copy of a small part of a large buffer. Bytes that
 // are used only within their call keep nothing alive.
-func (x *examination) heapCandidates(b *build, r run) (candidates []verdict.AliasHeap) {
+func (x *Examination) heapCandidates(b *build, r run) (candidates []verdict.AliasHeap) {
 	for _, e := range r.events {
 		c := x.copyOf(e)
 		if e.kind != part || e.loan != evidence.LoanUncopied || c == nil || c.isUsed && c.later == nil {

@@ -10,7 +10,7 @@ const maxImporters = 3
 
 // examineImporters runs the tests of unchanged packages that import a changed one, as long as that
 // one's own tests leave a gap. Many projects keep their tests in a package of their own.
-func (x *examination) examineImporters(ctx context.Context) error {
+func (x *Examination) examineImporters(ctx context.Context) error {
 	var tried []string
 	for len(tried) < maxImporters {
 		pkg := x.nextImporter(tried)
@@ -26,7 +26,7 @@ func (x *examination) examineImporters(ctx context.Context) error {
 }
 
 // nextImporter returns an importer that may close a gap, or "".
-func (x *examination) nextImporter(tried []string) string {
+func (x *Examination) nextImporter(tried []string) string {
 	for _, gap := range x.gaps() {
 		for _, p := range x.change.Head.Importers(gap) {
 			if x.change.Package(p.ImportPath) == nil && !slices.Contains(tried, p.ImportPath) {
@@ -39,13 +39,13 @@ func (x *examination) nextImporter(tried []string) string {
 
 // gaps returns the packages with a removed copy whose bytes no test has used, and then those that have
 // changed functions and no tests.
-func (x *examination) gaps() (gaps []string) {
+func (x *Examination) gaps() (gaps []string) {
 	for _, c := range x.copies {
 		if c.isLocated() && !c.isUsed && !c.breaksBuild {
 			gaps = append(gaps, c.Function.Package.ImportPath)
 		}
 	}
-	for _, f := range x.change.Functions() {
+	for _, f := range x.functions {
 		if pkg := f.Package.ImportPath; slices.Contains(x.untested, pkg) && !slices.Contains(gaps, pkg) {
 			gaps = append(gaps, pkg)
 		}

@@ -13,7 +13,7 @@ import (
 func TestOwnZeroCopyPath(t *testing.T) {
 	needLinux(t)
 	if os.Getenv("MSGPATH_LONG_TESTS") == "" {
-		t.Skip("compiles libp2p once more; set MSGPATH_LONG_TESTS")
+		t.Skip("compiles libp2p with tracing; set MSGPATH_LONG_TESTS")
 	}
 	t.Setenv("GOWORK", "")
 	t.Setenv("GOFLAGS", "-timeout=10m")
@@ -25,7 +25,7 @@ func TestOwnZeroCopyPath(t *testing.T) {
 	}
 	defer head.Close()
 	c := change.Of(&gotree.Tree{}, head)
-	_, after, err := Examine(t.Context(), c, optionsFor(t, c))
+	_, after, err := examine(t.Context(), c, optionsFor(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,6 +51,9 @@ func (b *build) start(ctx context.Context, j job, limit time.Duration) (process,
 		Env:    append([]string{"MSGPATH_FENCE=" + reports}, j.env...),
 		Limit:  limit,
 	}
+	if b.marks != nil {
+		r.Env = append(r.Env, b.marks.Variable())
+	}
 	if j.sparesUnchanged {
 		r.Env = append(r.Env, "MSGPATH_FENCE_SPARE=1")
 	}

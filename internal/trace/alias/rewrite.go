@@ -29,6 +29,7 @@ type rewriting struct {
 
 	declared map[string]bool // the names at the package's top level
 	copies   []*removedCopy  // to put back, of any package
+	tokens   sharing.Tokens  // of any package
 }
 
 // A wrapper is a call that is put around a part of a file.
@@ -46,7 +47,7 @@ func wrap(e ast.Expr, function, moreArguments string) wrapper {
 // rewrite returns the edited text of a file, or nil if it needs no edit. No edit moves a line.
 func (r rewriting) rewrite(file *edit.File) []byte {
 	hadDirectives := blankLineDirectives(file)
-	wrappers := r.restoredCopies(file)
+	wrappers := append(r.restoredCopies(file), r.lentTokens(file)...)
 	for _, d := range file.Syntax.Decls {
 		if f, ok := d.(*ast.FuncDecl); ok && (f.Body == nil || hasFixedStack(f)) {
 			continue
@@ -120,6 +121,20 @@ func (r rewriting) restoredCopies(file *edit.File) (wrappers []wrapper) {
 			}
 			wrappers = append(wrappers, w)
 		}
+	}
+	return wrappers
+}
+
+// lentTokens wraps the calls of Scanner.Bytes. Scan has lent the token already, but a finding should name the
+// line that takes it, and that line may be the only new one.
+func (r rewriting) lentTokens(file *edit.File) (wrappers []wrapper) {
+	for _, call := range r.tokens[file.Name] {
+		wrappers = append(wrappers, wrapper{
+			start:  file.Syntax.FileStart + token.Pos(call.Start),
+			end:    file.Syntax.FileStart + token.Pos(call.End),
+			before: fenceName + ".Token(",
+			after:  ")",
+		})
 	}
 	return wrappers
 }

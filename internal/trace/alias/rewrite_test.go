@@ -14,7 +14,7 @@ func TestRewrite(t *testing.T) {
 	for _, name := range []string{"forms", "old"} {
 		t.Run(name, func(t *testing.T) {
 			c := changeIn(t, "rewrite/"+name)
-			x, err := newExamination(t.Context(), c, optionsFor(t, c))
+			x, err := New(t.Context(), c, optionsFor(t, c))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -165,11 +165,11 @@ func TestSchedule(t *testing.T) {
 			}
 
 			var log strings.Builder
-			x := &examination{Options: Options{Logf: func(format string, args ...any) { fmt.Fprintf(&log, format, args...) }}}
+			x := &Examination{Options: Options{Logf: func(format string, args ...any) { fmt.Fprintf(&log, format, args...) }}}
 			if err := x.count("p", s.result()); err != nil {
 				t.Fatal(err)
 			}
-			x.sumUp()
+			x.sumUp(nil)
 			got := diff.WithAliasing(diff.Result{}, verdict.Record{}, verdict.Record{Aliasing: &x.after}).Aliasing
 			if want := "ran " + tt.ran + " of 1 package; "; !strings.HasPrefix(got, want) {
 				t.Errorf("line: %s\nwant %s", got, want)

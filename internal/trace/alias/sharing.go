@@ -14,7 +14,7 @@ import (
 //
 // The evidence is a test that passes on the base and in the working tree, and that fails if only this copy
 // is put back. A copy whose bytes are used after their release is never excused.
-func (x *examination) withoutWantedSharing(ctx context.Context, head *build, base *lazyBase, r run, uses []use) ([]use, error) {
+func (x *Examination) withoutWantedSharing(ctx context.Context, head *build, base *lazyBase, r run, uses []use) ([]use, error) {
 	candidates := slices.DeleteFunc(slices.Clone(x.copies), func(c *removedCopy) bool { return !c.mayBeShared(r, uses) })
 	tests := r.tests(gotree.Failed)
 	if len(candidates) == 0 || len(tests) == 0 {
@@ -40,7 +40,7 @@ func (x *examination) withoutWantedSharing(ctx context.Context, head *build, bas
 
 // withoutHarmlessReuse drops the uses after a test has reused its input, unless the test needs the copy: it
 // fails without any, and passes with them while it makes that use.
-func (x *examination) withoutHarmlessReuse(ctx context.Context, head *build, r run, uses []use) ([]use, error) {
+func (x *Examination) withoutHarmlessReuse(ctx context.Context, head *build, r run, uses []use) ([]use, error) {
 	var needed []use
 	if passed := r.tests(gotree.Passed); len(passed) > 0 && slices.ContainsFunc(uses, func(u use) bool { return u.isByTest }) {
 		without, err := head.runTests(ctx, passed, onlyCopy(0))

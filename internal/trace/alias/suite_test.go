@@ -43,7 +43,7 @@ func ExampleT_Next() {
 }
 func BenchmarkOne(*testing.B) {}
 `)
-	x, err := newExamination(t.Context(), c, optionsFor(t, c))
+	x, err := New(t.Context(), c, optionsFor(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestInterruptionWhileTheBaseIsBuilt(t *testing.T) {
 			interrupt()
 		}
 	}
-	if _, _, err := Examine(ctx, c, o); !errors.Is(err, context.Canceled) {
+	if _, _, err := examine(ctx, c, o); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }

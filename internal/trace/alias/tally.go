@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/abridge"
+	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -18,12 +20,12 @@ type tally struct {
 	failed   []string // tests and benchmarks
 }
 
-func (x *examination) limit(format string, args ...any) {
+func (x *Examination) limit(format string, args ...any) {
 	x.after.Limitations = append(x.after.Limitations, fmt.Sprintf(format, args...))
 }
 
 // count adds a run to what was examined.
-func (x *examination) count(pkg string, r run) error {
+func (x *Examination) count(pkg string, r run) error {
 	if !r.has(started) && len(r.cases) > 0 {
 		return errors.New("the check did not start in the tests of " + pkg + "; it needs 1 GiB of address space, so see ulimit -v")
 	}
@@ -53,7 +55,7 @@ func (x *examination) count(pkg string, r run) error {
 }
 
 // explainGaps says why a run has watched less than its package has, and logs its crashes.
-func (x *examination) explainGaps(pkg string, r run) {
+func (x *Examination) explainGaps(pkg string, r run) {
 	var logged []string
 	for _, p := range r.processes {
 		if p.crash != "" && !slices.Contains(logged, p.culprit()) {
@@ -90,14 +92,10 @@ type overrun struct {
 }
 
 func (o overrun) what() string {
-	noun := "test"
 	if o.isBenchmarks {
-		noun = "benchmark"
+		return plural.Of(o.cases, "benchmark", "benchmarks")
 	}
-	if o.cases != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(o.cases, " ", noun)
+	return plural.Of(o.cases, "test", "tests")
 }
 
 // advice returns a longer limit. That of benchmarks is shorter by default, and the flag must not lower that of tests.
@@ -114,9 +112,15 @@ func brief(d time.Duration) string {
 func listed(names []string) string { return strings.Join(abridge.List(names, "%d more"), ", ") }
 
 // sumUp completes the account of what ran, after the last run.
-func (x *examination) sumUp() {
-	if x.after.Packages == 0 {
+func (x *Examination) sumUp(entered []*change.Function) {
+	switch missed := len(x.functions) - len(entered); {
+	case x.after.Packages == 0:
 		x.after = verdict.Aliasing{Unchecked: strings.Join(x.after.Limitations, ", and ")}
+	case missed == 0:
+	case len(x.functions) == 1:
+		x.limit("nothing ran the changed function")
+	default:
+		x.limit("nothing ran %d of %d changed functions", missed, len(x.functions))
 	}
 	if len(x.failed) > 0 {
 		x.limit("%s failed in this run, which does not fail the check", listed(x.failed))

@@ -1,19 +1,29 @@
 package alias
 
 import (
+	"bytes"
 	"context"
+	"embed"
 	"go/version"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
-	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
-// A toolchain is a release of Go with the edits of its standard library.
+//go:embed inject fence/*_linux.go
+var injected embed.FS
+
+// fencePath is the import path under which a test binary has package fence. The go command wants a
+// directory of the standard library to exist on disk, and this one is empty without -asan. From there
+// every module can import it, whatever its go.mod and vendor directory say.
+const fencePath = "runtime/asan"
+
+// A toolchain is a release of Go with package fence in its standard library.
 type toolchain struct {
 	root  string
 	files map[string][]byte // by absolute name
@@ -22,29 +32,42 @@ type toolchain struct {
 // whyUnsupported returns a clause that says why the check cannot run in an environment, or "".
 func whyUnsupported(env gotree.Env) string {
 	release, _, _ := strings.Cut(env["GOVERSION"], " ")
-	switch platform := env["GOOS"] + "/" + env["GOARCH"]; {
-	case platform != "linux/amd64" && platform != "linux/arm64":
-		return "it needs Linux on amd64 or arm64, and this is " + platform
+	switch {
+	case !instrument.HasHooks(env["GOOS"], env["GOARCH"]):
+		return "it needs Linux on amd64 or arm64, and this is " + env["GOOS"] + "/" + env["GOARCH"]
 	case version.IsValid(release) && version.Compare(release, instrument.Oldest) < 0:
 		return "it needs " + instrument.Oldest + " or later"
 	}
 	return ""
 }
 
-func newToolchain(env gotree.Env, scratch string) (tc toolchain, err error) {
+func newToolchain(env gotree.Env, scratch string) (toolchain, error) {
 	// The go command refuses to overlay files in the module cache, where it keeps the toolchains that
 	// it downloads. The name of GOROOT is in no key of the build cache.
-	tc.root = filepath.Join(scratch, "goroot")
+	tc := toolchain{root: filepath.Join(scratch, "goroot"), files: make(map[string][]byte)}
 	if err := os.Symlink(env["GOROOT"], tc.root); err != nil {
 		return tc, err
 	}
-	tc.files, err = standardLibrary(tc.root, env["GOARCH"])
-	return tc, err
+	names, _ := fs.Glob(injected, "fence/*") // the pattern is valid
+	for _, name := range names {
+		source := name
+		if name == "fence/host_linux.go" {
+			source = "inject/host.go.txt"
+		}
+		text, err := injected.ReadFile(source)
+		if err != nil {
+			return tc, err
+		}
+		text = bytes.Replace(text, []byte("package fence\n"), []byte("package "+path.Base(fencePath)+"\n"), 1)
+		tc.files[filepath.Join(tc.root, "src", fencePath, path.Base(name))] = text
+	}
+	return tc, nil
 }
 
-// run is a [gotree.GoCommand].
-func (tc toolchain) run(ctx context.Context, dir string, env, args []string) error {
-	env = append(env, "GOROOT="+tc.root, "GOTOOLCHAIN=local")
-	_, err := command.Output(ctx, dir, env, slices.Concat([]string{filepath.Join(tc.root, "bin", "go")}, args)...)
-	return err
+// command returns the go command of the toolchain.
+func (tc toolchain) command(idle IdleGo) gotree.GoCommand {
+	return func(ctx context.Context, dir string, env, args []string) error {
+		env = append(env, "GOROOT="+tc.root, "GOTOOLCHAIN=local")
+		return idle(filepath.Join(tc.root, "bin", "go"))(ctx, dir, env, args)
+	}
 }

@@ -20,8 +20,7 @@ type use struct {
 }
 
 // usesOf returns the uses of a run that concern the module's code.
-func (x *examination) usesOf(b *build, r run) (uses []use) {
-	changed := x.change.Functions()
+func (x *Examination) usesOf(b *build, r run) (uses []use) {
 	for _, e := range r.events {
 		if e.kind != invalid || b.isReleasedByTest(e) && x.copyOf(e) == nil {
 			continue
@@ -43,7 +42,7 @@ func (x *examination) usesOf(b *build, r run) (uses []use) {
 		} else if i := slices.IndexFunc(frames, isNew); i >= 0 {
 			u.Changed = b.placeOf(frames[i:])
 		}
-		u.isInChange = slices.ContainsFunc(frames, func(f frame) bool { return isWithin(changed, f) })
+		u.isInChange = slices.ContainsFunc(frames, func(f frame) bool { return isWithin(x.functions, f) })
 		u.ID = useID(cmp.Or(u.Changed, u.Lent))
 		if !slices.Contains(uses, u) {
 			uses = append(uses, u)

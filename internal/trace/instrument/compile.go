@@ -14,14 +14,22 @@ import (
 
 // compile runs the compiler on altered copies of a package's files.
 func (c *invocation) compile() error {
-	if file, err := os.OpenFile(c.Progress, os.O_APPEND|os.O_WRONLY, 0); err == nil {
-		_, _ = file.WriteString(".") // only progress
-		_ = file.Close()
-	}
 	u, err := c.readUnit()
 	if err != nil {
 		return err
 	}
+	goarch := os.Getenv("GOARCH")
+	if u.own || !HasHooks(os.Getenv("GOOS"), goarch) || len(hooksOf(u.pkg)) == 0 {
+		return c.compileUnit(u)
+	}
+	if hooked, fits := u.withHooks(goarch); fits && c.compileUnit(hooked) == nil {
+		return nil
+	}
+	return c.compileUnit(u.withoutHooks())
+}
+
+// compileUnit instruments and compiles a package.
+func (c *invocation) compileUnit(u unit) (err error) {
 	r, syntaxErr := u.parse()
 	if syntaxErr != nil {
 		if err := c.run(c.args); err != nil {
@@ -33,15 +41,14 @@ func (c *invocation) compile() error {
 	var files map[string][]byte
 	switch c.pkg {
 	case "runtime":
-		at := slices.IndexFunc(r.files, func(s *source) bool { return filepath.Base(s.Name) == "stubs.go" })
-		files, err = r.runtimeFiles(at >= 0 && memmove(filepath.Dir(r.files[at].Name)) != nil)
+		files, err = r.runtimeFiles()
 	case "os":
 		files = osFiles(os.Getenv("GOOS"))
 	default:
 		return c.compileEvents(r)
 	}
 	if err == nil {
-		err = c.compileWith(files)
+		err = c.compileWith(u, files)
 	}
 	if err != nil {
 		return fmt.Errorf("package %s of this release of Go cannot be traced; %s to %s are supported:\n%v", c.pkg, Oldest, Newest, err)
@@ -96,10 +103,10 @@ func (c *invocation) compileEvents(r *rewriting) error {
 		return err
 	}
 	files := r.changed()
-	if len(files) == 0 {
+	if len(files)+len(r.hooked) == 0 {
 		return c.run(c.args)
 	}
-	if c.compileWith(files) == nil {
+	if c.compileWith(r.unit, files) == nil {
 		return nil
 	}
 	if err := c.run(c.args); err != nil {
@@ -110,7 +117,7 @@ func (c *invocation) compileEvents(r *rewriting) error {
 		if err := again.instrument(events, broken, per); err != nil {
 			return err
 		}
-		return c.compileWith(again.changed())
+		return c.compileWith(r.unit, again.changed())
 	}
 	broken := r.found
 	for _, e := range r.found {
@@ -127,8 +134,12 @@ func (c *invocation) compileEvents(r *rewriting) error {
 	return nil
 }
 
-// compileWith runs the compiler with some files replaced or added. Its error has the compiler's output.
-func (c *invocation) compileWith(files map[string][]byte) error {
+// compileWith runs the compiler with the hooks of a unit, and with further files replaced or added. Its error
+// has the compiler's output.
+func (c *invocation) compileWith(u unit, edited map[string][]byte) error {
+	files := make(map[string][]byte)
+	maps.Copy(files, u.hooked)
+	maps.Copy(files, edited)
 	args, firstFile := slices.Clone(c.args), c.firstFile()
 	dir := filepath.Dir(c.overlay.nameOf(args[len(args)-1]))
 	for i, name := range slices.Sorted(maps.Keys(files)) {

@@ -20,8 +20,21 @@ type Config struct {
 	Events   []string // more events, in the form of [Events]
 	Per      string   // the function whose calls are the messages, "" for none
 	MinBytes int      // size of the smallest event; 0 is the recorder's default
-	Progress string   // a file that gets a byte for each compiled package
+	Progress string   // a file that gets a line for each compiled package, with the name of its directory in $WORK
+	Mode     Mode
 }
+
+// A Mode says what kind of program a build makes.
+type Mode int
+
+const (
+	// Traced programs write a trace.
+	Traced Mode = iota
+	// Idle programs have the same compiled packages, but write no trace. They can set [tracefile.Marks].
+	Idle
+	// Plain programs are those of an ordinary build, which only reports its progress.
+	Plain
+)
 
 const configVariable = "MSGPATH_TRACE_CONFIG"
 
@@ -57,7 +70,7 @@ func (c Config) digest(tool string) ([]byte, error) {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%q %q %q", Events, c.Events, c.Per)
 	if tool == "link" {
-		fmt.Fprint(sum, c.MinBytes)
+		fmt.Fprint(sum, c.MinBytes, c.Mode)
 	}
 	for _, files := range []fs.FS{ownSource, injectFiles, edit.Source, recorder.Source, tracefile.Source} {
 		err := fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {

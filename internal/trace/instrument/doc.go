@@ -8,6 +8,7 @@
 //     the contents of pools during a benchmark.
 //   - Packages of own modules get their source as text.
 //   - Package os gets the code that creates the trace file.
+//   - The runtime, sync.Pool, package bufio and a few readers get the dormant hooks of the aliasing check.
 //
 // A file that the go command's -overlay replaces has the name of the original, and the text of the
 // replacement.

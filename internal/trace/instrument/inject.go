@@ -10,6 +10,7 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -146,7 +147,7 @@ func entryPoints() string {
 }
 
 // runtimeFiles returns the files that package runtime gets or has changed.
-func (r *rewriting) runtimeFiles(countMoves bool) (map[string][]byte, error) {
+func (r *rewriting) runtimeFiles() (map[string][]byte, error) {
 	at := slices.IndexFunc(r.files, func(s *source) bool { return s.structNamed("g") != nil })
 	if at < 0 {
 		return nil, errors.New("the runtime has no struct g")
@@ -157,6 +158,7 @@ func (r *rewriting) runtimeFiles(countMoves bool) (map[string][]byte, error) {
 	exported(func(name, _ string) { host += "\n//go:linkname " + name + "\n" })
 	files := map[string][]byte{s.Name: s.Bytes(), "msgpath_host.go": []byte(host), "msgpath_moves.go": []byte(injected("nomoves.go.txt"))}
 	files["msgpath_allocs.go"] = []byte(injected("noallocs.go.txt"))
+	files["msgpath_hooks.go"] = []byte(injected("hooks.go.txt"))
 	r.functions(func(s *source, f *ast.FuncDecl) {
 		switch name := edit.FuncName(f); {
 		case name == "preMallocgcDebug" && firstParameter(f) == "size":
@@ -167,13 +169,23 @@ func (r *rewriting) runtimeFiles(countMoves bool) (map[string][]byte, error) {
 			files[s.Name] = s.Bytes()
 		}
 	})
-	if countMoves {
+	if r.countsMoves() {
 		files["msgpath_moves.go"] = []byte(injected("moves.go.txt"))
 	}
 	for _, s := range recorderGuest().files {
 		files[prefix+s.Name] = recorderGuest().into("runtime", s)
 	}
 	return files, nil
+}
+
+// countsMoves reports whether the runtime, which is this unit, gets the counting memmove.
+func (u unit) countsMoves() bool {
+	for name := range u.texts {
+		if filepath.Base(name) == "stubs.go" {
+			return memmove(filepath.Dir(name)) != nil
+		}
+	}
+	return false
 }
 
 // osFiles returns the files that package os gets.
@@ -188,7 +200,7 @@ func osFiles(goos string) map[string][]byte {
 	}
 	files, g := map[string][]byte{"msgpath_start.go": []byte(start)}, loadGuest(tracefile.Source)
 	for _, s := range g.files {
-		if s.Name == "open.go" || s.Name == mapper {
+		if !strings.HasPrefix(s.Name, "map_") || s.Name == mapper {
 			files[prefix+s.Name] = g.into("os", s)
 		}
 	}

@@ -11,6 +11,9 @@ import (
 
 // link runs the linker with the recorder's settings.
 func (c *invocation) link() error {
+	if c.Mode == Idle {
+		return c.run(append([]string{"-X=os." + prefix + "Idle=1"}, c.args...))
+	}
 	packages, err := os.ReadFile(c.flag("-importcfg")) // lists the program's packages
 	if err != nil {
 		return err

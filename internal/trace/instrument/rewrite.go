@@ -23,6 +23,7 @@ type unit struct {
 	own     bool              // neither the standard library's nor a dependency's
 	texts   map[string][]byte // by file name, which for a replacement is that of the original
 	overlay overlay
+	hooked  map[string][]byte // the files that the hooks of the aliasing check have edited or added
 }
 
 // rewriting puts calls of the recorder into the source of one package.

@@ -57,14 +57,28 @@ func runTool(args []string) error {
 	if slices.Contains(c.args, "-V=full") {
 		return c.answerVersion(name)
 	}
+	given := c.args
 	if c.args, err = expand(c.args); err != nil {
 		return err
+	}
+	if name == "compile" {
+		defer c.noteProgress()
+	}
+	if c.Mode == Plain {
+		return c.run(given)
 	}
 	if c.dir, err = os.MkdirTemp("", "msgpath-trace-"); err != nil {
 		return err
 	}
 	defer os.RemoveAll(c.dir)
 	return step()
+}
+
+func (c *invocation) noteProgress() {
+	if file, err := os.OpenFile(c.Progress, os.O_APPEND|os.O_WRONLY, 0); err == nil {
+		_, _ = fmt.Fprintln(file, filepath.Base(filepath.Dir(c.flag("-o")))) // only progress
+		_ = file.Close()
+	}
 }
 
 func (c *invocation) run(args []string) error {
@@ -84,6 +98,9 @@ func (c *invocation) flag(name string) string {
 // answerVersion appends our digest to the tool's version, which is part of every key of the
 // build cache.
 func (c *invocation) answerVersion(name string) error {
+	if c.Mode == Plain {
+		return c.run(c.args)
+	}
 	out, err := exec.Command(c.tool, c.args...).Output()
 	if err != nil {
 		return err

@@ -1,6 +1,15 @@
 package fence
 
+// Token lends the result of Scanner.Bytes anew, to the line that calls it.
+func Token(b []byte) []byte {
+	if arena == nil || len(b) == 0 {
+		return b
+	}
+	return lendBuffered(b, false)
+}
+
 func lendBuffered(b []byte, isPeeked bool) []byte {
+	b = originOfLine(b)
 	if !isSampled() {
 		return b
 	}
@@ -18,6 +27,20 @@ func lendBuffered(b []byte, isPeeked bool) []byte {
 	l.origin = b
 	watch(l)
 	return lent
+}
+
+// originOfLine returns the origin of a lent line, and else b. That loan may have ended: a Scanner that has
+// stopped keeps its last token, and Bytes and Text may still return it.
+func originOfLine(b []byte) []byte {
+	if !inArena(spanOf(b).start) {
+		return b
+	}
+	lock()
+	defer unlock()
+	if l := loanAt(spanOf(b).start); l != nil && l.kind == line && l.bytes == spanOf(b) {
+		return l.origin
+	}
+	return b
 }
 
 // advance ends the lines of a buffer. Programs commonly use the result of Peek after Discard, so

@@ -23,6 +23,8 @@ var hooks = new(struct {
 	Reading func(start, size uintptr)
 	// Overwrite says that a read, or a write to a bytes.Buffer, has stored bytes in a range.
 	Overwrite func(start, size uintptr)
+	// Moved says that a call of memmove, with a return address, has stored bytes in a range. It runs on the system stack.
+	Moved func(start, size, caller uintptr)
 	// Kernel says that a system call is about to access a range.
 	Kernel func(start, size uintptr, write bool)
 })
@@ -33,6 +35,12 @@ var (
 
 	// goroutine identifies the calling goroutine.
 	goroutine = func() uint64 { return 0 }
+
+	// watchMoves makes memmove call Moved from now on.
+	watchMoves = func() {}
+
+	// mover returns, on the system stack, the calls of the goroutine that has called memmove.
+	mover = func() (at stack) { return at }
 
 	// objectSize returns the size of the heap object at an address, and whether the address is
 	// in the heap or in a global variable. Other memory may be unmapped at any time.

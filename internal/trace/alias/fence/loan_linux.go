@@ -13,7 +13,7 @@ const (
 	removedCopy  kind = iota // what the base copied, and the change only refers to
 	unsafeString             // a string that shares the memory of a slice
 	pooled                   // a buffer from a sync.Pool
-	line                     // the result of Scanner.Bytes, ReadSlice or ReadLine
+	line                     // the token of a Scanner, or the result of ReadSlice or ReadLine
 	peeked                   // the result of Reader.Peek
 	argument                 // of a method that must not keep it
 	reusedBuffer             // what the base allocated for each use, and the change takes from older memory

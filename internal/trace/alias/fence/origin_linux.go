@@ -1,6 +1,9 @@
 package fence
 
-import "unsafe"
+import (
+	"slices"
+	"unsafe"
+)
 
 // This file ends views when something happens to their origin.
 
@@ -90,11 +93,38 @@ func overwrite(start, size uintptr) {
 	at := callers()
 	lock()
 	defer unlock()
+	endHolders(target, &at)
+}
+
+func endHolders(target span, at *stack) {
 	for _, l := range watching(target) {
 		if l != nil && l.holds(target) {
-			l.end(overwritten, &at)
+			l.end(overwritten, at)
 		}
 	}
+}
+
+// inlinedReaders have no hook of their own, because that would change what their callers allocate.
+var inlinedReaders = []string{
+	"bytes.(*Buffer).Read",
+	"bytes.(*Reader).Read", "bytes.(*Reader).ReadAt",
+	"strings.(*Reader).Read", "strings.(*Reader).ReadAt",
+}
+
+// moved does what overwrite does for the copy in one of the inlinedReaders. Like the signal handler, it cannot be
+// preempted, and must not allocate. It may be called with the lock held, but not for a reader.
+func moved(start, size, caller uintptr) {
+	target := span{start, size}
+	if !isWatched(target) {
+		return
+	}
+	if function, _, _ := frameAt(caller); !slices.Contains(inlinedReaders, function) {
+		return
+	}
+	at := mover()
+	acquire()
+	endHolders(target, &at)
+	locked.Store(false)
 }
 
 // Copied returns n, the result of a call of copy with the destination dst.

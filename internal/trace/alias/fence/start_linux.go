@@ -35,6 +35,6 @@ func init() {
 	hooks.Fault, hooks.Kernel = fault, kernel
 	hooks.Get, hooks.Put = get, put
 	hooks.Lend, hooks.Advance = lendBuffered, advance
-	hooks.Reading, hooks.Overwrite = reading, overwrite
+	hooks.Reading, hooks.Overwrite, hooks.Moved = reading, overwrite, moved
 	report(started, &noLoan, &noUse)
 }

@@ -13,6 +13,7 @@ var (
 )
 
 func watch(l *loan) {
+	watchMoves() // which slows every copy, so it waits for the first origin
 	entry := &watched[(everWatched.Add(1)-1)%uint32(len(watched))]
 	origin := spanOf(l.origin)
 	entry.loan = l

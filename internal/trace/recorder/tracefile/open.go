@@ -11,6 +11,7 @@ import (
 var (
 	MinBytes  = "64"
 	LinkNotes string // a line each
+	Idle      string // unless it is empty, the program writes no trace, whatever its environment
 )
 
 // trace keeps the file open for the life of the process.
@@ -19,6 +20,10 @@ var trace *os.File
 // Open starts recording into NAME.PID.trace in the directory MSGPATH_TRACE, or in the working
 // directory. MSGPATH_TRACE=off turns tracing off. build is the program's build information.
 func Open(build string) {
+	if Idle != "" {
+		shareMarks()
+		return
+	}
 	dir := os.Getenv("MSGPATH_TRACE")
 	if dir == "off" {
 		return

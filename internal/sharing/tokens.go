@@ -1,0 +1,49 @@
+package sharing
+
+import (
+	"context"
+	"go/ast"
+	"go/types"
+)
+
+// Tokens has by file the calls of the method Bytes of a bufio.Scanner. Only types can tell them from other
+// calls, and package alias has none.
+type Tokens map[string][]Value
+
+// addTokens adds the calls in the packages that have been searched. Either both sides of a package have their
+// calls listed or the working tree has none, so that an old fault has the same line on both.
+func (p *program) addTokens(ctx context.Context, r *Result) {
+	r.Tokens, r.BaseTokens = make(Tokens), make(Tokens)
+	for _, changed := range p.change.Packages {
+		head := p.loaded[packageID{p.change.Head, changed.ImportPath}]
+		if former := changed.Former.Package; p.listTokens(head, r.Tokens) && former != nil {
+			p.listTokens(p.load(ctx, p.change.Base, former.ImportPath), r.BaseTokens)
+		}
+	}
+}
+
+// listTokens reports whether a unit, which may be nil, has any call.
+func (p *program) listTokens(u *unit, into Tokens) (found bool) {
+	if u == nil || u.info == nil {
+		return false
+	}
+	for _, file := range u.files {
+		positions := p.ssa.Fset.File(file.FileStart)
+		for n := range ast.Preorder(file) {
+			if call, ok := n.(*ast.CallExpr); ok && returnsToken(call, u.info) {
+				into[positions.Name()] = append(into[positions.Name()], Value{Start: positions.Offset(call.Pos()), End: positions.Offset(call.End())})
+				found = true
+			}
+		}
+	}
+	return found
+}
+
+func returnsToken(call *ast.CallExpr, info *types.Info) bool {
+	selector, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	method, ok := info.Uses[selector.Sel].(*types.Func)
+	return ok && method.FullName() == "(*bufio.Scanner).Bytes"
+}

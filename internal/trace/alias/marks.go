@@ -1,0 +1,122 @@
+package alias
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/token"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/trace/edit"
+	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
+)
+
+// Marks is a file in which the processes of a [Examination.Marked] binary note the changed functions that they enter.
+type Marks struct {
+	file      string
+	functions []*change.Function
+}
+
+// NewMarks returns a file without any mark.
+func (x *Examination) NewMarks() (*Marks, error) {
+	file, err := os.CreateTemp(x.Scratch, "marks-")
+	if err != nil {
+		return nil, err
+	}
+	_, err = file.Write(make([]byte, tracefile.MarksSize)) // on a full disk, a store into a hole would kill the test
+	return &Marks{file: file.Name(), functions: x.functions}, errors.Join(err, file.Close())
+}
+
+// Variable returns the entry of the environment that makes a process use the file.
+func (m *Marks) Variable() string { return "MSGPATH_MARKS=" + m.file }
+
+// Entered returns the functions that have a mark.
+func (m *Marks) Entered() (entered []*change.Function, err error) {
+	marks, err := os.ReadFile(m.file)
+	for i, f := range m.functions {
+		if i < len(marks) && marks[i] != 0 {
+			entered = append(entered, f)
+		}
+	}
+	return entered, err
+}
+
+// Remove deletes the file.
+func (m *Marks) Remove() { _ = os.Remove(m.file) }
+
+// marksFile is added to a package with changed functions. Package os of an idle program maps the marks, and its
+// import makes that happen first.
+const marksFile = `package %s
+
+import (
+	_ "os"
+	_ "unsafe"
+)
+
+//go:linkname msgpathMarks os.msgpath_Marks
+var msgpathMarks *[%d]byte
+`
+
+// addMarks makes those of some functions that are in a file set their mark, and adds what that needs to texts.
+//
+// The mark is a store. A call would keep a small function from being inlined, so that a test which counts its
+// allocations could fail.
+func addMarks(file *edit.File, functions []*change.Function, texts map[string][]byte) {
+	for i, f := range functions {
+		if f.File.Name != file.Name {
+			continue
+		}
+		for _, body := range bodiesOf(f.Node) {
+			start := file.Syntax.FileStart + token.Pos(f.File.Offset(body.Lbrace)) + 1
+			file.Insert(start, fmt.Sprintf(" msgpathMarks[%d] = 1;", i))
+		}
+		texts[filepath.Join(f.Package.Dir, "msgpath_marks.go")] = fmt.Appendf(nil, marksFile, file.Syntax.Name.Name, tracefile.MarksSize)
+	}
+}
+
+// bodiesOf returns the body of a function, or those of the function literals in a variable.
+func bodiesOf(declaration ast.Node) (bodies []*ast.BlockStmt) {
+	ast.Inspect(declaration, func(n ast.Node) bool {
+		body, isBody := n.(*ast.BlockStmt)
+		if isBody {
+			bodies = append(bodies, body)
+		}
+		return !isBody
+	})
+	return bodies
+}
+
+// onlyMarks returns the texts of a working tree that has the marks and no other edit.
+func (x *Examination) onlyMarks() (map[string][]byte, error) {
+	var names []string
+	for _, f := range x.functions {
+		if !slices.Contains(names, f.File.Name) {
+			names = append(names, f.File.Name)
+		}
+	}
+	files, err := parseFiles(x.change.Head, names)
+	texts := make(map[string][]byte)
+	for _, file := range files {
+		addMarks(file, x.functions, texts)
+		texts[file.Name] = file.Bytes()
+	}
+	return texts, err
+}
+
+// Marked returns the working tree's test binary of a package, in which the changed functions set [Marks]. It is
+// valid until the next call of a method that builds. No count may come from it, because its edits change what is inlined.
+//
+// If the check is going to run, this is its own binary, which behaves like an ordinary one unless the check starts it.
+// The error is a [gotree.BuildError] if the user's tests do not build.
+func (x *Examination) Marked(ctx context.Context, pkg string) (*gotree.Binary, error) {
+	b, err := x.buildHead(ctx, pkg)
+	if err != nil {
+		return nil, err
+	}
+	return b.Binary, nil
+}

@@ -1,0 +1,154 @@
+package alias
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
+)
+
+const marked = `-- f.go --
+package shapes
++func early() int { return 1 }
++var _ = early()
++func small() *int { return new(int) }
++func crashes() { panic(1) }
++func Generic[T any]() {}
++var literal = func() {}
++func never() {}
++var unused = func() {}
++func inChild() {}
++//go:nosplit
++func fixed() {}
+-- f_test.go --
+package shapes
+import ("os"; "os/exec"; "testing")
++func TestAllocations(t *testing.T) {
++	if testing.AllocsPerRun(10, func() { *small() = 1 }) > 0 { t.Fail() }
++}
++func TestOthers(*testing.T) { Generic[int](); literal(); fixed() }
++func TestChildren(t *testing.T) {
++	if os.Args[len(os.Args)-1] == "child" { inChild(); return }
++	for _, env := range [][]string{nil, {}} {
++		child := exec.Command(os.Args[0], "-test.run=TestChildren", "child")
++		child.Env = env
++		if err := child.Run(); err != nil { t.Error(err) }
++	}
++}
++func TestCrash(*testing.T) { go crashes(); select {} }
+var _, _, _ = os.Args, exec.Command, testing.Short
+`
+
+func TestMarks(t *testing.T) {
+	testutil.Slow(t)
+	for name, skip := range map[string]string{"with the check": "", "without it": "tests are off"} {
+		t.Run(name, func(t *testing.T) {
+			c := changeOf(t, marked)
+			o := optionsFor(t, c)
+			o.Skip = skip
+			x, err := New(t.Context(), c, o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			binary, err := x.Marked(t.Context(), "example.org/shapes")
+			if err != nil {
+				t.Fatal(err)
+			}
+			for tests, want := range map[string]string{
+				"TestAllocations":         "passed: true, entered: [early small]",
+				"TestOthers|TestChildren": "passed: true, entered: [early Generic literal inChild fixed]",
+				"TestCrash":               "passed: false, entered: [early crashes]",
+			} {
+				if got := runMarked(t, x, binary, tests); got != want {
+					t.Errorf("%s: got %s, want %s", tests, got, want)
+				}
+			}
+			if left, _ := filepath.Glob(filepath.Join(c.Head.Dir, "*.trace")); len(left) > 0 {
+				t.Errorf("a process has left %s", left)
+			}
+		})
+	}
+}
+
+func runMarked(t *testing.T, x *Examination, binary *gotree.Binary, tests string) string {
+	t.Helper()
+	marks, err := x.NewMarks()
+	if err != nil {
+		t.Fatal(err)
+	}
+	result, err := binary.Run(t.Context(), gotree.Run{Tests: tests, Env: []string{marks.Variable()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	entered, err := marks.Entered()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, f := range entered {
+		names = append(names, f.Name)
+	}
+	return fmt.Sprintf("passed: %t, entered: %s", result.Passed, names)
+}
+
+// The binary that says which functions a benchmark enters is the one that the check runs.
+func TestOneBuildServesBoth(t *testing.T) {
+	testutil.Slow(t)
+	needLinux(t)
+	c := changeOf(t, marked)
+	o, builds := optionsFor(t, c), 0
+	o.HeadGo = func(program string) gotree.GoCommand {
+		builds++
+		return idleGo(program)
+	}
+	x, err := New(t.Context(), c, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := x.Marked(t.Context(), "example.org/shapes"); err != nil {
+		t.Fatal(err)
+	}
+	_, after, err := x.Run(t.Context())
+	if err != nil || builds != 1 || !slices.Contains(after.Limitations, "nothing ran 2 of 9 changed functions") {
+		t.Errorf("%d builds, %q, %v", builds, after.Limitations, err)
+	}
+}
+
+// A build ID begins with the key of the build cache.
+func TestStandardLibraryIsThatOfTracedBuilds(t *testing.T) {
+	needLinux(t)
+	c := changeIn(t, "quick")
+	compiledBy := func(program string, mode instrument.Mode, env, flags []string) string {
+		self, err := os.Executable()
+		if err != nil {
+			t.Fatal(err)
+		}
+		list := []string{program, "list", fmt.Sprintf("-toolexec='%s' %s", self, instrument.ToolCommand), "-export", "-f={{.BuildID}}"}
+		env = append(env, instrument.Config{Mode: mode}.Environment())
+		ids, err := command.Text(t.Context(), c.Head.Dir, env, slices.Concat(list, flags, []string{"runtime", "sync", "bufio", "testing"})...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return ids
+	}
+	o, watched := optionsFor(t, c), ""
+	o.HeadGo = func(program string) gotree.GoCommand {
+		return func(_ context.Context, _ string, env, args []string) error {
+			overlay := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-overlay=") })
+			watched = compiledBy(program, instrument.Idle, env, args[overlay:overlay+1])
+			return context.Canceled
+		}
+	}
+	_, _, _ = examine(t.Context(), c, o) // which ends at its first build
+	if traced := compiledBy("go", instrument.Traced, nil, nil); watched != traced {
+		t.Errorf("watched:\n%s\ntraced:\n%s", watched, traced)
+	}
+}

@@ -1,0 +1,152 @@
+package instrument
+
+import (
+	"bytes"
+	"fmt"
+	"go/ast"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/trace/edit"
+)
+
+// This file puts the hooks of the aliasing check into the standard library. They are dormant unless the
+// program has package fence, so traced and watched programs share all that is compiled.
+//
+// A dormant hook must not change a count. So none is in a function that the compiler can inline, none lets an
+// argument escape, and none adds a field.
+
+// HasHooks reports whether the standard library gets the hooks of the aliasing check on a platform.
+func HasHooks(goos, goarch string) bool { return goos == "linux" && CountsCopies(goos, goarch) }
+
+// A hook is an edit of a file of the standard library. It moves no line.
+type hook struct {
+	file string
+	edit func(text []byte) []byte // returns nil if it does not fit
+}
+
+var hooks = []hook{
+	{"runtime/signal_unix.go", atStart(`sighandler\(`, "if sig == _SIGSEGV && msgpath_fault(&sigctxt{info, ctxt}, gp) { return }")},
+	{"runtime/mgc.go", replacing(`if poolcleanup != nil`, "$0 && MsgpathHooks.Get == nil")},
+
+	{"sync/pool.go", atStart(`\(p \*Pool\) Get\(`, "if msgpath_isWatched() { return p.msgpath_get() }")},
+	{"sync/pool.go", atStart(`\(p \*Pool\) Put\(`, "if msgpath_isWatched() { p.msgpath_put(x); return }")},
+
+	// Scanner.Bytes can be inlined, so Scan lends the token.
+	{"bufio/scan.go", atStart(`\(s \*Scanner\) Scan\(`, "msgpath_hookAdvance(s.buf, false); defer func() { s.token = msgpath_hookLend(s.token, false) }()")},
+	{"bufio/bufio.go", replacing(`return (b\.buf\[b\.r : b\.r\+n\]), err`, "return msgpath_hookLend($1, true), err")},
+	{"bufio/bufio.go", atStart(`\(b \*Reader\) ReadSlice\(`, "msgpath_hookAdvance(b.buf, false); defer func() { line = msgpath_hookLend(line, false) }()")},
+	{"bufio/bufio.go", atStart(`\(b \*Reader\) fill\(`, "msgpath_hookAdvance(b.buf, b.r > 0)")},
+	{"bufio/bufio.go", atStart(`\(b \*Reader\) Read\(`, "msgpath_hookAdvance(b.buf, false)")},
+
+	{"bytes/buffer.go", replacing(`return (copy\(b\.buf\[m:\], [ps]\)), nil`, "n = $1; msgpath_hookOverwrite(b.buf[m:]); return n, nil")},
+
+	{"internal/poll/fd_unix.go", atStart(`\(fd \*FD\) (Read|Pread)\w*\(p \[\]byte`, "msgpath_hookKernel(p, true)")},
+	{"internal/poll/fd_unix.go", atStart(`\(fd \*FD\) (Write|Pwrite)\w*\(p \[\]byte`, "msgpath_hookKernel(p, false)")},
+	{"internal/poll/writev.go", atStart(`\(fd \*FD\) Writev\(`, "for _, p := range *v { msgpath_hookKernel(p, false) }")},
+
+	// The readers of the packages bytes and strings can be inlined, so package fence sees their stores in memmove.
+	{"bufio/bufio.go", inReaders(`^\(\*Reader\)\.Read$`)},
+	{"io/pipe.go", inReaders(`^\(\*pipe\)\.read$`)},
+	{"net/pipe.go", inReaders(`^\(\*pipe\)\.read$`)},
+	{"internal/poll/fd_unix.go", inReaders(`^\(\*FD\)\.(Read|Pread|ReadFrom\w*|ReadMsg\w*)$`)},
+}
+
+func replacing(pattern, replacement string) func([]byte) []byte {
+	return func(text []byte) []byte {
+		compiled := regexp.MustCompile(pattern)
+		if !compiled.Match(text) {
+			return nil
+		}
+		return compiled.ReplaceAll(text, []byte(replacement))
+	}
+}
+
+// atStart runs code at the start of the functions whose header begins as given.
+func atStart(header, code string) func([]byte) []byte {
+	return replacing(`(?m)^func `+header+`.*\{$`, "$0 "+code+";")
+}
+
+// inReaders makes the methods that match a pattern report their reads. They read into their first parameter,
+// and their first result says how much they have stored.
+func inReaders(pattern string) func([]byte) []byte {
+	return func(text []byte) []byte {
+		file, err := edit.Parse("", text)
+		if err != nil {
+			return nil
+		}
+		s, methods := &source{file}, regexp.MustCompile(pattern)
+		for _, d := range file.Syntax.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && methods.MatchString(edit.FuncName(f)) && bytesIn(f) != "" {
+				s.prepend(f.Body, s.nameResults(f, fmt.Sprintf("msgpath_hookReading(%s); defer msgpath_hookHasRead(%[1]s, &$0)", bytesIn(f))))
+			}
+		}
+		if !s.Edited() {
+			return nil
+		}
+		return s.Bytes()
+	}
+}
+
+// hooksOf returns the hooks of a package of the standard library.
+func hooksOf(pkg string) []hook {
+	return slices.DeleteFunc(slices.Clone(hooks), func(h hook) bool { return path.Dir(h.file) != pkg })
+}
+
+// withHooks returns the unit with its hooks, and whether all of them fit.
+func (u unit) withHooks(goarch string) (hooked unit, fits bool) {
+	u.texts, u.hooked = maps.Clone(u.texts), make(map[string][]byte)
+	names := slices.Collect(maps.Keys(u.texts))
+	for _, h := range hooksOf(u.pkg) {
+		at := slices.IndexFunc(names, func(name string) bool { return filepath.Base(name) == path.Base(h.file) })
+		if at < 0 {
+			return u, false
+		}
+		text := h.edit(u.texts[names[at]])
+		if text == nil {
+			return u, false
+		}
+		u.texts[names[at]], u.hooked[names[at]] = text, text
+	}
+	switch u.pkg {
+	case "runtime":
+		u.hooked["msgpath_fence.go"] = []byte(injected("fence.go.txt"))
+		u.hooked["msgpath_fault.go"] = []byte(injected("fault_" + goarch + ".go.txt"))
+		return u, u.countsMoves()
+	case "sync":
+		u.hooked["msgpath_pool.go"] = []byte(injected("sync.go.txt"))
+	default:
+		u.hooked["msgpath_hookcalls.go"] = []byte("package " + path.Base(u.pkg) + "\n" + injected("hookcalls.go.txt"))
+	}
+	return u, true
+}
+
+// unhookedMark is in a program before the path of a package whose hooks do not fit. It is written in two parts,
+// so that a program which has this package does not have the mark.
+var unhookedMark = strings.Join([]string{"msgpath", "unhooked\t"}, "-")
+
+// withoutHooks returns the unit with an unhookedMark. A later release of Go can then still be traced.
+func (u unit) withoutHooks() unit {
+	const format = "package %s\n\nvar msgpath_printsMark bool\n\nfunc init() { if msgpath_printsMark { print(%q) } }\n"
+	u.hooked = map[string][]byte{"msgpath_unhooked.go": fmt.Appendf(nil, format, path.Base(u.pkg), unhookedMark+u.pkg+"\n")}
+	return u
+}
+
+// CheckHooks returns an error if a package of a built program lacks its hooks.
+func CheckHooks(program string) error {
+	binary, err := os.ReadFile(program)
+	if err != nil {
+		return err
+	}
+	_, rest, found := bytes.Cut(binary, []byte(unhookedMark))
+	if !found {
+		return nil
+	}
+	pkg, _, _ := bytes.Cut(rest, []byte("\n"))
+	return fmt.Errorf("package %s of this release of Go is not supported", pkg)
+}
