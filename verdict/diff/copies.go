@@ -8,6 +8,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -56,7 +57,7 @@ func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 	var states []string
 	add := func(copies []verdict.AliasCopy, one, several string) {
 		if len(copies) > 0 {
-			states = append(states, counted(len(copies), one, several))
+			states = append(states, plural.Of(len(copies), one, several))
 		}
 	}
 	add(copies.Unsafe, "unsafe", "unsafe")
@@ -66,18 +67,11 @@ func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 	add(copies.Unshared, "with no mutable bytes in its place", "with no mutable bytes in their place")
 	switch {
 	case len(a.Copies) > 0:
-		clauses = append(clauses, counted(len(a.Copies), "finding", "findings")+": "+strings.Join(states, ", "))
+		clauses = append(clauses, plural.Of(len(a.Copies), "finding", "findings")+": "+strings.Join(states, ", "))
 	case a.Unchecked == "":
 		clauses = append(clauses, "the search found no newly shared bytes")
 	}
 	return strings.Join(append(clauses, a.Limitations...), "; ")
-}
-
-func counted(n int, one, several string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprint(n, " ", several)
 }
 
 // acceptable returns the IDs of the findings that an entry in the settings would accept.

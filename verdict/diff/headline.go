@@ -9,6 +9,7 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -85,10 +86,10 @@ func (r Result) same() string {
 	if r.Equal == 0 {
 		return "nothing was counted, and no rise is shown in " + list(r.Measured)
 	}
-	counts := counted(r.Equal, "count", "counts")
+	counts := plural.Of(r.Equal, "count", "counts")
 	switch {
 	case len(r.Causes) > 0 || r.AcceptsRise:
-		counts = counted(r.Equal, "other count", "other counts")
+		counts = plural.Of(r.Equal, "other count", "other counts")
 	case r.Equal > 1 && len(r.Caveats) == 0: // a caveat may stand for counts that differ, or were left out
 		counts = "all " + counts
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -83,7 +84,7 @@ func (c *comparison) reportNoise(scope *Scope) {
 	}
 	named = abridge(named)
 	if outside > 0 {
-		named = append(named, counted(outside, "place", "places")+" in unchanged functions")
+		named = append(named, plural.Of(outside, "place", "places")+" in unchanged functions")
 	}
 	if len(named) > 0 {
 		c.note("not compared, because the work varies between runs: "+list(named), "")

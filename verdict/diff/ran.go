@@ -3,6 +3,7 @@ package diff
 import (
 	"fmt"
 
+	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -14,9 +15,9 @@ func whatRan(a verdict.Aliasing) string {
 	case a.Tests+a.Benchmarks+a.AllTests == 0:
 		return "no test ran"
 	}
-	tests := counted(a.Tests, "test", "tests")
+	tests := plural.Of(a.Tests, "test", "tests")
 	if a.AllTests > a.Tests {
-		tests = fmt.Sprintf("%d of %s", a.Tests, counted(a.AllTests, "test", "tests"))
+		tests = fmt.Sprintf("%d of %s", a.Tests, plural.Of(a.AllTests, "test", "tests"))
 	}
-	return fmt.Sprintf("ran %s and %s of %s", tests, counted(a.Benchmarks, "benchmark", "benchmarks"), counted(a.Packages, "package", "packages"))
+	return fmt.Sprintf("ran %s and %s of %s", tests, plural.Of(a.Benchmarks, "benchmark", "benchmarks"), plural.Of(a.Packages, "package", "packages"))
 }
