@@ -155,7 +155,7 @@ func (p *profiler) entered(ctx context.Context, pkg string, r gotree.Run) ([]*ch
 	if _, err := runBinary(ctx, binary, r); err != nil {
 		return nil, err
 	}
-	return marks.Entered()
+	return marks.EnteredByTests()
 }
 
 // describe adds the coverage and the advice to the remarks.

@@ -109,10 +109,10 @@ func TestShapes(t *testing.T) {
 		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ findings: \d+ to review, 1 only read during a call$`},
 		{"library", `^ran 2 tests and 0 benchmarks of 1 package; \d+ findings: \d+ unsafe$`},
 		{"returns", `; 14 findings: 14 unsafe; TestPatch failed`},
-		{"review", `; 19 findings: 2 unsafe, 16 to review, 1 only read during a call; nothing ran 1 of 22 changed functions; TestCount failed in this run`},
+		{"review", `; 19 findings: 2 unsafe, 16 to review, 1 only read during a call; these runs did not enter 1 of 22 changed functions; TestCount failed in this run`},
 		{"importers", `^ran 3 tests and 0 benchmarks of 3 packages; 2 findings: 2 unsafe; \S+/bare has no tests$`},
 		{"obstacles", `^ran 5 tests and 0 benchmarks of 2 packages; .*; the tests of \S+/broken do not build; the run of \S+/crash crashed; ` +
-			`\S+/untested has no tests; nothing ran 1 of 4 changed functions; TestFails, TestPanics, TestExits failed in this run`},
+			`\S+/untested has no tests; these runs did not enter 1 of 4 changed functions; TestFails, TestPanics, TestExits failed in this run`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -16,7 +16,8 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
 )
 
-// Marks is a file in which the processes of a [Examination.Marked] binary note the changed functions that they enter.
+// Marks is a file in which the processes of a binary from [Examination.Marked] note the changed functions
+// that they enter.
 type Marks struct {
 	file      string
 	functions []*change.Function
@@ -28,7 +29,7 @@ func (x *Examination) NewMarks() (*Marks, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = file.Write(make([]byte, tracefile.MarksSize)) // on a full disk, a store into a hole would kill the test
+	_, err = file.Write(make([]byte, 2*tracefile.MarksSize)) // on a full disk, a store into a hole would kill the test
 	return &Marks{file: file.Name(), functions: x.functions}, errors.Join(err, file.Close())
 }
 
@@ -36,10 +37,16 @@ func (x *Examination) NewMarks() (*Marks, error) {
 func (m *Marks) Variable() string { return "MSGPATH_MARKS=" + m.file }
 
 // Entered returns the functions that have a mark.
-func (m *Marks) Entered() (entered []*change.Function, err error) {
+func (m *Marks) Entered() ([]*change.Function, error) { return m.read(0) }
+
+// EnteredByTests leaves out what only TestMain has entered, after the tests and benchmarks. It knows nothing of
+// a process that has crashed.
+func (m *Marks) EnteredByTests() ([]*change.Function, error) { return m.read(tracefile.MarksSize) }
+
+func (m *Marks) read(offset int) (entered []*change.Function, err error) {
 	marks, err := os.ReadFile(m.file)
 	for i, f := range m.functions {
-		if i < len(marks) && marks[i] != 0 {
+		if offset+i < len(marks) && marks[offset+i] != 0 {
 			entered = append(entered, f)
 		}
 	}

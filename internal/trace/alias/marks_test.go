@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/testutil"
@@ -26,11 +27,13 @@ package shapes
 +func never() {}
 +var unused = func() {}
 +func inChild() {}
++func tearDown() {}
 +//go:nosplit
 +func fixed() {}
 -- f_test.go --
 package shapes
 import ("os"; "os/exec"; "testing")
++func TestMain(m *testing.M) { m.Run(); tearDown() }
 +func TestAllocations(t *testing.T) {
 +	if testing.AllocsPerRun(10, func() { *small() = 1 }) > 0 { t.Fail() }
 +}
@@ -63,9 +66,10 @@ func TestMarks(t *testing.T) {
 				t.Fatal(err)
 			}
 			for tests, want := range map[string]string{
-				"TestAllocations":         "passed: true, entered: [early small]",
-				"TestOthers|TestChildren": "passed: true, entered: [early Generic literal inChild fixed]",
-				"TestCrash":               "passed: false, entered: [early crashes]",
+				"TestAllocations": "passed: true, entered: [early small tearDown], by tests: [early small]",
+				"TestOthers":      "passed: true, entered: [early Generic literal tearDown fixed], by tests: [early Generic literal fixed]",
+				"TestChildren":    "passed: true, entered: [early inChild tearDown], by tests: [early inChild tearDown]",
+				"TestCrash":       "passed: false, entered: [early crashes], by tests: []",
 			} {
 				if got := runMarked(t, x, binary, tests); got != want {
 					t.Errorf("%s: got %s, want %s", tests, got, want)
@@ -88,15 +92,16 @@ func runMarked(t *testing.T, x *Examination, binary *gotree.Binary, tests string
 	if err != nil {
 		t.Fatal(err)
 	}
-	entered, err := marks.Entered()
-	if err != nil {
-		t.Fatal(err)
+	names := func(functions []*change.Function, err error) (names []string) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range functions {
+			names = append(names, f.Name)
+		}
+		return names
 	}
-	var names []string
-	for _, f := range entered {
-		names = append(names, f.Name)
-	}
-	return fmt.Sprintf("passed: %t, entered: %s", result.Passed, names)
+	return fmt.Sprintf("passed: %t, entered: %s, by tests: %s", result.Passed, names(marks.Entered()), names(marks.EnteredByTests()))
 }
 
 // The binary that says which functions a benchmark enters is the one that the check runs.
@@ -117,7 +122,7 @@ func TestOneBuildServesBoth(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, after, err := x.Run(t.Context())
-	if err != nil || builds != 1 || !slices.Contains(after.Limitations, "nothing ran 2 of 9 changed functions") {
+	if err != nil || builds != 1 || !slices.Contains(after.Limitations, "these runs did not enter 2 of 10 changed functions") {
 		t.Errorf("%d builds, %q, %v", builds, after.Limitations, err)
 	}
 }

@@ -118,9 +118,9 @@ func (x *Examination) sumUp(entered []*change.Function) {
 		x.after = verdict.Aliasing{Unchecked: strings.Join(x.after.Limitations, ", and ")}
 	case missed == 0:
 	case len(x.functions) == 1:
-		x.limit("nothing ran the changed function")
+		x.limit("these runs did not enter the changed function")
 	default:
-		x.limit("nothing ran %d of %d changed functions", missed, len(x.functions))
+		x.limit("these runs did not enter %d of %d changed functions", missed, len(x.functions))
 	}
 	if len(x.failed) > 0 {
 		x.limit("%s failed in this run, which does not fail the check", listed(x.failed))

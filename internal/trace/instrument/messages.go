@@ -56,6 +56,7 @@ var testingHooks = map[string]string{
 	"(*B).doBench":    "defer msgpath_Result(b.name)",
 	"(*B).Loop":       "msgpath_Iteration()",
 	"(*PB).Next":      "msgpath_Iteration()",
+	"(*M).Run":        "defer msgpath_EndTests()",
 }
 
 // messages instruments whatever begins a message.
@@ -70,6 +71,9 @@ func (r *rewriting) messages(per function) {
 			s.prepend(f.Body, code)
 		}
 	})
+	if r.pkg == "testing" {
+		r.directives = append(r.directives, "//go:linkname msgpath_EndTests os.msgpath_EndTests\nfunc msgpath_EndTests()\n")
+	}
 	for _, s := range r.files {
 		if r.pkg != "testing" && slices.ContainsFunc(s.Syntax.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == `"testing"` }) {
 			s.numberIterations()

@@ -4,13 +4,16 @@ import (
 	"os"
 )
 
-// MarksSize is the size of a file of marks.
-const MarksSize = 1 << 20
+// MarksSize is the number of marks. A file has them twice: as they are now, and as they were when the tests ended.
+const MarksSize = 1 << 18
 
 // Marks has a byte for each changed function, which an idle program sets when it enters that function.
 var Marks = &unsharedMarks
 
-var unsharedMarks [MarksSize]byte
+var (
+	unsharedMarks [MarksSize]byte
+	marksOfTests  []byte
+)
 
 // shareMarks maps the file that MSGPATH_MARKS names, so that no crash loses a mark.
 func shareMarks() {
@@ -19,7 +22,14 @@ func shareMarks() {
 		return
 	}
 	defer f.Close()
-	if memory := mapMemory(f, MarksSize); memory != nil {
-		Marks = (*[MarksSize]byte)(memory)
+	if memory := mapMemory(f, 2*MarksSize); memory != nil {
+		Marks, marksOfTests = (*[MarksSize]byte)(memory), memory[MarksSize:]
+	}
+}
+
+// EndTests is called when the tests and benchmarks have ended, before TestMain goes on.
+func EndTests() {
+	if marksOfTests != nil {
+		copy(marksOfTests, Marks[:])
 	}
 }
