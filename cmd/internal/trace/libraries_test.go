@@ -107,7 +107,8 @@ func checkRepeats(t *testing.T, program string, variables ...string) verdict.Rec
 
 // reviewRepeats compares consecutive traces of one program as check does once it has repeated a
 // benchmark: the sides take turns. Only such runs can fail by allocations that are not steady.
-func reviewRepeats(t *testing.T, traces []verdict.Record) {
+// It returns how many counts it has found equal.
+func reviewRepeats(t *testing.T, traces []verdict.Record) (equal int) {
 	const both = 2 * rule.RunsPerSide
 	for start := 0; start+both <= len(traces); start++ {
 		var before, after verdict.Record
@@ -115,9 +116,31 @@ func reviewRepeats(t *testing.T, traces []verdict.Record) {
 			before.Append(traces[i])
 			after.Append(traces[i+1])
 		}
-		if result := diff.Review(before, after, diff.Options{StrictAllocs: true}); result.Exit != verdict.ExitOK {
+		result := diff.Review(before, after, diff.Options{StrictAllocs: true})
+		if result.Exit != verdict.ExitOK {
 			t.Errorf("the %d traces from %d on: %s: %s", both, start, result.Verdict, result.Headline()[0].Sentence)
 		}
+		equal += result.Equal
+	}
+	return equal
+}
+
+// How often gRPC refills its pools is a matter of scheduling, and must not pass for a pool that has stopped recycling.
+func TestNoisyPoolsAreNoRise(t *testing.T) {
+	testutil.Slow(t)
+	program := buildBenchmark(t, "libraries", "./grpc")
+	var traces []verdict.Record
+	for range 2 * rule.RunsPerSide {
+		traces = append(traces, traceBenchmarks(t, program, "BYTES=13300", "N=200"))
+	}
+	isRefill := func(c verdict.Chain) bool {
+		return slices.ContainsFunc(c.Frames, func(frame string) bool { return strings.HasPrefix(frame, "sync.(*Pool).Get ") })
+	}
+	if !slices.ContainsFunc(traces, func(r verdict.Record) bool { return slices.ContainsFunc(r.Chains, isRefill) }) {
+		t.Error("no trace has refilled a pool")
+	}
+	if reviewRepeats(t, traces) == 0 {
+		t.Error("nothing was compared")
 	}
 }
 
