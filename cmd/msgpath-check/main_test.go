@@ -1,14 +1,21 @@
 package main
 
 import (
+	"os"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/msgpath/msgpath/cmd/internal/trace"
 )
 
-func TestMain(m *testing.M) { testscript.Main(m, map[string]func(){"msgpath-check": main}) }
+func TestMain(m *testing.M) {
+	if release := os.Getenv("TEST_LAST_GO"); release != "" { // a script makes this release of Go an untested one
+		trace.LastTested = release
+	}
+	testscript.Main(m, map[string]func(){"msgpath-check": main})
+}
 
-// TestFlags covers what only this command has. The check itself is tested through msgpath check.
 func TestFlags(t *testing.T) {
-	testscript.Run(t, testscript.Params{Dir: "testdata", RequireExplicitExec: true})
+	testscript.Run(t, testscript.Params{Files: []string{"testdata/flags.txtar"}, RequireExplicitExec: true})
 }

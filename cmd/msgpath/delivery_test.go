@@ -16,6 +16,7 @@ import (
 	"github.com/msgpath/msgpath/delivery/postgres"
 	"github.com/msgpath/msgpath/delivery/sqlite"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil/scripttest"
 )
 
 // TestDelivery runs testdata/delivery.txtar on each kind of database.
@@ -48,7 +49,7 @@ func runDeliveryScript(t *testing.T, database, shown string) {
 	testscript.Run(t, testscript.Params{
 		Files:               []string{"testdata/delivery.txtar"},
 		RequireExplicitExec: true,
-		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
+		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": scripttest.Exits},
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("DATABASE", database)
 			e.Setenv("SHOWN", shown)

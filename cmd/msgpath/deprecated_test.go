@@ -8,6 +8,7 @@ import (
 
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/scripttest"
 )
 
 func TestDeprecatedBaselineLinksCharts(t *testing.T) {
@@ -39,6 +40,6 @@ func TestDeprecatedSuites(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Files:               []string{"testdata/deprecated-suites.txtar"},
 		RequireExplicitExec: true,
-		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": exits},
+		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": scripttest.Exits},
 	})
 }

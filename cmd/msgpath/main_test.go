@@ -22,6 +22,7 @@ import (
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/scripttest"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -53,7 +54,7 @@ func TestScripts(t *testing.T) {
 		},
 		Dir:                 dir,
 		RequireExplicitExec: true,
-		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "record": record},
+		Cmds:                map[string]func(*testscript.TestScript, bool, []string){"exits": scripttest.Exits, "record": record},
 		Condition: func(name string) (bool, error) {
 			if name != "slow" {
 				return false, errors.New("unknown condition")
@@ -61,22 +62,6 @@ func TestScripts(t *testing.T) {
 			return testutil.SlowEnabled(), nil
 		},
 	})
-}
-
-// exits CODE PROGRAM ARGS… runs a program and wants its exit code.
-func exits(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: exits CODE PROGRAM ARGS")
-	}
-	err, code := ts.Exec(args[1], args[2:]...), 0
-	if failed, ran := errors.AsType[*exec.ExitError](err); ran {
-		code = failed.ExitCode()
-	} else {
-		ts.Check(err)
-	}
-	if strconv.Itoa(code) != args[0] {
-		ts.Fatalf("exit code %d, want %s", code, args[0])
-	}
 }
 
 // record FILE N records N messages of 1 to N bytes, and one that is ephemeral.

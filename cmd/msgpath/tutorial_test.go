@@ -102,7 +102,7 @@ func newReader(t *testing.T) *reader {
 		t.Fatal(err)
 	}
 	r := &reader{T: t, root: root, proxy: os.Getenv("GOPROXY")}
-	for _, variable := range checkEnvironment(t, t.TempDir()) {
+	for _, variable := range testutil.CheckEnvironment(t, t.TempDir()) {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
 	}

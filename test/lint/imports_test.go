@@ -203,6 +203,7 @@ var rules = map[string]rule{
 	"internal/postgrestest":         {may: []string{"internal/pgserver"}, never: noLibp2p},
 	"internal/testutil":             {},
 	"internal/testutil/browsertest": {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/testutil/scripttest":  {},
 	"internal/testutil/golden":      {},
 	"internal/testutil/p2ptest":     {may: []string{"internal/identified", "internal/slowlink"}, never: noSQL},
 	"internal/testutil/wiretest":    {may: []string{"internal/testutil/p2ptest"}, never: noSQL},

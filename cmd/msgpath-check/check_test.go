@@ -15,8 +15,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/rogpeppe/go-internal/txtar"
 
-	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/scripttest"
 )
 
 // TestCheckCommand runs testdata/check. Each script begins in a small module without a repository.
@@ -29,7 +29,7 @@ func TestCheckCommand(t *testing.T) {
 			env.Vars, env.Cd = append(env.Vars, checkFixture(t, env.WorkDir)...), filepath.Join(env.WorkDir, "repo")
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "checks": checks, "commit": commitAll},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": scripttest.Exits, "checks": checks, "commit": commitAll},
 		Condition: func(name string) (bool, error) {
 			if name != "slow" {
 				return false, errors.New("unknown condition")
@@ -48,21 +48,7 @@ func checkFixture(t testing.TB, dir string) []string {
 	if err != nil {
 		t.Error(err)
 	}
-	return checkEnvironment(t, dir)
-}
-
-// checkEnvironment keeps the user's configuration of git and cached traces away from a test. It
-// shares the build cache.
-func checkEnvironment(t testing.TB, dir string) []string {
-	buildCache, err := command.Text(t.Context(), "", nil, "go", "env", "GOCACHE")
-	if err != nil {
-		t.Error(err)
-	}
-	return []string{
-		"GOCACHE=" + buildCache, "GOPROXY=off", "XDG_CACHE_HOME=" + filepath.Join(dir, ".cache"), testutil.FastCompiler,
-		"GIT_CONFIG_GLOBAL=" + filepath.Join(dir, "gitconfig"), "GIT_CONFIG_NOSYSTEM=1", "GIT_ALLOW_PROTOCOL=file",
-		"GIT_AUTHOR_NAME=test", "GIT_AUTHOR_EMAIL=test@example.org", "GIT_COMMITTER_NAME=test", "GIT_COMMITTER_EMAIL=test@example.org",
-	}
+	return testutil.CheckEnvironment(t, dir)
 }
 
 // commit commits everything, on the branch main of a new repository if there is none here.
@@ -74,13 +60,13 @@ func commitAll(ts *testscript.TestScript, _ bool, _ []string) {
 	ts.Check(ts.Exec("git", "commit", "-q", "-m", "change"))
 }
 
-// checks CODE ARGS… runs msgpath check and wants its exit code. It must leave no temporary file,
+// checks CODE ARGS… runs msgpath-check and wants its exit code. It must leave no temporary file,
 // and change no other, in git's directories either.
 func checks(ts *testscript.TestScript, neg bool, args []string) {
 	before := filesOf(ts)
-	exits(ts, neg, append([]string{args[0], "msgpath", "check"}, args[1:]...))
+	scripttest.Exits(ts, neg, append([]string{args[0], "msgpath-check"}, args[1:]...))
 	if changes := cmp.Diff(before, filesOf(ts)); changes != "" {
-		ts.Fatalf("msgpath check changed files (-before +after):\n%s", changes)
+		ts.Fatalf("msgpath-check changed files (-before +after):\n%s", changes)
 	}
 }
 
@@ -112,9 +98,9 @@ func BenchmarkRepeatedCheck(b *testing.B) {
 		}
 		return string(out)
 	}
-	shell("cp ../other_test.go codec; git init -q -b main; git add .; git commit -qm base; msgpath check")
+	shell("cp ../other_test.go codec; git init -q -b main; git add .; git commit -qm base; msgpath-check")
 	for b.Loop() {
-		if out := shell(`echo "const _ = $$" >>codec/frame.go; msgpath check`); !strings.Contains(out, "reused 2 of") {
+		if out := shell(`echo "const _ = $$" >>codec/frame.go; msgpath-check`); !strings.Contains(out, "reused 2 of") {
 			b.Fatalf("the base was traced again:\n%s", out)
 		}
 	}

@@ -1,0 +1,2 @@
+// Package scripttest has the commands that the test scripts of several programs share.
+package scripttest
