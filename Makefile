@@ -49,7 +49,7 @@ clean: ## remove build output and results
 ##@ Check
 
 .PHONY: test
-test: need-go need-gcc ## run the quick tests, some with the race detector
+test: need-go need-gcc ## run the quick tests that Go has not cached, some with the race detector
 	@mkdir -p out; $(call tool,gotestsum) --format=pkgname --hide-summary=skipped --raw-command -- .ci/test | tee out/tests.txt
 
 .PHONY: test-json
@@ -72,10 +72,12 @@ check: need-go ## run the tests, slow ones and long proofs included, with the li
 	@.ci/check $(checks) $(also)
 
 # Few files depend on the tag crashpoints, so its build is checked only where they are.
+# It shares the compiled packages of make check's tests, which .ci/test builds with -trimpath and without cgo.
 .PHONY: static
 static: export GOGC ?= 200
 static: need-go ## run go vet, staticcheck and gofumpt on every build
-	@analyse() { go vet "$$@"; $(call tool,staticcheck) "$$@"; }; \
+	@staticcheck=$(call tool,staticcheck); export GOFLAGS="$$(go env GOFLAGS) -trimpath" CGO_ENABLED=0; \
+	analyse() { go vet "$$@"; "$$staticcheck" "$$@"; }; \
 	analyse -tags=crashpoints ./internal/crashpoint ./archive/sqlite; \
 	for m in $(modules); do cd $(CURDIR)/$$m; analyse ./...; analyse -tags=$(tag) ./...; done
 	@GOWORK=off go vet -C bench/river .

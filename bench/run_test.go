@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	ballastBytes = 1 << 20
-	os.Exit(postgrestest.Main(m).Run())
+	os.Exit(postgrestest.Main(testutil.DefaultCollector{M: m}).Run())
 }
 
 // small returns options of short runs.

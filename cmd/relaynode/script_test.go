@@ -23,10 +23,11 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"relaynode": main})
+	testscript.Main(testutil.DefaultCollector{M: m}, map[string]func(){"relaynode": main})
 }
 
 func TestScripts(t *testing.T) {

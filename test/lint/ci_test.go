@@ -2,16 +2,22 @@ package lint
 
 import (
 	"encoding/json"
+	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
 // A stubbed checkout has only our Makefile and CI scripts, and one program that is a shell script.
 type stubbed struct{ dir string }
+
+// listsItsArguments stands in for go list -e -tags=TAGS, and logs nothing.
+const listsItsArguments = `[[ $1 == list ]] && { printf 'module/%s\n' "${@:4}" | sed 's|/\./|/|'; exit; }` + "\n"
 
 // stub returns a checkout in which a program logs its call and then runs a script. $DIR is the checkout.
 func stub(t *testing.T, program, script string) stubbed {
@@ -20,7 +26,7 @@ func stub(t *testing.T, program, script string) stubbed {
 	if err := os.CopyFS(filepath.Join(s.dir, ".ci"), os.DirFS(filepath.Join(root, ".ci"))); err != nil {
 		t.Fatal(err)
 	}
-	files := map[string]string{"stubs/" + program: "#!/usr/bin/env bash\ncall=\".${PWD#$DIR} $*\"\necho \"$call\" >>\"$DIR/calls\"\n" + script, "counters/go.mod": ""}
+	files := map[string]string{"stubs/" + program: "#!/usr/bin/env bash\n" + listsItsArguments + "call=\".${PWD#$DIR} $*\"\necho \"$call\" >>\"$DIR/calls\"\n" + script, "counters/go.mod": ""}
 	for _, name := range []string{"Makefile", "deprecated.mk"} {
 		text, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil {
@@ -77,6 +83,7 @@ func requireEachCallCounts(t *testing.T, s stubbed, command string, env ...strin
 func TestEachTestPassCanFail(t *testing.T) {
 	t.Parallel()
 	requireEachCallCounts(t, stub(t, "go", failsOnRequest), "make test-json", "MSGPATH_SLOW_TESTS=1")
+	requireEachCallCounts(t, stub(t, "go", failsOnRequest), "make test-json")
 }
 
 // TestPassesOverlapAndLinesDoNotMix: each pass writes half a line, and the rest once another has begun.
@@ -110,40 +117,49 @@ func TestEachCheckCanFail(t *testing.T) {
 	}
 }
 
-// TestLinkedTestsAreKept: a test is linked once, and again after each change.
-func TestLinkedTestsAreKept(t *testing.T) {
+// startsGo matches the call of a test that starts the go command or make.
+var startsGo = regexp.MustCompile(`(Command|CommandContext|Output|Text)\(.*"(go|make)",`)
+
+// Go's test cache does not see what a subprocess reads, so such a test could pass after its subject has broken.
+func TestOnlySelfContainedTestsAreCached(t *testing.T) {
 	t.Parallel()
-	dir, kept := t.TempDir(), t.TempDir()
-	wrapper, err := filepath.Abs(filepath.Join(root, ".ci/keep-linked"))
+	s := stub(t, "go", "")
+	_, quick, _ := s.run(t, ".ci/test")
+	_, whole, _ := s.run(t, ".ci/test", "MSGPATH_SLOW_TESTS=1")
+	for _, call := range whole {
+		if !strings.Contains(call, " -count=1 -shuffle=on ") {
+			t.Errorf("make check may take a result from the cache: %s", call)
+		}
+	}
+	for _, call := range quick {
+		isRerun := strings.Contains(call, " -count=1 ")
+		if strings.Contains(call, "-shuffle") || strings.Contains(call, "-exec") || isRerun && strings.Contains(call, "module/archive/sqlite") {
+			t.Errorf("make test does not use the cache: %s", call)
+		}
+		if !isRerun && strings.Contains(call+" ", "module/cmd/msgpath ") {
+			t.Errorf("make test may take a stale result from the cache: %s", call)
+		}
+	}
+
+	script, err := os.ReadFile(filepath.Join(root, ".ci/test"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := func(word string) (programs []string) {
-		t.Helper()
-		source := "package p\nimport \"testing\"\nfunc TestP(*testing.T) { println(\"" + word + "\") }\n"
-		if err := os.WriteFile(filepath.Join(dir, "p_test.go"), []byte(source), 0o600); err != nil {
-			t.Fatal(err)
+	uncached := regexp.MustCompile(string(regexp.MustCompile(`(?m)^uncached='(.*)'$`).FindSubmatch(script)[1]))
+	onlyOnTemporaryFiles := []string{"relay", "internal/trace/alias", "internal/trace/instrument"}
+	outsideOfMakeTest := []string{"examples/nats", "bench/river"}
+	err = fs.WalkDir(os.DirFS(root), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") {
+			return err
 		}
-		cmd := exec.CommandContext(t.Context(), "go", "test", "-toolexec='"+wrapper+"'", "-ldflags=-buildid=fixed", "-vet=off", "-v", "-count=1", "p_test.go")
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "LINKED_TESTS="+kept)
-		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), word) {
-			t.Fatalf("%v, want %q in:\n%s", err, word, out)
+		text, err := os.ReadFile(filepath.Join(root, name))
+		dir := path.Dir(name)
+		if startsGo.Match(text) && !uncached.MatchString("/"+dir) && !slices.Contains(slices.Concat(onlyOnTemporaryFiles, outsideOfMakeTest), dir) {
+			t.Errorf("%s starts the go command or make: add its package to uncached in .ci/test", name)
 		}
-		programs, _ = filepath.Glob(filepath.Join(kept, "*"))
-		return programs
-	}
-	programs := run("before")
-	if len(programs) != 1 {
-		t.Fatalf("kept %q, want one program", programs)
-	}
-	first, _ := os.Stat(programs[0])
-	run("before")
-	if second, _ := os.Stat(programs[0]); !os.SameFile(first, second) {
-		t.Error("an unchanged test was linked again")
-	}
-	if err := os.Truncate(programs[0], 0); err != nil {
+		return err
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
-	run("before")
-	run("after")
 }

@@ -1,13 +1,14 @@
 package instrument
 
 import (
-	"go/build"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
 func TestMemmoveIsReplacedOnlyWhereItFits(t *testing.T) {
-	file := func(name string) string { return filepath.Join(build.Default.GOROOT, "src/runtime", name) }
+	goroot := strings.TrimSpace(runGo(t, "", "env", "GOROOT"))
+	file := func(name string) string { return filepath.Join(goroot, "src/runtime", name) }
 	for _, test := range []struct {
 		goos, goarch, file string
 		want               bool

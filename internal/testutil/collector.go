@@ -1,0 +1,18 @@
+package testutil
+
+import (
+	"os"
+	"runtime/debug"
+	"testing"
+)
+
+// DefaultCollector runs tests that measure memory, and the processes that they start, with the garbage collector's
+// default target. "make test" raises it for all others.
+type DefaultCollector struct{ *testing.M }
+
+// Run runs the tests.
+func (d DefaultCollector) Run() int {
+	os.Unsetenv("GOGC")
+	debug.SetGCPercent(100)
+	return d.M.Run()
+}
