@@ -138,7 +138,7 @@ func (o Options) run(ctx context.Context, program string, args, dryRun []string)
 		p.dryRun = func(ctx context.Context) []byte {
 			dry := exec.CommandContext(ctx, program, dryRun...)
 			dry.Env, dry.WaitDelay = command.Env, time.Second
-			commands, _ := dry.CombinedOutput() // without them, there is no total
+			commands, _ := dry.CombinedOutput() // a failure ends the build too, which reports it
 			return commands
 		}
 	}

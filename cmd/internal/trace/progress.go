@@ -81,11 +81,14 @@ func (p *progress) begin(ctx context.Context) time.Duration {
 			p.planned = append(p.planned, string(match[1]))
 		}
 	}
-	if p.display.IsTerminal() {
+	if p.hasOneLine() {
 		return refresh
 	}
 	return longBuild
 }
+
+// hasOneLine reports whether each report replaces the one before. Without a total, it could not be gone in time.
+func (p *progress) hasOneLine() bool { return p.dryRun != nil && p.display.IsTerminal() }
 
 func (p *progress) count() (done, total int) {
 	text, _ := os.ReadFile(p.file) // only progress
@@ -111,7 +114,7 @@ func (p *progress) show(done, total int) {
 	case done == total:
 		status = ""
 	}
-	if p.display.IsTerminal() {
+	if p.hasOneLine() {
 		p.replaceLine(status)
 	} else if status != "" {
 		p.display.Show(status + "\n")

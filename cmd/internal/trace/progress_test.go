@@ -41,7 +41,7 @@ func TestProgress(t *testing.T) {
 		{"log", false, dryRun, 99, two + "\n" + three + "\n"},
 		{"terminal", true, dryRun, 99, two + "\r" + three + "\r" + erased},
 		{"interrupted", true, dryRun, 12, two + "\r" + erased},
-		{"make", false, nil, 25, "msgpath: compiled 2 packages\nmsgpath: compiled 3 packages\n"},
+		{"make", true, nil, 25, "msgpath: compiled 2 packages\nmsgpath: compiled 3 packages\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// This file stands in for what package runtime of a test binary provides. The overlay replaces it.
+// This file stands in for what package instrument has added to the runtime. The overlay replaces it.
 
 // hooks are called by the standard library.
 var hooks = new(struct {
