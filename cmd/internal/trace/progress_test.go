@@ -48,7 +48,7 @@ func TestProgress(t *testing.T) {
 				display := &screen{isTerminal: tt.isTerminal}
 				p := progress{display: display, file: filepath.Join(t.TempDir(), "compiled"), dryRun: tt.dryRun}
 				for second, text := range map[time.Duration]string{1: "b001\nb002\n", 15: "b001\nb002\nb003\n", 45: "b001\nb002\nb003\nb004\n"} {
-					defer time.AfterFunc(second*time.Second, func() {
+					defer time.AfterFunc(second*time.Second+refresh/2, func() { // between two reports
 						if err := os.WriteFile(p.file, []byte(text), 0o600); err != nil {
 							t.Error(err)
 						}
