@@ -88,8 +88,8 @@ func (t *Tree) Build(ctx context.Context, b Build) (*Binary, error) {
 	return binary, nil
 }
 
-// withoutDebugging returns the flags that leave out what only a debugger reads, as go test does without -c. They
-// would replace those of GOFLAGS, so these win.
+// withoutDebugging returns the flags that leave out what only a debugger reads, as go test does without -c. A flag
+// that GOFLAGS sets is left alone, because the command line would override it.
 func (t *Tree) withoutDebugging() (flags []string) {
 	if _, isSet := t.Go.Flag("gcflags"); !isSet {
 		flags = append(flags, "-gcflags=-dwarf=false")

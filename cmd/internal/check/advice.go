@@ -32,7 +32,7 @@ func (s *session) traceTests(ctx context.Context, c *coverage, p *profiler) erro
 	if err != nil {
 		return err
 	}
-	replaced, changed := change.LinesOf(s.change.ReplacedFunctions()), change.LinesOf(s.change.Functions())
+	replaced, changed := change.LinesOf(s.change.ReplacedFunctions()), change.LinesOf(c.changed)
 	for _, test := range tests {
 		s.log.progress("tracing %s", test.function)
 		before, err := s.base.workOf(ctx, test, replaced)

@@ -65,7 +65,7 @@ func (s *session) cover(ctx context.Context, m measurements, x *alias.Examinatio
 	if len(c.missed) == 0 || !s.Settings.RunsTests() {
 		return c, nil
 	}
-	search := coverage{missed: c.missed}
+	search := coverage{changed: c.changed, missed: c.missed}
 	if err := s.traceTests(ctx, &search, p); err != nil {
 		return c, err
 	}

@@ -29,7 +29,7 @@ func (l *logger) Write(p []byte) (int, error) {
 	return l.w.Write(p)
 }
 
-// Show is that of a [trace.Display]. The line of what is being built comes first.
+// Show implements [trace.Display]. It first writes the pending line, which says what is being built.
 func (l *logger) Show(status string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,7 +39,7 @@ func (l *logger) Show(status string) {
 	fmt.Fprint(l.w, status)
 }
 
-// IsTerminal is that of a [trace.Display].
+// IsTerminal implements [trace.Display].
 func (l *logger) IsTerminal() bool { return trace.DisplayOn(l.w).IsTerminal() }
 
 // logf writes a message. Its later lines may be the output of the user's code, so none of them can pass

@@ -27,7 +27,7 @@ func (s *session) measure(ctx context.Context, o opening) (m measurements, err e
 		return m, nil
 	}
 	all := slices.Concat(without(o.present, o.unreached), without(o.former, o.present))
-	isWatched := s.change != nil && len(s.change.Packages) > 0 && s.Settings.RunsTests() // with the same instrumentation
+	isWatched := s.changesCode() && s.Settings.RunsTests() // with the same instrumentation
 	if len(all) == 0 && !isWatched {
 		return m, nil
 	}

@@ -18,26 +18,27 @@ import (
 // aliasing is the observations of the step watch.
 type aliasing struct{ before, after verdict.Aliasing }
 
+func (s *session) changesCode() bool { return s.change != nil && len(s.change.Packages) > 0 }
+
 // examination prepares the aliasing check, whose binaries the step cover uses too. It returns nil if no package's
 // code has changed.
 func (s *session) examination(ctx context.Context, m measurements) (*alias.Examination, error) {
-	if s.change == nil || len(s.change.Packages) == 0 {
+	if !s.changesCode() {
 		return nil, nil
 	}
-	trials := m.trials
 	o := alias.Options{
 		Root:    s.head.Go.Root(),
 		Scratch: s.head.Scratch,
 		HeadGo:  s.head.idleGo,
 		BaseGo:  s.base.idleGo,
 		Traces: sharing.Traces{
-			FewerCopies:  lessWork(s.change, trials, event.Copy),
-			FewerDecodes: lessWork(s.change, trials, event.Decode),
+			FewerCopies:  lessWork(s.change, m.trials, event.Copy),
+			FewerDecodes: lessWork(s.change, m.trials, event.Decode),
 		},
 		Progress: s.log.progress,
 		Logf:     s.log.logf,
 	}
-	for _, t := range trials {
+	for _, t := range m.trials {
 		if t.after.failure.is(timedOut) {
 			o.Hung = append(o.Hung, t.Benchmark)
 		}

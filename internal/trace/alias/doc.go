@@ -66,7 +66,7 @@
 //     of it still shows as outliving its call.
 //   - Bytes that a result holds in a map, an interface or an unexported field, unless something reads them.
 //   - The later subtests of a test that has crashed.
-//   - The line that calls Scanner.Bytes, unless it is in the code of a changed package. A use names that of Scan.
+//   - The line that calls Scanner.Bytes, unless it is in the code of a changed package. A use names the call of Scan.
 //   - Any write to a view but the first, and its effect on a holder that has the origin itself.
 //
 // A write to a view does not reach its origin, a raw system call on a view or an ended loan may return

@@ -64,13 +64,17 @@ func optionsFor(t testing.TB, c *change.Change) Options {
 	return Options{Root: c.Head.Dir, Scratch: t.TempDir(), HeadGo: idleGo, BaseGo: idleGo, Progress: t.Logf, Logf: t.Logf}
 }
 
+func toolexecFlag() (string, error) {
+	self, err := os.Executable()
+	return fmt.Sprintf("-toolexec='%s' %s", self, instrument.ToolCommand), err
+}
+
 func idleGo(program string) gotree.GoCommand {
 	return func(ctx context.Context, dir string, env, args []string) error {
-		self, err := os.Executable()
+		toolexec, err := toolexecFlag()
 		if err != nil {
 			return err
 		}
-		toolexec := fmt.Sprintf("-toolexec='%s' %s", self, instrument.ToolCommand)
 		env = append(env, instrument.Config{Mode: instrument.Idle}.Environment())
 		_, err = command.Output(ctx, dir, env, slices.Concat([]string{program, args[0], toolexec}, args[1:])...)
 		return err

@@ -3,7 +3,6 @@ package alias
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -132,11 +131,11 @@ func TestStandardLibraryIsThatOfTracedBuilds(t *testing.T) {
 	needLinux(t)
 	c := changeIn(t, "quick")
 	compiledBy := func(program string, mode instrument.Mode, env, flags []string) string {
-		self, err := os.Executable()
+		toolexec, err := toolexecFlag()
 		if err != nil {
 			t.Fatal(err)
 		}
-		list := []string{program, "list", fmt.Sprintf("-toolexec='%s' %s", self, instrument.ToolCommand), "-export", "-f={{.BuildID}}"}
+		list := []string{program, "list", toolexec, "-export", "-f={{.BuildID}}"}
 		env = append(env, instrument.Config{Mode: mode}.Environment())
 		ids, err := command.Text(t.Context(), c.Head.Dir, env, slices.Concat(list, flags, []string{"runtime", "sync", "bufio", "testing"})...)
 		if err != nil {
