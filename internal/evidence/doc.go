@@ -48,7 +48,8 @@
 //     --bench or --update is given or the settings of tracing have changed. If that leaves none, it passes.
 //   - Both sides run the working tree's test files and data. If the base cannot, it runs its own test files, and
 //     failing that its own data too (baseline.go). A fall in an edited benchmark, or with other data, is then
-//     no improvement. What the base cannot run at all is not compared, and passes.
+//     no improvement. What the base cannot run at all is not compared, and passes. A run of the base that
+//     fails is made up to three times before that is concluded (experiment.runBase).
 //   - A benchmark is invalid if it fails, hangs or does not build, and the base has none of that name or
 //     runs it (trial.isNewlyBroken). One that is broken on both sides is not compared.
 //   - If a benchmark fails in only some runs on both sides, its passing runs are compared. If it times out

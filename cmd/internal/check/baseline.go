@@ -1,6 +1,9 @@
 package check
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // A baseline is what the base has shown of a benchmark.
 type baseline struct {
@@ -29,12 +32,12 @@ func (e *experiment) chooseBaseline(ctx context.Context) (b baseline, err error)
 		b.own = b.listed
 		return b, err
 	case e.isNew && e.hasNewTests: // the base has no version of its own
-		b.before, err = e.runner.run(ctx, request{version: newTests})
+		b.before, err = e.runBase(ctx, request{version: newTests})
 		return b, err
 	}
 
 	if e.hasNewTests {
-		if b.before, err = e.runner.run(ctx, request{version: newTests}); err != nil {
+		if b.before, err = e.runBase(ctx, request{version: newTests}); err != nil {
 			return b, err
 		}
 	}
@@ -73,7 +76,7 @@ func (e *experiment) bestOf(ctx context.Context, iterations int, versions ...ver
 		if v == ownData && !e.hasOwnData {
 			continue
 		}
-		m, err := e.runner.run(ctx, request{version: v, iterations: iterations})
+		m, err := e.runBase(ctx, request{version: v, iterations: iterations})
 		if err != nil || m.isSound() {
 			return m, v, err
 		}
@@ -82,4 +85,22 @@ func (e *experiment) bestOf(ctx context.Context, iterations int, versions ...ver
 		}
 	}
 	return best, of, nil
+}
+
+// baseAttempts is how often the base runs before its failure is believed. Of the benchmarks that fail in
+// every fifth run, fewer than one in 100 is then taken for broken.
+const baseAttempts = 3
+
+// runBase runs a version of the base, and again while it fails, within the time limit. What fails on the base is
+// not compared, so one failure by chance would excuse anything that the change does to the benchmark.
+func (e *experiment) runBase(ctx context.Context, q request) (measurement, error) {
+	started := time.Now()
+	best, err := e.runner.run(ctx, q)
+	for attempt := 1; attempt < baseAttempts && err == nil && best.failure.is(failed) && time.Since(started) < e.limit; attempt++ {
+		var m measurement
+		if m, err = e.runner.run(ctx, q); m.isSound() || len(m.valid()) > len(best.valid()) {
+			best = m
+		}
+	}
+	return best, err
 }

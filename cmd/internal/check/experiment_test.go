@@ -162,14 +162,24 @@ func TestChooseBaseline(t *testing.T) {
 		},
 
 		{"larger data", ofTestData, script{ownTests: "2", ownData: "1", workingTree: "2"}, 0, "SAME: all", "", "0 1 1 1"},
-		{"a new format and a copy", ofTestData, script{ownTests: "x", ownData: "1", workingTree: "2"}, 1, worse, "", "0 1 5 5"},
+		{"a new format and a copy", ofTestData, script{ownTests: "x", ownData: "1", workingTree: "2"}, 1, worse, "", "0 3 5 5"},
 		{"a new format outside testdata", ofOtherFile, script{ownTests: "x", ownData: "1", workingTree: "2"}, 1, worse, "", ""},
 		{"a new format and a fall", ofTestData, script{ownTests: "x", ownData: "2", workingTree: "1"}, 0, ownOnly, "BETTER", ""},
 		{"a new format that the base skips", ofTestData, script{ownTests: "skip", ownData: "1", workingTree: "2"}, 1, worse, "", ""},
 		{"a new format of one row", ofTestData, script{ownTests: "a=1,b=x,c=x", ownData: "a=1,b=1,c=x", workingTree: "a=1,b=2,c=x"}, 1, worse, "", ""},
 		{"renamed data and new code", ofAll, script{newTests: "build", ownTests: "x", ownData: "1", workingTree: "2"}, 1, worse, "", ""},
 		{"data that breaks it", ofTestData, script{ownTests: "x", ownData: "1", workingTree: "x"}, 3, "UNUSABLE", "", ""},
-		{"broken with any data", ofOtherFile, script{ownTests: "x", ownData: "x", workingTree: "x"}, 0, "broken on both sides", "", "0 1 1 1"},
+		{"broken with any data", ofOtherFile, script{ownTests: "x", ownData: "x", workingTree: "x"}, 0, "broken on both sides", "", "0 3 3 1"},
+
+		{"a base that fails by chance excuses no rise", ofCode, script{ownTests: "x x 1", workingTree: "2"}, 1, worse, "", "0 7 0 5"},
+		{"nor a rise in that row", ofCode, script{ownTests: "a=1,b=x a=1,b=1", workingTree: "a=1,b=2"}, 1, "in BenchmarkHandle/b", "", ""},
+		{"nor one beside a broken row", ofCode, script{ownTests: "a=x,b=x,c=1 a=x,b=1,c=1", workingTree: "a=x,b=2,c=1"}, 1, "in BenchmarkHandle/b", "", ""},
+		{"nor a failure", ofCode, script{ownTests: "x 1", workingTree: "x"}, 3, "UNUSABLE", "", ""},
+		{"nor work taken out of the benchmark", ofBenchmark, script{newTests: "x 1", ownTests: "2", workingTree: "2"}, 1, worse, "", ""},
+		{"and fails no unchanged work", ofCode, script{ownTests: "x 1", workingTree: "1"}, 0, "SAME: all", "", "0 2 0 1"},
+		{"a repair of the code", ofCode, script{ownTests: "x", workingTree: "1"}, 0, "not compared", "", "0 3 0 1"},
+		{"a base that fails slowly", ofCode, script{ownTests: "x@70s", workingTree: "1"}, 0, "not compared", "", "0 2 0 1"},
+		{"a base that hangs", ofCode, script{ownTests: "1@1h", workingTree: "1"}, 0, "not compared", "", "0 1 0 1"},
 
 		{"a new benchmark", experiment{subject: added, hasNewTests: true}, script{newTests: "1", workingTree: "2"}, 0, "the benchmark is new", "", ""},
 		{"one of new code", experiment{subject: added, hasNewTests: true}, script{newTests: "build", workingTree: "2"}, 0, "not compared", "", "1 0 0 1"},
@@ -183,6 +193,7 @@ func TestSettleFailures(t *testing.T) {
 	const flaky = "flaky on both sides"
 	conductAll(t, []experimentCase{
 		{"a repaired crash excuses no rise", ofCode, script{ownTests: "a=!,b=1", workingTree: "a=1,b=2"}, 1, "in BenchmarkHandle/b", "", ""},
+		{"nor does a second failure by chance", ofCode, script{ownTests: "a=!,b=1 a=!,b=1 a=!,b=1 b=x b=1", workingTree: "a=1,b=2"}, 1, "in BenchmarkHandle/b", "", ""},
 		{"nor a new failure", ofCode, script{ownTests: "a=!,b=1", workingTree: "a=1,b=x"}, 3, "BenchmarkHandle/b", "", ""},
 		{"the base skips a file in a new format", ofTestData, script{ownTests: "a=1", ownData: "a=1,b=1", workingTree: "a=1,b=2"}, 1, "in BenchmarkHandle/b", "", ""},
 		{"and has no row left", ofOtherFile, script{ownTests: "0", ownData: "a=1", workingTree: "a=2"}, 1, "in BenchmarkHandle/a", "no longer measured", ""},

@@ -34,7 +34,7 @@ func (e *experiment) withSkippedRows(ctx context.Context, t trial) (baseline, er
 		if len(skipped) == 0 || v <= t.version || v == ownData && !e.hasOwnData {
 			continue
 		}
-		own, err := e.runner.run(ctx, request{version: v, iterations: t.after.iterations})
+		own, err := e.runBase(ctx, request{version: v, iterations: t.after.iterations})
 		if err != nil {
 			return t.baseline, err
 		}
@@ -62,7 +62,7 @@ func (e *experiment) passingOnBase(ctx context.Context, t trial) (measurement, e
 		if hasSeries(valid, run) || hasSeries(invalid, run) || name == t.Function {
 			continue // it has had its turn
 		}
-		alone, err := e.runner.run(ctx, request{version: t.version, iterations: t.after.iterations, names: []string{name}})
+		alone, err := e.runBase(ctx, request{version: t.version, iterations: t.after.iterations, names: []string{name}})
 		if err != nil {
 			return t.before, err
 		}
@@ -73,7 +73,7 @@ func (e *experiment) passingOnBase(ctx context.Context, t trial) (measurement, e
 	if len(passing) == len(valid) {
 		return t.before, nil
 	}
-	return e.runner.run(ctx, request{version: t.version, iterations: t.after.iterations, names: passing})
+	return e.runBase(ctx, request{version: t.version, iterations: t.after.iterations, names: passing})
 }
 
 // retry finds out whether the change is to blame for a benchmark that it seems to have broken. If not, the
