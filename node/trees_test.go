@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/relay"
@@ -26,6 +27,10 @@ func (s *station) burst(messages, size int) (ids []uint64) {
 // A leaf has four neighbours on one link, of which the traffic takes 48 %. Their announcements overtake the
 // bursts that wait for that link. The leaf gets every message, and about one copy of each.
 func TestTreesOnNarrowLink(t *testing.T) {
+	span := 90 * time.Second
+	if testing.Short() && !testutil.SlowEnabled() { // the race detector takes time for each byte
+		span = 20 * time.Second // three of the longest bursts
+	}
 	for name, c := range map[string]struct {
 		mbit        float64
 		burst, size int
@@ -56,7 +61,7 @@ func TestTreesOnNarrowLink(t *testing.T) {
 				before := leaf.node.Relay().Stats()[0].Received
 				period := time.Duration(float64(8*c.burst*c.size) / (0.48 * c.mbit) * float64(time.Microsecond))
 				var ids []uint64
-				for began := time.Now(); time.Since(began) < 90*time.Second; {
+				for began := time.Now(); time.Since(began) < span; {
 					ids = append(ids, publisher.burst(c.burst, c.size)...)
 					time.Sleep(period)
 				}
