@@ -45,7 +45,7 @@ func testCrossCompile(t *testing.T, user shell) {
 	}
 
 	// Packages that neither command links. Test support may be specific to Unix.
-	user.with("GOFLAGS=-modcacherw -trimpath "+unoptimized).run(t, `cd ..
+	user.with("GOFLAGS=-modcacherw -trimpath -ldflags=-w "+unoptimized).run(t, `cd ..
 		packages=$(go list ./... ./counters/... | grep -v /internal/)
 		GOOS=darwin GOARCH=arm64 go build $packages
 		GOOS=windows GOARCH=amd64 go build $packages`)

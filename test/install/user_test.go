@@ -82,7 +82,7 @@ func documented(t *testing.T, heading string) string {
 // repository without tags whose main is our HEAD, and git can reach only local repositories.
 //
 // It shares our build cache. With -trimpath the cache keys do not depend on the module cache's
-// path, and without cgo they are those of make dist and prove-zero.
+// path, and without cgo they are those of make dist and prove-zero. Without DWARF, programs link faster.
 func newUser(t *testing.T) shell {
 	t.Helper()
 	ours, bin := shell{dir: root}, t.TempDir()
@@ -90,7 +90,7 @@ func newUser(t *testing.T) shell {
 		"CHECKOUT="+t.TempDir(), "XDG_CACHE_HOME="+t.TempDir(), "GOBIN="+bin, "PATH="+bin+":"+os.Getenv("PATH"),
 		"GOMODCACHE="+t.TempDir(), "GOCACHE="+ours.run(t, "go env GOCACHE"),
 		"GOPROXY=file://"+ours.run(t, "go env GOMODCACHE")+"/cache/download,"+ours.run(t, "go env GOPROXY"),
-		"GOFLAGS=-modcacherw -trimpath", "CGO_ENABLED=0", testutil.FastCompiler,
+		"GOFLAGS=-modcacherw -trimpath -ldflags=-w", "CGO_ENABLED=0", testutil.FastCompiler,
 		"GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1", "GIT_ALLOW_PROTOCOL=file",
 		"GIT_AUTHOR_NAME=test", "GIT_AUTHOR_EMAIL=test@example.org", "GIT_COMMITTER_NAME=test", "GIT_COMMITTER_EMAIL=test@example.org",
 	)
