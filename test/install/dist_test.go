@@ -44,13 +44,9 @@ func testCrossCompile(t *testing.T, user shell) {
 		user.run(t, "go version -m *_windows_amd64/"+command+".exe", "GOOS=windows", "GOARCH=amd64")
 	}
 
-	// What the archives leave out. Test support may be specific to Unix. With -export, go list compiles
-	// the packages, but does not link libp2p into each program once more.
-	user = user.with("GOFLAGS=-modcacherw -trimpath -ldflags=-w " + unoptimized)
-	packages := user.run(t, "cd ..; go list ./... ./counters/... | grep -v /internal/")
-	for _, target := range []string{"GOOS=darwin GOARCH=arm64", "GOOS=windows GOARCH=amd64"} {
-		user.with("PACKAGES="+packages).run(t, "cd ..; export "+target+`
-			go list -export $PACKAGES
-			go build -o /dev/null ./cmd/msgpath-check`)
-	}
+	// Packages that neither command links. Test support may be specific to Unix.
+	user.with("GOFLAGS=-modcacherw -trimpath -ldflags=-w "+unoptimized).run(t, `cd ..
+		packages=$(go list ./... ./counters/... | grep -v /internal/)
+		GOOS=darwin GOARCH=arm64 go build $packages
+		GOOS=windows GOARCH=amd64 go build $packages`)
 }
