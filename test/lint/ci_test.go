@@ -125,10 +125,12 @@ func TestOnlySelfContainedTestsAreCached(t *testing.T) {
 	t.Parallel()
 	s := stub(t, "go", "")
 	_, quick, _ := s.run(t, ".ci/test")
-	_, whole, _ := s.run(t, ".ci/test", "MSGPATH_SLOW_TESTS=1")
-	for _, call := range whole {
-		if !strings.Contains(call, " -count=1 -shuffle=on ") {
-			t.Errorf("make check may take a result from the cache: %s", call)
+	for _, more := range []string{"MSGPATH_SLOW_TESTS=1", "MSGPATH_COMPAT_TESTS=1"} {
+		_, whole, _ := s.run(t, ".ci/test", more)
+		for _, call := range whole {
+			if !strings.Contains(call, " -count=1 -shuffle=on ") {
+				t.Errorf("with %s, a result may come from the cache: %s", more, call)
+			}
 		}
 	}
 	for _, call := range quick {
@@ -148,8 +150,9 @@ func TestOnlySelfContainedTestsAreCached(t *testing.T) {
 	uncached := regexp.MustCompile(string(regexp.MustCompile(`(?m)^uncached='(.*)'$`).FindSubmatch(script)[1]))
 	onlyOnTemporaryFiles := []string{"relay", "internal/trace/alias", "internal/trace/instrument"}
 	outsideOfMakeTest := []string{"examples/nats", "bench/river"}
+	neverQuick := []string{"examples/orders/manual_test.go", "test/compat/stored/relaynode_test.go", "test/outage/namespace_linux_test.go"}
 	err = fs.WalkDir(os.DirFS(root), ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") {
+		if err != nil || !strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") || slices.Contains(neverQuick, name) {
 			return err
 		}
 		text, err := os.ReadFile(filepath.Join(root, name))
