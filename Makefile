@@ -97,7 +97,7 @@ vet: build ## find message operations that no counter covers
 
 .PHONY: prove-zero
 prove-zero: build ## prove that production builds carry no counters, and that the proof can fail
-	go test -timeout=30m ./cmd/msgpath/internal/provezero
+	go test -count=1 -timeout=30m ./cmd/msgpath/internal/provezero
 	bin/msgpath prove-zero --sites test/lint/sites.txt
 
 .PHONY: selftest
