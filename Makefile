@@ -79,9 +79,9 @@ static: need-go ## run go vet, staticcheck and gofumpt on every build
 	@staticcheck=$(call tool,staticcheck); export GOFLAGS="$$(go env GOFLAGS) -trimpath" CGO_ENABLED=0; \
 	analyse() { go vet "$$@"; "$$staticcheck" "$$@"; }; \
 	analyse -tags=crashpoints ./internal/crashpoint ./archive/sqlite; \
+	GOWORK=off go vet -C bench/river .; \
+	GOWORK=off go vet -C examples/nats .; \
 	for m in $(modules); do cd $(CURDIR)/$$m; analyse ./...; analyse -tags=$(tag) ./...; done
-	@GOWORK=off go vet -C bench/river .
-	@GOWORK=off go vet -C examples/nats .
 	@unformatted="$$($(call tool,gofumpt) -l .)"; test -z "$$unformatted" || { echo "not formatted (make fmt): $$unformatted"; exit 1; }
 
 released := go test -count=1 -vet=off -tags=$(tag) -run=TestReleasedCommandLines ./cmd/msgpath ./cmd/relaynode
@@ -110,11 +110,11 @@ crash: build ## run every crash lab scenario with real processes and compare wit
 
 .PHONY: drivers
 drivers: need-go ## test delivery with lib/pq, GORM and sqlx
-	GOWORK=off go test -C delivery/postgres/drivers -count=1 ./...
+	cd delivery/postgres/drivers && GOWORK=off go test -count=1 ./...
 
 .PHONY: test-nats
 test-nats: need-go ## test examples/nats against a real nats-server, with kills
-	GOWORK=off go test -C examples/nats -count=1 -v .
+	cd examples/nats && GOWORK=off go test -count=1 -v .
 
 .PHONY: fuzz
 fuzz: need-go ## run each fuzz test for a few seconds

@@ -117,6 +117,34 @@ func TestEachCheckCanFail(t *testing.T) {
 	}
 }
 
+// A run that followed the link of another would test the other's source.
+func TestClonesShareOnePathInTurn(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("flock"); err != nil {
+		t.Skip("NOT CHECKED: without flock, each clone keeps its own path")
+	}
+	const report = `echo "$PWD $(pwd -P)"`
+	first, second, cache := stub(t, "go", report), stub(t, "go", report), t.TempDir()
+	usual := filepath.Join(cache, "msgpath-ci/checkout")
+	for _, tt := range []struct {
+		name         string
+		in           stubbed
+		command      string
+		path, source string
+	}{
+		{"one clone", first, "go", usual, first.dir},
+		{"another after it", second, "go", usual, second.dir},
+		{"another meanwhile", first, `(cd "$OTHER"; source .ci/usual-path; go)`, second.dir, second.dir},
+		{"the one that it meets", first, `(cd "$OTHER"; source .ci/usual-path); go`, usual, first.dir},
+	} {
+		out, _, err := tt.in.run(t, "source .ci/usual-path; "+tt.command+"; exit", "XDG_CACHE_HOME="+cache, "OTHER="+second.dir)
+		source, _ := filepath.EvalSymlinks(tt.source)
+		if want := tt.path + " " + source + "\n"; err != nil || out != want {
+			t.Errorf("%s: %v, path and source %q, want %q", tt.name, err, out, want)
+		}
+	}
+}
+
 // startsGo matches the call of a test that starts the go command or make.
 var startsGo = regexp.MustCompile(`(Command|CommandContext|Output|Text)\(.*"(go|make)",`)
 

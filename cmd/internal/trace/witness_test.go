@@ -21,14 +21,11 @@ import (
 // nothing of the counters. Both nodes are in one process, so their counts are one sum.
 func TestWitness(t *testing.T) {
 	testutil.Slow(t)
-	root, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	const root = "../../.."
 	dir := t.TempDir()
 	program := filepath.Join(dir, "msgpath")
 	o := Options{Env: []string{testutil.FastCompiler}, Stdout: t.Output(), Stderr: t.Output()}
-	if code, err := Go(t.Context(), []string{"build", "-C", root, "-tags", "msgpathcounters", "-o", program, "./cmd/msgpath"}, o); err != nil || code != 0 {
+	if code, err := Go(t.Context(), []string{"build", "-tags", "msgpathcounters", "-o", program, root + "/cmd/msgpath"}, o); err != nil || code != 0 {
 		t.Fatalf("go build: exit code %d, %v", code, err)
 	}
 	lock, err := verdict.ReadFiles(filepath.Join(root, "msgpath.lock"))
