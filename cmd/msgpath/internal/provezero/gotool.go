@@ -36,7 +36,9 @@ type build struct {
 // env returns the environment in which the go command compiles for b. Without cgo,
 // both architectures compile on either.
 func (g goTool) env(b build) []string {
-	env := os.Environ()
+	// packages.Load sets the same. Behind a symbolic link, the go command would otherwise give the
+	// files other paths than the overlay does, and ignore it.
+	env := append(os.Environ(), "PWD="+g.dir)
 	if b.arch != "" {
 		env = append(env, "GOOS=linux", "GOARCH="+b.arch, "CGO_ENABLED=0")
 	}

@@ -80,6 +80,25 @@ func TestProofFails(t *testing.T) {
 	}
 }
 
+// The go command ignores an overlay whose paths spell the directory differently, and the source then equals its reference.
+func TestProofFailsThroughLink(t *testing.T) {
+	t.Parallel()
+	checkout, err := filepath.Abs("../../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	link := filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(checkout, link); err != nil {
+		t.Fatal(err)
+	}
+	code, out, _ := runProve(t, func(o *Options) {
+		o.Dir, o.CodeOnly, o.Arches, o.Packages = link, true, oneArch, []string{early}
+	})
+	if code != 1 || !strings.Contains(out, "early.Padded") {
+		t.Errorf("exit %d, want 1 and early.Padded named", code)
+	}
+}
+
 func TestProofRefuses(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
