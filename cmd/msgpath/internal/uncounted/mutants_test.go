@@ -62,8 +62,8 @@ var mutants = []mutant{
 func TestMutants(t *testing.T) {
 	t.Parallel()
 	overlay, want := mutate(t)
-	o := Options{Dir: "../../../..", Overlay: overlay}
-	summaries, err := o.summaries(t.Context(), []string{"./message", "./relay", "./archive"}, absolute(t, "../../../.."))
+	o := Options{Dir: absolute(t, "../../../.."), Overlay: overlay}
+	summaries, err := o.summaries(t.Context(), []string{"./message", "./relay", "./archive"}, o.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
