@@ -11,9 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
-	quic "github.com/libp2p/go-libp2p/p2p/transport/quic"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
-	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/msgpath/msgpath/node/internal/mplex"
@@ -70,11 +67,7 @@ func hostOptions(o Options) []libp2p.Option {
 		libp2p.UserAgent("msgpath"),
 		libp2p.DisableRelay(),
 		libp2p.DisableMetrics(),
-		// With port reuse two processes could listen on one port, and each would get
-		// some of the other's connections without an error.
-		libp2p.Transport(tcp.NewTCPTransport, tcp.DisableReuseport()),
-		libp2p.Transport(quic.NewTransport),
-		libp2p.Transport(websocket.New, websocket.WithTLSConfig(o.TLS)),
+		transports(o.TLS),
 		libp2p.Muxer(yamux.ID, &muxer),
 	}
 	if o.Waku != nil { // js-waku has no other; last, because it has no flow control

@@ -10,8 +10,11 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
+	"github.com/libp2p/go-libp2p/p2p/transport/tcpreuse"
 	"github.com/multiformats/go-multiaddr"
 	"go.uber.org/goleak"
 
@@ -56,10 +59,14 @@ func HostAt(t testing.TB, ip net.IP) host.Host {
 	return newHost(t, dialingFrom(ip))
 }
 
+// dialingFrom passes no option to libp2p.Transport, which would leave new types in package reflect for each host.
 func dialingFrom(ip net.IP) libp2p.Option {
-	return libp2p.Transport(tcp.NewTCPTransport, tcp.WithDialerForAddr(func(multiaddr.Multiaddr) (tcp.ContextDialer, error) {
+	dialer := tcp.WithDialerForAddr(func(multiaddr.Multiaddr) (tcp.ContextDialer, error) {
 		return &net.Dialer{LocalAddr: &net.TCPAddr{IP: ip}}, nil
-	}))
+	})
+	return libp2p.Transport(func(u transport.Upgrader, r network.ResourceManager, shared *tcpreuse.ConnMgr) (*tcp.TcpTransport, error) {
+		return tcp.NewTCPTransport(u, r, shared, dialer)
+	})
 }
 
 func newHost(t testing.TB, options ...libp2p.Option) host.Host {

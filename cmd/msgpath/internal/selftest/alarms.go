@@ -44,9 +44,7 @@ const likeRuns = 12
 // comparisonsAtOnce share one call of bench.
 const comparisonsAtOnce = 10
 
-// compareLike makes n comparisons of runs of the same code. Each run is a worker process, as in a user's
-// benchmark. In one process the runs would slow down: each libp2p host leaves some 20 kB of types in the
-// caches of package reflect for ever, and the collections around each run have to mark them.
+// compareLike makes n comparisons of runs of the same code. Each run is a worker process, as in a user's benchmark.
 func (s *selftest) compareLike(ctx context.Context, a *alarms, n int, progress *bench.Progress) error {
 	for ; n > 0; n -= comparisonsAtOnce {
 		runs := likeRuns * min(n, comparisonsAtOnce)

@@ -1,0 +1,31 @@
+package node
+
+import (
+	"runtime"
+	"testing"
+)
+
+// A program may start and close any number of hosts.
+func TestClosedHostsAreFreed(t *testing.T) {
+	const hosts, allowed = 40, 5000 // with options for libp2p.Transport, each left 20 kB
+	liveAfter := func(n int) int64 {
+		for range n {
+			h, err := newHost(Options{}, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := h.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		runtime.GC()
+		runtime.GC() // empties the pools
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := liveAfter(3)
+	if each := (liveAfter(hosts) - before) / hosts; each > allowed {
+		t.Errorf("each closed host leaves %d bytes, want at most %d", each, allowed)
+	}
+}
