@@ -7,7 +7,7 @@ import (
 
 // A program may start and close any number of hosts.
 func TestClosedHostsAreFreed(t *testing.T) {
-	const hosts, allowed = 40, 5000 // with options for libp2p.Transport, each left 20 kB
+	const hosts, allowed = 40, 5000 // an option of libp2p.Transport would leave 12 kB
 	liveAfter := func(n int) int64 {
 		for range n {
 			h, err := newHost(Options{}, nil)
