@@ -19,9 +19,9 @@
 // counts, by its name, the symbols, and the names of all sites that the node links.
 // That they find a production build that counts is for the tests to show.
 //
-// The source stands as it is: overlays of the go command hold the reference. The go
-// command replaces no file of its module cache, so modules from there are copied first,
-// and a copy of go.mod says so.
+// The source stands as it is: overlays of the go command hold the reference, and a control
+// shows that it applies them. The go command replaces no file of its module cache, so
+// modules from there are copied first, and a copy of go.mod says so.
 //
 // Not shown: that the counting build counts right (tests do that), and anything about
 // packages that the node does not link. Linux only: the binary is read as ELF. A

@@ -109,6 +109,11 @@ func (g goTool) compile(ctx context.Context, b build, subcommand []string, pkgs 
 
 // archives compiles pkgs, import paths, and returns the paths of their archives by import path.
 func (g goTool) archives(ctx context.Context, b build, pkgs []string) (map[string]string, error) {
+	if len(b.overlay) > 0 {
+		if err := g.checkOverlay(ctx, b, pkgs); err != nil {
+			return nil, err
+		}
+	}
 	out, err := g.compile(ctx, b, []string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, pkgs...)
 	if err != nil {
 		return nil, err

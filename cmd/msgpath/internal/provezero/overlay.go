@@ -1,0 +1,34 @@
+package provezero
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// checkOverlay is the control of the reference. The go command silently ignores an entry of an
+// overlay whose path it spells differently, and the source would then be compared with itself.
+// So another overlay puts an excluded file beside each of those of b, and the go command must list it.
+func (g goTool) checkOverlay(ctx context.Context, b build, pkgs []string) error {
+	const suffix = ".control.go"
+	paths := slices.Sorted(maps.Keys(b.overlay))
+	b.overlay = make(map[string][]byte)
+	for _, path := range paths {
+		b.overlay[path+suffix] = []byte("//go:build ignore\n\npackage control\n")
+	}
+	const format = `{{range .IgnoredGoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}`
+	out, err := g.compile(ctx, b, []string{"list", "-deps", "-f", format}, pkgs...)
+	if err != nil {
+		return err
+	}
+	excluded := strings.Split(out, "\n")
+	for _, path := range paths {
+		if !slices.Contains(excluded, path+suffix) {
+			return fmt.Errorf("provezero: %w: the go command ignores the overlay for %s, so the source would be compared with itself; "+
+				"run again in a copy of the module whose path has no symbolic link", ErrNothing, path)
+		}
+	}
+	return nil
+}
