@@ -10,7 +10,8 @@
 //     parameters, fields and arguments of type counters.Site. Compared are counters and
 //     all packages that the node links and that depend on it, of whatever module, for
 //     amd64 and arm64, without cgo. Addresses and lines do not count; a relocation is
-//     compared by the name of its symbol, a string by its content.
+//     compared by the name of its symbol, a string by its content. A node that counts in
+//     a file that is built only with cgo is refused.
 //   - symbols: the node, not stripped, has no function and no data of the counters
 //     package. Metadata of its types is allowed.
 //   - sites: no string literal of the node contains the name of a site.

@@ -131,6 +131,11 @@ func (p *proof) prove(ctx context.Context) error {
 	if err := p.findSites(ctx); err != nil {
 		return err
 	}
+	if !p.CodeOnly {
+		if err := p.refuseCountingWithCgo(ctx); err != nil {
+			return err
+		}
+	}
 	for _, arch := range p.Arches {
 		if err := p.compareCode(ctx, arch); err != nil {
 			return err
