@@ -6,45 +6,69 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"slices"
 	"strconv"
 )
 
-// refuseCountingWithCgo fails if the production build counts in a file that a build without cgo
-// lacks. Code is compared without cgo, so that file would pass unseen.
+// refuseCountingWithCgo fails if production counts in a file that is built only with cgo. Code is
+// compared without cgo, so that file would pass unseen.
 func (p *proof) refuseCountingWithCgo(ctx context.Context) error {
-	built, err := p.countingFiles(ctx, build{})
-	if err != nil {
+	enabled, err := p.tool.run(ctx, build{}, "go", "env", "CGO_ENABLED")
+	if err != nil || enabled != "1" {
 		return err
 	}
-	compared, err := p.countingFiles(ctx, build{withoutCgo: true})
-	if err != nil {
-		return err
-	}
-	if unseen := without(built, compared); len(unseen) > 0 {
-		return fmt.Errorf("provezero: %w: %s imports counters and is built only with cgo, but code is compared without cgo; "+
-			"count in a file that needs no cgo, or set CGO_ENABLED=0 if production is built that way", ErrNothing, unseen[0])
+	for _, arch := range p.Arches {
+		files, err := p.filesOnlyWithCgo(ctx, arch)
+		if err != nil {
+			return err
+		}
+		for _, path := range files {
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err != nil {
+				return fmt.Errorf("provezero: read source: %w", err)
+			}
+			if usesCounters(file, p.counters) {
+				return fmt.Errorf("provezero: %w: %s uses counters and is built only with cgo, but code is compared without cgo; "+
+					"move that use to a file that needs no cgo, or set CGO_ENABLED=0 if production is built that way", ErrNothing, path)
+			}
+		}
 	}
 	return nil
 }
 
-// countingFiles returns the files of the node that import counters in b.
-func (p *proof) countingFiles(ctx context.Context, b build) ([]string, error) {
-	users, err := p.tool.dependents(ctx, b, p.counters, p.Node)
-	if err != nil {
-		return nil, err
+// filesOnlyWithCgo returns the files that cgo adds to the packages that depend on counters.
+func (p *proof) filesOnlyWithCgo(ctx context.Context, arch string) ([]string, error) {
+	files := make(map[bool][]string)
+	for _, cgo := range []bool{true, false} {
+		users, err := p.tool.dependents(ctx, build{arch: arch, cgo: cgo}, p.counters, p.roots()...)
+		if err != nil {
+			return nil, err
+		}
+		for _, pkg := range users {
+			files[cgo] = append(files[cgo], pkg.GoFiles...)
+		}
 	}
-	var paths []string
-	for _, pkg := range users {
-		for _, path := range pkg.GoFiles {
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
-			if err != nil {
-				return nil, fmt.Errorf("provezero: read imports: %w", err)
-			}
-			if slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == strconv.Quote(p.counters) }) {
-				paths = append(paths, path)
+	return without(files[true], files[false]), nil
+}
+
+// usesCounters reports whether a file does more with the counters package than to make and hold
+// a Set, which the reference does too.
+func usesCounters(file *ast.File, counters string) bool {
+	names := make(map[string]bool)
+	for _, spec := range file.Imports {
+		switch {
+		case spec.Path.Value != strconv.Quote(counters):
+		case spec.Name == nil:
+			names["counters"] = true
+		default:
+			names[spec.Name.Name] = true
+		}
+	}
+	for node := range ast.Preorder(file) {
+		if x, ok := node.(*ast.SelectorExpr); ok && x.Sel.Name != "Set" && x.Sel.Name != "New" {
+			if pkg, ok := x.X.(*ast.Ident); ok && names[pkg.Name] {
+				return true
 			}
 		}
 	}
-	return paths, nil
+	return names["."]
 }

@@ -11,24 +11,29 @@ import (
 )
 
 func TestCountingWithCgo(t *testing.T) {
-	const counts = `
-import "example.org/other/counters"
-
-func Count(set counters.Set, site counters.Site, n *int) { counters.Decode(set, site, *n) }
-`
+	const (
+		native  = "package traffic\n\nimport \"C\"\n"
+		imports = "import \"example.org/other/counters\"\n"
+		counts  = imports + "func Count(set counters.Set) { counters.Decode(set, counters.Site{}, 1) }\n"
+	)
+	type files map[string]string
 	for _, tt := range []struct {
-		name, cgo string
-		files     map[string]string
-		code      int
+		name, cgo, arch string
+		files           files
+		refused         bool
 	}{
-		{"a cgo file counts", "1", map[string]string{"traffic/native.go": "package traffic\n\nimport \"C\"\n" + counts}, 4},
-		{"a file for cgo builds counts", "1", map[string]string{"traffic/native.go": "//go:build cgo\n\npackage traffic\n" + counts}, 4},
-		{"only a cgo file imports what counts", "1", map[string]string{
+		{"a cgo file counts", "1", "amd64", files{"traffic/native.go": native + counts}, true},
+		{"under another name", "1", "amd64", files{"traffic/native.go": native + "import c \"example.org/other/counters\"\nconst on = c.Enabled\n"}, true},
+		{"with a dot import", "1", "amd64", files{"traffic/native.go": native + "import . \"example.org/other/counters\"\nconst on = Enabled\n"}, true},
+		{"a file for cgo builds counts", "1", "amd64", files{"traffic/native.go": "//go:build cgo\n\npackage traffic\n" + counts}, true},
+		{"only a cgo file imports what counts", "1", "amd64", files{
 			"node/link.go":     "package main\n\nimport \"C\"\nimport _ \"example.org/other/native\"\n",
 			"native/native.go": "package native\n" + counts,
-		}, 4},
-		{"a cgo file does not count", "1", map[string]string{"traffic/native.go": "package traffic\n\nimport \"C\"\n"}, 0},
-		{"production has no cgo", "0", map[string]string{"traffic/native.go": "package traffic\n\nimport \"C\"\n" + counts}, 0},
+		}, true},
+		{"for the compared architecture", "1", "arm64", files{"traffic/native_arm64.go": native + counts}, true},
+		{"for another architecture", "1", "amd64", files{"traffic/native_arm64.go": native + counts}, false},
+		{"a cgo file holds a Set", "1", "amd64", files{"traffic/native.go": native + imports + "var Held counters.Set = counters.New()\n"}, false},
+		{"production has no cgo", "0", "amd64", files{"traffic/native.go": native + counts}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Setenv("CGO_ENABLED", tt.cgo)
@@ -36,9 +41,12 @@ func Count(set counters.Set, site counters.Site, n *int) { counters.Decode(set, 
 			for name, text := range tt.files {
 				writeFile(t, filepath.Join(dir, name), []byte(text))
 			}
-			err := Prove(t.Context(), Options{Dir: dir, Node: "./node", Arches: oneArch}, io.Discard)
-			if code := ExitCode(err); code != tt.code || code != 0 && !strings.Contains(fmt.Sprint(err), "native.go imports counters") {
-				t.Errorf("exit %d, want %d, with the file named if it fails: %v", code, tt.code, err)
+			err := Prove(t.Context(), Options{Dir: dir, Node: "./node", Arches: []string{tt.arch}, CodeOnly: true}, io.Discard)
+			switch {
+			case !tt.refused && err != nil:
+				t.Error(err)
+			case tt.refused && (ExitCode(err) != 4 || !strings.Contains(fmt.Sprint(err), "/native")):
+				t.Errorf("exit %d, error %v; want 4 and the file named", ExitCode(err), err)
 			}
 		})
 	}

@@ -29,10 +29,9 @@ type goTool struct {
 // A build is one way to compile a package.
 type build struct {
 	arch    string            // GOARCH; "" is the host's
+	cgo     bool              // with an arch, which otherwise has none; only to list files
 	tags    string            // build tags
 	overlay map[string][]byte // text that stands in for source files
-
-	withoutCgo bool // also for the host
 }
 
 // env returns the environment in which the go command compiles for b. Without cgo,
@@ -42,10 +41,10 @@ func (g goTool) env(b build) []string {
 	// files other paths than the overlay does, and ignore it.
 	env := append(os.Environ(), "PWD="+g.dir)
 	if b.arch != "" {
-		env = append(env, "GOOS=linux", "GOARCH="+b.arch)
+		env = append(env, "GOOS=linux", "GOARCH="+b.arch, "CGO_ENABLED=0")
 	}
-	if b.arch != "" || b.withoutCgo {
-		env = append(env, "CGO_ENABLED=0")
+	if b.cgo {
+		env = append(env, "CGO_ENABLED=1")
 	}
 	if g.modfile != "" {
 		env = append(env, "GOWORK=off")

@@ -131,10 +131,8 @@ func (p *proof) prove(ctx context.Context) error {
 	if err := p.findSites(ctx); err != nil {
 		return err
 	}
-	if !p.CodeOnly {
-		if err := p.refuseCountingWithCgo(ctx); err != nil {
-			return err
-		}
+	if err := p.refuseCountingWithCgo(ctx); err != nil {
+		return err
 	}
 	for _, arch := range p.Arches {
 		if err := p.compareCode(ctx, arch); err != nil {
@@ -218,14 +216,19 @@ func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(some, s) })
 }
 
+// roots returns the packages whose code is compared, with that of their dependencies.
+func (p *proof) roots() []string {
+	if len(p.Packages) > 0 {
+		return p.Packages
+	}
+	return []string{p.Node}
+}
+
 // compareCode compares the machine code of each package that counting can reach with
 // the code of the reference, which is the source without counting. As a control, the
 // counting build must differ in each function that counts.
 func (p *proof) compareCode(ctx context.Context, arch string) error {
-	roots := p.Packages
-	if len(roots) == 0 {
-		roots = []string{p.Node}
-	}
+	roots := p.roots()
 	users, err := p.tool.dependents(ctx, build{arch: arch}, p.counters, roots...)
 	if err != nil {
 		return err
