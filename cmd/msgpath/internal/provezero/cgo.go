@@ -17,11 +17,15 @@ func (p *proof) refuseCountingWithCgo(ctx context.Context) error {
 		return err
 	}
 	for _, arch := range p.Arches {
-		files, err := p.filesOnlyWithCgo(ctx, arch)
+		built, err := p.sourceFiles(ctx, build{arch: arch, cgo: true}, p.roots()...)
 		if err != nil {
 			return err
 		}
-		for _, path := range files {
+		compared, err := p.sourceFiles(ctx, build{arch: arch}, p.roots()...)
+		if err != nil {
+			return err
+		}
+		for _, path := range without(built, compared) {
 			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 			if err != nil {
 				return fmt.Errorf("provezero: read source: %w", err)
@@ -33,21 +37,6 @@ func (p *proof) refuseCountingWithCgo(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// filesOnlyWithCgo returns the files that cgo adds to the packages that depend on counters.
-func (p *proof) filesOnlyWithCgo(ctx context.Context, arch string) ([]string, error) {
-	files := make(map[bool][]string)
-	for _, cgo := range []bool{true, false} {
-		users, err := p.tool.dependents(ctx, build{arch: arch, cgo: cgo}, p.counters, p.roots()...)
-		if err != nil {
-			return nil, err
-		}
-		for _, pkg := range users {
-			files[cgo] = append(files[cgo], pkg.GoFiles...)
-		}
-	}
-	return without(files[true], files[false]), nil
 }
 
 // usesCounters reports whether a file does more with the counters package than to make and hold

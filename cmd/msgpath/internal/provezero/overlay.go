@@ -10,7 +10,7 @@ import (
 
 // checkOverlay is the control of the reference. The go command silently ignores an entry of an
 // overlay whose path it spells differently, and the source would then be compared with itself.
-// So another overlay puts an excluded file beside each of those of b, and the go command must list it.
+// A second overlay adds a file with the constraint "ignore" next to each overlaid file, and go list must report it.
 func (g goTool) checkOverlay(ctx context.Context, b build, pkgs []string) error {
 	const suffix = ".control.go"
 	paths := slices.Sorted(maps.Keys(b.overlay))

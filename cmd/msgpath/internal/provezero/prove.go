@@ -177,13 +177,9 @@ func (p *proof) findCounters(ctx context.Context) error {
 // findSites finds the sites that the counting node links, and compares them with the
 // list if there is one.
 func (p *proof) findSites(ctx context.Context) error {
-	users, err := p.tool.dependents(ctx, build{tags: tag}, p.counters, p.Node)
+	files, err := p.sourceFiles(ctx, build{tags: tag}, p.Node)
 	if err != nil {
 		return err
-	}
-	var files []string
-	for _, u := range users {
-		files = append(files, u.GoFiles...)
 	}
 	declared, err := sitelist.Declared(files, p.counters)
 	if err != nil {
@@ -211,12 +207,25 @@ func (p *proof) findSites(ctx context.Context) error {
 	return nil
 }
 
+// sourceFiles returns the Go files of the packages that depend on counters, among roots and their dependencies.
+func (p *proof) sourceFiles(ctx context.Context, b build, roots ...string) ([]string, error) {
+	users, err := p.tool.dependents(ctx, b, p.counters, roots...)
+	if err != nil {
+		return nil, err
+	}
+	var files []string
+	for _, u := range users {
+		files = append(files, u.GoFiles...)
+	}
+	return files, nil
+}
+
 // without returns the elements of all that are not in some.
 func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(some, s) })
 }
 
-// roots returns the packages whose code is compared, with that of their dependencies.
+// roots returns the root packages of the import graph that is compared.
 func (p *proof) roots() []string {
 	if len(p.Packages) > 0 {
 		return p.Packages
