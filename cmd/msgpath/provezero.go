@@ -17,7 +17,7 @@ type proveZeroCommand struct {
 	Sites    string   `placeholder:"FILE" help:"File that lists the call sites, one per line. Default: those that the source declares."`
 	Arch     []string `default:"${architectures}" help:"Architectures for which machine code is compared."`
 	Code     bool     `help:"Only compare machine code, without the controls. Faster, but not a proof."`
-	Packages []string `placeholder:"PKG" help:"With --code, compare these packages instead of all linked packages that depend on counters."`
+	Packages []string `placeholder:"PKG" help:"With --code, compare these packages and their dependencies instead of all linked packages that depend on counters."`
 	Summary  string   `placeholder:"FILE" help:"Write a one-line summary of what was compared to this file."`
 	LDFlags  string   `name:"ldflags" placeholder:"FLAGS" help:"Flags for the linker."`
 }

@@ -32,7 +32,7 @@ func (p *proof) refuseCountingWithCgo(ctx context.Context) error {
 			}
 			if usesCounters(file, p.counters) {
 				return fmt.Errorf("provezero: %w: %s uses counters and is built only with cgo, but code is compared without cgo; "+
-					"move that use to a file that needs no cgo, or set CGO_ENABLED=0 if production is built that way", ErrNothing, path)
+					"move that use, or the import of its package, to a file that needs no cgo, or set CGO_ENABLED=0 if production is built that way", ErrNothing, path)
 			}
 		}
 	}
