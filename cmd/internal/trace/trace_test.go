@@ -38,7 +38,7 @@ var custom = Settings{Per: "handle", Events: []string{
 // traceMain is msgpath trace, without its flags: trace [custom] go build …
 func traceMain() {
 	args := os.Args[1:]
-	o := Options{Stdout: os.Stdout, Stderr: os.Stderr, Folder: os.Getenv("MSGPATH_TRACE")}
+	o := Options{Env: []string{testutil.FastCompiler}, Stdout: os.Stdout, Stderr: os.Stderr, Folder: os.Getenv("MSGPATH_TRACE")}
 	switch args[0] {
 	case "custom":
 		o.Settings, args = custom, args[1:]
@@ -154,17 +154,19 @@ func describe(run analysis.Run, copies []string) (lines []string) {
 // TestPrograms traces the small programs in testdata. The first time, each build compiles
 // the standard library.
 func TestPrograms(t *testing.T) {
+	var caches []string
+	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
+		value, err := exec.Command("go", "env", name).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		caches = append(caches, name+"="+strings.TrimSpace(string(value)))
+	}
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
 		Setup: func(env *testscript.Env) error {
-			for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
-				value, err := exec.Command("go", "env", name).Output()
-				if err != nil {
-					return err
-				}
-				env.Setenv(name, strings.TrimSpace(string(value)))
-			}
-			env.Setenv("GOFLAGS", "")
+			env.Vars = append(env.Vars, caches...)
+			env.Setenv("GOFLAGS", "-ldflags=-w") // links faster; unchanged.txtar has the default
 			env.Setenv("GOPROXY", "off")
 			env.Setenv("MSGPATH_SLOW_TESTS", os.Getenv("MSGPATH_SLOW_TESTS"))
 			env.Setenv("GOWORK", "")

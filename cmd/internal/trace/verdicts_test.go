@@ -25,7 +25,7 @@ func buildBenchmark(t testing.TB, module, pkg string) string {
 	if !filepath.IsAbs(module) {
 		module = filepath.Join("testdata", module)
 	}
-	args := []string{"test", "-C", module, "-c", "-vet=off", "-o", program, pkg}
+	args := []string{"test", "-C", module, "-c", "-vet=off", "-ldflags=-w", "-o", program, pkg}
 	if code, err := Go(t.Context(), args, Options{Env: []string{testutil.FastCompiler}, Stdout: t.Output(), Stderr: t.Output()}); err != nil || code != 0 {
 		t.Fatalf("go %s: exit code %d, %v", args, code, err)
 	}

@@ -25,7 +25,7 @@ func TestWitness(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "msgpath")
 	o := Options{Env: []string{testutil.FastCompiler}, Stdout: t.Output(), Stderr: t.Output()}
-	if code, err := Go(t.Context(), []string{"build", "-tags", "msgpathcounters", "-o", program, root + "/cmd/msgpath"}, o); err != nil || code != 0 {
+	if code, err := Go(t.Context(), []string{"build", "-ldflags=-w", "-tags", "msgpathcounters", "-o", program, root + "/cmd/msgpath"}, o); err != nil || code != 0 {
 		t.Fatalf("go build: exit code %d, %v", code, err)
 	}
 	lock, err := verdict.ReadFiles(filepath.Join(root, "msgpath.lock"))
