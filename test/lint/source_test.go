@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"unicode/utf8"
 )
@@ -100,22 +101,34 @@ func TestOffences(t *testing.T) {
 	}
 }
 
-// goFiles parses the tracked Go files outside testdata.
+// goFiles returns the tracked Go files outside testdata. All tests share them, and must not modify them.
 func goFiles(t *testing.T) map[string]*ast.File {
 	t.Helper()
-	files := make(map[string]*ast.File)
-	for _, name := range tracked(t) {
-		if !strings.HasSuffix(name, ".go") || strings.Contains(name, "testdata/") {
-			continue
-		}
-		f, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil, parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
-		files[filepath.ToSlash(name)] = f
+	files, err := parseGoFiles()
+	if err != nil {
+		t.Fatal(err)
 	}
 	return files
 }
+
+var parseGoFiles = sync.OnceValues(func() (map[string]*ast.File, error) {
+	names, err := trackedBelow(root)
+	if err != nil {
+		return nil, err
+	}
+	files := make(map[string]*ast.File)
+	for _, name := range names {
+		if !strings.HasSuffix(name, ".go") || strings.Contains(name, "testdata/") {
+			continue
+		}
+		f, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return nil, err
+		}
+		files[filepath.ToSlash(name)] = f
+	}
+	return files, nil
+})
 
 // TestPackageComments: each package has one comment, in doc.go or, for a
 // command, in its main file. The counters package, with its one documented
