@@ -16,8 +16,8 @@ import (
 // A stubbed checkout has only our Makefile and CI scripts, and one program that is a shell script.
 type stubbed struct{ dir string }
 
-// listsItsArguments stands in for go list -e -tags=TAGS, and logs nothing.
-const listsItsArguments = `[[ $1 == list ]] && { printf 'module/%s\n' "${@:4}" | sed 's|/\./|/|'; exit; }` + "\n"
+// listsItsArguments stands in for go list -e -find -tags=TAGS, and logs nothing.
+const listsItsArguments = `[[ $1 == list ]] && { shift 4; printf 'module/%s\n' "${@#./}"; exit; }` + "\n"
 
 // stub returns a checkout in which a program logs its call and then runs a script. $DIR is the checkout.
 func stub(t *testing.T, program, script string) stubbed {

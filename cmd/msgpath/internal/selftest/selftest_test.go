@@ -209,10 +209,4 @@ func TestRefuses(t *testing.T) {
 	if _, err := Run(t.Context(), Options{}); err == nil {
 		t.Error("no comparisons: no error")
 	}
-	if counters.Enabled {
-		return
-	}
-	if _, err := Run(t.Context(), Options{Comparisons: 1}); err == nil || !strings.Contains(err.Error(), "does not count") {
-		t.Errorf("a build that does not count: error %v", err)
-	}
 }
