@@ -12,7 +12,12 @@ var (
 	locked     uint64
 	zeros      [growth]byte
 	earlyNotes []string // of packages that are initialized before Start
+	onlyTotals bool
 )
+
+// OnlyTotals makes the trace one of the whole process, without copies and allocations, which are most of the
+// cost of recording. Call it before [Start].
+func OnlyTotals() { onlyTotals = true }
 
 // Start begins to record into memory, which must be zero and aligned. The first size bytes are
 // usable, and writing to fd makes more of them usable. Events below minBytes are ignored. cpu
@@ -27,11 +32,11 @@ func Start(memory []byte, size int, fd uintptr, minBytes int, cpu func() int64, 
 		Note(text)
 	}
 	earlyNotes = nil
-	if countAllocations() {
+	if !onlyTotals && countAllocations() {
 		allocations = 1
 	}
 	open(ProcessWindow, "")
-	if movesAreCounted() {
+	if !onlyTotals && movesAreCounted() {
 		words[HeaderCopies] = 1
 	}
 	resume()

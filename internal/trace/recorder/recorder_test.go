@@ -83,6 +83,23 @@ func TestMinimumSize(t *testing.T) {
 	expect(t, map[string][2]uint64{"decode": {1, 64}, "verify": {1, 32}})
 }
 
+func TestOnlyTotals(t *testing.T) {
+	allocations, minimumMove = 0, never
+	OnlyTotals()
+	t.Cleanup(func() { onlyTotals = false })
+	start(t, 1<<20)
+	Return(Call())
+	Allocate(100)
+	event("decode", Decode, make([]byte, 64), 0)
+	expect(t, map[string][2]uint64{"decode": {1, 64}})
+	if minimumMove != never || words[HeaderCopies] != 0 {
+		t.Error("copies are counted")
+	}
+	if phase != ProcessWindow {
+		t.Error("a call has begun a message")
+	}
+}
+
 func TestConcurrentCountsAreExact(t *testing.T) {
 	start(t, 1<<20)
 	var all sync.WaitGroup

@@ -25,7 +25,10 @@ func open(kind uint64, name string) {
 
 func resume() {
 	if window := load(&current); window != 0 && load(&recording) != window {
-		cpuSince, minimumMove = cpuTime(), minimum
+		cpuSince = cpuTime()
+		if !onlyTotals {
+			minimumMove = minimum
+		}
 		store(&recording, window)
 	}
 }
@@ -49,7 +52,7 @@ func chargeCPU() {
 func Call() (outer uint64) {
 	g := goroutine()
 	outer = g.message
-	if words == nil || load(&phase) == BenchmarkWindow {
+	if words == nil || onlyTotals || load(&phase) == BenchmarkWindow {
 		return outer
 	}
 	g.message = add(&words[HeaderClock], 1)

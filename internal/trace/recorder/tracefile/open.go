@@ -14,6 +14,10 @@ var (
 	Idle      string // unless it is empty, the program writes no trace, whatever its environment
 )
 
+// TotalsVariable names the environment variable with which msgpath check traces unit tests. Unless it is empty,
+// the program counts from one byte up, and as [recorder.OnlyTotals] describes.
+const TotalsVariable = "MSGPATH_TRACE_TOTALS"
+
 // trace keeps the file open for the life of the process.
 var trace *os.File
 
@@ -44,6 +48,11 @@ func Open(build string) {
 	if !mapped {
 		memory, size = make([]byte, recorder.MaxSize), recorder.MaxSize
 		_, _ = os.Stderr.WriteString("msgpath: " + name + " cannot be mapped into memory, so it is written only if the program exits\n")
+	}
+	if os.Getenv(TotalsVariable) != "" {
+		MinBytes = "1"
+		LinkNotes += "per\t\n" // the later note wins, so no function declares messages
+		recorder.OnlyTotals()
 	}
 	minBytes := 0
 	for _, digit := range MinBytes {
