@@ -1,6 +1,7 @@
 package instrument
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -22,11 +23,25 @@ func (c *invocation) compile() error {
 	if u.own || !HasHooks(os.Getenv("GOOS"), goarch) || len(hooksOf(u.pkg)) == 0 {
 		return c.compileUnit(u)
 	}
-	if hooked, fits := u.withHooks(goarch); fits && c.compileUnit(hooked) == nil {
-		return nil
+	if hooked, fits := u.withHooks(goarch); fits {
+		if err := c.compileUnit(hooked); !isSourceError(err) {
+			return err
+		}
 	}
 	return c.compileUnit(u.withoutHooks())
 }
+
+// A sourceError is a fault in the text that was compiled. Only such an error justifies compiling a package
+// with less instrumentation. The go command caches the result, so it would outlast a kill or a full disk.
+type sourceError struct{ error }
+
+func isSourceError(err error) bool {
+	return errors.As(err, new(sourceError))
+}
+
+// endsWithDiagnostic matches output whose last message has a position. An earlier message may be one of
+// -gcflags=-m, before a crash.
+var endsWithDiagnostic = regexp.MustCompile(`(?m)^\S.*:\d+\]?: .*(\n[ \t].*)*\s*\z`)
 
 // compileUnit instruments and compiles a package.
 func (c *invocation) compileUnit(u unit) (err error) {
@@ -36,7 +51,7 @@ func (c *invocation) compileUnit(u unit) (err error) {
 			return err // the compiler has reported it better
 		}
 		// The package would be missing from the trace, and less work passes for an improvement.
-		return fmt.Errorf("%v: the compiler accepts this, but msgpath was built with %s and cannot parse it: reinstall msgpath with the release of Go that builds this program", syntaxErr, runtime.Version())
+		return fmt.Errorf("%w: the compiler accepts this, but msgpath was built with %s and cannot parse it: reinstall msgpath with the release of Go that builds this program", sourceError{syntaxErr}, runtime.Version())
 	}
 	var files map[string][]byte
 	switch c.pkg {
@@ -48,12 +63,11 @@ func (c *invocation) compileUnit(u unit) (err error) {
 		return c.compileEvents(r)
 	}
 	if err == nil {
-		err = c.compileWith(u, files)
+		if err = c.compileWith(u, files); !isSourceError(err) {
+			return err
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("package %s of this release of Go cannot be traced; %s to %s are supported:\n%v", c.pkg, Oldest, Newest, err)
-	}
-	return nil
+	return fmt.Errorf("package %s of this release of Go cannot be traced; %s to %s are supported:\n%w", c.pkg, Oldest, Newest, err)
 }
 
 // firstFile returns the index of the first source file among the arguments. The files come last, and
@@ -106,8 +120,8 @@ func (c *invocation) compileEvents(r *rewriting) error {
 	if len(files)+len(r.hooked) == 0 {
 		return c.run(c.args)
 	}
-	if c.compileWith(r.unit, files) == nil {
-		return nil
+	if err := c.compileWith(r.unit, files); !isSourceError(err) {
+		return err
 	}
 	if err := c.run(c.args); err != nil {
 		return err // the package's own fault
@@ -122,16 +136,20 @@ func (c *invocation) compileEvents(r *rewriting) error {
 	broken := r.found
 	for _, e := range r.found {
 		rest := slices.DeleteFunc(slices.Clone(broken), func(other event) bool { return other == e })
-		if err := without(rest); err == nil {
+		switch err := without(rest); {
+		case err == nil:
 			broken = rest
-		} else if e.user {
-			return fmt.Errorf("--event %s does not compile:\n%v", e, err)
+		case !isSourceError(err):
+			return err
+		case e.user:
+			return fmt.Errorf("--event %s does not compile:\n%w", e, err)
 		}
 	}
-	if err := without(broken); err != nil {
-		return fmt.Errorf("package %s cannot be traced:\n%v", c.pkg, err)
+	err := without(broken)
+	if isSourceError(err) {
+		return fmt.Errorf("package %s cannot be traced:\n%w", c.pkg, err)
 	}
-	return nil
+	return err
 }
 
 // compileWith runs the compiler with the hooks of a unit, and with further files replaced or added. Its error
@@ -163,8 +181,12 @@ func (c *invocation) compileWith(u unit, edited map[string][]byte) error {
 		}
 	}
 	out, err := exec.Command(c.tool, args...).CombinedOutput()
+	// The exit status is not wrapped, because Tool prints nothing for one.
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() && endsWithDiagnostic.Match(out) {
+		return sourceError{fmt.Errorf("%s(%v)", out, err)}
+	}
 	if err != nil {
-		return fmt.Errorf("%s(%v)", out, err) // not wrapped: Tool prints nothing for an exit code
+		return fmt.Errorf("the compiler stopped in package %s: %s(%v)", c.pkg, out, err)
 	}
 	_, err = os.Stdout.Write(out)
 	return err

@@ -1,6 +1,7 @@
 package instrument
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,6 +26,57 @@ func TestPackageIsNeverSilentlyUntraced(t *testing.T) {
 		if err := c.compile(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("with %s as the compiler: got %v, want %q", compiler, err, want)
 		}
+	}
+}
+
+// The go command caches whatever a successful tool has written.
+func TestOnlyADiagnosticReducesInstrumentation(t *testing.T) {
+	shell, err := exec.LookPath("sh")
+	if err != nil {
+		t.Skip(err)
+	}
+	t.Setenv("GOOS", "linux")
+	t.Setenv("GOARCH", "amd64")
+	const (
+		hooked   = "package sync\nfunc (p *Pool) Get() any {\n}\nfunc (p *Pool) Put(x any) {\n}\n"
+		counted  = "package wire\nfunc (n *Note) Unmarshal(b []byte) error { return nil }\n"
+		passes   = "true"
+		rejects  = `printf 'pool.go:2: too many arguments\n\thave (int)\n'; exit 2`
+		isKilled = "kill -9 $$"
+		remarks  = "echo 'pool.go:2:6: can inline f'; "
+	)
+	for _, tt := range []struct {
+		name, source string
+		calls        []string // what the compiler does each time; a further call passes
+		want         string   // in the error
+	}{
+		{"hooks that do not fit", hooked, []string{rejects, passes, rejects}, ""},
+		{"a kill with hooks", hooked, []string{isKilled}, "killed"},
+		{"a kill in the last attempt with hooks", hooked, []string{rejects, passes, isKilled}, "killed"},
+		{"an event that does not fit", counted, []string{rejects, passes, rejects}, ""},
+		{"a kill while an event is tried", counted, []string{rejects, passes, isKilled}, "killed"},
+		{"a kill after a remark", counted, []string{remarks + isKilled}, "killed"},
+		{"no memory after a remark", counted, []string{remarks + "echo 'fatal error: out of memory'; exit 2"}, "out of memory"},
+		{"a full disk", counted, []string{"echo 'compile: writing output: no space left'; exit 1"}, "no space"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			if err := os.WriteFile("pool.go", []byte(tt.source), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			var script strings.Builder
+			for i, call := range tt.calls {
+				fmt.Fprintf(&script, "if mkdir %d 2>/dev/null; then %s; exit; fi\n", i, call)
+			}
+			pkg := strings.Fields(tt.source)[1]
+			c := invocation{tool: shell, args: []string{"-c", script.String(), "-std", "-p", pkg, "pool.go"}, pkg: pkg, dir: t.TempDir()}
+			if err := c.compile(); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
+				t.Errorf("got %v, want %q", err, tt.want)
+			}
+			if _, err := os.Stat(fmt.Sprint(len(tt.calls) - 1)); err != nil {
+				t.Errorf("the compiler was called fewer than %d times", len(tt.calls))
+			}
+		})
 	}
 }
 
