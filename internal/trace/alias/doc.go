@@ -61,7 +61,7 @@
 // # What it cannot see
 //
 //   - Most calls of a hot line: after 16 loans for a call stack it makes ever fewer. It watches
-//     the origins of the last 64, and lends nothing above 4 MiB.
+//     the origins of 64 loans at a time, and lends nothing above 4 MiB.
 //   - The release of memory from other free lists, C, mmap or a pointer in a pooled struct. A removed copy
 //     of it still shows as outliving its call.
 //   - Bytes that a result holds in a map, an interface or an unexported field, unless something reads them.

@@ -2,7 +2,7 @@ package fence
 
 import "sync/atomic"
 
-// watched holds the latest loans that end when something happens to their origin. Every read of
+// watched holds loans that end when something happens to their origin. Every read of
 // the program consults it, so it is short and can be searched without the lock.
 var (
 	watched [64]struct {
@@ -14,11 +14,37 @@ var (
 
 func watch(l *loan) {
 	watchMoves() // which slows every copy, so it waits for the first origin
-	entry := &watched[(everWatched.Add(1)-1)%uint32(len(watched))]
+	index := int(everWatched.Add(1) - 1)
+	if index >= len(watched) {
+		index = evictable()
+	}
+	entry := &watched[index]
 	origin := spanOf(l.origin)
 	entry.loan = l
 	entry.start.Store(origin.start)
 	entry.size.Store(origin.size)
+}
+
+// evictable returns the entry of a full table that gives way: a loan that has ended, or else the oldest of
+// the most common kind. The last tokens of abandoned Scanners never end, and must not push out a removed copy.
+func evictable() int {
+	var counts, oldest [len(kindNames)]int
+	var commonest kind
+	for i := range watched {
+		l := watched[i].loan
+		if l.ending != notEnded {
+			return i
+		}
+		// Pages are lent in ascending order.
+		if counts[l.kind] == 0 || l.pages.start < watched[oldest[l.kind]].loan.pages.start {
+			oldest[l.kind] = i
+		}
+		counts[l.kind]++
+		if counts[l.kind] > counts[commonest] {
+			commonest = l.kind
+		}
+	}
+	return oldest[commonest]
 }
 
 // isWatched reports whether [watching] may find anything. It needs no lock.
