@@ -46,10 +46,11 @@
 //
 //   - Only benchmarks whose test binary or testdata the change can alter take part (change.Change.Alters), unless
 //     --bench or --update is given or the settings of tracing have changed. If that leaves none, it passes.
-//   - Both sides run the working tree's test files and data. If the base cannot, it runs its own test files, and
-//     failing that its own data too (baseline.go). A fall in an edited benchmark, or with other data, is then
-//     no improvement. What the base cannot run at all is not compared, and passes. A run of the base that
-//     fails is made up to three times before that is concluded (experiment.runBase).
+//   - Both sides run the working tree's test files and data. For a row that the base cannot run so, it takes its
+//     own test files, and failing that its own data too (rows.go). A fall in an edited benchmark, or with other
+//     data, is then no improvement. What the base cannot run at all is not compared, and passes. Before that is
+//     concluded, the base runs up to three times if it fails (experiment.runBase), and twice if only the base
+//     hangs or skips (experiment.retryBase).
 //   - A benchmark is invalid if it fails, hangs or does not build, and the base has none of that name or
 //     runs it (trial.isNewlyBroken). One that is broken on both sides is not compared.
 //   - If a benchmark fails in only some runs on both sides, its passing runs are compared. If it times out

@@ -8,9 +8,12 @@ import (
 // A baseline is what the base has shown of a benchmark.
 type baseline struct {
 	before  measurement // what the working tree is compared with
-	version version     // that before has run
+	version version     // that before has run, apart from the rows of the fallbacks
 
-	// own shows what was broken already. It has the base's own test files, unless before is sound.
+	// fallbacks have the rows of before that only a later version can run.
+	fallbacks []fallback
+
+	// own shows what was broken already. It has the base's own test files, unless the version newTests is sound.
 	own measurement
 
 	// listed shows which series the base's own version has, and so which are new or have vanished.
@@ -21,8 +24,9 @@ type baseline struct {
 // listIterations is the length of a run that only shows which series a benchmark has.
 const listIterations = 2
 
-// chooseBaseline runs the base with as much of the working tree as it can run.
-func (e *experiment) chooseBaseline(ctx context.Context) (b baseline, err error) {
+// surveyBase runs the versions of the base until one is sound, and finds out what the base's own version has.
+// It leaves the choice of what is compared to [experiment.chooseRows].
+func (e *experiment) surveyBase(ctx context.Context) (b baseline, err error) {
 	b.ownVersion = ownTests
 	switch {
 	case e.lock != nil:
@@ -32,30 +36,28 @@ func (e *experiment) chooseBaseline(ctx context.Context) (b baseline, err error)
 		b.own = b.listed
 		return b, err
 	case e.isNew && e.hasNewTests: // the base has no version of its own
-		b.before, err = e.runBase(ctx, request{version: newTests})
+		_, err = e.runWhole(ctx, newTests, 0)
 		return b, err
 	}
 
+	ran := newTests
 	if e.hasNewTests {
-		if b.before, err = e.runBase(ctx, request{version: newTests}); err != nil {
+		if b.own, err = e.runWhole(ctx, newTests, 0); err != nil {
 			return b, err
 		}
 	}
-	b.own = b.before
-	if !b.before.isSound() {
+	if !b.own.isSound() {
 		if b.own, b.ownVersion, err = e.bestOf(ctx, 0, ownTests, ownData); err != nil {
 			return b, err
 		}
-		if !b.before.works() || b.own.isSound() {
-			b.before, b.version = b.own, b.ownVersion
-		}
+		ran = b.ownVersion
 	}
 
 	// Other test files or other test data may have other rows.
 	b.listed = b.own
-	hasOtherTests := b.version == newTests && e.isEdited
-	hasOtherData := b.version != ownData && e.editsTestData
-	if b.before.isSound() && (hasOtherTests || hasOtherData) {
+	hasOtherTests := ran == newTests && e.isEdited
+	hasOtherData := ran != ownData && e.editsTestData
+	if b.own.isSound() && (hasOtherTests || hasOtherData) {
 		b.listed, b.ownVersion, err = e.list(ctx)
 	}
 	return b, err
@@ -76,7 +78,7 @@ func (e *experiment) bestOf(ctx context.Context, iterations int, versions ...ver
 		if v == ownData && !e.hasOwnData {
 			continue
 		}
-		m, err := e.runBase(ctx, request{version: v, iterations: iterations})
+		m, err := e.runWhole(ctx, v, iterations)
 		if err != nil || m.isSound() {
 			return m, v, err
 		}
@@ -85,6 +87,42 @@ func (e *experiment) bestOf(ctx context.Context, iterations int, versions ...ver
 		}
 	}
 	return best, of, nil
+}
+
+// runWhole runs all rows of a version of the base. It remembers the run that has chosen its own length.
+func (e *experiment) runWhole(ctx context.Context, v version, iterations int) (measurement, error) {
+	if m, isSurveyed := e.surveyed[v]; isSurveyed && iterations == 0 {
+		return m, nil
+	}
+	m, err := e.runBase(ctx, request{version: v, iterations: iterations})
+	if iterations == 0 {
+		e.surveyed[v] = m
+	}
+	return m, err
+}
+
+// commonIterations returns a length that suits every version that works, or 0 if none does.
+func (e *experiment) commonIterations() (iterations int) {
+	for _, m := range e.surveyed {
+		if m.works() && (iterations == 0 || m.iterations < iterations) {
+			iterations = m.iterations
+		}
+	}
+	return iterations
+}
+
+// baseVersions returns the versions that the base has of the benchmark, the best baseline first.
+func (e *experiment) baseVersions() (versions []version) {
+	if e.hasNewTests {
+		versions = append(versions, newTests)
+	}
+	if !e.hasNewTests || !e.isNew {
+		versions = append(versions, ownTests)
+	}
+	if e.hasOwnData {
+		versions = append(versions, ownData)
+	}
+	return versions
 }
 
 // baseAttempts is how often the base runs before its failure is believed. Of the benchmarks that fail in

@@ -49,8 +49,10 @@ func (j *judgement) sortTrials() (c compared) {
 			}
 			j.noteAbout("new, and also run on the base's code", name)
 		}
-		if !t.hasOneWorkload() {
-			c.edited = append(c.edited, slices.DeleteFunc(t.after.valid(), func(run verdict.Run) bool { return !hasSeries(after.Runs, run) })...)
+		for _, run := range t.after.valid() {
+			if hasSeries(after.Runs, run) && !t.hasOneWorkload(run) {
+				c.edited = append(c.edited, run)
+			}
 		}
 		c.uncompared = append(c.uncompared, t.before.lacks(t.after)...)
 		c.vanished = append(c.vanished, t.vanished()...)

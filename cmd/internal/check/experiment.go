@@ -49,19 +49,18 @@ type experiment struct {
 	limit    time.Duration // of one run
 	differs  func(before, after verdict.Record) bool
 	progress func(format string, args ...any)
+
+	surveyed map[version]measurement // the versions that surveyBase has run at full length
 }
 
 // conduct measures the benchmark on both sides.
 func (e *experiment) conduct(ctx context.Context) (t trial, err error) {
 	t.subject = e.subject
-	if t.baseline, err = e.chooseBaseline(ctx); err != nil || e.isRemoved {
+	e.surveyed = make(map[version]measurement)
+	if t.baseline, err = e.surveyBase(ctx); err != nil || e.isRemoved {
 		return t, err
 	}
-	iterations := 0
-	if t.before.works() {
-		iterations = t.before.iterations
-	}
-	if t.after, err = e.runner.run(ctx, request{version: workingTree, iterations: iterations}); err != nil {
+	if t.after, err = e.runner.run(ctx, request{version: workingTree, iterations: e.commonIterations()}); err != nil {
 		return t, err
 	}
 	if t, err = e.settleFailures(ctx, t); err != nil {

@@ -179,13 +179,38 @@ func TestChooseBaseline(t *testing.T) {
 		{"and fails no unchanged work", ofCode, script{ownTests: "x 1", workingTree: "1"}, 0, "SAME: all", "", "0 2 0 1"},
 		{"a repair of the code", ofCode, script{ownTests: "x", workingTree: "1"}, 0, "not compared", "", "0 3 0 1"},
 		{"a base that fails slowly", ofCode, script{ownTests: "x@70s", workingTree: "1"}, 0, "not compared", "", "0 2 0 1"},
-		{"a base that hangs", ofCode, script{ownTests: "1@1h", workingTree: "1"}, 0, "not compared", "", "0 1 0 1"},
+		{"a base that hangs", ofCode, script{ownTests: "1@1h", workingTree: "1"}, 0, "not compared", "", "0 2 0 1"},
+		{"a hang on both sides is not repeated", ofCode, script{ownTests: "1@1h", workingTree: "1@1h"}, 0, "broken on both sides", "", "0 1 0 1"},
+		{"one hang excuses no rise", ofCode, script{ownTests: "1@1h 1", workingTree: "2"}, 1, worse, "time limit", ""},
+		{"one hang excuses no failure", ofCode, script{ownTests: "1@1h 1", workingTree: "x"}, 3, "UNUSABLE", "", ""},
+		{"one hang excuses no removal", ofCode, script{ownTests: "1@1h a=1,b=1", workingTree: "a=1"}, 1, "no longer measured", "", ""},
+		{"one hang changes no data", ofTestData, script{ownTests: "1@1h 1", ownData: "3", workingTree: "2"}, 1, worse, ownOnly, ""},
+		{"one skip excuses no rise", ofCode, script{ownTests: "skip 1", workingTree: "2"}, 1, worse, "", ""},
+		{"nor does one skip of a row", ofCode, script{ownTests: "a=1 a=1,b=1", workingTree: "a=1,b=2"}, 1, worse, "", ""},
 
 		{"a new benchmark", experiment{subject: added, hasNewTests: true}, script{newTests: "1", workingTree: "2"}, 0, "the benchmark is new", "", ""},
 		{"one of new code", experiment{subject: added, hasNewTests: true}, script{newTests: "build", workingTree: "2"}, 0, "not compared", "", "1 0 0 1"},
 		{"a removed benchmark", experiment{subject: removed}, script{ownTests: "1"}, 1, "no longer measured", "", "0 1 0 0"},
 		{"one removed with its input", experiment{subject: removed, hasOwnData: true}, script{ownTests: "x", ownData: "1"}, 1, "no longer measured", "", ""},
 		{"a broken one removed", experiment{subject: removed, hasOwnData: true}, script{ownTests: "x", ownData: "x"}, 0, "did not work on the base", "", ""},
+	})
+}
+
+// The base cannot read the working tree's file for row b, and the file for row a has changed its length.
+func TestEachRowHasItsOwnBaseline(t *testing.T) {
+	const ownOnly = "compared with its own version"
+	conductAll(t, []experimentCase{
+		{"a new row and longer data", ofTestData, script{ownTests: "a=4,b=x", ownData: "a=3", workingTree: "a=4,b=1"}, 0, "SAME", ownOnly, ""},
+		{"shorter data and a copy", ofTestData, script{ownTests: "a=1,b=x", ownData: "a=3", workingTree: "a=2,b=2"}, 1, "WORSE", ownOnly, ""},
+		{"a removed copy", ofTestData, script{ownTests: "a=2,b=x", ownData: "a=2", workingTree: "a=1,b=1"}, 0, "BETTER", ownOnly, ""},
+		{"the new row crashes first", ofTestData, script{ownTests: "b=!,a=1", ownData: "a=3", workingTree: "b=2,a=2"}, 1, "WORSE", ownOnly, ""},
+		{"the rows are in the source", ofBenchmark, script{newTests: "a=1,b=x", ownTests: "a=3", workingTree: "a=2,b=2"}, 1, "WORSE", ownOnly, ""},
+
+		{"a converted row and longer data", ofTestData, script{ownTests: "a=4,b=x", ownData: "a=3,b=1", workingTree: "a=4,b=1"}, 0, "improvement: BenchmarkHandle/b", "", ""},
+		{"a copy beside it", ofTestData, script{ownTests: "a=1,b=x", ownData: "a=3,b=1", workingTree: "a=2,b=1"}, 1, "in BenchmarkHandle/a", "further run", ""},
+		{"a copy in it", ofTestData, script{ownTests: "a=4,b=x", ownData: "a=3,b=1", workingTree: "a=4,b=2"}, 1, "in BenchmarkHandle/b", "Handle/a", "0 7 5 5"},
+		{"a fall in it", ofTestData, script{ownTests: "a=1,b=x", ownData: "a=1,b=2", workingTree: "a=1,b=1"}, 0, ownOnly, "BETTER", ""},
+		{"a copy beside a skipped one", ofTestData, script{ownTests: "a=1", ownData: "a=3,b=1", workingTree: "a=2,b=1"}, 1, "in BenchmarkHandle/a", "", ""},
 	})
 }
 

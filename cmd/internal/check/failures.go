@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 	"time"
-
-	"github.com/msgpath/msgpath/verdict"
 )
 
 // maxRetries is how often each side of a benchmark that may be flaky runs again. It finds a failure
@@ -14,39 +12,38 @@ const maxRetries = 20
 
 // settleFailures gets as much as it can from a benchmark that has failed on either side, or skipped a row.
 func (e *experiment) settleFailures(ctx context.Context, t trial) (_ trial, err error) {
-	switch {
-	case t.before.failure.is(failed):
-		t.before, err = e.passingOnBase(ctx, t)
-	case t.before.isSound() && !t.isNew:
-		t.baseline, err = e.withSkippedRows(ctx, t)
+	if e.lock != nil {
+		return t, nil
 	}
-	if err != nil {
+	if t.baseline, err = e.retryBase(ctx, t); err != nil {
+		return t, err
+	}
+	if t.baseline, err = e.chooseRows(ctx, t); err != nil {
 		return t, err
 	}
 	return e.retry(ctx, t)
 }
 
-// withSkippedRows returns another baseline if the base has left out a row that its own version has. A benchmark
-// may skip the files that the code cannot read, and such a row would not be compared.
-func (e *experiment) withSkippedRows(ctx context.Context, t trial) (baseline, error) {
-	skipped := t.before.lacks(t.after)
-	for _, v := range []version{ownTests, ownData} {
-		if len(skipped) == 0 || v <= t.version || v == ownData && !e.hasOwnData {
+// retryBase runs a version of the base once more if it has hung or skipped where the working tree has not.
+// Unlike the attempts of [experiment.runBase], this costs nothing for a benchmark that hangs on both sides.
+func (e *experiment) retryBase(ctx context.Context, t trial) (baseline, error) {
+	for _, v := range e.baseVersions() {
+		m, isSurveyed := e.surveyed[v]
+		if !isSurveyed || e.isNew || m.failure.is(failed) || m.failure.is(doesNotBuild) {
 			continue
 		}
-		own, err := e.runBase(ctx, request{version: v, iterations: t.after.iterations})
+		excusesFailure := m.failure.is(timedOut) && t.after.failure.is(failed)
+		if len(m.lacks(t.after)) == 0 && !excusesFailure {
+			continue
+		}
+		second, err := e.again(ctx, v, t.after, 0)
 		if err != nil {
 			return t.baseline, err
 		}
-		if !own.isSound() || !slices.ContainsFunc(skipped, func(run verdict.Run) bool { return hasSeries(own.valid(), run) }) {
-			continue
+		if len(second.valid()) > len(m.valid()) {
+			e.surveyed[v] = second
+			return e.surveyBase(ctx)
 		}
-		b := t.baseline
-		b.before, b.version, b.own = own, v, own
-		if v >= b.ownVersion {
-			b.listed, b.ownVersion = own, v
-		}
-		return b, nil
 	}
 	return t.baseline, nil
 }
@@ -54,26 +51,27 @@ func (e *experiment) withSkippedRows(ctx context.Context, t trial) (baseline, er
 // passingOnBase traces the sub-benchmarks that pass on the base by themselves, if a crash there has kept
 // some from running. Otherwise a change that repairs one of them could add any work to the others,
 // or break them.
-func (e *experiment) passingOnBase(ctx context.Context, t trial) (measurement, error) {
-	valid, invalid := t.before.runs()
+func (e *experiment) passingOnBase(ctx context.Context, t trial, v version, crashed measurement) (measurement, error) {
+	valid, invalid := crashed.runs()
+	tried := slices.Concat(valid, invalid, t.before.valid())
 	passing := fullNames(valid)
 	for _, run := range slices.Concat(t.after.runs()) {
 		name := fullName(run)
-		if hasSeries(valid, run) || hasSeries(invalid, run) || name == t.Function {
+		if hasSeries(tried, run) || name == t.Function {
 			continue // it has had its turn
 		}
-		alone, err := e.runBase(ctx, request{version: t.version, iterations: t.after.iterations, names: []string{name}})
+		alone, err := e.runBase(ctx, request{version: v, iterations: t.after.iterations, names: []string{name}})
 		if err != nil {
-			return t.before, err
+			return crashed, err
 		}
 		if alone.isSound() {
 			passing = append(passing, name)
 		}
 	}
 	if len(passing) == len(valid) {
-		return t.before, nil
+		return crashed, nil
 	}
-	return e.runBase(ctx, request{version: t.version, iterations: t.after.iterations, names: passing})
+	return e.runBase(ctx, request{version: v, iterations: t.after.iterations, names: passing})
 }
 
 // retry finds out whether the change is to blame for a benchmark that it seems to have broken. If not, the
@@ -95,7 +93,7 @@ func (e *experiment) retry(ctx context.Context, t trial) (_ trial, err error) {
 // that, the load of the machine decides which run is stopped, so the working tree gets twice the base's time.
 func (e *experiment) retrySlow(ctx context.Context, t trial) (trial, error) {
 	e.progress("%s reached the time limit: timing the base", t.Benchmark)
-	timed, err := e.again(ctx, t.version, t.before, 2*e.limit)
+	timed, err := e.baseAgain(ctx, t.baseline, 2*e.limit)
 	limit := (2 * timed.took).Round(time.Second)
 	if err != nil || !timed.works() || limit <= e.limit {
 		return t, err

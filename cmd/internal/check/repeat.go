@@ -18,7 +18,7 @@ func (e *experiment) repeat(ctx context.Context, t trial) (trial, error) {
 	mayReplaceFailed := func(round int) bool { return t.isFlaky && round <= maxRetries && time.Since(started) < e.limit }
 	for round := 1; round < rule.RunsPerSide || mayReplaceFailed(round); round++ {
 		if e.lock == nil && len(t.before.traces) < rule.RunsPerSide {
-			again, err := e.again(ctx, t.version, t.before, t.limit)
+			again, err := e.baseAgain(ctx, t.baseline, t.limit)
 			if err != nil {
 				return t, err
 			}

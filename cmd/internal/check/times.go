@@ -48,8 +48,8 @@ func (s *session) time(ctx context.Context, trials []trial) (t timings, err erro
 	for _, tried := range keepApart(trials) {
 		t.of += len(tried.after.valid())
 		for _, run := range tried.after.valid() {
-			if tried.hasOneWorkload() && hasSeries(tried.before.valid(), run) {
-				base, err := s.sideOf(tried.version, tried.Package)
+			if tried.hasOneWorkload(run) && hasSeries(tried.before.valid(), run) {
+				base, err := s.sideOf(tried.versionOf(run), tried.Package)
 				if err != nil {
 					return t, err
 				}

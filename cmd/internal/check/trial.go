@@ -28,9 +28,10 @@ type trial struct {
 	isFlaky      bool // some runs fail on each side, and are left out
 }
 
-// hasOneWorkload reports whether both sides ran the same benchmark.
-func (t trial) hasOneWorkload() bool {
-	return t.version == newTests || t.version == ownTests && !t.isEdited
+// hasOneWorkload reports whether both sides ran the same benchmark for a row.
+func (t trial) hasOneWorkload(run verdict.Run) bool {
+	v := t.versionOf(run)
+	return v == newTests || v == ownTests && !t.isEdited
 }
 
 // isNewSeries reports whether the base has no such benchmark, or its own version ran to its end without a series.
@@ -54,9 +55,7 @@ func (t trial) vanished() []verdict.Run {
 // records returns the valid series of both sides.
 func (t trial) records() (before, after verdict.Record) {
 	before, after = t.before.record(), t.after.record()
-	if t.hasOneWorkload() {
-		keepSizes(before, after)
-	}
+	t.keepSizes(before, after)
 	return before, after
 }
 
@@ -72,9 +71,12 @@ func inCommon(was, is verdict.Record) (before, after verdict.Record) {
 
 // keepSizes gives all runs of a series the message size of its first run on the base, where only copies show
 // that size. Otherwise a copy that grew from a header to the payload would pass for a larger message.
-func keepSizes(before, after verdict.Record) {
+func (t trial) keepSizes(before, after verdict.Record) {
 	sizes := make(map[verdict.Series]float64)
 	for _, was := range before.Runs {
+		if !t.hasOneWorkload(was) {
+			continue
+		}
 		isInferred := func(is verdict.Run) bool { return is.Series == was.Series && is.SizeFrom == verdict.SizeFromCopies }
 		size := before.Sample(was, verdict.MessageSize, 0)
 		if was.Number == 1 && isInferred(was) && slices.ContainsFunc(after.Runs, isInferred) && size > 0 {
