@@ -54,21 +54,27 @@ func isOfBenchmarks(declaration ast.Decl) bool {
 	case *ast.GenDecl:
 		return d.Tok != token.IMPORT
 	case *ast.FuncDecl:
-		name := edit.FuncName(d)
-		return !isTest(name) && !gotree.HasTestPrefix(name, "Example") && !gotree.HasTestPrefix(name, "Fuzz")
+		return !isTest(edit.FuncName(d))
 	}
 	return true
 }
 
+// isTest reports whether go test -run can select a function.
 func isTest(name string) bool {
-	return gotree.HasTestPrefix(name, "Test") && name != "TestMain" && token.IsIdentifier(name)
+	hasPrefix := gotree.HasTestPrefix(name, "Test") || gotree.HasTestPrefix(name, "Fuzz") || gotree.HasTestPrefix(name, "Example")
+	return hasPrefix && name != "TestMain" && token.IsIdentifier(name)
 }
 
-// UnchangedTests returns the test functions that a package has with the same code on both sides.
-func (c *Change) UnchangedTests(importPath string) []*Function {
-	before, after := c.testsOf(importPath)
-	changed := after.without(before)
-	return slices.DeleteFunc(after.Functions, func(f *Function) bool { return !isTest(f.Name) || slices.Contains(changed, f) })
+// Tests returns the sorted names of the tests, fuzz tests and examples of a package.
+func Tests(t *gotree.Tree, importPath string) (names []string) {
+	p := t.Packages[importPath]
+	for _, f := range readCode(t, p, p.TestFiles()).Functions {
+		if isTest(f.Name) {
+			names = append(names, f.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // TestsOfChange returns functions of a package's test files in the working tree, by name: those that are

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"regexp"
 	"strings"
+	"time"
 )
 
 // A Case is a top-level test, example, fuzz test or benchmark that has started.
@@ -33,6 +34,7 @@ const mark = "\x16"
 
 var (
 	frame    = regexp.MustCompile(mark + `\s*(?:=== (RUN|PAUSE|CONT) +|--- (PASS|FAIL|SKIP): )([^\s/]+)\s`)
+	passLine = regexp.MustCompile(mark + `\s*--- PASS: ([^\s/]+)(/\S*)? \(([\d.]+s)\)`)
 	lastLine = regexp.MustCompile(mark + `(PASS|FAIL)\n`)
 
 	statuses = map[string]Status{"RUN": Running, "CONT": Running, "PAUSE": Paused, "PASS": Passed, "FAIL": Failed, "SKIP": Skipped}
@@ -56,6 +58,31 @@ func (r Result) CasesAt(text string) (cases []Case, found bool) {
 		cases, _ = casesIn(before)
 	}
 	return cases, found
+}
+
+// A Pass is a top-level test that has passed.
+type Pass struct {
+	Count int // of the test and its subtests that have passed
+	Took  time.Duration
+}
+
+// Passes returns the tests of a framed run that have passed, by name.
+func (r Result) Passes() map[string]Pass {
+	passes, subtests := make(map[string]Pass), make(map[string]Pass)
+	for _, m := range passLine.FindAllStringSubmatch(string(r.framed), -1) {
+		name, subtest := m[1], m[2]
+		took, _ := time.ParseDuration(m[3]) // package testing has printed it
+		below := subtests[name]
+		below.Count++
+		switch strings.Count(subtest, "/") {
+		case 0: // its own time lacks that of parallel subtests
+			passes[name] = Pass{Count: below.Count, Took: max(took, below.Took)}
+		case 1:
+			below.Took += took
+		}
+		subtests[name] = below
+	}
+	return passes
 }
 
 func casesIn(framed []byte) (cases []Case, latest Case) {

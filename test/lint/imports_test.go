@@ -172,7 +172,7 @@ var rules = map[string]rule{
 	"cmd/internal/annotate":                {may: []string{"verdict/...", "internal/escape", "internal/evidence/accept", "internal/evidence/outcome"}},
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/commits", "cmd/internal/rounds", "internal/command"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/rounds", "cmd/msgpath/internal/benchdiff"}},
-	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/change", "internal/command", "internal/escape", "internal/evidence/...", "internal/gotree", "internal/plural", "internal/sharing", "internal/textfile", "internal/trace/alias", "internal/trace/instrument", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/rounds", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
+	"cmd/internal/check":                   {may: []string{"verdict", "verdict/diff", "internal/change", "internal/command", "internal/escape", "internal/evidence/...", "internal/gotree", "internal/plural", "internal/sharing", "internal/textfile", "internal/trace/alias", "internal/trace/instrument", "internal/trace/recorder/tracefile", "cmd/internal/annotate", "cmd/internal/commits", "cmd/internal/rounds", "cmd/internal/trace"}, never: slices.Concat(noLibp2p, noSQL)},
 	"cmd/internal/version":                 {},
 	"cmd/internal/rounds":                  {may: []string{"internal/evidence/rule"}},
 	"cmd/internal/commits":                 {may: []string{"internal/command"}},

@@ -37,7 +37,11 @@ type Result struct {
 
 	// These do not change the exit code. Only msgpath check gives advice.
 	Caveats []string `json:"caveats,omitempty"` // clauses of the headline that say what the benchmarks did not cover
-	Advice  []Cause  `json:"advice,omitempty"`  // changes that only unit tests show
+	Advice  []Cause  `json:"advice,omitempty"`  // changes that only unit tests show; their figures are totals
+
+	// Unreached says that nothing that was compared is known to run the changed code. Unchanged counts are then
+	// NOT COMPARED, and not SAME.
+	Unreached bool `json:"unreached,omitempty"`
 
 	AcceptsRise bool `json:"acceptsRise,omitempty"` // [Review] has moved a changed count from Causes to Rises
 
@@ -233,6 +237,7 @@ func Join(results ...Result) (all Result) {
 		all.Falls = append(all.Falls, r.Falls...)
 		all.Caveats = append(all.Caveats, r.Caveats...)
 		all.Advice = append(all.Advice, r.Advice...)
+		all.Unreached = all.Unreached || r.Unreached
 		all.AcceptsRise = all.AcceptsRise || r.AcceptsRise
 		all.Aliasing = cmp.Or(all.Aliasing, r.Aliasing)
 		all.Reviews = append(all.Reviews, r.Reviews...)

@@ -59,12 +59,17 @@ func (r Result) Headline() (all []Statement) {
 	for _, sentence := range r.advisoryEntries(r.Rises) {
 		all = append(all, Statement{Verdict: outcome.VerdictCostlier, Sentence: sentence})
 	}
+	costlier, cheaper := r.testStatements()
+	all = append(all, costlier...)
 	for _, c := range entriesOf(falls) {
 		all = append(all, Statement{Verdict: c.verdict(), Sentence: c.Sentence, Cause: c})
 	}
+	all = append(all, cheaper...)
 	caveats := strings.Join(r.Caveats, "; ")
 	isQuiet := len(all) == len(r.Reviews) // a review is no verdict on the work
 	switch hasVerdict := r.Equal > 0 || isQuiet && (len(r.Measured) > 0 || r.Skipped != ""); {
+	case r.Unreached && isQuiet && len(r.Falls) == 0:
+		all = append(all, Statement{Verdict: outcome.VerdictNotCompared, Sentence: r.unreached()})
 	case caveats != "" && !hasVerdict:
 		all = append(all, Statement{Verdict: outcome.VerdictNotCompared, Sentence: caveats})
 	case caveats != "":

@@ -85,8 +85,11 @@ func WriteCSV(w io.Writer, r Result) error {
 	for _, clause := range r.Caveats {
 		rows = append(rows, []string{outcome.VerdictNotCompared, "", "", "", "", "", "", "", clause})
 	}
-	for _, advice := range r.Advice {
-		rows = append(rows, []string{"ADVICE", "", "", "", "", "", "", "", advice.Sentence})
+	if r.Unreached {
+		rows = append(rows, []string{outcome.VerdictNotCompared, "", "", "", "", "", "", "", unreachedClause})
+	}
+	for _, s := range slices.Concat(r.testStatements()) {
+		rows = append(rows, []string{s.Verdict, "", "", "", "", "", "", "", s.Sentence})
 	}
 	for _, t := range slices.Concat(r.Times, r.Others) {
 		rows = append(rows, []string{t.Answer, t.Scenario, t.Path, "", "", t.Metric, number(t.Before), number(t.After), t.Reason})
@@ -113,14 +116,11 @@ func write(w io.Writer, document string) error {
 	return nil
 }
 
-// lines returns the headline, followed by the advice and the notes.
+// lines returns the headline, followed by the notes.
 func (r Result) lines() []Statement {
 	all := r.Headline()
 	if r.Aliasing != "" {
 		all = append(all, Statement{Verdict: "Aliasing", Sentence: r.Aliasing})
-	}
-	for i, advice := range r.Advice {
-		all = append(all, Statement{Verdict: "Advice", Sentence: advice.Sentence, Cause: &r.Advice[i]})
 	}
 	if r.Legend != "" {
 		all = append(all, Statement{Verdict: "Note", Sentence: r.Legend})

@@ -122,7 +122,7 @@ func (a *answer) addComparison(r *diff.Result) (better, rises []finding) {
 			better = append(better, f)
 		case s.Verdict == outcome.VerdictCostlier:
 			rises = append(rises, f)
-		case s.Cause != nil:
+		case s.Cause != nil && s.Verdict != outcome.VerdictCheaper:
 			for _, line := range s.Cause.Lines {
 				if _, taken := a.causeAt[line]; !taken {
 					a.causeAt[line] = len(a.Causes)

@@ -49,7 +49,7 @@ func (o Output) writeAnnotations(w io.Writer, r diff.Result) error {
 			// The lines of an improvement are those of the old code.
 			rest = append(rest, s.Verdict+": "+s.Sentence)
 		case outcome.VerdictCostlier:
-			out.add("warning", o.Title, nil, s.Sentence)
+			out.add("warning", o.Title, repo.locate(linesOf(s)), s.Sentence)
 		case outcome.VerdictUnsafe, outcome.VerdictReview:
 			level := "error"
 			if s.Problem.Exit == verdict.ExitOK {
@@ -62,13 +62,6 @@ func (o Output) writeAnnotations(w io.Writer, r diff.Result) error {
 	}
 	if r.Aliasing != "" {
 		rest = append(rest, "Aliasing: "+r.Aliasing)
-	}
-	for _, advice := range r.Advice {
-		if advice.Better {
-			rest = append(rest, "Advice: "+advice.Sentence)
-		} else {
-			out.add("warning", "msgpath advice", repo.locate(advice.Lines), advice.Sentence)
-		}
 	}
 	if r.Legend != "" {
 		rest = append(rest, r.Legend)

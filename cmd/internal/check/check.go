@@ -40,6 +40,7 @@ type observations struct {
 	opened   opening
 	measured measurements
 	covered  coverage
+	tested   suites
 	watched  *aliasing // nil if no package's code has changed
 	timed    timings
 }
@@ -72,6 +73,9 @@ func observe(ctx context.Context, options Options) (o observations, err error) {
 		return o, err
 	}
 	if o.covered, err = s.cover(ctx, o.measured, examination); err != nil {
+		return o, err
+	}
+	if o.tested, err = s.test(ctx, o.measured, o.covered, examination); err != nil {
 		return o, err
 	}
 	o.watched, err = watch(ctx, examination)

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,21 +14,19 @@ import (
 
 // coverage is the observations of the step cover.
 type coverage struct {
-	changed []*change.Function
-	missed  []*change.Function // by all benchmarks
-	leftOut []leftOut
-
-	searchCut bool // the search for unit tests that enter the missed functions, by searchTime
-	tests     []testedWork
+	changed  []*change.Function
+	missed   []*change.Function // by all benchmarks
+	compared []*change.Function // entered by a benchmark that works on both sides
+	leftOut  []leftOut
 }
 
-// A leftOut is a benchmark or test that could not say which functions it enters, or how much work they do.
+// A leftOut is a benchmark that could not say which functions it enters.
 type leftOut struct {
 	name string
 	*failure
 }
 
-// leavesOut reports whether an error is the failure of a benchmark or test, and then records it.
+// leavesOut reports whether an error is the failure of a benchmark, and then records it.
 func (c *coverage) leavesOut(name string, err error) bool {
 	f, ok := errors.AsType[*failure](err)
 	if ok {
@@ -36,10 +35,9 @@ func (c *coverage) leavesOut(name string, err error) bool {
 	return ok
 }
 
-// cover finds the changed functions that no measured benchmark enters, and then tries the unit tests on them.
+// cover finds the changed functions that no measured benchmark enters.
 func (s *session) cover(ctx context.Context, m measurements, x *alias.Examination) (c coverage, err error) {
-	isTraceable := m.unverified == "" && !slices.ContainsFunc(m.trials, trial.isNewlyBroken)
-	if x == nil || !s.wantsBenchmarks() || !isTraceable {
+	if x == nil || !s.wantsBenchmarks() || !m.isTraceable() {
 		return c, nil
 	}
 	c.changed = s.change.Functions()
@@ -47,7 +45,11 @@ func (s *session) cover(ctx context.Context, m measurements, x *alias.Examinatio
 	p := newProfiler(s.head, x, c.changed)
 	for _, pkg := range p.reaching(c.changed) {
 		for _, t := range m.trials {
-			if t.Package != pkg || !t.after.works() || !slices.Contains(p.reaching(c.missed), pkg) {
+			sought := c.missed
+			if t.before.works() {
+				sought = except(c.changed, c.compared)
+			}
+			if t.Package != pkg || !t.after.works() || !slices.Contains(p.reaching(sought), pkg) {
 				continue
 			}
 			s.log.progress("looking for changed functions in %s", t.Benchmark)
@@ -56,36 +58,18 @@ func (s *session) cover(ctx context.Context, m measurements, x *alias.Examinatio
 				names = fullNames(t.after.valid())
 			}
 			entered, err := p.entered(ctx, pkg, benchmarkRun(names, t.after.iterations))
-			if err != nil && !c.leavesOut(t.Function+" with coverage", err) {
+			if c.leavesOut(t.Function+" with coverage", err) {
+				continue
+			} else if err != nil {
 				return c, err
 			}
-			c.missed = slices.DeleteFunc(c.missed, func(f *change.Function) bool { return slices.Contains(entered, f) })
+			c.missed = except(c.missed, entered)
+			if t.before.works() {
+				c.compared = append(c.compared, entered...)
+			}
 		}
 	}
-	if len(c.missed) == 0 || !s.Settings.RunsTests() {
-		return c, nil
-	}
-	search := coverage{changed: c.changed, missed: c.missed}
-	if err := s.traceTests(ctx, &search, p); err != nil {
-		return c, err
-	}
-	search.logSearch(s.log)
-	c.tests = search.tests
 	return c, nil
-}
-
-// logSearch says why the search for unit tests may have found fewer than there are. That is no part of the
-// verdict, which already names the functions as not run, and takes only advice from tests.
-func (c coverage) logSearch(log *logger) {
-	for _, l := range c.leftOut {
-		log.logf("no advice from %s, because it %v", l.name, l.failure)
-	}
-	switch {
-	case c.searchCut:
-		log.logf("the search for tests of the functions that no benchmark ran ended after %s", searchTime)
-	case len(c.tests) == 0:
-		log.logf("no advice, because no unchanged test runs the functions that no benchmark ran")
-	}
 }
 
 // A profiler finds out which changed functions of the working tree a benchmark or a test enters.
@@ -140,7 +124,8 @@ func (p *profiler) build(ctx context.Context, pkg string) (*gotree.Binary, error
 	return binary, err
 }
 
-// entered runs benchmarks or tests of a package, and returns the changed functions that they enter.
+// entered runs benchmarks or tests of a package, and returns the changed functions that they enter. If they
+// fail or time out, the functions come with the *failure.
 func (p *profiler) entered(ctx context.Context, pkg string, r gotree.Run) ([]*change.Function, error) {
 	binary, err := p.build(ctx, pkg)
 	if err != nil {
@@ -152,13 +137,15 @@ func (p *profiler) entered(ctx context.Context, pkg string, r gotree.Run) ([]*ch
 	}
 	defer marks.Remove()
 	r.Env = []string{marks.Variable()}
-	if _, err := runBinary(ctx, binary, r); err != nil {
-		return nil, err
+	_, runErr := runBinary(ctx, binary, r)
+	if runErr == nil {
+		return marks.EnteredByTests()
 	}
-	return marks.EnteredByTests()
+	entered, err := marks.Entered()
+	return entered, cmp.Or(err, runErr)
 }
 
-// describe adds the coverage and the advice to the remarks.
+// describe adds the coverage to the remarks.
 func (c coverage) describe(r *remarks) {
 	switch {
 	case len(c.missed) == 0:
@@ -173,8 +160,5 @@ func (c coverage) describe(r *remarks) {
 	}
 	for _, l := range c.leftOut {
 		r.noteAbout(fmt.Sprintf("left out, because it %v", l.failure), l.name)
-	}
-	for _, t := range c.tests {
-		t.advise(r)
 	}
 }

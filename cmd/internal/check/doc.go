@@ -7,7 +7,9 @@
 //   - measure traces each of those benchmarks in a process of its own, with the same number of iterations
 //     on both sides. An experiment has its rules, in three phases: choose the baseline, settle failures, and
 //     repeat a benchmark that differs, to tell a change from a race.
-//   - cover finds the changed functions that no benchmark ran, and traces unit tests for advice on them.
+//   - cover finds the changed functions that no benchmark ran.
+//   - test traces the tests of each changed package, in one process on each side, and compares their totals of
+//     decodes, encodes and hashes. It decides no exit code, because tests also run set-up and error paths.
 //   - watch runs package alias on every package whose code has changed.
 //   - time compares CPU time, if that is wanted.
 //

@@ -46,7 +46,7 @@ func (s *side) chooseIterations(ctx context.Context, b gotree.Benchmark) (sample
 		}
 		longer, err := s.sample(ctx, b.Package, names, l.iterations, min(timeFor(expected), s.Limit))
 		// What the base cannot keep up for long is still worth comparing, and is not the fault of the change.
-		isTooLongForBase := s.isBase && s.newTests == "" && longer.failure != nil && longer.isWorseThan(probe.measurement)
+		isTooLongForBase := s.isBase && s.otherTests == "" && longer.failure != nil && longer.isWorseThan(probe.measurement)
 		if err != nil || !longer.failure.is(timedOut) && !isTooLongForBase {
 			return longer, err
 		}

@@ -37,6 +37,10 @@ func judge(o observations) (Outcome, error) {
 	result = j.withAliasing(result)
 	o.opened.describe(&j.remarks, o.Options, j.comparedPackages)
 	o.covered.describe(&j.remarks)
+	for _, s := range o.tested.all {
+		result = s.addTo(result, &j.remarks)
+	}
+	result.Unreached = o.tested.isUnreached
 	j.addTo(&result)
 	j.outcome.Result = &result
 	return j.outcome, nil

@@ -21,12 +21,17 @@ type measurements struct {
 	unverified string // why nothing was traced with this release of Go
 }
 
+// isTraceable reports whether tracing works, and the change has broken no benchmark.
+func (m measurements) isTraceable() bool {
+	return m.unverified == "" && !slices.ContainsFunc(m.trials, trial.isNewlyBroken)
+}
+
 // measure traces the benchmarks that the change can affect.
 func (s *session) measure(ctx context.Context, o opening) (m measurements, err error) {
 	if o.noCommit != "" && len(o.baseline.Runs) == 0 && !s.Update {
 		return m, nil
 	}
-	all := slices.Concat(without(o.present, o.unreached), without(o.former, o.present))
+	all := slices.Concat(except(o.present, o.unreached), except(o.former, o.present))
 	isWatched := s.changesCode() && s.Settings.RunsTests() // with the same instrumentation
 	if len(all) == 0 && !isWatched {
 		return m, nil
@@ -54,10 +59,6 @@ func (s *session) measure(ctx context.Context, o opening) (m measurements, err e
 		m.anotherWorks, err = s.anyWorks(ctx, o.unreached)
 	}
 	return m, err
-}
-
-func without(benchmarks, others []gotree.Benchmark) []gotree.Benchmark {
-	return slices.DeleteFunc(slices.Clone(benchmarks), func(b gotree.Benchmark) bool { return slices.Contains(others, b) })
 }
 
 // experimentOn plans the measurement of a benchmark that follows some others.

@@ -11,7 +11,6 @@ import (
 // remarks are what a check adds to the result of its comparison. None of them changes the exit code.
 type remarks struct {
 	caveats []string // for the headline
-	advice  []diff.Cause
 	notes   []string
 	about   map[string][]string // names that follow a note
 }
@@ -39,7 +38,6 @@ func (r *remarks) noteAbout(note, name string) {
 
 func (r *remarks) addTo(result *diff.Result) {
 	result.Caveats = append(result.Caveats, r.caveats...)
-	result.Advice = append(result.Advice, r.advice...)
 	for _, note := range r.notes {
 		if names := r.about[note]; len(names) > 0 {
 			note += ": " + some(names)

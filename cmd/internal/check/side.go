@@ -22,11 +22,12 @@ type side struct {
 	log      *logger
 	programs map[program]built
 
+	otherTests string // a digest of the other side's test files, if it has them in place of its own
+
 	// Only for the base:
 	isBase    bool
 	ownEvents []string // the events in the base's own settings file
 	cache     cache
-	newTests  string          // a digest of the working tree's test files, if it has them in place of its own
 	moved     map[string]move // by the import path in the working tree, under which this side runs them
 	view      *gotree.View    // in which its programs run, or nil
 }
@@ -187,7 +188,7 @@ func runGo(ctx context.Context, dir string, args []string, o trace.Options) erro
 // no second build.
 func (s *side) explain(ctx context.Context, p program, broken *gotree.BuildError) error {
 	theirs := &failure{kind: doesNotBuild, output: broken.Output}
-	if !p.traced || s.newTests != "" {
+	if !p.traced || s.otherTests != "" {
 		return theirs
 	}
 	plain, err := s.compile(ctx, program{pkg: p.pkg})

@@ -23,22 +23,22 @@ type traceFile struct {
 
 // traces runs the traced test binary of a package. There are several traces if it starts itself as a helper.
 // They come with a *failure too, unless the run has timed out: how far that got is a matter of chance.
-func (s *side) traces(ctx context.Context, pkg string, r gotree.Run) (traces []traceFile, printed []byte, err error) {
+func (s *side) traces(ctx context.Context, pkg string, r gotree.Run) (traces []traceFile, result gotree.Result, err error) {
 	folder, err := os.MkdirTemp(s.Scratch, "traces-")
 	if err != nil {
-		return nil, nil, err
+		return nil, result, err
 	}
 	defer os.RemoveAll(folder)
-	r.Env = []string{"MSGPATH_TRACE=" + folder}
+	r.Env = append(slices.Clip(r.Env), "MSGPATH_TRACE="+folder)
 	result, runErr := s.run(ctx, program{pkg: pkg, traced: true}, r)
 	if f, _ := errors.AsType[*failure](runErr); runErr != nil && !f.is(failed) {
-		return nil, nil, runErr
+		return nil, result, runErr
 	}
 	lacking := &failure{kind: leftNoTrace, output: string(result.Output)}
 	for _, file := range trace.Traces(folder) {
 		data, err := os.ReadFile(file)
 		if err != nil {
-			return nil, nil, err
+			return nil, result, err
 		}
 		record, err := readTrace(data, pkg)
 		if err != nil {
@@ -49,9 +49,9 @@ func (s *side) traces(ctx context.Context, pkg string, r gotree.Run) (traces []t
 		traces = append(traces, traceFile{data, s.withoutView(record)})
 	}
 	if runErr == nil && len(traces) == 0 {
-		return nil, nil, lacking
+		return nil, result, lacking
 	}
-	return traces, result.Output, runErr
+	return traces, result, runErr
 }
 
 // withoutView gives sub-benchmarks that are named after an absolute path the names that they have in the checkout.
@@ -98,8 +98,8 @@ func (s *side) sample(ctx context.Context, pkg string, names []string, iteration
 		return sample{}, err
 	}
 	started := time.Now()
-	traces, printed, err := s.traces(ctx, pkg, r)
-	got := sample{measurement: measurement{names: names, iterations: iterations, took: time.Since(started)}, printed: printed}
+	traces, result, err := s.traces(ctx, pkg, r)
+	got := sample{measurement: measurement{names: names, iterations: iterations, took: time.Since(started)}, printed: result.Output}
 	if f, ok := errors.AsType[*failure](err); ok {
 		got.failure, err = f, nil
 	}
@@ -117,7 +117,7 @@ func (s *side) measure(ctx context.Context, b gotree.Benchmark, iterations int) 
 		return measurement{failure: &failure{kind: doesNotBuild}}, nil
 	}
 	key := func(iterations int) string {
-		return fmt.Sprintf("%q %q %d %q %q %q %d %q", b, s.Bench, iterations, s.newTests, s.settings.Events, s.ownEvents, s.settings.MinBytes, s.settings.Per)
+		return fmt.Sprintf("%q %q %d %q %q %q %d %q", b, s.Bench, iterations, s.otherTests, s.settings.Events, s.ownEvents, s.settings.MinBytes, s.settings.Per)
 	}
 	names := []string{b.Function}
 	candidates := []int{iterations}

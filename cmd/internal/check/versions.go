@@ -45,14 +45,19 @@ func (s *session) withNewTests(pkg string) *side {
 		for _, other := range s.mixed { // packages are traced one after another
 			other.removePrograms()
 		}
-		mixed := *s.base
-		mixed.Tree = s.base.WithTests(s.head.Tree, pkg)
-		mixed.programs = make(map[program]built)
-		mixed.moved = nil
-		mixed.newTests = digestOf(s.head.Tree, s.head.Packages[pkg].TestInputs())
-		s.mixed[pkg] = &mixed
+		s.mixed[pkg] = s.base.withTestsOf(s.head, pkg)
 	}
 	return s.mixed[pkg]
+}
+
+// withTestsOf returns a side with the code of s, and the other side's test files of a package.
+func (s *side) withTestsOf(other *side, pkg string) *side {
+	mixed := *s
+	mixed.Tree = s.WithTests(other.Tree, pkg)
+	mixed.programs = make(map[program]built)
+	mixed.moved = nil
+	mixed.otherTests = digestOf(other.Tree, other.Packages[pkg].TestInputs())
+	return &mixed
 }
 
 // withOwnData returns a side that runs the base's programs in a view.

@@ -1,0 +1,167 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/gotree"
+)
+
+const (
+	shareOfRun  = 3           // one run may take a third of the time that is left
+	shortestRun = time.Second // with less time left, none starts
+
+	noTime = "they did not fit into the time limit"
+)
+
+// A suite is the comparison of one package's tests.
+type suite struct {
+	name        string // as ./wire
+	hasOldTests bool   // both sides run the base's tests
+	whyNot      string // a clause, if nothing was compared
+
+	tests         []string // that were compared
+	unlike, slow  []string // left out, because they did not pass alike in all runs, or for lack of time
+	before, after []suiteRun
+}
+
+// A suiteRun is one traced process of a test binary.
+type suiteRun struct {
+	suiteWork
+	cases    []gotree.Case
+	passes   map[string]gotree.Pass
+	took     time.Duration
+	timedOut bool
+	isWhole  bool // the process ran to its end, and its trace has all events
+}
+
+// A testTracer traces some tests of one side.
+type testTracer func(ctx context.Context, tests []string, limit time.Duration) (suiteRun, error)
+
+// A suiteRunner decides which tests of a suite run, and how often.
+type suiteRunner struct {
+	suite
+	runBase, runHead testTracer
+	left             time.Duration
+	likely           []string // tests that name a changed function, or are edited
+	ended            []string // tests that have passed in some run
+}
+
+// compare runs the sides in turn, until their totals agree or a difference has shown in all repeats.
+//
+// A trace cannot tell which test started a goroutine, so the work of a test cannot be taken out of it. Whenever
+// tests are left out, the comparison begins again.
+func (r *suiteRunner) compare(ctx context.Context) error {
+	fitting := firstThatFit(slices.Concat(among(r.tests, r.likely), except(r.tests, r.likely)))
+	r.leaveOut(&r.slow, except(r.tests, fitting))
+
+	onBase := true // where new tests fail
+	for len(r.tests) > 0 && r.left >= shortestRun {
+		trace, runs := r.runHead, &r.after
+		if onBase {
+			trace, runs = r.runBase, &r.before
+		}
+		run, err := trace(ctx, r.tests, r.left/shareOfRun)
+		if err != nil {
+			return err
+		}
+		r.left -= run.took
+		if r.narrow(run) {
+			r.before, r.after = nil, nil
+			continue
+		}
+		if !run.isWhole {
+			r.whyNot = "they did not run to their end, or left no complete trace"
+			return nil
+		}
+		if len(run.passes) == 0 {
+			break
+		}
+		*runs = append(*runs, run)
+		onBase = !onBase
+		if pairs := min(len(r.before), len(r.after)); pairs == rule.RunsPerSide || pairs > 0 && !r.mayDiffer() {
+			r.tests = slices.Sorted(maps.Keys(run.passes)) // the others skip themselves
+			return nil
+		}
+	}
+	r.whyNot = "none of them passes alike on both sides"
+	if r.left < shortestRun || len(r.slow) > 0 {
+		r.whyNot = noTime
+	}
+	return nil
+}
+
+// narrow leaves out the tests that a run has shown to be unfit, and reports whether there were any.
+func (r *suiteRunner) narrow(run suiteRun) bool {
+	count := len(r.tests)
+	earlier := slices.Concat(r.before, r.after)
+	r.ended = slices.AppendSeq(r.ended, maps.Keys(run.passes))
+	for _, c := range run.cases {
+		switch {
+		case c.Status == gotree.Running && run.timedOut:
+			r.leaveOut(&r.slow, []string{c.Name})
+		case c.Status == gotree.Running || c.Status == gotree.Failed:
+			r.leaveOut(&r.unlike, []string{c.Name})
+		case run.isWhole && len(earlier) > 0 && run.passes[c.Name].Count != earlier[0].passes[c.Name].Count:
+			// One side skips the test or a subtest, or has further subtests from a table in its code.
+			r.leaveOut(&r.unlike, []string{c.Name})
+		}
+	}
+	if run.timedOut {
+		// Of the tests that a long suite has not reached, those of the change get one more chance.
+		r.leaveOut(&r.slow, except(r.tests, slices.Concat(r.ended, r.likely)))
+		r.likely = nil
+	}
+	// A difference counts only if there is time to repeat it. Most of a suite's time is in a few tests.
+	const allRuns = 2 * rule.RunsPerSide
+	beginsAgain := len(earlier) == 0 || len(r.tests) < count
+	if beginsAgain && run.took > r.left/(allRuns+shareOfRun) {
+		r.leaveOut(&r.slow, slowest(run.passes, r.left/(2*allRuns))) // with room for a busier machine
+	}
+	return len(r.tests) < count
+}
+
+func (r *suiteRunner) leaveOut(into *[]string, tests []string) {
+	*into = append(*into, among(r.tests, tests)...)
+	r.tests = except(r.tests, tests)
+}
+
+// slowest returns the tests without which the others take no more than some time.
+func slowest(passes map[string]gotree.Pass, room time.Duration) []string {
+	names := slices.Sorted(maps.Keys(passes))
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(passes[a].Took, passes[b].Took) })
+	for i, name := range names {
+		if room -= passes[name].Took; room < 0 {
+			return names[i:]
+		}
+	}
+	return nil
+}
+
+// firstThatFit returns as many tests as one command line can name.
+func firstThatFit(tests []string) []string {
+	room := 30 << 10 // Windows allows 32 KiB
+	for i, name := range tests {
+		if room -= len(name) + len("|"); room < 0 {
+			return tests[:i]
+		}
+	}
+	return tests
+}
+
+func anyOf(tests []string) string { return "^(" + strings.Join(tests, "|") + ")$" }
+
+// among returns the elements that a second list has too.
+func among[T comparable](all, others []T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !slices.Contains(others, v) })
+}
+
+// except returns the elements that a second list lacks.
+func except[T comparable](all, others []T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return slices.Contains(others, v) })
+}

@@ -1,0 +1,142 @@
+package check
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/change"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/plural"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// testedEvents are compared in tests. Copies and allocations vary too much there.
+var testedEvents = []event.Kind{event.Decode, event.Encode, event.Hash}
+
+// suiteWork is the events of one run of some tests.
+type suiteWork struct {
+	changed []verdict.Chain // whose call stacks pass through a changed function
+	other   []verdict.Chain
+	entered []*change.Function // some of the changed functions in those stacks
+	source  verdict.Source
+}
+
+// workOf joins the traces of a test binary and of the helpers that it has started.
+func workOf(traces []traceFile, changed map[change.Position]change.FunctionLine) suiteWork {
+	w := suiteWork{source: verdict.Source{Texts: make(map[string]string), Fingerprints: make(map[string]string)}}
+	for _, t := range traces {
+		for _, run := range t.record.Runs {
+			maps.Copy(w.source.Texts, run.Source.Texts)
+			maps.Copy(w.source.Fingerprints, run.Source.Fingerprints)
+		}
+		for _, chain := range t.record.Chains {
+			_, line, passes := innermostLine(chain.Frames, changed)
+			if passes && !slices.Contains(w.entered, line.Function) {
+				w.entered = append(w.entered, line.Function)
+			}
+			switch {
+			case !slices.Contains(testedEvents, event.Of(chain.Event)):
+			case passes:
+				w.changed = append(w.changed, chain)
+			default:
+				w.other = append(w.other, chain)
+			}
+		}
+	}
+	return w
+}
+
+// innermostLine returns the first frame of a call stack that is one of some lines, and its position.
+func innermostLine(frames []string, lines map[change.Position]change.FunctionLine) (at string, line change.FunctionLine, found bool) {
+	for _, frame := range frames {
+		_, at, _ = strings.Cut(frame, " ")
+		if line, found = lines[change.PositionOf(at)]; found {
+			break
+		}
+	}
+	return at, line, found
+}
+
+// A selection is a part of the events of a run.
+type selection func(suiteRun) []verdict.Chain
+
+func allWork(r suiteRun) []verdict.Chain     { return slices.Concat(r.changed, r.other) }
+func changedWork(r suiteRun) []verdict.Chain { return r.changed }
+func otherWork(r suiteRun) []verdict.Chain   { return r.other }
+
+// record returns the selected events of one kind in some runs.
+func (of selection) record(runs []suiteRun, kind event.Kind) (r verdict.Record) {
+	for i, run := range runs {
+		r.Runs = append(r.Runs, verdict.Run{Number: i + 1, Source: run.source})
+		for _, chain := range of(run) {
+			if event.Of(chain.Event) == kind {
+				chain.Run = i + 1
+				r.Chains = append(r.Chains, chain)
+			}
+		}
+	}
+	return r
+}
+
+func (of selection) totals(runs []suiteRun, kind event.Kind) []rule.Amount {
+	totals := make([]rule.Amount, len(runs))
+	for _, chain := range of.record(runs, kind).Chains {
+		totals[chain.Run-1].Count += chain.Count
+	}
+	return totals
+}
+
+func (s suite) counts(kind event.Kind) rule.Suite {
+	spread := func(of selection) rule.Spread {
+		return rule.Spread{Before: of.totals(s.before, kind), After: of.totals(s.after, kind)}
+	}
+	return rule.Suite{All: spread(allWork), Changed: spread(changedWork), Other: spread(otherWork)}
+}
+
+func (s suite) mayDiffer() bool {
+	return slices.ContainsFunc(testedEvents, func(kind event.Kind) bool { return s.counts(kind).MayDiffer() })
+}
+
+// addTo adds the differences to a result, and to the remarks what was compared.
+func (s suite) addTo(result diff.Result, r *remarks) diff.Result {
+	if s.whyNot != "" {
+		r.noteAbout("tests were not compared, because "+s.whyNot, s.name)
+		return result
+	}
+	tests := plural.Of(len(s.tests), "test", "tests") + " of " + s.name
+	note := "no decode, encode or hash was counted in"
+	if len(allWork(s.before[0]))+len(allWork(s.after[0])) > 0 {
+		note = "compared the decodes, encodes and hashes in"
+	}
+	r.noteAbout(note, tests)
+
+	for _, kind := range testedEvents {
+		counts := s.counts(kind)
+		differs, onlyChanged := counts.Differs()
+		if !differs {
+			if counts.All.Varies() {
+				r.noteAbout("counts vary between runs, which can hide a difference, in the tests of", s.name)
+			}
+			continue
+		}
+		of, where := selection(allWork), "the "+strings.TrimPrefix(tests, "1 ")
+		if onlyChanged {
+			of, where = changedWork, where+", counting only calls from changed functions"
+		}
+		result = diff.WithTests(result, where, of.record(s.before, kind), of.record(s.after, kind))
+	}
+
+	if s.hasOldTests {
+		r.noteAbout("the new tests do not build on both sides, so both ran the base's tests of", s.name)
+	}
+	for _, test := range s.unlike {
+		r.noteAbout("tests left out, because they do not pass alike on both sides", test)
+	}
+	if len(s.slow) > 0 {
+		r.noteAbout("left out for lack of time", plural.Of(len(s.slow), "test", "tests")+" of "+s.name)
+	}
+	return result
+}

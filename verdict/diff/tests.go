@@ -1,0 +1,146 @@
+package diff
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// WithTests adds to Result.Advice a difference that the caller has established in unit tests, and names its
+// source lines. The records hold the repeated runs of each side, with the chains of that one event as totals. where
+// describes them, as "the 41 tests of ./wire".
+//
+// It leaves out the lines at which r already shows that difference, and never changes the exit code.
+func WithTests(r Result, where string, before, after verdict.Record) Result {
+	was, is := testTotalOf(before), testTotalOf(after)
+	delta := is.mean - was.mean
+	if delta == 0 {
+		return r
+	}
+	more := is
+	if delta < 0 {
+		more = was
+	}
+	first := more.chains[0]
+	total := Change{
+		Place:  verdict.Place{Series: first.Series, Node: "-", Site: "-", Event: first.Event},
+		Before: was.mean, After: is.mean, Runs: len(after.Runs), Of: len(after.Runs),
+	}
+	cause := Cause{Better: delta < 0, Places: []Change{total}, Source: make(map[string]string)}
+	for _, p := range largestParts(partsByLine(was.stacks, is.stacks, rule.ByCount, delta), delta) {
+		line := p.lines[0]
+		if r.shows(total.kind(), line, cause.Better) {
+			continue
+		}
+		cause.Sites = unique(append(cause.Sites, p.site))
+		cause.Lines = append(cause.Lines, line)
+		if text, isOwn := more.source.Texts[line]; isOwn {
+			cause.Source[line] = text
+		}
+	}
+	if len(cause.Lines) == 0 {
+		return r
+	}
+
+	subject := list(cause.Lines)
+	if len(cause.Lines) > 1 {
+		subject = "the code at " + subject
+	}
+	times := was.String() + " times"
+	if was.mean == 1 && !was.varies {
+		times = "once"
+	}
+	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now", subject, total.kind().Verb(), direction(cause.Better), where, times, is)
+	r.Advice = append(slices.Clip(r.Advice), cause)
+	r.Verdict = r.Headline()[0].Verdict
+	return r
+}
+
+// A testTotal is the count of one event in an average run of some tests.
+type testTotal struct {
+	stacks
+	mean   float64
+	varies bool
+}
+
+func testTotalOf(r verdict.Record) testTotal {
+	sum := 0.0
+	byRun := make(map[int]float64)
+	for _, chain := range r.Chains {
+		sum += chain.Count
+		byRun[chain.Run] += chain.Count
+	}
+	var runs []tracedRun
+	for _, run := range r.Runs {
+		runs = append(runs, tracedRun{Run: run})
+	}
+	t := testTotal{stacks: stacks{source: sourceOf(runs), chains: r.Chains, messages: float64(max(len(runs), 1))}}
+	t.mean = sum / t.messages
+	t.varies = slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return byRun[run.Number] != t.mean })
+	return t
+}
+
+func (t testTotal) String() string {
+	if t.varies {
+		return fmt.Sprintf("about %.0f", t.mean)
+	}
+	return fmt.Sprintf("%.0f", t.mean)
+}
+
+// largestParts returns the largest parts of a change of delta events, as many as account for it.
+func largestParts(parts []part, delta float64) []part {
+	share := func(p part) float64 { return math.Abs((p.is.Count - p.was.Count) / delta) }
+	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(share(b), share(a)) })
+	explained := 0.0
+	for i, p := range parts {
+		if i == mostParts || explained >= 1-leastShare && share(p) < leastShare {
+			return parts[:i]
+		}
+		explained += share(p)
+	}
+	return parts
+}
+
+// shows reports whether r has a rise, or a fall, of an event at a line.
+func (r Result) shows(kind event.Kind, line string, better bool) bool {
+	isOfKind := func(p Change) bool { return p.kind() == kind }
+	for _, c := range slices.Concat(r.Causes, r.Advice, slices.Collect(maps.Values(r.advisory))) {
+		if c.Better == better && slices.Contains(c.Lines, line) && slices.ContainsFunc(c.Places, isOfKind) {
+			return true
+		}
+	}
+	return false
+}
+
+// testStatements returns the differences that only unit tests show.
+func (r Result) testStatements() (rises, falls []Statement) {
+	for i, c := range r.Advice {
+		if c.Better {
+			falls = append(falls, Statement{Verdict: outcome.VerdictCheaper, Sentence: c.Sentence, Cause: &r.Advice[i]})
+		} else {
+			rises = append(rises, Statement{Verdict: outcome.VerdictCostlier, Sentence: c.Sentence, Cause: &r.Advice[i]})
+		}
+	}
+	return rises, falls
+}
+
+const unreachedClause = "no compared benchmark or test was seen to enter a changed function"
+
+// unreached returns the sentence of a result that is [Result.Unreached] and has found nothing.
+func (r Result) unreached() string {
+	clauses := []string{unreachedClause}
+	if r.Equal > 0 {
+		clauses = append(clauses, "unchanged elsewhere: "+r.same())
+	} else if r.Skipped != "" {
+		clauses = append(clauses, r.Skipped)
+	}
+	return strings.Join(append(clauses, r.Caveats...), "; ")
+}
