@@ -52,8 +52,6 @@ func (p *program) graphOf(code *ssa.Function) *graph {
 		g.add(v, g.root(rootKey{kind: parameter, name: v.Name(), index: len(code.Params) + i}))
 	}
 
-	// Each further pass carries the edges once more around a loop.
-	const maxPasses = 4
 	blocks := g.sortedBlocks()
 	for range maxPasses {
 		g.hasGrown = false

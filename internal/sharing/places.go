@@ -44,6 +44,7 @@ const (
 	maxDepth   = 4   // pointers followed from a parameter
 	maxTargets = 24  // places that one value may refer to
 	maxEdges   = 400 // in a summary
+	maxPasses  = 4   // over a function; each further one carries the edges once more around a loop
 )
 
 // A place is an object, a field of one, or what such a field referred to when the call began. All

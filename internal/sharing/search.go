@@ -93,12 +93,13 @@ func (p *program) trySearch(ctx context.Context, traces Traces) (r Result, crash
 			crash = fmt.Errorf("panic: %v", cause)
 		}
 	}()
-	r.Findings = p.search(ctx, traces)
+	r.Findings, _ = p.search(ctx, traces)
 	p.addTokens(ctx, &r)
 	return r, nil
 }
 
-func (p *program) search(ctx context.Context, traces Traces) (findings []Finding) {
+// search returns the findings, and the comparisons that they come from.
+func (p *program) search(ctx context.Context, traces Traces) (findings []Finding, all []*comparison) {
 	// Everything is loaded first, because the summary of a function depends on the traced calls in it.
 	var packages [][]*comparison
 	for _, changed := range p.change.Packages {
@@ -111,11 +112,11 @@ func (p *program) search(ctx context.Context, traces Traces) (findings []Finding
 	}
 	for i, comparisons := range packages {
 		if ctx.Err() != nil {
-			return nil
+			return nil, nil
 		}
 		applyRules(comparisons, p.removedFrom(ctx, p.change.Packages[i], comparisons))
 	}
-	all := slices.Concat(packages...)
+	all = slices.Concat(packages...)
 	for _, x := range all {
 		p.current = x.after.unit
 		x.addFindings(all)
@@ -132,7 +133,7 @@ func (p *program) search(ctx context.Context, traces Traces) (findings []Finding
 			cmp.Compare(a.Line, b.Line),
 		)
 	})
-	return findings
+	return findings, all
 }
 
 // A comparison is the search in one edited function.

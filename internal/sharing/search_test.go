@@ -80,21 +80,70 @@ func checkMarks(t *testing.T, c *change.Change, traces Traces) []Finding {
 	for at, asked := range changetest.Marks(t, c, "asks: ") {
 		want[at], words[at] = "asks: ", asked
 	}
-	got := make(map[string]string)
+	got, failed := make(map[string]string), make(map[string]bool)
 	for _, f := range findings {
-		file, _ := gotree.Relative(c.Head.Dir, f.Function.File.Name)
-		at, sentence := fmt.Sprint(filepath.ToSlash(file), ":", f.Line), f.Clause(file)+". "+f.Question
+		file := fileOf(c, f.Function)
+		at, sentence := fmt.Sprint(file, ":", f.Line), f.Clause(file)+". "+f.Question
 		if markOf(f) != want[at] || got[at] != "" || !strings.Contains(sentence, words[at]) {
 			t.Errorf("%s in %s: got %q, %s\nwant %q, %s", at, f.Function.Name, markOf(f), sentence, cmp.Or(want[at], "nothing"), words[at])
+			failed[at] = true
 		}
 		got[at] = sentence
 	}
 	for _, at := range slices.Sorted(maps.Keys(want)) {
 		if got[at] == "" {
 			t.Errorf("%s: missing %s%s", at, want[at], words[at])
+			failed[at] = true
 		}
 	}
+	if len(failed) > 0 {
+		t.Log(flowsAround(t, c, traces, failed))
+	}
 	return findings
+}
+
+func fileOf(c *change.Change, f *change.Function) string {
+	file, _ := gotree.Relative(c.Head.Dir, f.File.Name)
+	return filepath.ToSlash(file)
+}
+
+// flowsAround prints the flows of each function that has one of some positions, such as f.go:5.
+func flowsAround(t *testing.T, c *change.Change, traces Traces, positions map[string]bool) (text string) {
+	defer func() {
+		if cause := recover(); cause != nil { // some tests make the builder panic
+			text = fmt.Sprint("no flows: ", cause)
+		}
+	}()
+	_, all := newProgram(c, nil).search(t.Context(), traces)
+	for _, x := range all {
+		first, last := x.After.Lines()
+		for line := first; line <= last; line++ {
+			if positions[fmt.Sprint(fileOf(c, x.After), ":", line)] {
+				text += fmt.Sprintf("flows of %s:\n%s", x.After.Name, x)
+				break
+			}
+		}
+	}
+	return text
+}
+
+func TestFlowsArePrinted(t *testing.T) {
+	c := changeOf(t, `-- f.go --
+package shapes
+import "bytes"
+type queue struct{ last []byte }
+func Push(q *queue, p []byte) {
+-	q.last = bytes.Clone(p)
++	q.last = p
+}`+removedCopy)
+	const want = `flows of Push:
+before  line 5  private              -> memory (field last)
+before  line 5  parameter []byte #1  -> a copy
+after   line 5  parameter []byte #1  -> memory (field last)  copyRule
+`
+	if got := flowsAround(t, c, Traces{}, map[string]bool{"f.go:5": true}); got != want {
+		t.Errorf("got %swant %s", got, want)
+	}
 }
 
 func linesOf(c *change.Change, numbers ...int) (lines []change.Line) {

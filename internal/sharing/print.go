@@ -1,0 +1,41 @@
+package sharing
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+)
+
+var (
+	ruleNames   = map[rule]string{copyRule: "copyRule", ownRule: "ownRule", hazardRule: "hazardRule", contractRule: "contractRule"}
+	dangerNames = map[danger]string{isReleased: "released", isRefilled: "refilled", isScratch: "scratch", isLent: "lent"}
+)
+
+// String lists the flows of both sides, with the rule that each has matched. The package comment has an example.
+func (x *comparison) String() string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	list := func(side string, v *version) {
+		for _, w := range v.flows {
+			fmt.Fprintf(table, "%s\tline %d\t%s\t-> %s", side, v.lineOf(w.at()), cmp.Or(w.origin, "private"), w.sink)
+			if w.danger != noDanger {
+				fmt.Fprint(table, ", ", dangerNames[w.danger])
+			}
+			if w.hasOtherHolder {
+				fmt.Fprint(table, ", held twice")
+			}
+			for _, m := range x.matches {
+				if slices.Equal(m.path, w.path) {
+					fmt.Fprint(table, "\t", ruleNames[m.rule])
+				}
+			}
+			fmt.Fprintln(table)
+		}
+	}
+	list("before", x.before)
+	list("after", x.after)
+	table.Flush()
+	return text.String()
+}
