@@ -187,9 +187,14 @@ func (g *graph) makeClosure(c *ssa.MakeClosure) {
 	}
 	var inputs [][]*place
 	for i := range code.Params {
-		inputs = append(inputs, []*place{g.root(rootKey{kind: callback, name: fmt.Sprint("a callback's argument ", i+1), index: i, born: c})})
+		inputs = append(inputs, []*place{g.callbackArgument(i, c)})
 	}
 	g.apply(g.program.summaryOf(code), append(inputs, g.ofEach(c.Bindings)...), c)
+}
+
+// callbackArgument returns the memory that other code lends to a function literal or to the body of a loop.
+func (g *graph) callbackArgument(index int, at ssa.Instruction) *place {
+	return g.root(rootKey{kind: callback, name: fmt.Sprint("a callback's argument ", index+1), index: index, born: at})
 }
 
 // calls reports whether an instruction calls a value.
@@ -199,6 +204,10 @@ func calls(i ssa.Instruction, function ssa.Value) bool {
 }
 
 func (g *graph) call(at ssa.CallInstruction) {
+	if call := at.Value(); call != nil && collectionOf(call) != nil {
+		g.add(call, g.of(collectionOf(call))...) // next reads what the iterator does
+		return
+	}
 	c := at.Common()
 	inputs := g.ofEach(c.Args)
 	if closure, ok := c.Value.(*ssa.MakeClosure); ok {

@@ -23,6 +23,7 @@
 //	places.go, graph.go, order.go   the model
 //	instructions.go                 what each instruction adds to it
 //	calls.go, conventions.go        calls that can be followed, and those that cannot
+//	iterators.go                    a range over a function, as an ordinary loop
 //	flows.go, hazards.go            facts, and what ends the life of their bytes
 //	holders.go                      new bytes that go to several sinks
 //	rules.go                        the four rules

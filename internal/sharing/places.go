@@ -19,7 +19,7 @@ const (
 	global
 	pooled   // from a sync.Pool
 	foreign  // from a channel, or from a call that cannot be followed
-	callback // the argument with which other code calls a function literal
+	callback // the argument with which other code calls a function literal, or that an iterator yields
 
 	// These are where memory goes, besides other memory.
 	result

@@ -40,7 +40,7 @@ func changeIn(t *testing.T, name string) *change.Change {
 //
 // A further comment "says: WORDS" on a line has words of its sentence.
 func TestShapes(t *testing.T) {
-	for _, name := range []string{"removed", "kept", "added"} {
+	for _, name := range []string{"removed", "kept", "added", "iterators"} {
 		t.Run(name, func(t *testing.T) { checkMarks(t, changeIn(t, name), Traces{}) })
 	}
 }

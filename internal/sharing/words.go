@@ -77,6 +77,11 @@ func (v *version) describe(w flow) Finding {
 		}
 		return f
 	case isLent:
+		if !w.graph.isCallers(w.bytes().root()) {
+			f.clause += ", which may be valid for only one iteration or callback"
+			f.Question = "Are they reused after it?"
+			return f
+		}
 		f.clause += ", which the caller only lends for the call"
 		f.Question = "Are they used after it has returned?"
 		return f
@@ -109,7 +114,7 @@ func (v *version) ownerOf(g *graph, bytes *place) (whose, question string) {
 		return "the bytes of a string", "Does anyone change them?"
 	case isOfString:
 		return "the bytes of the string " + name, "Does anyone change them?"
-	case g.isInput(root) || root.kind == callback:
+	case g.isCallers(root):
 		whose = "the caller's " + name
 		if bytes != root || !bytes.isBytes {
 			whose = "bytes of " + whose
@@ -119,10 +124,27 @@ func (v *version) ownerOf(g *graph, bytes *place) (whose, question string) {
 		return "bytes of the pooled " + name, "Do they go back to the pool while they are in use?"
 	case name == localBuffer:
 		return name, "Is it reused or changed while it is in use?"
-	case root.kind == foreign || root.kind == pooled:
+	case root.kind == foreign || root.kind == pooled || root.kind == callback:
 		return "bytes of " + name, "How long do they stay valid, and who else has them?"
 	}
 	return "bytes of " + name, "Is " + name + " reused or changed while they are in use?"
+}
+
+// isCallers reports whether a root is a parameter of the function, or of a literal in it.
+func (g *graph) isCallers(root *place) bool { return g.isInput(root) || literalParameter(root) != "" }
+
+// literalParameter returns the name that a root has as the parameter of a function literal, or "".
+func literalParameter(root *place) string {
+	closure, ok := root.born.(*ssa.MakeClosure)
+	if !ok || root.kind != callback || root.index >= len(codeOf(closure).Params) {
+		return ""
+	}
+	// What is lent further inside the literal has such a root too, so this may be a parameter that is never used.
+	p := codeOf(closure).Params[root.index]
+	if len(*p.Referrers()) == 0 || !refers(p.Type()) {
+		return ""
+	}
+	return p.Name()
 }
 
 // nameOf returns a place as the source would write it, such as r.buffer. It ends before the first field that
@@ -160,8 +182,8 @@ func (v *version) variableOf(g *graph, root *place) string {
 		name := strings.TrimPrefix(root.name, v.unit.ssa.Pkg.Path()+".")
 		return name[strings.LastIndex(name, "/")+1:]
 	case callback:
-		if closure, ok := root.born.(*ssa.MakeClosure); ok && root.index < len(codeOf(closure).Params) {
-			return codeOf(closure).Params[root.index].Name()
+		if name := literalParameter(root); name != "" {
+			return name
 		}
 	}
 	if name := v.firstVariable(g, root, v.line(root.born.Pos())); name != "" {

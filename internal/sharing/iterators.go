@@ -1,0 +1,124 @@
+package sharing
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+
+	"golang.org/x/tools/go/ssa"
+)
+
+// This file reads a range over a function as an ordinary loop. The builder would move its body into a function
+// with invented parameters, and every fact in it would differ after an edit such as this one of go fix:
+//
+//	for _, part := range bytes.Split(b, comma) {  =>  for part := range bytes.SplitSeq(b, comma) {
+
+// inlineLoopBodies makes the builder take each iterator of a checked file for a map. The result is not valid Go,
+// but has the control flow of the source:
+//
+//	for k, v := range seq {  =>  for k, v := range seq.(map[K]V) {
+func inlineLoopBodies(file *ast.File, info *types.Info) {
+	for n := range ast.Preorder(file) {
+		loop, ok := n.(*ast.RangeStmt)
+		if !ok {
+			continue
+		}
+		iterator := signatureOf(info.TypeOf(loop.X))
+		if iterator == nil || iterator.Params().Len() != 1 {
+			continue
+		}
+		yield := signatureOf(iterator.Params().At(0).Type())
+		if yield == nil {
+			continue
+		}
+		yielded := func(i int) types.Type {
+			if i < yield.Params().Len() {
+				return yield.Params().At(i).Type()
+			}
+			return types.Typ[types.Int]
+		}
+		loop.X = &ast.TypeAssertExpr{X: loop.X, Lparen: loop.X.Pos(), Rparen: loop.X.End() - 1}
+		info.Types[loop.X] = types.TypeAndValue{Type: types.NewMap(yielded(0), yielded(1))}
+	}
+}
+
+// signatureOf returns the signature of a function type, or of a type parameter that stands for one, or else nil.
+func signatureOf(t types.Type) *types.Signature {
+	if t == nil { // the source has an error
+		return nil
+	}
+	switch t := t.Underlying().(type) {
+	case *types.Signature:
+		return t
+	case *types.Union:
+		return signatureOf(t.Term(0).Type())
+	case *types.Interface:
+		for embedded := range t.EmbeddedTypes() {
+			if s := signatureOf(embedded); s != nil {
+				return s
+			}
+		}
+	}
+	return nil
+}
+
+// iteratorOf returns the iterator that an instruction converts for [inlineLoopBodies], or nil.
+func iteratorOf(n ssa.Node) ssa.Value {
+	if assertion, ok := n.(*ssa.TypeAssert); ok && signatureOf(assertion.X.Type()) != nil {
+		return assertion.X
+	}
+	return nil
+}
+
+// collectionOf returns x if a loop ranges over a value such as bytes.Lines(x) or maps.Values(x), or else nil.
+func collectionOf(iterator ssa.Value) ssa.Value {
+	call, ok := iterator.(*ssa.Call)
+	if !ok || len(call.Call.Args) == 0 {
+		return nil
+	}
+	code := codeOf(call)
+	if code == nil || code.Pkg == nil || !slices.Contains(followed, code.Pkg.Pkg.Path()) {
+		return nil
+	}
+	for _, user := range *call.Referrers() {
+		if iteratorOf(user.(ssa.Node)) != nil {
+			return call.Call.Args[0]
+		}
+	}
+	return nil
+}
+
+// next reads the step of a loop over a map, a string or an iterator.
+func (g *graph) next(at *ssa.Next) {
+	loop := at.Iter.(*ssa.Range)
+	key, value := slot{at, 1}, slot{at, 2}
+	iterator := iteratorOf(loop.X.(ssa.Node))
+	if iterator == nil {
+		if !at.IsString {
+			g.addTo(value, g.load(elements(g.of(loop.X)), value.typ(), at)...)
+		}
+		return
+	}
+	// for row := range table.Each calls a method. A function literal has been read where it was made.
+	if method, ok := iterator.(*ssa.MakeClosure); ok && method.Fn.Parent() == nil {
+		yield, receiver := []*place(nil), g.of(method.Bindings[0])
+		g.apply(g.program.summaryOf(method.Fn.(*ssa.Function)), [][]*place{yield, receiver}, loop)
+	}
+	collection := collectionOf(iterator)
+	for i, s := range []slot{key, value} {
+		switch {
+		case collection == nil: // any other iterator may reuse what it yields
+			g.addTo(s, g.callbackArgument(i, at))
+		case types.Identical(s.typ(), collection.Type()): // bytes.Lines and slices.Chunk yield parts
+			g.addTo(s, g.of(collection)...)
+		case isKeyOf(s.typ(), collection.Type()): // as in a range over the map itself, keys are not followed
+		default: // slices.Values and maps.All yield elements
+			g.addTo(s, g.load(elements(g.of(collection)), s.typ(), at)...)
+		}
+	}
+}
+
+func isKeyOf(key, collection types.Type) bool {
+	m, ok := collection.Underlying().(*types.Map)
+	return ok && types.Identical(key, m.Key()) && !types.Identical(key, m.Elem())
+}
