@@ -254,7 +254,7 @@ func (g *graph) completeResults(call *ssa.Call, callee *summary) {
 		case given >= 0 || callee.isRecursion: // encode(nil, m) appends to nil
 			g.addTo(s, g.newBytes(call))
 		default: // the bytes lie beyond the limits
-			g.addTo(s, g.obtained(foreign, resultOf(call.Call.StaticCallee().Name()), call))
+			g.addTo(s, g.obtained(foreign, resultOf(declaredName(call.Call.StaticCallee())), call))
 		}
 	}
 }

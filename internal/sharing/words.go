@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"go/ast"
 	"go/types"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -173,14 +174,24 @@ func (v *version) nameOf(g *graph, p *place) string {
 	return p.name
 }
 
+// declaredName returns the name of a function in the source. The builder and cgo have names of their own, such
+// as Parse$1, Next$bound, Get[int] and _Cfunc_page.
+func declaredName(code *ssa.Function) string {
+	if code.Object() == nil {
+		return "a function literal"
+	}
+	return cgoPrefix.ReplaceAllString(code.Object().Name(), "C.")
+}
+
+var cgoPrefix = regexp.MustCompile(`^_C(2?func|var)_`)
+
 // variableOf returns the name of a variable that refers to a root, or "".
 func (v *version) variableOf(g *graph, root *place) string {
 	switch root.kind {
 	case parameter:
 		return root.name
 	case global:
-		name := strings.TrimPrefix(root.name, v.unit.ssa.Pkg.Path()+".")
-		return name[strings.LastIndex(name, "/")+1:]
+		return v.globalName(root.name)
 	case callback:
 		if name := literalParameter(root); name != "" {
 			return name
@@ -201,11 +212,24 @@ func (v *version) variableOf(g *graph, root *place) string {
 	return v.firstVariable(g, root, 0)
 }
 
+// globalName turns the full name of a variable, such as example.org/codec/v2.Empty, into codec.Empty.
+func (v *version) globalName(full string) string {
+	dot := strings.LastIndex(full, ".")
+	path, name := full[:dot], cgoPrefix.ReplaceAllString(full[dot+1:], "C.")
+	if path == v.unit.ssa.Pkg.Path() {
+		return name
+	}
+	return v.program.ssa.ImportedPackage(path).Pkg.Name() + "." + name
+}
+
 // firstVariable returns the name of the first variable that refers to a place on a line, or on any line for 0.
 func (v *version) firstVariable(g *graph, p *place, line int) string {
 	for _, m := range g.mentions() {
 		name, isName := m.Expr.(*ast.Ident)
-		if isName && slices.Contains(g.of(m.X), p) && !v.isFieldName(m) && (line == 0 || v.line(m.Pos()) == line) {
+		if !isName || !slices.Contains(g.of(m.X), p) || v.isFieldName(m) {
+			continue
+		}
+		if _, isInSource := v.span(name); isInSource && (line == 0 || v.line(m.Pos()) == line) {
 			return name.Name
 		}
 	}
