@@ -30,16 +30,10 @@ func (w flow) isHeldWith(other flow) bool {
 	if w.bytes() != other.bytes() || w.isText() || other.isText() {
 		return false
 	}
-	g, born := w.graph, w.bytes().root().born
-	// A call that gets the bytes first is taken to fill them. One that gets them later is a holder too.
-	switch {
-	case w.kind().isAction() || other.kind().isAction():
+	if w.kind().isAction() || other.kind().isAction() {
 		return false
-	case w.kind() == argument:
-		return other.kind() != argument && g.reachesWithout(other.at(), w.at(), born)
-	case other.kind() == argument:
-		return g.reachesWithout(w.at(), other.at(), born)
 	}
+	g, born := w.graph, w.bytes().root().born
 	// The holders are where the paths part.
 	for i := range min(len(w.path), len(other.path)) {
 		a, b := w.path[i], other.path[i]

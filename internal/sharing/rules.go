@@ -101,7 +101,7 @@ func (x *comparison) ruleFor(w flow, isOld map[hazardousFact]bool) rule {
 	//	out := pool.Get().(*bytes.Buffer)
 	//	defer pool.Put(out)
 	//	return out.Bytes()
-	case w.danger != noDanger && w.kind() != argument && !isOld[hazardousFact{w.fact, w.danger}]:
+	case w.danger != noDanger && w.kind() != argument && !isOld[hazardousFact{w.fact, w.danger}] && !w.isInsideCallee():
 		return hazardRule
 
 	// An existing function keeps, returns or changes one of its parameters for the first time:
@@ -123,6 +123,20 @@ func (x *comparison) fell(f fact) bool { return x.after.tally[f] < x.before.tall
 func (w flow) onlyFills() bool {
 	isFilled := slices.ContainsFunc(w.graph.marked(written), func(e *edge) bool { return e.to == w.bytes() })
 	return w.kind() == written || w.kind() == result && w.graph.isInput(w.bytes()) && isFilled
+}
+
+// isInsideCallee reports whether a callee hands on bytes that the function itself never mentions:
+//
+//	c := Dial(address) // starts a goroutine with c
+//	c.Send("hello")    // refills c.buffer
+func (w flow) isInsideCallee() bool {
+	call, ok := w.at().(*ssa.Call)
+	if !ok || call.Call.StaticCallee() == nil {
+		return false
+	}
+	return !slices.ContainsFunc(w.graph.mentions(), func(m *ssa.DebugRef) bool {
+		return slices.Contains(w.graph.of(m.X), w.bytes())
+	})
 }
 
 // isOldParameter reports whether the bytes of a flow are a parameter that the function has on both sides.
@@ -218,11 +232,21 @@ func (x *comparison) repeatsCallee(m match, all []*comparison) bool {
 	hasLostOwnCopy := x.fell(fact{m.origin, aCopyOfMine})
 	for _, step := range x.after.steps(m.flow) {
 		callee := codeOf(step)
-		if callee == nil || callee == m.graph.code || hasLostOwnCopy && callee.Parent() == nil {
+		if callee == nil || callee == m.graph.code {
 			continue
 		}
+		if hasLostOwnCopy && callee.Parent() == nil {
+			continue
+		}
+		isCallInCallee := m.kind() == argument && m.at() == step
 		for _, other := range all {
 			for _, theirs := range other.matches {
+				// A run can clear the match of a call, so that one stands for no other sink, such as this goroutine:
+				//
+				//	go func() { handle(p) }()
+				if theirs.kind() == argument && !isCallInCallee {
+					continue
+				}
 				// The caller's match stays if it is the only one that a run can watch.
 				if theirs.graph.code == callee && (theirs.replacesOwnBytes || !m.replacesOwnBytes) {
 					return true

@@ -370,3 +370,30 @@ func AlsoKept(b []byte, use func([]byte)) {
 		t.Errorf("AlsoKept: %+v", kept)
 	}
 }
+
+func TestCallThatRunsLaterCannotBeCleared(t *testing.T) {
+	c := changeOf(t, `-- f.go --
+package shapes
+import "time"
+func Goroutine(p []byte, handle func([]byte)) {
+-	own := append([]byte(nil), p...)
+-	go func() { handle(own) }()
++	go func() { handle(p) }() // reuse: p // says: now hands the caller's p to a goroutine
+}
+func Timer(p []byte, handle func([]byte)) {
+-	own := append([]byte(nil), p...)
+-	time.AfterFunc(1, func() { handle(own) })
++	time.AfterFunc(1, func() { handle(p) }) // reuse: p // says: to time.AfterFunc
+}
+func Worker(p []byte, handle func([]byte), submit func(func())) {
+-	own := append([]byte(nil), p...)
+-	submit(func() { handle(own) })
++	submit(func() { handle(p) }) // reuse: p // says: to submit
+}
+`)
+	for _, f := range checkMarks(t, c, Traces{}) {
+		if f.Review != Always {
+			t.Errorf("a run can clear the finding in %s", f.Function.Name)
+		}
+	}
+}
