@@ -58,7 +58,7 @@ func (s *summarizer) addRoot(root *place) {
 	}
 	s.isAdded[root] = true
 	// A caller can reach a result and its own arguments. Any other edge concerns it only if it leads to them.
-	isReachable := root.kind == result || root.kind.isMemory() && root.kind != global
+	isReachable := root.kind == result || (root.kind.isMemory() && root.kind != global)
 	for _, p := range root.tree() {
 		if p.kind == parameter && s.isAlwaysReplaced(p) {
 			s.edges = append(s.edges, &edge{from: p, replaces: true})
@@ -234,7 +234,10 @@ func (g *graph) call(at ssa.CallInstruction) {
 // follow returns the summary of the function that a call runs, or nil if the call cannot be followed.
 func (p *program) follow(c *ssa.CallCommon) *summary {
 	callee := c.StaticCallee()
-	if callee == nil || callee.Name() == "String" && callee.String() == "(*strings.Builder).String" {
+	if callee == nil {
+		return nil
+	}
+	if callee.Name() == "String" && callee.String() == "(*strings.Builder).String" {
 		return nil // a Builder never changes the bytes of a string that it has returned
 	}
 	return p.summaryOf(callee)

@@ -55,7 +55,7 @@ func (w flow) isHeldWith(other flow) bool {
 func (w flow) isText() bool {
 	made, isValue := w.bytes().root().born.(ssa.Value)
 	field := w.path[len(w.path)-1].from.field
-	return isValue && isString(made.Type()) || field != nil && isString(field.Type())
+	return (isValue && isString(made.Type())) || (field != nil && isString(field.Type()))
 }
 
 // valuesOfOtherHolders returns the expressions that give the bytes of a flow to their other holders. A run sees

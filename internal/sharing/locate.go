@@ -97,7 +97,8 @@ func (x *comparison) valueOf(m match, steps []ssa.Instruction) []Value {
 
 // valueAt returns a mention as an expression that a call can be put around, if it is one.
 func (v *version) valueAt(mention *ssa.DebugRef) (_ Value, ok bool) {
-	if t := mention.X.Type(); mention.IsAddr || v.isFieldName(mention) || !isByteSlice(t) && !isString(t) {
+	canBeCopied := isByteSlice(mention.X.Type()) || isString(mention.X.Type())
+	if mention.IsAddr || v.isFieldName(mention) || !canBeCopied {
 		return Value{}, false
 	}
 	value, ok := v.span(mention.Expr)
@@ -205,7 +206,8 @@ func (v *version) steps(w flow) (steps []ssa.Instruction) {
 func (w flow) operandsOnPath(step ssa.Instruction) (values []ssa.Value) {
 	leadsToBytes := func(p *place) bool {
 		isOnPath := slices.ContainsFunc(w.path, func(e *edge) bool { return e.to == p })
-		return isOnPath || w.bytes().isWithin(p) || p.kind == own && len(p.edgesTo(w.bytes())) > 0
+		isNewHolder := p.kind == own && len(p.edgesTo(w.bytes())) > 0
+		return isOnPath || w.bytes().isWithin(p) || isNewHolder
 	}
 	operands := step.Operands(nil)
 	switch step := step.(type) {

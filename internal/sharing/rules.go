@@ -122,7 +122,8 @@ func (x *comparison) fell(f fact) bool { return x.after.tally[f] < x.before.tall
 //	func Encode(dst []byte) []byte { return append(dst, 1) }
 func (w flow) onlyFills() bool {
 	isFilled := slices.ContainsFunc(w.graph.marked(written), func(e *edge) bool { return e.to == w.bytes() })
-	return w.kind() == written || w.kind() == result && w.graph.isInput(w.bytes()) && isFilled
+	returnsInput := w.kind() == result && w.graph.isInput(w.bytes())
+	return w.kind() == written || (returnsInput && isFilled)
 }
 
 // isInsideCallee reports whether a callee hands on bytes that the function itself never mentions:

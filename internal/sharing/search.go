@@ -214,9 +214,11 @@ func (x *comparison) addFindings(all []*comparison) {
 		// Facts are only counted, so an old flow matches too if a new one has the same fact. So does the old
 		// holder of bytes that get a second one.
 		isNewOne := func(other match) bool {
-			return (other.fact == m.fact || m.hasOtherHolder && m.isHeldWith(other.flow)) && x.isOnNewLine(other.flow)
+			isOtherHolder := m.hasOtherHolder && m.isHeldWith(other.flow)
+			return (other.fact == m.fact || isOtherHolder) && x.isOnNewLine(other.flow)
 		}
-		if !x.isOnNewLine(m.flow) && slices.ContainsFunc(matches, isNewOne) || x.repeatsCallee(m, all) {
+		isOldFlow := !x.isOnNewLine(m.flow) && slices.ContainsFunc(matches, isNewOne)
+		if isOldFlow || x.repeatsCallee(m, all) {
 			continue
 		}
 		found := x.findingOf(m)

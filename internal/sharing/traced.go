@@ -126,7 +126,7 @@ func (v *version) copiesAt(call ssa.Instruction) bool {
 func (x *comparison) addFewerDecodes() {
 	for _, old := range x.fewerDecodes {
 		first, end, isGone := x.Replacement(old)
-		covers := func(f Finding) bool { return f.Review == Always && (!isGone || first <= f.Line && f.Line <= end) }
+		covers := func(f Finding) bool { return f.Review == Always && (!isGone || (first <= f.Line && f.Line <= end)) }
 		if !slices.ContainsFunc(x.findings, covers) {
 			x.addQuestion(old, "no longer decodes a message of its own", "Who else holds the one that it now uses, and does anyone modify it?")
 			return

@@ -81,7 +81,7 @@ func (v *version) hadOwnBytesIn(e ast.Expr) bool {
 // would blame the change for an old fault, or hide a buffer from the call that fills it.
 func (x *comparison) wasSharedBefore(mention *ssa.DebugRef) bool {
 	for _, w := range x.after.flows {
-		isShared := w.kind() == argument || !w.kind().isAction() && w.origin != private
+		isShared := w.kind() == argument || (!w.kind().isAction() && w.origin != private)
 		if isShared && !x.rose(w.fact) && slices.Contains(x.after.steps(w), ssa.Instruction(mention)) {
 			return true
 		}
@@ -170,7 +170,9 @@ func (x *comparison) watch(g *graph, mention *ssa.DebugRef, isSource func(*place
 	}
 	for i := range x.findings {
 		f := &x.findings[i]
-		if f.Line == line && f.Review != UnlessOnlyRead || f.Origin == origin && len(f.Values) == 0 {
+		coversLine := f.Line == line && f.Review != UnlessOnlyRead
+		needsValue := f.Origin == origin && len(f.Values) == 0
+		if coversLine || needsValue {
 			f.Review = min(f.Review, review)
 			f.addValues(values, false)
 			return

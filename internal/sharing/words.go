@@ -109,7 +109,7 @@ func (v *version) describe(w flow) Finding {
 // ownerOf returns a phrase for some bytes, and the question whether their owner reuses them.
 func (v *version) ownerOf(g *graph, bytes *place) (whose, question string) {
 	name, root := v.nameOf(g, bytes), bytes.root()
-	isOfString := bytes.name == fromString || g.isInput(bytes) && isString(g.code.Params[bytes.index].Type())
+	isOfString := bytes.name == fromString || (g.isInput(bytes) && isString(g.code.Params[bytes.index].Type()))
 	switch {
 	case isOfString && name == fromString:
 		return "the bytes of a string", "Does anyone change them?"
