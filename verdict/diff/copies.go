@@ -33,7 +33,7 @@ func (r *Result) addReviews(copies []verdict.AliasCopy, strict bool) {
 
 // question says what a line now shares, what a reviewer has to decide, and what the tests have shown.
 func question(c verdict.AliasCopy) string {
-	text := fmt.Sprintf("%s %s. %s", c.Line.At, cmp.Or(c.Finding, "no longer copies"), cmp.Or(c.Question, "Is the buffer ever reused?"))
+	text := whatIsShared(c) + ". " + cmp.Or(c.Question, "Is the buffer ever reused?")
 	switch c.State {
 	case verdict.CopyOutlives:
 		return text + fmt.Sprintf(" In the tests, the bytes outlive %s: they are used at %s.", c.Call, c.Used.At)
@@ -63,7 +63,8 @@ func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 	add(copies.Unsafe, "unsafe", "unsafe")
 	add(copies.ToReview, "to review", "to review")
 	add(copies.Accepted, "accepted", "accepted")
-	add(copies.Contained, "only read during a call", "only read during calls")
+	cleared := nameCleared(copies.Contained)
+	add(copies.Contained, "only read during a call "+cleared, "only read during calls "+cleared)
 	add(copies.Unshared, "with no mutable bytes in its place", "with no mutable bytes in their place")
 	switch {
 	case len(a.Copies) > 0:
@@ -72,6 +73,19 @@ func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 		clauses = append(clauses, "the search found no newly shared bytes")
 	}
 	return strings.Join(append(clauses, a.Limitations...), "; ")
+}
+
+// nameCleared lists the findings that a run has cleared. The callee may keep a kind of message that no test sends.
+func nameCleared(copies []verdict.AliasCopy) string {
+	var clauses []string
+	for _, c := range copies {
+		clauses = append(clauses, whatIsShared(c))
+	}
+	return "(" + strings.Join(clauses, "; ") + ")"
+}
+
+func whatIsShared(c verdict.AliasCopy) string {
+	return c.Line.At + " " + cmp.Or(c.Finding, "no longer copies")
 }
 
 // acceptable returns the IDs of the findings that an entry in the settings would accept.

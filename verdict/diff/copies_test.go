@@ -30,6 +30,7 @@ func TestReviewIsInEveryFormat(t *testing.T) {
 	unwatched := removedCopy("udp.handlePacket", "udp.go:45", verdict.CopyUnwatched)
 	unwatched.Reason = "no test ran it"
 	contained := removedCopy("udp.parse", "udp.go:60", verdict.CopyContained)
+	contained.Finding = "now passes bytes of c.buffer to c.parser.Parse"
 
 	improved := Result{Equal: 2, Counted: []string{"decodes"}, Causes: []Cause{{Better: true, Sentence: "udp.go:41 copies every message once less"}}}
 	r := withCopies(improved, verdict.Aliasing{Copies: []verdict.AliasCopy{outlives, shared, unwatched, contained}})
@@ -66,7 +67,7 @@ func TestEachRemovedCopyHasOneState(t *testing.T) {
 		verdicts, state  string
 		exit, strictExit int
 	}{
-		"contained":                   {inState(verdict.CopyContained), nil, "SAME", "only read during a call", 0, 0},
+		"contained":                   {inState(verdict.CopyContained), nil, "SAME", "only read during a call (a.go:1 no longer copies)", 0, 0},
 		"unshared":                    {inState(verdict.CopyUnshared), nil, "SAME", "with no mutable bytes in its place", 0, 0},
 		"open":                        {inState(verdict.CopyOpen), nil, "REVIEW SAME", "to review", 0, 1},
 		"written":                     {inState(verdict.CopyWritten), nil, "REVIEW SAME", "to review", 0, 1},

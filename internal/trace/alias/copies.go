@@ -104,7 +104,7 @@ func (c *removedCopy) callIn(made stack) string {
 }
 
 // statesOfCopies gives each finding its state. Of those that share a function and an origin, it keeps the
-// invalid ones, or else the one that says most.
+// invalid ones, or else the one that says most, or all if a run has cleared them all.
 func (x *Examination) statesOfCopies() (copies []verdict.AliasCopy) {
 	certain, _ := evidence.NewUses(x.before, x.after)
 	states := make(map[*removedCopy]verdict.AliasCopy)
@@ -123,6 +123,9 @@ func (x *Examination) statesOfCopies() (copies []verdict.AliasCopy) {
 			}
 			if states[c].State == verdict.CopyInvalid && other.Line != c.Line {
 				continue // each line has its own use
+			}
+			if states[c].State == verdict.CopyContained && states[other].State == verdict.CopyContained {
+				continue // each line has its own callee
 			}
 			lead := cmp.Or(cmp.Compare(c.rank(states[c].State), other.rank(states[other].State)), cmp.Compare(i, j))
 			isHidden = isHidden || lead > 0 && (c.Origin != "" || other.Line == c.Line)

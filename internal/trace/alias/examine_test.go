@@ -108,12 +108,13 @@ func resultWith(t testing.TB, c *change.Change, o Options) diff.Result {
 func TestShapes(t *testing.T) {
 	needLinux(t)
 	tests := []struct{ name, examined string }{
-		{"quick", `^ran 1 test and 0 benchmarks of 1 package; 3 findings: 1 unsafe, 1 to review, 1 only read during a call$`},
+		{"quick", `^ran 1 test and 0 benchmarks of 1 package; 5 findings: 1 unsafe, 2 to review, 2 only read during calls ` +
+			`\(wire.go:28 now passes the caller's packet to equal; wire.go:30 now passes the caller's packet to hasPrefix\)$`},
 		{"unsafe", `^ran \d+ tests and 1 benchmark of 1 package; \d+ findings: \d+ unsafe$`},
-		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ findings: \d+ to review, 1 only read during a call$`},
+		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ findings: \d+ to review, 1 only read during a call \(.*\)$`},
 		{"library", `^ran 2 tests and 0 benchmarks of 1 package; \d+ findings: \d+ unsafe$`},
 		{"returns", `; 14 findings: 14 unsafe; TestPatch failed`},
-		{"review", `; 19 findings: 2 unsafe, 16 to review, 1 only read during a call; these runs did not enter 1 of 22 changed functions; TestCount failed in this run`},
+		{"review", `; 19 findings: 2 unsafe, 16 to review, 1 only read during a call \(.*\); these runs did not enter 1 of 22 changed functions; TestCount failed in this run`},
 		{"importers", `^ran 3 tests and 0 benchmarks of 3 packages; 2 findings: 2 unsafe; \S+/bare has no tests$`},
 		{"obstacles", `^ran 5 tests and 0 benchmarks of 2 packages; .*; the tests of \S+/broken do not build; the run of \S+/crash crashed; ` +
 			`\S+/untested has no tests; these runs did not enter 1 of 4 changed functions; TestFails, TestPanics, TestExits failed in this run`},
