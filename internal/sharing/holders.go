@@ -30,7 +30,7 @@ func (w flow) isHeldWith(other flow) bool {
 	if w.bytes() != other.bytes() || w.isText() || other.isText() {
 		return false
 	}
-	if w.kind().isAction() || other.kind().isAction() {
+	if w.kind().isAction() || other.kind().isAction() || w.fillsFor(other) || other.fillsFor(w) {
 		return false
 	}
 	g, born := w.graph, w.bytes().root().born
@@ -49,6 +49,35 @@ func (w flow) isHeldWith(other flow) bool {
 		}
 	}
 	return false
+}
+
+// fillsFor reports whether a flow is a call that gets a buffer before another flow does, and before the buffer
+// has any content. Such a call is there to fill it:
+//
+//	p := make([]byte, n)
+//	codec.Encode(p)
+//	return p
+func (w flow) fillsFor(other flow) bool {
+	g, born := w.graph, w.bytes().root().born
+	if w.kind() != argument || g.reachesWithout(other.at(), w.at(), born) {
+		return false
+	}
+	switch born.(type) {
+	case *ssa.MakeSlice, *ssa.Alloc:
+	default: // a call or a conversion has given it content
+		return false
+	}
+	for _, root := range g.roots {
+		if root.kind != written && root.kind != argument {
+			continue
+		}
+		for _, earlier := range root.edgesTo(w.bytes()) {
+			if g.reachesWithout(earlier.at, w.at(), born) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // isText reports whether the new bytes of a flow are a string, which no holder can change.
