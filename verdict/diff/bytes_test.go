@@ -14,8 +14,8 @@ func TestBytesAndVanishedMetrics(t *testing.T) {
 	}
 	hashed := goBench("2 hashes/op 1000 hashed-B/op")
 	for _, tt := range []struct{ name, before, after, verdict, says string }{
-		{"doubled", csv(), csv("130.00", "260.00"), "WORSE", "130 kB more of every message is hashed, in micro"},
-		{"halved", csv(), csv("130.00", "65.00"), "BETTER", "65.0 kB less of every message is hashed"},
+		{"doubled", csv(), csv("130.00", "260.00"), "WORSE", "hashes 130 kB more of every message, in micro"},
+		{"halved", csv(), csv("130.00", "65.00"), "BETTER", "hashes 65.0 kB less of every message"},
 		{"rounding", csv(), csv("130.00", "130.01"), "SAME", ""},
 		{"beyond rounding", csv(), csv("130.00", "130.02"), "WORSE", "20 B more"},
 		{"more messages", csv(), csv(",1000,", ",2000,", "130.00", "260.00", "130.11", "260.21"), "SAME", ""},

@@ -2,14 +2,12 @@ package diff
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/verdict"
 )
 
 // causeKey narrows the search for the cause of a change.
@@ -76,8 +74,7 @@ func causesOf(changes []Change) (causes []Cause) {
 	}
 	for i := range causes {
 		causes[i].Sites, causes[i].Lines = unique(causes[i].Sites), unique(causes[i].Lines)
-		causes[i].Sentence, causes[i].Source = causes[i].sentence(), causes[i].source()
-		causes[i].composed = causes[i].Sentence
+		causes[i].compose()
 	}
 	for _, c := range changes {
 		if c.implied { // it joins the cause that explains it, whose sentence stays as it is
@@ -100,82 +97,6 @@ func causesOf(changes []Change) (causes []Cause) {
 		return cmp.Or(vague(a)-vague(b), len(b.Places)-len(a.Places))
 	})
 	return causes
-}
-
-// sentence says what changed, as "archive/archive.go:164 hashes every message once more,
-// on envelope and zerocopy (macro B, micro node)".
-func (c Cause) sentence() string {
-	delta, ofBytes := c.Places[0].delta()
-	subject, lines := list(abridge(c.Sites)), list(c.Lines)
-	if n := len(c.Lines); n > 4 {
-		lines = fmt.Sprintf("%s and %d more lines", strings.Join(c.Lines[:3], ", "), n-3)
-	}
-	first, candidates := c.Places[0], ""
-	if first.unsure && len(c.Lines) > 1 {
-		candidates, lines = lines, ""
-	}
-	switch {
-	case subject == "-" && len(c.Lines) == 1 && first.traced:
-		subject = lines
-	case subject == "-" && lines != "":
-		subject = "the code at " + lines
-	case subject == "-":
-		subject = "the code"
-	case len(c.Lines) == 1 || ofBytes && lines != "":
-		subject = lines
-	case lines != "":
-		subject += " (" + lines + ")"
-	}
-	change, amount := timesChanged(delta), direction(c.Better)
-	var text string
-	switch {
-	case ofBytes && first.kind() == event.Alloc:
-		text = fmt.Sprintf("%s allocates %s %s per message, %s", subject, verdict.FormatValue("bytes", math.Abs(delta)), amount, where(c.Places))
-	case first.kind().IsCost():
-		text = fmt.Sprintf("%s %s %s per message%s, %s", subject, costVerb(first.kind()), strings.TrimSuffix(change, " on average"), c.size(), where(c.Places))
-	case ofBytes:
-		done := "processed at " + subject
-		if slices.Equal(c.Sites, []string{"-"}) {
-			var verbs []string
-			for _, p := range c.Places {
-				verbs = append(verbs, p.kind().Participle())
-			}
-			done = strings.TrimSuffix(list(unique(verbs))+" at "+lines, " at ")
-		}
-		text = fmt.Sprintf("%s %s of every message is %s, %s",
-			verdict.FormatValue("hashed bytes/msg", math.Abs(delta)), amount, done, where(c.Places))
-	default:
-		// Events that changed at the same places share a clause.
-		var at []string
-		does := make(map[string][]string)
-		for _, kind := range event.All() {
-			places := slices.DeleteFunc(slices.Clone(c.Places), func(p Change) bool { return p.kind() != kind })
-			if w := where(places); w != "" {
-				if does[w] == nil {
-					at = append(at, w)
-				}
-				does[w] = append(does[w], kind.Verb())
-			}
-		}
-		text = fmt.Sprintf("%s %s every message %s%s, %s", subject, list(does[at[0]]), change, c.size(), at[0])
-		for _, w := range at[1:] {
-			text += fmt.Sprintf(", and %s it, %s", list(does[w]), w)
-		}
-	}
-	text += first.inRuns()
-	if candidates != "" {
-		text += "; it is not known which line is new, and the candidates are " + candidates
-	}
-	return text
-}
-
-// size returns " (4.10 kB)" for the bytes by which a trace's count changed, and "" if they are not known.
-func (c Cause) size() string {
-	sizes := bytesChanged(c.Places, c.Better)
-	if len(sizes) == 0 {
-		return ""
-	}
-	return " (" + formatSizes(sizes) + ")"
 }
 
 // source returns the value of [Cause.Source].
@@ -214,36 +135,4 @@ func (c *Cause) quoted() (lines []string) {
 		}
 	}
 	return lines
-}
-
-// where names places by path: "on envelope and zerocopy (macro B, micro node)".
-func where(places []Change) string {
-	var paths, groups, benchmarks []string
-	at := make(map[string][]string) // scenarios and nodes of each path
-	for _, p := range places {
-		if p.benchmark != "" {
-			benchmarks = append(benchmarks, p.benchmark)
-			continue
-		}
-		paths = append(paths, p.Path)
-		at[p.Path] = append(at[p.Path], strings.TrimSuffix(p.Scenario+" "+p.Node, " -"))
-	}
-	if len(benchmarks) > 0 {
-		groups = append(groups, "in "+list(abridge(unique(benchmarks))))
-	}
-	var order []string
-	alike := make(map[string][]string) // paths, by their scenarios and nodes
-	for _, path := range unique(paths) {
-		nodes := abridge(unique(at[path]))
-		if path == "" {
-			groups = append(groups, "in "+list(nodes))
-			continue
-		}
-		key := strings.Join(nodes, ", ")
-		order, alike[key] = append(order, key), append(alike[key], path)
-	}
-	for _, nodes := range unique(order) {
-		groups = append(groups, fmt.Sprintf("on %s (%s)", list(abridge(alike[nodes])), nodes))
-	}
-	return strings.Join(abridge(groups), " and ")
 }

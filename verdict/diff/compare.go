@@ -159,6 +159,7 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 
 	changes, equal := c.compareFacts(o)
 	r := Result{Causes: causesOf(changes), Legend: legendOf(changes), Effects: c.compareEffects(), Totals: c.totals}
+	c.addUpgrades(r.Causes, o.Scope)
 	r.Equal = equal + r.Effects
 	r.Counted = c.counted(r.Effects > 0)
 	r.Absent = c.absent(r.Counted)

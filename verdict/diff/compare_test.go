@@ -140,7 +140,7 @@ func TestCompareRecords(t *testing.T) {
 		}, 1, []string{"WORSE: relay/dispatch.go:24 decodes and copies every message once more, on envelope (micro node)"}},
 		{"a decode that copies on some paths", func(r verdict.Record) verdict.Record {
 			return edit(r, "micro - node relay.validator", oneMore)
-		}, 1, []string{"WORSE: relay/validate.go:86 decodes every message once more, on baseline, envelope and zerocopy (micro node), and copies it, on baseline and envelope (micro node)"}},
+		}, 1, []string{"WORSE: relay/validate.go:86 decodes every message once more, on baseline, envelope and zerocopy (micro node); it copies it once more, on baseline and envelope (micro node)"}},
 		{"two lines of one site", func(r verdict.Record) verdict.Record {
 			r = edit(r, "micro zerocopy node relay.envelope", oneMore)
 			for i, l := range r.Lines {
@@ -166,7 +166,7 @@ func TestCompareRecords(t *testing.T) {
 		}},
 		{"larger messages", func(r verdict.Record) verdict.Record {
 			return edit(r, "micro zerocopy", func(f *verdict.Fact) { f.Bytes += 12 })
-		}, 1, []string{"WORSE: " + verdict.FormatValue("hashed bytes/msg", 12) + " more of every message is processed at relay/dispatch.go:29 and relay/validate.go:86, on zerocopy (micro node)"}},
+		}, 1, []string{"WORSE: the code at relay/dispatch.go:29 and relay/validate.go:86 decodes and hashes 12 B more of every message, on zerocopy (micro node)"}},
 		{"larger messages of another workload", func(r verdict.Record) verdict.Record {
 			r.Settings["workload"] = "seed 43"
 			return edit(r, "micro zerocopy", func(f *verdict.Fact) { f.Bytes += 12 })
@@ -177,7 +177,7 @@ func TestCompareRecords(t *testing.T) {
 		}, 0, nil},
 		{"fewer events of more bytes", func(r verdict.Record) verdict.Record {
 			return edit(r, "micro zerocopy node relay.envelope", func(f *verdict.Fact) { f.Count, f.Bytes = f.Count/2, f.Bytes+1000 })
-		}, 1, []string{"WORSE: " + verdict.FormatValue("hashed bytes/msg", 1000) + " more of every message is processed at relay/dispatch.go:29, on zerocopy (micro node)"}},
+		}, 1, []string{"WORSE: relay/dispatch.go:29 hashes 1.00 kB more of every message, on zerocopy (micro node)"}},
 		{"paths vanished", func(r verdict.Record) verdict.Record {
 			return r.Only(func(s verdict.Series, _ int) bool { return s.Path != "zerocopy" })
 		}, 1, []string{"WORSE: no longer measured: micro zerocopy and macro zerocopy"}},

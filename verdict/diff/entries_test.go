@@ -133,10 +133,16 @@ BenchmarkRelay, per message of 41.0 kB   before    after
 func TestEntries(t *testing.T) {
 	strict := diff.Options{StrictAllocs: true}
 	kept := work{"hash", "send", 1, 1, 4000}
-	suffixed := diff.Compare(twice("A", 4000), once("A", 4000), strict)
-	for i := range suffixed.Causes {
-		suffixed.Causes[i].Sentence += "; it calls a module"
+	withLibrary := benchmark("A", 4000, kept, work{"decode", "parse", 1, 1, 4000}, work{"copy", "parse", 1, 0, 4000})
+	for i, chain := range withLibrary.Chains {
+		withLibrary.Chains[i].Frames = append([]string{"wire.Parse example.org/wire/parse.go:9"}, chain.Frames...)
 	}
+	upgraded := diff.Options{Scope: &diff.Scope{Upgrades: []diff.Upgrade{
+		{Module: "example.org/log", Before: "v1.0.0", After: "v1.2.0"},
+		{Module: "example.org/wire", Before: "v1.0.0", After: "v1.1.0"},
+	}}}
+	reworded := diff.Compare(once("A", 4000), twice("A", 4000), strict)
+	reworded.Causes[0].Sentence = "it parses again"
 	for name, tt := range map[string]struct {
 		result diff.Result
 		want   []string
@@ -176,9 +182,13 @@ func TestEntries(t *testing.T) {
 				benchmark("A", 4000, append(parsing("check", 4000), work{"alloc", "fill", 1, 1, 32})...), strict),
 			[]string{"BETTER: relay.go:2 decodes every message once less (4.00 kB), copies 4.00 kB less and allocates 4.02 kB less, in BenchmarkA"},
 		},
-		"a clause that a caller has added": {
-			suffixed,
-			[]string{"BETTER: relay.go:2 decodes every message once less (4.00 kB), copies 4.00 kB less and allocates 4.02 kB less, in BenchmarkA; it calls a module"},
+		"an upgrade behind two causes": {
+			diff.Compare(benchmark("A", 4000, kept), withLibrary, upgraded),
+			[]string{"WORSE: relay.go:1 decodes every message once more (4.00 kB) and copies 4.00 kB more, in BenchmarkA; it calls example.org/wire, which has changed from v1.0.0 to v1.1.0"},
+		},
+		"a caller's own sentence": {
+			reworded,
+			[]string{"WORSE: it parses again", "WORSE: relay.go:2 copies 4.00 kB more of every message, in BenchmarkA"},
 		},
 	} {
 		var got []string

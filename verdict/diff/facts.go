@@ -24,7 +24,8 @@ type Cause struct {
 
 	Source map[string]string `json:"source,omitempty"` // text of Lines, where a trace has recorded it
 
-	composed string // Sentence as this package wrote it; a caller may append to that
+	upgrades []Upgrade // those in its call stacks
+	composed string    // Sentence as this package wrote it; a caller may replace that
 }
 
 // Change is the difference of one count between the two sides. Its figures are per message.

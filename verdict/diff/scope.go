@@ -5,12 +5,20 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/verdict"
 )
 
 // A Scope is the code that a change has edited. With it, the notes of a comparison leave out the
 // details of what is the same before and after the change. It never alters a verdict.
 type Scope struct {
-	Functions []string // as "F", "T.M" or "(*T).M"
+	Functions []string  // as "F", "T.M" or "(*T).M"
+	Upgrades  []Upgrade // a cause names those that are in its call stacks
+}
+
+// An Upgrade is a dependency whose version a change has altered.
+type Upgrade struct {
+	Module        string
+	Before, After string // versions
 }
 
 // has reports whether a call site, such as relay.(*Topic).validate, may be an edited function. It
@@ -36,4 +44,34 @@ func (c *comparison) reportCaveats(scope *Scope) {
 	for _, note := range unique(slices.Concat(evidence.Caveats(before), evidence.Caveats(after))) {
 		c.note(note, "")
 	}
+}
+
+// addUpgrades gives each cause the changed dependencies that are in its call stacks.
+func (c *comparison) addUpgrades(causes []Cause, scope *Scope) {
+	if scope == nil {
+		return
+	}
+	for i := range causes {
+		cause := &causes[i]
+		chains := c.After.Chains
+		if cause.Better {
+			chains = c.Before.Chains
+		}
+		for _, u := range scope.Upgrades {
+			if slices.ContainsFunc(chains, func(chain verdict.Chain) bool { return cause.has(chain) && u.isIn(chain) }) {
+				cause.upgrades = append(cause.upgrades, u)
+				cause.compose()
+			}
+		}
+	}
+}
+
+// has reports whether a call stack does the work of a cause.
+func (c Cause) has(chain verdict.Chain) bool {
+	isAtLine := len(c.Lines) == 0 || slices.Contains(c.Lines, chain.Line)
+	return isAtLine && slices.ContainsFunc(c.Places, func(p Change) bool { return p.Series == chain.Series && p.Event == chain.Event })
+}
+
+func (u Upgrade) isIn(chain verdict.Chain) bool {
+	return slices.ContainsFunc(chain.Frames, func(frame string) bool { return strings.Contains(frame, " "+u.Module+"/") })
 }

@@ -148,30 +148,7 @@ func (j *judgement) reviewChange(c compared) *diff.Result {
 	})
 	// Totals of two workloads would show a fall that the verdict does not grant.
 	result.Totals = slices.DeleteFunc(result.Totals, func(t diff.Totals) bool { return isEdited(t.Series) })
-	for i, cause := range result.Causes {
-		result.Causes[i].Sentence += j.upgradesBehind(cause, c)
-	}
 	return result
-}
-
-// upgradesBehind returns a clause for each changed dependency that is in the call stacks of a cause.
-func (j *judgement) upgradesBehind(cause diff.Cause, c compared) (clauses string) {
-	chains := c.after.Chains
-	if cause.Better {
-		chains = c.before.Chains
-	}
-	for _, u := range j.opened.upgrades {
-		isInModule := func(frame string) bool { return strings.Contains(frame, " "+u.Module+"/") }
-		isBehind := func(chain verdict.Chain) bool {
-			isCounted := func(p diff.Change) bool { return p.Series == chain.Series && p.Event == chain.Event }
-			isAtCause := slices.Contains(cause.Lines, chain.Line) || len(cause.Lines) == 0
-			return isAtCause && slices.ContainsFunc(cause.Places, isCounted) && slices.ContainsFunc(chain.Frames, isInModule)
-		}
-		if slices.ContainsFunc(chains, isBehind) {
-			clauses += fmt.Sprintf("; it calls %s, which has changed from %s to %s", u.Module, u.Before, u.After)
-		}
-	}
-	return clauses
 }
 
 // againstLock judges the trials of a working tree that has no base.
@@ -261,6 +238,9 @@ func (j *judgement) review(before, after verdict.Record, accepted ...diff.Accept
 	options := j.diffOptions()
 	if j.opened.noCommit == "" {
 		options.Scope = &diff.Scope{Functions: j.opened.functions}
+		for _, u := range j.opened.upgrades {
+			options.Scope.Upgrades = append(options.Scope.Upgrades, diff.Upgrade{Module: u.Module, Before: u.Before, After: u.After})
+		}
 	}
 	result := diff.Review(before, after, options, accepted...)
 	if slices.ContainsFunc(result.Causes, func(c diff.Cause) bool { return !c.Better }) {

@@ -171,7 +171,7 @@ func TestJudge(t *testing.T) {
 		{"one copy less", observed(unedited(copying(2), copying(1))), 0, "BETTER", ""},
 		{
 			"a copy that has grown is no larger message",
-			observed(unedited(traceOf(codec, traced{name: "Handle", copies: 1, bytes: 250}), copying(1))), 1, "more of every message is copied", "",
+			observed(unedited(traceOf(codec, traced{name: "Handle", copies: 1, bytes: 250}), copying(1))), 1, "B more of every message", "",
 		},
 		{
 			"an upgrade behind a rise",

@@ -99,7 +99,7 @@ func TestChanges(t *testing.T) {
 	}{
 		"JustAbove":        {1, `WORSE: {(nil), body} copies every message once more \(1.00 kB\), in BenchmarkJustAbove \d+ \| body = append\(..byte\(nil\), body...\) SAME`, 1},
 		"TwoAbove":         {1, `WORSE: {body = bytes.Clone} copies every message once more`, 1},
-		"NewCaller":        {1, `WORSE: [\d.]+ kB more of every message is copied at {read(order[:}`, 1},
+		"NewCaller":        {1, `WORSE: {read(order[:} copies [\d.]+ kB more of every message`, 1},
 		"CodeThatNeverRan": {1, `WORSE: {spare(order)} copies`, 1},
 		"FirstEvent":       {1, `WORSE: {text = string(p)} copies`, 1},
 		"SameText":         {1, `WORSE: {sha256.Sum256(order)} hashes every message once more`, 1},

@@ -1,0 +1,246 @@
+package diff
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// compose derives Sentence and Source from the other fields.
+func (c *Cause) compose() {
+	c.Sentence = c.sentence()
+	c.composed = c.Sentence
+	c.Source = c.source()
+}
+
+// sentence says what changed, as "relay.go:548 decodes every message once less (62.5 kB), copies
+// 62.5 kB less and allocates 68.0 kB less, in BenchmarkRelay".
+func (c Cause) sentence() string {
+	var parts []string
+	for i, clauses := range groupsOf(c.clauses(), clause.hasPlacesOf) {
+		var said []string
+		for j, alike := range groupsOf(clauses, clause.hasAmountOf) {
+			said = append(said, predicate(alike, i == 0 && j == 0))
+		}
+		places := clauses[0].changes
+		parts = append(parts, list(said)+", "+where(places)+places[0].inRuns())
+	}
+	text := c.subject() + " " + strings.Join(parts, "; it ")
+	if c.hasCandidates() {
+		text += "; it is not known which line is new, and the candidates are " + c.someLines()
+	}
+	var upgrades []string
+	for _, u := range c.upgrades {
+		upgrades = append(upgrades, fmt.Sprintf("; it calls %s, which has changed from %s to %s", u.Module, u.Before, u.After))
+	}
+	return text + strings.Join(unique(upgrades), "")
+}
+
+// hasCandidates reports whether only some of the lines are the cause.
+func (c Cause) hasCandidates() bool { return c.Places[0].unsure && len(c.Lines) > 1 }
+
+func (c Cause) someLines() string {
+	if n := len(c.Lines); n > 4 {
+		return fmt.Sprintf("%s and %d more lines", strings.Join(c.Lines[:3], ", "), n-3)
+	}
+	return list(c.Lines)
+}
+
+// subject names the code of a cause as exactly as it is known. It is always singular.
+func (c Cause) subject() string {
+	sites := without(c.Sites, []string{"-"})
+	hasLines := len(c.Lines) > 0 && !c.hasCandidates()
+	switch {
+	case len(c.Lines) == 1:
+		return c.Lines[0]
+	case hasLines && len(sites) == 1:
+		return sites[0] + " (" + c.someLines() + ")"
+	case hasLines:
+		return "the code at " + c.someLines()
+	case len(sites) == 1:
+		return sites[0]
+	case len(sites) > 1:
+		return "the code at " + list(abridge(sites))
+	}
+	return "the code"
+}
+
+// A clause is what a sentence says about one kind of event.
+type clause struct {
+	changes []Change
+	better  bool
+	inBytes bool // it leaves out the change of the count
+}
+
+func byEvent(a, b Change) int { return cmp.Compare(a.kind(), b.kind()) }
+
+// clauses gives each event one clause for each change of its count, and one for all changes of its bytes.
+func (c Cause) clauses() (all []clause) {
+	changes := slices.DeleteFunc(slices.Clone(c.Places), func(p Change) bool { return p.implied })
+	slices.SortStableFunc(changes, byEvent)
+	first := changes[0]
+	for _, change := range changes {
+		// Beside other work, the number of its allocations says less than their bytes. If they are a trifle
+		// beside the bytes of that work, as a digest is beside its message, they are no gain worth naming.
+		isSideEffect := change.kind() == event.Alloc && first.kind() != event.Alloc && len(bytesChanged([]Change{change}, c.Better)) > 0
+		isTrifle := change.Series == first.Series && change.BytesBefore-change.BytesAfter < (first.BytesBefore-first.BytesAfter)/100
+		if isSideEffect && c.Better && isTrifle {
+			continue
+		}
+		_, ofBytes := change.delta()
+		inBytes := ofBytes || isSideEffect
+		i := slices.IndexFunc(all, func(old clause) bool { return old.inBytes == inBytes && old.covers(change) })
+		if i < 0 {
+			i = len(all)
+			all = append(all, clause{better: c.Better, inBytes: inBytes})
+		}
+		all[i].changes = append(all[i].changes, change)
+	}
+	return all
+}
+
+func (c clause) kind() event.Kind { return c.changes[0].kind() }
+
+// covers reports whether the clause can stand for a further change.
+func (c clause) covers(change Change) bool {
+	return c.kind() == change.kind() && (c.inBytes || c.changes[0].like(change))
+}
+
+// hasPlacesOf reports whether two clauses are about the same nodes and runs, which are then named once.
+func (c clause) hasPlacesOf(other clause) bool {
+	return c.changes[0].inRuns() == other.changes[0].inRuns() && slices.Equal(c.nodes(), other.nodes())
+}
+
+func (c clause) nodes() (all []string) {
+	for _, change := range c.changes {
+		all = append(all, change.Name()+" "+change.Node)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// hasAmountOf reports whether two clauses differ only in their verbs, as in "decodes and copies it once more".
+func (c clause) hasAmountOf(other clause) bool {
+	if c.kind().IsCost() || other.kind().IsCost() {
+		return false
+	}
+	return c.amount() == other.amount() && c.size() == other.size()
+}
+
+// amount returns "once more" or "4.10 kB less".
+func (c clause) amount() string {
+	if !c.inBytes {
+		delta, _ := c.changes[0].delta()
+		return timesChanged(delta)
+	}
+	var sizes []float64
+	for _, change := range c.changes {
+		size := math.Abs(change.BytesAfter - change.BytesBefore)
+		if change.traced { // only an exact count can change by a fraction of a byte
+			size = math.Round(size)
+		}
+		sizes = append(sizes, size)
+	}
+	return formatSizes(sizes) + " " + direction(c.better)
+}
+
+// size returns " (4.10 kB)" for the bytes by which a trace's count changed, and "" if they are not known.
+func (c clause) size() string {
+	sizes := bytesChanged(c.changes, c.better)
+	if len(sizes) == 0 {
+		return ""
+	}
+	return " (" + formatSizes(sizes) + ")"
+}
+
+// predicate words clauses that have the same amount. The first predicate of a sentence names the message.
+func predicate(alike []clause, isFirst bool) string {
+	object, perMessage, ofMessage := "it", "", ""
+	if isFirst {
+		object, perMessage, ofMessage = "every message", " per message", " of every message"
+	}
+	var verbs []string
+	for _, c := range alike {
+		verbs = append(verbs, c.kind().Verb())
+	}
+	c := alike[0]
+	switch {
+	case c.inBytes && c.kind() == event.Alloc:
+		return "allocates " + c.amount() + perMessage
+	case c.inBytes:
+		return list(verbs) + " " + c.amount() + ofMessage
+	case c.kind().IsCost():
+		return costVerb(c.kind()) + " " + strings.TrimSuffix(c.amount(), " on average") + perMessage + c.size()
+	}
+	return list(verbs) + " " + object + " " + c.amount() + c.size()
+}
+
+// groupsOf puts each clause into the first group with whose first member it belongs.
+func groupsOf(clauses []clause, belong func(a, b clause) bool) (groups [][]clause) {
+	for _, c := range clauses {
+		i := slices.IndexFunc(groups, func(group []clause) bool { return belong(group[0], c) })
+		if i < 0 {
+			groups = append(groups, []clause{c})
+		} else {
+			groups[i] = append(groups[i], c)
+		}
+	}
+	return groups
+}
+
+// timesChanged returns "once more" or "2 fewer times" for the change of a count.
+func timesChanged(delta float64) string {
+	count := verdict.FormatValue("hashes/msg", math.Abs(delta))
+	if count == "1" {
+		return "once " + direction(delta < 0)
+	}
+	text := count + " more times"
+	if delta < 0 {
+		text = count + " fewer times"
+	}
+	if strings.Contains(count, ".") {
+		text += " on average"
+	}
+	return text
+}
+
+func direction(better bool) string {
+	if better {
+		return "less"
+	}
+	return "more"
+}
+
+func costVerb(kind event.Kind) string {
+	if kind == event.Alloc {
+		return "allocates"
+	}
+	return "makes a " + kind.String() + " system call"
+}
+
+// inRuns returns a clause if only some runs show the change.
+func (c Change) inRuns() string {
+	if c.Runs < c.Of {
+		return fmt.Sprintf(", in %d of %d runs", c.Runs, c.Of)
+	}
+	return ""
+}
+
+// bytesChanged returns by how many bytes the traced changes moved in the direction of their verdict.
+func bytesChanged(changes []Change, better bool) (sizes []float64) {
+	for _, c := range changes {
+		if bytes := c.BytesAfter - c.BytesBefore; c.traced && math.Abs(bytes) >= 0.5 && bytes < 0 == better {
+			sizes = append(sizes, math.Round(math.Abs(bytes)))
+		}
+	}
+	return sizes
+}
+
+func formatSizes(sizes []float64) string {
+	return cmp.Or(verdict.FormatRange("bytes", sizes), verdict.FormatValue("bytes", sizes[0]))
+}
