@@ -119,8 +119,8 @@ func TestPartlyComparableFiles(t *testing.T) {
 		exit          int
 		says          string
 	}{
-		"new row with another profile": {csv("a,1kB,all,5"), csv("a,1kB,all,10", "b,2kB,all,5"), 1, "is hashed"},
-		"profile spelt differently":    {csv("a,1kB,all,5"), csv("a,1 KB,all,10"), 1, "is hashed"},
+		"new row with another profile": {csv("a,1kB,all,5"), csv("a,1kB,all,10", "b,2kB,all,5"), 1, "hashes 5.00 kB more"},
+		"profile spelt differently":    {csv("a,1kB,all,5"), csv("a,1 KB,all,10"), 1, "hashes 5.00 kB more"},
 		"another profile":              {csv("a,1kB,all,5"), csv("a,2kB,all,10"), 0, "bytes are not compared"},
 		"totals filtered out":          {csv("a,1kB,publisher,5", "a,1kB,receiver,5"), csv("a,1kB,publisher,5", "a,1kB,receiver,10"), 3, "role all"},
 		"own unit is NaN":              {line + " NaN hits\n", line + " +Inf hits\n", 0, "SAME"},

@@ -53,7 +53,7 @@ type Result struct {
 	// result that has it passes without any count.
 	Skipped string `json:"skipped,omitempty"`
 
-	Totals []Totals `json:"totals,omitempty"` // of each traced series with a changed count, the most changed first
+	Totals []Totals `json:"totals,omitempty"` // of each series with a changed count, the most changed first
 
 	advisory map[string]Cause // the changed counts among Rises and Falls, by sentence
 }

@@ -27,7 +27,7 @@ func Example() {
 	// WORSE: the code decodes every message once more, in Relay
 	// Note: time was not judged (needs 5 runs a side), so a slowdown would pass; use msgpath check --times
 	//
-	// time/op, median  is there a change?                before    after   change
-	// Relay            not judged: needs 5 runs a side  52.0 µs  61.0 µs  +17.3 %
+	// Relay, per message  before  after
+	//   decodes                2      3
 	// exit code 1
 }

@@ -78,6 +78,7 @@ func (c *comparison) compareFacts(o Options) (changes []Change, equal int) {
 			changed, same = c.compareWork(p, o)
 		} else {
 			changed, same = c.comparePlaces(p)
+			c.addExactTotals(p, changed)
 		}
 		changes = append(changes, changed...)
 		equal += same
@@ -106,6 +107,9 @@ func (c *comparison) comparePlaces(p evidence.Pair) (changes []Change, equal int
 			equal++
 		case delta > 0 || !gone: // what is gone has not improved: its work may go on uncounted
 			change.lines = changedLines(c.Before.LinesAt(place), c.After.LinesAt(place), delta)
+			if len(change.lines) == 0 && change.After == 0 && !isTraced(p) {
+				change.lines = c.skippedLine(place)
+			}
 			changes = append(changes, change)
 		}
 	}
@@ -118,6 +122,22 @@ func (c *comparison) comparePlaces(p evidence.Pair) (changes []Change, equal int
 		changes = append(changes, c.compareByteTotals(p, changes)...)
 	}
 	return changes, equal
+}
+
+// skippedLine returns the line of work that a node no longer does, for a baseline without lines, such as a
+// lock. That is the one line at which the other nodes on the path still count the site's event, if there is one.
+func (c *comparison) skippedLine(place verdict.Place) (lines []string) {
+	for _, l := range c.After.Lines {
+		isSameWork := l.Path == place.Path && l.Site == place.Site && l.Event == place.Event
+		if isSameWork && l.Place != place {
+			lines = append(lines, l.At...)
+		}
+	}
+	lines = unique(lines)
+	if len(lines) > 1 {
+		return nil
+	}
+	return lines
 }
 
 // isTraced reports whether the side after the change is a trace, or the lock of one.

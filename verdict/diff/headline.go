@@ -119,7 +119,7 @@ func (r Result) unjudgedTime() string {
 	if len(unjudged) < len(r.Times) {
 		clause += fmt.Sprintf(" in %d of %d benchmarks", len(unjudged), len(r.Times))
 	}
-	return clause + ": use " + unjudged[0].remedy
+	return fmt.Sprintf("%s (%s): use %s", clause, unjudged[0].Reason, unjudged[0].remedy)
 }
 
 func (p Problem) verdict() string {

@@ -53,7 +53,10 @@ func (c Cause) someLines() string {
 
 // subject names the code of a cause as exactly as it is known. It is always singular.
 func (c Cause) subject() string {
-	sites := without(c.Sites, []string{"-"})
+	sites := c.Sites
+	if slices.Contains(sites, "-") { // some of the work is at no known site
+		sites = nil
+	}
 	hasLines := len(c.Lines) > 0 && !c.hasCandidates()
 	switch {
 	case len(c.Lines) == 1:

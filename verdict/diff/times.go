@@ -11,6 +11,7 @@ import (
 	"golang.org/x/perf/benchmath"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -102,11 +103,31 @@ func (c *comparison) reportTimeCaveats(times []Time) {
 	for _, t := range times {
 		switch {
 		case t.Answer == NotJudged:
-			c.note(fmt.Sprintf("time was not judged (%s), so a slowdown would pass; use %s", t.Reason, t.remedy), "")
+			c.note(t.caveat(), "")
 		case t.Answer != NoChange && !interleaved(c.Before.Record, c.After.Record):
 			c.note("the runs are not paired, so another machine or another load may be the cause of a change in time; to rule that out, use "+t.remedy, "")
 		}
 	}
+}
+
+// caveat is the note about a time that was not judged.
+func (t Time) caveat() string {
+	return fmt.Sprintf("time was not judged (%s), so a slowdown would pass; use %s", t.Reason, t.remedy)
+}
+
+// withUnjudgedTimeOnce returns r with notes about unjudged times only if no SAME says as much.
+func (r Result) withUnjudgedTimeOnce() Result {
+	var caveats []string
+	for _, t := range r.Times {
+		if t.Answer == NotJudged {
+			caveats = append(caveats, t.caveat())
+		}
+	}
+	r.Notes = without(r.Notes, caveats)
+	if !slices.ContainsFunc(r.Headline(), func(s Statement) bool { return s.Verdict == outcome.VerdictSame }) {
+		r.Notes = append(r.Notes, unique(caveats)...)
+	}
+	return r
 }
 
 // incomparable returns why the times of two records cannot be compared, or "".

@@ -12,8 +12,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Totals are the sums over all call sites of one traced series, for each event that has changed. They are
-// from the two runs that explain the change, in which work that only varies is the same.
+// Totals are the sums over all call sites of one series, for each event that has changed. Those of a trace
+// are from the two runs that explain the change, in which work that only varies is the same.
 type Totals struct {
 	verdict.Series
 	Title        string  `json:"title"`                  // as BenchmarkHandle
@@ -30,7 +30,47 @@ type Total struct {
 	After  float64 `json:"after"`
 }
 
-// addTotal records the total of an event that has changed by some measure, as the changes explain it.
+// addExactTotals records the totals of the changed events of a pair without steady counts.
+func (c *comparison) addExactTotals(p evidence.Pair, changes []Change) {
+	// Work that is no longer counted would read as a saving.
+	isGone := func(f verdict.Fact) bool { return c.goneSites[f.Site] }
+	if len(changes) == 0 || len(p.GoneNodes) > 0 || slices.ContainsFunc(c.Before.Of(p.Series).Facts, isGone) {
+		return
+	}
+	t := Totals{Series: p.Series, Title: p.Name()}
+	for _, kind := range event.All() {
+		var counts, bytes []float64
+		for _, change := range changes {
+			switch delta, ofBytes := change.delta(); {
+			case change.kind() != kind:
+			case ofBytes:
+				bytes = append(bytes, delta)
+			default:
+				counts = append(counts, delta)
+			}
+		}
+		t.addExact(kind, "events", c.values(p, kind.CountMetric()), counts)
+		t.addExact(kind, "bytes", c.values(p, kind.BytesMetric()), bytes)
+	}
+	if len(t.Rows) > 0 {
+		c.totals = append(c.totals, t)
+	}
+}
+
+// addExact adds a row if some call sites have changed, by deltas. Like [rule.ShiftOf], it takes the highest run of
+// each side for a rise, and the lowest for a fall.
+func (t *Totals) addExact(kind event.Kind, unit string, runs sides, deltas []float64) {
+	if len(deltas) == 0 || !runs.known() {
+		return
+	}
+	pick := slices.Min[[]float64]
+	if slices.Max(deltas) > 0 {
+		pick = slices.Max
+	}
+	t.Rows = append(t.Rows, Total{Event: kind.String(), Unit: unit, Before: pick(runs.before), After: pick(runs.after)})
+}
+
+// addTotal records the total of a traced event that has changed by some measure, as the changes explain it.
 func (c *comparison) addTotal(p evidence.Pair, before, after rule.Work, by rule.Measure, changes []Change) {
 	if n := len(c.totals); n == 0 || c.totals[n-1].Series != p.Series {
 		t := Totals{Series: p.Series, Title: cmp.Or(c.benchmarkOf(p), p.Name())}
@@ -84,6 +124,15 @@ func (t Total) format(value float64) string {
 	return verdict.FormatValue("hashes/msg", value)
 }
 
+// cells returns both figures, with all digits of bytes that would otherwise look the same.
+func (t Total) cells() (before, after string) {
+	before, after = t.format(t.Before), t.format(t.After)
+	if before == after && t.Unit == "bytes" {
+		return fmt.Sprintf("%.10g B", t.Before), fmt.Sprintf("%.10g B", t.After)
+	}
+	return before, after
+}
+
 // label returns "decodes" for a count, and "copied" for bytes.
 func (t Total) label() string {
 	kind := event.Of(t.Event)
@@ -110,11 +159,12 @@ func (t Totals) change() (most float64) {
 func mostChangedFirst(a, b Totals) int { return cmp.Compare(b.change(), a.change()) }
 
 // totalsText returns a table for each series that has changed, each after an empty line. A terminal gets
-// only the first few.
+// only the first few, except of msgpath's own paths: those are few, and make counts has no other format.
 func (r Result) totalsText(markdown bool) (text string) {
 	const shown = 3
+	showsAll := markdown || r.Legend != ""
 	for i, t := range r.Totals {
-		if !markdown && i == shown {
+		if !showsAll && i == shown {
 			return text + fmt.Sprintf("\n--format markdown has the totals of %d more.\n", len(r.Totals)-shown)
 		}
 		title := t.Title + ", per message"
@@ -127,7 +177,8 @@ func (r Result) totalsText(markdown bool) (text string) {
 		}
 		rows := [][]string{{title, "before", "after"}}
 		for _, row := range t.Rows {
-			rows = append(rows, []string{indent + row.label(), row.format(row.Before), row.format(row.After)})
+			before, after := row.cells()
+			rows = append(rows, []string{indent + row.label(), before, after})
 		}
 		text += "\n" + verdict.Table(rows, 1, markdown)
 	}

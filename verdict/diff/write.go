@@ -18,10 +18,11 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// WriteText writes r for a terminal of 100 columns. Its first word is the verdict.
+// WriteText writes r for a terminal of 100 columns. Its first word is the verdict. It has tables of
+// times only if some time was judged.
 func WriteText(w io.Writer, r Result) error {
 	var out strings.Builder
-	for _, line := range r.lines() {
+	for _, line := range r.withUnjudgedTimeOnce().lines() {
 		out.WriteString(verdict.Wrap(line.Verdict+": ", strings.Repeat(" ", len(line.Verdict)+2), line.Sentence))
 		for _, source := range line.Cause.quoted() {
 			out.WriteString("  " + source + "\n")
@@ -29,8 +30,8 @@ func WriteText(w io.Writer, r Result) error {
 	}
 	out.WriteString(accept.List{}.Text(r.acceptable()...))
 	out.WriteString(r.totalsText(false))
-	for _, table := range r.tables(false) {
-		out.WriteString("\n" + table)
+	if slices.ContainsFunc(r.Times, func(t Time) bool { return t.Answer != NotJudged }) {
+		out.WriteString("\n" + strings.Join(r.tables(false), "\n"))
 	}
 	return write(w, out.String())
 }
