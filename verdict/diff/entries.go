@@ -2,6 +2,7 @@ package diff
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/msgpath/msgpath/internal/evidence/event"
@@ -62,7 +63,7 @@ func entriesOf(causes []*Cause) (joined []*Cause) {
 }
 
 // shares divides a cause into changes of one line each, or of one traced function if no line is known.
-// It returns nil if that is not possible.
+// A traced change that cannot be divided keeps its lines. It returns nil if the cause must stay as it is.
 func (c *Cause) shares() (all []Change) {
 	if c.composed == "" || c.Sentence != c.composed { // the sentence is a caller's own
 		return nil
@@ -80,6 +81,8 @@ func (c *Cause) shares() (all []Change) {
 			all = append(all, p.byLine...)
 		case len(p.lines) == 0 && p.traced && p.Site != "-":
 			all = append(all, p)
+		case p.traced && len(p.lines) > 1:
+			all = append(all, p)
 		default:
 			return nil
 		}
@@ -87,12 +90,12 @@ func (c *Cause) shares() (all []Change) {
 	return all
 }
 
-// subject names the place of one of [Cause.shares].
+// subject identifies the place of one of [Cause.shares]. Lines that are only candidates are a place of their own.
 func (c Change) subject() string {
 	if len(c.lines) == 0 {
 		return c.Site
 	}
-	return c.lines[0]
+	return fmt.Sprint(slices.Sorted(slices.Values(c.lines)), c.unsure && len(c.lines) > 1)
 }
 
 // asCause returns the entry as one cause.

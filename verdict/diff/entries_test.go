@@ -249,3 +249,31 @@ func TestSameLeavesOutSystemCalls(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestSubBenchmarks(t *testing.T) {
+	kept := work{"hash", "send", 1, 1, 4000}
+	decode, hash := []work{{"decode", "check", 1, 1, 4000}}, []work{{"hash", "check", 1, 1, 4000}}
+	// Each of the two lines may be the one that has taken over from "fill".
+	twoLines := func(n float64) []work {
+		return []work{{"decode", "check", n, n, 4000 * n}, {"decode", "deliver", n, n, 4000 * n}}
+	}
+	for _, tt := range []struct {
+		removed []work
+		added   map[string][]work // by benchmark
+		want    string
+	}{
+		{nil, map[string][]work{"A/1": decode, "A/2/x": decode, "A/3": nil, "B/1": decode, "C": decode}, "in BenchmarkA (2 cases), BenchmarkB/1 and BenchmarkC"},
+		{nil, map[string][]work{"A/1": decode, "A/8": {{"decode", "check", 8, 8, 32000}}}, "1 to 8 more times (4.00 kB to 32.0 kB), in BenchmarkA (2 cases)"},
+		{nil, map[string][]work{"A/1": decode, "A/2": decode, "A/3": hash, "A/4": hash}, "(2 cases); it hashes it once more (4.00 kB), in BenchmarkA (2 cases)"},
+		{[]work{{"decode", "fill", 1, 1, 4000}}, map[string][]work{"A/1": twoLines(1), "A/2": twoLines(2)}, "1 to 3 more times (4.00 kB to 12.0 kB), in BenchmarkA (2 cases); it is not known"},
+	} {
+		var before, after verdict.Record
+		for name, added := range tt.added {
+			before.Append(benchmark(name, 4000, append([]work{kept}, tt.removed...)...))
+			after.Append(benchmark(name, 4000, append([]work{kept}, added...)...))
+		}
+		if got := diff.Compare(before, after, diff.Options{}).Headline()[0].Sentence; !strings.Contains(got, tt.want) {
+			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}

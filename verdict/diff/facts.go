@@ -42,7 +42,8 @@ type Change struct {
 
 	// Of a trace of format 2 or later:
 	traced    bool
-	benchmark string            // as BenchmarkHandle
+	benchmark string            // as BenchmarkHandle/small
+	caseOf    string            // the function of a sub-benchmark, as BenchmarkHandle
 	unsure    bool              // only some of the lines are the cause
 	implied   bool              // the allocation of a new copy or decode, which goes without saying
 	texts     map[string]string // by line

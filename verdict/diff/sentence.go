@@ -109,9 +109,14 @@ func (c Cause) clauses() (all []clause) {
 
 func (c clause) kind() event.Kind { return c.changes[0].kind() }
 
-// covers reports whether the clause can stand for a further change.
+// covers reports whether the clause can stand for a further change. The cases of one benchmark get a
+// range, because a clause for each would name them all.
 func (c clause) covers(change Change) bool {
-	return c.kind() == change.kind() && (c.inBytes || c.changes[0].like(change))
+	if c.kind() != change.kind() {
+		return false
+	}
+	isSibling := func(other Change) bool { return change.caseOf != "" && other.caseOf == change.caseOf }
+	return c.inBytes || c.changes[0].like(change) || slices.ContainsFunc(c.changes, isSibling)
 }
 
 // hasPlacesOf reports whether two clauses are about the same nodes and runs, which are then named once.
@@ -138,8 +143,7 @@ func (c clause) hasAmountOf(other clause) bool {
 // amount returns "once more" or "4.10 kB less".
 func (c clause) amount() string {
 	if !c.inBytes {
-		delta, _ := c.changes[0].delta()
-		return timesChanged(delta)
+		return c.times()
 	}
 	var sizes []float64
 	for _, change := range c.changes {
@@ -196,14 +200,21 @@ func groupsOf(clauses []clause, belong func(a, b clause) bool) (groups [][]claus
 	return groups
 }
 
-// timesChanged returns "once more" or "2 fewer times" for the change of a count.
-func timesChanged(delta float64) string {
-	count := verdict.FormatValue("hashes/msg", math.Abs(delta))
+// times returns "once more", "2 fewer times" or "1 to 8 more times" for the change of a count.
+func (c clause) times() string {
+	var counts []float64
+	for _, change := range c.changes {
+		counts = append(counts, math.Abs(change.After-change.Before))
+	}
+	count := verdict.FormatValue("hashes/msg", counts[0])
+	if slices.ContainsFunc(c.changes, func(other Change) bool { return !c.changes[0].like(other) }) {
+		count = cmp.Or(verdict.FormatRange("hashes/msg", counts), count)
+	}
 	if count == "1" {
-		return "once " + direction(delta < 0)
+		return "once " + direction(c.better)
 	}
 	text := count + " more times"
-	if delta < 0 {
+	if c.better {
 		text = count + " fewer times"
 	}
 	if strings.Contains(count, ".") {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
@@ -78,7 +77,7 @@ func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, 
 
 		total := Change{
 			Place: verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: name},
-			Runs:  found.Runs, Of: len(after), traced: true, benchmark: c.benchmarkOf(p),
+			Runs:  found.Runs, Of: len(after), traced: true, benchmark: c.benchmarkOf(p), caseOf: c.caseOf(p),
 		}
 		explained := c.explain(total, before[0], after[found.First], found.By)
 		c.addTotal(p, before[0].work, after[found.First].work, found.By, explained)
@@ -113,19 +112,6 @@ func (c Change) isExplainedBy(changes []Change) bool {
 		delta, _ := other.delta()
 		return delta > 0 && len(without(c.lines, other.lines)) == 0
 	})
-}
-
-// benchmarkOf names the benchmark of a pair, with its package if another has the same. It returns
-// "" for any other program.
-func (c *comparison) benchmarkOf(p evidence.Pair) string {
-	if p.After[0].Unit != verdict.UnitIteration {
-		return ""
-	}
-	name := "Benchmark" + strings.TrimPrefix(p.Path, "Benchmark")
-	if slices.ContainsFunc(c.Pairs, func(other evidence.Pair) bool { return other.Path == p.Path && other.Series != p.Series }) {
-		name += " of " + p.Scenario
-	}
-	return name
 }
 
 // reportAdvice reports the allocations and system calls that changed and decide nothing.
