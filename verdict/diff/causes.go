@@ -114,17 +114,27 @@ func (c Cause) source() (texts map[string]string) {
 	return texts
 }
 
-// quoted returns the first source lines of a cause with their numbers, as "23 |  spare = bytes.Clone(wire)".
+// quoter remembers the source lines that one verdict has quoted.
+type quoter map[quotedLine]bool
+
+type quotedLine struct {
+	at    string
+	isOld bool
+}
+
+// quote returns the first source lines of a cause with their numbers, as "23 |  spare = bytes.Clone(wire)".
 // If the cause spans several files, each line has its file name. An improvement quotes the baseline's source,
-// with the prefix "old line".
-func (c *Cause) quoted() (lines []string) {
+// with the prefix "old line". It leaves out the lines that it has returned before.
+func (q quoter) quote(c *Cause) (lines []string) {
 	if c == nil || len(c.Source) == 0 {
 		return nil
 	}
 	file, _, _ := strings.Cut(c.Lines[0], ":")
 	oneFile := !slices.ContainsFunc(c.Lines, func(line string) bool { return !strings.HasPrefix(line, file+":") })
 	for _, line := range c.Lines {
-		if text := c.Source[line]; text != "" && len(lines) < mostParts {
+		key := quotedLine{line, c.Better}
+		if text := c.Source[line]; text != "" && !q[key] && len(lines) < mostParts {
+			q[key] = true
 			if oneFile {
 				line = line[len(file)+1:]
 			}

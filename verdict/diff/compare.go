@@ -53,7 +53,7 @@ type Result struct {
 	// result that has it passes without any count.
 	Skipped string `json:"skipped,omitempty"`
 
-	Totals []Totals `json:"totals,omitempty"` // of each series with a changed count, the most changed first
+	Totals []Totals `json:"totals,omitempty"` // of each series with a changed count: the failing first, then the most changed
 
 	advisory map[string]Cause // the changed counts among Rises and Falls, by sentence
 }
@@ -164,7 +164,7 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 	r.Counted = c.counted(r.Effects > 0)
 	r.Absent = c.absent(r.Counted)
 	r.Caveats = c.silentTraces()
-	c.reportNoise(o.Scope)
+	c.reportNoise(o.Scope, r.Causes)
 
 	r.Times, r.Others = compareTimes(c.Before, c.After, c.Pairs)
 	c.reportTimeCaveats(r.Times)
@@ -207,7 +207,7 @@ func (o Options) outcomeOf(causes []Cause) int {
 
 // conclude sorts the totals and the problems, adds the problems' outcomes to the exit code, and sets the verdict.
 func (r *Result) conclude() {
-	r.Totals = slices.SortedStableFunc(slices.Values(r.Totals), mostChangedFirst)
+	r.sortTotals()
 	slices.SortStableFunc(r.Problems, func(a, b Problem) int { return outcome.Compare(b.Exit, a.Exit) })
 	for _, p := range r.Problems {
 		r.Exit = outcome.Worst(r.Exit, p.Exit)

@@ -277,3 +277,34 @@ func TestSubBenchmarks(t *testing.T) {
 		}
 	}
 }
+
+func TestEachLineIsQuotedOnce(t *testing.T) {
+	old := map[string]string{"a.go:1": "first()", "a.go:2": "second()"}
+	r := diff.Result{Causes: []diff.Cause{
+		{Lines: []string{"a.go:1"}, Source: map[string]string{"a.go:1": "added()"}},
+		{Better: true, Lines: []string{"a.go:1"}, Source: old},
+		{Better: true, Lines: []string{"a.go:1", "a.go:2"}, Source: old},
+	}}
+	for _, text := range []string{textOf(t, diff.WriteText, r), textOf(t, diff.WriteMarkdown, r)} {
+		for _, source := range []string{"added()", "first()", "second()"} {
+			if n := strings.Count(text, source); n != 1 {
+				t.Errorf("%s is quoted %d times:\n%s", source, n, text)
+			}
+		}
+	}
+}
+
+func TestFailingTotalsComeFirst(t *testing.T) {
+	hashing := func(name string, n float64) verdict.Record {
+		return benchmark(name, 4000, work{"hash", "send", n, n, 4000 * n})
+	}
+	before := joined(hashing("Better", 9), hashing("Accepted", 1), hashing("Worse", 8))
+	after := joined(hashing("Better", 1), hashing("Accepted", 3), hashing("Worse", 9))
+	var got []string
+	for _, totals := range diff.Review(before, after, diff.Options{}, diff.Acceptance{Counts: hashing("Accepted", 3), Reason: "it is wanted"}).Totals {
+		got = append(got, totals.Path)
+	}
+	if want := []string{"Worse", "Better", "Accepted"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

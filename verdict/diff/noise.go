@@ -69,7 +69,16 @@ type noisyLine struct {
 
 // reportNoise names, in one note, what [comparison.dropNoisyLines] left out within a scope, and counts the rest. A
 // long list is cut, so the lines that can hide most come first.
-func (c *comparison) reportNoise(scope *Scope) {
+func (c *comparison) reportNoise(scope *Scope, causes []Cause) {
+	// A line that has risen was compared, even if another of its events or callers varies.
+	for _, cause := range causes {
+		if cause.Better {
+			continue
+		}
+		for _, name := range slices.Concat(cause.Lines, cause.Sites) {
+			delete(c.noise, name)
+		}
+	}
 	noisiestFirst := func(a, b string) int {
 		return cmp.Or(cmp.Compare(c.noise[b].noise, c.noise[a].noise), cmp.Compare(a, b))
 	}

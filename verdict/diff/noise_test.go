@@ -257,3 +257,18 @@ func TestPoolStopsRecycling(t *testing.T) {
 		}
 	}
 }
+
+func TestFailingLineIsNotCalledNoise(t *testing.T) {
+	runs := func(copies string) verdict.Record {
+		r := repeats("copy", map[string]string{"box run": copies, "log run": "111"})
+		racing := repeats("alloc", map[string]string{"box run": "252", "log run": "525"})
+		r.Facts = append(r.Facts, racing.Facts...)
+		r.Chains = append(r.Chains, racing.Chains...)
+		return r
+	}
+	r := diff.Review(runs("111"), runs("222"), diff.Options{})
+	const want = "not compared, because the work varies between runs: shop.go:2"
+	if !strings.HasPrefix(r.Headline()[0].Sentence, "shop.go:1 copies") || !slices.Contains(r.Notes, want) {
+		t.Errorf("got\n%s", textOf(t, diff.WriteText, r))
+	}
+}

@@ -155,8 +155,21 @@ func (t Totals) change() (most float64) {
 	return most
 }
 
-// mostChangedFirst sorts the totals of a result.
-func mostChangedFirst(a, b Totals) int { return cmp.Compare(b.change(), a.change()) }
+// sortTotals puts the series that fail before the others, and within each group the most changed first.
+func (r *Result) sortTotals() {
+	rank := make(map[verdict.Series]int)
+	for _, cause := range r.Causes {
+		if cause.Better {
+			continue
+		}
+		for _, p := range cause.Places {
+			rank[p.Series] = -1
+		}
+	}
+	r.Totals = slices.SortedStableFunc(slices.Values(r.Totals), func(a, b Totals) int {
+		return cmp.Or(cmp.Compare(rank[a.Series], rank[b.Series]), cmp.Compare(b.change(), a.change()))
+	})
+}
 
 // totalsText returns a table for each series that has changed, each after an empty line. A terminal gets
 // only the first few, except of msgpath's own paths: those are few, and make counts has no other format.

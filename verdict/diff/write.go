@@ -22,9 +22,10 @@ import (
 // times only if some time was judged.
 func WriteText(w io.Writer, r Result) error {
 	var out strings.Builder
+	quotes := make(quoter)
 	for _, line := range r.withUnjudgedTimeOnce().lines() {
 		out.WriteString(verdict.Wrap(line.Verdict+": ", strings.Repeat(" ", len(line.Verdict)+2), line.Sentence))
-		for _, source := range line.Cause.quoted() {
+		for _, source := range quotes.quote(line.Cause) {
 			out.WriteString("  " + source + "\n")
 		}
 	}
@@ -40,9 +41,10 @@ func WriteText(w io.Writer, r Result) error {
 // would not fit into a comment on GitHub.
 func WriteMarkdown(w io.Writer, r Result) error {
 	var out strings.Builder
+	quotes := make(quoter)
 	for _, line := range r.lines() {
 		fmt.Fprintf(&out, "- **%s**: %s\n", line.Verdict, verdict.EscapeMarkdown(strings.Join(strings.Fields(line.Sentence), " ")))
-		if source := line.Cause.quoted(); len(source) > 0 { // an indented block, which no text can end
+		if source := quotes.quote(line.Cause); len(source) > 0 { // an indented block, which no text can end
 			out.WriteString("\n      " + strings.Join(source, "\n      ") + "\n\n")
 		}
 	}
