@@ -32,6 +32,11 @@ func (c *comparison) tracedRuns(side *verdict.Index, runs []verdict.Run, kind ev
 	return all
 }
 
+// haveSource reports whether two runs can be compared line by line.
+func haveSource(before, after tracedRun) bool {
+	return len(before.Source.Fingerprints) > 0 && len(after.Source.Fingerprints) > 0
+}
+
 func worksOf(runs []tracedRun) (works []rule.Work) {
 	for _, run := range runs {
 		works = append(works, run.work)
@@ -79,8 +84,12 @@ func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, 
 			Place: verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: name},
 			Runs:  found.Runs, Of: len(after), traced: true, benchmark: c.benchmarkOf(p), caseOf: c.caseOf(p),
 		}
-		explained := c.explain(total, before[0], after[found.First], found.By)
-		c.addTotal(p, before[0].work, after[found.First].work, found.By, explained)
+		was, is, by := before[0], after[found.First], found.By
+		if kind == event.Copy && by == rule.BySteady && haveSource(was, is) {
+			was, is, by = withoutMovedCopies(was, is, found.Rose)
+		}
+		explained := c.explain(total, was, is, by)
+		c.addTotal(p, was.work, is.work, by, explained)
 		for j, change := range explained {
 			explained[j].implied = kind == event.Alloc && found.Rose && change.isExplainedBy(changes)
 		}
@@ -164,7 +173,7 @@ func (c *comparison) explain(total Change, before, after tracedRun, by rule.Meas
 		return change
 	}
 	var parts []part
-	hasSource := len(before.Source.Fingerprints) > 0 && len(after.Source.Fingerprints) > 0
+	hasSource := haveSource(before, after)
 	if hasSource {
 		parts = partsByLine(before.stacks, after.stacks, by, delta)
 	} else {
