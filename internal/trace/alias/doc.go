@@ -37,9 +37,10 @@
 //
 // # Runs
 //
-// In each changed package, the tests of the change run first, then the whole suite, and then the benchmarks,
-// each with a time limit of its own. A fresh process continues after a crash, and when the room for loans has
-// run out. If the loans to unchanged methods have caused a crash, it continues without them.
+// In each changed package, the whole suite runs first, then the tests of the change that it did not reach or could
+// not watch, and then the benchmarks, each with a time limit of its own.
+// A fresh process continues after a crash, and when the room for loans has run out. If the loans to unchanged
+// methods have caused a crash, it continues without them.
 //
 // A few importers run too if a package has no tests, or if they leave a removed copy unused.
 // The base runs only to settle a doubt: a use of anything but a removed copy may be old, a
@@ -60,8 +61,8 @@
 //
 // # What it cannot see
 //
-//   - Most calls of a hot line: after 16 loans for a call stack it makes ever fewer. It watches
-//     the origins of 64 loans at a time, and lends nothing above 4 MiB.
+//   - Most calls of a hot line: after 16 loans for a call stack it makes ever fewer, until a test of the
+//     change begins. It watches the origins of 64 loans at a time, and lends nothing above 4 MiB.
 //   - The release of memory from other free lists, C, mmap or a pointer in a pooled struct. A removed copy
 //     of it still shows as outliving its call.
 //   - Bytes that a result holds in a map, an interface or an unexported field, unless something reads them.

@@ -112,6 +112,7 @@ func TestShapes(t *testing.T) {
 			`\(wire.go:28 now passes the caller's packet to equal; wire.go:30 now passes the caller's packet to hasPrefix\)$`},
 		{"unsafe", `^ran \d+ tests and 1 benchmark of 1 package; \d+ findings: \d+ unsafe$`},
 		{"harmless", `^ran \d+ tests and 2 benchmarks of 1 package; \d+ findings: \d+ to review, 1 only read during a call \(.*\)$`},
+		{"neighbours", `^ran 5 tests and 0 benchmarks of 1 package; 4 findings: 4 unsafe$`},
 		{"library", `^ran 2 tests and 0 benchmarks of 1 package; \d+ findings: \d+ unsafe$`},
 		{"returns", `; 14 findings: 14 unsafe; TestPatch failed`},
 		{"review", `; 19 findings: 2 unsafe, 16 to review, 1 only read during a call \(.*\); these runs did not enter 1 of 22 changed functions; TestCount failed in this run`},

@@ -103,6 +103,22 @@ func skipWhenCrowded(file *edit.File) {
 	}
 }
 
+// resampleIn restarts the sampling where some tests of a file begin, and where they continue after t.Parallel().
+func resampleIn(file *edit.File, tests []string) {
+	for _, d := range file.Syntax.Decls {
+		f, ok := d.(*ast.FuncDecl)
+		if !ok || f.Recv != nil || f.Body == nil || !slices.Contains(tests, f.Name.Name) {
+			continue
+		}
+		prepend(file, f.Body, []string{"fence.Resample()"})
+		for _, statement := range f.Body.List {
+			if call, ok := statement.(*ast.ExprStmt); ok && strings.HasSuffix(types.ExprString(call.X), ".Parallel()") {
+				file.Insert(call.End(), "; "+fenceName+".Resample()")
+			}
+		}
+	}
+}
+
 // hasOwnCopy reports whether a removed copy is in a body, and in no function literal within it.
 func hasOwnCopy(body *ast.BlockStmt, wrappers []wrapper) bool {
 	return slices.ContainsFunc(wrappers, func(w wrapper) bool {

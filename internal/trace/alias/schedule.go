@@ -32,14 +32,20 @@ type outcome struct {
 	isCrash     bool // it has ended its process
 }
 
-// runAll runs the tests of the change, the whole suite, and the benchmarks. Each of the three has a time
-// limit and processes of its own, so that a long suite or a crash leaves the others their chance.
+// runAll runs the whole suite, the tests of the change that it has missed, and the benchmarks. Each of the three
+// has a time limit and processes of its own, so that a long suite or a crash leaves the others their chance.
 func (s *scheduler) runAll(ctx context.Context) error {
-	edited, naming := among(s.tests, s.edited), among(s.tests, s.naming)
+	// Tests can depend on each other's state, so they run in the order of go test. Without any, TestMain still runs.
+	if err := s.runJob(ctx, job{names: s.tests}); err != nil {
+		return err
+	}
 
-	// A common name such as Close may be in most tests, so the edited ones go before them.
+	// A common name such as Close may be in most tests, so the edited ones go first. A test that was running at
+	// the time limit may hang, so it goes last.
+	missed := slices.DeleteFunc(among(s.tests, slices.Concat(s.edited, s.naming)), s.wasWatched)
+	stopped, others := among(missed, s.stopped), except(missed, s.stopped)
 	left := s.testLimit
-	for _, names := range [][]string{edited, naming} {
+	for _, names := range [][]string{among(others, s.edited), except(others, s.edited), stopped} {
 		if len(names) == 0 {
 			continue
 		}
@@ -48,19 +54,16 @@ func (s *scheduler) runAll(ctx context.Context) error {
 		}
 	}
 
-	// Tests can depend on each other's state. One that lacks it may fail or skip, but may also pass without doing
-	// anything, so all of them run again in the order of go test. Without any test, TestMain still runs.
-	hasRunWhole := len(s.tests) > 0 && max(len(edited), len(naming)) == len(s.tests)
-	if rest := except(s.tests, s.stopped); !hasRunWhole && (len(rest) > 0 || len(s.tests) == 0) {
-		if err := s.runJob(ctx, job{names: rest}); err != nil {
-			return err
-		}
-	}
-
 	if names := except(s.benchmarks, s.hung); len(names) > 0 {
 		return s.runJob(ctx, job{names: names, isBenchmarks: true})
 	}
 	return nil
+}
+
+// wasWatched reports whether a case has ended while there was room for loans.
+func (s *scheduler) wasWatched(name string) bool {
+	o, hasEnded := s.outcomes[name]
+	return hasEnded && !o.isUnwatched
 }
 
 // runJob runs a job within a time limit of its own.
@@ -200,7 +203,6 @@ func (s *scheduler) record(p process, statuses ...gotree.Status) (done []string)
 		switch {
 		case !slices.Contains(statuses, c.Status):
 		case c.Status == gotree.Skipped && earlier.Name != "":
-		case earlier.Status == gotree.Passed && !earlier.isUnwatched: // it has run again only for its state
 		default:
 			s.outcomes[c.Name] = outcome{Case: c, isUnwatched: !isWatched}
 		}
@@ -231,7 +233,7 @@ func (s *scheduler) result() run {
 			r.stopped = append(r.stopped, name)
 		}
 		switch {
-		case hasEnded && !o.isUnwatched || !slices.Contains(s.cutOff, name):
+		case s.wasWatched(name) || !slices.Contains(s.cutOff, name):
 		case slices.Contains(s.benchmarks, name):
 			benchmarks.cases++
 		default:

@@ -21,6 +21,7 @@ import (
 //	capacity               it panics if the arguments of unchanged methods are lent
 //	flaky                  it panics the first time
 //	needs=A                it fails unless A has run in its process
+//	awaits=A               it hangs unless A has
 //	room=N                 it takes N of the 10 places for loans
 type script struct {
 	suite
@@ -87,12 +88,13 @@ func (s *script) play(p *process, name string, room *int) gotree.Status {
 			}
 		}
 		needed, needs := strings.CutPrefix(trait, "needs=")
+		awaited, awaits := strings.CutPrefix(trait, "awaits=")
 		switch {
 		case trait == "fails" || needs && !slices.Contains(namesWith(p.cases, gotree.Passed), needed):
 			return gotree.Failed
 		case trait == "skips":
 			return gotree.Skipped
-		case trait == "hangs":
+		case trait == "hangs", awaits && !slices.Contains(namesWith(p.cases, gotree.Passed), awaited):
 			p.took += time.Hour
 		case trait == "exits":
 			p.crash = "exit status 1"
@@ -114,17 +116,22 @@ func TestSchedule(t *testing.T) {
 	tests := []struct{ name, script, processes, ran, clauses, logged string }{
 		{"no test of the change", "A B BenchmarkC", "A B | BenchmarkC", "2 tests and 1 benchmark", "", ""},
 		{"only tests of the change", "A:edited B:edited:fails", "A B", "2 tests and 0 benchmarks", "; B" + failed, ""},
-		{"the order", "A B:naming C:edited D", "C | B | A B C D", "4 tests and 0 benchmarks", "", ""},
-		{"a test of the change needs another", "A B:edited:needs=A", "B | A B", "2 tests and 0 benchmarks", "", ""},
-		{"it is skipped", "A B:edited:skips", "B | A B", "1 of 2 tests and 0 benchmarks", "", ""},
-		{"another needs a test of the change", "A:naming B C:needs=A", "A | A B C", "3 tests and 0 benchmarks", "", ""},
-		{"an edited one needs it", "A:naming B:edited:needs=A", "B | A | A B", "2 tests and 0 benchmarks", "", ""},
+		{"the order", "A B:naming C:edited D", "A B C D", "4 tests and 0 benchmarks", "", ""},
+		{"a test of the change needs another", "A B:edited:needs=A", "A B", "2 tests and 0 benchmarks", "", ""},
+		{"it is skipped", "A B:edited:skips", "A B", "1 of 2 tests and 0 benchmarks", "", ""},
+		{"another needs a test of the change", "A:naming B C:needs=A", "A B C", "3 tests and 0 benchmarks", "", ""},
+		{"an edited one needs it", "A:naming B:edited:needs=A", "A B", "2 tests and 0 benchmarks", "", ""},
 		{
-			"a long suite", "A B C D E F G H I J K L M:edited BenchmarkN", "M | A B C D E F G H I J K L M | BenchmarkN",
+			"a long suite", "A B C D E F G H I J K L M:edited BenchmarkN", "A B C D E F G H I J K L M | M | BenchmarkN",
 			"11 of 13 tests and 1 benchmark", "; the time limit of 10m cut off 2 tests" + raise, "time limit: K",
 		},
+		{"a test of the change waits for another", "A B:naming:awaits=A", "A B", "2 tests and 0 benchmarks", "", ""},
 		{
-			"a test of the change hangs", "A B:edited:hangs C:edited D:naming", "B C | A C D",
+			"the limit interrupts one", "A B C D E F G H I J K:edited L:naming M:edited", "A B C D E F G H I J K L M | M | L | K",
+			"13 tests and 0 benchmarks", "", "",
+		},
+		{
+			"a test of the change hangs", "A B:edited:hangs C:edited D:naming", "A B C D | C | D | B",
 			"3 of 4 tests and 0 benchmarks", "; the time limit of 10m cut off 1 test" + raise, "time limit: B",
 		},
 		{

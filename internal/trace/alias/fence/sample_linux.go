@@ -22,7 +22,14 @@ func callers() (at stack) {
 var counters [1 << 18]struct {
 	hash  atomic.Uintptr
 	calls atomic.Int64
+	round atomic.Uint32 // of its latest call
 }
+
+var round atomic.Uint32
+
+// Resample makes each call stack count as new. The goroutine of a server has the same stack in all tests, so
+// the earlier ones would leave no loans for a test of the change.
+func Resample() { round.Add(1) }
 
 // counterOfStack returns the counter of the calling stack, or nil if the table is too full.
 func counterOfStack() *atomic.Int64 {
@@ -33,9 +40,16 @@ func counterOfStack() *atomic.Int64 {
 		if entry.hash.Load() == 0 {
 			entry.hash.CompareAndSwap(0, hash)
 		}
-		if entry.hash.Load() == hash {
-			return &entry.calls
+		if entry.hash.Load() != hash {
+			continue
 		}
+		if now := round.Load(); entry.round.Load() != now {
+			entry.round.Store(now)
+			if calls := entry.calls.Load(); calls > 1 { // the sign says what kind of stack it is
+				entry.calls.CompareAndSwap(calls, 1)
+			}
+		}
+		return &entry.calls
 	}
 	lock()
 	defer unlock()
