@@ -43,7 +43,7 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 	if !g.builds() {
 		return o.run(ctx, o.program(), args, nil)
 	}
-	toolexec, _, err := o.prepare(ctx, g)
+	toolexec, flags, err := o.prepare(ctx, g)
 	if err != nil {
 		return 0, err
 	}
@@ -52,7 +52,11 @@ func Go(ctx context.Context, args []string, o Options) (code int, err error) {
 		added = append(added, uncached)
 	}
 	start := slices.Concat(g.chdir, []string{g.name}, added)
-	return o.run(ctx, o.program(), slices.Concat(start, g.rest), slices.Concat(start, []string{"-n"}, g.rest))
+	var dryRun []string
+	if g.hasHarmlessDryRun(flags) {
+		dryRun = slices.Concat(start, []string{"-n"}, g.rest)
+	}
+	return o.run(ctx, o.program(), slices.Concat(start, g.rest), dryRun)
 }
 
 func (o Options) program() string { return cmp.Or(o.Program, "go") }

@@ -40,6 +40,19 @@ func (g goCommand) builds() bool {
 	return slices.Contains([]string{"build", "install", "run", "test"}, g.name)
 }
 
+// truncatingFlags name a file that the go command creates even with -n.
+var truncatingFlags = []string{"coverprofile", "test.coverprofile", "debug-actiongraph", "debug-runtime-trace", "debug-trace"}
+
+// hasHarmlessDryRun reports whether the command can run with -n beside itself, given the value of GOFLAGS.
+func (g goCommand) hasHarmlessDryRun(flags string) bool {
+	var args []string
+	for word := range strings.FieldsSeq(flags) {
+		args = append(args, strings.TrimLeft(word, `'"`))
+	}
+	args = append(args, g.rest...)
+	return !slices.ContainsFunc(truncatingFlags, func(name string) bool { return findFlag(args, name) != "" })
+}
+
 // findFlag returns the last argument that sets a flag of go, or "".
 func findFlag(args []string, name string) (found string) {
 	for _, arg := range args {

@@ -31,6 +31,24 @@ func TestPrintsJSON(t *testing.T) {
 	}
 }
 
+// A dry run would empty the profile that the real command is writing.
+func TestNoDryRunBesideAnOutputFile(t *testing.T) {
+	for _, tt := range []struct {
+		args, flags string
+		want        bool
+	}{
+		{"test -cover ./...", "-mod=mod", true},
+		{"test -coverprofile=c.out ./...", "", false},
+		{"test ./... --test.coverprofile c.out", "", false},
+		{"test", "-mod=mod '-coverprofile=my files/c.out'", false},
+		{"build -debug-trace=build.json", "", false},
+	} {
+		if got := parseGo(strings.Fields(tt.args)).hasHarmlessDryRun(tt.flags); got != tt.want {
+			t.Errorf("%s with GOFLAGS=%s: got %v", tt.args, tt.flags, got)
+		}
+	}
+}
+
 func TestReleasesOfDistributions(t *testing.T) {
 	for release, want := range map[string]bool{
 		"go1.25.3 X:nodwarf5": false, "go1.26.2 (Red Hat 1.26.2-1.el9)": false, "go1.26.0-X:nodwarf5": false, "devel go1.28-0123abc Mon": false,

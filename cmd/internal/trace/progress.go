@@ -109,7 +109,7 @@ func (p *progress) count() (done, total int) {
 func (p *progress) show(done, total int) {
 	status := fmt.Sprintf("msgpath: compiled %d of %d packages", done, total)
 	switch {
-	case p.dryRun == nil: // make does not say what it is going to build
+	case p.dryRun == nil: // the total is unknown, as with make
 		status = fmt.Sprintf("msgpath: compiled %d packages", done)
 	case done == total:
 		status = ""
