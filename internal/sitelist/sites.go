@@ -17,6 +17,7 @@ type Site struct {
 	Name     string // "package.site"
 	Package  string // name of the package that declares the site
 	Position token.Position
+	NameEnd  token.Position // of the literal's closing quote, regardless of line directives
 }
 
 // Declared returns the sites that Go files declare, by name. Counters is the
@@ -47,7 +48,7 @@ func Declared(files []string, counters string) ([]Site, error) {
 			} else if text, err := strconv.Unquote(name.Value); err != nil {
 				errs = append(errs, fmt.Errorf("sitelist: %s: %w", at, err))
 			} else {
-				sites = append(sites, Site{text, file.Name.Name, at})
+				sites = append(sites, Site{text, file.Name.Name, at, fset.PositionFor(name.End()-1, false)})
 			}
 			return true
 		})

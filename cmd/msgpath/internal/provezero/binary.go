@@ -83,10 +83,10 @@ func (x *executable) countersSymbols(counters string) (found []string) {
 	return found
 }
 
-// siteNames returns the names of sites that are among the literals.
-func (x *executable) siteNames(sites []string) (found []string) {
+// siteNames returns the names of sites that are among the literals, followed by suffix.
+func (x *executable) siteNames(sites []string, suffix string) (found []string) {
 	for _, site := range sites {
-		if slices.ContainsFunc(x.literals, func(region []byte) bool { return bytes.Contains(region, []byte(site)) }) {
+		if slices.ContainsFunc(x.literals, func(region []byte) bool { return bytes.Contains(region, []byte(site+suffix)) }) {
 			found = append(found, site)
 		}
 	}

@@ -4,7 +4,7 @@
 //
 // Four probes look at the production build:
 //
-//   - size: a Set and a Site have no size.
+//   - size: a Set and a Site have no size, and no struct is padded because it ends with one.
 //   - code: each function has the same machine code as in a reference source without
 //     counting: without counting calls, blocks under counters.Enabled, and variables,
 //     parameters, fields and arguments of type counters.Site. Compared are counters and
@@ -14,7 +14,8 @@
 //     a file that is built only with cgo is refused.
 //   - symbols: the node, not stripped, has no function and no data of the counters
 //     package. Metadata of its types is allowed.
-//   - sites: no string literal of the node contains the name of a site.
+//   - sites: the node does not contain the name of a site. If it seems to, it is linked again with
+//     renamed sites, which tells their names from a log message with the same text.
 //
 // As a control, the same probes must find the counting build out: each function that
 // counts, by its name, the symbols, and the names of all sites that the node links.

@@ -102,3 +102,52 @@ func TestProductionCounts(t *testing.T) {
 		})
 	}
 }
+
+// A log message has the name of one site, and the machine code of any program may have that of the other.
+func TestTextLikeASiteIsNoSite(t *testing.T) {
+	t.Parallel()
+	dir := otherModule(t, map[string][2]string{"node/main.go": {"func main() {", `var short = counters.NewSite("u.u")
+
+func main() {
+	fmt.Println("traffic.send: accepted", "traffic.store", "menu.url")`}})
+	var out bytes.Buffer
+	if err := Prove(t.Context(), Options{Dir: dir, Node: "./node", Arches: oneArch}, &out); err != nil {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
+
+func TestPadding(t *testing.T) {
+	t.Parallel()
+	dir := otherModule(t, map[string][2]string{"node/main.go": {"func main() {", `type (
+	alias       = counters.Set
+	pair[T any] struct{ n int; argument T }
+
+	_        struct{ n int; plain counters.Set }
+	_        struct{ n int; alias }
+	_        struct{ n int; in, out counters.Set }
+	_        struct{ n int; array [2]counters.Set }
+	_        struct{ n int; nested struct{ counters.Set } }
+	_        struct{ n int; label counters.Labelled }
+	_[T any] struct{ n T; generic counters.Set }
+	_        pair[counters.Set]
+
+	_        struct{ first counters.Set; n int }
+	_        struct{ alone counters.Set }
+	_        struct{ n int; ok bool; fits counters.Set }
+	_[T any] struct{ n *T; ok bool; fits counters.Set }
+	_        struct{ n int; own struct{}; paddedAnyway counters.Set }
+	_        struct{ n int; snapshot counters.Counts }
+)
+
+func main() {`}})
+	var out bytes.Buffer
+	err := Prove(t.Context(), Options{Dir: dir, Node: "./node", CodeOnly: true, Arches: oneArch}, &out)
+	if ExitCode(err) != 1 || !strings.Contains(out.String(), " 8 padded") {
+		t.Errorf("want 8 padded structs, got %v\n%s", err, &out)
+	}
+	for _, field := range []string{"plain", "alias", "out", "array", "nested", "label", "generic", "argument"} {
+		if !strings.Contains(out.String(), "last field, "+field+":") {
+			t.Errorf("%s is not named", field)
+		}
+	}
+}

@@ -296,7 +296,7 @@ func (p *proof) compareCode(ctx context.Context, arch string) error {
 
 // withoutCounting returns the reference: the files of pkgs that count, as they are
 // without counting. counting are the symbols of the functions that count. It checks the
-// sizes of a Set and a Site on the way.
+// sizes of a Set, a Site and the structs that end with one on the way.
 func (p *proof) withoutCounting(ctx context.Context, arch string, pkgs []string) (files map[string][]byte, counting []string, err error) {
 	sources, err := p.tool.load(ctx, build{arch: arch}, packages.NeedName|packages.NeedCompiledGoFiles|packages.NeedImports|
 		packages.NeedTypes|packages.NeedTypesSizes|packages.NeedSyntax|packages.NeedTypesInfo, pkgs...)
@@ -322,6 +322,9 @@ func (p *proof) withoutCounting(ctx context.Context, arch string, pkgs []string)
 		}
 		p.add("size of Set and Site", arch, fmt.Sprintf("%d of 2 have one", len(sized)), len(sized) == 0, sized)
 	}
+	if padded := paddedStructs(sources, p.counters); len(padded) > 0 {
+		p.add("size of structs", arch, fmt.Sprintf("%d padded", len(padded)), false, padded)
+	}
 	return files, counting, nil
 }
 
@@ -332,36 +335,6 @@ func contains(symbols []string, function string) bool {
 		rest, ok := strings.CutPrefix(withoutTypes(symbol), function)
 		return ok && (rest == "" || rest[0] == '.')
 	})
-}
-
-// probeBinaries looks for counters in the linked production node. As a control, they
-// must be in the counting node.
-func (p *proof) probeBinaries(ctx context.Context) error {
-	for _, b := range []struct {
-		name string
-		build
-	}{{"production", build{}}, {"counting", build{tags: tag}}} {
-		path := filepath.Join(p.tool.tmp, b.name)
-		if _, err := p.tool.compile(ctx, b.build, []string{"build", "-o", path, "-ldflags=" + p.LDFlags}, p.Node); err != nil {
-			return err
-		}
-		x, err := openExecutable(path)
-		if err != nil {
-			return err
-		}
-		symbols, sites := x.countersSymbols(p.counters), x.siteNames(p.sites)
-		foundSymbols := fmt.Sprintf("%d of %d", len(symbols), len(x.symbols))
-		foundSites := fmt.Sprintf("%d of %d", len(sites), len(p.sites))
-		if b.tags == "" {
-			p.add("production: counters symbols", "host", foundSymbols, len(symbols) == 0, symbols)
-			p.add("production: names of sites", "host", foundSites, len(sites) == 0, sites)
-			continue
-		}
-		missing := without(p.linked, sites)
-		p.add("counting: counters symbols", "host", foundSymbols, len(symbols) > 0, nil)
-		p.add("counting: names of sites", "host", foundSites, len(missing) == 0, missing)
-	}
-	return nil
 }
 
 // maxDetails bounds the lines that are printed of one failed check.
