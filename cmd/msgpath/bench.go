@@ -150,6 +150,7 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 	if b.Counts {
 		page.Gate = nil // here the lock file alone decides
 	}
+	b.adviseRecording(page)
 	page.Ratios = verdict.JudgeRatios(run, plan.Ratios)
 	written := b.write(page, plan.Options.Histograms) // what was measured is printed even if the disk is full
 	var text bytes.Buffer                             // for people; the exit code is the same if a program reads

@@ -56,6 +56,8 @@ func (out *output) printDiff(result diff.Result, format string) error {
 	return annotate.Output{Title: "msgpath diff"}.Write(out.stdout, format, result)
 }
 
+const howToRecord = "run make lock and .ci/documents baseline, and commit the result"
+
 // checkLock prints how the counts of a run differ from msgpath.lock. Any difference is exit
 // code 1: a lock file that is out of date would hide the next rise. The run is of the whole
 // lock or of a part of it.
@@ -71,7 +73,7 @@ func checkLock(w io.Writer, run verdict.Record, whole bool) (code int, err error
 	}
 	switch compared.Exit {
 	case verdict.ExitFailed:
-		_, err = fmt.Fprintln(w, "If the counts are meant to change, run make lock and .ci/documents baseline, and commit the result.")
+		_, err = fmt.Fprintln(w, "If the counts are meant to change, "+howToRecord+".")
 	case verdict.ExitOK:
 		_, err = fmt.Fprintln(w, "Counters do not see uncounted work, such as a new copy. make vet and make bench-msgpath do.")
 	}

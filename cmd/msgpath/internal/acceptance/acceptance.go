@@ -16,7 +16,9 @@ func Check(ctx context.Context, dir string, run verdict.Record) ([]verdict.Crite
 		source.inspectProduction(ctx).of("The production binary builds and contains no counters"),
 		repeatability(&run).of(fmt.Sprintf("Two consecutive micro runs differ by less than %d %% in msg/s", maxDifference)),
 		macroCounts(&run).of(fmt.Sprintf("Macro baseline has at least %d decodes and %d to %d hashes per message", minDecodes, minHashes, maxHashes)),
-		source.compareDocument(ctx, &run).of("The baseline document is committed and has the measured counts"),
+		source.compareDocument(ctx, &run).of("The baseline document is committed, and no decode or hash count exceeds it"),
+		source.findUncounted(ctx).of("msgpath vet finds no uncounted work in the node"),
+		findWriter(ctx, watchedOptions()).of("No stage writes to a shared message"),
 	}
 	if err := ctx.Err(); err != nil { // an interrupted check has not failed
 		return nil, fmt.Errorf("acceptance: %w", err)

@@ -7,10 +7,13 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/report"
 )
 
@@ -171,6 +174,10 @@ func TestCompareDocument(t *testing.T) {
 	expect(t, c.compareDocument(t.Context(), run), verdict.CriterionPass, "all 30 ")
 	expect(t, c.compareDocument(t.Context(), example(t, "after.json")), verdict.CriterionFail, "has 2 hashes/msg, but docs/baseline.md in HEAD says 1")
 
+	generate(*example(t, "after.json"))
+	commit()
+	expect(t, c.compareDocument(t.Context(), run), verdict.CriterionPass, "micro zerocopy: hashes 2 to 1;")
+
 	partial := run.Only(func(s verdict.Series, _ int) bool { return s.Path != "zerocopy" })
 	expect(t, c.compareDocument(t.Context(), &partial), verdict.CriterionNotRun, "zerocopy")
 	generate(partial)
@@ -181,14 +188,66 @@ func TestCompareDocument(t *testing.T) {
 	expect(t, c.compareDocument(t.Context(), run), verdict.CriterionFail, "no CSV block")
 }
 
+// Criterion 5 passes a count below the document, so only this test keeps the document current.
+func TestDocumentAgreesWithLock(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root, document))
+	if err != nil {
+		t.Fatal(err)
+	}
+	documented, err := readDocument(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lock, err := verdict.ReadFiles(filepath.Join(root, "msgpath.lock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	lock = lock.Only(func(s verdict.Series, _ int) bool { return slices.Contains(documented.Series(), s) })
+	if compared := diff.Compare(lock, documented, diff.Options{EveryChange: true}); compared.Exit != verdict.ExitOK {
+		t.Errorf("%s differs from msgpath.lock: %s: %s", document, compared.Headline()[0].Sentence, regenerate)
+	}
+}
+
+func TestFindUncounted(t *testing.T) {
+	c := newCheckout(t)
+	c.write(t, "counters/counters.go", "package counters\nconst Enabled = true\nfunc Hash() {}\n")
+	c.write(t, "bench/bench.go", "package bench\n")
+	c.write(t, "other/other.go", "package other\nvar _ = notInTheNode\n")
+	c.write(t, "cmd/relaynode/main.go", "package main\nimport \""+path.Dir(countersPackage)+"/relay\"\nfunc main() { relay.Handle(nil) }\n")
+	find := func(body string) result {
+		c.write(t, "relay/relay.go", `package relay
+import ("crypto/sha256"; "`+countersPackage+`")
+const _, _ = sha256.Size, counters.Enabled
+func Handle(b []byte) {
+`+body+"\n}")
+		return c.findUncounted(t.Context())
+	}
+	expect(t, find("sha256.Sum256(b); counters.Hash()"), verdict.CriterionPass, "1 site in 4 packages")
+	expect(t, find("sha256.Sum256(b); counters.Hash() //msgpath:uncounted needless"), verdict.CriterionPass, "1 site")
+	expect(t, find("sha256.Sum256(b)"), verdict.CriterionFail, "relay/relay.go:5: hash not counted: sha256.Sum256")
+	expect(t, find(""), verdict.CriterionFail, "does not work")
+	expect(t, find("missing()"), verdict.CriterionNotRun, "undefined: missing")
+}
+
+func TestFindWriter(t *testing.T) {
+	o := watchedOptions()
+	o.Paths = []string{"zerocopy"}
+	o.Extra = func(_ string, _ counters.Set, wire []byte) { wire[len(wire)/2] ^= 1 }
+	expect(t, findWriter(t.Context(), o), verdict.CriterionFail, "modified by consumer bench.")
+
+	o.Extra = nil
+	o.Archive = "sqlite:" + filepath.Join(t.TempDir(), "missing", "archive.db")
+	expect(t, findWriter(t.Context(), o), verdict.CriterionNotRun, "is invalid")
+}
+
 func TestChecksThatCannotRun(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	for dir, reason := range map[string]string{t.TempDir(): "checkout of msgpath", string(newCheckout(t)): "is not on PATH"} {
 		criteria, err := Check(t.Context(), dir, *example(t, "before.json"))
-		if err != nil || len(criteria) != 5 {
+		if err != nil || len(criteria) != 7 {
 			t.Fatalf("%v, %v", criteria, err)
 		}
-		for _, i := range []int{0, 1, 4} {
+		for _, i := range []int{0, 1, 4, 5} {
 			expect(t, result{criteria[i].Outcome, criteria[i].Evidence}, verdict.CriterionNotRun, reason)
 		}
 	}

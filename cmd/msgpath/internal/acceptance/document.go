@@ -3,14 +3,18 @@ package acceptance
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/msgpath/msgpath/verdict"
 )
 
 const (
 	document   = "docs/baseline.md"
-	regenerate = "regenerate it (.ci/documents baseline) and commit it"
+	regenerate = "regenerate the document (.ci/documents baseline) and commit it"
 )
 
 // compareDocument reads the document from HEAD, so an uncommitted one does not count.
@@ -45,7 +49,8 @@ func readDocument(text []byte) (verdict.Record, error) {
 }
 
 // compareCounts compares decodes and hashes per message. Unlike bytes and times, they depend
-// on neither the workload nor the machine.
+// on neither the workload nor the machine. A lower count passes; macroCounts has the lower
+// bounds of the baseline path.
 func compareCounts(documented, run *verdict.Record) result {
 	for _, series := range documented.Series() {
 		if run.Values(series, "decodes/msg", verdict.Where{}) == nil {
@@ -53,23 +58,34 @@ func compareCounts(documented, run *verdict.Record) result {
 		}
 	}
 	compared := 0
+	var savings []string
 	for _, series := range run.Series() {
 		for _, role := range []string{verdict.RoleAll, verdict.RolePublisher, verdict.RoleReceiver} {
-			for _, metric := range []string{"decodes/msg", "hashes/msg"} {
-				where := verdict.Where{Node: role}
-				want, got := documented.Values(series, metric, where), run.Values(series, metric, where)
-				if len(want)+len(got) == 0 {
+			for _, events := range []string{"decodes", "hashes"} {
+				metric, where := events+"/msg", verdict.Where{Node: role}
+				before, after := documented.Values(series, metric, where), run.Values(series, metric, where)
+				if len(before)+len(after) == 0 {
 					continue // micro has no roles
 				}
-				if want, got := formatCounts(want), formatCounts(got); want != got {
-					return fail("%s (%s) has %s %s, but %s in HEAD says %s: if that is intended, %s", series.Name(), role, got, metric, document, want, regenerate)
+				if len(before) == 0 || len(after) == 0 || highest(after) > highest(before) {
+					return fail("%s (%s) has %s %s, but %s in HEAD says %s: if that is intended, run make lock, then %s",
+						series.Name(), role, formatCounts(after), metric, document, formatCounts(before), regenerate)
+				}
+				if role == verdict.RoleAll && highest(after) < highest(before) {
+					savings = append(savings, fmt.Sprintf("%s: %s %s to %s", series.Name(), events, formatCounts(before), formatCounts(after)))
 				}
 				compared++
 			}
 		}
 	}
-	if compared == 0 {
+	switch {
+	case compared == 0:
 		return notRun("the run has no counts to compare")
+	case savings != nil:
+		return pass("%s; none of the %d counts exceeds the CSV of %s in HEAD", strings.Join(savings, "; "), compared, document)
 	}
 	return pass("all %d decode and hash counts match the CSV of %s in HEAD", compared, document)
 }
+
+// highest returns the largest count of several runs, to the three decimals of the document.
+func highest(counts []float64) float64 { return math.Round(slices.Max(counts)*1000) / 1000 }

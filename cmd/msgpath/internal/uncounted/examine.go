@@ -53,6 +53,30 @@ func Examine(ctx context.Context, o Options) (Report, error) {
 	return newReport(summaries, wanted), nil
 }
 
+// ExamineOnly is Examine for some packages of the module whose root is dir. It
+// neither reads nor compiles the packages that import them, so their calls cover
+// nothing.
+func ExamineOnly(ctx context.Context, dir string, patterns []string) (Report, error) {
+	root, err := filepath.Abs(dir)
+	if err != nil {
+		return Report{}, err
+	}
+	summaries, err := Options{Dir: root}.summaries(ctx, patterns, root)
+	if err != nil {
+		return Report{}, err
+	}
+	return reportOf(summaries), nil
+}
+
+// reportOf reports on all packages of a program.
+func reportOf(summaries []*summary) Report {
+	all := make(map[string]bool)
+	for _, s := range summaries {
+		all[s.pkg.Path()] = true
+	}
+	return newReport(summaries, all)
+}
+
 // summaries reads packages with their source. Files are named relative to root.
 func (o Options) summaries(ctx context.Context, patterns []string, root string) ([]*summary, error) {
 	pkgs, err := o.load(ctx, packages.LoadSyntax|packages.NeedModule, patterns)

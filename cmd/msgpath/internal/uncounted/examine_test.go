@@ -82,15 +82,6 @@ func absolute(t *testing.T, dir string) string {
 	return dir
 }
 
-// reportOf returns the report on all of summaries.
-func reportOf(summaries []*summary) Report {
-	named := make(map[string]bool)
-	for _, s := range summaries {
-		named[s.pkg.Path()] = true
-	}
-	return newReport(summaries, named)
-}
-
 var (
 	wantComment = regexp.MustCompile("(?://|/\\*) want ((?:`[^`]*` ?)+)")
 	wantPattern = regexp.MustCompile("`([^`]*)`")

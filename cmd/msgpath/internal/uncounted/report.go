@@ -44,6 +44,12 @@ type Finding struct {
 	pkg *types.Package
 }
 
+// wrongException is the Event of a finding about an exception.
+const wrongException = "exception"
+
+// IsWork reports whether f is an event that nothing counts.
+func (f Finding) IsWork() bool { return f.Event != wrongException }
+
 // An Exception is a comment that declares events as not to be counted.
 type Exception struct {
 	Place
@@ -74,7 +80,7 @@ func newReport(summaries []*summary, named map[string]bool) Report {
 			r.Exceptions = append(r.Exceptions, *e)
 			wrong := func(when bool, message string) {
 				if when {
-					r.Findings = append(r.Findings, Finding{Place: e.Place, Event: "exception", Message: message})
+					r.Findings = append(r.Findings, Finding{Place: e.Place, Event: wrongException, Message: message})
 				}
 			}
 			wrong(e.Reason == "", "exception without a reason: say why the event is not counted")

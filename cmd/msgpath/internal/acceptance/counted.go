@@ -1,0 +1,61 @@
+package acceptance
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted"
+	"github.com/msgpath/msgpath/internal/plural"
+)
+
+// harnessPackage has the counters of the path raw, which runs no node.
+const harnessPackage = "./bench"
+
+// shownFindings keeps the evidence readable when one deleted counter has many callers.
+const shownFindings = 3
+
+// findUncounted applies the analysis of msgpath vet to the measured packages. Without it, work that
+// has no counter would pass as no change, and a deleted counter as a saving.
+func (c checkout) findUncounted(ctx context.Context) result {
+	if err := c.require("go"); err != nil {
+		return notRun("%v", err)
+	}
+	packages, err := c.nodePackages(ctx)
+	if err != nil {
+		return notRun("%v", err)
+	}
+	report, err := uncounted.ExamineOnly(ctx, string(c), append(packages, harnessPackage))
+	if err != nil {
+		return notRun("%s", firstError(err.Error()))
+	}
+	var found []string
+	for _, f := range report.Findings {
+		if f.IsWork() { // whether an exception is needed can depend on callers in other packages
+			found = append(found, fmt.Sprintf("%s:%d: %s", f.File, f.Line, f.Message))
+		}
+	}
+	if more := len(found) - shownFindings; more > 0 {
+		found = append(found[:shownFindings], fmt.Sprintf("make vet lists %d more", more))
+	}
+	if len(found) > 0 {
+		return fail("%s", strings.Join(found, "; "))
+	}
+	events := 0
+	for _, n := range report.Events {
+		events += n
+	}
+	if events == 0 {
+		return fail("no decode, encode, hash or copy was found in the source, so the analysis does not work")
+	}
+	return pass("each decode, encode, hash and payload copy that it recognises has a counter or a declared exception: %s in %s",
+		plural.Of(events, "site", "sites"), plural.Of(report.Packages, "package", "packages"))
+}
+
+// nodePackages returns the packages of this checkout that the instrumented node is built from.
+// inspectProduction has compiled them, so loading them compiles nothing.
+func (c checkout) nodePackages(ctx context.Context) ([]string, error) {
+	const ownPath = "{{if and .Module .Module.Main}}{{.ImportPath}}{{end}}"
+	out, err := c.run(ctx, "go", "list", "-buildvcs=false", "-tags=msgpathcounters", "-deps", "-f", ownPath, productionPackage)
+	return strings.Fields(string(out)), err
+}
