@@ -44,7 +44,18 @@ func (b *benchDiffCommand) Run(ctx context.Context, out *output) error {
 	if o.Messages < 1 {
 		return fmt.Errorf("--messages must be at least 1, got %d", o.Messages)
 	}
-	results, memory, err := benchdiff.Run(ctx, [2]string{b.Before, b.After}, o)
+	refs := [2]string{b.Before, b.After}
+	uncommitted, err := benchdiff.FindUncommitted(ctx, refs)
+	if err != nil {
+		return err
+	}
+	if len(uncommitted.Inputs) > 0 {
+		return out.printDiff(unmeasuredEdit(uncommitted.Inputs), b.Format)
+	}
+	if uncommitted.Exists {
+		fmt.Fprintln(out.stderr, "msgpath:", notMeasured) // while it is still worth interrupting
+	}
+	results, memory, err := benchdiff.Run(ctx, refs, o)
 	if err != nil {
 		return err
 	}
@@ -56,7 +67,27 @@ func (b *benchDiffCommand) Run(ctx context.Context, out *output) error {
 		}
 		compared = diff.Join(compared, limited)
 	}
+	if uncommitted.Exists {
+		compared.Caveats = append(compared.Caveats, notMeasured)
+	}
 	return out.printDiff(compared, b.Format)
+}
+
+const notMeasured = "uncommitted changes are not measured"
+
+// unmeasuredEdit is the verdict on a comparison of HEAD with itself, if files of its build have changed.
+func unmeasuredEdit(files []string) diff.Result {
+	edited := files[0]
+	if len(files) > 1 {
+		edited += fmt.Sprintf(" and %d more", len(files)-1)
+	}
+	problem := diff.Problem{
+		Exit: verdict.ExitUnexamined,
+		Kind: string(outcome.NothingCompared),
+		Sentence: "both sides are HEAD, which lacks the uncommitted changes in " + edited +
+			": commit them on a branch, or run make bench-msgpath to measure the working tree",
+	}
+	return diff.Join(diff.Result{Problems: []diff.Problem{problem}})
 }
 
 // judgeMemory applies the built-in memory budget, which is what fails a copy that no counter covers.

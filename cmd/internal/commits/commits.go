@@ -22,12 +22,6 @@ func Resolve(ctx context.Context, dir, ref string) (string, error) {
 	return hash, err
 }
 
-// Dirty reports whether tracked files of the repository at dir have uncommitted changes.
-func Dirty(ctx context.Context, dir string) bool {
-	changes, err := command.Text(ctx, dir, nil, "git", "--no-optional-locks", "status", "--porcelain", "--untracked-files=no")
-	return err == nil && changes != ""
-}
-
 // A Build compiles one main package of a commit.
 type Build struct {
 	Dir     string // the module's directory in the repository; "" is the working directory

@@ -82,11 +82,7 @@ func TestBuild(t *testing.T) {
 	write(t, filepath.Join(dir, "cmd", "m", "broken.go"), "package main\n\nvar _ = undeclared\n")
 	git(t, dir, "add", "-A")
 	git(t, dir, "commit", "--quiet", "-m", "broken")
-	clean := !Dirty(t.Context(), dir)
 	write(t, filepath.Join(dir, "cmd", "m", "main.go"), "uncommitted")
-	if !clean || !Dirty(t.Context(), dir) {
-		t.Error("Dirty does not follow the working tree")
-	}
 	state := func() string {
 		return git(t, dir, "status", "--porcelain", "--ignored") + git(t, dir, "worktree", "list") + git(t, dir, "rev-parse", "HEAD")
 	}

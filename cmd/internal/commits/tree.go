@@ -104,6 +104,10 @@ func (w *WorkingTree) Is(commit string) bool {
 	return commit == w.Head && len(w.edited) == 0 && !slices.ContainsFunc(w.untracked, matters)
 }
 
+// Uncommitted returns the files that differ from Head and that git does not ignore, relative to Top
+// and with slashes.
+func (w *WorkingTree) Uncommitted() []string { return slices.Concat(w.edited, w.untracked) }
+
 // Tracks reports whether an absolute directory is in the working tree, and neither ignored nor another checkout
 // that git knows nothing of.
 func (w *WorkingTree) Tracks(dir string) bool {

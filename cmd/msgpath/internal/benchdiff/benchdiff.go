@@ -21,6 +21,12 @@ import (
 // DefaultMessages is the number of measured messages in one run.
 const DefaultMessages = 300
 
+// The measured program.
+const (
+	mainPackage  = "./cmd/msgpath"
+	countingTags = "-tags=msgpathcounters"
+)
+
 // memoryRuns are enough for a median that one disturbed run does not decide.
 const memoryRuns = 3
 
@@ -44,25 +50,21 @@ var sideNames = [2]string{"before", "after"}
 // returns runs of the second with the default settings, which the built-in memory budget is for.
 // There are none of a mesh, or if nothing could be timed.
 func Run(ctx context.Context, refs [2]string, o Options) (results Results, memory verdict.Record, err error) {
-	var hashes, programs [2]string
-	for side, ref := range refs {
-		if hashes[side], err = commits.Resolve(ctx, "", ref); err != nil {
-			return results, memory, fmt.Errorf("benchdiff: find %s: %w", sideNames[side], err)
-		}
-	}
-	if commits.Dirty(ctx, "") {
-		fmt.Fprintln(o.Log, "msgpath: uncommitted changes are not measured")
+	hashes, err := resolve(ctx, refs)
+	if err != nil {
+		return results, memory, err
 	}
 	tmp, err := os.MkdirTemp("", "msgpath-bench-diff-*")
 	if err != nil {
 		return results, memory, fmt.Errorf("benchdiff: %w", err)
 	}
 	defer os.RemoveAll(tmp)
+	var programs [2]string
 	for side, ref := range refs {
 		fmt.Fprintf(o.Log, "msgpath: building %s\n", ref)
 		programs[side] = filepath.Join(tmp, strconv.Itoa(side)+".exe")
 		// One tree for both: what did not change is compiled once.
-		build := commits.Build{Commit: hashes[side], Package: "./cmd/msgpath", Flags: []string{"-tags=msgpathcounters"}, Tree: filepath.Join(tmp, "tree"), Program: programs[side]}
+		build := commits.Build{Commit: hashes[side], Package: mainPackage, Flags: []string{countingTags}, Tree: filepath.Join(tmp, "tree"), Program: programs[side]}
 		if err := build.Run(ctx); err != nil {
 			return results, memory, fmt.Errorf("benchdiff: build %s %s: %w", sideNames[side], ref, err)
 		}
@@ -81,6 +83,15 @@ func Run(ctx context.Context, refs [2]string, o Options) (results Results, memor
 	fmt.Fprintln(o.Log, "msgpath: measuring memory with the default settings")
 	memory, err = o.wholeRun(ctx, 1, "memory", append(o.command(programs[1]), "--runs="+strconv.Itoa(memoryRuns)))
 	return results, memory, err
+}
+
+func resolve(ctx context.Context, refs [2]string) (hashes [2]string, err error) {
+	for side, ref := range refs {
+		if hashes[side], err = commits.Resolve(ctx, "", ref); err != nil {
+			return hashes, fmt.Errorf("benchdiff: find %s: %w", sideNames[side], err)
+		}
+	}
+	return hashes, nil
 }
 
 // Measure compares two msgpath programs. If a counting run is invalid, nothing is timed.
