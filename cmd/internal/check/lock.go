@@ -82,6 +82,14 @@ func parseLock(text []byte) (l lock, err error) {
 // stand beside them.
 func (l lock) isOfTraces() bool { return len(l.Runs) == 0 || l.HasUnits() }
 
+// cannotUpdate returns the error of --update for a lock that is not of traces with units.
+func (l lock) cannotUpdate(name string) error {
+	if evidence.FormatOf(l.Runs[0]).IsTrace() {
+		return fmt.Errorf("--update: %s comes from traces of format 1, so newer rows cannot be added to it: move it away", name)
+	}
+	return fmt.Errorf("%s holds the counts of counters, which --update cannot change: regenerate it with msgpath lock", name)
+}
+
 // acceptedSince returns the series whose rise was accepted since the lock was old. A row alone accepts
 // nothing, because it may be older than an improvement of the base.
 func (l lock) acceptedSince(old lock) verdict.Record {

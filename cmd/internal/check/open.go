@@ -67,7 +67,7 @@ func (s *session) open(ctx context.Context) (o opening, err error) {
 	}
 	if !o.lock.isOfTraces() {
 		if s.Update {
-			return o, fmt.Errorf("--update: %s does not come from traces of format 2, whose rows cannot be added to it: move it away", o.lockFile)
+			return o, o.lock.cannotUpdate(o.lockFile)
 		}
 		o.lock = lock{}
 	}
