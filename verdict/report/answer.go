@@ -292,16 +292,28 @@ func lead(run *verdict.Index) string {
 	compare := func(a, b work) int { return cmp.Compare(a.decodes+a.hashes, b.decodes+b.hashes) }
 	most := slices.MaxFunc(all, compare)
 	least := slices.MinFunc(slices.DeleteFunc(all, func(w work) bool { return w.Scenario != most.Scenario }), compare)
-	text := fmt.Sprintf("In %s, every message is decoded %s and hashed %s", most.Name(), times(most.decodes), times(most.hashes))
-	if least.Path != most.Path {
-		text += fmt.Sprintf(", in %s decoded %s and hashed %s", least.Name(), times(least.decodes), times(least.hashes))
+	subject := "In " + most.Name() + ", the code"
+	switch {
+	case most.Path == "":
+	case most.Scenario == macroBaseline.Scenario && isOwn(run, most.Series):
+		subject = "Between two nodes, the " + most.Path + " path"
+	default:
+		subject = "In " + most.Scenario + ", the " + most.Path + " path"
 	}
-	return text + "."
+	text := fmt.Sprintf("%s decodes each message %s and hashes it %s.", subject, times(most.decodes), times(most.hashes))
+	if least.Path != most.Path {
+		text += fmt.Sprintf(" The %s path decodes it %s and hashes it %s.", cmp.Or(least.Path, "unnamed"), times(least.decodes), times(least.hashes))
+	}
+	return text
 }
 
 func times(n float64) string {
-	if text := number(n); text != "1" {
+	switch text := number(n); text {
+	case "1":
+		return "once"
+	case "2":
+		return "twice"
+	default:
 		return text + " times"
 	}
-	return "once"
 }

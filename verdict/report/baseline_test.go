@@ -65,6 +65,20 @@ func TestSessionOpensWithResultsUnlessItFailed(t *testing.T) {
 	}
 }
 
+func TestBaselineDocumentOrder(t *testing.T) {
+	rest := string(written(t, WriteMarkdown, session(t, "PASS")))
+	for _, text := range []string{
+		"Between two nodes, the baseline path decodes each message 6 times and hashes it 5 times. The zerocopy path decodes it once",
+		"`make bench-msgpath`", "## Results", "## Comparison with the published baseline", "## Acceptance criteria",
+		"Medians in macro", "## How it was measured", "```csv",
+	} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, text); !found {
+			t.Fatalf("%q is missing, or comes too early", text)
+		}
+	}
+}
+
 func TestMessageTimeDefinition(t *testing.T) {
 	p := session(t)
 	for seconds, want := range map[float64]string{1: "Macro has up to 32 (--window)", 832e-9: "the gap between two arrivals"} {

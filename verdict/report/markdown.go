@@ -24,13 +24,20 @@ func WriteMarkdown(w io.Writer, p Page) error {
 	case v.Baseline != nil && p.ExitCode() == verdict.ExitOK && v.Causes == nil:
 		// With nothing failed and nothing changed, a session's news is its figures.
 		d.paragraphs(v.Lead + " " + v.Noise)
-		d.results(v, p.Run)
+		d.command(v, p.Run)
+		d.summary(p.Run)
+		d.published(v)
 		d.criteria(v)
-		if p.Diff != nil {
+		switch {
+		case p.Diff != nil && p.comparesWithLock():
+			d.heading("Comparison with " + v.Names[0])
+		case p.Diff != nil:
 			d.heading("Before and after")
 		}
 		d.comparison(v, p)
 		d.checks(v, p)
+		d.heading("All figures")
+		d.figures(v)
 		d.details(v, p.Run)
 	default:
 		if v.Sign != "" {
@@ -40,7 +47,9 @@ func WriteMarkdown(w io.Writer, p Page) error {
 		d.paragraphs(v.Lead + " " + v.Noise)
 		d.criteria(v)
 		d.checks(v, p)
-		d.results(v, p.Run)
+		d.summary(p.Run)
+		d.figures(v)
+		d.published(v)
 		d.details(v, p.Run)
 	}
 	return d.writeTo(w)
@@ -88,10 +97,32 @@ func (d *document) checks(v view, p Page) {
 	}
 }
 
-// results adds the figures of a message-path report.
-func (d *document) results(v view, run verdict.Record) {
+// command says how to repeat a session.
+func (d *document) command(v view, run verdict.Record) {
+	text := "The command was " + plain(run.Environment["command"]) + "."
+	if v.Acceptance != nil {
+		text = "`make bench-msgpath` measures the relay and compares it with the committed baseline. " + text
+	}
+	d.block(text)
+}
+
+// summary adds the main figures of a message-path report.
+func (d *document) summary(run verdict.Record) {
 	d.heading("Results")
 	d.include(func(w io.Writer) error { return verdict.WriteSummary(w, run, true) })
+}
+
+func (d *document) published(v view) {
+	if b := v.Baseline; b != nil {
+		d.heading("Comparison with the published baseline")
+		d.paragraphs(b.Text...)
+		d.tables(1, b.Figures)
+		d.tables(len(b.Nodes.Head), b.Nodes)
+	}
+}
+
+// figures adds every metric of each scenario.
+func (d *document) figures(v view) {
 	for _, s := range v.Scenarios {
 		d.block("### " + plain(s.Name))
 		d.paragraphs(s.Meaning)
@@ -99,7 +130,7 @@ func (d *document) results(v view, run verdict.Record) {
 	}
 }
 
-// details adds the counts by call site, and how the figures were obtained.
+// details adds the counts by call site, how the figures were obtained, and the raw rows.
 func (d *document) details(v view, run verdict.Record) {
 	var counts []grid
 	for _, s := range v.Scenarios {
@@ -109,13 +140,6 @@ func (d *document) details(v view, run verdict.Record) {
 		d.heading("By node and call site")
 		d.paragraphs(v.Copies)
 		d.tables(3, counts...)
-	}
-	if b := v.Baseline; b != nil {
-		d.runs(run)
-		d.heading("Comparison with the published baseline")
-		d.paragraphs(b.Text...)
-		d.tables(1, b.Figures)
-		d.tables(len(b.Nodes.Head), b.Nodes)
 	}
 	if v.Limitations != nil {
 		d.heading("Caveats")
@@ -128,6 +152,9 @@ func (d *document) details(v view, run verdict.Record) {
 		d.paragraphs("The first run began at " + v.Measured + ".")
 	}
 	d.tables(2, v.Conditions...)
+	if v.Baseline != nil {
+		d.runs(run)
+	}
 }
 
 // runs adds the runs as CSV. The acceptance check reads the last block back.
