@@ -1,4 +1,4 @@
-# "make help" lists the targets.
+# "make help" lists the targets that are described after two hash signs. Those with three are for maintainers.
 
 .DEFAULT_GOAL := help
 SHELL := bash
@@ -16,8 +16,8 @@ build prove-zero dist: export GOGC ?= 400
 ##@ Use
 
 .PHONY: help
-help: ## list the targets
-	@awk -F':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+help: ## list the main targets; CONTRIBUTING.md says where the others are
+	@awk -F':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z-]+:.* ## / { printf "  %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: need-go ## build bin/msgpath (instrumented) and bin/relaynode (production)
@@ -75,7 +75,7 @@ check: need-go ## run the tests, slow ones and long proofs included, with the li
 # It shares the compiled packages of make check's tests, which .ci/test builds with -trimpath and without cgo.
 .PHONY: static
 static: export GOGC ?= 200
-static: need-go ## run go vet, staticcheck and gofumpt on every build
+static: need-go ### run go vet, staticcheck and gofumpt on every build
 	@staticcheck=$(call tool,staticcheck); export GOFLAGS="$$(go env GOFLAGS) -trimpath" CGO_ENABLED=0; \
 	analyse() { go vet "$$@"; "$$staticcheck" "$$@"; }; \
 	analyse -tags=crashpoints ./internal/crashpoint ./archive/sqlite; \
@@ -87,7 +87,7 @@ static: need-go ## run go vet, staticcheck and gofumpt on every build
 released := go test -count=1 -vet=off -tags=$(tag) -run=TestReleasedCommandLines ./cmd/msgpath ./cmd/relaynode
 
 .PHONY: compat
-compat: need-go ## check the Go API, command lines, make targets and stored data of earlier releases
+compat: need-go ### check the Go API, command lines, make targets and stored data of earlier releases
 	MSGPATH_COMPAT_TESTS=1 go test -count=1 -vet=off -tags=$(tag) ./test/compat/...
 	$(released)
 
@@ -96,57 +96,57 @@ vet: build ## find message operations that no counter covers
 	bin/msgpath vet ./...
 
 .PHONY: prove-zero
-prove-zero: build ## prove that production builds carry no counters, and that the proof can fail
+prove-zero: build ### prove that production builds carry no counters, and that the proof can fail
 	go test -count=1 -timeout=30m ./cmd/msgpath/internal/provezero
 	bin/msgpath prove-zero --sites test/lint/sites.txt
 
 .PHONY: selftest
-selftest: build ## mutation-test the gate and run A/A comparisons
+selftest: build ### mutation-test the gate and run A/A comparisons
 	bin/msgpath gate --selftest
 
 .PHONY: crash
-crash: build ## run every crash lab scenario with real processes and compare with the model
+crash: build ### run every crash lab scenario with real processes and compare with the model
 	bin/msgpath crashlab prove
 
 .PHONY: drivers
-drivers: need-go ## test delivery with lib/pq, GORM and sqlx
+drivers: need-go ### test delivery with lib/pq, GORM and sqlx
 	cd delivery/postgres/drivers && GOWORK=off go test -count=1 ./...
 
 .PHONY: test-nats
-test-nats: need-go ## test examples/nats against a real nats-server, with kills
+test-nats: need-go ### test examples/nats against a real nats-server, with kills
 	cd examples/nats && GOWORK=off go test -count=1 -v .
 
 .PHONY: fuzz
-fuzz: need-go ## run each fuzz test for a few seconds
+fuzz: need-go ### run each fuzz test for a few seconds
 	@.ci/fuzz $(if $(LONG),5,2)
 
 .PHONY: test-install
-test-install: need-go ## test go install, go get, the release archives and the example GitHub workflow
+test-install: need-go ### test go install, go get, the release archives and the example GitHub workflow
 	$(call tool,actionlint) examples/github-actions/msgpath.yml
 	MSGPATH_INSTALL_TESTS=1 go test -count=1 -vet=off -timeout=30m -v ./test/install
 
 .PHONY: vuln
-vuln: need-go ## check for known vulnerabilities; VULNDB=<URL> selects another database
+vuln: need-go ### check for known vulnerabilities; VULNDB=<URL> selects another database
 	@.ci/vuln
 
 .PHONY: witness
-witness: need-go ## cross-check msgpath.lock against an independent trace
+witness: need-go ### cross-check msgpath.lock against an independent trace
 	MSGPATH_SLOW_TESTS=1 go test -count=1 -run=TestWitness -v ./cmd/internal/trace
 
 .PHONY: trace-stability
-trace-stability: need-go ## trace unchanged gRPC, gossipsub, fasthttp and connect-go benchmarks REPEATS=50 times and require no false failure
+trace-stability: need-go ### trace unchanged gRPC, gossipsub, fasthttp and connect-go benchmarks REPEATS=50 times and require no false failure
 	MSGPATH_SLOW_TESTS=1 MSGPATH_TRACE_REPEATS=$(or $(REPEATS),50) go test -count=1 -timeout=60m -run=TestStability -v ./cmd/internal/trace
 
 .PHONY: trace-overhead
-trace-overhead: need-go ## measure the CPU time that tracing adds to a gossipsub message, in 60 interleaved pairs
+trace-overhead: need-go ### measure the CPU time that tracing adds to a gossipsub message, in 60 interleaved pairs
 	go test -timeout=30m -run=NONE -bench=Overhead -benchtime=60x ./cmd/internal/trace
 
 .PHONY: timing-power
-timing-power: need-go ## measure how often bench-diff detects planted slowdowns and raises false alarms; about an hour
+timing-power: need-go ### measure how often bench-diff detects planted slowdowns and raises false alarms; about an hour
 	go run -tags=$(tag) ./cmd/msgpath/internal/benchdiff/power
 
 .PHONY: soak
-soak: need-go ## run the orders example under load until KILLS=200 random kills, ORDERS=10000 orders and MINUTES=0 are reached
+soak: need-go ### run the orders example under load until KILLS=200 random kills, ORDERS=10000 orders and MINUTES=0 are reached
 	go run ./examples/orders -every=0 -kills=$(or $(KILLS),200) -orders=$(or $(ORDERS),10000) -open=$(or $(MINUTES),0)m -seed=$(or $(SEED),0)
 
 .PHONY: operations
@@ -154,7 +154,7 @@ operations: export MSGPATH_OPERATIONS_SEEDS := $(or $(SEEDS),200)
 operations: export MSGPATH_OPERATIONS_FIRST := $(or $(FIRST),1)
 operations: export MSGPATH_OPERATIONS_PARALLEL := $(PARALLEL)
 operations: export MSGPATH_OPERATIONS_ROUTING := $(or $(ROUTING),gossipsub)
-operations: need-go ## run networks of real nodes through random faults: SEEDS=200 seeds from FIRST=1, PARALLEL=8 at once, ROUTING=gossipsub or trees
+operations: need-go ### run networks of real nodes through random faults: SEEDS=200 seeds from FIRST=1, PARALLEL=8 at once, ROUTING=gossipsub or trees
 	go test -C test/operations -count=1 -timeout=0 -run=TestOperations -v
 
 ##@ Maintain
@@ -164,34 +164,34 @@ fmt: need-go ## format the source
 	@$(call tool,gofumpt) -w .
 
 .PHONY: generate
-generate: need-go ## generate code from message/pb/*.proto; needs protoc
+generate: need-go ### generate code from message/pb/*.proto; needs protoc
 	cd tools && GOWORK=off go build -o ../bin/protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go
 	protoc --plugin=protoc-gen-go=bin/protoc-gen-go --go_out=. --go_opt=paths=source_relative message/pb/*.proto
 
 .PHONY: tidy
-tidy: need-go ## run go mod tidy, with the pinned counters module from this checkout's history
+tidy: need-go ### run go mod tidy, with the pinned counters module from this checkout's history
 	.ci/tidy
 
 .PHONY: pin
-pin: need-go ## pin counters in go.mod to the last commit that changed it
+pin: need-go ### pin counters in go.mod to the last commit that changed it
 	.ci/tidy --pin
 
 .PHONY: record-release
-record-release: need-go ## add HEAD to the releases that make compat checks
+record-release: need-go ### add HEAD to the releases that make compat checks
 	@changes="$$(git status --porcelain)"; test -z "$$changes" || { echo "make: a release is a commit: commit or stash your changes" >&2; exit 1; }
 	git rev-parse --short HEAD >> internal/testutil/releases/releases.txt
 	MSGPATH_RECORD_RELEASE=$$(git rev-parse --short HEAD) $(released)
 
 .PHONY: documents
-documents: build ## run the benchmark and regenerate the measured parts of the documents; see .ci/documents
+documents: ### run the benchmark and regenerate the measured parts of the documents; see .ci/documents
 	.ci/documents
 
 .PHONY: benchmarks
-benchmarks: build ## benchmark the inbox on both databases and regenerate docs/benchmarks; 30 minutes
+benchmarks: build ### benchmark the inbox on both databases and regenerate docs/benchmarks; 30 minutes
 	.ci/benchmarks
 
 .PHONY: dist
-dist: need-go ## build release archives and checksums in dist/; TARGETS="linux/amd64 ..." selects platforms
+dist: need-go ### build release archives and checksums in dist/; TARGETS="linux/amd64 ..." selects platforms
 	go run ./cmd/msgpath/internal/dist -o dist $(TARGETS)
 
 .PHONY: need-go need-gcc
