@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -39,7 +40,24 @@ func (c sqlClient) connectOutside(ctx context.Context) (*pgx.Conn, func(), error
 	return conn, func() { _ = conn.Close(ctx) }, nil
 }
 
-func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) error) (err error) {
+// transact skips the idle connections that the server has ended, which sql.DB.BeginTx does and sql.Conn.BeginTx
+// cannot. Each failure removes one from the pool. It calls write at most once.
+func (c sqlClient) transact(ctx context.Context, o opening, write func(*sql.Tx) error) error {
+	for retries := c.db.Stats().OpenConnections; ; retries-- {
+		called := false
+		err := c.transactOnce(ctx, o, func(tx *sql.Tx) error {
+			called = true
+			return write(tx)
+		})
+		// lib/pq passes on a reset that follows its BEGIN, as from a server process that is just exiting.
+		ended := errors.Is(err, driver.ErrBadConn) || errors.Is(err, syscall.ECONNRESET)
+		if called || !ended || retries == 0 {
+			return err
+		}
+	}
+}
+
+func (c sqlClient) transactOnce(ctx context.Context, o opening, write func(*sql.Tx) error) (err error) {
 	conn, err := c.db.Conn(ctx)
 	if err != nil {
 		return err

@@ -170,3 +170,50 @@ func TestPqLockCycle(t *testing.T) {
 		t.Errorf("got stats %+v, want one repeat and no failure", s)
 	}
 }
+
+// fillPool leaves n idle connections in db.
+func fillPool(t *testing.T, db *sql.DB, n int) {
+	for range n {
+		conn, err := db.Conn(t.Context())
+		check(t, err)
+		defer conn.Close()
+	}
+}
+
+// lib/pq does not notice that the server has ended an idle connection until it uses it.
+func TestPqAcceptAfterSessionsEnded(t *testing.T) {
+	const connections = 5
+	ctx := patient(t)
+	url := postgrestest.Database(t)
+	db := connect(t, url, connections)
+	d, err := delivery.New(postgres.NewSQL(db), delivery.Options{Consumer: "test"})
+	check(t, err)
+	check(t, d.Migrate(ctx))
+	d.Handle("orders", func(context.Context, *sql.Tx, delivery.Message) error { return nil })
+	admin := connect(t, url, 1)
+	for _, want := range []delivery.Answer{delivery.Accepted, delivery.Duplicate} {
+		fillPool(t, db, connections)
+		for left := connections; left > 0; {
+			check(t, admin.QueryRowContext(ctx, `SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
+				WHERE datname = current_database() AND pid <> pg_backend_pid()`).Scan(&left))
+		}
+		receipt, err := d.Accept(ctx, delivery.Message{Topic: "orders", ContentTopic: "order", Key: "order-1"})
+		if err != nil || receipt.Answer != want {
+			t.Errorf("got %v, %v, want %v", receipt.Answer, err, want)
+		}
+	}
+}
+
+// A transaction that loses its connection after it has begun is not repeated, because write may have other effects.
+func TestPqSessionEndsInTransaction(t *testing.T) {
+	db := connect(t, postgrestest.Database(t), 2)
+	fillPool(t, db, 2)
+	calls := 0
+	err := postgres.NewSQL(db).Transact(t.Context(), func(tx *sql.Tx) error {
+		calls++
+		return exec(t.Context(), tx, "SELECT pg_terminate_backend(pg_backend_pid())")
+	})
+	if err == nil || calls != 1 {
+		t.Errorf("got error %v after %d calls, want an error after one", err, calls)
+	}
+}
