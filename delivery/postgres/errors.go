@@ -12,6 +12,8 @@ const (
 	serialization      = "40001"
 	deadlock           = "40P01"
 	notSupported       = "0A000"
+	invalidBytes       = "22021"
+	untranslatable     = "22P05"
 	readOnly           = "25006"
 	failedTransaction  = "25P02"
 	unknownStatement   = "26000"

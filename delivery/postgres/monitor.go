@@ -44,7 +44,8 @@ var (
 
 // Report implements delivery.Monitor.
 func (d *store[Tx]) Report(ctx context.Context, queue int64, r delivery.Report) error {
-	args := []any{queue, r.Lease, r.Progressed, string(r.Trouble.Cause), r.Trouble.Detail, r.Stopped}
+	details := storable([]string{r.Trouble.Detail}, func(s statement) error { return d.queryAlone(ctx, s) })
+	args := []any{queue, r.Lease, r.Progressed, string(r.Trouble.Cause), details[0], r.Stopped}
 	if err := d.queryAlone(ctx, statement{sql: reportSQL, args: args}); err != nil {
 		return fmt.Errorf("postgres: report: %w", explain(err))
 	}

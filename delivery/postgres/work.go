@@ -184,6 +184,9 @@ func (d *store[Tx]) Settle(ctx context.Context, tx Tx, token int64, outcomes []d
 		events, reasons = append(events, event), append(reasons, o.Reason)
 		notes = append(notes, map[delivery.Action]string{delivery.Release: o.Note}[o.Action])
 	}
+	reasons = storable(reasons, func(s statement) error {
+		return d.client.savepoint(ctx, tx, func(tx Tx) error { return d.client.query(ctx, tx, s) })
+	})
 	if len(done) > 0 {
 		if err := d.query(ctx, tx, statement{sql: completeSQL, args: []any{token, done}}); err != nil {
 			return fmt.Errorf("postgres: settle: %w", explain(err))
