@@ -176,13 +176,8 @@ func (s *system) announced() (payloads []string) {
 	return payloads
 }
 
-// TestManual requires that docs/delivery.md shows this program, and runs its request.
+// TestManual runs the request of docs/delivery.md. TestDocumentShowsThisCode in examples/orders checks the page's excerpts.
 func TestManual(t *testing.T) {
-	program, err := os.ReadFile("main.go")
-	check(t, err)
-	if !strings.Contains(manual(t), "```go\n"+string(program)+"```") {
-		t.Error("docs/delivery.md does not show main.go as it is")
-	}
 	s := newSystem(t)
 	curl := strings.ReplaceAll(regexp.MustCompile(`(?m)^curl .*`).FindString(manual(t)), "127.0.0.1:8080", s.address)
 	for _, want := range []string{"accepted\n", "duplicate\n"} {
