@@ -18,7 +18,7 @@ import (
 // since 503 would not tell that from a node that is starting.
 const StatusNoPeers = http.StatusPreconditionFailed
 
-// Published is the answer for a message that has left the node.
+// Published is the answer for a message that is queued for the peers.
 type Published struct {
 	Entry          // without the message
 	Duplicate bool `json:"duplicate,omitempty"` // it had passed the node before, and was not sent again
