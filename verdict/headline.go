@@ -106,7 +106,7 @@ func (r *Record) totals(run Run) string {
 	for _, c := range r.Chains {
 		if c.Series == run.Series && c.Run == run.Number {
 			count[c.Event] += c.Count
-			bytes[c.Event] += c.Bytes
+			bytes[c.Event] += c.shownBytes()
 		}
 	}
 	var parts []string

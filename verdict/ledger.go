@@ -264,6 +264,9 @@ func (l *ledger) writeSeries(series string) {
 		row := []string{c.Function, ShortLine(c.Line), note}
 		for i := range l.traces {
 			count, bytes := FormatValue("decodes/msg", math.Round(100*c.Count[i])/100), FormatValue("bytes", c.Bytes[i])
+			if slices.ContainsFunc(c.Chains[i], Chain.isUnsized) {
+				bytes = notAvailable
+			}
 			switch {
 			case len(l.traces) == 1 && c.Seconds[0] == 0:
 				row = append(row, count, bytes, "")
@@ -366,7 +369,7 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 // writeChains writes call stacks with their counts times a factor.
 func (l *ledger) writeChains(chains []Chain, factor float64, when string) {
 	for _, c := range chains {
-		fmt.Fprintf(&l.out, "%s, %s, %s%s:\n", strings.TrimSpace(c.Event+" "+c.Codec), counted(math.Round(1000*factor*c.Count)/1000, "event", "events"), FormatValue("bytes", factor*c.Bytes), when)
+		fmt.Fprintf(&l.out, "%s, %s, %s%s:\n", strings.TrimSpace(c.Event+" "+c.Codec), counted(math.Round(1000*factor*c.Count)/1000, "event", "events"), FormatValue("bytes", factor*c.shownBytes()), when)
 		for _, frame := range c.Frames {
 			function, line, _ := strings.Cut(frame, " ")
 			fmt.Fprintf(&l.out, "    %s  %s\n", function, line)
@@ -382,7 +385,7 @@ func (l *ledger) writeStartup(path string) {
 	})
 	count, bytes, messages := 0.0, 0.0, float64(run.Messages)
 	for _, c := range chains {
-		count, bytes = count+c.Count*messages, bytes+c.Bytes*messages
+		count, bytes = count+c.Count*messages, bytes+c.shownBytes()*messages
 	}
 	if count == 0 {
 		return

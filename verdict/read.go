@@ -99,7 +99,7 @@ var readers = map[syntax]func(text []byte) (Record, error){
 	syntaxLock: readLock, syntaxTrace: readTrace, syntaxBench: readBench,
 }
 
-var convertedTrace = regexp.MustCompile(`^\x{feff}?` + analysis.Head + `[23]\r`)
+var convertedTrace = regexp.MustCompile(`^\x{feff}?` + analysis.Head + `[234]\r`)
 
 var trailingSpaces = regexp.MustCompile(`(?m) +$`)
 

@@ -82,7 +82,7 @@ type Fact struct {
 	Place
 	Run   int     `json:"run" jsonschema:"number of the run, from 1"`
 	Count float64 `json:"count" jsonschema:"events for each message"`
-	Bytes float64 `json:"bytes" jsonschema:"bytes for each message"`
+	Bytes float64 `json:"bytes" jsonschema:"bytes for each message; 0 if they are not known"`
 
 	Steady      float64 `json:"steady,omitempty" jsonschema:"of a trace: count without its dependence on sizes, buffer growth and scheduling; of allocations only those of own code"`
 	SteadyBytes float64 `json:"steadyBytes,omitempty" jsonschema:"of a trace's allocations: bytes of those that every message makes"`
@@ -108,7 +108,7 @@ type Sample struct {
 type Run struct {
 	Series
 	Number     int      `json:"run" jsonschema:"number of the run, from 1"`
-	Format     string   `json:"format,omitempty" jsonschema:"what the run was read from: bench, sites, bench-text, csv, go-test, inbox, trace-1, trace-2, trace-3, or lock of and one of these; absent in files of earlier releases"`
+	Format     string   `json:"format,omitempty" jsonschema:"what the run was read from: bench, sites, bench-text, csv, go-test, inbox, trace-1, trace-2, trace-3, trace-4, or lock of and one of these; absent in files of earlier releases"`
 	Package    string   `json:"package,omitempty" jsonschema:"import path of a Go benchmark or a traced program"`
 	Messages   int      `json:"messages,omitempty" jsonschema:"measured messages; absent where not known"`
 	Nodes      []Node   `json:"nodes,omitempty" jsonschema:"the nodes, and what became of the messages there"`
@@ -121,6 +121,8 @@ type Run struct {
 
 	SizeFrom   string  `json:"sizeFrom,omitempty" jsonschema:"of a trace: declared if b.SetBytes gives the size of a message, copies if only they show it"`
 	CopyStacks float64 `json:"copyStacks,omitempty" jsonschema:"of a trace: call stacks that copy, per message and each at most once"`
+
+	Format3 *Recount `json:"format3,omitempty" jsonschema:"of a trace: what format 3 would have counted, to compare it with earlier releases; absent if that is the same"`
 
 	Source Source `json:"-"` // the traced program's source, since format 3
 }

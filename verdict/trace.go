@@ -3,9 +3,11 @@ package verdict
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/internal/trace/analysis"
@@ -55,6 +57,17 @@ type Chain struct {
 
 	Steady      float64 `json:"steady,omitempty" jsonschema:"its part of the steady count of a fact"`
 	SteadyBytes float64 `json:"steadyBytes,omitempty" jsonschema:"its part of the steady bytes of a fact"`
+}
+
+// A Recount has the figures that an earlier format of traces would have given for a run. Its facts and
+// chains belong to that run, whatever series and number they name.
+type Recount struct {
+	MessageBytes float64 `json:"messageBytes,omitempty" jsonschema:"size of a message"`
+	SizeFrom     string  `json:"sizeFrom,omitempty" jsonschema:"as of a run"`
+	CopyStacks   float64 `json:"copyStacks,omitempty" jsonschema:"as of a run"`
+	Estimated    int     `json:"estimatedMessages,omitempty" jsonschema:"as of a run"`
+	Facts        []Fact  `json:"facts,omitempty" jsonschema:"exact counts"`
+	Chains       []Chain `json:"chains,omitempty" jsonschema:"the calls that led to each event"`
 }
 
 // Kinds of findings.
@@ -139,8 +152,21 @@ func readTrace(data []byte) (Record, error) {
 	return r, nil
 }
 
+// recount returns the figures of another analysis of a run.
+func recount(run Run, of analysis.Run) *Recount {
+	var r Record
+	sums := newFactSums()
+	run.Estimated = of.Estimated
+	r.addTracedRun(run, of, sums)
+	facts, _ := sums.result()
+	return &Recount{MessageBytes: of.Size, SizeFrom: of.SizeFrom, CopyStacks: of.CopyStacks, Estimated: of.Estimated, Facts: facts, Chains: r.Chains}
+}
+
 // addTracedRun adds everything about one run of a trace, and its facts to the sums.
 func (r *Record) addTracedRun(run Run, of analysis.Run, facts *factSums) {
+	if of.FormatThree != nil {
+		run.Format3 = recount(run, *of.FormatThree)
+	}
 	if r.Runs = append(r.Runs, run); run.Unusable != "" {
 		return
 	}
@@ -177,6 +203,18 @@ func (r *Record) addTracedRun(run Run, of analysis.Run, facts *factSums) {
 	}
 }
 
+func (f Fact) isUnsized() bool { return rule.IsUnsized(event.Of(f.Event), f.Count, f.Bytes) }
+
+func (c Chain) isUnsized() bool { return rule.IsUnsized(event.Of(c.Event), c.Count, c.Bytes) }
+
+// shownBytes returns the bytes of the chain, or NaN, which is printed as n/a.
+func (c Chain) shownBytes() float64 {
+	if c.isUnsized() {
+		return math.NaN()
+	}
+	return c.Bytes
+}
+
 // factSums adds up totals by place, and divides them last, so that whole counts stay whole.
 type factSums struct {
 	totals   map[Fact]Fact // by place and run
@@ -191,7 +229,11 @@ func newFactSums() *factSums {
 func (s *factSums) add(total Fact, messages float64, c Chain) {
 	key := Fact{Place: total.Place, Run: total.Run}
 	sum := s.totals[key]
-	s.totals[key] = Fact{total.Place, total.Run, sum.Count + total.Count, sum.Bytes + total.Bytes, sum.Steady + total.Steady, sum.SteadyBytes + total.SteadyBytes}
+	bytes := sum.Bytes + total.Bytes
+	if sum.isUnsized() || total.isUnsized() {
+		bytes = 0
+	}
+	s.totals[key] = Fact{total.Place, total.Run, sum.Count + total.Count, bytes, sum.Steady + total.Steady, sum.SteadyBytes + total.SteadyBytes}
 	s.messages[runKey{total.Series, total.Run}] = messages
 	if s.callers[c.Place] == nil {
 		s.callers[c.Place] = make(map[string][]string)

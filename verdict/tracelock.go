@@ -30,7 +30,7 @@ var sizeMarks = map[string]string{SizeDeclared: "=", SizeFromCopies: "~"}
 //	orders Order - orders.handle copy 1.000 4120.000 1.000
 //	orders Order - orders.handle alloc 1.000 4864.000 1.000 4864.000
 //
-// The last number of an allocation is its steady bytes.
+// The last number of an allocation is its steady bytes. The bytes of a stream may be n/a.
 func writeTraceLock(w io.Writer, r Record) error {
 	var text strings.Builder
 	index := r.Index()
@@ -56,7 +56,11 @@ func writeTraceLock(w io.Writer, r Record) error {
 			if rule.IsNegligible(kind, rule.Amount{Count: f.Count, Bytes: f.Bytes, SteadyBytes: f.SteadyBytes}) {
 				continue
 			}
-			fmt.Fprintf(&text, "%s - %s %s %.3f %.3f %.3f", lockName(f.Series), f.Site, f.Event, f.Count, f.Bytes, f.Steady)
+			bytes := fmt.Sprintf("%.3f", f.Bytes)
+			if f.isUnsized() {
+				bytes = notAvailable
+			}
+			fmt.Fprintf(&text, "%s - %s %s %.3f %s %.3f", lockName(f.Series), f.Site, f.Event, f.Count, bytes, f.Steady)
 			if kind == event.Alloc {
 				fmt.Fprintf(&text, " %.3f", f.SteadyBytes)
 			}
@@ -85,7 +89,7 @@ func heaviestFacts(x *Index, series Series) (all []Fact, err error) {
 			if !kind.IsCost() && rule.CountsDiffer(x.formatOf(run), steady[j], steady[0]) {
 				return nil, fmt.Errorf("runs %d and %d of %s disagree: %.2f and %.2f events %s per message: give traces of the same code", runs[0].Number, run.Number, series.Name(), steady[0], steady[j], kind)
 			}
-			if bytes > most {
+			if bytes > most || heaviest == nil {
 				heaviest, most = facts, bytes
 			}
 		}
@@ -148,6 +152,9 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 		return fmt.Errorf("the file ends within the number %.40q", last)
 	default:
 		words = append(words, "0")
+		if words[6] == notAvailable {
+			words[6] = "0"
+		}
 		r.Facts = append(r.Facts, Fact{Place{lockSeries(words[0], words[1]), words[2], words[3], words[4]}, 1, number(words[5]), number(words[6]), number(words[7]), number(words[8])})
 	}
 	return err

@@ -131,7 +131,22 @@ func (r *Record) check() error {
 			return err
 		}
 	}
-	for i, c := range slices.Concat(r.Chains, r.Startup) {
+	chains := slices.Concat(r.Chains, r.Startup)
+	for _, run := range r.Runs {
+		if run.Format3 == nil {
+			continue
+		}
+		for _, f := range run.Format3.Facts {
+			if err := traced("format3", runKey{run.Series, run.Number}, f.Event, f.Site, f.Count, f.Bytes, f.Steady, f.SteadyBytes); err != nil {
+				return err
+			}
+		}
+		for _, c := range run.Format3.Chains {
+			c.Series, c.Run = run.Series, run.Number
+			chains = append(chains, c)
+		}
+	}
+	for i, c := range chains {
 		names := c.Codec + c.Site + c.Line + c.Caller.Function + c.Caller.Line + strings.Join(c.Frames, "")
 		if err := traced(fmt.Sprintf("chains[%d]", i), runKey{c.Series, c.Run}, c.Event, names, c.Count, c.Bytes, c.Seconds, c.Steady, c.SteadyBytes); err != nil {
 			return err

@@ -31,7 +31,7 @@ func Caveats(r verdict.Record) (notes []string) {
 		if run.Messages < rule.FewMessages {
 			short = append(short, run.Name())
 		}
-		if f == format.Trace3 && !event.Alloc.In(run.Counted) {
+		if f.HasCosts() && !event.Alloc.In(run.Counted) {
 			crowded = append(crowded, run.Name())
 		}
 	}

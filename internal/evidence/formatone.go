@@ -36,7 +36,7 @@ const (
 // AsFormatOne returns what format 1 would have counted in the runs of r: one run for each
 // program, with all its benchmarks together. old is the record that it is compared with, if any.
 func AsFormatOne(r, old verdict.Record) verdict.Record {
-	r = Check(r)
+	r, _ = AsFormatThree(Check(r), EverySeries)
 	view := verdict.Record{MeasuredAt: r.MeasuredAt, Environment: r.Environment, Settings: r.Settings}
 	var scenarios []string
 	for _, s := range r.Series() {

@@ -13,15 +13,9 @@ const FormatTwoHint = "the baseline comes from a trace of format 2, which did no
 
 // alignCodecs leaves out of each record the codecs that the other did not cover.
 func alignCodecs(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
-	oldIn := func(r verdict.Record) func(verdict.Series) bool {
-		old := make(map[verdict.Series]bool)
-		for _, run := range r.Runs {
-			old[run.Series] = old[run.Series] || FormatOf(run).Source() == format.Trace2
-		}
-		return func(s verdict.Series) bool { return old[s] }
-	}
-	was, first := AsFormatTwo(before, oldIn(after))
-	is, second := AsFormatTwo(after, oldIn(before))
+	isOld := func(f format.Format) bool { return f.Source() == format.Trace2 }
+	was, first := AsFormatTwo(before, seriesIn(after, isOld))
+	is, second := AsFormatTwo(after, seriesIn(before, isOld))
 	return was, is, first || second
 }
 

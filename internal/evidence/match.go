@@ -66,7 +66,8 @@ func Match(before, after verdict.Record) Comparison {
 	before, after, formatOne := AlignFormats(before, after)
 	before, ambiguous := alignPackages(Check(before), after)
 	before, foreign := alignPaths(before, after)
-	before, after, formatTwo := alignCodecs(before, Check(after))
+	before, after, formatThree := alignShapes(before, Check(after))
+	before, after, formatTwo := alignCodecs(before, after)
 	was, is := before.Index(), after.Index()
 	expected := make(map[verdict.Series][]string) // events that happened in the baseline
 	for _, f := range before.Facts {
@@ -93,6 +94,9 @@ func Match(before, after verdict.Record) Comparison {
 	}
 	if formatTwo {
 		c.gap(verdict.Series{}, outcome.Note, FormatTwoHint)
+	}
+	if formatThree {
+		c.gap(verdict.Series{}, outcome.Note, FormatThreeHint)
 	}
 	traced := after.IsTrace()
 	isFormatOne := traced && !after.HasUnits()
@@ -151,6 +155,9 @@ func (c *Comparison) add(p Pair) {
 	bothCount := len(c.Before.Of(p.Series).Facts) > 0 && len(c.After.Of(p.Series).Facts) > 0
 	onlyOneHasSites := bothCount && hasSites(c.Before, p.Series) != hasSites(c.After, p.Series)
 	p.Totals = detailBefore != detailOf(c.After, p.After[0]) || onlyOneHasSites
+	if newLock := format.Trace4.Lock(); before == newLock && predatesFormatFour(after) || after == newLock && predatesFormatFour(before) {
+		c.gap(p.Series, outcome.Note, mixedLockHint)
+	}
 	if p.Foreign {
 		c.gap(p.Series, outcome.Note, PathsAligned)
 	}

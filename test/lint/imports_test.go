@@ -182,12 +182,13 @@ var rules = map[string]rule{
 	"cmd/msgpath/internal/selftest":        {may: []string{"", "bench", "counters", "message", "message/pb", "relay", "verdict/...", "internal/command", "internal/evidence/..."}},
 	"cmd/msgpath/internal/uncounted":       {may: []string{"internal/plural"}},
 
-	"cmd/internal/trace":                {may: []string{"verdict", "internal/command", "internal/escape", "internal/evidence/accept", "internal/evidence/event", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
-	"internal/trace/alias":              {may: []string{"verdict", "internal/abridge", "internal/change", "internal/command", "internal/evidence", "internal/gotree", "internal/plural", "internal/sharing", "internal/trace/edit", "internal/trace/instrument", "internal/trace/recorder/tracefile"}, never: slices.Concat(noLibp2p, noSQL)},
+	"cmd/internal/trace":                {may: []string{"verdict", "internal/command", "internal/escape", "internal/evidence/accept", "internal/evidence/event", "internal/evidence/rule", "internal/procgroup", "internal/textfile", "internal/trace/..."}, never: slices.Concat(noLibp2p, noSQL)},
+	"internal/trace/alias":              {may: []string{"verdict", "internal/abridge", "internal/change", "internal/command", "internal/evidence", "internal/gotree", "internal/plural", "internal/sharing", "internal/trace/edit", "internal/trace/instrument", "internal/trace/recorder/tracefile", "internal/trace/shell"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/trace/alias/fence":        {},
-	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/evidence/event", "internal/evidence/format", "internal/evidence/rule"}},
+	"internal/trace/analysis":           {may: []string{"internal/trace/recorder", "internal/trace/shell", "internal/evidence/event", "internal/evidence/format", "internal/evidence/rule"}},
 	"internal/trace/edit":               {},
-	"internal/trace/instrument":         {may: []string{"internal/evidence/event", "internal/trace/edit", "internal/trace/recorder/..."}},
+	"internal/trace/instrument":         {may: []string{"internal/evidence/event", "internal/trace/edit", "internal/trace/recorder/...", "internal/trace/shell"}},
+	"internal/trace/shell":              {},
 	"internal/trace/recorder":           {},
 	"internal/trace/recorder/tracefile": {may: []string{"internal/trace/recorder"}},
 

@@ -55,7 +55,8 @@ type Result struct {
 
 	Totals []Totals `json:"totals,omitempty"` // of each series with a changed count: the failing first, then the most changed
 
-	advisory map[string]Cause // the changed counts among Rises and Falls, by sentence
+	decodesChanged bool             // so they were counted, even if they are Absent
+	advisory       map[string]Cause // the changed counts among Rises and Falls, by sentence
 }
 
 // Problem is a reason to fail other than a changed count.
@@ -163,6 +164,7 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 	r.Equal = equal + r.Effects
 	r.Counted = c.counted(r.Effects > 0)
 	r.Absent = c.absent(r.Counted)
+	r.decodesChanged = c.changed[event.Decode]
 	r.Caveats = c.silentTraces()
 	c.reportNoise(o.Scope, r.Causes)
 
@@ -239,6 +241,7 @@ func Join(results ...Result) (all Result) {
 		all.Caveats = append(all.Caveats, r.Caveats...)
 		all.Advice = append(all.Advice, r.Advice...)
 		all.Unreached = all.Unreached || r.Unreached
+		all.decodesChanged = all.decodesChanged || r.decodesChanged
 		all.AcceptsRise = all.AcceptsRise || r.AcceptsRise
 		all.Aliasing = cmp.Or(all.Aliasing, r.Aliasing)
 		all.Reviews = append(all.Reviews, r.Reviews...)

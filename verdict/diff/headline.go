@@ -73,9 +73,9 @@ func (r Result) Headline() (all []Statement) {
 	case caveats != "" && !hasVerdict:
 		all = append(all, Statement{Verdict: outcome.VerdictNotCompared, Sentence: caveats})
 	case caveats != "":
-		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime() + "; " + caveats})
+		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime() + "; " + caveats + r.uncountedDecodes()})
 	case hasVerdict || len(all) == 0:
-		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime()})
+		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime() + r.uncountedDecodes()})
 	}
 	for _, sentence := range r.advisoryEntries(r.Falls) {
 		all = append(all, Statement{Verdict: outcome.VerdictCheaper, Sentence: sentence})
@@ -106,6 +106,15 @@ func (r Result) same() string {
 		return counts + ", including " + list(present)
 	}
 	return counts + " of " + list(r.Counted)
+}
+
+// uncountedDecodes returns a clause that keeps SAME from being read as a verdict on a parser that no
+// trace has seen, or "" if any has counted a decode.
+func (r Result) uncountedDecodes() string {
+	if r.decodesChanged || !slices.Contains(r.Absent, pluralOf(event.Decode)) {
+		return ""
+	}
+	return "; no decode was counted: name your parser under events in msgpath-trace.yaml, or lower min-bytes"
 }
 
 // unjudgedTime returns a clause that keeps SAME from being read as a verdict on time, or "" if every

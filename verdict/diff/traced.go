@@ -9,7 +9,6 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
@@ -47,7 +46,7 @@ func worksOf(runs []tracedRun) (works []rule.Work) {
 // compareWork compares two traces of format 2 or later event by event. Call sites only explain a change.
 func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, equal int) {
 	lacksAllocations := func(run verdict.Run) bool {
-		return evidence.FormatOf(run).Source() == format.Trace3 && !event.Alloc.In(run.Counted)
+		return evidence.FormatOf(run).HasCosts() && !event.Alloc.In(run.Counted)
 	}
 	if o.StrictAllocs && slices.ContainsFunc(slices.Concat(p.Before, p.After), lacksAllocations) {
 		c.report(outcome.NotCounted, "allocations must not rise, and a trace has not counted them", p.Name())

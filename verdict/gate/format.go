@@ -37,7 +37,7 @@ func (b Budget) formatFor(run verdict.Record) format.Format {
 }
 
 // inferFormat recognizes the budgets that releases without the key format wrote for traces of formats 1
-// and 2, by the comments of those releases. Those files do not change, so neither does this function.
+// to 3, by the comments of those releases. Those files do not change, so neither does this function.
 func (b Budget) inferFormat(run verdict.Record) format.Format {
 	const (
 		ofCounts = "# Counts are exact: one event more"
@@ -52,6 +52,8 @@ func (b Budget) inferFormat(run verdict.Record) format.Format {
 		return format.Trace1
 	case strings.Contains(b.text, ofTraces) && !strings.Contains(b.text, ofCosts):
 		return format.Trace2
+	case strings.Contains(b.text, ofTraces):
+		return format.Trace3
 	}
 	return ""
 }
@@ -60,9 +62,33 @@ func (b Budget) hasTraced() bool {
 	return slices.ContainsFunc(b.Limits, func(l Limit) bool { return l.Traced != nil })
 }
 
-// needsFormatOne reports whether a newer trace must be read as one of format 1, which the budget is for.
-func (b Budget) needsFormatOne(run verdict.Record) bool {
-	return run.HasUnits() && b.formatFor(run) == format.Trace1
+// inFormatOf returns s, which was made of run and base, as the format of a budget would have counted it.
+// It notes in s what that leaves out.
+func (s *subject) inFormatOf(b Budget, run verdict.Record, base *verdict.Record) *subject {
+	const remedy = ", or set format: " + string(format.Trace4) + " in it"
+	written := b.formatFor(run)
+	if written == format.Trace1 && run.HasUnits() {
+		s.note(b.File + ": " + evidence.FormatOneHint)
+		return newFormatOneSubject(run, base)
+	}
+	if written != format.Trace2 && written != format.Trace3 {
+		return s
+	}
+	recount := func(r verdict.Record) verdict.Record {
+		r, changed := evidence.AsFormatThree(r, evidence.EverySeries)
+		if changed {
+			s.note(b.File + ": " + evidence.FormatThreeHint + remedy)
+		}
+		r, changed = evidence.AsFormatTwo(r, func(verdict.Series) bool { return written == format.Trace2 })
+		if changed {
+			s.note(b.File + ": " + evidence.FormatTwoHint + remedy)
+		}
+		return r
+	}
+	if base != nil {
+		base = new(recount(*base))
+	}
+	return newSubject(recount(run), base)
 }
 
 // formatToWrite returns the key format of a first budget. If the runs are traces of several formats it
@@ -72,7 +98,7 @@ func formatToWrite(run verdict.Record) format.Format {
 	for _, r := range evidence.Check(run).Runs {
 		formats = append(formats, evidence.FormatOf(r).Source())
 	}
-	for _, newest := range []format.Format{format.Trace3, format.Trace2} {
+	for _, newest := range []format.Format{format.Trace4, format.Trace3, format.Trace2} {
 		if slices.Contains(formats, newest) {
 			return newest
 		}

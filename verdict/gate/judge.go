@@ -10,7 +10,6 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
@@ -73,19 +72,12 @@ func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
 		report.Unusable = append(report.Unusable, unusable("base: ", *s.base.Record)...)
 	}
 	for _, b := range budgets {
-		of := s
-		switch {
-		case b.needsFormatOne(run):
-			of = newFormatOneSubject(run, base)
-			s.note(b.File + ": " + evidence.FormatOneHint)
-		case b.formatFor(run) == format.Trace2:
-			if old, changed := evidence.AsFormatTwo(run, func(verdict.Series) bool { return true }); changed {
-				of = newSubject(old, base)
-				s.note(b.File + ": " + evidence.FormatTwoHint + ", or set format: trace-3 in it")
-			}
-		}
+		of := s.inFormatOf(b, run, base)
 		for _, l := range b.Limits {
 			report.Results = append(report.Results, of.results(b, l)...)
+		}
+		for _, text := range of.notes {
+			s.note(text)
 		}
 	}
 	report.Notes = s.notes

@@ -42,10 +42,7 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 	if err := evidence.Require(run); err != nil {
 		return nil, nil, err
 	}
-	s := newSubject(run, nil)
-	if b.needsFormatOne(run) {
-		s = newFormatOneSubject(run, nil)
-	}
+	s := newSubject(run, nil).inFormatOf(b, run, nil)
 	type lowered struct {
 		*Number
 		limit string

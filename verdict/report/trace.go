@@ -9,6 +9,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/abridge"
 	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
@@ -123,7 +124,7 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	}
 	bars := func(count, bytes []float64, most float64, event string) (all []siteBar) {
 		for i, t := range traces {
-			bar := siteBar{Bytes: verdict.FormatValue("bytes", bytes[i]), Count: events(count[i]), Width: fmt.Sprintf("%.1f", 100*bytes[i]/max(most, 1)), Earlier: i < len(traces)-1}
+			bar := siteBar{Bytes: formatBytes(event, count[i], bytes[i]), Count: events(count[i]), Width: fmt.Sprintf("%.1f", 100*bytes[i]/max(most, 1)), Earlier: i < len(traces)-1}
 			if !t.counts(run.Path, event) {
 				bar.Bytes, bar.Count = notAvailable, ""
 			}
@@ -136,15 +137,22 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	}
 	for _, kind := range event.All() {
 		count, bytes := make([]float64, len(traces)), make([]float64, len(traces))
+		unsized := make([]bool, len(traces))
 		for _, site := range sites {
 			for i := range traces {
 				if event.Of(site.Event) == kind {
 					count[i], bytes[i] = count[i]+site.Count[i], bytes[i]+site.Bytes[i]
+					unsized[i] = unsized[i] || rule.IsUnsized(kind, site.Count[i], site.Bytes[i])
 				}
 			}
 		}
-		if slices.Max(bytes) > 0 || kind == event.Copy {
+		if slices.Max(count) > 0 || kind == event.Copy {
 			total := eventTotal{Event: kind.String(), Bars: bars(count, bytes, 0, kind.String())}
+			for i := range traces {
+				if unsized[i] {
+					total.Bars[i].Bytes = notAvailable
+				}
+			}
 			total.shift = shiftOf(bytes, total.Bars)
 			s.Totals = append(s.Totals, total)
 		}
@@ -162,7 +170,8 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 			s.Rest.Caption = "Smaller call sites, allocations and system calls"
 		}
 		row := siteRow{Event: site.Event, Codec: site.Codec, Call: site.Call, Library: site.Library, Bars: bars(site.Count, site.Bytes, most, site.Event)}
-		if processes && len(s.Sites) < shownSites && slices.Max(site.Bytes) >= most/1000 {
+		mayBeLarge := slices.Max(site.Bytes) >= most/1000 || rule.IsUnsized(event.Of(site.Event), slices.Max(site.Count), slices.Max(site.Bytes))
+		if processes && len(s.Sites) < shownSites && mayBeLarge {
 			if site.Caller.Line != "" {
 				row.Caller = site.Caller.String()
 			}
@@ -180,6 +189,14 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	return s
 }
 
+// formatBytes returns the bytes of some events, which may be n/a.
+func formatBytes(kind string, count, bytes float64) string {
+	if rule.IsUnsized(event.Of(kind), count, bytes) {
+		return notAvailable
+	}
+	return verdict.FormatValue("bytes", bytes)
+}
+
 func events(count float64) string {
 	if text := number(unit.RoundEvents(count)); text != "1" {
 		return text + " events"
@@ -190,7 +207,7 @@ func events(count float64) string {
 // shiftOf describes the change between two traces, unless it is below a tenth. It is no verdict.
 func shiftOf(bytes []float64, bars []siteBar) shift {
 	switch {
-	case len(bytes) != 2 || bars[0].Count == "" || bars[1].Count == "" || math.Abs(bytes[1]-bytes[0]) <= max(bytes[0], bytes[1])/10:
+	case len(bytes) != 2 || bars[0].Bytes == notAvailable || bars[1].Bytes == notAvailable || math.Abs(bytes[1]-bytes[0]) <= max(bytes[0], bytes[1])/10:
 		return shift{}
 	case bytes[0] == 0:
 		return shift{"new", "more"}
@@ -209,7 +226,7 @@ func stacksOf(traces []Trace, byTrace [][]verdict.Chain) (stacks []siteStack) {
 	for i, chains := range slices.Backward(byTrace) {
 		chains = slices.SortedStableFunc(slices.Values(chains), func(a, b verdict.Chain) int { return cmp.Compare(b.Bytes, a.Bytes) })
 		for _, c := range chains[:min(3, len(chains))] {
-			stack, key := siteStack{Share: verdict.FormatValue("bytes", c.Bytes) + " in " + events(c.Count)}, ""
+			stack, key := siteStack{Share: formatBytes(c.Event, c.Count, c.Bytes) + " in " + events(c.Count)}, ""
 			for _, frame := range c.Frames {
 				function, line, _ := strings.Cut(frame, " ")
 				stack.Frames, key = append(stack.Frames, verdict.Call{Function: function, Line: verdict.ShortLine(line)}), key+" "+function

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/msgpath/msgpath/internal/escape"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -29,10 +31,12 @@ func WriteBenchmarks(w io.Writer, r verdict.Record) error {
 			continue
 		}
 		count, bytes := make(map[string]float64), make(map[string]float64)
+		unsized := make(map[string]bool)
 		for _, c := range r.Chains {
 			if c.Series == run.Series && c.Run == run.Number {
 				count[c.Event] += c.Count
 				bytes[c.Event] += c.Bytes
+				unsized[c.Event] = unsized[c.Event] || rule.IsUnsized(event.Of(c.Event), c.Count, c.Bytes)
 			}
 		}
 		name := run.Path
@@ -43,7 +47,10 @@ func WriteBenchmarks(w io.Writer, r verdict.Record) error {
 		fmt.Fprintf(&text, "Benchmark%s\t%d", name, cmp.Or(run.Messages, 1))
 		for i, event := range verdict.Events {
 			if slices.Contains(run.Counted, event) && (count[event] > 0 || slices.Contains(verdict.CounterEvents, event)) {
-				fmt.Fprintf(&text, "\t%.6g %s\t%.0f %s", count[event], unit.Replace(metrics[i]), bytes[event], unit.Replace(metrics[len(verdict.Events)+i]))
+				fmt.Fprintf(&text, "\t%.6g %s", count[event], unit.Replace(metrics[i]))
+				if !unsized[event] {
+					fmt.Fprintf(&text, "\t%.0f %s", bytes[event], unit.Replace(metrics[len(verdict.Events)+i]))
+				}
 			}
 		}
 		text.WriteString("\n")

@@ -211,14 +211,6 @@ func TestChanges(t *testing.T) {
 		}
 	})
 
-	ledger := func(t *testing.T, traces ...verdict.Record) string {
-		var text strings.Builder
-		if err := verdict.WriteLedger(&text, []string{"old", "new"}[:len(traces)], traces, false); err != nil {
-			t.Fatal(err)
-		}
-		return strings.Join(strings.Fields(text.String()), " ")
-	}
-
 	t.Run("each stage that shares a helper has a row", func(t *testing.T) {
 		text := ledger(t, only(before, "Stages"), only(after, "Stages"))
 		if !regexp.MustCompile(`shop.sumOf \S+ ` + lineOf("{func publish}") + ` 1 \(900 B\) 1 \(900 B\) shop.sumOf \S+ \S+ 1 \(800 B\) ·`).MatchString(text) {
@@ -258,4 +250,12 @@ func TestChanges(t *testing.T) {
 			t.Error(text)
 		}
 	})
+}
+
+func ledger(t *testing.T, traces ...verdict.Record) string {
+	var text strings.Builder
+	if err := verdict.WriteLedger(&text, []string{"old", "new"}[:len(traces)], traces, false); err != nil {
+		t.Fatal(err)
+	}
+	return strings.Join(strings.Fields(text.String()), " ")
 }

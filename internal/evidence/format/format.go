@@ -20,9 +20,10 @@ const (
 	Trace1    Format = "trace-1"    // a trace whose messages are inferred
 	Trace2    Format = "trace-2"    // a trace with declared messages and steady counts
 	Trace3    Format = "trace-3"    // the same, with allocations, system calls and more codecs
+	Trace4    Format = "trace-4"    // the same, with the codecs and hashes that are known by their shape
 )
 
-var sources = []Format{Bench, Sites, BenchText, CSV, GoTest, Inbox, Trace1, Trace2, Trace3}
+var sources = []Format{Bench, Sites, BenchText, CSV, GoTest, Inbox, Trace1, Trace2, Trace3, Trace4}
 
 // HarnessKey is set in the environment of a [CSV] that was read from the log of another project's harness.
 // The table alone does not say who wrote it.
@@ -51,7 +52,10 @@ func (f Format) Source() Format { return Format(strings.TrimPrefix(string(f), lo
 func (f Format) IsTrace() bool { return f.Source() == Trace1 || f.HasSteadyCounts() }
 
 // HasSteadyCounts reports whether f is a trace of format 2 or later, or the lock of one.
-func (f Format) HasSteadyCounts() bool { return f.Source() == Trace2 || f.Source() == Trace3 }
+func (f Format) HasSteadyCounts() bool { return f.Source() == Trace2 || f.HasCosts() }
+
+// HasCosts reports whether f is a trace of format 3 or later, or the lock of one.
+func (f Format) HasCosts() bool { return f.Source() == Trace3 || f.Source() == Trace4 }
 
 // HasNodes reports whether counts are known for each node and call site. The other formats have
 // totals, for the whole run or for each role.

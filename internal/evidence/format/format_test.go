@@ -19,12 +19,12 @@ func TestLockKeepsItsSource(t *testing.T) {
 
 // These names are in users' files.
 func TestParse(t *testing.T) {
-	for _, name := range []string{"bench", "sites", "bench-text", "csv", "go-test", "inbox", "trace-1", "trace-2", "trace-3"} {
+	for _, name := range []string{"bench", "sites", "bench-text", "csv", "go-test", "inbox", "trace-1", "trace-2", "trace-3", "trace-4"} {
 		if f, err := Parse(name); err != nil || string(f) != name {
 			t.Errorf("Parse(%q) = %q, %v", name, f, err)
 		}
 	}
-	for _, name := range []string{"", "trace-4", "lock of bench"} {
+	for _, name := range []string{"", "trace-5", "lock of bench"} {
 		if f, err := Parse(name); err == nil {
 			t.Errorf("Parse(%q) = %q, want an error", name, f)
 		}

@@ -15,7 +15,7 @@ import (
 // the count, the bytes in message sizes, and 1: ten chunks of one message count once, a batch of ten
 // counts ten times, and a loop that handles the whole message twice counts twice.
 func SteadyCount(kind event.Kind, total Amount, messages, size float64) float64 {
-	if !kind.CanBeChunked() {
+	if !kind.CanBeChunked() || IsUnsized(kind, total.Count, total.Bytes) {
 		return total.Count
 	}
 	candidates := []float64{total.Count, total.Bytes / max(size, 1), messages}

@@ -68,7 +68,6 @@ type Work struct {
 	SizeFrom   string  // SizeDeclared, SizeFromCopies or ""
 	CopyStacks float64 // call stacks that copy, per message
 
-	// Only costs need these.
 	Sites  []Site // the parts of Amount
 	Copies Amount // the copies of the same run, if the work is allocations
 }
@@ -93,6 +92,11 @@ func Rise(kind event.Kind, before, after Work) Measure {
 	switch {
 	case kind.IsCost():
 		return costRise(before, after)
+	case math.Abs(after.unsized(kind)-before.unsized(kind)) > countTolerance:
+		// The bytes of the two sides are those of different events, so only the counts can tell.
+		if min(after.Count-before.Count, after.Steady-before.Steady) > countTolerance {
+			return BySteady
+		}
 	case steadyCountRose(kind, before, after):
 		return BySteady
 	case loopRunsMoreOften(kind, before, after):
@@ -101,6 +105,25 @@ func Rise(kind event.Kind, before, after Work) Measure {
 		return ByBytes
 	}
 	return Unchanged
+}
+
+// IsUnsized reports whether the bytes of some traced events are n/a, as those of a decode from a socket
+// are. They are stored as 0, which no measured event has.
+func IsUnsized(kind event.Kind, count, bytes float64) bool {
+	return (kind == event.Decode || kind == event.Encode) && count > 0 && bytes == 0
+}
+
+// unsized returns the number of events whose bytes are not among those of the work.
+func (w Work) unsized(kind event.Kind) (count float64) {
+	if IsUnsized(kind, w.Count, w.Bytes) { // a budget has no sites
+		return w.Count
+	}
+	for _, site := range w.Sites {
+		if IsUnsized(kind, site.Count, site.Bytes) {
+			count += site.Count
+		}
+	}
+	return count
 }
 
 // steadyCountRose reports whether the steady count rose, and nothing harmless explains that.

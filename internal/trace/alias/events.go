@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
 // An event is a report of package fence, whose function report describes the format.
@@ -75,6 +76,10 @@ func parseStack(text string) (s stack) {
 			line, _ := strconv.Atoi(f[2]) // 0 is no line
 			s = append(s, frame{f[0], f[1], line})
 		}
+	}
+	s = shell.Fold(s, func(f frame) string { return f.function })
+	for i := range s {
+		s[i].function = shell.Original(s[i].function)
 	}
 	return s
 }

@@ -1,13 +1,14 @@
 package analysis
 
 import (
-	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
+	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
 // resolve returns the chain of a stack without numbers, or nil if it is no event of its own.
@@ -15,11 +16,14 @@ func (f *file) resolve(s *stack) *Chain {
 	if s.chain != nil || s.part {
 		return s.chain
 	}
-	c := &Chain{Event: s.label.event, Codec: printable(s.label.codec)}
+	if f.asFormatThree && s.isAdded() || !f.asFormatThree && s.variant == recorder.VariantSuperseded {
+		return nil
+	}
+	c := &Chain{Event: s.label.event, Codec: printable(s.label.codec), unsized: s.variant == recorder.VariantUnsized}
 	c.moved = s.label.event == recorder.CopyLabel && s.label.symbol == ""
 	c.Frames = f.framesOf(s, c)
 
-	isPart, isNested := f.isPart(c, s.label.isStream)
+	isPart, isNested := f.isPart(c, s)
 	if isPart || (c.moved || c.isCost()) && isBookkeeping(c.Frames) {
 		s.part = true
 		return nil
@@ -38,12 +42,17 @@ func (f *file) resolve(s *stack) *Chain {
 // framesOf returns the frames of the chain c of a stack, from the event to the benchmark. There is
 // at least one.
 func (f *file) framesOf(s *stack, c *Chain) (frames []Frame) {
+	var calls []*call
 	for _, pc := range s.pcs {
-		for _, call := range f.calls[pc] {
-			if len(frames) < maxFrames && call.frame.Symbol != "runtime.goexit" {
-				frames = append(frames, call.frame)
+		inlined := f.calls[pc]
+		for i := range inlined {
+			if len(calls) < maxFrames && inlined[i].symbol != "runtime.goexit" {
+				calls = append(calls, &inlined[i])
 			}
 		}
+	}
+	for _, call := range shell.Fold(calls, func(c *call) string { return c.symbol }) {
+		frames = append(frames, call.frame)
 	}
 	if len(frames) == 0 {
 		return []Frame{f.notes.frame("unknown", "unknown", 0)}
@@ -110,24 +119,26 @@ func plainSymbol(f Frame) string { return strings.Replace(f.Symbol, "[...]", "",
 // isPart reports whether an event is a step of another one, as the decode of a nested message
 // or the hash inside of a signature. Hand-written code in between makes it an event of its own,
 // as in an UnmarshalJSON; it is nested then.
-func (f *file) isPart(c *Chain, stream bool) (part, nested bool) {
+func (f *file) isPart(c *Chain, s *stack) (part, nested bool) {
 	kind := c.kind()
-	roleOf := func(k event.Kind, frame Frame) string {
-		return f.notes.roles[[2]string{k.String(), plainSymbol(frame)}]
-	}
-	wrapper := roleOf(kind, c.Frames[0]) == "wrapper"
+	rank, _ := f.rankOf(kind, c.Frames[0])
+	rank = max(rank, recorder.RankCodec)
+	compresses := kind == event.Compress || kind == event.Decompress
 	handWritten := false
+	inWrapper := false
 	for i, frame := range c.Frames {
-		role := roleOf(kind, frame)
-		if kind == event.Hash {
-			role = cmp.Or(role, roleOf(event.Sign, frame), roleOf(event.Verify, frame))
-		}
-		compresses := kind == event.Compress || kind == event.Decompress
-		switch {
+		switch outer, outerIsAdded := f.rankOf(kind, frame); {
 		case i == 0 && !c.moved: // the event's own function
 			continue
-		case role == "" || role == "wrapper" && !wrapper: // the recorder drops a wrapper that delegates
-		case compresses && stream && frame.pkg != c.Frames[0].pkg: // one stream feeds another
+		case outer == 0:
+		case c.unsized: // without bytes, it cannot take the place of a wrapper
+			return true, false
+		case outer > rank: // the recorder drops a wrapper that delegates
+			inWrapper = true
+		case compresses && s.label.isStream && frame.pkg != c.Frames[0].pkg: // one stream feeds another
+		case s.isAdded() && !inWrapper, outerIsAdded && kind == event.Hash:
+			// A message reaches its fields through helpers, and so does a hash the one that it wraps.
+			return true, false
 		default:
 			return !handWritten, handWritten
 		}
@@ -135,6 +146,26 @@ func (f *file) isPart(c *Chain, stream bool) (part, nested bool) {
 		handWritten = handWritten || frame.Own && !f.notes.generated[source] && kind != event.Copy
 	}
 	return false, false
+}
+
+// ranks are those of the roles of functions.
+var ranks = map[string]int{
+	"codec": recorder.RankCodec, "stream": recorder.RankCodec, "wrapper": recorder.RankWrapper, "own wrapper": recorder.RankOwnWrapper,
+}
+
+// rankOf returns the rank of a frame among the events of a kind, or 0 if it is none of them.
+func (f *file) rankOf(kind event.Kind, frame Frame) (rank int, isAdded bool) {
+	kinds := []event.Kind{kind}
+	if kind == event.Hash {
+		kinds = append(kinds, event.Sign, event.Verify)
+	}
+	for _, k := range kinds {
+		key := [2]string{k.String(), plainSymbol(frame)}
+		if role := f.notes.roles[key]; role != "" {
+			return ranks[role], f.notes.addedRoles[key]
+		}
+	}
+	return 0, false
 }
 
 // libraryCaller returns the call site among the frames of libraries: the first outside of the
@@ -223,12 +254,12 @@ func isPlainMove(f Frame) bool {
 
 // key identifies a chain by its source lines.
 func (c *Chain) key() string {
-	return c.Event + "\n" + c.Codec + "\n" + strings.Join(c.sources(), "\n")
+	return c.Event + "\n" + c.Codec + "\n" + strconv.FormatBool(c.unsized) + strings.Join(c.sources(), "\n")
 }
 
 // loopKey is the same for chains that differ only in the depth or the path of a recursion.
 func (c *Chain) loopKey() string {
-	return c.Event + "\n" + strings.Join(slices.Compact(slices.Sorted(slices.Values(c.sources()))), "\n")
+	return c.Event + "\n" + strconv.FormatBool(c.unsized) + strings.Join(slices.Compact(slices.Sorted(slices.Values(c.sources()))), "\n")
 }
 
 func (c *Chain) sources() []string {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
 // Location is a source line and its function.
@@ -103,7 +105,7 @@ func word(name string) string {
 
 // frame describes a call in the function with a symbol.
 func (b *build) frame(symbol, file string, line int) Frame {
-	symbol = typeArguments.ReplaceAllString(symbol, "[...]")
+	symbol = typeArguments.ReplaceAllString(shell.Original(symbol), "[...]")
 	last := strings.LastIndexByte(symbol, '/') + 1
 	pkg, _, _ := strings.Cut(symbol[last:], ".")
 	function := functionLiteral.ReplaceAllString(symbol[last:], "")

@@ -16,7 +16,7 @@ type notes struct {
 	program, per    string
 	start           int64 // Unix nanoseconds
 	minBytes        float64
-	roles           map[[2]string]string // of functions, by event and symbol: codec, wrapper or stream
+	roles           map[[2]string]string // of functions, by event and symbol: see ranks
 	generated       map[string]bool      // files, as example.org/relay/x.pb.go
 	inlinable       map[string]bool      // symbols that would perhaps be inlined if they were not instrumented
 	files           map[string]ownFile   // by the name that the compiler gave them
@@ -24,6 +24,10 @@ type notes struct {
 	added, untraced []string          // events
 	wanted          []string          // added events that count only if they matched a function
 	matched         map[string]string // those that did, with their package's path in place of main
+
+	// The keys of roles and generated that format 3 lacked.
+	addedRoles     map[[2]string]bool
+	addedGenerated map[string]bool
 
 	imported, called map[string]bool        // by own code: packages, and names of functions
 	candidates       map[string][]candidate // by package
@@ -41,6 +45,7 @@ type ownFile struct{ pkg, fingerprints string }
 func newNotes() notes {
 	return notes{
 		build: newBuild(), roles: make(map[[2]string]string), generated: make(map[string]bool), fields: make(onlyFields),
+		addedRoles: make(map[[2]string]bool), addedGenerated: make(map[string]bool),
 		inlinable: make(map[string]bool), files: make(map[string]ownFile),
 		matched: make(map[string]string), imported: make(map[string]bool), called: make(map[string]bool), candidates: make(map[string][]candidate),
 	}
@@ -70,8 +75,12 @@ func (n *notes) parse(text string) {
 			n.minBytes = float64(size)
 		case "event":
 			n.roles[[2]string{fields[1], fields[2]}] = fields[3]
+			if fields[4] == addedMark {
+				n.addedRoles[[2]string{fields[1], fields[2]}] = true
+			}
 		case "generated":
 			n.generated[fields[1]] = true
+			n.addedGenerated[fields[1]] = fields[2] == addedMark
 		case "inlinable":
 			n.inlinable[fields[1]] = true
 		case "file":
@@ -122,7 +131,7 @@ func (n *notes) addedEvents() (added, unmatched []string) {
 // activity is what a trace shows of packages.
 type activity struct {
 	working map[string]bool    // they copy or allocate for the messages
-	leadTo  map[[2]string]bool // by package and event: they are in the call stack of one
+	leadTo  map[[2]string]bool // by package or function, and event: they are in the call stack of one
 }
 
 func activityOf(runs []Run) activity {
@@ -139,6 +148,7 @@ func activityOf(runs []Run) activity {
 			}
 			for _, f := range c.Frames {
 				a.leadTo[[2]string{f.pkg, c.Event}] = true
+				a.leadTo[[2]string{f.Symbol, c.Event}] = true
 			}
 		}
 	}
@@ -150,7 +160,8 @@ func activityOf(runs []Run) activity {
 // delegate to a covered codec is named only if it was seen at work and did not.
 //
 // A mere import is only a limitation of the report. It concerns a verdict if a run has counted no event,
-// because that package may then be where the work is.
+// because that package may then be where the work is. So does a hash function that own code calls: it
+// neither copies nor allocates, so it is never seen at work.
 func (n *notes) addGaps(t *Trace, seen activity) {
 	for _, what := range n.untraced {
 		t.addUntraced(what)
@@ -164,22 +175,26 @@ func (n *notes) addGaps(t *Trace, seen activity) {
 		}
 		// Of each kind, the functions that own code calls by name, or else the first.
 		var events []string
+		callsHash := false
 		for _, kind := range Events {
 			all := slices.DeleteFunc(slices.Clone(n.candidates[pkg]), func(c candidate) bool {
 				return !strings.HasPrefix(c.event, kind+"=") || c.delegates && (!seen.working[pkg] || seen.leadTo[[2]string{pkg, kind}])
 			})
 			chosen := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !n.called[c.name] && c.name != "Write" })
-			if len(chosen) == 0 {
+			if len(chosen) == 0 && !seen.leadTo[[2]string{pkg, kind}] {
 				chosen = all[:min(1, len(all))]
 			}
+			// A function that leads to a counted method needs no event.
+			chosen = slices.DeleteFunc(chosen, func(c candidate) bool { return seen.leadTo[[2]string{pkg + "." + c.name, kind}] })
 			for _, c := range chosen[:min(3, len(chosen))] {
 				events = append(events, "'"+c.event+"'")
+				callsHash = callsHash || event.Of(kind) == event.Hash && n.called[c.name]
 			}
 		}
 		if len(events) > 0 {
 			// A verdict may come from a command without the flag, and a report never does.
 			remedy := pkg + " looks like a codec. To count it, add "
-			if seen.working[pkg] || slices.ContainsFunc(t.Runs, Run.isSilent) {
+			if seen.working[pkg] || callsHash || slices.ContainsFunc(t.Runs, Run.isSilent) {
 				t.Untraced = append(t.Untraced, remedy+"to the events of msgpath-trace.yaml: "+strings.Join(events, ", "))
 			}
 			t.Limitations = append(t.Limitations, "Not traced: "+remedy+"--event "+strings.Join(events, " --event "))
@@ -196,6 +211,11 @@ func (r Run) isSilent() bool {
 		}
 	}
 	return r.Invalid == "" && rule.IsNegligible(event.Copy, sum)
+}
+
+// decodes reports whether a decode was counted for the messages of a run.
+func (r Run) decodes() bool {
+	return slices.ContainsFunc(r.Chains, func(c Chain) bool { return c.kind() == event.Decode && !c.Startup })
 }
 
 // onlyFields has, by source line, the only field that is read of what the line decodes.

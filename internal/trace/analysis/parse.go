@@ -10,7 +10,7 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
-// file is a trace of format 2 or 3 as it was written. Package recorder describes the layout.
+// file is a trace of format 2 or later as it was written. Package recorder describes the layout.
 type file struct {
 	header   []uint64
 	notes    notes
@@ -21,6 +21,8 @@ type file struct {
 	opened   []*window
 	results  []result
 	counters []counter
+
+	asFormatThree bool // see addFormatThree
 }
 
 // position is a source line as the compiler named it.
@@ -44,7 +46,11 @@ type label struct {
 	isStream   bool // it is counted in pieces, or only the number of its bytes is known
 	sinceTwo   bool // traces of format 1 lacked it
 	sinceThree bool // so did those of format 2
+	sinceFour  bool // and those of format 3
 }
+
+// addedMark is the last field of a note or a label that traces of format 3 lacked.
+const addedMark = "format4"
 
 func parseLabel(text string) label {
 	fields := append(strings.Split(text, "\t"), "", "")
@@ -54,14 +60,21 @@ func parseLabel(text string) label {
 		isStream:   slices.Contains(flags, "stream"),
 		sinceTwo:   slices.Contains(flags, "recent"),
 		sinceThree: slices.Contains(flags, "format3"),
+		sinceFour:  slices.Contains(flags, addedMark),
 	}
 }
 
 type stack struct {
-	label label
-	pcs   []uint64
-	chain *Chain // resolved on first use
-	part  bool   // of another event, or the recorder's own work
+	label   label
+	variant string // as in package recorder
+	pcs     []uint64
+	chain   *Chain // resolved on first use
+	part    bool   // of another event, or the recorder's own work
+}
+
+// isAdded reports whether format 3 lacked the events of the stack.
+func (s *stack) isAdded() bool {
+	return s.label.sinceFour || s.variant == recorder.VariantAdded || s.variant == recorder.VariantUnsized
 }
 
 type window struct {
@@ -177,7 +190,7 @@ func (f *file) add(kind, at uint64, r record) error {
 		if !slices.Contains(allEvents, label.event) {
 			return fmt.Errorf("has the event %.40q", label.event)
 		}
-		f.stacks[at] = &stack{label: label, pcs: n[1:]}
+		f.stacks[at] = &stack{label: label, variant: r.second, pcs: n[1:]}
 	case recorder.WindowRecord:
 		w := &window{kind: n[recorder.WindowKind], clock: n[recorder.WindowClock], cpu: float64(n[recorder.WindowCPU]) / 1e9, name: r.first}
 		w.allocations = len(n) > recorder.WindowAllocations && n[recorder.WindowAllocations] == 1

@@ -14,7 +14,6 @@ import (
 )
 
 func (f *file) analyze() *Trace {
-	f.describeCalls()
 	n := &f.notes
 	t := &Trace{
 		Executable: n.program, Command: n.mainPackage(), Start: time.Unix(0, n.start).UTC(), Build: n.settings, MinBytes: n.minBytes, Per: n.per,
@@ -59,6 +58,11 @@ func (f *file) analyze() *Trace {
 	if slices.ContainsFunc(t.Runs, Run.isSilent) {
 		t.Limitations = append(t.Limitations, fmt.Sprintf("A run without events has decoded, hashed, encoded or copied nothing of %.0f B or more. "+
 			"To count smaller events, lower min-bytes in msgpath-trace.yaml or pass --min-bytes.", n.minBytes))
+	}
+	isValid := func(r Run) bool { return r.Invalid == "" }
+	if slices.ContainsFunc(t.Runs, isValid) && !slices.ContainsFunc(t.Runs, Run.decodes) {
+		t.Limitations = append(t.Limitations, fmt.Sprintf("No decode was counted in %s. In msgpath-trace.yaml, name a parser of your own under events, "+
+			"or set min-bytes for messages below %.0f B.", f.scenario(), n.minBytes))
 	}
 	for _, added := range t.Unmatched {
 		t.Limitations = append(t.Limitations, "Not traced: "+added+" is in no package of this program.")

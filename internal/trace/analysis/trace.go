@@ -1,7 +1,6 @@
 package analysis
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"time"
@@ -73,6 +72,8 @@ type Run struct {
 	Recording  float64 // seconds of CPU that format 1 took for itself
 	Chains     []Chain
 	Findings   []Finding
+
+	FormatThree *Run // what format 3 would have counted; nil if that is the same
 }
 
 // Chain is one call stack that led to an event. Its numbers are totals of the run.
@@ -93,6 +94,7 @@ type Chain struct {
 	// SteadyBytes are the bytes of the allocations that every message makes, in any code.
 	SteadyBytes float64
 
+	unsized     bool   // its bytes are not known, and Bytes is 0
 	grows       bool   // with b.N
 	moved       bool   // a call of memmove, not a function that --event names
 	inLibrary   int    // the call site if own code is disregarded
@@ -131,12 +133,14 @@ func (f Finding) ID() string {
 // rare is the number of events per message below which they are no finding.
 const rare = 0.1
 
-const formatTwoMagic = Head + "2\n"
+// binaryFormat returns the format that the first bytes of a trace name, or "" if it is text.
+func binaryFormat(data []byte) format.Format {
+	formats := map[string]format.Format{Head + "2\n": format.Trace2, Head + "3\n": format.Trace3, recorder.Magic: format.Trace4}
+	return formats[string(data[:min(len(data), len(recorder.Magic))])]
+}
 
 // IsBinary reports whether data is a trace that must not be decoded as text.
-func IsBinary(data []byte) bool {
-	return bytes.HasPrefix(data, []byte(recorder.Magic)) || bytes.HasPrefix(data, []byte(formatTwoMagic))
-}
+func IsBinary(data []byte) bool { return binaryFormat(data) != "" }
 
 // Read reads a trace of any format.
 func Read(data []byte) (*Trace, error) {
@@ -147,10 +151,9 @@ func Read(data []byte) (*Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+	f.describeCalls()
 	t := f.analyze()
-	t.Format = format.Trace3
-	if bytes.HasPrefix(data, []byte(formatTwoMagic)) {
-		t.Format = format.Trace2
-	}
+	t.Format = binaryFormat(data)
+	f.addFormatThree(t)
 	return t, nil
 }

@@ -90,13 +90,11 @@ func (r *rewriting) noteCodecs(events []event) {
 	}
 	covered := make(map[kinds.Kind]bool)
 	for _, e := range r.found {
-		covered[e.kind] = true
+		covered[e.kind] = covered[e.kind] || !e.isShape // a function need not call the methods of its package
 	}
-	methods := make(map[function]bool)
-	r.functions(func(_ *source, f *ast.FuncDecl) { methods[function{recv: receiver(f), name: f.Name.Name}] = true })
 	var found []event
 	r.functions(func(_ *source, f *ast.FuncDecl) {
-		if e := r.candidate(f, methods); e.kind.IsKnown() && !covered[e.kind] {
+		if e := r.candidate(f); e.kind.IsKnown() && !covered[e.kind] {
 			found = append(found, e)
 		}
 	})
@@ -119,12 +117,13 @@ func (r *rewriting) noteCodecs(events []event) {
 }
 
 // candidate returns the event that f may be, with no kind if it looks like none.
-func (r *rewriting) candidate(f *ast.FuncDecl, methods map[function]bool) event {
+func (r *rewriting) candidate(f *ast.FuncDecl) event {
 	e := event{function: function{r.pkg, receiver(f), f.Name.Name}, kind: kindByName(f.Name.Name)}
+	if _, bytes := codecShape(f); bytes.form != formDefault {
+		return event{}
+	}
 	compressor := compressorPath.MatchString(r.pkg)
 	switch {
-	case e.name == "Write" && methods[function{recv: e.recv, name: "Sum"}] && methods[function{recv: e.recv, name: "BlockSize"}]:
-		e.kind = kinds.Hash
 	case e.recv != "" && (!ast.IsExported(e.recv) || e.kind == kinds.Hash): // a method Sum appends to its argument
 		return event{}
 	case compressor && (e.kind == kinds.Encode || e.name == "Write" && e.recv == "Writer"):

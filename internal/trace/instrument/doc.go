@@ -2,8 +2,8 @@
 // assembler altered copies of single files, so modules, vendoring, workspaces, replace and cgo
 // need no special handling, and nobody's source changes:
 //
-//   - The functions listed in [Events], the function named by --per, package testing and the
-//     loops over b.N call the recorder.
+//   - The functions listed in [Events], the methods with the shape of a codec's or a hash's, the
+//     function named by --per, package testing and the loops over b.N call the recorder.
 //   - Package runtime gets the recorder, and a memmove and an allocator that count. It keeps
 //     the contents of pools during a benchmark.
 //   - Packages of own modules get their source as text.
@@ -17,11 +17,11 @@
 // build cache, so traced packages never reach an ordinary build.
 //
 // A nested message's decode and a signature's hash are part of the outer event, but a decode inside the
-// user's UnmarshalJSON is its own. The writes to one hash or compressor are one event, and so are the
-// updates of one CRC; FNV and Adler-32 count each write. UnmarshalCBOR is seen only with a reader of
-// package bytes.
+// user's UnmarshalJSON is its own; the ranks in package recorder decide. The writes to one hash or
+// compressor are one event, and so are the updates of one CRC; FNV and Adler-32 count each write.
 //
-// An instrumented function is not inlined, so a few allocate once more, such as ed25519.Sign. What a
-// small one allocates for its result is therefore checked by its bytes alone. A program without package
-// os writes no trace.
+// A small function keeps being inlined inside a shell, see package shell. The functions that format 3
+// already counted have none, so a few allocate once more, such as ed25519.Sign. What a small one of them
+// allocates for its result is therefore checked by its bytes alone. A program without package os writes
+// no trace.
 package instrument

@@ -44,6 +44,7 @@ type event struct {
 	bytes    expression
 	optional bool // only some versions of the package have it
 	user     bool // from --event
+	isShape  bool // from [rewriting.shapeEvent]
 	since    int  // the first format of traces that had it
 }
 
@@ -114,6 +115,9 @@ func (e event) inPieces() bool {
 	return e.recv != "" && e.bytes.form == formDefault && (e.name == "Write" || e.name == "Read") && !e.isCodec()
 }
 
+// isAdded reports whether traces of format 3 lacked the event.
+func (e event) isAdded() bool { return e.since >= shapesSince }
+
 func (e event) isCodec() bool { return e.kind == kinds.Decode || e.kind == kinds.Encode }
 
 // isUpdate reports whether f advances a running checksum, which is its first parameter and its result.
@@ -156,13 +160,14 @@ func (e event) matches(f *ast.FuncDecl) bool {
 	if e.pkg != "*" {
 		return true
 	}
-	results := f.Type.Results
-	if f.Body == nil || results.NumFields() == 0 || !isIdent(results.List[len(results.List)-1].Type, "error") {
+	if f.Body == nil || !returnsError(f) {
 		return false
 	}
 	lacksGogo := e.bytes.wantsGogo && bytesIn(f) != "dAtA"
 	lacksResult := e.bytes.wantsAppender && !returnsBytes(f)
 	switch {
+	case e.bytes.wantsGogo && !e.user:
+		return !lacksGogo && isIdent(f.Type.Results.List[0].Type, "int")
 	case e.bytes.form != formDefault && !lacksGogo && !lacksResult:
 		return true
 	case e.kind == kinds.Encode:

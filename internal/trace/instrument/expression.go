@@ -21,13 +21,15 @@ const (
 
 // An expression is what follows the colon of an event. The head of events.txt defines the language.
 type expression struct {
-	form form
-	code string // Go code, with the placeholders that begin with $
+	form  form
+	code  string // Go code, with the placeholders that begin with $
+	input string // the parameter that $in and $stream stand for, if not the first
 
-	usesInput   bool // $in or $stream, which is the first parameter as it was passed
-	usesStream  bool // $stream, which does not fit a first parameter of type []byte
-	usesResults bool // $0 or $1
-	usesMeter   bool // $metered
+	usesInput    bool // $in or $stream, which is the first parameter as it was passed
+	usesStream   bool // $stream, which does not fit a first parameter of type []byte
+	usesResults  bool // $0 or $1
+	usesMeter    bool // $metered
+	mayBeUnsized bool // it is an offset by [unreadBytes], which most streams do not reveal
 
 	// Libraries give methods of one name different signatures. These tell which one is meant.
 	wantsAppender bool // the first parameter and the first result have type []byte
@@ -50,8 +52,17 @@ func parseExpression(text string) expression {
 	x.usesInput = x.usesStream || strings.Contains(text, "$in")
 	x.usesResults = resultPlaceholder.MatchString(text)
 	x.usesMeter = strings.Contains(text, "$metered")
+	x.mayBeUnsized = text == "+"+unreadBytes || text == "+-"+unreadBytes
 	x.wantsAppender = strings.Contains(text, "($in, $0)")
 	x.wantsGogo = strings.Contains(text, "dAtA")
+	return x
+}
+
+// unreadBytes is the number of bytes that a reader or a buffer holds.
+const unreadBytes = "len(msgpathUnread($stream))"
+
+func (x expression) withInput(parameter string) expression {
+	x.input = parameter
 	return x
 }
 
@@ -73,6 +84,8 @@ func (x expression) fits(f *ast.FuncDecl) bool {
 	input := firstParameter(f)
 	isBytes := input == bytesIn(f)
 	switch {
+	case x.input != "": // it was made for f
+		return true
 	case x.usesInput && input == "":
 		return false
 	case x.usesStream && isBytes:
@@ -93,5 +106,9 @@ func (e event) bytesOf(f *ast.FuncDecl) (expression, bool) {
 		return parseExpression("$0"), true
 	}
 	input := inputOf(f)
+	if input == "" && e.user && e.pkg != "*" && e.isCodec() {
+		stream := streamBytes(e.kind, f)
+		return stream, stream.form != formDefault
+	}
 	return expression{form: formBytes, code: input}, input != ""
 }

@@ -33,7 +33,7 @@ const prefix = "msgpath_"
 // hostNames are what the recorder uses of host.go, which inject/ replaces.
 var hostNames = []string{
 	"load", "store", "add", "swapIf", "yield", "reschedule", "clock", "onExit", "movesAreCounted",
-	"countAllocations", "callerFile", "callStack", "frameAt", "goroutine", "fingerprint", "fingerprintValue", "typeName", "writeTo",
+	"countAllocations", "callerFile", "callStack", "frameAt", "goroutine", "fingerprint", "fingerprintValue", "identityOf", "typeName", "writeTo",
 }
 
 // guest is a package of ours that is compiled into another.
@@ -120,14 +120,16 @@ func (g guest) into(host string, s *source) []byte {
 
 var recorderGuest = sync.OnceValue(func() guest { return loadGuest(recorder.Source, hostNames...) })
 
+// predeclared rewrites a signature of the recorder for a host, which may be written in a version of Go without any.
+var predeclared = strings.NewReplacer("WholeWords", strconv.Itoa(recorder.WholeWords), "CallWords", strconv.Itoa(recorder.CallWords), " any", " interface{}")
+
 // exported calls do with the name and signature of each exported function of the recorder.
 func exported(do func(name, signature string)) {
 	for _, s := range recorderGuest().files {
 		for _, d := range s.Syntax.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.IsExported() {
 				signature := string(s.Text[s.Offset(f.Name.End()):s.Offset(f.Body.Lbrace)])
-				// The host may be written in a version of Go without any.
-				do(prefix+f.Name.Name, strings.NewReplacer("WholeWords", strconv.Itoa(recorder.WholeWords), " any", " interface{}").Replace(signature))
+				do(prefix+f.Name.Name, predeclared.Replace(signature))
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"go/ast"
 	"slices"
+	"strings"
 
 	kinds "github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/trace/edit"
@@ -12,6 +13,10 @@ import (
 
 // finishers are the methods that end an event of pieces.
 var finishers = []string{"Sum", "Sum32", "Sum64", "Sum128", "Read", "Digest", "XOF", "Close", "Flush"}
+
+func (e event) isFinisher(method string) bool {
+	return slices.Contains(finishers, method) || e.isShape && strings.HasPrefix(method, "Sum")
+}
 
 func (r *rewriting) hasStruct(name string) bool {
 	return slices.ContainsFunc(r.files, func(s *source) bool { return s.structNamed(name) != nil })
@@ -46,29 +51,33 @@ func (r *rewriting) pieces(wholes map[string]event) {
 			return
 		}
 		symbol := r.symbol(edit.FuncName(f))
-		r.note("event", e.kind.String(), symbol, "stream") // whatever it hashes or compresses inside is a part of its event
+		r.noteRole(e, symbol, "stream") // whatever it hashes or compresses inside is a part of its event
 		_, isPointer := edit.Receiver(f)
 		if self := first(namesIn(f.Recv, anyType)); self != "" && isPointer {
-			if code := e.pieceCode(f, "&"+self+".msgpathWhole", r.label(e, symbol)); code != "" {
-				s.prepend(f.Body, s.nameResults(f, code))
+			if p := e.pieceProbe(f, "&"+self+".msgpathWhole", r.label(e, symbol)); p != (probe{}) {
+				s.attach(f, e, p)
 			}
 		}
 	})
 }
 
-// pieceCode returns the statement that begins a method of a type in pieces, "" for none.
-func (e event) pieceCode(f *ast.FuncDecl, whole, label string) string {
+// pieceProbe returns the probe for a method of a type in pieces. It is empty if the method needs none.
+func (e event) pieceProbe(f *ast.FuncDecl, whole, label string) probe {
 	name, data := f.Name.Name, inputOf(f)
+	beginPiece := fmt.Sprintf("msgpath_BeginPiece(%s, len(%s))", whole, data)
+	entry := "msgpathStart, msgpathBytes := " + beginPiece + ", " + data
+	endPiece := func(start, piece, isLast string) string {
+		return fmt.Sprintf("msgpath_EndPiece(%s, %s, %s, %s, %s)", whole, start, label, piece, isLast)
+	}
 	switch {
 	case name == e.name && name == "Read": // what is read is the work, and an error its end
-		return atExit(fmt.Sprintf("msgpathStart, msgpathBytes := msgpath_BeginPiece(%s, len(%[2]s)), %[2]s", whole, data),
-			fmt.Sprintf("msgpath_EndPiece(%s, msgpathStart, %s, msgpath_first(msgpathBytes, $0), $1 != nil)", whole, label))
+		return probe{entry: entry, exit: endPiece("msgpathStart", "msgpath_first(msgpathBytes, $0)", "$1 != nil")}
 	case data != "" && (name == e.name || name == e.name+"String"):
-		return fmt.Sprintf("defer msgpath_EndPiece(%[1]s, msgpath_BeginPiece(%[1]s, len(%[3]s)), %[2]s, %[3]s, false)", whole, label, data)
+		return probe{entry: entry, exit: endPiece("msgpathStart", "msgpathBytes", "false"), shortcut: "defer " + endPiece(beginPiece, data, "false")}
 	case name == "Reset":
-		return "msgpath_Reset(" + whole + ")"
-	case !slices.Contains(finishers, name):
-		return ""
+		return probe{entry: "msgpath_Reset(" + whole + ")"}
+	case !e.isFinisher(name):
+		return probe{}
 	}
 	begin, digest := "msgpathStart := msgpath_BeginPiece("+whole+", 1<<30)", "0"
 	switch {
@@ -78,5 +87,5 @@ func (e event) pieceCode(f *ast.FuncDecl, whole, label string) string {
 	case name == "Sum32" || name == "Sum64":
 		digest = "msgpath_Key(0, $0)"
 	}
-	return atExit(begin, fmt.Sprintf("msgpath_Finish(%s, msgpathStart, %s)", whole, digest))
+	return probe{entry: begin, exit: fmt.Sprintf("msgpath_Finish(%s, msgpathStart, %s)", whole, digest)}
 }

@@ -1,6 +1,7 @@
 package instrument
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"go/ast"
@@ -68,8 +69,8 @@ func (r *rewriting) instrument(events, broken []event, per function) error {
 			return
 		}
 		for _, e := range here {
-			if e.matches(f) && !slices.Contains(r.found, e) {
-				r.found = append(r.found, e)
+			if e.matches(f) {
+				r.markFound(e)
 			}
 		}
 		switch e := here[at]; {
@@ -97,18 +98,47 @@ func (r *rewriting) instrument(events, broken []event, per function) error {
 		return errors.New(strings.Join(errs, "\n"))
 	}
 	r.pieces(wholes)
-	for _, s := range r.files {
-		if r.own && len(r.found) > 0 && ast.IsGenerated(s.Syntax) {
-			r.note("generated", path.Join(r.pkg, filepath.Base(s.Name)))
-		}
-	}
+	r.shapes(slices.Concat(here, broken), broken)
 	if r.own {
+		r.noteGenerated()
 		r.onlyField(events)
 		r.noteImports()
 		r.noteFiles()
 	}
 	r.noteCodecs(events)
 	return nil
+}
+
+func (r *rewriting) markFound(e event) {
+	if !slices.Contains(r.found, e) {
+		r.found = append(r.found, e)
+	}
+}
+
+// addedMark is the last field of a note or a label that traces of format 3 lacked.
+const addedMark = "format4"
+
+// noteRole notes how the events inside of a function relate to its own.
+func (r *rewriting) noteRole(e event, symbol, role string) {
+	if e.isAdded() {
+		r.note("event", e.kind.String(), symbol, role, addedMark)
+	} else {
+		r.note("event", e.kind.String(), symbol, role)
+	}
+}
+
+// noteGenerated notes the generated files of a package that has events.
+func (r *rewriting) noteGenerated() {
+	hasOldEvents := slices.ContainsFunc(r.found, func(e event) bool { return !e.isAdded() })
+	for _, s := range r.files {
+		switch name := path.Join(r.pkg, filepath.Base(s.Name)); {
+		case len(r.found) == 0 || !ast.IsGenerated(s.Syntax):
+		case hasOldEvents:
+			r.note("generated", name)
+		default:
+			r.note("generated", name, addedMark)
+		}
+	}
 }
 
 // changed returns the files that differ from the package's own, by name.
@@ -155,33 +185,42 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		return true
 	}
 
-	isWrapper := e.pkg == "*" && !ast.IsGenerated(s.Syntax) && e.isCodec()
-	role := "codec"
-	if isWrapper {
+	role, flags := "codec", e.flags()
+	switch isHandWritten := e.isCodec() && !ast.IsGenerated(s.Syntax); {
+	case isHandWritten && e.isShape && r.own:
+		role = "own wrapper"
+		flags |= recorder.OwnWrapper
+	case isHandWritten && (e.isShape || e.pkg == "*"):
 		role = "wrapper"
+		flags |= recorder.Wrapper
+	}
+	if s.needsShell(f, e) {
+		flags |= recorder.Undeferred
 	}
 	symbol := r.symbol(edit.FuncName(f))
 	if isAssembly {
 		symbol = r.symbol("msgpath_" + f.Name.Name)
 	}
-	r.note("event", e.kind.String(), symbol, role)
-	r.noteInlinable(f)
+	r.noteRole(e, symbol, role)
+	if !e.isAdded() {
+		r.noteInlinable(f)
+	}
 	if x.form == formNone {
 		return true
 	}
 
-	code := e.code(f, x, r.label(e, symbol), e.flags(isWrapper))
+	p := e.probe(f, x, r.label(e, symbol), flags)
 	if x.usesInput {
-		code = inputCopy + " := " + firstParameter(f) + "; " + code
+		p = p.after(inputCopy + " := " + cmp.Or(x.input, firstParameter(f)))
 	}
 	if isAssembly {
-		r.wrapAssembly(s, f, code)
+		r.wrapAssembly(s, f, p.deferred())
 		return true
 	}
 	if x.form == formOffset && x.usesMeter {
 		s.meterWrites(f.Body)
 	}
-	s.prepend(f.Body, s.nameResults(f, code))
+	s.attach(f, e, p)
 	return true
 }
 
@@ -193,7 +232,7 @@ func (e event) canWrap(f *ast.FuncDecl, x expression) bool {
 }
 
 // flags returns what the recorder must know about an event.
-func (e event) flags(isWrapper bool) (flags int) {
+func (e event) flags() (flags int) {
 	switch e.kind {
 	case kinds.Decode:
 		flags = recorder.Decode
@@ -204,8 +243,8 @@ func (e event) flags(isWrapper bool) (flags int) {
 	case kinds.Sign, kinds.Verify, kinds.Read, kinds.Write:
 		flags = recorder.AnySize
 	}
-	if isWrapper {
-		flags |= recorder.Wrapper
+	if e.isAdded() {
+		flags |= recorder.Added
 	}
 	if e.inPieces() { // of a type without room for state: each piece is an event
 		flags |= recorder.NoRepeat
@@ -213,30 +252,45 @@ func (e event) flags(isWrapper bool) (flags int) {
 	return flags
 }
 
-// code returns the statements that count a call of f, whose bytes x gives.
-func (e event) code(f *ast.FuncDecl, x expression, label string, flags int) string {
+// probe returns the statements that count a call of f, whose bytes x gives.
+func (e event) probe(f *ast.FuncDecl, x expression, label string, flags int) (p probe) {
 	value := x.expanded()
 	key := e.keyOf(f, value)
-	begin := fmt.Sprintf("msgpath_Begin(%d)", flags)
+	allFlags := strconv.Itoa(flags)
+	if x.mayBeUnsized {
+		p = p.after(fmt.Sprintf("msgpathFlags := %d | msgpath_StreamFlags(%s)", flags, inputCopy))
+		allFlags = "msgpathFlags"
+	}
+	begin := "msgpath_Begin(" + allFlags + ")"
 	end := func(call, n, bytes, key string) string {
-		return fmt.Sprintf("msgpath_End(%s, %s, %d, %s, %s, %s)", call, label, flags, n, bytes, key)
+		return fmt.Sprintf("msgpath_End(%s, %s, %s, %s, %s, %s)", call, label, allFlags, n, bytes, key)
 	}
 	switch {
 	case e.isUpdate(f):
-		return atExit(fmt.Sprintf("msgpathCall, msgpathBytes, msgpathKey, msgpathFrom := %s, %s, uint64(%s), uint64(%s)", begin, value, key, firstParameter(f)),
-			fmt.Sprintf("msgpath_EndUpdate(msgpathCall, %s, msgpathBytes, msgpathKey, msgpathFrom, uint64($0))", label))
+		p.entry = fmt.Sprintf("msgpathCall, msgpathBytes, msgpathKey, msgpathFrom := %s, %s, uint64(%s), uint64(%s)", begin, value, key, firstParameter(f))
+		p.exit = fmt.Sprintf("msgpath_EndUpdate(msgpathCall, %s, msgpathBytes, msgpathKey, msgpathFrom, uint64($0))", label)
 	case x.form == formOffset:
-		return atExit("msgpathCall, msgpathBefore := "+begin+", int64("+value+")", end("msgpathCall", "int(int64("+value+")-msgpathBefore)", "nil", "0"))
+		p.entry = "msgpathCall, msgpathBefore := " + begin + ", int64(" + value + ")"
+		p.exit = end("msgpathCall", "int(int64("+value+")-msgpathBefore)", "nil", "0")
+		if x.mayBeUnsized && returnsError(f) { // the call that finds the end of a stream has decoded nothing
+			p.exit = fmt.Sprintf("if $%d != nil { msgpathFlags &^= %d }; %s", f.Type.Results.NumFields()-1, recorder.Unsized, p.exit)
+		}
 	case x.form == formNumber:
-		return atExit("msgpathCall := "+begin, end("msgpathCall", "int("+value+")", "nil", "0"))
+		p.entry = "msgpathCall := " + begin
+		p.exit = end("msgpathCall", "int("+value+")", "nil", "0")
 	case e.kind == kinds.Encode || x.usesResults: // the bytes exist only once the function returns
-		return atExit("msgpathCall, msgpathKey := "+begin+", uint64("+key+")", "msgpathBytes := "+value+"; "+end("msgpathCall", "len(msgpathBytes)", "msgpathBytes", "msgpathKey"))
+		p.entry = "msgpathCall, msgpathKey := " + begin + ", uint64(" + key + ")"
+		p.exit = "msgpathBytes := " + value + "; " + end("msgpathCall", "len(msgpathBytes)", "msgpathBytes", "msgpathKey")
+	default:
+		p.entry = fmt.Sprintf("msgpathCall, msgpathBytes, msgpathKey := %s, %s, uint64(%s)", begin, value, key)
+		p.exit = end("msgpathCall", "len(msgpathBytes)", "msgpathBytes", "msgpathKey")
+		wanted := "msgpath_Wanted(len(msgpathBytes))"
+		if flags&recorder.AnySize != 0 {
+			wanted = "len(msgpathBytes) > 0"
+		}
+		p.shortcut = fmt.Sprintf("if msgpathBytes := %s; %s { defer %s }", value, wanted, end(begin, "len(msgpathBytes)", "msgpathBytes", key))
 	}
-	wanted := "msgpath_Wanted(len(msgpathBytes))"
-	if flags&recorder.AnySize != 0 {
-		wanted = "len(msgpathBytes) > 0"
-	}
-	return fmt.Sprintf("if msgpathBytes := %s; %s { defer %s }", value, wanted, end(begin, "len(msgpathBytes)", "msgpathBytes", key))
+	return p
 }
 
 // noteInlinable notes a function that returns a value and may be small enough to be inlined.
@@ -254,10 +308,6 @@ func (r *rewriting) noteInlinable(f *ast.FuncDecl) {
 		r.note("inlinable", r.symbol(edit.FuncName(f)))
 	}
 }
-
-// atExit returns code that runs now, and defers more. The deferred function has no parameters,
-// on which the linker of Go 1.24 and 1.25 crashes in the packages of the FIPS module.
-func atExit(now, later string) string { return "{ " + now + "; defer func() { " + later + " }() }" }
 
 // keyOf returns an expression for the input of f besides its bytes: keys, seeds, signatures, a
 // compressor's level. A decode of the same bytes repeats the work whatever it decodes into.
@@ -318,6 +368,9 @@ func (r *rewriting) label(e event, symbol string) string {
 	}
 	if e.since > 2 {
 		fields = append(fields, "format3")
+	}
+	if e.isAdded() {
+		fields = append(fields, addedMark)
 	}
 	return strconv.Quote(strings.Join(fields, "\t"))
 }

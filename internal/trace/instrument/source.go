@@ -69,6 +69,11 @@ func (s *source) nameResults(f *ast.FuncDecl, code string) string {
 			names = append(names, name)
 		}
 	}
+	return withResults(code, names)
+}
+
+// withResults returns code with names in place of $0, $1 and so on.
+func withResults(code string, names []string) string {
 	for i, name := range names {
 		code = strings.ReplaceAll(code, "$"+strconv.Itoa(i), name)
 	}
@@ -93,6 +98,11 @@ func isBytes(t ast.Expr) bool {
 
 func returnsBytes(f *ast.FuncDecl) bool {
 	return f.Type.Results.NumFields() > 0 && isBytes(f.Type.Results.List[0].Type)
+}
+
+func returnsError(f *ast.FuncDecl) bool {
+	results := f.Type.Results
+	return results.NumFields() > 0 && isIdent(results.List[len(results.List)-1].Type, "error")
 }
 
 // namesIn returns the usable names of those fields whose type is wanted.

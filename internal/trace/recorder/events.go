@@ -4,11 +4,15 @@ import "unsafe"
 
 // Flags of an event.
 const (
-	Decode   = 1 << iota // repeats any decode of the same bytes, whatever the function
-	Encode               // repeats any encode or decode of the same bytes
-	Wrapper              // hand-written, and may delegate to another decoder or encoder
-	AnySize              // is counted below the minimum size too
-	NoRepeat             // its input is not known whole
+	Decode     = 1 << iota // repeats any decode of the same bytes, whatever the function
+	Encode                 // repeats any encode or decode of the same bytes
+	Wrapper                // hand-written, and may delegate to another decoder or encoder
+	AnySize                // is counted below the minimum size too
+	NoRepeat               // its input is not known whole
+	OwnWrapper             // a Wrapper in the user's code that is known only by its shape
+	Added                  // traces of format 3 lacked it
+	Unsized                // its bytes are not known
+	Undeferred             // a panic skips its End
 )
 
 // local is what the recorder knows about one goroutine.
@@ -17,43 +21,40 @@ type local struct {
 	message uint64 // the clock when its message began; 0 outside of one
 	metered int64
 
-	// By the flags Decode and Encode:
-	depth   [Encode + 1]uint32 // events in progress
-	covered [Encode + 1]int64  // bytes of finished events
+	nestings [Encode + 1]nesting // by the flags Decode and Encode
+	hashes   [4]openHash
 }
 
 // Wanted reports whether an event of n bytes is large enough.
 func Wanted(n int) bool { return n >= minimum }
 
 // Begin starts an event. Pass its result to [End].
-func Begin(flags int) (call [2]int64) {
+func Begin(flags int) (call [CallWords]int64) {
 	if words == nil {
 		return call
 	}
-	g, kind := goroutine(), flags&(Decode|Encode)
-	g.depth[kind]++
-	return [2]int64{clock(), g.covered[kind]}
+	return goroutine().nestings[flags&(Decode|Encode)].enter(flags)
 }
 
 // End counts an event of n bytes at the current call stack. data is those bytes, or nil where
 // they are not in one piece. key identifies all other input, see [Key]. It returns the
 // event's counter, or 0.
-func End(call [2]int64, label string, flags, n int, data []byte, key uint64) (counter uint64) {
-	if call[0] == 0 {
+func End(call [CallWords]int64, label string, flags, n int, data []byte, key uint64) (counter uint64) {
+	if call[callClock] == 0 {
 		return 0
 	}
 	g, kind := goroutine(), flags&(Decode|Encode)
-	g.depth[kind]--
-	if n < minimum && (flags&AnySize == 0 || n <= 0) {
+	g.nestings[kind].leave(call, flags)
+	isTooSmall := n < minimum && (flags&AnySize == 0 || n <= 0)
+	if isTooSmall && flags&Unsized == 0 {
 		return 0
 	}
-	nanos := clock() - call[0]
-	if flags&Wrapper == 0 {
-		g.covered[kind] += int64(n)
-	} else if 2*(g.covered[kind]-call[1]) >= int64(n) {
-		return 0 // what it called has been counted
+	nanos := clock() - call[callClock]
+	variant, isRecorded := g.nestings[kind].settle(call, flags, int64(n))
+	if !isRecorded {
+		return 0
 	}
-	if counter = countHere(label, n); counter == 0 {
+	if counter = countHere(label, variant, n); counter == 0 || variant == VariantSuperseded {
 		return 0
 	}
 	charge(counter, n, nanos)
@@ -63,7 +64,7 @@ func End(call [2]int64, label string, flags, n int, data []byte, key uint64) (co
 	content := fingerprint(key, data)
 	e := work{counter: counter, memory: addressOf(data), bytes: n, nanos: nanos}
 	// Depth keeps the calls inside of a codec apart from the calls of the codec.
-	decoded, encoded := mix(content, uint64(g.depth[Decode])<<8|Decode), mix(content, uint64(g.depth[Encode])<<8|Encode)
+	decoded, encoded := mix(content, uint64(g.nestings[Decode].depth)<<8|Decode), mix(content, uint64(g.nestings[Encode].depth)<<8|Encode)
 	switch {
 	case kind == Decode:
 		e.remember(decoded)
@@ -76,11 +77,11 @@ func End(call [2]int64, label string, flags, n int, data []byte, key uint64) (co
 }
 
 // countHere counts an event other than a copy, and returns its counter or 0.
-func countHere(label string, bytes int) uint64 {
+func countHere(label, variant string, bytes int) uint64 {
 	if load(&phase) == ProcessWindow {
 		add(&words[HeaderClock], 1)
 	}
-	counter := counterHere(label)
+	counter := counterHere(label, variant)
 	if counter != 0 {
 		count(counter, 1, bytes)
 	}
@@ -100,16 +101,33 @@ func Metered() int64 { return goroutine().metered }
 // Unread returns what a reader or buffer of package bytes still holds, a byte slice as it is,
 // and nil for any other stream, whose methods might change it.
 func Unread(stream any) []byte {
+	data, _ := contentOf(stream)
+	return data
+}
+
+// StreamFlags returns the further flags of an event whose bytes [Unread] measures.
+func StreamFlags(stream any) int {
+	if _, isKnown := contentOf(stream); isKnown {
+		return 0
+	}
+	return Unsized | Added
+}
+
+func contentOf(stream any) (data []byte, isKnown bool) {
 	switch s := stream.(type) {
 	case []byte:
-		return s
+		return s, true
+	case *[]byte:
+		if s != nil {
+			return *s, true
+		}
 	case interface{ Len() int }:
 		if name := typeName(stream); name == "*bytes.Reader" || name == "*bytes.Buffer" {
 			if pointer := (*[2]unsafe.Pointer)(unsafe.Pointer(&stream))[1]; pointer != nil {
 				data := *(*[]byte)(pointer) // the first field of both
-				return data[len(data)-s.Len():]
+				return data[len(data)-s.Len():], true
 			}
 		}
 	}
-	return nil
+	return nil, false
 }

@@ -3,9 +3,9 @@ package recorder
 // A trace is an array of 64-bit words in the byte order of the traced program: a header, then
 // records. Records are only appended, and refer to each other by the index of their first word.
 
-// Magic fills the first two words. Format 2 has the same layout, without allocations, system calls,
-// TextRecord and WindowAllocations.
-const Magic = "msgpath trace 3\n"
+// Magic fills the first two words. Format 3 has the same layout, without variants. Format 2 also lacks
+// allocations, system calls, TextRecord and WindowAllocations.
+const Magic = "msgpath trace 4\n"
 
 // MaxSize is the largest size of a trace, in bytes.
 const MaxSize = 60 << 20
@@ -37,7 +37,7 @@ const (
 	// FrameRecord has a program counter and a line, a function and a file. Inlined calls have
 	// several records for one program counter, the innermost first.
 	FrameRecord
-	// StackRecord has program counters, the innermost first, and the label of the event.
+	// StackRecord has program counters, the innermost first, the label of the event and its variant.
 	StackRecord
 	// WindowRecord begins a period whose events are counted together. It has the Window
 	// numbers, and the name of the benchmark if there is one.
@@ -100,4 +100,11 @@ const (
 const (
 	CopyLabel  = "copy"
 	AllocLabel = "alloc"
+)
+
+// Variants of a stack. Most have none. Their lengths differ, which keeps their keys apart.
+const (
+	VariantAdded      = "added"      // format 3 did not count these calls
+	VariantUnsized    = "unsized"    // likewise, and their bytes are not known
+	VariantSuperseded = "superseded" // only format 3 counts these calls, because it did not see what they delegate to
 )

@@ -101,6 +101,15 @@ func fingerprintValue(key uint64, value any) uint64 {
 	}
 }
 
+// identityOf returns a number for the target of a pointer that stays the same when the goroutine's
+// stack moves, and 0 for nil.
+func identityOf(pointer any) uint64 {
+	if pointer == nil {
+		return 0
+	}
+	return uint64(reflect.ValueOf(pointer).Pointer())
+}
+
 func typeName(value any) string { return reflect.TypeOf(value).String() }
 
 // writeTo returns how many bytes it wrote.

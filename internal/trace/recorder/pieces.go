@@ -13,6 +13,33 @@ const (
 	WholeWords
 )
 
+// An openHash stands in for that field in a hash that is known only by its shape.
+type openHash struct {
+	owner   uint64 // see identityOf
+	message uint64
+	whole   [WholeWords]uint64
+}
+
+// WholeOf returns the words in which the goroutine adds up the pieces of a hash for its current
+// message. hash is a pointer, or nil for one without an address. If the goroutine feeds more hashes
+// in turn than it has room for, each piece of the further ones is an event.
+func WholeOf(hash any) *[WholeWords]uint64 {
+	g, owner := goroutine(), identityOf(hash)
+	spare := &g.hashes[0]
+	for i := range g.hashes {
+		switch h := &g.hashes[i]; {
+		case h.message != g.message || h.whole[wholeBytes]|h.whole[wholeBusy] == 0:
+			spare = h
+		case h.owner == owner:
+			return &h.whole
+		case spare.whole[wholeBusy] != 0: // it wraps this hash
+			spare = h
+		}
+	}
+	*spare = openHash{owner: owner, message: g.message}
+	return &spare.whole
+}
+
 // untimed marks a piece so small that reading the clock would take longer than the work.
 const untimed = 1
 
@@ -52,7 +79,7 @@ func EndPiece(whole *[WholeWords]uint64, start int64, label string, piece []byte
 		if counter == 0 { // else the earlier pieces belong to another window
 			n = int(min(whole[wholeBytes], uint64(n+minimum-1)))
 		}
-		if whole[wholeCounter] = countHere(label, n); whole[wholeCounter] != 0 {
+		if whole[wholeCounter] = countHere(label, "", n); whole[wholeCounter] != 0 {
 			charge(whole[wholeCounter], n, nanos)
 		}
 	}
@@ -90,8 +117,8 @@ func Reset(whole *[WholeWords]uint64) {
 
 // EndUpdate is [End] for a function that advances a checksum from one value to another, as
 // crc32.Update. A call that goes on from the result of an earlier one is a piece of that event.
-func EndUpdate(call [2]int64, label string, piece []byte, key, from, to uint64) {
-	if call[0] == 0 {
+func EndUpdate(call [CallWords]int64, label string, piece []byte, key, from, to uint64) {
+	if call[callClock] == 0 {
 		return
 	}
 	const running = 3 // keeps these keys apart from those of repeats
@@ -100,11 +127,11 @@ func EndUpdate(call [2]int64, label string, piece []byte, key, from, to uint64) 
 	if fresh || counter == 0 || load(&words[counter+CounterWindow]) != load(&recording) {
 		counter = End(call, label, 0, len(piece), piece, key)
 	} else {
-		goroutine().depth[0]--
+		goroutine().nestings[0].leave(call, 0)
 		store(entry(from), 0) // a second use of the value is a seed
 		if Wanted(len(piece)) {
 			count(counter, 0, len(piece))
-			charge(counter, len(piece), clock()-call[0])
+			charge(counter, len(piece), clock()-call[callClock])
 		}
 	}
 	if counter != 0 {

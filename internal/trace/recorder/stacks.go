@@ -16,7 +16,7 @@ var (
 
 // Move counts a copy of n bytes by the current goroutine. It runs on the system stack.
 func Move(n int) {
-	if counter := counterOfStack(CopyLabel); counter != 0 {
+	if counter := counterOfStack(CopyLabel, ""); counter != 0 {
 		count(counter, 1, n)
 	}
 }
@@ -32,34 +32,34 @@ func Allocate(n int) {
 	}
 	if load(&slotsUsed) > slotCount/2 || load(&words[HeaderUsed]) > uint64(len(words))/4*3 {
 		store(&words[window+WindowAllocations], 0)
-	} else if counter := counterOfStack(AllocLabel); counter != 0 {
+	} else if counter := counterOfStack(AllocLabel, ""); counter != 0 {
 		count(counter, 1, n)
 	}
 }
 
 // counterHere is counterOfStack for callers on a goroutine's stack.
-func counterHere(label string) (counter uint64) {
-	systemstack(func() { counter = counterOfStack(label) })
+func counterHere(label, variant string) (counter uint64) {
+	systemstack(func() { counter = counterOfStack(label, variant) })
 	return counter
 }
 
 // counterOfStack returns the counter of the goroutine's call stack in the current window, or 0
 // if nothing is recorded now or there is no room. A stack implies its label.
-func counterOfStack(label string) uint64 {
+func counterOfStack(label, variant string) uint64 {
 	window := load(&recording)
 	if window == 0 {
 		return 0
 	}
 	var buffer [maxDepth]uint64
 	pcs := buffer[:callStack(&buffer)]
-	key := keyOf(pcs)
+	key := keyOf(pcs, variant)
 	if counter := cached(key, window); counter != 0 {
 		return counter
 	}
 	acquire()
 	if slotsUsed > slotCount/8 { // a recursive descent has a stack for each path through its tree
 		pcs = withoutRecursion(pcs)
-		key = keyOf(pcs)
+		key = keyOf(pcs, variant)
 	}
 	counter := uint64(0)
 	if s := slotFor(key); s != nil {
@@ -67,7 +67,7 @@ func counterOfStack(label string) uint64 {
 		if s.key == key {
 			stack = words[s.counter+CounterStack]
 		} else if describe(pcs) {
-			stack = appendRecord(StackRecord, pcs, label, "")
+			stack = appendRecord(StackRecord, pcs, label, variant)
 		}
 		counter = renew(key, stack, window, 0)
 	}
@@ -179,7 +179,8 @@ next:
 }
 
 // keyOf is never 0, which marks a free slot.
-func keyOf(pcs []uint64) (key uint64) {
+func keyOf(pcs []uint64, variant string) uint64 {
+	key := mix(0, uint64(len(variant)))
 	for _, pc := range pcs {
 		key = mix(key, pc)
 	}
@@ -205,7 +206,7 @@ func count(counter uint64, events, bytes int) {
 func charge(counter uint64, bytes int, nanos int64) {
 	events, before := load(&words[counter+CounterEvents]), float64(load(&words[counter+CounterNanos]))
 	if events > 16 && before > 0 {
-		usual := max(before/float64(events), before/float64(load(&words[counter+CounterBytes]))*float64(bytes))
+		usual := max(before/float64(events), before/float64(max(1, load(&words[counter+CounterBytes])))*float64(bytes))
 		nanos = min(nanos, int64(8*usual))
 	}
 	add(&words[counter+CounterNanos], uint64(nanos))

@@ -1,0 +1,86 @@
+package evidence
+
+import (
+	"slices"
+
+	"github.com/msgpath/msgpath/internal/evidence/format"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// FormatThreeHint is the note for a comparison that leaves out what format 4 has added.
+const FormatThreeHint = "the baseline comes from a trace of format 3 or earlier, which counted fewer codecs, hashes and signatures, " +
+	"so the others are not compared. Regenerate it from a new trace"
+
+// mixedLockHint is the note for a comparison that cannot leave it out.
+const mixedLockHint = "a lock of format 4 may have work that the earlier format on the other side did not count, so give its trace instead"
+
+// predatesFormatFour reports whether f is a trace of format 2 or 3, or the lock of one.
+func predatesFormatFour(f format.Format) bool {
+	return f.Source() == format.Trace2 || f.Source() == format.Trace3
+}
+
+// alignShapes recounts the series of each record that the other has in an earlier format.
+func alignShapes(before, after verdict.Record) (_, _ verdict.Record, aligned bool) {
+	was, first := AsFormatThree(before, seriesIn(after, predatesFormatFour))
+	is, second := AsFormatThree(after, seriesIn(before, predatesFormatFour))
+	return was, is, first || second
+}
+
+// EverySeries selects all series for [AsFormatThree].
+func EverySeries(verdict.Series) bool { return true }
+
+// seriesIn selects the series of r that have a run in a wanted format.
+func seriesIn(r verdict.Record, wanted func(format.Format) bool) func(verdict.Series) bool {
+	found := make(map[verdict.Series]bool)
+	for _, run := range r.Runs {
+		found[run.Series] = found[run.Series] || wanted(FormatOf(run))
+	}
+	return func(s verdict.Series) bool { return found[s] }
+}
+
+// AsFormatThree returns r with the figures that format 3 would have given for some series. It reports
+// whether any differ.
+func AsFormatThree(r verdict.Record, in func(verdict.Series) bool) (_ verdict.Record, changed bool) {
+	type key struct {
+		verdict.Series
+		run int
+	}
+	replaced := make(map[key]bool)
+	for _, run := range r.Runs {
+		if run.Format3 != nil && in(run.Series) {
+			replaced[key{run.Series, run.Number}] = true
+		}
+	}
+	if len(replaced) == 0 {
+		return r, false
+	}
+	r.Runs = slices.Clone(r.Runs)
+	r.Facts = slices.DeleteFunc(slices.Clone(r.Facts), func(f verdict.Fact) bool { return replaced[key{f.Series, f.Run}] })
+	r.Chains = slices.DeleteFunc(slices.Clone(r.Chains), func(c verdict.Chain) bool { return replaced[key{c.Series, c.Run}] })
+	r.Samples = slices.DeleteFunc(slices.Clone(r.Samples), func(s verdict.Sample) bool {
+		return s.Metric == verdict.MessageSize && replaced[key{s.Series, s.Run}]
+	})
+	for i := range r.Runs {
+		run := &r.Runs[i]
+		old := run.Format3
+		if old == nil || !in(run.Series) {
+			continue
+		}
+		run.Format3 = nil
+		run.SizeFrom = old.SizeFrom
+		run.CopyStacks = old.CopyStacks
+		run.Estimated = old.Estimated
+		for _, f := range old.Facts {
+			f.Series, f.Run = run.Series, run.Number
+			r.Facts = append(r.Facts, f)
+		}
+		for _, c := range old.Chains {
+			c.Series, c.Run = run.Series, run.Number
+			r.Chains = append(r.Chains, c)
+		}
+		if old.MessageBytes > 0 {
+			r.Samples = append(r.Samples, verdict.Sample{Series: run.Series, Metric: verdict.MessageSize, Run: run.Number, Value: old.MessageBytes})
+		}
+	}
+	return r, true
+}

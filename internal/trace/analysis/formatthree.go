@@ -1,0 +1,51 @@
+package analysis
+
+import (
+	"maps"
+	"slices"
+)
+
+// Format 4 counts more than format 3, and that changes other figures too: an old event may become a part
+// of a new one, and the size of a message decides the steady counts. So a run is not compared with an
+// earlier format by subtracting events. The file is analyzed again, without what format 3 lacked.
+
+// addFormatThree sets [Run.FormatThree] of the runs that have reached newly counted code. It alters f,
+// and must be the last use of it.
+func (f *file) addFormatThree(t *Trace) {
+	if !f.hasAdditions() {
+		return
+	}
+	f.asFormatThree = true
+	maps.DeleteFunc(f.notes.roles, func(key [2]string, _ string) bool { return f.notes.addedRoles[key] })
+	maps.DeleteFunc(f.notes.generated, func(name string, _ bool) bool { return f.notes.addedGenerated[name] })
+	for _, s := range f.stacks {
+		s.chain, s.part = nil, false
+	}
+	for i, old := range f.analyze().Runs {
+		if r := &t.Runs[i]; !slices.EqualFunc(r.Chains, old.Chains, isSameWork) {
+			r.FormatThree = &old
+		}
+	}
+}
+
+// hasAdditions reports whether the file has an event that format 3 lacked, or any work inside of one.
+func (f *file) hasAdditions() bool {
+	for _, s := range f.stacks {
+		if s.variant != "" {
+			return true
+		}
+	}
+	for _, calls := range f.calls {
+		for _, c := range calls {
+			isAdded := func(kind string) bool { return f.notes.addedRoles[[2]string{kind, plainSymbol(c.frame)}] }
+			if slices.ContainsFunc(Events, isAdded) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isSameWork(a, b Chain) bool {
+	return a.Event == b.Event && a.total() == b.total() && a.Frames[a.Site] == b.Frames[b.Site]
+}

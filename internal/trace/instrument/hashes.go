@@ -1,0 +1,99 @@
+package instrument
+
+import (
+	"go/ast"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/trace/edit"
+)
+
+// A methodSet has the methods of one type, by name.
+type methodSet map[string]*ast.FuncDecl
+
+// hashes instruments the types that implement hash.Hash, unless an event names one of their methods.
+//
+// They get no field, as those of [rewriting.pieces] do. That would change what they allocate, and break
+// a conversion or an unkeyed literal in another package. The recorder knows them by their address.
+func (r *rewriting) hashes(e event, isNamed func(*ast.FuncDecl) bool) {
+	byAddress := make(map[*ast.FuncDecl]bool) // has all methods that get a probe
+	for _, methods := range r.hashTypes() {
+		maps.DeleteFunc(methods, func(name string, f *ast.FuncDecl) bool {
+			takesPart := name == "Write" || name == "WriteString" || name == "Reset" || e.isFinisher(name)
+			return !takesPart || f.Body == nil
+		})
+		probed := slices.Collect(maps.Values(methods))
+		if slices.ContainsFunc(probed, isNamed) {
+			continue
+		}
+		for _, f := range probed {
+			byAddress[f] = !slices.ContainsFunc(probed, lacksAddress)
+		}
+	}
+	r.functions(func(s *source, f *ast.FuncDecl) {
+		hasAddress, isProbed := byAddress[f]
+		if !isProbed {
+			return
+		}
+		self := "nil"
+		if hasAddress {
+			self = first(namesIn(f.Recv, anyType))
+		}
+		symbol := r.symbol(edit.FuncName(f))
+		if p := e.pieceProbe(f, "msgpathWhole", r.label(e, symbol)); p != (probe{}) {
+			r.markFound(e)
+			r.noteRole(e, symbol, "stream")
+			s.attach(f, e, p.after("msgpathWhole := msgpath_WholeOf("+self+")"))
+		}
+	})
+}
+
+func lacksAddress(f *ast.FuncDecl) bool {
+	_, isPointer := edit.Receiver(f)
+	return !isPointer || len(namesIn(f.Recv, anyType)) == 0
+}
+
+// hashTypes returns the methods of each type that has the Write, Sum and BlockSize of a hash.Hash.
+func (r *rewriting) hashTypes() (hashes []methodSet) {
+	declared := make(map[string]methodSet)
+	hasSum := make(map[string]bool)
+	r.functions(func(_ *source, f *ast.FuncDecl) {
+		name := receiver(f)
+		if declared[name] == nil {
+			declared[name] = make(methodSet)
+		}
+		declared[name][f.Name.Name] = f
+		if name != "" && strings.HasPrefix(f.Name.Name, "Sum") {
+			hasSum[name] = true
+		}
+	})
+	for _, name := range slices.Sorted(maps.Keys(hasSum)) {
+		// The variants of a hash often share their Write: type digest32 struct{ digest }.
+		methods := make(methodSet)
+		for _, embedded := range r.embeddedIn(name) {
+			maps.Copy(methods, declared[embedded])
+		}
+		maps.Copy(methods, declared[name])
+		if write := methods["Write"]; write != nil && bytesIn(write) != "" && methods["Sum"] != nil && methods["BlockSize"] != nil {
+			hashes = append(hashes, methods)
+		}
+	}
+	return hashes
+}
+
+// embeddedIn returns the types of the package that a struct embeds.
+func (r *rewriting) embeddedIn(name string) (embedded []string) {
+	for _, s := range r.files {
+		t := s.structNamed(name)
+		if t == nil {
+			continue
+		}
+		for _, field := range t.Fields.List {
+			if id, ok := field.Type.(*ast.Ident); ok && len(field.Names) == 0 {
+				embedded = append(embedded, id.Name)
+			}
+		}
+	}
+	return embedded
+}

@@ -1,0 +1,114 @@
+package instrument
+
+import (
+	"cmp"
+	"fmt"
+	"go/ast"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/trace/shell"
+)
+
+// A probe is the statements that count the calls of a function. $0, $1 and so on are its results.
+type probe struct {
+	setUp       string // comes first, and ends with a semicolon
+	entry, exit string
+	shortcut    string // if set, a faster form of entry with a deferred exit
+}
+
+// after returns p with a statement before all others.
+func (p probe) after(statement string) probe {
+	p.setUp = statement + "; " + p.setUp
+	return p
+}
+
+// deferred returns the probe as statements for the start of the function. The deferred function has no
+// parameters, on which the linker of Go 1.24 and 1.25 crashes in the packages of the FIPS module.
+func (p probe) deferred() string {
+	if p.exit == "" {
+		return p.setUp + p.entry
+	}
+	return p.setUp + cmp.Or(p.shortcut, "{ "+p.entry+"; defer func() { "+p.exit+" }() }")
+}
+
+// attach puts the probe of an event into a function, or into a shell around it.
+func (s *source) attach(f *ast.FuncDecl, e event, p probe) {
+	if s.needsShell(f, e) {
+		s.addShell(f, p)
+	} else {
+		s.prepend(f.Body, s.nameResults(f, p.deferred()))
+	}
+}
+
+// needsShell reports whether f may be small enough to be inlined, and so gets a [shell]. The events of
+// earlier formats get none, because their allocations are in users' locks.
+func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
+	const budget = 130                                 // nodes; the compiler's is 80, of a more compact tree
+	isGeneric := f.Name.End() != f.Type.Params.Opening // the parser may have dropped the type parameters of a method
+	if !e.isAdded() || f.Body == nil || isGeneric {
+		return false
+	}
+	isDirective := func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, "//go:") }
+	if f.Doc != nil && slices.ContainsFunc(f.Doc.List, isDirective) { // it would apply to the shell
+		return false
+	}
+	for n := range ast.Preorder(f.Type) {
+		if field, ok := n.(*ast.Field); ok && s.Line(field.Type.Pos()) != s.Line(field.Type.End()) {
+			return false // a copy of the type would move lines
+		}
+	}
+	nodes := 0
+	for n := range ast.Preorder(f.Body) {
+		switch n.(type) {
+		case *ast.DeferStmt, *ast.GoStmt: // never inlined
+			return false
+		case *ast.FuncLit: // it would be named after the shell's literal
+			return false
+		}
+		nodes++
+	}
+	return nodes <= budget
+}
+
+// addShell renames f, and declares the shell before it on the same line.
+func (s *source) addShell(f *ast.FuncDecl, p probe) {
+	head, callee := "func ", shell.BodyPrefix+f.Name.Name
+	if f.Recv != nil {
+		declaration, names := s.redeclare(f.Recv, "msgpathSelf")
+		head += "(" + declaration + ") "
+		callee = names[0] + "." + callee
+	}
+	parameters, arguments := s.redeclare(f.Type.Params, "msgpathParameter")
+	results, resultNames := s.redeclare(f.Type.Results, "msgpathResult")
+	call := callee + "(" + strings.Join(arguments, ", ") + ")"
+	if len(resultNames) > 0 {
+		call = strings.Join(resultNames, ", ") + " = " + call
+	}
+	statements := p.setUp + p.entry + "; " + call + "; " + withResults(p.exit, resultNames)
+	s.Insert(f.Pos(), fmt.Sprintf("%s%s(%s) (%s) { %s(func() { %s }); return }; ", head, f.Name.Name, parameters, results, shell.Runner, statements))
+	s.Insert(f.Name.Pos(), shell.BodyPrefix)
+}
+
+// redeclare returns a list of parameters in which each has a name, and the arguments that pass them on.
+func (s *source) redeclare(fields *ast.FieldList, stem string) (declaration string, arguments []string) {
+	if fields == nil {
+		return "", nil
+	}
+	var declared []string
+	for _, field := range fields.List {
+		typeText := string(s.Text[s.Offset(field.Type.Pos()):s.Offset(field.Type.End())])
+		for i := range max(1, len(field.Names)) {
+			name := fmt.Sprint(stem, len(declared))
+			if len(field.Names) > 0 && field.Names[i].Name != "_" {
+				name = field.Names[i].Name
+			}
+			declared = append(declared, name+" "+typeText)
+			if _, isVariadic := field.Type.(*ast.Ellipsis); isVariadic {
+				name += "..."
+			}
+			arguments = append(arguments, name)
+		}
+	}
+	return strings.Join(declared, ", "), arguments
+}

@@ -1,0 +1,28 @@
+package shell
+
+import "strings"
+
+// These names are stored in traces.
+const (
+	BodyPrefix = "msgpath_body_" // begins the name of the original function
+	Runner     = "msgpath_run"   // calls the function literal
+)
+
+// Fold returns a call stack, innermost call first, as it would be without shells. symbolOf returns a
+// frame's function as the linker names it. The frames of bodies keep their names; see [Original].
+func Fold[Frame any](frames []Frame, symbolOf func(Frame) string) (folded []Frame) {
+	for i := 0; i < len(frames); i++ {
+		if len(folded) == 0 || !strings.HasSuffix(symbolOf(frames[i]), "."+Runner) {
+			folded = append(folded, frames[i])
+			continue
+		}
+		folded = folded[:len(folded)-1] // the literal
+		if i >= 2 && strings.Contains(symbolOf(frames[i-2]), BodyPrefix) {
+			i++ // the body stands for the shell, and has the better line
+		}
+	}
+	return folded
+}
+
+// Original returns the symbol that a function has in an ordinary build.
+func Original(symbol string) string { return strings.ReplaceAll(symbol, BodyPrefix, "") }
