@@ -93,7 +93,7 @@ func (r Result) same() string {
 	}
 	counts := plural.Of(r.Equal, "count", "counts")
 	switch {
-	case len(r.Causes) > 0 || r.AcceptsRise:
+	case len(r.Causes)+len(r.Advice) > 0 || r.AcceptsRise:
 		counts = plural.Of(r.Equal, "other count", "other counts")
 	case r.Equal > 1 && len(r.Caveats) == 0: // a caveat may stand for counts that differ, or were left out
 		counts = "all " + counts

@@ -60,6 +60,7 @@ func WithTests(r Result, where string, before, after verdict.Record) Result {
 	}
 	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now", subject, total.kind().Verb(), direction(cause.Better), where, times, is)
 	r.Advice = append(slices.Clip(r.Advice), cause)
+	r.decodesChanged = r.decodesChanged || total.kind() == event.Decode
 	r.Verdict = r.Headline()[0].Verdict
 	return r
 }

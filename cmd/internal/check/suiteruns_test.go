@@ -113,7 +113,7 @@ func TestSuites(t *testing.T) {
 				t.Fatal(err)
 			}
 			var said remarks
-			result := r.addTo(diff.Result{Equal: 1}, &said)
+			result := r.addTo(diff.Result{Equal: 2, Absent: []string{"decodes"}}, &said)
 			said.addTo(&result)
 			says := ""
 			for _, cause := range result.Advice {
@@ -121,6 +121,9 @@ func TestSuites(t *testing.T) {
 			}
 			if says != tt.says || baseRuns+headRuns != tt.runs {
 				t.Errorf("got %q after %d runs, want %q after %d", says, baseRuns+headRuns, tt.says, tt.runs)
+			}
+			if headline := result.Headline(); says != "" && headline[1].Sentence != "2 other counts" {
+				t.Errorf("the difference is followed by %q", headline[1].Sentence)
 			}
 			if !strings.Contains(strings.Join(result.Notes, "\n"), tt.note) {
 				t.Errorf("the notes %q lack %q", result.Notes, tt.note)
