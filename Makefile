@@ -121,7 +121,7 @@ fuzz: need-go ### run each fuzz test for a few seconds
 	@.ci/fuzz $(if $(LONG),5,2)
 
 .PHONY: test-install
-test-install: need-go ### test go install, go get, the release archives and the example GitHub workflow
+test-install: need-go ### test go install, go get, the README's refactor, the release archives and the example GitHub workflow
 	$(call tool,actionlint) examples/github-actions/msgpath.yml
 	MSGPATH_INSTALL_TESTS=1 go test -count=1 -vet=off -timeout=30m -v ./test/install
 

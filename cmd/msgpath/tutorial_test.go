@@ -39,34 +39,13 @@ func TestTracePage(t *testing.T) {
 	newReader(t).follow(readPage(t, "docs/trace.md"))
 }
 
-// The README shows the checks of two edits in the manual.
+// The README shows the check of an edit in the manual.
 func TestReadmeCheck(t *testing.T) {
 	testutil.Slow(t)
 	r := newReader(t)
 	edit, _, _ := strings.Cut(section(t, "docs/check.md", "### 2. Add a copy"), "```sh slow exit=1\nmsgpath check")
 	r.follow(section(t, "docs/check.md", "### 1. Set up") + edit)
-	newCopy, rest, _ := strings.Cut(section(t, "README.md", "## Check your own code"), "```\nUNSAFE")
-	r.follow(newCopy)
-	unsafe, _, found := strings.Cut(rest, "```")
-	if !found || !strings.Contains(section(t, "docs/check.md", "### 4. Remove a needed copy"), "\nUNSAFE"+unsafe) {
-		t.Errorf("the README shows UNSAFE%s, which is not the tested output in docs/check.md", unsafe)
-	}
-}
-
-func TestReadmeOpensWithATestedVerdict(t *testing.T) {
-	verdict := codeBlock.FindString(readPage(t, "README.md"))
-	if !strings.Contains(verdict, "BETTER") || !strings.Contains(section(t, "docs/check.md", "### 5. Decode once"), verdict) {
-		t.Errorf("the README opens with\n%s\nwhich is not the tested output in docs/check.md", verdict)
-	}
-}
-
-// The README's commands for tracing run on the relay of the tutorial.
-func TestReadmeTracing(t *testing.T) {
-	testutil.Slow(t)
-	r := newReader(t)
-	files, _, _ := strings.Cut(section(t, "docs/trace.md", "### 1. Trace"), "```sh slow\n")
-	r.follow(files)
-	r.follow(section(t, "README.md", "## Trace your own program"))
+	r.follow(section(t, "README.md", "## Check your own code"))
 }
 
 func readPage(t *testing.T, name string) string {

@@ -15,6 +15,7 @@ func TestInstall(t *testing.T) {
 	user := newUser(t)                                                   // shared, so that dependencies are unpacked once
 	t.Run("fresh clone", func(t *testing.T) { testFreshClone(t, user) }) // first, while the module cache lacks counters
 	t.Run("go install", func(t *testing.T) { testGoInstall(t, user) })
+	t.Run("refactor", func(t *testing.T) { testRefactor(t, user) })
 	t.Run("go get", func(t *testing.T) { testGoGet(t, user) })
 	t.Run("workflow", func(t *testing.T) { testWorkflow(t, user) })
 	t.Run("archive", func(t *testing.T) { testArchive(t, user) })
