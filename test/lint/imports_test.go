@@ -101,7 +101,7 @@ var rules = map[string]rule{
 		"internal/sqlitepage",
 	}},
 	"bench/internal/bare":     {may: []string{"counters", "relay", "verdict"}, never: noSQL},
-	"bench/internal/machine":  {may: []string{"bench", "counters", "relay", "verdict", "internal/command", "internal/plural", "cmd/msgpath/internal/uncounted"}, never: noLibp2p},
+	"bench/internal/machine":  {may: []string{"counters", "verdict", "internal/command"}, never: noLibp2p},
 	"bench/internal/topology": {never: slices.Concat(noLibp2p, noSQL, noIO)},
 	"bench/internal/latency":  {never: slices.Concat(noLibp2p, noSQL)},
 	"bench/internal/inbox":    {may: []string{"bench/internal/latency", "delivery", "delivery/sqlite", "delivery/postgres", "internal/pgserver", "verdict/inbox"}, never: noLibp2p},
@@ -168,7 +168,7 @@ var rules = map[string]rule{
 	"internal/textfile":            {},
 	"internal/topiclimit":          {},
 
-	"cmd/msgpath/internal/acceptance":      {may: []string{"counters", "verdict", "internal/command"}},
+	"cmd/msgpath/internal/acceptance":      {may: []string{"bench", "counters", "relay", "verdict", "internal/command", "internal/plural", "cmd/msgpath/internal/uncounted"}},
 	"cmd/internal/annotate":                {may: []string{"verdict/...", "internal/escape", "internal/evidence/accept", "internal/evidence/outcome"}},
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/commits", "cmd/internal/rounds", "internal/command", "internal/gotree"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/rounds", "cmd/msgpath/internal/benchdiff"}},
