@@ -89,12 +89,17 @@ func agreeing(recorded, measured verdict.Record, o Options, altered map[verdict.
 		}
 	}
 	matched := evidence.Match(recorded, measured)
+	whole := measured.Index()
 	for _, p := range matched.Pairs {
 		if rose[p.Series] || slices.ContainsFunc(matched.Gaps, func(g evidence.Gap) bool { return g.Series == p.Series && g.Kind != outcome.Note }) {
 			continue
 		}
 		for _, name := range p.Events {
-			if count := (seriesEvent{p.Series, event.Of(name)}); !differs[count] {
+			count := seriesEvent{p.Series, event.Of(name)}
+			// A record in an earlier format of traces cannot accept events that it has not counted.
+			metric := count.kind.CountMetric()
+			isRecounted := !slices.Equal(whole.Values(p.Series, metric, verdict.Where{}), matched.After.Values(p.Series, metric, verdict.Where{}))
+			if !differs[count] && !isRecounted {
 				counts = append(counts, count)
 			}
 		}

@@ -115,6 +115,19 @@ func TestShapes(t *testing.T) {
 		}
 	})
 
+	t.Run("a lock of format 3 accepts no rise that it has not counted", func(t *testing.T) {
+		old, err := verdict.ReadFiles("testdata/shapes/format3.lock")
+		if err != nil {
+			t.Fatal(err)
+		}
+		before, after := only(once, "Shape/nested"), only(twice, "Shape/nested")
+		for want, lock := range map[int]verdict.Record{verdict.ExitFailed: old, verdict.ExitOK: lockOf(t, after)} {
+			if result := diff.Review(before, after, diff.Options{}, diff.Acceptance{Counts: lock, Reason: "locked"}); result.Exit != want {
+				t.Errorf("exit code %d, want %d: %+v", result.Exit, want, result.Headline())
+			}
+		}
+	})
+
 	t.Run("format 3", func(t *testing.T) {
 		var stored bytes.Buffer
 		if err := verdict.WriteJSON(&stored, once); err != nil {
