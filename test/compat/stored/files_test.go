@@ -48,6 +48,8 @@ var files = []struct {
 	{"trace-2/budget.yaml", checkBudget("trace-2/benchmark-2.trace"), "bytes: 8", "bytes: 4"},
 	{"trace-3/benchmark-3.trace", all(checkTrace3, checkSource), "sha256.Sum256(wire)", "sha256.Sum224(wire)"},
 	{"trace-3/msgpath.lock", checkTrace3, "4042.000", "4041.000"},
+	{"trace-4/shapes-4.trace", all(checkTrace4, checkRecount), "msgpath trace 4", "msgpath trace 9"},
+	{"trace-4/msgpath.lock", checkTrace4, "n/a", "1.0"},
 	{"formats/msgpath.lock", all(checkFacts, checkFormat("lock of bench")), "format: bench", "format: sites"},
 	{"formats/bench.csv", all(checkTotals, checkCopies, checkAllocations), ",allocated_MB,", ",other_MB,"},
 	{"formats/budget.yaml", checkBudget("trace-3/benchmark-3.trace"), "format: trace-3", "format: trace-9"},
@@ -201,6 +203,33 @@ func checkTrace3(_ *testing.T, data []byte) error {
 		"inbox Receive - inbox.receive alloc 9.000 4776.000\n",
 		"inbox Receive - inbox.receive copy 10.000 4042.000\n",
 		"inbox Receive - inbox.receive hash 1.000 2021.000\n",
+	}))
+}
+
+func checkTrace4(_ *testing.T, data []byte) error {
+	r, err := verdict.Read(data)
+	return errors.Join(err, same(factLines(r), []string{
+		"shapes Shape/helper - shapes.(*envelope[...]).UnmarshalFields copy 1.000 1000.000\n",
+		"shapes Shape/helper - shapes.init decode 1.000 1000.000\n",
+		"shapes Shape/stream - shapes.(*note).UnmarshalCBOR copy 1.000 1000.000\n",
+		"shapes Shape/stream - shapes.init decode 1.000 0.000\n",
+		"shapes Shape/superseded - shapes.(*envelope[...]).Unmarshal decode 2.000 2000.000\n",
+	}))
+}
+
+// checkRecount expects what release e3698905 counted in the same program.
+func checkRecount(_ *testing.T, data []byte) error {
+	r, err := verdict.Read(data)
+	var old verdict.Record
+	for _, run := range r.Runs {
+		if run.Format3 != nil {
+			old.Facts = append(old.Facts, run.Format3.Facts...)
+		}
+	}
+	return errors.Join(err, same(slices.Sorted(slices.Values(factLines(old))), []string{
+		"shapes Shape/helper - shapes.(*envelope[...]).UnmarshalFields copy 1.000 1000.000\n",
+		"shapes Shape/stream - shapes.(*note).UnmarshalCBOR copy 1.000 1000.000\n",
+		"shapes Shape/superseded - shapes.init decode 1.000 1000.000\n",
 	}))
 }
 
