@@ -54,11 +54,11 @@ func WithTests(r Result, where string, before, after verdict.Record) Result {
 	if len(cause.Lines) > 1 {
 		subject = "the code at " + subject
 	}
-	times := was.String() + " times"
+	times, now := was.String()+" times", is.String()
 	if was.mean == 1 && !was.varies {
-		times = "once"
+		times, now = "once", now+" times"
 	}
-	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now", subject, total.kind().Verb(), direction(cause.Better), where, times, is)
+	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now", subject, total.kind().Verb(), direction(cause.Better), where, times, now)
 	r.Advice = append(slices.Clip(r.Advice), cause)
 	r.decodesChanged = r.decodesChanged || total.kind() == event.Decode
 	r.Verdict = r.Headline()[0].Verdict

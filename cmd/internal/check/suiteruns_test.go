@@ -70,7 +70,7 @@ func TestSuites(t *testing.T) {
 	busy := modelTest{name: "B", changed: n(50)}
 	slow, hanging := modelTest{name: "B", took: 20 * time.Second}, modelTest{name: "B", took: time.Hour}
 	const (
-		rise   = "new.go:1 decodes more often in the test of ./wire: once before, and 2 now"
+		rise   = "new.go:1 decodes more often in the test of ./wire: once before, and 2 times now"
 		unlike = "do not pass alike on both sides: B"
 	)
 	for name, tt := range map[string]struct {
