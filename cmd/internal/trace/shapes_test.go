@@ -42,6 +42,10 @@ var shapeCounts = map[string]string{
 	"none":        "",
 	"hash":        "hash 1 1000",
 	"interleaved": "hash 2 4000",
+	"pair":        "hash 2 2000",
+	"maphash":     "hash 1 1000",
+	"oneline":     "encode 1 1338",
+	"shells":      "encode 1 100",
 	"wraps":       "hash 1 1000",
 }
 
@@ -67,7 +71,7 @@ func TestShapes(t *testing.T) {
 	t.Run("shells are in no call stack", func(t *testing.T) {
 		chains := only(once, "Shape/helper").Chains
 		for _, c := range chains {
-			if !strings.Contains(c.Frames[0], ").UnmarshalFields ") || !strings.Contains(c.Frames[1], " shapes_test.go:") {
+			if !strings.Contains(c.Frames[0], ").UnmarshalFields written_test.go:") || !strings.Contains(c.Frames[1], " shapes_test.go:") {
 				t.Errorf("%s: %q", c.Event, c.Frames)
 			}
 		}

@@ -137,7 +137,7 @@ func (f *file) isPart(c *Chain, s *stack) (part, nested bool) {
 			inWrapper = true
 		case compresses && s.label.isStream && frame.pkg != c.Frames[0].pkg: // one stream feeds another
 		case s.isAdded() && !inWrapper, outerIsAdded && kind == event.Hash:
-			// A message reaches its fields through helpers, and so does a hash the one that it wraps.
+			// A message reaches its fields through helpers, and so does a signature its hash.
 			return true, false
 		default:
 			return !handWritten, handWritten

@@ -152,6 +152,7 @@ func Read(data []byte) (*Trace, error) {
 		return nil, err
 	}
 	f.describeCalls()
+	f.dropWrappingHashes()
 	t := f.analyze()
 	t.Format = binaryFormat(data)
 	f.addFormatThree(t)

@@ -50,13 +50,8 @@ func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
 		return false
 	}
 	isDirective := func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, "//go:") }
-	if f.Doc != nil && slices.ContainsFunc(f.Doc.List, isDirective) { // it would apply to the shell
+	if f.Doc != nil && slices.ContainsFunc(f.Doc.List, isDirective) { // it may name the function, or forbid inlining
 		return false
-	}
-	for n := range ast.Preorder(f.Type) {
-		if field, ok := n.(*ast.Field); ok && s.Line(field.Type.Pos()) != s.Line(field.Type.End()) {
-			return false // a copy of the type would move lines
-		}
 	}
 	nodes := 0
 	for n := range ast.Preorder(f.Body) {
@@ -71,7 +66,7 @@ func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
 	return nodes <= budget
 }
 
-// addShell renames f, and declares the shell before it on the same line.
+// addShell renames f, and declares the shell at the end of the file, with the line number of f.
 func (s *source) addShell(f *ast.FuncDecl, p probe) {
 	head, callee := "func ", shell.BodyPrefix+f.Name.Name
 	if f.Recv != nil {
@@ -85,8 +80,18 @@ func (s *source) addShell(f *ast.FuncDecl, p probe) {
 	if len(resultNames) > 0 {
 		call = strings.Join(resultNames, ", ") + " = " + call
 	}
-	statements := p.setUp + p.entry + "; " + call + "; " + withResults(p.exit, resultNames)
-	s.Insert(f.Pos(), fmt.Sprintf("%s%s(%s) (%s) { %s(func() { %s }); return }; ", head, f.Name.Name, parameters, results, shell.Runner, statements))
+
+	// The compiler stops inlining at what looks like a recursion: a second call of one function, or two
+	// calls at one position, where all columns above 255 are equal. So each shell has its own runner, and
+	// each of the nested calls its own line.
+	runner := shell.Runner + "_" + receiver(f) + "_" + f.Name.Name
+	for _, line := range []string{
+		"func " + runner + "(f func()) { f() }",
+		fmt.Sprintf("%s%s(%s) (%s) { %s(func() {", head, f.Name.Name, parameters, results, runner),
+		p.setUp + p.entry + "; " + call + "; " + withResults(p.exit, resultNames) + " }); return }",
+	} {
+		s.Insert(s.Syntax.FileEnd, fmt.Sprintf("\n/*line :%d:1*/%s", s.Position(f.Pos()).Line, line))
+	}
 	s.Insert(f.Name.Pos(), shell.BodyPrefix)
 }
 

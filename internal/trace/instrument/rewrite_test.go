@@ -23,7 +23,8 @@ func TestRewrite(t *testing.T) {
 			delete(changed, hookFile) // it has the notes, and is otherwise the same in every package
 			for _, file := range slices.Sorted(maps.Keys(changed)) {
 				got.Files = append(got.Files, txtar.File{Name: file, Data: changed[file]})
-				if is, was := strings.Count(string(changed[file]), "\n"), strings.Count(string(r.texts[file]), "\n"); is != was {
+				beforeShells, _, _ := strings.Cut(string(changed[file]), "\n/*line ")
+				if is, was := strings.Count(beforeShells, "\n"), strings.Count(string(r.texts[file]), "\n"); is != was {
 					t.Errorf("%s has %d lines, and had %d", file, is, was)
 				}
 			}

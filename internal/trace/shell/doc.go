@@ -5,7 +5,7 @@
 // instrument therefore renames a small function, and gives its name to a shell:
 //
 //	func (h *Header) Marshal() (b []byte) {
-//		msgpath_run(func() { begin(); b = h.msgpath_body_Marshal(); end(b) })
+//		msgpath_run_Header_Marshal(func() { begin(); b = h.msgpath_body_Marshal(); end(b) })
 //		return
 //	}
 //

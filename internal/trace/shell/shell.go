@@ -5,14 +5,14 @@ import "strings"
 // These names are stored in traces.
 const (
 	BodyPrefix = "msgpath_body_" // begins the name of the original function
-	Runner     = "msgpath_run"   // calls the function literal
+	Runner     = "msgpath_run"   // begins that of the function that calls the literal
 )
 
 // Fold returns a call stack, innermost call first, as it would be without shells. symbolOf returns a
 // frame's function as the linker names it. The frames of bodies keep their names; see [Original].
 func Fold[Frame any](frames []Frame, symbolOf func(Frame) string) (folded []Frame) {
 	for i := 0; i < len(frames); i++ {
-		if len(folded) == 0 || !strings.HasSuffix(symbolOf(frames[i]), "."+Runner) {
+		if len(folded) == 0 || !strings.Contains(symbolOf(frames[i]), "."+Runner) {
 			folded = append(folded, frames[i])
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"hash"
+	"hash/maphash"
 	"io"
 	"os"
 	"strings"
@@ -24,6 +25,8 @@ var (
 	buffered = bufio.NewReaderSize(source, 16)
 	buffer   = bytes.NewBuffer(scratch)
 	wrapping = salted{sha256.New()}
+	pair     = paired{salted{sha256.New()}, sha256.New()}
+	seed     = maphash.MakeSeed()
 	escaped  hash.Hash
 	sink     uint64
 )
@@ -105,7 +108,11 @@ var cases = map[string]func(){
 		}
 		sink += uint64(a.Sum(nil)[0] + b.Sum(nil)[0])
 	},
-	"wraps": func() { digest(&wrapping) },
+	"pair":    func() { digest(&pair) },
+	"maphash": func() { maphash.Bytes(seed, wire) },
+	"oneline": func() { header{}.MarshalOut(io.Discard) },
+	"shells":  func() { sink += uint64(header{sink}.MarshalOuter()[7]) },
+	"wraps":   func() { digest(&wrapping) },
 }
 
 // With TWICE set, each case does its work twice.

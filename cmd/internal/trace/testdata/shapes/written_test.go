@@ -2,6 +2,7 @@ package shapes
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"hash"
 	"io"
 )
@@ -14,6 +15,10 @@ func (h header) MarshalFixed() []byte {
 	binary.BigEndian.PutUint64(b, h.id)
 	return b
 }
+
+func (h header) MarshalOuter() []byte { return h.MarshalFixed() }
+
+func (h header) MarshalOut(w io.Writer) error { return json.NewEncoder(w).Encode(&wire) }
 
 func newHeader(b []byte) (*header, error) {
 	h := new(header)
@@ -66,3 +71,16 @@ func (s salted) Size() int                   { return s.inner.Size() }
 func (s salted) BlockSize() int              { return 1 }
 
 func feed(h hash.Hash, p []byte) (int, error) { return h.Write(p) }
+
+// paired feeds two hashes.
+type paired struct {
+	salted
+	second hash.Hash
+}
+
+func (p *paired) Write(b []byte) (int, error) {
+	p.second.Write(b)
+	return p.inner.Write(b)
+}
+
+func (p *paired) Sum(b []byte) []byte { return p.second.Sum(p.inner.Sum(b)) }

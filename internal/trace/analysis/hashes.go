@@ -1,0 +1,41 @@
+package analysis
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence/event"
+)
+
+// dropWrappingHashes finds the types that have the shape of a hash and pass their input on to another
+// one. The inner hashes count in their place, so that a second one is seen. Call it before any stack is resolved.
+func (f *file) dropWrappingHashes() {
+	wrapping := make(map[string]bool) // by type
+	for _, s := range f.stacks {
+		if event.Of(s.label.event) != event.Hash {
+			continue
+		}
+		for _, frame := range f.framesOf(s, &Chain{Event: s.label.event}) {
+			symbol := plainSymbol(frame)
+			if f.isShapedHash(s.label.event, symbol) && typeOf(symbol) != typeOf(s.label.symbol) {
+				wrapping[typeOf(symbol)] = true
+			}
+		}
+	}
+	wraps := func(kind, symbol string) bool { return f.isShapedHash(kind, symbol) && wrapping[typeOf(symbol)] }
+	for _, s := range f.stacks {
+		s.part = wraps(s.label.event, s.label.symbol)
+	}
+	maps.DeleteFunc(f.notes.roles, func(key [2]string, _ string) bool { return wraps(key[0], key[1]) })
+}
+
+func (f *file) isShapedHash(kind, symbol string) bool {
+	return event.Of(kind) == event.Hash && f.notes.addedRoles[[2]string{kind, symbol}]
+}
+
+var withoutPointer = strings.NewReplacer("(*", "", ")", "")
+
+// typeOf returns example.org/x.T for example.org/x.(*T).M, and the package for a function.
+func typeOf(symbol string) string {
+	return withoutPointer.Replace(symbol[:max(0, strings.LastIndexByte(symbol, '.'))])
+}
