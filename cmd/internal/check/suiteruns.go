@@ -50,6 +50,7 @@ type suiteRunner struct {
 	left             time.Duration
 	likely           []string // tests that name a changed function, or are edited
 	ended            []string // tests that have passed in some run
+	wasCut           bool     // the slowest tests have been left out once
 }
 
 // compare runs the sides in turn, until their totals agree or a difference has shown in all repeats.
@@ -121,7 +122,15 @@ func (r *suiteRunner) narrow(run suiteRun) bool {
 	const allRuns = 2 * rule.RunsPerSide
 	beginsAgain := len(earlier) == 0 || len(r.tests) < count
 	if beginsAgain && run.took > r.left/(allRuns+shareOfRun) {
-		r.leaveOut(&r.slow, slowest(run.passes, r.left/(2*allRuns))) // with room for a busier machine
+		room := r.left / (2 * allRuns) // with a margin for a busier machine
+		if r.wasCut && !run.timedOut {
+			// The tests' own times leave out much of their cost, such as reading a large trace. Many small
+			// cuts, each with a run of its own, would use up the time and compare nothing.
+			room /= 10
+		}
+		cut := slowest(run.passes, room)
+		r.leaveOut(&r.slow, cut)
+		r.wasCut = len(cut) > 0
 	}
 	return len(r.tests) < count
 }

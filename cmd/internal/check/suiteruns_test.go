@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -129,5 +130,30 @@ func TestSuites(t *testing.T) {
 				t.Errorf("the notes %q lack %q", result.Notes, tt.note)
 			}
 		})
+	}
+}
+
+func TestSuiteWhoseTracesAreSlowToRead(t *testing.T) {
+	r := suiteRunner{left: suiteTime}
+	var others []modelTest
+	for i := range 100 {
+		others = append(others, modelTest{name: fmt.Sprint("T", i), took: 100 * time.Millisecond})
+		r.tests = append(r.tests, others[i].name)
+	}
+	r.tests = append(r.tests, "A")
+	decoding := func(count float64) testTracer {
+		trace := modelTracer(append([]modelTest{{name: "A", changed: []float64{count}, took: 100 * time.Millisecond}}, others...), new(int))
+		return func(ctx context.Context, names []string, limit time.Duration) (suiteRun, error) {
+			run, err := trace(ctx, names, limit)
+			run.took *= 4
+			return run, err
+		}
+	}
+	r.runBase, r.runHead = decoding(1), decoding(2)
+	if err := r.compare(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if result := r.addTo(diff.Result{}, new(remarks)); len(result.Advice) != 1 {
+		t.Errorf("got %v, want one rise; not compared because %q", result.Advice, r.whyNot)
 	}
 }
