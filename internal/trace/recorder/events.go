@@ -125,7 +125,9 @@ func contentOf(stream any) (data []byte, isKnown bool) {
 		if name := typeName(stream); name == "*bytes.Reader" || name == "*bytes.Buffer" {
 			if pointer := (*[2]unsafe.Pointer)(unsafe.Pointer(&stream))[1]; pointer != nil {
 				data := *(*[]byte)(pointer) // the first field of both
-				return data[len(data)-s.Len():], true
+				// A probe runs outside of any lock that its method takes, so the buffer may have changed by now.
+				unread := min(max(s.Len(), 0), len(data))
+				return data[len(data)-unread:], true
 			}
 		}
 	}

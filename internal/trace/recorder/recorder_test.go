@@ -321,6 +321,28 @@ func TestUnread(t *testing.T) {
 	}
 }
 
+// A real race would fail under -race, so the test sets up what the recorder would see during one.
+func TestUnreadOfChangingBuffer(t *testing.T) {
+	type fields struct {
+		data   []byte
+		offset int
+	}
+	for _, c := range []struct {
+		name   string
+		offset int
+		want   string
+	}{
+		{"grown after its bytes were read", -1, "abc"},
+		{"halfway through Reset", 4, ""},
+	} {
+		buffer := bytes.NewBufferString("abc")
+		(*fields)(unsafe.Pointer(buffer)).offset = c.offset
+		if got := string(Unread(buffer)); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
 func TestAllocationsYieldTheLastRoom(t *testing.T) {
 	start(t, 1<<16)
 	for i := 0; words[current+WindowAllocations] == 1; i++ {
