@@ -12,7 +12,7 @@ settings: # the limits apply only to runs with these
 
 limits:
   - name: &name allocated bytes show no uncounted copy
-    reason: &reason a copy has no counter; if the count of copies fell, restore its counter, and otherwise run msgpath vet ./...
+    reason: &reason a copy lacks its counter; restore one that was deleted, or run msgpath vet ./...
     scenario: micro
     path: baseline
     metric: unexplained bytes/msg

@@ -461,7 +461,7 @@ func TestOtherPlatformIsNotChecked(t *testing.T) {
 	if !strings.HasPrefix(r.Aliasing, "not checked, "+why) || r.Exit != 0 {
 		t.Errorf("exit code %d: %s", r.Exit, r.Aliasing)
 	}
-	if len(r.Reviews) != 3 || !strings.Contains(r.Reviews[0].Sentence, why) {
+	if len(r.Reviews) != 4 || !strings.Contains(r.Reviews[0].Sentence, why) {
 		t.Errorf("want a review of each removed copy: %+v", r.Reviews)
 	}
 }
