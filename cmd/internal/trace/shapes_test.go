@@ -47,6 +47,18 @@ var shapeCounts = map[string]string{
 	"oneline":     "encode 1 1338",
 	"shells":      "encode 1 100",
 	"wraps":       "hash 1 1000",
+
+	"reused":   "hash 1 1000",
+	"indirect": "hash 1 1000",
+	"signs":    "",
+	"small":    "encode 1 100",
+
+	"equal-parts":   "decode 1 1000",
+	"equal-fields":  "encode 1 1000",
+	"one-buffer":    "decode 1 1000",
+	"decodes-again": "decode 2 1700",
+	"listed-again":  "decode 2 1700",
+	"encodes-again": "encode 2 1001",
 }
 
 func TestShapes(t *testing.T) {
@@ -77,6 +89,11 @@ func TestShapes(t *testing.T) {
 		}
 		if len(chains) != 2 {
 			t.Errorf("want a decode and a copy, have %+v", chains)
+		}
+		for _, c := range once.Chains {
+			if frames := strings.Join(c.Frames, "\n"); strings.Contains(frames, "msgpath_") {
+				t.Errorf("%s:\n%s", c.Name(), frames)
+			}
 		}
 	})
 

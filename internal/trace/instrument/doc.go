@@ -20,8 +20,7 @@
 // user's UnmarshalJSON is its own; the ranks in package recorder decide. The writes to one hash or
 // compressor are one event, and so are the updates of one CRC; FNV and Adler-32 count each write.
 //
-// A small function keeps being inlined inside a shell, see package shell. The functions that format 3
-// already counted have none, so a few allocate once more, such as ed25519.Sign. What a small one of them
-// allocates for its result is therefore checked by its bytes alone. A program without package os writes
-// no trace.
+// A small function keeps being inlined inside a shell, see package shell. One that is generic or has a function
+// literal gets none, and may allocate once more. What a small function of format 3 allocates for its result is
+// checked by its bytes alone. A program without package os writes no trace.
 package instrument

@@ -41,11 +41,16 @@ func (r *rewriting) hashes(e event, isNamed func(*ast.FuncDecl) bool) {
 			self = first(namesIn(f.Recv, anyType))
 		}
 		symbol := r.symbol(edit.FuncName(f))
-		if p := e.pieceProbe(f, "msgpathWhole", r.label(e, symbol)); p != (probe{}) {
-			r.markFound(e)
-			r.noteRole(e, symbol, "stream")
-			s.attach(f, e, p.after("msgpathWhole := msgpath_WholeOf("+self+")"))
+		p := e.pieceProbe(f, "msgpathWhole", r.label(e, symbol))
+		if p == (probe{}) {
+			return
 		}
+		if strings.HasPrefix(f.Name.Name, "Write") {
+			p = probe{entry: p.entry, exit: p.exit + "; msgpath_Fed(" + self + ")"}
+		}
+		r.markFound(e)
+		r.noteRole(e, symbol, "stream")
+		s.attach(f, p.after("msgpathWhole := msgpath_WholeOf("+self+")"))
 	})
 }
 

@@ -80,7 +80,7 @@ func inReaders(pattern string) func([]byte) []byte {
 		if err != nil {
 			return nil
 		}
-		s, methods := &source{file}, regexp.MustCompile(pattern)
+		s, methods := &source{File: file}, regexp.MustCompile(pattern)
 		for _, d := range file.Syntax.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && methods.MatchString(edit.FuncName(f)) && bytesIn(f) != "" {
 				s.prepend(f.Body, s.nameResults(f, fmt.Sprintf("msgpath_hookReading(%s); defer msgpath_hookHasRead(%[1]s, &$0)", bytesIn(f))))

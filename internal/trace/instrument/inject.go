@@ -33,7 +33,8 @@ const prefix = "msgpath_"
 // hostNames are what the recorder uses of host.go, which inject/ replaces.
 var hostNames = []string{
 	"load", "store", "add", "swapIf", "yield", "reschedule", "clock", "onExit", "movesAreCounted",
-	"countAllocations", "callerFile", "callStack", "frameAt", "goroutine", "fingerprint", "fingerprintValue", "identityOf", "typeName", "writeTo",
+	"countAllocations", "callerFile", "callStack", "frameAt", "goroutine", "fingerprint", "fingerprintValue",
+	"fingerprintTarget", "identityOf", "typeName", "writeTo",
 }
 
 // guest is a package of ours that is compiled into another.
@@ -48,7 +49,7 @@ func loadGuest(files fs.FS, extraNames ...string) guest {
 	for _, entry := range entries {
 		text := must(fs.ReadFile(files, entry.Name()))
 		file := must(edit.Parse(entry.Name(), text))
-		g.files = append(g.files, &source{file})
+		g.files = append(g.files, &source{File: file})
 		g.names = append(g.names, declaredIn(file.Syntax)...)
 	}
 	return g

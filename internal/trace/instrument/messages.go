@@ -64,6 +64,7 @@ func (r *rewriting) messages(per function) {
 	r.functions(func(s *source, f *ast.FuncDecl) {
 		if r.declares(per, f) {
 			s.prepend(f.Body, "defer msgpath_Return(msgpath_Call())")
+			s.messageStarts = append(s.messageStarts, f)
 			r.note(perMark, r.pkg+"."+edit.FuncName(f))
 			r.noteInlinable(f)
 		}

@@ -33,20 +33,22 @@ func (p probe) deferred() string {
 }
 
 // attach puts the probe of an event into a function, or into a shell around it.
-func (s *source) attach(f *ast.FuncDecl, e event, p probe) {
-	if s.needsShell(f, e) {
+func (s *source) attach(f *ast.FuncDecl, p probe) {
+	if s.needsShell(f) {
 		s.addShell(f, p)
 	} else {
 		s.prepend(f.Body, s.nameResults(f, p.deferred()))
 	}
 }
 
-// needsShell reports whether f may be small enough to be inlined, and so gets a [shell]. The events of
-// earlier formats get none, because their allocations are in users' locks.
-func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
+// needsShell reports whether f may be small enough to be inlined, and so gets a [shell].
+func (s *source) needsShell(f *ast.FuncDecl) bool {
 	const budget = 130                                 // nodes; the compiler's is 80, of a more compact tree
 	isGeneric := f.Name.End() != f.Type.Params.Opening // the parser may have dropped the type parameters of a method
-	if !e.isAdded() || f.Body == nil || isGeneric {
+	if f.Body == nil || isGeneric {
+		return false
+	}
+	if slices.Contains(s.messageStarts, f) { // a probe around it would be outside of its message
 		return false
 	}
 	isDirective := func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, "//go:") }

@@ -48,7 +48,7 @@ func (u unit) parse() (*rewriting, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.files = append(r.files, &source{file})
+		r.files = append(r.files, &source{File: file})
 		r.name = file.Syntax.Name.Name
 	}
 	return r, nil
@@ -194,7 +194,7 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		role = "wrapper"
 		flags |= recorder.Wrapper
 	}
-	if s.needsShell(f, e) {
+	if s.needsShell(f) {
 		flags |= recorder.Undeferred
 	}
 	symbol := r.symbol(edit.FuncName(f))
@@ -220,7 +220,7 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 	if x.form == formOffset && x.usesMeter {
 		s.meterWrites(f.Body)
 	}
-	s.attach(f, e, p)
+	s.attach(f, p)
 	return true
 }
 
@@ -255,7 +255,7 @@ func (e event) flags() (flags int) {
 // probe returns the statements that count a call of f, whose bytes x gives.
 func (e event) probe(f *ast.FuncDecl, x expression, label string, flags int) (p probe) {
 	value := x.expanded()
-	key := e.keyOf(f, value)
+	key := e.keyOf(f, value, flags)
 	allFlags := strconv.Itoa(flags)
 	if x.mayBeUnsized {
 		p = p.after(fmt.Sprintf("msgpathFlags := %d | msgpath_StreamFlags(%s)", flags, inputCopy))
@@ -294,7 +294,8 @@ func (e event) probe(f *ast.FuncDecl, x expression, label string, flags int) (p 
 }
 
 // noteInlinable notes a function that returns a value and may be small enough to be inlined.
-// Instrumented it never is, so the value may be on the heap only because of tracing.
+// Without a shell it never is, so the value may be on the heap only because of tracing. The note does not
+// depend on the shell, which keeps the steady counts in the locks of format 3.
 func (r *rewriting) noteInlinable(f *ast.FuncDecl) {
 	const budget = 100 // nodes; the compiler's is 80, of a more compact tree
 	if f.Body == nil || f.Type.Results.NumFields() == 0 || isIdent(f.Type.Results.List[0].Type, "error") {
@@ -310,14 +311,19 @@ func (r *rewriting) noteInlinable(f *ast.FuncDecl) {
 }
 
 // keyOf returns an expression for the input of f besides its bytes: keys, seeds, signatures, a
-// compressor's level. A decode of the same bytes repeats the work whatever it decodes into.
-func (e event) keyOf(f *ast.FuncDecl, data string) string {
+// compressor's level, the address of what is encoded. A decode of the same bytes repeats the work
+// whatever it decodes into.
+func (e event) keyOf(f *ast.FuncDecl, data string, flags int) string {
 	var inputs []string
 	switch e.kind {
 	case kinds.Hash, kinds.Sign, kinds.Verify:
 		inputs = slices.Concat(namesIn(f.Recv, anyType), namesIn(f.Type.Params, anyType))
 	case kinds.Compress:
 		inputs = slices.Concat(namesIn(f.Recv, anyType), namesIn(f.Type.Params, func(t ast.Expr) bool { return !isBytes(t) }))
+	case kinds.Encode:
+		if flags&(recorder.Wrapper|recorder.OwnWrapper) != 0 && !lacksAddress(f) {
+			inputs = namesIn(f.Recv, anyType)
+		}
 	}
 	key := "0"
 	for _, name := range inputs {

@@ -11,7 +11,10 @@ import (
 )
 
 // source is one file and the texts that are inserted into it.
-type source struct{ *edit.File }
+type source struct {
+	*edit.File
+	messageStarts []*ast.FuncDecl // the functions that --per names
+}
 
 // prepend inserts statements at the start of a block.
 func (s *source) prepend(body *ast.BlockStmt, statements string) {

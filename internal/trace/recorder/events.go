@@ -37,8 +37,8 @@ func Begin(flags int) (call [CallWords]int64) {
 }
 
 // End counts an event of n bytes at the current call stack. data is those bytes, or nil where
-// they are not in one piece. key identifies all other input, see [Key]. It returns the
-// event's counter, or 0.
+// they are not in one piece. key identifies all other input, see [Key]; of an encode, only
+// its receiver. It returns the event's counter, or 0.
 func End(call [CallWords]int64, label string, flags, n int, data []byte, key uint64) (counter uint64) {
 	if call[callClock] == 0 {
 		return 0
@@ -49,10 +49,18 @@ func End(call [CallWords]int64, label string, flags, n int, data []byte, key uin
 	if isTooSmall && flags&Unsized == 0 {
 		return 0
 	}
+	mayRepeat := call[callParent] != 0 && rankOf(flags) != RankCodec && len(data) > 0
+	isRepeat := mayRepeat && g.nestings[kind].siblings.repeats(siblingInput(call[callParent], label, flags, data, key))
+	if !isRepeat && isSkipped(call[callRank], flags) {
+		return 0
+	}
 	nanos := clock() - call[callClock]
 	variant, isRecorded := g.nestings[kind].settle(call, flags, int64(n))
 	if !isRecorded {
 		return 0
+	}
+	if isRepeat && variant != VariantSuperseded {
+		variant = VariantRepeated
 	}
 	if counter = countHere(label, variant, n); counter == 0 || variant == VariantSuperseded {
 		return 0
@@ -60,6 +68,9 @@ func End(call [CallWords]int64, label string, flags, n int, data []byte, key uin
 	charge(counter, n, nanos)
 	if len(data) == 0 || flags&NoRepeat != 0 || load(&phase) == ProcessWindow {
 		return counter
+	}
+	if kind == Encode {
+		key = 0 // the same output is a repeat, whatever the receiver
 	}
 	content := fingerprint(key, data)
 	e := work{counter: counter, memory: addressOf(data), bytes: n, nanos: nanos}

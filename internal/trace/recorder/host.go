@@ -101,6 +101,15 @@ func fingerprintValue(key uint64, value any) uint64 {
 	}
 }
 
+// fingerprintTarget returns a fingerprint of the memory that a pointer points to, and 0 for nil.
+func fingerprintTarget(pointer any) uint64 {
+	v := reflect.ValueOf(pointer)
+	if !v.IsValid() || v.IsNil() {
+		return 0
+	}
+	return fingerprint(0, unsafe.Slice((*byte)(v.UnsafePointer()), v.Type().Elem().Size()))
+}
+
 // identityOf returns a number for the target of a pointer that stays the same when the goroutine's
 // stack moves, and 0 for nil.
 func identityOf(pointer any) uint64 {

@@ -13,33 +13,6 @@ const (
 	WholeWords
 )
 
-// An openHash stands in for that field in a hash that is known only by its shape.
-type openHash struct {
-	owner   uint64 // see identityOf
-	message uint64
-	whole   [WholeWords]uint64
-}
-
-// WholeOf returns the words in which the goroutine adds up the pieces of a hash for its current
-// message. hash is a pointer, or nil for one without an address. If the goroutine feeds more hashes
-// in turn than it has room for, each piece of the further ones is an event.
-func WholeOf(hash any) *[WholeWords]uint64 {
-	g, owner := goroutine(), identityOf(hash)
-	spare := &g.hashes[0]
-	for i := range g.hashes {
-		switch h := &g.hashes[i]; {
-		case h.message != g.message || h.whole[wholeBytes]|h.whole[wholeBusy] == 0:
-			spare = h
-		case h.owner == owner:
-			return &h.whole
-		case spare.whole[wholeBusy] != 0: // it wraps this hash
-			spare = h
-		}
-	}
-	*spare = openHash{owner: owner, message: g.message}
-	return &spare.whole
-}
-
 // untimed marks a piece so small that reading the clock would take longer than the work.
 const untimed = 1
 

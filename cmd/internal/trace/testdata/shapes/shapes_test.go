@@ -3,6 +3,7 @@ package shapes
 import (
 	"bufio"
 	"bytes"
+	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/json"
 	"hash"
@@ -27,6 +28,10 @@ var (
 	wrapping = salted{sha256.New()}
 	pair     = paired{salted{sha256.New()}, sha256.New()}
 	seed     = maphash.MakeSeed()
+	key      = ed25519.NewKeyFromSeed(wire[:ed25519.SeedSize])
+	parts    = &couple{first: part{wire[:500]}, second: part{wire[:500]}}
+	zeros    = make([]byte, 1000)
+	indirect = sponge.Indirect{State: new(uint64)}
 	escaped  hash.Hash
 	sink     uint64
 )
@@ -113,6 +118,21 @@ var cases = map[string]func(){
 	"oneline": func() { header{}.MarshalOut(io.Discard) },
 	"shells":  func() { sink += uint64(header{sink}.MarshalOuter()[7]) },
 	"wraps":   func() { digest(&wrapping) },
+
+	"reused":   func() { sink += sponge.Value(wire) },
+	"indirect": func() { digest(&indirect) },
+	"signs":    func() { sink += uint64(ed25519.Sign(key, wire)[0]) },
+	"small": func() {
+		b, _ := (&header{sink}).Marshal()
+		sink += uint64(b[7])
+	},
+
+	"equal-parts":   func() { new(couple).UnmarshalParts(zeros) },
+	"equal-fields":  func() { parts.MarshalParts() },
+	"one-buffer":    func() { new(couple).UnmarshalList(zeros) },
+	"decodes-again": func() { new(couple).UnmarshalAgain(wire) },
+	"listed-again":  func() { new(couple).Unmarshal(wire) },
+	"encodes-again": func() { parts.MarshalAgain() },
 }
 
 // With TWICE set, each case does its work twice.

@@ -33,6 +33,12 @@ func (h *header) UnmarshalFixed(b []byte) error {
 	return nil
 }
 
+func (h *header) Marshal() ([]byte, error) {
+	b := make([]byte, 100)
+	b[7] = byte(h.id)
+	return b, nil
+}
+
 func (h *header) Unmarshal(b []byte) error { return nil }
 
 func (header) MarshalInto(out []byte, _ ...int) { clear(out) }

@@ -23,3 +23,26 @@ func New() *Short {
 
 func (s *Short) Sum(b []byte) []byte { return append(b, byte(s.V)) }
 func (s *Short) Size() int           { return 1 }
+
+// Value needs neither Reset nor Sum. Its state has the same address in each call.
+//
+//go:noinline
+func Value(p []byte) uint64 {
+	var s State
+	s.Write(p[:100])
+	s.Write(p[100:])
+	return s.V
+}
+
+// Indirect is a hash whose own memory never changes.
+type Indirect struct{ State *uint64 }
+
+func (s *Indirect) Write(p []byte) (int, error) {
+	*s.State += uint64(len(p))
+	return len(p), nil
+}
+
+func (s *Indirect) Sum(b []byte) []byte { return append(b, byte(*s.State)) }
+func (s *Indirect) Reset()              { *s.State = 0 }
+func (s *Indirect) Size() int           { return 1 }
+func (s *Indirect) BlockSize() int      { return 1 }
