@@ -91,6 +91,23 @@ func (s *subject) inFormatOf(b Budget, run verdict.Record, base *verdict.Record)
 	return newSubject(recount(run), base)
 }
 
+// unknownFormatHint is the note for a budget of which [Budget.failsOnlyFormatFour] is true.
+const unknownFormatHint = "only work that traces of format 3 did not count breaks its limits. " +
+	"If it was written for those, raise the limits, or add format: " + string(format.Trace3) + " to leave that work out"
+
+// failsOnlyFormatFour reports whether a budget of unknown format has failed, and would not with the counts of
+// format 3. It fails all the same: a budget that is written today looks no different, and must see all work.
+func (b Budget) failsOnlyFormatFour(results []Result, run verdict.Record, base *verdict.Record) bool {
+	hasFailed := func(r Result) bool { return r.Status == Failed }
+	isRecounted := func(r verdict.Run) bool { return r.Format3 != nil }
+	if b.formatFor(run) != "" || !slices.ContainsFunc(results, hasFailed) || !slices.ContainsFunc(run.Runs, isRecounted) {
+		return false
+	}
+	b.Format = string(format.Trace3)
+	old := newSubject(run, base).inFormatOf(b, run, base)
+	return !slices.ContainsFunc(old.budgetResults(b), hasFailed)
+}
+
 // formatToWrite returns the key format of a first budget. If the runs are traces of several formats it
 // is the newest, because an older one would leave events unchecked.
 func formatToWrite(run verdict.Record) format.Format {

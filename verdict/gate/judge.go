@@ -73,8 +73,10 @@ func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
 	}
 	for _, b := range budgets {
 		of := s.inFormatOf(b, run, base)
-		for _, l := range b.Limits {
-			report.Results = append(report.Results, of.results(b, l)...)
+		results := of.budgetResults(b)
+		report.Results = append(report.Results, results...)
+		if b.failsOnlyFormatFour(results, run, base) {
+			s.note(b.File + ": " + unknownFormatHint)
 		}
 		for _, text := range of.notes {
 			s.note(text)
@@ -82,6 +84,14 @@ func Judge(budgets []Budget, run verdict.Record, base *verdict.Record) Report {
 	}
 	report.Notes = s.notes
 	return report
+}
+
+// budgetResults judges all limits of a budget.
+func (s *subject) budgetResults(b Budget) (all []Result) {
+	for _, l := range b.Limits {
+		all = append(all, s.results(b, l)...)
+	}
+	return all
 }
 
 // results judges one limit. There is at least one result.

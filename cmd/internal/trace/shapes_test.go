@@ -149,6 +149,30 @@ func TestShapes(t *testing.T) {
 		}
 	})
 
+	t.Run("a budget without a format says that only new counts fail it", func(t *testing.T) {
+		for _, test := range []struct {
+			text    string
+			exit    int
+			hasHint bool
+		}{
+			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 2}]", verdict.ExitOK, false},
+			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 1}]", verdict.ExitFailed, true},
+			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 0}]", verdict.ExitFailed, false},
+			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 1}]\nformat: trace-4", verdict.ExitFailed, false},
+			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 1}]\nformat: trace-3", verdict.ExitOK, false},
+		} {
+			budget, err := gate.Parse("budget.yaml", []byte(test.text))
+			if err != nil {
+				t.Fatal(err)
+			}
+			report := gate.Judge([]gate.Budget{budget}, once, nil)
+			hasHint := strings.Contains(strings.Join(report.Notes, " "), "add format: trace-3")
+			if report.ExitCode() != test.exit || hasHint != test.hasHint {
+				t.Errorf("%s: exit code %d, notes %q", test.text, report.ExitCode(), report.Notes)
+			}
+		}
+	})
+
 	t.Run("format 3", func(t *testing.T) {
 		var stored bytes.Buffer
 		if err := verdict.WriteJSON(&stored, once); err != nil {
