@@ -37,7 +37,7 @@ func small() Record {
 		r.Runs = append(r.Runs, Run{Series: zerocopy, Number: run, Format: "bench", Messages: 10, Counted: CounterEvents, Nodes: []Node{
 			{Name: "A", Role: RolePublisher, Delivered: 10}, {Name: "B", Role: RoleReceiver, Delivered: 10},
 		}})
-		r.Facts = append(r.Facts, Fact{Place{zerocopy, "B", "relay.handler", "decode"}, run, 1, 10000, 0, 0})
+		r.Facts = append(r.Facts, Fact{Place: Place{zerocopy, "B", "relay.handler", "decode"}, Run: run, Count: 1, Bytes: 10000})
 		r.Samples = append(r.Samples, Sample{Series: zerocopy, Metric: CPUTime, Run: run, Value: 100e-6 * float64(run+9)},
 			Sample{Series: zerocopy, Metric: WallTime, Run: run, Value: 1e-3})
 	}

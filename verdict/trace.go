@@ -57,6 +57,8 @@ type Chain struct {
 
 	Steady      float64 `json:"steady,omitempty" jsonschema:"its part of the steady count of a fact"`
 	SteadyBytes float64 `json:"steadyBytes,omitempty" jsonschema:"its part of the steady bytes of a fact"`
+	HandWritten float64 `json:"handWritten,omitempty" jsonschema:"its part of that figure of a fact"`
+	Delegated   float64 `json:"delegated,omitempty" jsonschema:"its part of that figure of a fact"`
 }
 
 // A Recount has the figures that an earlier format of traces would have given for a run. Its facts and
@@ -178,10 +180,21 @@ func (r *Record) addTracedRun(run Run, of analysis.Run, facts *factSums) {
 	}
 	for _, c := range of.Chains {
 		site := c.Frames[c.Site]
+		total := Fact{
+			Place: Place{run.Series, "-", site.Function, c.Event}, Run: run.Number,
+			Count: c.Count, Bytes: c.Bytes, Steady: c.Steady, SteadyBytes: c.SteadyBytes,
+		}
+		if c.IsHandWritten {
+			total.HandWritten = c.Count
+		}
+		if c.IsDelegated {
+			total.Delegated = c.Count
+		}
 		chain := Chain{
-			Place: Place{run.Series, "-", site.Function, c.Event}, Run: run.Number, Codec: c.Codec, Library: c.Library, Line: site.Line,
+			Place: total.Place, Run: run.Number, Codec: c.Codec, Library: c.Library, Line: site.Line,
 			Count: c.Count / divisor, Bytes: c.Bytes / divisor, Seconds: c.Seconds / divisor, Caller: Call(c.Caller), InFormat1: c.InFormatOne,
 			NewCodec: c.NewCodec, Steady: c.Steady / divisor, SteadyBytes: c.SteadyBytes / divisor,
+			HandWritten: total.HandWritten / divisor, Delegated: total.Delegated / divisor,
 		}
 		for _, frame := range c.Frames {
 			chain.Frames = append(chain.Frames, frame.Function+" "+frame.Line)
@@ -192,7 +205,7 @@ func (r *Record) addTracedRun(run Run, of analysis.Run, facts *factSums) {
 			r.Chains = append(r.Chains, chain)
 		}
 		if !c.Startup && messages > 0 {
-			facts.add(Fact{Place: chain.Place, Run: run.Number, Count: c.Count, Bytes: c.Bytes, Steady: c.Steady, SteadyBytes: c.SteadyBytes}, messages, chain)
+			facts.add(total, messages, chain)
 		}
 	}
 	for _, f := range of.Findings {
@@ -233,7 +246,11 @@ func (s *factSums) add(total Fact, messages float64, c Chain) {
 	if sum.isUnsized() || total.isUnsized() {
 		bytes = 0
 	}
-	s.totals[key] = Fact{total.Place, total.Run, sum.Count + total.Count, bytes, sum.Steady + total.Steady, sum.SteadyBytes + total.SteadyBytes}
+	s.totals[key] = Fact{
+		Place: total.Place, Run: total.Run, Count: sum.Count + total.Count, Bytes: bytes,
+		Steady: sum.Steady + total.Steady, SteadyBytes: sum.SteadyBytes + total.SteadyBytes,
+		HandWritten: sum.HandWritten + total.HandWritten, Delegated: sum.Delegated + total.Delegated,
+	}
 	s.messages[runKey{total.Series, total.Run}] = messages
 	if s.callers[c.Place] == nil {
 		s.callers[c.Place] = make(map[string][]string)
@@ -246,7 +263,10 @@ func (s *factSums) add(total Fact, messages float64, c Chain) {
 func (s *factSums) result() (facts []Fact, lines []Line) {
 	for _, f := range s.totals {
 		n := s.messages[runKey{f.Series, f.Run}]
-		facts = append(facts, Fact{f.Place, f.Run, f.Count / n, f.Bytes / n, f.Steady / n, f.SteadyBytes / n})
+		facts = append(facts, Fact{
+			Place: f.Place, Run: f.Run, Count: f.Count / n, Bytes: f.Bytes / n, Steady: f.Steady / n, SteadyBytes: f.SteadyBytes / n,
+			HandWritten: f.HandWritten / n, Delegated: f.Delegated / n,
+		})
 	}
 	slices.SortFunc(facts, func(a, b Fact) int { return cmp.Or(ComparePlaces(a.Place, b.Place), cmp.Compare(a.Run, b.Run)) })
 	distinct := func(all []string) []string {

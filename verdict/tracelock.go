@@ -29,8 +29,10 @@ var sizeMarks = map[string]string{SizeDeclared: "=", SizeFromCopies: "~"}
 //	# run: orders Order iteration 4120 1.00 decode hash encode copy
 //	orders Order - orders.handle copy 1.000 4120.000 1.000
 //	orders Order - orders.handle alloc 1.000 4864.000 1.000 4864.000
+//	orders Order - orders.handle decode 1.000 4120.000 1.000 1.000 0.000
 //
-// The last number of an allocation is its steady bytes. The bytes of a stream may be n/a.
+// The last number of an allocation is its steady bytes. A decode or encode ends with [Fact.HandWritten] and
+// [Fact.Delegated], unless both are 0. The bytes of a stream may be n/a.
 func writeTraceLock(w io.Writer, r Record) error {
 	var text strings.Builder
 	index := r.Index()
@@ -63,6 +65,9 @@ func writeTraceLock(w io.Writer, r Record) error {
 			fmt.Fprintf(&text, "%s - %s %s %.3f %s %.3f", lockName(f.Series), f.Site, f.Event, f.Count, bytes, f.Steady)
 			if kind == event.Alloc {
 				fmt.Fprintf(&text, " %.3f", f.SteadyBytes)
+			}
+			if f.HandWritten+f.Delegated > 0 {
+				fmt.Fprintf(&text, " %.3f %.3f", f.HandWritten, f.Delegated)
 			}
 			text.WriteString("\n")
 		}
@@ -122,6 +127,7 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 	}
 	words := strings.Fields(strings.TrimPrefix(line, traceRunHead))
 	isAllocation := len(words) > 4 && event.Of(words[4]) == event.Alloc
+	hasParts := len(words) == 10 && (event.Of(words[4]) == event.Decode || event.Of(words[4]) == event.Encode)
 	last := line[strings.LastIndexAny(line, " \t")+1:]
 	switch setting, isSetting := strings.CutPrefix(line, traceSettingHead); {
 	case isSetting:
@@ -146,16 +152,25 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 	case line == "" || strings.HasPrefix(line, "#"):
 	case isAllocation && len(words) != 9:
 		return fmt.Errorf("has %d words, not scenario, path, node, site, event, count, bytes, steady count and steady bytes", len(words))
-	case len(words) < 8 || len(words) > 8 && !isAllocation:
+	case len(words) < 8 || len(words) > 8 && !isAllocation && !hasParts:
 		return fmt.Errorf("has %d words, not scenario, path, node, site, event, count, bytes and steady count", len(words))
 	case !terminated && !strings.Contains(last[:max(0, len(last)-3)], "."):
 		return fmt.Errorf("the file ends within the number %.40q", last)
 	default:
-		words = append(words, "0")
 		if words[6] == notAvailable {
 			words[6] = "0"
 		}
-		r.Facts = append(r.Facts, Fact{Place{lockSeries(words[0], words[1]), words[2], words[3], words[4]}, 1, number(words[5]), number(words[6]), number(words[7]), number(words[8])})
+		f := Fact{
+			Place: Place{lockSeries(words[0], words[1]), words[2], words[3], words[4]}, Run: 1,
+			Count: number(words[5]), Bytes: number(words[6]), Steady: number(words[7]),
+		}
+		if isAllocation {
+			f.SteadyBytes = number(words[8])
+		}
+		if hasParts {
+			f.HandWritten, f.Delegated = number(words[8]), number(words[9])
+		}
+		r.Facts = append(r.Facts, f)
 	}
 	return err
 }

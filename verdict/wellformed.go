@@ -93,8 +93,10 @@ func (r *Record) check() error {
 		case facts[key] && run.Unusable == "" || f.Site == "" || noWord(f.Site):
 			return fmt.Errorf("%s: is there twice, or the site is not a word", where)
 		}
-		if err := errors.Join(checkNumber(f.Event, f.Count), checkNumber(f.Event, f.Bytes), checkNumber(f.Event, f.Steady), checkNumber(f.Event, f.SteadyBytes)); err != nil {
-			return fmt.Errorf("%s: %w", where, err)
+		for _, v := range []float64{f.Count, f.Bytes, f.Steady, f.SteadyBytes, f.HandWritten, f.Delegated} {
+			if err := checkNumber(f.Event, v); err != nil {
+				return fmt.Errorf("%s: %w", where, err)
+			}
 		}
 		facts[key], counted[runKey{f.Series, f.Run}] = true, true
 	}
@@ -148,7 +150,7 @@ func (r *Record) check() error {
 	}
 	for i, c := range chains {
 		names := c.Codec + c.Site + c.Line + c.Caller.Function + c.Caller.Line + strings.Join(c.Frames, "")
-		if err := traced(fmt.Sprintf("chains[%d]", i), runKey{c.Series, c.Run}, c.Event, names, c.Count, c.Bytes, c.Seconds, c.Steady, c.SteadyBytes); err != nil {
+		if err := traced(fmt.Sprintf("chains[%d]", i), runKey{c.Series, c.Run}, c.Event, names, c.Count, c.Bytes, c.Seconds, c.Steady, c.SteadyBytes, c.HandWritten, c.Delegated); err != nil {
 			return err
 		}
 	}

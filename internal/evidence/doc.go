@@ -31,7 +31,8 @@
 // 5. Traced work rose. The figures of a trace leave out start-up work (rule/startup.go) and have a steady
 // part (rule/steady.go). Each event is summed over all call sites ([WorkOf]). If [TreatsAsRepeats], the
 // lines that rule.IsNoisy finds are left out. rule.CompareRuns then applies rule.Rise: the steady count
-// rose, a loop runs more often, the bytes rose, or the steady allocations or their bytes rose. A rise
+// rose, a loop runs more often, the bytes rose, or the steady allocations or their bytes rose. A
+// hand-written method that has only given way to a codec inside of it still counts (rule.Displaced). A rise
 // fails unless rule.IsAdvisory, or unless msgpath check has a record that accepts exactly that count.
 // Allocations that are not steady, as when a pool stops recycling, fail only if the repeated runs of the
 // two sides are clearly apart (rule/recycling.go).

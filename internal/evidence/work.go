@@ -32,7 +32,7 @@ func WithFacts(w rule.Work, facts []verdict.Fact) rule.Work {
 
 // AmountOf returns the figures of a fact.
 func AmountOf(f verdict.Fact) rule.Amount {
-	return rule.Amount{Count: f.Count, Steady: f.Steady, Bytes: f.Bytes, SteadyBytes: f.SteadyBytes}
+	return rule.Amount{Count: f.Count, Steady: f.Steady, Bytes: f.Bytes, SteadyBytes: f.SteadyBytes, HandWritten: f.HandWritten, Delegated: f.Delegated}
 }
 
 // TreatsAsRepeats reports whether the traced runs after a change are repeats, whose differences are
@@ -41,6 +41,10 @@ func AmountOf(f verdict.Fact) rule.Amount {
 func TreatsAsRepeats(kind event.Kind, runs int, review bool) bool {
 	return rule.AreRepeats(runs) && (review || kind.IsCost())
 }
+
+// DisplacedNote says what a verdict assumes if rule.WithDisplaced has added events.
+const DisplacedNote = "a hand-written Marshal or Unmarshal method calls a codec on only one side, and is counted on both. " +
+	"If the codec and the method's own code replace each other, the real count is unchanged"
 
 // SizeNote returns what a verdict on two runs with messages of different size assumes, or "".
 func SizeNote(before, after rule.Work) string {

@@ -106,7 +106,10 @@ func (r tracedRun) shares(byStack bool) (all []verdict.Chain) {
 		return r.stacks.chains
 	}
 	for _, f := range r.facts {
-		all = append(all, verdict.Chain{Place: f.Place, Count: f.Count, Bytes: f.Bytes, Steady: f.Steady, SteadyBytes: f.SteadyBytes})
+		all = append(all, verdict.Chain{
+			Place: f.Place, Count: f.Count, Bytes: f.Bytes, Steady: f.Steady, SteadyBytes: f.SteadyBytes,
+			HandWritten: f.HandWritten, Delegated: f.Delegated,
+		})
 	}
 	return all
 }
@@ -125,6 +128,8 @@ func factsOf(chains []verdict.Chain) (facts []verdict.Fact) {
 		facts[i].Bytes += c.Bytes
 		facts[i].Steady += c.Steady
 		facts[i].SteadyBytes += c.SteadyBytes
+		facts[i].HandWritten += c.HandWritten
+		facts[i].Delegated += c.Delegated
 	}
 	return facts
 }

@@ -87,6 +87,11 @@ func (c *comparison) compareWork(p evidence.Pair, o Options) (changes []Change, 
 		if kind == event.Copy && by == rule.BySteady && haveSource(was, is) {
 			was, is, by = withoutMovedCopies(was, is, found.Rose)
 		}
+		var hasDisplaced bool
+		was.work, is.work, hasDisplaced = rule.WithDisplaced(was.work, is.work)
+		if hasDisplaced {
+			c.note(evidence.DisplacedNote, p.Name())
+		}
 		explained := c.explain(total, was, is, by)
 		c.addTotal(p, was.work, is.work, by, explained)
 		for j, change := range explained {

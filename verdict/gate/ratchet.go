@@ -162,7 +162,7 @@ func (t *Traced) numbers() []*Number {
 	if t == nil {
 		return nil
 	}
-	return []*Number{t.Count, t.Steady, t.Bytes, t.Size, t.Stacks}
+	return []*Number{t.Count, t.Steady, t.Bytes, t.Size, t.Stacks, t.HandWritten, t.Delegated}
 }
 
 // tracedEdits makes traced describe other work. The source of the size changes with the numbers,
@@ -179,6 +179,8 @@ func (l Limit) tracedEdits(w rule.Work) (edits []edit, err error) {
 		{"bytes", t.Bytes, w.Bytes},
 		{"size", t.Size, w.Size},
 		{"stacks", t.Stacks, w.CopyStacks},
+		{"handwritten", t.HandWritten, w.HandWritten},
+		{"delegated", t.Delegated, w.Delegated},
 	} {
 		if f.number != nil && f.number.Value != f.to {
 			e := f.number.edit(l.Name, f.to)
@@ -200,6 +202,12 @@ func (l Limit) tracedEdits(w rule.Work) (edits []edit, err error) {
 	}
 	if t.Stacks == nil && w.SizeFrom == verdict.SizeFromCopies {
 		added = append(added, fmt.Sprint("stacks: ", w.CopyStacks))
+	}
+	if t.HandWritten == nil && w.HandWritten > 0 {
+		added = append(added, fmt.Sprint("handwritten: ", w.HandWritten))
+	}
+	if t.Delegated == nil && w.Delegated > 0 {
+		added = append(added, fmt.Sprint("delegated: ", w.Delegated))
 	}
 	for _, field := range added {
 		size, _ := t.field("size")

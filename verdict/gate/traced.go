@@ -24,6 +24,10 @@ type Traced struct {
 	Stacks *Number // number of call stacks that copy, per message; optional
 	From   string  // origin of Size: "declared", "copies", or absent
 
+	// These parts of Count are optional. See [verdict.Fact].
+	HandWritten *Number
+	Delegated   *Number
+
 	node *yaml.Node `yaml:"-"` // for Ratchet
 }
 
@@ -36,7 +40,10 @@ func (t *Traced) UnmarshalYAML(n *yaml.Node) error {
 
 func (t *Traced) work() rule.Work {
 	return rule.Work{
-		Amount:     rule.Amount{Count: t.Count.Value, Steady: t.Steady.Value, Bytes: t.Bytes.Value},
+		Amount: rule.Amount{
+			Count: t.Count.Value, Steady: t.Steady.Value, Bytes: t.Bytes.Value,
+			HandWritten: cmp.Or(t.HandWritten, &Number{}).Value, Delegated: cmp.Or(t.Delegated, &Number{}).Value,
+		},
 		Size:       t.Size.Value,
 		SizeFrom:   t.From,
 		CopyStacks: cmp.Or(t.Stacks, &Number{}).Value,
@@ -94,6 +101,10 @@ func (r *Result) judgeTraced(l Limit, s *subject) {
 	if note := evidence.SizeNote(before, worst); note != "" {
 		s.note(note)
 	}
+	before, worst, hasDisplaced := rule.WithDisplaced(before, worst)
+	if hasDisplaced {
+		s.note(evidence.DisplacedNote)
+	}
 
 	count := func(v float64) string { return verdict.FormatValue(r.Metric, twoDecimals(v)) }
 	_, high := rule.ByteRange(before, worst)
@@ -133,6 +144,8 @@ func heaviest(works []rule.Work) rule.Work {
 	for _, w := range works {
 		raise(&most.Count, w.Count, 100)
 		raise(&most.Steady, w.Steady, 100)
+		raise(&most.HandWritten, w.HandWritten, 100)
+		raise(&most.Delegated, w.Delegated, 100)
 		raise(&most.CopyStacks, w.CopyStacks, 100)
 		raise(&most.Bytes, w.Bytes, 1)
 		raise(&most.Size, w.Size, 1)
@@ -156,6 +169,12 @@ func firstTracedBound(x *verdict.Index, series verdict.Series, metric string) st
 	}
 	if kind == event.Copy || w.SizeFrom == verdict.SizeFromCopies {
 		text += fmt.Sprint(", stacks: ", w.CopyStacks)
+	}
+	if w.HandWritten > 0 {
+		text += fmt.Sprint(", handwritten: ", w.HandWritten)
+	}
+	if w.Delegated > 0 {
+		text += fmt.Sprint(", delegated: ", w.Delegated)
 	}
 	return "traced: {" + text + "}"
 }

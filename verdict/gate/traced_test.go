@@ -133,7 +133,7 @@ func TestRatchetLeavesASharedTracedAlone(t *testing.T) {
 
 func TestUnknownFieldOfTraced(t *testing.T) {
 	_, err := Parse("budget.yaml", []byte("limits:\n  - metric: decodes/msg\n    traced: {cuont: 1}"))
-	if want := `budget.yaml:3: unknown field "cuont"; there are count, steady, bytes, size, stacks, from`; err == nil || err.Error() != want {
+	if want := `budget.yaml:3: unknown field "cuont"; there are count, steady, bytes, size, stacks, from, handwritten, delegated`; err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }

@@ -85,12 +85,28 @@ func (of selection) totals(runs []suiteRun, kind event.Kind) []rule.Amount {
 	totals := make([]rule.Amount, len(runs))
 	for _, chain := range of.record(runs, kind).Chains {
 		totals[chain.Run-1].Count += chain.Count
+		totals[chain.Run-1].HandWritten += chain.HandWritten
+		totals[chain.Run-1].Delegated += chain.Delegated
 	}
 	return totals
 }
 
+// narrowed leaves out the hand-written methods if a codec inside of one has displaced it on one side. The
+// totals would not show that codec.
+func (s suite) narrowed(of selection, kind event.Kind) selection {
+	before := selection(allWork).totals(s.before[:1], kind)[0]
+	after := selection(allWork).totals(s.after[:1], kind)[0]
+	if rule.Displaced(before, after)+rule.Displaced(after, before) == 0 {
+		return of
+	}
+	return func(r suiteRun) []verdict.Chain {
+		return slices.DeleteFunc(slices.Clone(of(r)), func(c verdict.Chain) bool { return c.HandWritten > 0 })
+	}
+}
+
 func (s suite) counts(kind event.Kind) rule.Suite {
 	spread := func(of selection) rule.Spread {
+		of = s.narrowed(of, kind)
 		return rule.Spread{Before: of.totals(s.before, kind), After: of.totals(s.after, kind)}
 	}
 	return rule.Suite{All: spread(allWork), Changed: spread(changedWork), Other: spread(otherWork)}
@@ -126,6 +142,7 @@ func (s suite) addTo(result diff.Result, r *remarks) diff.Result {
 		if onlyChanged {
 			of, where = changedWork, where+", counting only calls from changed functions"
 		}
+		of = s.narrowed(of, kind)
 		result = diff.WithTests(result, where, of.record(s.before, kind), of.record(s.after, kind))
 	}
 

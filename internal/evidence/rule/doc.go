@@ -6,6 +6,7 @@
 //   - exact.go: counts and bytes from counters, tables and benchmark lines, and limits on them
 //   - startup.go and steady.go: how the events of a trace become steady figures per message
 //   - work.go and costs.go: when one traced run does more than another
+//   - handwritten.go: the events that a codec inside of a hand-written method displaces
 //   - repeats.go: what repeated traces show that one cannot
 //   - samples.go: sampled allocations and times
 //

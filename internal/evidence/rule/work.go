@@ -12,6 +12,10 @@ type Amount struct {
 	Steady      float64 // the count without its dependence on sizes, buffer growth and scheduling
 	Bytes       float64
 	SteadyBytes float64 // of allocations: the bytes of those that every message makes
+
+	// Parts of Count, see [Displaced]:
+	HandWritten float64 // hand-written methods that count by their shape
+	Delegated   float64 // codecs inside of those methods
 }
 
 // Plus returns the sum of a and a share of more.
@@ -20,6 +24,8 @@ func (a Amount) Plus(more Amount, share float64) Amount {
 	a.Steady += share * more.Steady
 	a.Bytes += share * more.Bytes
 	a.SteadyBytes += share * more.SteadyBytes
+	a.HandWritten += share * more.HandWritten
+	a.Delegated += share * more.Delegated
 	return a
 }
 
@@ -89,10 +95,11 @@ const (
 // Rise returns the figure by which a run does more work than one before, or Unchanged. It is the one
 // rule behind check, diff and a budget's traced limits. With its sides swapped it finds improvements.
 func Rise(kind event.Kind, before, after Work) Measure {
+	before, after, hasDisplaced := WithDisplaced(before, after)
 	switch {
 	case kind.IsCost():
 		return costRise(before, after)
-	case math.Abs(after.unsized(kind)-before.unsized(kind)) > countTolerance:
+	case hasDisplaced, math.Abs(after.unsized(kind)-before.unsized(kind)) > countTolerance:
 		// The bytes of the two sides are those of different events, so only the counts can tell.
 		if min(after.Count-before.Count, after.Steady-before.Steady) > countTolerance {
 			return BySteady

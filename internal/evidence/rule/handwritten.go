@@ -1,0 +1,34 @@
+package rule
+
+// A hand-written Marshal or Unmarshal method counts as an event, unless a codec inside of it handles most
+// of its bytes. The codec then counts in its place, so a method that gains such a call keeps its count:
+//
+//	func (f *Frame) UnmarshalWire(b []byte) error {
+//		f.head, f.body = b[:20], b[20:]
+//		return json.Unmarshal(f.body, &f.note) // new
+//	}
+//
+// One run cannot tell that from a method that only delegates. Two runs can: Amount.HandWritten falls as
+// Amount.Delegated rises. Extracting a call of a codec into a new method moves only the second figure, and
+// replacing a method by a codec only the first.
+
+// Displaced returns how many events of hand-written methods in one run have given way to a codec inside
+// of such a method in another.
+func Displaced(from, to Amount) float64 {
+	displaced := min(from.HandWritten-to.HandWritten, to.Delegated-from.Delegated)
+	if displaced <= countTolerance {
+		return 0
+	}
+	return displaced
+}
+
+// WithDisplaced adds to each run the events that are [Displaced] in it, and reports whether there were any.
+// The methods may have stopped doing work of their own, but nothing shows that. Their bytes are not known.
+func WithDisplaced(before, after Work) (_, _ Work, changed bool) {
+	events := func(count float64) Amount { return Amount{Count: count, Steady: count, HandWritten: count} }
+	inBefore := Displaced(after.Amount, before.Amount)
+	inAfter := Displaced(before.Amount, after.Amount)
+	before.Amount = before.Plus(events(inBefore), 1)
+	after.Amount = after.Plus(events(inAfter), 1)
+	return before, after, inBefore+inAfter > 0
+}
