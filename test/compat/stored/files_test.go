@@ -50,6 +50,8 @@ var files = []struct {
 	{"trace-3/msgpath.lock", checkTrace3, "4042.000", "4041.000"},
 	{"trace-4/shapes-4.trace", all(checkTrace4, checkRecount), "msgpath trace 4", "msgpath trace 9"},
 	{"trace-4/msgpath.lock", checkTrace4, "n/a", "1.0"},
+	{"trace-4/handwritten.lock", checkHandWritten, "0.000 1.000\n", "0.000 0.000\n"},
+	{"trace-4/handwritten.yaml", checkBudget("trace-4/handwritten.lock"), "delegated:", "unknown:"},
 	{"formats/msgpath.lock", all(checkFacts, checkFormat("lock of bench")), "format: bench", "format: sites"},
 	{"formats/bench.csv", all(checkTotals, checkCopies, checkAllocations), ",allocated_MB,", ",other_MB,"},
 	{"formats/budget.yaml", checkBudget("trace-3/benchmark-3.trace"), "format: trace-3", "format: trace-9"},
@@ -215,6 +217,15 @@ func checkTrace4(_ *testing.T, data []byte) error {
 		"shapes Shape/stream - shapes.init decode 1.000 0.000\n",
 		"shapes Shape/superseded - shapes.(*envelope[...]).Unmarshal decode 2.000 2000.000\n",
 	}))
+}
+
+func checkHandWritten(_ *testing.T, data []byte) error {
+	r, err := verdict.Read(data)
+	var parts []string
+	for _, f := range r.Facts {
+		parts = append(parts, fmt.Sprint(f.Event, " ", f.HandWritten, f.Delegated))
+	}
+	return errors.Join(err, same(parts, []string{"decode 0 1", "decode 1 0", "encode 1 0"}))
 }
 
 // checkRecount expects what release e3698905 counted in the same program.
