@@ -58,7 +58,7 @@ var shapeCounts = map[string]string{
 	"one-buffer":    "decode 1 1000",
 	"decodes-again": "decode 2 1700",
 	"listed-again":  "decode 2 1700",
-	"encodes-again": "encode 2 1001",
+	"offsets":       "decode 1 1000",
 }
 
 func TestShapes(t *testing.T) {

@@ -194,6 +194,10 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		role = "wrapper"
 		flags |= recorder.Wrapper
 	}
+	takesOnlyBytes := x.form == formBytes && f.Type.Params.NumFields() == 1
+	if role != "codec" && e.kind == kinds.Decode && takesOnlyBytes {
+		flags |= recorder.MayRepeat
+	}
 	if s.needsShell(f) {
 		flags |= recorder.Undeferred
 	}
@@ -255,7 +259,7 @@ func (e event) flags() (flags int) {
 // probe returns the statements that count a call of f, whose bytes x gives.
 func (e event) probe(f *ast.FuncDecl, x expression, label string, flags int) (p probe) {
 	value := x.expanded()
-	key := e.keyOf(f, value, flags)
+	key := e.keyOf(f, value)
 	allFlags := strconv.Itoa(flags)
 	if x.mayBeUnsized {
 		p = p.after(fmt.Sprintf("msgpathFlags := %d | msgpath_StreamFlags(%s)", flags, inputCopy))
@@ -311,19 +315,14 @@ func (r *rewriting) noteInlinable(f *ast.FuncDecl) {
 }
 
 // keyOf returns an expression for the input of f besides its bytes: keys, seeds, signatures, a
-// compressor's level, the address of what is encoded. A decode of the same bytes repeats the work
-// whatever it decodes into.
-func (e event) keyOf(f *ast.FuncDecl, data string, flags int) string {
+// compressor's level. A decode of the same bytes repeats the work whatever it decodes into.
+func (e event) keyOf(f *ast.FuncDecl, data string) string {
 	var inputs []string
 	switch e.kind {
 	case kinds.Hash, kinds.Sign, kinds.Verify:
 		inputs = slices.Concat(namesIn(f.Recv, anyType), namesIn(f.Type.Params, anyType))
 	case kinds.Compress:
 		inputs = slices.Concat(namesIn(f.Recv, anyType), namesIn(f.Type.Params, func(t ast.Expr) bool { return !isBytes(t) }))
-	case kinds.Encode:
-		if flags&(recorder.Wrapper|recorder.OwnWrapper) != 0 && !lacksAddress(f) {
-			inputs = namesIn(f.Recv, anyType)
-		}
 	}
 	key := "0"
 	for _, name := range inputs {

@@ -13,6 +13,7 @@ const (
 	Added                  // traces of format 3 lacked it
 	Unsized                // its bytes are not known
 	Undeferred             // a panic skips its End
+	MayRepeat              // a hand-written decode whose only parameter is its bytes, see [siblings]
 )
 
 // local is what the recorder knows about one goroutine.
@@ -37,8 +38,8 @@ func Begin(flags int) (call [CallWords]int64) {
 }
 
 // End counts an event of n bytes at the current call stack. data is those bytes, or nil where
-// they are not in one piece. key identifies all other input, see [Key]; of an encode, only
-// its receiver. It returns the event's counter, or 0.
+// they are not in one piece. key identifies all other input, see [Key]. It returns the
+// event's counter, or 0.
 func End(call [CallWords]int64, label string, flags, n int, data []byte, key uint64) (counter uint64) {
 	if call[callClock] == 0 {
 		return 0
@@ -49,8 +50,8 @@ func End(call [CallWords]int64, label string, flags, n int, data []byte, key uin
 	if isTooSmall && flags&Unsized == 0 {
 		return 0
 	}
-	mayRepeat := call[callParent] != 0 && rankOf(flags) != RankCodec && len(data) > 0
-	isRepeat := mayRepeat && g.nestings[kind].siblings.repeats(siblingInput(call[callParent], label, flags, data, key))
+	mayRepeat := call[callParent] != 0 && flags&MayRepeat != 0
+	isRepeat := mayRepeat && g.nestings[kind].siblings.repeats(siblingInput(call[callParent], label, data))
 	if !isRepeat && isSkipped(call[callRank], flags) {
 		return 0
 	}
@@ -68,9 +69,6 @@ func End(call [CallWords]int64, label string, flags, n int, data []byte, key uin
 	charge(counter, n, nanos)
 	if len(data) == 0 || flags&NoRepeat != 0 || load(&phase) == ProcessWindow {
 		return counter
-	}
-	if kind == Encode {
-		key = 0 // the same output is a repeat, whatever the receiver
 	}
 	content := fingerprint(key, data)
 	e := work{counter: counter, memory: addressOf(data), bytes: n, nanos: nanos}

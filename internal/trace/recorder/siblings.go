@@ -1,6 +1,6 @@
 package recorder
 
-// The hand-written methods that an event calls are taken for its nested messages, and do not count. A call
+// The hand-written methods that an event calls are taken for its nested messages, and do not count. A decode
 // that repeats one of its siblings is no further part of the message, and counts:
 //
 //	func (e *Envelope) UnmarshalWire(b []byte) {
@@ -9,7 +9,8 @@ package recorder
 //	}
 //
 // The two calls must have different call stacks, because a loop over a list may pass equal items through one
-// variable or buffer.
+// buffer. A method with further parameters may read another part each time, and equal fields have equal
+// encodings, so only a decode with the flag MayRepeat is examined.
 
 // siblings has a goroutine's latest calls of hand-written methods inside of other events. Unlike the table
 // recent, it never loses one by chance, so it can decide a count.
@@ -32,12 +33,8 @@ func (s *siblings) repeats(input uint64) (isRepeat bool) {
 	return isRepeat
 }
 
-// siblingInput identifies the work of a method inside of the event parent. Equal parts of a message differ in
-// where they are: in its bytes for a decode, and in the receiver for an encode.
-func siblingInput(parent int64, label string, flags int, data []byte, receiver uint64) uint64 {
-	place := receiver
-	if flags&Decode != 0 {
-		place = addressOf(data)
-	}
-	return fingerprint(Key(mix(mix(0, uint64(parent)), place), label), data)
+// siblingInput identifies a decode inside of the event parent. Equal parts of a message differ in their address.
+func siblingInput(parent int64, label string, data []byte) uint64 {
+	place := mix(mix(0, uint64(parent)), addressOf(data))
+	return fingerprint(Key(place, label), data)
 }

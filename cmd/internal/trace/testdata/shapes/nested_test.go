@@ -41,7 +41,9 @@ func (c *couple) Unmarshal(b []byte) error {
 	return c.second.Unmarshal(b[300:])
 }
 
-func (c *couple) MarshalAgain() []byte {
-	scratch[0] = byte(len(c.first.MarshalPart()))
-	return append(scratch[:1], c.first.MarshalPart()...)
+func (p *part) UnmarshalAt(b []byte, offset int) { p.body = b[offset:][:500] }
+
+func (c *couple) UnmarshalOffsets(b []byte) {
+	c.first.UnmarshalAt(b, 0)
+	c.second.UnmarshalAt(b, 500)
 }

@@ -132,7 +132,7 @@ var cases = map[string]func(){
 	"one-buffer":    func() { new(couple).UnmarshalList(zeros) },
 	"decodes-again": func() { new(couple).UnmarshalAgain(wire) },
 	"listed-again":  func() { new(couple).Unmarshal(wire) },
-	"encodes-again": func() { parts.MarshalAgain() },
+	"offsets":       func() { new(couple).UnmarshalOffsets(wire) },
 }
 
 // With TWICE set, each case does its work twice.
