@@ -48,10 +48,11 @@ var shapeCounts = map[string]string{
 	"shells":      "encode 1 100",
 	"wraps":       "hash 1 1000",
 
-	"reused":   "hash 1 1000",
-	"indirect": "hash 1 1000",
-	"signs":    "",
-	"small":    "encode 1 100",
+	"reused":    "hash 1 1000",
+	"indirect":  "hash 1 1000",
+	"signs":     "",
+	"recovered": "decode 1 500",
+	"small":     "encode 1 100",
 
 	"equal-parts":   "decode 1 1000",
 	"equal-fields":  "encode 1 1000",

@@ -21,6 +21,7 @@
 // compressor are one event, and so are the updates of one CRC; FNV and Adler-32 count each write.
 //
 // A small function keeps being inlined inside a shell, see package shell. One that is generic or has a function
-// literal gets none, and may allocate once more. What a small function of format 3 allocates for its result is
-// checked by its bytes alone. A program without package os writes no trace.
+// literal gets none, and may allocate once more. So may a function that format 3 counted, unless it produces
+// bytes. What a small function of format 3 allocates for its result is checked by its bytes alone. A program
+// without package os writes no trace.
 package instrument

@@ -50,7 +50,7 @@ func (r *rewriting) hashes(e event, isNamed func(*ast.FuncDecl) bool) {
 		}
 		r.markFound(e)
 		r.noteRole(e, symbol, "stream")
-		s.attach(f, p.after("msgpathWhole := msgpath_WholeOf("+self+")"))
+		s.attach(f, e, p.after("msgpathWhole := msgpath_WholeOf("+self+")"))
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	kinds "github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
@@ -33,8 +34,8 @@ func (p probe) deferred() string {
 }
 
 // attach puts the probe of an event into a function, or into a shell around it.
-func (s *source) attach(f *ast.FuncDecl, p probe) {
-	if s.needsShell(f) {
+func (s *source) attach(f *ast.FuncDecl, e event, p probe) {
+	if s.needsShell(f, e) {
 		s.addShell(f, p)
 	} else {
 		s.prepend(f.Body, s.nameResults(f, p.deferred()))
@@ -42,10 +43,14 @@ func (s *source) attach(f *ast.FuncDecl, p probe) {
 }
 
 // needsShell reports whether f may be small enough to be inlined, and so gets a [shell].
-func (s *source) needsShell(f *ast.FuncDecl) bool {
+//
+// A shell misses a call that panics, which format 3 counted. So its events get one only for bytes that they
+// produce, which an ordinary build may keep on the caller's stack.
+func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
 	const budget = 130                                 // nodes; the compiler's is 80, of a more compact tree
 	isGeneric := f.Name.End() != f.Type.Params.Opening // the parser may have dropped the type parameters of a method
-	if f.Body == nil || isGeneric {
+	producesBytes := returnsBytes(f) && e.kind != kinds.Decode
+	if !e.isAdded() && !producesBytes || f.Body == nil || isGeneric {
 		return false
 	}
 	if slices.Contains(s.messageStarts, f) { // a probe around it would be outside of its message

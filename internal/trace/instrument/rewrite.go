@@ -198,7 +198,7 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 	if role != "codec" && e.kind == kinds.Decode && takesOnlyBytes {
 		flags |= recorder.MayRepeat
 	}
-	if s.needsShell(f) {
+	if s.needsShell(f, e) {
 		flags |= recorder.Undeferred
 	}
 	symbol := r.symbol(edit.FuncName(f))
@@ -224,7 +224,7 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 	if x.form == formOffset && x.usesMeter {
 		s.meterWrites(f.Body)
 	}
-	s.attach(f, p)
+	s.attach(f, e, p)
 	return true
 }
 

@@ -119,9 +119,10 @@ var cases = map[string]func(){
 	"shells":  func() { sink += uint64(header{sink}.MarshalOuter()[7]) },
 	"wraps":   func() { digest(&wrapping) },
 
-	"reused":   func() { sink += sponge.Value(wire) },
-	"indirect": func() { digest(&indirect) },
-	"signs":    func() { sink += uint64(ed25519.Sign(key, wire)[0]) },
+	"reused":    func() { sink += sponge.Value(wire) },
+	"indirect":  func() { digest(&indirect) },
+	"signs":     func() { sink += uint64(ed25519.Sign(key, wire)[0]) },
+	"recovered": func() { recovering(func() { new(strict).Unmarshal(wire[:500]) }) },
 	"small": func() {
 		b, _ := (&header{sink}).Marshal()
 		sink += uint64(b[7])

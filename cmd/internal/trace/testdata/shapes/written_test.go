@@ -50,6 +50,13 @@ func (header) UnmarshalText(b []byte) error   { return nil }
 func (header) Marshaled() []byte              { return wire }
 func (header) MarshalSize() int               { return 1000 }
 
+type strict struct{ last byte }
+
+func (s *strict) Unmarshal(b []byte) error {
+	s.last = b[999]
+	return nil
+}
+
 type envelope[T any] struct{ kept []byte }
 
 func (e *envelope[T]) Unmarshal(b []byte) error {
