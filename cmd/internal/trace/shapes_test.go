@@ -52,6 +52,7 @@ var shapeCounts = map[string]string{
 	"indirect":  "hash 1 1000",
 	"signs":     "",
 	"recovered": "decode 1 500",
+	"read-only": "decode 1 1000, encode 1 1000, hash 1 1000",
 	"small":     "encode 1 100",
 
 	"equal-parts":   "decode 1 1000",

@@ -67,7 +67,7 @@ func (e event) pieceProbe(f *ast.FuncDecl, whole, label string) probe {
 	beginPiece := fmt.Sprintf("msgpath_BeginPiece(%s, len(%s))", whole, data)
 	entry := "msgpathStart, msgpathBytes := " + beginPiece + ", " + data
 	endPiece := func(start, piece, isLast string) string {
-		return fmt.Sprintf("msgpath_EndPiece(%s, %s, %s, %s, %s)", whole, start, label, piece, isLast)
+		return fmt.Sprintf("msgpath_EndPiece(%s, %s, %s, msgpath_readOnly(%s), %s)", whole, start, label, piece, isLast)
 	}
 	switch {
 	case name == e.name && name == "Read": // what is read is the work, and an error its end

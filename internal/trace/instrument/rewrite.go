@@ -284,15 +284,15 @@ func (e event) probe(f *ast.FuncDecl, x expression, label string, flags int) (p 
 		p.exit = end("msgpathCall", "int("+value+")", "nil", "0")
 	case e.kind == kinds.Encode || x.usesResults: // the bytes exist only once the function returns
 		p.entry = "msgpathCall, msgpathKey := " + begin + ", uint64(" + key + ")"
-		p.exit = "msgpathBytes := " + value + "; " + end("msgpathCall", "len(msgpathBytes)", "msgpathBytes", "msgpathKey")
+		p.exit = "msgpathBytes := " + value + "; " + end("msgpathCall", "len(msgpathBytes)", "msgpath_readOnly(msgpathBytes)", "msgpathKey")
 	default:
 		p.entry = fmt.Sprintf("msgpathCall, msgpathBytes, msgpathKey := %s, %s, uint64(%s)", begin, value, key)
-		p.exit = end("msgpathCall", "len(msgpathBytes)", "msgpathBytes", "msgpathKey")
+		p.exit = end("msgpathCall", "len(msgpathBytes)", "msgpath_readOnly(msgpathBytes)", "msgpathKey")
 		wanted := "msgpath_Wanted(len(msgpathBytes))"
 		if flags&recorder.AnySize != 0 {
 			wanted = "len(msgpathBytes) > 0"
 		}
-		p.shortcut = fmt.Sprintf("if msgpathBytes := %s; %s { defer %s }", value, wanted, end(begin, "len(msgpathBytes)", "msgpathBytes", key))
+		p.shortcut = fmt.Sprintf("if msgpathBytes := %s; %s { defer %s }", value, wanted, end(begin, "len(msgpathBytes)", "msgpath_readOnly(msgpathBytes)", key))
 	}
 	return p
 }

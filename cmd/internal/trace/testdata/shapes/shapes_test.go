@@ -30,6 +30,7 @@ var (
 	seed     = maphash.MakeSeed()
 	key      = ed25519.NewKeyFromSeed(wire[:ed25519.SeedSize])
 	parts    = &couple{first: part{wire[:500]}, second: part{wire[:500]}}
+	text     = string(wire)
 	zeros    = make([]byte, 1000)
 	indirect = sponge.Indirect{State: new(uint64)}
 	escaped  hash.Hash
@@ -123,6 +124,11 @@ var cases = map[string]func(){
 	"indirect":  func() { digest(&indirect) },
 	"signs":     func() { sink += uint64(ed25519.Sign(key, wire)[0]) },
 	"recovered": func() { recovering(func() { new(strict).Unmarshal(wire[:500]) }) },
+	"read-only": func() {
+		sink += uint64(name{text}.MarshalName()[7])
+		new(header).UnmarshalFixed([]byte(text))
+		new(sponge.State).Write([]byte(text))
+	},
 	"small": func() {
 		b, _ := (&header{sink}).Marshal()
 		sink += uint64(b[7])

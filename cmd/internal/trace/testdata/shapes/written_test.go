@@ -50,6 +50,11 @@ func (header) UnmarshalText(b []byte) error   { return nil }
 func (header) Marshaled() []byte              { return wire }
 func (header) MarshalSize() int               { return 1000 }
 
+// An ordinary build converts a name without copying it, because nothing writes to the bytes.
+type name struct{ text string }
+
+func (n name) MarshalName() []byte { return []byte(n.text) }
+
 type strict struct{ last byte }
 
 func (s *strict) Unmarshal(b []byte) error {
