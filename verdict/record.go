@@ -87,8 +87,8 @@ type Fact struct {
 	Steady      float64 `json:"steady,omitempty" jsonschema:"of a trace: count without its dependence on sizes, buffer growth and scheduling; of allocations only those of own code"`
 	SteadyBytes float64 `json:"steadyBytes,omitempty" jsonschema:"of a trace's allocations: bytes of those that every message makes"`
 
-	HandWritten float64 `json:"handWritten,omitempty" jsonschema:"of a trace: the part of count by the program's own hand-written methods that count by their shape"`
-	Delegated   float64 `json:"delegated,omitempty" jsonschema:"of a trace: the part of count by codecs inside of those methods"`
+	HandWritten float64 `json:"handWritten,omitempty" jsonschema:"of a trace: the part of count by the program's own hand-written codecs and hashes"`
+	Delegated   float64 `json:"delegated,omitempty" jsonschema:"of a trace: the part of count by other codecs and hashes inside of those"`
 }
 
 // Line names the source lines that caused the events of a place.

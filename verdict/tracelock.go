@@ -31,7 +31,7 @@ var sizeMarks = map[string]string{SizeDeclared: "=", SizeFromCopies: "~"}
 //	orders Order - orders.handle alloc 1.000 4864.000 1.000 4864.000
 //	orders Order - orders.handle decode 1.000 4120.000 1.000 1.000 0.000
 //
-// The last number of an allocation is its steady bytes. A decode or encode ends with [Fact.HandWritten] and
+// The last number of an allocation is its steady bytes. Another event ends with [Fact.HandWritten] and
 // [Fact.Delegated], unless both are 0. The bytes of a stream may be n/a.
 func writeTraceLock(w io.Writer, r Record) error {
 	var text strings.Builder
@@ -127,7 +127,7 @@ func (r *Record) readTraceLockLine(line string, terminated bool) (err error) {
 	}
 	words := strings.Fields(strings.TrimPrefix(line, traceRunHead))
 	isAllocation := len(words) > 4 && event.Of(words[4]) == event.Alloc
-	hasParts := len(words) == 10 && (event.Of(words[4]) == event.Decode || event.Of(words[4]) == event.Encode)
+	hasParts := len(words) == 10 && !isAllocation
 	last := line[strings.LastIndexAny(line, " \t")+1:]
 	switch setting, isSetting := strings.CutPrefix(line, traceSettingHead); {
 	case isSetting:

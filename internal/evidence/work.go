@@ -43,8 +43,8 @@ func TreatsAsRepeats(kind event.Kind, runs int, review bool) bool {
 }
 
 // DisplacedNote says what a verdict assumes if rule.WithDisplaced has added events.
-const DisplacedNote = "a hand-written Marshal or Unmarshal method calls a codec on only one side, and is counted on both. " +
-	"If the codec and the method's own code replace each other, the real count is unchanged"
+const DisplacedNote = "a hand-written method calls another codec or hash on only one side, and is counted on both. " +
+	"If that call and the method's own code replace each other, the real count is unchanged"
 
 // SizeNote returns what a verdict on two runs with messages of different size assumes, or "".
 func SizeNote(before, after rule.Work) string {

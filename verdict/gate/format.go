@@ -93,7 +93,7 @@ func (s *subject) inFormatOf(b Budget, run verdict.Record, base *verdict.Record)
 
 // unknownFormatHint is the note for a budget of which [Budget.failsOnlyFormatFour] is true.
 const unknownFormatHint = "only work that traces of format 3 did not count breaks its limits. " +
-	"If it was written for those, raise the limits, or add format: " + string(format.Trace3) + " to leave that work out"
+	"If it was written for those, replace it with the output of gate init, or add format: " + string(format.Trace3) + " to leave that work out"
 
 // failsOnlyFormatFour reports whether a budget of unknown format has failed, and would not with the counts of
 // format 3. It fails all the same: a budget that is written today looks no different, and must see all work.

@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// TestHandWritten moves a codec into and out of hand-written methods.
+// TestHandWritten moves a codec or a hash into and out of hand-written methods.
 func TestHandWritten(t *testing.T) {
 	testutil.Slow(t)
 	program := buildBenchmark(t, "shapes", "./handwritten")
@@ -23,7 +23,10 @@ func TestHandWritten(t *testing.T) {
 		{"parse", "both", "WORSE"},
 		{"parse extracted", "parse inside extracted", "WORSE"},
 		{"parse outside", "parse inside outside", "WORSE"},
+		{"listed", "listed inside", "WORSE"},
+		{"hash", "hash checksum", "WORSE"},
 		{"parse inside", "parse", "BETTER"},
+		{"listed inside", "parse outside", "SAME"},
 		{"parse inside", "parse inside", "SAME"},
 		{"parse outside", "parse inside", "SAME"},
 		{"parse inside", "parse outside", "SAME"},

@@ -10,7 +10,7 @@ package rule
 //
 // One run cannot tell that from a method that only delegates. Two runs can: Amount.HandWritten falls as
 // Amount.Delegated rises. Extracting a call of a codec into a new method moves only the second figure, and
-// replacing a method by a codec only the first.
+// replacing a method by a codec only the first. The same holds for a hand-written hash that calls another hash.
 
 // Displaced returns how many events of hand-written methods in one run have given way to a codec inside
 // of such a method in another.

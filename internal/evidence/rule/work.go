@@ -14,8 +14,8 @@ type Amount struct {
 	SteadyBytes float64 // of allocations: the bytes of those that every message makes
 
 	// Parts of Count, see [Displaced]:
-	HandWritten float64 // hand-written methods that count by their shape
-	Delegated   float64 // codecs inside of those methods
+	HandWritten float64 // hand-written methods of own code
+	Delegated   float64 // codecs and hashes inside of those methods
 }
 
 // Plus returns the sum of a and a share of more.

@@ -31,9 +31,10 @@ func (f *file) resolve(s *stack) *Chain {
 	c.attribute(f.libraryCaller(c))
 	if !c.isCost() {
 		// In place of a codec that it did not cover, format 2 counted a method that wraps it.
-		c.NewCodec = s.label.sinceThree && !f.hasRole(c.Event, c.Frames, "wrapper")
-		c.IsHandWritten = f.hasRole(c.Event, c.Frames[:1], "own wrapper")
-		c.IsDelegated = !c.IsHandWritten && f.hasRole(c.Event, c.Frames, "own wrapper")
+		c.NewCodec = s.label.sinceThree && !f.hasWrapper(c)
+		isHandWritten := func(frame Frame) bool { return f.isHandWritten(c.Event, frame) }
+		c.IsHandWritten = isHandWritten(c.Frames[0])
+		c.IsDelegated = !c.IsHandWritten && slices.ContainsFunc(c.Frames, isHandWritten)
 		isOtherCopy := c.moved && c.Frames[0].Symbol != "bytes.Clone"
 		c.InFormatOne = !s.label.sinceTwo && !isNested && !isOtherCopy
 	}
@@ -79,9 +80,17 @@ func (c *Chain) beginsAt(frame Frame, l label) bool {
 	return c.moved || !isAllocator(frame)
 }
 
-// hasRole reports whether one of some frames has a role among the events of a kind.
-func (f *file) hasRole(kind string, frames []Frame, role string) bool {
-	return slices.ContainsFunc(frames, func(frame Frame) bool { return f.notes.roles[[2]string{kind, plainSymbol(frame)}] == role })
+// hasWrapper reports whether a hand-written method for the same kind of event is in the chain.
+func (f *file) hasWrapper(c *Chain) bool {
+	return slices.ContainsFunc(c.Frames, func(frame Frame) bool { return f.notes.roles[[2]string{c.Event, plainSymbol(frame)}] == "wrapper" })
+}
+
+// isHandWritten reports whether a frame is a method of own code that counts as an event of a kind, unless it
+// passes its bytes on to another codec or hash.
+func (f *file) isHandWritten(kind string, frame Frame) bool {
+	symbol := plainSymbol(frame)
+	isWrapper := ranks[f.notes.roles[[2]string{kind, symbol}]] > recorder.RankCodec
+	return frame.Own && (isWrapper || f.isShapedHash(kind, symbol))
 }
 
 // inRuntime reports whether the runtime has counted the event, and not an instrumented function.

@@ -87,8 +87,8 @@ type Chain struct {
 	Startup               bool     // it does not recur with the messages
 	InFormatOne           bool     // format 1 had such events
 	NewCodec              bool     // format 2 did not cover the codec
-	IsHandWritten         bool     // the event is a hand-written method of own code that counts by its shape
-	IsDelegated           bool     // it is a codec inside of such a method
+	IsHandWritten         bool     // the event is a hand-written codec or hash of own code, which no event names
+	IsDelegated           bool     // it is another one inside of such a method
 
 	// Steady is Count without its dependence on sizes, buffer growth and scheduling.
 	// Of allocations it has only those of own code.

@@ -2,6 +2,7 @@
 package handwritten
 
 import (
+	"hash/crc32"
 	"os"
 	"slices"
 	"strings"
@@ -41,11 +42,41 @@ func (f *frame) UnmarshalBoth(b []byte) {
 
 func (f *frame) UnmarshalExtracted(b []byte) { f.payload.UnmarshalVT(b) }
 
+// Unmarshal has a name that format 3 counted.
+func (f *frame) Unmarshal(b []byte) error {
+	f.head, f.body = b[:20], b[20:]
+	if has("inside") {
+		return f.payload.UnmarshalVT(f.body)
+	}
+	return nil
+}
+
+type digest struct{ sum uint32 }
+
+func (d *digest) Write(p []byte) (int, error) {
+	for _, c := range p {
+		d.sum += uint32(c)
+	}
+	if has("checksum") {
+		d.sum += crc32.ChecksumIEEE(p)
+	}
+	return len(p), nil
+}
+
+func (d *digest) Sum(b []byte) []byte { return append(b, byte(d.sum)) }
+func (d *digest) BlockSize() int      { return 1 }
+
 func BenchmarkHandle(b *testing.B) {
 	for b.Loop() {
 		var f frame
 		if has("parse") {
 			f.UnmarshalFrame(wire)
+		}
+		if has("listed") {
+			f.Unmarshal(wire)
+		}
+		if has("hash") {
+			new(digest).Write(wire)
 		}
 		if has("both") {
 			f.UnmarshalBoth(wire)
