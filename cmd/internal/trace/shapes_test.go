@@ -54,13 +54,6 @@ var shapeCounts = map[string]string{
 	"recovered": "decode 1 500",
 	"read-only": "decode 1 1000, encode 1 1000, hash 1 1000",
 	"small":     "encode 1 100",
-
-	"equal-parts":   "decode 1 1000",
-	"equal-fields":  "encode 1 1000",
-	"one-buffer":    "decode 1 1000",
-	"decodes-again": "decode 2 1700",
-	"listed-again":  "decode 2 1700",
-	"offsets":       "decode 1 1000",
 }
 
 func TestShapes(t *testing.T) {
@@ -157,11 +150,11 @@ func TestShapes(t *testing.T) {
 			exit    int
 			hasHint bool
 		}{
-			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 2}]", verdict.ExitOK, false},
-			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 1}]", verdict.ExitFailed, true},
-			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 0}]", verdict.ExitFailed, false},
-			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 1}]\nformat: trace-4", verdict.ExitFailed, false},
-			{"limits: [{path: Shape/listed-again, metric: decodes/msg, max: 1}]\nformat: trace-3", verdict.ExitOK, false},
+			{"limits: [{path: Shape/superseded, metric: decodes/msg, max: 2}]", verdict.ExitOK, false},
+			{"limits: [{path: Shape/superseded, metric: decodes/msg, max: 1}]", verdict.ExitFailed, true},
+			{"limits: [{path: Shape/superseded, metric: decodes/msg, max: 0}]", verdict.ExitFailed, false},
+			{"limits: [{path: Shape/superseded, metric: decodes/msg, max: 1}]\nformat: trace-4", verdict.ExitFailed, false},
+			{"limits: [{path: Shape/superseded, metric: decodes/msg, max: 1}]\nformat: trace-3", verdict.ExitOK, false},
 		} {
 			budget, err := gate.Parse("budget.yaml", []byte(test.text))
 			if err != nil {

@@ -137,7 +137,6 @@ func (f *file) isPart(c *Chain, s *stack) (part, nested bool) {
 	compresses := kind == event.Compress || kind == event.Decompress
 	handWritten := false
 	inWrapper := false
-	isRepeat := s.variant == recorder.VariantRepeated && !f.asFormatThree
 	for i, frame := range c.Frames {
 		switch outer, outerIsAdded := f.rankOf(kind, frame); {
 		case i == 0 && !c.moved: // the event's own function
@@ -145,8 +144,6 @@ func (f *file) isPart(c *Chain, s *stack) (part, nested bool) {
 		case outer == 0:
 		case c.unsized: // without bytes, it cannot take the place of a wrapper
 			return true, false
-		case isRepeat && outer > recorder.RankCodec:
-			return false, true
 		case outer > rank: // the recorder drops a wrapper that delegates
 			inWrapper = true
 		case compresses && s.label.isStream && frame.pkg != c.Frames[0].pkg: // one stream feeds another

@@ -194,10 +194,6 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		role = "wrapper"
 		flags |= recorder.Wrapper
 	}
-	takesOnlyBytes := x.form == formBytes && f.Type.Params.NumFields() == 1
-	if role != "codec" && e.kind == kinds.Decode && takesOnlyBytes {
-		flags |= recorder.MayRepeat
-	}
 	if s.needsShell(f, e) {
 		flags |= recorder.Undeferred
 	}

@@ -13,7 +13,6 @@ const (
 	Added                  // traces of format 3 lacked it
 	Unsized                // its bytes are not known
 	Undeferred             // a panic skips its End
-	MayRepeat              // a hand-written decode whose only parameter is its bytes, see [siblings]
 )
 
 // local is what the recorder knows about one goroutine.
@@ -50,18 +49,10 @@ func End(call [CallWords]int64, label string, flags, n int, data []byte, key uin
 	if isTooSmall && flags&Unsized == 0 {
 		return 0
 	}
-	mayRepeat := call[callParent] != 0 && flags&MayRepeat != 0
-	isRepeat := mayRepeat && g.nestings[kind].siblings.repeats(siblingInput(call[callParent], label, data))
-	if !isRepeat && isSkipped(call[callRank], flags) {
-		return 0
-	}
 	nanos := clock() - call[callClock]
 	variant, isRecorded := g.nestings[kind].settle(call, flags, int64(n))
 	if !isRecorded {
 		return 0
-	}
-	if isRepeat && variant != VariantSuperseded {
-		variant = VariantRepeated
 	}
 	if counter = countHere(label, variant, n); counter == 0 || variant == VariantSuperseded {
 		return 0

@@ -106,6 +106,5 @@ const (
 const (
 	VariantAdded      = "added"      // format 3 did not count these calls
 	VariantUnsized    = "unsized"    // likewise, and their bytes are not known
-	VariantRepeated   = "repeated"   // these calls repeat a sibling, and so are no nested messages
 	VariantSuperseded = "superseded" // only format 3 counts these calls, because it did not see what they delegate to
 )

@@ -24,10 +24,6 @@ type nesting struct {
 	depth uint32 // events in progress, see hasDepth
 	rank  int64  // of the innermost of them; 0 if it is not known
 
-	begun     int64 // events so far
-	innermost int64 // the value of begun for the innermost event in progress; 0 outside of any
-	siblings  siblings
-
 	// Bytes of finished events:
 	byCodecs    int64 // of RankCodec
 	byWrappers  int64 // of RankCodec and RankWrapper
@@ -38,7 +34,6 @@ type nesting struct {
 const (
 	callClock = iota
 	callRank
-	callParent
 	callByCodecs
 	callByWrappers
 	callByOldCodecs
@@ -49,20 +44,12 @@ const (
 // methods that only have the shape of a codec delegate, and would hide a repeat of what they call.
 func hasDepth(flags int) bool { return flags&Added == 0 || rankOf(flags) == RankCodec }
 
-// isSkipped reports whether an event inside of one of some rank is a nested message that need not be
-// recorded. The analysis would discard it, and a message may have thousands.
-func isSkipped(outerRank int64, flags int) bool {
-	isNestedMessage := flags&(Decode|Encode) != 0 && outerRank == rankOf(flags)
-	return isNestedMessage && flags&Added != 0
-}
-
 func (s *nesting) enter(flags int) (call [CallWords]int64) {
-	if s.rank == RankCodec && isSkipped(s.rank, flags) { // a hand-written method may yet repeat a sibling
-		return call
+	isNestedMessage := flags&(Decode|Encode) != 0 && s.rank == rankOf(flags)
+	if isNestedMessage && flags&Added != 0 {
+		return call // the analysis would discard it, and a message may have thousands
 	}
-	call = [CallWords]int64{clock(), s.rank, s.innermost, s.byCodecs, s.byWrappers, s.byOldCodecs}
-	s.begun++
-	s.innermost = s.begun
+	call = [CallWords]int64{clock(), s.rank, s.byCodecs, s.byWrappers, s.byOldCodecs}
 	s.rank = rankOf(flags)
 	if flags&Undeferred != 0 {
 		s.rank = 0 // or all events after a panic would seem to be inside of this one
@@ -75,7 +62,6 @@ func (s *nesting) enter(flags int) (call [CallWords]int64) {
 
 func (s *nesting) leave(call [CallWords]int64, flags int) {
 	s.rank = call[callRank]
-	s.innermost = call[callParent]
 	if hasDepth(flags) {
 		s.depth--
 	}

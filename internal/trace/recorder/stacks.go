@@ -78,15 +78,6 @@ func counterOfStack(label, variant string) uint64 {
 	return counter
 }
 
-// keyHere identifies the goroutine's call stack.
-func keyHere() (key uint64) {
-	systemstack(func() {
-		var buffer [maxDepth]uint64
-		key = keyOf(buffer[:callStack(&buffer)], "")
-	})
-	return key
-}
-
 // cached returns the counter of a key in a window, or 0 if it has none yet.
 func cached(key, window uint64) uint64 {
 	if s := slotFor(key); s != nil && load(&s.key) == key {

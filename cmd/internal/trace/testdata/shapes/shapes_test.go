@@ -29,9 +29,7 @@ var (
 	pair     = paired{salted{sha256.New()}, sha256.New()}
 	seed     = maphash.MakeSeed()
 	key      = ed25519.NewKeyFromSeed(wire[:ed25519.SeedSize])
-	parts    = &couple{first: part{wire[:500]}, second: part{wire[:500]}}
 	text     = string(wire)
-	zeros    = make([]byte, 1000)
 	indirect = sponge.Indirect{State: new(uint64)}
 	escaped  hash.Hash
 	sink     uint64
@@ -133,13 +131,6 @@ var cases = map[string]func(){
 		b, _ := (&header{sink}).Marshal()
 		sink += uint64(b[7])
 	},
-
-	"equal-parts":   func() { new(couple).UnmarshalParts(zeros) },
-	"equal-fields":  func() { parts.MarshalParts() },
-	"one-buffer":    func() { new(couple).UnmarshalList(zeros) },
-	"decodes-again": func() { new(couple).UnmarshalAgain(wire) },
-	"listed-again":  func() { new(couple).Unmarshal(wire) },
-	"offsets":       func() { new(couple).UnmarshalOffsets(wire) },
 }
 
 // With TWICE set, each case does its work twice.
