@@ -22,8 +22,9 @@
 // outcome.Problem has the outcome of each kind.
 //
 // 3. An exact count rose at a place: one event at one call site of one node, or in total if the sides are
-// broken down differently. rule.ShiftOf decides, within rule.Sides.CountTolerance. A fall elsewhere does
-// not offset it, except in a trace of format 1, whose call sites are functions that may be renamed.
+// broken down differently. rule.ShiftOf decides, within rule.Sides.CountTolerance. Falls at other sites of
+// the same node offset it, unless their total or its bytes rose (settleMoves in package diff). In a trace of
+// format 1, whose call sites are functions that may be renamed, any fall of the same event does.
 //
 // 4. The bytes at such a place rose. They are compared like counts if [Comparison.HasExactBytes], not at
 // all if [Comparison.OtherWorkload] says so, and else within rule.Sides.ByteTolerance.
@@ -38,7 +39,7 @@
 // two sides are clearly apart (rule/recycling.go).
 //
 // 6. A strict option is set. Sampled allocations then fail by rule.AllocationsRose. A time fails if it
-// is slower at rule.Alpha and rule.TimeIsMaterial. Against msgpath's own lock, a fall fails too.
+// is slower at rule.Alpha and rule.TimeIsMaterial. Against msgpath's own lock, a fall or a move fails too.
 //
 // # How msgpath check fails
 //

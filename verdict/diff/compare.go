@@ -55,6 +55,7 @@ type Result struct {
 
 	Totals []Totals `json:"totals,omitempty"` // of each series with a changed count: the failing first, then the most changed
 
+	hasMoves       bool             // work has moved between the call sites of a node, as Notes say
 	decodesChanged bool             // so they were counted, even if they are Absent
 	advisory       map[string]Cause // the changed counts among Rises and Falls, by sentence
 }
@@ -77,8 +78,8 @@ type Options struct {
 	// interleaved runs: otherwise a difference in machine load looks like slower code.
 	StrictTimes bool
 
-	// EveryChange also fails the comparison if a count fell. Use it for a lock file, because a stale lock would
-	// let the removed work come back unnoticed.
+	// EveryChange also fails the comparison if a count fell or moved to another call site. Use it for a lock
+	// file, because a stale lock would let the removed work come back unnoticed.
 	EveryChange bool
 
 	// StrictAllocs fails the comparison for more allocations or allocated bytes, and if no
@@ -103,6 +104,7 @@ type comparison struct {
 	noise    map[string]noisyLine                                  // by line, or without call stacks by call site
 	chains   map[*verdict.Index]map[verdict.Series][]verdict.Chain // cache of stacksOf
 	totals   []Totals
+	moves    []move
 
 	review           *review // nil in [Compare]
 	gatedAllocations bool    // some were compared under StrictAllocs
@@ -172,7 +174,8 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 	c.reportTimeCaveats(r.Times)
 	c.reportAdvice(&r)
 	c.reportCosts(&r, o)
-	r.Exit = o.outcomeOf(r.Causes)
+	r.hasMoves = len(c.moves) > 0
+	r.Exit = o.outcomeOf(r)
 	if r.Exit == verdict.ExitOK && !c.hasProblem() {
 		c.requireVerdict(r, o)
 	}
@@ -200,8 +203,10 @@ func legendOf(changes []Change) string {
 }
 
 // outcomeOf returns the outcome that changed counts call for.
-func (o Options) outcomeOf(causes []Cause) int {
-	if slices.ContainsFunc(causes, func(c Cause) bool { return o.EveryChange || !c.Better }) {
+func (o Options) outcomeOf(r Result) int {
+	hasRise := slices.ContainsFunc(r.Causes, func(c Cause) bool { return !c.Better })
+	hasChange := len(r.Causes) > 0 || r.hasMoves
+	if hasRise || o.EveryChange && hasChange {
 		return verdict.ExitFailed
 	}
 	return verdict.ExitOK

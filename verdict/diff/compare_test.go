@@ -157,13 +157,6 @@ func TestCompareRecords(t *testing.T) {
 			}
 			return r
 		}, 1, []string{"WORSE: relay/retry.go:9 hashes every message once more, on zerocopy (micro node)"}},
-		{"work that moved", func(r verdict.Record) verdict.Record {
-			r.Facts = slices.DeleteFunc(r.Facts, func(f verdict.Fact) bool { return f.Series.Name() == "micro zerocopy" && f.Event == "decode" })
-			return add(r, "micro", "zerocopy", "node", "relay.handler", "decode")
-		}, 1, []string{
-			"WORSE: relay.handler decodes every message once more, on zerocopy (micro node)",
-			"BETTER: relay/validate.go:86 decodes every message once less, on zerocopy (micro node)",
-		}},
 		{"larger messages", func(r verdict.Record) verdict.Record {
 			return edit(r, "micro zerocopy", func(f *verdict.Fact) { f.Bytes += 12 })
 		}, 1, []string{"WORSE: the code at relay/dispatch.go:29 and relay/validate.go:86 decodes and hashes 12 B more of every message, on zerocopy (micro node)"}},

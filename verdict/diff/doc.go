@@ -9,7 +9,8 @@
 //   - 3: a run is invalid, all its counts fell to 0, or one side did not count
 //   - 4: nothing was compared
 //
-// If several apply, 3 takes precedence over 1, and 1 over 4.
+// If several apply, 3 takes precedence over 1, and 1 over 4. Work that moves between the call sites of one
+// node is no rise, and gets a note.
 //
 // Times and allocations are advisory unless [Options] say otherwise, but [Result.Headline] states
 // each significant rise. One time metric of each series is tested: by a paired t-test if the runs were

@@ -62,6 +62,16 @@ func (c Change) delta() (delta float64, ofBytes bool) {
 	return count, false
 }
 
+func (c Change) rose() bool {
+	delta, _ := c.delta()
+	return delta > 0
+}
+
+func (c Change) fell() bool {
+	delta, _ := c.delta()
+	return delta < 0
+}
+
 // like reports whether two facts changed by as much, apart from rounding.
 func (c Change) like(other Change) bool {
 	a, aBytes := c.delta()
@@ -84,6 +94,7 @@ func (c *comparison) compareFacts(o Options) (changes []Change, equal int) {
 		changes = append(changes, changed...)
 		equal += same
 	}
+	c.reportMoves()
 	slices.SortFunc(changes, func(a, b Change) int { return verdict.ComparePlaces(a.Place, b.Place) })
 	return changes, equal
 }
@@ -102,27 +113,32 @@ func (c *comparison) comparePlaces(p evidence.Pair) (changes []Change, equal int
 			change.Runs = cmp.Or(count.Runs, bytes.Runs)
 		}
 		delta, _ := change.delta()
-		gone := slices.Contains(p.GoneNodes, place.Node) || c.goneSites[place.Site]
-		switch {
-		case delta == 0:
+		if delta == 0 {
 			equal++
-		case delta > 0 || !gone: // what is gone has not improved: its work may go on uncounted
-			change.lines = changedLines(c.Before.LinesAt(place), c.After.LinesAt(place), delta)
-			if len(change.lines) == 0 && change.After == 0 && !isTraced(p) {
-				change.lines = c.skippedLine(place)
-			}
-			changes = append(changes, change)
+			continue
 		}
+		change.lines = changedLines(c.Before.LinesAt(place), c.After.LinesAt(place), delta)
+		if len(change.lines) == 0 && change.After == 0 && !isTraced(p) {
+			change.lines = c.skippedLine(place)
+		}
+		changes = append(changes, change)
+	}
+
+	// What is gone has not improved: its work may go on uncounted.
+	isGone := func(change Change) bool {
+		return change.fell() && (slices.Contains(p.GoneNodes, change.Node) || c.goneSites[change.Site])
 	}
 	if isTraced(p) {
+		changes = slices.DeleteFunc(changes, isGone)
 		settled := withoutMoves(changes, tolerance)
 		equal += max(0, len(changes)-len(settled))
-		changes = settled
+		return append(settled, c.compareByteTotals(p, settled)...), equal
 	}
 	if !exactBytes {
 		changes = append(changes, c.compareByteTotals(p, changes)...)
 	}
-	return changes, equal
+	changes, moved := c.settleMoves(p, changes)
+	return slices.DeleteFunc(changes, isGone), equal + moved
 }
 
 // skippedLine returns the line of work that a node no longer does, for a baseline without lines, such as a
@@ -149,7 +165,6 @@ type amounts struct{ count, bytes sides }
 // amountsOf returns the facts of a pair by place. A run without a fact has it 0 times.
 func (c *comparison) amountsOf(p evidence.Pair) map[verdict.Place]amounts {
 	all := make(map[verdict.Place]amounts)
-	zeros := func() sides { return sides{make([]float64, len(p.Before)), make([]float64, len(p.After))} }
 	add := func(record *verdict.Index, side func(sides) []float64) {
 		position := make(map[int]int) // by number of the run
 		for i, run := range record.RunsOf(p.Series) {
@@ -165,7 +180,7 @@ func (c *comparison) amountsOf(p evidence.Pair) map[verdict.Place]amounts {
 			}
 			at, known := all[f.Place]
 			if !known {
-				at = amounts{zeros(), zeros()}
+				at = amounts{zeroSides(p), zeroSides(p)}
 				all[f.Place] = at
 			}
 			side(at.count)[i] += f.Count
@@ -222,7 +237,21 @@ func withoutMoves(changes []Change, tolerance float64) (settled []Change) {
 // sides are values of each run before and after the change.
 type sides struct{ before, after []float64 }
 
+func zeroSides(p evidence.Pair) sides {
+	return sides{make([]float64, len(p.Before)), make([]float64, len(p.After))}
+}
+
 func (s sides) known() bool { return len(s.before) > 0 && len(s.after) > 0 }
+
+// add adds the values of the same runs.
+func (s sides) add(other sides) {
+	for i, value := range other.before {
+		s.before[i] += value
+	}
+	for i, value := range other.after {
+		s.after[i] += value
+	}
+}
 
 // changedLines returns the source lines behind a change: of a rise those after it, of a
 // fall those before it. If the other side has all but some of them, these are the cause.

@@ -57,7 +57,7 @@ func Review(before, after verdict.Record, o Options, accepted ...Acceptance) Res
 		r.Notes = append(r.Notes, note+": "+list(abridge(unique(excused[note]))))
 	}
 
-	r.Exit = o.outcomeOf(r.Causes)
+	r.Exit = o.outcomeOf(r)
 	r.conclude()
 	return r
 }

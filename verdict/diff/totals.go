@@ -67,7 +67,10 @@ func (t *Totals) addExact(kind event.Kind, unit string, runs sides, deltas []flo
 	if slices.Max(deltas) > 0 {
 		pick = slices.Max
 	}
-	t.Rows = append(t.Rows, Total{Event: kind.String(), Unit: unit, Before: pick(runs.before), After: pick(runs.after)})
+	row := Total{Event: kind.String(), Unit: unit, Before: pick(runs.before), After: pick(runs.after)}
+	if before, after := row.cells(); before != after { // they are equal if the work has moved to another node
+		t.Rows = append(t.Rows, row)
+	}
 }
 
 // addTotal records the total of a traced event that has changed by some measure, as the changes explain it.

@@ -1,0 +1,128 @@
+package diff
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// A move is work of one kind that has gone from some call sites of a node to others of the same node.
+type move struct {
+	total    Change // over those sites
+	from, to []Change
+}
+
+// settleMoves replaces the changes of one event on one node by the change of their total, if some rose, others
+// fell, and neither the total nor its bytes rose. It also returns the number of such totals that did not change.
+func (c *comparison) settleMoves(p evidence.Pair, changes []Change) (settled []Change, equal int) {
+	byNode := make(map[verdict.Place][]Change)
+	for _, change := range changes {
+		node := change.Place
+		node.Site = "-"
+		byNode[node] = append(byNode[node], change)
+	}
+	var amounts map[verdict.Place]amounts
+	for node, group := range byNode {
+		m := move{
+			from: slices.DeleteFunc(slices.Clone(group), Change.rose),
+			to:   slices.DeleteFunc(slices.Clone(group), Change.fell),
+		}
+		lacksSite := slices.ContainsFunc(group, func(change Change) bool { return change.Site == "-" })
+		if len(m.from) == 0 || len(m.to) == 0 || lacksSite {
+			settled = append(settled, group...)
+			continue
+		}
+		if amounts == nil {
+			amounts = c.amountsOf(p)
+		}
+		m.total = c.totalOver(p, node, group, amounts)
+		if m.total.rose() {
+			settled = append(settled, group...)
+			continue
+		}
+		c.moves = append(c.moves, m)
+		switch {
+		case !m.total.fell():
+			equal++
+		case !slices.ContainsFunc(m.from, func(from Change) bool { return c.goneSites[from.Site] }):
+			// Only then is the fall a saving: the work of a site that is gone may go on uncounted.
+			settled = append(settled, m.total)
+		}
+	}
+	return settled, equal
+}
+
+// totalOver sums the changed sites of a node in each run. It leaves out the others, because one whose count
+// varies would widen the tolerance. The lines of the total are those of the sites that fell.
+func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Change, at map[verdict.Place]amounts) Change {
+	total := Change{Place: node, Of: len(p.After)}
+	counts, bytes := zeroSides(p), zeroSides(p)
+	added := make(map[verdict.Place]bool) // rounded bytes are a second change of their site
+	for _, change := range changes {
+		if !added[change.Place] {
+			added[change.Place] = true
+			counts.add(at[change.Place].count)
+			bytes.add(at[change.Place].bytes)
+		}
+		if change.fell() {
+			total.lines = append(total.lines, change.lines...)
+		}
+	}
+	slices.Sort(total.lines)
+	total.lines = slices.Compact(total.lines)
+
+	count := rule.ShiftOf(counts.before, counts.after, p.Sides().CountTolerance())
+	total.Before = count.Before
+	total.After = count.After
+	total.Runs = count.Runs
+	if tolerance, comparable := c.byteTolerance(p, total.kind(), slices.Max(bytes.before)); comparable {
+		shift := rule.ShiftOf(bytes.before, bytes.after, tolerance)
+		total.BytesBefore = shift.Before
+		total.BytesAfter = shift.After
+		total.Runs = max(count.Runs, shift.Runs)
+	}
+	return total
+}
+
+// byteTolerance returns by how much some bytes per message of an event may differ, and false if they cannot be compared.
+func (c *comparison) byteTolerance(p evidence.Pair, kind event.Kind, bytes float64) (tolerance float64, comparable bool) {
+	if c.HasExactBytes(p) {
+		return p.Sides().CountTolerance(), true
+	}
+	comparable = c.OtherWorkload(p) == "" && c.values(p, kind.BytesMetric()).known()
+	return p.Sides().ByteTolerance(bytes, 0), comparable
+}
+
+// reportMoves adds a note for each set of sites between which work has moved.
+func (c *comparison) reportMoves() {
+	slices.SortFunc(c.moves, func(a, b move) int { return verdict.ComparePlaces(a.total.Place, b.total.Place) })
+	var routes []string
+	places := make(map[string][]Change) // by route
+	for _, m := range c.moves {
+		route := fmt.Sprintf("%s moved from %s to %s", pluralOf(m.total.kind()), sitesOf(m.from, false), sitesOf(m.to, true))
+		routes = append(routes, route)
+		places[route] = append(places[route], m.total)
+	}
+	for _, route := range unique(routes) {
+		c.note(route+", "+where(places[route]), "")
+	}
+}
+
+// sitesOf lists the call sites of some changes, as "archive.archive (archive/archive.go:251)".
+func sitesOf(changes []Change, withLines bool) string {
+	var names []string
+	for _, change := range changes {
+		name := change.Site
+		if withLines && len(change.lines) > 0 {
+			name += " (" + strings.Join(change.lines, ", ") + ")"
+		}
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return list(abridge(slices.Compact(names)))
+}
