@@ -130,13 +130,32 @@ func (s *stripper) emptyFunctions(file *ast.File) {
 			var zeros []string
 			for _, r := range f.Type.Results.List {
 				for range max(1, len(r.Names)) {
-					zeros = append(zeros, "*new("+types.ExprString(r.Type)+")")
+					zeros = append(zeros, s.zeroOf(r.Type))
 				}
 			}
 			body = "{ return " + strings.Join(zeros, ", ") + " }"
 		}
 		s.cut(f.Body.Pos(), f.Body.End(), body)
 	}
+}
+
+// zeroOf spells the zero value of a type as a programmer would. *new(T) would serve for all, but once it is
+// inlined it changes the stack layout of the caller, whose code then differs from the production build.
+func (s *stripper) zeroOf(typ ast.Expr) string {
+	switch t := s.TypesInfo.TypeOf(typ).Underlying().(type) {
+	case *types.Struct, *types.Array:
+		return types.ExprString(typ) + "{}"
+	case *types.Basic:
+		switch {
+		case t.Info()&types.IsBoolean != 0:
+			return "false"
+		case t.Info()&types.IsString != 0:
+			return `""`
+		case t.Info()&types.IsNumeric != 0:
+			return "0"
+		}
+	}
+	return "nil"
 }
 
 func (s *stripper) visit(n ast.Node) bool {

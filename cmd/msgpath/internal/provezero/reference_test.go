@@ -15,6 +15,9 @@ import (
 
 const testCounters = "example.org/counters"
 
+// countTypes are what off.go needs of the rest of its package.
+const countTypes = "\ntype (\n\tSiteCounts struct{}\n\tSiteLines struct{}\n)\n"
+
 // stripped type-checks src against the counters package of the project and strips it,
 // as a package with this import path.
 func stripped(t *testing.T, path, src string) (string, error) {
@@ -25,7 +28,7 @@ func stripped(t *testing.T, path, src string) (string, error) {
 	}
 	fset := token.NewFileSet()
 	known := imports{}
-	text := string(off) + "\ntype (\n\tSiteCounts struct{}\n\tSiteLines struct{}\n)\n"
+	text := string(off) + countTypes
 	known[testCounters] = check(t, fset, known, testCounters, text).Types
 	pkg := check(t, fset, known, path, src)
 	files, _, err := strip(pkg, testCounters)
@@ -135,7 +138,7 @@ func TestStripRefuses(t *testing.T) {
 // alone has.
 func TestStripCounters(t *testing.T) {
 	const body = "package p\n\nfunc f(n int) {\n\tg(n)\n}\n\nfunc g(n int) (a, b int, c []string) { return n, n, nil }\n"
-	const empty = "package p\n\nfunc f(n int) {}\n\n\n\nfunc g(n int) (a, b int, c []string) { return *new(int), *new(int), *new([]string) }\n"
+	const empty = "package p\n\nfunc f(n int) {}\n\n\n\nfunc g(n int) (a, b int, c []string) { return 0, 0, nil }\n"
 	for _, tt := range []struct{ name, head, want string }{
 		{"production", "//go:build !msgpathcounters\n\n", empty},
 		{"both builds", "// A comment.\n\n", body},
@@ -147,5 +150,17 @@ func TestStripCounters(t *testing.T) {
 				t.Errorf("strip gives %v\n%s\nwant\n%s", err, got, tt.want)
 			}
 		})
+	}
+}
+
+// Any other spelling of a zero value can change the machine code of a caller, and fail a correct program.
+func TestStripKeepsCountersThatDoNothing(t *testing.T) {
+	off, err := os.ReadFile("../../../../counters/off.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	src := string(off) + countTypes
+	if out, err := stripped(t, testCounters, src); err != nil || out != src {
+		t.Errorf("strip gives %v\n%s", err, out)
 	}
 }
