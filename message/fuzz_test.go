@@ -45,7 +45,12 @@ func FuzzDecoders(f *testing.F) {
 // Random fields, mostly well-formed: known and unknown numbers, each wire type,
 // numbers in more bytes than needed, groups, and a cut at the end.
 func TestDecodersAgree(t *testing.T) {
-	known, edge := []uint64{1, 2, 3, 10, 11, 21, 31}, []uint64{4, 101, 1<<29 - 1, 0, 1 << 29, 1<<31 - 1, 1 << 31, 1<<61 - 1}
+	var known []uint64
+	fields := new(pb.WakuMessage).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		known = append(known, uint64(fields.Get(i).Number()))
+	}
+	edge := []uint64{4, 101, 1<<29 - 1, 0, 1 << 29, 1<<31 - 1, 1 << 31, 1<<61 - 1}
 	numbers := rapid.SampledFrom(slices.Concat(slices.Repeat(known, 10), edge))
 	rapid.Check(t, func(rt *rapid.T) {
 		var wire []byte
@@ -58,6 +63,34 @@ func TestDecodersAgree(t *testing.T) {
 			checkEnvelopes(rt, wire, limits)
 		}
 	})
+}
+
+// Every field of message.proto, in each wire type. Random cases would miss a new field now and then.
+func TestDecodersKnowEveryField(t *testing.T) {
+	fields := new(pb.WakuMessage).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		isDecoded := false
+		for typ, value := range map[protowire.Type][]byte{
+			protowire.VarintType:  {1},
+			protowire.Fixed32Type: {1, 0, 0, 0},
+			protowire.Fixed64Type: {1, 0, 0, 0, 0, 0, 0, 0},
+			protowire.BytesType:   {2, 0x08, 1}, // valid as text, as a message and as packed varints
+		} {
+			wire := append(protowire.AppendTag(nil, field.Number(), typ), value...)
+			copied, err := message.Copying.Decode(wire)
+			if err != nil || !copied.ProtoReflect().Has(field) {
+				continue
+			}
+			isDecoded = true
+			if aliased, err := message.Aliasing.Decode(wire); err != nil || !proto.Equal(copied, aliased) {
+				t.Errorf("the aliasing decoder gives %v, %v, want %v: add the field %s to decodeAliasing", aliased, err, copied, field.Name())
+			}
+		}
+		if !isDecoded {
+			t.Errorf("no value of this test sets the field %s", field.Name())
+		}
+	}
 }
 
 func appendField(t *rapid.T, b []byte, num uint64, depth int) []byte {

@@ -20,7 +20,8 @@ type suite struct {
 // representativeTests cover hashing, decoding and the relay protocol in a few seconds.
 var representativeTests = []suite{
 	{"./message", []string{
-		"TestBlake3Vectors", "TestWakuSHA256Vectors", "TestHashCoverage", "TestDecodersAgree", "TestWireCases", "TestSealRoundTrip",
+		"TestBlake3Vectors", "TestWakuSHA256Vectors", "TestHashCoverage", "TestDecodersAgree", "TestDecodersKnowEveryField",
+		"TestWireCases", "TestSealRoundTrip",
 	}},
 	{"./relay", []string{
 		"TestPublishBytes", "TestEveryValidatorOnce", "TestRefusedByValidators", "TestBadMessages", "TestDuplicates",
