@@ -4,18 +4,23 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Check returns the outcome of each criterion for a run and the source tree in dir. The only
-// error is the context's.
+// Check returns the outcome of each criterion for a run and the source tree in dir. It fails
+// only if the context ends, or the program lacks its acceptance budget.
 func Check(ctx context.Context, dir string, run verdict.Record) ([]verdict.Criterion, error) {
+	budget, err := msgpath.Budget("acceptance")
+	if err != nil {
+		return nil, fmt.Errorf("acceptance: %w", err)
+	}
 	source := checkout(dir)
 	criteria := []verdict.Criterion{
 		source.runTests(ctx, representativeTests).of("Representative tests pass"),
 		source.inspectProduction(ctx).of("The production binary builds and contains no counters"),
 		repeatability(&run).of(fmt.Sprintf("Two consecutive micro runs differ by less than %d %% in msg/s", maxDifference)),
-		macroCounts(&run).of(fmt.Sprintf("Macro baseline has at least %d decodes and %d to %d hashes per message", minDecodes, minHashes, maxHashes)),
+		macroCounts(&run, budget).of("Macro baseline stays within the bounds of the acceptance budget"),
 		source.compareDocument(ctx, &run).of("The baseline document is committed, and no decode or hash count exceeds it"),
 		source.findUncounted(ctx).of("msgpath vet finds no uncounted work in the node"),
 		findWriter(ctx, watchedOptions()).of("No stage writes to a shared message"),

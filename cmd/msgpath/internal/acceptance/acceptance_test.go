@@ -26,7 +26,7 @@ func expect(t *testing.T, got result, outcome, evidence string) {
 	}
 }
 
-// example returns a real result of msgpath bench all.
+// example returns a frozen result of msgpath bench all.
 func example(t *testing.T, name string) *verdict.Record {
 	t.Helper()
 	r, err := verdict.ReadFiles(filepath.Join(root, "docs/examples", name))
@@ -126,24 +126,43 @@ func TestRepeatability(t *testing.T) {
 	expect(t, repeatability(r), verdict.CriterionNotRun, "valid runs 1 and 2")
 }
 
+// publishedBounds are those of the published benchmark. The built-in budget may have others.
+const publishedBounds = `
+limits:
+  - {scenario: macro, path: baseline, metric: [decodes/msg, hashes/msg], min: 4}
+  - {scenario: macro, path: baseline, metric: hashes/msg, max: 6}
+  - {scenario: macro, path: baseline, node: receiver, metric: decodes/msg, max: 4}
+  - {scenario: macro, path: envelope, metric: decodes/msg, max: 0}
+`
+
 func TestMacroCounts(t *testing.T) {
-	expect(t, macroCounts(example(t, "before.json")), verdict.CriterionPass, "6 decodes (4 on the receiver) and 5 hashes")
-	expect(t, macroCounts(new(verdict.Record)), verdict.CriterionNotRun, "needs counts")
-	for _, tt := range []struct {
-		event, want string
-		factor      float64
-	}{{"decode", "3 to 6 decodes", 0.5}, {"hash", "2.5 to 5 hashes", 0.5}, {"hash", "5 to 7.5 hashes", 1.5}} {
+	budget := []byte(publishedBounds)
+	scaled := func(event string, factor float64) *verdict.Record {
 		r := example(t, "before.json")
 		for i, f := range r.Facts {
-			if f.Run == 2 && f.Event == tt.event {
-				r.Facts[i].Count *= tt.factor
+			if f.Run == 2 && f.Event == event {
+				r.Facts[i].Count *= factor
 			}
 		}
-		expect(t, macroCounts(r), verdict.CriterionFail, tt.want)
+		return r
 	}
+	expect(t, macroCounts(example(t, "before.json"), budget), verdict.CriterionPass,
+		"decodes/msg is 6 (at least 4); hashes/msg is 5 (at least 4, at most 6); receiver decodes/msg is 4 (at most 4)")
+	expect(t, macroCounts(scaled("decode", 0.5), budget), verdict.CriterionFail, "decodes/msg is 3 to 6 (at least 4)")
+	expect(t, macroCounts(scaled("hash", 0.5), budget), verdict.CriterionFail, "hashes/msg is 2.5 to 5 (")
+	expect(t, macroCounts(scaled("hash", 1.5), budget), verdict.CriterionFail, "change the bound in "+budgetFile)
+
+	raised := []byte(strings.Replace(publishedBounds, "max: 6", "max: 8", 1))
+	expect(t, macroCounts(scaled("hash", 1.5), raised), verdict.CriterionPass, "hashes/msg is 5 to 7.5 (at least 4, at most 8)")
+
+	unbounded := []byte(strings.ReplaceAll(publishedBounds, "baseline", "zerocopy"))
+	expect(t, macroCounts(example(t, "before.json"), unbounded), verdict.CriterionNotRun, "no limit for macro baseline")
+	misspelt := []byte(strings.Replace(publishedBounds, "receiver", "reciever", 1))
+	expect(t, macroCounts(example(t, "before.json"), misspelt), verdict.CriterionNotRun, "reciever")
+	expect(t, macroCounts(new(verdict.Record), budget), verdict.CriterionNotRun, "needs counts")
 	r := example(t, "before.json")
 	r.Runs = append(r.Runs, verdict.Run{Series: macroBaseline, Number: 99, Unusable: "a message was lost"})
-	expect(t, macroCounts(r), verdict.CriterionNotRun, "a message was lost")
+	expect(t, macroCounts(r, budget), verdict.CriterionNotRun, "a message was lost")
 }
 
 func TestCompareDocument(t *testing.T) {
@@ -188,8 +207,9 @@ func TestCompareDocument(t *testing.T) {
 	expect(t, c.compareDocument(t.Context(), run), verdict.CriterionFail, "no CSV block")
 }
 
-// Criterion 5 passes a count below the document, so only this test keeps the document current.
-func TestDocumentAgreesWithLock(t *testing.T) {
+// The document is a fixed reference, so a saving or a move needs only the lock. Unlike criterion 5, this test
+// covers every event and its bytes.
+func TestLockDoesNotExceedDocument(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, document))
 	if err != nil {
 		t.Fatal(err)
@@ -203,8 +223,8 @@ func TestDocumentAgreesWithLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	lock = lock.Only(func(s verdict.Series, _ int) bool { return slices.Contains(documented.Series(), s) })
-	if compared := diff.Compare(lock, documented, diff.Options{EveryChange: true}); compared.Exit != verdict.ExitOK {
-		t.Errorf("%s differs from msgpath.lock: %s: %s", document, compared.Headline()[0].Sentence, regenerate)
+	if compared := diff.Compare(documented, lock, diff.Options{}); compared.Exit != verdict.ExitOK {
+		t.Errorf("msgpath.lock exceeds %s: %s: %s", document, compared.Headline()[0].Sentence, regenerate)
 	}
 }
 

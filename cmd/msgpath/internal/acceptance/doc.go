@@ -4,7 +4,7 @@
 //  1. Representative tests pass in the production build.
 //  2. The production binary builds and contains no counters.
 //  3. Runs 1 and 2 of micro baseline differ by less than 5 % in throughput.
-//  4. Macro baseline decodes a message at least 4 times and hashes it 4 to 6 times.
+//  4. The counts of macro baseline are within their bounds in bench/budgets/acceptance.yaml.
 //  5. docs/baseline.md is committed, and no measured count of decodes or hashes exceeds it.
 //  6. The analysis of msgpath vet finds no uncounted work in the packages of the node.
 //  7. No stage writes to a shared message.

@@ -8,14 +8,13 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/gate"
 )
 
-// Thresholds of the benchmark published in logos-messaging/logos-delivery.
-const (
-	maxDifference        = 5 // percent
-	minDecodes           = 4
-	minHashes, maxHashes = 4, 6
-)
+// maxDifference is the threshold, in percent, of the benchmark published in logos-messaging/logos-delivery.
+const maxDifference = 5
+
+const budgetFile = "bench/budgets/acceptance.yaml"
 
 var (
 	microBaseline = verdict.Series{Scenario: "micro", Path: "baseline"}
@@ -64,7 +63,8 @@ func repeatability(r *verdict.Record) result {
 // difference is in percent of the higher rate, which reproduces the published figure.
 func difference(a, b float64) float64 { return 100 * math.Abs(a-b) / max(a, b) }
 
-func macroCounts(r *verdict.Record) result {
+// macroCounts applies to macro baseline the limits that a budget has for it.
+func macroCounts(r *verdict.Record, budget []byte) result {
 	for _, run := range r.Runs {
 		if run.Series == macroBaseline && run.Unusable != "" {
 			return notRun("run %d of macro baseline is invalid: %s", run.Number, run.Unusable)
@@ -75,12 +75,40 @@ func macroCounts(r *verdict.Record) result {
 	if runs == 0 || len(decodes) < runs || len(hashes) < runs {
 		return notRun("needs counts of every run of macro baseline")
 	}
-	receiver := r.Values(macroBaseline, "decodes/msg", verdict.Where{Node: verdict.RoleReceiver})
-	evidence := fmt.Sprintf("%s decodes (%s on the receiver) and %s hashes", formatCounts(decodes), formatCounts(receiver), formatCounts(hashes))
-	if slices.Min(decodes) < minDecodes || slices.Min(hashes) < minHashes || slices.Max(hashes) > maxHashes {
-		return result{verdict.CriterionFail, evidence}
+	limits, err := gate.Parse(budgetFile, budget)
+	if err != nil {
+		return notRun("%v", err)
 	}
-	return result{verdict.CriterionPass, evidence}
+
+	var figures []string
+	bounds := make(map[string][]string) // by figure
+	isExceeded := false
+	for _, x := range gate.Judge([]gate.Budget{limits}, *r, nil).Results {
+		if x.Series != macroBaseline || x.Status == gate.Skipped {
+			continue
+		}
+		if x.Value == nil {
+			return notRun("%s: %s", x.Figure(), x.Cause)
+		}
+		values := r.Values(macroBaseline, x.Metric, verdict.Where{Node: x.Node, Site: x.Site})
+		figure := strings.Join(strings.Fields(x.Node+" "+x.Site+" "+x.Metric), " ") + " is " + formatCounts(values)
+		if bounds[figure] == nil {
+			figures = append(figures, figure)
+		}
+		bounds[figure] = append(bounds[figure], x.Allowed)
+		isExceeded = isExceeded || x.Status == gate.Failed
+	}
+	for i, figure := range figures {
+		figures[i] += " (" + strings.Join(bounds[figure], ", ") + ")"
+	}
+	evidence := strings.Join(figures, "; ")
+	switch {
+	case evidence == "":
+		return notRun("%s has no limit for macro baseline", budgetFile)
+	case isExceeded:
+		return fail("%s: if that is intended, change the bound in %s", evidence, budgetFile)
+	}
+	return pass("%s", evidence)
 }
 
 // formatCounts prints the count of all runs, their range if they differ, or n/a.
