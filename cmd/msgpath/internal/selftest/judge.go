@@ -2,7 +2,6 @@ package selftest
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/verdict"
@@ -46,24 +45,22 @@ var judges = []judge{
 		return diff.Compare(lock, run, diff.Options{EveryChange: true}).Exit, nil
 	}},
 	{byChange, func(run, clean verdict.Record) (int, error) {
-		return judgeBudget(byChange, []byte(noRise), run, &clean)
+		budget, err := gate.Parse(byChange, []byte(noRise))
+		return gate.Judge([]gate.Budget{budget}, run, &clean).ExitCode(), err
 	}},
 	{byClaims, func(run, _ verdict.Record) (int, error) { return judgeBuiltIn("acceptance", run) }},
 	{byMemory, func(run, _ verdict.Record) (int, error) { return judgeBuiltIn("memory", run) }},
 }
 
-func judgeBuiltIn(name string, run verdict.Record) (int, error) {
+func builtIn(name string) (gate.Budget, error) {
 	text, err := msgpath.Budget(name)
 	if err != nil {
-		return 0, err
+		return gate.Budget{}, err
 	}
-	return judgeBudget(name, text, run, nil)
+	return gate.Parse(name, text)
 }
 
-func judgeBudget(name string, text []byte, run verdict.Record, clean *verdict.Record) (int, error) {
-	budget, err := gate.Parse(name, text)
-	if err != nil {
-		return 0, fmt.Errorf("selftest: %w", err)
-	}
-	return gate.Judge([]gate.Budget{budget}, run, clean).ExitCode(), nil
+func judgeBuiltIn(name string, run verdict.Record) (int, error) {
+	budget, err := builtIn(name)
+	return gate.Judge([]gate.Budget{budget}, run, nil).ExitCode(), err
 }

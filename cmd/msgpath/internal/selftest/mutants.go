@@ -1,7 +1,9 @@
 package selftest
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/gate"
 )
 
 const (
@@ -34,10 +37,11 @@ type group struct {
 }
 
 // groups lists everything that is tried.
-func (s *selftest) groups() []group {
+func (s *selftest) groups() ([]group, error) {
+	limits, err := s.brokenLimits()
 	return []group{
-		{"work", s.work()}, {"limit", s.brokenLimits()}, {"outcome", s.outcomes()}, {"source", s.sources()}, {harmless, s.harmlessChanges()},
-	}
+		{"work", s.work()}, {"limit", limits}, {"outcome", s.outcomes()}, {"source", s.sources()}, {harmless, s.harmlessChanges()},
+	}, err
 }
 
 // work returns a mutant for each kind of event at each call site on each node. The paths
@@ -64,41 +68,42 @@ func (s *selftest) work() (all []mutant) {
 	return all
 }
 
-// brokenLimits returns mutants whose receiver does just enough extra work to exceed a limit
-// of the acceptance budget.
-func (s *selftest) brokenLimits() (all []mutant) {
-	for _, m := range []struct {
-		scenario, path string
-		kind           event.Kind
-		times          int
-	}{
-		{bench.Micro, "baseline", event.Decode, 1},
-		{bench.Micro, "baseline", event.Hash, 1},
-		{bench.Micro, "envelope", event.Hash, 1},
-		{bench.Micro, "zerocopy", event.Copy, 1},
-		{bench.Macro, "baseline", event.Decode, 1},
-		{bench.Macro, "baseline", event.Hash, 2}, // 5 are measured and 6 allowed
-		{bench.Macro, "envelope", event.Decode, 1},
-		{bench.Macro, "envelope", event.Hash, 1},
-		{bench.Macro, "zerocopy", event.Decode, 1},
-		{bench.Macro, "zerocopy", event.Copy, 1},
-	} {
-		site, _ := counters.Find("bench.app")
-		extra := extraWork[slices.IndexFunc(extraWork, func(w work) bool { return w.kind == m.kind })]
+// brokenLimits returns a mutant for each upper bound of the acceptance budget on a count. It does just
+// enough extra work to exceed the bound, however far below it the relay is.
+func (s *selftest) brokenLimits() (all []mutant, err error) {
+	budget, err := builtIn("acceptance")
+	if err != nil {
+		return nil, err
+	}
+	bounds := make(map[int]*gate.Number) // by line
+	for _, limit := range budget.Limits {
+		bounds[limit.Line] = cmp.Or(limit.Max, limit.Equal)
+	}
+	for _, x := range gate.Judge([]gate.Budget{budget}, s.clean, nil).Results {
+		extra := slices.IndexFunc(extraWork, func(w work) bool { return w.kind.CountMetric() == x.Metric })
+		if x.Status != gate.Holds || bounds[x.Line] == nil || extra < 0 {
+			continue
+		}
+		times := int(bounds[x.Line].Value-*x.Value) + 1
+		site, _ := counters.Find(cmp.Or(x.Site, "bench.app"))
+		isOnPublisher := x.Node == "A" || x.Node == verdict.RolePublisher
 		all = append(all, mutant{
-			name: fmt.Sprintf("%s %s exceeds its %s limit", m.scenario, m.path, m.kind),
+			name: x.Figure() + " exceeds its limit",
 			want: map[string]int{byClaims: failed},
-			run: s.with(m.scenario, m.path, func(node string, counts counters.Set, wire []byte) {
-				if node == "A" {
+			run: s.with(x.Scenario, x.Path, func(node string, counts counters.Set, wire []byte) {
+				if (node == "A") != isOnPublisher {
 					return
 				}
-				for range m.times {
-					extra.do(counts, site, wire)
+				for range times {
+					extraWork[extra].do(counts, site, wire)
 				}
 			}),
 		})
 	}
-	return all
+	if len(all) == 0 {
+		return nil, errors.New("selftest: no upper bound of the acceptance budget holds for the unharmed run")
+	}
+	return all, nil
 }
 
 // harmlessChanges returns runs of each path with a call where the mutants have work.

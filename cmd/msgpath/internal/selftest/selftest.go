@@ -61,7 +61,11 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 	if err := s.begin(ctx); err != nil {
 		return report, err
 	}
-	groups, steps := s.groups(), o.Comparisons
+	groups, err := s.groups()
+	if err != nil {
+		return report, err
+	}
+	steps := o.Comparisons
 	for _, g := range groups {
 		steps += len(g.mutants)
 	}

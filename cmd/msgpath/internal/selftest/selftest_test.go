@@ -42,6 +42,10 @@ func begun(t *testing.T) *selftest {
 func TestJudgesNotice(t *testing.T) {
 	testutil.Slow(t)
 	s := begun(t)
+	limits, err := s.brokenLimits()
+	if err != nil {
+		t.Fatal(err)
+	}
 	kinds := group{name: "work"}
 	for i, work := range s.work()[:len(extraWork)*len(extraWork)] {
 		if i%len(extraWork) == i/len(extraWork) { // another event and call site each time
@@ -53,7 +57,7 @@ func TestJudgesNotice(t *testing.T) {
 		least int
 	}{
 		{group{"outcome", s.outcomes()}, 40},
-		{group{"limit", s.brokenLimits()[:5]}, 5},
+		{group{"limit", limits[:min(5, len(limits))]}, 5},
 		{kinds, len(extraWork)},
 		{group{harmless, s.harmlessChanges()}, 7},
 	} {
@@ -190,18 +194,17 @@ func TestCompareLike(t *testing.T) {
 // The source has the lines that the mutants change.
 func TestSourceMutantsApply(t *testing.T) {
 	for _, m := range sourceMutants {
-		source, err := os.ReadFile(filepath.Join("../../../..", m.file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := strings.Count(string(source), m.old); n != 1 {
-			t.Errorf("%s: %s has %q %d times, want once", m.name, m.file, m.old, n)
+		if _, err := m.apply("../../../.."); err != nil {
+			t.Error(err)
 		}
 	}
 	m := sourceMutants[0]
 	m.old = "not in the source"
-	if _, err := m.compile(t.Context(), "../../../..", t.TempDir()); err == nil || !strings.Contains(err.Error(), "0 times") {
+	if _, err := m.compile(t.Context(), "../../../..", t.TempDir()); err == nil || !strings.Contains(err.Error(), "0 times, want once: adapt the mutant in "+mutantsFile) {
 		t.Errorf("error %v", err)
+	}
+	if _, err := os.Stat(filepath.Join("../../../..", mutantsFile)); err != nil {
+		t.Error(err)
 	}
 }
 

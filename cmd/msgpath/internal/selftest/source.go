@@ -53,18 +53,30 @@ var sourceMutants = []sourceMutant{
 	},
 }
 
+// mutantsFile is this file, for whoever has edited the text that a mutant replaces.
+const mutantsFile = "cmd/msgpath/internal/selftest/source.go"
+
+// apply returns the changed file of the module in dir.
+func (m sourceMutant) apply(dir string) ([]byte, error) {
+	source, err := os.ReadFile(filepath.Join(dir, m.file))
+	if err != nil {
+		return nil, fmt.Errorf("selftest: the source of this module is needed; if a file has moved, adapt %s: %w", mutantsFile, err)
+	}
+	if n := strings.Count(string(source), m.old); n != 1 {
+		return nil, fmt.Errorf("selftest: mutant %q: %s has %q %d times, want once: adapt the mutant in %s", m.name, m.file, m.old, n, mutantsFile)
+	}
+	return []byte(strings.Replace(string(source), m.old, m.new, 1)), nil
+}
+
 // compile builds the command with one file changed.
 func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program string, err error) {
 	dir, err = filepath.Abs(dir)
 	if err != nil {
 		return "", err
 	}
-	source, err := os.ReadFile(filepath.Join(dir, m.file))
+	source, err := m.apply(dir)
 	if err != nil {
-		return "", fmt.Errorf("selftest: the source of this module is needed: %w", err)
-	}
-	if n := strings.Count(string(source), m.old); n != 1 {
-		return "", fmt.Errorf("selftest: mutant %q: %s has %q %d times, want once", m.name, m.file, m.old, n)
+		return "", err
 	}
 	changed := filepath.Join(tmp, "mutant.go")
 	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(dir, m.file): changed}})
@@ -72,7 +84,7 @@ func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program str
 		return "", err
 	}
 	list := filepath.Join(tmp, "overlay.json")
-	if err := os.WriteFile(changed, []byte(strings.Replace(string(source), m.old, m.new, 1)), 0o600); err != nil {
+	if err := os.WriteFile(changed, source, 0o600); err != nil {
 		return "", err
 	}
 	if err := os.WriteFile(list, overlay, 0o600); err != nil {
