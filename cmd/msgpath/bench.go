@@ -150,7 +150,6 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 	if b.Counts {
 		page.Gate = nil // here the lock file alone decides
 	}
-	b.adviseRecording(page)
 	page.Ratios = verdict.JudgeRatios(run, plan.Ratios)
 	written := b.write(page, plan.Options.Histograms) // what was measured is printed even if the disk is full
 	var text bytes.Buffer                             // for people; the exit code is the same if a program reads
@@ -185,7 +184,7 @@ func (b *pathCommand) Run(ctx context.Context, out *output) error {
 		fmt.Fprintf(&text, "\nReport: %s\n", filepath.Join(b.Out, "report.html"))
 	}
 	if !b.Markdown { // last, so that the output ends with the verdict
-		written = errors.Join(written, report.WriteAcceptance(&text, page))
+		written = errors.Join(written, writeAcceptance(&text, page))
 	}
 	_, err = text.WriteTo(out.stdout)
 	return errors.Join(written, err)

@@ -56,7 +56,8 @@ func (out *output) printDiff(result diff.Result, format string) error {
 	return annotate.Output{Title: "msgpath diff"}.Write(out.stdout, format, result)
 }
 
-const howToRecord = "run make lock and .ci/documents baseline, and commit the result"
+// howToAccept has the steps of CONTRIBUTING.md for an intended rise.
+const howToAccept = "raise any limit in bench/budgets that it exceeds, run make lock and .ci/documents baseline, and commit the result"
 
 // checkLock prints how the counts of a run differ from msgpath.lock. Any difference is exit
 // code 1: a lock file that is out of date would hide the next rise. The run is of the whole
@@ -71,11 +72,14 @@ func checkLock(w io.Writer, run verdict.Record, whole bool) (code int, err error
 	if err != nil {
 		return compared.Exit, err
 	}
-	switch compared.Exit {
-	case verdict.ExitFailed:
-		_, err = fmt.Fprintln(w, "If the counts are meant to change, "+howToRecord+".")
-	case verdict.ExitOK:
+	switch {
+	case compared.Exit == verdict.ExitOK:
 		_, err = fmt.Fprintln(w, "Counters do not see uncounted work, such as a new copy. make vet and make bench-msgpath do.")
+	case compared.Exit != verdict.ExitFailed:
+	case slices.ContainsFunc(compared.Causes, func(c diff.Cause) bool { return !c.Better }):
+		_, err = io.WriteString(w, "\n"+verdict.Wrap("", "", "If the rise is intended, "+howToAccept+"."))
+	default:
+		_, err = fmt.Fprintln(w, "\nThe counts differ from msgpath.lock, and none rose. To record them, run make lock.")
 	}
 	return compared.Exit, err
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/bench"
 	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/corpus"
@@ -24,7 +23,6 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/scripttest"
 	"github.com/msgpath/msgpath/message/pb"
-	"github.com/msgpath/msgpath/verdict"
 )
 
 func TestMain(m *testing.M) {
@@ -44,8 +42,16 @@ func TestScripts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
 	testscript.Run(t, testscript.Params{
-		Setup: func(env *testscript.Env) error { // scripts that build need not compile the standard library
+		Setup: func(env *testscript.Env) error {
+			// Scripts compare the live relay only with LOCK. One that needs certain counts reads FROZEN.
+			env.Setenv("LOCK", filepath.Join(root, "msgpath.lock"))
+			env.Setenv("FROZEN", filepath.Join(root, "docs", "examples", "before.json"))
+			// Scripts that build need not compile the standard library.
 			env.Setenv("GOCACHE", strings.TrimSpace(string(cache)))
 			if gogc := os.Getenv("GOGC"); gogc != "" { // a fifth of a command's start is a garbage collection
 				env.Setenv("GOGC", gogc)
@@ -85,35 +91,6 @@ func record(ts *testscript.TestScript, neg bool, args []string) {
 		w.Record(corpus.Record{At: time.Unix(0, int64(i)), Topic: bench.PubsubTopic, Message: wire})
 	}
 	ts.Check(w.Close())
-}
-
-// make counts fails on each difference to the lock, also on one for the better: what the
-// lock still allows could come back unseen.
-func TestCheckLock(t *testing.T) {
-	for _, tt := range []struct {
-		name   string
-		change func(*verdict.Fact)
-		code   int
-		says   string
-	}{
-		{"no difference", func(*verdict.Fact) {}, verdict.ExitOK, "SAME: all "},
-		{"a rise", func(f *verdict.Fact) { f.Count++ }, verdict.ExitFailed, "once more"},
-		{"a fall", func(f *verdict.Fact) { f.Count /= 2 }, verdict.ExitFailed, "fewer"},
-	} {
-		run, err := verdict.Read(msgpath.Lock)
-		if err != nil {
-			t.Fatal(err)
-		}
-		tt.change(&run.Facts[0])
-		var text strings.Builder
-		code, err := checkLock(&text, run, true)
-		if code != tt.code || err != nil || !strings.Contains(text.String(), tt.says) {
-			t.Errorf("%s: exit code %d, %v, want %d and %q:\n%s", tt.name, code, err, tt.code, tt.says, &text)
-		}
-		if told := strings.Contains(text.String(), "run make lock"); told != (code != verdict.ExitOK) {
-			t.Errorf("%s: how to accept it is said: %v", tt.name, told)
-		}
-	}
 }
 
 // An interrupted run leaves whole profiles.
