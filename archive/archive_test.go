@@ -268,20 +268,19 @@ func TestPassesTheReceivedBytes(t *testing.T) {
 	if at >= uintptr(len(data)) {
 		t.Fatal("the payload was copied")
 	}
-	requireCounts(t, env.Counts(), "archive.archive",
-		counters.Counts{Decodes: 1, DecodedBytes: uint64(len(data)), Hashes: 1, HashedBytes: 50_000})
+	requireCounts(t, env.Counts(), counters.Counts{Decodes: 1, DecodedBytes: uint64(len(data)), Hashes: 1, HashedBytes: 50_000})
 }
 
-// requireCounts fails unless site counted want and no other site anything, in a
-// build that counts.
-func requireCounts(t *testing.T, counts counters.Set, site string, want counters.Counts) {
+// requireCounts fails unless one site of this package counted want and no other site anything, in a
+// build that counts. msgpath.lock has the site's name.
+func requireCounts(t *testing.T, counts counters.Set, want counters.Counts) {
 	t.Helper()
 	if !counters.Enabled {
 		return
 	}
 	got := counters.Load(counts)
-	if len(got) != 1 || got[0].Site != site || got[0].Counts != want {
-		t.Fatalf("counted %+v, want %+v at %s", got, want, site)
+	if len(got) != 1 || !strings.HasPrefix(got[0].Site, "archive.") || got[0].Counts != want {
+		t.Fatalf("counted %+v, want %+v at one site of the archive", got, want)
 	}
 }
 
@@ -290,8 +289,7 @@ func TestEphemeralIsNotHashed(t *testing.T) {
 	a := newArchive(t, archive.NewMemory(), archive.Options{})
 	defer closeArchive(t, a)
 	mustStore(t, a, env)
-	requireCounts(t, env.Counts(), "archive.archive",
-		counters.Counts{Decodes: 1, DecodedBytes: uint64(len(env.Bytes()))})
+	requireCounts(t, env.Counts(), counters.Counts{Decodes: 1, DecodedBytes: uint64(len(env.Bytes()))})
 }
 
 // putsOff is a Memory that has something to do at a checkpoint.

@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// wantCount checks that a series has one valid run, and its count in an instrumented build.
-func wantCount(t *testing.T, r verdict.Record, of verdict.Series, metric string, want float64) {
+// wantCount checks that a series has one valid run, and in an instrumented build the count of msgpath.lock.
+func wantCount(t *testing.T, r verdict.Record, of verdict.Series, metric string) {
 	t.Helper()
+	want := locktest.Count(t, of, "", metric)
 	if len(r.RunsOf(of)) != 1 {
 		t.Fatalf("no valid run of %s in %+v", of.Name(), r.Runs)
 	}
@@ -34,8 +36,8 @@ func TestDeprecatedRunArms(t *testing.T) {
 	if err != nil || len(r.Runs) != 2 {
 		t.Fatalf("%d runs, %v; want 2", len(r.Runs), err)
 	}
-	wantCount(t, r, verdict.Series{Scenario: Micro, Path: "zerocopy"}, "decodes/msg", 1)
-	wantCount(t, r, verdict.Series{Scenario: Macro, Path: "envelope"}, "decodes/msg", 3)
+	wantCount(t, r, verdict.Series{Scenario: Micro, Path: "zerocopy"}, "decodes/msg")
+	wantCount(t, r, verdict.Series{Scenario: Macro, Path: "envelope"}, "decodes/msg")
 	if _, err := RunArms(t.Context(), tinyOptions(), nil); err == nil {
 		t.Error("no arms, and no error")
 	}
@@ -58,7 +60,7 @@ func TestDeprecatedFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	light := verdict.Series{Scenario: Micro, Path: "zerocopy" + verdict.LightSuffix}
-	wantCount(t, r, light, "copies/msg", 0)
+	wantCount(t, r, light, "copies/msg")
 	if o.FilterPeers = MaxFilterPeers + 1; o.Validate() == nil {
 		t.Error("too many FilterPeers are valid")
 	}

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
@@ -57,7 +58,13 @@ func TestMesh(t *testing.T) {
 					verdict.AtSite(verdict.DeliveryDecodes, "relay.validator"): first,
 				}
 			case "zerocopy":
-				want = map[string]float64{verdict.DeliveryDecodes: first, verdict.DeliveryHashes: 1}
+				// Duplicates cost nothing: one node publishes the message, and the others relay its first copy.
+				perDelivery := func(metric string) float64 {
+					published := locktest.Count(t, verdict.Series{Scenario: Macro, Path: "zerocopy+waku"}, "A", metric)
+					relayed := locktest.Count(t, verdict.Series{Scenario: Mesh, Path: "zerocopy+waku+line"}, "", metric)
+					return published/nodes + first*relayed
+				}
+				want = map[string]float64{verdict.DeliveryDecodes: perDelivery("decodes/msg"), verdict.DeliveryHashes: perDelivery("hashes/msg")}
 			}
 			for metric, value := range want {
 				if got := sample(metric); !(math.Abs(got-value) < 1e-9) {

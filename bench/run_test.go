@@ -21,6 +21,7 @@ import (
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/postgrestest"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
@@ -118,17 +119,14 @@ func TestLockIsReproduced(t *testing.T) {
 		return
 	}
 	if err := verdict.WriteLock(&lock, r); err != nil || lock.String() != string(msgpath.Lock) {
-		t.Errorf("%v, or another lock file than msgpath.lock:\n%s", err, cmp.Diff(string(msgpath.Lock), lock.String()))
+		t.Errorf("%v, or msgpath.lock is out of date: run make lock\n%s", err, cmp.Diff(string(msgpath.Lock), lock.String()))
 	}
-	lines := make(map[string]string)
+	if len(r.Lines) == 0 {
+		t.Error("no count has a source line")
+	}
 	for _, l := range r.Lines {
-		lines[l.Site] = l.At[0]
-	}
-	for site, file := range map[string]string{
-		"relay.validator": "relay/", "relay.handler": "relay/", "archive.archive": "archive/archive.go:", "storesync.storesync": "storesync/set.go:",
-	} {
-		if !strings.HasPrefix(lines[site], file) {
-			t.Errorf("site %s has line %q, want one of %s", site, lines[site], file)
+		if pkg, _, _ := strings.Cut(l.Site, "."); !strings.Contains("/"+l.At[0], "/"+pkg+"/") {
+			t.Errorf("site %s has the line %q, which is outside its package", l.Site, l.At[0])
 		}
 	}
 }
@@ -418,7 +416,8 @@ func TestExtraWork(t *testing.T) {
 		if calls["A"] != 14 || calls["B"] != 14 || len(calls) != 2 {
 			t.Errorf("path %s: calls %v, want 14 of A and of B", path, calls)
 		}
-		for node, want := range map[string]float64{"A": 1, "B": 0} {
+		for node, extra := range map[string]float64{"A": 1, "B": 0} {
+			want := locktest.Count(t, r.Runs[0].Series, node, "copies/msg") + extra
 			copies := r.Values(r.Runs[0].Series, "copies/msg", verdict.Where{Node: node})
 			if counters.Enabled && copies[0] != want {
 				t.Errorf("path %s, node %s: %v copies, want %v", path, node, copies, want)

@@ -11,6 +11,7 @@ import (
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/relay"
 )
@@ -62,8 +63,9 @@ func testCounts(t *testing.T, reach relay.Path, peers int) {
 	}
 	want := map[string]counters.Counts{}
 	if reach == relay.PathBaseline && peers > 0 {
-		want["filter.filter"] = counters.Counts{Hashes: n, HashedBytes: hashed}
-		want["filter.filter_push"] = want["filter.filter"]
+		for _, site := range []counters.Site{siteFilter, sitePush} {
+			want[locktest.SiteName(site)] = counters.Counts{Hashes: n, HashedBytes: hashed}
+		}
 	}
 	got := make(map[string]counters.Counts)
 	total := counters.Total(counters.Load(counts))
@@ -96,7 +98,7 @@ func TestClientCounts(t *testing.T) {
 				want.Copies, want.CopiedBytes = 1, uint64(len("message 1")+100)
 			}
 			got := counters.Load(l.opts.Counts)
-			if len(got) != 1 || got[0].Site != "filter.client" || got[0].Counts != want {
+			if len(got) != 1 || got[0].Site != locktest.SiteName(siteClient) || got[0].Counts != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		})

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
@@ -126,7 +127,7 @@ func TestCopiesInParallel(t *testing.T) {
 		t.Errorf("handled %d times, stored %d, stored before %d", n.passed.load(), len(store.stored), store.known)
 	}
 	validations := uint64(g.waiting.load()) // not assumed to be 1
-	if got := bySite(counters.Load(counts))["relay.validator"].Decodes; counters.Enabled && got != validations {
+	if got := bySite(counters.Load(counts))[locktest.SiteName(siteValidator)].Decodes; counters.Enabled && got != validations {
 		t.Errorf("%d validations, %d decodes", validations, got)
 	}
 	if s := n.on(topicA); s.Received != 5 || s.Duplicates != 4 {

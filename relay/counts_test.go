@@ -153,7 +153,7 @@ func checkCounts(t *testing.T, node string, s counters.Set, want map[string]coun
 	got := bySite(counters.Load(s))
 	maps.DeleteFunc(got, func(site string, _ counters.Counts) bool { return !strings.HasPrefix(site, "relay.") })
 	if diff := cmp.Diff(want, got); diff != "" || len(want) == 0 {
-		t.Errorf("%s: counts differ (-want +got):\n%s", node, diff)
+		t.Errorf("%s: counts differ; if that is intended, run make lock (-msgpath.lock +got):\n%s", node, diff)
 	}
 }
 

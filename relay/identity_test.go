@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
@@ -210,7 +211,7 @@ func TestDuplicateCost(t *testing.T) {
 			if path == PathZerocopy {
 				want = counters.Counts{IDHashes: 1, IDHashedBytes: uint64(len(topicA) + len(data) - len(m.Payload))}
 			}
-			if got := bySite(counters.Load(counts))["relay.gossip_id"]; counters.Enabled && got != want {
+			if got := bySite(counters.Load(counts))[locktest.SiteName(siteGossipID)]; counters.Enabled && got != want {
 				t.Errorf("%d copies cost %+v, want %+v", copies, got, want)
 			}
 		})
@@ -234,8 +235,8 @@ func TestRefusedCost(t *testing.T) {
 	if n := counters.Total(counters.Load(counts)).Hashes; n != 0 {
 		t.Errorf("%d message hashes", n)
 	}
-	if counters.Enabled && got["relay.gossip_id"] != want {
-		t.Errorf("ids cost %+v, want %+v", got["relay.gossip_id"], want)
+	if counters.Enabled && got[locktest.SiteName(siteGossipID)] != want {
+		t.Errorf("ids cost %+v, want %+v", got[locktest.SiteName(siteGossipID)], want)
 	}
 }
 
@@ -302,12 +303,12 @@ func TestPublishTwice(t *testing.T) {
 			}
 			size := uint64(proto.Size(sample(0, 500)))
 			want := map[string]counters.Counts{
-				"relay.publish":   {Encodes: 2, EncodedBytes: 2 * size, Hashes: 2, HashedBytes: 2 * 500},
-				"relay.gossip_id": {IDHashes: 2, IDHashedBytes: 2 * (size + uint64(len(topicA)))},
+				locktest.SiteName(sitePublish):  {Encodes: 2, EncodedBytes: 2 * size, Hashes: 2, HashedBytes: 2 * 500},
+				locktest.SiteName(siteGossipID): {IDHashes: 2, IDHashedBytes: 2 * (size + uint64(len(topicA)))},
 			}
 			if path == PathZerocopy {
-				want["relay.publish"] = counters.Counts{Encodes: 2, EncodedBytes: 2 * size, Hashes: 1, HashedBytes: 500}
-				want["relay.gossip_id"] = counters.Counts{IDHashes: 1, IDHashedBytes: size + uint64(len(topicA)) - 500}
+				want[locktest.SiteName(sitePublish)] = counters.Counts{Encodes: 2, EncodedBytes: 2 * size, Hashes: 1, HashedBytes: 500}
+				want[locktest.SiteName(siteGossipID)] = counters.Counts{IDHashes: 1, IDHashedBytes: size + uint64(len(topicA)) - 500}
 			}
 			got := bySite(counters.Load(counts))
 			for site, w := range want {

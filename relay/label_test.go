@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
@@ -70,11 +71,11 @@ func TestLabels(t *testing.T) {
 	b.passed.wait(t, "messages of B", 1)
 	a.passed.wait(t, "messages of A", 1)
 	a.seen[Sent].wait(t, "observations of A", 1)
-	for place, site := range map[string]string{
-		"A validator": "relay.validator", "A on_send": "relay.on_send", "A stage": "relay.handler",
-		"B on_recv": "relay.on_recv", "B validator": "relay.validator", "B on_validated": "relay.on_validated", "B stage": "relay.handler",
+	for place, site := range map[string]counters.Site{
+		"A validator": siteValidator, "A on_send": siteOnSend, "A stage": siteHandler,
+		"B on_recv": siteOnRecv, "B validator": siteValidator, "B on_validated": siteOnValidated, "B stage": siteHandler,
 	} {
-		seen.expect(t, place, site, place[:1])
+		seen.expect(t, place, locktest.SiteName(site), place[:1])
 	}
 }
 
@@ -106,8 +107,9 @@ func TestProfileAnswersWhatTheValidatorCosts(t *testing.T) {
 	if err != nil || file.Close() != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command("go", "tool", "pprof", "-raw", "-tagfocus=site=relay.validator", name).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "node:[B] site:[relay.validator]") {
+	site := locktest.SiteName(siteValidator)
+	out, err := exec.Command("go", "tool", "pprof", "-raw", "-tagfocus=site="+site, name).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "node:[B] site:["+site+"]") {
 		t.Errorf("no sample is of the validator of B: %v\n%s", err, out)
 	}
 }

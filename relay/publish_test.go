@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
@@ -45,7 +46,7 @@ func TestPublishBytes(t *testing.T) {
 				} else {
 					want.Copies, want.CopiedBytes = 2, 2*500
 				}
-				if got := bySite(counters.Load(counts))["relay.publish"]; counters.Enabled && got != want {
+				if got := bySite(counters.Load(counts))[locktest.SiteName(sitePublish)]; counters.Enabled && got != want {
 					t.Errorf("relay.publish: %+v, want %+v", got, want)
 				}
 			})

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/relay/internal/peerio"
 )
@@ -220,7 +221,7 @@ func TestOneIDForAllCopies(t *testing.T) {
 	n.seen[Received].wait(t, "copies", 4)
 	n.passed.wait(t, "deliveries", 2)
 	n.settle()
-	if ids, s := bySite(counters.Load(counts))["relay.gossip_id"].IDHashes, n.on(topicA); ids != 2 || s.Duplicates != 3 {
+	if ids, s := bySite(counters.Load(counts))[locktest.SiteName(siteGossipID)].IDHashes, n.on(topicA); ids != 2 || s.Duplicates != 3 {
 		t.Errorf("%d ids for 2 messages with 3 duplicates: %+v", ids, s)
 	}
 }

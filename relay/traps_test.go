@@ -23,8 +23,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/verdict"
 )
 
 // TestOneValidatorOfSeveral: go-libp2p-pubsub#66. gossipsub would run several
@@ -132,8 +134,8 @@ func TestSharedOnce(t *testing.T) {
 	}
 }
 
-// TestOwnEnvelope: what Publish sealed paths the node's own validator at every
-// path, and its own stages at PathZerocopy.
+// TestOwnEnvelope: what Publish sealed passes the node's own validator at every
+// path, and its own stages where msgpath.lock says that the publisher does not decode.
 func TestOwnEnvelope(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
@@ -145,7 +147,8 @@ func TestOwnEnvelope(t *testing.T) {
 			})
 			n.publish(topicA, sample(0, 8))
 			n.passed.wait(t, "deliveries", 1)
-			if same := validated == staged; same != (path == PathZerocopy) {
+			decodes := locktest.Count(t, verdict.Series{Scenario: "macro", Path: path.String()}, "A", "decodes/msg")
+			if same := validated == staged; same != (decodes == 0) {
 				t.Errorf("the stage was handed the sealed Envelope: %v", same)
 			}
 		})

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/storesync/negentropy"
@@ -396,7 +397,7 @@ func TestAdd(t *testing.T) {
 	check(t, &s, map[message.Key]bool{{Timestamp: 7, Hash: message.Blake3.Sum("topic", m)}: true})
 	if counters.Enabled {
 		got := counters.Load(counts)
-		if len(got) != 1 || got[0].Site != "storesync.storesync" || got[0].Hashes != 2 || got[0].HashedBytes != 12 {
+		if len(got) != 1 || got[0].Site != locktest.SiteName(siteStoresync) || got[0].Hashes != 2 || got[0].HashedBytes != 12 {
 			t.Fatalf("counted %+v", got)
 		}
 	}

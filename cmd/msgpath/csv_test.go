@@ -14,7 +14,7 @@ import (
 // on the zerocopy path.
 func writeCSV(t *testing.T, uncounted float64) string {
 	t.Helper()
-	run, err := verdict.ReadFiles("../../docs/examples/before.json")
+	run, err := verdict.ReadFiles("../../docs/benchmarks/baseline.json")
 	if err != nil {
 		t.Fatal(err)
 	}

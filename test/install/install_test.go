@@ -26,8 +26,8 @@ func TestInstall(t *testing.T) {
 func benchmark(t *testing.T, user shell, patterns ...string) {
 	t.Helper()
 	user = user.in(t.TempDir())
-	user.run(t, "msgpath bench all --runs 1 --messages 100", patterns...)
-	match(t, read(t, user.dir, "out/bench.txt"), `(?i)macro.*baseline.*\s6(\.0+)? decodes/msg`)
+	user.run(t, "msgpath bench all --runs 1 --messages 100", append(patterns, `^SAME: all \d+ counts`)...)
+	match(t, read(t, user.dir, "out/bench.txt"), `(?i)macro.*baseline.*\s[1-9][0-9.]* decodes/msg`)
 	match(t, read(t, user.dir, "out/report.html"), "zerocopy")
 }
 

@@ -168,7 +168,7 @@ var rules = map[string]rule{
 	"internal/textfile":            {},
 	"internal/topiclimit":          {},
 
-	"cmd/msgpath/internal/acceptance":      {may: []string{"bench", "counters", "relay", "verdict", "internal/command", "internal/plural", "cmd/msgpath/internal/uncounted"}},
+	"cmd/msgpath/internal/acceptance":      {may: []string{"", "bench", "counters", "relay", "verdict", "verdict/gate", "internal/command", "internal/plural", "cmd/msgpath/internal/uncounted"}},
 	"cmd/internal/annotate":                {may: []string{"verdict/...", "internal/escape", "internal/evidence/accept", "internal/evidence/outcome"}},
 	"cmd/msgpath/internal/benchdiff":       {may: []string{"bench", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/commits", "cmd/internal/rounds", "internal/command", "internal/gotree"}},
 	"cmd/msgpath/internal/benchdiff/power": {may: []string{"bench", "counters", "verdict", "verdict/diff", "internal/interleave", "cmd/internal/rounds", "cmd/msgpath/internal/benchdiff"}},
@@ -206,6 +206,7 @@ var rules = map[string]rule{
 	"internal/testutil/browsertest": {may: []string{"counters"}, never: slices.Concat(noLibp2p, noSQL)},
 	"internal/testutil/scripttest":  {},
 	"internal/testutil/golden":      {},
+	"internal/testutil/locktest":    {may: []string{"", "counters", "verdict"}},
 	"internal/testutil/p2ptest":     {may: []string{"internal/identified", "internal/slowlink"}, never: noSQL},
 	"internal/testutil/wiretest":    {may: []string{"internal/testutil/p2ptest"}, never: noSQL},
 	"internal/testutil/pagecache":   {},

@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
-// session returns a real result of msgpath bench all, with criteria that have these outcomes.
+// session returns a frozen result of msgpath bench all, with criteria that have these outcomes.
 func session(t *testing.T, outcomes ...string) Page {
 	t.Helper()
 	run, err := verdict.ReadFiles("../../docs/examples/before.json")

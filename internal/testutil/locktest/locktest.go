@@ -1,0 +1,33 @@
+package locktest
+
+import (
+	"testing"
+
+	"github.com/msgpath/msgpath"
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// Count returns a metric of msgpath.lock, such as decodes/msg, for one node or with "" for all.
+func Count(t testing.TB, series verdict.Series, node, metric string) float64 {
+	t.Helper()
+	lock, err := verdict.Read(msgpath.Lock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	values := lock.Values(series, metric, verdict.Where{Node: node})
+	if len(values) != 1 {
+		t.Fatalf("msgpath.lock has no %s for %s, node %q", metric, series.Name(), node)
+	}
+	return values[0]
+}
+
+// SiteName returns the name under which a site is declared, or "" in a build that does not count.
+func SiteName(site counters.Site) string {
+	for _, name := range counters.Sites() {
+		if found, _ := counters.Find(name); found == site {
+			return name
+		}
+	}
+	return ""
+}
