@@ -11,7 +11,7 @@ modules := . counters
 tool = "$$(GOWORK=off go tool -modfile=$(CURDIR)/tools/go.mod -n $(1))"
 
 # Fewer garbage collections save the compiler and the linker a quarter of their time.
-build prove-zero dist: export GOGC ?= 400
+build bin/msgpath prove-zero dist: export GOGC ?= 400
 
 ##@ Use
 
@@ -20,10 +20,14 @@ help: ## list the main targets; CONTRIBUTING.md says where the others are
 	@awk -F':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z-]+:.* ## / { printf "  %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: need-go ## build bin/msgpath (instrumented) and bin/relaynode (production)
-	@test -x bin/msgpath || echo "compiling libp2p, about two minutes"
-	@go build -buildvcs=auto -tags=$(tag) -o bin/ ./cmd/msgpath
+build: bin/msgpath ## build bin/msgpath (instrumented) and bin/relaynode (production)
 	@go build -buildvcs=auto -o bin/ ./cmd/relaynode
+
+# Go decides what is out of date.
+.PHONY: bin/msgpath
+bin/msgpath: need-go
+	@test -x bin/msgpath || echo "compiling libp2p, which takes a few minutes"
+	@go build -buildvcs=auto -tags=$(tag) -o bin/ ./cmd/msgpath
 
 # Without git the acceptance verdict is INCOMPLETE (exit code 4), which does not fail the benchmark.
 .PHONY: bench-msgpath
@@ -35,12 +39,13 @@ bench-msgpath-diff: build ## benchmark HEAD against BASE=<commit, branch or tag>
 	bin/msgpath bench-diff $(BASE)
 
 .PHONY: counts
-counts: build ## compare event counts with msgpath.lock; takes seconds
+counts: bin/msgpath ## compare event counts with msgpath.lock; the quick check after an edit
 	@bin/msgpath bench all --counts --out out/counts
 
 .PHONY: lock
-lock: build ## regenerate msgpath.lock
+lock: bin/msgpath ## record the counts in msgpath.lock, and the call sites in test/lint/sites.txt
 	@bin/msgpath lock -o msgpath.lock
+	@output="$$(go test -count=1 -vet=off ./test/lint -run='^TestSites$$' -update)" || { echo "$$output" >&2; exit 1; }
 
 .PHONY: clean
 clean: ## remove build output and results
@@ -196,7 +201,7 @@ dist: need-go ### build release archives and checksums in dist/; TARGETS="linux/
 
 .PHONY: need-go need-gcc
 need-go:
-	@command -v go >/dev/null || { echo "make: Go is missing: install Go 1.26 or later (https://go.dev/dl)" >&2; exit 1; }
+	@command -v go >/dev/null || { echo "make: Go is missing: install Go 1.26.6 or later (https://go.dev/dl)" >&2; exit 1; }
 need-gcc:
 	@echo '#include <stdlib.h>' | $$(go env CC) -E - >/dev/null 2>&1 || { echo "make: the race detector needs a C compiler: install gcc and libc6-dev" >&2; exit 1; }
 

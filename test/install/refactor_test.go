@@ -6,8 +6,16 @@ import (
 	"testing"
 )
 
+const (
+	examplePatch = "docs/examples/skip-hash.patch"
+	savedWork    = "macro envelope A relay.envelope hash 1.000 65000.000" // the line of the lock that the patch removes
+)
+
 // refactorSection captures the README's commands, and what it shows of their output.
-var refactorSection = regexp.MustCompile("(?s)\n## Refactor the relay\n.*?```sh\n(.*?)```\n\n```\n(.*?)```")
+var refactorSection = regexp.MustCompile("(?s)\n## Refactor the relay\n.*?```sh\n(.*?)```\n.*?```\n(.*?)```")
+
+// varying matches what other edits of the relay may change in that output: the source line and the totals.
+var varying = regexp.MustCompile(`(?m)BETTER: \S+|(?: +\d+)+$`)
 
 // testRefactor follows the README's loop, which edits the real relay.
 func testRefactor(t *testing.T, user shell) {
@@ -17,18 +25,38 @@ func testRefactor(t *testing.T, user shell) {
 		t.Fatal(`the README has no commands and output under "Refactor the relay"`)
 	}
 	commands, shown := section[1], section[2]
-	out := user.run(t, commands, "macro envelope: hashes 3 to 2", "to record the saving, run make lock")
-	for line := range strings.Lines(shown) {
-		if strings.Count(out, line) < 2 {
-			t.Errorf("want %q from both the benchmark and the diff:\n%s", line, out)
+	user.run(t, `sed -i 's/bench all --accept/& --runs 2/' Makefile; git commit -qam 'Run the benchmark twice'`)
+
+	// Once the relay has the example's saving, the patch has nothing to change. A lock without it stands in.
+	hasSaving := !strings.Contains(read(t, user.dir, "msgpath.lock"), savedWork)
+	if hasSaving {
+		user.run(t, "echo '"+savedWork+"' >>msgpath.lock; git commit -qam 'Forget the saving'")
+	} else if out, code := user.try(t, "git apply --check "+examplePatch); code != 0 {
+		t.Fatalf("the README's example no longer matches the relay: adapt %s\n%s", examplePatch, out)
+	}
+
+	for command := range strings.Lines(commands) {
+		switch {
+		case strings.HasPrefix(command, "git apply") && hasSaving:
+			t.Logf("the relay has the saving of %s, so the README needs a new example", examplePatch)
+		case strings.HasPrefix(command, "make counts"):
+			user.run(t, "! "+command, "^BETTER: ", "run make lock")
+		case strings.HasPrefix(command, "make bench-msgpath"):
+			out := varying.ReplaceAllString(user.run(t, command, `^Acceptance: PASS.*BETTER: .*run make lock\z`), "")
+			if want := varying.ReplaceAllString(shown, ""); !strings.Contains(out, want) {
+				t.Errorf("the benchmark does not print what the README shows:\n%s\ngot:\n%s", want, out)
+			}
+		default:
+			user.run(t, command)
 		}
 	}
-	user.run(t, "git diff msgpath.lock", "^-macro envelope A relay.envelope hash ")
+	user.run(t, "git diff msgpath.lock", "^-"+savedWork)
+	user.run(t, "git status --porcelain", `\AM msgpath.lock(\n M relay/dispatch.go)?\z`)
 
-	// A hash without a counter changes no count, so a short run is enough.
-	user.run(t, `sed -i -e 's|^\t"context"|&; "crypto/sha256"|' -e 's|_, _ = env.Hash(siteEnvelope)|&; sha256.Sum256(env.Bytes())|' relay/dispatch.go`)
-	out = user.run(t, `bin/msgpath bench all --accept --runs 2 --messages 20 --cold || echo "exit $?"`,
-		`relay/dispatch.go:\d+: hash not counted`, "^Acceptance: FAIL .*criterion 6 failed", "^exit 1$")
+	// A hash without a counter changes no count, so a short run is enough. The lock in the binary still lacks the saving.
+	user.run(t, `echo 'package relay; import "crypto/sha256"; func Digest(wire []byte) [32]byte { return sha256.Sum256(wire) }' >relay/digest.go`)
+	out := user.run(t, `bin/msgpath bench all --accept --runs 2 --messages 20 --cold || echo "exit $?"`,
+		`relay/digest.go:1: hash not counted`, "^Acceptance: FAIL .*criterion 6 failed", "^exit 1$")
 	if strings.Contains(out, "make lock") {
 		t.Errorf("a failed run advises recording its counts:\n%s", out)
 	}

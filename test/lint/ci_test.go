@@ -108,7 +108,7 @@ func TestEachCheckCanFail(t *testing.T) {
 	const command = ".ci/check test static selftest"
 	s := stub(t, "make", failsOnRequest)
 	requireEachCallCounts(t, s, command)
-	out, _, _ := s.run(t, command, "FAIL=. static --assume-old=build")
+	out, _, _ := s.run(t, command, "FAIL=. static --assume-old=build --assume-old=bin/msgpath")
 	_, times, _ := strings.Cut(out, "== times")
 	for goal, result := range map[string]string{"build": "ok", "test": "ok", "static": "FAILED", "selftest": "ok"} {
 		if !regexp.MustCompile(`(?m)^` + goal + ` +\d+ s, +\d+ s of CPU +` + result + `$`).MatchString(times) {

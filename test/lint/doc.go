@@ -11,7 +11,7 @@
 //
 //	go test ./test/lint -run TestSites -update
 //
-// writes the list of sites, sites.txt, anew.
+// rewrites the list of sites, sites.txt. "make lock" runs that command.
 //
 // A new package is a new line in the map of imports. docs/ARCHITECTURE.md lists the main ones.
 package lint

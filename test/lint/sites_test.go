@@ -13,7 +13,7 @@ import (
 
 const (
 	sitesFile  = "sites.txt"
-	sitesTitle = "# The counter sites of the project. Written by: go test ./test/lint -run TestSites -update\n"
+	sitesTitle = "# The counter sites of the project. Written by: make lock\n"
 )
 
 // TestSites compares the committed list with what source declares, whatever the
@@ -39,7 +39,7 @@ func TestSites(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !slices.Equal(declared, listed) {
-		t.Errorf("source declares\n\t%v\n%s lists\n\t%v\nafter a change that is meant, run with -update", declared, sitesFile, listed)
+		t.Errorf("source declares\n\t%v\n%s lists\n\t%v\nif that is intended, run make lock", declared, sitesFile, listed)
 	}
 }
 
