@@ -167,6 +167,7 @@ func CountsOptions() Options {
 	o.Messages, o.Runs, o.LightPeers, o.WithoutLight = 100, 1, 1, true
 	o.Scenarios, o.Nodes, o.OnlyLines = append(o.Scenarios, Mesh), 3, true
 	o.AllNetworks, o.CheckSharing = true, true
+	o.WarmupMicro, o.WarmupMacro = 4, 4 // nothing is timed
 	return o
 }
 
