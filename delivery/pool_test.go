@@ -95,8 +95,12 @@ func openShop[Tx any](s *shop, db delivery.Database[Tx], in func(Tx) execute) *s
 func shopOnPgx(t *testing.T, url string, size int) *shop {
 	pool, err := pgxpool.New(t.Context(), fmt.Sprint(url, "&pool_max_conns=", size))
 	must(t, err)
+	return shopOnPool(t, pool)
+}
+
+func shopOnPool(t *testing.T, pool *pgxpool.Pool) *shop {
 	t.Cleanup(pool.Close)
-	s := &shop{T: t, size: size, inUse: func() int { return int(pool.Stat().AcquiredConns()) }}
+	s := &shop{T: t, size: int(pool.Stat().MaxConns()), inUse: func() int { return int(pool.Stat().AcquiredConns()) }}
 	s.inPool = func(ctx context.Context, statement string) error { _, err := pool.Exec(ctx, statement); return err }
 	return openShop(s, postgres.New(pool), func(tx pgx.Tx) execute {
 		return func(ctx context.Context, statement string) error { _, err := tx.Exec(ctx, statement); return err }
@@ -109,14 +113,18 @@ func shopOnSQL(t *testing.T, url string, size int) *shop {
 	return shopOn(t, db, postgres.NewSQL(db), size)
 }
 
-// shopOnPoolBelow has the defaults of stdlib.OpenDBFromPool, with which database/sql does not know the size.
 func shopOnPoolBelow(t *testing.T, url string, size int) *shop {
 	pool, err := pgxpool.New(t.Context(), fmt.Sprint(url, "&pool_max_conns=", size))
 	must(t, err)
+	return shopAbove(t, pool)
+}
+
+// shopAbove has the defaults of stdlib.OpenDBFromPool, with which database/sql does not know the size.
+func shopAbove(t *testing.T, pool *pgxpool.Pool) *shop {
 	t.Cleanup(pool.Close)
 	db := stdlib.OpenDBFromPool(pool)
 	s := shopOn(t, db, postgres.NewSQL(db), 0)
-	s.size = size
+	s.size = int(pool.Stat().MaxConns())
 	return s
 }
 
@@ -150,6 +158,29 @@ func onPostgres(t *testing.T, size int, test func(*shop)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(open(t, postgrestest.Database(t), size))
+		})
+	}
+}
+
+// onConnect2 runs a test on each kind of pool whose connections come from pgx.Connect2.
+func onConnect2(t *testing.T, size int, test func(*shop)) {
+	t.Parallel()
+	newPool := func(t *testing.T) *pgxpool.Pool {
+		pool, err := pgxpool.New2(t.Context(), postgrestest.Database(t), pgxpool.Options{MaxConns: int32(size)})
+		must(t, err)
+		return pool
+	}
+	for name, open := range map[string]func(*testing.T) *shop{
+		"New2":           func(t *testing.T) *shop { return shopOnPool(t, newPool(t)) },
+		"OpenDBFromPool": func(t *testing.T) *shop { return shopAbove(t, newPool(t)) },
+		"OpenDB2": func(t *testing.T) *shop {
+			db := stdlib.OpenDB2(postgrestest.Database(t), stdlib.Options2{})
+			return shopOn(t, db, postgres.NewSQL(db), size)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(open(t))
 		})
 	}
 }
@@ -247,6 +278,27 @@ func TestLockCycleOnPostgres(t *testing.T) {
 	onPostgres(t, 4, func(s *shop) {
 		s.lockCycle(delivery.Options{}, 1, 1)
 		s.requireAsked()
+	})
+}
+
+func TestLockCycleOnConnect2(t *testing.T) {
+	onConnect2(t, 4, func(s *shop) {
+		s.lockCycle(delivery.Options{}, 1, 1)
+		s.requireAsked()
+	})
+}
+
+// Slow queries fill the pool for so long that the server is asked. Nobody waits for a lock.
+func TestFullPoolOnConnect2(t *testing.T) {
+	testutil.Slow(t)
+	onConnect2(t, 4, func(s *shop) {
+		const slow = "SELECT pg_sleep(2.5)"
+		read := make(chan func(), 10)
+		s.drain(s.backlog(delivery.Options{}, 1, func(ctx context.Context, inTx execute) error {
+			read <- s.fill(slow)
+			return inTx(ctx, slow)
+		}), 1, 0)
+		(<-read)()
 	})
 }
 

@@ -27,9 +27,7 @@ func (c pgxClient) connections() perpool.Pool { return pgxPool(c) }
 
 // connectOutside makes a pool of its own, so that the application's hooks run, which may supply a password or a role.
 func (c pgxClient) connectOutside(ctx context.Context) (*pgx.Conn, func(), error) {
-	config := c.pool.Config()
-	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
-	pool, err := pgxpool.NewWithConfig(ctx, config)
+	pool, err := poolOfOneLike(ctx, c.pool)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -40,8 +38,8 @@ func (c pgxClient) connectOutside(ctx context.Context) (*pgx.Conn, func(), error
 	}
 	conn := pooled.Hijack() // the pool would wait for up to 15 s to close one whose statement has timed out
 	return conn, func() {
-		if config.BeforeClose != nil {
-			config.BeforeClose(conn)
+		if forget := c.pool.Config().BeforeClose; forget != nil {
+			forget(conn)
 		}
 		_ = conn.Close(ctx)
 	}, nil

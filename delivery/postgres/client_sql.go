@@ -33,7 +33,7 @@ func (c sqlClient) connectOutside(ctx context.Context) (*pgx.Conn, func(), error
 	if latest == nil {
 		return nil, nil, errors.New("the driver is not pgx")
 	}
-	conn, err := pgx.ConnectConfig(ctx, latest.Config())
+	conn, err := connectLike(ctx, latest)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,0 +1,33 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// pgx has two families of constructors, and the application may have used either. The Config of a pool or connection
+// must go back to the family that made it: NewWithConfig and ConnectConfig panic for that of New2 and Connect2.
+// pgx does not yet promise that the latter are stable, so check this file at each update of it.
+
+// poolOfOneLike returns an empty pool of one connection, with the other settings and the hooks of pool.
+func poolOfOneLike(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Pool, error) {
+	config := pool.Config() // a deep copy
+	if options := config.New2Options; options != nil {
+		options.MaxConns = 1
+		options.MinConns, options.MinIdleConns = new(int32(0)), new(int32(0)) // nil would leave those of the connection string
+		return pgxpool.New2(ctx, config.ConnString(), *options)
+	}
+	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
+	return pgxpool.NewWithConfig(ctx, config)
+}
+
+// connectLike opens a connection with the settings and hooks of conn. The hooks of a pool above conn do not run.
+func connectLike(ctx context.Context, conn *pgx.Conn) (*pgx.Conn, error) {
+	config := conn.Config()
+	if options := config.Connect2Options; options != nil {
+		return pgx.Connect2(ctx, config.ConnString(), *options)
+	}
+	return pgx.ConnectConfig(ctx, config)
+}
