@@ -267,7 +267,7 @@ func receive[T, Tx any](q *queue[Tx], from <-chan T) (v T) {
 	select {
 	case v = <-from:
 	case <-time.After(patience):
-		q.Fatalf("waited %v for an answer", patience)
+		q.timeOut("for an answer")
 	}
 	return v
 }

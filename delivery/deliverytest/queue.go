@@ -46,16 +46,17 @@ type T interface {
 // an error.
 type queue[Tx any] struct {
 	T
-	backend Backend[Tx]
-	db      delivery.Database[Tx]
-	id      int64
-	clock   int64 // another queue, for messages that show how time passes
-	batch   int   // Options.Batch of processes that set none
+	backend  Backend[Tx]
+	db       delivery.Database[Tx]
+	consumer string
+	id       int64
+	clock    int64 // another queue, for messages that show how time passes
+	batch    int   // Options.Batch of processes that set none
 }
 
 func newQueue[Tx any](t T, b Backend[Tx], db delivery.Database[Tx], consumer string) *queue[Tx] {
 	t.Helper()
-	q := &queue[Tx]{T: t, backend: b, db: db}
+	q := &queue[Tx]{T: t, backend: b, db: db, consumer: consumer}
 	q.id = q.other(consumer, false).ID
 	q.clock = q.other(consumer+" clock", false).ID
 	return q
@@ -192,7 +193,7 @@ func (q *queue[Tx]) until(event string, happened func() bool) {
 	defer tick.Stop()
 	for start := time.Now(); !happened(); <-tick.C {
 		if time.Since(start) > patience {
-			q.Fatalf("waited %v until %s", patience, event)
+			q.timeOut("until " + event)
 		}
 	}
 }
@@ -263,21 +264,14 @@ func (q *queue[Tx]) history(dead bool) []string {
 	return q.lines(stuck[0].History)
 }
 
-// lines returns events as text, such as "failed 2: reason".
+// lines returns events as text, and checks their times.
 func (q *queue[Tx]) lines(history []delivery.Event) (lines []string) {
 	q.Helper()
 	for i, e := range history {
 		if i > 0 && e.At.Before(history[i-1].At) || !recent(e.At) {
 			q.Errorf("event %q was at %v", e.What, e.At)
 		}
-		line := e.What
-		if e.Attempt != 0 { // not of an operator
-			line += fmt.Sprint(" ", e.Attempt)
-		}
-		if e.Reason != "" {
-			line += ": " + e.Reason
-		}
-		lines = append(lines, line)
+		lines = append(lines, describeEvent(e))
 	}
 	return lines
 }

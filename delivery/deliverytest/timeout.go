@@ -1,0 +1,69 @@
+package deliverytest
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/msgpath/msgpath/delivery"
+)
+
+// timeOut ends a test whose patience is used up. The report tells a stalled queue, whose messages are long due, from
+// one whose messages are leased or back off.
+func (q *queue[Tx]) timeOut(awaited string) {
+	q.Helper()
+	q.Fatalf("waited %v %s\n%s", patience, awaited, q.describePending())
+}
+
+// describePending returns the state of the consumer's queues, and of their pending messages that were attempted.
+func (q *queue[Tx]) describePending() string {
+	ctx, cancel := context.WithTimeout(q.Context(), patience) // the database may be what hangs
+	defer cancel()
+	all, err := q.db.Status(ctx)
+	if err != nil {
+		return fmt.Sprint("status: ", err)
+	}
+	var lines []string
+	for _, s := range all {
+		if s.Consumer != q.consumer {
+			continue
+		}
+		direction := "inbox"
+		if s.Outgoing {
+			direction = "outbox"
+		}
+		lines = append(lines, fmt.Sprintf("%s: %d pending, %d dead", direction, s.Pending, s.Dead))
+		attempted, err := q.db.Stuck(ctx, s.ID, false, 0, 100)
+		if err != nil {
+			lines = append(lines, fmt.Sprint("  stuck: ", err))
+		}
+		for _, m := range attempted {
+			lines = append(lines, "  "+describeStuck(m))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// describeStuck returns a line such as "message 7: 2 attempts, due in 1.5s; failed 2: reason, 500ms ago". A leased message
+// is due when its lease ends.
+func describeStuck(m delivery.Stuck) string {
+	line := fmt.Sprintf("message %d: %d attempts, due in %v", m.ID, m.Attempts, time.Until(m.Due).Round(time.Millisecond))
+	if len(m.History) == 0 {
+		return line
+	}
+	last := m.History[len(m.History)-1]
+	return fmt.Sprintf("%s; %s, %v ago", line, describeEvent(last), time.Since(last.At).Round(time.Millisecond))
+}
+
+// describeEvent returns an event as text, such as "failed 2: reason".
+func describeEvent(e delivery.Event) string {
+	text := e.What
+	if e.Attempt != 0 { // not of an operator
+		text += fmt.Sprint(" ", e.Attempt)
+	}
+	if e.Reason != "" {
+		text += ": " + e.Reason
+	}
+	return text
+}
