@@ -66,6 +66,7 @@ func TestCheckGossip(t *testing.T) {
 	}{
 		{name: "all arrived", messages: short},
 		{name: "dropped by the publisher", messages: long, own: reception{unforwarded: 3}, far: reception{missing: 3}, want: "n2 did not get 3"},
+		{name: "the publisher's drops are shown", messages: long, own: reception{unforwarded: 5, expired: 2}, far: reception{missing: 5}, want: "counted 2 drops, and the publisher 3 more"},
 		{name: "missing at a neighbour", messages: long, near: reception{missing: 3, unforwarded: 3}, want: "n1 did not get 3"},
 		{name: "counted by the forwarder", messages: long, near: reception{unforwarded: 3}, far: reception{missing: 3}},
 		{name: "more than counted", messages: long, near: reception{unforwarded: 3}, far: reception{missing: 4}, want: "n2 did not get 4"},

@@ -97,19 +97,22 @@ const queueLength = relay.DefaultSubscription
 // waits for a second only. No more may be missing than were counted.
 func checkGossip(b burst, receptions []reception) error {
 	counted, expired := 0, 0
+	byPublisher := 0 // excuses nothing, because Publish should have waited instead
 	for _, r := range receptions {
 		expired += r.expired
 		if r.hops > 0 {
 			counted += r.unforwarded
 		} else {
 			counted += r.expired
+			byPublisher = r.unforwarded - r.expired
 		}
 	}
 	var errs []error
 	for _, r := range receptions {
 		mayDrop := b.messages > queueLength && r.hops > 1
 		if r.missing > expired && (!mayDrop || r.missing > counted) {
-			errs = append(errs, problemf(r.node, "did not get %d of %v by gossip, %d hops away; the nodes counted %d drops", r.missing, b, r.hops, counted))
+			errs = append(errs, problemf(r.node, "did not get %d of %v by gossip, %d hops away; the nodes counted %d drops, and the publisher %d more",
+				r.missing, b, r.hops, counted, byPublisher))
 		}
 		if r.unhandled > 0 && !mayDrop {
 			errs = append(errs, problemf(r.node, "dropped %d of %v before its archive, %d hops away", r.unhandled, b, r.hops))
