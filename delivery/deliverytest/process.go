@@ -277,16 +277,6 @@ func (q *queue[Tx]) requireEffects(want ...string) {
 	})
 }
 
-// waitUntilDone returns when no message of the consumer is pending, in either direction.
-func (q *queue[Tx]) waitUntilDone() {
-	q.Helper()
-	q.until("no message is pending", func() bool {
-		all, err := q.db.Status(q.Context())
-		q.check("status", err)
-		return !slices.ContainsFunc(all, func(s delivery.Status) bool { return s.Consumer == q.Name() && s.Pending > 0 })
-	})
-}
-
 // gate is where a handler waits for the test.
 type gate struct {
 	reached, open chan struct{}

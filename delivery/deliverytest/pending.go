@@ -9,6 +9,47 @@ import (
 	"github.com/msgpath/msgpath/delivery"
 )
 
+// backlog is how many messages of a consumer are pending.
+type backlog struct{ inbox, outbox int }
+
+// less compares the inbox first, because a handler that completes a message may enqueue others. A backlog can
+// become less only a finite number of times.
+func (b backlog) less(other backlog) bool {
+	if b.inbox != other.inbox {
+		return b.inbox < other.inbox
+	}
+	return b.outbox < other.outbox
+}
+
+func (q *queue[Tx]) backlog() (b backlog) {
+	q.Helper()
+	all, err := q.db.Status(q.Context())
+	q.check("status", err)
+	for _, s := range all {
+		switch {
+		case s.Consumer != q.consumer:
+		case s.Outgoing:
+			b.outbox = s.Pending
+		default:
+			b.inbox = s.Pending
+		}
+	}
+	return b
+}
+
+// waitUntilDone returns when no message of the consumer is pending, in either direction. It fails if the backlog
+// stops shrinking. The whole wait has no limit: it can span a hundred commits, whose time depends on the machine's load.
+func (q *queue[Tx]) waitUntilDone() {
+	q.Helper()
+	for left := q.backlog(); left != (backlog{}); {
+		before := left
+		q.until(fmt.Sprintf("the backlog is less than %+v", before), func() bool {
+			left = q.backlog()
+			return left.less(before)
+		})
+	}
+}
+
 // timeOut ends a test whose patience is used up. The report tells a stalled queue, whose messages are long due, from
 // one whose messages are leased or back off.
 func (q *queue[Tx]) timeOut(awaited string) {
