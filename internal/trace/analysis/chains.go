@@ -16,7 +16,7 @@ func (f *file) resolve(s *stack) *Chain {
 	if s.chain != nil || s.part {
 		return s.chain
 	}
-	if f.asFormatThree && s.isAdded() || !f.asFormatThree && s.variant == recorder.VariantSuperseded {
+	if f.asFormatThree && s.isSinceFour() || !f.asFormatThree && s.variant == recorder.VariantSuperseded {
 		return nil
 	}
 	c := &Chain{Event: s.label.event, Codec: printable(s.label.codec), unsized: s.variant == recorder.VariantUnsized}
@@ -82,7 +82,9 @@ func (c *Chain) beginsAt(frame Frame, l label) bool {
 
 // hasWrapper reports whether a hand-written method for the same kind of event is in the chain.
 func (f *file) hasWrapper(c *Chain) bool {
-	return slices.ContainsFunc(c.Frames, func(frame Frame) bool { return f.notes.roles[[2]string{c.Event, plainSymbol(frame)}] == "wrapper" })
+	return slices.ContainsFunc(c.Frames, func(frame Frame) bool {
+		return f.notes.roles[[2]string{c.Event, plainSymbol(frame)}] == recorder.RoleWrapper
+	})
 }
 
 // isHandWritten reports whether a frame is a method of own code that counts as an event of a kind, unless it
@@ -138,7 +140,7 @@ func (f *file) isPart(c *Chain, s *stack) (part, nested bool) {
 	handWritten := false
 	inWrapper := false
 	for i, frame := range c.Frames {
-		switch outer, outerIsAdded := f.rankOf(kind, frame); {
+		switch outer, outerIsSinceFour := f.rankOf(kind, frame); {
 		case i == 0 && !c.moved: // the event's own function
 			continue
 		case outer == 0:
@@ -147,7 +149,7 @@ func (f *file) isPart(c *Chain, s *stack) (part, nested bool) {
 		case outer > rank: // the recorder drops a wrapper that delegates
 			inWrapper = true
 		case compresses && s.label.isStream && frame.pkg != c.Frames[0].pkg: // one stream feeds another
-		case s.isAdded() && !inWrapper, outerIsAdded && kind == event.Hash:
+		case s.isSinceFour() && !inWrapper, outerIsSinceFour && kind == event.Hash:
 			// A message reaches its fields through helpers, and so does a signature its hash.
 			return true, false
 		default:
@@ -161,11 +163,14 @@ func (f *file) isPart(c *Chain, s *stack) (part, nested bool) {
 
 // ranks are those of the roles of functions.
 var ranks = map[string]int{
-	"codec": recorder.RankCodec, "stream": recorder.RankCodec, "wrapper": recorder.RankWrapper, "own wrapper": recorder.RankOwnWrapper,
+	recorder.RoleCodec:      recorder.RankCodec,
+	recorder.RoleStream:     recorder.RankCodec,
+	recorder.RoleWrapper:    recorder.RankWrapper,
+	recorder.RoleOwnWrapper: recorder.RankOwnWrapper,
 }
 
 // rankOf returns the rank of a frame among the events of a kind, or 0 if it is none of them.
-func (f *file) rankOf(kind event.Kind, frame Frame) (rank int, isAdded bool) {
+func (f *file) rankOf(kind event.Kind, frame Frame) (rank int, isSinceFour bool) {
 	kinds := []event.Kind{kind}
 	if kind == event.Hash {
 		kinds = append(kinds, event.Sign, event.Verify)
@@ -173,7 +178,7 @@ func (f *file) rankOf(kind event.Kind, frame Frame) (rank int, isAdded bool) {
 	for _, k := range kinds {
 		key := [2]string{k.String(), plainSymbol(frame)}
 		if role := f.notes.roles[key]; role != "" {
-			return ranks[role], f.notes.addedRoles[key]
+			return ranks[role], f.notes.rolesSinceFour[key]
 		}
 	}
 	return 0, false
@@ -184,7 +189,9 @@ func (f *file) rankOf(kind event.Kind, frame Frame) (rank int, isAdded bool) {
 func (f *file) libraryCaller(c *Chain) int {
 	codec := -1 // its outermost frame
 	for i, frame := range c.Frames {
-		if slices.ContainsFunc(Events, func(event string) bool { return f.notes.roles[[2]string{event, plainSymbol(frame)}] == "codec" }) && (c.kind() == event.Copy || c.inRuntime() || i == codec+1) {
+		if slices.ContainsFunc(Events, func(event string) bool {
+			return f.notes.roles[[2]string{event, plainSymbol(frame)}] == recorder.RoleCodec
+		}) && (c.kind() == event.Copy || c.inRuntime() || i == codec+1) {
 			codec = i
 		}
 	}

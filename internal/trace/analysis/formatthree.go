@@ -12,12 +12,12 @@ import (
 // addFormatThree sets [Run.FormatThree] of the runs that have reached newly counted code. It alters f,
 // and must be the last use of it.
 func (f *file) addFormatThree(t *Trace) {
-	if !f.hasAdditions() {
+	if !f.hasWorkSinceFour() {
 		return
 	}
 	f.asFormatThree = true
-	maps.DeleteFunc(f.notes.roles, func(key [2]string, _ string) bool { return f.notes.addedRoles[key] })
-	maps.DeleteFunc(f.notes.generated, func(name string, _ bool) bool { return f.notes.addedGenerated[name] })
+	maps.DeleteFunc(f.notes.roles, func(key [2]string, _ string) bool { return f.notes.rolesSinceFour[key] })
+	maps.DeleteFunc(f.notes.generated, func(name string, _ bool) bool { return f.notes.generatedSinceFour[name] })
 	for _, s := range f.stacks {
 		s.chain, s.part = nil, false
 	}
@@ -28,8 +28,8 @@ func (f *file) addFormatThree(t *Trace) {
 	}
 }
 
-// hasAdditions reports whether the file has an event that format 3 lacked, or any work inside of one.
-func (f *file) hasAdditions() bool {
+// hasWorkSinceFour reports whether the file has an event that format 3 lacked, or any work inside of one.
+func (f *file) hasWorkSinceFour() bool {
 	for _, s := range f.stacks {
 		if s.variant != "" {
 			return true
@@ -37,8 +37,8 @@ func (f *file) hasAdditions() bool {
 	}
 	for _, calls := range f.calls {
 		for _, c := range calls {
-			isAdded := func(kind string) bool { return f.notes.addedRoles[[2]string{kind, plainSymbol(c.frame)}] }
-			if slices.ContainsFunc(Events, isAdded) {
+			isSinceFour := func(kind string) bool { return f.notes.rolesSinceFour[[2]string{kind, plainSymbol(c.frame)}] }
+			if slices.ContainsFunc(Events, isSinceFour) {
 				return true
 			}
 		}

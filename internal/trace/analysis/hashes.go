@@ -30,7 +30,7 @@ func (f *file) dropWrappingHashes() {
 }
 
 func (f *file) isShapedHash(kind, symbol string) bool {
-	return event.Of(kind) == event.Hash && f.notes.addedRoles[[2]string{kind, symbol}]
+	return event.Of(kind) == event.Hash && f.notes.rolesSinceFour[[2]string{kind, symbol}]
 }
 
 var withoutPointer = strings.NewReplacer("(*", "", ")", "")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
 // notes are what the build and the instrumented packages say about a program.
@@ -26,8 +27,8 @@ type notes struct {
 	matched         map[string]string // those that did, with their package's path in place of main
 
 	// The keys of roles and generated that format 3 lacked.
-	addedRoles     map[[2]string]bool
-	addedGenerated map[string]bool
+	rolesSinceFour     map[[2]string]bool
+	generatedSinceFour map[string]bool
 
 	imported, called map[string]bool        // by own code: packages, and names of functions
 	candidates       map[string][]candidate // by package
@@ -45,7 +46,7 @@ type ownFile struct{ pkg, fingerprints string }
 func newNotes() notes {
 	return notes{
 		build: newBuild(), roles: make(map[[2]string]string), generated: make(map[string]bool), fields: make(onlyFields),
-		addedRoles: make(map[[2]string]bool), addedGenerated: make(map[string]bool),
+		rolesSinceFour: make(map[[2]string]bool), generatedSinceFour: make(map[string]bool),
 		inlinable: make(map[string]bool), files: make(map[string]ownFile),
 		matched: make(map[string]string), imported: make(map[string]bool), called: make(map[string]bool), candidates: make(map[string][]candidate),
 	}
@@ -75,12 +76,12 @@ func (n *notes) parse(text string) {
 			n.minBytes = float64(size)
 		case "event":
 			n.roles[[2]string{fields[1], fields[2]}] = fields[3]
-			if fields[4] == addedMark {
-				n.addedRoles[[2]string{fields[1], fields[2]}] = true
+			if fields[4] == recorder.MarkSinceFour {
+				n.rolesSinceFour[[2]string{fields[1], fields[2]}] = true
 			}
 		case "generated":
 			n.generated[fields[1]] = true
-			n.addedGenerated[fields[1]] = fields[2] == addedMark
+			n.generatedSinceFour[fields[1]] = fields[2] == recorder.MarkSinceFour
 		case "inlinable":
 			n.inlinable[fields[1]] = true
 		case "file":

@@ -49,18 +49,15 @@ type label struct {
 	sinceFour  bool // and those of format 3
 }
 
-// addedMark is the last field of a note or a label that traces of format 3 lacked.
-const addedMark = "format4"
-
 func parseLabel(text string) label {
 	fields := append(strings.Split(text, "\t"), "", "")
 	flags := fields[3:]
 	return label{
 		event: fields[0], codec: fields[1], symbol: fields[2],
-		isStream:   slices.Contains(flags, "stream"),
-		sinceTwo:   slices.Contains(flags, "recent"),
-		sinceThree: slices.Contains(flags, "format3"),
-		sinceFour:  slices.Contains(flags, addedMark),
+		isStream:   slices.Contains(flags, recorder.MarkStream),
+		sinceTwo:   slices.Contains(flags, recorder.MarkSinceTwo),
+		sinceThree: slices.Contains(flags, recorder.MarkSinceThree),
+		sinceFour:  slices.Contains(flags, recorder.MarkSinceFour),
 	}
 }
 
@@ -72,9 +69,9 @@ type stack struct {
 	part    bool   // of another event, or the recorder's own work
 }
 
-// isAdded reports whether format 3 lacked the events of the stack.
-func (s *stack) isAdded() bool {
-	return s.label.sinceFour || s.variant == recorder.VariantAdded || s.variant == recorder.VariantUnsized
+// isSinceFour reports whether format 3 lacked the events of the stack.
+func (s *stack) isSinceFour() bool {
+	return s.label.sinceFour || s.variant == recorder.VariantSinceFour || s.variant == recorder.VariantUnsized
 }
 
 type window struct {

@@ -115,8 +115,8 @@ func (e event) inPieces() bool {
 	return e.recv != "" && e.bytes.form == formDefault && (e.name == "Write" || e.name == "Read") && !e.isCodec()
 }
 
-// isAdded reports whether traces of format 3 lacked the event.
-func (e event) isAdded() bool { return e.since >= shapesSince }
+// isSinceFour reports whether traces of format 3 lacked the event.
+func (e event) isSinceFour() bool { return e.since >= shapesSince }
 
 func (e event) isCodec() bool { return e.kind == kinds.Decode || e.kind == kinds.Encode }
 

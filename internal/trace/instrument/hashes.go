@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/trace/edit"
+	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
 // A methodSet has the methods of one type, by name.
@@ -49,7 +50,7 @@ func (r *rewriting) hashes(e event, isNamed func(*ast.FuncDecl) bool) {
 			p = probe{entry: p.entry, exit: p.exit + "; msgpath_Fed(" + self + ")"}
 		}
 		r.markFound(e)
-		r.noteRole(e, symbol, "stream")
+		r.noteRole(e, symbol, recorder.RoleStream)
 		s.attach(f, e, p.after("msgpathWhole := msgpath_WholeOf("+self+")"))
 	})
 }

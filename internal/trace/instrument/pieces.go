@@ -51,7 +51,7 @@ func (r *rewriting) pieces(wholes map[string]event) {
 			return
 		}
 		symbol := r.symbol(edit.FuncName(f))
-		r.noteRole(e, symbol, "stream") // whatever it hashes or compresses inside is a part of its event
+		r.noteRole(e, symbol, recorder.RoleStream) // whatever it hashes or compresses inside is a part of its event
 		_, isPointer := edit.Receiver(f)
 		if self := first(namesIn(f.Recv, anyType)); self != "" && isPointer {
 			if p := e.pieceProbe(f, "&"+self+".msgpathWhole", r.label(e, symbol)); p != (probe{}) {

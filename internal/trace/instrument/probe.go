@@ -50,7 +50,7 @@ func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
 	const budget = 130                                 // nodes; the compiler's is 80, of a more compact tree
 	isGeneric := f.Name.End() != f.Type.Params.Opening // the parser may have dropped the type parameters of a method
 	producesBytes := returnsBytes(f) && e.kind != kinds.Decode
-	if !e.isAdded() && !producesBytes || f.Body == nil || isGeneric {
+	if !e.isSinceFour() && !producesBytes || f.Body == nil || isGeneric {
 		return false
 	}
 	if slices.Contains(s.messageStarts, f) { // a probe around it would be outside of its message

@@ -115,13 +115,10 @@ func (r *rewriting) markFound(e event) {
 	}
 }
 
-// addedMark is the last field of a note or a label that traces of format 3 lacked.
-const addedMark = "format4"
-
 // noteRole notes how the events inside of a function relate to its own.
 func (r *rewriting) noteRole(e event, symbol, role string) {
-	if e.isAdded() {
-		r.note("event", e.kind.String(), symbol, role, addedMark)
+	if e.isSinceFour() {
+		r.note("event", e.kind.String(), symbol, role, recorder.MarkSinceFour)
 	} else {
 		r.note("event", e.kind.String(), symbol, role)
 	}
@@ -129,14 +126,14 @@ func (r *rewriting) noteRole(e event, symbol, role string) {
 
 // noteGenerated notes the generated files of a package that has events.
 func (r *rewriting) noteGenerated() {
-	hasOldEvents := slices.ContainsFunc(r.found, func(e event) bool { return !e.isAdded() })
+	hasOldEvents := slices.ContainsFunc(r.found, func(e event) bool { return !e.isSinceFour() })
 	for _, s := range r.files {
 		switch name := path.Join(r.pkg, filepath.Base(s.Name)); {
 		case len(r.found) == 0 || !ast.IsGenerated(s.Syntax):
 		case hasOldEvents:
 			r.note("generated", name)
 		default:
-			r.note("generated", name, addedMark)
+			r.note("generated", name, recorder.MarkSinceFour)
 		}
 	}
 }
@@ -185,13 +182,13 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		return true
 	}
 
-	role, flags := "codec", e.flags()
+	role, flags := recorder.RoleCodec, e.flags()
 	switch isHandWritten := e.isCodec() && !ast.IsGenerated(s.Syntax); {
 	case isHandWritten && e.isShape && r.own:
-		role = "own wrapper"
+		role = recorder.RoleOwnWrapper
 		flags |= recorder.OwnWrapper
 	case isHandWritten && (e.isShape || e.pkg == "*"):
-		role = "wrapper"
+		role = recorder.RoleWrapper
 		flags |= recorder.Wrapper
 	}
 	if s.needsShell(f, e) {
@@ -202,7 +199,7 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		symbol = r.symbol("msgpath_" + f.Name.Name)
 	}
 	r.noteRole(e, symbol, role)
-	if !e.isAdded() {
+	if !e.isSinceFour() {
 		r.noteInlinable(f)
 	}
 	if x.form == formNone {
@@ -243,8 +240,8 @@ func (e event) flags() (flags int) {
 	case kinds.Sign, kinds.Verify, kinds.Read, kinds.Write:
 		flags = recorder.AnySize
 	}
-	if e.isAdded() {
-		flags |= recorder.Added
+	if e.isSinceFour() {
+		flags |= recorder.SinceFour
 	}
 	if e.inPieces() { // of a type without room for state: each piece is an event
 		flags |= recorder.NoRepeat
@@ -362,16 +359,16 @@ func (r *rewriting) wrapAssembly(s *source, f *ast.FuncDecl, code string) {
 func (r *rewriting) label(e event, symbol string) string {
 	fields := []string{e.kind.String(), shortName(r.pkg), symbol}
 	if e.inPieces() || e.bytes.isMeasured() {
-		fields = append(fields, "stream")
+		fields = append(fields, recorder.MarkStream)
 	}
 	if e.since > 1 {
-		fields = append(fields, "recent")
+		fields = append(fields, recorder.MarkSinceTwo)
 	}
 	if e.since > 2 {
-		fields = append(fields, "format3")
+		fields = append(fields, recorder.MarkSinceThree)
 	}
-	if e.isAdded() {
-		fields = append(fields, addedMark)
+	if e.isSinceFour() {
+		fields = append(fields, recorder.MarkSinceFour)
 	}
 	return strconv.Quote(strings.Join(fields, "\t"))
 }

@@ -10,7 +10,7 @@ const (
 	AnySize                // is counted below the minimum size too
 	NoRepeat               // its input is not known whole
 	OwnWrapper             // a Wrapper in the user's code that is known only by its shape
-	Added                  // traces of format 3 lacked it
+	SinceFour              // traces of format 3 lacked it
 	Unsized                // its bytes are not known
 	Undeferred             // a panic skips its End
 )
@@ -110,7 +110,7 @@ func StreamFlags(stream any) int {
 	if _, isKnown := contentOf(stream); isKnown {
 		return 0
 	}
-	return Unsized | Added
+	return Unsized | SinceFour
 }
 
 func contentOf(stream any) (data []byte, isKnown bool) {

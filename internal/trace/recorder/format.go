@@ -102,9 +102,26 @@ const (
 	AllocLabel = "alloc"
 )
 
+// The label of an instrumented function has fields between tabs: the event, the codec, the function's symbol,
+// and any of these marks. MarkSinceFour also ends the notes "event" and "generated" that format 3 lacked.
+const (
+	MarkStream     = "stream"  // it is counted in pieces, or only the number of its bytes is known
+	MarkSinceTwo   = "recent"  // traces of format 1 lacked it
+	MarkSinceThree = "format3" // so did those of format 2
+	MarkSinceFour  = "format4" // and those of format 3
+)
+
+// Roles of a function in a note "event". They say how the events inside of it relate to its own.
+const (
+	RoleCodec      = "codec"       // has [RankCodec]
+	RoleStream     = "stream"      // likewise, as a method of a hash or compressor that is fed in pieces
+	RoleWrapper    = "wrapper"     // has [RankWrapper]
+	RoleOwnWrapper = "own wrapper" // has [RankOwnWrapper]
+)
+
 // Variants of a stack. Most have none. Their lengths differ, which keeps their keys apart.
 const (
-	VariantAdded      = "added"      // format 3 did not count these calls
+	VariantSinceFour  = "added"      // format 3 did not count these calls
 	VariantUnsized    = "unsized"    // likewise, and their bytes are not known
 	VariantSuperseded = "superseded" // only format 3 counts these calls, because it did not see what they delegate to
 )

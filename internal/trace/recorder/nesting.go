@@ -27,7 +27,7 @@ type nesting struct {
 	// Bytes of finished events:
 	byCodecs    int64 // of RankCodec
 	byWrappers  int64 // of RankCodec and RankWrapper
-	byOldCodecs int64 // of RankCodec, without the flag Added
+	byOldCodecs int64 // of RankCodec, without the flag SinceFour
 }
 
 // The result of [Begin] has the clock, which is 0 if nothing is to be recorded, and the nesting before the event.
@@ -42,11 +42,11 @@ const (
 
 // hasDepth reports whether the work inside of an event is kept apart in the search for repeats. Most
 // methods that only have the shape of a codec delegate, and would hide a repeat of what they call.
-func hasDepth(flags int) bool { return flags&Added == 0 || rankOf(flags) == RankCodec }
+func hasDepth(flags int) bool { return flags&SinceFour == 0 || rankOf(flags) == RankCodec }
 
 func (s *nesting) enter(flags int) (call [CallWords]int64) {
 	isNestedMessage := flags&(Decode|Encode) != 0 && s.rank == rankOf(flags)
-	if isNestedMessage && flags&Added != 0 {
+	if isNestedMessage && flags&SinceFour != 0 {
 		return call // the analysis would discard it, and a message may have thousands
 	}
 	call = [CallWords]int64{clock(), s.rank, s.byCodecs, s.byWrappers, s.byOldCodecs}
@@ -71,7 +71,7 @@ func (s *nesting) leave(call [CallWords]int64, flags int) {
 // event has called stands for it.
 func (s *nesting) settle(call [CallWords]int64, flags int, n int64) (variant string, isRecorded bool) {
 	counts := true
-	countedBefore := flags&Added == 0 // by format 3
+	countedBefore := flags&SinceFour == 0 // by format 3
 	switch rankOf(flags) {
 	case RankCodec:
 		s.byCodecs += n
@@ -97,7 +97,7 @@ func (s *nesting) settle(call [CallWords]int64, flags int, n int64) (variant str
 		s.byWrappers = call[callByWrappers]
 		return VariantUnsized, true
 	case !countedBefore:
-		return VariantAdded, true
+		return VariantSinceFour, true
 	}
 	return "", true
 }
