@@ -85,7 +85,8 @@ func (r *rewriting) usedCodecs() map[string]bool {
 // noteCodecs notes the --event lines that would cover a package which looks like a codec. A
 // package that uses a codec function of a covered one may delegate to it, which the note says.
 func (r *rewriting) noteCodecs(events []event) {
-	if r.name == "main" || r.pkg == "encoding/binary" || strings.Contains("/"+r.pkg+"/", "/internal/") && !r.own {
+	isForeignInternal := !r.own && strings.Contains("/"+r.pkg+"/", "/internal/")
+	if r.name == "main" || r.pkg == "encoding/binary" || isForeignInternal {
 		return
 	}
 	covered := make(map[kinds.Kind]bool)
@@ -108,8 +109,9 @@ func (r *rewriting) noteCodecs(events []event) {
 	has := func(kind kinds.Kind) bool {
 		return slices.ContainsFunc(found, func(e event) bool { return e.kind == kind })
 	}
+	goesBothWays := has(kinds.Decode) && has(kinds.Encode)
 	for _, e := range found {
-		if e.kind == kinds.Decode && !has(kinds.Encode) || e.kind == kinds.Encode && !has(kinds.Decode) {
+		if e.isCodec() && !goesBothWays {
 			continue
 		}
 		r.note("codec", r.pkg, e.name, strings.TrimSuffix(e.String()+":"+e.bytes.code, ":"), map[bool]string{true: "delegates"}[delegates[e.kind]])

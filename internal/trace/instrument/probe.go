@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"go/ast"
 	"slices"
+	"strconv"
 	"strings"
 
 	kinds "github.com/msgpath/msgpath/internal/evidence/event"
-	"github.com/msgpath/msgpath/internal/trace/shell"
+	"github.com/msgpath/msgpath/internal/trace/recorder"
 )
 
 // A probe is the statements that count the calls of a function. $0, $1 and so on are its results.
@@ -42,85 +43,150 @@ func (s *source) attach(f *ast.FuncDecl, e event, p probe) {
 	}
 }
 
-// needsShell reports whether f may be small enough to be inlined, and so gets a [shell].
-//
-// A shell misses a call that panics, which format 3 counted. So its events get one only for bytes that they
-// produce, which an ordinary build may keep on the caller's stack.
-func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
-	const budget = 130                                 // nodes; the compiler's is 80, of a more compact tree
-	isGeneric := f.Name.End() != f.Type.Params.Opening // the parser may have dropped the type parameters of a method
-	producesBytes := returnsBytes(f) && e.kind != kinds.Decode
-	if !e.isSinceFour() && !producesBytes || f.Body == nil || isGeneric {
-		return false
+// flags returns what the recorder must know about an event.
+func (e event) flags() (flags int) {
+	switch e.kind {
+	case kinds.Decode:
+		flags = recorder.Decode
+	case kinds.Encode:
+		flags = recorder.Encode
+	case kinds.Copy:
+		flags = recorder.NoRepeat
+	case kinds.Sign, kinds.Verify, kinds.Read, kinds.Write:
+		flags = recorder.AnySize
 	}
-	if slices.Contains(s.messageStarts, f) { // a probe around it would be outside of its message
-		return false
+	if e.isSinceFour() {
+		flags |= recorder.SinceFour
 	}
-	isDirective := func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, "//go:") }
-	if f.Doc != nil && slices.ContainsFunc(f.Doc.List, isDirective) { // it may name the function, or forbid inlining
-		return false
+	if e.inPieces() { // of a type without room for state: each piece is an event
+		flags |= recorder.NoRepeat
 	}
-	nodes := 0
-	for n := range ast.Preorder(f.Body) {
-		switch n.(type) {
-		case *ast.DeferStmt, *ast.GoStmt: // never inlined
-			return false
-		case *ast.FuncLit: // it would be named after the shell's literal
-			return false
-		}
-		nodes++
-	}
-	return nodes <= budget
+	return flags
 }
 
-// addShell renames f, and declares the shell at the end of the file, with the line number of f.
-func (s *source) addShell(f *ast.FuncDecl, p probe) {
-	head, callee := "func ", shell.BodyPrefix+f.Name.Name
-	if f.Recv != nil {
-		declaration, names := s.redeclare(f.Recv, "msgpathSelf")
-		head += "(" + declaration + ") "
-		callee = names[0] + "." + callee
+// probe returns the statements that count a call of f, whose bytes x gives. The comments show the entry and
+// the exit of each case, without prefixes, conversions, the label and the flags.
+func (e event) probe(f *ast.FuncDecl, x expression, label string, flags int) (p probe) {
+	value := x.expanded()
+	key := e.keyOf(f, value)
+	allFlags := strconv.Itoa(flags)
+	if x.mayBeUnsized {
+		p = p.after(fmt.Sprintf("msgpathFlags := %d | msgpath_StreamFlags(%s)", flags, inputCopy))
+		allFlags = "msgpathFlags"
 	}
-	parameters, arguments := s.redeclare(f.Type.Params, "msgpathParameter")
-	results, resultNames := s.redeclare(f.Type.Results, "msgpathResult")
-	call := callee + "(" + strings.Join(arguments, ", ") + ")"
-	if len(resultNames) > 0 {
-		call = strings.Join(resultNames, ", ") + " = " + call
+	begin := "msgpath_Begin(" + allFlags + ")"
+	end := func(call, n, bytes, key string) string {
+		return fmt.Sprintf("msgpath_End(%s, %s, %s, %s, %s, %s)", call, label, allFlags, n, bytes, key)
 	}
-
-	// The compiler stops inlining at what looks like a recursion: a second call of one function, or two
-	// calls at one position, where all columns above 255 are equal. So each shell has its own runner, and
-	// each of the nested calls its own line.
-	runner := shell.Runner + "_" + receiver(f) + "_" + f.Name.Name
-	for _, line := range []string{
-		"func " + runner + "(f func()) { f() }",
-		fmt.Sprintf("%s%s(%s) (%s) { %s(func() {", head, f.Name.Name, parameters, results, runner),
-		p.setUp + p.entry + "; " + call + "; " + withResults(p.exit, resultNames) + " }); return }",
-	} {
-		s.Insert(s.Syntax.FileEnd, fmt.Sprintf("\n/*line :%d:1*/%s", s.Position(f.Pos()).Line, line))
+	switch {
+	case e.isUpdate(f):
+		// A running checksum, as Update(sum uint32, b []byte) uint32:
+		//
+		//	call, bytes, key, from := Begin(), b, Key(sum), sum
+		//	...
+		//	EndUpdate(call, bytes, key, from, $0)
+		p.entry = fmt.Sprintf("msgpathCall, msgpathBytes, msgpathKey, msgpathFrom := %s, %s, uint64(%s), uint64(%s)", begin, value, key, firstParameter(f))
+		p.exit = fmt.Sprintf("msgpath_EndUpdate(msgpathCall, %s, msgpathBytes, msgpathKey, msgpathFrom, uint64($0))", label)
+	case x.form == formOffset:
+		// The expression +d.offset:
+		//
+		//	call, before := Begin(), d.offset
+		//	...
+		//	End(call, d.offset-before, nil, 0)
+		p.entry = "msgpathCall, msgpathBefore := " + begin + ", int64(" + value + ")"
+		p.exit = end("msgpathCall", "int(int64("+value+")-msgpathBefore)", "nil", "0")
+		if x.mayBeUnsized && returnsError(f) { // the call that finds the end of a stream has decoded nothing
+			p.exit = fmt.Sprintf("if $%d != nil { msgpathFlags &^= %d }; %s", f.Type.Results.NumFields()-1, recorder.Unsized, p.exit)
+		}
+	case x.form == formNumber:
+		// The expression #$0:
+		//
+		//	call := Begin()
+		//	...
+		//	End(call, $0, nil, 0)
+		p.entry = "msgpathCall := " + begin
+		p.exit = end("msgpathCall", "int("+value+")", "nil", "0")
+	case e.kind == kinds.Encode || x.usesResults:
+		// The bytes exist only once the function returns, as with the expression dAtA[:$0]:
+		//
+		//	call, key := Begin(), Key(…)
+		//	...
+		//	bytes := dAtA[:$0]
+		//	End(call, len(bytes), bytes, key)
+		p.entry = "msgpathCall, msgpathKey := " + begin + ", uint64(" + key + ")"
+		p.exit = "msgpathBytes := " + value + "; " + end("msgpathCall", "len(msgpathBytes)", "msgpath_readOnly(msgpathBytes)", "msgpathKey")
+	default:
+		// The bytes are a parameter b, to which the function may assign:
+		//
+		//	call, bytes, key := Begin(), b, Key(…)
+		//	...
+		//	End(call, len(bytes), bytes, key)
+		//
+		// The shortcut skips the recorder if they are too few:
+		//
+		//	if bytes := b; Wanted(len(bytes)) { defer End(Begin(), len(bytes), bytes, Key(…)) }
+		p.entry = fmt.Sprintf("msgpathCall, msgpathBytes, msgpathKey := %s, %s, uint64(%s)", begin, value, key)
+		p.exit = end("msgpathCall", "len(msgpathBytes)", "msgpath_readOnly(msgpathBytes)", "msgpathKey")
+		wanted := "msgpath_Wanted(len(msgpathBytes))"
+		if flags&recorder.AnySize != 0 {
+			wanted = "len(msgpathBytes) > 0"
+		}
+		p.shortcut = fmt.Sprintf("if msgpathBytes := %s; %s { defer %s }", value, wanted, end(begin, "len(msgpathBytes)", "msgpath_readOnly(msgpathBytes)", key))
 	}
-	s.Insert(f.Name.Pos(), shell.BodyPrefix)
+	return p
 }
 
-// redeclare returns a list of parameters in which each has a name, and the arguments that pass them on.
-func (s *source) redeclare(fields *ast.FieldList, stem string) (declaration string, arguments []string) {
-	if fields == nil {
-		return "", nil
+// keyOf returns an expression for the input of f besides its bytes: keys, seeds, signatures, a
+// compressor's level. A decode of the same bytes repeats the work whatever it decodes into.
+func (e event) keyOf(f *ast.FuncDecl, data string) string {
+	var inputs []string
+	switch e.kind {
+	case kinds.Hash, kinds.Sign, kinds.Verify:
+		inputs = slices.Concat(namesIn(f.Recv, anyType), namesIn(f.Type.Params, anyType))
+	case kinds.Compress:
+		inputs = slices.Concat(namesIn(f.Recv, anyType), namesIn(f.Type.Params, func(t ast.Expr) bool { return !isBytes(t) }))
 	}
-	var declared []string
-	for _, field := range fields.List {
-		typeText := string(s.Text[s.Offset(field.Type.Pos()):s.Offset(field.Type.End())])
-		for i := range max(1, len(field.Names)) {
-			name := fmt.Sprint(stem, len(declared))
-			if len(field.Names) > 0 && field.Names[i].Name != "_" {
-				name = field.Names[i].Name
-			}
-			declared = append(declared, name+" "+typeText)
-			if _, isVariadic := field.Type.(*ast.Ellipsis); isVariadic {
-				name += "..."
-			}
-			arguments = append(arguments, name)
+	key := "0"
+	for _, name := range inputs {
+		if name != data {
+			key = "msgpath_Key(" + key + ", " + name + ")"
 		}
 	}
-	return strings.Join(declared, ", "), arguments
+	return key
+}
+
+// meterWrites adds the argument of each x.Write(b) in a function to $metered.
+func (s *source) meterWrites(body *ast.BlockStmt) {
+	ast.Inspect(body, func(n ast.Node) bool {
+		if call, ok := n.(*ast.CallExpr); ok && len(call.Args) == 1 {
+			if method, ok := call.Fun.(*ast.SelectorExpr); ok && method.Sel.Name == "Write" {
+				s.Insert(call.Args[0].Pos(), "msgpath_written(")
+				s.Insert(call.Args[0].End(), ")")
+			}
+		}
+		return true
+	})
+}
+
+// canWrap reports whether [rewriting.wrapAssembly] can count a function without a body. It has
+// only the function's named parameters.
+func (e event) canWrap(f *ast.FuncDecl, x expression) bool {
+	hasPlaceholders := x.usesInput || x.usesResults || x.usesMeter
+	return f.Recv == nil && e.kind != kinds.Encode && !e.isMeter && !hasPlaceholders
+}
+
+// wrapAssembly gives the name of a function that is written in assembly to a wrapper. The
+// assembly keeps its symbol, and the wrapper gets another.
+func (r *rewriting) wrapAssembly(s *source, f *ast.FuncDecl, code string) {
+	name := f.Name.Name
+	call := "msgpath_asm_" + name + "(" + strings.Join(namesIn(f.Type.Params, anyType), ", ") + ")"
+	if f.Type.Results.NumFields() > 0 {
+		call = "return " + call
+	}
+	signature := strings.Join(strings.Fields(string(s.Text[s.Offset(f.Name.End()):s.Offset(f.End())])), " ")
+	s.Insert(f.Name.Pos(), "msgpath_asm_")
+	s.Insert(f.End(), fmt.Sprintf("; func %s%s { %s; %s }", name, signature, code, call))
+	r.directives = append(r.directives,
+		fmt.Sprintf("//go:linkname msgpath_asm_%s %s\n", name, r.symbol(name)),
+		fmt.Sprintf("//go:linkname %s %s\n", name, r.symbol("msgpath_"+name)))
 }

@@ -1,0 +1,95 @@
+package instrument
+
+import (
+	"fmt"
+	"go/ast"
+	"slices"
+	"strings"
+
+	kinds "github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/trace/shell"
+)
+
+// needsShell reports whether f may be small enough to be inlined, and so gets a [shell].
+//
+// A shell misses a call that panics, which format 3 counted. So its events get one only for bytes that they
+// produce, which an ordinary build may keep on the caller's stack.
+func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
+	const budget = 130                                 // nodes; the compiler's is 80, of a more compact tree
+	isGeneric := f.Name.End() != f.Type.Params.Opening // the parser may have dropped the type parameters of a method
+	producesBytes := returnsBytes(f) && e.kind != kinds.Decode
+	mustCountPanics := !e.isSinceFour() && !producesBytes
+	if mustCountPanics || f.Body == nil || isGeneric {
+		return false
+	}
+	if slices.Contains(s.messageStarts, f) { // a probe around it would be outside of its message
+		return false
+	}
+	isDirective := func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, "//go:") }
+	if f.Doc != nil && slices.ContainsFunc(f.Doc.List, isDirective) { // it may name the function, or forbid inlining
+		return false
+	}
+	nodes := 0
+	for n := range ast.Preorder(f.Body) {
+		switch n.(type) {
+		case *ast.DeferStmt, *ast.GoStmt: // never inlined
+			return false
+		case *ast.FuncLit: // it would be named after the shell's literal
+			return false
+		}
+		nodes++
+	}
+	return nodes <= budget
+}
+
+// addShell renames f, and declares the shell at the end of the file, with the line number of f.
+func (s *source) addShell(f *ast.FuncDecl, p probe) {
+	head, callee := "func ", shell.BodyPrefix+f.Name.Name
+	if f.Recv != nil {
+		declaration, names := s.redeclare(f.Recv, "msgpathSelf")
+		head += "(" + declaration + ") "
+		callee = names[0] + "." + callee
+	}
+	parameters, arguments := s.redeclare(f.Type.Params, "msgpathParameter")
+	results, resultNames := s.redeclare(f.Type.Results, "msgpathResult")
+	call := callee + "(" + strings.Join(arguments, ", ") + ")"
+	if len(resultNames) > 0 {
+		call = strings.Join(resultNames, ", ") + " = " + call
+	}
+
+	// The compiler stops inlining at what looks like a recursion: a second call of one function, or two
+	// calls at one position, where all columns above 255 are equal. So each shell has its own runner, and
+	// each of the nested calls its own line.
+	runner := shell.Runner + "_" + receiver(f) + "_" + f.Name.Name
+	for _, line := range []string{
+		"func " + runner + "(f func()) { f() }",
+		fmt.Sprintf("%s%s(%s) (%s) { %s(func() {", head, f.Name.Name, parameters, results, runner),
+		p.setUp + p.entry + "; " + call + "; " + withResults(p.exit, resultNames) + " }); return }",
+	} {
+		s.Insert(s.Syntax.FileEnd, fmt.Sprintf("\n/*line :%d:1*/%s", s.Position(f.Pos()).Line, line))
+	}
+	s.Insert(f.Name.Pos(), shell.BodyPrefix)
+}
+
+// redeclare returns a list of parameters in which each has a name, and the arguments that pass them on.
+func (s *source) redeclare(fields *ast.FieldList, stem string) (declaration string, arguments []string) {
+	if fields == nil {
+		return "", nil
+	}
+	var declared []string
+	for _, field := range fields.List {
+		typeText := string(s.Text[s.Offset(field.Type.Pos()):s.Offset(field.Type.End())])
+		for i := range max(1, len(field.Names)) {
+			name := fmt.Sprint(stem, len(declared))
+			if len(field.Names) > 0 && field.Names[i].Name != "_" {
+				name = field.Names[i].Name
+			}
+			declared = append(declared, name+" "+typeText)
+			if _, isVariadic := field.Type.(*ast.Ellipsis); isVariadic {
+				name += "..."
+			}
+			arguments = append(arguments, name)
+		}
+	}
+	return strings.Join(declared, ", "), arguments
+}
