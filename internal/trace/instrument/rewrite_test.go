@@ -15,7 +15,7 @@ import (
 // TestRewrite shows what the compiler gets in place of the package in each archive. The files "events"
 // and "per" of an archive are the settings.
 func TestRewrite(t *testing.T) {
-	for _, name := range []string{"events", "generated", "messages", "pieces"} {
+	for _, name := range []string{"events", "generated", "hashes", "messages", "pieces"} {
 		t.Run(name, func(t *testing.T) {
 			r := rewrite(t, filepath.Join("testdata", name+".txtar"))
 			var got txtar.Archive

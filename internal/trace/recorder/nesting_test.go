@@ -1,0 +1,53 @@
+package recorder
+
+import "testing"
+
+// A nested is an event of some bytes, with the events inside of it.
+type nested struct {
+	flags  int
+	bytes  int64
+	inside []nested
+}
+
+func (e nested) run(s *nesting) (variant string, isRecorded bool) {
+	call := s.enter(Decode | e.flags)
+	for _, inner := range e.inside {
+		inner.run(s)
+	}
+	s.leave(call, Decode|e.flags)
+	return s.settle(call, Decode|e.flags, e.bytes)
+}
+
+func TestSettle(t *testing.T) {
+	const (
+		own     = OwnWrapper | SinceFour
+		dropped = "not recorded"
+	)
+	oldCodec := func(bytes int64) []nested { return []nested{{0, bytes, nil}} }
+	newCodec := func(bytes int64) []nested { return []nested{{SinceFour, bytes, nil}} }
+	for name, test := range map[string]struct {
+		nested
+		want string
+	}{
+		"a codec":                         {nested{0, 1000, nil}, ""},
+		"a codec that format 3 lacked":    {nested{SinceFour, 1000, nil}, VariantSinceFour},
+		"a stream of unknown size":        {nested{Unsized | SinceFour, 0, nil}, VariantUnsized},
+		"a method that calls no codec":    {nested{Wrapper, 1000, nil}, ""},
+		"one that format 3 lacked":        {nested{own, 1000, nil}, VariantSinceFour},
+		"a method that delegates":         {nested{Wrapper, 1000, oldCodec(500)}, dropped},
+		"to a codec that format 3 lacked": {nested{Wrapper, 1000, newCodec(500)}, VariantSuperseded},
+		"own code that delegates":         {nested{own, 1000, oldCodec(500)}, dropped},
+		"to a library's method":           {nested{own, 1000, []nested{{Wrapper, 500, nil}}}, dropped},
+		"to a stream of unknown size":     {nested{own, 1000, []nested{{Unsized | SinceFour, 0, oldCodec(500)}}}, VariantSinceFour},
+		"a codec for the header":          {nested{Wrapper, 1000, oldCodec(499)}, ""},
+		"in own code":                     {nested{own, 1000, newCodec(64)}, VariantSinceFour},
+	} {
+		got, isRecorded := test.run(new(nesting))
+		if !isRecorded {
+			got = dropped
+		}
+		if got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
