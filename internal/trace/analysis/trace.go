@@ -22,12 +22,11 @@ var allEvents = event.Names(event.Kind.IsTraced)
 // Messages is the path of a run that is no benchmark.
 const Messages = "messages"
 
-// Units say what one message of a run is.
+// Units say what one message of a run is. Format 1 has none.
 const (
 	Iteration = "iteration" // of a benchmark
 	Call      = "call"      // of the function named by --per
 	Estimate  = "estimate"  // nothing was declared
-	Inferred  = ""          // format 1
 )
 
 // Trace is what one process recorded.

@@ -13,6 +13,7 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/edit"
 	"github.com/msgpath/msgpath/internal/trace/recorder"
 	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
+	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
 // Config is what the tools of one traced build share.
@@ -69,6 +70,7 @@ var ownSource embed.FS
 func (c Config) digest(tool string) ([]byte, error) {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%q %q %q", Events, c.Events, c.Per)
+	fmt.Fprintf(sum, "%q %q", shell.BodyPrefix, shell.Runner) // nothing else of that package reaches the compiler
 	if tool == "link" {
 		fmt.Fprint(sum, c.MinBytes, c.Mode)
 	}
