@@ -61,8 +61,11 @@ func End(call [CallWords]int64, label string, flags, n int, data []byte, key uin
 	if len(data) == 0 || flags&NoRepeat != 0 || load(&phase) == ProcessWindow {
 		return counter
 	}
-	content := fingerprint(key, data)
 	e := work{counter: counter, memory: addressOf(data), bytes: n, nanos: nanos}
+	if e.advancesCursor() {
+		return counter
+	}
+	content := fingerprint(key, data)
 	// Depth keeps the calls inside of a codec apart from the calls of the codec.
 	decoded, encoded := mix(content, uint64(g.nestings[Decode].depth)<<8|Decode), mix(content, uint64(g.nestings[Encode].depth)<<8|Encode)
 	switch {

@@ -170,6 +170,26 @@ func TestRepeats(t *testing.T) {
 	}
 }
 
+// A repeat shows that an input was fingerprinted.
+func TestCursorIsFingerprintedOnce(t *testing.T) {
+	const size, steps = 64 << 10, 4
+	start(t, 1<<20)
+	Call()
+	block := make([]byte, size)
+	for range 2 {
+		for i := range steps {
+			event("sample", Decode, block[100*i:], 0)
+		}
+	}
+	for range 2 { // another stack, which takes the rest for a payload
+		event("payload", Decode, block[1000:], 0)
+	}
+	expect(t, map[string][2]uint64{
+		"sample": {2 * steps, 2 * (steps*size - 600)}, "again sample": {1, size},
+		"payload": {2, 2 * (size - 1000)}, "again payload": {1, size - 1000},
+	})
+}
+
 func TestNoRepeatWithoutMessages(t *testing.T) {
 	start(t, 1<<20)
 	wire := make([]byte, 100)

@@ -3,7 +3,8 @@ package recorder
 import "unsafe"
 
 // recent remembers which stack last did some work. An entry has a part of the work's key above
-// stackBits, and the stack below. Collisions overwrite, which only loses findings.
+// stackBits, and the stack below. Collisions overwrite, which only loses findings. [work.advancesCursor]
+// keeps lengths in the same table.
 var recent [1 << 14]uint64
 
 const stackBits = 23 // enough for an index into MaxSize
@@ -65,6 +66,32 @@ func (w work) repeats(input uint64) bool {
 		charge(counter, w.bytes, w.nanos)
 	}
 	return true
+}
+
+// advancesCursor reports whether the input is the rest of a large buffer that the same stack has had more of:
+//
+//	for len(rest) > 0 {
+//		rest = sample.Unmarshal(rest)
+//	}
+//
+// Each call reads only the start of its input, so fingerprints of all of them would take quadratic time.
+// The first call still shows a repeat of the loop.
+func (w work) advancesCursor() bool {
+	const (
+		largeInput = 4 << 10 // bytes; a fingerprint of fewer costs less than counting the event
+		lengthBits = 40
+	)
+	if w.bytes < largeInput {
+		return false
+	}
+	length := uint64(w.bytes)
+	key := mix(mix(0, words[w.counter+CounterStack]), w.memory+length)
+	longest := load(entry(key))
+	if longest>>lengthBits == key>>lengthBits && length < longest&(1<<lengthBits-1) {
+		return true
+	}
+	store(entry(key), key>>lengthBits<<lengthBits|length)
+	return false
 }
 
 func entry(key uint64) *uint64 { return &recent[key%uint64(len(recent))] }
