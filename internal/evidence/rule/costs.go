@@ -35,21 +35,39 @@ func eventSlack(before Work) float64 { return max(halfEvent, copiedShare*before.
 //
 // The raw count must confirm at least half of the rise, because the same allocations can also become
 // steady: own code takes them over from a library, two lines that alternated become one, or a varying
-// number happens to be whole.
+// number happens to be whole. Noise at another call site does not confirm such a rise.
 func steadyAllocationsRose(before, after Work) bool {
 	steady := after.Steady - before.Steady
 	raw := after.Count - before.Count - backgroundRise(before, after)
-	return steady > eventSlack(before) && raw > max(halfEvent, steady/2)
+	return steady-becameSteady(before, after) > eventSlack(before) && raw > max(halfEvent, steady/2)
+}
+
+// becameSteady returns the part of the steady count's rise that has no new allocations at its own call site.
+// A lock of an earlier release has that for unchanged code, because it exempted more small functions.
+func becameSteady(before, after Work) (count float64) {
+	baseline := before.amountsBySite()
+	for _, site := range after.Sites {
+		if old, known := baseline[site.Name]; known {
+			newAllocations := max(0, site.Count-old.Count)
+			count += max(0, site.Steady-old.Steady-newAllocations)
+		}
+	}
+	return count
+}
+
+func (w Work) amountsBySite() map[string]Amount {
+	amounts := make(map[string]Amount)
+	for _, site := range w.Sites {
+		amounts[site.Name] = site.Amount
+	}
+	return amounts
 }
 
 // backgroundRise returns the rise of the raw count at the call sites that both runs have, and that
 // have no steady allocation in either. Those are a library's goroutines, whose noise would hide one
 // more allocation.
 func backgroundRise(before, after Work) (rise float64) {
-	baseline := make(map[string]Amount)
-	for _, site := range before.Sites {
-		baseline[site.Name] = site.Amount
-	}
+	baseline := before.amountsBySite()
 	for _, site := range after.Sites {
 		old, known := baseline[site.Name]
 		if known && old.Steady == 0 && site.Steady == 0 {

@@ -22,15 +22,23 @@ func TestSteadyAllocationsRose(t *testing.T) {
 		w.Sites = []Site{{"own", Amount{Count: own, Steady: own}}, {"library", Amount{Count: library}}}
 		return w
 	}
+	// Marshal allocates, and so does a noisy handler, of whose allocations one is steady.
+	marshals := func(count, steady, handler float64) Work {
+		w := work(count+handler, steady+1, 0)
+		w.Sites = []Site{{"Marshal", Amount{Count: count, Steady: steady}}, {"handle", Amount{Count: handler, Steady: 1}}}
+		return w
+	}
 	table[bool]{
-		"under half an allocation":   {steadyAllocationsRose(work(1, 1, 0), work(2, 1.49, 0)), false},
-		"over half":                  {steadyAllocationsRose(work(1, 1, 0), work(2, 1.51, 0)), true},
-		"beside a library's noise":   {steadyAllocationsRose(bySite(3, 120.4), bySite(4, 117.9)), true},
-		"taken over from a library":  {steadyAllocationsRose(work(5, 1, 0), work(5, 2, 0)), false},
-		"a varying number is whole":  {steadyAllocationsRose(work(15, 1, 0), work(28, 28, 0)), false},
-		"and most of it is new":      {steadyAllocationsRose(work(14, 1, 0), work(28, 28, 0)), true},
-		"timers in a long iteration": {steadyAllocationsRose(work(1, 1, 0).withCopies(3100), work(4, 4, 0)), false},
-		"in a shorter one":           {steadyAllocationsRose(work(1, 1, 0).withCopies(2900), work(4, 4, 0)), true},
+		"no longer exempt, with noise": {steadyAllocationsRose(marshals(1, 0, 20.1), marshals(1, 1, 21.2)), false},
+		"and with a second allocation": {steadyAllocationsRose(marshals(1, 0, 20.1), marshals(2, 2, 21.2)), true},
+		"under half an allocation":     {steadyAllocationsRose(work(1, 1, 0), work(2, 1.49, 0)), false},
+		"over half":                    {steadyAllocationsRose(work(1, 1, 0), work(2, 1.51, 0)), true},
+		"beside a library's noise":     {steadyAllocationsRose(bySite(3, 120.4), bySite(4, 117.9)), true},
+		"taken over from a library":    {steadyAllocationsRose(work(5, 1, 0), work(5, 2, 0)), false},
+		"a varying number is whole":    {steadyAllocationsRose(work(15, 1, 0), work(28, 28, 0)), false},
+		"and most of it is new":        {steadyAllocationsRose(work(14, 1, 0), work(28, 28, 0)), true},
+		"timers in a long iteration":   {steadyAllocationsRose(work(1, 1, 0).withCopies(3100), work(4, 4, 0)), false},
+		"in a shorter one":             {steadyAllocationsRose(work(1, 1, 0).withCopies(2900), work(4, 4, 0)), true},
 	}.check(t)
 }
 

@@ -22,6 +22,6 @@
 //
 // A small function keeps being inlined inside a shell, see package shell. One that is generic or has a function
 // literal gets none, and may allocate once more. So may a function that format 3 counted, unless it produces
-// bytes. What a small function of format 3 allocates for its result is checked by its bytes alone. A program
+// bytes. What a small function without a shell allocates is therefore checked by its bytes alone. A program
 // without package os writes no trace.
 package instrument

@@ -51,7 +51,7 @@ func (r *rewriting) hashes(e event, isNamed func(*ast.FuncDecl) bool) {
 		}
 		r.markFound(e)
 		r.noteRole(e, symbol, recorder.RoleStream)
-		s.attach(f, e, p.after("msgpathWhole := msgpath_WholeOf("+self+")"))
+		r.attach(s, f, e, p.after("msgpathWhole := msgpath_WholeOf("+self+")"))
 	})
 }
 

@@ -38,19 +38,12 @@ func (r *rewriting) noteGenerated() {
 	}
 }
 
-// noteInlinable notes a function that returns a value and may be small enough to be inlined.
-// Without a shell it never is, so the value may be on the heap only because of tracing. The note does not
-// depend on the shell, which keeps the steady counts in the locks of format 3.
+// noteInlinable notes a function without a shell if it returns a value, and an ordinary build may inline it. Its
+// probe prevents that, so the value may be on the heap only because of tracing.
 func (r *rewriting) noteInlinable(f *ast.FuncDecl) {
-	const budget = 100 // nodes; the compiler's is 80, of a more compact tree
-	if f.Body == nil || f.Type.Results.NumFields() == 0 || isIdent(f.Type.Results.List[0].Type, "error") {
-		return
-	}
-	nodes := 0
-	for range ast.Preorder(f.Body) {
-		nodes++
-	}
-	if nodes <= budget {
+	const budget = 100 // nodes; tight, because the note exempts the function's allocations from the steady count
+	returnsValue := f.Type.Results.NumFields() > 0 && !isIdent(f.Type.Results.List[0].Type, "error")
+	if returnsValue && mayBeInlined(f, budget) {
 		r.note("inlinable", r.symbol(edit.FuncName(f)))
 	}
 }

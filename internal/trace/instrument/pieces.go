@@ -55,7 +55,7 @@ func (r *rewriting) pieces(wholes map[string]event) {
 		_, isPointer := edit.Receiver(f)
 		if self := first(namesIn(f.Recv, anyType)); self != "" && isPointer {
 			if p := e.pieceProbe(f, "&"+self+".msgpathWhole", r.label(e, symbol)); p != (probe{}) {
-				s.attach(f, e, p)
+				r.attach(s, f, e, p)
 			}
 		}
 	})

@@ -35,12 +35,13 @@ func (p probe) deferred() string {
 }
 
 // attach puts the probe of an event into a function, or into a shell around it.
-func (s *source) attach(f *ast.FuncDecl, e event, p probe) {
+func (r *rewriting) attach(s *source, f *ast.FuncDecl, e event, p probe) {
 	if s.needsShell(f, e) {
 		s.addShell(f, p)
-	} else {
-		s.prepend(f.Body, s.nameResults(f, p.deferred()))
+		return
 	}
+	s.prepend(f.Body, s.nameResults(f, p.deferred()))
+	r.noteInlinable(f)
 }
 
 // flags returns what the recorder must know about an event.

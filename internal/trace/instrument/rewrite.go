@@ -134,10 +134,9 @@ func (r *rewriting) changed() map[string][]byte {
 
 // functions calls do with every function that may have more code in it.
 func (r *rewriting) functions(do func(*source, *ast.FuncDecl)) {
-	nosplit := func(c *ast.Comment) bool { return c.Text == "//go:nosplit" }
 	for _, s := range r.files {
 		for _, d := range s.Syntax.Decls {
-			if f, ok := d.(*ast.FuncDecl); ok && (f.Doc == nil || !slices.ContainsFunc(f.Doc.List, nosplit)) {
+			if f, ok := d.(*ast.FuncDecl); ok && !hasDirective(f, "//go:nosplit") {
 				do(s, f)
 			}
 		}
@@ -174,9 +173,6 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 		symbol = r.symbol("msgpath_" + f.Name.Name)
 	}
 	r.noteRole(e, symbol, role)
-	if !e.isSinceFour() {
-		r.noteInlinable(f)
-	}
 	if x.form == formNone {
 		return true
 	}
@@ -192,7 +188,7 @@ func (r *rewriting) event(s *source, f *ast.FuncDecl, e event) bool {
 	if x.form == formOffset && x.usesMeter {
 		s.meterWrites(f.Body)
 	}
-	s.attach(f, e, p)
+	r.attach(s, f, e, p)
 	return true
 }
 

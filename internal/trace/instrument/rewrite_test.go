@@ -52,6 +52,11 @@ func rewrite(t *testing.T, archiveName string) *rewriting {
 			u.texts[f.Name] = f.Data
 		}
 	}
+	return instrumented(t, u, config)
+}
+
+func instrumented(t *testing.T, u unit, config Config) *rewriting {
+	t.Helper()
 	events, err := parseEvents(config.Events)
 	if err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package instrument
 import (
 	"fmt"
 	"go/ast"
+	"go/token"
 	"slices"
 	"strings"
 
@@ -10,32 +11,48 @@ import (
 	"github.com/msgpath/msgpath/internal/trace/shell"
 )
 
-// needsShell reports whether f may be small enough to be inlined, and so gets a [shell].
+// needsShell reports whether f gets a [shell], so that it is still inlined.
 //
 // A shell misses a call that panics, which format 3 counted. So its events get one only for bytes that they
 // produce, which an ordinary build may keep on the caller's stack.
 func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
-	const budget = 130                                 // nodes; the compiler's is 80, of a more compact tree
+	const budget = 130                                 // nodes; generous, because a needless shell does little harm
 	isGeneric := f.Name.End() != f.Type.Params.Opening // the parser may have dropped the type parameters of a method
 	producesBytes := returnsBytes(f) && e.kind != kinds.Decode
 	mustCountPanics := !e.isSinceFour() && !producesBytes
-	if mustCountPanics || f.Body == nil || isGeneric {
+	if mustCountPanics || isGeneric || !mayBeInlined(f, budget) {
 		return false
 	}
 	if slices.Contains(s.messageStarts, f) { // a probe around it would be outside of its message
 		return false
 	}
-	isDirective := func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, "//go:") }
-	if f.Doc != nil && slices.ContainsFunc(f.Doc.List, isDirective) { // it may name the function, or forbid inlining
+	if hasDirective(f, "//go:") { // it may name the function
+		return false
+	}
+	for n := range ast.Preorder(f.Body) {
+		if _, isLiteral := n.(*ast.FuncLit); isLiteral { // it would be named after the shell's literal
+			return false
+		}
+	}
+	return true
+}
+
+// mayBeInlined reports whether nothing keeps an ordinary build from inlining f, and its body has at most so
+// many nodes. The compiler's budget is 80, of a more compact tree.
+func mayBeInlined(f *ast.FuncDecl, budget int) bool {
+	if f.Body == nil || hasDirective(f, "//go:noinline") {
 		return false
 	}
 	nodes := 0
+	var literalEnd token.Pos // of the function literals so far, whose statements are not those of f
 	for n := range ast.Preorder(f.Body) {
 		switch n.(type) {
-		case *ast.DeferStmt, *ast.GoStmt: // never inlined
-			return false
-		case *ast.FuncLit: // it would be named after the shell's literal
-			return false
+		case *ast.FuncLit:
+			literalEnd = max(literalEnd, n.End())
+		case *ast.DeferStmt, *ast.GoStmt:
+			if n.Pos() >= literalEnd {
+				return false
+			}
 		}
 		nodes++
 	}

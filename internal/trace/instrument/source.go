@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"go/ast"
 	"go/token"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -87,6 +88,11 @@ func withResults(code string, names []string) string {
 func receiver(f *ast.FuncDecl) string {
 	name, _ := edit.Receiver(f)
 	return name
+}
+
+// hasDirective reports whether a line of the comment before f begins with a text, such as //go:noinline.
+func hasDirective(f *ast.FuncDecl, text string) bool {
+	return f.Doc != nil && slices.ContainsFunc(f.Doc.List, func(c *ast.Comment) bool { return strings.HasPrefix(c.Text, text) })
 }
 
 func isIdent(t ast.Expr, name string) bool {
