@@ -20,8 +20,8 @@
 // user's UnmarshalJSON is its own; the ranks in package recorder decide. The writes to one hash or
 // compressor are one event, and so are the updates of one CRC; FNV and Adler-32 count each write.
 //
-// A small function keeps being inlined inside a shell, see package shell. One that is generic or has a function
-// literal gets none, and may allocate once more. So may a function that format 3 counted, unless it produces
-// bytes. What a small function without a shell allocates is therefore checked by its bytes alone. A program
-// without package os writes no trace.
+// A small function keeps being inlined inside a shell, see package shell. One that is generic, has a function
+// literal or reads its call stack gets none, and may allocate once more. So may a function that format 3 counted,
+// unless it produces bytes. What a small function without a shell allocates is therefore checked by its bytes
+// alone. A program without package os writes no trace.
 package instrument

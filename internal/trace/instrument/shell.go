@@ -30,11 +30,25 @@ func (s *source) needsShell(f *ast.FuncDecl, e event) bool {
 		return false
 	}
 	for n := range ast.Preorder(f.Body) {
-		if _, isLiteral := n.(*ast.FuncLit); isLiteral { // it would be named after the shell's literal
+		switch n := n.(type) {
+		case *ast.FuncLit: // it would be named after the shell's literal
 			return false
+		case *ast.CallExpr:
+			if readsCallStack(n) {
+				return false
+			}
 		}
 	}
 	return true
+}
+
+// readsCallStack reports whether a call looks up the name or the caller of the function that makes it, both of
+// which a shell changes. A mock of testify finds its expectations by that name:
+//
+//	results := m.Called(v)
+func readsCallStack(call *ast.CallExpr) bool {
+	callee, ok := call.Fun.(*ast.SelectorExpr)
+	return ok && (callee.Sel.Name == "Called" || isIdent(callee.X, "runtime") && strings.HasPrefix(callee.Sel.Name, "Caller"))
 }
 
 // mayBeInlined reports whether nothing keeps an ordinary build from inlining f, and its body has at most so
