@@ -1,7 +1,7 @@
 package rule
 
-// A hand-written Marshal or Unmarshal method counts as an event, unless a codec inside of it handles most
-// of its bytes. The codec then counts in its place, so a method that gains such a call keeps its count:
+// A hand-written Marshal or Unmarshal method counts as an event only if it calls no codec. Otherwise
+// the codec counts in its place, so a method that gains such a call keeps its count:
 //
 //	func (f *Frame) UnmarshalWire(b []byte) error {
 //		f.head, f.body = b[:20], b[20:]

@@ -20,6 +20,7 @@ func (f *file) resolve(s *stack) *Chain {
 		return nil
 	}
 	c := &Chain{Event: s.label.event, Codec: printable(s.label.codec), unsized: s.variant == recorder.VariantUnsized}
+	c.encloses = s.variant == recorder.VariantEnclosing && !f.asFormatThree
 	c.moved = s.label.event == recorder.CopyLabel && s.label.symbol == ""
 	c.Frames = f.framesOf(s, c)
 
@@ -272,7 +273,7 @@ func isPlainMove(f Frame) bool {
 
 // key identifies a chain by its source lines.
 func (c *Chain) key() string {
-	return c.Event + "\n" + c.Codec + "\n" + strconv.FormatBool(c.unsized) + strings.Join(c.sources(), "\n")
+	return c.Event + "\n" + c.Codec + "\n" + strconv.FormatBool(c.unsized) + strconv.FormatBool(c.encloses) + strings.Join(c.sources(), "\n")
 }
 
 // loopKey is the same for chains that differ only in the depth or the path of a recursion.

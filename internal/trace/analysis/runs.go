@@ -184,6 +184,8 @@ func (f *file) undeclared(process *window) Run {
 	r := Run{Path: Messages, Unit: Estimate, Counted: f.counted(process), CPU: process.cpu, Chains: f.chainsOf(process)}
 	if r.Estimated = estimateMessages(r.Chains); r.Estimated > 0 {
 		r.setSteady(float64(r.Estimated), 0)
+	} else {
+		r.dropEnclosing()
 	}
 	r.Findings = f.findingsOf(&r, nil)
 	return r

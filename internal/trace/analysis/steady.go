@@ -1,6 +1,8 @@
 package analysis
 
 import (
+	"slices"
+
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 )
@@ -43,13 +45,19 @@ func messageSize(loops []loop, messages float64) rule.MessageSize {
 	return rule.InferSize(largest)
 }
 
+// dropEnclosing removes the methods that do not count because they call a codec. Until then they show the size
+// and the number of the messages, which would otherwise be taken from the headers that they pass on.
+func (r *Run) dropEnclosing() {
+	r.Chains = slices.DeleteFunc(r.Chains, func(c Chain) bool { return c.encloses })
+}
+
 // setSteady sets the size of a run's messages and each chain's steady count.
 func (r *Run) setSteady(messages, declaredSize float64) {
-	loops := loopsOf(r.Chains)
-	size := messageSize(loops, messages).Declared(declaredSize)
+	size := messageSize(loopsOf(r.Chains), messages).Declared(declaredSize)
 	r.Size = size.Bytes
 	r.SizeFrom = size.From
-	for _, l := range loops {
+	r.dropEnclosing()
+	for _, l := range loopsOf(r.Chains) {
 		first := l.chains[0]
 		total := rule.Amount{Count: l.count, Bytes: l.bytes}
 		if first.isGrowth() && rule.AccumulatesMessages(total, messages, size.Largest) {

@@ -54,7 +54,7 @@ func End(call [CallWords]int64, label string, flags, n int, data []byte, key uin
 	if !isRecorded {
 		return 0
 	}
-	if counter = countHere(label, variant, n); counter == 0 || variant == VariantSuperseded {
+	if counter = countHere(label, variant, n); counter == 0 || variant == VariantSuperseded || variant == VariantEnclosing {
 		return 0
 	}
 	charge(counter, n, nanos)

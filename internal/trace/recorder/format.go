@@ -124,4 +124,7 @@ const (
 	VariantSinceFour  = "added"      // format 3 did not count these calls
 	VariantUnsized    = "unsized"    // likewise, and their bytes are not known
 	VariantSuperseded = "superseded" // only format 3 counts these calls, because it did not see what they delegate to
+	// VariantEnclosing is for calls that do not count, because they pass a small part of their bytes to a codec.
+	// They still show the size of a message. Format 3 counts them, and so does a reader that lacks this variant.
+	VariantEnclosing = "enclosing"
 )

@@ -2,7 +2,7 @@ package recorder
 
 // Decoders call decoders, and encoders call encoders. Ranks decide which of them counts. An event
 // inside one of the same or a lower rank is a part of it, which the analysis sees from its call stack.
-// An event is dropped if those of lower ranks inside of it have handled half of its bytes.
+// An event does not count if one of a lower rank is counted inside of it.
 const (
 	RankCodec      = 1 + iota // generated, or named with its package
 	RankWrapper               // has the flag Wrapper
@@ -68,10 +68,11 @@ func (s *nesting) leave(call [CallWords]int64, flags int) {
 }
 
 // settle accounts for a finished event of n bytes. It returns how to record it, or false if what the
-// event has called stands for it.
+// event has called stands for it in every format.
 func (s *nesting) settle(call [CallWords]int64, flags int, n int64) (variant string, isRecorded bool) {
-	counts := true
-	countedBefore := flags&SinceFour == 0 // by format 3
+	isSinceFour := flags&SinceFour != 0
+	countedBefore := !isSinceFour // by format 3
+	delegated := int64(0)         // bytes of the events of lower ranks inside of it
 	switch rankOf(flags) {
 	case RankCodec:
 		s.byCodecs += n
@@ -80,17 +81,20 @@ func (s *nesting) settle(call [CallWords]int64, flags int, n int64) (variant str
 			s.byOldCodecs += n
 		}
 	case RankWrapper:
-		counts = !covers(s.byCodecs-call[callByCodecs], n)
+		delegated = s.byCodecs - call[callByCodecs]
 		countedBefore = countedBefore && !covers(s.byOldCodecs-call[callByOldCodecs], n)
-		if counts {
+		if !covers(delegated, n) {
 			s.byWrappers = call[callByWrappers] + n
 		}
 	case RankOwnWrapper:
-		counts = !covers(s.byWrappers-call[callByWrappers], n)
+		delegated = s.byWrappers - call[callByWrappers]
 	}
 	switch {
-	case !counts:
+	case covers(delegated, n):
 		return VariantSuperseded, countedBefore
+	case delegated > 0:
+		// Format 3 counts this variant unless the label says otherwise.
+		return VariantEnclosing, countedBefore || isSinceFour
 	case flags&Unsized != 0:
 		// It is a part of any event around it, so its own parts must not displace that event.
 		s.byCodecs = call[callByCodecs]
@@ -102,4 +106,6 @@ func (s *nesting) settle(call [CallWords]int64, flags int, n int64) (variant str
 	return "", true
 }
 
+// covers reports whether inner events have enough of the bytes of an outer one to show the size of the message.
+// Format 3 counted the outer one unless they had.
 func covers(inner, outer int64) bool { return inner > 0 && 2*inner >= outer }

@@ -215,15 +215,15 @@ func TestEviction(t *testing.T) {
 	}
 }
 
-func TestWrapperCountsUnlessItDelegates(t *testing.T) {
+func TestWrapperIsRecordedUnlessItDelegates(t *testing.T) {
 	start(t, 1<<20)
 	wire := make([]byte, 1000)
-	for _, inner := range []int{1000, 100} {
+	for _, inner := range []int{1000, 63} {
 		call := Begin(Decode | Wrapper)
 		event("json", Decode, wire[:inner], 0)
 		End(call, "wrapper", Decode|Wrapper, len(wire), wire, 0)
 	}
-	expect(t, map[string][2]uint64{"json": {2, 1100}, "wrapper": {1, 1000}})
+	expect(t, map[string][2]uint64{"json": {1, 1000}, "wrapper": {1, 1000}})
 }
 
 func TestPieces(t *testing.T) {
