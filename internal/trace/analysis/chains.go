@@ -25,7 +25,8 @@ func (f *file) resolve(s *stack) *Chain {
 	c.Frames = f.framesOf(s, c)
 
 	isPart, isNested := f.isPart(c, s)
-	if isPart || (c.moved || c.isCost()) && isBookkeeping(c.Frames) {
+	isOverhead := (c.moved || c.isCost()) && isBookkeeping(c.Frames)
+	if isPart || isOverhead || f.movesHashState(c) {
 		s.part = true
 		return nil
 	}
@@ -253,6 +254,11 @@ func (c *Chain) mechanism() string {
 // scheduling or on the content of the message.
 func (c *Chain) isDirect() bool {
 	return !c.Library && (c.Frames[0].Own || !c.moved || !slices.ContainsFunc(c.Frames[:c.Site], func(f Frame) bool { return !isPlainMove(f) }))
+}
+
+// movesPointers reports whether the copy is of a slice whose elements have pointers, such as a []string.
+func (c *Chain) movesPointers() bool {
+	return c.moved && c.Frames[0].Symbol == "runtime.typedslicecopy"
 }
 
 // isGrowth reports whether the copy moves the content of a buffer that grows.

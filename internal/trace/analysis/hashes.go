@@ -2,6 +2,8 @@ package analysis
 
 import (
 	"maps"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence/event"
@@ -31,6 +33,19 @@ func (f *file) dropWrappingHashes() {
 
 func (f *file) isShapedHash(kind, symbol string) bool {
 	return event.Of(kind) == event.Hash && f.notes.rolesSinceFour[[2]string{kind, symbol}]
+}
+
+// movesHashState reports whether a copy saves or restores the state of a hash, as a reused HMAC does twice for
+// each message.
+func (f *file) movesHashState(c *Chain) bool {
+	return c.moved && slices.ContainsFunc(c.Frames, func(frame Frame) bool {
+		symbol := plainSymbol(frame)
+		switch path.Ext(symbol) {
+		case ".MarshalBinary", ".AppendBinary", ".UnmarshalBinary":
+			return f.notes.hashTypes[typeOf(symbol)]
+		}
+		return false
+	})
 }
 
 var withoutPointer = strings.NewReplacer("(*", "", ")", "")

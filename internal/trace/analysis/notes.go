@@ -18,6 +18,7 @@ type notes struct {
 	start           int64 // Unix nanoseconds
 	minBytes        float64
 	roles           map[[2]string]string // of functions, by event and symbol: see ranks
+	hashTypes       map[string]bool      // as example.org/x.Digest; they are fed in pieces
 	generated       map[string]bool      // files, as example.org/relay/x.pb.go
 	inlinable       map[string]bool      // symbols that would perhaps be inlined if they were not instrumented
 	files           map[string]ownFile   // by the name that the compiler gave them
@@ -47,7 +48,7 @@ func newNotes() notes {
 	return notes{
 		build: newBuild(), roles: make(map[[2]string]string), generated: make(map[string]bool), fields: make(onlyFields),
 		rolesSinceFour: make(map[[2]string]bool), generatedSinceFour: make(map[string]bool),
-		inlinable: make(map[string]bool), files: make(map[string]ownFile),
+		hashTypes: make(map[string]bool), inlinable: make(map[string]bool), files: make(map[string]ownFile),
 		matched: make(map[string]string), imported: make(map[string]bool), called: make(map[string]bool), candidates: make(map[string][]candidate),
 	}
 }
@@ -76,6 +77,9 @@ func (n *notes) parse(text string) {
 			n.minBytes = float64(size)
 		case "event":
 			n.roles[[2]string{fields[1], fields[2]}] = fields[3]
+			if event.Of(fields[1]) == event.Hash && fields[3] == recorder.RoleStream {
+				n.hashTypes[typeOf(fields[2])] = true
+			}
 			if fields[4] == recorder.MarkSinceFour {
 				n.rolesSinceFour[[2]string{fields[1], fields[2]}] = true
 			}

@@ -72,6 +72,9 @@ func (r *Run) setSteady(messages, declaredSize float64) {
 		if l.isCopy() && !first.isDirect() {
 			continue // a library's copies depend on its buffers, so only their bytes are compared
 		}
+		if first.movesPointers() {
+			continue // a list refers to the bytes of a message, and is no copy of them
+		}
 		steady := rule.SteadyCount(first.kind(), total, messages, size.Largest)
 		for _, c := range l.chains {
 			c.Steady = steady * c.Count / l.count
