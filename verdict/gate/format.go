@@ -62,6 +62,11 @@ func (b Budget) hasTraced() bool {
 	return slices.ContainsFunc(b.Limits, func(l Limit) bool { return l.Traced != nil })
 }
 
+// predatesFormatFour reports whether a budget's format is that of a trace with steady counts, and older than 4.
+func predatesFormatFour(written format.Format) bool {
+	return written == format.Trace2 || written == format.Trace3
+}
+
 // inFormatOf returns s, which was made of run and base, as the format of a budget would have counted it.
 // It notes in s what that leaves out.
 func (s *subject) inFormatOf(b Budget, run verdict.Record, base *verdict.Record) *subject {
@@ -71,7 +76,7 @@ func (s *subject) inFormatOf(b Budget, run verdict.Record, base *verdict.Record)
 		s.note(b.File + ": " + evidence.FormatOneHint)
 		return newFormatOneSubject(run, base)
 	}
-	if written != format.Trace2 && written != format.Trace3 {
+	if !predatesFormatFour(written) {
 		return s
 	}
 	recount := func(r verdict.Record) verdict.Record {

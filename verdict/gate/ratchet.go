@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -53,7 +54,7 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 	positions := make(map[[2]int]int) // in bounds, by line and column
 	for _, l := range b.Limits {
 		if w, less := s.tightened(b, l); less {
-			more, err := l.tracedEdits(w)
+			more, err := l.tracedEdits(w, b.formatFor(run))
 			if err != nil {
 				return nil, nil, fmt.Errorf("%s:%d: %w", file, l.Line, err)
 			}
@@ -166,8 +167,9 @@ func (t *Traced) numbers() []*Number {
 }
 
 // tracedEdits makes traced describe other work. The source of the size changes with the numbers,
-// because it decides whether more copied bytes pass for a larger message.
-func (l Limit) tracedEdits(w rule.Work) (edits []edit, err error) {
+// because it decides whether more copied bytes pass for a larger message. It adds no field that the budget's
+// format lacks, which the release that wrote the budget would reject.
+func (l Limit) tracedEdits(w rule.Work, written format.Format) (edits []edit, err error) {
 	t := l.Traced
 	for _, f := range []struct {
 		name   string
@@ -203,10 +205,11 @@ func (l Limit) tracedEdits(w rule.Work) (edits []edit, err error) {
 	if t.Stacks == nil && w.SizeFrom == verdict.SizeFromCopies {
 		added = append(added, fmt.Sprint("stacks: ", w.CopyStacks))
 	}
-	if t.HandWritten == nil && w.HandWritten > 0 {
+	hasParts := !predatesFormatFour(written)
+	if hasParts && t.HandWritten == nil && w.HandWritten > 0 {
 		added = append(added, fmt.Sprint("handwritten: ", w.HandWritten))
 	}
-	if t.Delegated == nil && w.Delegated > 0 {
+	if hasParts && t.Delegated == nil && w.Delegated > 0 {
 		added = append(added, fmt.Sprint("delegated: ", w.Delegated))
 	}
 	for _, field := range added {
