@@ -137,12 +137,23 @@ func Table(rows [][]string, words int, markdown bool) string {
 
 // ExplainPaths returns a legend for the paths in r that belong to msgpath's own relay, such as zerocopy. It
 // returns "" if r has none.
-func ExplainPaths(r Record) string {
+func ExplainPaths(r Record) string { return paths.Explain(pathNames(r)) }
+
+// listPaths returns the legend of [ExplainPaths] as a Markdown list that ends with an empty line.
+func listPaths(r Record) string {
+	var list strings.Builder
+	for _, part := range paths.PartsOf(pathNames(r)) {
+		fmt.Fprintf(&list, "- `%s`: %s\n", part.Name, part.Meaning)
+	}
+	return list.String() + "\n"
+}
+
+func pathNames(r Record) []string {
 	var names []string
 	for _, s := range r.Series() {
 		names = append(names, s.Path)
 	}
-	return paths.Explain(names)
+	return names
 }
 
 const copiesNote = "The count of copies excludes transport copies, and those of the kernel and the database driver."
@@ -232,8 +243,12 @@ func WriteSummary(w io.Writer, r Record, markdown bool) error {
 		each = ", with " + amount(messages) + " messages each"
 	}
 	paragraph(fmt.Sprintf("Runs of each %s: %s%s. Times are medians.%s", kind, amount(runs), each, sum))
-	if paths := ExplainPaths(r); paths != "" {
-		paragraph(paths)
+	switch legend := ExplainPaths(r); {
+	case legend == "":
+	case markdown:
+		out.WriteString(listPaths(r))
+	default:
+		paragraph(legend)
 	}
 	for _, series := range r.Groups() {
 		tables, inMesh := summaries, slices.ContainsFunc(series, x.IsMesh)

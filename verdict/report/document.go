@@ -25,6 +25,15 @@ func plain(text string) string {
 	return text
 }
 
+// codeSpan puts text between backticks. Text with markup is escaped instead, because escapes do not work in
+// a code span and a backtick would end it.
+func codeSpan(text string) string {
+	if text == "" || plain(text) != text {
+		return plain(text)
+	}
+	return "`" + text + "`"
+}
+
 // block adds text that is Markdown already.
 func (d *document) block(markdown string) {
 	if markdown = strings.Trim(markdown, "\n"); markdown != "" {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -60,9 +61,20 @@ func (d *document) comparison(v view, p Page) {
 	if p.Diff != nil {
 		d.include(func(w io.Writer) error { return diff.WriteMarkdown(w, *p.Diff) })
 		if p.Before != nil {
-			d.paragraphs("Compared: " + strings.Join(v.Names, " and then ") + ".")
+			before := cmp.Or(p.BeforeName, commitOf(*p.Before), "an earlier run")
+			after := cmp.Or(commitOf(p.Run), "this run")
+			d.paragraphs("Before: " + before + ". After: " + after + ".")
 		}
 	}
+}
+
+// commitOf names the commit that a run measured, or returns "" if the run does not say.
+func commitOf(run verdict.Record) string {
+	commit := run.Environment["commit"]
+	if commit == "" {
+		return ""
+	}
+	return fmt.Sprintf("commit %.12s", commit)
 }
 
 func (d *document) criteria(v view) {
@@ -99,7 +111,7 @@ func (d *document) checks(v view, p Page) {
 
 // command says how to repeat a session.
 func (d *document) command(v view, run verdict.Record) {
-	text := "The command was " + plain(run.Environment["command"]) + "."
+	text := "The command was " + codeSpan(run.Environment["command"]) + "."
 	if v.Acceptance != nil {
 		text = "`make bench-msgpath` measures the relay and compares it with the committed baseline. " + text
 	}

@@ -119,6 +119,18 @@ func pages(t *testing.T) map[string]Page {
 	}
 }
 
+func TestCodeSpanHoldsNoMarkup(t *testing.T) {
+	for text, want := range map[string]string{
+		"msgpath bench all --out out/a_b": "`msgpath bench all --out out/a_b`",
+		"msgpath `<b>":                    "msgpath \\`&lt;b>",
+		"":                                "",
+	} {
+		if got := codeSpan(text); got != want {
+			t.Errorf("codeSpan(%q) = %q, want %q", text, got, want)
+		}
+	}
+}
+
 const attack = `</style><script>alert(1)</script><img src=x onerror=alert(1)>"'&|[a](javascript:b)` + "\x00\u2028`"
 
 func poison(v reflect.Value) {

@@ -10,7 +10,7 @@ type Part struct{ Name, Meaning string }
 
 var parts = []Part{
 	{"baseline", "every consumer decodes and hashes for itself"},
-	{"envelope", "the handler and all behind it share one decoded message"},
+	{"envelope", "the handler and later stages share one decoded message"},
 	{"zerocopy", "the whole node shares one, whose payload it never copies (this excludes transport copies)"},
 	{"raw", "gossipsub alone"},
 	{"waku", "with Waku's gossip ids, message hash, mesh parameters and scoring"},
