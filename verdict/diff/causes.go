@@ -8,6 +8,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/escape"
 	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/lists"
 )
 
 // causeKey narrows the search for the cause of a change.
@@ -46,7 +47,7 @@ func causesOf(changes []Change) (causes []Cause) {
 			continue
 		}
 		delta, ofBytes := c.delta()
-		shared := func(old Cause) []string { return without(c.lines, without(c.lines, old.Lines)) }
+		shared := func(old Cause) []string { return lists.Except(c.lines, lists.Except(c.lines, old.Lines)) }
 		i := len(causes)
 		for _, key := range c.keys() {
 			for size := key.size - 1; size <= key.size+1; size++ {

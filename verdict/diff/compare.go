@@ -11,6 +11,7 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/internal/paths"
 )
@@ -229,7 +230,7 @@ const nothingCompared = "no count is known, and no time could be compared"
 func Join(results ...Result) (all Result) {
 	var present []string
 	for _, r := range results {
-		present = append(present, without(r.Counted, r.Absent)...)
+		present = append(present, lists.Except(r.Counted, r.Absent)...)
 		all.Exit = outcome.Worst(all.Exit, r.Exit)
 		all.Causes = append(all.Causes, r.Causes...)
 		all.Problems = append(all.Problems, r.Problems...)
@@ -258,7 +259,7 @@ func Join(results ...Result) (all Result) {
 			maps.Copy(all.advisory, r.advisory)
 		}
 	}
-	all.Absent = without(all.Counted, present)
+	all.Absent = lists.Except(all.Counted, present)
 	if all.Skipped == "" && all.Equal+len(all.Causes)+len(all.Problems)+len(all.Measured)+len(all.Rises) == 0 {
 		all.Problems = []Problem{newProblem(outcome.NothingCompared, nothingCompared)}
 	}
@@ -344,15 +345,6 @@ func names(all []verdict.Series) (names []string) {
 		names = append(names, s.Name())
 	}
 	return names
-}
-
-// without returns the words that are not among others.
-func without(words, others []string) []string {
-	excluded := make(map[string]bool, len(others))
-	for _, word := range others {
-		excluded[word] = true
-	}
-	return slices.DeleteFunc(slices.Clone(words), func(word string) bool { return excluded[word] })
 }
 
 // unique returns the first occurrence of each word.

@@ -10,6 +10,7 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -261,7 +262,7 @@ func changedLines(before, after []string, delta float64) []string {
 	if delta < 0 {
 		before, after = after, before
 	}
-	if added := without(after, before); len(before) > 0 && len(added) > 0 && len(without(before, after)) == 0 {
+	if added := lists.Except(after, before); len(before) > 0 && len(added) > 0 && len(lists.Except(before, after)) == 0 {
 		return slices.DeleteFunc(slices.Clone(after), func(line string) bool {
 			return !slices.ContainsFunc(added, func(other string) bool { return isJustAbove(line, other) })
 		})

@@ -9,6 +9,7 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/internal/plural"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -99,7 +100,7 @@ func (r Result) same() string {
 		counts = "all " + counts
 	}
 	// Of a trace's events, the examples leave out system calls, which never decide a verdict.
-	switch present := without(r.Counted, append([]string{pluralOf(event.Read), pluralOf(event.Write)}, r.Absent...)); {
+	switch present := lists.Except(r.Counted, append([]string{pluralOf(event.Read), pluralOf(event.Write)}, r.Absent...)); {
 	case len(present) == 0:
 		return counts
 	case len(r.Absent) > 0:

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -39,7 +40,7 @@ func (c *comparison) reportCaveats(scope *Scope) {
 				c.note("not traced, and msgpath trace says why", subject)
 			}
 		}
-		before.Untraced, after.Untraced = nil, without(after.Untraced, before.Untraced)
+		before.Untraced, after.Untraced = nil, lists.Except(after.Untraced, before.Untraced)
 	}
 	for _, note := range unique(slices.Concat(evidence.Caveats(before), evidence.Caveats(after))) {
 		c.note(note, "")

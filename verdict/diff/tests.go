@@ -50,15 +50,11 @@ func WithTests(r Result, where string, before, after verdict.Record) Result {
 		return r
 	}
 
-	subject := list(cause.Lines)
-	if len(cause.Lines) > 1 {
-		subject = "the code at " + subject
-	}
 	times, now := was.String()+" times", is.String()
 	if was.mean == 1 && !was.varies {
 		times, now = "once", now+" times"
 	}
-	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now", subject, total.kind().Verb(), direction(cause.Better), where, times, now)
+	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now", cause.subject(), total.kind().Verb(), direction(cause.Better), where, times, now)
 	r.Advice = append(slices.Clip(r.Advice), cause)
 	r.decodesChanged = r.decodesChanged || total.kind() == event.Decode
 	r.Verdict = r.Headline()[0].Verdict

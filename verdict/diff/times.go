@@ -13,6 +13,7 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -123,7 +124,7 @@ func (r Result) withUnjudgedTimeOnce() Result {
 			caveats = append(caveats, t.caveat())
 		}
 	}
-	r.Notes = without(r.Notes, caveats)
+	r.Notes = lists.Except(r.Notes, caveats)
 	if !slices.ContainsFunc(r.Headline(), func(s Statement) bool { return s.Verdict == outcome.VerdictSame }) {
 		r.Notes = append(r.Notes, unique(caveats)...)
 	}

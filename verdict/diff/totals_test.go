@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -34,7 +35,7 @@ func TestExactTotals(t *testing.T) {
 	}
 	uncounted := saving()
 	uncounted.Facts = slices.DeleteFunc(uncounted.Facts, func(f verdict.Fact) bool { return f.Site == "relay.publish" })
-	uncounted.Sites = without(uncounted.Sites, []string{"relay.publish"})
+	uncounted.Sites = lists.Except(uncounted.Sites, []string{"relay.publish"})
 	larger := edit(bench(t), "micro zerocopy node relay.envelope", func(f *verdict.Fact) { f.Bytes += 12 })
 	lock := stored(t, verdict.WriteLock, bench(t))
 

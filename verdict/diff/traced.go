@@ -11,6 +11,7 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -123,7 +124,7 @@ func (c *comparison) reportSize(p evidence.Pair, before, after rule.Work) {
 func (c Change) isExplainedBy(changes []Change) bool {
 	return len(c.lines) > 0 && slices.ContainsFunc(changes, func(other Change) bool {
 		delta, _ := other.delta()
-		return delta > 0 && len(without(c.lines, other.lines)) == 0
+		return delta > 0 && len(lists.Except(c.lines, other.lines)) == 0
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/internal/trace/alias"
 )
 
@@ -47,7 +48,7 @@ func (s *session) cover(ctx context.Context, m measurements, x *alias.Examinatio
 		for _, t := range m.trials {
 			sought := c.missed
 			if t.before.works() {
-				sought = except(c.changed, c.compared)
+				sought = lists.Except(c.changed, c.compared)
 			}
 			if t.Package != pkg || !t.after.works() || !slices.Contains(p.reaching(sought), pkg) {
 				continue
@@ -63,7 +64,7 @@ func (s *session) cover(ctx context.Context, m measurements, x *alias.Examinatio
 			} else if err != nil {
 				return c, err
 			}
-			c.missed = except(c.missed, entered)
+			c.missed = lists.Except(c.missed, entered)
 			if t.before.works() {
 				c.compared = append(c.compared, entered...)
 			}

@@ -7,11 +7,11 @@
 //   - measure traces each of those benchmarks in a process of its own, with the same number of iterations
 //     on both sides. An experiment has its rules, in three phases: choose the baseline, settle failures, and
 //     repeat a benchmark that differs, to tell a change from a race.
+//   - time compares CPU time, if that is wanted.
 //   - cover finds the changed functions that no benchmark ran.
 //   - test traces the tests of each changed package, in one process on each side, and compares their totals of
 //     decodes, encodes and hashes. It decides no exit code, because tests also run set-up and error paths.
 //   - watch runs package alias on every package whose code has changed.
-//   - time compares CPU time, if that is wanted.
 //
 // judge turns the observations into the result and the new lock, without any I/O. The comment of package
 // evidence lists its rules.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -31,7 +32,7 @@ func (s *session) measure(ctx context.Context, o opening) (m measurements, err e
 	if o.noCommit != "" && len(o.baseline.Runs) == 0 && !s.Update {
 		return m, nil
 	}
-	all := slices.Concat(except(o.present, o.unreached), except(o.former, o.present))
+	all := slices.Concat(lists.Except(o.present, o.unreached), lists.Except(o.former, o.present))
 	isWatched := s.changesCode() && s.Settings.RunsTests() // with the same instrumentation
 	if len(all) == 0 && !isWatched {
 		return m, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/evidence/rule"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/lists"
 )
 
 const (
@@ -58,8 +59,8 @@ type suiteRunner struct {
 // A trace cannot tell which test started a goroutine, so the work of a test cannot be taken out of it. Whenever
 // tests are left out, the comparison begins again.
 func (r *suiteRunner) compare(ctx context.Context) error {
-	fitting := firstThatFit(slices.Concat(among(r.tests, r.likely), except(r.tests, r.likely)))
-	r.leaveOut(&r.slow, except(r.tests, fitting))
+	fitting := firstThatFit(slices.Concat(lists.Among(r.tests, r.likely), lists.Except(r.tests, r.likely)))
+	r.leaveOut(&r.slow, lists.Except(r.tests, fitting))
 
 	onBase := true // where new tests fail
 	for len(r.tests) > 0 && r.left >= shortestRun {
@@ -72,7 +73,7 @@ func (r *suiteRunner) compare(ctx context.Context) error {
 			return err
 		}
 		r.left -= run.took
-		if r.narrow(run) {
+		if r.dropUnfitTests(run) {
 			r.before, r.after = nil, nil
 			continue
 		}
@@ -97,8 +98,8 @@ func (r *suiteRunner) compare(ctx context.Context) error {
 	return nil
 }
 
-// narrow leaves out the tests that a run has shown to be unfit, and reports whether there were any.
-func (r *suiteRunner) narrow(run suiteRun) bool {
+// dropUnfitTests leaves out the tests that a run has shown to be unfit, and reports whether there were any.
+func (r *suiteRunner) dropUnfitTests(run suiteRun) bool {
 	count := len(r.tests)
 	earlier := slices.Concat(r.before, r.after)
 	r.ended = slices.AppendSeq(r.ended, maps.Keys(run.passes))
@@ -115,7 +116,7 @@ func (r *suiteRunner) narrow(run suiteRun) bool {
 	}
 	if run.timedOut {
 		// Of the tests that a long suite has not reached, those of the change get one more chance.
-		r.leaveOut(&r.slow, except(r.tests, slices.Concat(r.ended, r.likely)))
+		r.leaveOut(&r.slow, lists.Except(r.tests, slices.Concat(r.ended, r.likely)))
 		r.likely = nil
 	}
 	// A difference counts only if there is time to repeat it. Most of a suite's time is in a few tests.
@@ -136,8 +137,8 @@ func (r *suiteRunner) narrow(run suiteRun) bool {
 }
 
 func (r *suiteRunner) leaveOut(into *[]string, tests []string) {
-	*into = append(*into, among(r.tests, tests)...)
-	r.tests = except(r.tests, tests)
+	*into = append(*into, lists.Among(r.tests, tests)...)
+	r.tests = lists.Except(r.tests, tests)
 }
 
 // slowest returns the tests without which the others take no more than some time.
@@ -164,13 +165,3 @@ func firstThatFit(tests []string) []string {
 }
 
 func anyOf(tests []string) string { return "^(" + strings.Join(tests, "|") + ")$" }
-
-// among returns the elements that a second list has too.
-func among[T comparable](all, others []T) []T {
-	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !slices.Contains(others, v) })
-}
-
-// except returns the elements that a second list lacks.
-func except[T comparable](all, others []T) []T {
-	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return slices.Contains(others, v) })
-}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/internal/trace/alias"
 	"github.com/msgpath/msgpath/internal/trace/recorder/tracefile"
 )
@@ -131,9 +132,9 @@ func (t *tester) compare(ctx context.Context, pkg string) (suite, error) {
 	t.noteEntered(r.after[0].entered)
 	tests := r.tests
 	if found.hasOldTests { // the profiler has only the new version
-		tests = except(tests, edited)
+		tests = lists.Except(tests, edited)
 	}
-	for _, names := range [][]string{among(tests, likely), tests} {
+	for _, names := range [][]string{lists.Among(tests, likely), tests} {
 		entered, err := t.enteredBy(ctx, pkg, names, r.left)
 		if err != nil {
 			return r.suite, err
@@ -195,7 +196,7 @@ func (t *tester) enteredBy(ctx context.Context, pkg string, tests []string, left
 	if err != nil && !isFailure(err) {
 		return nil, err
 	}
-	return among(entered, t.pending), nil
+	return lists.Among(entered, t.pending), nil
 }
 
 func (t *tester) noteEntered(functions []*change.Function) {

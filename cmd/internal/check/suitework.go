@@ -91,9 +91,9 @@ func (of selection) totals(runs []suiteRun, kind event.Kind) []rule.Amount {
 	return totals
 }
 
-// narrowed leaves out the hand-written methods if a codec inside of one has displaced it on one side. The
-// totals would not show that codec.
-func (s suite) narrowed(of selection, kind event.Kind) selection {
+// withoutHandWritten leaves out the hand-written methods if a codec inside of one has displaced it on one
+// side. The totals would not show that codec.
+func (s suite) withoutHandWritten(of selection, kind event.Kind) selection {
 	before := selection(allWork).totals(s.before[:1], kind)[0]
 	after := selection(allWork).totals(s.after[:1], kind)[0]
 	if rule.Displaced(before, after)+rule.Displaced(after, before) == 0 {
@@ -106,7 +106,7 @@ func (s suite) narrowed(of selection, kind event.Kind) selection {
 
 func (s suite) counts(kind event.Kind) rule.Suite {
 	spread := func(of selection) rule.Spread {
-		of = s.narrowed(of, kind)
+		of = s.withoutHandWritten(of, kind)
 		return rule.Spread{Before: of.totals(s.before, kind), After: of.totals(s.after, kind)}
 	}
 	return rule.Suite{All: spread(allWork), Changed: spread(changedWork), Other: spread(otherWork)}
@@ -142,7 +142,7 @@ func (s suite) addTo(result diff.Result, r *remarks) diff.Result {
 		if onlyChanged {
 			of, where = changedWork, where+", counting only calls from changed functions"
 		}
-		of = s.narrowed(of, kind)
+		of = s.withoutHandWritten(of, kind)
 		result = diff.WithTests(result, where, of.record(s.before, kind), of.record(s.after, kind))
 	}
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/lists"
 )
 
 // A job is some tests, or some benchmarks, to run under the check.
@@ -57,7 +58,7 @@ func (b *build) start(ctx context.Context, j job, limit time.Duration) (process,
 	if j.sparesUnchanged {
 		r.Env = append(r.Env, "MSGPATH_FENCE_SPARE=1")
 	}
-	switch others := anyOf(except(b.tests, j.names)); {
+	switch others := anyOf(lists.Except(b.tests, j.names)); {
 	case j.isBenchmarks && len(j.names) > 0:
 		r.Benchtime, r.Benchmarks = "10x", j.names
 	case len(others) < len(anyOf(j.names)): // closer to go test, because some tests run only if -run names them
@@ -145,8 +146,8 @@ func (p process) again() job {
 	j := p.job
 	j.names = namesWith(p.cases, gotree.Running, gotree.Passed, gotree.Failed, gotree.Skipped, gotree.Paused)
 	if len(p.atFull) > 0 {
-		crowdedOut := except(namesWith(p.cases, gotree.Skipped), namesWith(p.atFull, gotree.Running, gotree.Skipped))
-		j.names = except(j.names, crowdedOut)
+		crowdedOut := lists.Except(namesWith(p.cases, gotree.Skipped), namesWith(p.atFull, gotree.Running, gotree.Skipped))
+		j.names = lists.Except(j.names, crowdedOut)
 	}
 	return j
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/lists"
 )
 
 // A run is what some tests and benchmarks of a package did, in any number of processes.
@@ -79,7 +80,7 @@ func (b *build) runTests(ctx context.Context, names []string, env ...string) (ru
 
 // runJob runs those cases of a job that the binary has.
 func (b *build) runJob(ctx context.Context, j job) (run, error) {
-	j.names = among(slices.Concat(b.tests, b.benchmarks), j.names)
+	j.names = lists.Among(slices.Concat(b.tests, b.benchmarks), j.names)
 	s := b.scheduler()
 	err := s.runJob(ctx, j)
 	r := s.result()

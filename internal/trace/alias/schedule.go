@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/lists"
 )
 
 // A scheduler decides which processes of a test binary run, and makes one run of what they did.
@@ -42,10 +43,10 @@ func (s *scheduler) runAll(ctx context.Context) error {
 
 	// A common name such as Close may be in most tests, so the edited ones go first. A test that was running at
 	// the time limit may hang, so it goes last.
-	missed := slices.DeleteFunc(among(s.tests, slices.Concat(s.edited, s.naming)), s.wasWatched)
-	stopped, others := among(missed, s.stopped), except(missed, s.stopped)
+	missed := slices.DeleteFunc(lists.Among(s.tests, slices.Concat(s.edited, s.naming)), s.wasWatched)
+	stopped, others := lists.Among(missed, s.stopped), lists.Except(missed, s.stopped)
 	left := s.testLimit
-	for _, names := range [][]string{among(others, s.edited), except(others, s.edited), stopped} {
+	for _, names := range [][]string{lists.Among(others, s.edited), lists.Except(others, s.edited), stopped} {
 		if len(names) == 0 {
 			continue
 		}
@@ -54,7 +55,7 @@ func (s *scheduler) runAll(ctx context.Context) error {
 		}
 	}
 
-	if names := except(s.benchmarks, s.hung); len(names) > 0 {
+	if names := lists.Except(s.benchmarks, s.hung); len(names) > 0 {
 		return s.runJob(ctx, job{names: names, isBenchmarks: true})
 	}
 	return nil
@@ -105,8 +106,8 @@ func (s *scheduler) run(ctx context.Context, j job, left *time.Duration) error {
 		} else {
 			done = s.add(p)
 		}
-		isStuck := len(among(pending, done)) == 0 && cure == nil
-		pending = except(pending, done)
+		isStuck := len(lists.Among(pending, done)) == 0 && cure == nil
+		pending = lists.Except(pending, done)
 		switch {
 		case p.timedOut:
 			*left = 0
@@ -192,9 +193,9 @@ func (s *scheduler) record(p process, statuses ...gotree.Status) (done []string)
 		watched = namesWith(p.atFull, statuses...)
 		done = watched
 	case len(namesWith(p.atFull, gotree.Running)) > 0: // these have used it up by themselves, and would again
-		done = among(ended, namesWith(p.atFull, gotree.Running))
+		done = lists.Among(ended, namesWith(p.atFull, gotree.Running))
 	default: // or the goroutines of paused tests have
-		done = among(ended, namesWith(p.atFull, gotree.Paused))
+		done = lists.Among(ended, namesWith(p.atFull, gotree.Paused))
 	}
 
 	for _, c := range p.cases {
@@ -213,7 +214,7 @@ func (s *scheduler) record(p process, statuses ...gotree.Status) (done []string)
 // result returns the run of all processes so far.
 func (s *scheduler) result() run {
 	r := run{processes: s.processes, sparesUnchanged: s.sparesUnchanged, hasCrashed: s.isBroken, allTests: len(s.tests)}
-	r.hung = among(s.benchmarks, s.hung)
+	r.hung = lists.Among(s.benchmarks, s.hung)
 	var reports strings.Builder
 	for _, p := range s.processes {
 		reports.WriteString(p.reports)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/internal/trace/edit"
 )
 
@@ -48,10 +49,10 @@ func isTestFunction(f *ast.FuncDecl, prefix string) bool {
 
 // jobsWithout returns jobs for the cases that another suite lacks.
 func (s suite) jobsWithout(other suite) (jobs []job) {
-	if tests := except(s.tests, other.tests); len(tests) > 0 {
+	if tests := lists.Except(s.tests, other.tests); len(tests) > 0 {
 		jobs = append(jobs, job{names: tests})
 	}
-	if benchmarks := except(s.benchmarks, other.benchmarks); len(benchmarks) > 0 {
+	if benchmarks := lists.Except(s.benchmarks, other.benchmarks); len(benchmarks) > 0 {
 		jobs = append(jobs, job{names: benchmarks, isBenchmarks: true})
 	}
 	return jobs
@@ -63,14 +64,4 @@ func withName(names []string, name string) []string {
 		return names
 	}
 	return append(names, name)
-}
-
-// among returns the names that a second list has too, in their own order.
-func among(names, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(others, name) })
-}
-
-// except returns the names that a second list lacks.
-func except(names, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(others, name) })
 }

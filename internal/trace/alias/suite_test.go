@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
@@ -51,7 +52,7 @@ func BenchmarkOne(*testing.B) {}
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprint(b.tests, b.benchmarks, among(b.tests, b.edited), among(b.tests, b.naming))
+	got := fmt.Sprint(b.tests, b.benchmarks, lists.Among(b.tests, b.edited), lists.Among(b.tests, b.naming))
 	const want = "[TestOther TestValue TestHelper TestEdited FuzzNew ExampleT_Next] [BenchmarkOne] [TestEdited FuzzNew] [TestValue TestHelper ExampleT_Next]"
 	if got != want {
 		t.Errorf("got %s\nwant %s", got, want)

@@ -7,6 +7,8 @@ import (
 	"go/parser"
 	"go/token"
 	"strconv"
+
+	"github.com/msgpath/msgpath/internal/lists"
 )
 
 // refuseCountingWithCgo fails if production counts in a file that is built only with cgo. Code is
@@ -25,7 +27,7 @@ func (p *proof) refuseCountingWithCgo(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		for _, path := range without(built, compared) {
+		for _, path := range lists.Except(built, compared) {
 			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 			if err != nil {
 				return fmt.Errorf("provezero: read source: %w", err)

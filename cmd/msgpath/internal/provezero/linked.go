@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/internal/sitelist"
 )
 
@@ -41,7 +42,7 @@ func (p *proof) probeBinaries(ctx context.Context) error {
 		return err
 	}
 	symbols, sites = counting.countersSymbols(p.counters), counting.siteNames(p.sites, suffix)
-	missing := without(p.linked, sites)
+	missing := lists.Except(p.linked, sites)
 	p.add("counting: counters symbols", "host", share(symbols, counting.symbols), len(symbols) > 0, nil)
 	p.add("counting: names of sites", "host", share(sites, p.sites), len(missing) == 0, missing)
 	return nil

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/tools/go/packages"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/internal/sitelist"
 )
 
@@ -201,7 +202,7 @@ func (p *proof) findSites(ctx context.Context) error {
 	if p.sites, err = sitelist.Read(list); err != nil {
 		return fmt.Errorf("%w (%w)", err, ErrUsage)
 	}
-	if missing := without(p.linked, p.sites); len(missing) > 0 {
+	if missing := lists.Except(p.linked, p.sites); len(missing) > 0 {
 		return fmt.Errorf("provezero: %w: site %s is not in %s", ErrFailed, missing[0], p.Sites)
 	}
 	return nil
@@ -218,11 +219,6 @@ func (p *proof) sourceFiles(ctx context.Context, b build, roots ...string) ([]st
 		files = append(files, u.GoFiles...)
 	}
 	return files, nil
-}
-
-// without returns the elements of all that are not in some.
-func without(all, some []string) []string {
-	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(some, s) })
 }
 
 // roots returns the root packages of the import graph that is compared.
