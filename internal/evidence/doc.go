@@ -48,7 +48,8 @@
 //
 //   - Only benchmarks whose test binary or testdata the change can alter take part (change.Change.Alters), unless
 //     --bench or --update is given or the settings of tracing have changed. If that leaves none, it passes.
-//   - Both sides run the working tree's test files and data. For a row that the base cannot run so, it takes its
+//   - Both sides run the working tree's test files and data. On the base, a function of those files that does not
+//     compile gets a body that panics (stubs.go). For a row that the base cannot run so, it takes its
 //     own test files, and failing that its own data too (rows.go). A fall in an edited benchmark, or with other
 //     data, is then no improvement. What the base cannot run at all is not compared, and passes. Before that is
 //     concluded, the base runs up to three times if it fails (experiment.runBase), and twice if only the base

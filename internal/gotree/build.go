@@ -17,6 +17,9 @@ type Build struct {
 	Package string
 	Flags   []string  // of go test; they win over GOFLAGS
 	Go      GoCommand // nil: the go command in PATH
+
+	// AllErrors lifts the compiler's limit of ten errors, unless GOFLAGS has -gcflags.
+	AllErrors bool
 }
 
 // A GoCommand runs go with args in dir, with env added to the environment. If that fails, its error is
@@ -63,7 +66,7 @@ func (t *Tree) Build(ctx context.Context, b Build) (*Binary, error) {
 		binary.File += ".exe"
 	}
 	// vet would fail in a directory that only the overlay has.
-	args, err := t.goArgs([]string{"test"}, slices.Concat([]string{"-c", "-vet=off", "-o", binary.File}, t.withoutDebugging(), b.Flags, []string{b.Package})...)
+	args, err := t.goArgs([]string{"test"}, slices.Concat([]string{"-c", "-vet=off", "-o", binary.File}, t.toolFlags(b), b.Flags, []string{b.Package})...)
 	if err != nil {
 		return nil, err
 	}
@@ -88,11 +91,15 @@ func (t *Tree) Build(ctx context.Context, b Build) (*Binary, error) {
 	return binary, nil
 }
 
-// withoutDebugging returns the flags that leave out what only a debugger reads, as go test does without -c. A flag
-// that GOFLAGS sets is left alone, because the command line would override it.
-func (t *Tree) withoutDebugging() (flags []string) {
+// toolFlags returns the flags of the compiler and the linker. They leave out what only a debugger reads, as go test
+// does without -c. A flag that GOFLAGS sets is left alone, because the command line would override it.
+func (t *Tree) toolFlags(b Build) (flags []string) {
+	compiler := "-gcflags=-dwarf=false"
+	if b.AllErrors {
+		compiler += " -e"
+	}
 	if _, isSet := t.Go.Flag("gcflags"); !isSet {
-		flags = append(flags, "-gcflags=-dwarf=false")
+		flags = append(flags, compiler)
 	}
 	if _, isSet := t.Go.Flag("ldflags"); !isSet {
 		flags = append(flags, "-ldflags=-w")

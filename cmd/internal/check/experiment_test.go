@@ -145,6 +145,10 @@ func TestChooseBaseline(t *testing.T) {
 		{"work taken out of it hides no copy", ofBenchmark, script{newTests: "1", ownTests: "2", workingTree: "2"}, 1, worse, "", ""},
 		{"a fall in one that the base cannot run", ofBenchmark, script{newTests: "build", ownTests: "2", workingTree: "1"}, 0, ownOnly, "BETTER", ""},
 		{"a rise in one that the base cannot run", ofBenchmark, script{newTests: "build", ownTests: "1", workingTree: "2"}, 1, worse, "", ""},
+		{"a fall in one that calls a stub", ofBenchmark, script{newTests: "x", ownTests: "2", workingTree: "1"}, 0, ownOnly, "BETTER", ""},
+		{"a stub excuses no failure", ofTest, script{newTests: "x", ownTests: "1", workingTree: "x"}, 3, "UNUSABLE", "both sides", ""},
+		{"nor one of a row", ofBenchmark, script{newTests: "a=1,b=!", ownTests: "a=1,b=1", workingTree: "a=1,b=x"}, 3, "UNUSABLE", "both sides", ""},
+		{"nor one of a new benchmark", experiment{subject: added, hasNewTests: true}, script{newTests: "x", workingTree: "x"}, 3, "UNUSABLE", "both sides", ""},
 		{"a repaired benchmark", ofBenchmark, script{newTests: "1", ownTests: "x", workingTree: "1"}, 0, "SAME: all", "", ""},
 		{"a removed row", ofBenchmark, script{newTests: "a=1", ownTests: "a=1,b=1", workingTree: "a=1"}, 1, "no longer measured: codec Handle/b", "", ""},
 

@@ -23,6 +23,7 @@ type side struct {
 	programs map[program]built
 
 	otherTests string // a digest of the other side's test files, if it has them in place of its own
+	hasStubs   bool   // some functions of those files do not compile here, and are replaced
 
 	// Only for the base:
 	isBase    bool
@@ -105,8 +106,35 @@ func runBinary(ctx context.Context, binary *gotree.Binary, r gotree.Run) (gotree
 	return result, &failure{kind: failed, output: string(result.Output) + result.State}
 }
 
-// build returns a program, which it builds on first use.
+// takesStubs reports whether this side is the base with the working tree's test files.
+func (s *side) takesStubs() bool { return s.isBase && s.otherTests != "" }
+
+// build returns a program, which it builds on first use, with stubs if it needs them.
+//
+// A build reports all errors of a package. Further ones are needed for the imports that stubs leave unused, and
+// for the external tests, which the go command compiles after the others.
 func (s *side) build(ctx context.Context, p program) (*gotree.Binary, error) {
+	for {
+		binary, buildErr := s.buildAsItIs(ctx, p)
+		broken, _ := errors.AsType[*failure](buildErr)
+		if !broken.is(doesNotBuild) || !s.takesStubs() {
+			return binary, buildErr
+		}
+		texts, err := stubbedTests(s.Tree, p.pkg, broken.output)
+		if err != nil || len(texts) == 0 {
+			return nil, cmp.Or(err, buildErr)
+		}
+		stubbed, err := s.Edited(texts)
+		if err != nil {
+			return nil, err
+		}
+		s.Tree, s.hasStubs = stubbed, true
+		delete(s.programs, p)
+	}
+}
+
+// buildAsItIs is build without further stubs.
+func (s *side) buildAsItIs(ctx context.Context, p program) (*gotree.Binary, error) {
 	if b, done := s.programs[p]; done {
 		return b.binary, b.err
 	}
@@ -151,7 +179,7 @@ func (s *side) compile(ctx context.Context, p program) (*gotree.Binary, error) {
 	if p.traced {
 		mode = instrument.Traced
 	}
-	return s.Build(ctx, gotree.Build{Package: s.pathOf(p.pkg), Go: s.goCommand("go", mode)})
+	return s.Build(ctx, gotree.Build{Package: s.pathOf(p.pkg), AllErrors: s.takesStubs(), Go: s.goCommand("go", mode)})
 }
 
 // idleGo is an [alias.IdleGo].
@@ -184,8 +212,8 @@ func runGo(ctx context.Context, dir string, args []string, o trace.Options) erro
 }
 
 // explain returns a *failure if the user's code does not build, and another error if only tracing breaks it.
-// New test files often do not compile on the base, and the base's own then take their place, so that needs
-// no second build.
+// New test files often do not compile on the base, and stubs or the base's own then take their place, so that
+// needs no second build.
 func (s *side) explain(ctx context.Context, p program, broken *gotree.BuildError) error {
 	theirs := &failure{kind: doesNotBuild, output: broken.Output}
 	if !p.traced || s.otherTests != "" {

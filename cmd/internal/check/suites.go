@@ -148,7 +148,10 @@ func (t *tester) compare(ctx context.Context, pkg string) (suite, error) {
 // a *failure if neither is possible.
 func (s *session) withSameTests(ctx context.Context, pkg string) (base, head *side, err error) {
 	build := func(base, head *side) (*side, *side, error) {
-		_, err := base.build(ctx, program{pkg: pkg, traced: true})
+		if base.hasStubs { // the benchmarks have shown that these tests do not build there
+			return nil, nil, &failure{kind: doesNotBuild}
+		}
+		_, err := base.buildAsItIs(ctx, program{pkg: pkg, traced: true})
 		if err == nil {
 			_, err = head.build(ctx, program{pkg: pkg, traced: true})
 		}

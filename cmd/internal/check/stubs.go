@@ -1,0 +1,106 @@
+package check
+
+import (
+	"go/ast"
+	"go/token"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/trace/edit"
+)
+
+// The working tree's test files often use something that the base lacks. So that one such test does not cost
+// every benchmark of the package its comparison, the base gets a stub for each function that does not compile:
+//
+//	func TestLimit(t *testing.T) { maxBody() }  =>  func TestLimit(t *testing.T) { go panic("…"); select {} }
+//
+// A benchmark that calls a stub fails, and the base then runs its own version.
+
+// stubBody panics in a goroutine of its own. A caller could recover, as an HTTP server does, and the benchmark
+// would then pass with less work.
+const stubBody = `{ go panic("this function of the new tests does not compile on the base"); select {} }`
+
+// A compileError is one message of the go command about a test file.
+type compileError struct {
+	file string // without its directory
+	line int
+	text string
+}
+
+var errorInTests = regexp.MustCompile(`(?m)^(\S.*?_test\.go):(\d+):(?:\d+:)? (.*)`)
+
+func compileErrors(output string) (all []compileError) {
+	for _, m := range errorInTests.FindAllStringSubmatch(output, -1) {
+		line, _ := strconv.Atoi(m[2])
+		all = append(all, compileError{file: filepath.Base(m[1]), line: line, text: m[3]})
+	}
+	return all
+}
+
+// stubbedTests returns new texts for the test files of a package in which stubs remove some errors of a build.
+func stubbedTests(t *gotree.Tree, pkg, output string) (map[string][]byte, error) {
+	all := compileErrors(output)
+	texts := make(map[string][]byte)
+	for _, name := range t.Packages[pkg].TestFiles() {
+		text, err := t.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		file, err := edit.Parse(name, text)
+		if err != nil {
+			return nil, nil // no stub repairs a syntax error
+		}
+		// The compiler names the file that it has read, and the go command the one that the overlay replaces.
+		own := slices.DeleteFunc(slices.Clone(all), func(e compileError) bool {
+			return e.file != filepath.Base(t.Actual(name)) && e.file != filepath.Base(name)
+		})
+		if stubbed := withStubs(file, own); !slices.Equal(stubbed, file.Text) {
+			texts[name] = stubbed
+		}
+	}
+	return texts, nil
+}
+
+// withStubs returns the text of a file without the function bodies and imports that have errors. All lines keep
+// their numbers. An error in a signature, a type or a variable stays.
+func withStubs(file *edit.File, errs []compileError) []byte {
+	text := file.Text
+	errorIn := func(n ast.Node) (message string, found bool) {
+		for _, e := range errs {
+			if file.Line(n.Pos()) <= e.line && e.line <= file.Line(n.End()) {
+				return e.text, true
+			}
+		}
+		return "", false
+	}
+	// Replacements go from the end of the file to its start, so that the offsets of the others stay valid.
+	replace := func(from, to token.Pos, with string) {
+		with += strings.Repeat("\n", file.Line(to)-file.Line(from))
+		text = slices.Concat(text[:file.Offset(from)], []byte(with), text[file.Offset(to):])
+	}
+	for _, d := range slices.Backward(file.Syntax.Decls) {
+		f, isFunction := d.(*ast.FuncDecl)
+		if !isFunction || f.Body == nil {
+			continue
+		}
+		if _, found := errorIn(f.Body); found {
+			replace(f.Body.Pos(), f.Body.End(), stubBody)
+		}
+	}
+	for _, i := range slices.Backward(file.Syntax.Imports) {
+		message, found := errorIn(i)
+		isBlank := i.Name != nil && i.Name.Name == "_"
+		switch {
+		case !found || isBlank: // a benchmark may depend on what a blank import registers
+		case strings.HasSuffix(message, "and not used"): // only stubs had used it, and it may register something too
+			replace(i.Pos(), i.End(), "_ "+i.Path.Value)
+		default: // the base lacks the package, so the next build rejects the functions that use it
+			replace(i.Pos(), i.End(), `_ "unsafe"`)
+		}
+	}
+	return text
+}
