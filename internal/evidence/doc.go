@@ -61,7 +61,8 @@
 //   - If no benchmark works or exists, the outcome is unexamined, unless the settings turn benchmarks off or
 //     the lock records the removal of the last. So it is if a newer Go fails trace.Verify.
 //   - A series that the base's own test files have, and the working tree lacks or skips, is missing unless
-//     the change records its removal in the lock.
+//     the change records its removal in the lock, or splits it into cases of which one is compared. Those
+//     cases are not new.
 //   - If both sides run the same benchmark and only copies show the size of its message, they get the same
 //     size (keepSizes).
 //   - A benchmark whose first traces differ is traced rule.RunsPerSide times. A further run that fails is

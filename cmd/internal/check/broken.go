@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/verdict"
@@ -33,8 +32,7 @@ func (all *breakages) addTrial(t trial, except []verdict.Run) {
 	_, invalid := t.after.runs()
 	named := slices.DeleteFunc(slices.Clone(invalid), func(run verdict.Run) bool {
 		// A benchmark fails with each of its sub-benchmarks.
-		isPart := func(other verdict.Run) bool { return strings.HasPrefix(other.Path, run.Path+"/") }
-		return hasSeries(except, run) || slices.ContainsFunc(invalid, isPart)
+		return hasSeries(except, run) || hasCaseOf(invalid, run)
 	})
 	switch f := t.after.failure; {
 	case f.is(doesNotBuild):

@@ -152,6 +152,12 @@ func TestChooseBaseline(t *testing.T) {
 		{"a repaired benchmark", ofBenchmark, script{newTests: "1", ownTests: "x", workingTree: "1"}, 0, "SAME: all", "", ""},
 		{"a removed row", ofBenchmark, script{newTests: "a=1", ownTests: "a=1,b=1", workingTree: "a=1"}, 1, "no longer measured: codec Handle/b", "", ""},
 
+		{"a split and a fall", ofBenchmark, script{newTests: "a=2,b=2", ownTests: "2", workingTree: "a=1,b=1"}, 0, "BETTER", "no longer measured", ""},
+		{"a split and a rise", ofBenchmark, script{newTests: "a=1,b=1", ownTests: "1", workingTree: "a=1,b=2"}, 1, worse, "no longer measured", ""},
+		{"a split of which the base runs one case", ofBenchmark, script{newTests: "a=1,b=x", ownTests: "1", workingTree: "a=1,b=1"}, 0, "not compared: BenchmarkHandle/b", "", ""},
+		{"a split that the base cannot run", ofBenchmark, script{newTests: "build", ownTests: "1", workingTree: "a=1,b=1"}, 1, "no longer measured: codec Handle", "", ""},
+		{"a row whose name only grows", ofBenchmark, script{newTests: "ab=1", ownTests: "a=1", workingTree: "ab=1"}, 1, "no longer measured: codec Handle/a", "", ""},
+
 		{"a new row", ofBenchmark, script{newTests: "a=1,b=0", ownTests: "a=1", workingTree: "a=1,b=1"}, 0, "the benchmark is new: codec Handle/b", "", ""},
 		{"a new row excuses no old one", ofBenchmark, script{newTests: "a=1,b=1", ownTests: "a=1", workingTree: "a=2,b=2"}, 1, worse, "", ""},
 		{"a repaired row is not new", ofBenchmark, script{newTests: "a=1,b=1", ownTests: "a=1,b=x", workingTree: "a=1,b=2"}, 1, worse, "", ""},

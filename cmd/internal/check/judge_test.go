@@ -301,3 +301,14 @@ func TestUpdateWritesNoLockIfTheChangeBreaksABenchmark(t *testing.T) {
 		}
 	}
 }
+
+func TestUpdateDropsTheRowOfASplitBenchmark(t *testing.T) {
+	cases := traceOf(codec, traced{name: "Handle/a", copies: 1})
+	o := observed(trialOf(edited, baseline{before: cases, own: copying(1)}, cases))
+	o.Update = true
+	o.opened.lock = lock{Record: copying(1).record()}
+	found, err := judge(o)
+	if text := string(found.Lock); err != nil || !strings.Contains(text, " Handle/a - ") || strings.Contains(text, " Handle - ") {
+		t.Errorf("got %v and the lock\n%s", err, text)
+	}
+}

@@ -142,10 +142,9 @@ func (l lock) updated(measured verdict.Record, r revision) ([]byte, error) {
 	rows := only(l.Record, func(run verdict.Run) bool {
 		_, full := run.Names()
 		// Of a removed package, only the names of the top-level benchmarks are known.
-		isPartOf := func(gone verdict.Run) bool {
-			return run.Package == gone.Package && strings.HasPrefix(run.Path, gone.Path+"/")
-		}
-		return !replaced[full] && !slices.ContainsFunc(r.gone, isPartOf)
+		isGone := slices.ContainsFunc(r.gone, func(gone verdict.Run) bool { return isCaseOf(run, gone) })
+		isSplit := hasCaseOf(measured.Runs, run)
+		return !replaced[full] && !isGone && !isSplit
 	})
 	rows, err := joinLocks(rows, measured)
 	if err != nil {

@@ -87,6 +87,15 @@ func hasSeries(runs []verdict.Run, run verdict.Run) bool {
 	return slices.ContainsFunc(runs, func(other verdict.Run) bool { return other.Package == run.Package && other.Path == run.Path })
 }
 
+// isCaseOf reports whether a run is of a sub-benchmark of another, at any depth.
+func isCaseOf(run, parent verdict.Run) bool {
+	return run.Package == parent.Package && strings.HasPrefix(run.Path, parent.Path+"/")
+}
+
+func hasCaseOf(runs []verdict.Run, parent verdict.Run) bool {
+	return slices.ContainsFunc(runs, func(run verdict.Run) bool { return isCaseOf(run, parent) })
+}
+
 func isBenchmark(run verdict.Run) bool { return run.Unit == verdict.UnitIteration }
 
 func isInvalid(run verdict.Run) bool { return run.Unusable != "" }

@@ -35,8 +35,11 @@ func (t trial) hasOneWorkload(run verdict.Run) bool {
 }
 
 // isNewSeries reports whether the base has no such benchmark, or its own version ran to its end without a series.
+// The cases into which a series is split take its place, so they are not new.
 func (t trial) isNewSeries(run verdict.Run) bool {
-	return t.isNew || t.listed.isSound() && !hasSeries(t.listed.valid(), run)
+	former := t.listed.valid()
+	isSplit := slices.ContainsFunc(former, func(old verdict.Run) bool { return isCaseOf(run, old) })
+	return t.isNew || t.listed.isSound() && !hasSeries(former, run) && !isSplit
 }
 
 // isNewlyBroken reports whether the benchmark fails, hangs or does not build where it worked on the base.
@@ -44,12 +47,14 @@ func (t trial) isNewlyBroken() bool {
 	return t.after.isWorseThan(t.own) || t.after.isBroken() && len(t.after.lacks(t.before)) > 0
 }
 
-// vanished returns the series that the base has, and that the working tree neither runs nor fails.
+// vanished returns the series that the base has, and that the working tree neither runs nor fails. One that
+// is split into cases has not vanished if one of them is compared.
 func (t trial) vanished() []verdict.Run {
 	if t.after.isBroken() {
 		return nil // if it lacks any, it is newly broken
 	}
-	return t.after.lacks(t.listed)
+	_, compared := t.pair()
+	return slices.DeleteFunc(t.after.lacks(t.listed), func(old verdict.Run) bool { return hasCaseOf(compared.Runs, old) })
 }
 
 // records returns the valid series of both sides.
