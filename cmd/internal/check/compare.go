@@ -243,6 +243,7 @@ func (j *judgement) review(before, after verdict.Record, accepted ...diff.Accept
 		}
 	}
 	result := diff.Review(before, after, options, accepted...)
+	j.noteHandWritten(result.Causes, before, after)
 	if slices.ContainsFunc(result.Causes, func(c diff.Cause) bool { return !c.Better }) {
 		j.note("to accept an intended rise, run %s --update and commit %s", j.Name, lockFile)
 	}

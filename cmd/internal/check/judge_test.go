@@ -61,6 +61,25 @@ func copying(copies float64) measurement {
 	return traceOf(codec, traced{name: "Handle", copies: copies})
 }
 
+// encoding returns a trace in which each of some functions encodes every message. Methods are hand-written.
+func encoding(functions ...string) measurement {
+	m := copying(1)
+	r := &m.traces[0]
+	r.Runs[0].Counted = append(r.Runs[0].Counted, "encode")
+	for _, function := range functions {
+		f := verdict.Fact{Place: verdict.Place{Series: r.Runs[0].Series, Node: "-", Site: function, Event: "encode"}, Run: 1, Count: 1, Steady: 1, Bytes: 4000}
+		if strings.Contains(function, "Packet") {
+			f.HandWritten = 1
+		}
+		r.Facts = append(r.Facts, f)
+		r.Chains = append(r.Chains, verdict.Chain{
+			Place: f.Place, Run: 1, Line: "codec/frame.go:20", Count: 1, Steady: 1, Bytes: 4000, HandWritten: f.HandWritten,
+			Frames: []string{function + " codec/frame.go:20"},
+		})
+	}
+	return m
+}
+
 func failing(kind failureKind) measurement {
 	return measurement{failure: &failure{kind: kind, limit: 2 * time.Minute}}
 }
@@ -180,6 +199,13 @@ func TestJudge(t *testing.T) {
 			}),
 			1, "it calls example.org/link, which has changed from v1.0.0 to v1.1.0", "it calls example.org/log",
 		},
+		{
+			"a rise in a hand-written method",
+			observed(unedited(encoding("Packet.MarshalHead"), encoding("Packet.MarshalHead", "Packet.MarshalTo"))),
+			1, "so accept the rise if it replaces code that was not counted: Packet.MarshalTo Note", "",
+		},
+		{"a rise beside a renamed method", observed(unedited(encoding("Packet.Marshal"), encoding("Packet.MarshalTo", "json.Marshal"))), 1, "WORSE", "by its name"},
+		{"an accepted rise in a method", observed(trialOf(added, baseline{before: encoding()}, encoding("Packet.MarshalTo"))), 0, "COSTLIER", "by its name"},
 
 		{"no benchmark", observed(), 4, `"benchmarks: false"`, ""},
 		{"only a skipped one", observed(unedited(measurement{}, measurement{})), 4, "NOTHING COMPARED", ""},
