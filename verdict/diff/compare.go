@@ -71,6 +71,8 @@ type Problem struct {
 	ID    string   `json:"id,omitempty"`    // its name in the accept list of msgpath-trace.yaml, if it can be accepted there
 
 	about []string // series, runs or call sites
+
+	shared, question string // the parts of the Sentence of a REVIEW
 }
 
 // Options change how a comparison ends. By default counts alone decide the exit code.

@@ -16,7 +16,8 @@ import (
 func (r *Result) addReviews(copies []verdict.AliasCopy, strict bool) {
 	asked := make(map[string]bool) // one line may have had two copies of the same bytes
 	for _, c := range copies {
-		p := newProblem(outcome.Unreviewed, question(c))
+		p := newProblem(outcome.Unreviewed, c.Line.At+" "+whatIsShared(c)+". "+question(c))
+		p.shared, p.question = whatIsShared(c), question(c)
 		if asked[c.ID+p.Sentence] {
 			continue
 		}
@@ -31,9 +32,9 @@ func (r *Result) addReviews(copies []verdict.AliasCopy, strict bool) {
 	}
 }
 
-// question says what a line now shares, what a reviewer has to decide, and what the tests have shown.
+// question says what a reviewer has to decide, and what the tests have shown.
 func question(c verdict.AliasCopy) string {
-	text := whatIsShared(c) + ". " + cmp.Or(c.Question, "Is the buffer ever reused?")
+	text := cmp.Or(c.Question, "Is the buffer ever reused?")
 	switch c.State {
 	case verdict.CopyOutlives:
 		return text + fmt.Sprintf(" In the tests, the bytes outlive %s: they are used at %s.", c.Call, c.Used.At)
@@ -47,6 +48,45 @@ func question(c verdict.AliasCopy) string {
 		return text + " The bytes were not watched, because " + c.Reason + "."
 	}
 	return text
+}
+
+// askOnce joins the reviews that have the same question, at the place of the first.
+func askOnce(statements []Statement) (joined []Statement) {
+	asking := make(map[string][]*Problem)
+	for _, s := range statements {
+		if s.Problem != nil && s.Problem.question != "" {
+			asking[s.Problem.question] = append(asking[s.Problem.question], s.Problem)
+		}
+	}
+	for _, s := range statements {
+		if s.Problem == nil || s.Problem.question == "" {
+			joined = append(joined, s)
+		} else if reviews := asking[s.Problem.question]; reviews[0] == s.Problem {
+			s.Sentence = whatAllShare(reviews) + ". " + s.Problem.question
+			joined = append(joined, s)
+		}
+	}
+	return joined
+}
+
+// whatAllShare returns a clause for each thing that some lines do, as "the code at a.go:1 and a.go:7 now returns
+// bytes of r.buffer; a.go:9 now keeps bytes of r.buffer in last".
+func whatAllShare(reviews []*Problem) string {
+	var predicates, clauses []string
+	lines := make(map[string][]string)
+	for _, p := range reviews {
+		predicates = append(predicates, p.shared)
+		lines[p.shared] = append(lines[p.shared], p.Lines...)
+	}
+	for _, predicate := range unique(predicates) {
+		at := unique(lines[predicate])
+		subject := list(at)
+		if len(at) > 1 {
+			subject = "the code at " + subject
+		}
+		clauses = append(clauses, subject+" "+predicate)
+	}
+	return strings.Join(clauses, "; ")
 }
 
 // examined is the line "Aliasing". It says what ran and accounts for every finding, and never
@@ -79,14 +119,12 @@ func examined(a verdict.Aliasing, copies evidence.RemovedCopies) string {
 func nameCleared(copies []verdict.AliasCopy) string {
 	var clauses []string
 	for _, c := range copies {
-		clauses = append(clauses, whatIsShared(c))
+		clauses = append(clauses, c.Line.At+" "+whatIsShared(c))
 	}
 	return "(" + strings.Join(clauses, "; ") + ")"
 }
 
-func whatIsShared(c verdict.AliasCopy) string {
-	return c.Line.At + " " + cmp.Or(c.Finding, "no longer copies")
-}
+func whatIsShared(c verdict.AliasCopy) string { return cmp.Or(c.Finding, "no longer copies") }
 
 // acceptable returns the IDs of the findings that an entry in the settings would accept.
 func (r Result) acceptable() (ids []string) {

@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/msgpath/msgpath/internal/evidence/outcome"
 	"github.com/msgpath/msgpath/internal/testutil/golden"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -47,6 +48,53 @@ func TestTwoCopiesOfOneLineAskOneQuestion(t *testing.T) {
 	removed := removedCopy("p.Encode", "a.go:1", verdict.CopyOutlives)
 	if r := withCopies(Result{Equal: 1}, verdict.Aliasing{Copies: []verdict.AliasCopy{removed, removed}}); len(r.Reviews) != 1 {
 		t.Errorf("got %d reviews, want 1", len(r.Reviews))
+	}
+}
+
+func TestEqualQuestionsAreAskedOnce(t *testing.T) {
+	open := func(function, at, finding, question string) verdict.AliasCopy {
+		c := removedCopy(function, at, verdict.CopyOpen)
+		c.Finding, c.Question = finding, question
+		return c
+	}
+	copies := []verdict.AliasCopy{
+		open("p.F", "a.go:1", "now returns bytes of b", "Is b reused?"),
+		open("p.F", "a.go:2", "now returns bytes of c", "Is c reused?"),
+		open("p.G", "a.go:3", "now sends bytes of b on out", "Is b reused?"),
+		open("p.H", "a.go:4", "now returns bytes of b", "Is b reused?"),
+	}
+	const want = "REVIEW: the code at a.go:1 and a.go:4 now returns bytes of b; a.go:3 now sends bytes of b on out. Is b reused? " +
+		"REVIEW: a.go:2 now returns bytes of c. Is c reused? SAME"
+	for _, strict := range []bool{false, true} {
+		r := withCopies(Result{Equal: 1}, verdict.Aliasing{Copies: copies, Strict: strict})
+		text := strings.Join(strings.Fields(written(t, "txt", r)), " ")
+		if !strings.HasPrefix(text, want) || strings.Count(text, "- finding: ") != 3 {
+			t.Errorf("strict %v: got %s", strict, text)
+		}
+		if got := verdictsOf(r); got != "REVIEW REVIEW REVIEW REVIEW SAME" { // annotations need one for each line
+			t.Errorf("strict %v: the headline is %s", strict, got)
+		}
+	}
+}
+
+func TestOrderOfVerdicts(t *testing.T) {
+	review := verdict.Aliasing{Copies: []verdict.AliasCopy{removedCopy("p.F", "a.go:1", verdict.CopyOpen)}}
+	strict := review
+	strict.Strict = true
+	improved := Result{Equal: 1, Causes: []Cause{{Better: true}}}
+	noBenchmark := newProblem(outcome.NothingCompared, "no benchmark ran")
+	for _, tt := range []struct {
+		result Result
+		want   string
+		exit   int
+	}{
+		{withCopies(improved, review), "BETTER REVIEW SAME", verdict.ExitOK},
+		{withCopies(improved, strict), "REVIEW BETTER SAME", verdict.ExitFailed},
+		{Join(Result{Problems: []Problem{noBenchmark}, Advice: []Cause{{Better: true}, {}}}), "COSTLIER NOTHING COMPARED CHEAPER", verdict.ExitUnexamined},
+	} {
+		if got := verdictsOf(tt.result); got != tt.want || tt.result.Exit != tt.exit || !strings.HasPrefix(got, tt.result.Verdict) {
+			t.Errorf("got %s, the verdict %s and exit code %d, want %s and %d", got, tt.result.Verdict, tt.result.Exit, tt.want, tt.exit)
+		}
 	}
 }
 

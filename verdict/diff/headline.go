@@ -16,7 +16,7 @@ import (
 
 // Statement is one line of a headline.
 type Statement struct {
-	Verdict  string // UNUSABLE, UNSAFE, WORSE, NOTHING COMPARED, REVIEW, COSTLIER, BETTER, SAME, NOT COMPARED or CHEAPER
+	Verdict  string // UNUSABLE, UNSAFE, WORSE, NOTHING COMPARED, COSTLIER, BETTER, REVIEW, SAME, NOT COMPARED or CHEAPER
 	Sentence string
 	Cause    *Cause   // the changed count that the statement describes, or nil
 	Problem  *Problem // the problem that it describes, or nil
@@ -51,19 +51,24 @@ func (r Result) Headline() (all []Statement) {
 	}
 	findings = append(corruptions, findings...) // the first among failures
 	slices.SortStableFunc(findings, func(a, b ranked) int { return outcome.Compare(b.outcome, a.outcome) })
+	var unexamined []Statement
 	for _, f := range findings {
-		all = append(all, f.Statement)
+		if f.outcome == verdict.ExitUnexamined {
+			unexamined = append(unexamined, f.Statement)
+		} else {
+			all = append(all, f.Statement)
+		}
 	}
-	for i, p := range r.Reviews {
-		all = append(all, Statement{Verdict: outcome.VerdictReview, Sentence: p.Sentence, Problem: &r.Reviews[i]})
-	}
+	costlier, cheaper := r.testStatements()
+	all = slices.Concat(all, costlier, unexamined) // a rise says more than that there is no benchmark
 	for _, sentence := range r.advisoryEntries(r.Rises) {
 		all = append(all, Statement{Verdict: outcome.VerdictCostlier, Sentence: sentence})
 	}
-	costlier, cheaper := r.testStatements()
-	all = append(all, costlier...)
 	for _, c := range entriesOf(falls) {
 		all = append(all, Statement{Verdict: c.verdict(), Sentence: c.Sentence, Cause: c})
+	}
+	for i, p := range r.Reviews {
+		all = append(all, Statement{Verdict: outcome.VerdictReview, Sentence: p.Sentence, Problem: &r.Reviews[i]})
 	}
 	all = append(all, cheaper...)
 	caveats := strings.Join(r.Caveats, "; ")

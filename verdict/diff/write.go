@@ -121,7 +121,7 @@ func write(w io.Writer, document string) error {
 
 // lines returns the headline, followed by the notes.
 func (r Result) lines() []Statement {
-	all := r.Headline()
+	all := askOnce(r.Headline())
 	if r.Aliasing != "" {
 		all = append(all, Statement{Verdict: "Aliasing", Sentence: r.Aliasing})
 	}
