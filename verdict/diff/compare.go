@@ -40,7 +40,7 @@ type Result struct {
 	Caveats []string `json:"caveats,omitempty"` // clauses of the headline that say what the benchmarks did not cover
 	Advice  []Cause  `json:"advice,omitempty"`  // changes that only unit tests show; their figures are totals
 
-	// Unreached says that nothing that was compared is known to run the changed code. Unchanged counts are then
+	// Unreached says that no compared benchmark is known to run a changed function. Unchanged counts are then
 	// NOT COMPARED, and not SAME.
 	Unreached bool `json:"unreached,omitempty"`
 

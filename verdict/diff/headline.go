@@ -74,7 +74,7 @@ func (r Result) Headline() (all []Statement) {
 	caveats := strings.Join(r.Caveats, "; ")
 	isQuiet := len(all) == len(r.Reviews) // a review is no verdict on the work
 	switch hasVerdict := r.Equal > 0 || isQuiet && (len(r.Measured) > 0 || r.Skipped != ""); {
-	case r.Unreached && isQuiet && len(r.Falls) == 0:
+	case r.Unreached:
 		all = append(all, Statement{Verdict: outcome.VerdictNotCompared, Sentence: r.unreached()})
 	case caveats != "" && !hasVerdict:
 		all = append(all, Statement{Verdict: outcome.VerdictNotCompared, Sentence: caveats})

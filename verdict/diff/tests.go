@@ -129,15 +129,15 @@ func (r Result) testStatements() (rises, falls []Statement) {
 	return rises, falls
 }
 
-const unreachedClause = "no compared benchmark or test was seen to enter a changed function"
+const unreachedClause = "no compared benchmark was seen to enter a changed function"
 
-// unreached returns the sentence of a result that is [Result.Unreached] and has found nothing.
+// unreached returns the sentence that takes the place of SAME in a result that is [Result.Unreached].
 func (r Result) unreached() string {
-	clauses := []string{unreachedClause}
+	clauses := append([]string{unreachedClause}, r.Caveats...)
 	if r.Equal > 0 {
 		clauses = append(clauses, "unchanged elsewhere: "+r.same())
 	} else if r.Skipped != "" {
 		clauses = append(clauses, r.Skipped)
 	}
-	return strings.Join(append(clauses, r.Caveats...), "; ")
+	return strings.Join(clauses, "; ")
 }

@@ -16,6 +16,7 @@ import (
 // coverage is the observations of the step cover.
 type coverage struct {
 	changed  []*change.Function
+	edited   []*change.Function // those of changed that the base has too
 	missed   []*change.Function // by all benchmarks
 	compared []*change.Function // entered by a benchmark that works on both sides
 	leftOut  []leftOut
@@ -38,10 +39,20 @@ func (c *coverage) leavesOut(name string, err error) bool {
 
 // cover finds the changed functions that no measured benchmark enters.
 func (s *session) cover(ctx context.Context, m measurements, x *alias.Examination) (c coverage, err error) {
-	if x == nil || !s.wantsBenchmarks() || !m.isTraceable() {
+	if x == nil || !m.isTraceable() {
 		return c, nil
 	}
 	c.changed = s.change.Functions()
+	if !s.wantsBenchmarks() {
+		return c, nil
+	}
+	for _, p := range s.change.Packages {
+		for _, e := range p.Edits() {
+			if e.Before != nil {
+				c.edited = append(c.edited, e.After)
+			}
+		}
+	}
 	c.missed = slices.Clone(c.changed)
 	p := newProfiler(s.head, x, c.changed)
 	for _, pkg := range p.reaching(c.changed) {
@@ -146,18 +157,24 @@ func (p *profiler) entered(ctx context.Context, pkg string, r gotree.Run) ([]*ch
 	return entered, cmp.Or(err, runErr)
 }
 
+// isUnreached reports whether functions have changed, and no compared benchmark was seen to enter one.
+func (c coverage) isUnreached() bool { return len(c.changed) > 0 && len(c.compared) == 0 }
+
 // describe adds the coverage to the remarks.
 func (c coverage) describe(r *remarks) {
 	switch {
 	case len(c.missed) == 0:
 		return
-	case len(c.changed) == 1:
-		r.caveat("no benchmark ran the changed function")
+	case c.isUnreached():
+		// The base cannot run the benchmark of a new function, so an edited one is the better choice.
+		r.caveat("write a benchmark for %s", slices.Concat(lists.Among(c.missed, c.edited), c.missed)[0])
 	default:
 		r.caveat("%d of %d changed functions ran in no benchmark", len(c.missed), len(c.changed))
 	}
-	for _, f := range c.missed {
-		r.noteAbout("not run by any benchmark", f.String())
+	if len(c.changed) > 1 { // or else the caveat has named it
+		for _, f := range c.missed {
+			r.noteAbout("not run by any benchmark", f.String())
+		}
 	}
 	for _, l := range c.leftOut {
 		r.noteAbout(fmt.Sprintf("left out, because it %v", l.failure), l.name)

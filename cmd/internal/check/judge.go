@@ -37,10 +37,13 @@ func judge(o observations) (Outcome, error) {
 	result = j.withAliasing(result)
 	o.opened.describe(&j.remarks, o.Options, j.comparedPackages)
 	o.covered.describe(&j.remarks)
+	result.Unreached = o.covered.isUnreached()
+	if result.Unreached && o.tested.showNoDifference() {
+		j.caveat("the tests showed no difference")
+	}
 	for _, s := range o.tested.all {
 		result = s.addTo(result, &j.remarks)
 	}
-	result.Unreached = o.tested.isUnreached
 	j.addTo(&result)
 	j.outcome.Result = &result
 	return j.outcome, nil

@@ -2,6 +2,7 @@ package check
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence"
 	"github.com/msgpath/msgpath/internal/evidence/format"
 	"github.com/msgpath/msgpath/internal/gotree"
+	"github.com/msgpath/msgpath/internal/trace/edit"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
@@ -336,5 +338,47 @@ func TestUpdateDropsTheRowOfASplitBenchmark(t *testing.T) {
 	found, err := judge(o)
 	if text := string(found.Lock); err != nil || !strings.Contains(text, " Handle/a - ") || strings.Contains(text, " Handle - ") {
 		t.Errorf("got %v and the lock\n%s", err, text)
+	}
+}
+
+func TestSameNeedsABenchmark(t *testing.T) {
+	file, err := edit.Parse("frame.go", []byte("package codec\nfunc New() {}\nfunc Reply() {}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pkg := &gotree.Package{ImportPath: "codec"}
+	fresh := &change.Function{Package: pkg, File: file, Node: file.Syntax.Decls[0], Name: "New"}
+	reply := &change.Function{Package: pkg, File: file, Node: file.Syntax.Decls[1], Name: "Reply"}
+	both, one := []*change.Function{fresh, reply}, []*change.Function{reply}
+	missed := coverage{changed: both, edited: one, missed: both}
+	decoding := func(before, after float64) suites {
+		runs := func(count float64) []suiteRun {
+			chain := verdict.Chain{Place: verdict.Place{Site: "codec.Reply", Event: "decode"}, Count: count, Frames: []string{"codec.Reply codec/frame.go:3"}}
+			return slices.Repeat([]suiteRun{{suiteWork: suiteWork{changed: []verdict.Chain{chain}}}}, 5)
+		}
+		return suites{entersChange: true, all: []suite{{name: "./codec", tests: []string{"TestReply"}, before: runs(before), after: runs(after)}}}
+	}
+	const (
+		notEntered = "NOT COMPARED: no compared benchmark was seen to enter a changed function; "
+		write      = notEntered + "write a benchmark for Reply (codec/frame.go:3); "
+	)
+	for name, tt := range map[string]struct {
+		covered       coverage
+		tested        suites
+		begins, lacks string
+	}{
+		"nothing enters the change": {missed, suites{}, write + "unchanged elsewhere", "no difference"},
+		"only tests enter it":       {missed, decoding(1, 1), write + "the tests showed no difference", "SAME"},
+		"they show a rise":          {missed, decoding(1, 2), "COSTLIER", "no difference"},
+		"they show a fall":          {missed, decoding(2, 1), "CHEAPER", "SAME"},
+		"one function":              {coverage{changed: one, missed: one}, suites{}, write, "not run by"},
+		"its benchmark is not compared": {coverage{changed: one}, suites{}, notEntered, "write a benchmark"},
+		"a benchmark enters a part": {coverage{changed: both, missed: one, compared: both[:1]}, decoding(1, 1), "SAME", "no difference"},
+	} {
+		o := observed(sound())
+		o.covered, o.tested = tt.covered, tt.tested
+		if exit, text := printed(t, o); exit != 0 || !strings.HasPrefix(text, tt.begins) || strings.Contains(text, tt.lacks) {
+			t.Errorf("%s: got exit code %d and\n%s", name, exit, text)
+		}
 	}
 }

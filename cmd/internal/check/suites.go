@@ -24,8 +24,12 @@ const (
 type suites struct {
 	all []suite
 
-	// isUnreached says that functions have changed, and no compared benchmark or test was seen to enter one.
-	isUnreached bool
+	entersChange bool // a compared test has entered a changed function that no compared benchmark enters
+}
+
+// showNoDifference reports whether tests have run the change, and none of the compared totals differs.
+func (s suites) showNoDifference() bool {
+	return s.entersChange && !slices.ContainsFunc(s.all, suite.differs)
 }
 
 // A tester is the state of the step test.
@@ -39,16 +43,14 @@ type tester struct {
 // test compares the work in the tests of each changed package. If nothing enters the changed functions of a package,
 // it tries a few importers, because many projects keep their tests in a package of their own.
 func (s *session) test(ctx context.Context, m measurements, c coverage, x *alias.Examination) (found suites, err error) {
-	if x == nil || !m.isTraceable() {
+	if x == nil || !m.isTraceable() || !s.Settings.RunsTests() {
 		return found, nil
 	}
-	changed := s.change.Functions()
-	t := &tester{session: s, profiler: newProfiler(s.head, x, changed), pending: slices.Clone(changed)}
+	t := &tester{session: s, profiler: newProfiler(s.head, x, c.changed), pending: slices.Clone(c.changed)}
 	t.noteEntered(c.compared)
-	if s.Settings.RunsTests() {
-		found.all, err = t.compareAll(ctx)
-	}
-	found.isUnreached = len(changed) > 0 && len(t.pending) == len(changed)
+	missed := len(t.pending)
+	found.all, err = t.compareAll(ctx)
+	found.entersChange = len(t.pending) < missed
 	return found, err
 }
 
