@@ -101,6 +101,7 @@ func (r *suiteRunner) compare(ctx context.Context) error {
 // dropUnfitTests leaves out the tests that a run has shown to be unfit, and reports whether there were any.
 func (r *suiteRunner) dropUnfitTests(run suiteRun) bool {
 	count := len(r.tests)
+	likely := r.likely
 	earlier := slices.Concat(r.before, r.after)
 	r.ended = slices.AppendSeq(r.ended, maps.Keys(run.passes))
 	for _, c := range run.cases {
@@ -129,7 +130,7 @@ func (r *suiteRunner) dropUnfitTests(run suiteRun) bool {
 			// cuts, each with a run of its own, would use up the time and compare nothing.
 			room /= 10
 		}
-		cut := slowest(run.passes, room)
+		cut := slowest(run.passes, likely, room)
 		r.leaveOut(&r.slow, cut)
 		r.wasCut = len(cut) > 0
 	}
@@ -141,16 +142,19 @@ func (r *suiteRunner) leaveOut(into *[]string, tests []string) {
 	r.tests = lists.Except(r.tests, tests)
 }
 
-// slowest returns the tests without which the others take no more than some time.
-func slowest(passes map[string]gotree.Pass, room time.Duration) []string {
+// slowest returns the tests without which the others take no more than some time. The likely tests get that
+// time first.
+func slowest(passes map[string]gotree.Pass, likely []string, room time.Duration) (cut []string) {
 	names := slices.Sorted(maps.Keys(passes))
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(passes[a].Took, passes[b].Took) })
-	for i, name := range names {
-		if room -= passes[name].Took; room < 0 {
-			return names[i:]
+	for _, name := range slices.Concat(lists.Among(names, likely), lists.Except(names, likely)) {
+		if took := passes[name].Took; took <= room {
+			room -= took
+		} else {
+			cut = append(cut, name)
 		}
 	}
-	return nil
+	return cut
 }
 
 // firstThatFit returns as many tests as one command line can name.

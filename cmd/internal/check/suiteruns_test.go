@@ -70,6 +70,15 @@ func TestSuites(t *testing.T) {
 	once, twice := modelTest{name: "A", changed: n(1)}, modelTest{name: "A", changed: n(2)}
 	busy := modelTest{name: "B", changed: n(50)}
 	slow, hanging := modelTest{name: "B", took: 20 * time.Second}, modelTest{name: "B", took: time.Hour}
+	// beside gives the test of the change a time, and adds four others of two seconds.
+	beside := func(test modelTest, took time.Duration) []modelTest {
+		test.took = took
+		tests := []modelTest{test}
+		for _, name := range []string{"B", "C", "D", "E"} {
+			tests = append(tests, modelTest{name: name, took: 2 * time.Second})
+		}
+		return tests
+	}
 	const (
 		rise   = "new.go:1 decodes more often in the test of ./wire: once before, and 2 times now"
 		unlike = "do not pass alike on both sides: B"
@@ -100,6 +109,10 @@ func TestSuites(t *testing.T) {
 		"a rise after a crash":  {[]modelTest{{name: "B", crashes: true}, once}, []modelTest{busy, twice}, 11, rise, unlike},
 		"a slow test":           {[]modelTest{slow, once}, []modelTest{slow, twice}, 11, rise, "lack of time: 1 test"},
 		"a hang":                {[]modelTest{hanging, {name: "C"}, once}, []modelTest{hanging, {name: "C"}, twice}, 11, rise, "lack of time: 2 tests"},
+		"the test of the change is not the quickest": {
+			beside(once, 3*time.Second), beside(twice, 3*time.Second), 11, strings.Replace(rise, "test", "2 tests", 1), "lack of time: 3 tests",
+		},
+		"it is too slow by itself": {beside(once, 9*time.Second), beside(twice, 9*time.Second), 3, "", "lack of time: 3 tests"},
 		"only a hang":           {[]modelTest{hanging}, []modelTest{hanging}, 1, "", "not compared, because " + noTime},
 		"only a skip":           {[]modelTest{{name: "B", skips: true}}, []modelTest{busy}, 1, "", "not compared, because none of them passes"},
 	} {

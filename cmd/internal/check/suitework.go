@@ -33,6 +33,9 @@ func workOf(traces []traceFile, changed map[change.Position]change.FunctionLine)
 			maps.Copy(w.source.Fingerprints, run.Source.Fingerprints)
 		}
 		for _, chain := range t.record.Chains {
+			if slices.ContainsFunc(chain.Frames, initializesPackages) {
+				continue // it happens once, whatever the tests do
+			}
 			_, line, passes := innermostLine(chain.Frames, changed)
 			if passes && !slices.Contains(w.entered, line.Function) {
 				w.entered = append(w.entered, line.Function)
@@ -48,6 +51,8 @@ func workOf(traces []traceFile, changed map[change.Position]change.FunctionLine)
 	}
 	return w
 }
+
+func initializesPackages(frame string) bool { return strings.HasPrefix(frame, "runtime.doInit") }
 
 // innermostLine returns the first frame of a call stack that is one of some lines, and its position.
 func innermostLine(frames []string, lines map[change.Position]change.FunctionLine) (at string, line change.FunctionLine, found bool) {
