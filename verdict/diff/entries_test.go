@@ -111,6 +111,7 @@ BenchmarkRelay, per message of 41.0 kB   before    after
   hashes                                      3        1
   copied                                81.9 kB  41.0 kB
   allocated                             82.0 kB  41.0 kB
+  heap allocations                            6        2
 `
 	if got := textOf(t, diff.WriteText, r); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
@@ -124,7 +125,7 @@ BenchmarkRelay, per message of 41.0 kB   before    after
 	if err := json.Unmarshal([]byte(textOf(t, diff.WriteJSON, r)), &document); err != nil {
 		t.Fatal(err)
 	}
-	const totals = "[{{relay Relay} BenchmarkRelay 40960 [{decode events false 2 1} {hash events false 3 1} {copy bytes false 81920 40960} {alloc bytes false 82032 40984}]}]"
+	const totals = "[{{relay Relay} BenchmarkRelay 40960 [{decode events false 2 1} {hash events false 3 1} {copy bytes false 81920 40960} {alloc bytes false 82032 40984} {alloc events false 6 2}] false}]"
 	if got := fmt.Sprint(document.Totals); got != totals || len(document.Causes) != 5 {
 		t.Errorf("the JSON has %d causes and the totals %s", len(document.Causes), got)
 	}
@@ -212,7 +213,7 @@ func TestTotalsAgreeWithTheVerdict(t *testing.T) {
 		want   string
 	}{
 		"no change":            {diff.Compare(once("A", 4000), once("A", 4000), strict), ""},
-		"a small allocation":   {diff.Compare(benchmark("A", 4000, work{"alloc", "fill", 1, 1, 400e3}), benchmark("A", 4000, work{"alloc", "fill", 1, 1, 400e3}, work{"alloc", "box", 1, 1, 8}), strict), "heap allocations 1 2"},
+		"a small allocation":   {diff.Compare(benchmark("A", 4000, work{"alloc", "fill", 1, 1, 400e3}), benchmark("A", 4000, work{"alloc", "fill", 1, 1, 400e3}, work{"alloc", "box", 1, 1, 8}), strict), "allocated 400000 B 400008 B heap allocations 1 2"},
 		"fewer chunks besides": {diff.Compare(benchmark("A", 4000, work{"hash", "send", 5, 1, 4000}), benchmark("A", 4000, kept, work{"hash", "digest", 1, 1, 4000}), strict), "steady hashes 1 2"},
 		"a race besides": {
 			diff.Review(repeats("copy", map[string]string{"log run": "929"}), repeats("copy", map[string]string{"log run": "292", "box run": "111"}), strict),
@@ -235,7 +236,7 @@ func TestTextHasTheTotalsThatChangedMost(t *testing.T) {
 	}
 	r := diff.Compare(before, after, diff.Options{})
 	text, markdown := textOf(t, diff.WriteText, r), textOf(t, diff.WriteMarkdown, r)
-	if strings.Count(text, ", per message") != 3 || strings.Contains(text, "BenchmarkA, per message") || !strings.HasSuffix(text, "has the totals of 1 more.\n") {
+	if strings.Count(text, ", per message") != 1 || !strings.Contains(text, "BenchmarkD, per message") || !strings.HasSuffix(text, "has the totals of 3 more.\n") {
 		t.Errorf("text:\n%s", text)
 	}
 	if strings.Count(markdown, ", per message") != 4 || !strings.Contains(markdown, "| hashes | 5 | 1 |") {

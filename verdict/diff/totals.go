@@ -19,6 +19,8 @@ type Totals struct {
 	Title        string  `json:"title"`                  // as BenchmarkHandle
 	MessageBytes float64 `json:"messageBytes,omitempty"` // 0 if it is not known, or differs between the sides
 	Rows         []Total `json:"rows"`
+
+	traced bool
 }
 
 // A Total is one figure per message.
@@ -76,15 +78,31 @@ func (t *Totals) addExact(kind event.Kind, unit string, runs sides, deltas []flo
 // addTotal records the total of a traced event that has changed by some measure, as the changes explain it.
 func (c *comparison) addTotal(p evidence.Pair, before, after rule.Work, by rule.Measure, changes []Change) {
 	if n := len(c.totals); n == 0 || c.totals[n-1].Series != p.Series {
-		t := Totals{Series: p.Series, Title: cmp.Or(c.benchmarkOf(p), p.Name())}
+		t := Totals{Series: p.Series, Title: cmp.Or(c.benchmarkOf(p), p.Name()), traced: true}
 		if after.SizeFrom != rule.SizeFromCopies && rule.SameSize(before, after) {
 			t.MessageBytes = math.Round(after.Size)
 		}
 		c.totals = append(c.totals, t)
 	}
 	last := &c.totals[len(c.totals)-1]
-	last.Rows = append(last.Rows, totalOf(before.Amount, after.Amount, by, changes))
+	kind := changes[0].kind()
+	switch row := totalOf(before.Amount, after.Amount, by, changes); {
+	case kind != event.Alloc:
+		last.Rows = append(last.Rows, row)
+	case row.Unit == "bytes": // allocations get both figures, as with go test -benchmem
+		last.Rows = append(last.Rows, row, rowOf(kind, before.Amount, after.Amount, rule.ByCount))
+	default:
+		last.Rows = append(last.Rows, rowOf(kind, before.Amount, after.Amount, rule.ByBytes), row)
+	}
 	slices.SortStableFunc(last.Rows, func(a, b Total) int { return cmp.Compare(event.Of(a.Event), event.Of(b.Event)) })
+}
+
+func rowOf(kind event.Kind, before, after rule.Amount, m rule.Measure) Total {
+	t := Total{Event: kind.String(), Unit: "events", Steady: m.IsSteady(), Before: math.Round(100*m.Of(before)) / 100, After: math.Round(100*m.Of(after)) / 100}
+	if m.InBytes() {
+		t.Unit, t.Before, t.After = "bytes", math.Round(m.Of(before)), math.Round(m.Of(after))
+	}
+	return t
 }
 
 // totalOf chooses the figure that stands for an event. Users know the raw figures from msgpath trace report
@@ -92,13 +110,7 @@ func (c *comparison) addTotal(p evidence.Pair, before, after rule.Work, by rule.
 // chunks or noise hide the change, it takes the figure that decided.
 func totalOf(before, after rule.Amount, by rule.Measure, changes []Change) Total {
 	kind := changes[0].kind()
-	row := func(m rule.Measure) Total {
-		t := Total{Event: kind.String(), Unit: "events", Steady: m.IsSteady(), Before: math.Round(100*m.Of(before)) / 100, After: math.Round(100*m.Of(after)) / 100}
-		if m.InBytes() {
-			t.Unit, t.Before, t.After = "bytes", math.Round(m.Of(before)), math.Round(m.Of(after))
-		}
-		return t
-	}
+	row := func(m rule.Measure) Total { return rowOf(kind, before, after, m) }
 	var saidEvents, saidBytes float64
 	for _, c := range changes {
 		saidEvents += c.After - c.Before
@@ -177,11 +189,14 @@ func (r *Result) sortTotals() {
 // totalsText returns a table for each series that has changed, each after an empty line. A terminal gets
 // only the first few, except of msgpath's own paths: those are few, and make counts has no other format.
 func (r Result) totalsText(markdown bool) (text string) {
-	const shown = 3
+	shown := 3
+	if len(r.Totals) > 0 && r.Totals[0].traced {
+		shown = 1 // one edit shows in many benchmarks, which the headline has named
+	}
 	showsAll := markdown || r.Legend != ""
 	for i, t := range r.Totals {
 		if !showsAll && i == shown {
-			return text + fmt.Sprintf("\n--format markdown has the totals of %d more.\n", len(r.Totals)-shown)
+			return text + fmt.Sprintf("--format markdown has the totals of %d more.\n", len(r.Totals)-shown)
 		}
 		title := t.Title + ", per message"
 		if t.MessageBytes > 0 {

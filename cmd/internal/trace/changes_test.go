@@ -113,7 +113,7 @@ func TestChanges(t *testing.T) {
 		"Uncovered":        {0, `SAME.* Note: not traced: example.org/quickjson looks like a codec`, 0},
 		"Small":            {0, `SAME`, 0},
 		"Gunzip":           {0, `SAME`, 0},
-		"ParseOnce":        {0, `BETTER: {delivered = parseNote} copies 41.0 kB less of every message and allocates 41.0 kB less, .* allocated 82.0 kB 41.0 kB$`, 1},
+		"ParseOnce":        {0, `BETTER: {delivered = parseNote} copies 41.0 kB less of every message and allocates 41.0 kB less, .* allocated 82.0 kB 41.0 kB heap allocations \d+ \d+$`, 1},
 
 		"Allocation":           {1, `WORSE: {boxed = new} allocates once more per message \(32 B\), in BenchmarkAllocation \d+ \| boxed = new`, 1},
 		"AllocationInStd":      {1, `WORSE: {strconv.Itoa} allocates once more`, 1},
