@@ -56,9 +56,10 @@ type Result struct {
 
 	Totals []Totals `json:"totals,omitempty"` // of each series with a changed count: the failing first, then the most changed
 
-	hasMoves       bool             // work has moved between the call sites of a node, as Notes say
-	decodesChanged bool             // so they were counted, even if they are Absent
-	advisory       map[string]Cause // the changed counts among Rises and Falls, by sentence
+	hasMoves      bool             // work has moved between the call sites of a node, as Notes say
+	coversDecodes bool             // another statement is about them: they have changed, or all traces are silent
+	silent        []string         // those of Caveats that are about silent traces
+	advisory      map[string]Cause // the changed counts among Rises and Falls, by sentence
 }
 
 // Problem is a reason to fail other than a changed count.
@@ -169,8 +170,9 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 	r.Equal = equal + r.Effects
 	r.Counted = c.counted(r.Effects > 0)
 	r.Absent = c.absent(r.Counted)
-	r.decodesChanged = c.changed[event.Decode]
-	r.Caveats = c.silentTraces()
+	r.coversDecodes = c.changed[event.Decode] || len(c.silent) > 0 && len(c.silent) == len(c.Pairs)
+	r.silent = c.silentTraces()
+	r.Caveats = slices.Clone(r.silent)
 	c.reportNoise(o.Scope, r.Causes)
 
 	r.Times, r.Others = compareTimes(c.Before, c.After, c.Pairs)
@@ -249,7 +251,8 @@ func Join(results ...Result) (all Result) {
 		all.Caveats = append(all.Caveats, r.Caveats...)
 		all.Advice = append(all.Advice, r.Advice...)
 		all.Unreached = all.Unreached || r.Unreached
-		all.decodesChanged = all.decodesChanged || r.decodesChanged
+		all.coversDecodes = all.coversDecodes || r.coversDecodes
+		all.silent = append(all.silent, r.silent...)
 		all.AcceptsRise = all.AcceptsRise || r.AcceptsRise
 		all.Aliasing = cmp.Or(all.Aliasing, r.Aliasing)
 		all.Reviews = append(all.Reviews, r.Reviews...)

@@ -1,7 +1,6 @@
 package diff
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -78,10 +77,9 @@ func (r Result) Headline() (all []Statement) {
 		all = append(all, Statement{Verdict: outcome.VerdictNotCompared, Sentence: r.unreached()})
 	case caveats != "" && !hasVerdict:
 		all = append(all, Statement{Verdict: outcome.VerdictNotCompared, Sentence: caveats})
-	case caveats != "":
-		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime() + "; " + caveats + r.uncountedDecodes()})
 	case hasVerdict || len(all) == 0:
-		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: r.same() + r.unjudgedTime() + r.uncountedDecodes()})
+		clauses := slices.Concat([]string{r.same() + r.unjudgedTime()}, lists.Except(r.Caveats, r.silent), r.uncounted(isQuiet))
+		all = append(all, Statement{Verdict: verdictOf(verdict.ExitOK), Sentence: strings.Join(clauses, "; ")})
 	}
 	for _, sentence := range r.advisoryEntries(r.Falls) {
 		all = append(all, Statement{Verdict: outcome.VerdictCheaper, Sentence: sentence})
@@ -112,15 +110,6 @@ func (r Result) same() string {
 		return counts + ", including " + list(present)
 	}
 	return counts + " of " + list(r.Counted)
-}
-
-// uncountedDecodes returns a clause that keeps SAME from being read as a verdict on a parser that no
-// trace has seen, or "" if any has counted a decode.
-func (r Result) uncountedDecodes() string {
-	if r.decodesChanged || !slices.Contains(r.Absent, pluralOf(event.Decode)) {
-		return ""
-	}
-	return "; no decode was counted: name your parser under events in msgpath-trace.yaml, or lower min-bytes"
 }
 
 // unjudgedTime returns a clause that keeps SAME from being read as a verdict on time, or "" if every
@@ -181,23 +170,6 @@ func (c *comparison) absent(counted []string) (names []string) {
 		}
 	}
 	return names
-}
-
-// silentTraces returns a caveat if some traces have no event on the bytes of a message. Their messages
-// may be too small to count, and then one more copy would pass.
-func (c *comparison) silentTraces() []string {
-	if len(c.silent) == 0 {
-		return nil
-	}
-	size := "nothing of " + c.After.Settings[verdict.SettingMinBytes] + " or more"
-	if c.After.Settings[verdict.SettingMinBytes] == "" {
-		size = "nothing large enough"
-	}
-	where := fmt.Sprintf("%d of %d benchmarks", len(c.silent), len(c.Pairs))
-	if len(c.silent) == 1 {
-		where = cmp.Or(c.benchmarkOf(c.silent[0]), c.silent[0].Name())
-	}
-	return []string{size + " was decoded, hashed, encoded or copied in " + where + ": lower min-bytes to count smaller events"}
 }
 
 // shifts returns a sentence for each metric that changed in some series, with the largest change

@@ -194,12 +194,8 @@ func TestNoiseTakesOneNote(t *testing.T) {
 
 // TestSameNamesWhatOccurred: a trace counts many events that a program does not have.
 func TestSameNamesWhatOccurred(t *testing.T) {
-	once := func(event, count string) verdict.Record {
-		r := repeats(event, map[string]string{"log run": count})
-		r.Settings = map[string]string{verdict.SettingMinBytes: "64 B"}
-		return r
-	}
-	const small = "; nothing of 64 B or more was decoded, hashed, encoded or copied in BenchmarkHandle: lower min-bytes to count smaller events"
+	once := func(event, count string) verdict.Record { return repeats(event, map[string]string{"log run": count}) }
+	const small = "; no decode, hash, encode or copy was counted in BenchmarkHandle: name your parser under events in msgpath-trace.yaml, or lower min-bytes"
 	for want, r := range map[string]diff.Result{
 		"all 2 counts, including copies":               diff.Compare(once("copy", "1"), once("copy", "1"), diff.Options{}),
 		"1 other count":                                diff.Compare(once("copy", "1"), once("copy", "0"), diff.Options{}),

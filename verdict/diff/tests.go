@@ -56,7 +56,7 @@ func WithTests(r Result, where string, before, after verdict.Record) Result {
 	}
 	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now", cause.subject(), total.kind().Verb(), direction(cause.Better), where, times, now)
 	r.Advice = append(slices.Clip(r.Advice), cause)
-	r.decodesChanged = r.decodesChanged || total.kind() == event.Decode
+	r.coversDecodes = r.coversDecodes || total.kind() == event.Decode
 	r.Verdict = r.Headline()[0].Verdict
 	return r
 }
