@@ -48,9 +48,13 @@ func (c *Command) Execute(ctx context.Context, name string, stdout, stderr io.Wr
 	} else if c.Update {
 		fmt.Fprintf(stderr, "msgpath: %s is left as it was\n", found.LockFile)
 	}
-	if found.Result != nil {
-		exit = found.Result.Exit
-		err = annotate.Output{Title: "msgpath check", Accepted: o.Settings.AcceptList}.Write(stdout, c.Format, *found.Result)
+	result := found.Result
+	if c.Format == "text" {
+		result = found.Brief
+	}
+	if result != nil {
+		exit = result.Exit
+		err = annotate.Output{Title: "msgpath check", Accepted: o.Settings.AcceptList}.Write(stdout, c.Format, *result)
 	}
 	fmt.Fprint(stderr, found.Advice)
 	return exit, err

@@ -47,7 +47,7 @@ func (j *judgement) sortTrials() (c compared) {
 			if t.isNew {
 				name = t.Function
 			}
-			j.noteAbout("new, and also run on the base's code", name)
+			j.noteRoutine("new, and also run on the base's code", name)
 		}
 		for _, run := range t.after.valid() {
 			if hasSeries(after.Runs, run) && !t.hasOneWorkload(run) {

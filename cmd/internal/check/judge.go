@@ -6,6 +6,7 @@ import (
 
 	"github.com/msgpath/msgpath/cmd/internal/trace"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
+	"github.com/msgpath/msgpath/internal/lists"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
@@ -44,8 +45,13 @@ func judge(o observations) (Outcome, error) {
 	for _, s := range o.tested.all {
 		result = s.addTo(result, &j.remarks)
 	}
-	j.addTo(&result)
-	j.outcome.Result = &result
+	routine := j.addTo(&result)
+	brief := result
+	brief.Notes = lists.Except(result.Notes, routine)
+	if o.watched.isRoutine() {
+		brief.Aliasing = ""
+	}
+	j.outcome.Result, j.outcome.Brief = &result, &brief
 	return j.outcome, nil
 }
 

@@ -161,7 +161,7 @@ func printed(t *testing.T, o observations) (int, string) {
 		t.Fatal(err)
 	}
 	var text strings.Builder
-	if err := diff.WriteText(&text, *found.Result); err != nil {
+	if err := diff.WriteText(&text, *found.Brief); err != nil {
 		t.Fatal(err)
 	}
 	return found.Result.Exit, strings.Join(strings.Fields(text.String()), " ")
@@ -379,6 +379,34 @@ func TestSameNeedsABenchmark(t *testing.T) {
 		o.covered, o.tested = tt.covered, tt.tested
 		if exit, text := printed(t, o); exit != 0 || !strings.HasPrefix(text, tt.begins) || strings.Contains(text, tt.lacks) {
 			t.Errorf("%s: got exit code %d and\n%s", name, exit, text)
+		}
+	}
+}
+
+func TestTextLeavesOutRoutineSuccess(t *testing.T) {
+	for name, tt := range map[string]struct {
+		watched   verdict.Aliasing
+		isRoutine bool
+	}{
+		"all tests ran":      {verdict.Aliasing{Tests: 2, AllTests: 2}, true},
+		"one did not":        {verdict.Aliasing{Tests: 1, AllTests: 2}, false},
+		"there are none":     {verdict.Aliasing{Benchmarks: 1}, false},
+		"they miss the code": {verdict.Aliasing{Tests: 2, Limitations: []string{"these runs did not enter the changed function"}}, false},
+		"a cleared finding":  {verdict.Aliasing{Tests: 2, Copies: []verdict.AliasCopy{{State: verdict.CopyContained}}}, false},
+	} {
+		o := observed(trialOf(added, baseline{before: copying(1)}, copying(1)))
+		o.opened.runtimeFiles = []string{"settings.json"}
+		o.watched = &aliasing{after: tt.watched}
+		found, err := judge(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if all := found.Result; len(all.Notes) != 2 || all.Aliasing == "" {
+			t.Errorf("%s: the result has the notes %q and the line %q", name, all.Notes, all.Aliasing)
+		}
+		_, text := printed(t, o)
+		if strings.Contains(text, "also run on") || !strings.Contains(text, "settings.json") || strings.Contains(text, "Aliasing") == tt.isRoutine {
+			t.Errorf("%s: got %s", name, text)
 		}
 	}
 }

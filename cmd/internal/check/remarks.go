@@ -13,6 +13,7 @@ type remarks struct {
 	caveats []string // for the headline
 	notes   []string
 	about   map[string][]string // names that follow a note
+	routine []string            // those of notes that only report success
 }
 
 func (r *remarks) caveat(format string, args ...any) {
@@ -36,15 +37,27 @@ func (r *remarks) noteAbout(note, name string) {
 	}
 }
 
-func (r *remarks) addTo(result *diff.Result) {
+// noteRoutine is noteAbout for what has gone as it should.
+func (r *remarks) noteRoutine(note, name string) {
+	r.noteAbout(note, name)
+	r.routine = append(r.routine, note)
+}
+
+// addTo adds the remarks to a result, and returns those of its notes that are routine.
+func (r *remarks) addTo(result *diff.Result) (routine []string) {
 	result.Caveats = append(result.Caveats, r.caveats...)
 	for _, note := range r.notes {
+		text := note
 		if names := r.about[note]; len(names) > 0 {
-			note += ": " + some(names)
+			text += ": " + some(names)
 		}
-		result.Notes = append(result.Notes, note)
+		result.Notes = append(result.Notes, text)
+		if slices.Contains(r.routine, note) {
+			routine = append(routine, text)
+		}
 	}
 	result.Verdict = result.Headline()[0].Verdict
+	return routine
 }
 
 // some lists the first of some names, and the number of the others.

@@ -136,11 +136,11 @@ func (s suite) addTo(result diff.Result, r *remarks) diff.Result {
 		return result
 	}
 	tests := plural.Of(len(s.tests), "test", "tests") + " of " + s.name
-	note := "no decode, encode or hash was counted in"
 	if len(allWork(s.before[0]))+len(allWork(s.after[0])) > 0 {
-		note = "compared the decodes, encodes and hashes in"
+		r.noteRoutine("compared the decodes, encodes and hashes in", tests)
+	} else {
+		r.noteAbout("no decode, encode or hash was counted in", tests)
 	}
-	r.noteAbout(note, tests)
 
 	for _, kind := range testedEvents {
 		counts := s.counts(kind)

@@ -18,6 +18,15 @@ import (
 // aliasing is the observations of the step watch.
 type aliasing struct{ before, after verdict.Aliasing }
 
+// isRoutine reports whether the aliasing check has run all tests, has left nothing out and has found nothing.
+func (a *aliasing) isRoutine() bool {
+	if a == nil {
+		return false
+	}
+	ranAll := a.after.Unchecked == "" && a.after.Tests > 0 && a.after.Tests >= a.after.AllTests
+	return ranAll && len(a.after.Limitations)+len(a.after.Copies)+len(a.after.Uses) == 0
+}
+
 func (s *session) changesCode() bool { return s.change != nil && len(s.change.Packages) > 0 }
 
 // examination prepares the aliasing check, whose binaries the step cover uses too. It returns nil if no package's
