@@ -37,10 +37,10 @@ type tester struct {
 	*session
 	profiler *profiler
 	started  time.Time          // of the first run
-	pending  []*change.Function // of the packages in which nothing that is compared has entered a changed function
+	pending  []*change.Function // changed functions that nothing that is compared has entered
 }
 
-// test compares the work in the tests of each changed package. If nothing enters the changed functions of a package,
+// test compares the work in the tests of each changed package. If nothing enters some changed function,
 // it tries a few importers, because many projects keep their tests in a package of their own.
 func (s *session) test(ctx context.Context, m measurements, c coverage, x *alias.Examination) (found suites, err error) {
 	if x == nil || !m.isTraceable() || !s.Settings.RunsTests() {
@@ -205,9 +205,7 @@ func (t *tester) enteredBy(ctx context.Context, pkg string, tests []string, left
 }
 
 func (t *tester) noteEntered(functions []*change.Function) {
-	for _, entered := range functions {
-		t.pending = slices.DeleteFunc(t.pending, func(f *change.Function) bool { return f.Package == entered.Package })
-	}
+	t.pending = lists.Except(t.pending, functions)
 }
 
 func isFailure(err error) bool {
