@@ -57,6 +57,7 @@ type Result struct {
 	Totals []Totals `json:"totals,omitempty"` // of each series with a changed count: the failing first, then the most changed
 
 	hasMoves      bool             // work has moved between the call sites of a node, as Notes say
+	hasTraces     bool             // some series were compared by their steady counts
 	coversDecodes bool             // another statement is about them: they have changed, or all traces are silent
 	silent        []string         // those of Caveats that are about silent traces
 	advisory      map[string]Cause // the changed counts among Rises and Falls, by sentence
@@ -170,6 +171,7 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 	r.Equal = equal + r.Effects
 	r.Counted = c.counted(r.Effects > 0)
 	r.Absent = c.absent(r.Counted)
+	r.hasTraces = slices.ContainsFunc(c.Pairs, evidence.Pair.HasSteadyCounts)
 	r.coversDecodes = c.changed[event.Decode] || len(c.silent) > 0 && len(c.silent) == len(c.Pairs)
 	r.silent = c.silentTraces()
 	r.Caveats = slices.Clone(r.silent)
@@ -251,6 +253,7 @@ func Join(results ...Result) (all Result) {
 		all.Caveats = append(all.Caveats, r.Caveats...)
 		all.Advice = append(all.Advice, r.Advice...)
 		all.Unreached = all.Unreached || r.Unreached
+		all.hasTraces = all.hasTraces || r.hasTraces
 		all.coversDecodes = all.coversDecodes || r.coversDecodes
 		all.silent = append(all.silent, r.silent...)
 		all.AcceptsRise = all.AcceptsRise || r.AcceptsRise

@@ -125,7 +125,7 @@ BenchmarkRelay, per message of 41.0 kB   before    after
 	if err := json.Unmarshal([]byte(textOf(t, diff.WriteJSON, r)), &document); err != nil {
 		t.Fatal(err)
 	}
-	const totals = "[{{relay Relay} BenchmarkRelay 40960 [{decode events false 2 1} {hash events false 3 1} {copy bytes false 81920 40960} {alloc bytes false 82032 40984} {alloc events false 6 2}] false}]"
+	const totals = "[{{relay Relay} BenchmarkRelay 40960 [{decode events false 2 1} {hash events false 3 1} {copy bytes false 81920 40960} {alloc bytes false 82032 40984} {alloc events false 6 2}]}]"
 	if got := fmt.Sprint(document.Totals); got != totals || len(document.Causes) != 5 {
 		t.Errorf("the JSON has %d causes and the totals %s", len(document.Causes), got)
 	}
@@ -263,14 +263,14 @@ func TestAdviceOnUncountedWork(t *testing.T) {
 		before, after verdict.Record
 		want          string
 	}{
-		"the same, with a decode":  {a(decode), a(decode), ""},
-		"the same, without one":    {a(hash), a(hash), "no decode was counted: name your parser" + remedy},
-		"the same, and silent":     {a(box), a(box), silent + "A: name your parser" + remedy},
-		"one of two is silent":     {mixed, mixed, "no decode was counted; " + silent + "B: name your parser" + remedy},
-		"better, without a decode": {a(hash, box), a(hash), "no decode was counted"},
-		"better, and silent":       {a(box), a(), silent + "A"},
+		"the same, with a decode":   {a(decode), a(decode), ""},
+		"the same, without one":     {a(hash), a(hash), "no decode was counted: name your parser" + remedy},
+		"the same, and silent":      {a(box), a(box), silent + "A: name your parser" + remedy},
+		"one of two is silent":      {mixed, mixed, "no decode was counted; " + silent + "B: name your parser" + remedy},
+		"better, without a decode":  {a(hash, box), a(hash), "no decode was counted"},
+		"better, and silent":        {a(box), a(), silent + "A"},
 		"one decode of two is gone": {twice("A", 4000), once("A", 4000), ""},
-		"the last decode is gone":  {a(hash, decode), a(hash), "decodes fell to 0: if other code now does that work, name it" + remedy},
+		"the last decode is gone":   {a(hash, decode), a(hash), "decodes fell to 0: if other code now does that work, name it" + remedy},
 	} {
 		got := ""
 		for _, s := range diff.Join(diff.Compare(tt.before, tt.after, diff.Options{})).Headline() {

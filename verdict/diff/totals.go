@@ -19,8 +19,6 @@ type Totals struct {
 	Title        string  `json:"title"`                  // as BenchmarkHandle
 	MessageBytes float64 `json:"messageBytes,omitempty"` // 0 if it is not known, or differs between the sides
 	Rows         []Total `json:"rows"`
-
-	traced bool
 }
 
 // A Total is one figure per message.
@@ -78,7 +76,7 @@ func (t *Totals) addExact(kind event.Kind, unit string, runs sides, deltas []flo
 // addTotal records the total of a traced event that has changed by some measure, as the changes explain it.
 func (c *comparison) addTotal(p evidence.Pair, before, after rule.Work, by rule.Measure, changes []Change) {
 	if n := len(c.totals); n == 0 || c.totals[n-1].Series != p.Series {
-		t := Totals{Series: p.Series, Title: cmp.Or(c.benchmarkOf(p), p.Name()), traced: true}
+		t := Totals{Series: p.Series, Title: cmp.Or(c.benchmarkOf(p), p.Name())}
 		if after.SizeFrom != rule.SizeFromCopies && rule.SameSize(before, after) {
 			t.MessageBytes = math.Round(after.Size)
 		}
@@ -190,7 +188,7 @@ func (r *Result) sortTotals() {
 // only the first few, except of msgpath's own paths: those are few, and make counts has no other format.
 func (r Result) totalsText(markdown bool) (text string) {
 	shown := 3
-	if len(r.Totals) > 0 && r.Totals[0].traced {
+	if r.hasTraces {
 		shown = 1 // one edit shows in many benchmarks, which the headline has named
 	}
 	showsAll := markdown || r.Legend != ""

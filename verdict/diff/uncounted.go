@@ -43,7 +43,7 @@ func (r Result) uncounted(isSame bool) (clauses []string) {
 func (r Result) fellToZero() (names []string) {
 	for _, kind := range []event.Kind{event.Decode, event.Encode} {
 		isGone := func(row Total) bool { return event.Of(row.Event) == kind && row.Before > 0 && row.After == 0 }
-		if slices.ContainsFunc(r.Totals, func(t Totals) bool { return t.traced && slices.ContainsFunc(t.Rows, isGone) }) {
+		if r.hasTraces && slices.ContainsFunc(r.Totals, func(t Totals) bool { return slices.ContainsFunc(t.Rows, isGone) }) {
 			names = append(names, pluralOf(kind))
 		}
 	}

@@ -48,7 +48,7 @@ func judge(o observations) (Outcome, error) {
 	routine := j.addTo(&result)
 	brief := result
 	brief.Notes = lists.Except(result.Notes, routine)
-	if o.watched.isRoutine() {
+	if o.watched.isRoutine() && o.wantsBenchmarks() { // without them, that line is the verdict
 		brief.Aliasing = ""
 	}
 	j.outcome.Result, j.outcome.Brief = &result, &brief

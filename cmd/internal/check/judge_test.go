@@ -367,13 +367,13 @@ func TestSameNeedsABenchmark(t *testing.T) {
 		tested        suites
 		begins, lacks string
 	}{
-		"nothing enters the change": {missed, suites{}, write + "unchanged elsewhere", "no difference"},
-		"only tests enter it":       {missed, decoding(1, 1), write + "the tests showed no difference", "SAME"},
-		"they show a rise":          {missed, decoding(1, 2), "COSTLIER", "no difference"},
-		"they show a fall":          {missed, decoding(2, 1), "CHEAPER", "SAME"},
-		"one function":              {coverage{changed: one, missed: one}, suites{}, write, "not run by"},
+		"nothing enters the change":     {missed, suites{}, write + "unchanged elsewhere", "no difference"},
+		"only tests enter it":           {missed, decoding(1, 1), write + "the tests showed no difference", "SAME"},
+		"they show a rise":              {missed, decoding(1, 2), "COSTLIER", "no difference"},
+		"they show a fall":              {missed, decoding(2, 1), "CHEAPER", "SAME"},
+		"one function":                  {coverage{changed: one, missed: one}, suites{}, write, "not run by"},
 		"its benchmark is not compared": {coverage{changed: one}, suites{}, notEntered, "write a benchmark"},
-		"a benchmark enters a part": {coverage{changed: both, missed: one, compared: both[:1]}, decoding(1, 1), "SAME", "no difference"},
+		"a benchmark enters a part":     {coverage{changed: both, missed: one, compared: both[:1]}, decoding(1, 1), "SAME", "no difference"},
 	} {
 		o := observed(sound())
 		o.covered, o.tested = tt.covered, tt.tested

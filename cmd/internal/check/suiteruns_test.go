@@ -113,8 +113,8 @@ func TestSuites(t *testing.T) {
 			beside(once, 3*time.Second), beside(twice, 3*time.Second), 11, strings.Replace(rise, "test", "2 tests", 1), "lack of time: 3 tests",
 		},
 		"it is too slow by itself": {beside(once, 9*time.Second), beside(twice, 9*time.Second), 3, "", "lack of time: 3 tests"},
-		"only a hang":           {[]modelTest{hanging}, []modelTest{hanging}, 1, "", "not compared, because " + noTime},
-		"only a skip":           {[]modelTest{{name: "B", skips: true}}, []modelTest{busy}, 1, "", "not compared, because none of them passes"},
+		"only a hang":              {[]modelTest{hanging}, []modelTest{hanging}, 1, "", "not compared, because " + noTime},
+		"only a skip":              {[]modelTest{{name: "B", skips: true}}, []modelTest{busy}, 1, "", "not compared, because none of them passes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var baseRuns, headRuns int
