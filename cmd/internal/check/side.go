@@ -22,7 +22,8 @@ type side struct {
 	log      *logger
 	programs map[program]built
 
-	otherTests string // a digest of the other side's test files, if it has them in place of its own
+	testsOf    *side  // the other side, if this one has its test files in place of its own
+	otherTests string // a digest of those files
 	hasStubs   bool   // some functions of those files do not compile here, and are replaced
 
 	// Only for the base:
@@ -107,7 +108,7 @@ func runBinary(ctx context.Context, binary *gotree.Binary, r gotree.Run) (gotree
 }
 
 // takesStubs reports whether this side is the base with the working tree's test files.
-func (s *side) takesStubs() bool { return s.isBase && s.otherTests != "" }
+func (s *side) takesStubs() bool { return s.isBase && s.testsOf != nil }
 
 // build returns a program, which it builds on first use, with stubs if it needs them.
 //
@@ -119,6 +120,12 @@ func (s *side) build(ctx context.Context, p program) (*gotree.Binary, error) {
 		broken, _ := errors.AsType[*failure](buildErr)
 		if !broken.is(doesNotBuild) || !s.takesStubs() {
 			return binary, buildErr
+		}
+		// Tests that build on neither side must not seem to have worked before the change.
+		if _, err := s.testsOf.buildAsItIs(ctx, p); isFailure(err) {
+			return nil, buildErr
+		} else if err != nil {
+			return nil, err
 		}
 		texts, err := stubbedTests(s.Tree, p.pkg, broken.output)
 		if err != nil || len(texts) == 0 {

@@ -56,6 +56,7 @@ func (s *side) withTestsOf(other *side, pkg string) *side {
 	mixed.Tree = s.WithTests(other.Tree, pkg)
 	mixed.programs = make(map[program]built)
 	mixed.moved = nil
+	mixed.testsOf = other
 	mixed.otherTests = digestOf(other.Tree, other.Packages[pkg].TestInputs())
 	return &mixed
 }
