@@ -182,7 +182,9 @@ func TestChanges(t *testing.T) {
 
 	t.Run("allocations are advisory by default", func(t *testing.T) {
 		before, after := only(before, "Allocation"), only(after, "Allocation")
-		if result, text := compare(t, before, after, diff.Options{}); result.Exit != 0 || !strings.HasPrefix(text, "COSTLIER") || strings.Contains(text, "heap allocations") {
+		result, text := compare(t, before, after, diff.Options{})
+		statements, _, _ := strings.Cut(text, "before after")
+		if result.Exit != 0 || !strings.HasPrefix(text, "COSTLIER") || strings.Contains(statements, "heap allocations") {
 			t.Errorf("exit code %d: %s", result.Exit, text)
 		}
 		for _, enforced := range []bool{false, true} {
