@@ -56,7 +56,7 @@ type Result struct {
 
 	Totals []Totals `json:"totals,omitempty"` // of each series with a changed count: the failing first, then the most changed
 
-	hasMoves      bool             // work has moved between the call sites of a node, as Notes say
+	moves         []string         // those of Notes that are about work that has moved within a node
 	hasTraces     bool             // some series were compared by their steady counts
 	coversDecodes bool             // another statement is about them: they have changed, or all traces are silent
 	silent        []string         // those of Caveats that are about silent traces
@@ -181,7 +181,8 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 	c.reportTimeCaveats(r.Times)
 	c.reportAdvice(&r)
 	c.reportCosts(&r, o)
-	r.hasMoves = len(c.moves) > 0
+	r.moves = c.describeMoves()
+	r.Notes = append(r.Notes, r.moves...)
 	r.Exit = o.outcomeOf(r)
 	if r.Exit == verdict.ExitOK && !c.hasProblem() {
 		c.requireVerdict(r, o)
@@ -212,7 +213,7 @@ func legendOf(changes []Change) string {
 // outcomeOf returns the outcome that changed counts call for.
 func (o Options) outcomeOf(r Result) int {
 	hasRise := slices.ContainsFunc(r.Causes, func(c Cause) bool { return !c.Better })
-	hasChange := len(r.Causes) > 0 || r.hasMoves
+	hasChange := len(r.Causes)+len(r.moves) > 0
 	if hasRise || o.EveryChange && hasChange {
 		return verdict.ExitFailed
 	}
@@ -253,6 +254,7 @@ func Join(results ...Result) (all Result) {
 		all.Caveats = append(all.Caveats, r.Caveats...)
 		all.Advice = append(all.Advice, r.Advice...)
 		all.Unreached = all.Unreached || r.Unreached
+		all.moves = append(all.moves, r.moves...)
 		all.hasTraces = all.hasTraces || r.hasTraces
 		all.coversDecodes = all.coversDecodes || r.coversDecodes
 		all.silent = append(all.silent, r.silent...)

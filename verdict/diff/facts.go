@@ -95,7 +95,6 @@ func (c *comparison) compareFacts(o Options) (changes []Change, equal int) {
 		changes = append(changes, changed...)
 		equal += same
 	}
-	c.reportMoves()
 	slices.SortFunc(changes, func(a, b Change) int { return verdict.ComparePlaces(a.Place, b.Place) })
 	return changes, equal
 }

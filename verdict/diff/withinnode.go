@@ -40,8 +40,8 @@ func (c *comparison) settleMoves(p evidence.Pair, changes []Change) (settled []C
 		if amounts == nil {
 			amounts = c.amountsOf(p)
 		}
-		m.total = c.totalOver(p, node, group, amounts)
-		if m.total.rose() {
+		var isOffset bool
+		if m.total, isOffset = c.totalOver(p, node, group, amounts); !isOffset {
 			settled = append(settled, group...)
 			continue
 		}
@@ -57,17 +57,22 @@ func (c *comparison) settleMoves(p evidence.Pair, changes []Change) (settled []C
 	return settled, equal
 }
 
-// totalOver sums the changed sites of a node in each run. It leaves out the others, because one whose count
-// varies would widen the tolerance. The lines of the total are those of the sites that fell.
-func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Change, at map[verdict.Place]amounts) Change {
-	total := Change{Place: node, Of: len(p.After)}
+// totalOver sums the changed sites of a node in each run, and reports whether their falls offset their rises. It
+// leaves out the other sites, because one whose count varies would widen the tolerance. The lines of the total
+// are those of the sites that fell.
+func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Change, at map[verdict.Place]amounts) (total Change, isOffset bool) {
+	total = Change{Place: node, Of: len(p.After)}
 	counts, bytes := zeroSides(p), zeroSides(p)
+	gained := 0.0 // bytes
+	lacksBytes := false
 	added := make(map[verdict.Place]bool) // rounded bytes are a second change of their site
 	for _, change := range changes {
-		if !added[change.Place] {
+		if site := at[change.Place]; !added[change.Place] {
 			added[change.Place] = true
-			counts.add(at[change.Place].count)
-			bytes.add(at[change.Place].bytes)
+			counts.add(site.count)
+			bytes.add(site.bytes)
+			gained += max(0, slices.Max(site.bytes.after)-slices.Max(site.bytes.before))
+			lacksBytes = lacksBytes || change.rose() && slices.Max(site.bytes.after) == 0
 		}
 		if change.fell() {
 			total.lines = append(total.lines, change.lines...)
@@ -76,17 +81,33 @@ func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Ch
 	slices.Sort(total.lines)
 	total.lines = slices.Compact(total.lines)
 
-	count := rule.ShiftOf(counts.before, counts.after, p.Sides().CountTolerance())
+	tolerance := p.Sides().CountTolerance()
+	count := rule.ShiftOf(counts.before, counts.after, tolerance)
 	total.Before = count.Before
 	total.After = count.After
 	total.Runs = count.Runs
-	if tolerance, comparable := c.byteTolerance(p, total.kind(), slices.Max(bytes.before)); comparable {
-		shift := rule.ShiftOf(bytes.before, bytes.after, tolerance)
-		total.BytesBefore = shift.Before
-		total.BytesAfter = shift.After
-		total.Runs = max(count.Runs, shift.Runs)
+	if counts.mayHaveRisen(tolerance) {
+		return total, false
 	}
-	return total
+
+	// The tolerance is that of the moved bytes. That of a large site would hide the rise of a small one.
+	tolerance, comparable := c.byteTolerance(p, total.kind(), gained)
+	if !comparable {
+		return total, true
+	}
+	shift := rule.ShiftOf(bytes.before, bytes.after, tolerance)
+	total.BytesBefore = shift.Before
+	total.BytesAfter = shift.After
+	total.Runs = max(count.Runs, shift.Runs)
+	hasLostBytes := lacksBytes && slices.Max(bytes.before) > 0 // they are unknown, and not 0
+	return total, !hasLostBytes && !bytes.mayHaveRisen(tolerance)
+}
+
+// mayHaveRisen reports whether the highest run or the median is higher. A rise at a call site is already
+// established, so a baseline that varies gets no benefit of the doubt.
+func (s sides) mayHaveRisen(tolerance float64) bool {
+	isHigher := func(before, after float64) bool { return rule.Exceeds(after, after-before, tolerance) }
+	return isHigher(slices.Max(s.before), slices.Max(s.after)) || isHigher(verdict.Median(s.before), verdict.Median(s.after))
 }
 
 // byteTolerance returns by how much some bytes per message of an event may differ, and false if they cannot be compared.
@@ -98,8 +119,8 @@ func (c *comparison) byteTolerance(p evidence.Pair, kind event.Kind, bytes float
 	return p.Sides().ByteTolerance(bytes, 0), comparable
 }
 
-// reportMoves adds a note for each set of sites between which work has moved.
-func (c *comparison) reportMoves() {
+// describeMoves returns a sentence for each set of sites between which work has moved.
+func (c *comparison) describeMoves() (sentences []string) {
 	slices.SortFunc(c.moves, func(a, b move) int { return verdict.ComparePlaces(a.total.Place, b.total.Place) })
 	var routes []string
 	places := make(map[string][]Change) // by route
@@ -109,8 +130,9 @@ func (c *comparison) reportMoves() {
 		places[route] = append(places[route], m.total)
 	}
 	for _, route := range unique(routes) {
-		c.note(route+", "+where(places[route]), "")
+		sentences = append(sentences, route+", "+where(places[route]))
 	}
+	return sentences
 }
 
 // sitesOf lists the call sites of some changes, as "archive.archive (archive/archive.go:251)".

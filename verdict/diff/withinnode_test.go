@@ -86,6 +86,9 @@ func TestMovesWithinNode(t *testing.T) {
 			if diff := cmp.Diff(slices.Concat(tt.want, tt.moves), slices.Concat(sentences(got), movesOf(got))); diff != "" {
 				t.Errorf("sentences differ (-want +got):\n%s", diff)
 			}
+			if rows := strings.Count(written(t, "csv", got), "\nMoved,"); rows != len(tt.moves) {
+				t.Errorf("the CSV has %d moves, want %d", rows, len(tt.moves))
+			}
 			for _, table := range got.Totals {
 				if row := table.Rows[0]; row.Before == row.After {
 					t.Errorf("a table has equal sides: %+v", table)
@@ -113,6 +116,29 @@ func TestMovesWithRoundedBytes(t *testing.T) {
 	got := Compare(parse(t, goBench("2 copies/op 100 copied-B/op")), parse(t, goBench("1 copies/op 4000 copied-B/op")), Options{})
 	if got.Exit != verdict.ExitFailed || len(movesOf(got)) > 0 {
 		t.Errorf("fewer copies of more bytes: %v", got.lines())
+	}
+}
+
+func TestMoveHidesNoRise(t *testing.T) {
+	const (
+		once  = "1 copies/op 1 a.x:copies/op"
+		twice = "2 copies/op 2 a.x:copies/op"
+		moved = "2 copies/op 2 a.y:copies/op"
+	)
+	for name, tt := range map[string]struct{ before, after string }{
+		"a baseline that varies": {goBench(once, once, twice), goBench(moved, moved, moved)},
+		"a small site beside a large one": {
+			goBench("2 copies/op 66000 copied-B/op 1 a.x:copies/op 65000 a.x:copied-B/op 1 a.y:copies/op 1000 a.y:copied-B/op"),
+			goBench("2 copies/op 67200 copied-B/op 1 a.x:copies/op 63600 a.x:copied-B/op 1 a.y:copies/op 3600 a.y:copied-B/op"),
+		},
+		"a site without its bytes": {
+			goBench("1 copies/op 100 copied-B/op 1 a.x:copies/op 100 a.x:copied-B/op"),
+			goBench("1 copies/op 4000 copied-B/op 1 a.y:copies/op"),
+		},
+	} {
+		if got := Compare(parse(t, tt.before), parse(t, tt.after), Options{}); got.Exit != verdict.ExitFailed {
+			t.Errorf("%s: exit code %d, want %d: %v", name, got.Exit, verdict.ExitFailed, got.lines())
+		}
 	}
 }
 

@@ -76,6 +76,9 @@ func WriteCSV(w io.Writer, r Result) error {
 	for _, sentence := range r.Rises {
 		rows = append(rows, []string{outcome.VerdictCostlier, "", "", "", "", "", "", "", sentence})
 	}
+	for _, sentence := range r.moves {
+		rows = append(rows, []string{"Moved", "", "", "", "", "", "", "", sentence})
+	}
 	if r.Aliasing != "" {
 		rows = append(rows, []string{"Aliasing", "", "", "", "", "", "", "", r.Aliasing})
 	}
