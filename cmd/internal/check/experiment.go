@@ -31,6 +31,9 @@ type request struct {
 // A runner runs one benchmark. A benchmark that fails is no error.
 type runner interface {
 	run(context.Context, request) (measurement, error)
+
+	// skipsCase reports whether a sub-benchmark skips itself in the working tree. A trace does not show that.
+	skipsCase(context.Context) (bool, error)
 }
 
 // An experiment decides which runs one benchmark needs. It has the rules of the step measure, and leaves
@@ -65,6 +68,11 @@ func (e *experiment) conduct(ctx context.Context) (t trial, err error) {
 	}
 	if t, err = e.settleFailures(ctx, t); err != nil {
 		return t, err
+	}
+	if len(t.split()) > 0 {
+		if t.skipsCase, err = e.runner.skipsCase(ctx); err != nil {
+			return t, err
+		}
 	}
 	before, after := t.pair()
 	if e.lock != nil {

@@ -19,6 +19,7 @@ const usualLimit = 2 * time.Minute
 //	2@90s    does so in 90 seconds, if the time limit allows
 //	a=1,b=x  has two sub-benchmarks, of which the second fails
 //	a=!,b=1  crashes in the first, so the second runs only by itself
+//	a=1,b=-  skips the second
 //	x        fails
 //	build    does not build
 //	skip     skips itself
@@ -60,6 +61,10 @@ func (s *scripted) run(_ context.Context, q request) (measurement, error) {
 	return m, nil
 }
 
+func (s *scripted) skipsCase(context.Context) (bool, error) {
+	return strings.Contains(s.script[workingTree], "=-"), nil
+}
+
 func (s *scripted) trace(outcome string, names []string) measurement {
 	var rows []traced
 	for row := range strings.SplitSeq(outcome, ",") {
@@ -68,6 +73,9 @@ func (s *scripted) trace(outcome string, names []string) measurement {
 			name, result = "Handle/"+sub, rest
 		}
 		if names != nil && !slices.Contains(names, handle.Function) && !slices.Contains(names, "Benchmark"+name) {
+			continue
+		}
+		if result == "-" {
 			continue
 		}
 		if result == "!" {
@@ -155,6 +163,7 @@ func TestChooseBaseline(t *testing.T) {
 		{"a split and a fall", ofBenchmark, script{newTests: "a=2,b=2", ownTests: "2", workingTree: "a=1,b=1"}, 0, "BETTER", "no longer measured", ""},
 		{"a split and a rise", ofBenchmark, script{newTests: "a=1,b=1", ownTests: "1", workingTree: "a=1,b=2"}, 1, worse, "no longer measured", ""},
 		{"a split of which the base runs one case", ofBenchmark, script{newTests: "a=1,b=x", ownTests: "1", workingTree: "a=1,b=1"}, 0, "not compared: BenchmarkHandle/b", "", ""},
+		{"a split that skips a case", ofBenchmark, script{newTests: "a=1,b=-", ownTests: "1", workingTree: "a=1,b=-"}, 1, "no longer measured: codec Handle", "", ""},
 		{"a split that the base cannot run", ofBenchmark, script{newTests: "build", ownTests: "1", workingTree: "a=1,b=1"}, 1, "no longer measured: codec Handle", "", ""},
 		{"a row whose name only grows", ofBenchmark, script{newTests: "ab=1", ownTests: "a=1", workingTree: "ab=1"}, 1, "no longer measured: codec Handle/a", "", ""},
 

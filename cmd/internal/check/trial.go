@@ -26,6 +26,7 @@ type trial struct {
 
 	repeatFailed bool // on the base; that run is left out
 	isFlaky      bool // some runs fail on each side, and are left out
+	skipsCase    bool // in the working tree; known only if a series is split
 }
 
 // hasOneWorkload reports whether both sides ran the same benchmark for a row.
@@ -48,13 +49,23 @@ func (t trial) isNewlyBroken() bool {
 }
 
 // vanished returns the series that the base has, and that the working tree neither runs nor fails. One that
-// is split into cases has not vanished if one of them is compared.
+// is split has not vanished, unless a case is skipped: that may be the one with its workload.
 func (t trial) vanished() []verdict.Run {
 	if t.after.isBroken() {
 		return nil // if it lacks any, it is newly broken
 	}
+	lacking := t.after.lacks(t.listed)
+	if t.skipsCase {
+		return lacking
+	}
+	split := t.split()
+	return slices.DeleteFunc(lacking, func(old verdict.Run) bool { return hasSeries(split, old) })
+}
+
+// split returns the series of the base that are now divided into cases, of which at least one is compared.
+func (t trial) split() []verdict.Run {
 	_, compared := t.pair()
-	return slices.DeleteFunc(t.after.lacks(t.listed), func(old verdict.Run) bool { return hasCaseOf(compared.Runs, old) })
+	return slices.DeleteFunc(t.after.lacks(t.listed), func(old verdict.Run) bool { return !hasCaseOf(compared.Runs, old) })
 }
 
 // records returns the valid series of both sides.

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"bytes"
 	"context"
 	"os"
 
@@ -23,6 +24,16 @@ func (r benchmarkRunner) run(ctx context.Context, q request) (measurement, error
 	}
 	got, err := side.sample(ctx, r.benchmark.Package, q.names, q.iterations, q.limit)
 	return got.measurement, err
+}
+
+func (r benchmarkRunner) skipsCase(ctx context.Context) (bool, error) {
+	once := benchmarkRun([]string{r.benchmark.Function}, 1)
+	once.Framed = true
+	_, result, err := r.session.head.traces(ctx, r.benchmark.Package, once)
+	if isFailure(err) {
+		return true, nil // nothing shows that all cases have run
+	}
+	return bytes.Contains(result.Output, []byte("--- SKIP: "+r.benchmark.Function+"/")), err
 }
 
 // sideOf returns the side that runs a version of a package's benchmarks. pkg is the path in the working tree.
