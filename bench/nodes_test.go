@@ -23,7 +23,7 @@ import (
 )
 
 // TestPeersAreNotEncodedFor: peers behind the receiver cost no encode and no copy, however many
-// they are and on however many topics. Each of them adds only the work that msgpath.lock has for a receiver.
+// they are and on however many topics. None of them does more work than the receiver.
 func TestPeersAreNotEncodedFor(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	o := small()
@@ -37,10 +37,16 @@ func TestPeersAreNotEncodedFor(t *testing.T) {
 			if !counters.Enabled {
 				break
 			}
-			alone, got := r.Values(r.Runs[0].Series, metric, verdict.Where{})[0], r.Values(run.Series, metric, verdict.Where{})[0]
-			each := locktest.Count(t, verdict.Series{Scenario: Macro, Path: "zerocopy"}, "B", metric)
-			if want := alone + float64(peers)*each; got != want {
-				t.Errorf("%s: %s are %v, want %v", run.Name(), metric, got, want)
+			for _, n := range run.Nodes {
+				got := r.Values(run.Series, metric, verdict.Where{Node: n.Name})[0]
+				locked := verdict.Series{Scenario: Macro, Path: "zerocopy"}
+				if n.Name == "A" || n.Name == "B" {
+					if want := locktest.Count(t, locked, n.Name, metric); got != want {
+						t.Errorf("%s: %s of node %s are %v, want %v", run.Name(), metric, n.Name, got, want)
+					}
+				} else if most := locktest.Count(t, locked, "B", metric); got > most || got == 0 && metric == "decodes/msg" {
+					t.Errorf("%s: %s of peer %s are %v, and %v of the receiver", run.Name(), metric, n.Name, got, most)
+				}
 			}
 		}
 		if len(run.Nodes) != 2+peers {

@@ -31,9 +31,14 @@ func testCounts(t *testing.T, reach relay.Path, peers int) {
 	const n = 5
 	s := newServer(t, Options{})
 	counts := counters.New()
+	// As an archive does, so that it does not matter whether the relay hashes first.
+	hash := func(_ context.Context, env *message.Envelope) error {
+		_, err := env.Hash(siteTest)
+		return err
+	}
 	r, err := relay.New(s.host, relay.Options{
 		Counts: counts, Path: reach, Topics: []string{topicA},
-		Stages: []relay.Stage{s.Match, s.Push},
+		Stages: []relay.Stage{hash, s.Match, s.Push},
 	})
 	if err != nil {
 		t.Fatal(err)

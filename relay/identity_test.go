@@ -192,7 +192,7 @@ func TestDuplicateCost(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
 			counts := counters.New()
-			n := start(t, Options{Counts: counts, Path: path})
+			n := start(t, Options{Counts: counts, Path: path, Stages: []Stage{storesync}}) // which needs the hash
 			w := dial(t, n)
 			m := sample(0, 5_000)
 			data := encode(t, m)
