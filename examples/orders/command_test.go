@@ -8,14 +8,14 @@ import (
 	"testing"
 )
 
-func TestReadmeCommand(t *testing.T) {
-	readme, err := os.ReadFile("../../README.md")
+func TestDocumentedCommand(t *testing.T) {
+	page, err := os.ReadFile("../../docs/delivery.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	flags := regexp.MustCompile("`go run ./examples/orders ([^`]*)`").FindSubmatch(readme)
+	flags := regexp.MustCompile("`go run ./examples/orders ([^`]*)`").FindSubmatch(page)
 	if flags == nil {
-		t.Fatal("the README does not run this example")
+		t.Fatal("docs/delivery.md does not run this example")
 	}
 	args := append([]string{"-every", "25ms"}, strings.Fields(string(flags[1]))...) // the default; it makes TestMain call main
 	out, err := exec.CommandContext(t.Context(), os.Args[0], args...).CombinedOutput()
