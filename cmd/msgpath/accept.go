@@ -60,14 +60,13 @@ func lockNews(page report.Page) []string {
 	if first.Cause != nil && !first.Cause.Better {
 		return []string{statement, "If that is intended, " + howToAccept}
 	}
-	if page.Gate != nil && page.Gate.ExitCode() == verdict.ExitFailed {
-		limit := page.Gate.Entries()[0]
-		return []string{"A limit failed: " + escape.Line(limit.Title), "If that is intended, change it in bench/budgets"}
-	}
 	hasFailed := func(c verdict.Criterion) bool { return c.Outcome == verdict.CriterionFail }
 	switch {
 	case slices.ContainsFunc(page.Run.Acceptance, hasFailed): // its evidence has the next step
 		return nil
+	case page.Gate != nil && page.Gate.ExitCode() == verdict.ExitFailed:
+		limit := page.Gate.Entries()[0]
+		return []string{"A limit failed: " + escape.Line(limit.Title), "If that is intended, change it in bench/budgets"}
 	case first.Problem != nil && outcome.Problem(first.Problem.Kind) == outcome.MissingSite:
 		return []string{statement, "If it was renamed or removed, run make lock"}
 	case page.Diff.Exit != verdict.ExitOK:

@@ -97,6 +97,7 @@ func TestLastLineOfAcceptance(t *testing.T) {
 		"a rise":                   {addWork, "FAIL", noUse, fail + `\. WORSE: .* once more.*\. If that is intended, raise .*`},
 		"a limit":                  {saveWork, "PASS", noUse, fail + `\. A limit failed: nobody decodes\. .* bench/budgets`},
 		"a saving beside a fault":  {saveWork, "FAIL", anyUse, fail},
+		"a limit beside a fault":   {saveWork, "FAIL", noUse, fail},
 		"a rename beside a fault":  {renameSite, "FAIL", anyUse, fail},
 		"a saving that is invalid": {func(r *verdict.Record) { saveWork(r); r.Runs[1].Unusable = "lost" }, "PASS", anyUse, `INVALID \([^)]*\)`},
 	} {
