@@ -6,6 +6,9 @@ import "math"
 // every tenth message.
 const FewMessages = 20
 
+// Recurs reports whether a call stack has so many events per message that they are no stray part of set-up.
+func Recurs(count float64) bool { return count > countTolerance }
+
 // DoesNotGrow reports whether the work of a call stack is set-up or clean-up inside a benchmark's
 // timer. total is its work in a run of n iterations, and probe its work in the run with b.N = 1, which
 // go test always begins with.

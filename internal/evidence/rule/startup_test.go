@@ -81,3 +81,10 @@ func TestWholeEvents(t *testing.T) {
 		"over 1 % in it":     {WholeEvents(1.0105, 1e6), 1.01},
 	}.check(t)
 }
+
+func TestRecurs(t *testing.T) {
+	table[bool]{
+		"now and then": {Recurs(0.09), false},
+		"more often":   {Recurs(0.11), true},
+	}.check(t)
+}

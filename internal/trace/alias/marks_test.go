@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/change"
 	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/testutil"
@@ -91,16 +90,16 @@ func runMarked(t *testing.T, x *Examination, binary *gotree.Binary, tests string
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := func(functions []*change.Function, err error) (names []string) {
+	names := func(calls Calls, err error) (names []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, f := range functions {
+		for _, f := range calls.Among(x.functions) {
 			names = append(names, f.Name)
 		}
 		return names
 	}
-	return fmt.Sprintf("passed: %t, entered: %s, by tests: %s", result.Passed, names(marks.Entered()), names(marks.EnteredByTests()))
+	return fmt.Sprintf("passed: %t, entered: %s, by tests: %s", result.Passed, names(marks.Calls()), names(marks.CallsByTests()))
 }
 
 // The binary that says which functions a benchmark enters is the one that the check runs.
