@@ -43,6 +43,8 @@ func TestReplacesLargerCopy(t *testing.T) {
 	table[bool]{
 		"clearly fewer bytes": {replacesLargerCopy(event.Copy, before, work(1, 1, 1815)), true},
 		"about as many":       {replacesLargerCopy(event.Copy, before, work(1, 1, 1817)), false},
+		"offsets for strings": {replacesLargerCopy(event.Copy, work(1, 0, 192), work(1, 1, 96)), true},
+		"a larger list":       {replacesLargerCopy(event.Copy, work(1, 0, 192), work(1, 1, 288)), false},
 		"no copy":             {replacesLargerCopy(event.Hash, before, work(1, 1, 1000)), false},
 	}.check(t)
 }
