@@ -28,6 +28,19 @@ func TestLimit(t *testing.T) {
 func helper() {}
 
 func (f frame) size() int { return maxBody() }
+
+func newPool() *Pool { return nil }
+
+var (
+	cases = []Pool{}
+	wire  = "hello"
+	_     = register(Pool{})
+)
+
+const (
+	first Kind = iota
+	second
+)
 `
 	const output = `# example.org/shop/codec [example.org/shop/codec.test]
 ./frame_test.go:4:2: "bytes" imported and not used
@@ -39,21 +52,35 @@ codec/frame_test.go:6:2: no required module provides package example.org/shop/fr
 	./frame_test.go:16:6: other declaration of helper
 ./frame.go:16:1: missing return
 ./frame_test.go:18: undefined: maxBody
+./frame_test.go:20:17: undefined: Pool
+./frame_test.go:23:12: undefined: Pool
+./frame_test.go:25:19: undefined: Pool
+./frame_test.go:29:8: undefined: Kind
 `
 	want := strings.NewReplacer(
 		`"bytes"`, `_ "bytes"`,
 		`"example.org/shop/fresh"`, `_ "unsafe"`,
 		"{\n\tmaxBody()\n}", stubBody+"\n\n",
 		"{ return maxBody() }", stubBody,
+		"{ return nil }", stubBody,
+		"var limit = maxBody()", "",
+		"cases = []Pool{}", "",
+		"const (\n\tfirst Kind = iota\n\tsecond\n)", "\n\n\n",
 	).Replace(source)
 
-	// The second round changes nothing, which ends the builds.
-	for _, text := range []string{source, want} {
-		file, err := edit.Parse("frame_test.go", []byte(text))
+	const inSignature = "./frame_test.go:20:17: undefined: Pool"
+	withoutHelper := strings.Replace(want, "func newPool() *Pool "+stubBody, "", 1)
+
+	for _, round := range []struct{ text, output, want string }{
+		{source, output, want},
+		{want, inSignature, withoutHelper},
+		{withoutHelper, inSignature, withoutHelper}, // which ends the builds
+	} {
+		file, err := edit.Parse("frame_test.go", []byte(round.text))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if difference := cmp.Diff(want, string(withStubs(file, compileErrors(output)))); difference != "" {
+		if difference := cmp.Diff(round.want, string(withStubs(file, compileErrors(round.output)))); difference != "" {
 			t.Error(difference)
 		}
 	}
