@@ -79,3 +79,17 @@ func TestTextSaysOnceThatTimeWasNotJudged(t *testing.T) {
 		}
 	}
 }
+
+func TestTotalsOfAMoveThatFails(t *testing.T) {
+	for name, tt := range map[string]struct{ before, after, want string }{
+		"more bytes":                 {"B,handler,100,1600", "B,store,100,400000", "hashed 16 B 4.00 kB"},
+		"fewer events of more bytes": {"B,handler,200,1600", "B,store,100,400000", "hashes 2 1 hashed 16 B 4.00 kB"},
+		"to another node":            {"A,handler,100,1600", "B,store,100,1600", ""},
+	} {
+		text := written(t, "txt", Compare(hashesAt(t, tt.before), hashesAt(t, tt.after), Options{}))
+		_, rows, _ := strings.Cut(strings.Join(strings.Fields(text), " "), "before after ")
+		if rows != tt.want {
+			t.Errorf("%s: want the totals %q, got\n%s", name, tt.want, text)
+		}
+	}
+}
