@@ -85,8 +85,31 @@ func (o Options) differs(before, after verdict.Record) bool {
 	return false
 }
 
-// withoutRepeats returns the first run of each series. Two runs are two benchmarks of one name, and stay.
-func withoutRepeats(r verdict.Record) verdict.Record {
+// highestOfRepeats returns one run of each repeated series, with the highest figures of each call site. Later runs
+// of the same code then rarely all exceed it. Two runs are two benchmarks of one name, and stay.
+func highestOfRepeats(r verdict.Record) verdict.Record {
 	index := r.Index()
-	return r.Only(func(s verdict.Series, number int) bool { return number == 1 || !rule.AreRepeats(len(index.Of(s).Runs)) })
+	isKept := func(s verdict.Series, number int) bool { return number == 1 || !rule.AreRepeats(len(index.Of(s).Runs)) }
+	first := r.Only(isKept)
+	position := make(map[verdict.Place]int)
+	for i, f := range first.Facts {
+		position[f.Place] = i
+	}
+	for _, f := range r.Facts {
+		if isKept(f.Series, f.Run) {
+			continue
+		}
+		if _, known := position[f.Place]; !known {
+			position[f.Place] = len(first.Facts)
+			first.Facts = append(first.Facts, verdict.Fact{Place: f.Place, Run: 1})
+		}
+		high := &first.Facts[position[f.Place]]
+		high.Count = max(high.Count, f.Count)
+		high.Steady = max(high.Steady, f.Steady)
+		high.Bytes = max(high.Bytes, f.Bytes)
+		high.SteadyBytes = max(high.SteadyBytes, f.SteadyBytes)
+		high.HandWritten = max(high.HandWritten, f.HandWritten)
+		high.Delegated = max(high.Delegated, f.Delegated)
+	}
+	return first
 }

@@ -80,22 +80,24 @@ func TestIsClearlyApart(t *testing.T) {
 	}.check(t)
 }
 
-func TestHasChanged(t *testing.T) {
+func TestIsNoisy(t *testing.T) {
 	table[bool]{
-		"new work under noisy callers": {HasChanged(farApart, overlapping, false), true},
-		"a new caller of a noisy line": {HasChanged(overlapping, farApart, false), true},
-		"a narrow gap":                 {HasChanged(barelyApart, barelyApart, false), false},
-		"to an accepted count":         {HasChanged(barelyApart, barelyApart, true), true},
-		"an accepted count in range":   {HasChanged(overlapping, overlapping, true), false},
+		"constant":                     {IsNoisy(constant, constant), false},
+		"the line varies":              {IsNoisy(overlapping, constant), true},
+		"the call stack varies":        {IsNoisy(constant, overlapping), true},
+		"a narrow gap":                 {IsNoisy(barelyApart, barelyApart), true},
+		"new work under noisy callers": {IsNoisy(farApart, overlapping), false},
+		"a new caller of a noisy line": {IsNoisy(overlapping, farApart), false},
 	}.check(t)
 }
 
-func TestIsNoisy(t *testing.T) {
+func TestVariesWithinAccepted(t *testing.T) {
 	table[bool]{
-		"constant":              {IsNoisy(constant, constant, false), false},
-		"the line varies":       {IsNoisy(overlapping, constant, false), true},
-		"the call stack varies": {IsNoisy(constant, overlapping, false), true},
-		"varies and changed":    {IsNoisy(farApart, farApart, false), false},
+		"constant":          {Spread{counts(2), counts(1, 1, 1)}.VariesWithinAccepted(), false},
+		"far below":         {Spread{counts(20), counts(3, 4, 5)}.VariesWithinAccepted(), true},
+		"a little above":    {Spread{counts(2.1), counts(3, 4, 5)}.VariesWithinAccepted(), true},
+		"clearly above":     {Spread{counts(2), counts(3, 4, 5)}.VariesWithinAccepted(), false},
+		"none was accepted": {Spread{counts(0), counts(1, 4, 5)}.VariesWithinAccepted(), false},
 	}.check(t)
 }
 
