@@ -2,7 +2,11 @@ package golden
 
 import (
 	"flag"
+	"fmt"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -26,4 +30,14 @@ func Equal(t testing.TB, file string, got []byte) {
 	if diff := cmp.Diff(string(want), string(got)); diff != "" {
 		t.Errorf("%s differs (-want +got); -update writes it anew:\n%s", file, diff)
 	}
+}
+
+// Cases is [Equal] for a file with several texts, each under its name and in the order of the names.
+func Cases(t testing.TB, file string, texts map[string]string) {
+	t.Helper()
+	var sections []string
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		sections = append(sections, fmt.Sprintf("-- %s --\n%s", name, texts[name]))
+	}
+	Equal(t, file, []byte(strings.Join(sections, "\n")))
 }

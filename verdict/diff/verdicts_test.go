@@ -1,0 +1,80 @@
+package diff_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil/golden"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// TestWholeVerdicts keeps the text of verdicts on traces, so that their clauses are read together.
+func TestWholeVerdicts(t *testing.T) {
+	handle := func(works ...work) verdict.Record { return benchmark("Handle", 4000, works...) }
+	untraced := func(r verdict.Record, what ...string) verdict.Record {
+		r.Untraced = what
+		return r
+	}
+	// pooled lets a sync.Pool call the function "box".
+	pooled := func(r verdict.Record) verdict.Record {
+		for i, chain := range r.Chains {
+			if chain.Site == "relay.box" {
+				r.Chains[i].Frames = slices.Insert(chain.Frames, 1, "sync.(*Pool).Get sync/pool.go:155")
+			}
+		}
+		return r
+	}
+	const (
+		ownCodec = "example.org/relay looks like a codec. To count it, add to the events of msgpath-trace.yaml: 'encode=example.org/relay.CompressBlock'"
+		misfit   = "decode=example.org/wire.Parse does not fit this version of its package"
+	)
+	var (
+		decode = work{"decode", "parse", 1, 1, 4000}
+		hash   = work{"hash", "send", 1, 1, 4000}
+		box    = work{"alloc", "box", 1, 1, 24}
+		uneven = work{"alloc", "fill", 10.5, 1, 336}
+		header = work{"copy", "check", 1, 1, 80}
+		window = work{"alloc", "fill", 1, 1, 1 << 20}
+
+		recycling = pooled(handle(decode, work{"alloc", "box fill deliver", 0, 0, 0}))
+		leaking   = pooled(handle(decode, work{"alloc", "box fill deliver", 1, 1, 24}))
+		mixed     = joined(handle(hash), benchmark("Ack", 4000, box))
+	)
+	texts := make(map[string]string)
+	for name, tt := range map[string]struct{ before, after verdict.Record }{
+		"allocations: beside an uneven number":     {handle(decode, uneven), handle(decode, uneven, box, work{"alloc", "send", 0.5, 0, 32})},
+		"allocations: many more at an old line":    {handle(decode, box), handle(decode, work{"alloc", "box", 66, 3, 1584})},
+		"allocations: many fewer at an old line":   {handle(decode, work{"alloc", "box", 66, 3, 1584}), handle(decode, box)},
+		"allocations: some only become steady":     {handle(decode, uneven), handle(decode, work{"alloc", "fill", 22, 22, 704})},
+		"allocations: more bytes in a library":     {handle(decode), handle(decode, work{"alloc", "fill", 3, 0, 4000})},
+		"order: a small copy, a large allocation":  {handle(decode), handle(decode, header, window)},
+		"order: a large copy, a small allocation":  {handle(decode), handle(decode, box, work{"copy", "send", 1, 1, 4000})},
+		"order: both at one line":                  {handle(decode), handle(decode, work{"copy", "fill", 1, 1, 80}, window)},
+		"order: a hash stays first":                {handle(decode), handle(decode, hash, window)},
+		"order: savings":                           {handle(decode, header, window), handle(decode)},
+		"pool: a lost Put":                         {recycling, leaking},
+		"pool: a new Put":                          {leaking, recycling},
+		"pool: a new line in New":                  {handle(decode), leaking},
+		"uncounted: the same, with a decode":       {handle(decode), handle(decode)},
+		"uncounted: the same, without one":         {handle(hash), handle(hash)},
+		"uncounted: the same, and silent":          {handle(box), handle(box)},
+		"uncounted: one of two is silent":          {mixed, mixed},
+		"uncounted: better, without a decode":      {handle(hash, box), handle(hash)},
+		"uncounted: better, and silent":            {handle(box), handle()},
+		"uncounted: one decode of two is gone":     {twice("Handle", 4000), once("Handle", 4000)},
+		"uncounted: the last decode is gone":       {handle(hash, decode), handle(hash)},
+		"untraced: the package of the named line":  {untraced(handle(hash), ownCodec), untraced(handle(hash, box), ownCodec)},
+		"untraced: a possible codec on both sides": {untraced(handle(decode), ownCodec), untraced(handle(decode), ownCodec)},
+		"untraced: a new possible codec":           {handle(hash), untraced(handle(hash), ownCodec)},
+		"untraced: an event that does not fit":     {untraced(handle(decode), misfit), untraced(handle(decode), misfit)},
+		"work that varies":                         {repeats("copy", map[string]string{"log run": "223"}), repeats("copy", map[string]string{"log run": "323"})},
+		"larger messages":                          {once("Handle", 4000), once("Handle", 8000)},
+	} {
+		options := diff.Options{StrictAllocs: true, Scope: &diff.Scope{Functions: []string{"deliver"}}}
+		r := diff.Join(diff.Review(tt.before, tt.after, options))
+		texts[name] = fmt.Sprintf("%s[exit code %d]\n", textOf(t, diff.WriteText, r), r.Exit)
+	}
+	golden.Cases(t, "testdata/traces.txt", texts)
+}
