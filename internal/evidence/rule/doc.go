@@ -8,6 +8,7 @@
 //   - work.go and costs.go: when one traced run does more than another
 //   - handwritten.go: the events that a codec inside of a hand-written method displaces
 //   - repeats.go: what repeated traces show that one cannot
+//   - untraced.go: what go test -benchmem confirms or rules out of a trace's allocations
 //   - samples.go: sampled allocations and times
 //
 // Each threshold stands beside its predicate, with its reason. Each predicate has one table test,

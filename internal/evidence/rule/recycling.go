@@ -31,16 +31,12 @@ func recyclesLess(before, after Work) bool {
 // stoppedRecycling reports whether every run of one side recycles less than every run of the other, and
 // the gap between their allocated bytes is more than half as wide as the range of either side.
 func stoppedRecycling(before, after []Work) bool {
-	var bytes Spread
 	for _, was := range before {
-		bytes.Before = append(bytes.Before, was.Amount)
 		if slices.ContainsFunc(after, func(is Work) bool { return !recyclesLess(was, is) }) {
 			return false
 		}
 	}
-	for _, is := range after {
-		bytes.After = append(bytes.After, is.Amount)
-	}
+	bytes := Spread{Before: amountsOf(before), After: amountsOf(after)}
 	r := bytes.rangesOf(ByBytes)
 	return r.gap() > r.width()/2
 }

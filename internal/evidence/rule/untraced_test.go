@@ -1,0 +1,33 @@
+package rule
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestUntracedLength(t *testing.T) {
+	table[int]{
+		"too quick to time": {UntracedLength(0), 10},
+		"slower":            {UntracedLength(100 * time.Millisecond), 5},
+		"slow":              {UntracedLength(time.Minute), 1},
+	}.check(t)
+}
+
+func TestWithUntraced(t *testing.T) {
+	none, eight := work(0, 0, 0), work(8, 0, 800)
+	with := func(found Change, after Work, runs int, untraced Amount) Change {
+		spread := Spread{Before: make([]Amount, runs), After: slices.Repeat([]Amount{untraced}, runs)}
+		return WithUntraced(found, []Work{none}, []Work{after}, spread)
+	}
+	more, larger := Change{By: ByCount, Rose: true}, Change{By: ByBytes, Rose: true}
+	table[Change]{
+		"a count that lasts":           {with(more, eight, 5, Amount{Count: 3}), Change{By: ByCount, Rose: true, IsConfirmed: true}},
+		"a count that fades":           {with(more, eight, 5, Amount{Count: 2}), more},
+		"bytes that last":              {with(larger, eight, 5, Amount{Bytes: 201}), Change{By: ByBytes, Rose: true, IsConfirmed: true}},
+		"bytes that fade":              {with(larger, eight, 5, Amount{Bytes: 200}), Change{}},
+		"a count that is rounded away": {with(more, eight, 5, Amount{Bytes: 201}), more},
+		"too few runs":                 {with(more, eight, 4, Amount{}), more},
+		"larger messages":              {with(more, eight.sized(2000), 5, Amount{Count: 8}), more},
+	}.check(t)
+}
