@@ -49,6 +49,7 @@ func TestWholeVerdicts(t *testing.T) {
 		"allocations: many fewer at an old line":   {handle(decode, work{"alloc", "box", 66, 3, 1584}), handle(decode, box)},
 		"allocations: some only become steady":     {handle(decode, uneven), handle(decode, work{"alloc", "fill", 22, 22, 704})},
 		"allocations: more bytes in a library":     {handle(decode), handle(decode, work{"alloc", "fill", 3, 0, 4000})},
+		"allocations: a library makes most":        {handle(decode, box, uneven), handle(decode, box, uneven, work{"alloc", "box check", 2, 2, 48}, work{"alloc", "fill check", 63, 0, 2016})},
 		"order: a small copy, a large allocation":  {handle(decode), handle(decode, header, window)},
 		"order: a large copy, a small allocation":  {handle(decode), handle(decode, box, work{"copy", "send", 1, 1, 4000})},
 		"order: both at one line":                  {handle(decode), handle(decode, work{"copy", "fill", 1, 1, 80}, window)},
