@@ -29,6 +29,20 @@ func (s *Scope) has(site string) bool {
 	return s == nil || slices.ContainsFunc(s.Functions, func(name string) bool { return strings.HasSuffix(site, "."+name) })
 }
 
+// firstEdited returns the first own function among some frames that the change is known to have edited, or "".
+func (s *Scope) firstEdited(frames []string, source verdict.Source) string {
+	if s == nil {
+		return ""
+	}
+	for _, frame := range frames {
+		function, line, _ := strings.Cut(frame, " ")
+		if _, isOwn := source.Texts[line]; isOwn && s.has(function) {
+			return function
+		}
+	}
+	return ""
+}
+
 // reportCaveats notes what a verdict on the traces of either side does not establish. Within a scope,
 // code that was not traced before the change either is only named.
 func (c *comparison) reportCaveats(scope *Scope) {
