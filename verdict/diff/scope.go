@@ -44,14 +44,16 @@ func (s *Scope) firstEdited(frames []string, source verdict.Source) string {
 }
 
 // reportCaveats notes what a verdict on the traces of either side does not establish. Within a scope,
-// code that was not traced before the change either is only named.
+// code that was not traced before the change either is only named. The benchmarks' own packages are not even
+// named: their copies and allocations are traced, and the headline says if no decode was counted.
 func (c *comparison) reportCaveats(scope *Scope) {
 	before, after := *c.Before.Record, *c.After.Record
 	if scope != nil {
 		for _, what := range after.Untraced {
-			if slices.Contains(before.Untraced, what) {
-				subject, _, _ := strings.Cut(what, " ")
-				c.note("not traced, and msgpath trace says why", subject)
+			subject, _, _ := strings.Cut(what, " ")
+			isOwn := slices.ContainsFunc(after.Runs, func(run verdict.Run) bool { return areNested(run.Package, subject) })
+			if slices.Contains(before.Untraced, what) && !isOwn {
+				c.note("not counted as a codec or hash, and msgpath trace says why", subject)
 			}
 		}
 		before.Untraced, after.Untraced = nil, lists.Except(after.Untraced, before.Untraced)
@@ -59,6 +61,11 @@ func (c *comparison) reportCaveats(scope *Scope) {
 	for _, note := range unique(slices.Concat(evidence.Caveats(before), evidence.Caveats(after))) {
 		c.note(note, "")
 	}
+}
+
+// areNested reports whether two import paths are equal, or one is below the other.
+func areNested(a, b string) bool {
+	return strings.HasPrefix(a+"/", b+"/") || strings.HasPrefix(b+"/", a+"/")
 }
 
 // addUpgrades gives each cause the changed dependencies that are in its call stacks.

@@ -15,6 +15,7 @@ func TestWholeVerdicts(t *testing.T) {
 	handle := func(works ...work) verdict.Record { return benchmark("Handle", 4000, works...) }
 	untraced := func(r verdict.Record, what ...string) verdict.Record {
 		r.Untraced = what
+		r.Runs[0].Package = "example.org/relay"
 		return r
 	}
 	// pooled lets a sync.Pool call the function "box".
@@ -28,6 +29,7 @@ func TestWholeVerdicts(t *testing.T) {
 	}
 	const (
 		ownCodec = "example.org/relay looks like a codec. To count it, add to the events of msgpath-trace.yaml: 'encode=example.org/relay.CompressBlock'"
+		library  = "example.org/fast looks like a codec. To count it, add to the events of msgpath-trace.yaml: 'decode=example.org/fast.Parse'"
 		misfit   = "decode=example.org/wire.Parse does not fit this version of its package"
 	)
 	var (
@@ -68,8 +70,8 @@ func TestWholeVerdicts(t *testing.T) {
 		"uncounted: one decode of two is gone":     {twice("Handle", 4000), once("Handle", 4000)},
 		"uncounted: the last decode is gone":       {handle(hash, decode), handle(hash)},
 		"untraced: the package of the named line":  {untraced(handle(hash), ownCodec), untraced(handle(hash, box), ownCodec)},
-		"untraced: a possible codec on both sides": {untraced(handle(decode), ownCodec), untraced(handle(decode), ownCodec)},
-		"untraced: a new possible codec":           {handle(hash), untraced(handle(hash), ownCodec)},
+		"untraced: a possible codec on both sides": {untraced(handle(decode), ownCodec, library), untraced(handle(decode), ownCodec, library)},
+		"untraced: a new possible codec":           {untraced(handle(decode)), untraced(handle(decode), library)},
 		"untraced: an event that does not fit":     {untraced(handle(decode), misfit), untraced(handle(decode), misfit)},
 		"work that varies":                         {repeats("copy", map[string]string{"log run": "223"}), repeats("copy", map[string]string{"log run": "323"})},
 		"larger messages":                          {once("Handle", 4000), once("Handle", 8000)},
