@@ -135,3 +135,14 @@ func (r Result) acceptable() (ids []string) {
 	}
 	return unique(ids)
 }
+
+// lastAcceptable returns the index of the statement that the entries for the settings follow, or -1. They are one
+// block, because YAML allows their key only once.
+func lastAcceptable(statements []Statement) int {
+	for i, s := range slices.Backward(statements) {
+		if s.Verdict == outcome.VerdictReview || s.Problem != nil && s.Problem.ID != "" {
+			return i
+		}
+	}
+	return -1
+}

@@ -64,7 +64,7 @@ func TestEqualQuestionsAreAskedOnce(t *testing.T) {
 		open("p.H", "a.go:4", "now returns bytes of b", "Is b reused?"),
 	}
 	const want = "REVIEW: the code at a.go:1 and a.go:4 now returns bytes of b; a.go:3 now sends bytes of b on out. Is b reused? " +
-		"REVIEW: a.go:2 now returns bytes of c. Is c reused? SAME"
+		"REVIEW: a.go:2 now returns bytes of c. Is c reused? To accept them"
 	for _, strict := range []bool{false, true} {
 		r := withCopies(Result{Equal: 1}, verdict.Aliasing{Copies: copies, Strict: strict})
 		text := strings.Join(strings.Fields(written(t, "txt", r)), " ")
@@ -188,6 +188,7 @@ func TestAcceptEntriesCanBePasted(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, pasted, _ := strings.Cut(out.String(), "give the reasons:\n")
+	pasted, _, _ = strings.Cut(pasted, "SAME: ")
 	var settings struct {
 		Accept []struct{ Finding, Reason string }
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence/accept"
 	"github.com/msgpath/msgpath/verdict/diff"
@@ -26,25 +27,24 @@ func (o Output) Write(w io.Writer, format string, r diff.Result) error {
 	case "csv":
 		return diff.WriteCSV(w, r)
 	}
-	// Package diff does not know the settings, so the entries that accept findings are written here.
-	var ids []string
-	r.Problems, r.Reviews = slices.Clone(r.Problems), slices.Clone(r.Reviews)
-	for _, problems := range [][]diff.Problem{r.Problems, r.Reviews} {
-		for i, p := range problems {
-			if p.ID != "" && !slices.Contains(ids, p.ID) {
-				ids = append(ids, p.ID)
-			}
-			problems[i].ID = ""
-		}
-	}
-	write, instructions := diff.WriteText, o.Accepted.Text(ids...)
+	write, instructions := diff.WriteText, accept.List.Text
 	if format == "markdown" {
-		write, instructions = diff.WriteMarkdown, o.Accepted.Markdown(ids...)
+		write, instructions = diff.WriteMarkdown, accept.List.Markdown
 	}
-	if err := write(w, r); err != nil || instructions == "" {
+	var text strings.Builder
+	if err := write(&text, r); err != nil {
 		return err
 	}
-	_, err := io.WriteString(w, "\n"+instructions)
+	var ids []string
+	for _, p := range slices.Concat(r.Problems, r.Reviews) {
+		if p.ID != "" && !slices.Contains(ids, p.ID) {
+			ids = append(ids, p.ID)
+		}
+	}
+	// Package diff does not know the settings, and has written the entries for a file that accepts nothing yet.
+	general := instructions(accept.List{}, ids...)
+	fitting := instructions(o.Accepted, ids...)
+	_, err := io.WriteString(w, strings.Replace(text.String(), general, fitting, 1))
 	return err
 }
 
