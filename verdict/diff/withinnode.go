@@ -2,6 +2,7 @@ package diff
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -55,6 +56,48 @@ func (c *comparison) settleMoves(p evidence.Pair, changes []Change) (settled []C
 		}
 	}
 	return settled, equal
+}
+
+// settleFormatOneMoves is [comparison.settleMoves] for traces of format 1: it joins what rose and fell of the same
+// event. Their call sites are functions, which a change may rename or split, so only the sum tells whether
+// there is more work.
+func settleFormatOneMoves(changes []Change, tolerance float64) (settled []Change) {
+	for _, kind := range event.All() {
+		sum := Change{}
+		var rises, falls []Change
+		for _, c := range changes {
+			if c.kind() != kind {
+				continue
+			}
+			sum.Place = verdict.Place{Series: c.Series, Node: "-", Site: "-", Event: c.Event}
+			if c.After > c.Before {
+				rises = append(rises, c)
+			} else {
+				falls = append(falls, c)
+			}
+			sum.Before += c.Before
+			sum.After += c.After
+			sum.Runs = max(sum.Runs, c.Runs)
+			sum.Of = c.Of
+		}
+		if len(rises) == 0 || len(falls) == 0 {
+			settled = append(settled, append(rises, falls...)...)
+			continue
+		}
+		about := rises
+		if sum.After < sum.Before {
+			about = falls
+		}
+		for _, c := range about {
+			sum.lines = append(sum.lines, c.lines...)
+		}
+		slices.Sort(sum.lines)
+		sum.lines = slices.Compact(sum.lines)
+		if math.Abs(sum.After-sum.Before) > tolerance {
+			settled = append(settled, sum)
+		}
+	}
+	return settled
 }
 
 // totalOver sums the changed sites of a node in each run, and reports whether their falls offset their rises. It

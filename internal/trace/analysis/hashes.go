@@ -38,7 +38,7 @@ func (f *file) isShapedHash(kind, symbol string) bool {
 // movesHashState reports whether a copy saves or restores the state of a hash, as a reused HMAC does twice for
 // each message.
 func (f *file) movesHashState(c *Chain) bool {
-	return c.moved && slices.ContainsFunc(c.Frames, func(frame Frame) bool {
+	return c.isMemmove && slices.ContainsFunc(c.Frames, func(frame Frame) bool {
 		symbol := plainSymbol(frame)
 		switch path.Ext(symbol) {
 		case ".MarshalBinary", ".AppendBinary", ".UnmarshalBinary":

@@ -125,7 +125,7 @@ func TestSteadyCount(t *testing.T) {
 		"three times":        {Chain{Event: "hash", Count: 300, Bytes: 300_000}, 300},
 		"an own copy":        {Chain{Event: "copy", Count: 100, Bytes: 100_000}, 100},
 		"a library's copy":   {Chain{Event: "copy", Count: 100, Bytes: 100_000, Library: true}, 0},
-		"a buffer's growth":  {Chain{Event: "copy", Count: 100, Bytes: 100_000, moved: true, Site: 1, Frames: []Frame{{Symbol: "runtime.growslice", pkg: "runtime"}}}, 0},
+		"a buffer's growth":  {Chain{Event: "copy", Count: 100, Bytes: 100_000, isMemmove: true, Site: 1, Frames: []Frame{{Symbol: "runtime.growslice", pkg: "runtime"}}}, 0},
 		"work before it all": {Chain{Event: "hash", Count: 100, Bytes: 100_000, Startup: true}, 0},
 	} {
 		test.chain.Frames = append(test.chain.Frames, own)
