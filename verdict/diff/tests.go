@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/evidence/outcome"
@@ -127,17 +126,4 @@ func (r Result) testStatements() (rises, falls []Statement) {
 		}
 	}
 	return rises, falls
-}
-
-const unreachedClause = "no compared benchmark was seen to enter a changed function"
-
-// unreached returns the sentence that takes the place of SAME in a result that is [Result.Unreached].
-func (r Result) unreached() string {
-	clauses := append([]string{unreachedClause}, r.Caveats...)
-	if r.Equal > 0 {
-		clauses = append(clauses, "unchanged elsewhere: "+r.same())
-	} else if r.Skipped != "" {
-		clauses = append(clauses, r.Skipped)
-	}
-	return strings.Join(clauses, "; ")
 }
