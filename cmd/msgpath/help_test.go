@@ -40,7 +40,7 @@ func TestHelpAfterEveryCommand(t *testing.T) {
 
 func TestHelpHasGroups(t *testing.T) {
 	for command, want := range map[string]string{
-		"":      `(?s)\nCommands:\n  check .*\n  bench .*\n  diff .*\n  gate .*\n\nMeasuring and results:\n  trace `,
+		"":      `(?s)\n +msgpath bench all  .*\n +msgpath check  .*\nCommands:\n  check .*\n  bench .*\n  diff .*\n  gate .*\n\nMeasuring and results:\n  trace `,
 		"bench": `(?s)<what> +micro: .*\nWorkload:\n +--messages.*\nChecks:\n.*--accept.*\nOutput:\n +--out.*\nProfiles:\n +--cpuprofile`,
 	} {
 		if text := help(t, strings.Fields(command+" --help")...); !regexp.MustCompile(want).MatchString(text) {
