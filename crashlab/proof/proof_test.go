@@ -15,7 +15,10 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(postgrestest.Main(m)) }
+func TestMain(m *testing.M) {
+	testutil.IsolateGit()
+	goleak.VerifyTestMain(postgrestest.Main(m))
+}
 
 // prepare returns a prover with a program of its own.
 func prepare(t *testing.T, o Options) *prover {

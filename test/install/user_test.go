@@ -91,8 +91,6 @@ func newUser(t *testing.T) shell {
 		"GOMODCACHE="+t.TempDir(), "GOCACHE="+ours.run(t, "go env GOCACHE"),
 		"GOPROXY=file://"+ours.run(t, "go env GOMODCACHE")+"/cache/download,"+ours.run(t, "go env GOPROXY"),
 		"GOFLAGS=-modcacherw -trimpath -ldflags=-w", "CGO_ENABLED=0", testutil.FastCompiler,
-		"GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1", "GIT_ALLOW_PROTOCOL=file",
-		"GIT_AUTHOR_NAME=test", "GIT_AUTHOR_EMAIL=test@example.org", "GIT_COMMITTER_NAME=test", "GIT_COMMITTER_EMAIL=test@example.org",
 	)
 	checkout := user.run(t, `git init -q --bare -b main "$CHECKOUT"; echo "$CHECKOUT"`)
 	ours.with("CHECKOUT="+checkout).run(t, `git -C "$CHECKOUT" fetch -q --no-tags "$PWD" HEAD:main`)

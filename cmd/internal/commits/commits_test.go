@@ -23,7 +23,10 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testutil.IsolateGit()
+	goleak.VerifyTestMain(m)
+}
 
 const program = `package main
 
@@ -52,7 +55,7 @@ func repository(t *testing.T, versions ...string) string {
 func git(t *testing.T, dir string, args ...string) string {
 	t.Helper()
 	testutil.NeedGit(t)
-	cmd := exec.CommandContext(t.Context(), "git", append([]string{"-c", "user.name=t", "-c", "user.email=t@example.org"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "git", args...)
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {

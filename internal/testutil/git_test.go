@@ -1,0 +1,39 @@
+package testutil
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// Each of these settings alone would fail the commit.
+func TestIsolateGit(t *testing.T) {
+	NeedGit(t)
+	home := t.TempDir()
+	dir := filepath.Join(home, "git")
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{
+		"config":     "[commit]\ngpgsign = true\n[gpg]\nprogram = false\n",
+		"ignore":     "*\n",
+		"attributes": "* working-tree-encoding=UTF-16\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("XDG_CONFIG_HOME", home)
+	t.Setenv("GIT_CONFIG_GLOBAL", filepath.Join(dir, "config"))
+	t.Setenv("GIT_CONFIG_SYSTEM", filepath.Join(dir, "config"))
+	t.Setenv("GIT_CONFIG_PARAMETERS", "malformed")
+	t.Setenv("GIT_DIR", filepath.Join(dir, "config"))
+
+	IsolateGit()
+	commit := exec.CommandContext(t.Context(), "sh", "-ec", "git init; git add .; git commit -m test")
+	commit.Dir = dir
+	if out, err := commit.CombinedOutput(); err != nil {
+		t.Errorf("%v:\n%s", err, out)
+	}
+}
