@@ -3,7 +3,6 @@ package postgres_test
 import (
 	"crypto/x509"
 	"encoding/pem"
-	"net"
 	"net/http/httptest"
 	"net/url"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // Anybody can get a certificate from a system root, so without a named root verify-ca must check the host name too.
@@ -46,10 +46,10 @@ func serveTLS(t *testing.T) (*url.URL, string) {
 		}
 	}
 	web := httptest.NewTLSServer(nil)
-	web.Close() // only its certificate and its free port are needed
+	web.Close() // only its certificate is needed
 	key, err := x509.MarshalPKCS8PrivateKey(web.TLS.Certificates[0].PrivateKey)
 	check(err)
-	address := web.Listener.Addr().(*net.TCPAddr)
+	address := testutil.ReservePort(t)
 
 	server, err := postgrestest.Options{Port: address.Port}.Launch(t.Context())
 	check(err)

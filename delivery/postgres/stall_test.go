@@ -3,7 +3,6 @@ package postgres_test
 import (
 	"context"
 	"errors"
-	"net"
 	"regexp"
 	"runtime"
 	"strings"
@@ -143,9 +142,7 @@ func TestVanishedWithinResult(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only servers on Linux have tcp_user_timeout")
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, errors.Join(err, free.Close()))
-	server, err := postgrestest.Options{Port: free.Addr().(*net.TCPAddr).Port}.Launch(t.Context())
+	server, err := postgrestest.Options{Port: testutil.ReservePort(t).Port}.Launch(t.Context())
 	check(t, err)
 	t.Cleanup(func() { check(t, server.Close()) })
 	a, other := viaPgx.start(t, regexp.MustCompile("host=[^&]*").ReplaceAllString(server.URL(), "host=127.0.0.1")), viaPgx.start(t, server.URL())

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"net"
 	"slices"
 	"syscall"
 	"testing"
@@ -36,9 +35,7 @@ func TestBrokerIsDown(t *testing.T) {
 	s.order(2)
 	s.await("SELECT count(*) = 2 FROM invoices")
 
-	_, port, err := net.SplitHostPort(s.broker)
-	check(t, err)
-	s.startBroker(port)
+	s.startBroker()
 	s.requireAnnounced(`{"order": 1}`, `{"order": 2}`)
 }
 

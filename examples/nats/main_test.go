@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/sqlite"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // TestMain runs the program itself in the processes that the tests start.
@@ -70,16 +72,17 @@ func manual(t *testing.T) string {
 type system struct {
 	*testing.T
 	dir             string
+	brokerPort      int
 	broker, address string // where server and program listen
 	server, program *exec.Cmd
 	db              *sql.DB
 	conn            *nats.Conn
 }
 
-// newSystem starts the manual's nats-server on a free port, and the program.
+// newSystem starts the manual's nats-server on a reserved port, and the program.
 func newSystem(t *testing.T) *system {
-	s := &system{T: t, dir: t.TempDir()}
-	s.startBroker("-1")
+	s := &system{T: t, dir: t.TempDir(), brokerPort: testutil.ReservePort(t).Port}
+	s.startBroker()
 	s.restart()
 	var err error
 	s.db, err = sqlite.Open(filepath.Join(s.dir, "billing.db"))
@@ -89,7 +92,7 @@ func newSystem(t *testing.T) *system {
 }
 
 // startBroker starts the manual's nats-server, and connects to it.
-func (s *system) startBroker(port string) {
+func (s *system) startBroker() {
 	server, err := exec.LookPath("nats-server")
 	if err != nil {
 		server, err = exec.LookPath("/usr/sbin/nats-server") // Debian's
@@ -99,7 +102,7 @@ func (s *system) startBroker(port string) {
 	}
 	check(s.T, err)
 	args := strings.Fields(regexp.MustCompile(`(?m)^nats-server ([^&\n]*)`).FindStringSubmatch(manual(s.T))[1])
-	s.server, s.broker = start(s.T, s.dir, "Listening for client connections on ", server, append(args, "-p", port)...)
+	s.server, s.broker = start(s.T, s.dir, "Listening for client connections on ", server, append(args, "-p", strconv.Itoa(s.brokerPort))...)
 	s.conn, err = nats.Connect(s.broker, nats.NoReconnect())
 	check(s.T, err)
 	s.Cleanup(s.conn.Close)

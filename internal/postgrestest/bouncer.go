@@ -16,9 +16,6 @@ import (
 	"github.com/msgpath/msgpath/internal/pgserver"
 )
 
-// errPortTaken means that another process has taken a free port before PgBouncer could.
-var errPortTaken = errors.New("the port is taken")
-
 // findBouncer returns the program pgbouncer.
 func findBouncer() (string, error) {
 	for _, name := range []string{"pgbouncer", "/usr/sbin/pgbouncer"} {
@@ -38,29 +35,9 @@ type bouncer struct {
 
 // startBouncer starts a bouncer and returns when it listens. settings are further lines of its
 // configuration. The caller closes it before s.
-func startBouncer(ctx context.Context, s *pgserver.Server, settings ...string) (b *bouncer, err error) {
-	for range 3 {
-		if b, err = tryBouncer(ctx, s, settings); !errors.Is(err, errPortTaken) {
-			break
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("start PgBouncer: %w", err)
-	}
-	return b, nil
-}
-
-func tryBouncer(ctx context.Context, s *pgserver.Server, settings []string) (*bouncer, error) {
+func startBouncer(ctx context.Context, s *pgserver.Server, address *net.TCPAddr, settings []string) (*bouncer, error) {
 	program, err := findBouncer()
 	if err != nil {
-		return nil, err
-	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	address := free.Addr().(*net.TCPAddr)
-	if err := free.Close(); err != nil {
 		return nil, err
 	}
 	config, err := configureBouncer(s, address.Port, settings)
@@ -101,9 +78,7 @@ func tryBouncer(ctx context.Context, s *pgserver.Server, settings []string) (*bo
 	case <-up:
 		return b, nil
 	case <-b.ended:
-		if err = errors.New("it ended"); strings.Contains(log.String(), "already in use") {
-			err = errPortTaken
-		}
+		err = errors.New("it ended")
 	case <-ctx.Done():
 		err = ctx.Err()
 	}

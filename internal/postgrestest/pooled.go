@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // Pooled starts a PgBouncer in transaction mode that ends with t, and returns the URL through it of a
@@ -15,9 +17,9 @@ func Pooled(t testing.TB, direct string, settings ...string) string {
 	shared.Lock()
 	server := shared.server
 	shared.Unlock()
-	bouncer, err := startBouncer(t.Context(), server, settings...)
+	bouncer, err := startBouncer(t.Context(), server, testutil.ReservePort(t), settings)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("start PgBouncer: %v", err)
 	}
 	t.Cleanup(bouncer.Close)
 	url, err := bouncer.URL(direct)
