@@ -35,16 +35,17 @@ func TestHarnessKeepsNoPayloads(t *testing.T) {
 	}
 	o := DefaultOptions()
 	o.Scenarios, o.Paths, o.Archive, o.Runs, o.Cold, o.WarmupMicro = []string{Micro}, []string{"zerocopy"}, Discard, 1, true, minSlice
+	const halfPayload = 65_000 / 2
 	held := func(messages int) float64 {
 		o.Messages = messages
 		r := mustRun(t, o)
-		if allocated := r.Sample(r.Runs[0], verdict.Allocated, 0); !(allocated < 10_000) {
+		if allocated := r.Sample(r.Runs[0], verdict.Allocated, 0); !(allocated < halfPayload) {
 			t.Errorf("%v bytes allocated per message: the harness is charged to the node", allocated)
 		}
 		return r.Sample(r.Runs[0], verdict.HeapBytes, 0) + r.Sample(r.Runs[0], verdict.LiveHeap, 0)
 	}
 	for _, o.WholeRuns = range []bool{false, true} {
-		if each := (held(600) - held(200)) / 400; each > 6500 != o.WholeRuns {
+		if each := (held(600) - held(200)) / 400; each > halfPayload != o.WholeRuns {
 			t.Errorf("whole runs %t: %.0f bytes held for each further message of 65 kB", o.WholeRuns, each)
 		}
 	}

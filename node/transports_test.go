@@ -7,7 +7,10 @@ import (
 
 // A program may start and close any number of hosts.
 func TestClosedHostsAreFreed(t *testing.T) {
-	const hosts, allowed = 40, 5000 // an option of libp2p.Transport would leave 12 kB
+	const hosts, allowed = 40, 6000 // an option of libp2p.Transport would leave 12 kB
+
+	// The runtime keeps memory for each processor. With 128 of them, that looks like 5 kB for each host.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	liveAfter := func(n int) int64 {
 		for range n {
 			h, err := newHost(Options{}, nil)

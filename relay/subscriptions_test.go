@@ -78,7 +78,7 @@ func TestDepartedPeersTakeLittleMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if each := (int64(heap()) - int64(before)) / peers; each > 5_000 {
+	if each := (int64(heap()) - int64(before)) / peers; each > maxPeerTopics*maxTopicLength/2 { // half of what the names would take
 		t.Errorf("%d bytes stay of each peer", each)
 	}
 	runtime.KeepAlive(a)

@@ -136,7 +136,7 @@ func TestMemory(t *testing.T) {
 	const n = 200_000
 	keys := randomKeys(n)
 	var s *Set
-	if got := allocated(func() { s = setOf(keys) }) / n; got > 42 {
+	if got := allocated(func() { s = setOf(keys) }) / n; got > 45 { // 41.4, and 50 with one more word for each key
 		t.Errorf("in ascending order: %.1f bytes a key", got)
 	}
 	if got := testing.AllocsPerRun(1000, func() {
@@ -162,7 +162,7 @@ func TestMemory(t *testing.T) {
 		t.Errorf("to take a snapshot and insert a key: %v allocations", got)
 	}
 	rand.New(rand.NewPCG(3, 4)).Shuffle(n, func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-	if got := allocated(func() { s = setOf(keys) }) / n; got > 65 {
+	if got := allocated(func() { s = setOf(keys) }) / n; got > 65 { // 60, and 72 with one more word
 		t.Errorf("in random order: %.1f bytes a key", got)
 	}
 }

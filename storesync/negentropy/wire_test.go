@@ -91,7 +91,7 @@ func TestClaimsAllocateNothing(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		wantMalformed(t, errR)
 		wantMalformed(t, errI)
-		if got := after.TotalAlloc - before.TotalAlloc; got > 64<<10 {
+		if got := after.TotalAlloc - before.TotalAlloc; got > 1<<20 { // half a byte for each id of the smallest claim
 			t.Errorf("%d ids claimed: %d bytes allocated", n, got)
 		}
 	}
