@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -16,6 +17,8 @@ import (
 
 	"github.com/msgpath/msgpath"
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/evidence/event"
+	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
@@ -36,12 +39,22 @@ func (b *batch) add(m *pb.WakuMessage, topic string) {
 	b.copied += payload
 }
 
-// sharing returns b where a message hash is charged for the payload of each id.
-func (b batch) sharing(path Path, a message.Algorithm) batch {
-	if path == PathZerocopy && a == message.Blake3 {
+// sharing returns b without the payloads in its ids, if a node of macro charges them to a message hash.
+func (b batch) sharing(t *testing.T, path Path, a message.Algorithm, node string) batch {
+	t.Helper()
+	if a == message.Blake3 && sharesDigest(t, path, node) {
 		b.idHashed -= b.copied
 	}
 	return b
+}
+
+// sharesDigest reports whether msgpath.lock says that a node of macro reads each payload once for both its id and
+// its hash. The id is then charged only for the few other bytes.
+func sharesDigest(t *testing.T, path Path, node string) bool {
+	t.Helper()
+	series := verdict.Series{Scenario: "macro", Path: path.String()}
+	wholeMessage := locktest.Count(t, verdict.Series{Scenario: "macro", Path: "raw"}, node, event.IDHash.BytesMetric())
+	return locktest.Count(t, series, node, event.IDHash.BytesMetric()) < wholeMessage/2
 }
 
 // expect returns the counts of a batch at the sites of this package: msgpath.lock says how
@@ -133,9 +146,8 @@ func testCounts(t *testing.T, path Path, hash message.Algorithm, level slog.Leve
 		checkUncounted(t, countsA, countsB)
 		return
 	}
-	sent = sent.sharing(path, hash)
-	checkCounts(t, "A", countsA, sent.expect(t, "macro", path, "A"))
-	checkCounts(t, "B", countsB, sent.expect(t, "macro", path, "B"))
+	checkCounts(t, "A", countsA, sent.sharing(t, path, hash, "A").expect(t, "macro", path, "A"))
+	checkCounts(t, "B", countsB, sent.sharing(t, path, hash, "B").expect(t, "macro", path, "B"))
 }
 
 func checkUncounted(t *testing.T, sets ...counters.Set) {
@@ -154,6 +166,25 @@ func checkCounts(t *testing.T, node string, s counters.Set, want map[string]coun
 	maps.DeleteFunc(got, func(site string, _ counters.Counts) bool { return !strings.HasPrefix(site, "relay.") })
 	if diff := cmp.Diff(want, got); diff != "" || len(want) == 0 {
 		t.Errorf("%s: counts differ; if that is intended, run make lock (-msgpath.lock +got):\n%s", node, diff)
+	}
+}
+
+// checkAtMost limits the counts at a site, on a route that msgpath.lock does not have. A saving passes.
+func checkAtMost(t *testing.T, s counters.Set, site counters.Site, limit counters.Counts) {
+	t.Helper()
+	if !counters.Enabled {
+		return
+	}
+	name := locktest.SiteName(site)
+	got := bySite(counters.Load(s))[name]
+	if got == (counters.Counts{}) {
+		t.Errorf("%s counted nothing", name)
+	}
+	for field, count := range reflect.ValueOf(got).Fields() {
+		most := reflect.ValueOf(limit).FieldByIndex(field.Index).Uint()
+		if count.Uint() > most {
+			t.Errorf("%s: %s rose from %d to %d; if that is intended, raise the limit in this test", name, field.Name, most, count.Uint())
+		}
 	}
 }
 

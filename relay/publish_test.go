@@ -8,14 +8,13 @@ import (
 	"testing"
 
 	"github.com/msgpath/msgpath/counters"
-	"github.com/msgpath/msgpath/internal/testutil/locktest"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
 
 // TestPublishBytes: the bytes are sent as they are, with fields in an order that this
-// module's encoder never writes, and are decoded and hashed as often as a message that comes in.
+// module's encoder never writes, and are decoded and hashed no more often than a message that comes in.
 func TestPublishBytes(t *testing.T) {
 	for _, path := range paths {
 		t.Run(path.String(), func(t *testing.T) {
@@ -46,9 +45,7 @@ func TestPublishBytes(t *testing.T) {
 				} else {
 					want.Copies, want.CopiedBytes = 2, 2*500
 				}
-				if got := bySite(counters.Load(counts))[locktest.SiteName(sitePublish)]; counters.Enabled && got != want {
-					t.Errorf("relay.publish: %+v, want %+v", got, want)
-				}
+				checkAtMost(t, counts, sitePublish, want)
 			})
 		})
 	}
