@@ -3,6 +3,7 @@ package sharing
 import (
 	"cmp"
 	"fmt"
+	"go/build"
 	"maps"
 	"os"
 	"path/filepath"
@@ -250,6 +251,21 @@ func Body(b []byte) []byte {
 +	return b // copy: b
 }
 `
+
+// The parser and the type checker know generic methods from Go 1.27 on. Before, only that method is left out.
+func TestGenericMethod(t *testing.T) {
+	atMethod, atReturn := "// asks: was not searched", ""
+	if slices.Contains(build.Default.ReleaseTags, "go1.27") {
+		atMethod, atReturn = "", "// copy: f.body"
+	}
+	checkMarks(t, changeOf(t, `-- f.go --
+package shapes
+type frame struct{ body []byte }
+func (f *frame) As[T any]() []byte { `+atMethod+`
+-	return append([]byte(nil), f.body...)
++	return f.body `+atReturn+`
+}`+removedCopy), Traces{})
+}
 
 func TestObstacles(t *testing.T) {
 	tests := map[string]string{
