@@ -1,6 +1,7 @@
 package sqlite_test
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -11,7 +12,13 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// An archive names its files by their real paths, and the temporary directory of macOS is behind a link.
+	if dir, err := filepath.EvalSymlinks(os.TempDir()); err == nil {
+		os.Setenv("TMPDIR", dir)
+	}
+	goleak.VerifyTestMain(m)
+}
 
 func open(t testing.TB, name string) *sqlite.Database {
 	t.Helper()

@@ -29,7 +29,7 @@ func TestCheckCommand(t *testing.T) {
 			env.Vars, env.Cd = append(env.Vars, checkFixture(t, env.WorkDir)...), filepath.Join(env.WorkDir, "repo")
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": scripttest.Exits, "checks": checks, "commit": commitAll},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": scripttest.Exits, "checks": checks, "commit": commitAll, "edit": edit},
 		Condition: func(name string) (bool, error) {
 			if name != "slow" {
 				return false, errors.New("unknown condition")
@@ -58,6 +58,14 @@ func commitAll(ts *testscript.TestScript, _ bool, _ []string) {
 	}
 	ts.Check(ts.Exec("git", "add", "-A"))
 	ts.Check(ts.Exec("git", "commit", "-q", "-m", "change"))
+}
+
+// edit SCRIPT FILE… edits files with sed, whose own flag for that differs between Linux and macOS.
+func edit(ts *testscript.TestScript, _ bool, args []string) {
+	for _, file := range args[1:] {
+		ts.Check(ts.Exec("sed", args[0], file))
+		ts.Check(os.WriteFile(ts.MkAbs(file), []byte(ts.ReadFile("stdout")), 0o644))
+	}
 }
 
 // checks CODE ARGS… runs msgpath-check and wants its exit code. It must leave no temporary file,
