@@ -16,6 +16,7 @@ import (
 	"github.com/msgpath/msgpath/delivery/postgres"
 	"github.com/msgpath/msgpath/delivery/sqlite"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/scripttest"
 )
 
@@ -53,6 +54,7 @@ func runDeliveryScript(t *testing.T, database, shown string) {
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("DATABASE", database)
 			e.Setenv("SHOWN", shown)
+			e.Setenv("REFUSED", testutil.ReservePort(t).String())
 			return nil
 		},
 	})

@@ -48,6 +48,7 @@ func TestScripts(t *testing.T) {
 	}
 	testscript.Run(t, testscript.Params{
 		Setup: func(env *testscript.Env) error {
+			env.Vars = append(env.Vars, testutil.IsolateGit()...)
 			// Scripts compare the live relay only with LOCK. One that needs certain counts reads FROZEN.
 			env.Setenv("LOCK", filepath.Join(root, "msgpath.lock"))
 			env.Setenv("FROZEN", filepath.Join(root, "docs", "examples", "before.json"))
