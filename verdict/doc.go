@@ -12,7 +12,7 @@
 // Sums, medians and percentages are computed on demand and never stored.
 //
 // [Read] accepts the results of msgpath bench, lock files, traces, CSV, and the output of any go test -bench.
-// The "published baseline" is the benchmark result that logos-delivery has published. A trace has one of three
+// The "published baseline" is the benchmark result that logos-delivery has published. A trace has one of four
 // format versions, called format 1 to 4.
 //
 // The package measures nothing and starts no goroutine. Of msgpath's own relay, it knows only the names of the
