@@ -41,6 +41,8 @@ const (
 	first Kind = iota
 	second
 )
+
+var _ Codec = (*frame)(nil)
 `
 	const output = `# example.org/shop/codec [example.org/shop/codec.test]
 ./frame_test.go:4:2: "bytes" imported and not used
@@ -56,6 +58,7 @@ codec/frame_test.go:6:2: no required module provides package example.org/shop/fr
 ./frame_test.go:23:12: undefined: Pool
 ./frame_test.go:25:19: undefined: Pool
 ./frame_test.go:29:8: undefined: Kind
+./frame_test.go:33:7: undefined: Codec
 `
 	want := strings.NewReplacer(
 		`"bytes"`, `_ "bytes"`,
@@ -63,7 +66,7 @@ codec/frame_test.go:6:2: no required module provides package example.org/shop/fr
 		"{\n\tmaxBody()\n}", stubBody+"\n\n",
 		"{ return maxBody() }", stubBody,
 		"{ return nil }", stubBody,
-		"var limit = maxBody()", "",
+		"var _ Codec = (*frame)(nil)", "",
 		"cases = []Pool{}", "",
 		"const (\n\tfirst Kind = iota\n\tsecond\n)", "\n\n\n",
 	).Replace(source)
@@ -75,6 +78,8 @@ codec/frame_test.go:6:2: no required module provides package example.org/shop/fr
 		{source, output, want},
 		{want, inSignature, withoutHelper},
 		{withoutHelper, inSignature, withoutHelper}, // which ends the builds
+		{want, "./frame_test.go:18:23: undefined: Size", want},
+		{want, "./frame_test.go:18:9: undefined: frame", strings.Replace(want, "func (f frame) size() int "+stubBody, "", 1)},
 	} {
 		file, err := edit.Parse("frame_test.go", []byte(round.text))
 		if err != nil {
