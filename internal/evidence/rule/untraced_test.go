@@ -27,6 +27,7 @@ func TestWithUntraced(t *testing.T) {
 		"bytes that last":              {with(larger, eight, 5, Amount{Bytes: 201}), Change{By: ByBytes, Rose: true, IsConfirmed: true}},
 		"bytes that fade":              {with(larger, eight, 5, Amount{Bytes: 200}), Change{}},
 		"a count that is rounded away": {with(more, eight, 5, Amount{Bytes: 201}), more},
+		"a byte that is rounded away":  {with(more, work(0.95, 0, 0.95), 5, Amount{}), more},
 		"too few runs":                 {with(more, eight, 4, Amount{}), more},
 		"larger messages":              {with(more, eight.sized(2000), 5, Amount{Count: 8}), more},
 	}.check(t)
