@@ -141,10 +141,16 @@ func TestPerOp(t *testing.T) {
 			nodes.Wait()
 		}},
 		{"a Set for each goroutine of RunParallel", 1, func(b *testing.B) {
-			b.SetParallelism(4)
+			const perProcessor = 4
+			b.SetParallelism(perProcessor)
+			// A goroutine that starts after the work would reset the timer, and b.N would grow to a billion.
+			var started sync.WaitGroup
+			started.Add(perProcessor * runtime.GOMAXPROCS(0))
 			b.RunParallel(func(pb *testing.PB) {
 				set := counters.New()
 				defer counterstest.PerOp(b, set)()
+				started.Done()
+				started.Wait()
 				for pb.Next() {
 					work(set)
 				}
