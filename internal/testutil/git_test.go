@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -35,5 +36,24 @@ func TestIsolateGit(t *testing.T) {
 	commit.Dir = dir
 	if out, err := commit.CombinedOutput(); err != nil {
 		t.Errorf("%v:\n%s", err, out)
+	}
+}
+
+// The go command reruns a cached test when a file in its log has changed, and git status changes .git.
+func TestIsolateGitKeepsTestsCached(t *testing.T) {
+	NeedGit(t)
+	name := filepath.Join(t.TempDir(), "log")
+	test := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestIsolateGit$", "-test.testlogfile="+name)
+	if out, err := test.CombinedOutput(); err != nil {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+	log, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(log)) {
+		if strings.HasPrefix(line, "stat ") && strings.HasSuffix(line, ".git\n") {
+			t.Errorf("the test's result depends on: %s", line)
+		}
 	}
 }
