@@ -8,5 +8,7 @@
 // before, Linux stops the server; its folder then stays in the directory for
 // temporary files.
 //
+// If the folder's path is too long for a socket, the socket gets a second private folder, in /tmp.
+//
 // These servers are for data that may be lost: without Options.Sync nothing is fsynced.
 package pgserver

@@ -1,7 +1,6 @@
 package pgserver_test
 
 import (
-	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -19,9 +18,7 @@ func TestOptions(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if dir := connect(t, s.URL()).Config().Host; filepath.Dir(dir) != folder {
-		t.Errorf("it runs in %s, want a folder in %s", dir, folder)
-	}
+	requireDataIn(t, s.URL(), folder)
 	var backend int
 	if err := connect(t, s.URL()).QueryRow(t.Context(), "SELECT pg_backend_pid()").Scan(&backend); err != nil {
 		t.Fatal(err)

@@ -46,6 +46,9 @@ func TestServerDiesWithProcess(t *testing.T) {
 		url, _ = strings.CutPrefix(lines.Text(), "url ")
 	}
 	conn := connect(t, url)
+	if sockets := conn.Config().Host; strings.HasPrefix(sockets, "/tmp/msgpath-") {
+		defer os.RemoveAll(sockets) // the killed process cannot
+	}
 	if err := binary.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}

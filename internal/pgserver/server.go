@@ -18,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/msgpath/msgpath/internal/procgroup"
+	"github.com/msgpath/msgpath/internal/socketdir"
 )
 
 // Options say how a server runs. The zero value holds the defaults.
@@ -38,6 +39,9 @@ const role = "msgpath"
 // passwordFile in a server's folder has the password of role.
 const passwordFile = "password"
 
+// longestSocket is the name of the socket of a server with the highest port.
+const longestSocket = ".s.PGSQL.65535"
+
 // startTimeout bounds the wait for a server to answer or to end.
 const startTimeout = time.Minute
 
@@ -45,7 +49,8 @@ const startTimeout = time.Minute
 type Server struct {
 	options  Options
 	binaries string   // folder
-	dir      string   // data, socket, log
+	dir      string   // data, log
+	sockets  string   // folder of the socket; inside dir, unless that path is too long
 	owner    *account // user of the server; nil: that of this process
 	password string
 
@@ -78,10 +83,11 @@ func (o Options) prepare(ctx context.Context) (*Server, error) {
 	if s.dir, err = os.MkdirTemp(o.Folder, "msgpath-postgres-"); err != nil {
 		return s, err
 	}
-	if s.owner != nil {
-		if err := os.Chown(s.dir, int(s.owner.uid), int(s.owner.gid)); err != nil {
-			return s, err
-		}
+	if s.sockets, err = socketdir.Make(s.dir, longestSocket); err != nil {
+		return s, err
+	}
+	if err := errors.Join(s.chown(s.sockets), s.chown(s.dir)); err != nil {
+		return s, err
 	}
 	if o.Template == "" {
 		return s, s.initialise(ctx)
@@ -108,7 +114,7 @@ func (s *Server) initialise(ctx context.Context) error {
 	return nil
 }
 
-// Dir returns the server's folder, which has its socket and its data.
+// Dir returns the server's folder, which has its data and its log.
 func (s *Server) Dir() string { return s.dir }
 
 // Data returns PostgreSQL's data directory.
@@ -143,7 +149,7 @@ func (s *Server) Start(ctx context.Context) error {
 	if s.options.Sync {
 		sync = "on"
 	}
-	args := []string{"-D", s.Data(), "-k", s.dir, "-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100"}
+	args := []string{"-D", s.Data(), "-k", s.sockets, "-c", "listen_addresses=", "-c", "fsync=" + sync, "-c", "max_connections=100"}
 	if s.options.Port != 0 {
 		args = append(args, "-h", "127.0.0.1", "-p", strconv.Itoa(s.options.Port))
 	}
@@ -208,7 +214,7 @@ func (s *Server) URL() string { return s.url("postgres") }
 func (s *Server) url(database string) string {
 	u := url.URL{
 		Scheme: "postgres", User: url.UserPassword(role, s.password), Path: "/" + database,
-		RawQuery: url.Values{"host": {s.dir}}.Encode(),
+		RawQuery: url.Values{"host": {s.sockets}}.Encode(),
 	}
 	if s.options.Port != 0 {
 		u.RawQuery += "&port=" + strconv.Itoa(s.options.Port)
@@ -240,8 +246,16 @@ func (s *Server) Stop() error { return s.End(syscall.SIGINT) }
 
 // WriteFile writes a file that only the server's user can read.
 func (s *Server) WriteFile(name, text string) error {
-	if err := os.WriteFile(name, []byte(text), 0o600); err != nil || s.owner == nil {
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		return err
+	}
+	return s.chown(name)
+}
+
+// chown gives a file to the server's user.
+func (s *Server) chown(name string) error {
+	if s.owner == nil {
+		return nil
 	}
 	return os.Chown(name, int(s.owner.uid), int(s.owner.gid))
 }
@@ -263,11 +277,11 @@ func (s *Server) End(how os.Signal) error {
 	}
 }
 
-// Close ends the server, if it runs, and removes its folder. A second Close returns nil.
+// Close ends the server, if it runs, and removes its folders. A second Close returns nil.
 func (s *Server) Close() error {
 	err := s.End(syscall.SIGQUIT)
 	if s.dir != "" {
-		err = errors.Join(err, os.RemoveAll(s.dir))
+		err = errors.Join(err, os.RemoveAll(s.sockets), os.RemoveAll(s.dir))
 		s.dir = ""
 	}
 	return err

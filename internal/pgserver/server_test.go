@@ -2,7 +2,11 @@ package pgserver_test
 
 import (
 	"context"
+	"errors"
+	"io/fs"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -29,6 +33,43 @@ func keep(t *testing.T, url string) {
 	t.Helper()
 	if _, err := connect(t, url).Exec(t.Context(), "CREATE TABLE kept AS SELECT 7 AS n"); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// requireDataIn checks that the server at url has made its own folder in parent.
+func requireDataIn(t *testing.T, url, parent string) {
+	t.Helper()
+	var data string
+	if err := connect(t, url).QueryRow(t.Context(), "SHOW data_directory").Scan(&data); err != nil {
+		t.Fatal(err)
+	}
+	if dir := filepath.Dir(data); filepath.Dir(dir) != parent {
+		t.Errorf("it runs in %s, want a folder in %s", dir, parent)
+	}
+}
+
+// Only the socket leaves a long TMPDIR, because a benchmark measures the disk that has the data.
+func TestLongTMPDIR(t *testing.T) {
+	postgrestest.Require(t)
+	long := filepath.Join(shareable(t), strings.Repeat("x", 100))
+	if err := errors.Join(os.Mkdir(long, 0o700), os.Chmod(long, 0o755)); err != nil { // with any umask
+		t.Fatal(err)
+	}
+	t.Setenv("TMPDIR", long)
+	s, err := postgrestest.Options{}.Launch(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	requireDataIn(t, s.URL(), long)
+	folders := []string{s.Dir(), connect(t, s.URL()).Config().Host}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range folders {
+		if _, err := os.Stat(folder); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s is left behind: %v", folder, err)
+		}
 	}
 }
 

@@ -107,7 +107,7 @@ auth_type = scram-sha-256
 auth_file = %s
 pool_mode = transaction
 %s
-`, s.Dir(), cmp.Or(server.Query().Get("port"), "5432"), port, users, strings.Join(settings, "\n")),
+`, server.Query().Get("host"), cmp.Or(server.Query().Get("port"), "5432"), port, users, strings.Join(settings, "\n")),
 	} {
 		if err := s.WriteFile(name, text); err != nil {
 			return "", err

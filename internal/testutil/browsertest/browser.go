@@ -12,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // inspect opens all of the page and returns a list of what is wrong with it.
@@ -39,10 +40,11 @@ func Start(t *testing.T) context.Context {
 		}
 		t.Skip("NOT CHECKED IN A BROWSER: Chromium is not in PATH")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // seconds, where no other test is running
+	tmp := testutil.SocketDir(t, ".org.chromium.Chromium.random/SingletonSocket") // Chromium makes this in TMPDIR
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)                // seconds, where no other test is running
 	t.Cleanup(cancel)
 	ctx, stop := chromedp.NewExecAllocator(ctx, append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(program), chromedp.UserDataDir(t.TempDir()), chromedp.NoSandbox, chromedp.DisableGPU)...)
+		chromedp.ExecPath(program), chromedp.Env("TMPDIR="+tmp), chromedp.UserDataDir(t.TempDir()), chromedp.NoSandbox, chromedp.DisableGPU)...)
 	t.Cleanup(stop)
 	ctx, closeTab := chromedp.NewContext(ctx)
 	t.Cleanup(closeTab)

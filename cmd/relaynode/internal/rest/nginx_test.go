@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // nginxConfig has a plain proxy_pass. HTTP/1.0 towards the node is the default of nginx 1.22.
@@ -37,11 +39,7 @@ func (a *api) behindNginx() {
 	} else if err != nil {
 		t.Skipf("NOT CHECKED THROUGH NGINX: %v", err)
 	}
-	dir, err := os.MkdirTemp("", "nginx") // t.TempDir can be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := testutil.SocketDir(t, "socket")
 	socket := filepath.Join(dir, "socket")
 	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), fmt.Appendf(nil, nginxConfig, socket, a.web.URL), 0o600); err != nil {
 		t.Fatal(err)
