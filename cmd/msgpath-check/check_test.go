@@ -17,11 +17,14 @@ import (
 
 	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/scripttest"
+	"github.com/msgpath/msgpath/internal/testutil/tracetest"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
 // TestCheckCommand runs testdata/check. Each script begins in a small module without a repository.
 func TestCheckCommand(t *testing.T) {
 	testutil.NeedGit(t)
+	tracetest.Precompile(t, "msgpath-check", instrument.Config{}, "testing", tracetest.TestDeps)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/check",
 		RequireExplicitExec: true,

@@ -18,6 +18,7 @@ import (
 	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/testutil/tracetest"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
@@ -107,6 +108,11 @@ func resultWith(t testing.TB, c *change.Change, o Options) diff.Result {
 // line that a sentence must begin with, and "use" marks the lines that it may name as the use.
 func TestShapes(t *testing.T) {
 	needLinux(t)
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	tracetest.Precompile(t, self, instrument.Config{}, "testing", tracetest.TestDeps)
 	tests := []struct{ name, examined string }{
 		{"quick", `^ran 1 test and 0 benchmarks of 1 package; 5 findings: 1 unsafe, 2 to review, 2 only read during calls ` +
 			`\(wire.go:28 now passes the caller's packet to equal; wire.go:30 now passes the caller's packet to hasPrefix\)$`},

@@ -1,0 +1,2 @@
+// Package tracetest prepares the build cache for tests that build traced programs.
+package tracetest

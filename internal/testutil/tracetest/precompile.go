@@ -1,0 +1,40 @@
+package tracetest
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/lockedfile"
+
+	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/testutil"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
+)
+
+// TestDeps is the package that every test binary imports besides testing.
+const TestDeps = "testing/internal/testdeps"
+
+// Precompile compiles packages of the standard library, and so the runtime, for tracing with config.
+// The program tool must handle [instrument.ToolCommand].
+//
+// Go commands share no work in progress, so parallel tests would each compile those packages. Callers
+// take turns, also across processes, and all but the first find the result in the build cache.
+func Precompile(t testing.TB, tool string, config instrument.Config, packages ...string) {
+	t.Helper()
+	cache, err := command.Text(t.Context(), "", nil, "go", "env", "GOCACHE")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unlock, err := lockedfile.MutexAt(filepath.Join(cache, "msgpath-tests.lock")).Lock()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unlock()
+
+	env := []string{config.Environment(), testutil.FastCompiler, "GOFLAGS=", "GOWORK=off"}
+	build := []string{"go", "build", fmt.Sprintf("-toolexec='%s' %s", tool, instrument.ToolCommand)}
+	if _, err := command.Output(t.Context(), t.TempDir(), env, append(build, packages...)...); err != nil {
+		t.Fatal(err)
+	}
+}
