@@ -90,7 +90,7 @@ func newUser(t *testing.T) shell {
 		"CHECKOUT="+t.TempDir(), "XDG_CACHE_HOME="+t.TempDir(), "GOBIN="+bin, "PATH="+bin+":"+os.Getenv("PATH"),
 		"GOMODCACHE="+t.TempDir(), "GOCACHE="+ours.run(t, "go env GOCACHE"),
 		"GOPROXY=file://"+ours.run(t, "go env GOMODCACHE")+"/cache/download,"+ours.run(t, "go env GOPROXY"),
-		"GOFLAGS=-modcacherw -trimpath -ldflags=-w", "CGO_ENABLED=0", testutil.FastCompiler,
+		"GOFLAGS=-modcacherw -trimpath -ldflags=-w", "CGO_ENABLED=0", "CDPATH=", testutil.FastCompiler,
 	)
 	checkout := user.run(t, `git init -q --bare -b main "$CHECKOUT"; echo "$CHECKOUT"`)
 	ours.with("CHECKOUT="+checkout).run(t, `git -C "$CHECKOUT" fetch -q --no-tags "$PWD" HEAD:main`)

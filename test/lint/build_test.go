@@ -1,0 +1,42 @@
+package lint
+
+import (
+	"strings"
+	"testing"
+)
+
+// compiles250 stands in for a go command that has 250 packages to compile. It fails with $ERROR, if that is set.
+const compiles250 = `packages() { printf 'example.org/p%d\n' {1..250}; }
+	[[ $1 == list ]] && { packages; exit; }
+	[[ $2 == -v ]] && packages >&2
+	[[ $ERROR ]] && { printf %s "$ERROR" >&2; exit 1; }
+	mkdir -p bin; cp "$0" bin/msgpath`
+
+func TestFirstBuildShowsProgress(t *testing.T) {
+	t.Parallel()
+	s := stub(t, "go", compiles250)
+	const want = `building bin/msgpath, which takes a few minutes with an empty build cache
+compiled 100 of 250 packages
+compiled 200 of 250 packages
+`
+	if out, _, err := s.run(t, "make bin/msgpath"); err != nil || out != want {
+		t.Errorf("first build: %v\n%s\nwant:\n%s", err, out, want)
+	}
+	if out, calls, err := s.run(t, "make bin/msgpath"); err != nil || out != "" || len(calls) != 1 {
+		t.Errorf("second build: error %v, output %q and calls %q, want one silent call", err, out, calls)
+	}
+}
+
+func TestBuildShowsErrors(t *testing.T) {
+	t.Parallel()
+	s := stub(t, "go", compiles250)
+	const message = "# example.org/p7\np7/a.go:3:9: too many return values\n\thave (number)\nKilled"
+	for _, build := range []string{"first", "later"} {
+		if out, _, err := s.run(t, "make bin/msgpath", "ERROR="+message); err == nil || !strings.Contains(out, message) {
+			t.Errorf("%s build: error %v, want a failure with the compiler's message:\n%s", build, err, out)
+		}
+		if out, _, err := s.run(t, "make bin/msgpath"); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+}
