@@ -2,8 +2,10 @@ package main
 
 import (
 	"bytes"
+	"encoding/csv"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/msgpath/msgpath/internal/testutil/golden"
+	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/report"
 )
 
@@ -77,6 +80,59 @@ func excerpt(t *testing.T, text string, numbers []string) string {
 		chosen = append(chosen, all[n-1])
 	}
 	return strings.Join(chosen, "\n\n") + "\n"
+}
+
+// shownCSV is the README's excerpt of bench.csv. Its header selects the columns.
+var shownCSV = regexp.MustCompile("(?s)```csv\n([^\n]*)\n.*?```")
+
+// The excerpt has the totals of the committed baseline's first macro run, on two paths.
+func TestReadmeShowsBaselineCSV(t *testing.T) {
+	readme := readPage(t, "README.md")
+	block := shownCSV.FindStringSubmatch(readme)
+	if block == nil {
+		t.Fatal("the README shows no CSV")
+	}
+	header, rows := baselineCSV(t)
+	cells := func(row []string, columns string) string {
+		var chosen []string
+		for name := range strings.SplitSeq(columns, ",") {
+			i := slices.Index(header, name)
+			if i < 0 {
+				t.Fatalf("bench.csv has no column %q", name)
+			}
+			chosen = append(chosen, row[i])
+		}
+		return strings.Join(chosen, ",")
+	}
+
+	columns := block[1]
+	want := "```csv\n" + columns + "\n"
+	for _, key := range []string{"macro,baseline,all", "macro,zerocopy,all"} {
+		i := slices.IndexFunc(rows, func(row []string) bool { return cells(row, "scenario,path,role") == key })
+		if i < 0 {
+			t.Fatalf("the baseline has no row %s", key)
+		}
+		want += cells(rows[i], columns) + "\n"
+	}
+	golden.Equal(t, "../../README.md", []byte(strings.Replace(readme, block[0], want+"```", 1)))
+}
+
+// baselineCSV returns the bench.csv of the committed baseline.
+func baselineCSV(t *testing.T) (header []string, rows [][]string) {
+	t.Helper()
+	baseline, err := readRuns([]string{"../../docs/benchmarks/baseline.json"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text bytes.Buffer
+	if err := verdict.WriteCSV(&text, baseline); err != nil {
+		t.Fatal(err)
+	}
+	table, err := csv.NewReader(&text).ReadAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table[0], table[1:]
 }
 
 // The inbox reports are what the current generator makes of the committed results.

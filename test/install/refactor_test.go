@@ -27,25 +27,27 @@ func testRefactor(t *testing.T, user shell) {
 	commands, shown := section[1], section[2]
 	user.run(t, `sed -i 's/bench all --accept/& --runs 2/' Makefile; git commit -qam 'Run the benchmark twice'`)
 
-	// Once the relay has the example's saving, the patch has nothing to change. A lock without it stands in.
 	hasSaving := !strings.Contains(read(t, user.dir, "msgpath.lock"), savedWork)
-	if hasSaving {
-		user.run(t, "echo '"+savedWork+"' >>msgpath.lock; git commit -qam 'Forget the saving'")
-	} else if out, code := user.try(t, "git apply --check "+examplePatch); code != 0 {
+	if out, code := user.try(t, "git apply --check "+examplePatch); code != 0 && !hasSaving {
 		t.Fatalf("the README's example no longer matches the relay: adapt %s\n%s", examplePatch, out)
 	}
 
+	edited := false
 	for command := range strings.Lines(commands) {
 		switch {
-		case strings.HasPrefix(command, "git apply") && hasSaving:
-			t.Logf("the relay has the saving of %s, so the README needs a new example", examplePatch)
-		case strings.HasPrefix(command, "make counts"):
-			user.run(t, "! "+command, "^BETTER: ", "run make lock")
-		case strings.HasPrefix(command, "make bench-msgpath"):
-			out := varying.ReplaceAllString(user.run(t, command, `^Acceptance: PASS.*BETTER: .*run make lock\z`), "")
-			if want := varying.ReplaceAllString(shown, ""); !strings.Contains(out, want) {
-				t.Errorf("the benchmark does not print what the README shows:\n%s\ngot:\n%s", want, out)
+		case strings.HasPrefix(command, "git apply"):
+			if hasSaving {
+				// The patch has nothing to change. A lock without the saving stands in.
+				t.Logf("the relay has the saving of %s, so the README needs a new example", examplePatch)
+				command = "echo '" + savedWork + "' >>msgpath.lock; git commit -qam 'Forget the saving'"
 			}
+			user.run(t, command)
+			user.run(t, "! make counts", "^BETTER: ", "run make lock")
+			edited = true
+		case strings.HasPrefix(command, "make bench-msgpath") && edited:
+			user.run(t, command, `^Acceptance: PASS.*BETTER: .*run make lock\z`)
+		case strings.Contains(command, "msgpath diff") && !hasSaving:
+			matchShown(t, user.run(t, command), shown)
 		default:
 			user.run(t, command)
 		}
@@ -59,5 +61,18 @@ func testRefactor(t *testing.T, user shell) {
 		`relay/digest.go:1: hash not counted`, "^Acceptance: FAIL .*criterion 6 failed", "^exit 1$")
 	if strings.Contains(out, "make lock") {
 		t.Errorf("a failed run advises recording its counts:\n%s", out)
+	}
+}
+
+// matchShown checks that a command's output has each line that the README shows of it.
+func matchShown(t *testing.T, out, shown string) {
+	t.Helper()
+	normalize := func(text string) string {
+		return strings.Join(strings.Fields(varying.ReplaceAllString(text, "")), " ")
+	}
+	for line := range strings.Lines(shown) {
+		if !strings.Contains(normalize(out), normalize(line)) {
+			t.Errorf("the README shows %q, but the command prints:\n%s", line, out)
+		}
 	}
 }
