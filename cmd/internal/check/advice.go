@@ -13,6 +13,19 @@ import (
 	"github.com/msgpath/msgpath/verdict/diff"
 )
 
+// offerAcceptance says how the failing rises can pass.
+func (j *judgement) offerAcceptance(causes []diff.Cause) {
+	rises := slices.DeleteFunc(slices.Clone(causes), func(c diff.Cause) bool { return c.Better })
+	if len(rises) == 0 {
+		return
+	}
+	alternative := ""
+	if !slices.ContainsFunc(rises, func(c diff.Cause) bool { return !failsForAllocations(c) }) {
+		alternative = `; to let all allocations pass, write "allocations: advisory" into ` + trace.SettingsFile
+	}
+	j.note("to accept an intended rise, run %s --update and commit %s%s", j.Name, lockFile, alternative)
+}
+
 func (j *judgement) offerRemoval() {
 	j.note("to record a removed or renamed benchmark, run %s --update and commit %s", j.Name, lockFile)
 }

@@ -1,0 +1,47 @@
+package diff_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/msgpath/msgpath/internal/evidence"
+	"github.com/msgpath/msgpath/internal/evidence/rule"
+	"github.com/msgpath/msgpath/verdict"
+	"github.com/msgpath/msgpath/verdict/diff"
+)
+
+// unseenByBenchmem returns traced allocations, with untraced runs that have none.
+func unseenByBenchmem(stacks map[string]string) verdict.Record {
+	r := repeats("alloc", stacks)
+	r.Samples = evidence.UntracedSamples(r.Runs[0].Series, make([]rule.Amount, rule.RunsPerSide))
+	return r
+}
+
+func TestBenchmemExcusesOnlyOldLines(t *testing.T) {
+	before := unseenByBenchmem(map[string]string{"get run": "00000"})
+	for name, tt := range map[string]struct {
+		after map[string]string
+		exit  int
+		says  string
+	}{
+		"an old line":         {map[string]string{"get run": "11111"}, 0, "not with -benchmem, as when a longer queue fills: shop.go:1"},
+		"an old line moves":   {map[string]string{"add run": "00000", "get run": "11111"}, 0, "fills: shop.go:2"},
+		"an edited line":      {map[string]string{"new run": "11111"}, 1, "WORSE: shop.go:1 allocates"},
+		"a new call":          {map[string]string{"get run": "00000", "get send": "11111"}, 1, "WORSE: shop.go:3 allocates"},
+		"an old and a new one": {map[string]string{"get run": "11111", "new run": "11111"}, 1, "WORSE: shop.go:2 allocates"},
+	} {
+		r := diff.Review(before, unseenByBenchmem(tt.after), diff.Options{StrictAllocs: true})
+		text := strings.Join(strings.Fields(textOf(t, diff.WriteText, r)), " ")
+		if r.Exit != tt.exit || !strings.Contains(text, tt.says) {
+			t.Errorf("%s: want exit code %d and %q, got %d and %s", name, tt.exit, tt.says, r.Exit, text)
+		}
+	}
+}
+
+func TestBenchmemLeavesAnAdvisoryRiseOnANewLine(t *testing.T) {
+	before := unseenByBenchmem(map[string]string{"get run": "00000"})
+	after := unseenByBenchmem(map[string]string{"new run": "11111"})
+	if r := diff.Review(before, after, diff.Options{}); r.Verdict != "COSTLIER" {
+		t.Errorf("got %s", textOf(t, diff.WriteText, r))
+	}
+}
