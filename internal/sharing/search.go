@@ -19,6 +19,8 @@ type Finding struct {
 	Question  string // what a reviewer has to decide
 	HasHazard bool   // the source also shows what ends the life of the bytes
 
+	IsUnsearched bool // the finding only says that the function could not be searched
+
 	// Values are where a copy can be put back. There are none unless the base had bytes of its own there, so
 	// any use of a value after its end is new.
 	Values  []Value

@@ -285,5 +285,7 @@ func unsearchedFinding(functions []*change.Function, why error) Finding {
 		Line:     line,
 		clause:   fmt.Sprintf("was not searched for shared bytes%s, because it cannot be built as SSA (%s)", others, reason),
 		Question: "Does the change share any?",
+
+		IsUnsearched: true,
 	}
 }

@@ -237,6 +237,25 @@ func F(`+scopeName+` []byte) []byte {
 	})
 }
 
+func TestOnlyValidCodeIsReviewed(t *testing.T) {
+	for name, tt := range map[string]struct {
+		code     string
+		unparsed error // of the base
+		reviews  int
+	}{
+		"a new error":              {"-func F() int { return 1 }\n+func F() int { return missing }\n", nil, 0},
+		"a repaired error":         {"-func F() int { return missing }\n+func F() int { return 1 }\n", nil, 0},
+		"only the search has one": {"+func F() int { return 1 }\n", errors.New("syntax of a later Go"), 1},
+	} {
+		c := changeOf(t, "-- f.go --\npackage shapes\n"+tt.code)
+		c.Packages[0].Former.Unparsed = tt.unparsed
+		_, after, err := examine(t.Context(), c, Options{Root: c.Head.Dir, Skip: "tests are off"})
+		if err != nil || len(after.Copies) != tt.reviews || len(after.Limitations) != 1-tt.reviews {
+			t.Errorf("%s: got %+v and %v, want %d reviews", name, after, err, tt.reviews)
+		}
+	}
+}
+
 // No changed line is on the stacks of this use, so only the base's run shows whether it is new.
 func TestCrashOfTheBase(t *testing.T) {
 	testutil.Slow(t)
