@@ -190,7 +190,7 @@ func compare(before, after verdict.Record, o Options, review *review) Result {
 
 	for _, p := range c.remarks {
 		if len(p.about) > 0 {
-			p.Sentence += ": " + list(abridge(p.about))
+			p.Sentence += ": " + list(abridge(unique(p.about)))
 		}
 		if p.is(outcome.Note) {
 			r.Notes = append(r.Notes, p.Sentence)

@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -51,7 +52,7 @@ func (c *comparison) reportCaveats(scope *Scope) {
 	if scope != nil {
 		for _, what := range after.Untraced {
 			subject, _, _ := strings.Cut(what, " ")
-			isOwn := slices.ContainsFunc(after.Runs, func(run verdict.Run) bool { return areNested(run.Package, subject) })
+			isOwn := slices.ContainsFunc(after.Runs, func(run verdict.Run) bool { return areNested(run.Package, packageOf(subject)) })
 			if slices.Contains(before.Untraced, what) && !isOwn {
 				c.note("not counted as a codec or hash, and msgpath trace says why", subject)
 			}
@@ -61,6 +62,22 @@ func (c *comparison) reportCaveats(scope *Scope) {
 	for _, note := range unique(slices.Concat(evidence.Caveats(before), evidence.Caveats(after))) {
 		c.note(note, "")
 	}
+}
+
+// packageOf returns the import path in the subject of a gap, which is a package or an event:
+//
+//	example.org/lz4
+//	compress=example.org/lz4.CompressBlock
+//	compress=example.org/lz4.(*Writer).Write
+func packageOf(subject string) string {
+	_, function, isEvent := strings.Cut(subject, "=")
+	if !isEvent {
+		return subject
+	}
+	if pkg, _, isMethod := strings.Cut(function, ".("); isMethod {
+		return pkg
+	}
+	return strings.TrimSuffix(function, path.Ext(function))
 }
 
 // areNested reports whether two import paths are equal, or one is below the other.

@@ -24,10 +24,10 @@ func TestBenchmemExcusesOnlyOldLines(t *testing.T) {
 		exit  int
 		says  string
 	}{
-		"an old line":         {map[string]string{"get run": "11111"}, 0, "not with -benchmem, as when a longer queue fills: shop.go:1"},
-		"an old line moves":   {map[string]string{"add run": "00000", "get run": "11111"}, 0, "fills: shop.go:2"},
-		"an edited line":      {map[string]string{"new run": "11111"}, 1, "WORSE: shop.go:1 allocates"},
-		"a new call":          {map[string]string{"get run": "00000", "get send": "11111"}, 1, "WORSE: shop.go:3 allocates"},
+		"an old line":          {map[string]string{"get run": "11111"}, 0, "not with -benchmem, as when a longer queue fills: shop.go:1"},
+		"an old line moves":    {map[string]string{"add run": "00000", "get run": "11111"}, 0, "fills: shop.go:2"},
+		"an edited line":       {map[string]string{"new run": "11111"}, 1, "WORSE: shop.go:1 allocates"},
+		"a new call":           {map[string]string{"get run": "00000", "get send": "11111"}, 1, "WORSE: shop.go:3 allocates"},
 		"an old and a new one": {map[string]string{"get run": "11111", "new run": "11111"}, 1, "WORSE: shop.go:2 allocates"},
 	} {
 		r := diff.Review(before, unseenByBenchmem(tt.after), diff.Options{StrictAllocs: true})

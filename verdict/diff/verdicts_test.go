@@ -44,6 +44,9 @@ func TestWholeVerdicts(t *testing.T) {
 		leaking   = pooled(handle(decode, work{"alloc", "box fill deliver", 1, 1, 24}))
 		mixed     = joined(handle(hash), benchmark("Ack", 4000, box))
 	)
+	ownEvents := untraced(handle(decode),
+		"compress=example.org/relay.CompressBlock is not in this version of its package",
+		"compress=example.org/relay.(*Writer).Write does not fit this version of its package")
 	texts := make(map[string]string)
 	for name, tt := range map[string]struct{ before, after verdict.Record }{
 		"allocations: beside an uneven number":     {handle(decode, uneven), handle(decode, uneven, box, work{"alloc", "send", 0.5, 0, 32})},
@@ -73,6 +76,7 @@ func TestWholeVerdicts(t *testing.T) {
 		"untraced: a possible codec on both sides": {untraced(handle(decode), ownCodec, library), untraced(handle(decode), ownCodec, library)},
 		"untraced: a new possible codec":           {untraced(handle(decode)), untraced(handle(decode), library)},
 		"untraced: an event that does not fit":     {untraced(handle(decode), misfit), untraced(handle(decode), misfit)},
+		"untraced: events of the own package":      {ownEvents, ownEvents},
 		"work that varies":                         {repeats("copy", map[string]string{"log run": "223"}), repeats("copy", map[string]string{"log run": "323"})},
 		"larger messages":                          {once("Handle", 4000), once("Handle", 8000)},
 	} {

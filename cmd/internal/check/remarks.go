@@ -13,7 +13,7 @@ type remarks struct {
 	caveats []string // for the headline
 	notes   []string
 	about   map[string][]string // names that follow a note
-	routine []string            // those of notes that only report success
+	routine []string            // those of notes that need no action
 }
 
 func (r *remarks) caveat(format string, args ...any) {
@@ -37,7 +37,7 @@ func (r *remarks) noteAbout(note, name string) {
 	}
 }
 
-// noteRoutine is noteAbout for what has gone as it should.
+// noteRoutine is noteAbout for what needs no action.
 func (r *remarks) noteRoutine(note, name string) {
 	r.noteAbout(note, name)
 	r.routine = append(r.routine, note)

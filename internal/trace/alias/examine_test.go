@@ -243,8 +243,8 @@ func TestOnlyValidCodeIsReviewed(t *testing.T) {
 		unparsed error // of the base
 		reviews  int
 	}{
-		"a new error":              {"-func F() int { return 1 }\n+func F() int { return missing }\n", nil, 0},
-		"a repaired error":         {"-func F() int { return missing }\n+func F() int { return 1 }\n", nil, 0},
+		"a new error":             {"-func F() int { return 1 }\n+func F() int { return missing }\n", nil, 0},
+		"a repaired error":        {"-func F() int { return missing }\n+func F() int { return 1 }\n", nil, 0},
 		"only the search has one": {"+func F() int { return 1 }\n", errors.New("syntax of a later Go"), 1},
 	} {
 		c := changeOf(t, "-- f.go --\npackage shapes\n"+tt.code)
