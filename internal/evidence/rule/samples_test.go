@@ -26,6 +26,17 @@ func TestAllocationsFell(t *testing.T) {
 	}.check(t)
 }
 
+func TestIsNetworkNoise(t *testing.T) {
+	table[bool]{
+		"under 20 % more":      {IsNetworkNoise(100, 119.9, false), true},
+		"over 20 % more":       {IsNetworkNoise(100, 120.1, false), false},
+		"over 20 % fewer":      {IsNetworkNoise(100, 79.9, false), false},
+		"under 7 % more bytes": {IsNetworkNoise(1000, 1069, true), true},
+		"over 7 % more bytes":  {IsNetworkNoise(1000, 1071, true), false},
+		"over 7 % fewer bytes": {IsNetworkNoise(1000, 929, true), false},
+	}.check(t)
+}
+
 func TestTimeIsMaterial(t *testing.T) {
 	table[bool]{
 		"under 1 % slower": {TimeIsMaterial(1.0095), false},
