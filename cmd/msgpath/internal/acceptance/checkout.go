@@ -15,12 +15,20 @@ import (
 // A checkout is the directory of msgpath's source.
 type checkout string
 
-// require returns why a program cannot be run on the source.
-func (c checkout) require(program string) error {
+// requireSource returns an error if the directory does not hold msgpath's source.
+func (c checkout) requireSource() error {
 	for _, name := range []string{"go.mod", "msgpath.lock", productionPackage} {
 		if _, err := os.Stat(filepath.Join(string(c), name)); err != nil {
 			return fmt.Errorf("%s not found: run this at the top of a checkout of msgpath", name)
 		}
+	}
+	return nil
+}
+
+// require returns why a program cannot be run on the source.
+func (c checkout) require(program string) error {
+	if err := c.requireSource(); err != nil {
+		return err
 	}
 	if _, err := exec.LookPath(program); err != nil {
 		return fmt.Errorf("%s is not on PATH", program)

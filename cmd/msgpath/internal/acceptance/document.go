@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,27 +16,43 @@ import (
 
 const (
 	document   = "docs/baseline.md"
-	regenerate = "regenerate the document (.ci/documents baseline) and commit it"
+	regenerate = "regenerate the document in a clone (.ci/documents baseline) and commit it"
 )
 
-// compareDocument reads the document from HEAD, so an uncommitted one does not count.
-func (c checkout) compareDocument(ctx context.Context, run *verdict.Record) result {
-	if err := c.require("git"); err != nil {
-		return notRun("%v", err)
+// checkDocument compares a run with the baseline document in HEAD, or without a clone with the one on disk.
+func (c checkout) checkDocument(ctx context.Context, run *verdict.Record) verdict.Criterion {
+	const (
+		committed = "The baseline document is committed"
+		whole     = committed + ", and no decode or hash count exceeds it"
+	)
+	if err := c.requireSource(); err != nil {
+		return notRun("%v", err).of(whole)
 	}
-	// This also fails for a source archive that was unpacked inside another repository.
-	if _, err := c.run(ctx, "git", "cat-file", "-e", "HEAD:./go.mod"); err != nil {
-		return notRun("the source has no readable git history: %v", err)
+	// This also fails without git, and for a source archive that was unpacked inside another repository.
+	if _, err := c.run(ctx, "git", "cat-file", "-e", "HEAD:./go.mod"); err == nil {
+		return c.compareWithHead(ctx, run).of(whole)
 	}
+	counts := c.compareWithDisk(run)
+	if counts.outcome != verdict.CriterionPass {
+		return counts.of(whole)
+	}
+	return notRun("%s; only the check that it is committed needs git and a clone", counts.evidence).of(committed)
+}
+
+func (c checkout) compareWithHead(ctx context.Context, run *verdict.Record) result {
 	text, err := c.run(ctx, "git", "cat-file", "blob", "HEAD:./"+document)
 	if err != nil {
 		return fail("%s is not in HEAD: %s", document, regenerate)
 	}
-	documented, err := readDocument(text)
+	return compareCounts(document+" in HEAD", text, run)
+}
+
+func (c checkout) compareWithDisk(run *verdict.Record) result {
+	text, err := os.ReadFile(filepath.Join(string(c), document))
 	if err != nil {
-		return fail("%s in HEAD: %v: %s", document, err, regenerate)
+		return fail("%v: restore it from the source archive", err)
 	}
-	return compareCounts(&documented, run)
+	return compareCounts(document+" on disk", text, run)
 }
 
 var csvBlock = regexp.MustCompile("(?ms)^```csv\r?\n(.*?)^```")
@@ -48,10 +66,14 @@ func readDocument(text []byte) (verdict.Record, error) {
 	return verdict.Read(blocks[len(blocks)-1][1])
 }
 
-// compareCounts compares decodes and hashes per message. Unlike bytes and times, they depend
-// on neither the workload nor the machine. A lower count passes; macroCounts has the lower
-// bounds of the baseline path.
-func compareCounts(documented, run *verdict.Record) result {
+// compareCounts compares a run's decodes and hashes per message with the text of the named document. Unlike
+// bytes and times, they depend on neither the workload nor the machine. A lower count passes; macroCounts has
+// the lower bounds of the baseline path.
+func compareCounts(name string, text []byte, run *verdict.Record) result {
+	documented, err := readDocument(text)
+	if err != nil {
+		return fail("%s: %v: %s", name, err, regenerate)
+	}
 	for _, series := range documented.Series() {
 		if run.Values(series, "decodes/msg", verdict.Where{}) == nil {
 			return notRun("%s has %s, of which there is no valid run with counts", document, series.Name())
@@ -68,8 +90,8 @@ func compareCounts(documented, run *verdict.Record) result {
 					continue // micro has no roles
 				}
 				if len(before) == 0 || len(after) == 0 || highest(after) > highest(before) {
-					return fail("%s (%s) has %s %s, but %s in HEAD says %s: if that is intended, run make lock, then %s",
-						series.Name(), role, formatCounts(after), metric, document, formatCounts(before), regenerate)
+					return fail("%s (%s) has %s %s, but %s says %s: if that is intended, run make lock, then %s",
+						series.Name(), role, formatCounts(after), metric, name, formatCounts(before), regenerate)
 				}
 				if role == verdict.RoleAll && highest(after) < highest(before) {
 					savings = append(savings, fmt.Sprintf("%s: %s %s to %s", series.Name(), events, formatCounts(before), formatCounts(after)))
@@ -82,9 +104,9 @@ func compareCounts(documented, run *verdict.Record) result {
 	case compared == 0:
 		return notRun("the run has no counts to compare")
 	case savings != nil:
-		return pass("%s; none of the %d counts exceeds the CSV of %s in HEAD", strings.Join(savings, "; "), compared, document)
+		return pass("%s; none of the %d counts exceeds the CSV of %s", strings.Join(savings, "; "), compared, name)
 	}
-	return pass("all %d decode and hash counts match the CSV of %s in HEAD", compared, document)
+	return pass("all %d decode and hash counts match the CSV of %s", compared, name)
 }
 
 // highest returns the largest count of several runs, to the three decimals of the document.
