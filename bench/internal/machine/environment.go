@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/shirou/gopsutil/v4/cpu"
 	"github.com/shirou/gopsutil/v4/host"
@@ -47,9 +48,6 @@ func ReadEnvironment(commandLine []string, level slog.Level) map[string]string {
 	if memory, err := mem.VirtualMemory(); err == nil {
 		e["memory"] = fmt.Sprintf("%.1f GB", float64(memory.Total)/1e9)
 	}
-	if average, err := load.Avg(); err == nil {
-		e["load"] = fmt.Sprintf("%.2f", average.Load1)
-	}
 	collector := []metrics.Sample{{Name: "/gc/gogc:percent"}, {Name: "/gc/gomemlimit:bytes"}}
 	metrics.Read(collector)
 	e["gogc"], e["gomemlimit"] = "off", "off" // which the runtime keeps as -1 and as the largest int64
@@ -68,6 +66,18 @@ func ReadEnvironment(commandLine []string, level slog.Level) map[string]string {
 		}
 	}
 	return e
+}
+
+// DescribeLoad adds the load average, and the share of the processors that is in use while the caller waits
+// for a moment. Only that share shows other work: the load average still includes the build of this program.
+func DescribeLoad(ctx context.Context, e map[string]string) {
+	const moment = 200 * time.Millisecond // the kernel counts in steps of 10 ms
+	if average, err := load.Avg(); err == nil {
+		e["load"] = fmt.Sprintf("%.2f", average.Load1)
+	}
+	if percent, err := cpu.PercentWithContext(ctx, moment, false); err == nil && len(percent) == 1 {
+		e["other work"] = fmt.Sprintf("%.0f %%", percent[0])
+	}
 }
 
 // DescribeBranch adds the git branch, if the working directory is a checkout of the commit

@@ -34,13 +34,27 @@ func TestReadEnvironment(t *testing.T) {
 			t.Errorf("%s is %q, want %q", key, e[key], value)
 		}
 	}
-	if load, err := strconv.ParseFloat(e["load"], 64); runtime.GOOS == "linux" && (err != nil || load < 0 || !strings.HasSuffix(e["memory"], " GB")) {
-		t.Errorf("load %q, memory %q", e["load"], e["memory"])
+	if runtime.GOOS == "linux" && !strings.HasSuffix(e["memory"], " GB") {
+		t.Errorf("memory is %q", e["memory"])
 	}
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(math.MaxInt64)
 	if e := ReadEnvironment(nil, slog.LevelInfo); e["gogc"] != "off" || e["gomemlimit"] != "off" {
 		t.Errorf("gogc %s, gomemlimit %s, want off", e["gogc"], e["gomemlimit"])
+	}
+}
+
+func TestDescribeLoad(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("other systems may not report their load")
+	}
+	e := make(map[string]string)
+	DescribeLoad(t.Context(), e)
+	if load, err := strconv.ParseFloat(e["load"], 64); err != nil || load < 0 {
+		t.Errorf("load is %q", e["load"])
+	}
+	if percent, err := strconv.Atoi(strings.TrimSuffix(e["other work"], " %")); err != nil || percent < 0 || percent > 100 {
+		t.Errorf("other work is %q", e["other work"])
 	}
 }
 
