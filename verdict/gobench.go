@@ -26,7 +26,7 @@ import (
 // Keys of Environment and Settings that benchmark lines name.
 var (
 	benchEnvironment = []string{"goos", "goarch", "cpu", "go", "gomaxprocs", "commit", "tags"}
-	benchSettings    = []string{"workload", "messages", "profile", "window", "cold", "rate", "link"}
+	benchSettings    = []string{"workload", "messages", "profile", "window", "cold", "rate", "link", "log"}
 )
 
 // benchMetrics are the metrics of benchmark lines that are no sums of facts.

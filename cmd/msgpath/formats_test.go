@@ -25,7 +25,7 @@ var outputs = []struct {
 
 // TestEveryOutputGivesTheSameVerdict plants one event among all messages of a run, at a random site.
 func TestEveryOutputGivesTheSameVerdict(t *testing.T) {
-	measured, err := verdict.ReadFiles("../../docs/benchmarks/baseline.json")
+	measured, err := verdict.ReadFiles("../../docs/examples/before.json")
 	if err != nil {
 		t.Fatal(err)
 	}

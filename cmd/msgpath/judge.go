@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -33,7 +34,7 @@ func judged(run verdict.Record) (report.Page, error) {
 		return s.IsLine() || !index.IsMesh(s) || len(index.RunsOf(s)) < len(index.Of(s).Runs)
 	})
 	compared := diff.Compare(lock, exact, diff.Options{})
-	limits := gate.Judge(partial(budgets), run, nil)
+	limits := judgeLimits(partial(budgets), run, nil)
 	page.Before, page.BeforeName, page.Diff = &lock, "msgpath.lock", &compared
 	if limits.ExitCode() == verdict.ExitUnexamined {
 		compared.Notes = append(compared.Notes, "all limits of the built-in budgets were skipped: they are for other paths or settings")
@@ -57,22 +58,40 @@ func partial(budgets []gate.Budget) []gate.Budget {
 const foreignNote = "the built-in budgets describe msgpath's own relay, so only their upper bounds were applied: " +
 	"write a budget for your current counts with msgpath gate init"
 
-// judgeLimits checks a run against budgets. The lower bounds of the built-in ones guard msgpath's reproduction
-// of another relay. That relay itself may do less, so they do not apply to rows without a path.
+// allocationsNote follows a verdict of the built-in budgets on a run in which unchanged code allocates more often.
+const allocationsNote = "the built-in limits on allocations/msg were not applied: they are for runs without --rate and --log-level debug"
+
+// judgeLimits checks a run against budgets. It leaves out the built-in limits that are not meant for the run,
+// and notes why.
 func judgeLimits(budgets []gate.Budget, run verdict.Record, base *verdict.Record) gate.Report {
-	hasBuiltIn := slices.ContainsFunc(budgets, isBuiltIn)
-	if !hasBuiltIn || !isForeign(run) {
-		return gate.Judge(budgets, run, base)
-	}
 	budgets = slices.Clone(budgets)
-	for i, b := range budgets {
-		if isBuiltIn(b) {
-			budgets[i].Limits = slices.DeleteFunc(slices.Clone(b.Limits), func(l gate.Limit) bool { return l.Min != nil })
+	var notes []string
+	if slices.ContainsFunc(budgets, isBuiltIn) && isForeign(run) {
+		// The lower bounds guard msgpath's reproduction of another relay. That relay itself may do less.
+		removeBuiltIn(budgets, func(l gate.Limit) bool { return l.Min != nil })
+		notes = append(notes, foreignNote)
+	}
+	logLevel := cmp.Or(run.Settings["log"], run.Environment["log level"]) // earlier releases have only the latter
+	if run.Settings["rate"] != "" || logLevel == "debug" {
+		// The further allocations are small, so the limits on bytes still apply.
+		if removeBuiltIn(budgets, func(l gate.Limit) bool { return slices.Contains(l.Metric, verdict.Allocations) }) {
+			notes = append(notes, allocationsNote)
 		}
 	}
 	limits := gate.Judge(budgets, run, base)
-	limits.Notes = append(limits.Notes, foreignNote)
+	limits.Notes = append(limits.Notes, notes...)
 	return limits
+}
+
+// removeBuiltIn removes the matching limits from the built-in budgets, and reports whether there were any.
+func removeBuiltIn(budgets []gate.Budget, matches func(gate.Limit) bool) (found bool) {
+	for i, b := range budgets {
+		if isBuiltIn(b) && slices.ContainsFunc(b.Limits, matches) {
+			budgets[i].Limits = slices.DeleteFunc(slices.Clone(b.Limits), matches)
+			found = true
+		}
+	}
+	return found
 }
 
 func isBuiltIn(b gate.Budget) bool {

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+func TestStrictAllocsPassesUnchangedRuns(t *testing.T) {
+	var runs [][]string
+	for number := 1; number <= 5; number++ {
+		runs = append(runs, writeSampled(t, frozenRun(t, number)))
+	}
+	for _, before := range runs {
+		for _, after := range runs {
+			for format := range before {
+				expectVerdict(t, verdict.ExitOK, "SAME", "diff", "--strict-allocs", before[format], after[format])
+			}
+		}
+	}
+}
+
+func TestStrictAllocsFailsAddedWork(t *testing.T) {
+	macroBaseline := verdict.Series{Scenario: "macro", Path: "baseline"} // has the widest margins
+	before := writeSampled(t, frozenRun(t, 1))
+	for name, tt := range map[string]struct {
+		series verdict.Series
+		metric string
+		by     float64
+	}{
+		"an allocation in micro": {microZerocopy, verdict.Allocations, 1},
+		"a copy in macro":        {macroBaseline, verdict.Allocated, 65e3},
+		"a log line in macro":    {macroBaseline, verdict.Allocations, 36},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := frozenRun(t, 2)
+			raiseSample(&r, tt.series, tt.metric, tt.by)
+			for format, after := range writeSampled(t, r) {
+				expectVerdict(t, verdict.ExitFailed, tt.metric+" rose in "+tt.series.Name(), "diff", "--strict-allocs", before[format], after)
+			}
+		})
+	}
+}
