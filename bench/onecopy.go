@@ -161,7 +161,7 @@ func (t *oneCopy) take(node int, frame []byte) error {
 	return nil
 }
 
-//msgpath:uncounted the limit has no counters
+//msgpath:uncounted this lower bound has no counters
 func (t *oneCopy) Publish(_ context.Context, i int) (err error) {
 	if t.frame, err = deterministic.MarshalAppend(append(t.frame[:0], make([]byte, frameHeader)...), t.batch.Load().message(i)); err != nil {
 		return err
