@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/msgpath/msgpath/internal/abridge"
@@ -163,7 +164,7 @@ func (a *answer) addLimits(p Page) {
 	for _, note := range p.Gate.Notes {
 		a.Notes = append(a.Notes, finding{Text: note})
 	}
-	a.Limits = grid{Caption: "Limits that pass", Head: []string{"limit", "figure", "value", "allowed"}}
+	a.Limits = grid{Caption: "One row for each figure that a passing limit covers", Head: []string{"limit", "figure", "value", "allowed"}}
 	limits := make(map[string]bool)
 	for _, r := range p.Gate.Results {
 		if r.Status == gate.Holds {
@@ -218,7 +219,7 @@ func (a *answer) setHeading(p Page, isCostlier, isBetter bool) {
 	case exit == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "An acceptance criterion failed"
 	case exit == verdict.ExitUnexamined && (a.Passed != "" || p.Diff != nil && p.Diff.Equal > 0 || len(p.Run.Acceptance) > 0):
-		a.Class, a.Sign, a.Word = "open", "?", "Not everything was examined"
+		a.Class, a.Sign, a.Word = "open", "?", "Not examined: "+p.unexamined()
 	case exit == verdict.ExitUnexamined:
 		a.Class, a.Sign, a.Word = "open", "?", "Nothing was examined"
 	case isCostlier:
@@ -240,6 +241,34 @@ func (a *answer) setHeading(p Page, isCostlier, isBetter bool) {
 	case p.Gate != nil:
 		a.Class, a.Sign, a.Word = "pass", "✓", "All limits pass"
 	}
+}
+
+// unexamined names the parts of a page that have the exit code verdict.ExitUnexamined.
+func (p Page) unexamined() string {
+	var parts, numbers []string
+	requirement := ""
+	for i, c := range p.Run.Acceptance {
+		if c.ExitCode() == verdict.ExitUnexamined {
+			numbers = append(numbers, strconv.Itoa(i+1))
+			requirement = c.Name
+		}
+	}
+	switch {
+	case len(numbers) == 1:
+		parts = append(parts, fmt.Sprintf("criterion %s, “%s”", numbers[0], requirement))
+	case len(numbers) > 1:
+		parts = append(parts, "criteria "+strings.Join(numbers, ", "))
+	}
+	if p.Diff != nil && p.Diff.Exit == verdict.ExitUnexamined {
+		parts = append(parts, "figures of the comparison")
+	}
+	if p.Gate != nil && p.Gate.ExitCode() == verdict.ExitUnexamined {
+		parts = append(parts, "limits of the budget")
+	}
+	if len(p.Ratios) > 0 && verdict.RatioExitCode(p.Run, p.Ratios) == verdict.ExitUnexamined {
+		parts = append(parts, "performance goals")
+	}
+	return strings.Join(parts, "; ")
 }
 
 // work lists the redundant work of a trace, by reason.

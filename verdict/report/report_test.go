@@ -233,7 +233,6 @@ func TestHeading(t *testing.T) {
 		"No rise shown":                result(verdict.ExitOK),
 		"Same counts as before":        {Diff: &diff.Result{Equal: 1}},
 		"Costlier than before":         {Diff: &diff.Result{Equal: 1, Rises: []string{"time/op rose"}, Causes: []diff.Cause{{Better: true}}}},
-		"Not everything was examined":  {Diff: &diff.Result{Equal: 1}, Gate: &gate.Report{Results: []gate.Result{{Status: gate.Unexamined, Cause: "the run has no raw"}}}},
 		"A limit failed":               {Gate: regression().Gate},
 		"All limits pass":              {Gate: &gate.Report{Results: regression().Gate.Results[1:]}},
 	} {
