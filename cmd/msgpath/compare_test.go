@@ -1,6 +1,9 @@
 package main
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/msgpath/msgpath/verdict"
@@ -40,4 +43,18 @@ func TestStrictAllocsFailsAddedWork(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStrictAllocsComparesOnlyBytesInMesh(t *testing.T) {
+	mesh := func(allocations, bytes int) string {
+		name := filepath.Join(t.TempDir(), "bench.txt")
+		line := fmt.Appendf(nil, "BenchmarkMesh/path=zerocopy/role=all 100 1 decodes/msg %d allocations/msg %d allocated-bytes/msg\n", allocations, bytes)
+		if err := os.WriteFile(name, line, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return name
+	}
+	before := mesh(95, 83_000)
+	expectVerdict(t, verdict.ExitOK, "a budget can limit them: allocations/msg", "diff", "--strict-allocs", before, mesh(124, 86_500))
+	expectVerdict(t, verdict.ExitFailed, "allocated bytes/msg rose", "diff", "--strict-allocs", before, mesh(96, 148_000))
 }
