@@ -151,6 +151,10 @@ func TestVerifyFindsWhatIsMissingAddedOrAltered(t *testing.T) {
 	}
 	other := newWorkload(2, DefaultProfile(), 1, time.Unix(0, messages[2].GetTimestamp()), 0)[0]
 	whole := archiveOf(t, messages...)
+	stored, err := whole.Get(t.Context(), message.Blake3.Sum(PubsubTopic, messages[1]))
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		archive *archive.Archive
 		alter   byte
@@ -159,9 +163,9 @@ func TestVerifyFindsWhatIsMissingAddedOrAltered(t *testing.T) {
 		{whole, 0, ""},
 		{archiveOf(t, messages[:2]...), 0, "1 of 3 messages are missing"},
 		{archiveOf(t, messages[0], messages[1], other), 0, "not published"},
-		{whole, 1, "altered"}, // the archive in memory has the same bytes
+		{whole, 1, "altered"}, // the archive in memory returns its own bytes
 	} {
-		messages[1].Payload[100] ^= c.alter
+		stored.Message.Payload[100] ^= c.alter
 		err := verifyArchive(t.Context(), c.archive, NodeOptions{}, want)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("got %v, want %q", err, c.want)

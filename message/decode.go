@@ -38,7 +38,7 @@ func (d Decoder) String() string {
 
 // Decode decodes the wire message data. It checks no limit. Its error wraps
 // [ErrInvalidTopic] if a content topic is not UTF-8, and otherwise says how data
-// is malformed.
+// is malformed. With [Aliasing], the message shares data, which must not be changed or reused.
 func (d Decoder) Decode(data []byte) (*pb.WakuMessage, error) {
 	if d == Aliasing {
 		return decodeAliasing(data)

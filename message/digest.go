@@ -36,7 +36,7 @@ const maxCutFields = 32
 // Cut splits the bytes of a message at its payload, without decoding the message. If
 // either [Decoder] accepts data, its message has this payload. ok is false for bytes that
 // cannot be a message, and for messages that nobody needs to send: with a group, or with
-// more than 32 fields. Cut allocates nothing.
+// more than 32 fields. Cut allocates nothing: its results are slices of data.
 func Cut(data []byte) (before, payload, after []byte, ok bool) {
 	begin, end := 0, 0
 	for at, fields := 0, 0; at < len(data); fields++ {

@@ -1,0 +1,91 @@
+package message
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// Seal encodes m for a pubsub topic, and returns the Envelope of a message that is decoded
+// already. The caller may change m and reuse its bytes afterwards. The encode is charged to site;
+// a refused message is not encoded. Encoding is deterministic. An error
+// wraps one of the limits' errors, or says which unknown fields in m a receiver
+// would take for others.
+func Seal(counts counters.Set, format Format, topic string, m *pb.WakuMessage, site counters.Site) (*Envelope, error) {
+	if err := format.Limits.check(topic, m); err != nil {
+		return nil, err
+	}
+	if err := format.Limits.checkSize(proto.Size(m)); err != nil {
+		return nil, err
+	}
+	if err := checkUnknown(m.ProtoReflect().GetUnknown()); err != nil {
+		return nil, err
+	}
+	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	if err != nil {
+		return nil, fmt.Errorf("message: encode: %w", err)
+	}
+	if counters.Enabled {
+		counters.Encode(counts, site, len(data))
+	}
+	s := &sealed{env: Envelope{counts: counts, format: format, topic: topic, data: data}}
+	s.env.msg = s.fields.mirror(m, data)
+	s.env.known.Store(decoded)
+	return &s.env, nil
+}
+
+// sealed holds an Envelope and its message in one allocation.
+type sealed struct {
+	env    Envelope
+	fields aliased
+}
+
+// mirror returns a message in a that equals m and shares no mutable memory with it. Its payload is a slice
+// of data, the encoding of m, in which the payload is the first field.
+//
+//msgpath:uncounted copies the small fields beside the payload
+func (a *aliased) mirror(m *pb.WakuMessage, data []byte) *pb.WakuMessage {
+	if size := len(m.Payload); size > 0 {
+		end := protowire.SizeTag(fieldPayload) + protowire.SizeBytes(size)
+		a.m.Payload = data[end-size : end : end]
+	}
+	a.m.ContentTopic = m.ContentTopic
+	a.m.Meta = bytes.Clone(m.Meta)
+	a.m.RateLimitProof = bytes.Clone(m.RateLimitProof)
+	if m.Timestamp != nil {
+		a.timestamp, a.m.Timestamp = *m.Timestamp, &a.timestamp
+	}
+	if m.Version != nil {
+		a.version, a.m.Version = *m.Version, &a.version
+	}
+	if m.Ephemeral != nil {
+		a.ephemeral, a.m.Ephemeral = *m.Ephemeral, &a.ephemeral
+	}
+	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 {
+		a.m.ProtoReflect().SetUnknown(bytes.Clone(unknown))
+	}
+	return &a.m
+}
+
+// checkUnknown returns an error unless the bytes are whole, unknown fields. The encoder
+// copies them without a look: a field of the schema among them would replace the same
+// field of the message, and publisher and receiver would hash different messages.
+func checkUnknown(unknown []byte) error {
+	if len(unknown) == 0 {
+		return nil
+	}
+	m, err := Aliasing.Decode(unknown) //msgpath:uncounted decodes the unknown fields of a message to publish, not a message
+	if err != nil {
+		return fmt.Errorf("message: encode unknown fields: %w", err)
+	}
+	if m.ProtoReflect().SetUnknown(nil); !proto.Equal(m, new(pb.WakuMessage)) {
+		return errors.New("message: encode unknown fields: a field of the schema is among them")
+	}
+	return nil
+}
