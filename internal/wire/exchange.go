@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
 // ErrNoStream is wrapped by the error of Exchange if the peer cannot be reached or does not speak
@@ -21,16 +23,13 @@ var ErrNoStream = errors.New("open stream")
 func Exchange(ctx context.Context, h host.Host, p peer.ID, id protocol.ID, request []byte, limit int) ([]byte, error) {
 	st, err := h.NewStream(ctx, p, id)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoStream, err)
+		return nil, fmt.Errorf("%w: %w", ErrNoStream, lifecycle.WithContextError(ctx, err))
 	}
 	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
 	response, err := exchange(st, request, limit)
 	if err != nil {
 		_ = st.Reset()
-		if ctx.Err() != nil {
-			err = fmt.Errorf("%w: %w", ctx.Err(), err) // which is why the stream was reset
-		}
-		return nil, err
+		return nil, lifecycle.WithContextError(ctx, err)
 	}
 	_ = st.Close()
 	return response, nil
