@@ -23,7 +23,7 @@ func (t *topic) deliverLocally(ctx context.Context, env *message.Envelope) error
 	if err := t.checkOwn(ctx, env); err != nil {
 		return err
 	}
-	if from, _ := ctx.Value(callerKey{}).(caller); from == inHandler {
+	if callerOf(ctx).blocksHandler() {
 		return t.deliverLocallyLater(env)
 	}
 	select { // before the claim, so that a retry is delivered
@@ -36,7 +36,7 @@ func (t *topic) deliverLocally(ctx context.Context, env *message.Envelope) error
 	}
 	claimed, err := t.claimOwn(env)
 	if claimed {
-		t.dispatch(inHandler.context(r.ctx), env, "", r.opts.Store) // a client that hangs up must not cut this short
+		t.dispatch(t.handler.ctx, env, "", r.opts.Store) // a client that hangs up must not cut this short
 	}
 	return err
 }
@@ -59,7 +59,7 @@ func (t *topic) deliverLocallyLater(env *message.Envelope) error {
 		defer func() { <-t.turn }()
 		t.handling.done()
 		if claimed {
-			t.dispatch(inHandler.context(t.relay.ctx), env, "", t.relay.opts.Store)
+			t.dispatch(t.handler.ctx, env, "", t.relay.opts.Store)
 		}
 	}()
 	return err

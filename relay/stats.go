@@ -95,6 +95,8 @@ func (s Stats) sum(rejects bool) (n uint64) {
 }
 
 type tallies struct {
+	stages stageWatch // of the stages that run with the context of the topic's handler
+
 	topic                                                                        string
 	received, receivedBytes, duplicates                                          atomic.Uint64
 	sent, sentBytes, written, sendDropped, sendLost, sendLeft, unforwarded       atomic.Uint64

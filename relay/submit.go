@@ -10,11 +10,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/message"
 )
 
-// Wrap returns an Envelope with this relay's format and counters, for [Relay.Submit]. It takes
-// data over.
+// Wrap returns an Envelope with this relay's format and counters, for [Relay.Submit]. It shares
+// data without a copy, so the caller must not change or reuse data afterwards.
 func (r *Relay) Wrap(topic string, data []byte) *message.Envelope { return r.wrap(topic, data) }
 
 // Submit is Publish for a message that a light client has handed to this node. It sends the bytes
@@ -36,7 +37,7 @@ func (r *Relay) Submit(ctx context.Context, env *message.Envelope) (peers int, e
 	t := r.joined(env.Topic())
 	if t == nil {
 		if peers, err = r.submitUnjoined(ctx, env); err != nil {
-			err = fmt.Errorf("relay: submit on %q: %w", env.Topic(), err)
+			err = fmt.Errorf("relay: submit on %q: %w", env.Topic(), lifecycle.WithContextError(ctx, err))
 		}
 		return peers, err
 	}
@@ -45,7 +46,7 @@ func (r *Relay) Submit(ctx context.Context, env *message.Envelope) (peers int, e
 	}
 	defer t.intake.end()
 	if peers, err = t.submitJoined(ctx, env); err != nil {
-		err = fmt.Errorf("relay: submit on %q: %w", t.name, err)
+		err = fmt.Errorf("relay: submit on %q: %w", t.name, lifecycle.WithContextError(ctx, err))
 	}
 	return peers, err
 }

@@ -1,0 +1,184 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+)
+
+// takes returns a stage that needs d for each message, and obeys its context.
+func takes(d time.Duration) Stage {
+	return func(ctx context.Context, _ *message.Envelope) error { return pause(ctx, d, nil) }
+}
+
+func hangs(ctx context.Context, _ *message.Envelope) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// startBehindStore starts a relay whose store works like an archive: it has a bounded queue, and calls Stored on
+// a goroutine of its own. stop ends both.
+func startBehindStore(t *testing.T, o Options, queued int, delay time.Duration) (n *node, stop func()) {
+	queue := make(chan *message.Envelope, queued)
+	o.Store = func(ctx context.Context, env *message.Envelope) error {
+		select {
+		case queue <- env:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	n = start(t, o)
+	var storing sync.WaitGroup
+	storing.Go(func() {
+		time.Sleep(delay)
+		for env := range queue {
+			n.Stored(context.Background(), env, nil)
+		}
+	})
+	stop = sync.OnceFunc(func() {
+		_ = n.Close()
+		close(queue)
+		storing.Wait()
+	})
+	t.Cleanup(stop)
+	return n, stop
+}
+
+func (n *node) expectDelivered(want uint64) {
+	n.t.Helper()
+	if s := n.on(topicA); s.Delivered != want {
+		n.t.Errorf("delivered %d of %d: %+v", s.Delivered, want, s)
+	}
+}
+
+func TestStageRepliesBehindStore(t *testing.T) {
+	const askSize = 8
+	for name, c := range map[string]struct{ asks, replies, replySize, queue int }{
+		"to a burst":  {asks: 300, replies: 1, replySize: 16, queue: 64},
+		"with a file": {asks: 1, replies: 400, replySize: 100_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				var b *node
+				sent := 0
+				reply := func(ctx context.Context, env *message.Envelope) error {
+					if len(env.Decoded().Payload) != askSize {
+						return nil
+					}
+					time.Sleep(time.Millisecond)
+					for range c.replies {
+						sent++
+						if _, err := b.Publish(ctx, topicA, sample(sent, c.replySize)); err != nil {
+							t.Error(err)
+							return err
+						}
+					}
+					return nil
+				}
+				b, _ = startBehindStore(t, Options{Subscription: c.queue, Stages: []Stage{reply}}, 16, 0)
+				a := start(t, Options{})
+				connect(t, a, b)
+				a.burst(0, c.asks, askSize)
+				expectAll(t, c.asks+c.asks*c.replies, a, b)
+			})
+		})
+	}
+}
+
+func TestStageThatHangsIsCancelled(t *testing.T) {
+	for name, store := range map[string]bool{"without a store": false, "with a store that answers at once": true} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				var n *node
+				o := Options{AllowNoPeers: true, Stages: []Stage{takes(time.Minute)}}
+				if store {
+					o.Store = func(ctx context.Context, env *message.Envelope) error {
+						n.Stored(ctx, env, nil)
+						return nil
+					}
+				}
+				n = start(t, o)
+				rejoin := func() error { return errors.Join(n.Leave(topicA), n.Join(topicA)) }
+				for i, stop := range []func() error{rejoin, n.Close} {
+					n.publish(topicA, sample(i, 8))
+					began := time.Now()
+					if err := stop(); err != nil || time.Since(began) != stageTime {
+						t.Errorf("stop %d took %v, want %v: %v", i, time.Since(began), stageTime, err)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestStageThatIsSlowFinishes(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := start(t, Options{AllowNoPeers: true, Stages: []Stage{takes(4 * time.Second)}})
+		n.burst(0, 10, 8)
+		n.settle()
+		n.expectDelivered(10)
+	})
+}
+
+func TestStageWaitsForStalledStoreAtClose(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n, stop := startBehindStore(t, Options{AllowNoPeers: true}, 1, 4*stageTime)
+		n.burst(0, 10, 8)
+		stop()
+		n.expectDelivered(10)
+	})
+}
+
+func TestStageJoinsWhileTopicIsLeft(t *testing.T) {
+	for name, c := range map[string]struct {
+		stop func(*Relay) error
+		want error
+	}{
+		"Leave": {func(r *Relay) error { return r.Leave(topicA) }, nil},
+		"Close": {(*Relay).Close, ErrClosed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				var n *node
+				n = start(t, Options{AllowNoPeers: true, Stages: []Stage{func(ctx context.Context, env *message.Envelope) error {
+					time.Sleep(time.Second)
+					if err := n.Join(fmt.Sprintf("%x", env.Decoded().Payload)); !errors.Is(err, c.want) {
+						t.Errorf("join: got %v, want %v", err, c.want)
+					}
+					if _, err := n.Publish(ctx, topicA, sample(-1, 8)); !errors.Is(err, ErrNotJoined) {
+						t.Errorf("publish: got %v, want ErrNotJoined", err)
+					}
+					return nil
+				}}})
+				n.burst(0, 3, 8)
+				if err := c.stop(n.Relay); err != nil {
+					t.Error(err)
+				}
+				n.expectDelivered(3)
+			})
+		})
+	}
+}
+
+// The payload of a published message is a slice of its encoding, which the sharing check must still watch.
+func TestStageWritesToOwnMessage(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		write := func(_ context.Context, env *message.Envelope) error {
+			env.Decoded().Payload[0]++
+			return nil
+		}
+		n := start(t, Options{Path: PathZerocopy, AllowNoPeers: true, CheckSharing: true, Stages: []Stage{write}})
+		n.publish(topicA, sample(0, 8))
+		n.settle()
+		if err := n.SharingError(); !errors.Is(err, ErrModified) {
+			t.Errorf("got %v, want ErrModified", err)
+		}
+	})
+}
