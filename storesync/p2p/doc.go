@@ -57,7 +57,7 @@
 // With a want of no ids A has what it wants of an offer; with done it wants no more
 // offers. Whoever fails in between resets the stream. A side may write further wants before it has
 // read the answers to earlier ones: it asks for up to 2,048 messages ahead, and for at most a quarter
-// of Options.Pending and of Options.Refusals.
+// of Options.Pending and of Options.Refusals. A side whose store is slow may ask for a message again.
 //
 // # Limits
 //

@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -37,6 +38,8 @@ type session struct {
 	stored                       int   // see noteStored
 	servedFrom                   int64 // lowest timestamp of the messages that the peer fetched; to: it fetched none
 	acceptedFrom                 int64 // the same for those that this side's store took
+
+	accepting time.Duration // spent on giving messages to the store since the last want
 
 	held func(message.Key) bool // for Store.Compared; nil: the comparison was not whole
 
