@@ -15,6 +15,7 @@ import (
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
 )
 
 func TestMemory(t *testing.T) {
@@ -162,5 +163,17 @@ func TestCheckHash(t *testing.T) {
 	}
 	if err := archive.CheckHash(t.Context(), m, message.WakuSHA256); err == nil || !strings.Contains(err.Error(), "blake3") {
 		t.Errorf("another: %v", err)
+	}
+}
+
+func TestMemoryKeepsNoFieldOfPaddedBuffer(t *testing.T) {
+	want := &pb.WakuMessage{Payload: []byte("payload"), ContentTopic: "topic", Meta: []byte("meta"), RateLimitProof: []byte("proof")}
+	padded := proto.CloneOf(want)
+	padded.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, 100, protowire.BytesType), make([]byte, 10_000)))
+	env := received(t, counters.Set{}, message.Aliasing, padded)
+	row := storeOne(t, archive.NewMemory(), env)
+	clear(env.Bytes())
+	if !proto.Equal(row.Message, want) {
+		t.Errorf("a field is a slice of the buffer: %v", row.Message)
 	}
 }

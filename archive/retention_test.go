@@ -13,6 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/internal/upkeep"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -232,6 +233,58 @@ func TestRetentionAsksASharedBackend(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if size, err := b.Size(t.Context()); err != nil || size.Bytes > 1000 || a.Stats().PruneFailures == 0 {
 			t.Errorf("%+v, %v, %+v, want 1000 bytes at most, and failures", size, err, a.Stats())
+		}
+	})
+}
+
+func TestAgeBesideUnstampedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := archive.NewMemory()
+		a := start(t, b, archive.Options{Retention: archive.Retention{Age: 2 * time.Minute}})
+		time.Sleep(time.Second)
+		for i := range byte(40) {
+			mustStore(t, a.Archive,
+				seal(t, &pb.WakuMessage{ContentTopic: "unstamped", Payload: []byte{i}}),
+				seal(t, &pb.WakuMessage{ContentTopic: "stamped", Timestamp: at(time.Now(), 0)}))
+			time.Sleep(time.Minute)
+		}
+		if size, err := b.Size(t.Context()); err != nil || size.Messages != 3 {
+			t.Errorf("%d messages are left, want 3: %v", size.Messages, err)
+		}
+	})
+}
+
+// miscounted is a backend whose size is too large until a slow recount has ended.
+type miscounted struct {
+	archive.Backend
+	corrected atomic.Bool
+}
+
+func (m *miscounted) Size(ctx context.Context) (archive.Size, error) {
+	if upkeep.RecountAsked(ctx) {
+		time.Sleep(time.Minute)
+		m.corrected.Store(true)
+	}
+	size, err := m.Backend.Size(ctx)
+	if !m.corrected.Load() {
+		size.Bytes += 1 << 30
+	}
+	return size, err
+}
+
+func TestRecountDelaysOnlyDeletions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := start(t, &miscounted{Backend: archive.NewMemory()}, archive.Options{Retention: archive.Retention{Bytes: 3000}})
+		for i := range 30 {
+			mustStore(t, a.Archive, envelope(t, i))
+			time.Sleep(100 * time.Millisecond)
+		}
+		if s := a.Stats(); s.Stored != 30 || s.Pruned != 0 || a.Ready() != nil {
+			t.Errorf("during the recount: %+v, ready: %v", s, a.Ready())
+		}
+		time.Sleep(90 * time.Second)
+		if s := a.Stats(); s.Pruned == 0 || s.Pruned == 30 {
+			t.Errorf("after the recount, %d of 30 are deleted", s.Pruned)
 		}
 	})
 }

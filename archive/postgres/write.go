@@ -27,12 +27,15 @@ const (
 	ON CONFLICT DO NOTHING RETURNING hash, 1 AS n, size), ` + resizeSQL + `
 	SELECT hash, pg_current_xact_id()::text FROM changed`
 
+	// archive.SizeOf of a row. It reads no payload.
+	rowSizeSQL = `160 /* archive.RowBytes */ + octet_length(topic) + octet_length(content_topic)
+	+ coalesce(octet_length(meta), 0) + coalesce(octet_length(rate_limit_proof), 0) + octet_length(payload)`
+
 	// Locks the rows in the order of their hashes, so that two nodes that delete the
 	// same rows do not deadlock. The disk may have damaged the column size, which would spoil the sum.
 	deleteSQL = `WITH changed AS (DELETE FROM messages WHERE hash IN (
 	SELECT m.hash FROM messages m JOIN unnest($1::bigint[], $2::bytea[]) AS k (timestamp, hash) USING (timestamp, hash)
-	ORDER BY m.hash FOR UPDATE OF m) RETURNING -1 AS n, -160 /* archive.RowBytes */ - octet_length(topic) - octet_length(content_topic)
-	- coalesce(octet_length(meta), 0) - coalesce(octet_length(rate_limit_proof), 0) - octet_length(payload) AS size), ` + resizeSQL + ` SELECT`
+	ORDER BY m.hash FOR UPDATE OF m) RETURNING -1 AS n, -(` + rowSizeSQL + `) AS size), ` + resizeSQL + ` SELECT`
 
 	// Locks one of 16 rows, after all messages: two nodes that share it wait for each
 	// other's commit, but cannot deadlock.

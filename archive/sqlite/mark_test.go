@@ -58,7 +58,7 @@ func copyOf(t *testing.T, name string) string {
 func backupOf(t *testing.T, name string) string {
 	t.Helper()
 	to := newName(t)
-	must(t, Backup(t.Context(), name, to, noProgress))
+	must(t, Backup(t.Context(), name, to, nil))
 	return to
 }
 

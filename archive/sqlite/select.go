@@ -414,6 +414,11 @@ const sizeSQL = `SELECT ifnull(sum(messages), 0), ifnull(sum(bytes) FILTER (WHER
 // Size implements archive.Backend. It reads as many rows as there are segments. The bytes that
 // migrations have added to the same messages are left out.
 func (d *Database) Size(ctx context.Context) (size archive.Size, err error) {
+	if upkeep.RecountAsked(ctx) && !d.options.ReadOnly {
+		if err := d.recount(ctx); err != nil {
+			return size, fmt.Errorf("sqlite: count the messages: %w", err)
+		}
+	}
 	if err := d.use(); err != nil {
 		return size, fmt.Errorf("sqlite: size: %w", err)
 	}

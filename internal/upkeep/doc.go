@@ -13,3 +13,14 @@ func Mark(ctx context.Context) context.Context { return context.WithValue(ctx, k
 
 // Marked reports whether ctx has the mark.
 func Marked(ctx context.Context) bool { return ctx.Value(key{}) != nil }
+
+type recountKey struct{}
+
+// AskRecount returns a context with which a backend's Size first checks its stored total against its rows, and
+// corrects it. Inserts go on meanwhile.
+func AskRecount(ctx context.Context) context.Context {
+	return context.WithValue(ctx, recountKey{}, recountKey{})
+}
+
+// RecountAsked reports whether ctx comes from AskRecount.
+func RecountAsked(ctx context.Context) bool { return ctx.Value(recountKey{}) != nil }

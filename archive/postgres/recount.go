@@ -1,0 +1,35 @@
+package postgres
+
+import "context"
+
+// recountSQL corrects messages_size if the number of rows differs from it. It adds the difference within one
+// snapshot, so nodes may write meanwhile. The lock keeps two nodes from both adding it. Like deleteSQL, it does not
+// trust the column size.
+const recountSQL = beginSQL + `; SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on;
+	SELECT pg_advisory_xact_lock('messages_size'::regclass::oid::int, 0);
+	WITH noted AS (SELECT sum(messages) AS n, sum(bytes) AS size FROM messages_size WHERE shard >= 0),
+	held AS (SELECT count(*) AS n FROM messages)
+	UPDATE messages_size SET messages = messages + held.n - noted.n,
+	bytes = bytes + (SELECT coalesce(sum(` + rowSizeSQL + `), 0) FROM messages) - noted.size
+	FROM noted, held WHERE shard = 0 AND held.n <> noted.n;
+	COMMIT`
+
+// recount corrects the archive's size if another program has deleted or added rows. It takes as long as the
+// table needs. So it uses one of the queries' connections, for which no insert waits, and Close interrupts it.
+func (d *Database) recount(ctx context.Context) error {
+	if err := d.use(); err != nil {
+		return err
+	}
+	defer d.mu.RUnlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-d.closing:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	_, err := d.reader.Exec(ctx, recountSQL)
+	return err
+}

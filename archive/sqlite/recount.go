@@ -1,0 +1,92 @@
+package sqlite
+
+import (
+	"context"
+	"errors"
+)
+
+// driftSQL finds how many more rows there are than the segments' totals say. It reads only the smallest index.
+// The inserts and deletions of this package leave the result as it is.
+const driftSQL = `SELECT (SELECT count(*) FROM messages) - (SELECT ifnull(sum(messages), 0) FROM segments)`
+
+// correctionsSQL finds what the totals of each segment lack. It reads all rows.
+const correctionsSQL = `SELECT number, sum(n), sum(size) FROM (
+	SELECT ifnull(segment, 0) AS number, 1 AS n, ` + sizeColumn + ` AS size FROM messages
+	UNION ALL SELECT number, -messages, -bytes FROM segments) GROUP BY number`
+
+// correctSQL adds one of these corrections. A segment that only a damaged row names is not created.
+const correctSQL = `INSERT INTO segments SELECT ?1, ?2, ?3, 0 WHERE ?1 = 0 OR ?1 IN (SELECT number FROM segments)
+	ON CONFLICT (number) DO UPDATE SET messages = messages + ?2, bytes = bytes + ?3`
+
+// recount corrects the segments' totals if another program has deleted or added rows. It reads the rows without
+// the write lock, so inserts go on. The next Delete or Open removes the files of segments that are empty now.
+func (d *Database) recount(ctx context.Context) error {
+	if d.file == Memory {
+		return nil
+	}
+	var corrections []change
+	err := d.useForQuery(ctx, func(ctx context.Context) (err error) {
+		corrections, err = d.findCorrections(ctx)
+		return err
+	})
+	if isCorrupt(err) { // the retention must go on, and deleteDamaged counts again
+		return nil
+	}
+	if err != nil || len(corrections) == 0 {
+		return err
+	}
+	return d.correct(ctx, corrections)
+}
+
+// findCorrections uses a connection of its own, for which neither queries nor fsyncs wait.
+func (d *Database) findCorrections(ctx context.Context) (all []change, err error) {
+	db, err := readOnlyPool(d.file)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = db.Close() }() // read-only
+	var drift int64
+	if err := db.QueryRowContext(ctx, driftSQL).Scan(&drift); err != nil || drift == 0 {
+		return nil, err
+	}
+	rows, err := db.QueryContext(ctx, correctionsSQL)
+	if err != nil {
+		return nil, err
+	}
+	for err == nil && rows.Next() {
+		var c change
+		err = rows.Scan(&c.segment, &c.messages, &c.bytes)
+		all = append(all, c)
+	}
+	return all, errors.Join(err, rows.Err(), rows.Close())
+}
+
+// correct adds the corrections to the totals, unless somebody else has done so since they were found.
+func (d *Database) correct(ctx context.Context, corrections []change) error {
+	if err := d.useSynced(ctx); err != nil {
+		return err
+	}
+	defer d.mu.RUnlock()
+	ctx = context.WithoutCancel(ctx) // see statements
+	tx, err := d.writer.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }() // does nothing after the commit
+	var drift, bytes int64
+	if err := tx.QueryRowContext(ctx, driftSQL).Scan(&drift); err != nil || drift == 0 {
+		return err
+	}
+	for _, c := range corrections {
+		if _, err := tx.ExecContext(ctx, correctSQL, c.segment, c.messages, c.bytes); err != nil {
+			return err
+		}
+		bytes += c.bytes
+	}
+	if err := tx.Commit(); err != nil {
+		return d.flusher.note(err)
+	}
+	d.stored.Add(bytes)
+	d.options.Logger.Info("archive corrected its size, because another program has changed its rows", "messages", drift, "bytes", bytes)
+	return nil
+}
