@@ -6,6 +6,7 @@ import "sync/atomic"
 // fill their own, so all get less room while the queues together hold much.
 type backlog struct {
 	perPeer int64        // Options.QueueBytes; 0: no bound
+	assured int          // so many messages may wait for a peer, whatever their size
 	total   atomic.Int64 // of the messages that wait, each counted once
 }
 
@@ -23,7 +24,9 @@ func (b *backlog) enqueue(sub *subscriber, f *frame) bool {
 	if f.holders.Add(1) == 1 {
 		b.total.Add(size)
 	}
-	if queued := sub.queuedBytes.Add(size); b.perPeer == 0 || queued <= room || queued == size {
+	queued := sub.queuedBytes.Add(size)
+	fits := b.perPeer == 0 || queued <= room
+	if fits || queued == size || len(sub.queue) < b.assured {
 		select {
 		case sub.queue <- f:
 			return true

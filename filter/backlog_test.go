@@ -1,6 +1,10 @@
 package filter
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/msgpath/msgpath/message"
+)
 
 func TestBacklogOfManyPeers(t *testing.T) {
 	const size, perQueue, peers = 100, 64, 1000
@@ -35,4 +39,30 @@ func TestBacklogOfManyPeers(t *testing.T) {
 	if got := drain(); got != peers*perQueue || b.total.Load() != 0 {
 		t.Errorf("%d copies of one burst waited, want %d; %d bytes remain", got, peers*perQueue, b.total.Load())
 	}
+}
+
+func TestDefaultQueueIsBoundedByMemory(t *testing.T) {
+	for size, want := range map[int]int{100: 8192, 7 << 10: 1024, message.DefaultMaxSize: 64, 1 << 20: 64} {
+		s := newServer(t, Options{})
+		sub, data := &subscriber{queue: make(chan *frame, s.opts.Queue)}, make([]byte, size)
+		for s.backlog.enqueue(sub, &frame{data: data}) {
+		}
+		if got := len(sub.queue); got != want {
+			t.Errorf("it holds %d messages of %d bytes, want %d", got, size, want)
+		}
+	}
+}
+
+func TestBurstReachesPromptClient(t *testing.T) {
+	s := newServer(t, Options{})
+	l := newLight(t, s)
+	l.subscribe(t, s.host, "topic", "content")
+	var burst []*message.Envelope
+	for i := range 2000 {
+		burst = append(burst, sealed(t, "topic", "content", i, 16))
+	}
+	for _, env := range burst {
+		s.stage(t, env)
+	}
+	l.expect(t, burst...)
 }

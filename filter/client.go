@@ -105,7 +105,7 @@ func (c *Client) Run(ctx context.Context) error {
 }
 
 // Close ends Run, waits for it and returns nil. Before Run it keeps Run from
-// starting.
+// starting. It waits for a running Handle, which has no context: make a Handle that blocks return first.
 func (c *Client) Close() error {
 	c.life.Close()
 	return nil

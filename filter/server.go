@@ -42,9 +42,10 @@ func New(h host.Host, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	assured := o.assuredPlaces()
 	o = o.withDefaults()
 	return &Server{
-		life: lifecycle.New(), host: h, opts: o, backlog: backlog{perPeer: int64(o.QueueBytes)},
+		life: lifecycle.New(), host: h, opts: o, backlog: backlog{perPeer: int64(o.QueueBytes), assured: assured},
 		window: newWindow(o.Window, o.WindowHashes),
 		table:  newTable(o.MaxPeers, o.MaxTopics),
 	}, nil
@@ -54,7 +55,8 @@ func New(h host.Host, o Options) (*Server, error) {
 func (s *Server) Ready() <-chan struct{} { return s.life.Ready() }
 
 // Run answers requests and pushes until ctx ends or Close is called, and returns
-// nil. All subscriptions end with it; copies that wait are dropped and counted. A
+// nil. All subscriptions end with it; copies that wait are dropped and counted. It resets
+// its streams, so a peer also loses the copies that it has not read yet, which count as pushed. A
 // Server runs once.
 func (s *Server) Run(ctx context.Context) error {
 	ctx, end, err := s.life.Start(ctx)

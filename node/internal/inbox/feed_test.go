@@ -196,3 +196,24 @@ func TestUnencodableMessageIsLost(t *testing.T) {
 		}
 	})
 }
+
+func TestQueueWithoutArchiveIsBoundedByMemory(t *testing.T) {
+	const burst = 3000
+	for size, want := range map[int]int{10: burst, 153_000: Queue} {
+		c := newConsumer(time.Time{})
+		m := &pb.WakuMessage{Payload: make([]byte, size), ContentTopic: "c", Ephemeral: new(true)}
+		env, err := message.Seal(counters.Set{}, message.Format{}, topic, m, counters.Site{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the second burst finds the same room
+			for range burst {
+				_ = c.Add(t.Context(), env)
+			}
+			c.acceptQueued(t.Context())
+		}
+		if lost := int(c.Stats().Lost); len(c.accepted) != 2*want || lost != 2*(burst-want) {
+			t.Errorf("messages of %d bytes: %d accepted and %d lost, want %d accepted", size, len(c.accepted), lost, 2*want)
+		}
+	}
+}

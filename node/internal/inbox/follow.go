@@ -136,7 +136,7 @@ func (b *Feed) acceptBacklog(ctx context.Context, a Archive) {
 		if len(page) == 0 {
 			return
 		}
-		b.acceptQueued(context.WithoutCancel(ctx))
+		b.acceptQueued(ctx)
 		if err := b.acceptKeys(ctx, a, page); err != nil && ctx.Err() == nil {
 			b.refuse(page, err)
 		}
