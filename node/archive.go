@@ -97,8 +97,8 @@ func ArchiveFile(name string) (string, error) {
 }
 
 // openArchive opens the configured archive. ctx bounds the opening; stored messages
-// are passed on with the context work.
-func (n *Node) openArchive(ctx, work context.Context) error {
+// are passed on with the context work. The caller closes stopped when the archive commits no more.
+func (n *Node) openArchive(ctx, work context.Context, stopped <-chan struct{}) error {
 	backend, err := n.open(ctx)
 	if err != nil {
 		return fmt.Errorf("node: open archive: %w", err)
@@ -162,7 +162,7 @@ func (n *Node) openArchive(ctx, work context.Context) error {
 		n.keeper = &setKeeper{archive: n.archive, backend: backend, shared: n.handled != nil, logger: n.logger, asked: make(chan chan struct{})}
 	}
 	if n.handled != nil {
-		context.AfterFunc(ctx, func() { n.giveUp(work, backend) })
+		context.AfterFunc(ctx, func() { n.giveUp(stopped, backend) })
 	}
 	return nil
 }
@@ -195,12 +195,12 @@ func (n *Node) pruned(deleted []message.Key) {
 // lastInserts is how long a node that stops waits for a database server that is away.
 const lastInserts = 5 * time.Second
 
-// giveUp ends inserts that wait for a database server that is away, if the node has not ended
+// giveUp ends inserts that wait for a database server that is away, if the archive has not stopped
 // in lastInserts. They would hold it up for a minute. Their messages are dropped and counted.
-func (n *Node) giveUp(work context.Context, server archive.Backend) {
+func (n *Node) giveUp(stopped <-chan struct{}, server archive.Backend) {
 	select {
 	case <-time.After(lastInserts):
-	case <-work.Done():
+	case <-stopped:
 		return
 	}
 	if err := n.archive.Ready(); err != nil {

@@ -13,7 +13,11 @@
 //
 // The application's stages get one message at a time. If they are too slow they miss messages, which are
 // counted. The other consumers miss none. Messages that store sync fetches pass the validators, the archive
-// and the stages too.
+// and the stages too, and store sync waits for stages that make progress. The filter leaves out fetched
+// messages from before the node's start.
+//
+// A stage may publish, with the context that it was given, join topics and query the archive. While the node
+// stops, queries still work, and the other calls return an error.
 //
 // With Options.Waku, the filter and the application's stages come before the archive. They then also get
 // messages that the archive refuses or has already, and do not wait for its database.
@@ -23,7 +27,9 @@
 // [New] checks the options and starts nothing. [Node.Run] opens the host and the archive, fills the sync set,
 // joins the topics, closes the channel of [Node.Ready], and keeps the configured peers connected. It blocks
 // until its context ends or [Node.Close] is called. The parts then stop in the order of a message's path, each
-// when it has finished its work, so no accepted message is lost. A Node runs once.
+// when it has finished its work, so no accepted message is lost. The application's stages finish their queue,
+// however long that takes. If one message holds them up for 5 s, their context ends and they miss the rest. A Node
+// runs once.
 //
 // Run returns nil after an orderly stop, and an error when a part has failed: a node never runs on without its
 // archive. A failed insert does not stop it. The message is logged and counted as dropped, and the node is not

@@ -18,8 +18,8 @@ type Findings struct {
 }
 
 // VerifyArchive reads and checks every message of an archive, which is named as in Options.Archive. It changes
-// nothing, and may run while a node uses the archive. It calls progress with the number of messages read so
-// far, and their total.
+// nothing, and may run while a node uses the archive. It calls progress, unless nil, with the number of messages
+// read so far, and their total.
 func VerifyArchive(ctx context.Context, name string, progress func(done, total int64)) (f Findings, err error) {
 	open, err := parseArchive(Options{Archive: name, SQLite: sqlite.Options{ReadOnly: true}})
 	if err == nil && open == nil {
@@ -44,7 +44,9 @@ func VerifyArchive(ctx context.Context, name string, progress func(done, total i
 	}
 	f.Damaged, err = archive.Verify(ctx, backend, func(n int64) {
 		f.Messages = n
-		progress(n, max(n, size.Messages))
+		if progress != nil {
+			progress(n, max(n, size.Messages))
+		}
 	})
 	return f, err
 }

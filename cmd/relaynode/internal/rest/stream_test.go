@@ -10,7 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/backfill"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 )
 
@@ -157,4 +160,23 @@ func TestStreamsAreBounded(t *testing.T) {
 	}
 	a.open("")
 	a.get("/msgpath/v1/messages").has(429, "64 streams")
+}
+
+func TestStreamGetsNoFetchedHistory(t *testing.T) {
+	a := start(t, plainNode("news"), Options{})
+	stream := a.open("")
+	for _, m := range []*pb.WakuMessage{
+		{ContentTopic: "history", Timestamp: new(time.Now().Add(-time.Hour).UnixNano())},
+		{ContentTopic: "repair", Timestamp: new(time.Now().UnixNano())},
+	} {
+		env, err := message.Seal(counters.Set{}, a.Node().Format(), "news", m, siteReceive)
+		if err != nil {
+			t.Fatal(err)
+		}
+		env.SetArrival(backfill.Arrival)
+		if err := a.Node().Relay().Receive(t.Context(), env); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stream.next().has(200, "repair")
 }

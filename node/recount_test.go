@@ -1,0 +1,112 @@
+package node
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"testing"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/archive/sqlite"
+	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/upkeep"
+)
+
+// databases makes an empty database for each driver, and returns its names for a node and for that driver.
+var databases = map[string]func(testing.TB) (name, source string){
+	"sqlite": func(t testing.TB) (name, source string) {
+		file := filepath.Join(t.TempDir(), "archive.db")
+		return "sqlite:" + file, file
+	},
+	"pgx": func(t testing.TB) (name, source string) {
+		url := postgrestest.Database(t)
+		return url, url
+	},
+}
+
+func execute(t testing.TB, driver, source, statements string) {
+	t.Helper()
+	db, err := sql.Open(driver, source)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = db.Exec(statements)
+	if err := errors.Join(err, db.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// An operator changes rows with SQL, and starts the node with a retention.
+func TestRetentionAfterSQL(t *testing.T) {
+	for driver, create := range databases {
+		for limit, retention := range map[string]archive.Retention{"count": {Count: 20}, "size": {Bytes: 410_000}} {
+			t.Run(driver+" "+limit, func(t *testing.T) {
+				name, source := create(t)
+				// restart stores messages of 20 kB, and then changes the stopped node's archive.
+				restart := func(r archive.Retention, first, last, want int, statements string) {
+					t.Helper()
+					n := run(t, Options{Archive: name, Retention: r, Logger: slog.New(slog.DiscardHandler)})
+					for i := first; i < last; i++ {
+						m := numbered(i)
+						m.Payload = make([]byte, 20_000)
+						archiveOnly(t, n, m)
+					}
+					err := n.Archive().Prune(t.Context())
+					if got := len(archived(t, n.Archive().Keys(t.Context()))); err != nil || got != want {
+						t.Errorf("%d messages are left, want %d: %v", got, want, err)
+					}
+					n.stop(t)
+					execute(t, driver, source, statements)
+				}
+				restart(archive.Retention{}, 0, 40, 40, `CREATE TABLE aside AS SELECT * FROM messages WHERE timestamp < 1030;
+					DELETE FROM messages WHERE timestamp < 1030`)
+				restart(retention, 40, 45, 15, "INSERT INTO messages SELECT * FROM aside")
+				restart(retention, 45, 45, 20, "DROP TABLE aside")
+			})
+		}
+	}
+}
+
+// BenchmarkRecount times the count of a million messages of 100 bytes. Run it with -benchtime=3x.
+func BenchmarkRecount(b *testing.B) {
+	for driver, create := range databases {
+		name, source := create(b)
+		open, err := parseArchive(Options{Archive: name, SQLite: sqlite.Options{Logger: slog.New(slog.DiscardHandler)}})
+		if err != nil {
+			b.Fatal(err)
+		}
+		backend, err := open(b.Context())
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(func() { _ = backend.Close() })
+		var held int64
+		for rows := make([]archive.Row, 5000); held < 1_000_000; {
+			for i := range rows {
+				held++
+				rows[i] = archivetest.Numbered(uint64(held), held, 100)
+			}
+			if _, err := backend.Insert(b.Context(), rows); err != nil {
+				b.Fatal(err)
+			}
+		}
+		for _, changed := range []bool{false, true} {
+			b.Run(fmt.Sprintf("%s/changed=%v", driver, changed), func(b *testing.B) {
+				for b.Loop() {
+					if changed {
+						b.StopTimer()
+						execute(b, driver, source, fmt.Sprint("DELETE FROM messages WHERE timestamp = ", held))
+						held--
+						b.StartTimer()
+					}
+					if size, err := backend.Size(upkeep.AskRecount(b.Context())); err != nil || size.Messages != held {
+						b.Fatalf("counted %d of %d: %v", size.Messages, held, err)
+					}
+				}
+			})
+		}
+	}
+}
