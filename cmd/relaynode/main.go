@@ -107,7 +107,14 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		return exitUsage
 	}
 	o.Relay.Counts = counters.New()
-	err = serve(ctx, o, f.http, logger)
+	err = f.checkRetainSize(ctx, o, logger)
+	if errors.Is(err, errMissingUnit) {
+		fmt.Fprintln(stderr, "relaynode:", f.settings.locate(err))
+		return exitUsage
+	}
+	if err == nil {
+		err = serve(ctx, o, f.http, logger)
+	}
 	if counters.Enabled {
 		logCounts(o.Relay.Counts, logger)
 	}
