@@ -133,7 +133,7 @@ func BenchmarkFillSet(b *testing.B) {
 				b.Fatal(err)
 			}
 			n, err := New(o)
-			if err := errors.Join(err, db.Close(), n.openArchive(b.Context(), b.Context())); err != nil {
+			if err := errors.Join(err, db.Close(), n.openArchive(b.Context(), b.Context(), b.Context().Done())); err != nil {
 				b.Fatal(err)
 			}
 			defer n.archive.Close()
