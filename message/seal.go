@@ -48,8 +48,6 @@ type sealed struct {
 
 // mirror returns a message in a that equals m and shares no mutable memory with it. Its payload is a slice
 // of data, the encoding of m, in which the payload is the first field.
-//
-//msgpath:uncounted copies the small fields beside the payload
 func (a *aliased) mirror(m *pb.WakuMessage, data []byte) *pb.WakuMessage {
 	if size := len(m.Payload); size > 0 {
 		end := protowire.SizeTag(fieldPayload) + protowire.SizeBytes(size)
