@@ -231,6 +231,7 @@ func TestClaimAfterARestart(t *testing.T) {
 	t.Parallel()
 	server, log := postgrestest.Start(t), make(records, 100)
 	first := joined(t, postgres.Options{Timeout: 2 * time.Second, Logger: slog.New(log)}, server.URL(), keepTwo)
+	must(t, first.archive.Prune(t.Context())) // the first pass begins with the recount
 	must(t, server.Stop())
 	log.await(t, "archive cannot renew its retention claim, and deletes nothing meanwhile")
 	requireError(t, first.archive.Prune(t.Context()), "renew claim")

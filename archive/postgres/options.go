@@ -37,7 +37,7 @@ type Options struct {
 	// [Database.Join]. 0: DefaultTimeout.
 	Timeout time.Duration
 
-	Readers int // most connections for queries, beside one for writes and one for the retention; 0: DefaultReaders
+	Readers int // most connections for queries, beside one for writes and up to two for the retention; 0: DefaultReaders
 
 	// ReadOnly opens tables that exist, and changes nothing: Insert and Delete fail.
 	ReadOnly bool

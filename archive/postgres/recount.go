@@ -1,6 +1,10 @@
 package postgres
 
-import "context"
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+)
 
 // recountSQL corrects messages_size if the number of rows differs from it. It adds the difference within one
 // snapshot, so nodes may write meanwhile. The lock keeps two nodes from both adding it. Like deleteSQL, it does not
@@ -15,7 +19,7 @@ const recountSQL = beginSQL + `; SET LOCAL statement_timeout = 0; SET LOCAL enab
 	COMMIT`
 
 // recount corrects the archive's size if another program has deleted or added rows. It takes as long as the
-// table needs. So it uses one of the queries' connections, for which no insert waits, and Close interrupts it.
+// table needs. So it uses a connection of its own, beside inserts and queries, and Close interrupts it.
 func (d *Database) recount(ctx context.Context) error {
 	if err := d.use(); err != nil {
 		return err
@@ -30,6 +34,11 @@ func (d *Database) recount(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
-	_, err := d.reader.Exec(ctx, recountSQL)
+	conn, err := pgx.ConnectConfig(ctx, d.writer.Config().ConnConfig)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close(ctx) }() // also ends a transaction that has failed
+	_, err = conn.Exec(ctx, recountSQL)
 	return err
 }
