@@ -82,3 +82,17 @@ func TestApplicationQueueIsBoundedByMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestApplicationThatHangsSlowsNoPublisher(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n := start(t, Options{AllowNoPeers: true, Application: []Stage{hangs}})
+		defer n.runApplication()()
+		n.burst(0, 2, 8)
+		time.Sleep(defaultStallTimeout)
+		began := time.Now()
+		n.burst(2, DefaultSubscription, 8)
+		if took := time.Since(began); took > 0 {
+			t.Errorf("Publish was held up for %v", took)
+		}
+	})
+}

@@ -131,10 +131,11 @@ func (q *applicationQueue) wake() {
 	}
 }
 
-func (q *applicationQueue) load() applicationLoad {
+// load also reports whether the application is worth waiting for: it is not too slow, and has not stalled.
+func (q *applicationQueue) load() (_ applicationLoad, healthy bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.now
+	return q.now, !q.now.tooSlow && time.Since(q.moved) < defaultStallTimeout
 }
 
 // giveUp treats the application like one that has missed a message.

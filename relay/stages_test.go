@@ -105,13 +105,16 @@ func TestStageThatHangsIsCancelled(t *testing.T) {
 					}
 				}
 				n = start(t, o)
-				rejoin := func() error { return errors.Join(n.Leave(topicA), n.Join(topicA)) }
-				for i, stop := range []func() error{rejoin, n.Close} {
-					n.publish(topicA, sample(i, 8))
-					began := time.Now()
-					if err := stop(); err != nil || time.Since(began) != stageTime {
-						t.Errorf("stop %d took %v, want %v: %v", i, time.Since(began), stageTime, err)
-					}
+				n.publish(topicA, sample(0, 8))
+				if err := errors.Join(n.Leave(topicA), n.Join(topicA)); err != nil {
+					t.Fatal(err)
+				}
+				n.expectDelivered(1) // Leave has waited
+				n.publish(topicA, sample(1, 8))
+				began := time.Now()
+				n.settle()
+				if took := time.Since(began); took != stageTime {
+					t.Errorf("Close took %v, want %v", took, stageTime)
 				}
 			})
 		})

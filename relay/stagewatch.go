@@ -62,7 +62,7 @@ type handlerContext struct {
 // use it. A topic that is joined again gets the same one, or r.ctx would collect them. The caller holds r.joining.
 func (r *Relay) handlerContextOf(name string) handlerContext {
 	h, ok := r.handlerContexts[name]
-	if !ok || h.ctx.Err() != nil {
+	if !ok {
 		h.ctx, h.cancel = context.WithCancel(inHandler.context(r.ctx))
 		r.handlerContexts[name] = h
 	}
