@@ -1,6 +1,7 @@
 package diff_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,6 +43,15 @@ func TestBenchmemLeavesAnAdvisoryRiseOnANewLine(t *testing.T) {
 	before := unseenByBenchmem(map[string]string{"get run": "00000"})
 	after := unseenByBenchmem(map[string]string{"new run": "11111"})
 	if r := diff.Review(before, after, diff.Options{}); r.Verdict != "COSTLIER" {
+		t.Errorf("got %s", textOf(t, diff.WriteText, r))
+	}
+}
+
+func TestBenchmemShowsTheSavingOfANewPool(t *testing.T) {
+	before := repeats("alloc", map[string]string{"get run": "11111"})
+	before.Samples = evidence.UntracedSamples(before.Runs[0].Series, slices.Repeat([]rule.Amount{{Count: 1, Bytes: 1024}}, rule.RunsPerSide))
+	after := unseenByBenchmem(map[string]string{"new run": "22222"})
+	if r := diff.Review(before, after, diff.Options{StrictAllocs: true}); r.Exit != 0 {
 		t.Errorf("got %s", textOf(t, diff.WriteText, r))
 	}
 }
