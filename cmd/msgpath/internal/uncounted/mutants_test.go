@@ -51,7 +51,7 @@ var mutants = []mutant{
 		want: "hash not counted: GossipID in gossipID (called from ",
 	},
 	{
-		file: "message/envelope.go", old: "counters.Encode(counts, site, len(data))", new: "_ = data",
+		file: "message/seal.go", old: "counters.Encode(counts, site, len(data))", new: "_ = data",
 		want: "encode not counted: proto.MarshalOptions.Marshal in Seal (called from ",
 	},
 }
