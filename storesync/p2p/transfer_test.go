@@ -13,6 +13,7 @@ import (
 
 	"github.com/msgpath/msgpath/internal/slowlink"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
 )
 
 // far is a link of 50 Mbit/s with a round trip of 300 ms.
@@ -69,6 +70,32 @@ func TestSlowStore(t *testing.T) {
 				same(t, a.shelf, b.shelf)
 			})
 		}
+	}
+}
+
+// TestSlowAccept: a store that needs several times StepTime to accept what is in flight gets each message once,
+// in one session, and the peer does not time out meanwhile.
+func TestSlowAccept(t *testing.T) {
+	const messages = 500
+	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				a, b := startUnequal(t, messages, empty, Options{})
+				slow := [sides]*node{Began: a, Answered: b}[empty]
+				slow.accept = func(*message.Envelope) (commit bool, err error) {
+					time.Sleep(200 * time.Millisecond)
+					return true, nil
+				}
+				p2ptest.Connect(t, a.host, b.host)
+				if _, err := a.Sync(t.Context(), b.host.ID()); err != nil {
+					t.Error(err)
+				}
+				same(t, a.shelf, b.shelf)
+				if accepted := len(slow.accepted()); accepted != messages {
+					t.Errorf("%d calls of Accept, want %d", accepted, messages)
+				}
+			})
+		})
 	}
 }
 
