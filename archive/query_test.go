@@ -44,7 +44,7 @@ func TestCursorOutsideTheRange(t *testing.T) {
 	for forward, cursor := range map[bool]archive.Row{true: rows[0], false: rows[49]} {
 		p, err := a.Query(t.Context(), archive.Query{Forward: forward, Cursor: cursor.Key.Hash[:], Start: new(int64(20)), End: new(int64(25))})
 		if err != nil || len(p.Rows) != 5 || p.Rows[0].Key.Timestamp != 20 {
-			t.Errorf("forward %v: %d rows, want those of 20 to 24: %v", forward, len(p.Rows), err)
+			t.Errorf("forward %v: %d rows, want messages 20 to 24: %v", forward, len(p.Rows), err)
 		}
 	}
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// Seal encodes m for a pubsub topic, and returns the Envelope of a message that is decoded
-// already. The caller may change m and reuse its bytes afterwards. The encode is charged to site;
-// a refused message is not encoded. Encoding is deterministic. An error
-// wraps one of the limits' errors, or says which unknown fields in m a receiver
-// would take for others.
+// Seal encodes m for a pubsub topic, and returns the Envelope of a message that is decoded already.
+// The caller may change m and reuse its bytes afterwards.
+//
+// The encode is deterministic and is charged to site; a refused message is not encoded. An error wraps
+// one of the limits' errors, or says which unknown fields in m a receiver would take for others.
 func Seal(counts counters.Set, format Format, topic string, m *pb.WakuMessage, site counters.Site) (*Envelope, error) {
 	if err := format.Limits.check(topic, m); err != nil {
 		return nil, err

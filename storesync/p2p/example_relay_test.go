@@ -67,7 +67,7 @@ var (
 	errEmpty    = errors.New("empty payload")
 )
 
-// A station relays messages, stores them, and repairs its archive from those of its peers.
+// A station relays messages, stores them, and repairs its archive from its peers.
 type station struct {
 	host    host.Host
 	relay   *relay.Relay

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// With CDPATH, cd prints its directory among the test events, or enters that of another checkout.
+// With CDPATH, cd prints its directory among the test events, or enters another checkout.
 func TestCDPATHChangesNothing(t *testing.T) {
 	t.Parallel()
 	s, other := stub(t, "go", findsTools), stub(t, "go", "")

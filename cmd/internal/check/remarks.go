@@ -13,7 +13,7 @@ type remarks struct {
 	caveats []string // for the headline
 	notes   []string
 	about   map[string][]string // names that follow a note
-	routine []string            // those of notes that need no action
+	routine []string            // the notes that need no action
 }
 
 func (r *remarks) caveat(format string, args ...any) {
