@@ -25,13 +25,9 @@ func (b *backlog) enqueue(sub *subscriber, f *frame) bool {
 		b.total.Add(size)
 	}
 	queued := sub.queuedBytes.Add(size)
-	fits := b.perPeer == 0 || queued <= room
-	if fits || queued == size || len(sub.queue) < b.assured {
-		select {
-		case sub.queue <- f:
-			return true
-		default:
-		}
+	fits := b.perPeer == 0 || queued <= room || queued == size || sub.queue.Len() < b.assured
+	if fits && sub.queue.Push(f) {
+		return true
 	}
 	b.release(sub, f)
 	return false

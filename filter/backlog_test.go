@@ -3,6 +3,7 @@ package filter
 import (
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/fifo"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -12,12 +13,13 @@ func TestBacklogOfManyPeers(t *testing.T) {
 	data := make([]byte, size)
 	subs := make([]*subscriber, peers)
 	for i := range subs {
-		subs[i] = &subscriber{queue: make(chan *frame, 2*perQueue)}
+		subs[i] = &subscriber{queue: fifo.New[*frame](2 * perQueue)}
 	}
 	drain := func() (copies int) {
 		for _, sub := range subs {
-			for ; len(sub.queue) > 0; copies++ {
-				b.release(sub, <-sub.queue)
+			for ; sub.queue.Len() > 0; copies++ {
+				f, _ := sub.queue.Pop()
+				b.release(sub, f)
 			}
 		}
 		return copies
@@ -44,10 +46,10 @@ func TestBacklogOfManyPeers(t *testing.T) {
 func TestDefaultQueueIsBoundedByMemory(t *testing.T) {
 	for size, want := range map[int]int{100: 8192, 7 << 10: 1024, message.DefaultMaxSize: 64, 1 << 20: 64} {
 		s := newServer(t, Options{})
-		sub, data := &subscriber{queue: make(chan *frame, s.opts.Queue)}, make([]byte, size)
+		sub, data := &subscriber{queue: fifo.New[*frame](s.opts.Queue)}, make([]byte, size)
 		for s.backlog.enqueue(sub, &frame{data: data}) {
 		}
-		if got := len(sub.queue); got != want {
+		if got := sub.queue.Len(); got != want {
 			t.Errorf("it holds %d messages of %d bytes, want %d", got, size, want)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/internal/fifo"
 )
 
 // table has the subscriptions of all peers. The Server's lock guards it.
@@ -24,7 +26,7 @@ type subscriber struct {
 	bytes     int                // of the content topics in criteria
 	refreshed time.Time          // of the last subscribe or ping
 
-	queue chan *frame
+	queue *fifo.Queue[*frame]
 	end   context.CancelFunc // ends the peer's goroutine
 
 	queuedBytes atomic.Int64 // of the messages in queue

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/msgpath/msgpath/internal/fifo"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -21,7 +22,7 @@ const (
 // An applicationQueue holds the messages for Options.Application. It never makes the store wait, and refuses a
 // message instead. Sources that can wait call waitWhile before they send.
 type applicationQueue struct {
-	messages           chan staged
+	messages           *fifo.Queue[staged]
 	room               int64 // the most that the queued messages weigh together
 	lightest, heaviest int64 // bounds of one message's weight
 
@@ -49,7 +50,7 @@ func newApplicationQueue(o Options) *applicationQueue {
 	if o.Subscription == 0 {
 		q.lightest /= smallPerLarge
 	}
-	q.messages = make(chan staged, q.room/q.lightest)
+	q.messages = fifo.New[staged](int(q.room / q.lightest))
 	return q
 }
 
@@ -72,19 +73,20 @@ func (q *applicationQueue) add(m staged) bool {
 	}
 	q.now.queued++
 	q.now.weight += weight
-	q.messages <- m // it has a place for each of the lightest messages
+	q.messages.Push(m) // it has a place for each of the lightest messages
 	return true
 }
 
 // take waits for the next message. It returns false if there is none and ctx has ended.
 func (q *applicationQueue) take(ctx context.Context) (m staged, ok bool) {
-	select {
-	case m = <-q.messages:
-	case <-ctx.Done():
+	for !ok {
 		select {
-		case m = <-q.messages:
-		default:
-			return m, false
+		case <-q.messages.Ready():
+			m, ok = q.messages.Pop()
+		case <-ctx.Done():
+			if m, ok = q.messages.Pop(); !ok {
+				return m, false
+			}
 		}
 	}
 	q.mu.Lock()

@@ -64,7 +64,7 @@ func (q *queue) take() (b batch, found, finished bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	if q.expire(now); q.messages.len() == 0 {
+	if q.expire(now); q.messages.Len() == 0 {
 		q.overloadedSince = time.Time{}
 	}
 	buffered := q.opts.MaxWait / 10
@@ -87,8 +87,8 @@ func (q *queue) take() (b batch, found, finished bool) {
 }
 
 func (q *queue) takeControl(now time.Time) (rpcs []byte) {
-	for q.control.len() > 0 && len(rpcs) < batchBytes {
-		c := q.control.pop()
+	for q.control.Len() > 0 && len(rpcs) < batchBytes {
+		c := q.control.Pop()
 		q.controlBytes -= len(c.rpcs)
 		switch {
 		case c.haves > 0 && max(now.Sub(c.at), q.behind(now)) > q.opts.Promise:
@@ -114,16 +114,16 @@ func (q *queue) takeMessages(now time.Time, size int) {
 		}
 		return late
 	})
-	if len(q.flight) > 0 || q.control.len() > 0 {
+	if len(q.flight) > 0 || q.control.Len() > 0 {
 		return
 	}
 	q.retrying = false
-	for q.messages.len() > 0 {
-		e := q.messages.first()
+	for q.messages.Len() > 0 {
+		e := q.messages.First()
 		if size += messageSize(e); len(q.flight) > 0 && (size > batchBytes || e.paced) {
 			return
 		}
-		q.flight = append(q.flight, q.messages.pop())
+		q.flight = append(q.flight, q.messages.Pop())
 	}
 }
 

@@ -1,0 +1,31 @@
+package fifo
+
+// A List is a queue for one goroutine. It allocates nothing while it stays short. The zero value is empty.
+type List[T any] struct {
+	items []T
+	head  int
+}
+
+// Len returns the number of items.
+func (l *List[T]) Len() int { return len(l.items) - l.head }
+
+// First returns the oldest item. The list must not be empty.
+func (l *List[T]) First() T { return l.items[l.head] }
+
+// Push adds an item.
+func (l *List[T]) Push(item T) { l.items = append(l.items, item) }
+
+// Pop removes and returns the oldest item. The list must not be empty.
+func (l *List[T]) Pop() T {
+	const short = 64
+	var none T
+	item := l.items[l.head]
+	l.items[l.head] = none
+	switch l.head++; {
+	case l.Len() == 0 && cap(l.items) <= short:
+		l.items, l.head = l.items[:0], 0
+	case l.head > l.Len() && cap(l.items) > short: // gives the memory of a burst back
+		l.items, l.head = append([]T(nil), l.items[l.head:]...), 0
+	}
+	return item
+}
