@@ -15,6 +15,7 @@ import (
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/archive/sqlite"
+	"github.com/msgpath/msgpath/internal/caller"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -129,6 +130,7 @@ func (n *Node) openArchive(ctx, work context.Context, stopped <-chan struct{}) e
 	if n.inbox != nil {
 		scanned = n.inbox.FirstScan()
 	}
+	work = caller.Store.Mark(work) // or the relay would allocate this context for each message
 	n.archive, err = archive.New(backend, archive.Options{
 		Queue:  n.options.ArchiveQueue,
 		Batch:  n.options.ArchiveBatch,

@@ -10,6 +10,7 @@ import (
 	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/caller"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -23,7 +24,7 @@ func (t *topic) deliverLocally(ctx context.Context, env *message.Envelope) error
 	if err := t.checkOwn(ctx, env); err != nil {
 		return err
 	}
-	if callerOf(ctx).blocksHandler() {
+	if caller.Of(ctx).BlocksHandler() {
 		return t.deliverLocallyLater(env)
 	}
 	select { // before the claim, so that a retry is delivered

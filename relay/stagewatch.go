@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/msgpath/msgpath/internal/caller"
 )
 
 // stageTime is how long the stages may hold up a stop with one message, until their context ends.
@@ -63,7 +65,7 @@ type handlerContext struct {
 func (r *Relay) handlerContextOf(name string) handlerContext {
 	h, ok := r.handlerContexts[name]
 	if !ok {
-		h.ctx, h.cancel = context.WithCancel(inHandler.context(r.ctx))
+		h.ctx, h.cancel = context.WithCancel(caller.Handler.Mark(r.ctx))
 		r.handlerContexts[name] = h
 	}
 	return h
