@@ -31,18 +31,31 @@ copies 10 ./deep
 copies 10 ./deep fail || echo "no table of a failed program"
 `
 
-func TestCopiesRecipe(t *testing.T) {
-	for _, tool := range []string{"valgrind", "jq"} {
+const otherLanguages = "## Other languages"
+
+// needTools skips a test of the manual's C program if a tool is missing, or fails it in CI.
+func needTools(t *testing.T, tools ...string) {
+	t.Helper()
+	for _, tool := range tools {
 		_, err := exec.LookPath(tool)
 		if err != nil && os.Getenv("MSGPATH_REQUIRE_VALGRIND") == "1" {
 			t.Fatalf("%s is required: %v", tool, err)
 		} else if err != nil {
-			t.Skipf("THE RECIPE FOR COPIES WAS NOT CHECKED: %v", err)
+			t.Skipf("THE EXAMPLE IN C WAS NOT CHECKED: %v", err)
 		}
 	}
+}
+
+func TestGatingOtherLanguages(t *testing.T) {
+	needTools(t, "cc")
+	newReader(t).follow(section(t, "docs/gating.md", otherLanguages))
+}
+
+func TestCopiesRecipe(t *testing.T) {
+	needTools(t, "cc", "valgrind", "jq")
 	r := newReader(t)
 	recipe := section(t, "docs/gating.md", copiesRecipe)
-	r.follow(section(t, "docs/gating.md", "## Other languages") + recipe)
+	r.follow(section(t, "docs/gating.md", otherLanguages) + recipe)
 
 	// No copy is left out for want of a site.
 	function, _, _ := strings.Cut(codeBlock.FindStringSubmatch(recipe)[4], "\ncc ")

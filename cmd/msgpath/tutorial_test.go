@@ -21,10 +21,13 @@ var (
 	fileName = regexp.MustCompile(`^[^\n]* // ([\w.]+)\n`)
 )
 
-// TestCopiesRecipe follows the section that needs valgrind.
+// The sections that need a C compiler have their own tests.
 func TestGatingPage(t *testing.T) {
-	recipe := section(t, "docs/gating.md", copiesRecipe)
-	newReader(t).follow(strings.Replace(readPage(t, "docs/gating.md"), recipe, "", 1))
+	page := readPage(t, "docs/gating.md")
+	for _, heading := range []string{otherLanguages, copiesRecipe} {
+		page = strings.Replace(page, section(t, "docs/gating.md", heading), "", 1)
+	}
+	newReader(t).follow(page)
 }
 
 func TestCountersPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/counters.md")) }
