@@ -229,13 +229,53 @@ func TestSinceOfOneSet(t *testing.T) {
 	))
 }
 
+// The first events of a Set, which are traced to their lines, allocate nothing either.
 func TestCountingAllocatesNothing(t *testing.T) {
-	set := counters.New()
-	for range 16 { // the first ones are traced to their lines
-		counters.Decode(set, siteA, 1)
+	const runs = 10
+	var sets []counters.Set
+	for range runs + 1 { // AllocsPerRun warms up once
+		sets = append(sets, counters.New())
 	}
-	if got := testing.AllocsPerRun(100, func() { counters.Decode(set, siteA, 1) }); got != 0 {
+	got := testing.AllocsPerRun(runs, func() {
+		set := sets[0]
+		sets = sets[1:]
+		for depth := range 20 {
+			countAtDepth(set, depth)
+		}
+	})
+	if got != 0 {
 		t.Errorf("%v allocations, want none", got)
+	}
+}
+
+// countAtDepth counts ten events, from other call stacks for each depth.
+func countAtDepth(set counters.Set, depth int) {
+	if depth > 0 {
+		countAtDepth(set, depth-1)
+		return
+	}
+	for _, site := range []counters.Site{siteA, siteB} {
+		counters.Decode(set, site, 1)
+		counters.Hash(set, site, 1)
+		counters.IDHash(set, site, 1)
+		counters.Encode(set, site, 1)
+		counters.Copy(set, site, 1)
+	}
+}
+
+func TestLinesOfManyStacksAreListedOnce(t *testing.T) {
+	set := counters.New()
+	for depth := range 3 {
+		countAtDepth(set, depth)
+	}
+	lines := counters.Lines(set)
+	if counters.Enabled && len(lines) != 10 {
+		t.Fatalf("lines are %+v, want those of ten events", lines)
+	}
+	for _, l := range lines {
+		if len(l.At) != 1 {
+			t.Errorf("%+v, want one line", l)
+		}
 	}
 }
 

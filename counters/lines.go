@@ -17,14 +17,24 @@ const (
 	traced = 16
 	// maxDepth is the number of callers that are searched for the line.
 	maxDepth = 24
+	// roomForStacks is the number of distinct call stacks that a new Set notes without allocating.
+	roomForStacks = 256
 )
 
 var eventNames = [events]string{"decode", "hash", "id_hash", "encode", "copy"}
 
-// lines has the source lines that caused the events of a node.
+// lines has the distinct call stacks that caused the events of a node. They become source lines only
+// on request: that allocates, and a benchmark would report the allocations as its own.
 type lines struct {
 	sync.Mutex
-	known map[lineKey][]string
+	stacks []stack // only appended to
+}
+
+// A stack has the callers of an event, the nearest first.
+type stack struct {
+	lineKey
+	depth int
+	pcs   [maxDepth]uintptr
 }
 
 type lineKey struct {
@@ -32,25 +42,19 @@ type lineKey struct {
 	event int
 }
 
-// note adds the line that caused an event: the nearest caller in the package that declared
-// the site, or else the nearest caller outside this package.
+// note adds the call stack of an event.
 func (l *lines) note(site Site, event int) {
-	var pcs [maxDepth]uintptr
-	line := causeOf(pcs[:runtime.Callers(2, pcs[:])], site)
-	if line == "" {
-		return
-	}
+	s := stack{lineKey: lineKey{site, event}}
+	s.depth = runtime.Callers(2, s.pcs[:])
 	l.Lock()
 	defer l.Unlock()
-	if l.known == nil {
-		l.known = make(map[lineKey][]string)
-	}
-	at := lineKey{site, event}
-	if i, found := slices.BinarySearch(l.known[at], line); !found {
-		l.known[at] = slices.Insert(l.known[at], i, line)
+	if !slices.Contains(l.stacks, s) {
+		l.stacks = append(l.stacks, s)
 	}
 }
 
+// causeOf returns the line that caused an event: the nearest caller in the package that declared
+// the site, or else the nearest caller outside this package.
 func causeOf(pcs []uintptr, site Site) string {
 	home := site.home()
 	own, nearest := packageOf(functionHere()), ""
@@ -109,12 +113,21 @@ func callerPackage() string {
 // list returns the lines of all sites, ordered by site and event.
 func (l *lines) list() []SiteLines {
 	l.Lock()
-	defer l.Unlock()
+	stacks := l.stacks
+	l.Unlock()
+
+	known := make(map[lineKey][]string)
+	for _, s := range stacks {
+		if line := causeOf(s.pcs[:s.depth], s.site); line != "" {
+			known[s.lineKey] = append(known[s.lineKey], line)
+		}
+	}
 	var all []SiteLines
 	for i, name := range siteNames() {
 		for event, eventName := range eventNames {
-			if known := l.known[lineKey{Site{uint8(i)}, event}]; len(known) > 0 {
-				all = append(all, SiteLines{Site: name, Event: eventName, At: slices.Clone(known)})
+			if at := known[lineKey{Site{uint8(i)}, event}]; len(at) > 0 {
+				slices.Sort(at)
+				all = append(all, SiteLines{Site: name, Event: eventName, At: slices.Compact(at)})
 			}
 		}
 	}

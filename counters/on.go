@@ -16,7 +16,7 @@ import (
 // Enabled reports whether this build counts.
 const Enabled = true
 
-// maxSites bounds the sites of one program, so that a Set is one allocation
+// maxSites bounds the sites of one program, so that a Set has a fixed size
 // and counting is one atomic addition at a fixed place.
 const maxSites = 128
 
@@ -121,7 +121,11 @@ func (s Set) add(site Site, event, n int) {
 }
 
 // New returns a Set for one node.
-func New() Set { return Set{node: new(node)} }
+func New() Set {
+	n := new(node)
+	n.lines.stacks = make([]stack, 0, roomForStacks)
+	return Set{node: n}
+}
 
 // Decode counts one decode of n bytes at site.
 func Decode(s Set, site Site, n int) { s.add(site, decode, n) }

@@ -3,6 +3,7 @@ package counterstest_test
 import (
 	"flag"
 	"maps"
+	"math"
 	"runtime"
 	"sync"
 	"testing"
@@ -39,13 +40,20 @@ func workLoop(b *testing.B, sets ...counters.Set) {
 	}
 }
 
-// benchmark runs f for a -benchtime.
-func benchmark(t *testing.T, benchtime string, f func(*testing.B)) testing.BenchmarkResult {
+// setBenchtime sets -benchtime until the test ends.
+func setBenchtime(t *testing.T, benchtime string) {
 	t.Helper()
-	defer flag.Set("test.benchtime", flag.Lookup("test.benchtime").Value.String())
+	before := flag.Lookup("test.benchtime").Value.String()
+	t.Cleanup(func() { _ = flag.Set("test.benchtime", before) })
 	if err := flag.Set("test.benchtime", benchtime); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// benchmark runs f for a -benchtime.
+func benchmark(t *testing.T, benchtime string, f func(*testing.B)) testing.BenchmarkResult {
+	t.Helper()
+	setBenchtime(t, benchtime)
 	result := testing.Benchmark(f)
 	if result.N == 0 {
 		t.Fatal("the benchmark did not run")
@@ -120,6 +128,12 @@ func TestPerOp(t *testing.T) {
 			report()
 			defer counterstest.PerOp(b, shared)()
 			workLoop(b, shared, other)
+		}},
+		{"a warm-up need not be reported", 1, func(b *testing.B) {
+			counterstest.PerOp(b, shared)
+			work(shared)
+			defer counterstest.PerOp(b, shared)()
+			workLoop(b, shared)
 		}},
 		{"reports in cleanups", 2, func(b *testing.B) {
 			other := counters.New()
@@ -196,6 +210,62 @@ func TestPerOpWithdrawsReplacedMetrics(t *testing.T) {
 		first()
 		second()
 	})
+}
+
+func TestPerOpFailsWithoutReport(t *testing.T) {
+	first, second := counters.New(), counters.New()
+	for _, c := range []struct {
+		name  string
+		fails bool
+		f     func(*testing.B)
+	}{
+		{"defer without the last ()", true, func(b *testing.B) {
+			defer func() { counterstest.PerOp(b, first) }() // the same, in a form that linters accept
+			workLoop(b, first)
+		}},
+		{"one of two Sets", true, func(b *testing.B) {
+			defer counterstest.PerOp(b, first)()
+			counterstest.PerOp(b, second)
+			workLoop(b, first, second)
+		}},
+		{"only the warm-up is reported", true, func(b *testing.B) {
+			counterstest.PerOp(b, first)()
+			counterstest.PerOp(b, first)
+			workLoop(b, first)
+		}},
+		{"skipped before the report", false, func(b *testing.B) {
+			counterstest.PerOp(b, first)
+			b.SkipNow()
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			setBenchtime(t, "2x")
+			var failed bool
+			testing.Benchmark(func(b *testing.B) {
+				b.Cleanup(func() { failed = b.Failed() }) // runs last
+				c.f(b)
+			})
+			if failed != c.fails {
+				t.Errorf("failed: %t, want %t", failed, c.fails)
+			}
+		})
+	}
+}
+
+// A budget takes its margin from the allocations of a short run, so those of the counters would hide a new one.
+func TestPerOpAddsNoAllocations(t *testing.T) {
+	fewest := uint64(math.MaxUint64)
+	for range 5 { // the figure is of the whole process, so the runtime may add to it
+		result := benchmark(t, "200x", func(b *testing.B) {
+			set := counters.New()
+			defer counterstest.PerOp(b, set)()
+			workLoop(b, set)
+		})
+		fewest = min(fewest, result.MemBytes)
+	}
+	if fewest != 0 {
+		t.Errorf("%d bytes were allocated, want none", fewest)
+	}
 }
 
 // A benchmark that has ended can be collected, together with its Sets.
