@@ -3,53 +3,48 @@ package commandline
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/alecthomas/kong"
-
-	"github.com/msgpath/msgpath/internal/testutil/releases"
 )
 
 // Check fails the test for each released command line that parse refuses. If
-// MSGPATH_RECORD_RELEASE names a release, it first records the grammars as that release's.
+// MSGPATH_RECORD_RELEASE is set, it first adds the command lines of the grammars to the released ones.
 func Check(t *testing.T, program string, parse func(args []string) error, grammars ...*kong.Kong) {
 	t.Helper()
-	results := make(map[string]error) // releases share most lines, and a parser takes milliseconds to build
-	once := func(args []string) error {
-		line := strings.Join(args, " ")
-		if _, parsed := results[line]; !parsed {
-			results[line] = parse(args)
+	file := filepath.Join("testdata", "released.txt")
+	if os.Getenv("MSGPATH_RECORD_RELEASE") != "" {
+		if err := record(file, program, grammars...); err != nil {
+			t.Fatal(err)
 		}
-		return results[line]
 	}
-	for _, release := range releases.All() {
-		file := filepath.Join("testdata", "released", release+".txt")
-		if release == os.Getenv("MSGPATH_RECORD_RELEASE") {
-			if err := record(file, program, grammars...); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := replay(file, once); err != nil {
-			t.Errorf("command lines of release %s:\n%v", release, err)
-		}
+	if err := replay(file, parse); err != nil {
+		t.Errorf("released command lines no longer parse:\n%v", err)
 	}
 }
 
-// record never overwrites a file, because a release does not change.
+// record adds the lines of the grammars that file lacks, and sorts it. It never removes a line: what a
+// later release hides or drops must still parse.
 func record(file, program string, grammars ...*kong.Kong) error {
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	var all []string
+	for line := range strings.Lines(string(text)) {
+		all = append(all, strings.TrimSpace(line))
+	}
 	for _, grammar := range grammars {
 		all = append(all, lines(grammar.Model.Node, program)...)
 	}
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(f, strings.Join(all, "\n"))
-	return errors.Join(err, f.Close())
+	slices.Sort(all)
+	all = slices.Compact(all)
+	return os.WriteFile(file, []byte(strings.Join(all, "\n")+"\n"), 0o644)
 }
 
 func replay(file string, parse func(args []string) error) error {

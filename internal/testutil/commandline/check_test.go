@@ -19,7 +19,7 @@ type grammar struct {
 }
 
 func TestReplayFindsBreakingChanges(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "release.txt")
+	file := filepath.Join(t.TempDir(), "released.txt")
 	if err := record(file, "p", kong.Must(new(grammar))); err != nil {
 		t.Fatal(err)
 	}
@@ -44,8 +44,38 @@ func TestReplayFindsBreakingChanges(t *testing.T) {
 			t.Errorf("error %v, want one about %q", err, broken)
 		}
 	}
-	if record(file, "p") == nil {
-		t.Error("a release was recorded twice")
+}
+
+func TestRecordAddsLinesAndRemovesNone(t *testing.T) {
+	type first struct {
+		Stop struct{} `cmd:""`
+		Run  struct{} `cmd:""`
+	}
+	type second struct {
+		Run  struct{ Quick bool } `cmd:""`
+		Halt struct{}             `cmd:""`
+	}
+	const union = "p halt\np run\np run --quick\np stop\n"
+	file := filepath.Join(t.TempDir(), "released.txt")
+	for _, release := range []struct {
+		name    string
+		grammar *kong.Kong
+		want    string
+	}{
+		{"the first release", kong.Must(new(first)), "p run\np stop\n"},
+		{"one that adds halt and a flag, and drops stop", kong.Must(new(second)), union},
+		{"one that changes nothing", kong.Must(new(second)), union},
+	} {
+		if err := record(file, "p", release.grammar); err != nil {
+			t.Fatal(err)
+		}
+		got, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if string(got) != release.want {
+			t.Errorf("after %s, the file has %q, want %q", release.name, got, release.want)
+		}
 	}
 }
 
