@@ -131,31 +131,35 @@ var parseGoFiles = sync.OnceValues(func() (map[string]*ast.File, error) {
 })
 
 // TestPackageComments: each package has one comment, in doc.go or, for a
-// command, in its main file. The counters package, with its one documented
-// file, has it there.
+// command, in its main file. A package of one file has it there, and so does
+// the counters package, with its one documented file.
 func TestPackageComments(t *testing.T) {
 	where, command := make(map[string][]string), make(map[string]bool)
+	files := make(map[string]int)
 	for name, f := range goFiles(t) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		dir := filepath.Dir(name)
-		where[dir] = append(where[dir], nil...)
+		files[dir]++
 		command[dir] = f.Name.Name == "main"
 		if f.Doc != nil && !onlyConstraints(f.Doc) {
 			where[dir] = append(where[dir], filepath.Base(name))
 		}
 	}
-	for dir, in := range where {
-		if err := commentPlace(dir, in, command[dir]); err != nil {
+	for dir, n := range files {
+		if err := commentPlace(dir, n, where[dir], command[dir]); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-func commentPlace(dir string, in []string, command bool) error {
+func commentPlace(dir string, files int, in []string, command bool) error {
 	if len(in) != 1 {
 		return fmt.Errorf("%s: package comment in %v, want one", dir, in)
+	}
+	if files == 1 {
+		return nil
 	}
 	allowed := []string{"doc.go"}
 	if command {
@@ -179,20 +183,23 @@ func onlyConstraints(doc *ast.CommentGroup) bool {
 func TestCommentPlace(t *testing.T) {
 	for _, tt := range []struct {
 		dir     string
+		files   int
 		in      []string
 		command bool
 		ok      bool
 	}{
-		{"relay", []string{"doc.go"}, false, true},
-		{"relay", nil, false, false},
-		{"relay", []string{"doc.go", "relay.go"}, false, false},
-		{"relay", []string{"relay.go"}, false, false},
-		{"relay", []string{"main.go"}, false, false},
-		{"counters", []string{"counters.go"}, false, true},
-		{"cmd/relaynode", []string{"main.go"}, true, true},
+		{"relay", 2, []string{"doc.go"}, false, true},
+		{"relay", 2, nil, false, false},
+		{"relay", 2, []string{"doc.go", "relay.go"}, false, false},
+		{"relay", 2, []string{"relay.go"}, false, false},
+		{"relay", 2, []string{"main.go"}, false, false},
+		{"internal/upkeep", 1, []string{"upkeep.go"}, false, true},
+		{"internal/upkeep", 1, nil, false, false},
+		{"counters", 2, []string{"counters.go"}, false, true},
+		{"cmd/relaynode", 2, []string{"main.go"}, true, true},
 	} {
-		if err := commentPlace(tt.dir, tt.in, tt.command); (err == nil) != tt.ok {
-			t.Errorf("commentPlace(%q, %v, %v) = %v, want ok %v", tt.dir, tt.in, tt.command, err, tt.ok)
+		if err := commentPlace(tt.dir, tt.files, tt.in, tt.command); (err == nil) != tt.ok {
+			t.Errorf("commentPlace(%q, %d, %v, %v) = %v, want ok %v", tt.dir, tt.files, tt.in, tt.command, err, tt.ok)
 		}
 	}
 }

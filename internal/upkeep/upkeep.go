@@ -1,7 +1,8 @@
 // Package upkeep marks the reads of an archive that inserts wait for: those for retention, for repair and
 // for a node's check of a duplicate. A backend must not queue them behind the queries of clients.
+// A second mark asks a backend to recount its rows, which the retention does once after the start.
 //
-// The mark is in the context, so that it passes through every wrapper of a backend.
+// The marks are in the context, so that they pass through every wrapper of a backend.
 package upkeep
 
 import "context"
