@@ -30,7 +30,7 @@
 //	locate.go, words.go             the line of a finding, the expression to watch, and the sentence
 //	watches.go, traced.go           removed copies that only a run or a trace can judge
 //	tokens.go                       the lines that take the token of a bufio.Scanner
-//	print.go                        the flows as text
+//	print_test.go                   the flows as text
 //
 // # What it cannot see
 //
