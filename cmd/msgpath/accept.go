@@ -28,9 +28,18 @@ func (b *pathCommand) validateAccept() error {
 func (a acceptFlags) accept(ctx context.Context, run *verdict.Record, progress io.Writer) (err error) {
 	if a.Accept {
 		fmt.Fprintln(progress, "checking the acceptance criteria: running tests, building the production binary and looking for uncounted work")
-		run.Acceptance, err = acceptance.Check(ctx, ".", *run)
+		run.Acceptance, err = acceptance.Check(ctx, ".", *run, progress)
 	}
 	return err
+}
+
+// warnOfFailedCriteria is for the commands that judge only figures: a lower count may come from work that was needed.
+func (out *output) warnOfFailedCriteria(name string, run verdict.Record) {
+	for _, c := range run.Acceptance {
+		if c.Outcome == verdict.CriterionFail {
+			fmt.Fprintf(out.stderr, "msgpath: %s failed acceptance, whatever its figures show: %s\n", name, escape.Line(c.Evidence))
+		}
+	}
 }
 
 // writeAcceptance writes the criteria and their verdict, if they were checked. The comparison with the lock has

@@ -1,8 +1,10 @@
 package command
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,6 +31,13 @@ func (e *Error) Unwrap() error { return e.Err }
 // Output runs args[0] in dir, with env added to the environment, and returns its standard output,
 // also if it fails. The error is that of ctx if ctx has ended, and otherwise an *Error.
 func Output(ctx context.Context, dir string, env []string, args ...string) ([]byte, error) {
+	var out bytes.Buffer
+	err := Run(ctx, &out, dir, env, args...)
+	return out.Bytes(), err
+}
+
+// Run is [Output] for a caller that reads the standard output while the program runs.
+func Run(ctx context.Context, stdout io.Writer, dir string, env []string, args ...string) error {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), env...)
@@ -37,15 +46,16 @@ func Output(ctx context.Context, dir string, env []string, args ...string) ([]by
 	}
 	cmd.WaitDelay = grace
 	var stderr strings.Builder
+	cmd.Stdout = stdout
 	cmd.Stderr = &stderr
-	out, err := cmd.Output()
+	err := cmd.Run()
 	switch {
 	case ctx.Err() != nil:
-		return out, ctx.Err()
+		return ctx.Err()
 	case err != nil:
-		return out, &Error{Args: args, Err: err, Stderr: strings.TrimSpace(stderr.String())}
+		return &Error{Args: args, Err: err, Stderr: strings.TrimSpace(stderr.String())}
 	}
-	return out, nil
+	return nil
 }
 
 // Text is [Output] without the white space around it, and "" after an error.

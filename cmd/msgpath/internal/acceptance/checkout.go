@@ -39,16 +39,22 @@ func (c checkout) require(program string) error {
 // run returns a program's standard output, also if it fails. Its error is one line.
 func (c checkout) run(ctx context.Context, program string, args ...string) ([]byte, error) {
 	out, err := command.Output(ctx, string(c), nil, append([]string{program}, args...)...)
-	if err == nil {
-		return out, nil
+	if err != nil {
+		err = fmt.Errorf("%s %s: %w", program, args[0], briefly(err))
 	}
-	if failed, ok := errors.AsType[*command.Error](err); ok {
-		err = failed.Err
-		if cause := firstError(failed.Stderr); cause != "" {
-			err = fmt.Errorf("%w: %s", err, cause)
-		}
+	return out, err
+}
+
+// briefly reduces the error of a program to its exit status and its first complaint.
+func briefly(err error) error {
+	failed, ok := errors.AsType[*command.Error](err)
+	if !ok {
+		return err
 	}
-	return out, fmt.Errorf("%s %s: %w", program, args[0], err)
+	if cause := firstError(failed.Stderr); cause != "" {
+		return fmt.Errorf("%w: %s", failed.Err, cause)
+	}
+	return failed.Err
 }
 
 // firstError returns the first line of output that is neither progress nor a package heading.

@@ -1,0 +1,117 @@
+package acceptance
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/msgpath/msgpath/verdict"
+)
+
+const goodTest = "func TestGood(t *testing.T) { t.Run(\"sub\", func(*testing.T) {}) }\n"
+
+func testFile(declarations string) string {
+	return "package p\nimport (\"os\"; \"testing\")\nvar _ = os.Exit\n" + declarations
+}
+
+func TestRunTests(t *testing.T) {
+	c := newCheckout(t)
+	c.write(t, "first/p_test.go", testFile(goodTest))
+	c.write(t, "p/p.go", "package p")
+	// Neither the user's flags nor those of make check change which tests run.
+	t.Setenv("GOFLAGS", "-tags=msgpathcounters -run=TestGood -skip=TestBad")
+	t.Setenv("MSGPATH_SLOW_TESTS", "1")
+	c.write(t, "p/counting_test.go", "//go:build msgpathcounters\n\npackage p\nvar _ = notInProduction")
+	const failed = verdict.CriterionFail
+	for _, tt := range []struct{ name, tests, outcome, evidence string }{
+		{
+			"only short tests", `func TestShort(t *testing.T) { if !testing.Short() || os.Getenv("MSGPATH_SLOW_TESTS") != "" { t.Fail() } }`,
+			verdict.CriterionPass, "2 tests passed in the production build of ./first, ./p/...; make test has the rest, such as those of ./node",
+		},
+		{
+			"a failure", goodTest + `func TestBad(t *testing.T) { t.Run("sub", func(t *testing.T) { t.Fail() }) }`,
+			failed, "./p: TestBad failed; for its output run go test -short ./p -run TestBad",
+		},
+		{
+			"the seed of a fuzz test", goodTest + `func FuzzBad(f *testing.F) { f.Add(1); f.Fuzz(func(t *testing.T, _ int) { t.Fail() }) }`,
+			failed, "./p: FuzzBad failed",
+		},
+		{
+			"a crash", goodTest + `func TestStuck(t *testing.T) { go panic("test timed out"); select {} }`,
+			failed, "./p: TestStuck did not finish, as after a deadlock or a crash; for the stacks run go test -short ./p -timeout 1m -run 'TestStuck'",
+		},
+		{"a leak", goodTest + `func TestMain(m *testing.M) { m.Run(); os.Exit(1) }`, failed, "./p failed outside its tests"},
+		{"only skips", `func TestSkipped(t *testing.T) { t.Skip() }`, failed, "./p: no test passed"},
+		{"a compile error", goodTest + `var _ = missing`, failed, "./p: the tests do not build: p/p_test.go:5:9: undefined: missing"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c.write(t, "p/p_test.go", testFile(tt.tests))
+			expect(t, c.runTests(t.Context(), io.Discard, nil, []string{"./first", "./p/..."}), tt.outcome, tt.evidence)
+		})
+	}
+}
+
+func TestPackagesWithoutTestsFail(t *testing.T) {
+	c := newCheckout(t)
+	c.write(t, "p/p_test.go", testFile(goodTest))
+	c.write(t, "p/inner/inner.go", "package inner")
+	c.write(t, "empty/README", "")
+	for pattern, evidence := range map[string]string{
+		"./p/...":     "./p/inner: no test passed",
+		"./empty/...": "./empty: no test passed",
+		"./missing":   "missing: directory not found",
+	} {
+		expect(t, c.runTests(t.Context(), io.Discard, nil, []string{"./p", pattern}), verdict.CriterionFail, evidence)
+	}
+}
+
+func TestOnlyChangedPackagesAreTestedAgain(t *testing.T) {
+	c := newCheckout(t)
+	t.Setenv("GOFLAGS", "")
+	marks := t.TempDir() // outside the module, so it is no input of the tests
+	t.Setenv("MARKS", marks)
+	for _, name := range []string{"edited", "unchanged"} {
+		c.write(t, name+"/p_test.go", testFile(`func TestMark(t *testing.T) { os.CreateTemp(os.Getenv("MARKS"), "`+name+`") }`))
+	}
+	test := func() {
+		expect(t, c.runTests(t.Context(), io.Discard, nil, []string{"./edited", "./unchanged"}), verdict.CriterionPass, "2 tests passed")
+	}
+	test()
+	c.write(t, "edited/p.go", "package p\nfunc init() { println() }")
+	test()
+	for name, want := range map[string]int{"edited": 2, "unchanged": 1} {
+		if runs, err := filepath.Glob(filepath.Join(marks, name+"*")); len(runs) != want {
+			t.Errorf("%s ran %d times, want %d (%v)", name, len(runs), want, err)
+		}
+	}
+}
+
+func TestLongWaitShowsProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, ended := new(testLog), make(chan error)
+		go func() {
+			time.Sleep(20 * time.Second)
+			io.WriteString(log, `{"Action":"pass","Package":"p",`) // a pipe may split a line
+			io.WriteString(log, `"Test":"TestGood"}`+"\n")
+			time.Sleep(20 * time.Second)
+			ended <- nil
+		}()
+		var progress strings.Builder
+		const want = "msgpath: testing the message path: 0 passed after 15 s\nmsgpath: testing the message path: 1 passed after 30 s\n"
+		if err := await(ended, log, &progress); err != nil || progress.String() != want {
+			t.Errorf("%v, progress:\n%swant:\n%s", err, &progress, want)
+		}
+	})
+}
+
+func TestMessagePathExists(t *testing.T) {
+	for _, pattern := range messagePath {
+		if _, err := os.Stat(filepath.Join(root, strings.TrimSuffix(pattern, "/..."))); err != nil {
+			t.Error(err)
+		}
+	}
+}
