@@ -9,7 +9,8 @@
 //   - limit: just enough extra work to exceed a limit of the acceptance budget;
 //   - outcome: a lost message, a path that did not run, a renamed or silent call site, a
 //     build that does not count, a write to the shared message;
-//   - source: changes of this module, compiled and run, such as a copy that nobody counts.
+//   - source: changes of this module, compiled and run, such as a copy that nobody counts,
+//     or a dropped copy that was needed.
 //
 // Then the opposite: runs of the same code are compared with each other, where no count may
 // differ and the rate of reported slowdowns must be shown to be below 5 %.

@@ -22,6 +22,7 @@ const (
 	byChange = "gate, no rise"    // a budget by which no count may rise at any call site
 	byClaims = "gate, acceptance" // the budget of the published claims
 	byMemory = "gate, memory"     // the budget of allocated bytes
+	byTests  = "acceptance tests" // criterion 1
 )
 
 const noRise = `
@@ -50,6 +51,7 @@ var judges = []judge{
 	}},
 	{byClaims, func(run, _ verdict.Record) (int, error) { return judgeBuiltIn("acceptance", run) }},
 	{byMemory, func(run, _ verdict.Record) (int, error) { return judgeBuiltIn("memory", run) }},
+	{byTests, func(run, _ verdict.Record) (int, error) { return run.Acceptance[0].ExitCode(), nil }},
 }
 
 func builtIn(name string) (gate.Budget, error) {

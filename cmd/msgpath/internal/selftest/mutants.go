@@ -27,7 +27,7 @@ type mutant struct {
 	name   string
 	run    func(context.Context) (verdict.Record, error)
 	want   map[string]int
-	reason string // part of the reason for which a run must be invalid; "" for any
+	reason string // part of the reason for which a run must be invalid or a criterion fail; "" for any
 }
 
 // A group is the mutants of one kind.

@@ -146,14 +146,20 @@ func (s *selftest) try(ctx context.Context, g group, progress *bench.Progress) (
 				wrong = append(wrong, fmt.Sprintf("%s gives exit code %d, want %d", j.name, exit, want))
 			}
 		}
-		if m.reason != "" && !slices.ContainsFunc(run.Runs, func(r verdict.Run) bool { return strings.Contains(r.Unusable, m.reason) }) {
-			wrong = append(wrong, fmt.Sprintf("no run is invalid with the reason %q", m.reason))
+		if m.reason != "" && !hasReason(run, m.reason) {
+			wrong = append(wrong, fmt.Sprintf("nothing failed with the reason %q", m.reason))
 		}
 		if len(wrong) > 0 {
 			r.survived = append(r.survived, m.name+": "+strings.Join(wrong, ", "))
 		}
 	}
 	return r, ctx.Err()
+}
+
+// hasReason reports whether a text is part of the reason for an invalid run, or of a criterion's evidence.
+func hasReason(r verdict.Record, text string) bool {
+	return slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return strings.Contains(run.Unusable, text) }) ||
+		slices.ContainsFunc(r.Acceptance, func(c verdict.Criterion) bool { return strings.Contains(c.Evidence, text) })
 }
 
 // reread writes a record and reads it back, as the commands do.

@@ -114,7 +114,7 @@ func TestMissedMutant(t *testing.T) {
 		t.Errorf("exit code %d, %v", r.ExitCode(), err)
 	}
 	want := `work: 1 tried, 0 got the expected verdict from each check that applies
-  MISSED nothing is wrong: diff gives exit code 0, want 1, lock gives exit code 0, want 1, gate, no rise gives exit code 0, want 1, no run is invalid with the reason "lost"
+  MISSED nothing is wrong: diff gives exit code 0, want 1, lock gives exit code 0, want 1, gate, no rise gives exit code 0, want 1, nothing failed with the reason "lost"
 `
 	if !strings.HasPrefix(text.String(), want) {
 		t.Errorf("report is\n%s\nwant it to begin with\n%s", &text, want)
@@ -193,7 +193,7 @@ func TestCompareLike(t *testing.T) {
 
 // The source has the lines that the mutants change.
 func TestSourceMutantsApply(t *testing.T) {
-	for _, m := range sourceMutants {
+	for _, m := range append([]sourceMutant{unsafeMutant}, sourceMutants...) {
 		if _, err := m.apply("../../../.."); err != nil {
 			t.Error(err)
 		}

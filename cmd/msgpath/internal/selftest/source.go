@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/msgpath/internal/acceptance"
 	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -53,6 +55,14 @@ var sourceMutants = []sourceMutant{
 	},
 }
 
+// unsafeMutant saves work and is wrong. The workload has no meta, so only the tests of acceptance can notice.
+var unsafeMutant = sourceMutant{
+	name: "Seal shares the caller's meta", file: "message/seal.go",
+	old: "a.m.Meta = bytes.Clone(m.Meta)", new: "a.m.Meta = m.Meta",
+	want:   map[string]int{byTests: failed},
+	reason: "./message: TestSeal", // and not an error of the build
+}
+
 // mutantsFile is this file, for whoever has edited the text that a mutant replaces.
 const mutantsFile = "cmd/msgpath/internal/selftest/source.go"
 
@@ -68,8 +78,8 @@ func (m sourceMutant) apply(dir string) ([]byte, error) {
 	return []byte(strings.Replace(string(source), m.old, m.new, 1)), nil
 }
 
-// compile builds the command with one file changed.
-func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program string, err error) {
+// overlay writes the changed file to tmp, and returns the flag with which the go command uses it.
+func (m sourceMutant) overlay(dir, tmp string) (flag string, err error) {
 	dir, err = filepath.Abs(dir)
 	if err != nil {
 		return "", err
@@ -90,8 +100,17 @@ func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program str
 	if err := os.WriteFile(list, overlay, 0o600); err != nil {
 		return "", err
 	}
+	return "-overlay=" + list, nil
+}
+
+// compile builds the command with one file changed.
+func (m sourceMutant) compile(ctx context.Context, dir, tmp string) (program string, err error) {
+	overlay, err := m.overlay(dir, tmp)
+	if err != nil {
+		return "", err
+	}
 	program = filepath.Join(tmp, "mutant")
-	if _, err := command.Output(ctx, dir, nil, "go", "build", "-buildvcs=false", "-ldflags=-s", "-tags=msgpathcounters", "-overlay="+list, "-o", program, "./cmd/msgpath"); err != nil {
+	if _, err := command.Output(ctx, dir, nil, "go", "build", "-buildvcs=false", "-ldflags=-s", "-tags=msgpathcounters", overlay, "-o", program, "./cmd/msgpath"); err != nil {
 		return "", fmt.Errorf("selftest: %w", err)
 	}
 	return program, nil
@@ -108,5 +127,18 @@ func (s *selftest) sources() (all []mutant) {
 			return s.bench(ctx, program, append([]string{"all", "--runs=1"}, m.flags...)...)
 		}})
 	}
-	return all
+	return append(all, s.tested(unsafeMutant))
+}
+
+// tested returns a mutant that has the figures of the unharmed run, and its own outcome of acceptance's tests.
+func (s *selftest) tested(m sourceMutant) mutant {
+	return mutant{name: m.name, want: m.want, reason: m.reason, run: func(ctx context.Context) (verdict.Record, error) {
+		overlay, err := m.overlay(s.options.Dir, s.tmp)
+		if err != nil {
+			return verdict.Record{}, err
+		}
+		run := s.clean
+		run.Acceptance = []verdict.Criterion{acceptance.CheckTests(ctx, s.options.Dir, io.Discard, overlay)}
+		return run, nil
+	}}
 }
