@@ -1,6 +1,7 @@
 package message_test
 
 import (
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"os"
@@ -98,16 +99,46 @@ func TestWakuSHA256Vectors(t *testing.T) {
 	}
 }
 
-// BLAKE3#271 and #392: a SIMD path gave wrong output on one compiler. The library has three
-// paths, and takes the best one that the processor has. These variables forbid the better ones;
-// BLAKE3_PUREGO does what the build tag purego does.
-func TestBlake3VectorsOnEveryPath(t *testing.T) {
-	for _, forbidden := range []string{"BLAKE3_DISABLE_AVX2", "BLAKE3_PUREGO"} {
-		cmd := exec.Command(os.Args[0], "-test.run=^TestBlake3Vectors$", "-test.v")
-		cmd.Env = append(os.Environ(), forbidden+"=1")
-		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: TestBlake3Vectors ") {
-			t.Errorf("with %s=1: %v\n%s", forbidden, err, out)
+// BLAKE3#271 and #392: a SIMD path gave wrong output on one compiler. The library takes the best
+// path that the processor has. These variables forbid the better ones; BLAKE3_PUREGO does what the
+// build tag purego does.
+func TestBlake3OnEveryPath(t *testing.T) {
+	tests := []string{"TestBlake3Vectors"}
+	if !testing.Short() {
+		tests = append(tests, "TestDigestsAroundChunks")
+	}
+	for _, forbidden := range [][]string{
+		{"BLAKE3_DISABLE_AVX512=1", "BLAKE3_DISABLE_SVE2=1"},
+		{"BLAKE3_DISABLE_AVX512=1", "BLAKE3_DISABLE_AVX2=1"},
+		{"BLAKE3_PUREGO=1"},
+	} {
+		cmd := exec.Command(os.Args[0], "-test.run=^("+strings.Join(tests, "|")+")$", "-test.v")
+		cmd.Env = append(os.Environ(), forbidden...)
+		out, err := cmd.CombinedOutput()
+		if err != nil || strings.Count(string(out), "--- PASS: ") != len(tests) {
+			t.Errorf("with %s: %v\n%s", forbidden, err, out)
 		}
+	}
+}
+
+// Hashes are stored, so neither a processor nor a version of the library may change them. Vector code
+// hashes several chunks of 1 KiB at once, and treats the rest apart. The sizes exceed the largest message.
+func TestDigestsAroundChunks(t *testing.T) {
+	const want = "3725f982d84479d2fb825cc5bdff527795f45745660d69158e0b264b141bec94" // from the portable code of v0.2.4
+	input := make([]byte, 161<<10)
+	for i := range input {
+		input[i] = byte(i % 251)
+	}
+	all := sha256.New()
+	for chunks := range 161 {
+		for _, more := range []int{-64, -1, 0, 1, 64} {
+			start := chunks % 8 // a payload has any alignment
+			digest := message.DigestPayload(input[start : start+max(0, chunks<<10+more)])
+			all.Write(digest[:])
+		}
+	}
+	if got := hex.EncodeToString(all.Sum(nil)); got != want {
+		t.Errorf("the digests have the checksum %s, want %s", got, want)
 	}
 }
 
