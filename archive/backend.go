@@ -53,7 +53,9 @@ func SizeOf(topic string, m *pb.WakuMessage) int64 {
 // Size is how much is stored.
 type Size struct {
 	Messages int64
-	Bytes    int64 // the sum of SizeOf; more where a backend knows that the disk holds more, less what a migration has added
+	// Bytes is the sum of SizeOf, or the space on disk if a backend knows that to be larger. Space that a
+	// migration added is left out.
+	Bytes int64
 }
 
 // Selection selects the rows that match every field that is set.
@@ -93,7 +95,8 @@ type Backend interface {
 	// there is no error. On an error every row is still there.
 	Delete(ctx context.Context, keys []message.Key) error
 
-	// Size returns how much is stored, without reading all of it.
+	// Size returns how much is stored, without reading all of it. With a Retention, one call after the start asks
+	// this module's databases, through ctx, to count their rows. A wrapper must pass ctx on, and allow that call time.
 	Size(ctx context.Context) (Size, error)
 
 	// Close frees everything. A second Close returns nil.

@@ -288,3 +288,32 @@ func TestRecountDelaysOnlyDeletions(t *testing.T) {
 		}
 	})
 }
+
+// Store sync begins during the recount. It must not bring back what the retention has deleted before the start.
+func TestFloorDoesNotWaitForRecount(t *testing.T) {
+	for name, c := range map[string]struct {
+		retention archive.Retention
+		staysFull bool
+	}{
+		"full":                 {archive.Retention{Count: 10}, true},
+		"full by a wrong size": {archive.Retention{Bytes: 100 << 20}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := &miscounted{Backend: archive.NewMemory()}
+				var rows []archive.Row
+				for i := 10; i < 20; i++ {
+					rows = append(rows, archivetest.Numbered(uint64(i), int64(i), 8))
+				}
+				if _, err := b.Insert(t.Context(), rows); err != nil {
+					t.Fatal(err)
+				}
+				a := start(t, b, archive.Options{Retention: c.retention, PruneAfter: make(chan struct{})}) // no pass sets the floor
+				synctest.Wait()
+				requireTaken(t, "an older message during the recount", a.Restore(t.Context(), envelope(t, 1)), false)
+				time.Sleep(2 * time.Minute)
+				requireTaken(t, "an older message after the recount", a.Restore(t.Context(), envelope(t, 1)), !c.staysFull)
+			})
+		})
+	}
+}
