@@ -58,6 +58,7 @@
 // offers. Whoever fails in between resets the stream. A side may write further wants before it has
 // read the answers to earlier ones: it asks for up to 2,048 messages ahead, and for at most a quarter
 // of Options.Pending and of Options.Refusals. A side whose store is slow may ask for a message again.
+// It then asks for fewer ahead, also in later sessions, until its store is quick again.
 //
 // # Limits
 //

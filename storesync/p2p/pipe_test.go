@@ -30,7 +30,7 @@ func offline(t testing.TB, s *shelf, o Options) *Syncer {
 		o.Range = 100 * 365 * 24 * time.Hour
 	}
 	o = o.withDefaults()
-	syncer := &Syncer{store: s.store(), opts: o, ledger: newLedger(o), roster: newRoster(o), arrivals: newArrivals(o)}
+	syncer := &Syncer{store: s.store(), opts: o, ledger: newLedger(o), flightLimit: newFlightLimit(o), roster: newRoster(o), arrivals: newArrivals(o)}
 	s.syncer = syncer
 	return syncer
 }

@@ -43,10 +43,10 @@ type session struct {
 
 	held func(message.Key) bool // for Store.Compared; nil: the comparison was not whole
 
-	fetched    bool // no more messages are fetched in this session
-	refusing   bool // something that only the peer has is refused
-	unserved   bool // something that only this side has is left for another session
-	incomplete bool // something that only the peer has is left for another session
+	stopFetching bool // a limit has ended the fetching of this session
+	refusing     bool // something that only the peer has is refused
+	unserved     bool // something that only this side has is left for another session
+	incomplete   bool // something that only the peer has is left for another session
 }
 
 // limits returns the limits for Negentropy. The ids in need have room for one more frame than
@@ -235,12 +235,12 @@ func (s *session) follow(ctx context.Context) error {
 				return err
 			}
 			offered += len(ids)
-			s.fetched = s.fetched || offered > s.opts.Claims
+			s.stopFetching = s.stopFetching || offered > s.opts.Claims
 			if err := s.fetch(ctx, ids); err != nil {
 				return err
 			}
 			end := kindWant // of nothing: the next offer, please
-			if s.fetched {
+			if s.stopFetching {
 				end = kindDone
 			}
 			if err := s.write(end); err != nil {

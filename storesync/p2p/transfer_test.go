@@ -99,6 +99,44 @@ func TestSlowAccept(t *testing.T) {
 	}
 }
 
+// TestSlowAcceptIsRemembered: only the first flights are too large for a slow store, and not those of every session
+// or offer. The flight grows again when the store has recovered.
+func TestSlowAcceptIsRemembered(t *testing.T) {
+	const perRound, rounds = 300, 3
+	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				a, b := startUnequal(t, 0, empty, Options{})
+				slow, source := a, b
+				if empty == Answered {
+					slow, source = b, a
+				}
+				delay := 100 * time.Millisecond
+				slow.accept = func(*message.Envelope) (commit bool, err error) {
+					time.Sleep(delay)
+					return true, nil
+				}
+				for round := range rounds {
+					before := source.Stats().Served
+					source.fill(topic, round*perRound, (round+1)*perRound)
+					a.sync(t, b)
+					if sent := source.Stats().Served - before; round == rounds-1 && sent != perRound {
+						t.Errorf("in the last session the peer sent %d messages for %d", sent, perRound)
+					}
+				}
+				shrunk := slow.flightLimit.get()
+				delay = 0
+				source.fill(topic, rounds*perRound, (rounds+1)*perRound)
+				a.sync(t, b)
+				same(t, a.shelf, b.shelf)
+				if got := slow.flightLimit.get(); got != shrunk+perRound {
+					t.Errorf("%d quick messages raised the limit from %d to %d", perRound, shrunk, got)
+				}
+			})
+		})
+	}
+}
+
 // BenchmarkFarPeer measures a whole session over sockets and the link far. The goal is 2,000 messages a second.
 func BenchmarkFarPeer(b *testing.B) {
 	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
