@@ -25,7 +25,7 @@ func (t *topic) deliverLocally(ctx context.Context, env *message.Envelope) error
 		return err
 	}
 	if caller.Of(ctx).BlocksHandler() {
-		return t.deliverLocallyLater(env)
+		return t.deliverLocallyLater(ctx, env)
 	}
 	select { // before the claim, so that a retry is delivered
 	case t.turn <- struct{}{}:
@@ -45,11 +45,11 @@ func (t *topic) deliverLocally(ctx context.Context, env *message.Envelope) error
 var errNoTurn = fmt.Errorf("%w: this node's store or stages take no message", ErrBusy)
 
 // deliverLocallyLater finishes deliverLocally for a stage, which must not wait for the turn that it may hold itself.
-func (t *topic) deliverLocallyLater(env *message.Envelope) error {
+func (t *topic) deliverLocallyLater(ctx context.Context, env *message.Envelope) error {
 	if !t.intake.begin() { // the topic is not left before the message is dispatched
 		return ErrNotJoined
 	}
-	if !t.handling.borrow() {
+	if t.takeSlot(ctx, caller.Of(ctx), time.Now().Add(t.relay.admissionTimeout())) != nil {
 		t.intake.end()
 		return errNoTurn
 	}
@@ -128,7 +128,7 @@ func (r *Relay) submitUnjoined(ctx context.Context, env *message.Envelope) (peer
 	}
 	r.joining.Lock() // gossipsub allows one handle for a topic
 	defer r.joining.Unlock()
-	if r.ended {
+	if r.ended.Load() {
 		return 0, ErrNotJoined
 	}
 	before := t.recipients()

@@ -112,7 +112,7 @@ func (r *Relay) WaitMesh(ctx context.Context, topic string, n int) error {
 	if t == nil {
 		return fmt.Errorf("relay: wait for mesh of %q: %w", topic, ErrNotJoined)
 	}
-	if err := t.mesh.wait(ctx, n, t.left); err != nil {
+	if err := t.mesh.wait(ctx, n, t.handlerDone); err != nil {
 		return fmt.Errorf("relay: wait for mesh of %q: %w", topic, err)
 	}
 	return nil

@@ -15,9 +15,10 @@ type slots struct {
 	taken        chan struct{}
 	stallTimeout time.Duration // time without progress after which the handler has stalled
 
-	mu    sync.Mutex
-	extra int       // messages that have entered without a place
-	moved time.Time // when the handler last took a message, or one entered the empty queue
+	mu      sync.Mutex
+	extra   int       // messages that have entered without a place
+	moved   time.Time // when the handler last took a message, or one entered the empty queue
+	blocked bool      // takeUnlessBlocking has waited in vain since the queue was last empty
 }
 
 func newSlots(places int, stallTimeout time.Duration) *slots {
@@ -26,13 +27,16 @@ func newSlots(places int, stallTimeout time.Duration) *slots {
 
 // take waits for a place while the handler makes progress. Its error is errStalled or the
 // context's cause.
-func (s *slots) take(ctx context.Context) error {
+func (s *slots) take(ctx context.Context) error { return s.takeWithin(ctx, s.stallTimeout) }
+
+// takeWithin is take with another time after which the handler has stalled.
+func (s *slots) takeWithin(ctx context.Context, stallTimeout time.Duration) error {
 	if s.tryTake() {
 		return nil
 	}
 	for {
 		s.mu.Lock()
-		left := s.stallTimeout - time.Since(s.moved)
+		left := stallTimeout - time.Since(s.moved)
 		s.mu.Unlock()
 		if left <= 0 {
 			return errStalled
@@ -47,11 +51,43 @@ func (s *slots) take(ctx context.Context) error {
 	}
 }
 
+// blockedTimeout is how long the handler makes no progress until it is presumed to wait for the caller.
+const blockedTimeout = time.Second
+
+// takeUnlessBlocking is take for a caller that the handler may be waiting for, and reports whether it got a place.
+// Only waiting can tell. Once that has failed, such callers do not wait again until the queue is empty, or a stage
+// that replies would lose that time on each message.
+func (s *slots) takeUnlessBlocking(ctx context.Context, deadline time.Time) bool {
+	if s.tryTake() {
+		return true
+	}
+	s.mu.Lock()
+	blocked := s.blocked
+	s.mu.Unlock()
+	if blocked {
+		return false
+	}
+	limit := time.Until(deadline)
+	if end, ok := ctx.Deadline(); ok { // a stage with a timeout needs the other half for the rest of its work
+		limit = min(limit, time.Until(end)/2)
+	}
+	bounded, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if s.takeWithin(bounded, blockedTimeout) == nil {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.blocked = true
+	return false
+}
+
 func (s *slots) tryTake() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.taken) == 0 {
 		s.moved = time.Now()
+		s.blocked = false
 	}
 	select {
 	case s.taken <- struct{}{}:

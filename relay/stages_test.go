@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
@@ -90,6 +91,71 @@ func TestStageRepliesBehindStore(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The context of a stage behind a store reaches calls that hold up no handler. They must wait for room.
+func TestStageBehindStoreBridges(t *testing.T) {
+	const messages, queue = 100, 16
+	for name, c := range map[string]struct{ ownGoroutine, submit bool }{
+		"in the stage":         {},
+		"from goroutines":      {ownGoroutine: true},
+		"to a peerless Submit": {submit: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				// The burst takes longer than blockedTimeout, although the handler makes progress.
+				to := start(t, Options{AllowNoPeers: true, Subscription: queue, Stages: []Stage{takes(30 * time.Millisecond)}})
+				send := func(ctx context.Context, env *message.Envelope) {
+					if c.submit {
+						_, _ = to.Submit(ctx, to.Wrap(topicA, env.Bytes())) // ErrNoPeers, but it is delivered
+					} else if _, err := to.PublishBytes(ctx, topicA, env.Bytes()); err != nil {
+						t.Error(err)
+					}
+				}
+				bridge := func(ctx context.Context, env *message.Envelope) error {
+					if c.ownGoroutine {
+						go send(ctx, env)
+					} else {
+						send(ctx, env)
+					}
+					return nil
+				}
+				from, _ := startBehindStore(t, Options{AllowNoPeers: true, Stages: []Stage{bridge}}, queue, 0)
+				from.burst(0, messages, 8)
+				time.Sleep(time.Minute)
+				to.expectDelivered(messages)
+			})
+		})
+	}
+}
+
+// The handler waits for the stage, which must find that out once, and not use up its own timeout on it.
+func TestStageBehindStoreRepliesWithTimeout(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const asks, askSize, timeout = 200, 8, 500 * time.Millisecond
+		var n *node
+		sent := 0
+		reply := func(ctx context.Context, env *message.Envelope) error {
+			time.Sleep(time.Millisecond)
+			if len(env.Decoded().Payload) != askSize {
+				return nil
+			}
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			sent++
+			_, err := n.Publish(ctx, topicA, sample(sent, 2*askSize))
+			return errors.Join(err, ctx.Err())
+		}
+		n, _ = startBehindStore(t, Options{AllowNoPeers: true, Subscription: 64, Stages: []Stage{reply}}, 16, 0)
+		began := time.Now()
+		n.burst(0, asks, askSize)
+		n.passed.wait(t, "asks and replies", 2*asks)
+		if took := time.Since(began); took > 4*timeout {
+			t.Errorf("the burst took %v", took)
+		}
+		synctest.Wait()
+		n.expectDelivered(2 * asks)
+	})
 }
 
 func TestStageThatHangsIsCancelled(t *testing.T) {
