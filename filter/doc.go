@@ -32,6 +32,9 @@
 // next push opens another stream. Nothing else is sent twice: a peer that was away asks a
 // store. [Stats] counts each copy that does not reach its peer, by cause.
 //
+// In a restarted node, the messages that store sync fetches from before the start wait in a second queue with the
+// same bounds. They are pushed while the first queue is empty, so they displace no live message.
+//
 // A peer is removed when all pushes to it have failed for Options.Unreachable, and when
 // it neither subscribed nor pinged for Options.TTL. Copies that wait when their
 // subscription ends are dropped; one that is being written may still arrive.
@@ -47,7 +50,7 @@
 //
 // See [Options]. When the table of peers is full, a newcomer takes the place of a
 // disconnected peer, or of one from an address that has more places. By default, a peer that does not read
-// pins at most the memory of 64 large messages. A request has at most 64 KiB and 100 content
+// pins at most the memory of 64 large messages in each queue. A request has at most 64 KiB and 100 content
 // topics of up to 1,024 bytes. A peer has room for 256 bytes per topic on average, so a full table has 51 MB of
 // names per 100 peers. The host's resource manager bounds requests and streams at once. Memory for a frame is
 // allocated as its bytes arrive, not as its length announces.

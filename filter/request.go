@@ -12,7 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/msgpath/msgpath/internal/address"
-	"github.com/msgpath/msgpath/internal/fifo"
 	"github.com/msgpath/msgpath/internal/wire"
 	"github.com/msgpath/msgpath/message/pb"
 )
@@ -110,7 +109,10 @@ func (s *Server) carryOut(pushing context.Context, from peer.ID, req *pb.FilterS
 func (s *Server) subscribe(pushing context.Context, from peer.ID, sub *subscriber, to []criterion, now time.Time) error {
 	first := sub == nil
 	if first {
-		sub = &subscriber{peer: from, criteria: make(map[criterion]bool), queue: fifo.New[*frame](s.opts.Queue)}
+		sub = &subscriber{
+			peer: from, criteria: make(map[criterion]bool),
+			live: s.live.newQueue(s.opts.Queue), missed: s.missed.newQueue(s.opts.Queue),
+		}
 	}
 	if first && len(s.table.peers) >= s.opts.MaxPeers && len(to) <= s.opts.MaxTopics {
 		s.makeRoom(from)

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/backfill"
 	"github.com/msgpath/msgpath/internal/identity"
 	"github.com/msgpath/msgpath/internal/lifecycle"
 	"github.com/msgpath/msgpath/internal/wire"
@@ -26,7 +27,8 @@ type Server struct {
 	opts    Options
 	pushers sync.WaitGroup
 	window  *window
-	backlog backlog
+	live    backlog
+	missed  backlog // separate, so that missed messages take no room from live ones
 	tally   tallies
 
 	mu    sync.RWMutex
@@ -45,7 +47,9 @@ func New(h host.Host, o Options) (*Server, error) {
 	assured := o.assuredPlaces()
 	o = o.withDefaults()
 	return &Server{
-		life: lifecycle.New(), host: h, opts: o, backlog: backlog{perPeer: int64(o.QueueBytes), assured: assured},
+		life: lifecycle.New(), host: h, opts: o,
+		live:   backlog{perPeer: int64(o.QueueBytes), assured: assured},
+		missed: backlog{perPeer: int64(o.QueueBytes), assured: assured},
 		window: newWindow(o.Window, o.WindowHashes),
 		table:  newTable(o.MaxPeers, o.MaxTopics),
 	}, nil
@@ -141,7 +145,7 @@ func (s *Server) Match(_ context.Context, env *message.Envelope) error {
 // Push is the stage that puts one shared copy of a message that is due into the
 // queue of each peer that is subscribed to it. It does not wait: a full queue
 // drops the copy. It finds a due message by its identity. Its error is env's.
-func (s *Server) Push(_ context.Context, env *message.Envelope) error {
+func (s *Server) Push(ctx context.Context, env *message.Envelope) error {
 	if counters.Enabled {
 		defer counters.Label(env.Counts(), sitePush).End()
 	}
@@ -153,11 +157,16 @@ func (s *Server) Push(_ context.Context, env *message.Envelope) error {
 		return nil
 	}
 	f := newFrame(id.Hash, topics, env.Bytes())
+	missed := backfill.Missed(ctx, env)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for sub := range s.table.subscribers[topics] {
 		s.tally.copies.Add(1)
-		if !s.backlog.enqueue(sub, f) {
+		q := sub.live
+		if missed {
+			q = sub.missed
+		}
+		if !q.push(f) {
 			s.drop(sub, f, DropQueue, nil)
 		}
 	}

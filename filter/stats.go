@@ -126,7 +126,7 @@ func (s *Server) Stats() Stats {
 	stats.Subscribers = len(s.table.peers)
 	for _, sub := range s.table.peers {
 		stats.Topics += len(sub.criteria)
-		stats.Waiting += sub.queue.Len()
+		stats.Waiting += sub.live.frames.Len() + sub.missed.frames.Len()
 	}
 	return stats
 }

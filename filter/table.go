@@ -3,12 +3,9 @@ package filter
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/msgpath/msgpath/internal/fifo"
 )
 
 // table has the subscriptions of all peers. The Server's lock guards it.
@@ -26,10 +23,9 @@ type subscriber struct {
 	bytes     int                // of the content topics in criteria
 	refreshed time.Time          // of the last subscribe or ping
 
-	queue *fifo.Queue[*frame]
-	end   context.CancelFunc // ends the peer's goroutine
-
-	queuedBytes atomic.Int64 // of the messages in queue
+	live   *queue
+	missed *queue             // what a restarted node has fetched; it is pushed while live is empty
+	end    context.CancelFunc // ends the peer's goroutine
 }
 
 func newTable(maxPeers, maxTopics int) table {

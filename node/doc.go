@@ -13,8 +13,11 @@
 //
 // The application's stages get one message at a time. If they are too slow they miss messages, which are
 // counted. The other consumers miss none. Messages that store sync fetches pass the validators, the archive
-// and the stages too, and store sync waits for stages that make progress. The filter leaves out fetched
-// messages from before the node's start.
+// and the stages too, and store sync waits for stages that make progress. A slow stage therefore delays the
+// repair of the archive, the resends of a peer's outbox, and that peer's other sessions.
+//
+// The filter leaves out fetched messages from before the node's start. A restarted node, whose archive is not empty,
+// still pushes those of the last 10 minutes, behind the live ones.
 //
 // A stage may publish, with the context that it was given, join topics and query the archive. While the node
 // stops, queries still work, and the other calls return an error.
@@ -28,8 +31,8 @@
 // joins the topics, closes the channel of [Node.Ready], and keeps the configured peers connected. It blocks
 // until its context ends or [Node.Close] is called. The parts then stop in the order of a message's path, each
 // when it has finished its work, so no accepted message is lost. The application's stages finish their queue,
-// however long that takes. If one message holds them up for 5 s, their context ends and they miss the rest. A Node
-// runs once.
+// however long that takes. If one message holds them up for 5 s, their context ends and they miss the rest. A stage
+// that has spent 20 s of the stop on nothing but errors misses the rest too, while the others go on. A Node runs once.
 //
 // Run returns nil after an orderly stop, and an error when a part has failed: a node never runs on without its
 // archive. A failed insert does not stop it. The message is logged and counted as dropped, and the node is not

@@ -19,6 +19,7 @@ type received struct {
 	topic   string
 	message *pb.WakuMessage // shared and read-only
 	size    int             // encoded
+	missed  bool            // fetched, and from before the node's start
 	stale   bool            // from before its content topic was subscribed again; only its pubsub topic selects it
 }
 

@@ -16,7 +16,8 @@
 // nwaku's routes poll a small cache, and a poll removes what it returns. Messages that the cache
 // drops are counted in the metrics, and in a header of the next poll. GET /msgpath/v1/messages
 // streams instead: each stream has its own queue, and a line for each gap. A slow reader never
-// slows the node.
+// slows the node. What a restarted node fetches from before its start waits in a second queue of the same size,
+// which is sent while the first is empty.
 //
 // # Publishing
 //
@@ -52,5 +53,5 @@
 //
 // A body has at most 4 MiB, or twice the largest message. 8 store queries and 128 other requests
 // run at once, each for 20 s from its arrival, or 5 s if it publishes. Another node has 5 s to answer. There are
-// at most 64 streams, each with 32 MiB of waiting messages, and 2,048 subscriptions for relay and for filter.
+// at most 64 streams, each with 32 MiB in a queue, and 2,048 subscriptions for relay and for filter.
 package rest

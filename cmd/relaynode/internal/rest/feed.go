@@ -10,7 +10,7 @@ import (
 
 const (
 	maxStreams  = 64
-	streamBytes = 32 << 20 // of messages that wait for one stream
+	streamBytes = 32 << 20 // of the messages in one queue of a stream
 	itemBytes   = 512      // what a waiting message takes besides its encoding
 )
 
@@ -28,17 +28,58 @@ type item struct {
 	gap *Gap
 }
 
-// A feed is the queue of one stream. Each stream has its own, so that none takes messages from
+// A queue has messages up to a number of bytes, and gaps in place of further ones.
+type queue struct {
+	room  int // bytes
+	items []item
+}
+
+func (q *queue) add(m received) (queued bool) {
+	if q.room < m.size+itemBytes {
+		q.addGap(Gap{Missed: 1, Reason: reasonSlow})
+		return false
+	}
+	q.room -= m.size + itemBytes
+	q.items = append(q.items, item{received: m})
+	return true
+}
+
+// addGap merges gaps that no message separates, which bounds their number.
+func (q *queue) addGap(g Gap) {
+	for _, it := range slices.Backward(q.items) {
+		if it.gap == nil {
+			break
+		}
+		if it.gap.Reason == g.Reason {
+			it.gap.Missed += g.Missed
+			return
+		}
+	}
+	q.items = append(q.items, item{gap: &g})
+}
+
+// pop removes and returns the first item. The queue must not be empty.
+func (q *queue) pop() item {
+	it := q.items[0]
+	q.items[0] = item{} // frees the message
+	q.items = q.items[1:]
+	if it.gap == nil {
+		q.room += it.size + itemBytes
+	}
+	return it
+}
+
+// A feed has what waits for one stream. Each stream has its own, so that none takes messages from
 // another or from the cache.
 type feed struct {
 	pubsub  []string // none: all
 	content []string // none: all
 	wake    chan struct{}
 
-	mu    sync.Mutex
-	room  int // bytes
-	items []item
-	end   string // why no more items follow; "" until then
+	mu     sync.Mutex
+	live   queue
+	missed queue  // what a restarted node has fetched; it is sent while live is empty
+	end    string // why no more items follow; "" until then
 }
 
 func (f *feed) wants(m received) bool {
@@ -51,35 +92,18 @@ func (f *feed) wants(m received) bool {
 func (f *feed) add(m received) (queued bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.room < m.size+itemBytes {
-		f.addGapLocked(Gap{Missed: 1, Reason: reasonSlow})
-		return false
-	}
-	f.room -= m.size + itemBytes
-	f.items = append(f.items, item{received: m})
 	signal(f.wake)
-	return true
+	if m.missed {
+		return f.missed.add(m)
+	}
+	return f.live.add(m)
 }
 
 func (f *feed) addGap(g Gap) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.addGapLocked(g)
-}
-
-// addGapLocked merges gaps that no message separates, which bounds their number.
-func (f *feed) addGapLocked(g Gap) {
-	for _, it := range slices.Backward(f.items) {
-		if it.gap == nil {
-			break
-		}
-		if it.gap.Reason == g.Reason {
-			it.gap.Missed += g.Missed
-			return
-		}
-	}
-	f.items = append(f.items, item{gap: &g})
 	signal(f.wake)
+	f.live.addGap(g)
 }
 
 // finish ends the stream after the items that wait.
@@ -96,15 +120,13 @@ func (f *feed) finish(reason string) {
 func (f *feed) next() (it item, ok bool, end string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.items) == 0 {
-		return item{}, false, f.end
+	switch {
+	case len(f.live.items) > 0:
+		return f.live.pop(), true, ""
+	case len(f.missed.items) > 0:
+		return f.missed.pop(), true, ""
 	}
-	it, f.items[0] = f.items[0], item{}
-	f.items = f.items[1:]
-	if it.gap == nil {
-		f.room += it.size + itemBytes
-	}
-	return it, true, ""
+	return item{}, false, f.end
 }
 
 // signal wakes the reader of a channel with room for one value.
@@ -117,7 +139,7 @@ func signal(c chan<- struct{}) {
 
 // feeds are the feeds of all open streams.
 type feeds struct {
-	room    int // of a new feed
+	room    int // of each queue of a new feed
 	dropped atomic.Uint64
 
 	mu     sync.RWMutex
@@ -134,7 +156,7 @@ func (fs *feeds) start(pubsub, content []string) (*feed, error) {
 	case len(fs.open) >= maxStreams:
 		return nil, errorf(http.StatusTooManyRequests, "the node serves %d streams already: end one of them", maxStreams)
 	}
-	f := &feed{pubsub: pubsub, content: content, room: fs.room, wake: make(chan struct{}, 1)}
+	f := &feed{pubsub: pubsub, content: content, live: queue{room: fs.room}, missed: queue{room: fs.room}, wake: make(chan struct{}, 1)}
 	fs.open[f] = true
 	return f, nil
 }

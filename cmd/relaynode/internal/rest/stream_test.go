@@ -180,3 +180,43 @@ func TestStreamGetsNoFetchedHistory(t *testing.T) {
 	}
 	stream.next().has(200, "repair")
 }
+
+// The live messages have their whole queue, and overtake the missed ones that have filled theirs.
+func TestMissedMessagesDisplaceNoLiveOne(t *testing.T) {
+	const places = 3
+	a := listen(t, plainNode("news"), Options{streamBytes: places * 600})
+	f, err := a.feeds.start(nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var absence backfill.Absence
+	absence.End(true)
+	receive := func(contentTopic string, messages int, arrival message.Arrival) {
+		for i := range messages {
+			m := &pb.WakuMessage{ContentTopic: contentTopic, Timestamp: new(time.Now().Add(-time.Minute).UnixNano() + int64(i))}
+			env, err := message.Seal(counters.Set{}, message.Format{}, "news", m, siteReceive)
+			if err != nil {
+				t.Fatal(err)
+			}
+			env.SetArrival(arrival)
+			if err := a.receive(absence.Mark(t.Context()), env, a.relayed, true); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	receive("missed", places+2, backfill.Arrival)
+	receive("live", places, message.Arrival{})
+
+	var got []string
+	for it, ok, _ := f.next(); ok; it, ok, _ = f.next() {
+		if it.gap != nil {
+			got = append(got, fmt.Sprint("gap of ", it.gap.Missed))
+		} else {
+			got = append(got, it.message.GetContentTopic())
+		}
+	}
+	const want = "live, live, live, missed, missed, missed, gap of 2"
+	if strings.Join(got, ", ") != want || a.feeds.dropped.Load() != 2 {
+		t.Errorf("got %q and %d drops, want %s", got, a.feeds.dropped.Load(), want)
+	}
+}
