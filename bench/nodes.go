@@ -116,7 +116,8 @@ func (t *nodesTarget) Start(ctx context.Context, messages []*pb.WakuMessage) err
 	return startWhole(ctx, t, messages)
 }
 
-func (t *nodesTarget) keepsMessages() bool { return !t.micro } // Publish takes them over
+// keepsMessages gives macro new buffers, so that it collects the same garbage as the committed baseline.
+func (t *nodesTarget) keepsMessages() bool { return !t.micro }
 
 func (t *nodesTarget) load(b *batch) error {
 	t.received = nil
