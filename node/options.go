@@ -31,6 +31,8 @@ type Options struct {
 	// application's stages: they get each message once it is stored, one at a time. If they are too slow they miss
 	// messages, which Relay().Stats() counts as relay.DropApplication. CheckSharing covers the node's own
 	// consumers too, and Relay().SharingError() has its result.
+	//
+	// Set Path to relay.PathZerocopy. Its zero value is the baseline, which does redundant work for comparison.
 	Relay relay.Options
 
 	Waku *WakuOptions // makes the node part of a Waku network; nil: of msgpath's own network

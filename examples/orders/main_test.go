@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/msgpath/msgpath/internal/testutil"
@@ -30,6 +31,21 @@ func TestKillsLoseAndDoubleNothing(t *testing.T) {
 	if err := demonstrate(t.Context(), settings{kills: 10, gap: time.Second, every: 10 * time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestProgressIsShown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		show := showProgress(&out)
+		for billed := range 12 {
+			show(books{orders: 12, invoices: billed, invoiced: billed, waiting: 12 - billed})
+			time.Sleep(time.Second)
+		}
+		const want = "5 of 12 orders are billed, and 7 messages are pending.\n10 of 12 orders are billed, and 2 messages are pending.\n"
+		if out.String() != want {
+			t.Errorf("got %q, want %q", out.String(), want)
+		}
+	})
 }
 
 // docs/delivery.md shows only code that a test runs, whatever its indentation is.

@@ -37,7 +37,7 @@ func shop(ctx context.Context, peer string, every time.Duration, isOpen func() b
 	}
 
 	n, err := node.New(node.Options{
-		Relay:    relay.Options{Topics: []string{topic}},
+		Relay:    relay.Options{Topics: []string{topic}, Path: relay.PathZerocopy},
 		Peers:    []string{peer},
 		Archive:  "sqlite:shop-archive.db",
 		Delivery: outbox,
