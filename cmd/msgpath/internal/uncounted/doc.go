@@ -29,6 +29,10 @@
 // nobody calls, or that is used as a value where nobody counts, covers nothing.
 // Where some callers cover and others do not, the calls of the others are found.
 //
+// A function does more than count if it has an event, if it reads bytes or hands them to another
+// module, or if it has a result other than a length, a function, or a value of a parameter's type.
+// What it counts is then its own work, and covers nothing in its callers.
+//
 // # Exceptions
 //
 // A comment declares that an event is not to be counted, and why:

@@ -58,15 +58,16 @@ func join(summaries []*summary) *program {
 		}
 	}
 	// Events spread from the units that do them to all that call these. A unit that
-	// counts and does no event of any kind is a counter, as the functions of package
+	// counts and does no work of any kind is a counter, as the functions of package
 	// counters are: its callers count.
 	p.spread(func(u *unit, c caller) bool {
 		before := c.performs
 		c.performs |= u.performs
 		return c.performs != before
 	})
+	p.findReaders()
 	p.spread(func(u *unit, c caller) (changed bool) {
-		if u.performs != 0 || c.site.value {
+		if u.works() || c.site.value {
 			return false
 		}
 		for _, counted := range u.counts {

@@ -28,6 +28,7 @@ type unit struct {
 	at        Place
 	sites     []*site
 	counts    []count
+	reads     bool       // it reads bytes; when packages are joined, also through others
 	exception *Exception // for the unit
 	whole     *Exception // for its package
 
@@ -43,6 +44,7 @@ type site struct {
 	event  Event       // 0: a mention
 	callee *types.Func // nil for built-in functions and conversions
 	value  bool        // callee is used as a value, not called
+	bytes  bool        // callee is handed bytes
 	merged bool        // one finding stands for all such sites of the unit
 	what   string      // the site's name in a report
 	at     Place
@@ -137,6 +139,9 @@ func (u *unit) dropKeptFields() {
 }
 
 func (r *reader) visit(n ast.Node, stack []ast.Node) bool {
+	if r.readsBytes(n) && !r.inCount(stack) {
+		r.unit.reads = true
+	}
 	switch n := n.(type) {
 	case *ast.Ident:
 		if fn, ok := r.TypesInfo.Uses[n].(*types.Func); ok && fn.Pkg() != nil {
@@ -176,6 +181,7 @@ func (r *reader) mention(id *ast.Ident, fn *types.Func, stack []ast.Node) {
 	if s.event == 0 && call != nil && slices.Contains(codecPackages, fn.Pkg().Path()) && r.takesMessage(call) {
 		s.event = codecNames.event(fn.Name())
 	}
+	s.bytes = call != nil && r.takesBytes(call) && !r.inCount(stack)
 	s.merged = s.event == Hash || fn.Pkg().Path() == wirePackage
 	r.add(s, id, stack)
 }
