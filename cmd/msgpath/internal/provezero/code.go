@@ -51,10 +51,9 @@ func (g goTool) objects(ctx context.Context, pkgs []string, builds ...build) ([]
 		return objects, nil
 	}
 	objects, err := read(readArchive)
-	if err == nil && !slices.ContainsFunc(pkgs, func(pkg string) bool {
-		c := compare(objects[0][pkg], objects[1][pkg])
-		return c.functions == 0 || len(c.differences) > 0
-	}) {
+	hasCode := func(pkg string) bool { return len(objects[0][pkg].functions) > 0 }
+	differs := func(pkg string) bool { return len(compare(objects[0][pkg], objects[1][pkg]).differences) > 0 }
+	if err == nil && slices.ContainsFunc(pkgs, hasCode) && !slices.ContainsFunc(pkgs, differs) {
 		return objects, nil
 	}
 	return read(func(archive string) (object, error) { return g.disassemble(ctx, archive) })

@@ -159,6 +159,9 @@ func (p *proof) findCounters(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w (%w)", err, ErrUsage)
 	}
+	if len(node) == 0 {
+		return fmt.Errorf("provezero: %w: %s matches no package", ErrUsage, p.Node)
+	}
 	if node[0].Module != nil {
 		p.module = node[0].Module.Path
 	}
@@ -168,9 +171,14 @@ func (p *proof) findCounters(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if len(users) > 0 {
-			return errors.Join(p.tool.copyModules(ctx, users), p.tool.findPrograms(ctx))
+		if len(users) == 0 {
+			continue
 		}
+		isProgram := len(node) == 1 && node[0].Name == "main"
+		if !isProgram && !p.CodeOnly {
+			return fmt.Errorf("provezero: %w: %s is not one main package: name a program, or compare a library with --code", ErrUsage, p.Node)
+		}
+		return errors.Join(p.tool.copyModules(ctx, users), p.tool.findPrograms(ctx))
 	}
 	return fmt.Errorf("provezero: %w: %s links no site: it does not depend on %s", ErrNothing, p.Node, ours)
 }
@@ -263,7 +271,8 @@ func (p *proof) compareCode(ctx context.Context, arch string) error {
 	reference, production := objects[0], objects[1]
 	for _, pkg := range pkgs {
 		c := compare(production[pkg], reference[pkg])
-		if c.functions == 0 || c.bytes == 0 {
+		// Package counters shows that code can be read at all. Another package may only declare sites or types.
+		if pkg == p.counters && c.bytes == 0 {
 			return fmt.Errorf("provezero: %w: %s has no function for %s", ErrNothing, pkg, arch)
 		}
 		found := fmt.Sprintf("%d of %d functions differ, %d bytes of code", len(c.differences), c.functions, c.bytes)
@@ -286,7 +295,11 @@ func (p *proof) compareCode(ctx context.Context, arch string) error {
 	counting = slices.DeleteFunc(counting, func(f string) bool { return !contains(compiled, f) })
 	same := slices.DeleteFunc(slices.Clone(counting), func(f string) bool { return contains(differing, f) })
 	found := fmt.Sprintf("%d of %d functions that count differ", len(counting)-len(same), len(counting))
-	p.add("counting: code", arch, found, len(counting) > 0 && len(same) == 0, same)
+	wrong := same
+	if len(counting) == 0 {
+		wrong = []string{"no function that counts was compiled: a generic function has code only where it is used"}
+	}
+	p.add("counting: code", arch, found, len(wrong) == 0, wrong)
 	return nil
 }
 

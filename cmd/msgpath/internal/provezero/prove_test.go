@@ -23,6 +23,7 @@ const (
 	testNode = "./cmd/msgpath/internal/provezero/testdata/node"
 	traffic  = "./cmd/msgpath/internal/provezero/testdata/traffic"
 	early    = "./cmd/msgpath/internal/provezero/testdata/early"
+	split    = "./cmd/msgpath/internal/provezero/testdata/split"
 	ourSites = "cmd/msgpath/internal/provezero/testdata/sites.txt"
 )
 
@@ -58,6 +59,28 @@ func TestProof(t *testing.T) {
 	summary, err := os.ReadFile(file)
 	if err != nil || !strings.HasPrefix(string(summary), "14 of 14 checks") {
 		t.Errorf("summary %q, %v", summary, err)
+	}
+}
+
+// The only package that counts has a dot in its name, and two others have no function.
+func TestProofOfSplitProgram(t *testing.T) {
+	t.Parallel()
+	code, out, _ := runProve(t, func(o *Options) { o.Node, o.Sites, o.Arches = split, "", oneArch })
+	if code != 0 {
+		t.Errorf("exit %d, want 0", code)
+	}
+	for _, want := range []string{"split/sites ", "split/state ", "1 of 1 functions that count differ"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no row with %q", want)
+		}
+	}
+}
+
+func TestCodeOfLibrary(t *testing.T) {
+	t.Parallel()
+	code, out, _ := runProve(t, func(o *Options) { o.Node, o.CodeOnly, o.Arches = traffic, true, oneArch })
+	if code != 0 || !strings.Contains(out, "testdata/traffic ") {
+		t.Errorf("exit %d, want 0 and a row for traffic", code)
 	}
 }
 
@@ -112,6 +135,9 @@ func TestProofRefuses(t *testing.T) {
 		{"architecture", func(o *Options) { o.Arches = []string{"mips"} }, 2, `"mips"`},
 		{"no node", func(o *Options) { o.Node = "" }, 2, "no main package"},
 		{"no such node", func(o *Options) { o.Node = "./cmd/none" }, 2, "cmd/none"},
+		{"a library", func(o *Options) { o.Node = traffic }, 2, "traffic is not one main package"},
+		{"several packages", func(o *Options) { o.Dir, o.Node = "testdata/split", "./..." }, 2, "is not one main package"},
+		{"a pattern without a match", func(o *Options) { o.Node = "./docs/benchmarks/..." }, 2, "matches no package"},
 		{"no site", func(o *Options) { o.Node = "./cmd/internal/commits" }, 4, "links no site"},
 		{"site not in the list", func(o *Options) { o.Sites = "cmd/msgpath/internal/provezero/testdata/few.txt" }, 1, "site traffic.send is not in"},
 		{"no list", func(o *Options) { o.Sites = "none.txt" }, 2, "none.txt"},

@@ -86,7 +86,10 @@ func (s *stripper) countsInside(f *ast.FuncDecl) (found bool) {
 // symbol returns the name that the linker gives to a function, without type
 // parameters.
 func (s *stripper) symbol(f *ast.FuncDecl) string {
-	pkg, name := s.PkgPath, f.Name.Name
+	// The linker escapes the dots in the last element of a path, as in yaml%2ev4.Decode.
+	last := strings.LastIndexByte(s.PkgPath, '/') + 1
+	pkg := s.PkgPath[:last] + strings.ReplaceAll(s.PkgPath[last:], ".", "%2e")
+	name := f.Name.Name
 	if s.Name == "main" {
 		pkg = "main"
 	}
