@@ -115,9 +115,12 @@ func (r *Record) IsTrace() bool { return r.firstFormat(format.Format.IsTrace) !=
 func (r *Record) HasUnits() bool { return r.firstFormat(format.Format.HasSteadyCounts) != "" }
 
 // Tolerance returns by how much a count per message may differ between two runs of the same code: 0 for
-// counters in the code, 0.1 for a trace, and 0.25 for a trace of format 1.
-func (r *Record) Tolerance() float64 {
-	return rule.CountTolerance(r.firstFormat(format.Format.IsTrace))
+// counters in the code, 0.0005 if go test has averaged them, 0.1 for a trace, and 0.25 for a trace of format 1.
+func (r *Record) Tolerance() (tolerance float64) {
+	for _, run := range r.Runs {
+		tolerance = max(tolerance, rule.CountTolerance(r.formatOf(run)))
+	}
+	return tolerance
 }
 
 // RoundCount rounds a count per message to the precision at which lock files and budgets store it.

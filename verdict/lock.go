@@ -29,7 +29,7 @@ const (
 //
 // This line says that in the scenario macro on the path zerocopy, node B decoded each message once at the site
 // relay.validator, on average 65046.75 bytes. Declared sites without events follow. All runs must be valid and
-// have the same facts; those of traces may differ within their tolerance.
+// have the same facts; those of traces and of go test may differ within their tolerance.
 func WriteLock(w io.Writer, r Record) error {
 	if len(r.Runs) == 0 {
 		return errors.New("verdict: write lock: the result has no run: a table needs a row below its header")
@@ -51,6 +51,14 @@ func WriteLock(w io.Writer, r Record) error {
 		return fmt.Errorf("verdict: write lock: runs %d and %d of %s disagree: node %s, site %s, event %s",
 			run, other, place.Name(), place.Node, place.Site, place.Event)
 	}
+	index := r.Index()
+	formats := make(map[Series]format.Format)
+	for _, run := range r.Runs {
+		formats[run.Series] = index.Of(run.Series).formatOf(run)
+	}
+	countsDiffer := func(f Fact, other float64) bool {
+		return rule.CountsDiffer(formats[f.Series], f.Count, other)
+	}
 	source := r.formatOf(r.Runs[0])
 	traced := source.IsTrace()
 	rounded := make(map[Series]bool) // has the bytes of go test or a CSV, which differ between runs
@@ -67,7 +75,7 @@ func WriteLock(w io.Writer, r Record) error {
 		switch {
 		case !known:
 			facts[f.Place] = f
-		case rule.CountsDiffer(source, f.Count, first.Count) || f.Bytes != first.Bytes && !rounded[f.Series]:
+		case countsDiffer(f, first.Count) || f.Bytes != first.Bytes && !rounded[f.Series]:
 			return disagree(f.Place, first.Run, f.Run)
 		default:
 			first.Bytes = max(first.Bytes, f.Bytes)
@@ -79,7 +87,6 @@ func WriteLock(w io.Writer, r Record) error {
 		return errors.New("verdict: write lock: no run counted anything: " + source.HowToCount())
 	}
 
-	index := r.Index()
 	var text strings.Builder
 	text.WriteString(lockHead + formatLines(index))
 	if workload := r.Settings["workload"]; workload != "" {
@@ -96,7 +103,7 @@ func WriteLock(w io.Writer, r Record) error {
 	for _, place := range slices.SortedFunc(maps.Keys(facts), ComparePlaces) {
 		f := facts[place]
 		for _, run := range index.RunsOf(place.Series) {
-			if !happened[placeInRun{place, run.Number}] && rule.CountsDiffer(source, f.Count, 0) {
+			if !happened[placeInRun{place, run.Number}] && countsDiffer(f, 0) {
 				return disagree(place, f.Run, run.Number)
 			}
 		}

@@ -9,13 +9,13 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// bytesByPlace returns the bytes of an event in each run: at each call site if both sides know
-// that, else in total.
-func (c *comparison) bytesByPlace(p evidence.Pair, kind event.Kind, total sides) map[verdict.Place]sides {
-	all := make(map[verdict.Place]sides)
+// amountsByPlace returns the count and the bytes of an event in each run: at each call site if both
+// sides know that, else in total.
+func (c *comparison) amountsByPlace(p evidence.Pair, kind event.Kind, total amounts) map[verdict.Place]amounts {
+	all := make(map[verdict.Place]amounts)
 	for place, at := range c.amountsOf(p) {
 		if event.Of(place.Event) == kind && place.Site != "-" && !isTraced(p) {
-			all[place] = at.bytes
+			all[place] = at
 		}
 	}
 	if len(all) == 0 {
@@ -43,9 +43,10 @@ func (c *comparison) compareByteTotals(p evidence.Pair, counts []Change) (change
 			}
 			continue
 		}
-		for place, at := range c.bytesByPlace(p, kind, total) {
-			tolerance := p.Sides().ByteTolerance(slices.Max(at.before), messageSize)
-			shift := rule.ShiftOf(at.before, at.after, tolerance)
+		totalCount := c.values(p, kind.CountMetric())
+		for place, at := range c.amountsByPlace(p, kind, amounts{count: totalCount, bytes: total}) {
+			tolerance := p.Sides().ByteTolerance(slices.Max(at.bytes.before), messageSize) + at.rareBytes(p)
+			shift := rule.ShiftOf(at.bytes.before, at.bytes.after, tolerance)
 			rose := shift.After > shift.Before
 			explains := func(other Change) bool {
 				samePlace := other.kind() == kind && (place.Site == "-" || other.Place == place)
@@ -64,6 +65,15 @@ func (c *comparison) compareByteTotals(p evidence.Pair, counts []Change) (change
 		}
 	}
 	return changes
+}
+
+// rareBytes returns by how much the bytes may differ because a rare event is divided by another b.N.
+// An event that is gone stays a fall, which offsets its rise at the site to which it has moved.
+func (a amounts) rareBytes(p evidence.Pair) float64 {
+	if slices.Max(a.bytes.after) == 0 {
+		return 0
+	}
+	return p.Sides().RareBytes(slices.Max(a.bytes.before), a.count.before, a.count.after)
 }
 
 func whereOf(place verdict.Place) verdict.Where {

@@ -138,6 +138,7 @@ func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Ch
 	if !comparable {
 		return total, true
 	}
+	tolerance += amounts{count: counts, bytes: bytes}.rareBytes(p)
 	shift := rule.ShiftOf(bytes.before, bytes.after, tolerance)
 	total.BytesBefore = shift.Before
 	total.BytesAfter = shift.After

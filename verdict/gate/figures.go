@@ -16,7 +16,6 @@ const maxSuggestions = 20
 // subject is a checked run and its base, indexed for the names that limits select by.
 type subject struct {
 	run, base   *verdict.Index // base may be nil
-	tolerance   float64        // of counts
 	series      catalog
 	sites       []string                    // declared, or seen in any series; sorted
 	sitesOf     map[verdict.Series][]string // cache of sitesIn
@@ -37,8 +36,7 @@ func newSubject(run verdict.Record, base *verdict.Record) *subject {
 		}
 	}
 	s := &subject{
-		notes:     notes,
-		tolerance: run.Tolerance(), sites: siteNames(&run),
+		notes: notes, sites: siteNames(&run),
 		sitesOf: make(map[verdict.Series][]string), lost: make(map[verdict.Series]string), suggestions: make(map[string]string),
 	}
 	if base == nil {

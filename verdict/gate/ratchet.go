@@ -33,8 +33,9 @@ func (c Change) String() string {
 // only those numbers changed, and never raises one. The fields of traced are replaced together, if the run
 // does less work.
 //
-// It leaves min and change alone, and also limits on memory and times, because those figures are noisy. Call
-// [Judge] first: a run that fails a limit should not set new ones.
+// It leaves min and change alone, and also limits on memory, on times and on the bytes of a rare event in
+// the output of go test, because those figures are noisy. Call [Judge] first: a run that fails a limit should
+// not set new ones.
 func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, error) {
 	b, err := Parse(file, text)
 	if err != nil {
@@ -71,7 +72,7 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 		for _, r := range s.results(b, l) {
 			values, _ := r.values(s.run)
 			series, counts = r.Series, append(counts, values...)
-			known = known && r.Cause == "" && verdict.IsExact(r.Metric) && cmp.Or(r.factor, 1) == 1
+			known = known && r.Cause == "" && verdict.IsExact(r.Metric) && cmp.Or(r.factor, 1) == 1 && !r.hasRareBytes(s.run)
 		}
 		to := bound.Value
 		if known && (l.Equal == nil || slices.Min(counts) == slices.Max(counts)) {
@@ -95,6 +96,19 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 		}
 	}
 	return rewrite(file, text, edits)
+}
+
+// hasRareBytes reports whether a figure is the bytes of an event that go test shows as 0 at three
+// decimals. They move with b.N, so the next run may exceed them by any factor.
+func (r *Result) hasRareBytes(run *verdict.Index) bool {
+	kind := event.SizedBy(r.Metric)
+	if !kind.IsKnown() {
+		return false
+	}
+	where := verdict.Where{Node: r.Node, Site: r.Site}
+	isRare := func(count float64) bool { return count < r.goTestTolerance(run) }
+	hasBytes := slices.ContainsFunc(run.Values(r.Series, r.Metric, where), func(bytes float64) bool { return bytes > 0 })
+	return hasBytes && slices.ContainsFunc(run.Values(r.Series, kind.CountMetric(), where), isRare)
 }
 
 // edit replaces the first occurrence of old in a line, from a column on.

@@ -120,7 +120,7 @@ func (f *v1Figure) judge(b Budget, l Limit, s *subject) {
 	if f.isTime() {
 		f.judgeMedian(l.v1, f.samples(s.run), before)
 	} else {
-		f.judgeEachRun(l.v1, f.samples(s.run), before)
+		f.judgeEachRun(l.v1, f.samples(s.run), before, f.goTestTolerance(s.run))
 	}
 	switch {
 	case f.Cause != "":
@@ -179,13 +179,13 @@ func (f *v1Figure) conditions() []string {
 }
 
 // judgeEachRun compares memory with the median of the base, and counts with its range.
-func (f *v1Figure) judgeEachRun(rule *v1Rule, values, before []float64) {
+func (f *v1Figure) judgeEachRun(rule *v1Rule, values, before []float64, tolerance float64) {
 	if f.isMemory() {
 		before = []float64{verdict.Median(before)}
 	}
 	allowed := f.allowed(rule, slices.Min(before), slices.Max(before))
 	for _, v := range values {
-		if !allowed.contains(v) {
+		if !allowed.widened(tolerance).contains(v) {
 			f.Outside++
 		}
 	}
@@ -248,6 +248,8 @@ func medianInterval(values []float64) interval {
 
 func (i interval) excess(v float64) float64 { return max(i.low-v, v-i.high) }
 func (i interval) contains(v float64) bool  { return !rule.Exceeds(v, i.excess(v), 0) }
+
+func (i interval) widened(by float64) interval { return interval{i.low - by, i.high + by} }
 
 func (i interval) text(metric string) string {
 	if i.low == i.high {

@@ -10,15 +10,23 @@ import (
 // floatError is the relative difference between two sums of the same fractions.
 const floatError = 1e-9
 
+const (
+	goTestCountTolerance = 0.0005 // a smaller difference is 0 at three decimals
+	goTestRounding       = 2e-7   // go test prints at most seven decimals, and several figures add up their errors
+)
+
 // CountTolerance returns by how much a count per message may differ between two runs of the same
-// code. Counters are exact. A trace begins and ends in the middle of a few messages, and one of
-// format 1 also has to infer their number.
+// code. Counters are exact, but go test divides an event that happens once in a run by another b.N
+// each time. A trace begins and ends in the middle of a few messages, and one of format 1 also has
+// to infer their number.
 func CountTolerance(f format.Format) float64 {
 	switch {
 	case f.HasSteadyCounts():
 		return countTolerance
 	case f.IsTrace():
 		return 0.25
+	case f.Source() == format.GoTest:
+		return goTestCountTolerance
 	}
 	return 0
 }
@@ -39,7 +47,8 @@ func RoundCount(f format.Format, count float64) float64 {
 func CountsDiffer(f format.Format, a, b float64) bool { return math.Abs(a-b) > CountTolerance(f) }
 
 // Exceeds reports whether a value breaks a limit of a budget. excess is how far it lies outside the
-// bounds, and tolerance is [CountTolerance] for a count and 0 for any other figure.
+// bounds, and tolerance is [CountTolerance] for a count. Other figures have none, except for the
+// bytes of events in the output of go test, which get that of their counts.
 func Exceeds(value, excess, tolerance float64) bool {
 	return excess > tolerance+floatError*math.Abs(value)
 }
@@ -52,8 +61,10 @@ func IsBelowLimit(count, limit float64) bool { return count < limit*(1-floatErro
 func RolesLackEvents(excess float64) bool { return excess > 0.002 }
 
 // SitesAddUp reports whether the counts of the call sites in a benchmark line explain its total.
-// Each of them is printed with four digits.
-func SitesAddUp(sum, total float64) bool { return math.Abs(sum/total-1) <= 0.01 }
+// Each of them is printed with four digits, or with fewer if the event is rare.
+func SitesAddUp(sum, total float64) bool {
+	return sum > 0 && math.Abs(sum-total) <= 0.01*total+goTestRounding
+}
 
 // SameMessages reports whether the bytes of two traces can be compared if one has format 1, which
 // cannot scale them to another size of message.
@@ -143,6 +154,21 @@ func (s Sides) ByteTolerance(bytes, messageSize float64) float64 {
 		tolerance += foreignTolerance * bytes
 	}
 	return tolerance
+}
+
+// RareBytes returns what to add to [Sides.ByteTolerance] for an event that does not happen in each
+// iteration of go test. Its count moves with b.N, and its bytes move in proportion. Only the part of
+// that move that [CountTolerance] admits is allowed for, so a larger or more frequent event still
+// shows. bytes is their highest value before the change, and the slices have the count of each run.
+func (s Sides) RareBytes(bytes float64, before, after []float64) float64 {
+	isGoTest := func(f format.Format) bool { return f.Source() == format.GoTest }
+	if !s.either(isGoTest) || len(before) == 0 || len(after) == 0 {
+		return 0
+	}
+	counts := slices.Concat(before, after)
+	drift := min(slices.Max(counts)-slices.Min(counts), goTestCountTolerance)
+	eventSize := bytes / max(slices.Max(before), goTestRounding/2)
+	return (drift + goTestRounding) * eventSize
 }
 
 // byteError returns one side's share of [Sides.ByteTolerance].

@@ -12,6 +12,8 @@ func TestCountTolerance(t *testing.T) {
 		"trace":           {CountTolerance(format.Trace3), 0.1},
 		"lock of a trace": {CountTolerance(format.Trace2.Lock()), 0.1},
 		"format 1":        {CountTolerance(format.Trace1), 0.25},
+		"go test":         {CountTolerance(format.GoTest), 0.0005},
+		"its lock":        {CountTolerance(format.GoTest.Lock()), 0.0005},
 	}.check(t)
 }
 
@@ -59,6 +61,8 @@ func TestSitesAddUp(t *testing.T) {
 	table[bool]{
 		"rounding":          {SitesAddUp(100.9, 100), true},
 		"a site is missing": {SitesAddUp(98.9, 100), false},
+		"rare events":       {SitesAddUp(0.0000006, 0.0000007), true},
+		"no site at all":    {SitesAddUp(0, 0.0000001), false},
 	}.check(t)
 }
 
@@ -119,6 +123,20 @@ func TestByteTolerance(t *testing.T) {
 		"a CSV and its lock":     {sides(format.CSV.Lock(), 0, format.CSV, 100).ByteTolerance(bytes, 0), oneEvent + 200 + 100 + 50},
 		"a run off the mix":      {sides(format.Bench, 150, format.Bench, 200).ByteTolerance(bytes, 0), 200},
 		"both off the mix alike": {sides(format.Bench, 150, format.Bench, 150).ByteTolerance(bytes, 0), 0},
+	}.check(t)
+}
+
+func TestRareBytes(t *testing.T) {
+	const size = 1000 // of an event
+	between := func(f format.Format, before, after float64) float64 {
+		return sides(f, 0, f, 0).RareBytes(before*size, []float64{before}, []float64{after})
+	}
+	numbers{
+		"the same count":    {between(format.GoTest, 0.0001, 0.0001), goTestRounding * size},
+		"another b.N":       {between(format.GoTest, 0.0001, 0.0003), (0.0002 + goTestRounding) * size},
+		"a count that rose": {between(format.GoTest, 0.001, 0.002), (0.0005 + goTestRounding) * size},
+		"a new event":       {between(format.GoTest, 0, 0.0001), 0},
+		"a fixed number":    {between(format.CSV, 0.0001, 0.0003), 0},
 	}.check(t)
 }
 
