@@ -51,11 +51,15 @@ func (s *session) count(run *verdict.Run, nodes []Account, messages int) {
 		run.Nodes = []verdict.Node{{Name: run.Path, Role: verdict.RoleAll, Delivered: run.Messages}}
 		return
 	}
-	if !slices.ContainsFunc(nodes, func(n Account) bool { return n.Sites == nil }) {
+	someCount := slices.ContainsFunc(nodes, func(n Account) bool { return n.Sites != nil })
+	if someCount {
 		run.Counted = verdict.CounterEvents
 	}
 	for _, n := range nodes {
 		run.Nodes = append(run.Nodes, n.Node)
+		if someCount && n.Sites == nil {
+			s.limit(fmt.Sprintf("Node %s of %s does not count, so the counts leave out its work.", n.Name, run.Name()))
+		}
 		for _, at := range n.Sites {
 			for _, e := range []struct {
 				kind         event.Kind

@@ -308,10 +308,21 @@ func (r *Result) values(record *verdict.Index) (values []float64, cause string) 
 		return nil, "nothing was counted: " + evidence.FormatOf(runs[0]).HowToCount()
 	case len(values) < len(runs):
 		return nil, fmt.Sprintf("%s is missing in %d of %d runs", r.Figure(), len(runs)-len(values), len(runs))
+	case verdict.IsExact(r.Metric) && r.Node != "" && !nodeCounts(record, runs[0], r.Node):
+		return nil, fmt.Sprintf("node %s of %s does not count: give its bench.Account the Sites", r.Node, r.Name())
 	case isExact(r.Metric):
 		return values, ""
 	}
 	return []float64{verdict.Median(values)}, ""
+}
+
+// nodeCounts reports whether a node, or some node of a role, has counters. Package bench refuses a
+// run in which such a node has counted nothing. In other formats, every node has them.
+func nodeCounts(x *verdict.Index, run verdict.Run, node string) bool {
+	return evidence.FormatOf(run) != format.Bench || slices.ContainsFunc(run.Counted, func(name string) bool {
+		facts, _ := x.FactsBehind(run, event.Of(name).CountMetric(), verdict.Where{Node: node})
+		return len(facts) > 0
+	})
 }
 
 // before sets Base: of a count the worst run, so that a record always holds against
