@@ -3,6 +3,7 @@ package gotree
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -65,7 +66,8 @@ func (p Pattern) Selects(name string) bool {
 // flag returns the value of -bench for what p selects of some benchmarks, or of all if there are no names.
 func (p Pattern) flag(names []string) string {
 	var alternatives []string
-	for _, name := range names {
+	// go test takes the first alternative that matches in part. After json/gzip, json would run and not be reported.
+	for _, name := range slices.Sorted(slices.Values(names)) {
 		alternatives = append(alternatives, p.within(name)...)
 	}
 	switch {

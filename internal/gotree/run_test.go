@@ -45,6 +45,11 @@ func TestSkipped(t *testing.T) { t.Skip() }
 
 func BenchmarkOne(b *testing.B) { b.Run("inner", func(*testing.B) {}) }
 
+func BenchmarkOneOfTwo(b *testing.B) {
+	b.Run("json/gzip", func(*testing.B) {})
+	b.Run("json", func(*testing.B) {})
+}
+
 func BenchmarkFails(b *testing.B) { b.Fatal() }
 
 func BenchmarkHangs(b *testing.B) { <-time.After(time.Hour) }
@@ -91,6 +96,11 @@ func TestRun(t *testing.T) {
 	want = []Case{{"BenchmarkOne", Passed}, {"BenchmarkFails", Failed}}
 	if err != nil || !slices.Equal(benchmarks.Cases, want) || !benchmarks.Finished {
 		t.Errorf("got %v and %v, want %v\n%s", benchmarks.Cases, err, want, benchmarks.Output)
+	}
+
+	rows, err := binary.Run(t.Context(), Run{Benchtime: "1x", Benchmarks: []string{"BenchmarkOneOfTwo/json/gzip", "BenchmarkOneOfTwo/json"}})
+	if err != nil || strings.Count(string(rows.Output), "BenchmarkOneOfTwo/json") != 2 {
+		t.Errorf("got %v, want both rows, although one name begins the other:\n%s", err, rows.Output)
 	}
 
 	hanging, err := binary.Run(t.Context(), Run{Benchtime: "1x", Framed: true, Limit: 100 * time.Millisecond})
