@@ -41,6 +41,7 @@ func readEnv(ctx context.Context, dir string) (env Env, err error) {
 	if env["GOWORK"] == "off" {
 		env["GOWORK"] = ""
 	}
+	env["GOWORK"] = inRealDir(env["GOWORK"]) // with a link in GOWORK=$PWD/go.work, no module would contain dir
 	if env["GOMOD"] == os.DevNull {
 		env["GOMOD"] = ""
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // An Overlay says for the absolute names of some files which file the go command reads in their place.
@@ -72,7 +73,11 @@ func readUserOverlay(env Env, dir string) (Overlay, error) {
 		return nil, fmt.Errorf("GOFLAGS: -overlay=%s: %w", name, err)
 	}
 	for original, replacement := range file.Replace {
-		overlay[filepath.Clean(absolute(original))] = absolute(replacement)
+		original, replacement = filepath.Clean(absolute(original)), inRealDir(absolute(replacement))
+		// The user may have entered the module through a link, which a tree resolves. A link in a replace
+		// directive stays, so both names are needed.
+		overlay[original] = replacement
+		overlay[inRealDir(original)] = replacement
 	}
 	return overlay, nil
 }
@@ -95,9 +100,26 @@ func Relative(dir, path string) (string, bool) {
 
 // RealPath returns an absolute path without symbolic links, which is how git names directories.
 func RealPath(name string) (string, error) {
-	name, err := filepath.Abs(name)
-	if err != nil {
-		return "", err
+	if !filepath.IsAbs(name) {
+		// filepath.Abs and os.Getwd return $PWD, which has the links and, on macOS, the letter case that the user typed.
+		dir, err := syscall.Getwd()
+		if err != nil {
+			return "", fmt.Errorf("find the working directory: %w", err)
+		}
+		name = filepath.Join(dir, name)
 	}
 	return filepath.EvalSymlinks(name)
+}
+
+// inRealDir resolves the links in the directory of an absolute file name, as far as that directory exists.
+func inRealDir(name string) string {
+	parent := filepath.Dir(name)
+	if name == "" || parent == name {
+		return name
+	}
+	dir, err := filepath.EvalSymlinks(parent)
+	if err != nil {
+		dir = inRealDir(parent)
+	}
+	return filepath.Join(dir, filepath.Base(name))
 }

@@ -79,7 +79,11 @@ func Open(ctx context.Context, o Options) (t *Tree, err error) {
 }
 
 func (t *Tree) load(ctx context.Context) error {
-	t.env = []string{"GOFLAGS=" + cmp.Or(t.Go["GOFLAGS"], " ")} // if it were empty, that of go env -w would apply
+	t.env = []string{
+		// The go command names files after $PWD, even with -C, and ignores an overlay that spells them differently.
+		"PWD=" + t.Dir,
+		"GOFLAGS=" + cmp.Or(t.Go["GOFLAGS"], " "), // if it were empty, that of go env -w would apply
+	}
 	if err := t.useWorkspace(t.Go["GOWORK"]); err != nil {
 		return err
 	}

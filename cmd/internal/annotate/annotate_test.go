@@ -98,3 +98,22 @@ func TestReviewIsAtItsLine(t *testing.T) {
 		}
 	}
 }
+
+func TestModuleEnteredThroughALink(t *testing.T) {
+	module, link := filepath.Join(t.TempDir(), "shop"), filepath.Join(t.TempDir(), "link")
+	err := errors.Join(
+		os.Mkdir(module, 0o755),
+		os.Mkdir(filepath.Join(module, "../.git"), 0o755),
+		os.WriteFile(filepath.Join(module, "go.mod"), []byte("module example.org/shop\n"), 0o644),
+		os.Symlink(module, link),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(link)
+	var out strings.Builder
+	err = check.Write(&out, "github", diff.Result{Causes: []diff.Cause{{Sentence: "copies", Lines: []string{"go.mod:1"}}}})
+	if err != nil || !strings.HasPrefix(out.String(), "::error file=shop/go.mod,line=1,") {
+		t.Errorf("want the file's name within the repository: %v\n%s", err, &out)
+	}
+}

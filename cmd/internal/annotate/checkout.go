@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/mod/modfile"
+
+	"github.com/msgpath/msgpath/internal/gotree"
 )
 
 // location is a line of a file, whose name is relative to the repository.
@@ -26,7 +28,7 @@ type checkout struct {
 }
 
 func findCheckout() (checkout, error) {
-	dir, err := os.Getwd()
+	dir, err := gotree.RealPath(".")
 	if err != nil {
 		return checkout{}, fmt.Errorf("annotate: find the repository: %w", err)
 	}
@@ -89,7 +91,7 @@ func (c checkout) find(name string) string {
 
 // relative returns the name of a file within the repository, or "" if there is no such file.
 func (c checkout) relative(name string) string {
-	absolute, err := filepath.Abs(name)
+	absolute, err := gotree.RealPath(name)
 	if err != nil {
 		return ""
 	}

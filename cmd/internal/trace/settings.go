@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/msgpath/msgpath/internal/evidence/accept"
+	"github.com/msgpath/msgpath/internal/gotree"
 	"github.com/msgpath/msgpath/internal/textfile"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
@@ -64,7 +65,7 @@ func (s Settings) config() instrument.Config {
 // FindSettings returns the nearest [SettingsFile] from dir up to the root of its repository,
 // or "" if there is none.
 func FindSettings(dir string) string {
-	dir, err := filepath.Abs(dir)
+	dir, err := gotree.RealPath(dir) // the parents of a link may be outside the repository
 	for ; err == nil; dir = filepath.Dir(dir) {
 		name := filepath.Join(dir, SettingsFile)
 		if _, err := os.Stat(name); err == nil {

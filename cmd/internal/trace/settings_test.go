@@ -67,19 +67,28 @@ func TestPastedEntry(t *testing.T) {
 }
 
 func TestFindSettings(t *testing.T) {
-	outer := t.TempDir()
+	outer, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
 	repository := filepath.Join(outer, "repository")
 	for _, dir := range []string{".git", "cmd/relay"} {
 		if err := os.MkdirAll(filepath.Join(repository, dir), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
+	link := filepath.Join(outer, "link")
+	if err := os.Symlink("repository/cmd/relay", link); err != nil {
+		t.Fatal(err)
+	}
 	for _, step := range []struct{ create, want string }{{outer, ""}, {repository, filepath.Join(repository, SettingsFile)}} {
 		if err := os.WriteFile(filepath.Join(step.create, SettingsFile), nil, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if got := FindSettings(filepath.Join(repository, "cmd/relay")); got != step.want {
-			t.Errorf("with a file in %s: got %q, want %q", step.create, got, step.want)
+		for _, from := range []string{filepath.Join(repository, "cmd/relay"), link} {
+			if got := FindSettings(from); got != step.want {
+				t.Errorf("from %s, with a file in %s: got %q, want %q", from, step.create, got, step.want)
+			}
 		}
 	}
 }
