@@ -23,15 +23,15 @@ func (c *comparison) confirmAllocations(of verdict.Series, found rule.Change, be
 	}
 
 	// An untraced run is not the traced workload: it is longer, includes set-up, and lacks some sub-benchmarks.
-	// It may never reach a new allocation, so it excuses only lines that the base has too. A run that shows a
-	// saving has reached the change, as when a pool that must fill first replaces an allocation for each message.
+	// It may never reach a new allocation, so it excuses only lines that the base has too. A run that saves
+	// traced allocations has reached the change, as when a pool that must fill first replaces one for each message.
 	was, is := before[0], after[found.First]
 	total := Change{Place: verdict.Place{Series: of, Event: event.Alloc.String()}}
 	var lines []string
 	for _, rise := range c.explain(total, was, is, found.By) {
 		lines = append(lines, rise.lines...)
 	}
-	if hasWrittenLine(lines, was.Source, is.Source) && !c.UntracedRuns(of).HasLowerCount() {
+	if hasWrittenLine(lines, was.Source, is.Source) && !c.UntracedRuns(of).HasLowerCount(was.work.Amount) {
 		return found
 	}
 	const note = "allocations rose in the traces but not with -benchmem, as when a longer queue fills"

@@ -55,3 +55,14 @@ func TestBenchmemShowsTheSavingOfANewPool(t *testing.T) {
 		t.Errorf("got %s", textOf(t, diff.WriteText, r))
 	}
 }
+
+// A ring that the base has filled inside the timer becomes one allocation for each message.
+func TestSavingInSetUpExcusesNoNewLine(t *testing.T) {
+	before := repeats("alloc", map[string]string{"get run": "00000"})
+	before.Samples = evidence.UntracedSamples(before.Runs[0].Series, slices.Repeat([]rule.Amount{{Count: 3, Bytes: 300}}, rule.RunsPerSide))
+	after := repeats("alloc", map[string]string{"new run": "11111"})
+	after.Samples = evidence.UntracedSamples(after.Runs[0].Series, slices.Repeat([]rule.Amount{{Count: 1, Bytes: 100}}, rule.RunsPerSide))
+	if r := diff.Review(before, after, diff.Options{StrictAllocs: true}); r.Verdict != "WORSE" {
+		t.Errorf("got %s", textOf(t, diff.WriteText, r))
+	}
+}

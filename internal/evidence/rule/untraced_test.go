@@ -32,3 +32,16 @@ func TestWithUntraced(t *testing.T) {
 		"larger messages":              {with(more, eight.sized(2000), 5, Amount{Count: 8}), more},
 	}.check(t)
 }
+
+func TestHasLowerCount(t *testing.T) {
+	isLower := func(traced, before, after float64) bool {
+		return Spread{Before: []Amount{{Count: before}}, After: []Amount{{Count: after}}}.HasLowerCount(Amount{Count: traced})
+	}
+	table[bool]{
+		"a saving for each message":    {isLower(1, 1, 0), true},
+		"a saving in set-up":           {isLower(0, 3, 1), false},
+		"set-up beside a traced count": {isLower(2, 5, 2), false},
+		"warm-up in the trace":         {isLower(1.1, 3, 1), false},
+		"only the trace has more":      {isLower(2, 1, 1), false},
+	}.check(t)
+}
