@@ -36,10 +36,16 @@ func identity(name string, keyType int, logger *slog.Logger) (crypto.PrivKey, er
 			key, mode, err = loadIdentity(name)
 		}
 	}
-	if err == nil && mode&0o077 != 0 {
+	if err == nil && isOpenToOthers(mode, runtime.GOOS) {
 		logger.Warn("identity file is open to others: want mode 0600", "file", name, "mode", mode.String())
 	}
 	return key, err
+}
+
+// isOpenToOthers reports whether a file's mode gives other users access. Windows uses access control lists
+// instead, and Go reports 0666 for every writable file there.
+func isOpenToOthers(mode fs.FileMode, goos string) bool {
+	return goos != "windows" && mode&0o077 != 0
 }
 
 // loadIdentity returns the key in the file called name, and the file's

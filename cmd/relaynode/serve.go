@@ -66,7 +66,7 @@ func newService(o node.Options, h httpOptions, logger *slog.Logger) (*service, e
 	}
 	var err error
 	s.listener, err = h.listen()
-	switch taken := errors.Is(err, syscall.EADDRINUSE); {
+	switch taken := isAddressInUse(err); {
 	case taken && h.optional:
 		logger.Warn("no REST API and no metrics: the default address is in use; give another with --http, or --no-rest", "address", h.address)
 	case taken:
@@ -75,6 +75,11 @@ func newService(o node.Options, h httpOptions, logger *slog.Logger) (*service, e
 		return nil, fmt.Errorf("serve http on %s: %w", h.address, err)
 	}
 	return s, nil
+}
+
+func isAddressInUse(err error) bool {
+	const onWindows = syscall.Errno(10048) // WSAEADDRINUSE, which does not match EADDRINUSE
+	return errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, onWindows)
 }
 
 func (h httpOptions) listen() (net.Listener, error) {
