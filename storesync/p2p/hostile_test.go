@@ -426,11 +426,14 @@ func TestSilentSessions(t *testing.T) {
 
 // One address cannot take all places, however many identities it has.
 func TestSessionsAreShared(t *testing.T) {
-	b := start(t, newShelf(), Options{Sessions: 2})
-	for _, from := range []net.IP{net.IPv4(127, 0, 0, 1), net.IPv4(127, 0, 0, 1), net.IPv4(127, 0, 0, 2)} {
-		w, _ := (&hostile{t: t, host: p2ptest.HostAt(t, from)}).open(b)
-		greetAs(t, w)
-	}
+	p2ptest.Simulate(t, func(t *testing.T) {
+		b := start(t, newShelf(), Options{Sessions: 2})
+		crowded, other := net.IPv4(192, 0, 2, 1), net.IPv4(192, 0, 2, 2)
+		for _, from := range []net.IP{crowded, crowded, other} {
+			w, _ := (&hostile{t: t, host: p2ptest.HostAt(t, from)}).open(b)
+			greetAs(t, w)
+		}
+	})
 
 	r := newRoster(Options{Sessions: 3}.withDefaults())
 	for i, c := range []struct {

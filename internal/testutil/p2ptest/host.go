@@ -50,19 +50,28 @@ func Deadline(t testing.TB) context.Context {
 // on loopback TCP.
 func Host(t testing.TB, options ...libp2p.Option) host.Host {
 	t.Helper()
-	return newHost(t, dialingFrom(nil), libp2p.ChainOptions(options...), Transport(t))
+	return newHost(t, loopbackTCP(), libp2p.ChainOptions(options...), Transport(t))
 }
 
-// HostAt returns a host on loopback TCP that dials from an IP address; nil: from any.
+// HostAt returns a host with an IP address that other hosts may share. It needs [Simulate], because the loopback
+// interface of macOS has only one IPv4 address.
 func HostAt(t testing.TB, ip net.IP) host.Host {
 	t.Helper()
-	return newHost(t, dialingFrom(ip))
+	n := NetworkOf(t)
+	if n == nil {
+		t.Fatal("p2ptest: HostAt needs Simulate")
+	}
+	return newHost(t, libp2p.Transport(func(id peer.ID, u transport.Upgrader, r network.ResourceManager) *simulatedTCP {
+		simulated := n.newTransport(id, u, r)
+		simulated.ip = ip
+		return simulated
+	}))
 }
 
-// dialingFrom passes no option to libp2p.Transport, which would leave new types in package reflect for each host.
-func dialingFrom(ip net.IP) libp2p.Option {
+// loopbackTCP passes no option to libp2p.Transport, which would leave new types in package reflect for each host.
+func loopbackTCP() libp2p.Option {
 	dialer := tcp.WithDialerForAddr(func(multiaddr.Multiaddr) (tcp.ContextDialer, error) {
-		return &net.Dialer{LocalAddr: &net.TCPAddr{IP: ip}}, nil
+		return &net.Dialer{LocalAddr: &net.TCPAddr{}}, nil
 	})
 	return libp2p.Transport(func(u transport.Upgrader, r network.ResourceManager, shared *tcpreuse.ConnMgr) (*tcp.TcpTransport, error) {
 		return tcp.NewTCPTransport(u, r, shared, dialer)

@@ -13,7 +13,7 @@ import (
 
 // A Network connects hosts by simulated TCP. Only the sockets are replaced: security, yamux with its
 // windows and keep-alives, and the resource manager are the real ones. Each host has an IP address of
-// its own. No bytes are lost, and there is no slow start.
+// its own, except those of [HostAt]. No bytes are lost, and there is no slow start.
 //
 // go-libp2p's x/simlibp2p simulates UDP, and so only QUIC, and limits the bandwidth of a host but not of a link.
 type Network struct {
