@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -30,6 +31,9 @@ func TestCheckCommand(t *testing.T) {
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Vars, env.Cd = append(env.Vars, checkFixture(t, env.WorkDir)...), filepath.Join(env.WorkDir, "repo")
+			if runtime.GOOS == "darwin" { // where the user's cache is below HOME, whatever XDG_CACHE_HOME says
+				env.Setenv("HOME", env.Getenv("XDG_CACHE_HOME"))
+			}
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": scripttest.Exits, "checks": checks, "commit": commitAll, "edit": edit},

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -34,6 +35,9 @@ func TestCountersPage(t *testing.T) { newReader(t).follow(readPage(t, "docs/coun
 
 func TestCheckPage(t *testing.T) {
 	testutil.Slow(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("the page shows the run-time aliasing check, which exists only on Linux")
+	}
 	newReader(t).follow(readPage(t, "docs/check.md"))
 }
 

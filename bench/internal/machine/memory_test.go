@@ -75,6 +75,7 @@ func TestReservePages(t *testing.T) {
 		return minorFaults(t) - before
 	}
 	const pages = size / 4096 * 5 / 4
+	systemPages := int64(size / os.Getpagesize()) // they may be larger than SQLite's
 	switch os.Getenv(reserveChild) {
 	case "reserved":
 		if err := ReservePages(4096, pages); err != nil {
@@ -84,14 +85,14 @@ func TestReservePages(t *testing.T) {
 			t.Errorf("second reservation: %v", err)
 		}
 		fill() // the driver, the schema, the allocator's own tables
-		if faults := fill(); faults > size/4096/5 {
-			t.Errorf("%d faults in a database of %d reserved pages", faults, size/4096)
+		if faults := fill(); faults > systemPages/5 {
+			t.Errorf("%d faults in a database of %d reserved pages", faults, systemPages)
 		}
 		return
 	case "too late":
 		fill()
-		if faults := fill(); faults < size/4096 { // else there is nothing to reserve pages for
-			t.Errorf("%d faults in a database of %d pages", faults, size/4096)
+		if faults := fill(); faults < systemPages { // else there is nothing to reserve pages for
+			t.Errorf("%d faults in a database of %d pages", faults, systemPages)
 		}
 		if err := ReservePages(4096, pages); err == nil || !strings.Contains(err.Error(), "opened a database before") {
 			t.Errorf("reservation after the first database: %v", err)

@@ -62,6 +62,10 @@ func New(t testing.TB) *Disk {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// SQLite resolves links in the names of its files, and the temporary directory of macOS is behind one.
+	if dir, err = filepath.EvalSymlinks(dir); err != nil {
+		t.Fatal(err)
+	}
 	d := &Disk{Dir: dir}
 	disks.Store(dir, d)
 	t.Cleanup(d.Close)
