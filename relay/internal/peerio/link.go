@@ -34,7 +34,6 @@ type link struct {
 	conn    network.Conn       // of the stream, or of the one that is being opened; nil: before the first
 	opened  time.Time          // when that began
 	abandon context.CancelFunc // ends that stream
-	heard   bool               // the peer has opened a stream to this node before
 }
 
 // run writes to the first stream and to its replacements, until the link ends, the queue is finished or
@@ -126,18 +125,18 @@ func (l *link) tend() {
 
 // follow reacts to a new stream from the peer on a connection. previous is that of the stream which it replaces, or
 // nil. A peer that sends on a newer connection, or has left the link's, has restarted or knows that the link's
-// connection is dead. A peer that only replaces its stream may have forgotten our topics.
+// connection is dead. Any other is greeted again: plain gossipsub forgets our topics when its stream fails, and that
+// stream may be older than this link. A greeting opens no stream, so it does not provoke another.
 func (l *link) follow(previous, to network.Conn) {
 	l.state.Lock()
 	defer l.state.Unlock()
 	switch {
-	case l.conn == nil:
+	case l.conn == nil: // the first greeting is yet to come
 	case to != l.conn && (to.Stat().Opened.After(l.conn.Stat().Opened) || previous == l.conn):
 		l.abandon()
-	case l.heard:
+	default:
 		l.greet(time.Now())
 	}
-	l.heard = true
 }
 
 // A sink is the stream that gossipsub has to a peer. It discards what is written, and ends with the link.
