@@ -107,14 +107,6 @@ func (f *flusher) idle() {
 	}
 }
 
-// wait waits until no job runs, and returns the error of the last one.
-func (f *flusher) wait() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.idle()
-	return f.err
-}
-
 // stop waits until no fsync and no checkpoint runs, and lets no other start. Failed ones are not
 // repeated; stop returns the error of a failed fsync.
 func (f *flusher) stop() (broken error) {

@@ -22,6 +22,14 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
+// wait waits until no job runs, and returns the error of the last one.
+func (f *flusher) wait() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.idle()
+	return f.err
+}
+
 // pipe makes a segment that Append waits for until it is read.
 func pipe(t *testing.T, folder, segment string) (name string) {
 	t.Helper()
