@@ -72,7 +72,7 @@ type connections struct {
 	partitionRows int64      // rows in the latest partition of the index by hash
 	emptied       []int64    // segments without rows, whose files are not removed yet
 
-	deleted []segments.Place // deleted payloads whose space was not freed yet
+	gaps gaps // that Delete has left in the segments
 
 	selects selects // of reader and upkeep
 }

@@ -31,7 +31,8 @@
 // With Options.RetainBytes, and an archive.Archive that keeps as much, the files together take at
 // most 1.2 times as many bytes, from 100 MiB on: the log and a segment take an eighth then. Where a segment
 // stays because of a few messages, Linux gets the space of the others back; on other systems the
-// files can take up to twice as much after store-sync has fetched many old messages.
+// files can take up to twice as much after store-sync has fetched many old messages. Only whole blocks
+// are freed, so the same can happen on Linux while deleted payloads of a few KiB alternate with ones that stay.
 //
 // Options.Pruned sizes the log and the segments in the same way by what the archive holds. When the
 // log has reached its size, new queries wait until the running ones have ended and it can restart.

@@ -63,7 +63,7 @@ func (w *writer) insert(ctx context.Context, r *rand.Rand, promised bool) error 
 	rows := make([]archive.Row, 1+r.IntN(4))
 	for i := range rows {
 		n := len(w.rows)
-		rows[i] = archivetest.Numbered(uint64(n), int64(n), 8+r.IntN(2000))
+		rows[i] = archivetest.Numbered(uint64(n), disordered(n), 8+r.IntN(2000))
 		w.rows[rows[i].Key] = rows[i]
 	}
 	fresh, err := w.Insert(ctx, rows)
@@ -76,6 +76,15 @@ func (w *writer) insert(ctx context.Context, r *rand.Rand, promised bool) error 
 		}
 	}
 	return err
+}
+
+// disordered returns the timestamp of the nth row. Two clocks differ, and later every fifth row outlives its
+// neighbours, so that deletes both remove segments and punch holes.
+func disordered(n int) int64 {
+	if n > 40 && n%5 == 0 {
+		return int64(n + 1000)
+	}
+	return int64(n + n%2*6)
 }
 
 // delete deletes the oldest rows.
@@ -157,6 +166,17 @@ func (w *writer) audit(ctx context.Context, dir string, must map[message.Key]boo
 	return errors.Join(append(broken, d.Close())...)
 }
 
+func freedGaps(g *gaps) (n int) {
+	for _, list := range g.bySegment {
+		for _, gap := range list {
+			if gap.unfreed < gap.end-gap.offset {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 // TestPowerLoss fills an archive once, and then looks at what a loss of power at random moments would
 // have left.
 func TestPowerLoss(t *testing.T) {
@@ -204,6 +224,9 @@ func TestPowerLoss(t *testing.T) {
 					t.Fatal(err)
 				}
 				w.note()
+			}
+			if freedGaps(&w.gaps) == 0 {
+				t.Error("no delete has freed space within a segment: the test proves nothing about that")
 			}
 			if err := w.Close(); err != nil {
 				t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"slices"
 	"syscall"
 
 	"github.com/msgpath/msgpath/archive"
@@ -330,29 +329,6 @@ func (d *Database) delete(ctx context.Context, keys []message.Key) (deleted int,
 	_ = d.removeEmptied() // the rows are deleted: the next Delete returns the error
 	d.freeDeleted(freed, emptied)
 	return deleted, nil
-}
-
-// freeDeleted frees the space of deleted payloads once they take more than a segment. Messages that came
-// in the order of time go before that, with their segments. Others, as those that store-sync fetches,
-// lie between messages that stay.
-func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
-	for _, p := range places {
-		if last := len(d.deleted) - 1; last >= 0 && d.deleted[last].Segment == p.Segment && d.deleted[last].End() == p.Offset {
-			d.deleted[last].Length += p.Length
-		} else {
-			d.deleted = append(d.deleted, p)
-		}
-	}
-	d.deleted = slices.DeleteFunc(d.deleted, func(p segments.Place) bool { return slices.Contains(emptied, p.Segment) })
-	bytes := int64(0)
-	for _, p := range d.deleted {
-		bytes += p.Length
-	}
-	// The log first: otherwise a loss of power could bring back rows without their payloads.
-	if bytes > d.limits().segment && d.syncLog() == nil {
-		_ = d.dir.Free(d.deleted...) // what is not freed goes with its segment
-		d.deleted = nil
-	}
 }
 
 // removeEmptied removes the files of d.emptied. It first fsyncs the write-ahead log:

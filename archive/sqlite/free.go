@@ -1,0 +1,110 @@
+package sqlite
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/msgpath/msgpath/archive/segments"
+)
+
+// extraHoles is how many more holes a Delete may punch than it has deleted payloads. Each hole
+// is a system call with disk I/O, and inserts wait meanwhile.
+const extraHoles = 256
+
+// freeDeleted frees the space of deleted payloads once they take more than a segment. Messages that came
+// in the order of time go before that, with their segments. Others, as those that store-sync fetches,
+// lie between messages that stay.
+func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
+	for _, p := range places {
+		d.gaps.add(p)
+	}
+	for _, segment := range emptied {
+		d.gaps.forget(segment)
+	}
+	limit := d.limits().segment
+	// The log first: otherwise a loss of power could bring back rows without their payloads.
+	if d.gaps.unfreed <= limit || d.syncLog() != nil {
+		return
+	}
+	// Going down to half of the limit spares the next Deletes that fsync. The bound on the holes cannot
+	// let the unfreed bytes grow: the len(places) largest gaps have at least what this Delete has added.
+	holes := d.gaps.takeLargest(limit/2, len(places)+extraHoles)
+	_ = d.dir.Free(holes...) // what is not freed goes with its segment
+}
+
+// gaps records the deleted ranges of the segments. The zero value has none.
+//
+// Payloads are deleted by timestamp, which is only roughly their order in a segment, and a file system frees
+// only whole blocks. So adjacent ranges are merged, in whatever order they come. A gap also stays after its
+// space was freed: when its neighbour is deleted, one hole covers both, and the block that they share.
+// There is at most one gap for each stored payload, direct write and segment.
+type gaps struct {
+	bySegment map[int64][]gap // sorted by offset; no two touch
+	unfreed   int64           // sum of all gaps
+}
+
+// A gap is a range of a segment in which all payloads are deleted.
+type gap struct {
+	offset, end int64
+	unfreed     int64 // bytes that no hole has covered yet
+}
+
+// add records a deleted payload.
+func (g *gaps) add(p segments.Place) {
+	if g.bySegment == nil {
+		g.bySegment = make(map[int64][]gap)
+	}
+	list := g.bySegment[p.Segment]
+	at, _ := slices.BinarySearchFunc(list, p.Offset, func(other gap, offset int64) int { return cmp.Compare(other.offset, offset) })
+	merged := gap{offset: p.Offset, end: p.End(), unfreed: p.Length}
+	from, to := at, at
+	if at > 0 && list[at-1].end == p.Offset {
+		from--
+		merged.offset = list[from].offset
+		merged.unfreed += list[from].unfreed
+	}
+	if at < len(list) && list[at].offset == p.End() {
+		to++
+		merged.end = list[at].end
+		merged.unfreed += list[at].unfreed
+	}
+	g.bySegment[p.Segment] = slices.Replace(list, from, to, merged)
+	g.unfreed += p.Length
+}
+
+// forget drops the gaps of a segment that is removed.
+func (g *gaps) forget(segment int64) {
+	for _, gap := range g.bySegment[segment] {
+		g.unfreed -= gap.unfreed
+	}
+	delete(g.bySegment, segment)
+}
+
+// takeLargest returns the gaps with most unfreed bytes and counts them as freed, until no more than
+// leave bytes are unfreed or it has taken limit gaps. The small ones are likely to grow or to go with their segment.
+func (g *gaps) takeLargest(leave int64, limit int) (holes []segments.Place) {
+	type candidate struct {
+		segment int64
+		*gap
+	}
+	var candidates []candidate
+	for segment, list := range g.bySegment {
+		for i := range list {
+			if list[i].unfreed > 0 {
+				candidates = append(candidates, candidate{segment, &list[i]})
+			}
+		}
+	}
+	slices.SortFunc(candidates, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(b.unfreed, a.unfreed), cmp.Compare(a.segment, b.segment), cmp.Compare(a.offset, b.offset))
+	})
+	for _, c := range candidates {
+		if g.unfreed <= leave || len(holes) == limit {
+			break
+		}
+		holes = append(holes, segments.Place{Segment: c.segment, Offset: c.offset, Length: c.end - c.offset})
+		g.unfreed -= c.unfreed
+		c.unfreed = 0
+	}
+	return holes
+}
