@@ -96,7 +96,8 @@ func Open(ctx context.Context, name string) (*Database, error) { return Options{
 // of power, Open deletes rows without a payload, see [Database.Lost]. It refuses a file
 // that was moved without its payloads or lies beside the log of another file, and one written
 // by a newer release. A file of an earlier release is migrated; Options.ReadOnly reads it as it is,
-// or refuses it.
+// or refuses it. If the file is missing or empty, Open moves the payloads and the log that are left
+// of it aside, and logs a warning; see Files in the package comment.
 func (o Options) Open(ctx context.Context, name string) (*Database, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -141,6 +142,9 @@ func (d *Database) admit(ctx context.Context) (err error) {
 		}
 	}
 	if err := checkNotRestoring(d.file); err != nil {
+		return err
+	}
+	if err := d.clearOrphans(); err != nil {
 		return err
 	}
 	if d.options.ReadOnly {

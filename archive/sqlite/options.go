@@ -91,7 +91,7 @@ type Options struct {
 	// the file is read without locks, and Close returns an error if it has changed.
 	ReadOnly bool
 
-	Logger *slog.Logger // logs migrations, when the disk fails, and when it works again; nil: slog.Default()
+	Logger *slog.Logger // logs migrations, files moved aside, and failures of the disk and their end; nil: slog.Default()
 
 	// Reopened is called after the file was opened again because an fsync had failed: rows that were
 	// not on the disk are gone. It runs in the call that needed the file, before that goes on.

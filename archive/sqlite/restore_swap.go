@@ -46,7 +46,7 @@ func (r *restoration) swap() (replaced string, err error) {
 		if err == nil {
 			return
 		}
-		if r.undo(done) == nil && !resumed {
+		if undo(done, r.rename) == nil && !resumed {
 			_ = os.Remove(aside) // reported below
 		}
 		err = errors.Join(err, checkNotRestoring(r.file))
@@ -100,9 +100,9 @@ func (r *restoration) movesAside() (moves []move, err error) {
 }
 
 // undo reverses moves, the last one first.
-func (r *restoration) undo(moves []move) error {
+func undo(moves []move, rename func(from, to string) error) error {
 	for _, m := range slices.Backward(moves) {
-		if err := r.rename(m.to, m.from); err != nil {
+		if err := rename(m.to, m.from); err != nil {
 			return err
 		}
 		if err := m.sync(); err != nil {

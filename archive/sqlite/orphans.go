@@ -1,0 +1,176 @@
+package sqlite
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/msgpath/msgpath/archive/segments"
+)
+
+// orphans are the payloads and the log of a file that is missing or empty. A new archive would cut off
+// and overwrite the segments, and SQLite would delete the log, although the file may only be away for a while.
+type orphans struct {
+	file     string
+	segments []int64
+	bytes    int64 // length of the segments and the log; 0: there are no orphans
+
+	rename func(from, to string) error // os.Rename, but in tests
+	fsync  func(name string) error     // segments.SyncFile, but in tests
+
+	moved []move
+	made  []string // the new folders
+}
+
+// clearOrphans moves orphans out of the way of a new archive, or returns why it cannot.
+func (d *Database) clearOrphans() error {
+	o, err := findOrphans(d.file)
+	if err != nil || o.bytes == 0 {
+		return err
+	}
+	if d.options.ReadOnly {
+		return fmt.Errorf("%w, or is empty, but its payloads or its log are there: put the file back", fs.ErrNotExist)
+	}
+	if d.lock == nil {
+		lock, err := lockFile(d.file + ".lock")
+		if err != nil {
+			return fmt.Errorf("the file is missing or empty, and its payloads and log cannot be moved aside: %w", err)
+		}
+		defer func() { _ = lock.Close() }() // the lock ends in any case
+		// Whoever had the lock before may have moved them, and begun a new archive.
+		if o, err = findOrphans(d.file); err != nil || o.bytes == 0 {
+			return err
+		}
+	}
+	if err := o.moveAside(); err != nil {
+		return fmt.Errorf("the file is missing or empty, and its payloads and log (%d bytes) cannot be moved aside: %w: "+
+			"put the file back, or move %s and %s-wal away", o.bytes, err, PayloadDir(d.file), d.file)
+	}
+	d.options.Logger.Warn("archive file is missing or empty: its payloads and log were moved aside, and a new archive begins",
+		"file", d.file, "moved_to", strings.Join(o.made, " and "), "bytes", o.bytes,
+		"remedy", "delete what was moved, which no retention counts; or stop the node, move the new archive away, "+
+			"and put back both the file and what was moved: the file alone loses its messages")
+	return nil
+}
+
+// findOrphans looks at the file last. Another process creates it before its log and its segments, so
+// these are never taken for orphans.
+func findOrphans(file string) (*orphans, error) {
+	sizes, listErr := segments.New(PayloadDir(file)).Sizes()
+	log, logErr := os.Stat(file + "-wal")
+	info, err := os.Stat(file)
+	o := &orphans{file: file, rename: os.Rename, fsync: segments.SyncFile}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return nil, err
+	case info.Size() > 0, !info.Mode().IsRegular():
+		return o, nil
+	}
+	if listErr != nil {
+		return nil, listErr
+	}
+	switch {
+	case logErr == nil:
+		o.bytes = log.Size()
+	case !errors.Is(logErr, fs.ErrNotExist):
+		return nil, logErr
+	}
+	for number, size := range sizes {
+		o.segments = append(o.segments, number)
+		o.bytes += size
+	}
+	slices.Sort(o.segments)
+	return o, nil
+}
+
+// moveAside moves the orphans into a new folder FILE.replaced-N, which is laid out like that of a restore.
+// The moves are on the disk when it returns. After an error it moves everything back.
+func (o *orphans) moveAside() error {
+	err := o.moveAll()
+	if err != nil {
+		err = errors.Join(err, undo(o.moved, o.rename))
+	}
+	o.made = slices.DeleteFunc(o.made, func(folder string) bool { return os.Remove(folder) == nil }) // the empty ones
+	return err
+}
+
+func (o *orphans) moveAll() error {
+	aside, err := o.newFolder(o.file + ".replaced-")
+	if err != nil {
+		return err
+	}
+	for _, log := range []string{o.file + "-shm", o.file + "-wal"} {
+		if err := o.move(log, aside); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if len(o.segments) > 0 {
+		if err := o.movePayloads(aside); err != nil {
+			return err
+		}
+	}
+	return o.sync()
+}
+
+// movePayloads moves the folder of the payloads. A link must stay, so that new payloads go to the same disk, and
+// a mount point cannot be renamed. The segments then move into a folder within it.
+func (o *orphans) movePayloads(aside string) error {
+	payloads := PayloadDir(o.file)
+	info, err := os.Lstat(payloads)
+	if err != nil {
+		return err
+	}
+	if info.IsDir() && o.move(payloads, aside) == nil {
+		return nil
+	}
+	within, err := o.newFolder(filepath.Join(payloads, "replaced-"))
+	if err != nil {
+		return err
+	}
+	for _, number := range o.segments {
+		if err := o.move(filepath.Join(payloads, fmt.Sprintf("%08d", number)), within); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// newFolder creates a folder whose name is prefix and the lowest free number.
+func (o *orphans) newFolder(prefix string) (string, error) {
+	for n := 1; ; n++ {
+		folder := prefix + strconv.Itoa(n)
+		err := os.Mkdir(folder, 0o755)
+		if errors.Is(err, fs.ErrExist) {
+			continue
+		}
+		if err == nil {
+			o.made = append(o.made, folder)
+		}
+		return folder, err
+	}
+}
+
+func (o *orphans) move(name, folder string) error {
+	m := move{name, filepath.Join(folder, filepath.Base(name))}
+	if err := o.rename(m.from, m.to); err != nil {
+		return err
+	}
+	o.moved = append(o.moved, m)
+	return nil
+}
+
+// sync makes the moves durable. Otherwise a loss of power could leave the orphans beside the new file.
+func (o *orphans) sync() error {
+	for _, folder := range o.made {
+		if err := errors.Join(o.fsync(folder), o.fsync(filepath.Dir(folder))); err != nil {
+			return err
+		}
+	}
+	return nil
+}

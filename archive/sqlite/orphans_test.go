@@ -1,0 +1,319 @@
+package sqlite
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/msgpath/msgpath/archive"
+)
+
+// orphanWarning is what Open logs when it has moved orphans aside.
+type orphanWarning struct {
+	Level, File, Remedy string
+	MovedTo             string `json:"moved_to"`
+	Bytes               int64
+}
+
+// reopenWarned opens an archive, stores rows and closes it. It returns the warning, the zero one if there was none.
+func reopenWarned(t *testing.T, o Options, name string, rows []archive.Row) (w orphanWarning) {
+	t.Helper()
+	var log bytes.Buffer
+	o.Logger = slog.New(slog.NewJSONHandler(&log, nil))
+	d := openFile(t, o, name)
+	requireHolds(t, d, nil)
+	mustInsert(t, d, rows)
+	must(t, d.Close())
+	if log.Len() > 0 {
+		must(t, json.Unmarshal(log.Bytes(), &w))
+	}
+	return w
+}
+
+// killedWith returns an archive as a killed node left it, with some rows only in its log. It has no links in its path.
+func killedWith(t *testing.T, rows []archive.Row) string {
+	t.Helper()
+	d := openFile(t, Options{segment: InlineBytes}, newName(t))
+	mustInsert(t, d, rows[:len(rows)/2])
+	must(t, d.Checkpoint(t.Context()))
+	mustInsert(t, d, rows[len(rows)/2:])
+	name, err := resolve(copyOf(t, d.file))
+	must(t, err)
+	return name
+}
+
+// takeAway moves a file to another folder.
+func takeAway(t *testing.T, name string) (away string) {
+	t.Helper()
+	away = filepath.Join(t.TempDir(), filepath.Base(name))
+	must(t, os.Rename(name, away))
+	return away
+}
+
+// moveEntries moves all that is in one folder to another.
+func moveEntries(t *testing.T, from, to string) {
+	t.Helper()
+	for _, entry := range names(t, from) {
+		must(t, os.Rename(filepath.Join(from, entry), filepath.Join(to, entry)))
+	}
+}
+
+// A start without the file begins a new archive. With the file and what was moved aside, the former one is whole.
+func TestStartWhileTheFileIsAway(t *testing.T) {
+	for title, c := range map[string]struct {
+		options Options
+		rows    []archive.Row
+		empty   bool
+	}{
+		"node":           {Options{Exclusive: true}, mixed(0, 30), false},
+		"other writer":   {Options{}, mixed(0, 30), false},
+		"empty file":     {Options{Exclusive: true}, mixed(0, 30), true},
+		"only a log":     {Options{Exclusive: true}, mixed(1, 8), false},
+		"empty with log": {Options{Exclusive: true}, mixed(1, 8), true},
+	} {
+		t.Run(title, func(t *testing.T) {
+			name := killedWith(t, c.rows)
+			away := takeAway(t, name)
+			log, err := os.Stat(name + "-wal")
+			must(t, err)
+			size := log.Size()
+			for _, row := range c.rows {
+				if n := len(row.Message.GetPayload()); n >= InlineBytes {
+					size += int64(n)
+				}
+			}
+			if c.empty {
+				must(t, os.WriteFile(name, nil, 0o644))
+			}
+
+			w := reopenWarned(t, c.options, name, mixed(100, 20))
+			if w.Level != "WARN" || w.File != name || w.MovedTo != name+".replaced-1" || w.Bytes != size || !strings.Contains(w.Remedy, "put back both") {
+				t.Fatalf("warning %+v, want one with the folder, %d bytes and the remedy", w, size)
+			}
+			if moved := names(t, w.MovedTo); !slices.Contains(moved, "relay.db-shm") {
+				t.Errorf("moved %v, want the index of the log too", moved)
+			}
+			requireRows(t, name, mixed(100, 20))
+
+			must(t, os.RemoveAll(PayloadDir(name)))
+			must(t, os.Rename(away, name))
+			moveEntries(t, w.MovedTo, filepath.Dir(name))
+			requireRows(t, name, c.rows)
+		})
+	}
+}
+
+// Removing the file resets the archive, any number of times. No start overwrites what an earlier one has moved.
+func TestFileIsRemovedRepeatedly(t *testing.T) {
+	name, err := resolve(newName(t))
+	must(t, err)
+	if w := reopenWarned(t, Options{Exclusive: true}, name, mixed(0, 11)); w != (orphanWarning{}) {
+		t.Errorf("a first start warns: %+v", w)
+	}
+	var removed []string
+	for n := 1; n <= 3; n++ {
+		removed = append(removed, takeAway(t, name))
+		if w := reopenWarned(t, Options{Exclusive: true}, name, mixed(100*n, 11)); w.MovedTo != fmt.Sprint(name, ".replaced-", n) {
+			t.Fatalf("start %d: warning %+v", n, w)
+		}
+	}
+	for i, file := range removed {
+		former := filepath.Join(fmt.Sprint(name, ".replaced-", i+1), filepath.Base(name))
+		must(t, os.Rename(file, former))
+		must(t, Restore(t.Context(), former, name, nil))
+		requireRows(t, name, mixed(100*i, 11))
+	}
+}
+
+// A file that returns alone is refused while the new archive has no payloads. Later it cannot be told from
+// the new file, but what was moved stays as it is.
+func TestFileReturnsAlone(t *testing.T) {
+	name := newName(t)
+	reopenWarned(t, Options{}, name, mixed(0, 30))
+	away := takeAway(t, name)
+	w := reopenWarned(t, Options{}, name, nil)
+	fresh := takeAway(t, name)
+	copyOver(t, away, name)
+	_, err := Open(t.Context(), name)
+	requireError(t, err, "the payloads are not there")
+
+	must(t, os.Rename(fresh, name))
+	d := openFile(t, Options{}, name)
+	mustInsert(t, d, mixed(100, 30))
+	must(t, d.Close())
+	copyOver(t, away, name)
+	must(t, openFile(t, Options{}, name).Close())
+
+	former := filepath.Join(w.MovedTo, filepath.Base(name))
+	must(t, os.Rename(away, former))
+	requireRows(t, former, mixed(0, 30))
+}
+
+// Whoever cannot move the orphans safely is refused, and changes nothing.
+func TestOrphansStay(t *testing.T) {
+	locked := func(t *testing.T, name string) {
+		lock, err := lockFile(name + ".lock")
+		must(t, err)
+		t.Cleanup(func() { _ = lock.Close() })
+	}
+	for title, c := range map[string]struct {
+		options Options
+		prepare func(t *testing.T, name string)
+		want    string
+	}{
+		"reader":                  {Options{ReadOnly: true}, func(*testing.T, string) {}, "put the file back"},
+		"reader of an empty file": {Options{ReadOnly: true}, func(t *testing.T, name string) { must(t, os.WriteFile(name, nil, 0o644)) }, "put the file back"},
+		"node beside a node":      {Options{Exclusive: true}, locked, "uses it"},
+		"writer beside a node":    {Options{}, locked, "cannot be moved aside: process"},
+		"interrupted restore": {Options{Exclusive: true}, func(t *testing.T, name string) {
+			must(t, os.Mkdir(restoringDir(name), 0o755))
+		}, "run relaynode restore again"},
+	} {
+		t.Run(title, func(t *testing.T) {
+			name := killedWith(t, mixed(0, 30))
+			takeAway(t, name)
+			c.prepare(t, name)
+			requireUnchanged(t, name, func() {
+				_, err := c.options.Open(t.Context(), name)
+				requireError(t, err, c.want)
+			})
+		})
+	}
+}
+
+// A writer without Options.Exclusive holds the lock only while it moves the orphans.
+func TestOtherWriterReturnsTheLock(t *testing.T) {
+	name := killedWith(t, mixed(0, 30))
+	takeAway(t, name)
+	mustInsert(t, openFile(t, Options{Logger: slog.New(slog.DiscardHandler)}, name), mixed(100, 11))
+	requireRows(t, name, mixed(100, 11))
+}
+
+// A file that cannot be examined may well be there.
+func TestUnreadableFileHasNoOrphans(t *testing.T) {
+	name := killedWith(t, mixed(0, 30))
+	takeAway(t, name)
+	must(t, os.Symlink(name, name))
+	if o, err := findOrphans(name); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("orphans %+v, %v, want %v", o, err, syscall.ELOOP)
+	}
+}
+
+// A link to the folder of the payloads stays, and so does what else is in that folder.
+func TestOrphansBehindALink(t *testing.T) {
+	name := killedWith(t, mixed(0, 30))
+	target := takeAway(t, PayloadDir(name))
+	must(t, os.Symlink(target, PayloadDir(name)))
+	must(t, os.WriteFile(filepath.Join(target, "note.txt"), nil, 0o644))
+	away := takeAway(t, name)
+
+	w := reopenWarned(t, Options{Exclusive: true}, name, mixed(100, 11))
+	logs, within := name+".replaced-1", filepath.Join(PayloadDir(name), "replaced-1")
+	if w.MovedTo != logs+" and "+within {
+		t.Errorf("moved to %s, want %s and %s", w.MovedTo, logs, within)
+	}
+	if got, want := names(t, target), []string{"00000001", "note.txt", "replaced-1"}; !slices.Equal(got, want) {
+		t.Errorf("the target has %v, want %v", got, want)
+	}
+
+	must(t, os.Remove(name)) // this archive was closed, and has no log
+	if w := reopenWarned(t, Options{Exclusive: true}, name, nil); w.MovedTo != filepath.Join(PayloadDir(name), "replaced-2") {
+		t.Errorf("moved to %s the second time", w.MovedTo)
+	}
+
+	must(t, os.Rename(away, name))
+	moveEntries(t, logs, filepath.Dir(name))
+	moveEntries(t, within, target)
+	requireRows(t, name, mixed(0, 30))
+}
+
+// mountedOrphans returns the orphans of a file whose folder of payloads cannot be renamed, as a mount point.
+// The rename with the number failing fails too; 0: none.
+func mountedOrphans(t *testing.T, name string, failing int) *orphans {
+	t.Helper()
+	o, err := findOrphans(name)
+	must(t, err)
+	renames := 0
+	o.rename = func(from, to string) error {
+		if from == PayloadDir(name) {
+			return syscall.EBUSY
+		}
+		if renames++; renames == failing {
+			return syscall.EIO
+		}
+		return os.Rename(from, to)
+	}
+	return o
+}
+
+// The segments of a mount point move within it. If any move fails, all files are back in their places.
+func TestOrphansInAMountPoint(t *testing.T) {
+	name := killedWith(t, mixed(0, 30))
+	away := takeAway(t, name)
+	const files = 5 // the log, its index and three segments
+	for failing := 1; failing <= files; failing++ {
+		requireUnchanged(t, name, func() {
+			if err := mountedOrphans(t, name, failing).moveAside(); !errors.Is(err, syscall.EIO) {
+				t.Errorf("rename %d fails: %v, want %v", failing, err, syscall.EIO)
+			}
+		})
+	}
+	must(t, mountedOrphans(t, name, 0).moveAside())
+	if got := names(t, PayloadDir(name)); !slices.Equal(got, []string{"replaced-1"}) {
+		t.Errorf("the mount point has %v", got)
+	}
+	must(t, os.Rename(away, name))
+	moveEntries(t, name+".replaced-1", filepath.Dir(name))
+	moveEntries(t, filepath.Join(PayloadDir(name), "replaced-1"), PayloadDir(name))
+	requireRows(t, name, mixed(0, 30))
+}
+
+// Both ends of each move are fsynced after it. If that fails, all files are back in their places.
+func TestOrphansAreMovedDurably(t *testing.T) {
+	name := killedWith(t, mixed(0, 30))
+	takeAway(t, name)
+	o := mountedOrphans(t, name, 0)
+	o.fsync = func(string) error { return syscall.EIO }
+	requireUnchanged(t, name, func() {
+		if err := o.moveAside(); !errors.Is(err, syscall.EIO) {
+			t.Errorf("without fsync: %v, want %v", err, syscall.EIO)
+		}
+	})
+
+	o = mountedOrphans(t, name, 0)
+	movesBefore := make(map[string]int) // the last fsync of each folder
+	o.fsync = func(folder string) error {
+		movesBefore[folder] = len(o.moved)
+		return nil
+	}
+	must(t, o.moveAside())
+	for i, m := range o.moved {
+		if movesBefore[filepath.Dir(m.from)] <= i || movesBefore[filepath.Dir(m.to)] <= i {
+			t.Errorf("the move %+v was not fsynced", m)
+		}
+	}
+}
+
+// If there is no folder to move the orphans to, as on a full disk, Open creates no file.
+func TestOrphansCannotBeMoved(t *testing.T) {
+	const longestName = 255
+	name := filepath.Join(t.TempDir(), strings.Repeat("a", longestName-len(PayloadDir(""))))
+	reopenWarned(t, Options{}, name, mixed(0, 30))
+	away := takeAway(t, name)
+	_, err := Options{Exclusive: true}.Open(t.Context(), name)
+	requireError(t, err, fmt.Sprintf("(%d bytes) cannot be moved aside", 3*InlineBytes))
+	if _, err := os.Stat(name); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the file after the refusal: %v", err)
+	}
+	must(t, os.Rename(away, name))
+	requireRows(t, name, mixed(0, 30))
+}

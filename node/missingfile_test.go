@@ -1,0 +1,30 @@
+package node
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/archive/sqlite"
+)
+
+// A node starts without the file of its archive, and its own log says where the payloads have gone.
+func TestStartWithoutTheArchiveFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "relay.db")
+	db, err := sqlite.Open(t.Context(), file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = db.Insert(t.Context(), []archive.Row{archivetest.Numbered(1, 1, 10_000)})
+	if err := errors.Join(err, db.Close(), os.Remove(file)); err != nil {
+		t.Fatal(err)
+	}
+
+	var log transcript
+	run(t, Options{Archive: "sqlite:" + file, Logger: log.logger()})
+	log.await(t, "relay.db.replaced-1")
+	log.await(t, "bytes=10000")
+}
