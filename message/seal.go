@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"unsafe"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -46,14 +47,18 @@ type sealed struct {
 	fields aliased
 }
 
-// mirror returns a message in a that equals m and shares no mutable memory with it. Its payload is a slice
-// of data, the encoding of m, in which the payload is the first field.
+// mirror returns a message in a that equals m and shares no mutable memory with it. Its payload and its
+// content topic, which is not empty, are slices of data, the encoding of m, in which they are the first fields.
 func (a *aliased) mirror(m *pb.WakuMessage, data []byte) *pb.WakuMessage {
+	end := 0
 	if size := len(m.Payload); size > 0 {
-		end := protowire.SizeTag(fieldPayload) + protowire.SizeBytes(size)
+		end = protowire.SizeTag(fieldPayload) + protowire.SizeBytes(size)
 		a.m.Payload = data[end-size : end : end]
 	}
-	a.m.ContentTopic = m.ContentTopic
+	// m's own string is not immutable if Aliasing has decoded it from a buffer that the caller reuses.
+	size := len(m.ContentTopic)
+	end += protowire.SizeTag(fieldContentTopic) + protowire.SizeBytes(size)
+	a.m.ContentTopic = unsafe.String(&data[end-size], size)
 	a.m.Meta = bytes.Clone(m.Meta)
 	a.m.RateLimitProof = bytes.Clone(m.RateLimitProof)
 	if m.Timestamp != nil {
