@@ -200,11 +200,12 @@ type node struct {
 	counts counters.Set
 }
 
-// start runs a Syncer over a shelf until the test ends.
+// start runs a Syncer over a shelf until the test ends. It has the aliasing decoder of a zero-copy node, so
+// that the shelf's messages change if a frame's buffer is reused. The Syncers of offline have the copying one.
 func start(t testing.TB, s *shelf, o Options) *node {
 	t.Helper()
 	n := &node{shelf: s, host: p2ptest.Host(t), counts: counters.New()}
-	o.Counts = n.counts
+	o.Counts, o.Format.Decoder = n.counts, message.Aliasing
 	n.Syncer = newSyncer(t, n.host, s, o)
 	ended := make(chan error, 1)
 	go func() { ended <- n.Run(context.Background()) }()

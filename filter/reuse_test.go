@@ -1,0 +1,45 @@
+package filter
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+)
+
+// Handle may keep its Envelopes. With the copying decoder too, their bytes are those of the push.
+func TestPushesOutlastLaterOnes(t *testing.T) {
+	for _, decoder := range []message.Decoder{message.Copying, message.Aliasing} {
+		t.Run(decoder.String(), func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				want := []*message.Envelope{numbered(t, topicA, 1, 300), numbered(t, topicB, 2, 200), numbered(t, topicA, 3, 100)}
+				s, h, kept := newServer(t, Options{}), p2ptest.Host(t), make(chan *message.Envelope, len(want))
+				c, err := NewClient(h, ClientOptions{
+					Format: message.Format{Decoder: decoder},
+					Handle: func(_ peer.ID, env *message.Envelope) { kept <- env },
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				run(t, c)
+				p2ptest.Connect(t, h, s.host)
+				l := light{Client: c}
+				l.subscribe(t, s.host, topicA, content)
+				l.subscribe(t, s.host, topicB, content)
+				for _, env := range want {
+					s.stage(t, env)
+				}
+				p2ptest.Poll(t, "the pushes", func() bool { return len(kept) == len(want) })
+				for i, w := range want {
+					if got := <-kept; got.Topic() != w.Topic() || !bytes.Equal(got.Bytes(), w.Bytes()) || !proto.Equal(got.Decoded(), w.Decoded()) {
+						t.Errorf("message %d has become %.20q on %q", i, got.Bytes(), got.Topic())
+					}
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,238 @@
+package relay
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/relay/internal/peerio"
+	"github.com/msgpath/msgpath/relay/internal/trees"
+)
+
+// TestKeptMessagesOutlastLaterOnes: a stage may keep its Envelopes, while the publisher reuses its message and
+// the streams reuse their buffers.
+func TestKeptMessagesOutlastLaterOnes(t *testing.T) {
+	const messages, size = 8, 1000
+	for _, path := range paths {
+		t.Run(path.String(), func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				kept := make(chan *message.Envelope, 2*messages)
+				keep := func(_ context.Context, env *message.Envelope) error { kept <- env; return nil }
+				o := Options{Path: path, Stages: []Stage{keep}}
+				a, b := pair(t, o, o)
+				want := make(map[message.Hash][]byte)
+				for i := range messages {
+					m := sample(i, size)
+					want[a.publish(topicA, m)] = encode(t, m)
+					clear(m.Payload)
+					b.passed.wait(t, "deliveries", i+1)
+				}
+				a.passed.wait(t, "own deliveries", messages)
+				for range 2 * messages {
+					env := <-kept
+					hash, err := env.Hash(siteAsk)
+					if err := errors.Join(err, compare(message.Blake3, env)); err != nil {
+						t.Fatal(err)
+					}
+					if env.Topic() != topicA || !bytes.Equal(env.Bytes(), want[hash]) {
+						t.Fatalf("a kept message on %q is none of those that were published", env.Topic())
+					}
+				}
+			})
+		})
+	}
+}
+
+// TestPublishBytesSendsNoSpareCapacity: what lies behind the message in the caller's buffer stays private.
+func TestPublishBytesSendsNoSpareCapacity(t *testing.T) {
+	for _, path := range paths {
+		t.Run(path.String(), func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				var got []byte
+				look := func(_ context.Context, env *message.Envelope) error { got = env.Bytes(); return nil }
+				a, b := pair(t, Options{Path: path}, Options{Path: path, Stages: []Stage{look}})
+				want := encode(t, sample(0, 100))
+				buffer := slices.Clip(slices.Concat(want, bytesField(99, []byte("private"))))
+				if _, err := a.PublishBytes(p2ptest.Deadline(t), topicA, buffer[:len(want)]); err != nil {
+					t.Fatal(err)
+				}
+				b.passed.wait(t, "deliveries", 1)
+				if !bytes.Equal(got, want) {
+					t.Errorf("%d bytes arrived of a message of %d", len(got), len(want))
+				}
+			})
+		})
+	}
+}
+
+// TestJoinKeepsItsOwnValidators: the caller may reuse the slice that it has passed to Join, and spare capacity
+// in Options.Validators does not make two topics share theirs.
+func TestJoinKeepsItsOwnValidators(t *testing.T) {
+	accept := func(context.Context, *message.Envelope) error { return nil }
+	reject := func(context.Context, *message.Envelope) error { return errRefused }
+	for name, common := range map[string][]Validator{"none in common": nil, "one in common": append(make([]Validator, 0, 2), accept)} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				n := start(t, Options{Validators: common, AllowNoPeers: true})
+				own := []Validator{reject}
+				if err := n.Join("strict", own...); err != nil {
+					t.Fatal(err)
+				}
+				own[0] = accept
+				if err := n.Join("lenient", own...); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := n.Publish(p2ptest.Deadline(t), "strict", sample(0, 8)); !errors.Is(err, errRefused) {
+					t.Errorf("error %v, want that of the topic's own validator", err)
+				}
+			})
+		})
+	}
+}
+
+// TestCheckSharingLeavesTheCallersOptions: the same Options may serve a second relay.
+func TestCheckSharingLeavesTheCallersOptions(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		o := Options{CheckSharing: true, Stages: []Stage{storesync}}
+		if _, err := New(p2ptest.Host(t), o); err != nil {
+			t.Fatal(err)
+		}
+		if reflect.ValueOf(o.Stages[0]).Pointer() != reflect.ValueOf(storesync).Pointer() {
+			t.Error("New has replaced a stage in the caller's slice")
+		}
+	})
+}
+
+// TestSubscriptionFilterLeavesItsInput: the slice is part of gossipsub's RPC.
+func TestSubscriptionFilterLeavesItsInput(t *testing.T) {
+	subs := announcement(true, strings.Repeat("x", maxTopicLength+1), topicA)
+	want := slices.Clone(subs)
+	within, err := newAnnounced(maxPeerTopics, slog.New(slog.DiscardHandler)).FilterIncomingSubscriptions("peer", subs)
+	if err != nil || len(within) != 1 {
+		t.Fatalf("%d topics passed, want 1: %v", len(within), err)
+	}
+	if !slices.Equal(subs, want) {
+		t.Error("the filter has changed its input")
+	}
+}
+
+// TestOriginalOutlastsItsField: a later copy is recognised after the stream has reused the buffer of the first.
+func TestOriginalOutlastsItsField(t *testing.T) {
+	s := standInsOnA()
+	var found []*original
+	note := func(o *original) bool { found = append(found, o); return true }
+	for range 2 {
+		field := bytesField(peerio.PublishField, bytesField(peerio.DataField, []byte("data")), bytesField(peerio.TopicField, []byte(topicA)))
+		s.replace(field, note)
+		clear(field)
+	}
+	if first := found[0]; first != found[1] {
+		t.Errorf("the original has become %q on %q", first.data, first.topic)
+	}
+}
+
+// TestStandInKeepsALeadingLabel: a stand-in is written over its message. With some lengths of the topic its header is
+// longer than the message's, and reaches a label that comes first.
+func TestStandInKeepsALeadingLabel(t *testing.T) {
+	for length := 1; length < 128; length++ {
+		want := &pubsubpb.Message{Seqno: []byte("a label!"), Topic: new(strings.Repeat("t", length)), Data: []byte("data")}
+		s := newStandIns(func([]byte) (string, bool) { return want.GetTopic(), true })
+		rpc := bytesField(peerio.PublishField, bytesField(peerio.LabelField, want.Seqno),
+			bytesField(peerio.TopicField, []byte(want.GetTopic())), bytesField(peerio.DataField, want.Data))
+		rpcs, err := split(framed(rpc), len(rpc), s.replaceAll)
+		if len(rpcs) != 1 || !errors.Is(err, io.EOF) {
+			t.Fatalf("topic of %d bytes: %d RPCs, %v", length, len(rpcs), err)
+		}
+		s.restore(&pubsub.RPC{RPC: pubsubpb.RPC{Publish: rpcs[0].GetPublish()}})
+		if got := rpcs[0].GetPublish()[0]; !proto.Equal(got, want) {
+			t.Fatalf("got %v, want %v", got, want)
+		}
+	}
+}
+
+// TestWithheldCopyKeepsItsLabel: a message waits in gossipsub's cache while those of other publishers pass.
+func TestWithheldCopyKeepsItsLabel(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		_, parent, other, request := withholding(t)
+		other.heard("have")
+		parent.sendLabelled(encode(t, sample(2, 100)), firstLabel+1)
+		other.heard("message label 2")
+		other.control(request)
+		other.heard("message label 1")
+	})
+}
+
+// TestAnnouncementsGoAlongToOnePeer: gossipsub has one RPC for all recipients of a message, so the announcements
+// for one of them need a copy of it.
+func TestAnnouncementsGoAlongToOnePeer(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		n, parent, other, _ := withholding(t)
+		time.Sleep(trees.MaxRepair / 10) // a quiet node announces early, and then not for a while
+		parent.sendLabelled(encode(t, sample(2, 100)), firstLabel)
+		time.Sleep(trees.MaxRepair / 4)
+		shared := &pubsubpb.RPC{Publish: []*pubsubpb.Message{{Topic: new(topicA), Data: encode(t, sample(3, 100))}}}
+		n.forest.send(other.host.ID(), "id", shared)
+		if shared.Control != nil {
+			t.Errorf("the other recipients get %v", shared.Control)
+		}
+		time.Sleep(hop)
+		if len(other.rpcs) != 3 {
+			t.Errorf("%d RPCs, want the early announcement, the copy and the announcement that goes along", len(other.rpcs))
+		}
+	})
+}
+
+func TestGossipIDOutlastsTheNext(t *testing.T) {
+	for _, data := range [][]byte{encode(t, sample(0, 100)), {0xff}} {
+		id := GossipID(topicA, data)
+		want := strings.Clone(id)
+		if GossipID(topicB, data); id != want {
+			t.Errorf("id %x has become %x", want, id)
+		}
+	}
+}
+
+// TestPreemptedGossipIDIsUnchanged: a pooled hasher belongs to one call until that returns. On one processor, a
+// goroutine that preempts the call takes whatever the call has left in the pool.
+func TestPreemptedGossipIDIsUnchanged(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	long := bytesField(99, make([]byte, 1<<20))
+	want := GossipID(topicA, long)
+	var rival sync.WaitGroup
+	var turns atomic.Int64
+	var done atomic.Bool
+	defer rival.Wait()
+	defer done.Store(true)
+	rival.Go(func() {
+		for !done.Load() {
+			GossipID(topicB, nil)
+			turns.Add(1)
+			runtime.Gosched()
+		}
+	})
+	for preempted := 0; preempted < 3; {
+		before := turns.Load()
+		if got := GossipID(topicA, long); got != want {
+			t.Fatalf("id %x beside another goroutine, and %x alone", got, want)
+		}
+		if turns.Load() != before {
+			preempted++
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package p2p
+
+import (
+	"bytes"
+	"runtime"
+	"slices"
+	"testing"
+	"weak"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/message"
+)
+
+// A store may keep the Envelopes that it accepts. With the copying decoder too, their bytes are those of the frame.
+func TestAcceptedMessagesOutlastLaterFrames(t *testing.T) {
+	const messages = 10
+	for _, decoder := range []message.Decoder{message.Copying, message.Aliasing} {
+		var kept []*message.Envelope
+		p := newPair(t, newShelf(), shelfOf(0, messages), Options{})
+		p.syncers[Began].opts.Format.Decoder = decoder
+		p.shelves[Began].accept = func(env *message.Envelope) (bool, error) {
+			kept = append(kept, env)
+			return true, nil
+		}
+		if p.sync(); len(kept) != messages {
+			t.Fatalf("%v: %d of %d messages came", decoder, len(kept), messages)
+		}
+		for i, env := range kept {
+			want := numbered(i)
+			if env.Topic() != topic || !bytes.Equal(env.Bytes(), messageFrame(t, topic, want)[1]) || !proto.Equal(env.Decoded(), want) {
+				t.Errorf("%v: message %d has become %q on %q", decoder, i, env.Bytes(), env.Topic())
+			}
+		}
+	}
+}
+
+// A store keeps the name of the topic for long, also of a message that it has copied out of a padded frame.
+func TestTopicDoesNotKeepItsFrame(t *testing.T) {
+	var name string
+	var frame weak.Pointer[byte]
+	p := newPair(t, newShelf(), shelfOf(0, 1), Options{})
+	p.shelves[Began].accept = func(env *message.Envelope) (bool, error) {
+		name, frame = env.Topic(), weak.Make(&env.Bytes()[0])
+		return false, ErrRefused
+	}
+	p.sync()
+	if runtime.GC(); frame.Value() != nil || name != topic {
+		t.Errorf("the topic %q keeps its frame in memory", name)
+	}
+}
+
+// A store may return the same slice of topics each time, in its own order.
+func TestSessionLeavesTheStoresTopics(t *testing.T) {
+	want := []string{"c", "b", "a"}
+	topics, shown := slices.Clone(want), slices.Clone(want)
+	p := newPair(t, newShelf().join(topics...), newShelf(), Options{})
+	p.syncers[Began].store.Shown = func(peer.ID) []string { return shown }
+	p.sync()
+	if !slices.Equal(topics, want) || !slices.Equal(shown, want) {
+		t.Errorf("the store's topics have become %q and the shown ones %q, want %q", topics, shown, want)
+	}
+}
+
+// The session's marks still need all of the store's topics.
+func TestSharedLeavesItsArgument(t *testing.T) {
+	topics := []string{"a", "b"}
+	if got := newScope(0, mark{}, []string{"b"}).shared(topics); !slices.Equal(got, []string{"b"}) || !slices.Equal(topics, []string{"a", "b"}) {
+		t.Errorf("shared %q, and the argument has become %q", got, topics)
+	}
+}
+
+// Options.Peers may return the same slice each time. Each of its peers has a turn in every round.
+func TestChoosingLeavesTheCallersPeers(t *testing.T) {
+	want := []peer.ID{"a", "b", "c"}
+	peers := slices.Clone(want)
+	s := offline(t, newShelf(), Options{Peers: func() []peer.ID { return peers }})
+	for round := range 3 {
+		var chosen []peer.ID
+		for range want {
+			p, _ := s.choose("", nil)
+			chosen = append(chosen, p)
+		}
+		if slices.Sort(chosen); !slices.Equal(chosen, want) {
+			t.Errorf("round %d has chosen %q", round, chosen)
+		}
+	}
+	if s.choose("a", nil); !slices.Equal(peers, want) {
+		t.Errorf("the caller's peers have become %q", peers)
+	}
+}

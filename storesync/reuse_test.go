@@ -1,0 +1,15 @@
+package storesync
+
+import (
+	"slices"
+	"testing"
+)
+
+// The left half of a split branch keeps its array. Stale trees in it would keep deleted keys in memory.
+func TestSplitLeavesNothingInTheSpareCapacity(t *testing.T) {
+	full := slices.Repeat([]tree{{n: 1}}, maxTrees)
+	left, _ := insertAt(full, 0, tree{n: 1}, maxTrees, false)
+	if slices.ContainsFunc(left[len(left):cap(left)], func(stale tree) bool { return stale.n > 0 }) {
+		t.Error("a tree that has moved to the right half is still in the left one's array")
+	}
+}
