@@ -33,7 +33,7 @@ func billing(ctx context.Context, peer string) error {
 	inbox.Handle(topic, writeInvoice)
 
 	n, err := node.New(node.Options{
-		Relay:    relay.Options{Topics: []string{topic}},
+		Relay:    relay.Options{Topics: []string{topic}, Path: relay.PathZerocopy},
 		Peers:    []string{peer},
 		Archive:  "sqlite:billing-archive.db",
 		Delivery: inbox,
