@@ -1,0 +1,99 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"golang.org/x/tools/go/packages"
+
+	"github.com/msgpath/msgpath/internal/testutil"
+)
+
+// CI has no Mac. go vet would compile every test and its dependencies for one, so this reads the source instead.
+func TestTypesOnMacOS(t *testing.T) {
+	testutil.Slow(t)
+	checkout, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := token.NewFileSet()
+	var parsed sync.Map // by name, for the following builds
+	parse := func(_ *token.FileSet, name string, text []byte) (*ast.File, error) {
+		if file, ok := parsed.Load(name); ok {
+			return file.(*ast.File), nil
+		}
+		file, err := parser.ParseFile(files, name, text, parser.SkipObjectResolution)
+		if err != nil {
+			return file, err
+		}
+		if !strings.HasPrefix(name, checkout+string(filepath.Separator)) {
+			dropBodies(file)
+		}
+		parsed.Store(name, file)
+		return file, nil
+	}
+	type build struct{ module, tags string }
+	builds := []build{{".", ""}, {".", "msgpathcounters"}, {"bench/river", ""}, {"delivery/postgres/drivers", ""}, {"examples/nats", ""}}
+	for _, b := range builds {
+		env := append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")
+		if b.module != "." {
+			env = append(env, "GOWORK=off")
+		}
+		loaded, err := packages.Load(&packages.Config{
+			Context:    t.Context(),
+			Mode:       packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps,
+			Dir:        filepath.Join(checkout, b.module),
+			Env:        env,
+			BuildFlags: []string{"-tags=" + b.tags},
+			Tests:      true,
+			Fset:       files,
+			ParseFile:  parse,
+		}, "work")
+		if err != nil || len(loaded) == 0 {
+			t.Fatalf("%+v: loaded %d packages: %v", b, len(loaded), err)
+		}
+		for _, p := range loaded {
+			if strings.HasSuffix(p.ID, ".test") { // the generated main package, which has lost its bodies
+				continue
+			}
+			for _, err := range p.Errors {
+				t.Errorf("darwin/arm64, tags %q: %v", b.tags, err)
+			}
+		}
+	}
+}
+
+// dropBodies leaves what the importers of a file need. Its own errors, such as unused imports, then mean nothing.
+func dropBodies(file *ast.File) {
+	for _, declaration := range file.Decls {
+		if function, ok := declaration.(*ast.FuncDecl); ok {
+			function.Body = nil
+		}
+	}
+}
+
+// Git for Windows sets core.autocrlf, and bash cannot run a script with CRLF.
+func TestCheckoutKeepsLineEndings(t *testing.T) {
+	testutil.NeedGit(t)
+	attributes, err := os.ReadFile(filepath.Join(root, ".gitattributes"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ".gitattributes"), attributes, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	checkout := exec.CommandContext(t.Context(), "sh", "-ec", `git init -q; echo line >script; git add script; rm script
+		git -c core.autocrlf=true checkout -q script; cat script`)
+	checkout.Dir = dir
+	if out, err := checkout.Output(); err != nil || string(out) != "line\n" {
+		t.Errorf("the checked-out file has %q (%v), want it unchanged", out, err)
+	}
+}
