@@ -25,7 +25,7 @@ func TestPayloadOutlastsTheNextRead(t *testing.T) {
 
 // Large appends pass through a buffer, which each must have to itself: within a folder, and among folders.
 func TestConcurrentLargeAppends(t *testing.T) {
-	const folders, writers, appends = 2, 2, 4
+	const folders, writers, appends = 2, 4, 4
 	var all sync.WaitGroup
 	for folder := range folders {
 		d := segments.New(filepath.Join(t.TempDir(), "payloads"))
