@@ -237,7 +237,7 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 
 	r.Runs = len(values)
 	tolerance := r.goTestTolerance(run)
-	if isCount {
+	if isCount && !r.isOfGoTest(run) {
 		tolerance = run.Of(r.Series).Tolerance()
 	}
 	farthest := math.Inf(-1)
@@ -262,16 +262,6 @@ func (r *Result) judge(b Budget, l Limit, s *subject) {
 	}
 	r.Status = l.statusOutside()
 	r.At, r.Sources = r.behind(run, base)
-}
-
-// goTestTolerance returns by how much a figure may break its limit because go test has divided it
-// by b.N: counts and their bytes are compared to three decimals. It is 0 for any other figure or format.
-func (r *Result) goTestTolerance(run *verdict.Index) float64 {
-	isGoTest := func(run verdict.Run) bool { return evidence.FormatOf(run).Source() == format.GoTest }
-	if !verdict.IsExact(r.Metric) || !slices.ContainsFunc(run.RunsOf(r.Series), isGoTest) {
-		return 0
-	}
-	return rule.CountTolerance(format.GoTest)
 }
 
 // statusOutside returns the status of a figure that breaks the limit.

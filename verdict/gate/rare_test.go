@@ -77,7 +77,7 @@ func standards(t *testing.T, before, after handshake) map[string]int {
 }
 
 func TestRareEventPassesAtAnyIterations(t *testing.T) {
-	for _, size := range []float64{30, 1e6} {
+	for _, size := range []float64{30, 1000} {
 		for _, n := range [][]int{{90_000, 60_000}, {1_000_000, 2500}, {1500, 1200}, {9_000_000, 7_000_000}, {50_000_000, 15_000_000}} {
 			fast, slow := handshake{n[0], 1, size}, handshake{n[1], 1, size}
 			for before, after := range map[handshake]handshake{fast: slow, slow: fast} {
@@ -95,6 +95,21 @@ func TestRiseOfRareEventFails(t *testing.T) {
 	for _, decodes := range [][]float64{{0, 100}, {1, 100}, {100, 200}, {100, 160}, {1000, 1100}, {100_000, 100_100}} {
 		before, after := handshake{100_000, decodes[0], 30}, handshake{100_000, decodes[1], 30}
 		for name, exit := range standards(t, before, after) {
+			if exit != verdict.ExitFailed {
+				t.Errorf("%s: exit code %d from %+v to %+v", name, exit, before, after)
+			}
+		}
+	}
+}
+
+// One event for every 4,096 messages is 0 at three decimals, but its bytes are those of each message.
+func TestRiseOfBatchedEventFails(t *testing.T) {
+	const iterations, batches, size = 1_000_000, 244, 4096 * 100
+	for _, decodes := range [][]float64{{0, batches}, {batches, 2 * batches}} {
+		before, after := handshake{iterations, decodes[0], size}, handshake{iterations, decodes[1], size}
+		exits := standards(t, before, after)
+		delete(exits, "lock of both") // which is no comparison
+		for name, exit := range exits {
 			if exit != verdict.ExitFailed {
 				t.Errorf("%s: exit code %d from %+v to %+v", name, exit, before, after)
 			}

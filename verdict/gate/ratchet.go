@@ -98,19 +98,6 @@ func Ratchet(file string, text []byte, run verdict.Record) ([]byte, []Change, er
 	return rewrite(file, text, edits)
 }
 
-// hasRareBytes reports whether a figure is the bytes of an event that go test shows as 0 at three
-// decimals. They move with b.N, so the next run may exceed them by any factor.
-func (r *Result) hasRareBytes(run *verdict.Index) bool {
-	kind := event.SizedBy(r.Metric)
-	if !kind.IsKnown() {
-		return false
-	}
-	where := verdict.Where{Node: r.Node, Site: r.Site}
-	isRare := func(count float64) bool { return count < r.goTestTolerance(run) }
-	hasBytes := slices.ContainsFunc(run.Values(r.Series, r.Metric, where), func(bytes float64) bool { return bytes > 0 })
-	return hasBytes && slices.ContainsFunc(run.Values(r.Series, kind.CountMetric(), where), isRare)
-}
-
 // edit replaces the first occurrence of old in a line, from a column on.
 type edit struct {
 	Change

@@ -13,6 +13,10 @@ const floatError = 1e-9
 const (
 	goTestCountTolerance = 0.0005 // a smaller difference is 0 at three decimals
 	goTestRounding       = 2e-7   // go test prints at most seven decimals, and several figures add up their errors
+
+	// negligibleBytes per message is the most that a rare event may move. Without b.N, an event of each run
+	// cannot be told from a copy of every 4,096 messages at once, and doubling that must fail.
+	negligibleBytes = 0.5
 )
 
 // CountTolerance returns by how much a count per message may differ between two runs of the same
@@ -29,6 +33,12 @@ func CountTolerance(f format.Format) float64 {
 		return goTestCountTolerance
 	}
 	return 0
+}
+
+// GoTestCountTolerance is [CountTolerance] for a limit on events of the given mean size in the output of go test.
+// It is lower for large events, because a budget need not limit their bytes.
+func GoTestCountTolerance(eventSize float64) float64 {
+	return min(goTestCountTolerance, negligibleBytes/eventSize)
 }
 
 // RoundCount returns a count as a lock or a budget keeps it. The steps are coarse enough for the same
@@ -158,8 +168,8 @@ func (s Sides) ByteTolerance(bytes, messageSize float64) float64 {
 
 // RareBytes returns what to add to [Sides.ByteTolerance] for an event that does not happen in each
 // iteration of go test. Its count moves with b.N, and its bytes move in proportion. Only the part of
-// that move that [CountTolerance] admits is allowed for, so a larger or more frequent event still
-// shows. bytes is their highest value before the change, and the slices have the count of each run.
+// that move that [CountTolerance] admits is allowed for, up to half a byte, so a larger or more frequent
+// event still shows. bytes is their highest value before the change, and the slices have the count of each run.
 func (s Sides) RareBytes(bytes float64, before, after []float64) float64 {
 	isGoTest := func(f format.Format) bool { return f.Source() == format.GoTest }
 	if !s.either(isGoTest) || len(before) == 0 || len(after) == 0 {
@@ -168,7 +178,7 @@ func (s Sides) RareBytes(bytes float64, before, after []float64) float64 {
 	counts := slices.Concat(before, after)
 	drift := min(slices.Max(counts)-slices.Min(counts), goTestCountTolerance)
 	eventSize := bytes / max(slices.Max(before), goTestRounding/2)
-	return (drift + goTestRounding) * eventSize
+	return min((drift+goTestRounding)*eventSize, negligibleBytes)
 }
 
 // byteError returns one side's share of [Sides.ByteTolerance].
