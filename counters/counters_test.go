@@ -1,6 +1,7 @@
 package counters_test
 
 import (
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -245,6 +246,21 @@ func TestCountingAllocatesNothing(t *testing.T) {
 	})
 	if got != 0 {
 		t.Errorf("%v allocations, want none", got)
+	}
+}
+
+// A benchmark may create a Set for each connection, and its budget limits what that allocates.
+func TestNewIsSmall(t *testing.T) {
+	const limit = 24_000 // a Set takes 12 kB, and room for its own call stacks would add 55
+	sets := make([]counters.Set, 100)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for i := range sets {
+		sets[i] = counters.New()
+	}
+	runtime.ReadMemStats(&after)
+	if each := (after.TotalAlloc - before.TotalAlloc) / uint64(len(sets)); each > limit {
+		t.Errorf("New allocates %d bytes, want at most %d", each, limit)
 	}
 }
 

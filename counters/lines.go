@@ -17,8 +17,9 @@ const (
 	traced = 16
 	// maxDepth is the number of callers that are searched for the line.
 	maxDepth = 24
-	// roomForStacks is the number of distinct call stacks that a new Set notes without allocating.
-	roomForStacks = 256
+	// These are the numbers of distinct call stacks that are noted without allocating.
+	stacksPerSet     = 256
+	stacksPerProgram = 4096
 )
 
 var eventNames = [events]string{"decode", "hash", "id_hash", "encode", "copy"}
@@ -27,7 +28,37 @@ var eventNames = [events]string{"decode", "hash", "id_hash", "encode", "copy"}
 // on request: that allocates, and a benchmark would report the allocations as its own.
 type lines struct {
 	sync.Mutex
+	stacks []int32 // indices of allStacks
+	room   [stacksPerSet]int32
+}
+
+// allStacks has the distinct call stacks of all Sets. Room for them in each would make [New] costly.
+var allStacks stackTable
+
+type stackTable struct {
+	sync.Mutex
 	stacks []stack // only appended to
+	room   [stacksPerProgram]stack
+}
+
+// intern returns the index of s, which it adds if need be.
+func (t *stackTable) intern(s stack) int32 {
+	t.Lock()
+	defer t.Unlock()
+	if i := slices.Index(t.stacks, s); i >= 0 {
+		return int32(i)
+	}
+	if t.stacks == nil {
+		t.stacks = t.room[:0]
+	}
+	t.stacks = append(t.stacks, s)
+	return int32(len(t.stacks) - 1)
+}
+
+func (t *stackTable) at(i int32) stack {
+	t.Lock()
+	defer t.Unlock()
+	return t.stacks[i]
 }
 
 // A stack has the callers of an event, the nearest first.
@@ -46,10 +77,11 @@ type lineKey struct {
 func (l *lines) note(site Site, event int) {
 	s := stack{lineKey: lineKey{site, event}}
 	s.depth = runtime.Callers(2, s.pcs[:])
+	i := allStacks.intern(s)
 	l.Lock()
 	defer l.Unlock()
-	if !slices.Contains(l.stacks, s) {
-		l.stacks = append(l.stacks, s)
+	if !slices.Contains(l.stacks, i) {
+		l.stacks = append(l.stacks, i)
 	}
 }
 
@@ -117,7 +149,8 @@ func (l *lines) list() []SiteLines {
 	l.Unlock()
 
 	known := make(map[lineKey][]string)
-	for _, s := range stacks {
+	for _, i := range stacks {
+		s := allStacks.at(i)
 		if line := causeOf(s.pcs[:s.depth], s.site); line != "" {
 			known[s.lineKey] = append(known[s.lineKey], line)
 		}

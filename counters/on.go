@@ -16,7 +16,7 @@ import (
 // Enabled reports whether this build counts.
 const Enabled = true
 
-// maxSites bounds the sites of one program, so that a Set has a fixed size
+// maxSites bounds the sites of one program, so that a Set is one allocation
 // and counting is one atomic addition at a fixed place.
 const maxSites = 128
 
@@ -123,7 +123,7 @@ func (s Set) add(site Site, event, n int) {
 // New returns a Set for one node.
 func New() Set {
 	n := new(node)
-	n.lines.stacks = make([]stack, 0, roomForStacks)
+	n.lines.stacks = n.lines.room[:0]
 	return Set{node: n}
 }
 
