@@ -23,8 +23,9 @@ type orphans struct {
 	rename func(from, to string) error // os.Rename, but in tests
 	fsync  func(name string) error     // segments.SyncFile, but in tests
 
-	moved []move
-	made  []string // the new folders
+	moved       []move
+	made        []string    // the new folders
+	movedFolder fs.FileInfo // that of the payloads, if it was moved whole
 }
 
 // clearOrphans moves orphans out of the way of a new archive, or returns why it cannot.
@@ -55,7 +56,18 @@ func (d *Database) clearOrphans() error {
 		"file", d.file, "moved_to", strings.Join(o.made, " and "), "bytes", o.bytes,
 		"remedy", "delete what was moved, which no retention counts; or stop the node, move the new archive away, "+
 			"and put back both the file and what was moved: the file alone loses its messages")
-	return nil
+	return o.renewFolder()
+}
+
+// renewFolder gives the new archive a folder for its payloads that is no more open than the moved one.
+func (o *orphans) renewFolder() error {
+	if o.movedFolder == nil {
+		return nil
+	}
+	if err := os.Mkdir(PayloadDir(o.file), o.movedFolder.Mode().Perm()); err != nil {
+		return err
+	}
+	return o.fsync(filepath.Dir(o.file))
 }
 
 // findOrphans looks at the file last. Another process creates it before its log and its segments, so
@@ -127,6 +139,7 @@ func (o *orphans) movePayloads(aside string) error {
 		return err
 	}
 	if info.IsDir() && o.move(payloads, aside) == nil {
+		o.movedFolder = info
 		return nil
 	}
 	within, err := o.newFolder(filepath.Join(payloads, "replaced-"))

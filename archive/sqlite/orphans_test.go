@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -109,6 +110,22 @@ func TestStartWhileTheFileIsAway(t *testing.T) {
 			moveEntries(t, w.MovedTo, filepath.Dir(name))
 			requireRows(t, name, c.rows)
 		})
+	}
+}
+
+// An operator may have closed the folder of the payloads to other users.
+func TestNewPayloadsStayPrivate(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no permission bits")
+	}
+	name := killedWith(t, mixed(0, 11))
+	must(t, os.Chmod(PayloadDir(name), 0o700))
+	takeAway(t, name)
+	reopenWarned(t, Options{Exclusive: true}, name, mixed(100, 11))
+	info, err := os.Stat(PayloadDir(name))
+	must(t, err)
+	if mode := info.Mode().Perm(); mode != 0o700 {
+		t.Errorf("the new folder has the mode %v", mode)
 	}
 }
 
