@@ -204,7 +204,11 @@ func (s *selftest) outcomes() []mutant {
 		}
 	}
 	for _, at := range counted {
-		harm(fmt.Sprintf("node %s counts nothing at %s", at.Node, at.Site), map[string]int{byDiff: ok, byLock: failed}, func(r *verdict.Record) {
+		want := map[string]int{byDiff: ok, byLock: failed}
+		if s.isOnlySite(at) { // a node without any count has lost its counters
+			want[byDiff] = failed
+		}
+		harm(fmt.Sprintf("node %s counts nothing at %s", at.Node, at.Site), want, func(r *verdict.Record) {
 			r.Facts = slices.DeleteFunc(r.Facts, func(f verdict.Fact) bool { return f.Node == at.Node && f.Site == at.Site })
 		})
 	}
@@ -219,6 +223,22 @@ func (s *selftest) outcomes() []mutant {
 		})
 	}
 	return all
+}
+
+// isOnlySite reports whether, on some path, a node counts at a site and nowhere else.
+func (s *selftest) isOnlySite(at verdict.Place) bool {
+	sites := make(map[verdict.Series][]string)
+	for _, f := range s.clean.Facts {
+		if f.Node == at.Node && !slices.Contains(sites[f.Series], f.Site) {
+			sites[f.Series] = append(sites[f.Series], f.Site)
+		}
+	}
+	for _, names := range sites {
+		if slices.Equal(names, []string{at.Site}) {
+			return true
+		}
+	}
+	return false
 }
 
 // lossy is a pair of nodes that loses its first message.
