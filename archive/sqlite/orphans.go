@@ -25,7 +25,7 @@ type orphans struct {
 
 	moved       []move
 	made        []string    // the new folders
-	movedFolder fs.FileInfo // that of the payloads, if it was moved whole
+	movedFolder fs.FileInfo // the payload folder, if it was moved whole
 }
 
 // clearOrphans moves orphans out of the way of a new archive, or returns why it cannot.
@@ -101,7 +101,7 @@ func findOrphans(file string) (*orphans, error) {
 	return o, nil
 }
 
-// moveAside moves the orphans into a new folder FILE.replaced-N, which is laid out like that of a restore.
+// moveAside moves the orphans into a new folder FILE.replaced-N, with the layout that Restore uses.
 // The moves are on the disk when it returns. After an error it moves everything back.
 func (o *orphans) moveAside() error {
 	err := o.moveAll()
