@@ -4,7 +4,10 @@ import (
 	"flag"
 	"maps"
 	"math"
+	"os"
+	"os/exec"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -249,6 +252,26 @@ func TestPerOpFailsWithoutReport(t *testing.T) {
 				t.Errorf("failed: %t, want %t", failed, c.fails)
 			}
 		})
+	}
+}
+
+// BenchmarkEarlyCleanup fails, so it runs only if the command line ends with its name.
+func BenchmarkEarlyCleanup(b *testing.B) {
+	if flag.Arg(0) != b.Name() {
+		b.Skip("part of TestPerOpNamesOrderOfCleanups")
+	}
+	var report func()
+	b.Cleanup(func() { report() })
+	report = counterstest.PerOp(b, counters.New())
+}
+
+// A cleanup may have to drain a worker before it reports, so defer is not always the remedy.
+// testing.Benchmark discards errors, so the benchmark runs in another process.
+func TestPerOpNamesOrderOfCleanups(t *testing.T) {
+	const name, advice = "BenchmarkEarlyCleanup", "register the cleanup that calls it after PerOp"
+	out, err := exec.Command(os.Args[0], "-test.run=^$", "-test.bench="+name, "-test.benchtime=1x", name).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), advice) {
+		t.Errorf("error %v, want a failure that says %q:\n%s", err, advice, out)
 	}
 }
 
