@@ -19,11 +19,13 @@
 // names the process that has the file for itself, and may be left behind.
 //
 // If FILE is missing or empty, Open begins a new archive. It first moves the payloads and the log of the
-// former one into a new folder FILE.replaced-N, and logs a warning. If FILE.payloads is a link or a mount
-// point, its segments move to FILE.payloads/replaced-N. Nothing deletes these folders, and no retention counts
-// them. To get the former archive back, put FILE and all that was moved in the place of the new one: FILE alone
-// would take the new segments for its own. Open moves files only under the lock of Options.Exclusive, which it
-// takes for that moment if need be, and never with Options.ReadOnly. It fails if it cannot move them.
+// former one into a new folder FILE.replaced-N, and logs a warning. Nothing deletes that folder, and no retention
+// counts it. To get the former archive back, move its file into that folder and [Restore] it from there: put back
+// alone, it would take the new segments for its own. Open moves files only under the lock of Options.Exclusive, which
+// it takes for that moment if need be, and never with Options.ReadOnly. It fails if it cannot move them.
+//
+// If FILE.payloads is a link or a mount point, its segments move to FILE.payloads/replaced-N, and Restore cannot
+// replace it. Move the new FILE, its log and its segments away, and put back the former FILE and all that was moved.
 //
 // [Backup] copies a file that is in use, and [Restore] puts the copy back. Open refuses a file beside
 // the log FILE-wal of another archive or of a later state, and a backup beside other payloads than

@@ -20,10 +20,11 @@ type orphans struct {
 	segments []int64
 	bytes    int64 // length of the segments and the log; 0: there are no orphans
 
-	rename func(from, to string) error // os.Rename, but in tests
-	fsync  func(name string) error     // segments.SyncFile, but in tests
+	rename func(from, to string) error // os.Rename; tests replace it
+	fsync  func(name string) error     // segments.SyncFile; tests replace it
 
 	moved       []move
+	aside       string      // FILE.replaced-N
 	made        []string    // the new folders
 	movedFolder fs.FileInfo // the payload folder, if it was moved whole
 }
@@ -53,10 +54,24 @@ func (d *Database) clearOrphans() error {
 			"put the file back, or move %s and %s-wal away", o.bytes, err, PayloadDir(d.file), d.file)
 	}
 	d.options.Logger.Warn("archive file is missing or empty: its payloads and log were moved aside, and a new archive begins",
-		"file", d.file, "moved_to", strings.Join(o.made, " and "), "bytes", o.bytes,
-		"remedy", "delete what was moved, which no retention counts; or stop the node, move the new archive away, "+
-			"and put back both the file and what was moved: the file alone loses its messages")
+		"file", d.file, "moved_to", strings.Join(o.made, " and "), "bytes", o.bytes, "remedy", o.remedy())
 	return o.renewFolder()
+}
+
+// remedy tells the operator how to get the former archive back after moveAside.
+func (o *orphans) remedy() string {
+	const otherwise = "; put back alone, the file loses messages; if you do not need them, delete what was moved, which no retention counts"
+	payloads := PayloadDir(o.file)
+	_, err := os.Readlink(payloads)
+	isLink := err == nil
+	isMountPoint := len(o.segments) > 0 && o.movedFolder == nil
+	if isLink || isMountPoint { // Restore cannot replace such a folder
+		return fmt.Sprintf("to get the former archive back, stop the node, move away the new %[1]s, its -wal and -shm files and the numbered files in %[2]s, "+
+			"move the contents of each folder in moved_to up one level, and move the former file to %[1]s", o.file, payloads) + otherwise
+	}
+	former := filepath.Join(o.aside, filepath.Base(o.file))
+	return fmt.Sprintf("to get the former archive back, stop the node, move the former file to %[1]s, "+
+		"and run relaynode restore --archive sqlite:%[2]s %[1]s", former, o.file) + otherwise
 }
 
 // renewFolder gives the new archive a folder for its payloads that is no more open than the moved one.
@@ -117,13 +132,14 @@ func (o *orphans) moveAll() error {
 	if err != nil {
 		return err
 	}
+	o.aside = aside
 	for _, log := range []string{o.file + "-shm", o.file + "-wal"} {
 		if err := o.move(log, aside); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	if len(o.segments) > 0 {
-		if err := o.movePayloads(aside); err != nil {
+		if err := o.movePayloads(); err != nil {
 			return err
 		}
 	}
@@ -132,13 +148,13 @@ func (o *orphans) moveAll() error {
 
 // movePayloads moves the folder of the payloads. A link must stay, so that new payloads go to the same disk, and
 // a mount point cannot be renamed. The segments then move into a folder within it.
-func (o *orphans) movePayloads(aside string) error {
+func (o *orphans) movePayloads() error {
 	payloads := PayloadDir(o.file)
 	info, err := os.Lstat(payloads)
 	if err != nil {
 		return err
 	}
-	if info.IsDir() && o.move(payloads, aside) == nil {
+	if info.IsDir() && o.move(payloads, o.aside) == nil {
 		o.movedFolder = info
 		return nil
 	}

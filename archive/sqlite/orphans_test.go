@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -68,7 +69,29 @@ func moveEntries(t *testing.T, from, to string) {
 	}
 }
 
-// A start without the file begins a new archive. With the file and what was moved aside, the former one is whole.
+// restoreAsAdvised follows the remedy of a warning, with the paths that it names. away is the former file.
+func restoreAsAdvised(t *testing.T, remedy, away string) Restored {
+	t.Helper()
+	advice := regexp.MustCompile(`move the former file to (.+), and run relaynode restore --archive sqlite:(.+?\.db) (.+?);`).FindStringSubmatch(remedy)
+	if advice == nil {
+		t.Fatalf("the remedy does not advise a restore: %s", remedy)
+	}
+	place, file, backup := advice[1], advice[2], advice[3]
+	must(t, os.Rename(away, place))
+	restored, err := Options{}.Restore(t.Context(), backup, file, nil)
+	must(t, err)
+	return restored
+}
+
+// requireManualRemedy requires the remedy for a payload folder that Restore cannot replace.
+func requireManualRemedy(t *testing.T, remedy string) {
+	t.Helper()
+	if !strings.Contains(remedy, "move the contents of each folder in moved_to up one level") {
+		t.Fatalf("the remedy does not advise moving the files back: %s", remedy)
+	}
+}
+
+// A start without the file begins a new archive. The logged remedy brings the former one back, and keeps the new one.
 func TestStartWhileTheFileIsAway(t *testing.T) {
 	for title, c := range map[string]struct {
 		options Options
@@ -97,18 +120,17 @@ func TestStartWhileTheFileIsAway(t *testing.T) {
 			}
 
 			w := reopenWarned(t, c.options, name, mixed(100, 20))
-			if w.Level != "WARN" || w.File != name || w.MovedTo != name+".replaced-1" || w.Bytes != size || !strings.Contains(w.Remedy, "put back both") {
-				t.Fatalf("warning %+v, want one with the folder, %d bytes and the remedy", w, size)
+			if w.Level != "WARN" || w.File != name || w.MovedTo != name+".replaced-1" || w.Bytes != size {
+				t.Fatalf("warning %+v, want one with the folder and %d bytes", w, size)
 			}
 			if moved := names(t, w.MovedTo); !slices.Contains(moved, "relay.db-shm") {
 				t.Errorf("moved %v, want the index of the log too", moved)
 			}
 			requireRows(t, name, mixed(100, 20))
 
-			must(t, os.RemoveAll(PayloadDir(name)))
-			must(t, os.Rename(away, name))
-			moveEntries(t, w.MovedTo, filepath.Dir(name))
+			restored := restoreAsAdvised(t, w.Remedy, away)
 			requireRows(t, name, c.rows)
+			requireRows(t, filepath.Join(restored.Replaced, filepath.Base(name)), mixed(100, 20))
 		})
 	}
 }
@@ -247,10 +269,20 @@ func TestOrphansBehindALink(t *testing.T) {
 		t.Errorf("moved to %s the second time", w.MovedTo)
 	}
 
+	requireManualRemedy(t, w.Remedy)
 	must(t, os.Rename(away, name))
 	moveEntries(t, logs, filepath.Dir(name))
 	moveEntries(t, within, target)
 	requireRows(t, name, mixed(0, 30))
+}
+
+// Restore refuses a link even if no segment is behind it.
+func TestRemedyForALinkWithoutSegments(t *testing.T) {
+	name := killedWith(t, mixed(1, 8))
+	must(t, os.RemoveAll(PayloadDir(name)))
+	must(t, os.Symlink(t.TempDir(), PayloadDir(name)))
+	takeAway(t, name)
+	requireManualRemedy(t, reopenWarned(t, Options{Exclusive: true}, name, nil).Remedy)
 }
 
 // mountedOrphans returns the orphans of a file whose folder of payloads cannot be renamed, as a mount point.
@@ -284,7 +316,9 @@ func TestOrphansInAMountPoint(t *testing.T) {
 			}
 		})
 	}
-	must(t, mountedOrphans(t, name, 0).moveAside())
+	o := mountedOrphans(t, name, 0)
+	must(t, o.moveAside())
+	requireManualRemedy(t, o.remedy())
 	if got := names(t, PayloadDir(name)); !slices.Equal(got, []string{"replaced-1"}) {
 		t.Errorf("the mount point has %v", got)
 	}
