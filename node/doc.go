@@ -32,7 +32,7 @@
 // until its context ends or [Node.Close] is called. The parts then stop in the order of a message's path, each
 // when it has finished its work, so no accepted message is lost. The application's stages finish their queue,
 // however long that takes. If one message holds them up for 5 s, their context ends and they miss the rest. A stage
-// that has spent 20 s of the stop on nothing but errors misses the rest too, while the others go on. A Node runs once.
+// that only fails is given up; see the comment of package relay. A Node runs once.
 //
 // Run returns nil after an orderly stop, and an error when a part has failed: a node never runs on without its
 // archive. A failed insert does not stop it. The message is logged and counted as dropped, and the node is not

@@ -39,7 +39,7 @@ func newBaseline(run *verdict.Index) *baseline {
 				"check the reproduction and are no independent confirmation. It does not repeat the rest of that relay's work. " +
 				"In a run of its harness, that relay computes 4 gossip ids per message in macro, and copies a payload 35 times " +
 				"in micro and about 160 times in macro. The copies in this report are only those of instrumented call sites.",
-			"That relay hashes with SHA-256. msgpath's default is the faster BLAKE3, and --hash waku-sha256 selects that relay's hash. " +
+			"That relay hashes with SHA-256. msgpath's default is BLAKE3, and --hash waku-sha256 selects that relay's hash. " +
 				"This run used " + cmp.Or(run.Settings["hash"], "a hash that it did not record") + ".",
 			"Times and memory are not compared. They come from different machines and runtimes, and four columns of the " +
 				"CSV have another meaning in that harness; docs/reference.md lists them.",

@@ -36,13 +36,14 @@
 //
 // # Identical machine code
 //
-// A program passes the proof if it keeps to these rules:
+// A program usually passes the proof if it keeps to these rules:
 //
 //   - It counts in a block behind counters.Enabled. A call of an empty function leaves no instruction,
 //     but its arguments change register allocation.
 //   - No struct ends with a Set or a Site, and no struct that holds one is a type argument.
 //   - No Site is returned or kept in a slice.
 //   - A subexpression that a counting call repeats may need a variable.
+//   - Passing a Site can change a function's register allocation. Move those calls into a function of their own.
 //
 // Code is compared before linking, because one change would shift every later address. Package counters
 // has functions and no methods: if a program calls methods by reflection, as go-libp2p does, the linker
