@@ -177,6 +177,24 @@ func TestWriting(t *testing.T) {
 		s.Close()
 		wantRest(t, accept(t, receiver), string(data))
 	})
+	bubble(t, "a Write that has timed out no longer reads its buffer", func(t *testing.T) {
+		c, p := deafPeer(t, new(ledger))
+		p.send("00 00") // the peer opens the stream, so the connection's first write has data
+		s := accept(t, c)
+		s.SetWriteDeadline(time.Now().Add(time.Second))
+		original, reused := []byte("o"), []byte("r") // neither occurs in a header
+		buffer := bytes.Repeat(original, 1<<20)
+		n, err := s.Write(buffer)
+		if n == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("Write: %d, %v; want a timeout after some bytes", n, err)
+		}
+		copy(buffer, bytes.Repeat(reused, len(buffer)))
+		go p.listen()
+		sent := p.take()
+		if bytes.Count(sent, original) != n || bytes.Contains(sent, reused) {
+			t.Errorf("Write reported %d bytes, but sent %d, and %d of the reused buffer", n, bytes.Count(sent, original), bytes.Count(sent, reused))
+		}
+	})
 	bubble(t, "concurrent Writes do not mix", func(t *testing.T) {
 		a, b := pair(t, new(ledger))
 		s := open(t, a)
