@@ -34,7 +34,7 @@ func TestRunTests(t *testing.T) {
 		},
 		{
 			"a failure", goodTest + `func TestBad(t *testing.T) { t.Run("sub", func(t *testing.T) { t.Fail() }) }`,
-			failed, "./p: TestBad failed; for its output run go test -short ./p -run TestBad",
+			failed, "./p: TestBad failed; to repeat it run go test -short -count=1 ./p -run TestBad; if that passes, run make race",
 		},
 		{
 			"the seed of a fuzz test", goodTest + `func FuzzBad(f *testing.F) { f.Add(1); f.Fuzz(func(t *testing.T, _ int) { t.Fail() }) }`,
@@ -42,7 +42,7 @@ func TestRunTests(t *testing.T) {
 		},
 		{
 			"a crash", goodTest + `func TestStuck(t *testing.T) { go panic("test timed out"); select {} }`,
-			failed, "./p: TestStuck did not finish, as after a deadlock or a crash; for the stacks run go test -short ./p -timeout 1m -run 'TestStuck'",
+			failed, "./p: TestStuck did not finish, as after a deadlock or a crash; to repeat it run go test -short -count=1 ./p -timeout 1m -run 'TestStuck'",
 		},
 		{"a leak", goodTest + `func TestMain(m *testing.M) { m.Run(); os.Exit(1) }`, failed, "./p failed outside its tests"},
 		{"only skips", `func TestSkipped(t *testing.T) { t.Skip() }`, failed, "./p: no test passed"},
