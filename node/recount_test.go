@@ -12,6 +12,7 @@ import (
 	"github.com/msgpath/msgpath/archive/archivetest"
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/upkeep"
 )
 
@@ -72,6 +73,7 @@ func TestRetentionAfterSQL(t *testing.T) {
 
 // BenchmarkRecount times the count of a million messages of 100 bytes. Run it with -benchtime=3x.
 func BenchmarkRecount(b *testing.B) {
+	testutil.Slow(b)
 	for driver, create := range databases {
 		name, source := create(b)
 		open, err := parseArchive(Options{Archive: name, SQLite: sqlite.Options{Logger: slog.New(slog.DiscardHandler)}})

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/node"
@@ -18,6 +19,7 @@ import (
 // BenchmarkRecover lets a node that was away get 1000 messages of 50 kB from a peer by
 // store-sync. The time ends when its archive and its application have them all.
 func BenchmarkRecover(b *testing.B) {
+	testutil.Slow(b)
 	const topic, messages, size = "/waku/2/rs/0/0", 1000, 50_000
 	start := func(name string) (*node.Node, <-chan struct{}) {
 		seen := make(chan struct{}, messages)

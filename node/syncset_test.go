@@ -17,6 +17,7 @@ import (
 	"github.com/msgpath/msgpath/archive/postgres"
 	"github.com/msgpath/msgpath/archive/sqlite"
 	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
@@ -119,6 +120,7 @@ func TestSyncOfSharedArchive(t *testing.T) {
 
 // BenchmarkFillSet makes the sync set of a SQLite file with 200,000 messages.
 func BenchmarkFillSet(b *testing.B) {
+	testutil.Slow(b)
 	const messages = 200_000
 	for _, topics := range []int{1, 8, 64} {
 		b.Run(fmt.Sprint("topics=", topics), func(b *testing.B) {

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
@@ -37,6 +38,7 @@ func setOf(keys []message.Key) *Set {
 // BenchmarkFill makes a set of n keys, in ascending order (as messages come) and
 // in none.
 func BenchmarkFill(b *testing.B) {
+	testutil.Slow(b)
 	for _, n := range sizes {
 		keys := randomKeys(n)
 		for _, order := range []string{"ascending", "random"} {

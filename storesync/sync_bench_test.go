@@ -5,12 +5,14 @@ import (
 	"math"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
 // BenchmarkSync lets two sets of n ids find d differences, of which each set lacks half,
 // without a network, and reports the rounds and bytes of a session.
 func BenchmarkSync(b *testing.B) {
+	testutil.Slow(b)
 	for _, n := range sizes {
 		keys := randomKeys(n)
 		sets := [2]*Set{setOf(keys), setOf(keys)}
@@ -36,6 +38,7 @@ func BenchmarkSync(b *testing.B) {
 
 // BenchmarkTopics reconciles a million keys on several topics with a set that lacks each 1000th.
 func BenchmarkTopics(b *testing.B) {
+	testutil.Slow(b)
 	keys := randomKeys(1_000_000)
 	for _, topics := range []int{1, 8, 1024} {
 		var full, lacking Set

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func TestEveryFormatInEveryEncoding(t *testing.T) {
@@ -52,6 +54,7 @@ func TestTruncatedLock(t *testing.T) {
 
 // BenchmarkFormats writes and reads each format. Time per row should not grow with the rows.
 func BenchmarkFormats(b *testing.B) {
+	testutil.Slow(b)
 	for name, write := range map[string]func(io.Writer, Record) error{"csv": WriteCSV, "bench": WriteBench, "lock": WriteLock, "json": WriteJSON} {
 		for _, rows := range []int{2000, 20000} {
 			var text bytes.Buffer

@@ -111,6 +111,7 @@ func TestQueryCostsItsPage(t *testing.T) {
 }
 
 func BenchmarkTopics(b *testing.B) {
+	testutil.Slow(b)
 	topictest.Benchmark(b, func() archive.Backend { return opened(b, Options{}, postgrestest.Database(b)) })
 }
 

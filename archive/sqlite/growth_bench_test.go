@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // growthVariants are sizes of a partition of the index by hash.
@@ -25,6 +26,7 @@ var growthVariants = []struct {
 // and a million rows cost, a checkpoint included. Run it with -benchtime=1x; it
 // takes minutes, and 2 GB for each variant.
 func BenchmarkGrowth(b *testing.B) {
+	testutil.Slow(b)
 	files := make([]grown, len(growthVariants))
 	for i, v := range growthVariants {
 		d, err := Options{partition: v.partition}.Open(b.Context(), filepath.Join(b.TempDir(), "archive.db"))

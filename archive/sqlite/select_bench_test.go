@@ -7,6 +7,7 @@ import (
 
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -14,6 +15,7 @@ import (
 // hash, 512 keys behind a key, and the size; and then the delete of 512 rows
 // together with their insert.
 func BenchmarkReads(b *testing.B) {
+	testutil.Slow(b)
 	const n = 100_000
 	for _, name := range []string{Memory, filepath.Join(b.TempDir(), "archive.db")} {
 		d, err := Open(b.Context(), name)

@@ -10,6 +10,7 @@ import (
 	"github.com/msgpath/msgpath/archive"
 	"github.com/msgpath/msgpath/archive/archivetest"
 	"github.com/msgpath/msgpath/archive/internal/topictest"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/message"
 )
 
@@ -40,6 +41,7 @@ func TestQueryCostsItsPage(t *testing.T) {
 }
 
 func BenchmarkTopics(b *testing.B) {
+	testutil.Slow(b)
 	topictest.Benchmark(b, func() archive.Backend {
 		d, err := Open(b.Context(), b.TempDir()+"/archive.db")
 		if err != nil {

@@ -102,6 +102,7 @@ func filesOf(ts *testscript.TestScript) map[string]string {
 // BenchmarkRepeatedCheck times a check of a small module after an edit, with the base's trace in
 // the cache. The goal is at most 10 s.
 func BenchmarkRepeatedCheck(b *testing.B) {
+	testutil.Slow(b)
 	dir := b.TempDir()
 	env := checkFixture(b, dir)
 	shell := func(script string) string {

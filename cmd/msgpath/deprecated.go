@@ -44,7 +44,7 @@ type deprecated struct {
 		} `cmd:"" gone:"run msgpath bench micro --archive NAME for the cost of a message with each archive"`
 		Sync struct {
 			Sizes, Runs, Seed, Out string
-		} `cmd:"" gone:"run go test -run=NONE -bench=. ./storesync/... in a checkout of msgpath"`
+		} `cmd:"" gone:"run MSGPATH_SLOW_TESTS=1 go test -run=NONE -bench=. ./storesync/... in a checkout of msgpath"`
 		Recover struct {
 			Messages, Profile, Runs, Seed, Path, Hash, Out string
 		} `cmd:"" gone:"run go test -run=Sync ./node in a checkout of msgpath, which tests recovery without timing it"`

@@ -12,6 +12,7 @@ import (
 
 	"github.com/msgpath/msgpath/delivery"
 	"github.com/msgpath/msgpath/delivery/sqlite"
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func order(n int) delivery.Message {
@@ -100,6 +101,7 @@ func TestChosenKeyHidesFromEarlierRelease(t *testing.T) {
 // BenchmarkBesideBacklog has the application commit at a fixed rate, whether or not its last transaction has
 // ended, while handlers of 20 ms drain a backlog. It fails if the p95 of these transactions is 100 ms or more.
 func BenchmarkBesideBacklog(b *testing.B) {
+	testutil.Slow(b)
 	for _, c := range []struct {
 		name      string
 		every     time.Duration

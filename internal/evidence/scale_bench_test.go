@@ -6,6 +6,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 	"github.com/msgpath/msgpath/verdict/gate"
@@ -34,6 +35,7 @@ func sized(series, sites int, count float64) (r verdict.Record) {
 // BenchmarkScale judges and prints records in which every count rose. Ten times the rows or
 // sites should take at most 15 times as long.
 func BenchmarkScale(b *testing.B) {
+	testutil.Slow(b)
 	for _, size := range [][2]int{{2000, 1}, {20000, 1}, {1, 2000}, {1, 20000}} {
 		before, after := sized(size[0], size[1], 1), sized(size[0], size[1], 2)
 		run := func(name string, do func() error) {
@@ -61,6 +63,7 @@ func BenchmarkScale(b *testing.B) {
 
 // BenchmarkScaleOneSeries has the same goal for rows that all belong to one series.
 func BenchmarkScaleOneSeries(b *testing.B) {
+	testutil.Slow(b)
 	for name, line := range map[string]string{
 		"runs":   "BenchmarkA 1 %d ns/op 1 decodes/op\n",
 		"silent": "BenchmarkA 1 %d ns/op 0 decodes/op\n",

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 // BenchmarkSession reconciles two sets of one million items, of which 10,000,
 // scattered, are on one side only, with and without a limit on frames.
 func BenchmarkSession(b *testing.B) {
+	testutil.Slow(b)
 	const n, differences = 1_000_000, 10_000
 	random := rand.New(rand.NewPCG(1, 2))
 	items := make([]Item, n)

@@ -12,6 +12,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/msgpath/msgpath/internal/slowlink"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 	"github.com/msgpath/msgpath/message"
 )
@@ -139,6 +140,7 @@ func TestSlowAcceptIsRemembered(t *testing.T) {
 
 // BenchmarkFarPeer measures a whole session over sockets and the link far. The goal is 2,000 messages a second.
 func BenchmarkFarPeer(b *testing.B) {
+	testutil.Slow(b)
 	for name, empty := range map[string]Side{"fetch": Began, "offer": Answered} {
 		b.Run(name, func(b *testing.B) {
 			messages := defaults.Ask

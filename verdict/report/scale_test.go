@@ -5,6 +5,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -58,6 +59,7 @@ func TestOutputGrowsLinearly(t *testing.T) {
 
 // BenchmarkReport has the goal that ten times the input takes at most 15 times as long.
 func BenchmarkReport(b *testing.B) {
+	testutil.Slow(b)
 	for _, shape := range shapes {
 		for _, f := range formats {
 			for _, n := range []int{1000, 10000} {

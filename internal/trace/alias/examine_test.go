@@ -494,6 +494,7 @@ func TestOtherPlatformIsNotChecked(t *testing.T) {
 // BenchmarkCost reports the time of the check as a multiple of that of go test, both compiled. The
 // goal is at most 3. The package is a copy of encoding/csv, which reads its lines with ReadSlice.
 func BenchmarkCost(b *testing.B) {
+	testutil.Slow(b)
 	needLinux(b)
 	goroot, err := command.Text(b.Context(), "", nil, "go", "env", "GOROOT")
 	if err != nil {
