@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -26,6 +27,9 @@ func inWorkers(archive string) Options {
 
 // serveTest is a worker that logs where the last message of micro was handled.
 func serveTest(archive string) error {
+	if strings.Contains(os.Getenv("GODEBUG"), "madvdontneed=0,") {
+		return errors.New("the worker of a cold run keeps its heap mapped")
+	}
 	o, handled := inWorkers(archive), 0
 	o.Extra = func(node string, _ counters.Set, _ []byte) {
 		if node != "node" {
@@ -42,6 +46,7 @@ func serveTest(archive string) error {
 }
 
 func TestWorkers(t *testing.T) {
+	t.Setenv("GODEBUG", "") // see serveTest
 	var log strings.Builder
 	dir := t.TempDir()
 	o := inWorkers("sqlite:" + filepath.Join(dir, "shared.db"))
@@ -65,6 +70,7 @@ func TestWorkers(t *testing.T) {
 }
 
 func TestWorkerWithOtherSettingsIsRefused(t *testing.T) {
+	t.Setenv("GODEBUG", "") // see serveTest
 	o := inWorkers(Discard)
 	o.Seed++
 	if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "the worker ran with the settings") {

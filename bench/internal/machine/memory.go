@@ -21,7 +21,7 @@ import (
 
 // Warm maps n bytes of Go heap beyond what is live, by touching each page, and frees them.
 // Call it immediately before the measured part: the runtime returns free pages beyond about
-// 1.1 times its heap goal in the background.
+// 1.1 times its heap goal in the background. In a worker of package interleave, they stay mapped.
 func Warm(n int) {
 	touchHeap(n)
 	collect()
