@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/pprof/profile"
 
@@ -67,5 +68,30 @@ func TestWrappedTargetReportsAWriter(t *testing.T) {
 	r, err := Run(t.Context(), o)
 	if err != nil || !strings.Contains(r.Runs[0].Unusable, "modified by consumer bench.") {
 		t.Errorf("%v, %+v", err, r.Runs)
+	}
+}
+
+// stageSink makes a stage's allocation escape to the heap.
+var stageSink []byte
+
+// The receiver's deliveries do not wait for the publisher's stages, but the measurement must.
+func TestSlowStageIsMeasuredOnEitherNode(t *testing.T) {
+	const delay, size = 5 * time.Millisecond, 1 << 20
+	for _, slowNode := range []string{"A", "B"} {
+		o := small(Macro)
+		o.Paths, o.Runs, o.Messages = []string{"zerocopy"}, 1, 40
+		o.Profile = Profile{Sizes: []int{1000}, Mix: []int{100}}
+		o.Extra = func(node string, _ counters.Set, _ []byte) {
+			if node == slowNode {
+				time.Sleep(delay) // the cost to be measured; a busy machine only adds to it
+				stageSink = make([]byte, size)
+			}
+		}
+		r := mustRun(t, o)
+		seconds := r.Sample(r.Runs[0], verdict.WallTime, 0)
+		allocated := r.Sample(r.Runs[0], verdict.Allocated, 0)
+		if seconds < delay.Seconds() || allocated < float64(len(stageSink)) {
+			t.Errorf("node %s: a message took %.2f ms and %.0f bytes, but its stage alone takes %v and %d", slowNode, seconds*1e3, allocated, delay, size)
+		}
 	}
 }
