@@ -38,7 +38,7 @@ func testFreshClone(t *testing.T, user shell) {
 	user.run(t, "GOPROXY=off go mod tidy -diff")
 
 	user.run(t, "echo '// changed' >>counters/off.go; git commit -qam 'Change counters'")
-	const checkPin = "go test -vet=off -count=1 -run TestPin ./test/lint"
+	const checkPin = "MSGPATH_COMPAT_TESTS=1 go test -vet=off -count=1 -tags=msgpathcounters -run TestPin ./test/compat"
 	user.run(t, "! "+checkPin, "pin of counters is stale", "run make pin")
 	user.run(t, "make pin; "+checkPin)
 }

@@ -1,7 +1,7 @@
 // Package lint holds the rules of the house as tests: which package imports
 // which, one package comment each, the list of counter sites, guards around
-// counting calls, build tags, links between texts, what must not be in a
-// tracked file, and that the pinned version of counters is current.
+// counting calls, build tags, links between texts, and what must not be in a
+// tracked file.
 //
 // Tracked is what git would commit. Without git, as in an unpacked archive, it is
 // every file but those below out and bin.
