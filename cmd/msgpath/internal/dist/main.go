@@ -72,9 +72,17 @@ func run(out string, targets []string) error {
 	return writeChecksums(out)
 }
 
+func buildEnvironment(goos, goarch string) []string {
+	return []string{"GOOS=" + goos, "GOARCH=" + goarch, "CGO_ENABLED=0"}
+}
+
 // build compiles the commands for one platform.
 func build(goos, goarch string) (release, error) {
 	var r release
+	licenses, err := thirdPartyLicenses(goos, goarch) // first, because compiling takes minutes
+	if err != nil {
+		return r, err
+	}
 	bin, err := os.MkdirTemp("", "msgpath-dist-")
 	if err != nil {
 		return r, err
@@ -86,7 +94,7 @@ func build(goos, goarch string) (release, error) {
 			program += ".exe"
 		}
 		// prove-zero also compiles with -trimpath and without cgo, so both share the build cache.
-		if _, err := command.Output(context.Background(), "", []string{"GOOS=" + goos, "GOARCH=" + goarch, "CGO_ENABLED=0"},
+		if _, err := command.Output(context.Background(), "", buildEnvironment(goos, goarch),
 			"go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-w", "-tags="+c.tags, "-o", program, "./cmd/"+c.name); err != nil {
 			return r, err
 		}
@@ -99,6 +107,7 @@ func build(goos, goarch string) (release, error) {
 			return r, err
 		}
 	}
+	r.files = append(r.files, file{"THIRD_PARTY_LICENSES.txt", 0o644, licenses})
 
 	info, err := buildinfo.Read(bytes.NewReader(r.files[0].content))
 	if err != nil {

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/command"
+)
+
+// These match the start of a name, as in LICENSE-MIT, NOTICE.txt and LICENSES/MIT.txt.
+var (
+	licenseName = regexp.MustCompile(`(?i)^((un)?licen[cs]es?|copying)($|[-_./])`)
+	noticeName  = regexp.MustCompile(`(?i)^(notices?|copyright|patents)($|[-_.])`)
+)
+
+// A dependency is a linked module, or Go itself.
+type dependency struct {
+	root     string   // its directory
+	packages []string // the linked ones, relative to root and with slashes
+}
+
+// thirdPartyLicenses returns the licences and notices of all that the commands link on one platform.
+func thirdPartyLicenses(goos, goarch string) ([]byte, error) {
+	dependencies, err := linkedModules(goos, goarch)
+	if err != nil {
+		return nil, err
+	}
+	goroot, err := command.Text(context.Background(), "", nil, "go", "env", "GOROOT")
+	if err != nil {
+		return nil, err
+	}
+	dependencies["Go"] = dependency{root: goLicenseDir(goroot)}
+	return joinLicenses(dependencies)
+}
+
+// linkedModules returns the modules that the commands link, other than ours, by "PATH VERSION".
+func linkedModules(goos, goarch string) (map[string]dependency, error) {
+	const format = "{{with .Module}}{{if not .Main}}{{$.ImportPath}} {{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}"
+	modules := make(map[string]dependency)
+	for _, c := range commands {
+		listed, err := command.Text(context.Background(), "", buildEnvironment(goos, goarch),
+			"go", "list", "-deps", "-f", format, "-tags="+c.tags, "./cmd/"+c.name)
+		if err != nil {
+			return nil, err
+		}
+		for line := range strings.Lines(listed) {
+			fields := strings.SplitN(strings.TrimSpace(line), " ", 4)
+			if len(fields) != 4 {
+				return nil, fmt.Errorf("go list names no module directory in %q: build without vendoring", line)
+			}
+			importPath, modulePath, version, root := fields[0], fields[1], fields[2], fields[3]
+			name := modulePath + " " + version
+			folder := path.Join(".", strings.TrimPrefix(importPath, modulePath))
+			modules[name] = dependency{root, append(modules[name].packages, folder)}
+		}
+	}
+	return modules, nil
+}
+
+// goLicenseDir returns a directory with Go's LICENSE and PATENTS. Debian and Homebrew move the licence
+// out of GOROOT, each to its own place. The modules that the standard library vendors have the same two files.
+func goLicenseDir(goroot string) string {
+	if _, err := os.Stat(filepath.Join(goroot, "LICENSE")); err == nil {
+		return goroot
+	}
+	return filepath.Join(goroot, "src/vendor/golang.org/x/crypto")
+}
+
+// joinLicenses puts the texts in a fixed order. Its error names each dependency that has no licence.
+func joinLicenses(dependencies map[string]dependency) ([]byte, error) {
+	joined := []byte("The programs in this archive contain the following software. LICENSE has the terms of msgpath itself.\n")
+	var failures []error
+	for _, name := range slices.Sorted(maps.Keys(dependencies)) {
+		d := dependencies[name]
+		files, err := d.legalFiles()
+		if err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", name, err))
+			continue
+		}
+		for _, file := range files {
+			text, err := os.ReadFile(filepath.Join(d.root, file))
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			joined = fmt.Appendf(joined, "\n== %s: %s\n\n%s\n", name, file, text)
+		}
+	}
+	return joined, errors.Join(failures...)
+}
+
+// legalFiles returns the licences and notices in each folder from the root to a linked package,
+// because code that was copied from another project keeps its licence beside it.
+func (d dependency) legalFiles() ([]string, error) {
+	linked := map[string]bool{".": true}
+	for _, folder := range d.packages {
+		for ; !linked[folder]; folder = path.Dir(folder) {
+			linked[folder] = true
+		}
+	}
+	var files []string
+	err := fs.WalkDir(os.DirFS(d.root), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir():
+			if !linked[name] && !isLicenseFolder(name) {
+				return fs.SkipDir
+			}
+		case path.Ext(name) == ".go": // such as notice_response.go
+		case licenseName.MatchString(entry.Name()), noticeName.MatchString(entry.Name()), isLicenseFolder(path.Dir(name)):
+			files = append(files, name)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", d.root, err)
+	}
+	// Neither a notice nor the licence of one package covers the module.
+	if !slices.ContainsFunc(files, licenseName.MatchString) {
+		return nil, fmt.Errorf("no LICENSE or COPYING file in %s: use a version that has one", d.root)
+	}
+	return files, nil
+}
+
+// isLicenseFolder reports whether the folder's files are named after their licences, as in licenses/ftl.txt.
+func isLicenseFolder(name string) bool { return strings.EqualFold(path.Base(name), "licenses") }
