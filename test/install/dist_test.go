@@ -19,6 +19,7 @@ func dist(t *testing.T, user shell, goflags, targets string) shell {
 func testArchive(t *testing.T, user shell) {
 	user = dist(t, user, "", "linux/"+runtime.GOARCH)
 	user.run(t, documented(t, "Release archives"), `^msgpath_v.*\.tar\.gz: OK$`, "built with -tags msgpathcounters")
+	match(t, read(t, user.dir, "THIRD_PARTY_LICENSES.txt"), `^== Go: LICENSE$`, `^== github.com/libp2p/go-libp2p v\S+: LICENSE$`)
 	withoutGo := user.with("PATH="+user.dir, "XDG_CACHE_HOME="+t.TempDir())
 	benchmark(t, withoutGo)
 	withoutGo.run(t, "relaynode --version", "does not count")
@@ -27,6 +28,9 @@ func testArchive(t *testing.T, user shell) {
 
 // testCrossCompile builds one architecture per system, since each recompiles all dependencies.
 func testCrossCompile(t *testing.T, user shell) {
+	if os.Getenv("MSGPATH_LONG_TESTS") == "" {
+		t.Skip("compiles every dependency twice more; set MSGPATH_LONG_TESTS")
+	}
 	const unoptimized = "'-gcflags=all=-N -l -dwarf=false'" // compiles faster, and these binaries are not run
 	user = dist(t, user, unoptimized, "darwin/arm64 windows/amd64")
 	user.run(t, "sha256sum --check SHA256SUMS", `darwin_arm64\.tar\.gz: OK$`, `windows_amd64\.zip: OK$`)

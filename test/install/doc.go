@@ -2,6 +2,7 @@
 // committed HEAD: go install and go get from a git URL, the release archives, and the example
 // GitHub workflow.
 //
-// The tests compile for three systems, so they run only with MSGPATH_INSTALL_TESTS set, as make
-// test-install does. They need Linux. The quick tests of the module counters always run.
+// The tests take minutes, so they run only with MSGPATH_INSTALL_TESTS set, and compile for macOS
+// and Windows only with MSGPATH_LONG_TESTS too. make test-install sets both. They need Linux.
+// The quick tests of the module counters always run.
 package install

@@ -16,8 +16,8 @@ import (
 	"github.com/msgpath/msgpath/internal/testutil"
 )
 
-// CI has no Mac. go vet would compile every test and its dependencies for one, so this reads the source instead.
-func TestTypesOnMacOS(t *testing.T) {
+// CI runs on Linux. go vet would compile every dependency for each other system, so this reads the source instead.
+func TestTypesOnOtherSystems(t *testing.T) {
 	testutil.Slow(t)
 	checkout, err := filepath.Abs(root)
 	if err != nil {
@@ -39,10 +39,17 @@ func TestTypesOnMacOS(t *testing.T) {
 		parsed.Store(name, file)
 		return file, nil
 	}
-	type build struct{ module, tags string }
-	builds := []build{{".", ""}, {".", "msgpathcounters"}, {"bench/river", ""}, {"delivery/postgres/drivers", ""}, {"examples/nats", ""}}
+	builds := []struct{ goos, goarch, module, tags string }{
+		{"darwin", "arm64", ".", ""},
+		{"darwin", "arm64", ".", "msgpathcounters"},
+		{"darwin", "arm64", "bench/river", ""},
+		{"darwin", "arm64", "delivery/postgres/drivers", ""},
+		{"darwin", "arm64", "examples/nats", ""},
+		{"windows", "amd64", ".", ""},
+		{"windows", "amd64", ".", "msgpathcounters"},
+	}
 	for _, b := range builds {
-		env := append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")
+		env := append(os.Environ(), "GOOS="+b.goos, "GOARCH="+b.goarch, "CGO_ENABLED=0")
 		if b.module != "." {
 			env = append(env, "GOWORK=off")
 		}
@@ -52,7 +59,7 @@ func TestTypesOnMacOS(t *testing.T) {
 			Dir:        filepath.Join(checkout, b.module),
 			Env:        env,
 			BuildFlags: []string{"-tags=" + b.tags},
-			Tests:      true,
+			Tests:      b.goos != "windows", // the tests need Unix
 			Fset:       files,
 			ParseFile:  parse,
 		}, "work")
@@ -64,7 +71,7 @@ func TestTypesOnMacOS(t *testing.T) {
 				continue
 			}
 			for _, err := range p.Errors {
-				t.Errorf("darwin/arm64, tags %q: %v", b.tags, err)
+				t.Errorf("%s/%s, tags %q: %v", b.goos, b.goarch, b.tags, err)
 			}
 		}
 	}

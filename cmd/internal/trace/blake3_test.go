@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/verdict"
 	"github.com/msgpath/msgpath/verdict/diff"
 )
@@ -31,7 +30,7 @@ func traceBlake3(t *testing.T, version string) verdict.Record {
 
 // Users have either version, and an update must be no change to trace and check.
 func TestBlake3Versions(t *testing.T) {
-	testutil.Slow(t)
+	skipUnlessLong(t)
 	older, newer := traceBlake3(t, "v0.2.4"), traceBlake3(t, "v0.3.0")
 	hashed := make(map[verdict.Series]bool)
 	for _, f := range newer.Facts {

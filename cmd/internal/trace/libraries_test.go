@@ -25,9 +25,18 @@ import (
 	"github.com/msgpath/msgpath/verdict/gate"
 )
 
+func longEnabled() bool { return os.Getenv("MSGPATH_LONG_TESTS") != "" }
+
+func skipUnlessLong(t *testing.T) {
+	t.Helper()
+	if !longEnabled() {
+		t.Skip("compiles other libraries with tracing; set MSGPATH_LONG_TESTS")
+	}
+}
+
 // TestCodecs: each way to use each covered library is one event with all its bytes.
 func TestCodecs(t *testing.T) {
-	testutil.Slow(t)
+	skipUnlessLong(t)
 	r := traceBenchmarks(t, buildBenchmark(t, "libraries", "./codecs"), "N=20")
 	events := map[string][]string{"EncodeDecode": {"encode", "decode"}, "CompressDecompress": {"compress", "decompress"}, "Hash": {"hash"}}
 	for _, s := range r.Series() {
@@ -127,7 +136,7 @@ func reviewRepeats(t *testing.T, traces []verdict.Record) (equal int) {
 
 // How often gRPC refills its pools is a matter of scheduling, and must not pass for a pool that has stopped recycling.
 func TestNoisyPoolsAreNoRise(t *testing.T) {
-	testutil.Slow(t)
+	skipUnlessLong(t)
 	program := buildBenchmark(t, "libraries", "./grpc")
 	var traces []verdict.Record
 	for range 2 * rule.RunsPerSide {
@@ -146,7 +155,7 @@ func TestNoisyPoolsAreNoRise(t *testing.T) {
 
 // TestStability: unchanged gRPC and gossipsub benchmarks pass, and added work does not.
 func TestStability(t *testing.T) {
-	testutil.Slow(t)
+	skipUnlessLong(t)
 	for pkg, extras := range map[string][]string{"grpc": {"copy", "gzip", "alloc"}, "gossip": {"copy", "alloc"}} {
 		t.Run(pkg, func(t *testing.T) {
 			program := buildBenchmark(t, "libraries", "./"+pkg)
@@ -206,6 +215,7 @@ var cpuPerOp = regexp.MustCompile(`([\d.]+) cpu-ns/op`)
 // BenchmarkOverhead measures the CPU time that tracing adds to a gossipsub message. Each
 // iteration runs an ordinary and a traced build, in alternating order.
 func BenchmarkOverhead(b *testing.B) {
+	testutil.Slow(b)
 	programs := []string{filepath.Join(b.TempDir(), "plain.test"), buildBenchmark(b, "libraries", "./gossip")}
 	if out, err := exec.Command("go", "test", "-C", "testdata/libraries", "-c", "-vet=off", "-o", programs[0], "./gossip").CombinedOutput(); err != nil {
 		b.Fatalf("%v: %s", err, out)
