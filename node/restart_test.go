@@ -132,6 +132,43 @@ func TestRestartKeepsLiveMessages(t *testing.T) {
 	})
 }
 
+// The missed messages fill the stream of a light client, which needs longer to free room than a request may take.
+func TestRestartLosesNoPushToBusyClient(t *testing.T) {
+	inBothNetworks(t, func(t *testing.T, o Options) {
+		const missed, live, size = 100, 20, 4000
+		padded := func(i int, age time.Duration) *pb.WakuMessage {
+			m := aged(i, age)
+			m.Payload = append(m.Payload, make([]byte, size)...)
+			return m
+		}
+		a := run(t, o)
+		o.Archive, o.Backend, o.Filter = "", lasting{Backend: archive.NewMemory()}.open, new(filter.Options)
+		b := run(t, o)
+		archiveOnly(t, b, aged(-1, time.Hour))
+		b.stop(t)
+		for i := range missed {
+			archiveOnly(t, a, padded(i, time.Minute))
+		}
+
+		b = run(t, o)
+		light := newLightWith(t, b, filter.ClientOptions{Handle: func(peer.ID, *message.Envelope) { time.Sleep(500 * time.Millisecond) }})
+		if err := light.Subscribe(t.Context(), b.ID(), shard0, numbered(0).ContentTopic); err != nil {
+			t.Fatal(err)
+		}
+		syncWith(t, b, a)
+		for i := range live {
+			if _, err := a.Relay().Publish(t.Context(), shard0, padded(i, 0)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		time.Sleep(time.Minute)
+		if got := light.Stats().Delivered; got != missed+live {
+			t.Errorf("%d of %d messages arrived: %+v", got, missed+live, b.Filter().Stats())
+		}
+	})
+}
+
 // The peer keeps more history than the node, whose archive is full and slow to count its rows.
 func TestRestartFetchesNoPrunedMessages(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {

@@ -8,6 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/msgpath/msgpath/filter"
+	"github.com/msgpath/msgpath/internal/testutil"
 	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
 )
 
@@ -105,6 +109,17 @@ func TestForgottenSubscriptionsAreRestored(t *testing.T) {
 	log.Await(t, "filter subscriptions restored")
 	sender.do("POST", relayPath(shard0), text("hi", onShard0, 0)).is(200, "OK")
 	stream.next().has(200, "aGk=")
+}
+
+func TestSilentServerIsReportedAsGap(t *testing.T) {
+	testutil.Slow(t) // a ping times out on real sockets
+	t.Parallel()
+	server := start(t, wakuNode(), Options{})
+	light := start(t, lightNode(), Options{pingEvery: 100 * time.Millisecond})
+	light.connect(server)
+	stream := light.open("contentTopic=" + onShard0)
+	server.node.Host().SetStreamHandler(filter.SubscribeProtocol, func(network.Stream) {})
+	stream.next().has(200, `{"gap":{"reason":"the filter server did not `) // answer a ping, or renew the subscriptions
 }
 
 // A new subscription makes pings succeed again, which must not hide the loss of an earlier one.

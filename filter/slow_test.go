@@ -1,0 +1,146 @@
+package filter
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+	"github.com/msgpath/msgpath/message"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// subscribeSlow subscribes a client whose Handle takes first for its first message, and each for the others.
+func subscribeSlow(t *testing.T, h host.Host, s server, first, each time.Duration) *Client {
+	t.Helper()
+	var calls atomic.Int64
+	c, err := NewClient(h, ClientOptions{Handle: func(peer.ID, *message.Envelope) {
+		pause := each
+		if calls.Add(1) == 1 {
+			pause = first
+		}
+		select {
+		case <-time.After(pause):
+		case <-t.Context().Done():
+		}
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	run(t, c)
+	p2ptest.Connect(t, h, s.host)
+	if err := c.Subscribe(t.Context(), s.host.ID(), topicA, content); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// The burst exceeds the stream's window, so a write waits for longer than a request may take.
+func TestBurstReachesSlowClient(t *testing.T) {
+	for name, c := range map[string]struct{ first, each time.Duration }{
+		"busy":   {each: 500 * time.Millisecond},
+		"paused": {first: 100 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				const burst = 200
+				s := newServer(t, Options{})
+				client := subscribeSlow(t, p2ptest.Host(t), s, c.first, c.each)
+				for i := range burst {
+					s.stage(t, numbered(t, topicA, i, 4000))
+				}
+				time.Sleep(2 * time.Minute)
+				if got := client.Stats().Delivered; got != burst {
+					t.Errorf("%d of %d messages arrived: %+v", got, burst, s.Stats())
+				}
+			})
+		})
+	}
+}
+
+// One call of Handle hangs. When a write has timed out, the remaining pushes arrive in another stream.
+func TestStalledStreamIsReplaced(t *testing.T) {
+	for name, c := range map[string]struct{ timeout, keptFor time.Duration }{
+		"default":        {0, 5 * time.Minute},
+		"Timeout is set": {10 * time.Second, 10 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p2ptest.Simulate(t, func(t *testing.T) {
+				const burst, inWindow = 20, 2
+				s := newServer(t, Options{Timeout: c.timeout, TTL: time.Hour})
+				client := subscribeSlow(t, p2ptest.Host(t), s, time.Hour, 0)
+				for i := range burst {
+					s.stage(t, numbered(t, topicA, i, 100_000))
+				}
+				time.Sleep(c.keptFor * 9 / 10)
+				if got := s.Stats(); got.Dropped[DropWrite] != 0 {
+					t.Errorf("before the timeout: %+v", got)
+				}
+				time.Sleep(c.keptFor / 5)
+				if got := s.Stats(); got.Dropped[DropWrite] != 1 || client.Stats().Delivered < burst-inWindow-1 {
+					t.Errorf("after the timeout, %d of %d messages arrived: %+v", client.Stats().Delivered, burst, got)
+				}
+			})
+		})
+	}
+}
+
+// Each push exceeds the window, so every write blocks, as on the connection to a dead mplex client.
+func TestTimeoutBoundsRemovalOfDeadClient(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		s := newServer(t, Options{Timeout: time.Second, Unreachable: 5 * time.Second})
+		subscribeBare(t, bare(t, func(network.Stream) {}), s, topicA, content)
+		large := message.Format{Limits: message.Limits{MaxSize: 1 << 20}}
+		for i := range 9 {
+			m := &pb.WakuMessage{Payload: make([]byte, 300_000+i), ContentTopic: content}
+			env, err := message.Seal(counters.Set{}, large, topicA, m, siteTest)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.stage(t, env)
+			time.Sleep(time.Second)
+		}
+		if got := s.Stats(); got.Removed[RemoveUnreachable] != 1 {
+			t.Errorf("the client was not removed: %+v", got)
+		}
+	})
+}
+
+// A blocked write outlasts neither the subscription nor the server. The client returns beside its old connection.
+func TestStalledClientExpiresAndReturns(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		const burst = 10
+		s := newServer(t, Options{TTL: time.Minute})
+		stalled := bare(t, func(network.Stream) {})
+		subscribeBare(t, stalled, s, topicA, content)
+		for i := range burst {
+			s.stage(t, numbered(t, topicA, i, 100_000))
+		}
+		time.Sleep(2 * time.Minute)
+		if got := s.Stats(); got.Removed[RemoveExpired] != 1 || got.Pushed+got.Dropped[DropRemoved] != burst {
+			t.Fatalf("after the TTL: %+v", got)
+		}
+
+		returned := p2ptest.Host(t, libp2p.Identity(stalled.Peerstore().PrivKey(stalled.ID())))
+		client := subscribeSlow(t, returned, s, time.Hour, 0)
+		time.Sleep(time.Second)
+		for i := range burst {
+			s.stage(t, numbered(t, topicA, burst+i, 100_000))
+		}
+		time.Sleep(time.Second)
+		if client.Stats().Delivered == 0 {
+			t.Errorf("nothing arrived after the return: %+v", s.Stats())
+		}
+
+		closing := time.Now()
+		if err := s.Close(); err != nil || time.Since(closing) > time.Second {
+			t.Errorf("Close took %v: %v", time.Since(closing), err)
+		}
+	})
+}
