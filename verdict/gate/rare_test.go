@@ -102,6 +102,38 @@ func TestRiseOfRareEventFails(t *testing.T) {
 	}
 }
 
+func TestLimitOfZeroAdmitsNothing(t *testing.T) {
+	never := handshake{1_000_000, 0, 0}
+	base := mustRead(t, never.text())
+	budgets := make(map[string][]Budget)
+	for _, figure := range []string{"decodes/msg", "decoded bytes/msg", "decodes/msg, site: 'notes.*'"} {
+		for _, bound := range []string{"max: 0", "equal: 0", "min: 0, max: 0", "change: 0", "change: 50%", "max: 1, change: 0%"} {
+			text := fmt.Sprintf("limits: [{metric: %s, %s}]", figure, bound)
+			budgets[text] = parsed(t, []byte(text))
+		}
+	}
+	for _, bound := range []string{"hard: {max: 0}", "change: {max: 0%}"} {
+		budgets["version 1, "+bound] = parseV1(t, "limits: [{metric: decodes/op, "+bound+"}]")
+	}
+
+	for after, want := range map[handshake]int{
+		{2500, 0, 0}:           verdict.ExitOK,
+		{1_000_000, 245, 1000}: verdict.ExitFailed, // one message in 4,096
+		{1_000_000, 1, 30}:     verdict.ExitFailed,
+	} {
+		exits := standards(t, never, after)
+		delete(exits, "lock of both") // which is no comparison
+		for name, budget := range budgets {
+			exits[name] = Judge(budget, mustRead(t, after.text()), &base).ExitCode()
+		}
+		for name, exit := range exits {
+			if exit != want {
+				t.Errorf("%s: exit code %d for %+v, want %d", name, exit, after, want)
+			}
+		}
+	}
+}
+
 // One event for every 4,096 messages is 0 at three decimals, but its bytes are those of each message.
 func TestRiseOfBatchedEventFails(t *testing.T) {
 	const iterations, batches, size = 1_000_000, 244, 4096 * 100
