@@ -119,3 +119,13 @@ func sum(b []byte) (n int) {
 func forwardSummed(m *Message) int {
 	return sum(bytes.Clone(m.Body)) // want `copy not counted`
 }
+
+// admit counts its caller's copy, but its result looks like work of its own.
+func admit(size int) bool {
+	counters.Copy(set, site, size)
+	return size > 0
+}
+
+func keepAdmitted(m *Message) ([]byte, bool) {
+	return bytes.Clone(m.Body), admit(len(m.Body)) // want `if a helper already counts it, move that counter here`
+}

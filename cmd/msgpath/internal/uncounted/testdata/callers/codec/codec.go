@@ -15,7 +15,7 @@ func Half(data []byte) error { return proto.Unmarshal(data, new(pb.WakuMessage))
 
 // Never has callers that do not count.
 func Never(data []byte) error {
-	return proto.Unmarshal(data, new(pb.WakuMessage)) // want `decode not counted: proto.Unmarshal in Never \(called from \(\*relay.Relay\).never\): count it with counters.Decode, or declare: //msgpath:uncounted reason`
+	return proto.Unmarshal(data, new(pb.WakuMessage)) // want `decode not counted: proto.Unmarshal in Never \(called from \(\*relay.Relay\).never\): count it with counters.Decode \(.*\), or declare: //msgpath:uncounted reason`
 }
 
 // API is called by nobody that is known.
