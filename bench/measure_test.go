@@ -83,8 +83,10 @@ func TestSlowStageIsMeasuredOnEitherNode(t *testing.T) {
 		o.Profile = Profile{Sizes: []int{1000}, Mix: []int{100}}
 		o.Extra = func(node string, _ counters.Set, _ []byte) {
 			if node == slowNode {
-				time.Sleep(delay) // the cost to be measured; a busy machine only adds to it
 				stageSink = make([]byte, size)
+				for began := time.Now(); time.Since(began) < delay; {
+					clear(stageSink)
+				}
 			}
 		}
 		r := mustRun(t, o)
