@@ -332,7 +332,12 @@ type wire struct {
 // sends it nothing.
 func dial(t testing.TB, n *node) *wire {
 	t.Helper()
-	return dialFrom(t, p2ptest.Host(t), n, pubsub.GossipSubID_v11)
+	w := dialFrom(t, p2ptest.Host(t), n, pubsub.GossipSubID_v11)
+	// The first write negotiates the protocol, and n waits only 10 s for that.
+	if _, err := w.stream.Write(nil); err != nil {
+		t.Fatal(err)
+	}
+	return w
 }
 
 func dialFrom(t testing.TB, h host.Host, n *node, p protocol.ID) *wire {
