@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -57,7 +58,7 @@ func (s *session) propose(last settlement) (next settlement, narrowed bool, err 
 // consider reads the question of a session that the peer begins, and answers it or returns why it
 // is declined.
 func (s *session) consider(ctx context.Context) error {
-	s.step = min(s.opts.StepTime, patience)
+	s.step = min(s.opts.StepTime, cmp.Or(s.helloTime, patience))
 	theirs, err := s.readTerms()
 	s.step = s.opts.StepTime
 	switch {

@@ -364,6 +364,7 @@ func TestSlowPeers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				syncer := offline(t, large, c.o)
+				syncer.helloTime = 0
 				near, far := pipe()
 				var playing sync.WaitGroup
 				playing.Go(func() { c.play(newWire(far, time.Hour, time.Now().Add(time.Hour)), far) })

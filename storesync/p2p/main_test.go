@@ -233,6 +233,9 @@ func newSyncer(t testing.TB, h host.Host, s *shelf, o Options) *Syncer {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if p2ptest.NetworkOf(t) == nil {
+		syncer.helloTime = defaults.StepTime // a busy machine can pause for longer than patience
+	}
 	s.syncer = syncer
 	return syncer
 }

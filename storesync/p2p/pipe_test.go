@@ -31,6 +31,7 @@ func offline(t testing.TB, s *shelf, o Options) *Syncer {
 	}
 	o = o.withDefaults()
 	syncer := &Syncer{store: s.store(), opts: o, ledger: newLedger(o), flightLimit: newFlightLimit(o), roster: newRoster(o), arrivals: newArrivals(o)}
+	syncer.helloTime = defaults.StepTime // a busy machine can pause for longer than patience
 	s.syncer = syncer
 	return syncer
 }
