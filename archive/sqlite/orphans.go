@@ -70,9 +70,13 @@ func (o *orphans) remedy() string {
 			"move the contents of each folder in moved_to up one level, and move the former file to %[1]s", o.file, payloads) + otherwise
 	}
 	former := filepath.Join(o.aside, filepath.Base(o.file))
-	return fmt.Sprintf("to get the former archive back, stop the node, move the former file to %[1]s, "+
-		"and run relaynode restore --archive sqlite:%[2]s %[1]s", former, o.file) + otherwise
+	return fmt.Sprintf("to get the former archive back, stop the node, move the former file to %s, "+
+		"and run relaynode restore --archive %s %s; that moves the new archive aside, with the messages stored since",
+		former, shellWord("sqlite:"+o.file), shellWord(former)) + otherwise
 }
+
+// shellWord quotes text for a POSIX shell.
+func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // renewFolder gives the new archive a folder for its payloads that is no more open than the moved one.
 func (o *orphans) renewFolder() error {

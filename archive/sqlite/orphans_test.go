@@ -72,7 +72,7 @@ func moveEntries(t *testing.T, from, to string) {
 // restoreAsAdvised follows the remedy of a warning, with the paths that it names. away is the former file.
 func restoreAsAdvised(t *testing.T, remedy, away string) Restored {
 	t.Helper()
-	advice := regexp.MustCompile(`move the former file to (.+), and run relaynode restore --archive sqlite:(.+?\.db) (.+?);`).FindStringSubmatch(remedy)
+	advice := regexp.MustCompile(`move the former file to (.+), and run relaynode restore --archive 'sqlite:(.+?)' '(.+?)';`).FindStringSubmatch(remedy)
 	if advice == nil {
 		t.Fatalf("the remedy does not advise a restore: %s", remedy)
 	}
