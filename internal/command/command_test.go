@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/msgpath/msgpath/internal/testutil"
 )
 
 func TestText(t *testing.T) {
@@ -33,6 +35,7 @@ func TestFailure(t *testing.T) {
 }
 
 func TestProgramCleansUpWhenCancelled(t *testing.T) {
+	testutil.InterruptibleChildren()
 	fifo := filepath.Join(t.TempDir(), "started")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)

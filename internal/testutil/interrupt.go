@@ -1,0 +1,14 @@
+package testutil
+
+import (
+	"os"
+	"os/signal"
+)
+
+// InterruptibleChildren lets SIGINT reach the programs that the test starts from now on. A shell script starts
+// its background jobs with that signal ignored, and a child inherits that unless its parent has a handler.
+func InterruptibleChildren() {
+	if signal.Ignored(os.Interrupt) {
+		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	}
+}
