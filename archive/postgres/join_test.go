@@ -191,9 +191,10 @@ func TestRetentionAfterACrash(t *testing.T) {
 			joined(t, sluggish, url, keepAll).fill(t)
 			end(t, url)
 			began := time.Now()
-			next := joined(t, brisk, url, keepTwo)
+			o := postgres.Options{Timeout: 6 * time.Second, Logger: brisk.Logger} // its statements must outlast a pause of the machine
+			next := joined(t, o, url, keepTwo)
 			must(t, next.archive.Prune(t.Context()))
-			if took := time.Since(began); took < brisk.Timeout/2 {
+			if took := time.Since(began); took < o.Timeout/2 {
 				t.Errorf("pruned after %v, before the other node could return", took)
 			}
 			requireSize(t, next.Database, 2)

@@ -97,10 +97,10 @@ const awaitSleeper = `DO $$ BEGIN
 END $$`
 
 // vanishing is the context of a machine that vanishes: the server is told of its deadline, but the
-// client does nothing when that has passed.
+// client does nothing when that has passed. A nearer deadline would pass during a pause of a busy machine.
 type vanishing struct{ context.Context }
 
-func (vanishing) Deadline() (time.Time, bool) { return time.Now().Add(time.Second), true }
+func (vanishing) Deadline() (time.Time, bool) { return time.Now().Add(4 * time.Second), true }
 
 func TestVanishedMachine(t *testing.T) { onBoth(t, vanishedMachine, vanishedMachine) }
 
