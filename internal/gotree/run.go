@@ -59,6 +59,7 @@ func (b *Binary) Run(ctx context.Context, r Run) (Result, error) {
 	if r.Benchtime == "" { // -test.timeout applies only to tests
 		deadline += stackTime
 	}
+	started := time.Now() // before the timer, so that a run that it ends has lasted for its limit
 	limited, cancel := context.WithTimeout(ctx, deadline)
 	defer cancel()
 
@@ -71,7 +72,6 @@ func (b *Binary) Run(ctx context.Context, r Run) (Result, error) {
 	process.Cancel = endGroup
 	process.WaitDelay = time.Second // for the output of a process that it left running
 
-	started := time.Now()
 	output, err := process.CombinedOutput()
 	if process.ProcessState == nil {
 		if limited.Err() != nil {
