@@ -29,3 +29,18 @@ jobs:
       - run: make bench-msgpath
       - run: make test
         if: ${{ !cancelled() }}
+
+  newest-go:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+      - run: make bench-msgpath
+      - run: make test
+        if: ${{ !cancelled() }}

@@ -6,12 +6,12 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/cmd/internal/gorelease"
 )
 
 func TestMain(m *testing.M) {
 	if release := os.Getenv("TEST_LAST_GO"); release != "" { // a script makes this release of Go an untested one
-		trace.LastTested = release
+		gorelease.LastTested = release
 	}
 	testscript.Main(m, map[string]func(){"msgpath-check": main})
 }

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/msgpath/msgpath/bench"
-	"github.com/msgpath/msgpath/cmd/internal/trace"
+	"github.com/msgpath/msgpath/cmd/internal/gorelease"
 	"github.com/msgpath/msgpath/corpus"
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/internal/postgrestest"
@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if release := os.Getenv("TEST_LAST_GO"); release != "" { // a script makes this release of Go an untested one
-		trace.LastTested = release
+		gorelease.LastTested = release
 	}
 	testscript.Main(postgrestest.Main(m), map[string]func(){"msgpath": main})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/msgpath/msgpath/cmd/internal/gorelease"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted"
 	"github.com/msgpath/msgpath/verdict"
 )
@@ -31,7 +32,7 @@ func (v *vetCommand) Run(ctx context.Context, out *output) error {
 		return ctx.Err()
 	}
 	if err != nil {
-		return err
+		return gorelease.Explain(ctx, "", err)
 	}
 	write := report.WriteText
 	switch {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/internal/gorelease"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 )
 
@@ -91,26 +92,10 @@ func BuildDir(args []string) (dir string, builds bool) {
 	return cmp.Or(dir, "."), g.builds()
 }
 
-// majorRelease returns a release such as go1.27 for a value of GOVERSION, or "" if it names none.
-// Distributions add words behind the release, and a development build has one before it.
-func majorRelease(goVersion string) string {
-	words := strings.Fields(goVersion)
-	if at := slices.IndexFunc(words, version.IsValid); at >= 0 {
-		return version.Lang(words[at])
-	}
-	return ""
-}
-
 // isTooOld reports whether GOVERSION names a release that cannot be traced.
 func isTooOld(goVersion string) bool {
-	release := majorRelease(goVersion)
+	release := gorelease.Major(goVersion)
 	return release != "" && version.Compare(release, instrument.Oldest) < 0
-}
-
-// isUntested reports whether GOVERSION names a release later than [LastTested], or none at all.
-func isUntested(goVersion string) bool {
-	release := majorRelease(goVersion)
-	return release == "" || version.Compare(release, LastTested) > 0
 }
 
 // quote makes a text one word of -toolexec or GOFLAGS. The go command knows no escapes there, and

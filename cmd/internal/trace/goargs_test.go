@@ -60,17 +60,6 @@ func TestReleasesOfDistributions(t *testing.T) {
 	}
 }
 
-func TestUntestedReleases(t *testing.T) {
-	for release, want := range map[string]bool{
-		LastTested + ".9": false, LastTested + "rc1": false, "go1.25.3 X:nodwarf5": false,
-		"go1.99rc1": true, "go1.99.0 (Red Hat 1.99.0-1.el9)": true, "devel +0123abc": true,
-	} {
-		if isUntested(release) != want {
-			t.Errorf("%s: want %v", release, want)
-		}
-	}
-}
-
 func TestBuildDir(t *testing.T) {
 	for args, want := range map[string]string{"test .": ". true", "-C a build": "a true", "run -C=b .": "b true", "-C c vet": "c false"} {
 		if dir, builds := BuildDir(strings.Fields(args)); fmt.Sprint(dir, " ", builds) != want {

@@ -19,10 +19,10 @@ func (s *screen) Show(status string) { s.WriteString(status) }
 func (s *screen) IsTerminal() bool   { return s.isTerminal }
 
 func TestProgress(t *testing.T) {
-	// b002 is compiled by the time of the dry run, which names it all the same.
+	// b002 is compiled by the time of the dry run, which names it all the same. b003 has the flags of Go 1.28.
 	const commands = `mkdir -p $WORK/b002/
 /bin/msgpath trace-toolexec /go/compile -o $WORK/b002/_pkg_.a -p bufio
-/bin/msgpath trace-toolexec /go/compile -o $WORK/b003/_pkg_.a -p net
+/bin/msgpath trace-toolexec /go/compile -o $WORK/export/b003.a -linkobj $WORK/b003/_go_.o -p net
 /go/buildid -w $WORK/b003/_pkg_.a
 "C:\\msgpath.exe" trace-toolexec "C:\\go\\compile.exe" -o "$WORK\\b004\\_pkg_.a" -p main
 /bin/msgpath trace-toolexec /go/link -o $WORK/b004/exe/a.out $WORK/b004/_pkg_.a

@@ -15,15 +15,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/msgpath/msgpath/cmd/internal/gorelease"
 	"github.com/msgpath/msgpath/internal/command"
 	"github.com/msgpath/msgpath/internal/evidence/event"
 	"github.com/msgpath/msgpath/internal/trace/instrument"
 	"github.com/msgpath/msgpath/verdict"
 )
-
-// LastTested is the latest release of Go whose instrumentation [Verify] trusts. It is a variable so
-// that tests can lower it.
-var LastTested = instrument.Newest
 
 //go:embed known.go.txt
 var knownProgram []byte
@@ -51,8 +48,8 @@ type UnverifiedError struct {
 }
 
 func (e *UnverifiedError) Error() string {
-	return fmt.Sprintf("msgpath was tested with releases up to %[1]s, and cannot trace correctly with %[2]s: "+
-		"upgrade msgpath, or set GOTOOLCHAIN=%[1]s.0. A program with known counts %[3]v", LastTested, e.Release, e.Cause)
+	return fmt.Sprintf("msgpath was tested with releases up to %s, and cannot trace correctly with %s: %s. A program with known counts %v",
+		gorelease.LastTested, e.Release, gorelease.Remedy(), e.Cause)
 }
 
 func (e *UnverifiedError) Unwrap() error { return e.Cause }
@@ -68,7 +65,7 @@ func Verify(ctx context.Context, o Options, dir string) error {
 	}
 	goos, setup, _ := strings.Cut(setup, "\n")
 	goarch, release, _ := strings.Cut(setup, "\n")
-	if !isUntested(release) || !instrument.CountsCopies(goos, goarch) {
+	if !gorelease.IsUntested(release) || !instrument.CountsCopies(goos, goarch) {
 		return nil
 	}
 	if goos != runtime.GOOS || goarch != runtime.GOARCH {

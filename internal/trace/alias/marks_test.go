@@ -3,6 +3,7 @@ package alias
 import (
 	"context"
 	"fmt"
+	"go/build"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -127,6 +128,9 @@ func TestOneBuildServesBoth(t *testing.T) {
 
 // A build ID begins with the key of the build cache.
 func TestStandardLibraryIsThatOfTracedBuilds(t *testing.T) {
+	if slices.Contains(build.Default.ReleaseTags, "go1.28") {
+		t.Skip("from Go 1.28 on, go list shows the build IDs of type information, which depend on the name of GOROOT")
+	}
 	needLinux(t)
 	c := changeIn(t, "quick")
 	compiledBy := func(program string, mode instrument.Mode, env, flags []string) string {

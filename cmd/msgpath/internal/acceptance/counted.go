@@ -2,9 +2,11 @@ package acceptance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/msgpath/msgpath/cmd/internal/gorelease"
 	"github.com/msgpath/msgpath/cmd/msgpath/internal/uncounted"
 	"github.com/msgpath/msgpath/internal/plural"
 )
@@ -27,7 +29,8 @@ func (c checkout) findUncounted(ctx context.Context) result {
 	}
 	report, err := uncounted.ExamineOnly(ctx, string(c), append(packages, harnessPackage))
 	if err != nil {
-		return notRun("%s", firstError(err.Error()))
+		first := errors.New(firstError(err.Error()))
+		return notRun("%v", gorelease.Explain(ctx, string(c), first))
 	}
 	var found []string
 	for _, f := range report.Findings {

@@ -1,0 +1,46 @@
+// Package gorelease recognises a release of Go that is newer than msgpath, and tells the user what to do about it.
+package gorelease
+
+import (
+	"context"
+	"fmt"
+	"go/version"
+	"slices"
+	"strings"
+
+	"github.com/msgpath/msgpath/internal/command"
+	"github.com/msgpath/msgpath/internal/trace/instrument"
+)
+
+// LastTested is the latest release of Go that msgpath was tested with. It is a variable so that tests can lower it.
+var LastTested = instrument.Newest
+
+// Major returns a release such as go1.27 for a value of GOVERSION, or "" if it names none.
+// Distributions add words behind the release, and a development build has one before it.
+func Major(goVersion string) string {
+	words := strings.Fields(goVersion)
+	if at := slices.IndexFunc(words, version.IsValid); at >= 0 {
+		return version.Lang(words[at])
+	}
+	return ""
+}
+
+// IsUntested reports whether GOVERSION names a release later than [LastTested], or none at all.
+func IsUntested(goVersion string) bool {
+	release := Major(goVersion)
+	return release == "" || version.Compare(release, LastTested) > 0
+}
+
+// Remedy is the advice for a failure that an untested release has caused.
+func Remedy() string { return "upgrade msgpath, or set GOTOOLCHAIN=" + LastTested + ".0" }
+
+// Explain adds the remedy to a failure to read packages, if an untested release builds them in dir.
+// The advice has a condition, because such a failure does not show whether the user's code is at fault.
+func Explain(ctx context.Context, dir string, failure error) error {
+	release, err := command.Text(ctx, dir, nil, "go", "env", "GOVERSION")
+	if err != nil || !IsUntested(release) {
+		return failure
+	}
+	return fmt.Errorf("%w; msgpath was tested with releases up to %s, so if this code builds with %s, %s",
+		failure, LastTested, release, Remedy())
+}
