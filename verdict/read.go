@@ -70,12 +70,13 @@ func ReadFilesFunc(readFile func(name string) ([]byte, error), names ...string) 
 //
 //   - the JSON of msgpath bench, including bench inbox and bench sustained
 //   - bench.csv and sites.csv
+//   - the Markdown report of msgpath bench all, by its CSV; one with an invalid run is an error
 //   - the CSV of the published baseline, and the output of its harness
 //   - lock files and traces
 //   - the output of any go test -bench
 //
-// An invalid run is no error, but has its reason in Run.Unusable. A run is invalid if it lost or duplicated a
-// message, appears twice or counted nothing, or if its test binary did not finish.
+// In the other formats an invalid run is no error, but has its reason in Run.Unusable. A run is invalid if it
+// lost or duplicated a message, appears twice or counted nothing, or if its test binary did not finish.
 func Read(text []byte) (r Record, err error) {
 	r, _, err = readSyntax(text)
 	return r, err
@@ -88,6 +89,7 @@ const (
 	syntaxJSON     syntax = "JSON"
 	syntaxDelivery syntax = "a result of bench inbox or sustained"
 	syntaxCSV      syntax = "CSV"
+	syntaxPage     syntax = "a Markdown report"
 	syntaxSites    syntax = "a table of call sites"
 	syntaxLock     syntax = "a lock file"
 	syntaxTrace    syntax = "a trace"
@@ -96,7 +98,7 @@ const (
 
 var readers = map[syntax]func(text []byte) (Record, error){
 	syntaxJSON: readJSON, syntaxDelivery: readDelivery, syntaxCSV: readCSV, syntaxSites: readSites,
-	syntaxLock: readLock, syntaxTrace: readTrace, syntaxBench: readBench,
+	syntaxLock: readLock, syntaxTrace: readTrace, syntaxBench: readBench, syntaxPage: readPage,
 }
 
 var convertedTrace = regexp.MustCompile(`^\x{feff}?` + analysis.Head + `[234]\r`)
@@ -154,10 +156,12 @@ func evidentSyntax(text []byte) syntax {
 		return syntaxDelivery
 	case text[0] == '{' && json.Valid(text):
 		return syntaxJSON
-	case !bytes.Contains(text, []byte(" ns/op")):
-		return cmp.Or(tableSyntax(string(text[:min(len(text), titleAndHeader)])), syntaxBench)
+	case bytes.Contains(text, []byte(" ns/op")):
+		return syntaxBench
+	case bytes.HasPrefix(text, []byte(pageTitle)) && isPage(text): // it may quote a failed test
+		return syntaxPage
 	}
-	return syntaxBench
+	return cmp.Or(tableSyntax(string(text[:min(len(text), titleAndHeader)])), syntaxBench)
 }
 
 // tableSyntax recognizes a table by its header, and returns "" if the text has none.
@@ -177,6 +181,8 @@ var testsPassed = regexp.MustCompile(`\bPASS\b|ok  \t|\[no test files\]`)
 func likelySyntax(text []byte) (syntax, error) {
 	first, _, _ := bytes.Cut(text, []byte("\n"))
 	switch table := tableSyntax(string(text)); {
+	case isPage(text):
+		return syntaxPage, nil
 	case table != "":
 		return table, nil
 	case testsPassed.Match(text):

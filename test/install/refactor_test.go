@@ -52,6 +52,7 @@ func testRefactor(t *testing.T, user shell) {
 			user.run(t, command)
 		}
 	}
+	user.run(t, "bin/msgpath diff docs/baseline.md out", "^(BETTER|SAME): ")
 	user.run(t, "git diff msgpath.lock", "^-"+savedWork)
 	user.run(t, "git status --porcelain", `\AM msgpath.lock(\n M relay/dispatch.go)?\z`)
 

@@ -12,8 +12,11 @@ import (
 
 const (
 	delimiters = ",;\t|"
-	fence      = "```" // ends a table that is quoted in Markdown
+	fence      = "```" // encloses a table that is quoted in Markdown
 )
+
+// ErrSeveralTables refuses a document, because reading one of its tables could hide a failure in another.
+var ErrSeveralTables = errors.New("the document has several tables: save the one to read as a file of its own")
 
 // Table is a header and the rows below it. All have the same number of cells.
 type Table struct {
@@ -84,17 +87,12 @@ func Read(text string, required []string) (*Table, error) {
 	if first == 0 {
 		return nil, fmt.Errorf("no header with the columns %s", strings.Join(required, ", "))
 	}
-	number := 0
-	for line := range strings.Lines(text[:offset]) {
-		number++
-		cells := strings.FieldsFunc(line, func(c rune) bool { return c == delimiter || c == '"' || c == '\n' })
-		if len(cells) >= len(required) {
-			return nil, fmt.Errorf("line %d: a row above the header on line %d: move the header to the top", number, first)
-		}
+	if row := rowAbove(text[:offset], delimiter, len(required)); row > 0 {
+		return nil, fmt.Errorf("line %d: a row above the header on line %d: move the header to the top", row, first)
 	}
 	body, after, _ := strings.Cut(text[offset:], "\n"+fence)
 	if HeaderLine(after, required) > 0 {
-		return nil, errors.New("the document has several tables: save the one to read as a file of its own")
+		return nil, ErrSeveralTables
 	}
 
 	// Blank lines replace the title, so that the reader's line numbers are those of the file.
@@ -121,6 +119,27 @@ func Read(text string, required []string) (*Table, error) {
 			return nil, fmt.Errorf("line %d: %w", line, err)
 		}
 	}
+}
+
+// rowAbove returns the number of the first line above a header that has the cells of a row, or 0. If the header
+// is in a fenced block, the text is a Markdown document, whose lines outside such blocks are prose.
+func rowAbove(above string, delimiter rune, width int) int {
+	isDocument := strings.Count("\n"+above, "\n"+fence)%2 == 1
+	number, inBlock := 0, false
+	for line := range strings.Lines(above) {
+		number++
+		if strings.HasPrefix(line, fence) {
+			inBlock = !inBlock
+		}
+		if isDocument && !inBlock {
+			continue
+		}
+		cells := strings.FieldsFunc(line, func(c rune) bool { return c == delimiter || c == '"' || c == '\n' })
+		if len(cells) >= width {
+			return number
+		}
+	}
+	return 0
 }
 
 func (t *Table) setHeader(header Row, required []string) error {

@@ -2,12 +2,10 @@ package acceptance
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -20,6 +18,7 @@ const (
 )
 
 // checkDocument compares a run with the baseline document in HEAD, or without a clone with the one on disk.
+// There a rise fails too, but the best outcome is NOT RUN: only a clone can show that the page is committed.
 func (c checkout) checkDocument(ctx context.Context, run *verdict.Record) verdict.Criterion {
 	const (
 		committed = "The baseline document is committed"
@@ -55,22 +54,11 @@ func (c checkout) compareWithDisk(run *verdict.Record) result {
 	return compareCounts(document+" on disk", text, run)
 }
 
-var csvBlock = regexp.MustCompile("(?ms)^```csv\r?\n(.*?)^```")
-
-// readDocument reads the last CSV block, which has every run and role.
-func readDocument(text []byte) (verdict.Record, error) {
-	blocks := csvBlock.FindAllSubmatch(text, -1)
-	if blocks == nil {
-		return verdict.Record{}, errors.New("no CSV block")
-	}
-	return verdict.Read(blocks[len(blocks)-1][1])
-}
-
 // compareCounts compares a run's decodes and hashes per message with the text of the named document. Unlike
 // bytes and times, they depend on neither the workload nor the machine. A lower count passes; macroCounts has
 // the lower bounds of the baseline path.
 func compareCounts(name string, text []byte, run *verdict.Record) result {
-	documented, err := readDocument(text)
+	documented, err := verdict.Read(text)
 	if err != nil {
 		return fail("%s: %v: %s", name, err, regenerate)
 	}

@@ -1,0 +1,59 @@
+package verdict
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/msgpath/msgpath/verdict/internal/sheet"
+)
+
+// Parts of the Markdown page that package report writes. Users commit such pages, so these patterns must
+// go on matching the pages of earlier releases.
+var (
+	pageSummary = regexp.MustCompile(`## Results\s+Runs of each `)
+	pageCaption = regexp.MustCompile(`<summary>Every valid run, by path and role</summary>`)
+	pageRuns    = regexp.MustCompile(pageCaption.String() + csvBlock)
+	pageExcerpt = regexp.MustCompile(`in the published format:` + csvBlock) // repeats three of the runs
+	pageInvalid = regexp.MustCompile(`Run \d+ of .+? is invalid: .*`)
+)
+
+const pageTitle = "# Message-path report"
+
+// csvBlock matches a fenced block, and captures its lines.
+const csvBlock = "\\s+```+csv *\n((?s:.*?)\n)```"
+
+// isPage also recognises a page that has lost one of its ends. Read as an ordinary document, it could pass
+// with some of its runs.
+func isPage(text []byte) bool { return pageSummary.Match(text) || pageCaption.Match(text) }
+
+// readPage reads the CSV block that has every valid run. It refuses a page whose summary names an invalid run,
+// because the block leaves those out.
+func readPage(text []byte) (Record, error) {
+	summaries := len(pageSummary.FindAll(text, 2))
+	if summaries > 1 {
+		return Record{}, errors.New("the document has several reports: save the one to read as a file of its own")
+	}
+	if at := pageInvalid.FindIndex(text); at != nil {
+		line := 1 + bytes.Count(text[:at[0]], []byte("\n"))
+		return Record{}, fmt.Errorf("line %d: the report's CSV omits an invalid run: measure again, or give its bench.json: %.200q", line, text[at[0]:at[1]])
+	}
+	if summaries == 0 {
+		return Record{}, errors.New("the report lacks its results, which name the invalid runs: give the whole page, or its bench.json")
+	}
+	at := pageRuns.FindSubmatchIndex(text)
+	if at == nil {
+		return Record{}, errors.New("the report has no CSV block with every run: give its bench.json")
+	}
+	before, block, after := text[:at[2]], text[at[2]:at[3]], text[at[3]:]
+	rest := slices.Concat(pageExcerpt.ReplaceAll(before, nil), after)
+	// Not tableSyntax, which would take the page's "decodes, hashes, id hashes" for the header of sites.csv.
+	if sheet.HeaderLine(string(rest), append(columnNames(publishedColumns), "node", "site")) > 0 {
+		return Record{}, sheet.ErrSeveralTables
+	}
+	// Blank lines replace the text above, so that errors have the line numbers of the page.
+	blank := bytes.Repeat([]byte("\n"), bytes.Count(before, []byte("\n")))
+	return readCSV(slices.Concat(blank, block))
+}
