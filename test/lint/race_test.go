@@ -19,6 +19,10 @@ func TestRaceCoversWhatNodeImports(t *testing.T) {
 	t.Parallel()
 	const imported = "IMPORTED=m/new m/deliverylog m/delivery m/delivery/metrics m/archive/postgres"
 	out, _, err := stub(t, "go", runsRace).run(t, "make race", imported, "MSGPATH_SLOW_TESTS=1", "MSGPATH_LONG_TESTS=1")
+	notice, out, _ := strings.Cut(out, "\n")
+	if !strings.Contains(notice, "takes minutes") {
+		t.Errorf("make race begins with %q, want a notice", notice)
+	}
 	if err != nil || strings.Count(out, "\n") != 1 {
 		t.Fatalf("error %v, want one pass:\n%s", err, out)
 	}
