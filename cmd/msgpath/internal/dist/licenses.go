@@ -75,9 +75,17 @@ func goLicenseDir(goroot string) string {
 	return filepath.Join(goroot, "src/vendor/golang.org/x/crypto")
 }
 
+// preamble has what the texts alone do not give: MPL-2.0 (section 3.2) asks for a way to the source, and the
+// licences of FreeType (section 2) and SVGo ask for a credit.
+const preamble = `The programs in this archive contain the following software. LICENSE has the terms of msgpath itself.
+Each module is unmodified, and "go mod download PATH@VERSION" fetches its source.
+The program msgpath is based in part on the work of the FreeType Team, under the FreeType License,
+and uses SVGo (https://github.com/ajstarks/svgo).
+`
+
 // joinLicenses puts the texts in a fixed order. Its error names each dependency that has no licence.
 func joinLicenses(dependencies map[string]dependency) ([]byte, error) {
-	joined := []byte("The programs in this archive contain the following software. LICENSE has the terms of msgpath itself.\n")
+	joined := []byte(preamble)
 	var failures []error
 	for _, name := range slices.Sorted(maps.Keys(dependencies)) {
 		d := dependencies[name]
