@@ -210,3 +210,12 @@ func TestDeliveryWaitsForALateCommit(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestMeshHasPlausibleCosts(t *testing.T) {
+	r := mustRun(t, smallMesh("zerocopy"))
+	for _, run := range r.Runs {
+		if cpu, bytes := r.Sample(run, verdict.CPUTime, 0), r.Sample(run, verdict.Allocated, 0); !(cpu > 0 && bytes < 1e9) {
+			t.Errorf("%s: %v s of CPU time and %v bytes per delivery", run.Name(), cpu, bytes)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/msgpath/msgpath/message/pb"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// expectReasons runs the arms of o, whose paths are the keys of want. A run must be invalid for a reason that
+// contains its value, or valid if that is "".
+func expectReasons(t *testing.T, o Options, want map[string]string) {
+	t.Helper()
+	r, err := Run(t.Context(), o)
+	if err != nil || len(r.Runs) != len(want) {
+		t.Fatalf("%d of %d runs, error %v", len(r.Runs), len(want), err)
+	}
+	for _, run := range r.Runs {
+		reason := want[run.Path]
+		if !strings.Contains(run.Unusable, reason) || reason == "" && run.Unusable != "" {
+			t.Errorf("%s: invalid because of %q, want %q", run.Path, run.Unusable, reason)
+		}
+	}
+}
+
+// scripted is a target with one node that delivers at once. Its zero value has no fault.
+type scripted struct {
+	fails      string                      // the call that returns an error, such as "Nodes 2"
+	deliveries map[int][]int               // what it delivers in place of a message
+	measured   verdict.Node                // added to the node's account after the warm-up
+	draining   func(context.Context) error // the work after the last delivery
+	closing    func(*scripted)
+
+	calls     map[string]int
+	out       chan Delivery
+	delivered int
+}
+
+func (s *scripted) call(method string) error {
+	s.calls[method]++
+	if fmt.Sprint(method, " ", s.calls[method]) == s.fails {
+		return errors.New(s.fails)
+	}
+	return nil
+}
+
+func (s *scripted) open(_ context.Context, messages int, _ []string) error {
+	s.calls, s.out = make(map[string]int), make(chan Delivery, 2*messages)
+	return s.call("open")
+}
+
+func (s *scripted) Publish(_ context.Context, i int) error {
+	numbers, isFaulty := s.deliveries[i]
+	if !isFaulty {
+		numbers = []int{i}
+	}
+	for _, number := range numbers {
+		s.out <- Delivery{Index: number, At: time.Now()}
+	}
+	s.delivered++
+	return s.call("Publish")
+}
+
+func (s *scripted) Nodes(context.Context) ([]Account, error) {
+	var n verdict.Node
+	if s.calls["Nodes"] > 0 {
+		n = s.measured
+	}
+	n.Name, n.Role = "N", verdict.RoleAll
+	n.Delivered += s.delivered
+	return []Account{{Node: n}}, s.call("Nodes")
+}
+
+func (s *scripted) drain(ctx context.Context) error {
+	if s.draining == nil {
+		return nil
+	}
+	return s.draining(ctx)
+}
+
+func (s *scripted) Close() error {
+	if s.closing != nil {
+		s.closing(s)
+	}
+	return s.call("Close")
+}
+
+func (s *scripted) Start(ctx context.Context, all []*pb.WakuMessage) error {
+	return startWhole(ctx, s, all)
+}
+
+func (s *scripted) load(*batch) error                   { return s.call("load") }
+func (s *scripted) keepsMessages() bool                 { return false }
+func (s *scripted) Delivered() <-chan Delivery          { return s.out }
+func (s *scripted) Flush(context.Context) error         { return s.call("Flush") }
+func (s *scripted) Losses() []string                    { return nil }
+func (s *scripted) Verify(context.Context) (int, error) { return 0, s.call("Verify") }
+
+// These are the checks of the harness. The measured messages are 0 to 9, and those of the warm-up 10 to 13.
+func TestEachStepCanInvalidateARun(t *testing.T) {
+	cases := map[string]struct {
+		target scripted
+		want   string
+	}{
+		"no-fault": {},
+		"start":    {scripted{fails: "open 1"}, "start: open 1"},
+
+		"warm-up-load":    {scripted{fails: "load 1"}, "warm-up: load 1"},
+		"warm-up-refused": {scripted{fails: "Publish 1"}, "warm-up: after 0 deliveries: message 10 was not accepted"},
+		"warm-up-lost":    {scripted{deliveries: map[int][]int{11: nil}}, "warm-up: after 1 deliveries: no delivery for 30s"},
+		"warm-up-twice":   {scripted{deliveries: map[int][]int{11: {11, 11}}}, "warm-up: after 2 deliveries: message 11 was delivered twice"},
+		"warm-up-late":    {scripted{deliveries: map[int][]int{13: {13, 13}}}, "message 13 was delivered and not published"},
+		"warm-up-account": {scripted{fails: "Nodes 1"}, "warm-up: Nodes 1"},
+		"warm-up-flush":   {scripted{fails: "Flush 1"}, "warm-up: Flush 1"},
+		"warm-up-unload":  {scripted{fails: "load 2"}, "warm-up: load 2"},
+
+		"load":           {scripted{fails: "load 3"}, "load 3"},
+		"refused":        {scripted{fails: "Publish 5"}, "message 0 was not accepted"},
+		"lost":           {scripted{deliveries: map[int][]int{3: nil}}, "first missing: 3"},
+		"twice":          {scripted{deliveries: map[int][]int{3: {3, 3}}}, "message 3 was delivered twice"},
+		"unpublished":    {scripted{deliveries: map[int][]int{3: {4}}}, "message 4 was delivered and not published"},
+		"publisher-hung": {scripted{draining: (&settling{published: 1}).drain}, "the publisher delivered 0 of its own 1"},
+		"copies-missing": {scripted{draining: (&meshTarget{published: 1}).drain}, "the nodes sent 0 copies of 1 messages"},
+		"flush":          {scripted{fails: "Flush 2"}, "Flush 2"},
+		"unload":         {scripted{fails: "load 4"}, "load 4"},
+
+		"account":      {scripted{fails: "Nodes 2"}, "Nodes 2"},
+		"dropped":      {scripted{measured: verdict.Node{Dropped: 1}}, "node N dropped 1"},
+		"rejected":     {scripted{measured: verdict.Node{Rejected: 1}}, "node N rejected 1"},
+		"too-few":      {scripted{measured: verdict.Node{Delivered: -1}}, "node N delivered 9 of 10"},
+		"too-many":     {scripted{measured: verdict.Node{Delivered: 1}}, "node N delivered 11 of 10"},
+		"verify":       {scripted{fails: "Verify 1"}, "Verify 1"},
+		"close":        {scripted{fails: "Close 1"}, "Close 1"},
+		"again":        {scripted{deliveries: map[int][]int{9: {9, 9}}}, "message 9 was delivered again after the run"},
+		"last-account": {scripted{fails: "Nodes 3"}, "Nodes 3"},
+		"not-stopped":  {scripted{closing: func(s *scripted) { s.delivered++ }}, "node N went on after the run"},
+	}
+	o, want := tiny(Micro, "zerocopy"), make(map[string]string)
+	for name, c := range cases {
+		want[name] = c.want
+		o.Arms = append(o.Arms, Arm{
+			Series: verdict.Series{Scenario: Micro, Path: name},
+			Target: func(NodeOptions) Target { return &c.target },
+		})
+	}
+	synctest.Test(t, func(t *testing.T) { expectReasons(t, o, want) })
+}

@@ -1,0 +1,201 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/archive"
+	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// tampered is a real target that is damaged just before it verifies a run.
+type tampered[T Target] struct {
+	Target
+	damage func(T)
+}
+
+func (t tampered[T]) Verify(ctx context.Context) (int, error) {
+	t.damage(t.Target.(T))
+	return t.Target.Verify(ctx)
+}
+
+// faults collects arms and the reasons why their runs are invalid.
+type faults struct {
+	options Options
+	want    map[string]string
+}
+
+func newFaults(o Options) *faults { return &faults{o, make(map[string]string)} }
+
+func (f *faults) add(name, reason string, target func(NodeOptions) Target) {
+	f.want[name] = reason
+	f.options.Arms = append(f.options.Arms, Arm{Series: verdict.Series{Scenario: f.options.Scenarios[0], Path: name}, Target: target})
+}
+
+func (f *faults) check(t *testing.T) { expectReasons(t, f.options, f.want) }
+
+// A misreading changes the rows that a backend returns. There is at least one.
+type misreading func([]archive.Row) ([]archive.Row, error)
+
+type misreadingBackend struct {
+	archive.Backend
+	change misreading
+}
+
+func (b misreadingBackend) Select(ctx context.Context, s archive.Selection) ([]archive.Row, error) {
+	rows, err := b.Backend.Select(ctx, s)
+	if err != nil || len(rows) == 0 {
+		return rows, err
+	}
+	return b.change(rows)
+}
+
+func (change misreading) micro(n NodeOptions) Target {
+	n.Path, n.Archive = relay.PathZerocopy, ""
+	n.Base.Backend = func(context.Context) (archive.Backend, error) {
+		return misreadingBackend{archive.NewMemory(), change}, nil
+	}
+	return NewMicro(n)
+}
+
+func TestFaultOfTheArchiveInvalidatesARun(t *testing.T) {
+	f := newFaults(tiny(Micro, "zerocopy"))
+	add := func(name, reason string, change misreading) { f.add(name, reason, change.micro) }
+	add("no-fault", "", func(rows []archive.Row) ([]archive.Row, error) { return rows, nil })
+	add("lost", "archive: 1 of 14 messages are missing", func(rows []archive.Row) ([]archive.Row, error) { return rows[1:], nil })
+	add("doubled", " twice", func(rows []archive.Row) ([]archive.Row, error) { return slices.Insert(rows, 0, rows[0]), nil })
+	add("added", "which was not published", func(rows []archive.Row) ([]archive.Row, error) {
+		return slices.Insert(rows, 0, archive.Row{}), nil
+	})
+	add("altered", ": altered", func(rows []archive.Row) ([]archive.Row, error) {
+		if m := rows[0].Message; m != nil {
+			rows[0].Message = proto.CloneOf(m)
+			rows[0].Message.Payload = bytes.ToUpper(m.GetPayload())
+		}
+		return rows, nil
+	})
+	add("unreadable-keys", "no keys", func([]archive.Row) ([]archive.Row, error) { return nil, errors.New("no keys") })
+	add("unreadable-row", "no payload", func(rows []archive.Row) ([]archive.Row, error) {
+		if len(rows) == 1 {
+			return nil, errors.New("no payload")
+		}
+		return rows, nil
+	})
+	f.check(t)
+}
+
+func emptySyncSet(r *running) {
+	for _, key := range slices.Collect(r.SyncSet().Keys()) {
+		r.SyncSet().Delete(key)
+	}
+}
+
+// unsynced is a node of a Waku network whose sync set never gets the messages. It does not wait for them.
+type unsynced struct{ *nodesTarget }
+
+func (u unsynced) Nodes(ctx context.Context) ([]Account, error) {
+	if _, err := u.nodesTarget.Nodes(ctx); err != nil {
+		return nil, err
+	}
+	emptySyncSet(u.receiver)
+	expired, cancel := context.WithTimeout(ctx, 0)
+	defer cancel()
+	return u.nodesTarget.Nodes(expired)
+}
+
+func TestFaultOfTheSyncSetInvalidatesARun(t *testing.T) {
+	f := newFaults(tiny(Micro, "zerocopy"))
+	f.options.Network = relay.NetworkWaku
+	f.add("lost", "sync set: 14 of 14 messages are missing", func(n NodeOptions) Target {
+		return tampered[*nodesTarget]{NewMicro(n), func(t *nodesTarget) { emptySyncSet(t.receiver) }}
+	})
+	f.add("late", "has 0 of 4 messages in its sync set", func(n NodeOptions) Target {
+		return unsynced{NewMicro(n).(*nodesTarget)}
+	})
+	f.check(t)
+}
+
+func TestFaultOfALightClientInvalidatesARun(t *testing.T) {
+	f := newFaults(tiny(Micro, "zerocopy"))
+	withLights := func(n NodeOptions) Target {
+		n.LightPeers = 2
+		return NewMicro(n)
+	}
+	add := func(name, reason string, damage func(*light)) {
+		f.add(name, reason, func(n NodeOptions) Target {
+			return tampered[*nodesTarget]{withLights(n), func(t *nodesTarget) { damage(t.lights[1]) }}
+		})
+	}
+	add("no-fault", "", func(*light) {})
+	add("too-few", "a light client was pushed 13 of 14", func(l *light) { l.pushed.Add(-1) })
+	add("too-many", "a light client was pushed 15 of 14", func(l *light) { l.pushed.Add(1) })
+	add("strange", "a strange push", func(l *light) { l.fail(errors.New("a strange push")) })
+	add("not-stopped", "cannot stop", func(l *light) {
+		stop := l.stop
+		l.stop = func() error { return errors.Join(stop(), errors.New("cannot stop")) }
+	})
+	f.add("altered", "message 3 was altered on its way to a light client", func(n NodeOptions) Target {
+		return faulty{withLights(n), func(t Target, ctx context.Context, i int) error {
+			t.(*nodesTarget).batch.Load().message(i).Meta = []byte("not in the encoded message")
+			return t.Publish(ctx, i)
+		}}
+	})
+	f.check(t)
+}
+
+func TestFaultOfAReferenceInvalidatesARun(t *testing.T) {
+	f := newFaults(tiny(Macro, "zerocopy"))
+	f.add("raw-altered", "gossip id of none that was published", func(n NodeOptions) Target {
+		return tampered[*gossipOnly]{NewRaw(n), func(g *gossipOnly) { g.ids.number("unknown") }}
+	})
+	add := func(name, reason, statement string) {
+		f.add(name, reason, func(n NodeOptions) Target {
+			return tampered[*byHand]{newByHand(n), func(b *byHand) {
+				if _, err := b.db.ExecContext(t.Context(), statement); err != nil {
+					t.Error(err)
+				}
+			}}
+		})
+	}
+	add("lost", "database: 1 of 14 messages are missing", "DELETE FROM messages WHERE rowid = 1")
+	add("altered", "a row is of no message of the run", "UPDATE messages SET payload = x'00' WHERE rowid = 1")
+	add("misfiled", "under another hash", "UPDATE messages SET id = x'00' WHERE rowid = 1")
+	f.check(t)
+}
+
+// lossyMember has lost a copy, although all messages have arrived.
+type lossyMember struct{ member }
+
+func (lossyMember) losses() []string { return []string{"a copy was lost"} }
+
+func TestFaultInAMeshInvalidatesARun(t *testing.T) {
+	o, want := smallMesh("zerocopy"), make(map[string]string)
+	o.Nodes, o.Degree = 3, 2
+	add := func(name, reason string, arm Arm, wrap func(Target) Target) {
+		build := arm.mesh
+		arm.Path = name
+		arm.mesh = func(o Options, n NodeOptions) Target { return wrap(build(o, n)) }
+		o.Arms = append(o.Arms, arm)
+		want[name] = reason
+	}
+	nodes, raw := smallMesh("zerocopy").arms()[0], smallMesh(PathRaw).arms()[0]
+	add("sync-set", "sync set: 14 of 14 messages are missing", nodes, func(t Target) Target {
+		return tampered[*meshTarget]{t, func(m *meshTarget) { emptySyncSet(m.members[2].(*nodeMember).running) }}
+	})
+	add("copy", "a copy was lost", nodes, func(t Target) Target {
+		return tampered[*meshTarget]{t, func(m *meshTarget) { m.members[2] = lossyMember{m.members[2]} }}
+	})
+	add("raw-altered", "gossip id of none", raw, func(t Target) Target {
+		return tampered[*meshTarget]{t, func(m *meshTarget) { m.members[2].(*rawMember).ids.number("unknown") }}
+	})
+	add("one-copy-altered", "gossip id of none", oneCopyArm(""), func(t Target) Target {
+		return tampered[*oneCopy]{t, func(c *oneCopy) { c.ids.number("unknown") }}
+	})
+	expectReasons(t, o, want)
+}
