@@ -137,3 +137,46 @@ func TestUnknownFieldOfTraced(t *testing.T) {
 		t.Errorf("got %v, want %s", err, want)
 	}
 }
+
+// A limit with traced is judged by that alone, so another bound beside it would be ignored.
+func TestTracedStandsAlone(t *testing.T) {
+	const limit = "limits: [{metric: copies/msg, traced: {count: 2, steady: 2, bytes: 8000, size: 4000}"
+	for _, bound := range []string{"", ", min: 1", ", max: 1", ", equal: 1", ", change: 0%"} {
+		if _, err := Parse("budget.yaml", []byte(limit+bound+"}]")); (err == nil) != (bound == "") {
+			t.Errorf("with %q: error %v", bound, err)
+		}
+	}
+}
+
+func TestMalformedTracedIsRefused(t *testing.T) {
+	for _, limit := range []string{
+		"metric: copies/msg, traced: {count: 2, steady: 2, bytes: 8000}",
+		"metric: copies/msg, traced: {count: 2, steady: 2, bytes: 8000, size: -1}",
+		"metric: copies/msg, traced: {count: 2, steady: 5%, bytes: 8000, size: 4000}",
+		"metric: [copies/msg, time/msg], traced: {count: 2, steady: 2, bytes: 8000, size: 4000}",
+		"metric: time/msg, traced: {count: 2, steady: 2, bytes: 8000, size: 4000}",
+	} {
+		if _, err := Parse("budget.yaml", []byte("limits: [{"+limit+"}]")); err == nil || !strings.Contains(err.Error(), "traced needs") {
+			t.Errorf("%s: error %v", limit, err)
+		}
+	}
+}
+
+// A figure that the first budget leaves out cannot fail a later trace.
+func TestInitKeepsEveryFigureOfATrace(t *testing.T) {
+	for want, edit := range map[string]func(*verdict.Record){
+		"{count: 1, steady: 1, bytes: 2000, size: 2000}":         func(*verdict.Record) {},
+		"{count: 0, steady: 0, bytes: 0, size: 2000, stacks: 0}": func(*verdict.Record) {}, // copies
+		"{count: 1, steady: 0, bytes: 2000, size: 2000}":         func(r *verdict.Record) { r.Facts[0].Steady = 0 },
+		"bytes: 2000, size: 2000, from: declared}":               func(r *verdict.Record) { r.Runs[0].SizeFrom = verdict.SizeDeclared },
+		"bytes: 2000, size: 2000, from: copies, stacks: 0}":      func(r *verdict.Record) { r.Runs[0].SizeFrom = verdict.SizeFromCopies },
+		"size: 2000, handwritten: 1}":                            func(r *verdict.Record) { r.Facts[0].HandWritten = 1 },
+		"size: 2000, delegated: 1}":                              func(r *verdict.Record) { r.Facts[0].Delegated = 1 },
+	} {
+		run := traceWith("")
+		edit(&run)
+		if first, err := Init(run); err != nil || !strings.Contains(string(first), want) {
+			t.Errorf("error %v, want %s in:\n%s", err, want, first)
+		}
+	}
+}
