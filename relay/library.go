@@ -33,12 +33,23 @@ import (
 //  5. Outcomes. Each copy of RecvRPC reaches the validator, DuplicateMessage or RejectMessage. One that does not
 //     is counted as DropLeft when its topic is left; many would slow the peers' streams.
 //  6. Backoffs (backoff.go). gossipsub heeds a PRUNE that the inspector adds to an RPC. Otherwise Waku's peers
-//     penalise a restart. It does not see a GRAFT that the inspector removes.
+//     penalise a restart. It does not see a GRAFT that the inspector removes. It waits two heartbeats beyond a
+//     backoff before it grafts, so a backoff may be rounded down.
 //  7. Meshes (mesh.go). A tracer may call the router's OnClosedOutboundStream, to take a peer out of them.
 //  8. Order (topic.route). Each accepted message passes the subscription's filter once, in the turn of the event
 //     loop in which it is then sent. Otherwise Publish would count it as under way for ever.
 //  9. Trees (forest.go). gossipsub checks a message's seqno after RecvRPC, and never after validation. Trees
 //     also publish from the filter with every version.
+//
+// This package also assumes these habits of peers. nwakupeer_test.go has a peer with those of nwaku v0.38.1.
+//
+//   - Any peer that replaces its stream or restarts may take this node out of its meshes, without a PRUNE. With four
+//     other peers in a mesh it grafts nobody, so a GRAFT that is left out or dropped is never made up for.
+//   - nwaku resets a stream that has been idle for 5 to 10 minutes. When it replaces its own, it begins a backoff
+//     of a minute, again without a PRUNE (lategrafts.go).
+//   - nwaku penalises each GRAFT during a backoff, and keeps a peer with a negative score outside its meshes.
+//   - nwaku grafts once, at its first heartbeat after a backoff (backoffs.remind).
+//   - nwaku requests about ten announced messages a second, so gossip is no substitute for a place in the mesh.
 const (
 	libraryPath   = "github.com/libp2p/go-libp2p-pubsub"
 	testedLibrary = "v0.20.0"

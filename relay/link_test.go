@@ -112,7 +112,7 @@ func TestGreetingFollowsAdmission(t *testing.T) {
 		other := p2ptest.Host(t)
 		h := peerio.New(p2ptest.Host(t), peerio.Options{
 			WriteLimit: 1 << 20, QueueMessages: 1000, QueueBytes: 1 << 20, MaxWait: time.Minute, MaxStall: time.Minute,
-			Greeting: func(peer.ID, time.Time) *pubsubpb.RPC {
+			Greeting: func(peer.ID, peerio.Occasion) *pubsubpb.RPC {
 				return &pubsubpb.RPC{Subscriptions: []*pubsubpb.RPC_SubOpts{{Topicid: new(topicA)}}}
 			},
 		})

@@ -32,14 +32,22 @@ type Options struct {
 
 	// Accept is called for each stream from a peer, and may refuse it.
 	Accept func(network.Conn) (r Reader, ok bool)
-	// Greeting returns what a peer must know of this node, with the messages from a time on. It begins
-	// each stream, and so makes up for the control that was lost with an earlier one.
-	Greeting func(to peer.ID, since time.Time) *pb.RPC
+	// Greeting returns what a peer must know of this node. It begins each stream, and so makes up for the
+	// control that was lost with an earlier one. It also answers each stream of the peer.
+	Greeting func(to peer.ID, o Occasion) *pb.RPC
 	// Count is told of each step of a copy. It must not block or call the Host.
 	Count func(to peer.ID, m *pb.Message, s Step)
 
 	Logger *slog.Logger
 }
+
+// An Occasion says what a peer that is greeted may have missed.
+type Occasion struct {
+	Since   time.Time // the messages from this time on are to be announced; never zero
+	NewConn bool      // the greeting is the first on a new connection, so the peer may have restarted
+}
+
+func (o Occasion) isDue() bool { return !o.Since.IsZero() }
 
 // A Step is what has happened to the copy of a message for one peer. A copy is Refused, or it is Queued
 // and later takes one of the other steps.

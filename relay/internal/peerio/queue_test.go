@@ -39,7 +39,7 @@ func newTestQueue() *testQueue {
 		WriteLimit: 1 << 20, QueueMessages: 10_000, QueueBytes: 100 << 20, MaxWait: maxWait, Promise: 2 * time.Second,
 		Logger: slog.New(slog.DiscardHandler),
 		Count:  func(_ peer.ID, _ *pb.Message, s Step) { q.steps[s].Add(1) },
-		Greeting: func(peer.ID, time.Time) *pb.RPC {
+		Greeting: func(peer.ID, Occasion) *pb.RPC {
 			return &pb.RPC{Subscriptions: []*pb.RPC_SubOpts{{Topicid: proto.String("greeting")}}}
 		},
 	}, "peer")
@@ -114,7 +114,7 @@ func TestControlOvertakes(t *testing.T) {
 		q.send(0, 3, 20_000)
 		synctest.Wait()
 		q.push(graft())
-		q.greet(time.Now())
+		q.greet(Occasion{Since: time.Now()})
 		var got []string
 		for range 5 {
 			kind, _, _ := strings.Cut(statements(peer.next())[0], " ")
@@ -226,7 +226,7 @@ func TestWriteFails(t *testing.T) {
 		}
 		q.send(0, 3, 20_000)
 		fail(q.onPipe(t))
-		q.greet(time.Now())
+		q.greet(Occasion{Since: time.Now()})
 		second := q.onPipe(t)
 		if greeting, again := second.next(), second.next(); len(greeting.GetSubscriptions()) != 1 || number(again) != 0 {
 			t.Errorf("the second stream begins with %v and message %d", greeting, number(again))

@@ -32,8 +32,8 @@ const (
 
 // A batch is what the writer takes from its queue at once.
 type batch struct {
-	greeting time.Time // as in queue
-	rpcs     []byte    // control
+	greeting Occasion // as in queue
+	rpcs     []byte   // control
 	paced    bool
 	piece    int // most bytes of one write
 }
@@ -75,8 +75,8 @@ func (q *queue) take() (b batch, found, finished bool) {
 		q.rate.age(now)
 		b.piece = int(max(q.rate.bytes, leastPieceRate) * buffered.Seconds() / bufferWrites)
 	}
-	if !q.greeting.IsZero() {
-		b.greeting, q.greeting, q.writing = q.greeting, time.Time{}, true
+	if q.greeting.isDue() {
+		b.greeting, q.greeting, q.writing = q.greeting, Occasion{}, true
 		return b, true, false
 	}
 	b.rpcs = q.takeControl(now)
@@ -133,7 +133,7 @@ func messageSize(e entry) int { return len(Data(e.Message)) + len(e.GetTopic()) 
 // write writes a batch. The writer may read q.flight without the lock: nobody else changes it.
 func (q *queue) write(ctx context.Context, w io.Writer, b batch) error {
 	switch {
-	case !b.greeting.IsZero():
+	case b.greeting.isDue():
 		rpc := q.opts.Greeting(q.peer, b.greeting)
 		b.rpcs = encodeControl(rpc.GetSubscriptions(), rpc.GetControl(), q.opts.WriteLimit)
 	case len(q.flight) > 0:
@@ -170,7 +170,7 @@ func (q *queue) land(b batch, written bool) {
 	now := time.Now()
 	q.writing = false
 	switch {
-	case len(q.flight) == 0, !b.greeting.IsZero():
+	case len(q.flight) == 0, b.greeting.isDue():
 		return
 	case written:
 		q.rate.add(now, Load{Messages: len(q.flight)})

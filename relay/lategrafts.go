@@ -1,0 +1,73 @@
+package relay
+
+import (
+	"sync"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// lateGrafts postpones the GRAFTs of a greeting on an old connection, in a network with scores.
+//
+// A peer that replaces its stream takes this node out of its meshes without a PRUNE, and may never graft it
+// again. So the GRAFTs must be repeated. But nwaku also begins a backoff then, and would penalise each of them.
+type lateGrafts struct {
+	send func(peer.ID) // called without the lock
+
+	mu     sync.Mutex
+	timers map[peer.ID]*time.Timer // nil after stop
+}
+
+func newLateGrafts(send func(peer.ID)) *lateGrafts {
+	return &lateGrafts{send: send, timers: make(map[peer.ID]*time.Timer)}
+}
+
+// postpone has a peer's GRAFTs sent once, one backoff after the last call for that peer.
+func (g *lateGrafts) postpone(p peer.ID) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.timers == nil {
+		return
+	}
+	if earlier := g.timers[p]; earlier != nil {
+		earlier.Stop()
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(pubsub.GossipSubPruneBackoff, func() {
+		g.mu.Lock()
+		isDue := g.timers[p] == timer // Stop may have come too late
+		if isDue {
+			delete(g.timers, p)
+		}
+		g.mu.Unlock()
+		if isDue {
+			g.send(p)
+		}
+	})
+	g.timers[p] = timer
+}
+
+// stop ends all timers, and lets no other begin.
+func (g *lateGrafts) stop() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, timer := range g.timers {
+		timer.Stop()
+	}
+	g.timers = nil
+}
+
+// repeatGrafts sends a peer a GRAFT for each mesh that it is in now.
+func (r *Relay) repeatGrafts(p peer.ID) {
+	control := new(pubsubpb.ControlMessage)
+	for _, t := range r.joinedAll() {
+		if t.mesh.contains(p) {
+			control.Graft = append(control.Graft, &pubsubpb.ControlGraft{TopicID: &t.name})
+		}
+	}
+	if control.Graft != nil {
+		r.streams.Send(p, &pubsubpb.RPC{Control: control})
+	}
+}
