@@ -23,6 +23,7 @@ import (
 	"github.com/msgpath/msgpath/counters"
 	"github.com/msgpath/msgpath/message/pb"
 	"github.com/msgpath/msgpath/node"
+	"github.com/msgpath/msgpath/relay"
 )
 
 // byHand is a relay as people would write it instead of this project: go-libp2p-pubsub
@@ -87,7 +88,6 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 		return fmt.Errorf("bench: prepare database of the reference relay: %w", err)
 	}
 	t.sent = make(map[[sha256.Size]byte]bool, messages)
-	const queue = 1024
 	return t.start(ctx, messages, bare.Options{
 		Topic: PubsubTopic,
 		Host: func() []libp2p.Option {
@@ -95,7 +95,9 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 		},
 		Gossip: func(counters.Set) []pubsub.Option {
 			return []pubsub.Option{
-				pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign), pubsub.WithNoAuthor(), pubsub.WithPeerOutboundQueueSize(queue),
+				pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign), pubsub.WithNoAuthor(),
+				pubsub.WithPeerOutboundQueueSize(pairQueue),
+				pubsub.WithValidateQueueSize(relay.DefaultSubscription), // the largest window
 				pubsub.WithMessageIdFn(func(m *pubsubpb.Message) string {
 					sum := sha256.Sum256(m.GetData())
 					return string(sum[:])
@@ -107,7 +109,7 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 			var m pb.WakuMessage
 			return proto.Unmarshal(received.Data, &m) == nil && m.GetContentTopic() != "" && len(m.GetMeta()) <= maxMeta
 		},
-		Subscription: queue,
+		Subscription: relay.DefaultSubscription,
 	}, func(ctx context.Context, received *pubsub.Message) {
 		if err := t.handle(ctx, received); err != nil {
 			t.failed.CompareAndSwap(nil, &err)

@@ -1,0 +1,22 @@
+package bench
+
+import (
+	"testing"
+
+	"github.com/msgpath/msgpath/relay"
+	"github.com/msgpath/msgpath/verdict"
+)
+
+// The link's delay keeps most of the window in the publisher's queue, each message with its IDONTWANT.
+func TestBareGossipsubHoldsTheLargestWindow(t *testing.T) {
+	o := tiny(Macro, PathRaw)
+	o.Window, o.Messages = relay.DefaultSubscription, relay.DefaultSubscription
+	o.Link, o.Profile = "10ms", Profile{Sizes: []int{2000}, Mix: []int{100}}
+	o.Arms = []Arm{
+		{Series: verdict.Series{Scenario: Macro, Path: PathRaw}, Target: NewRaw},
+		{Series: verdict.Series{Scenario: Macro, Path: "by-hand"}, Target: func(n NodeOptions) Target {
+			return &byHand{options: n, gossipPair: gossipPair{wires: n.wires}}
+		}},
+	}
+	expectReasons(t, o, map[string]string{PathRaw: "", "by-hand": ""})
+}
