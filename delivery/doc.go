@@ -40,6 +40,11 @@
 // rolled back and runs again, as packages sqlite and postgres describe. Handlers then run one at a time for 5 s,
 // or for a minute if the database has not confirmed the cycle. Stats.Repeated counts all such repeats.
 //
+// On PostgreSQL with pgx the rollback takes at least 1 s, and that time doubles with each one. With SQLite, other
+// drivers or a server that does not answer, it comes when the full pool has returned no connection for 5 s, and at
+// most three times in a row. Writers with deadlines keep returning connections, and so hide the cycle until
+// Options.Timeout fails the attempt.
+//
 // # When a handler fails
 //
 // Its writes are rolled back, and it is retried with exponential backoff, up to Options.Attempts

@@ -43,6 +43,9 @@
 //   - If the server has restarted, the node deletes after 5 s, and at least 30 s after the server's
 //     start.
 //
+// If a node that had vanished reconnects, both nodes keep storing, neither deletes until one is stopped, and the
+// later one is not ready. Messages that were deleted while it was cut off are gone.
+//
 // To change the hash of an empty archive, stop its nodes and run DELETE FROM messages_settings.
 //
 // The table messages_size has the size of the archive, in 16 rows: archive.SizeOf of each message. In an archive

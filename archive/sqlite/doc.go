@@ -16,7 +16,8 @@
 // of 256 MiB in the folder FILE.payloads (package segments), so that each is written once,
 // and not into the log and then into the file. Copy or move both together: a file without
 // its folder is refused. A file written by a newer release is refused too. FILE.lock
-// names the process that has the file for itself, and may be left behind.
+// names the process that has the file for itself, and may be left behind. In a working directory behind a
+// symbolic link, name FILE without "..".
 //
 // If FILE is missing or empty, Open begins a new archive. It first moves the payloads and the log of the
 // former one into a new folder FILE.replaced-N, and logs a warning. Nothing deletes that folder, and no retention

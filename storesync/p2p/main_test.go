@@ -316,7 +316,7 @@ func wide() terms {
 	return t
 }
 
-// stored returns the answerer's side of Negentropy over the items of a shelf.
+// responder returns the answerer's side of Negentropy over the items of a shelf.
 func (s *shelf) responder(t testing.TB) *negentropy.Responder {
 	t.Helper()
 	set, err := s.snapshot(0, time.Now().UnixNano())

@@ -73,4 +73,6 @@
 // A write to a view does not reach its origin, a raw system call on a view or an ended loan may return
 // EFAULT, pools drop lent objects but keep others across collections, added calls prevent inlining, and go:embed
 // reads the rewritten text of a Go file. A test that depends on one of these fails under the check.
+//
+// Watching can itself fail a test that demands zero allocations.
 package alias

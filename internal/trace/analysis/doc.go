@@ -26,4 +26,6 @@
 // A repeat is the same work on identical whole input, including keys and prefixes, in the same
 // goroutine or on the same memory. It must affect a tenth of the messages. A goroutine outside the
 // --per function or the benchmark's loop is taken to work on the latest message.
+//
+// Work that is repeated on a copy in another goroutine is no finding, because it could be another node's.
 package analysis

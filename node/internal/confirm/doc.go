@@ -8,4 +8,6 @@
 // Store sync cannot do this job: it leaves out the newest messages and limits its sessions, which would
 // throttle a bounded outbox. Only a node that syncs serves the protocol, because a consumer must be
 // able to fetch what was confirmed.
+//
+// A message stamped more than a minute ahead is confirmed only when its time has come.
 package confirm
