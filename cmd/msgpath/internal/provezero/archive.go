@@ -85,9 +85,7 @@ func readArchive(path string) (o object, err error) {
 		if kind != kindText && kind != kindTextFIPS {
 			continue
 		}
-		if _, twice := o.functions[name]; twice {
-			return o, errFormat
-		}
+		name = unusedName(o.functions, name)
 		data := file[block(blockData):]
 		code := hex.EncodeToString(data[word(block(blockDataIndex)+4*i):word(block(blockDataIndex)+4*i+4)])
 		if strings.HasSuffix(name, ".init") && (code == "c3" || strings.TrimRight(code, "0") == "c0035fd6") {

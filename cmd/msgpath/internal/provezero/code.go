@@ -22,6 +22,18 @@ type object struct {
 	initTask  string // size of the list of init functions, "" for none
 }
 
+// unusedName numbers functions that share a name, so that each is compared with its counterpart. In Go 1.28,
+// all copies of a function literal that inlining makes have the literal's name.
+func unusedName(functions map[string][]instruction, name string) string {
+	numbered := name
+	for n := 2; ; n++ {
+		if _, isTaken := functions[numbered]; !isTaken {
+			return numbered
+		}
+		numbered = fmt.Sprintf("%s.#%d", name, n)
+	}
+}
+
 var initTaskLine = regexp.MustCompile(`(?m)^\s*[0-9a-f]+\s+(\d+)\s+D\s+.*\.\.inittask$`)
 
 // objects compiles pkgs, import paths, in each build, and returns the objects of each by import
@@ -93,10 +105,7 @@ func parseObjdump(out string) (map[string][]instruction, error) {
 	for line := range strings.Lines(out) {
 		line = strings.TrimSuffix(line, "\n")
 		if m := textLine.FindStringSubmatch(line); m != nil {
-			name = m[1]
-			if _, twice := functions[name]; twice {
-				return nil, fmt.Errorf("function %s occurs twice", name)
-			}
+			name = unusedName(functions, m[1])
 			functions[name] = nil
 			continue
 		}

@@ -40,7 +40,7 @@ func TestParseObjdump(t *testing.T) {
 }
 
 func TestParseObjdumpRefuses(t *testing.T) {
-	for _, text := range []string{"what is this\n", "TEXT f(SB) f.go\n\nTEXT f(SB) f.go\n"} {
+	for _, text := range []string{"what is this\n", "TEXT f(SB) f.go\nno instruction\n"} {
 		if _, err := parseObjdump(text); err == nil {
 			t.Errorf("parseObjdump(%q) succeeds", text)
 		}
@@ -84,6 +84,33 @@ func TestContains(t *testing.T) {
 	for function, want := range map[string]bool{"p.f": true, "p.(*T).g": true, "p.h": true, "p.g": false, "p.": false, "p.ff": false} {
 		if got := contains(symbols, function); got != want {
 			t.Errorf("contains(%q) = %v", function, got)
+		}
+	}
+}
+
+func TestFunctionsWithOneNameAreAllCompared(t *testing.T) {
+	parse := func(codes ...string) object {
+		var text string
+		for _, code := range codes {
+			text += "TEXT p.F.func1(SB) p.go\n  p.go:1\t\t0x10\t\t" + code + "\t\tNOP\n"
+		}
+		functions, err := parseObjdump(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return object{functions: functions}
+	}
+	for name, c := range map[string]struct {
+		real        object
+		differences int
+	}{
+		"the same":          {parse("90", "91"), 0},
+		"the first differs": {parse("92", "91"), 1},
+		"the last differs":  {parse("90", "92"), 1},
+		"one more":          {parse("90", "91", "91"), 1},
+	} {
+		if got := compare(c.real, parse("90", "91")).lines(); len(got) != c.differences {
+			t.Errorf("%s: differences %q, want %d", name, got, c.differences)
 		}
 	}
 }
