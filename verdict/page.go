@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 
 	"github.com/msgpath/msgpath/verdict/internal/sheet"
 )
@@ -22,8 +21,8 @@ var (
 
 const pageTitle = "# Message-path report"
 
-// csvBlock matches a fenced block, and captures its lines.
-const csvBlock = "\\s+```+csv *\n((?s:.*?)\n)```"
+// csvBlock matches a fenced block.
+const csvBlock = "\\s+```+csv *\n(?s:.*?)\n```"
 
 // isPage also recognises a page that has lost one of its ends. Read as an ordinary document, it could pass
 // with some of its runs.
@@ -43,17 +42,18 @@ func readPage(text []byte) (Record, error) {
 	if summaries == 0 {
 		return Record{}, errors.New("the report lacks its results, which name the invalid runs: give the whole page, or its bench.json")
 	}
-	at := pageRuns.FindSubmatchIndex(text)
-	if at == nil {
-		return Record{}, errors.New("the report has no CSV block with every run: give its bench.json")
+	// Blank lines replace the excerpt, so that errors have the line numbers of the page.
+	text = pageExcerpt.ReplaceAllFunc(text, func(excerpt []byte) []byte {
+		return bytes.Repeat([]byte("\n"), bytes.Count(excerpt, []byte("\n")))
+	})
+	block := pageRuns.FindIndex(text)
+	if block == nil {
+		return Record{}, errors.New("the report has no CSV block with every run: give the result that it was made from")
 	}
-	before, block, after := text[:at[2]], text[at[2]:at[3]], text[at[3]:]
-	rest := slices.Concat(pageExcerpt.ReplaceAll(before, nil), after)
+	rest := string(text[:block[0]]) + string(text[block[1]:])
 	// Not tableSyntax, which would take the page's "decodes, hashes, id hashes" for the header of sites.csv.
-	if sheet.HeaderLine(string(rest), append(columnNames(publishedColumns), "node", "site")) > 0 {
+	if sheet.HeaderLine(rest, append(columnNames(publishedColumns), "node", "site")) > 0 {
 		return Record{}, sheet.ErrSeveralTables
 	}
-	// Blank lines replace the text above, so that errors have the line numbers of the page.
-	blank := bytes.Repeat([]byte("\n"), bytes.Count(before, []byte("\n")))
-	return readCSV(slices.Concat(blank, block))
+	return readCSV(text)
 }

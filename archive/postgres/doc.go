@@ -60,7 +60,8 @@
 // because each connection has settings, and migrations and claims hold advisory locks. PgBouncer needs no
 // further configuration. There is no Run: pgx has a goroutine for each of the three
 // pools, from Open to Close, and Join adds a connection and a goroutine. Close waits for the calls
-// at work, except for inserts that wait for the server: these give up.
+// at work, except for inserts that wait for the server: these give up. A node opens one more connection while it
+// counts its rows at the start.
 //
 // # Costs
 //

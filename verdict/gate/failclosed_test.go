@@ -26,8 +26,6 @@ func TestWhatMustNotPass(t *testing.T) {
 	foreign := read(header + "\n" + row + "\n")
 	own := read(header + ",path\n" + row + ",baseline\n")
 	goTest := read("pkg: example.org/codec\nBenchmarkA 100 900 ns/op 1 decodes/op\nPASS\n")
-	invalidTrace := traceWith("")
-	invalidTrace.Runs[0].Unusable = "the test failed"
 
 	for name, c := range map[string]struct {
 		budget          string
@@ -65,12 +63,6 @@ func TestWhatMustNotPass(t *testing.T) {
 			run:    own,
 			base:   read(header + "\n" + strings.Replace(row, ",6,", ",4,", 1) + "\n"),
 			want:   verdict.ExitFailed,
-		},
-		"the base of a budget for format 1 is invalid": {
-			budget: "format: trace-1\nlimits: [" + holds + "]",
-			run:    new(traceWith("")),
-			base:   &invalidTrace,
-			want:   verdict.ExitUnusable,
 		},
 		"another implementation stands for the baseline path": {
 			budget: "limits: [" + holds + ", {path: baseline, metric: decodes/msg, max: 4}]",

@@ -56,6 +56,7 @@ func TestMarkdownThatCouldHideAFailureIsRefused(t *testing.T) {
 		"a table below":          {page + table, "several tables"},
 		"a table above":          {table + page, "several tables"},
 		"a table within":         {strings.Replace(page, "## CSV", table+"## CSV", 1), "several tables"},
+		"a row above":            {strings.Split(csvOf(t, whole), "\n")[1] + "\n" + page, "a row above the header"},
 		"no block":               {micro, "no CSV block"},
 		"cut between the blocks": {page[:strings.LastIndex(page, "<details>")], "no CSV block"},
 		"cut within the block":   {page[:strings.LastIndex(page, "macro_run2")], "no CSV block"},

@@ -87,7 +87,8 @@ func Read(text string, required []string) (*Table, error) {
 	if first == 0 {
 		return nil, fmt.Errorf("no header with the columns %s", strings.Join(required, ", "))
 	}
-	if row := rowAbove(text[:offset], delimiter, len(required)); row > 0 {
+	header, _, _ := strings.Cut(text[offset:], "\n")
+	if row := rowAbove(text[:offset], header, delimiter, len(required)); row > 0 {
 		return nil, fmt.Errorf("line %d: a row above the header on line %d: move the header to the top", row, first)
 	}
 	body, after, _ := strings.Cut(text[offset:], "\n"+fence)
@@ -122,8 +123,8 @@ func Read(text string, required []string) (*Table, error) {
 }
 
 // rowAbove returns the number of the first line above a header that has the cells of a row, or 0. If the header
-// is in a fenced block, the text is a Markdown document, whose lines outside such blocks are prose.
-func rowAbove(above string, delimiter rune, width int) int {
+// is in a fenced block, the text is a Markdown document, which may have prose outside such blocks.
+func rowAbove(above, header string, delimiter rune, width int) int {
 	isDocument := strings.Count("\n"+above, "\n"+fence)%2 == 1
 	number, inBlock := 0, false
 	for line := range strings.Lines(above) {
@@ -131,7 +132,7 @@ func rowAbove(above string, delimiter rune, width int) int {
 		if strings.HasPrefix(line, fence) {
 			inBlock = !inBlock
 		}
-		if isDocument && !inBlock {
+		if isDocument && !inBlock && isProse(line, header, delimiter) {
 			continue
 		}
 		cells := strings.FieldsFunc(line, func(c rune) bool { return c == delimiter || c == '"' || c == '\n' })
@@ -140,6 +141,15 @@ func rowAbove(above string, delimiter rune, width int) int {
 		}
 	}
 	return 0
+}
+
+// isProse distinguishes prose from a row that was pasted beside its block. A row has as many cells as the
+// header, and no space after its delimiters.
+func isProse(line, header string, delimiter rune) bool {
+	in := csv.NewReader(strings.NewReader(line))
+	in.Comma, in.FieldsPerRecord = delimiter, strings.Count(header, string(delimiter))+1
+	cells, err := in.Read()
+	return err != nil || slices.ContainsFunc(cells[1:], func(cell string) bool { return strings.HasPrefix(cell, " ") })
 }
 
 func (t *Table) setHeader(header Row, required []string) error {
