@@ -13,6 +13,10 @@ import (
 // meshTime is ample for the meshes of new neighbours to form.
 const meshTime = 5 * time.Second
 
+func sleepIntoNextSecond(fraction time.Duration) {
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second + fraction)))
+}
+
 func onShards(shards int) Options {
 	o := Options{Network: NetworkWaku}
 	for shard := range shards {

@@ -63,10 +63,6 @@ func startNwakuPeer(t *testing.T, hub *node) *nwakuPeer {
 	return p
 }
 
-func sleepIntoNextSecond(fraction time.Duration) {
-	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second + fraction)))
-}
-
 func (p *nwakuPeer) every(interval time.Duration, work func()) {
 	ticks := time.Tick(interval)
 	go func() {

@@ -3,7 +3,7 @@ package alias
 import (
 	"context"
 	"fmt"
-	"go/build"
+	gobuild "go/build"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -128,7 +128,7 @@ func TestOneBuildServesBoth(t *testing.T) {
 
 // A build ID begins with the key of the build cache.
 func TestStandardLibraryIsThatOfTracedBuilds(t *testing.T) {
-	if slices.Contains(build.Default.ReleaseTags, "go1.28") {
+	if slices.Contains(gobuild.Default.ReleaseTags, "go1.28") {
 		t.Skip("from Go 1.28 on, go list shows the build IDs of type information, which depend on the name of GOROOT")
 	}
 	needLinux(t)
