@@ -24,8 +24,7 @@ var errStripped = errors.New("no symbol table: a stripped binary cannot be check
 // lie end to end without a separator, so that no rule about word boundaries works. It
 // must not be found in the name of a function example.org/relay.validator or a type
 // *relay.validator. Those names lie apart: functions in .gopclntab, debug sections and
-// the symbol table, types from runtime.types up to go:string.*, where the literals
-// begin.
+// the symbol table, types in [typeRange].
 func openExecutable(path string) (*executable, error) {
 	f, err := elf.Open(path)
 	if err != nil {
@@ -40,18 +39,12 @@ func openExecutable(path string) (*executable, error) {
 		return nil, fmt.Errorf("provezero: read symbols of %s: %w", path, err)
 	}
 	x := new(executable)
-	var types, literals uint64
 	for _, s := range symbols {
 		x.symbols = append(x.symbols, s.Name)
-		switch s.Name {
-		case "runtime.types":
-			types = s.Value
-		case "go:string.*":
-			literals = s.Value
-		}
 	}
-	if types == 0 || types >= literals {
-		return nil, fmt.Errorf("provezero: read %s: want runtime.types before go:string.*, have %#x and %#x: unknown layout", path, types, literals)
+	types, typesEnd := typeRange(symbols)
+	if types == 0 || types >= typesEnd {
+		return nil, fmt.Errorf("provezero: read %s: the types lie from %#x to %#x: unknown layout", path, types, typesEnd)
 	}
 	for _, s := range f.Sections {
 		if s.Flags&elf.SHF_ALLOC == 0 || s.Type != elf.SHT_PROGBITS || strings.HasSuffix(s.Name, ".gopclntab") {
@@ -61,13 +54,33 @@ func openExecutable(path string) (*executable, error) {
 		if err != nil {
 			return nil, fmt.Errorf("provezero: read section %s of %s: %w", s.Name, path, err)
 		}
-		if types >= s.Addr && literals-s.Addr <= uint64(len(data)) {
+		if types >= s.Addr && typesEnd-s.Addr <= uint64(len(data)) {
 			x.literals = append(x.literals, data[:types-s.Addr])
-			data = data[literals-s.Addr:]
+			data = data[typesEnd-s.Addr:]
 		}
 		x.literals = append(x.literals, data)
 	}
 	return x, nil
+}
+
+// typeRange returns the addresses of the type descriptors. Go 1.28 gives them a section of their own. In
+// Go 1.26 the string literals follow them, before the symbol that marks their end.
+func typeRange(symbols []elf.Symbol) (start, end uint64) {
+	var literals uint64
+	for _, s := range symbols {
+		switch s.Name {
+		case "runtime.types":
+			start = s.Value
+		case "runtime.etypes":
+			end = s.Value
+		case "go:string.*":
+			literals = s.Value
+		}
+	}
+	if literals >= start {
+		end = min(end, literals)
+	}
+	return start, end
 }
 
 // countersSymbols returns the functions and data of the counters package, and what

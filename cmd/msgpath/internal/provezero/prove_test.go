@@ -93,7 +93,7 @@ func TestProofFails(t *testing.T) {
 	if code != 1 {
 		t.Errorf("exit %d, want 1", code)
 	}
-	for _, want := range []string{"early.(*Queue).Add: instruction 1", "early.Padded"} {
+	for _, want := range []string{"early.(*Queue).Add: instruction 1", "early.(*Padded).Copy: "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not named", want)
 		}
@@ -117,7 +117,7 @@ func TestProofFailsThroughLink(t *testing.T) {
 	code, out, _ := runProve(t, func(o *Options) {
 		o.Dir, o.CodeOnly, o.Arches, o.Packages = link, true, oneArch, []string{early}
 	})
-	if code != 1 || !strings.Contains(out, "early.Padded") {
+	if code != 1 || !strings.Contains(out, "early.(*Padded).Copy: ") {
 		t.Errorf("exit %d, want 1 and early.Padded named", code)
 	}
 }
@@ -156,6 +156,16 @@ func TestProofStripped(t *testing.T) {
 	p := proof{Options: Options{Node: testNode, LDFlags: "-s -w"}, tool: goTool{dir: "../../../..", tmp: t.TempDir()}}
 	if err := p.probeBinaries(t.Context()); !errors.Is(err, errStripped) || ExitCode(err) != 1 || len(p.rows) > 0 {
 		t.Errorf("rows %v, error %v, want %v", p.rows, err, errStripped)
+	}
+}
+
+func TestSummaryOfUnfinishedProof(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "summary.txt")
+	code, _, _ := runProve(t, func(o *Options) { o.Arches, o.LDFlags, o.Summary = oneArch, "-s", file })
+	summary, err := os.ReadFile(file)
+	if code != 1 || err != nil || !strings.HasPrefix(string(summary), "not proved") {
+		t.Errorf("exit %d, summary %q, error %v", code, summary, err)
 	}
 }
 
