@@ -38,7 +38,7 @@ func TestCSVFromSpreadsheets(t *testing.T) {
 		"letter case":       strings.ToUpper(respell(sheetHeader, "_", " ")) + "\n" + sheetRow,
 		"title, empty rows": "Benchmark results,,\n\n" + respell(plainSheet, "\n", ",,\n,,,\n\n"),
 		"remarks":           sheetHeader + ",note\n" + sheetRow + ",\"two\nlines\"\n",
-		"below prose":       strings.Repeat("One, 2, ", 20) + "\n```sh\nmake\n```\n" + strings.Repeat("more, ", strings.Count(sheetHeader, ",")) + "\n```csv\n" + plainSheet + "```\n",
+		"below prose":       strings.Repeat("One, 2, ", 20) + "\n```sh\nmake\n```\n" + strings.Repeat("more,", 20) + "\n```csv\n" + plainSheet + "```\n",
 		"in a document":     "# Results\n```\n" + plainSheet + "```\nMore text.\n",
 	} {
 		if got, err := Read([]byte(text)); err != nil || !reflect.DeepEqual(got, want) {
@@ -58,7 +58,6 @@ func TestAmbiguousCSV(t *testing.T) {
 		"line 1: a row above the header": sheetRow + "\n" + plainSheet,
 		"line 2: a row above the header": "```\n" + sheetRow + "\n" + plainSheet + "```\n",
 		"line 3: a row above the header": "Text\n```\n" + sheetRow + "\n```\n```\n" + plainSheet + "```\n",
-		"line 4: a row above the header": "# Title\n\nText\n" + sheetRow + "\n```\n" + plainSheet + "```\n",
 		`"#DIV/0!" is not a number`:      respell(plainSheet, "6.000", "#DIV/0!"),
 		"a total or an average":          plainSheet + respell(sheetRow, "macro", "Total", "10kB", ""),
 		"column role":                    sheetHeader + ",role\n" + sheetRow + ",al",
@@ -66,6 +65,15 @@ func TestAmbiguousCSV(t *testing.T) {
 	} {
 		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+func TestRowBesideItsBlockIsNoProse(t *testing.T) {
+	for _, row := range []string{sheetRow, sheetRow + ",", sheetRow + `,"a, b" (rerun)`, "- `" + sheetRow + "`"} {
+		_, err := Read([]byte(row + "\n```\n" + plainSheet + "```\n"))
+		if err == nil || !strings.Contains(err.Error(), "line 1: a row above the header") {
+			t.Errorf("%s: error %v", row, err)
 		}
 	}
 }

@@ -143,13 +143,17 @@ func rowAbove(above, header string, delimiter rune, width int) int {
 	return 0
 }
 
-// isProse distinguishes prose from a row that was pasted beside its block. A row has as many cells as the
-// header, and no space after its delimiters.
+// isProse distinguishes prose from a row that was pasted beside its block, perhaps with a remark or cut short.
+// Prose has spaces between its commas. A row has a number, and cells without a space for most of the columns.
 func isProse(line, header string, delimiter rune) bool {
-	in := csv.NewReader(strings.NewReader(line))
-	in.Comma, in.FieldsPerRecord = delimiter, strings.Count(header, string(delimiter))+1
-	cells, err := in.Read()
-	return err != nil || slices.ContainsFunc(cells[1:], func(cell string) bool { return strings.HasPrefix(cell, " ") })
+	cells := strings.Split(strings.TrimSpace(line), string(delimiter))
+	bare := slices.DeleteFunc(cells, func(cell string) bool { return strings.Contains(cell, " ") })
+	hasNumber := slices.ContainsFunc(bare, func(cell string) bool {
+		_, isNumber := parse(strings.Trim(cell, `"`), ".")
+		return isNumber
+	})
+	columns := strings.Count(header, string(delimiter)) + 1
+	return !hasNumber || 2*len(bare) <= columns
 }
 
 func (t *Table) setHeader(header Row, required []string) error {
