@@ -84,6 +84,10 @@ func TestCodeOfLibrary(t *testing.T) {
 	}
 }
 
+// paddedSymbol is in the name of the function that padding changes: the type's equality in Go 1.26, and its
+// method Copy in Go 1.28.
+const paddedSymbol = "Padded"
+
 // TestProofFails: what leaves a trace is found and named.
 func TestProofFails(t *testing.T) {
 	t.Parallel()
@@ -93,7 +97,7 @@ func TestProofFails(t *testing.T) {
 	if code != 1 {
 		t.Errorf("exit %d, want 1", code)
 	}
-	for _, want := range []string{"early.(*Queue).Add: instruction 1", "early.(*Padded).Copy: "} {
+	for _, want := range []string{"early.(*Queue).Add: instruction 1", paddedSymbol} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not named", want)
 		}
@@ -117,7 +121,7 @@ func TestProofFailsThroughLink(t *testing.T) {
 	code, out, _ := runProve(t, func(o *Options) {
 		o.Dir, o.CodeOnly, o.Arches, o.Packages = link, true, oneArch, []string{early}
 	})
-	if code != 1 || !strings.Contains(out, "early.(*Padded).Copy: ") {
+	if code != 1 || !strings.Contains(out, paddedSymbol) {
 		t.Errorf("exit %d, want 1 and early.Padded named", code)
 	}
 }
