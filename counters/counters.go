@@ -1,4 +1,8 @@
-// Package counters counts what one node does to messages, in builds that ask.
+// Package counters counts decodes, hashes, encodes and copies, in builds with the
+// tag msgpathcounters. Package counterstest reports them in tests and benchmarks.
+//
+// Make a Set for each node with [New], and declare each call site with [NewSite].
+// Call a hook such as [Decode] beside the work, and read the counts with [Load].
 //
 // Five events are counted, each at a named site and with a number of bytes:
 // decode, message hash, gossip id hash, encode and copy. Under the build tag
@@ -16,9 +20,8 @@
 //   - put a field of type Set or Site first in a struct, never last: Go pads a
 //     trailing field of no size so that its address stays inside the object;
 //
-//   - count behind "if counters.Enabled": a bare call leaves no instruction
-//     either, but a nil check of the struct that holds the Set may stay if it is
-//     the first use, and the compiler may order what is around it otherwise;
+//   - guard each call with "if counters.Enabled"; an unguarded call can leave a
+//     nil check or reorder nearby instructions;
 //
 //   - declare each Site once, in a package-level variable:
 //

@@ -11,8 +11,10 @@ var siteExample = counters.NewSite("example.handler")
 func Example() {
 	node := counters.New()
 	before := counters.Load(node)
-	counters.Decode(node, siteExample, 65_000)
-	counters.Hash(node, siteExample, 64_960)
+	if counters.Enabled {
+		counters.Decode(node, siteExample, 65_000)
+		counters.Hash(node, siteExample, 64_960)
+	}
 
 	// A build without the tag has no counts: say "n/a", not 0.
 	got := "n/a"
