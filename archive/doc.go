@@ -1,8 +1,9 @@
 // Package archive keeps messages for a while, reports for each whether it is stored, and
 // answers queries about them.
 //
-// [Archive.Store] accepts a message and returns. [Archive.Run] commits the accepted messages
-// to a [Backend], all that wait in one transaction, and then reports the outcome of each to
+// Call [New] with a [Backend], such as [Memory] or one of package archive/sqlite or archive/postgres,
+// and start [Archive.Run] in a goroutine. [Archive.Store] accepts a message and returns. Run commits
+// the accepted messages, up to Options.Batch per transaction, and then reports the outcome of each to
 // Options.Stored. Stored means committed.
 //
 // # What is kept
@@ -18,9 +19,10 @@
 // # Queries
 //
 // [Archive.Query] answers as 13/WAKU2-STORE does, version 3: by pubsub topic and content
-// topics, by hashes, by a range of time, forward or back, in pages. The cursor of a page is
-// the hash of its last message. [Archive.Pages] goes from page to page. The databases have an
-// index by content topic. A query by pubsub topic alone, and any in [Memory], scans its time range.
+// topics, by hashes, by a range of time, forward or back, in pages. To continue, pass Page.Cursor
+// as Query.Cursor. It is the hash of the page's oldest message, or with Forward of its newest.
+// [Archive.Pages] goes from page to page. The databases have an index by content topic.
+// A query by pubsub topic alone, and any in [Memory], scans its time range.
 //
 // # Time
 //
@@ -41,8 +43,8 @@
 // # Damage
 //
 // Messages that the disk has changed are never returned. Run reads such a message again, and deletes it
-// if it is still damaged. Options.Damaged hears of it, and can have the message fetched from another
-// archive. Its answer is then [ErrRepaired]: it was reported as stored before. The Archive knows 65,536
+// if it is still damaged. Options.Damaged gets its key, so that you can fetch it elsewhere.
+// When it is stored again, Options.Stored gets [ErrRepaired]. The Archive knows 65,536
 // such messages, until it is closed. [Verify] reads everything.
 //
 // # Run and Close
@@ -53,8 +55,8 @@
 // until the queue is full; after it, Store returns an error that wraps [ErrClosed].
 //
 // A failed insert is reported, counted and logged, and [Archive.Ready] returns its error until
-// an insert works. So it does while a message waits for more than 10 s, whatever the reason: an
-// insert, or a consumer in Options.Stored. The Archive does not repeat an insert, but a backend may. A panic of the backend in
+// an insert works. Ready also fails while a message has waited over 10 s for an insert or for
+// Options.Stored. The Archive does not repeat an insert, but a backend may. A panic of the backend in
 // an insert ends Run with an error. A failed deletion is counted, logged and repeated.
 //
 // # Limits

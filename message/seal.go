@@ -16,8 +16,8 @@ import (
 // Seal encodes m for a pubsub topic, and returns the Envelope of a message that is decoded already.
 // The caller may change m and reuse its bytes afterwards.
 //
-// The encode is deterministic and is charged to site; a refused message is not encoded. An error wraps
-// one of the limits' errors, or says which unknown fields in m a receiver would take for others.
+// The encode is deterministic and is charged to site; a refused message is not encoded. Seal fails if m
+// breaks a limit, with that limit's error, or if its unknown fields are malformed or include a field of the schema.
 func Seal(counts counters.Set, format Format, topic string, m *pb.WakuMessage, site counters.Site) (*Envelope, error) {
 	if err := format.Limits.check(topic, m); err != nil {
 		return nil, err

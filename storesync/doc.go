@@ -1,4 +1,5 @@
-// Package storesync finds which messages two stores do not share.
+// Package storesync indexes a store's message keys. Package [negentropy] compares two indexes,
+// and package storesync/p2p fetches the missing messages; both have examples.
 //
 // A [Set] has the keys of one store's messages, ordered by timestamp and hash, and their pubsub
 // topics. Its Add method is a stage of the message path. Inserting a key twice, or deleting it
