@@ -7,7 +7,7 @@ tables:
     scenario: micro
     path: baseline
     node: all
-    reason: every byte consumer decodes for itself, every consumer hashes for itself
+    reason: validator and handler each decode, archive and sync set each hash
     owner: relay
     metrics: [decodes/msg, hashes/msg, id-hashes/msg, encodes/msg, copies/msg]
     sites:
@@ -46,7 +46,7 @@ tables:
     scenario: macro
     path: baseline
     node: publisher
-    reason: every byte consumer decodes for itself, every consumer hashes for itself
+    reason: on_send and the handler each decode, Publish and on_send each hash
     owner: relay
     metrics: [decodes/msg, hashes/msg, id-hashes/msg, encodes/msg, copies/msg]
     sites:
@@ -60,7 +60,7 @@ tables:
     scenario: macro
     path: baseline
     node: receiver
-    reason: every byte consumer decodes for itself, every consumer hashes for itself
+    reason: on_recv, validator, on_validated and handler each decode; on_validated, archive and sync set each hash
     owner: relay
     metrics: [decodes/msg, hashes/msg, id-hashes/msg, encodes/msg, copies/msg]
     sites:
@@ -77,7 +77,7 @@ tables:
     scenario: macro
     path: envelope
     node: publisher
-    reason: the validator decodes, the handler decodes and hashes once for its dispatch
+    reason: Publish hashes, and the handler decodes and hashes once for its dispatch
     owner: relay
     metrics: [decodes/msg, hashes/msg, id-hashes/msg, encodes/msg, copies/msg]
     sites:
@@ -105,7 +105,7 @@ tables:
     scenario: macro
     path: zerocopy
     node: publisher
-    reason: one decode and one hash for the whole node, and no copy
+    reason: one hash for the whole node, which shares the sealed message and neither decodes nor copies
     owner: relay
     metrics: [decodes/msg, hashes/msg, id-hashes/msg, encodes/msg, copies/msg]
     sites:

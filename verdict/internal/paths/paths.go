@@ -9,9 +9,9 @@ import (
 type Part struct{ Name, Meaning string }
 
 var parts = []Part{
-	{"baseline", "every consumer decodes and hashes for itself"},
-	{"envelope", "the handler and later stages share one decoded message"},
-	{"zerocopy", "the whole node shares one, whose payload it never copies (this excludes transport copies)"},
+	{"baseline", "observers, validator and handler each decode, and no hash is shared"},
+	{"envelope", "observers get only the message size, and the stages share one hash"},
+	{"zerocopy", "the whole node shares one decoded message, whose payload it never copies (this excludes transport copies)"},
 	{"raw", "gossipsub alone"},
 	{"waku", "with Waku's gossip ids, message hash, mesh parameters and scoring"},
 	{"line", "the nodes of the mesh in a line, where each receives only the first copy"},
