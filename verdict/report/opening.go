@@ -62,18 +62,22 @@ func pathsHeadline(charts []chart) string {
 	return headlineOf(charts, from, to, true)
 }
 
-// headlineOf says which totals differ between two stacks of the charts: "Decodes per message fell from 6 on
+// headlineOf says which totals differ between two stacks of the charts: "Decodes per message fall from 6 on
 // baseline to 1 on zerocopy, hashes from 5 to 2". It returns "" if none does.
 func headlineOf(charts []chart, from, to int, namesPaths bool) (headline string) {
+	down, up := " fell", " rose"
+	if namesPaths { // the past tense would read as a change by the measured commit
+		down, up = " fall", " rise"
+	}
 	lastVerb := ""
 	for _, c := range charts {
 		was, is := c.Stacks[from], c.Stacks[to]
 		if !differ(was, is) {
 			continue
 		}
-		verb := " fell"
+		verb := down
 		if is.sum > was.sum {
-			verb = " rose"
+			verb = up
 		}
 		if headline != "" {
 			headline += ", " + strings.ToLower(c.Title)

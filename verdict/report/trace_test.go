@@ -81,13 +81,13 @@ func TestOpening(t *testing.T) {
 	noted.Run.Untraced = []string{"a library"}
 	reversed := twoTraces(t)
 	slices.Reverse(reversed.Traces)
-	const fell = "Decodes per message fell from 2 on baseline to 1 on zerocopy, copies from 1 to 0"
+	const fall = "Decodes per message fall from 2 on baseline to 1 on zerocopy, copies from 1 to 0"
 	for name, tt := range map[string]struct {
 		page  Page
 		order []string
 	}{
-		"a pass":     {passed, []string{fell + "</h1>", "Same counts as before</p>", `class="charts"`, "a note"}},
-		"a failure":  {regression(), []string{"Worse than before</h1>", "What failed", "<h2>Decodes", "hashes rose from 2 to 3", `class="charts"`}},
+		"a pass":     {passed, []string{fall + "</h1>", "Same counts as before</p>", `class="charts"`, "a note"}},
+		"a failure":  {regression(), []string{"Worse than before</h1>", "What failed", "<h2>Decodes", "hashes rise from 2 to 3", `class="charts"`}},
 		"two traces": {noted, []string{">Decodes per message fell from 2 to 1", "</h1>", `class="charts"`, `class="sites"`, "How it was measured", "not traced: a library"}},
 		"a rise":     {reversed, []string{"Decodes per message rose from 1 to 2", "</h1>"}},
 	} {
