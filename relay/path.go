@@ -13,7 +13,8 @@ type Path uint8
 
 const (
 	// PathBaseline gives every consumer an Envelope of its own: observers, validator and
-	// handler decode for themselves, the store and each stage hash for themselves.
+	// handler decode for themselves. The store, each stage and the observers of Validated
+	// and Sent hash for themselves.
 	PathBaseline Path = iota
 	// PathEnvelope carries one Envelope through the handler and its whole dispatch.
 	// Observers are given sizes only.
