@@ -1,0 +1,59 @@
+package delivery
+
+import (
+	"context"
+	"reflect"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/internal/testutil/fieldtest"
+	"github.com/msgpath/msgpath/message/pb"
+)
+
+// carriedFields omits the fields that the package comment names under Limits.
+func carriedFields(t *testing.T) []fieldtest.Field {
+	return fieldtest.All(t, "version", "rate_limit_proof", "ephemeral")
+}
+
+func TestMessageCarriesEveryField(t *testing.T) {
+	for _, f := range carriedFields(t) {
+		want := f.Message(t)
+		env, err := new(Delivery[struct{}]).seal(newMessage("topic", want), counters.Site{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := env.Decoded(); !proto.Equal(got, want) {
+			t.Errorf("got %v: add the field %s to Message, newMessage and seal, or omit it in carriedFields", got, f.Name())
+		}
+	}
+}
+
+func TestOutgoingCarriesEveryField(t *testing.T) {
+	for _, f := range carriedFields(t) {
+		if reflect.DeepEqual(outgoingOf(t, f.Message(t)), outgoingOf(t, fieldtest.Base())) {
+			t.Errorf("add the field %s to Outgoing and withOutgoing, or omit it in carriedFields", f.Name())
+		}
+	}
+}
+
+// outgoingOf returns what PublishWith gives the application of m, without its ID.
+func outgoingOf(t *testing.T, m *pb.WakuMessage) (got Outgoing) {
+	t.Helper()
+	data, err := proto.Marshal(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	publish := PublishWith(func(_ context.Context, o Outgoing) error {
+		got = o
+		return nil
+	})
+	b := &outbox[struct{}]{Delivery: new(Delivery[struct{}])}
+	ctx := b.withOutgoing(t.Context(), Claimed{Entry: Entry{Topic: "topic", Data: data}})
+	if err := publish(ctx, "topic", data); err != nil {
+		t.Fatal(err)
+	}
+	got.ID = ""
+	return got
+}
