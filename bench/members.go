@@ -67,7 +67,7 @@ func (m *nodeMember) traffic() traffic {
 }
 
 func (m *nodeMember) settled(ctx context.Context) (Account, error) {
-	err := m.waitSynced(ctx, &m.commits)
+	err := m.waitForStages(ctx)
 	return m.account(), err
 }
 

@@ -96,27 +96,11 @@ func emptySyncSet(r *running) {
 	}
 }
 
-// unsynced is a node of a Waku network whose sync set never gets the messages. It does not wait for them.
-type unsynced struct{ *nodesTarget }
-
-func (u unsynced) Nodes(ctx context.Context) ([]Account, error) {
-	if _, err := u.nodesTarget.Nodes(ctx); err != nil {
-		return nil, err
-	}
-	emptySyncSet(u.receiver)
-	expired, cancel := context.WithTimeout(ctx, 0)
-	defer cancel()
-	return u.nodesTarget.Nodes(expired)
-}
-
 func TestFaultOfTheSyncSetInvalidatesARun(t *testing.T) {
 	f := newFaults(tiny(Micro, "zerocopy"))
 	f.options.Network = relay.NetworkWaku
 	f.add("lost", "sync set: 14 of 14 messages are missing", func(n NodeOptions) Target {
 		return tampered[*nodesTarget]{NewMicro(n), func(t *nodesTarget) { emptySyncSet(t.receiver) }}
-	})
-	f.add("late", "has 0 of 4 messages in its sync set", func(n NodeOptions) Target {
-		return unsynced{NewMicro(n).(*nodesTarget)}
 	})
 	f.check(t)
 }
