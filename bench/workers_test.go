@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/msgpath/msgpath/counters"
+	"github.com/msgpath/msgpath/relay"
 	"github.com/msgpath/msgpath/verdict"
 )
 
@@ -100,6 +101,13 @@ func TestEveryRatioIsInterleaved(t *testing.T) {
 				t.Errorf("%s: the arms of %s are not alive together", p.Name, r.Name)
 			}
 		}
+	}
+}
+
+func TestLaterPathIsInterleavedWithZerocopy(t *testing.T) {
+	want := DefaultOptions().armsOf(Macro, "zerocopy", "")[0].group
+	if got := macroGroup(relay.PathZerocopy+1, false); got != want {
+		t.Errorf("a path after zerocopy is in the group %q, want %q", got, want)
 	}
 }
 
