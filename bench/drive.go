@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -174,17 +175,17 @@ func (d *driver) settle(ctx context.Context, done *int) error {
 // next waits for a delivery, and gives up as soon as the target knows of a loss.
 func (d *driver) next(ctx context.Context) (Delivery, error) {
 	select {
-	case a := <-d.target.Delivered():
-		return a, nil
+	case a, open := <-d.target.Delivered():
+		return a, requireOpen(open)
 	default:
 	}
 	pause := min(patience, d.stall)
 	for waited := time.Duration(0); ; waited += pause {
 		d.timer.Reset(pause)
 		select {
-		case a := <-d.target.Delivered():
+		case a, open := <-d.target.Delivered():
 			d.timer.Stop()
-			return a, nil
+			return a, requireOpen(open)
 		case <-ctx.Done():
 			return Delivery{}, ctx.Err()
 		case err := <-d.failure:
@@ -203,6 +204,15 @@ func (d *driver) next(ctx context.Context) (Delivery, error) {
 			}
 		}
 	}
+}
+
+var errClosedEarly = errors.New("the target closed its channel of deliveries before Close was called")
+
+func requireOpen(open bool) error {
+	if !open {
+		return errClosedEarly
+	}
+	return nil
 }
 
 // finely is the last part of a sleep, which is left to the kernel where that is possible.

@@ -36,6 +36,7 @@ type scripted struct {
 	measured   verdict.Node                // added to the node's account after the warm-up
 	draining   func(context.Context) error // the work after the last delivery
 	closing    func(*scripted)
+	closesAt   string // the call in which it closes its channel
 
 	calls     map[string]int
 	out       chan Delivery
@@ -44,8 +45,11 @@ type scripted struct {
 
 func (s *scripted) call(method string) error {
 	s.calls[method]++
-	if fmt.Sprint(method, " ", s.calls[method]) == s.fails {
+	switch fmt.Sprint(method, " ", s.calls[method]) {
+	case s.fails:
 		return errors.New(s.fails)
+	case s.closesAt:
+		close(s.out)
 	}
 	return nil
 }
@@ -140,6 +144,15 @@ func TestEachStepCanInvalidateARun(t *testing.T) {
 		"again":        {scripted{deliveries: map[int][]int{9: {9, 9}}}, "message 9 was delivered again after the run"},
 		"last-account": {scripted{fails: "Nodes 3"}, "Nodes 3"},
 		"not-stopped":  {scripted{closing: func(s *scripted) { s.delivered++ }}, "node N went on after the run"},
+
+		"closed-in-close":   {target: scripted{closing: func(s *scripted) { close(s.out) }}},
+		"closed-in-warm-up": {scripted{closesAt: "Publish 1", deliveries: map[int][]int{10: nil}}, errClosedEarly.Error()},
+		"closed-in-run":     {scripted{closesAt: "Publish 5", deliveries: map[int][]int{0: nil}}, errClosedEarly.Error()},
+		"closed-after-last": {scripted{closesAt: "Publish 14"}, errClosedEarly.Error()},
+		"again-and-closed": {
+			scripted{closesAt: "Close 1", closing: func(s *scripted) { s.out <- Delivery{Index: 7} }},
+			"message 7 was delivered again after the run",
+		},
 	}
 	o, want := tiny(Micro, "zerocopy"), make(map[string]string)
 	for name, c := range cases {
@@ -150,4 +163,14 @@ func TestEachStepCanInvalidateARun(t *testing.T) {
 		})
 	}
 	synctest.Test(t, func(t *testing.T) { expectReasons(t, o, want) })
+}
+
+func TestChannelThatClosesWhileTheDriverWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		target := &scripted{calls: make(map[string]int), out: make(chan Delivery), deliveries: map[int][]int{0: nil}}
+		time.AfterFunc(time.Millisecond, func() { close(target.out) })
+		if err := newDriver(target, 1, 1).drive(t.Context(), 0, 1); !errors.Is(err, errClosedEarly) {
+			t.Errorf("got %v, want %v", err, errClosedEarly)
+		}
+	})
 }

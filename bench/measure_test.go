@@ -22,7 +22,7 @@ func TestCPUProfileShowsTheMeasuredPath(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path, harness, _, _ := p.FilterSamplesByName(regexp.MustCompile(`msgpath/(relay|archive)\.`), regexp.MustCompile(`bench\.(fillPayload|verifyRun|.*\.load|.*\.warmUp)`), nil, nil)
+	path, harness, _, _ := p.FilterSamplesByName(regexp.MustCompile(`msgpath/(relay|archive)\.`), regexp.MustCompile(`bench\.(fillPayload|.*\.verifyRun|.*\.load|.*\.warmUp)`), nil, nil)
 	if !path || harness {
 		t.Errorf("the profile has the message path: %t; the harness: %t", path, harness)
 	}
