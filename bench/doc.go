@@ -1,13 +1,15 @@
 // Package bench drives relays with a fixed workload and puts on record what each message
 // cost: counts by node and site, time, CPU, memory, and proof that every message arrived
-// once and unaltered.
+// once and unaltered. Counts need the build tag msgpathcounters.
+//
+// Call [Run] with [DefaultOptions], and write its record with package verdict. To measure your own relay,
+// implement [Target] and put an [Arm] for it in Options.Arms. [Plans] returns the built-in comparisons.
 //
 // There are three scenarios. In "micro" received bytes enter one node through relay.Inject,
 // without a network; in "macro" one node publishes and another, over loopback TCP, archives,
 // syncs and delivers; in "mesh" many nodes publish round-robin and receive duplicates. All run the
 // nodes of package node, put together as in production. The path "raw" is bare gossipsub with
-// the same options. Anything else that can be driven is a [Target]. A [Plan] is a list of other
-// things to compare, and what their ratios should be: add an entry to [Plans] for something new.
+// the same options.
 //
 // The number of duplicates depends on timing, so a mesh has only samples, per delivery. Its exact
 // counts, and the cost of the first copy, come from as many nodes in a line ("zerocopy+line").
@@ -35,8 +37,8 @@
 // A run in which a message was lost, doubled or altered proves nothing. It is on record with
 // the reason, and has neither counts nor times.
 //
-// Package delivery has two workloads of its own in fixed order, [BaselineOptions] and
-// [SustainedOptions], on SQLite and on PostgreSQL.
+// [BaselineOptions] and [SustainedOptions] benchmark the inbox of package delivery, not the relay. They run
+// in a fixed order, on SQLite and on PostgreSQL.
 //
 // What it will not do: write a file, print a table or judge; that is package verdict's and
 // the command's. [Run] may be interrupted by its context at any time and leaves nothing

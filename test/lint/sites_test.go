@@ -43,13 +43,13 @@ func TestSites(t *testing.T) {
 	}
 }
 
-// moduleFiles returns the Go files of this module alone, but for tests and their data.
+// moduleFiles returns the Go files of this module alone, but for tests, their data and the examples.
 func moduleFiles(t *testing.T) []string {
 	t.Helper()
 	names := tracked(t)
 	var files []string
 	for _, name := range names {
-		other := slices.ContainsFunc(names, func(mod string) bool {
+		other := strings.HasPrefix(name, "examples/") || slices.ContainsFunc(names, func(mod string) bool {
 			dir, ok := strings.CutSuffix(mod, "/go.mod")
 			return ok && strings.HasPrefix(name, dir+"/")
 		})
