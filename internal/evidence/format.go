@@ -35,6 +35,24 @@ func detailOf(x *verdict.Index, run verdict.Run) detail {
 	return total
 }
 
+// statesRoles reports whether each run divides all its nodes into publishers and receivers, and has both.
+func statesRoles(runs []verdict.Run) bool {
+	for _, run := range runs {
+		// A sites.csv and a lock of nodes have only names. Their readers guess that A publishes, which need not be so.
+		if f := FormatOf(run); f.HasNodes() && f != format.Bench {
+			return false
+		}
+		roles := make(map[string]bool)
+		for _, n := range run.Nodes {
+			roles[n.Role] = true
+		}
+		if len(roles) != 2 || !roles[verdict.RolePublisher] || !roles[verdict.RoleReceiver] {
+			return false
+		}
+	}
+	return true
+}
+
 // hasSites reports whether the facts of a series name call sites, and not only totals.
 func hasSites(x *verdict.Index, of verdict.Series) bool {
 	return slices.ContainsFunc(x.Of(of).Facts, func(f verdict.Fact) bool { return f.Site != "-" })

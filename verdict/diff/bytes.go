@@ -9,19 +9,38 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
+// placed is the amounts of one place.
+type placed struct {
+	place verdict.Place
+	amounts
+}
+
 // amountsByPlace returns the count and the bytes of an event in each run: at each call site if both
-// sides know that, else in total.
-func (c *comparison) amountsByPlace(p evidence.Pair, kind event.Kind, total amounts) map[verdict.Place]amounts {
-	all := make(map[verdict.Place]amounts)
+// sides know that, else in total. The total follows the roles for which both sides have bytes. It is still
+// needed then, because two rises that are each within the rounding may add up to more.
+func (c *comparison) amountsByPlace(p evidence.Pair, kind event.Kind, total amounts) []placed {
+	var sites, roles []placed
 	for place, at := range c.amountsOf(p) {
-		if event.Of(place.Event) == kind && place.Site != "-" && !isTraced(p) {
-			all[place] = at
+		switch {
+		case event.Of(place.Event) != kind || isTraced(p):
+		case place.Site != "-":
+			sites = append(sites, placed{place, at})
+		case p.ByRole && c.hasBytesAt(p, kind, place):
+			roles = append(roles, placed{place, at})
 		}
 	}
-	if len(all) == 0 {
-		all[verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: kind.String()}] = total
+	if len(sites) > 0 {
+		return sites
 	}
-	return all
+	everywhere := verdict.Place{Series: p.Series, Node: "-", Site: "-", Event: kind.String()}
+	return append(roles, placed{everywhere, total})
+}
+
+// hasBytesAt reports whether every run of both sides states the bytes of an event at a place.
+func (c *comparison) hasBytesAt(p evidence.Pair, kind event.Kind, place verdict.Place) bool {
+	before := c.Before.Values(p.Series, kind.BytesMetric(), whereOf(place))
+	after := c.After.Values(p.Series, kind.BytesMetric(), whereOf(place))
+	return len(before) == len(p.Before) && len(after) == len(p.After)
 }
 
 // compareByteTotals compares the bytes of each event where they are not exact. It leaves out
@@ -44,16 +63,20 @@ func (c *comparison) compareByteTotals(p evidence.Pair, counts []Change) (change
 			continue
 		}
 		totalCount := c.values(p, kind.CountMetric())
-		for place, at := range c.amountsByPlace(p, kind, amounts{count: totalCount, bytes: total}) {
+		for _, at := range c.amountsByPlace(p, kind, amounts{count: totalCount, bytes: total}) {
+			place := at.place
 			tolerance := p.Sides().ByteTolerance(slices.Max(at.bytes.before), messageSize) + at.rareBytes(p)
 			shift := rule.ShiftOf(at.bytes.before, at.bytes.after, tolerance)
 			rose := shift.After > shift.Before
 			explains := func(other Change) bool {
-				samePlace := other.kind() == kind && (place.Site == "-" || other.Place == place)
-				return samePlace && (other.After > other.Before) == rose
+				samePlace := other.kind() == kind && (isTotal(place) || other.Place == place)
+				return samePlace && other.rose() == rose
 			}
 			fellBecauseGone := !rose && (len(p.GoneNodes) > 0 || c.goneSites[place.Site])
 			if shift.Runs == 0 || fellBecauseGone || slices.ContainsFunc(counts, explains) {
+				continue
+			}
+			if isTotal(place) && slices.ContainsFunc(changes, explains) { // a role's bytes
 				continue
 			}
 			change := Change{Place: place, BytesBefore: shift.Before, BytesAfter: shift.After, Runs: shift.Runs, Of: len(p.After)}
@@ -76,9 +99,14 @@ func (a amounts) rareBytes(p evidence.Pair) float64 {
 	return p.Sides().RareBytes(slices.Max(a.bytes.before), a.count.before, a.count.after)
 }
 
+func isTotal(place verdict.Place) bool { return place.Node == "-" && place.Site == "-" }
+
 func whereOf(place verdict.Place) verdict.Where {
-	if place.Site == "-" {
+	switch {
+	case isTotal(place):
 		return verdict.Where{}
+	case place.Site == "-":
+		return verdict.Where{Node: place.Node}
 	}
 	return verdict.Where{Node: place.Node, Site: place.Site}
 }
