@@ -5,4 +5,5 @@
 // A part holds a [Life] and calls it from its own Run, Ready and Close. The package
 // starts no goroutine and knows no error of a part: Run returns those. [Tasks] ends other work with the
 // part, a [Warning] bounds what peers can make a part log, and [Sleep] is a pause that ends with a context.
+// An [Outage] tells one part that another cannot work for now.
 package lifecycle

@@ -1,0 +1,249 @@
+package node
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/msgpath/msgpath/delivery"
+	"github.com/msgpath/msgpath/delivery/postgres"
+	"github.com/msgpath/msgpath/internal/postgrestest"
+	"github.com/msgpath/msgpath/internal/testutil/p2ptest"
+)
+
+const (
+	// intoRest is a time after which an outbox without peers rests, and far from its next probe.
+	intoRest = 5 * time.Second
+	// atOnce allows for two default polls.
+	atOnce = 3 * delivery.DefaultPoll
+
+	unpublishedWarning = "messages are not published"
+)
+
+// simulateSender runs a test in virtual time.
+func simulateSender(t *testing.T, o delivery.Options, test func(*testing.T, *sender)) {
+	p2ptest.Simulate(t, func(t *testing.T) { test(t, newSender(t, virtualDatabase(t), o)) })
+}
+
+func expectAfter(t *testing.T, wait time.Duration, messages *atomic.Int64, want int64) {
+	t.Helper()
+	time.Sleep(wait)
+	if got := messages.Load(); got != want {
+		t.Errorf("%d of %d messages have arrived after %v", got, want, wait)
+	}
+}
+
+func (s *sender) triesIn(span time.Duration) int64 {
+	before := s.tries.Load()
+	time.Sleep(span)
+	return s.tries.Load() - before
+}
+
+func (s *sender) warnings() int {
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+	return strings.Count(s.log.text.String(), unpublishedWarning)
+}
+
+func TestOutboxWithoutPeersRests(t *testing.T) {
+	for _, poll := range []time.Duration{0, time.Minute} {
+		t.Run(fmt.Sprint("poll ", poll), func(t *testing.T) {
+			simulateSender(t, delivery.Options{Poll: poll}, func(t *testing.T, s *sender) {
+				s.enqueue(t, shard0, 200)
+				n := run(t, s.options())
+				time.Sleep(intoRest)
+				if got, want := s.triesIn(20*time.Second), int64(2*delivery.DefaultBatch); got != want {
+					t.Errorf("%d tries in 20 s, want %d, which are two claims", got, want)
+				}
+				peer := newSubscriber(t, options(shard0))
+				peer.connect(t, n)
+				expectAfter(t, atOnce, &peer.received, 200)
+			})
+		})
+	}
+}
+
+// The peer comes before the rest, or just after a try has postponed the only message.
+func TestPostponedMessageDoesNotWaitForALongPoll(t *testing.T) {
+	for _, tries := range []int64{1, 2, 3} {
+		t.Run(fmt.Sprint("after try ", tries), func(t *testing.T) {
+			simulateSender(t, delivery.Options{Poll: time.Hour}, func(t *testing.T, s *sender) {
+				s.enqueue(t, shard0, 1)
+				n := run(t, s.options())
+				peer := newSubscriber(t, options(shard0))
+				p2ptest.Poll(t, "the try", func() bool { return s.tries.Load() >= tries })
+				peer.connect(t, n)
+				expectAfter(t, publishAgain+atOnce, &peer.received, 1)
+			})
+		})
+	}
+}
+
+func TestRestingOutboxReportsAndStops(t *testing.T) {
+	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
+		s.enqueue(t, shard0, 3)
+		n := run(t, s.options())
+		time.Sleep(3*time.Minute + 35*time.Second)
+		health, err := s.Diagnose(t.Context(), s.outbox(t))
+		if err != nil || health.Stalled != 3 || health.Trouble.Cause != delivery.CauseUnpublished {
+			t.Errorf("health %+v, %v, want 3 messages that are stalled as unpublished", health, err)
+		}
+		if got := s.warnings(); got != 4 {
+			t.Errorf("%d warnings, want 4, which is one a minute", got)
+		}
+		began := time.Now()
+		n.stop(t)
+		if took := time.Since(began); took > atOnce {
+			t.Errorf("the shutdown took %v", took)
+		}
+	})
+}
+
+func TestInboxWorksWhileTheOutboxRests(t *testing.T) {
+	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
+		var handled atomic.Int64
+		s.Handle(shard1, func(context.Context, *sql.Tx, delivery.Message) error {
+			handled.Add(1)
+			return nil
+		})
+		s.enqueue(t, shard0, 1)
+		run(t, s.options())
+		time.Sleep(intoRest)
+		if _, err := s.Accept(t.Context(), delivery.Message{Topic: shard1, ContentTopic: "order"}); err != nil {
+			t.Fatal(err)
+		}
+		expectAfter(t, atOnce, &handled, 1)
+	})
+}
+
+func TestBacklogIsConfirmedAfterARest(t *testing.T) {
+	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
+		archiving := options(shard0)
+		archiving.Archive, archiving.Sync = "memory", true
+		peer := newSubscriber(t, archiving)
+		o := s.options()
+		o.Archive, o.ConfirmPeers = "memory", []string{peer.ID().String()}
+		s.enqueue(t, shard0, 10)
+		n := run(t, o)
+		time.Sleep(intoRest)
+		peer.connect(t, n)
+		expectAfter(t, 2*time.Second, &peer.received, 10)
+		if got := s.Stats().Confirmed; got != 10 {
+			t.Errorf("%d of 10 messages are confirmed", got)
+		}
+	})
+}
+
+func TestTopicWithAPeerDoesNotWaitForOneWithout(t *testing.T) {
+	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
+		s.enqueue(t, shard0, 10)
+		peer := newSubscriber(t, options(shard1))
+		peer.connect(t, run(t, s.options()))
+		time.Sleep(intoRest)
+		s.enqueue(t, shard1, 1)
+		expectAfter(t, atOnce, &peer.received, 1)
+	})
+}
+
+// In both cases the node has no peers, and some messages keep failing for another reason.
+func TestOnlyTheLackOfPeersStartsARest(t *testing.T) {
+	for name, prepare := range map[string]func(*sender, *Options){
+		"AllowNoPeers": func(_ *sender, o *Options) { o.Relay.AllowNoPeers = true },
+		"own Publisher": func(s *sender, _ *Options) {
+			s.own = func(_ context.Context, topic string, _ []byte) error {
+				if topic == shard0 {
+					return nil
+				}
+				return delivery.Later(time.Second, errors.New("the broker has no such topic"))
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
+				o := s.options()
+				prepare(s, &o)
+				s.enqueue(t, "not joined", 10)
+				run(t, o)
+				time.Sleep(intoRest)
+				s.enqueue(t, shard0, 1)
+				time.Sleep(atOnce)
+				if got := s.Stats().Published; got != 1 {
+					t.Errorf("%d messages are published, want 1", got)
+				}
+			})
+		})
+	}
+}
+
+// With Batch 1, an ordinary claim has only one topic.
+func TestDivertedTopicWaitsForOneProbe(t *testing.T) {
+	for _, batch := range []int{0, 1} {
+		t.Run(fmt.Sprint("batch ", batch), func(t *testing.T) {
+			simulateSender(t, delivery.Options{Batch: batch}, func(t *testing.T, s *sender) {
+				o := s.options()
+				o.Relay.Topics = shards(8)
+				for _, topic := range o.Relay.Topics {
+					s.enqueue(t, topic, 10)
+				}
+				run(t, o)
+				time.Sleep(intoRest)
+				s.enqueue(t, elsewhere, 5)
+				expectAfter(t, 10*time.Second, &s.diverted, 5)
+			})
+		})
+	}
+}
+
+// This is the remedy of docs/delivery.md.
+func TestDeliveryWithAnotherConsumerDoesNotRest(t *testing.T) {
+	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
+		s.enqueue(t, shard0, 10)
+		run(t, s.options())
+		second := newSender(t, s.db, delivery.Options{Consumer: "mail"})
+		ended := make(chan error)
+		go func() { ended <- second.Run(t.Context(), nil) }()
+		t.Cleanup(func() {
+			if err := <-ended; err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(intoRest)
+		second.enqueue(t, elsewhere, 1)
+		expectAfter(t, atOnce, &second.diverted, 1)
+	})
+}
+
+func TestRestingSenderLeavesTheBacklogToAHealthyOne(t *testing.T) {
+	url := postgrestest.Database(t)
+	t.Parallel()
+	open := func(o delivery.Options) *sender {
+		db, err := sql.Open("pgx", url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = db.Close() })
+		return newSender(t, postgres.NewSQL(db), o)
+	}
+	alone := open(delivery.Options{Poll: 10 * time.Millisecond}) // so that it would be the first to claim
+	alone.enqueue(t, shard0, 1)
+	began := time.Now()
+	run(t, alone.options())
+	p2ptest.Poll(t, "the rest", func() bool { return alone.warnings() > 0 })
+
+	before := alone.tries.Load()
+	alone.enqueue(t, shard0, 500)
+	peer := newSubscriber(t, options(shard0))
+	peer.connect(t, run(t, open(delivery.Options{}).options()))
+	p2ptest.Poll(t, "the backlog", func() bool { return peer.received.Load() == 501 })
+
+	// The clock is real, so a busy machine gets to see probes. One claim may have been under way.
+	claims := 1 + int64(time.Since(began)/(10*time.Second))
+	if got := alone.tries.Load() - before; got > claims*delivery.DefaultBatch {
+		t.Errorf("the sender without peers took %d messages, want at most %d claims", got, claims)
+	}
+}
