@@ -16,10 +16,12 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pubsubpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/host"
 	"google.golang.org/protobuf/proto"
 
@@ -73,8 +75,8 @@ type node struct {
 }
 
 // join starts gossipsub, which runs until ctx ends.
-func (n *node) join(ctx context.Context) error {
-	gossip, err := pubsub.NewGossipSub(ctx, n.host)
+func (n *node) join(ctx context.Context, options ...pubsub.Option) error {
+	gossip, err := pubsub.NewGossipSub(ctx, n.host, options...)
 	if err != nil {
 		return err
 	}
@@ -129,6 +131,14 @@ type member struct {
 	node
 	account verdict.Node
 	hashes  map[int][32]byte // by the number of the message
+	grafted atomic.Bool      // its mesh has a peer
+}
+
+// Trace implements pubsub.EventTracer.
+func (m *member) Trace(event *pubsubpb.TraceEvent) {
+	if event.GetType() == pubsubpb.TraceEvent_GRAFT {
+		m.grafted.Store(true)
+	}
 }
 
 func (p *pair) Start(ctx context.Context, messages []*pb.WakuMessage) error {
@@ -149,7 +159,7 @@ func (p *pair) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 		}
 		m := &member{node: node{counts: counters.New(), host: h}, account: account, hashes: make(map[int][32]byte)}
 		p.members = append(p.members, m)
-		if err := m.join(running); err != nil {
+		if err := m.join(running, pubsub.WithEventTracer(m)); err != nil {
 			return err
 		}
 	}
@@ -162,18 +172,18 @@ func (p *pair) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 	return nil
 }
 
-// connect returns once a message has come through. Until B is in A's mesh, gossipsub would not send it any.
+// connect waits until A has B in its mesh and a queue for it. A message that is published earlier can be lost, even
+// with pubsub.WithReadiness.
 func (p *pair) connect(ctx context.Context) error {
 	a, b := p.members[0], p.members[1]
 	if err := a.host.Connect(ctx, *host.InfoFromHost(b.host)); err != nil {
 		return err
 	}
-	if err := a.topic.Publish(ctx, []byte("hello"), pubsub.WithReadiness(pubsub.MinTopicSize(1))); err != nil {
-		return err
-	}
-	for _, m := range p.members {
-		if _, err := m.subscription.Next(ctx); err != nil {
-			return err
+	for !a.grafted.Load() || len(a.topic.ListPeers()) == 0 {
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
 	return nil
