@@ -40,7 +40,7 @@ func (r *rest) note(err error, persists bool) {
 		return
 	}
 	r.postponed = now
-	// While a wrapper still publishes some topic, that backlog must not advance by only one claim for each probe.
+	// While a wrapper still publishes some topic, that topic needs all workers.
 	if r.outage == nil && persists && now.Sub(r.published) > lostAfter {
 		r.outage = outage
 		r.nextProbe = now.Add(probeEvery)

@@ -192,11 +192,22 @@ func TestDivertedTopicWaitsForOneProbe(t *testing.T) {
 				}
 				run(t, o)
 				time.Sleep(intoRest)
-				s.enqueue(t, elsewhere, 5)
-				expectAfter(t, 10*time.Second, &s.diverted, 5)
+				s.enqueue(t, elsewhere, 16) // more than its share of one claim
+				expectAfter(t, 12*time.Second, &s.diverted, 16)
 			})
 		})
 	}
+}
+
+func TestDivertedTrafficKeepsTheOutboxAtWork(t *testing.T) {
+	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
+		s.enqueue(t, shard0, 10)
+		run(t, s.options())
+		for sent := range int64(20) {
+			s.enqueue(t, elsewhere, 1)
+			expectAfter(t, atOnce, &s.diverted, sent+1)
+		}
+	})
 }
 
 // This is the remedy of docs/delivery.md.
