@@ -67,6 +67,20 @@ func (r *rest) next(poll time.Duration) (claims bool, pause time.Duration) {
 	return true, poll
 }
 
+// withoutDelay leaves a message due that the node has postponed during a rest, since the rest paces its tries. A
+// delay would hide it from a sender with peers, and for ever if that one's polls fall in step with the probes.
+// If a wrapper has chosen the message's fate, that stands.
+func (r *rest) withoutDelay(err error) error {
+	f, hasFate := errors.AsType[*fate](err)
+	if !hasFate || !r.active() {
+		return err
+	}
+	if _, isOfNode := f.error.(*lifecycle.Outage); isOfNode {
+		return Later(0, err)
+	}
+	return err
+}
+
 func (r *rest) active() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

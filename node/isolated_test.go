@@ -229,6 +229,20 @@ func TestDeliveryWithAnotherConsumerDoesNotRest(t *testing.T) {
 	})
 }
 
+// The other sender first looks a second after a probe, and so would each time.
+func TestProbeDoesNotHideMessagesFromAnotherSender(t *testing.T) {
+	simulateSender(t, delivery.Options{}, func(t *testing.T, s *sender) {
+		s.enqueue(t, shard0, 1)
+		run(t, s.options())
+		p2ptest.Poll(t, "a probe", func() bool { return s.tries.Load() == 3 })
+		time.Sleep(time.Second)
+		other := newSender(t, s.db, delivery.Options{Poll: 30 * time.Second})
+		other.own = func(context.Context, string, []byte) error { return nil }
+		run(t, other.options())
+		expectAfter(t, atOnce, &other.tries, 1)
+	})
+}
+
 func TestRestingSenderLeavesTheBacklogToAHealthyOne(t *testing.T) {
 	url := postgrestest.Database(t)
 	t.Parallel()
