@@ -45,7 +45,7 @@ func documentedGrants(t *testing.T) string {
 // The manual's way back to version 7 keeps the messages, and the tables can be migrated again.
 func TestDocumentedDowngrade(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/delivery.md")
+	page, err := os.ReadFile("../../docs/upgrading.md")
 	check(t, err)
 	a := viaPgx.start(t, postgrestest.Database(t))
 	id := a.lease(1)
