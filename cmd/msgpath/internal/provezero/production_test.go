@@ -59,7 +59,7 @@ func TestProductionCounts(t *testing.T) {
 		return edits
 	}
 	printing := func() map[string][2]string {
-		return off("func Copy(Set, Site, int) {}", `func Copy(_ Set, _ Site, n int) { if n > 1<<20 { println("copied", n) } }`)
+		return off("func Copy(s Set, site Site, n int) {}", `func Copy(_ Set, _ Site, n int) { if n > 1<<20 { println("copied", n) } }`)
 	}
 	const copying, decoding = "counters.Copy(m.counts, siteStore, int(m.sum))", "counters.Decode(r.counts, r.site, n)"
 	for _, tt := range []struct {
@@ -74,12 +74,12 @@ func TestProductionCounts(t *testing.T) {
 		{"body and call, inlined", unguarded(printing(), copying), true, 1, []string{"counters.Copy: ", put, "production: counters symbols  host   0 of"}},
 		{"a function with a result", off("func New() Set { return", "func New() Set { println(); return"), false, 1, []string{"counters.New: "}},
 		{
-			"Decode counts", unguarded(off("func Decode(Set, Site, int) {}", "func Decode(Set, Site, int) { events++ }\n\nvar events int"), decoding),
+			"Decode counts", unguarded(off("func Decode(s Set, site Site, n int) {}", "func Decode(Set, Site, int) { events++ }\n\nvar events int"), decoding),
 			true, 1,
 			[]string{receive, "  example.org/other/counters.events\n"},
 		},
 		{
-			"NewSite keeps the name", off("func NewSite(string) Site { return Site{} }", "func NewSite(name string) Site { names = append(names, name); return Site{} }\n\nvar names []string"),
+			"NewSite keeps the name", off("func NewSite(name string) Site { return Site{} }", "func NewSite(name string) Site { names = append(names, name); return Site{} }\n\nvar names []string"),
 			true, 1,
 			[]string{"traffic.init: ", "  example.org/other/counters.names\n", "  traffic.receive\n", "  traffic.send\n", "  traffic.store\n"},
 		},
