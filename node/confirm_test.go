@@ -34,13 +34,15 @@ func (l *transcript) Write(p []byte) (int, error) {
 
 func (l *transcript) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
+func (l *transcript) count(text string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text.String(), text)
+}
+
 func (l *transcript) await(t *testing.T, text string) {
 	t.Helper()
-	p2ptest.Poll(t, fmt.Sprintf("%q is logged", text), func() bool {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return strings.Contains(l.text.String(), text)
-	})
+	p2ptest.Poll(t, fmt.Sprintf("%q is logged", text), func() bool { return l.count(text) > 0 })
 }
 
 func shopWith(t *testing.T, o delivery.Options) *shop {
@@ -67,9 +69,9 @@ func (s *shop) orders(t *testing.T, n int) (payloads []string) {
 	return payloads
 }
 
-func (s *shop) outgoing(t *testing.T) delivery.Status {
+func outgoing(t *testing.T, d Delivery) delivery.Status {
 	t.Helper()
-	_, out, err := s.Status(t.Context())
+	_, out, err := d.Status(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +81,7 @@ func (s *shop) outgoing(t *testing.T) delivery.Status {
 func (s *shop) awaitConfirmed(t *testing.T, n int) {
 	t.Helper()
 	p2ptest.Poll(t, "the orders are confirmed", func() bool { return s.Stats().Confirmed == uint64(n) })
-	if out := s.outgoing(t); out.Pending+out.Dead != 0 {
+	if out := outgoing(t, s); out.Pending+out.Dead != 0 {
 		t.Errorf("the outbox is not empty: %+v", out)
 	}
 }
@@ -155,10 +157,10 @@ func TestNobodyConfirms(t *testing.T) {
 			log.await(t, c.want)
 			log.await(t, "FireAndForget")
 			p2ptest.Poll(t, "the messages are stalled", func() bool {
-				h, err := delivery.Diagnose(t.Context(), sqlite.New(customer.db), customer.outgoing(t))
+				h, err := delivery.Diagnose(t.Context(), sqlite.New(customer.db), outgoing(t, customer))
 				return err == nil && h.Stalled == 5 && h.Unconfirmed == 5 && strings.Contains(h.Trouble.Detail, c.want)
 			})
-			if out := customer.outgoing(t); out.Pending != 5 || out.Dead != 0 {
+			if out := outgoing(t, customer); out.Pending != 5 || out.Dead != 0 {
 				t.Errorf("got %+v, want 5 pending", out)
 			}
 			expect(t, a.Node, "/metrics", http.StatusOK, "msgpath_delivery_unconfirmed_messages 5\n")
@@ -223,7 +225,7 @@ func TestRefusedMessagesHoldUpNoOthers(t *testing.T) {
 	customer.orders(t, 1)
 	p2ptest.Poll(t, "the second order is confirmed", func() bool { return customer.Stats().Confirmed == 1 })
 	log.await(t, archive.ErrTimestamp.Error())
-	if out := customer.outgoing(t); out.Pending != 1 {
+	if out := outgoing(t, customer); out.Pending != 1 {
 		t.Errorf("got %+v, want the refused order pending", out)
 	}
 }
@@ -246,7 +248,7 @@ func TestFireAndForget(t *testing.T) {
 	customer, b := shopWith(t, delivery.Options{FireAndForget: true}), run(t, options(shard0))
 	join(t, run(t, withArchive(customer, b)), b, shard0)
 	customer.orders(t, 1)
-	p2ptest.Poll(t, "the order is completed", func() bool { return customer.outgoing(t).Pending == 0 })
+	p2ptest.Poll(t, "the order is completed", func() bool { return outgoing(t, customer).Pending == 0 })
 }
 
 func TestDeliveryOptions(t *testing.T) {

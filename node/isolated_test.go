@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -42,12 +41,6 @@ func (s *sender) triesIn(span time.Duration) int64 {
 	before := s.tries.Load()
 	time.Sleep(span)
 	return s.tries.Load() - before
-}
-
-func (s *sender) warnings() int {
-	s.log.mu.Lock()
-	defer s.log.mu.Unlock()
-	return strings.Count(s.log.text.String(), unpublishedWarning)
 }
 
 func TestOutboxWithoutPeersRests(t *testing.T) {
@@ -89,11 +82,11 @@ func TestRestingOutboxReportsAndStops(t *testing.T) {
 		s.enqueue(t, shard0, 3)
 		n := run(t, s.options())
 		time.Sleep(3*time.Minute + 35*time.Second)
-		health, err := s.Diagnose(t.Context(), s.outbox(t))
+		health, err := s.Diagnose(t.Context(), outgoing(t, s))
 		if err != nil || health.Stalled != 3 || health.Trouble.Cause != delivery.CauseUnpublished {
 			t.Errorf("health %+v, %v, want 3 messages that are stalled as unpublished", health, err)
 		}
-		if got := s.warnings(); got != 4 {
+		if got := s.log.count(unpublishedWarning); got != 4 {
 			t.Errorf("%d warnings, want 4, which is one a minute", got)
 		}
 		began := time.Now()
@@ -258,7 +251,7 @@ func TestRestingSenderLeavesTheBacklogToAHealthyOne(t *testing.T) {
 	alone.enqueue(t, shard0, 1)
 	began := time.Now()
 	run(t, alone.options())
-	p2ptest.Poll(t, "the rest", func() bool { return alone.warnings() > 0 })
+	alone.log.await(t, unpublishedWarning) // the rest begins with it
 
 	before := alone.tries.Load()
 	alone.enqueue(t, shard0, 500)

@@ -88,7 +88,7 @@ func (s *sender) Run(ctx context.Context, publish delivery.Publisher) error {
 	})
 }
 
-// options returns those of the sender's node.
+// options returns the options of the sender's node.
 func (s *sender) options() Options {
 	o := options(shard0, shard1)
 	o.Delivery = s
@@ -111,15 +111,6 @@ func (s *sender) enqueue(t *testing.T, topic string, messages int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-func (s *sender) outbox(t *testing.T) delivery.Status {
-	t.Helper()
-	_, out, err := s.Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
 }
 
 // A subscriber is a peer that counts its messages.
