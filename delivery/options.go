@@ -75,8 +75,8 @@ type Options struct {
 	Lease time.Duration
 	// Timeout is the time after which a handler's context ends. Its transaction is rolled back a moment later.
 	Timeout time.Duration
-	// Poll is the interval at which idle workers look for messages that are due. While a node has no peers,
-	// its outbox instead claims every 10 s, and resumes as soon as a peer subscribes.
+	// Poll is the interval at which idle workers look for messages that are due. While a node cannot publish
+	// for lack of peers, its outbox instead claims every 10 s, and resumes as soon as a peer subscribes.
 	Poll time.Duration
 	// Keep is how long the payload of a completed message is kept. It counts from the last attempt: from its start
 	// or its end, depending on the Database. A negative value keeps payloads for ever.

@@ -46,7 +46,7 @@ func (f Field) HasLength() bool {
 }
 
 // With returns [Base] with a value in the field. Consecutive numbers n give different values, and an odd one
-// never gives the default. length is that of bytes and text.
+// never gives the default. length applies to bytes and string fields.
 func (f Field) With(t testing.TB, n, length int) *pb.WakuMessage {
 	t.Helper()
 	m := Base()
