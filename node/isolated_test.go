@@ -43,6 +43,55 @@ func (s *sender) triesIn(span time.Duration) int64 {
 	return s.tries.Load() - before
 }
 
+func TestIsolatedFollowsThePeersOfAllTopics(t *testing.T) {
+	p2ptest.Simulate(t, func(t *testing.T) {
+		topics := shards(3)
+		n := run(t, options(topics...))
+		expect := func(state string, want bool) {
+			t.Helper()
+			time.Sleep(time.Second) // subscriptions reach the node
+			if got := n.isolated(); got != want {
+				t.Errorf("%s: isolated() = %t, want %t", state, got, want)
+			}
+		}
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		expect("no connection", true)
+
+		peer := newSubscriber(t, options("another topic"))
+		peer.connect(t, n)
+		expect("a peer without a common topic", true)
+
+		must(peer.Join(topics[2]))
+		expect("a peer on the last topic", false)
+		if got := n.lastTopicWithPeer.Load(); got == nil || *got != topics[2] {
+			t.Errorf("the node does not remember that %s has a peer", topics[2])
+		}
+
+		must(peer.Join(topics[1]))
+		expect("a peer on two topics", false)
+		if got := n.lastTopicWithPeer.Load(); got == nil || *got != topics[2] {
+			t.Error("isolated has scanned the topics, although the remembered one still has a peer")
+		}
+
+		must(peer.Relay().Leave(topics[2]))
+		expect("the peer has left the remembered topic", false)
+
+		must(n.Relay().Leave(topics[1]))
+		expect("the node has left the only common topic", true)
+
+		must(peer.Join(topics[0]))
+		expect("a peer on the first topic", false)
+
+		peer.stop(t)
+		expect("the peer has stopped", true)
+	})
+}
+
 func TestOutboxWithoutPeersRests(t *testing.T) {
 	for _, poll := range []time.Duration{0, time.Minute} {
 		t.Run(fmt.Sprint("poll ", poll), func(t *testing.T) {
