@@ -1,4 +1,4 @@
-// Package bench drives relays with a fixed workload and puts on record what each message
+// Package bench drives relays with a fixed workload and records what each message
 // cost: counts by node and site, time, CPU, memory, and proof that every message arrived
 // once and unaltered. Counts need the build tag msgpathcounters.
 //
@@ -34,7 +34,7 @@
 // Recorded messages are told apart by their fields, since a foreign payload has no room for a sequence
 // number. They are encoded again, and repeated with later timestamps if a run needs more.
 //
-// A run in which a message was lost, doubled or altered proves nothing. It is on record with
+// A run in which a message was lost, doubled or altered proves nothing. It is recorded with
 // the reason, and has neither counts nor times.
 //
 // [BaselineOptions] and [SustainedOptions] benchmark the inbox of package delivery, not the relay. They run

@@ -70,9 +70,9 @@ func (s *shuttle) Verify(context.Context) (int, error)            { return 0, ni
 // inBubble runs a test with a shuttle and fake time. The kernel's sleep knows none.
 func inBubble(t *testing.T, room int, test func(t *testing.T, s *shuttle)) {
 	t.Helper()
-	kernel := sleepFinely
-	sleepFinely = nil
-	defer func() { sleepFinely = kernel }()
+	kernel := preciseSleep
+	preciseSleep = nil
+	defer func() { preciseSleep = kernel }()
 	synctest.Test(t, func(t *testing.T) { // which fails if a goroutine is left
 		s := newShuttle(room)
 		defer s.Close()
@@ -254,7 +254,7 @@ func TestDriveEnds(t *testing.T) {
 
 // Whatever sleeps, it sleeps no less than it was told.
 func TestSleepUntil(t *testing.T) {
-	for _, d := range []time.Duration{-time.Second, 0, time.Microsecond, finely - 1, finely + time.Millisecond} {
+	for _, d := range []time.Duration{-time.Second, 0, time.Microsecond, preciseTail - 1, preciseTail + time.Millisecond} {
 		at := time.Now().Add(d)
 		if err := sleepUntil(t.Context(), at); err != nil {
 			t.Fatal(err)

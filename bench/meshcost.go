@@ -65,7 +65,7 @@ func sampleCounts(nodes []Account, messages int) []verdict.Sample {
 	return samples
 }
 
-// countMesh puts the nodes of a mesh on record. Only a line has facts: those of its inner nodes,
+// countMesh adds the nodes of a mesh to the record. Only a line has facts: those of its inner nodes,
 // each of which receives a message once and forwards it once, however long the line is.
 func (s *session) countMesh(run *verdict.Run, nodes []Account) {
 	if !run.IsLine() {
@@ -76,5 +76,5 @@ func (s *session) countMesh(run *verdict.Run, nodes []Account) {
 	}
 	inner := nodes[1 : len(nodes)-1]
 	one := Account{Node: verdict.Node{Name: "node", Role: verdict.RoleAll, Delivered: run.Messages}, Sites: sumSites(inner), Lines: inner[0].Lines}
-	s.count(run, []Account{one}, len(inner)*run.Messages)
+	s.recordCounts(run, []Account{one}, len(inner)*run.Messages)
 }

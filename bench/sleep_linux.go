@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func init() { sleepFinely = nanosleep }
+func init() { preciseSleep = nanosleep }
 
 // nanosleep leaves a sleep to the kernel, which wakes the thread some 0.1 ms late.
 // A signal ends it early.
