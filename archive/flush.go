@@ -5,18 +5,18 @@ import (
 	"fmt"
 )
 
-// Flush returns when Options.Stored has been called for every message that was accepted before.
+// Flush waits until Options.Stored has returned for every message that was accepted before the call.
 func (a *Archive) Flush(ctx context.Context) error {
 	a.mu.Lock()
 	accepted := a.stats.Accepted
-	for a.answered < accepted {
-		if a.flushed == nil {
-			a.flushed = make(chan struct{})
+	for a.numReported < accepted {
+		if a.moreReported == nil {
+			a.moreReported = make(chan struct{})
 		}
-		flushed := a.flushed
+		moreReported := a.moreReported
 		a.mu.Unlock()
 		select {
-		case <-flushed:
+		case <-moreReported:
 		case <-ctx.Done():
 			return fmt.Errorf("archive: flush: %w", ctx.Err())
 		}
@@ -26,11 +26,11 @@ func (a *Archive) Flush(ctx context.Context) error {
 	return nil
 }
 
-// noteAnswered wakes Flush after Options.Stored was called for more messages. The caller holds a.mu.
-func (a *Archive) noteAnswered(messages int) {
-	a.answered += uint64(messages)
-	if a.flushed != nil {
-		close(a.flushed)
-		a.flushed = nil
+// addReported records that Options.Stored has returned for more messages, and wakes Flush. The caller holds a.mu.
+func (a *Archive) addReported(messages int) {
+	a.numReported += uint64(messages)
+	if a.moreReported != nil {
+		close(a.moreReported)
+		a.moreReported = nil
 	}
 }

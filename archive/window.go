@@ -11,7 +11,7 @@ import (
 // or is restored and older than what the retention keeps.
 func (a *Archive) checkTimestamp(r Row, arrival message.Arrival, restored bool) error {
 	if window := a.options.Window; window > 0 {
-		ahead := time.Unix(0, r.Key.Timestamp).Sub(a.arrivedAt(arrival)) // the nearest Duration
+		ahead := time.Unix(0, r.Key.Timestamp).Sub(a.arrivedAt(arrival)) // Sub saturates instead of overflowing
 		switch {
 		case !restored && r.Message.Timestamp == nil:
 			return fmt.Errorf("%w: the message has none", ErrTimestamp)
@@ -28,14 +28,14 @@ func (a *Archive) checkTimestamp(r Row, arrival message.Arrival, restored bool) 
 	return nil
 }
 
-// arrivedAt returns the time of an arrival by the archive's clock. Behind a backend that is away
-// a message waits for Store for longer than the window, which must not count against it.
+// arrivedAt returns the time of an arrival by the archive's clock. The window is measured from the arrival, because
+// during an outage of the backend a message may wait for Store for longer than the window.
 func (a *Archive) arrivedAt(arrival message.Arrival) time.Time {
 	at := time.Unix(0, arrival.At)
 	switch {
 	case arrival.At == 0:
 		return a.options.Now()
-	case a.systemClock:
+	case a.usesSystemClock:
 		return at
 	}
 	return a.options.Now().Add(-time.Since(at))

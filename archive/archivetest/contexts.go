@@ -14,16 +14,16 @@ import (
 // of its rows or, with an error, none.
 func exerciseCancelledInsert(t *testing.T, b archive.Backend) {
 	const size, rounds = 40, 30
-	done, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := b.Insert(done, batch(0, size))
+	_, err := b.Insert(cancelled, batchRows(0, size))
 	requireIs(t, "insert", err, context.Canceled)
 	requireKeys(t, b, nil)
 
 	var want []message.Key
 	for round := 1; round <= rounds; round++ {
-		rows := batch(round, size)
-		ctx := &endingContext{Context: t.Context(), left: round, done: make(chan struct{})}
+		rows := batchRows(round, size)
+		ctx := &countdownContext{Context: t.Context(), callsLeft: round, done: make(chan struct{})}
 		fresh, err := b.Insert(ctx, rows)
 		if err != nil {
 			requireIs(t, "insert", err, context.Canceled)
@@ -35,40 +35,41 @@ func exerciseCancelledInsert(t *testing.T, b archive.Backend) {
 		want = append(want, keysOf(rows)...)
 	}
 	requireKeys(t, b, want)
-	mustInsert(t, b, batch(rounds+1, size)...) // the backend still works
+	mustInsert(t, b, batchRows(rounds+1, size)...) // the backend still works
 }
 
-func batch(number, size int) (rows []archive.Row) {
+func batchRows(number, size int) (rows []archive.Row) {
 	for i := range size {
 		rows = append(rows, Numbered(uint64(number*size+i), int64(number), 2048))
 	}
 	return rows
 }
 
-// endingContext ends after left calls of Done and Err.
-type endingContext struct {
+// countdownContext is a context that is cancelled after callsLeft calls of Done and Err.
+type countdownContext struct {
 	context.Context
-	mu   sync.Mutex
-	left int
-	done chan struct{}
+	mu        sync.Mutex
+	callsLeft int
+	done      chan struct{}
 }
 
-func (c *endingContext) ask() bool {
+// countCall counts one call and reports whether c is cancelled.
+func (c *countdownContext) countCall() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.left--; c.left == 0 {
+	if c.callsLeft--; c.callsLeft == 0 {
 		close(c.done)
 	}
-	return c.left <= 0
+	return c.callsLeft <= 0
 }
 
-func (c *endingContext) Done() <-chan struct{} {
-	c.ask()
+func (c *countdownContext) Done() <-chan struct{} {
+	c.countCall()
 	return c.done
 }
 
-func (c *endingContext) Err() error {
-	if c.ask() {
+func (c *countdownContext) Err() error {
+	if c.countCall() {
 		return context.Canceled
 	}
 	return nil
@@ -81,26 +82,26 @@ func exerciseCancelledReads(t *testing.T, b archive.Backend) {
 	cancel()
 	_, err := archive.Get(ctx, b, row.Key.Hash)
 	requireIs(t, "get", err, context.Canceled)
-	requireIs(t, "keys", lastError(ctx, b), context.Canceled)
+	requireIs(t, "keys", keysError(ctx, b), context.Canceled)
 	requireSame(t, mustGet(t, b, row.Key.Hash), row)
 }
 
-// exerciseConcurrent reads beside inserts: inserted rows are found at once, and a reader sees
+// exerciseConcurrent reads while inserts run: inserted rows are found at once, and a reader sees
 // all rows of a batch or none.
 func exerciseConcurrent(t *testing.T, b archive.Backend) {
 	const batches, size, readers = 40, 8, 3
 	committed := make(chan []archive.Row, batches*readers)
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for range readers {
-		wait.Go(func() {
+		wg.Go(func() {
 			for rows := range committed {
 				readBack(t, b, rows)
 			}
 		})
 	}
-	wait.Go(func() { requireWholeBatches(t, b, size, batches) })
+	wg.Go(func() { requireWholeBatches(t, b, size, batches) })
 	for i := range batches {
-		rows := batch(i, size)
+		rows := batchRows(i, size)
 		fresh, err := b.Insert(t.Context(), rows)
 		if err != nil || len(fresh) != size {
 			t.Errorf("insert beside readers: %v, %v", fresh, err)
@@ -111,7 +112,7 @@ func exerciseConcurrent(t *testing.T, b archive.Backend) {
 		}
 	}
 	close(committed)
-	wait.Wait()
+	wg.Wait()
 }
 
 func readBack(t *testing.T, b archive.Backend, rows []archive.Row) {
@@ -145,8 +146,8 @@ func requireWholeBatches(t *testing.T, b archive.Backend, size, batches int) {
 	}
 }
 
-// exerciseCloseBesideUse closes while others insert and read: they get results
-// or ErrClosed, nothing else.
+// exerciseCloseBesideUse closes b while other goroutines insert and read. Their calls must succeed
+// or fail with ErrClosed.
 func exerciseCloseBesideUse(t *testing.T, b archive.Backend) {
 	row := Numbered(0, 0, 8)
 	mustInsert(t, b, row)
@@ -165,18 +166,18 @@ func exerciseCloseBesideUse(t *testing.T, b archive.Backend) {
 			}
 		}
 	}
-	var wait sync.WaitGroup
-	wait.Go(loop(func(i int) error {
+	var wg sync.WaitGroup
+	wg.Go(loop(func(i int) error {
 		_, err := b.Insert(t.Context(), []archive.Row{Numbered(uint64(i+1), 0, 8)})
 		return err
 	}))
-	wait.Go(loop(func(int) error { _, err := archive.Get(t.Context(), b, row.Key.Hash); return err }))
-	wait.Go(loop(func(int) error { return lastError(t.Context(), b) }))
+	wg.Go(loop(func(int) error { _, err := archive.Get(t.Context(), b, row.Key.Hash); return err }))
+	wg.Go(loop(func(int) error { return keysError(t.Context(), b) }))
 	for range cap(started) {
 		<-started
 	}
 	if err := b.Close(); err != nil {
 		t.Errorf("close: %v", err)
 	}
-	wait.Wait()
+	wg.Wait()
 }

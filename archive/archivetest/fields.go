@@ -10,7 +10,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// exerciseEveryField finds the fields by reflection, so that it covers one that is added to the schema.
+// exerciseEveryField checks that b stores each field of a message and counts it in its size. It finds the fields by
+// reflection, so that it also covers a field that is added to the schema later.
 func exerciseEveryField(t *testing.T, b archive.Backend) {
 	for _, f := range fieldtest.All(t) {
 		row := NewRow(Topic, f.Message(t))

@@ -14,7 +14,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// newArchive returns an archive over b, which Exercise closes.
+// newArchive returns an archive over b. The caller need not close it, because Exercise closes b.
 func newArchive(t testing.TB, b archive.Backend, o archive.Options) *archive.Archive {
 	t.Helper()
 	o.Logger = slog.New(slog.DiscardHandler)
@@ -25,7 +25,7 @@ func newArchive(t testing.TB, b archive.Backend, o archive.Options) *archive.Arc
 	return a
 }
 
-// numberedRows returns rows of numbers from <= i < to, at timestamps i.
+// numberedRows returns a Numbered row with number and timestamp i for each i in [from, to).
 func numberedRows(from, to int) (rows []archive.Row) {
 	for i := from; i < to; i++ {
 		rows = append(rows, Numbered(uint64(i), int64(i), 8))
@@ -54,8 +54,8 @@ func allPages(t rapid.TB, a *archive.Archive, q archive.Query) (keys []message.K
 	return keys, pages
 }
 
-// exercisePages compares the union of the pages of random queries, in both
-// directions, with the definition.
+// exercisePages runs random queries in both directions, and compares the keys of all their pages
+// with those that the model selects.
 func exercisePages(t *testing.T, b archive.Backend) {
 	a := newArchive(t, b, archive.Options{})
 	rapid.Check(t, func(rt *rapid.T) {
@@ -97,9 +97,9 @@ func exercisePagination(t *testing.T, b archive.Backend) {
 	a := newArchive(t, b, archive.Options{})
 	stored := 0
 	for _, c := range []struct {
-		items, cursor int // cursor -1: none
+		items, cursor int // rows stored, and the index of the cursor's row or -1 for no cursor
 		limit         int
-		first, n      int // forward
+		first, n      int // the expected page of a forward query: the index of its first row, and its length
 	}{
 		{0, -1, 2, 0, 0},
 		{1, -1, 10, 0, 1},
@@ -121,7 +121,7 @@ func exercisePagination(t *testing.T, b archive.Backend) {
 			q := archive.Query{Forward: forward, Limit: c.limit}
 			want := keysOf(all[c.first : c.first+c.n])
 			at := c.cursor
-			if !forward { // the same, seen from the other end
+			if !forward { // mirror the case
 				want = keysOf(all[c.items-c.first-c.n : c.items-c.first])
 				at = c.items - 1 - c.cursor
 			}
@@ -140,8 +140,8 @@ func exercisePagination(t *testing.T, b archive.Backend) {
 	}
 }
 
-// exerciseBackwardPages: the second page back has the message next to the first
-// (nwaku#1371), and 20 by 5 are 4 pages without repeats (nwaku#1502).
+// exerciseBackwardPages checks that, paging backward, the second page adjoins the first
+// (nwaku#1371), and that 20 messages with a limit of 5 make 4 pages without repeats (nwaku#1502).
 func exerciseBackwardPages(t *testing.T, b archive.Backend) {
 	rows := numberedRows(0, 20)
 	mustInsert(t, b, rows...)
@@ -165,8 +165,8 @@ func exerciseBackwardPages(t *testing.T, b archive.Backend) {
 	}
 }
 
-// exerciseTimeRangePages pages through a range of times by a cursor, 510 messages
-// (nwaku#2745), between messages at its ends: start is in it, end is not.
+// exerciseTimeRangePages pages through a time range that holds 510 messages (nwaku#2745).
+// Messages at the edges of the range check that Start is inclusive and End is exclusive.
 func exerciseTimeRangePages(t *testing.T, b archive.Backend) {
 	const n, start, end = 510, 1717038870472334766, 1717038999574854537
 	var want, rows []archive.Row
@@ -187,7 +187,7 @@ func exerciseTimeRangePages(t *testing.T, b archive.Backend) {
 	}
 }
 
-// exerciseEqualTimestamps pages through 500 messages of one time to the nanosecond
+// exerciseEqualTimestamps pages through 500 messages that have exactly the same timestamp
 // (leapmux#287).
 func exerciseEqualTimestamps(t *testing.T, b archive.Backend) {
 	var rows []archive.Row
@@ -205,8 +205,8 @@ func exerciseEqualTimestamps(t *testing.T, b archive.Backend) {
 }
 
 // exerciseInsertsBetweenPages inserts on both sides of the cursor between two pages
-// (OpenWA#1479): rows seen are not repeated, those behind the cursor are seen, and
-// those before it are not.
+// (OpenWA#1479). The later pages must repeat no row, and must have the new rows that the cursor
+// has not yet passed, but not the others.
 func exerciseInsertsBetweenPages(t *testing.T, b archive.Backend) {
 	a := newArchive(t, b, archive.Options{})
 	rows := numberedRows(0, 40)
@@ -218,13 +218,13 @@ func exerciseInsertsBetweenPages(t *testing.T, b archive.Backend) {
 		}
 		seen := keysOf(p.Rows)
 		mustInsert(t, b, slices.Concat(rows[:10], rows[20:])...)
-		late, _ := allPages(t, a, archive.Query{Cursor: p.Cursor, Forward: forward})
+		remaining, _ := allPages(t, a, archive.Query{Cursor: p.Cursor, Forward: forward})
 		want := keysOf(rows[:15])
 		if forward {
 			want = keysOf(rows[15:])
 		}
-		if !slices.Equal(late, want) || slices.ContainsFunc(late, func(k message.Key) bool { return slices.Contains(seen, k) }) {
-			t.Errorf("forward %v: got %v after %v, want %v", forward, late, seen, want)
+		if !slices.Equal(remaining, want) || slices.ContainsFunc(remaining, func(k message.Key) bool { return slices.Contains(seen, k) }) {
+			t.Errorf("forward %v: got %v after %v, want %v", forward, remaining, seen, want)
 		}
 		if err := b.Delete(t.Context(), keysOf(slices.Concat(rows[:10], rows[20:]))); err != nil {
 			t.Fatal(err)
@@ -247,7 +247,7 @@ func exerciseQueryErrors(t *testing.T, b archive.Backend) {
 		"101 hashes":                 {Hashes: make([]message.Hash, 101)},
 		"start 2 is after end 1":     {Start: &high, End: &low},
 		"limit -1 is negative":       {Limit: -1},
-		"limit -2 is negative":       {Limit: -2, Cursor: []byte{1}}, // and all else that is wrong
+		"limit -2 is negative":       {Limit: -2, Cursor: []byte{1}}, // the error must name both mistakes
 		"cursor of 1 bytes: want 32": {Limit: -2, Cursor: []byte{1}},
 	} {
 		if _, err := a.Query(t.Context(), q); err == nil || !strings.Contains(err.Error(), want) {

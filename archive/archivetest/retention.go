@@ -16,14 +16,14 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// exerciseRetentionCount: of 7 messages the 5 newest stay, exactly (nwaku's capacity
-// policy, nwaku#1885); a size below one message keeps none and comes to an end.
+// exerciseRetentionCount checks that a Count of 5 keeps exactly the 5 newest of 7 messages (nwaku's capacity
+// policy, nwaku#1885), and that with Bytes below the size of one message Prune deletes everything and returns.
 func exerciseRetentionCount(t *testing.T, b archive.Backend) {
 	rows := numberedRows(0, 7)
-	five := newArchive(t, b, archive.Options{Retention: archive.Retention{Count: 5}})
+	keepFive := newArchive(t, b, archive.Options{Retention: archive.Retention{Count: 5}})
 	for _, r := range rows {
 		mustInsert(t, b, r)
-		mustPrune(t, five)
+		mustPrune(t, keepFive)
 	}
 	requireKeys(t, b, keysOf(rows[2:]))
 	mustPrune(t, newArchive(t, b, archive.Options{Retention: archive.Retention{Bytes: 1}}))
@@ -38,48 +38,49 @@ func mustPrune(t rapid.TB, a *archive.Archive) {
 }
 
 // exerciseRetentionOfSize stores ten times as much as there is room for, between two passes of the
-// retention. The size stays within its bound at every moment, and no message is refused.
+// retention. After each insert the size may exceed Bytes by at most a 64th, one batch and one row.
+// No message may be refused.
 func exerciseRetentionOfSize(t *testing.T, b archive.Backend) {
 	const n, kept, batch = 400, 40, 4
-	rowSize := archive.SizeOf(Topic, storedMessage(0))
+	rowSize := archive.SizeOf(Topic, messageAt(0))
 	limit := kept * rowSize
-	var told sync.WaitGroup
-	told.Add(n)
+	var reported sync.WaitGroup
+	reported.Add(n)
 	a := newArchive(t, b, archive.Options{
 		Batch:     batch,
 		Retention: archive.Retention{Bytes: limit, Interval: time.Hour},
 		Observe: func(int, time.Duration, error) {
 			size, err := b.Size(t.Context())
-			if most := limit + limit/64 + (batch+1)*rowSize; err != nil || size.Bytes > most {
-				t.Errorf("%d bytes are stored, %v, want at most %d", size.Bytes, err, most)
+			if maxBytes := limit + limit/64 + (batch+1)*rowSize; err != nil || size.Bytes > maxBytes {
+				t.Errorf("%d bytes are stored, %v, want at most %d", size.Bytes, err, maxBytes)
 			}
 		},
 		Stored: func(_ *message.Envelope, err error) {
 			if err != nil {
 				t.Errorf("stored: %v", err)
 			}
-			told.Done()
+			reported.Done()
 		},
 	})
 	ctx, cancel := context.WithCancel(t.Context())
-	ran := make(chan error, 1)
-	go func() { ran <- a.Run(ctx) }()
+	runErr := make(chan error, 1)
+	go func() { runErr <- a.Run(ctx) }()
 	for i := range n {
 		mustStore(t, a, int64(i))
 	}
-	told.Wait()
+	reported.Wait()
 	mustPrune(t, a)
 	keys := mustKeys(t, b)
 	if len(keys) != kept || keys[0].Timestamp != n-kept {
 		t.Errorf("%d messages are left, want the last %d", len(keys), kept)
 	}
 	cancel()
-	if err := <-ran; err != nil {
+	if err := <-runErr; err != nil {
 		t.Errorf("run: %v", err)
 	}
 }
 
-// exerciseRetentionModel compares random retentions with their definition. Options.Pruned must
+// exerciseRetentionModel compares what random retentions keep with a model. Options.Pruned must
 // report exactly the deleted keys.
 func exerciseRetentionModel(t *testing.T, b archive.Backend) {
 	now := time.Unix(0, 12)
@@ -100,7 +101,7 @@ func exerciseRetentionModel(t *testing.T, b archive.Backend) {
 		})
 		mustPrune(rt, a)
 		kept := slices.Clone(m)
-		var newest int64 // of those that are not ahead of the clock
+		var newest int64 // highest timestamp that is not ahead of the clock
 		for _, row := range m {
 			if row.Key.Timestamp <= now.UnixNano() {
 				newest = row.Key.Timestamp
@@ -127,8 +128,8 @@ func exerciseRetentionBesideInserts(t *testing.T, b archive.Backend) {
 	var mu sync.Mutex
 	live := make(map[message.Key]bool)
 	var clock int64
-	var told sync.WaitGroup
-	told.Add(n)
+	var reported sync.WaitGroup
+	reported.Add(n)
 	a := newArchive(t, b, archive.Options{
 		Retention: archive.Retention{Age: 100, Count: 150, Batch: 16, Interval: time.Millisecond},
 		Now: func() time.Time {
@@ -137,7 +138,7 @@ func exerciseRetentionBesideInserts(t *testing.T, b archive.Backend) {
 			return time.Unix(0, clock)
 		},
 		Stored: func(env *message.Envelope, err error) {
-			defer told.Done()
+			defer reported.Done()
 			k, _ := env.Key(counters.Site{})
 			mu.Lock()
 			defer mu.Unlock()
@@ -159,12 +160,12 @@ func exerciseRetentionBesideInserts(t *testing.T, b archive.Backend) {
 		},
 	})
 	ctx, cancel := context.WithCancel(t.Context())
-	ran := make(chan error, 1)
-	go func() { ran <- a.Run(ctx) }()
+	runErr := make(chan error, 1)
+	go func() { runErr <- a.Run(ctx) }()
 	for i := range n {
 		mustStore(t, a, int64(i))
 	}
-	told.Wait()
+	reported.Wait()
 	mustPrune(t, a)
 	var want []message.Key
 	mu.Lock()
@@ -182,19 +183,19 @@ func exerciseRetentionBesideInserts(t *testing.T, b archive.Backend) {
 		}
 	}
 	cancel()
-	if err := <-ran; err != nil {
+	if err := <-runErr; err != nil {
 		t.Errorf("run: %v", err)
 	}
 }
 
-func storedMessage(timestamp int64) *pb.WakuMessage {
+func messageAt(timestamp int64) *pb.WakuMessage {
 	return &pb.WakuMessage{Payload: make([]byte, 5000), ContentTopic: "/archivetest/1/stored/proto", Timestamp: proto.Int64(timestamp)}
 }
 
 // mustStore stores a message as a node does.
 func mustStore(t *testing.T, a *archive.Archive, timestamp int64) {
 	t.Helper()
-	env, err := message.Seal(counters.Set{}, message.Format{}, Topic, storedMessage(timestamp), counters.Site{})
+	env, err := message.Seal(counters.Set{}, message.Format{}, Topic, messageAt(timestamp), counters.Site{})
 	if err == nil {
 		err = a.Store(t.Context(), env)
 	}

@@ -14,7 +14,7 @@ import (
 // Topic is the pubsub topic of the rows made here.
 const Topic = "/waku/2/rs/0/0"
 
-// NewRow returns m on the pubsub topic as a row under its own key.
+// NewRow returns the row for m on the pubsub topic, with the key computed from m's timestamp and Blake3 hash.
 func NewRow(topic string, m *pb.WakuMessage) archive.Row {
 	key := message.Key{Timestamp: m.GetTimestamp(), Hash: message.Blake3.Sum(topic, m)}
 	return archive.Row{Key: key, Topic: topic, Message: m}
@@ -52,8 +52,8 @@ func drawBytes(t *rapid.T, label string, limit int) []byte {
 	return rapid.SliceOfN(rapid.Byte(), 0, limit).Draw(t, label)
 }
 
-// requireSame fails unless got is want in every field, hashes to its key, and
-// tells absent from empty as want does.
+// requireSame fails unless got equals want in every field, including which fields are absent or empty,
+// and got's message hashes to its key.
 func requireSame(t rapid.TB, got, want archive.Row) {
 	t.Helper()
 	if got.Key != want.Key || got.Topic != want.Topic {

@@ -16,10 +16,10 @@ import (
 
 const shard0, shard1, shard2 = "/waku/2/rs/0/0", "/waku/2/rs/0/1", "/waku/2/rs/0/2"
 
-func room(i int) string { return fmt.Sprintf("/chat/1/room%d/proto", i) }
+func roomTopic(i int) string { return fmt.Sprintf("/chat/1/room%d/proto", i) }
 
-// long is a content topic that does not fit into a page of an index, not even compressed.
-var long = func() string {
+// longContentTopic does not fit into a page of a database index, not even compressed.
+var longContentTopic = func() string {
 	var text strings.Builder
 	for text.Len() < 10_000 {
 		text.WriteString(rand.Text())
@@ -27,21 +27,21 @@ var long = func() string {
 	return text.String()
 }()
 
-// Fill inserts the rows from number from up to to into each backend. They are in 10 rooms on two shards, and
-// three have each timestamp. Rare topics have only a few of the first rows.
+// Fill inserts the rows with the numbers [from, to) into each backend. The rows are spread over 10 content topics
+// ("rooms") on two shards, and each timestamp has three rows. Only rows 0 to 6 have rare topics.
 func Fill(t testing.TB, from, to int, backends ...archive.Backend) {
 	t.Helper()
 	for ; from < to; from += 5000 {
 		var rows []archive.Row
 		for i := from; i < min(from+5000, to); i++ {
 			topic, m := [...]string{shard0, shard1}[i/10%2], &pb.WakuMessage{
-				Payload: fmt.Appendf(nil, "%200d", i), ContentTopic: room(i % 10), Timestamp: new(int64(i / 3)),
+				Payload: fmt.Appendf(nil, "%200d", i), ContentTopic: roomTopic(i % 10), Timestamp: new(int64(i / 3)),
 			}
 			switch {
 			case i < 3:
 				m.ContentTopic = "/rare"
 			case i == 3:
-				m.ContentTopic = long
+				m.ContentTopic = longContentTopic
 			case i < 7:
 				topic = shard2
 			}
@@ -55,27 +55,27 @@ func Fill(t testing.TB, from, to int, backends ...archive.Backend) {
 	}
 }
 
-// Selections returns selections by content topic, by name. Each has the same number of rows in every
-// archive of 2,000 rows or more.
+// Selections returns named selections by content topic. Each selects the same number of rows from every
+// archive that Fill has given 2,000 rows or more.
 func Selections() map[string]archive.Selection {
-	all := map[string]archive.Selection{
+	base := map[string]archive.Selection{
 		"absent":       {Topic: shard0, ContentTopics: []string{"/absent"}},
 		"rare":         {Topic: shard0, ContentTopics: []string{"/rare"}},
-		"long":         {ContentTopics: []string{long}},
-		"common":       {Topic: shard0, ContentTopics: []string{room(4)}},
-		"wrong-shard":  {Topic: shard2, ContentTopics: []string{room(4)}},
-		"any-shard":    {ContentTopics: []string{room(4)}},
-		"several":      {ContentTopics: []string{room(4), "/rare", room(5), "/absent", room(4)}},
-		"between-keys": {ContentTopics: []string{room(4)}, After: &message.Key{Timestamp: 300, Hash: message.Hash{0x80}}, Before: &message.Key{Timestamp: 330}},
+		"long":         {ContentTopics: []string{longContentTopic}},
+		"common":       {Topic: shard0, ContentTopics: []string{roomTopic(4)}},
+		"wrong-shard":  {Topic: shard2, ContentTopics: []string{roomTopic(4)}},
+		"any-shard":    {ContentTopics: []string{roomTopic(4)}},
+		"several":      {ContentTopics: []string{roomTopic(4), "/rare", roomTopic(5), "/absent", roomTopic(4)}},
+		"between-keys": {ContentTopics: []string{roomTopic(4)}, After: &message.Key{Timestamp: 300, Hash: message.Hash{0x80}}, Before: &message.Key{Timestamp: 330}},
 	}
-	both := make(map[string]archive.Selection)
-	for name, s := range all {
+	bothDirections := make(map[string]archive.Selection)
+	for name, s := range base {
 		s.Data, s.Limit = true, archive.DefaultPage+1
-		both[name+"/forward"] = s
+		bothDirections[name+"/forward"] = s
 		s.Descending = true
-		both[name+"/backward"] = s
+		bothDirections[name+"/backward"] = s
 	}
-	return both
+	return bothDirections
 }
 
 // RequireSame fails unless b selects the same keys as model.
@@ -88,20 +88,20 @@ func RequireSame(t *testing.T, b, model archive.Backend, s archive.Selection) {
 	}
 }
 
-// RequireCostOfPage fills b, and fails if a selection returns wrong rows, or reads more than twice as
-// many pages at ten times as many rows. pages returns what one selection reads.
-func RequireCostOfPage(t *testing.T, b archive.Backend, pages func(archive.Selection) int) {
-	const small = 2000
-	model, before := archive.NewMemory(), make(map[string]int)
-	Fill(t, 0, small, b, model)
+// RequireCostOfPage fills b, and fails if a selection returns wrong rows, or reads more than twice as many database
+// pages once b has ten times as many rows. pagesRead runs a selection and returns how many pages it has read.
+func RequireCostOfPage(t *testing.T, b archive.Backend, pagesRead func(archive.Selection) int) {
+	const initialRows = 2000
+	model, pagesBefore := archive.NewMemory(), make(map[string]int)
+	Fill(t, 0, initialRows, b, model)
 	for name, s := range Selections() {
-		before[name] = pages(s)
+		pagesBefore[name] = pagesRead(s)
 	}
-	Fill(t, small, 10*small, b, model)
+	Fill(t, initialRows, 10*initialRows, b, model)
 	for name, s := range Selections() {
 		RequireSame(t, b, model, s)
-		if after := pages(s); after == 0 || after > 2*before[name] {
-			t.Errorf("%s read %d pages of %d rows and %d pages of ten times as many", name, before[name], small, after)
+		if pagesAfter := pagesRead(s); pagesAfter == 0 || pagesAfter > 2*pagesBefore[name] {
+			t.Errorf("%s read %d pages of %d rows and %d pages of ten times as many", name, pagesBefore[name], initialRows, pagesAfter)
 		}
 	}
 }
