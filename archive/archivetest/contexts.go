@@ -57,7 +57,8 @@ type countdownContext struct {
 func (c *countdownContext) countCall() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.callsLeft--; c.callsLeft == 0 {
+	c.callsLeft--
+	if c.callsLeft == 0 {
 		close(c.done)
 	}
 	return c.callsLeft <= 0

@@ -34,7 +34,8 @@ func Fill(t testing.TB, from, to int, backends ...archive.Backend) {
 	for ; from < to; from += 5000 {
 		var rows []archive.Row
 		for i := from; i < min(from+5000, to); i++ {
-			topic, m := [...]string{shard0, shard1}[i/10%2], &pb.WakuMessage{
+			topic := [...]string{shard0, shard1}[i/10%2]
+			m := &pb.WakuMessage{
 				Payload: fmt.Appendf(nil, "%200d", i), ContentTopic: roomTopic(i % 10), Timestamp: new(int64(i / 3)),
 			}
 			switch {
@@ -92,7 +93,8 @@ func RequireSame(t *testing.T, b, model archive.Backend, s archive.Selection) {
 // pages once b has ten times as many rows. pagesRead runs a selection and returns how many pages it has read.
 func RequireCostOfPage(t *testing.T, b archive.Backend, pagesRead func(archive.Selection) int) {
 	const initialRows = 2000
-	model, pagesBefore := archive.NewMemory(), make(map[string]int)
+	model := archive.NewMemory()
+	pagesBefore := make(map[string]int)
 	Fill(t, 0, initialRows, b, model)
 	for name, s := range Selections() {
 		pagesBefore[name] = pagesRead(s)
@@ -101,7 +103,8 @@ func RequireCostOfPage(t *testing.T, b archive.Backend, pagesRead func(archive.S
 	for name, s := range Selections() {
 		RequireSame(t, b, model, s)
 		if pagesAfter := pagesRead(s); pagesAfter == 0 || pagesAfter > 2*pagesBefore[name] {
-			t.Errorf("%s read %d pages of %d rows and %d pages of ten times as many", name, pagesBefore[name], initialRows, pagesAfter)
+			t.Errorf("%s read %d pages of %d rows and %d pages of ten times as many",
+				name, pagesBefore[name], initialRows, pagesAfter)
 		}
 	}
 }
