@@ -1,8 +1,8 @@
 // Package counters counts decodes, hashes, encodes and copies, in builds with the
 // tag msgpathcounters. Package counterstest reports them in tests and benchmarks.
 //
-// Make a Set for each node with [New], and declare each call site with [NewSite].
-// Call a hook such as [Decode] beside the work, and read the counts with [Load].
+// Make a Set for each node with [New], and declare each call site with [NewSite]. Call a hook, which is a
+// counting function such as [Decode], next to the work that it counts. Read the counts with [Load].
 //
 // Five events are counted, each at a named site and with a number of bytes:
 // decode, message hash, gossip id hash, encode and copy. Under the build tag
@@ -11,11 +11,11 @@
 // field of type Set takes no space, a call compiles to no instruction, and the
 // names of the sites are not in the binary.
 //
-// The package keeps no time, samples nothing, and has no global count: two nodes in one
+// The package measures no time, samples nothing, and has no global count: two nodes in one
 // process have two Sets. The zero Set counts nothing, in both builds. A Set is safe for
 // concurrent use.
 //
-// Rules for a caller, each learnt from machine code:
+// Rules for a caller, each found by reading the compiled machine code:
 //
 //   - put a field of type Set or Site first in a struct, never last: Go pads a
 //     trailing field of no size so that its address stays inside the object;
@@ -27,19 +27,18 @@
 //
 //     var siteValidator = counters.NewSite("relay.validator")
 //
-// A build without the tag has no counts. Report them as "n/a", never as 0:
-// [Load] returns nil there.
+// In a build without the tag, there are no counts and [Load] returns nil.
+// Report the counts of such a build as "n/a", never as 0.
 package counters
 
-// Counts is how often each event happened and how many bytes it was given.
-// The unit of every …Bytes field is one byte.
+// Counts holds how often each event happened and how many bytes it processed.
 type Counts struct {
 	Decodes       uint64 `json:"decodes"`       // decodes of a wire message
-	DecodedBytes  uint64 `json:"decodedBytes"`  // their encoded sizes
+	DecodedBytes  uint64 `json:"decodedBytes"`  // encoded size of the decoded messages
 	Hashes        uint64 `json:"hashes"`        // message hashes
-	HashedBytes   uint64 `json:"hashedBytes"`   // payload and meta fed to them
+	HashedBytes   uint64 `json:"hashedBytes"`   // payload and meta fed to message hashes
 	IDHashes      uint64 `json:"idHashes"`      // gossip message ids
-	IDHashedBytes uint64 `json:"idHashedBytes"` // fed to them and to no message hash, see IDHashShared
+	IDHashedBytes uint64 `json:"idHashedBytes"` // bytes fed only to gossip ids; see IDHashShared
 	Encodes       uint64 `json:"encodes"`       // encodes to a wire message
 	EncodedBytes  uint64 `json:"encodedBytes"`
 	Copies        uint64 `json:"copies"` // copies of a payload made by the project's own code
@@ -61,8 +60,8 @@ func (c Counts) Add(d Counts) Counts {
 	return c
 }
 
-// Sub returns c minus d, two readings of one Set, of which d is the earlier. IDHashedBytes is
-// 0 if IDHashShared has subtracted more than was added between them.
+// Sub returns c minus d. Both are readings of one Set, and d is the earlier one. The result's
+// IDHashedBytes is 0 if IDHashShared subtracted more bytes than were added between the readings.
 func (c Counts) Sub(d Counts) Counts {
 	c.Decodes -= d.Decodes
 	c.DecodedBytes -= d.DecodedBytes

@@ -13,8 +13,8 @@ import (
 
 // withSites runs f with the declared sites put back afterwards.
 func withSites(f func()) {
-	before := slices.Clone(declared.names)
-	defer func() { declared.names = before }()
+	before := slices.Clone(declaredSites.names)
+	defer func() { declaredSites.names = before }()
 	f()
 }
 
@@ -55,7 +55,7 @@ func TestNewSiteRefusesDuplicates(t *testing.T) {
 		if got := panicOf(func() { NewSite("on_test.same") }); !strings.Contains(got, `"on_test.same": declared twice`) {
 			t.Errorf("panic %q", got)
 		}
-		if other := NewSite("on_test.other"); declared.names[other.index-1] != "on_test.other" {
+		if other := NewSite("on_test.other"); declaredSites.names[other.index-1] != "on_test.other" {
 			t.Error("a site after a refused one has another's index")
 		}
 	})
@@ -64,8 +64,8 @@ func TestNewSiteRefusesDuplicates(t *testing.T) {
 func TestNewSiteBound(t *testing.T) {
 	withSites(func() {
 		var last Site
-		for len(declared.names) < maxSites-1 {
-			last = NewSite(fmt.Sprintf("on_test.site%d", len(declared.names)))
+		for len(declaredSites.names) < maxSites-1 {
+			last = NewSite(fmt.Sprintf("on_test.site%d", len(declaredSites.names)))
 		}
 		if got := panicOf(func() { NewSite("on_test.over") }); !strings.Contains(got, "more than 127 sites") {
 			t.Errorf("panic %q", got)

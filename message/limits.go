@@ -8,14 +8,14 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// Default limits, in bytes. The Waku network has the same (RFC 14, RFC 64).
+// Default limits, in bytes. The Waku network has the same limits (RFC 14, RFC 64).
 const (
-	DefaultMaxSize = 150 * 1024 // of an encoded message
-	DefaultMaxMeta = 64         // of meta
+	DefaultMaxSize = 150 * 1024 // largest encoded message
+	DefaultMaxMeta = 64         // largest meta field
 )
 
-// Reasons to refuse a message. Each error that wraps one of these has the message's value
-// and the limit.
+// Reasons to refuse a message. An error that wraps ErrTooLarge or ErrMetaTooLong gives the
+// size and the limit, and an error that wraps ErrInvalidTopic quotes the topic.
 var (
 	ErrTooLarge       = errors.New("encoded message is too large")
 	ErrMetaTooLong    = errors.New("meta is too long")
@@ -23,8 +23,8 @@ var (
 	ErrInvalidTopic   = errors.New("topic is not valid UTF-8") // content topic or pubsub topic
 )
 
-// ErrNoPayload refuses a message with an empty payload where the network does so. Limits
-// allow one.
+// ErrNoPayload is the error for a message with an empty payload, on a network that refuses
+// such messages. [Limits] allow an empty payload.
 var ErrNoPayload = errors.New("payload is empty")
 
 // Limits are the limits of the messages that a node accepts and publishes. The zero
@@ -47,7 +47,7 @@ func (l Limits) Validate() error {
 }
 
 // checkSize returns an error if an encoded message of size bytes is too large. It is
-// separate from check, so that an oversized message is refused before it is decoded.
+// separate from checkFields, so that an oversized message is refused before it is decoded.
 func (l Limits) checkSize(size int) error {
 	limit := l.MaxSize
 	if limit == 0 {
@@ -59,8 +59,9 @@ func (l Limits) checkSize(size int) error {
 	return nil
 }
 
-// check returns an error if m on the pubsub topic is over another limit.
-func (l Limits) check(topic string, m *pb.WakuMessage) error {
+// checkFields returns an error if m's meta is too long, if m has no content topic, or if
+// the content topic or the pubsub topic is not UTF-8.
+func (l Limits) checkFields(topic string, m *pb.WakuMessage) error {
 	limit := l.MaxMeta
 	if limit == 0 {
 		limit = DefaultMaxMeta

@@ -33,8 +33,8 @@ func check(t rapid.TB, s *Set, model map[message.Key]bool) {
 	if len(keys) != len(model) || s.Len() != len(model) {
 		t.Fatalf("%d keys and Len %d, want %d", len(keys), s.Len(), len(model))
 	}
-	checkTree(t, &s.part("").tree)
-	if len(s.part("").tree.trees) == 1 {
+	checkTree(t, &s.partitionFor("").tree)
+	if len(s.partitionFor("").tree.children) == 1 {
 		t.Fatal("the root has one child")
 	}
 }
@@ -55,16 +55,16 @@ func sameKeys(t rapid.TB, got, want []message.Key) {
 // keys and height.
 func checkTree(t rapid.TB, tr *tree) (keys []message.Key, height int) {
 	t.Helper()
-	if tr.size() > tr.capacity() || len(tr.keys) > 0 && len(tr.trees) > 0 {
-		t.Fatalf("a tree of %d keys and %d trees", len(tr.keys), len(tr.trees))
+	if tr.size() > tr.capacity() || len(tr.keys) > 0 && len(tr.children) > 0 {
+		t.Fatalf("a tree of %d keys and %d trees", len(tr.keys), len(tr.children))
 	}
 	keys = slices.Clone(tr.keys)
-	for i := range tr.trees {
-		part, h := checkTree(t, &tr.trees[i])
+	for i := range tr.children {
+		part, h := checkTree(t, &tr.children[i])
 		if len(part) == 0 || height > 0 && h+1 != height {
 			t.Fatalf("tree %d has %d keys and is %d high, another %d", i, len(part), h, height-1)
 		}
-		if low := tr.trees[i].low; i > 0 && (!less(&keys[len(keys)-1], &low) || less(&part[0], &low)) {
+		if low := tr.children[i].low; i > 0 && (!less(&keys[len(keys)-1], &low) || less(&part[0], &low)) {
 			t.Fatalf("low %v of tree %d does not separate %v and %v", low, i, keys[len(keys)-1], part[0])
 		}
 		keys, height = append(keys, part...), h+1
@@ -231,8 +231,8 @@ func TestRepeatsChangeNothing(t *testing.T) {
 
 // leaves returns the number of leaves of a tree.
 func leaves(t *tree) (n int) {
-	for i := range t.trees {
-		n += leaves(&t.trees[i])
+	for i := range t.children {
+		n += leaves(&t.children[i])
 	}
 	return max(n, 1)
 }
@@ -241,15 +241,15 @@ func leaves(t *tree) (n int) {
 // left, and deleting all from the first on leaves nothing.
 func TestLeavesAreUsed(t *testing.T) {
 	var s Set
-	const n = 2 * maxTrees * maxKeys
+	const n = 2 * maxChildren * maxLeafKeys
 	model := make(map[message.Key]bool)
 	for i := range n {
 		s.Insert(key(int64(i), 0))
 		model[key(int64(i), 0)] = true
 	}
 	check(t, &s, model)
-	if got := leaves(&s.part("").tree); got != 2*maxTrees {
-		t.Errorf("%d leaves for %d full ones", got, 2*maxTrees)
+	if got := leaves(&s.partitionFor("").tree); got != 2*maxChildren {
+		t.Errorf("%d leaves for %d full ones", got, 2*maxChildren)
 	}
 	for i := range n {
 		if i%40 != 0 {
@@ -258,14 +258,14 @@ func TestLeavesAreUsed(t *testing.T) {
 		}
 	}
 	check(t, &s, model)
-	if got := leaves(&s.part("").tree); got > len(model)/(maxKeys*3/8)+1 {
+	if got := leaves(&s.partitionFor("").tree); got > len(model)/(maxLeafKeys*3/8)+1 {
 		t.Errorf("%d leaves for %d keys", got, s.Len())
 	}
 	for i := range n {
 		s.Delete(key(int64(i), 0))
 	}
 	check(t, &s, nil)
-	if s.part("").tree.trees != nil {
+	if s.partitionFor("").tree.children != nil {
 		t.Error("an empty set is a branch")
 	}
 }
@@ -279,14 +279,14 @@ func TestDescendingBehindAFullLeaf(t *testing.T) {
 		s.Insert(k)
 		model[k] = true
 	}
-	for i := range 10 * maxKeys {
+	for i := range 10 * maxLeafKeys {
 		insert(key(int64(i), 0))
 	}
 	for n := 5000; n > 0; n-- {
-		insert(key(3*maxKeys-1, n))
+		insert(key(3*maxLeafKeys-1, n))
 	}
 	check(t, &s, model)
-	if got := leaves(&s.part("").tree); got > 10+2*5000/maxKeys+2 {
+	if got := leaves(&s.partitionFor("").tree); got > 10+2*5000/maxLeafKeys+2 {
 		t.Errorf("%d leaves for %d keys", got, s.Len())
 	}
 }
@@ -296,27 +296,27 @@ func TestDescendingBehindAFullLeaf(t *testing.T) {
 func TestJoinedBranches(t *testing.T) {
 	var s Set
 	model := make(map[message.Key]bool)
-	for i := range 2 * maxTrees * maxKeys {
+	for i := range 2 * maxChildren * maxLeafKeys {
 		s.Insert(key(int64(i), 0))
 		model[key(int64(i), 0)] = true
 	}
 	remove := func(fromLeaf, toLeaf int) {
-		for i := fromLeaf * maxKeys; i < toLeaf*maxKeys; i++ {
+		for i := fromLeaf * maxLeafKeys; i < toLeaf*maxLeafKeys; i++ {
 			s.Delete(key(int64(i), 0))
 			delete(model, key(int64(i), 0))
 		}
 	}
-	remove(maxTrees, maxTrees+1)
-	again := key(maxTrees*maxKeys+5, 0)
+	remove(maxChildren, maxChildren+1)
+	again := key(maxChildren*maxLeafKeys+5, 0)
 	s.Insert(again)
 	model[again] = true
-	if second := s.part("").tree.trees[1]; !less(&again, &second.trees[0].low) {
-		t.Fatalf("the second branch begins with a low of %v", second.trees[0].low)
+	if second := s.partitionFor("").tree.children[1]; !less(&again, &second.children[0].low) {
+		t.Fatalf("the second branch begins with a low of %v", second.children[0].low)
 	}
-	remove(5, maxTrees)
-	remove(maxTrees+5, 2*maxTrees)
+	remove(5, maxChildren)
+	remove(maxChildren+5, 2*maxChildren)
 	check(t, &s, model)
-	if s.part("").tree.trees[0].trees != nil {
+	if s.partitionFor("").tree.children[0].children != nil {
 		t.Error("the branches were not joined")
 	}
 }

@@ -13,19 +13,19 @@ import (
 
 var _ negentropy.Set = (*Snapshot)(nil)
 
-// Snapshot is a [negentropy.Set] of the keys that a [Set] had at one moment in a range of
-// time. It never changes and is safe for concurrent use. With keys of one topic, each method but
-// Keys takes time in O(log n) of the whole set; with t topics, in O(t log² n) at most. Deleted keys
-// take memory while a snapshot with them is in use.
+// Snapshot is a [negentropy.Set] of the keys that a [Set] had at one moment in a time range.
+// It never changes and is safe for concurrent use. Each method but Keys takes O(log n) time for
+// keys of one topic, and at most O(t log² n) for t topics, where n is the size of the whole set.
+// Deleted keys take memory while a snapshot with them is in use.
 type Snapshot struct {
-	trees       []tree // with a key in the range
+	trees       []tree // one for each topic that has a key in the range
 	first, last cut    // the bounds of the range
 
-	mu     sync.Mutex
-	recent []cut // see remember
-	oldest int   // index in recent
+	mu         sync.Mutex
+	recentCuts []cut // ring buffer that remember fills
+	oldestCut  int   // index of the entry of recentCuts to overwrite next
 
-	room struct { // for the slices of one tree, which saves their allocations
+	backing struct { // initial storage, so that a snapshot of one tree allocates no slices
 		trees       [1]tree
 		first, last [1]int
 	}
@@ -33,21 +33,21 @@ type Snapshot struct {
 
 func newSnapshot() *Snapshot {
 	s := new(Snapshot)
-	s.trees, s.first.ranks, s.last.ranks = s.room.trees[:0], s.room.first[:0], s.room.last[:0]
+	s.trees, s.first.ranks, s.last.ranks = s.backing.trees[:0], s.backing.first[:0], s.backing.last[:0]
 	return s
 }
 
-// add adds the keys from <= i < to of a tree.
-func (s *Snapshot) add(t tree, from, to int) {
+// addTree adds the keys of t with indexes from <= i < to.
+func (s *Snapshot) addTree(t tree, from, to int) {
 	if from < to {
 		s.trees = append(s.trees, t)
 		s.first.ranks = append(s.first.ranks, from)
-		s.last = cut{items: s.last.items + to - from, ranks: append(s.last.ranks, to)}
+		s.last = cut{itemsBelow: s.last.itemsBelow + to - from, ranks: append(s.last.ranks, to)}
 	}
 }
 
 // Len returns the number of items.
-func (s *Snapshot) Len() int { return s.last.items }
+func (s *Snapshot) Len() int { return s.last.itemsBelow }
 
 // At returns the i-th item, from 0.
 func (s *Snapshot) At(i int) negentropy.Item {
@@ -58,7 +58,7 @@ func (s *Snapshot) At(i int) negentropy.Item {
 	if len(s.trees) == 1 {
 		k = s.trees[0].at(s.first.ranks[0] + i)
 	} else {
-		k = s.next(s.cutAt(i))
+		k = s.keyAbove(s.cutAt(i))
 	}
 	return negentropy.Item{Timestamp: uint64(k.Timestamp), ID: k.Hash}
 }
@@ -72,28 +72,28 @@ func (s *Snapshot) Find(b negentropy.Item) int {
 	if len(s.trees) == 1 {
 		return min(max(s.trees[0].rank(&k)-s.first.ranks[0], 0), s.Len())
 	}
-	return s.remember(s.cutBelow(&k, s.first, s.last)).items
+	return s.remember(s.cutBelow(&k, s.first, s.last)).itemsBelow
 }
 
-// Fingerprint returns the fingerprint of the items from <= i < to.
+// Fingerprint returns the fingerprint of the items with indexes from <= i < to.
 func (s *Snapshot) Fingerprint(from, to int) negentropy.Fingerprint {
 	if from < 0 || from > to || to > s.Len() {
 		panic(fmt.Sprintf("storesync: items %d to %d of %d", from, to, s.Len()))
 	}
 	var sum negentropy.Sum
 	if len(s.trees) == 1 {
-		s.trees[0].addTo(&sum, s.first.ranks[0]+from, s.first.ranks[0]+to)
+		s.trees[0].addHashesTo(&sum, s.first.ranks[0]+from, s.first.ranks[0]+to)
 		return sum.Fingerprint(to - from)
 	}
 	low, high := s.cutAt(from), s.cutAt(to)
 	for t := range s.trees {
-		s.trees[t].addTo(&sum, low.ranks[t], high.ranks[t])
+		s.trees[t].addHashesTo(&sum, low.ranks[t], high.ranks[t])
 	}
 	return sum.Fingerprint(to - from)
 }
 
-// sortedAtOnce is how many keys Keys collects from the trees and sorts.
-const sortedAtOnce = 4096
+// maxKeysPerSort is how many keys Keys collects from the trees and sorts at a time.
+const maxKeysPerSort = 4096
 
 // Keys yields the keys of the items in ascending order.
 func (s *Snapshot) Keys() iter.Seq[message.Key] {
@@ -103,8 +103,8 @@ func (s *Snapshot) Keys() iter.Seq[message.Key] {
 			return
 		}
 		var keys []message.Key
-		for low := s.first; low.items < s.Len(); keys = keys[:0] {
-			high := s.cutAt(min(low.items+sortedAtOnce, s.Len()))
+		for low := s.first; low.itemsBelow < s.Len(); keys = keys[:0] {
+			high := s.cutAt(min(low.itemsBelow+maxKeysPerSort, s.Len()))
 			for t := range s.trees {
 				s.trees[t].each(low.ranks[t], high.ranks[t], func(k message.Key) bool { keys = append(keys, k); return true })
 			}

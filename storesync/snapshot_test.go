@@ -51,7 +51,7 @@ func TestSnapshotsBesideChange(t *testing.T) {
 	readers.Wait()
 	close(done)
 	writers.Wait()
-	checkTree(t, &s.part("").tree)
+	checkTree(t, &s.partitionFor("").tree)
 }
 
 // checkState fails unless all that a snapshot says is of one state, twice: each of
@@ -110,7 +110,7 @@ func TestIndexOutsideASnapshot(t *testing.T) {
 func TestKeysEndEarly(t *testing.T) {
 	keys := randomKeys(1000)
 	s := setOf(keys)
-	for _, n := range []int{1, maxKeys, maxKeys + 1, 700} {
+	for _, n := range []int{1, maxLeafKeys, maxLeafKeys + 1, 700} {
 		var got []message.Key
 		for k := range s.Snapshot(0, math.MaxInt64).Keys() {
 			if got = append(got, k); len(got) == n {

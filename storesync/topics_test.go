@@ -12,7 +12,7 @@ import (
 
 // A snapshot of several topics answers as a sorted list of their keys does, in any order of questions.
 func TestSnapshotOfTopics(t *testing.T) {
-	const n, from, to = 3 * sortedAtOnce, 100_000, 2 * sortedAtOnce * 1000
+	const n, from, to = 3 * maxKeysPerSort, 100_000, 2 * maxKeysPerSort * 1000
 	random := rand.New(rand.NewPCG(5, 6))
 	for name, topicOf := range map[string]func(i int) int{
 		"mixed":             func(int) int { return random.IntN(5) },

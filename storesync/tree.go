@@ -9,35 +9,38 @@ import (
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
-// Lengths of a tree's slices. Both take just under 4,864 bytes, a size class of Go's allocator.
+// Capacities of a node's slices. Each slice takes just under 4,864 bytes, a size class of Go's allocator.
 const (
-	maxKeys  = 121
-	maxTrees = 35
+	maxLeafKeys = 121
+	maxChildren = 35
 )
 
-// tree is a copy-on-write B+tree of keys: a leaf with keys in ascending order, or a branch of
-// trees of one height. A copied tree shares its slice with the original. Each snapshot begins
-// a new version of the set, and a slice is changed only in the version that allocated it. So a
-// snapshot never changes, and a slice is copied once after a snapshot, before its next change.
+// tree is a node of a copy-on-write B+tree of keys. It is either a leaf, with a slice of keys in ascending
+// order, or a branch, with a slice of children of equal height. A copy of a tree shares that slice with the
+// original. Each snapshot begins a new version of the set, and a slice is changed only in the version that
+// allocated it. So a snapshot never changes, and a slice is copied once after a snapshot, before its next change.
 type tree struct {
-	low     message.Key    // at most the first key, and above those of the tree to the left
-	n       int            // number of keys
-	sum     negentropy.Sum // of their hashes
-	version uint64         // that allocated the slice; 0: there is none
-	keys    []message.Key  // of a leaf
-	trees   []tree         // of a branch: not empty, nor is one of them
+	// low separates a child from its left sibling: low is above all keys of the sibling, and not above
+	// the child's first key. The first child of a branch has no left sibling, and its low is ignored.
+	low message.Key
+
+	n        int            // number of keys in the whole subtree
+	sum      negentropy.Sum // sum of the hashes of those keys
+	version  uint64         // version of the set that allocated the slice; 0 if there is no slice yet
+	keys     []message.Key  // only in a leaf
+	children []tree         // only in a branch, which has at least one child and no empty child
 }
 
-// copyForWrite copies the slice unless this version has allocated it.
+// copyForWrite gives t its own copy of its slice, unless the slice was allocated in the given version.
 func (t *tree) copyForWrite(version uint64) {
 	if t.version == version {
 		return
 	}
 	t.version = version
-	if t.trees == nil {
-		t.keys = append(make([]message.Key, 0, maxKeys), t.keys...)
+	if t.children == nil {
+		t.keys = append(make([]message.Key, 0, maxLeafKeys), t.keys...)
 	} else {
-		t.trees = append(make([]tree, 0, maxTrees), t.trees...)
+		t.children = append(make([]tree, 0, maxChildren), t.children...)
 	}
 }
 
@@ -54,15 +57,15 @@ func (t *tree) search(k *message.Key) int {
 	return sort.Search(len(t.keys), func(i int) bool { return !less(&t.keys[i], k) })
 }
 
-// child returns the index of the tree of a branch where k belongs.
-func (t *tree) child(k *message.Key) int {
-	return sort.Search(len(t.trees)-1, func(i int) bool { return less(k, &t.trees[i+1].low) })
+// childIndex returns the index of the child in which k belongs. t must be a branch.
+func (t *tree) childIndex(k *message.Key) int {
+	return sort.Search(len(t.children)-1, func(i int) bool { return less(k, &t.children[i+1].low) })
 }
 
 // has reports whether k is in t.
 func (t *tree) has(k *message.Key) bool {
-	for t.trees != nil {
-		t = &t.trees[t.child(k)]
+	for t.children != nil {
+		t = &t.children[t.childIndex(k)]
 	}
 	i := t.search(k)
 	return i < len(t.keys) && t.keys[i] == *k
@@ -71,55 +74,55 @@ func (t *tree) has(k *message.Key) bool {
 // rank returns the number of keys below k.
 func (t *tree) rank(k *message.Key) int {
 	below := 0
-	for t.trees != nil {
-		c := t.child(k)
+	for t.children != nil {
+		c := t.childIndex(k)
 		for i := range c {
-			below += t.trees[i].n
+			below += t.children[i].n
 		}
-		t = &t.trees[c]
+		t = &t.children[c]
 	}
 	return below + t.search(k)
 }
 
 // at returns the i-th key.
 func (t *tree) at(i int) *message.Key {
-	for t.trees != nil {
+	for t.children != nil {
 		c := 0
-		for ; i >= t.trees[c].n; c++ {
-			i -= t.trees[c].n
+		for ; i >= t.children[c].n; c++ {
+			i -= t.children[c].n
 		}
-		t = &t.trees[c]
+		t = &t.children[c]
 	}
 	return &t.keys[i]
 }
 
-// addTo adds to sum the hashes of the keys from <= i < to.
-func (t *tree) addTo(sum *negentropy.Sum, from, to int) {
+// addHashesTo adds to sum the hashes of the keys with indexes from <= i < to.
+func (t *tree) addHashesTo(sum *negentropy.Sum, from, to int) {
 	from, to = max(from, 0), min(to, t.n)
 	switch {
 	case from >= to:
 	case to-from == t.n:
 		sum.Merge(t.sum)
-	case t.trees == nil:
+	case t.children == nil:
 		for i := from; i < to; i++ {
 			sum.Add(&t.keys[i].Hash)
 		}
 	default:
 		for i := 0; to > 0; i++ {
-			c := &t.trees[i]
-			c.addTo(sum, from, to)
+			c := &t.children[i]
+			c.addHashesTo(sum, from, to)
 			from, to = from-c.n, to-c.n
 		}
 	}
 }
 
-// each yields the keys from <= i < to, and returns false if yield did.
+// each yields the keys with indexes from <= i < to, and returns false if yield did.
 func (t *tree) each(from, to int, yield func(message.Key) bool) bool {
 	from, to = max(from, 0), min(to, t.n)
 	if from >= to {
 		return true
 	}
-	if t.trees == nil {
+	if t.children == nil {
 		for _, k := range t.keys[from:to] {
 			if !yield(k) {
 				return false
@@ -128,7 +131,7 @@ func (t *tree) each(from, to int, yield func(message.Key) bool) bool {
 		return true
 	}
 	for i := 0; to > 0; i++ {
-		c := &t.trees[i]
+		c := &t.children[i]
 		if !c.each(from, to, yield) {
 			return false
 		}
@@ -137,53 +140,53 @@ func (t *tree) each(from, to int, yield func(message.Key) bool) bool {
 	return true
 }
 
-// insert adds k, which is not in t. If t was full, insert moves its right part into a new tree
-// and returns that. last means that t is the last tree of its height.
-func (t *tree) insert(k *message.Key, version uint64, last bool) (right tree) {
+// insert adds k, which is not in t. If t overflows, insert splits t and returns the new right sibling.
+// Otherwise it returns an empty tree. isRightmost says that t is the rightmost node of its level.
+func (t *tree) insert(k *message.Key, version uint64, isRightmost bool) (right tree) {
 	t.copyForWrite(version)
 	t.n++
 	t.sum.Add(&k.Hash)
-	if t.trees == nil {
-		t.keys, right.keys = insertAt(t.keys, t.search(k), *k, maxKeys, last)
+	if t.children == nil {
+		t.keys, right.keys = insertAt(t.keys, t.search(k), *k, maxLeafKeys, isRightmost)
 		if right.keys == nil {
 			return tree{}
 		}
 		right.low = right.keys[0]
 	} else {
-		i := t.child(k)
-		split := t.trees[i].insert(k, version, last && i == len(t.trees)-1)
+		i := t.childIndex(k)
+		split := t.children[i].insert(k, version, isRightmost && i == len(t.children)-1)
 		if split.n == 0 {
 			return tree{}
 		}
-		t.trees, right.trees = insertAt(t.trees, i+1, split, maxTrees, last)
-		if right.trees == nil {
+		t.children, right.children = insertAt(t.children, i+1, split, maxChildren, isRightmost)
+		if right.children == nil {
 			return tree{}
 		}
-		right.low = right.trees[0].low
+		right.low = right.children[0].low
 	}
 	right.version = version
-	t.count()
-	right.count()
+	t.recount()
+	right.recount()
 	return right
 }
 
-// insertAt inserts v at i into s. If s has most elements, insertAt moves the right half into
-// another slice. Since keys mostly arrive in ascending order, a key at the end of the last
-// slice leaves that full and begins the other.
-func insertAt[T any](s []T, i int, v T, most int, last bool) (left, right []T) {
-	if len(s) < most {
+// insertAt inserts v into s at index i. If s already has maxLen elements, insertAt moves the right half
+// into a new slice, right. There is one exception, because keys mostly arrive in ascending order: if v
+// goes at the end of the rightmost node, left stays full and right has only v.
+func insertAt[T any](s []T, i int, v T, maxLen int, isRightmost bool) (left, right []T) {
+	if len(s) < maxLen {
 		return slices.Insert(s, i, v), nil
 	}
-	at := most / 2
-	if last && i == most {
-		at = most
+	splitAt := maxLen / 2
+	if isRightmost && i == maxLen {
+		splitAt = maxLen
 	}
-	right = append(make([]T, 0, most), s[at:]...)
-	clear(s[at:])
-	if left = s[:at]; i < at {
+	right = append(make([]T, 0, maxLen), s[splitAt:]...)
+	clear(s[splitAt:])
+	if left = s[:splitAt]; i < splitAt {
 		return slices.Insert(left, i, v), right
 	}
-	return left, slices.Insert(right, i-at, v)
+	return left, slices.Insert(right, i-splitAt, v)
 }
 
 // remove deletes k, which is in t.
@@ -191,62 +194,62 @@ func (t *tree) remove(k *message.Key, version uint64) {
 	t.copyForWrite(version)
 	t.n--
 	t.sum.Remove(&k.Hash)
-	if t.trees == nil {
+	if t.children == nil {
 		i := t.search(k)
 		t.keys = slices.Delete(t.keys, i, i+1)
 		return
 	}
-	i := t.child(k)
-	t.trees[i].remove(k, version)
-	if t.trees[i].n == 0 {
-		t.trees = slices.Delete(t.trees, i, i+1)
+	i := t.childIndex(k)
+	t.children[i].remove(k, version)
+	if t.children[i].n == 0 {
+		t.children = slices.Delete(t.children, i, i+1)
 		return
 	}
-	t.merge(max(i-1, 0), version)
-	t.merge(i, version)
+	t.mergeChildren(max(i-1, 0), version)
+	t.mergeChildren(i, version)
 }
 
-// merge moves the contents of tree i+1 into tree i if both fill at most three quarters of it.
-func (t *tree) merge(i int, version uint64) {
-	if i+1 >= len(t.trees) {
+// mergeChildren moves the contents of child i+1 into child i if together they fill at most three quarters of a node.
+func (t *tree) mergeChildren(i int, version uint64) {
+	if i+1 >= len(t.children) {
 		return
 	}
-	left, right := &t.trees[i], &t.trees[i+1]
+	left, right := &t.children[i], &t.children[i+1]
 	if left.size()+right.size() > left.capacity()*3/4 {
 		return
 	}
 	left.copyForWrite(version)
-	if left.trees == nil {
+	if left.children == nil {
 		left.keys = append(left.keys, right.keys...)
 	} else {
-		first := len(left.trees)
-		left.trees = append(left.trees, right.trees...)
-		left.trees[first].low = right.low // the first tree of a branch may have a low above its first key
+		first := len(left.children)
+		left.children = append(left.children, right.children...)
+		left.children[first].low = right.low // as a first child, its own low may be above its first key
 	}
 	left.n += right.n
 	left.sum.Merge(right.sum)
-	t.trees = slices.Delete(t.trees, i+1, i+2)
+	t.children = slices.Delete(t.children, i+1, i+2)
 }
 
-// size returns the number of keys or trees in the slice.
-func (t *tree) size() int { return len(t.keys) + len(t.trees) }
+// size returns the number of keys in a leaf, or of children in a branch.
+func (t *tree) size() int { return len(t.keys) + len(t.children) }
 
-// capacity returns the most keys or trees for the slice.
+// capacity returns the largest size that t may have.
 func (t *tree) capacity() int {
-	if t.trees == nil {
-		return maxKeys
+	if t.children == nil {
+		return maxLeafKeys
 	}
-	return maxTrees
+	return maxChildren
 }
 
-// count computes n and sum from the slice.
-func (t *tree) count() {
+// recount recomputes t.n and t.sum from t's keys or children.
+func (t *tree) recount() {
 	t.n, t.sum = len(t.keys), negentropy.Sum{}
 	for i := range t.keys {
 		t.sum.Add(&t.keys[i].Hash)
 	}
-	for i := range t.trees {
-		t.n += t.trees[i].n
-		t.sum.Merge(t.trees[i].sum)
+	for i := range t.children {
+		t.n += t.children[i].n
+		t.sum.Merge(t.children[i].sum)
 	}
 }

@@ -13,12 +13,12 @@ import (
 // Tag is the build tag of a build that counts.
 const Tag = "msgpathcounters"
 
-// Exact fails t, without ending it, unless set has these counts and no others.
+// Exact marks t as failed, but lets it continue, unless set has exactly the counts in want.
 //
-// The keys of want are sites, "package.site". The numbers of events must be equal. A number of
-// bytes must be equal if want has one that is not 0. Sites that are not in want must have
-// counted nothing. Every site in want must be declared, even with zero counts. The failure
-// names the sites with other counts, and the source lines that counted there.
+// The keys of want are site names, "package.site". The numbers of events must be equal. A number of
+// bytes is compared only if it is not 0 in want. Sites that are not in want must have counted
+// nothing. Every site in want must be declared, even with zero counts. The failure message
+// names the sites whose counts differ, and the source lines that counted there.
 //
 // A build that does not count skips the test: see [Require].
 func Exact(t testing.TB, set counters.Set, want map[string]counters.Counts) {
@@ -38,8 +38,8 @@ func Exact(t testing.TB, set counters.Set, want map[string]counters.Counts) {
 	}
 }
 
-// Require ends t as failed in a build that does not count. One test that calls it keeps a CI
-// job from passing without the tag.
+// Require calls t.Fatalf in a build that does not count. One test that calls Require keeps a CI
+// job from passing without the build tag.
 func Require(t testing.TB) {
 	t.Helper()
 	if !counters.Enabled {
@@ -47,11 +47,11 @@ func Require(t testing.TB) {
 	}
 }
 
-// event is one of the five that are counted.
+// event describes one of the five kinds of events that are counted.
 type event struct {
-	name, bytes string // units: "decodes", "decoded-B"
-	kind        string // as in counters.SiteLines
-	of          func(counters.Counts) (events, bytes uint64)
+	countUnit, bytesUnit string // such as "decodes" and "decoded-B"
+	kind                 string // the value of counters.SiteLines.Event
+	selectCounts         func(counters.Counts) (events, bytes uint64)
 }
 
 var events = []event{
@@ -63,8 +63,8 @@ var events = []event{
 }
 
 // Diff compares counts by the rules of [Exact]. It returns one line for each difference, by site
-// and event in ascending order, and "" if there is none. lines may be nil; they add where
-// events were counted.
+// and event in ascending order, and "" if there is none. If lines is not nil, a difference also
+// names the source lines that counted the event.
 func Diff(got []counters.SiteCounts, want map[string]counters.Counts, lines []counters.SiteLines) string {
 	counted := make(map[string]counters.Counts, len(got))
 	for _, s := range got {
@@ -90,19 +90,19 @@ func Diff(got []counters.SiteCounts, want map[string]counters.Counts, lines []co
 	return text.String()
 }
 
-// difference compares the counts of one event at one site, and returns "" if they are equal.
+// difference describes how one site's counts of event e differ from want. It returns "" if they match.
 func (e event) difference(got, want counters.Counts) string {
-	n, bytes := e.of(got)
-	wantN, wantBytes := e.of(want)
+	n, bytes := e.selectCounts(got)
+	wantN, wantBytes := e.selectCounts(want)
 	switch {
 	case n != wantN && wantN == 0:
-		return fmt.Sprintf("%s %d, want none", e.name, n)
+		return fmt.Sprintf("%s %d, want none", e.countUnit, n)
 	case n != wantN && n == 0:
-		return fmt.Sprintf("%s none, want %d", e.name, wantN)
+		return fmt.Sprintf("%s none, want %d", e.countUnit, wantN)
 	case n != wantN:
-		return fmt.Sprintf("%s %d, want %d (%+d)", e.name, n, wantN, int64(n-wantN))
+		return fmt.Sprintf("%s %d, want %d (%+d)", e.countUnit, n, wantN, int64(n-wantN))
 	case wantBytes != 0 && bytes != wantBytes:
-		return fmt.Sprintf("%s %d, want %d (%s %d)", e.bytes, bytes, wantBytes, e.name, n)
+		return fmt.Sprintf("%s %d, want %d (%s %d)", e.bytesUnit, bytes, wantBytes, e.countUnit, n)
 	}
 	return ""
 }

@@ -1,4 +1,4 @@
-// Package counterstest gates counts in plain Go tests and benchmarks.
+// Package counterstest checks counts in plain Go tests, and reports them in benchmarks.
 //
 //	func TestCounts(t *testing.T) {
 //		set := counters.New()
@@ -21,12 +21,12 @@
 //
 // # A build that does not count
 //
-// Without the build tag msgpathcounters there are no counts, and no test passes on them:
+// Without the build tag msgpathcounters there are no counts, so a test of counts cannot pass:
 // [Exact] skips the test and names the tag, and [PerOp] reports no metric. A test that calls
 // [Require] fails instead, as CI may want.
 //
 // # Limits
 //
 // Counts are compared without a tolerance. The work must have ended before [Exact] is called.
-// The package judges no time and no memory, and starts no goroutine.
+// The package checks neither time nor memory, and starts no goroutine.
 package counterstest

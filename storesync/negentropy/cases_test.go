@@ -79,7 +79,7 @@ func transfer(to, from []Item, ids []message.Hash, but Item) []Item {
 // An empty range, and ranges from a bound to itself, hold nothing.
 func TestEmptyRanges(t *testing.T) {
 	items := numbered(0, 100)
-	for _, at := range []bound{{}, {Item: Item{Timestamp: 50}}, {Item: items[50], n: idSize}, infinity} {
+	for _, at := range []bound{{}, {Item: Item{Timestamp: 50}}, {Item: items[50], prefixLen: idSize}, infinity} {
 		w := newWriter()
 		w.skip(at)
 		w.fingerprint(at, Sum{}.Fingerprint(0)) // equal

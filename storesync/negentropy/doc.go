@@ -12,26 +12,26 @@
 //	Step  ◀─── frame ──────────── (its answer)
 //	      ──── frame ───────────▶ Step …
 //
-// Each frame cuts the space of (timestamp, id) into ranges. A range of fewer than
-// 32 items goes as a list of ids, a larger one as 16 fingerprints over parts of
-// equally many items; so the number of rounds grows with the logarithm of the
-// number of items, whatever their timestamps are. Frames are those of the
-// reference implementation, byte for byte, with one exception: see below.
+// Each frame divides the space of (timestamp, id) into ranges. A range of fewer than
+// 32 items is sent as a list of ids. A larger range is split into 16 buckets of equally
+// many items, and sent as their fingerprints. So the number of rounds grows with the
+// logarithm of the number of items, whatever their timestamps are. Frames match those of
+// the reference implementation byte for byte, with one exception that is described below.
 //
 // The protocol is implemented here because the available Go libraries cannot hold nanosecond
 // timestamps.
 //
 // The package does no I/O, starts no goroutine and needs no closing. A session is used by
-// one goroutine at a time. Its set must not change until it is over; a Snapshot of
-// storesync never does.
+// one goroutine at a time. Its set must not change until the session is over; a Snapshot
+// of package storesync never changes.
 //
 // # Limits
 //
-// [Limits] bounds what a peer can cost: the bytes, ranges and ids of a frame, the
-// ids in need altogether, and the rounds. FrameBytes bounds the frames that this
-// side makes; what does not fit is left to a fingerprint of the rest and to later
-// rounds. Without it, a peer can ask for the ids of the whole set in one frame.
-// The caller limits the time, between two steps.
+// [Limits] bounds the work that a peer can cause: the bytes, ranges and ids of a frame, the
+// total of needed ids, and the rounds. FrameBytes bounds the frames that this side makes. A
+// full frame ends with one fingerprint of the remaining items, which later rounds compare.
+// Without FrameBytes, a peer can ask for the ids of the whole set in one frame.
+// The package has no timeouts: the caller enforces them between steps.
 //
 // # Errors
 //
@@ -44,18 +44,18 @@
 //
 // # Costs
 //
-// A step asks the set for one fingerprint for each fingerprint that it reads or
-// writes, and for one Find for each range, so that over a Snapshot of storesync it
-// takes time in O(k log n), for n items and k ranges and ids. A [Vector] sums the
-// ids of the range at each call, in O(n) for a frame; one million ids are summed in
-// a few milliseconds. A step holds the frame that it makes; an Initiator also holds
-// each id that it reported, so as to report it once.
+// A step calls Set.Fingerprint once for each fingerprint that it reads or writes, and
+// Set.Find once for each range. With a Snapshot of package storesync, a step therefore
+// takes O(k log n) time, for n items and k ranges and ids. A [Vector] sums the ids of
+// the range at each call, in O(n) for a frame; one million ids are summed in a few
+// milliseconds. A step keeps the frame that it makes in memory. An Initiator also keeps
+// each id that it has reported, so that it does not report the id again.
 //
 // # Difference from the reference
 //
-// The reference ends a full frame with a fingerprint of the items behind the range that did
-// not fit, although it stands for that range too. A peer with no items in the range, and
-// equal ones behind it, takes both for equal and never finds the difference. Here the
-// fingerprint includes the range if the peer said that it has no items there. In all other
-// cases the bytes are the reference's.
+// When the answer for a range does not fit, the reference ends the frame with a fingerprint of
+// only the items after that range, although on the wire the fingerprint covers the range too. If
+// the peer has no items in the range and the same items after it, the fingerprints match, and the
+// difference is never found. This package includes the range's items in the fingerprint if the
+// peer said that it has no items there. In all other cases the bytes are the reference's.
 package negentropy

@@ -68,13 +68,13 @@ func checkRanges(t *testing.T, frame []byte) {
 	w := newWriter()
 	w.frame[0] = v
 	for r.more() {
-		from, last := r.off, r.last
+		from, last := r.off, r.prevEnd
 		s, err := r.next()
 		if err != nil {
 			wantMalformed(t, err)
 			return
 		}
-		w.begin(s.end, s.mode)
+		w.beginRange(s.end, s.mode)
 		switch s.mode {
 		case modeFingerprint:
 			w.frame = append(w.frame, s.fingerprint[:]...)

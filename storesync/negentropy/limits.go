@@ -6,18 +6,19 @@ import (
 	"fmt"
 )
 
-// Faults of a peer. The errors that wrap them say where in the frame.
+// Errors that a peer's frame can cause. The errors that wrap them give details, such as
+// the offset in a malformed frame.
 var (
 	ErrMalformed = errors.New("malformed frame")
 	ErrLimit     = errors.New("limit exceeded")
 	ErrVersion   = errors.New("unsupported protocol version")
 )
 
-// MinFrameBytes is the least that FrameBytes can be, besides 0.
+// MinFrameBytes is the smallest valid Limits.FrameBytes other than 0.
 const MinFrameBytes = 4096
 
-// Limits bound one session. The zero value holds the defaults. Sets with more differences are
-// to be reconciled in several ranges of time.
+// Limits bound one session. The zero value means the defaults. If two sets have more differences
+// than the limits allow, reconcile them in several time ranges.
 type Limits struct {
 	FrameBytes     int // largest frame to make; 0: no limit, else at least MinFrameBytes
 	PeerFrameBytes int // largest frame to read; 0: 16 MiB

@@ -158,7 +158,7 @@ func TestFullFrameKeepsWhatThePeerLacks(t *testing.T) {
 			t.Fatal(err)
 		}
 		in := reader{frame: out, off: 1, limits: Limits{}.withDefaults()}
-		var before, last span
+		var before, last frameRange
 		for in.more() {
 			before = last
 			if last, err = in.next(); err != nil {
@@ -183,7 +183,7 @@ func TestLastRangeDoesNotFit(t *testing.T) {
 		for middle := range 4 {
 			var a, b []Item
 			now := uint64(1)
-			for i := range perPart * parts * buckets {
+			for i := range perPart * parts * numBuckets {
 				bucket, part := i/(perPart*parts), i/perPart%parts
 				gap := uint64(1)
 				switch n := (bucket-3)*parts + part; { // sets how long the bounds are

@@ -206,7 +206,7 @@ func TestDifference(t *testing.T) {
 func TestOrderOfCalls(t *testing.T) {
 	v := vector(t, numbered(0, 3))
 	i, r := sides(t, v, v, Limits{}, Limits{})
-	if _, _, err := i.Step([]byte{version}); err == nil {
+	if _, _, err := i.Step([]byte{versionByte}); err == nil {
 		t.Error("an initiator took a step before it started")
 	}
 	frame, err := i.Start()
@@ -254,7 +254,7 @@ func TestVersions(t *testing.T) {
 			t.Fatal(err)
 		}
 		frame := []byte{byte(b), 0xff} // of another version, what follows means nothing
-		if b == version {
+		if b == versionByte {
 			frame = frame[:1]
 		}
 		answer, errR := r.Step(frame)
@@ -266,9 +266,9 @@ func TestVersions(t *testing.T) {
 			}
 		case !bytes.Equal(answer, []byte{0x61}) || errR != nil:
 			t.Errorf("%#x: responder answers %x, %v", b, answer, errR)
-		case b == version && (out != nil || errI != nil):
+		case b == versionByte && (out != nil || errI != nil):
 			t.Errorf("%#x: initiator: %x, %v, want the end", b, out, errI)
-		case b != version && !errors.Is(errI, ErrVersion):
+		case b != versionByte && !errors.Is(errI, ErrVersion):
 			t.Errorf("%#x: initiator: %v", b, errI)
 		}
 	}

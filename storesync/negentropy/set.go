@@ -22,8 +22,8 @@ type Item struct {
 	ID        message.Hash
 }
 
-// ItemOf returns the item of a message. The wire has no times before 1970: a
-// negative timestamp is an error.
+// ItemOf returns the item for a message's key. A negative timestamp is an error, because the
+// wire format cannot express times before 1970.
 func ItemOf(k message.Key) (Item, error) {
 	if k.Timestamp < 0 {
 		return Item{}, fmt.Errorf("negentropy: make item: timestamp %d is negative", k.Timestamp)
@@ -45,7 +45,7 @@ type Set interface {
 	At(i int) Item
 	// Find returns the number of items below b, which need not be an item.
 	Find(b Item) int
-	// Fingerprint returns the fingerprint of the items from <= i < to.
+	// Fingerprint returns the fingerprint of the items with indexes from <= i < to.
 	Fingerprint(from, to int) Fingerprint
 }
 
@@ -65,7 +65,7 @@ func (s *Sum) Add(id *message.Hash) {
 	s[3], _ = bits.Add64(s[3], binary.LittleEndian.Uint64(id[24:]), c)
 }
 
-// Remove takes an id off.
+// Remove subtracts an id.
 func (s *Sum) Remove(id *message.Hash) {
 	var b uint64
 	s[0], b = bits.Sub64(s[0], binary.LittleEndian.Uint64(id[0:]), 0)
@@ -84,7 +84,7 @@ func (s *Sum) Merge(o Sum) {
 
 // Fingerprint returns the fingerprint of n ids of which s is the sum.
 func (s Sum) Fingerprint(n int) Fingerprint {
-	var buf [4*8 + maxVarint]byte
+	var buf [4*8 + maxVarintBytes]byte
 	b := buf[:0]
 	for _, word := range s {
 		b = binary.LittleEndian.AppendUint64(b, word)
@@ -100,8 +100,8 @@ type Vector struct {
 	items []Item
 }
 
-// NewVector returns the set of the items, which it sorts in place and keeps. Two
-// equal items, and one at [Infinity], are errors.
+// NewVector returns a Vector of items. It sorts the slice in place and keeps it. It returns
+// an error if two items are equal, or if an item has the timestamp [Infinity].
 func NewVector(items []Item) (*Vector, error) {
 	if !slices.IsSortedFunc(items, Item.Compare) {
 		slices.SortFunc(items, Item.Compare)
@@ -129,8 +129,7 @@ func (v *Vector) Find(b Item) int {
 	return i
 }
 
-// Fingerprint returns the fingerprint of the items from <= i < to, in time
-// O(to-from).
+// Fingerprint returns the fingerprint of the items with indexes from <= i < to, in time O(to-from).
 func (v *Vector) Fingerprint(from, to int) Fingerprint {
 	var s Sum
 	for i := from; i < to; i++ {

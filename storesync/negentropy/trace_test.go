@@ -47,7 +47,7 @@ func trace(t *testing.T, s transcript) []byte {
 			if err != nil {
 				t.Fatal(err)
 			}
-			end := fmt.Sprintf("%d %x", in.end.Timestamp, in.end.ID[:in.end.n])
+			end := fmt.Sprintf("%d %x", in.end.Timestamp, in.end.ID[:in.end.prefixLen])
 			if in.end == infinity {
 				end = "infinity "
 			}

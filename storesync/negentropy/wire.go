@@ -10,29 +10,29 @@ import (
 
 // The first byte of a frame is its version, from 0x60 to 0x6f.
 const (
-	version      = 0x61
-	firstVersion = 0x60
-	lastVersion  = 0x6f
+	versionByte    = 0x61
+	minVersionByte = 0x60
+	maxVersionByte = 0x6f
 )
 
 const (
-	idSize    = len(message.Hash{})
-	maxVarint = 10 // bytes
+	idSize         = len(message.Hash{})
+	maxVarintBytes = 10
 )
 
 // mode is how a frame describes the items of a range.
 type mode uint64
 
 const (
-	modeSkip        mode = iota // not at all
+	modeSkip        mode = iota // the items are not described
 	modeFingerprint             // a fingerprint of the sender's items
 	modeIDList                  // the ids of the sender's items
 )
 
 // bound is the end of a range: the range has the items below it.
 type bound struct {
-	Item     // the id's bytes from n on are 0
-	n    int // length of the id's prefix on the wire
+	Item          // the id's bytes after the first prefixLen are 0
+	prefixLen int // length of the id's prefix on the wire
 }
 
 // minimalBound returns the shortest bound with a < bound <= b.
@@ -44,27 +44,27 @@ func minimalBound(a, b Item) bound {
 	for n < idSize-1 && a.ID[n] == b.ID[n] {
 		n++
 	}
-	end := bound{Item: Item{Timestamp: b.Timestamp}, n: n + 1}
-	copy(end.ID[:end.n], b.ID[:])
+	end := bound{Item: Item{Timestamp: b.Timestamp}, prefixLen: n + 1}
+	copy(end.ID[:end.prefixLen], b.ID[:])
 	return end
 }
 
-// span is a range in a frame. It begins at the end of the range before it.
-type span struct {
+// A frameRange is one range in a frame. It begins where the previous range ends.
+type frameRange struct {
 	end         bound
 	mode        mode
-	fingerprint Fingerprint // of modeFingerprint
-	ids         []byte      // of modeIDList: whole ids, a part of the frame
+	fingerprint Fingerprint // set for modeFingerprint
+	ids         []byte      // set for modeIDList; concatenated ids, a slice of the frame
 }
 
 // reader parses a frame. It allocates only errors.
 type reader struct {
-	frame  []byte
-	off    int
-	last   bound // of the range before
-	limits Limits
-	ranges int
-	ids    int
+	frame     []byte
+	off       int
+	prevEnd   bound // end of the previous range
+	limits    Limits
+	numRanges int
+	numIDs    int
 }
 
 // malformed returns an error about the bytes at an offset.
@@ -81,7 +81,7 @@ func (r *reader) version() (byte, error) {
 	if err != nil {
 		return 0, err
 	}
-	if b[0] < firstVersion || b[0] > lastVersion {
+	if b[0] < minVersionByte || b[0] > maxVersionByte {
 		return 0, malformed(0, "version byte is %#x", b[0])
 	}
 	return b[0], nil
@@ -91,19 +91,19 @@ func (r *reader) version() (byte, error) {
 func (r *reader) more() bool { return r.off < len(r.frame) }
 
 // next reads a range.
-func (r *reader) next() (span, error) {
-	r.ranges++
-	if err := checkLimit("ranges", r.ranges, r.limits.PeerRanges); err != nil {
-		return span{}, err
+func (r *reader) next() (frameRange, error) {
+	r.numRanges++
+	if err := checkLimit("ranges", r.numRanges, r.limits.PeerRanges); err != nil {
+		return frameRange{}, err
 	}
 	end, err := r.bound()
 	if err != nil {
-		return span{}, err
+		return frameRange{}, err
 	}
-	s, at := span{end: end}, r.off
+	s, modeOff := frameRange{end: end}, r.off
 	m, err := r.varint("mode")
 	if err != nil {
-		return span{}, err
+		return frameRange{}, err
 	}
 	s.mode = mode(m)
 	switch s.mode {
@@ -111,62 +111,62 @@ func (r *reader) next() (span, error) {
 	case modeFingerprint:
 		b, err := r.bytes("fingerprint", uint64(len(s.fingerprint)))
 		if err != nil {
-			return span{}, err
+			return frameRange{}, err
 		}
 		s.fingerprint = Fingerprint(b)
 	case modeIDList:
 		if s.ids, err = r.idList(); err != nil {
-			return span{}, err
+			return frameRange{}, err
 		}
 	default:
-		return span{}, malformed(at, "mode is %d", m)
+		return frameRange{}, malformed(modeOff, "mode is %d", m)
 	}
 	return s, nil
 }
 
 // bound reads the end of a range.
 func (r *reader) bound() (bound, error) {
-	at := r.off
+	boundOff := r.off
 	delta, err := r.varint("timestamp")
 	if err != nil {
 		return bound{}, err
 	}
 	b := bound{Item: Item{Timestamp: Infinity}}
-	if delta > 0 && delta-1 <= Infinity-r.last.Timestamp { // past the end is infinity, as in the reference
-		b.Timestamp = r.last.Timestamp + delta - 1
+	if delta > 0 && delta-1 <= Infinity-r.prevEnd.Timestamp { // an overflow means infinity, as in the reference
+		b.Timestamp = r.prevEnd.Timestamp + delta - 1
 	}
-	lengthAt := r.off
+	lengthOff := r.off
 	n, err := r.varint("length of an id's prefix")
 	if err != nil {
 		return bound{}, err
 	}
 	if n > uint64(idSize) {
-		return bound{}, malformed(lengthAt, "an id's prefix is %d bytes long", n)
+		return bound{}, malformed(lengthOff, "an id's prefix is %d bytes long", n)
 	}
 	prefix, err := r.bytes("an id's prefix", n)
 	if err != nil {
 		return bound{}, err
 	}
-	b.n = copy(b.ID[:], prefix)
-	if b.Compare(r.last.Item) < 0 {
-		return bound{}, malformed(at, "bound is below the one before")
+	b.prefixLen = copy(b.ID[:], prefix)
+	if b.Compare(r.prevEnd.Item) < 0 {
+		return bound{}, malformed(boundOff, "bound is below the one before")
 	}
-	r.last = b
+	r.prevEnd = b
 	return b, nil
 }
 
-// idList reads a count and as many ids.
+// idList reads a count, and then that many ids.
 func (r *reader) idList() ([]byte, error) {
-	at := r.off
+	countOff := r.off
 	n, err := r.varint("number of ids")
 	if err != nil {
 		return nil, err
 	}
 	if n > uint64(len(r.frame)-r.off)/uint64(idSize) {
-		return nil, malformed(at, "%d ids in %d bytes", n, len(r.frame)-r.off)
+		return nil, malformed(countOff, "%d ids in %d bytes", n, len(r.frame)-r.off)
 	}
-	r.ids += int(n)
-	if err := checkLimit("ids", r.ids, r.limits.PeerIDs); err != nil {
+	r.numIDs += int(n)
+	if err := checkLimit("ids", r.numIDs, r.limits.PeerIDs); err != nil {
 		return nil, err
 	}
 	return r.bytes("ids", n*uint64(idSize))
@@ -203,35 +203,35 @@ func (r *reader) varint(what string) (uint64, error) {
 
 // writer writes a frame.
 type writer struct {
-	frame []byte
-	last  uint64 // timestamp of the bound before
+	frame         []byte
+	prevTimestamp uint64 // timestamp of the previous bound
 }
 
-func newWriter() *writer { return &writer{frame: []byte{version}} }
+func newWriter() *writer { return &writer{frame: []byte{versionByte}} }
 
-// begin writes a range's end and mode.
-func (w *writer) begin(end bound, m mode) {
+// beginRange writes a range's end and mode.
+func (w *writer) beginRange(end bound, m mode) {
 	delta := uint64(0)
 	if end.Timestamp != Infinity {
-		delta = end.Timestamp - w.last + 1
+		delta = end.Timestamp - w.prevTimestamp + 1
 	}
-	w.last = end.Timestamp
+	w.prevTimestamp = end.Timestamp
 	w.frame = appendVarint(w.frame, delta)
-	w.frame = appendVarint(w.frame, uint64(end.n))
-	w.frame = append(w.frame, end.ID[:end.n]...)
+	w.frame = appendVarint(w.frame, uint64(end.prefixLen))
+	w.frame = append(w.frame, end.ID[:end.prefixLen]...)
 	w.frame = appendVarint(w.frame, uint64(m))
 }
 
-func (w *writer) skip(end bound) { w.begin(end, modeSkip) }
+func (w *writer) skip(end bound) { w.beginRange(end, modeSkip) }
 
 func (w *writer) fingerprint(end bound, f Fingerprint) {
-	w.begin(end, modeFingerprint)
+	w.beginRange(end, modeFingerprint)
 	w.frame = append(w.frame, f[:]...)
 }
 
-// idList writes the ids of the set's items from <= i < to.
+// idList writes a range with the ids of set's items with indexes from <= i < to.
 func (w *writer) idList(end bound, set Set, from, to int) {
-	w.begin(end, modeIDList)
+	w.beginRange(end, modeIDList)
 	w.frame = appendVarint(w.frame, uint64(to-from))
 	for i := from; i < to; i++ {
 		id := set.At(i).ID
@@ -240,7 +240,7 @@ func (w *writer) idList(end bound, set Set, from, to int) {
 }
 
 // appendVarint appends n in as few digits of 7 bits as possible, most significant
-// first; all but the last have the high bit.
+// first. Every byte but the last has its high bit set.
 func appendVarint(b []byte, n uint64) []byte {
 	for i := (bits.Len64(n|1) - 1) / 7; i > 0; i-- {
 		b = append(b, byte(n>>(7*i))|0x80)

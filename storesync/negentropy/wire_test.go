@@ -79,7 +79,7 @@ func TestMalformed(t *testing.T) {
 func TestClaimsAllocateNothing(t *testing.T) {
 	v := vector(t, nil)
 	for _, n := range []uint64{1 << 21, 1 << 40, math.MaxUint64} {
-		frame := appendVarint([]byte{version, 0, 0, byte(modeIDList)}, n)
+		frame := appendVarint([]byte{versionByte, 0, 0, byte(modeIDList)}, n)
 		i, r := sides(t, v, v, Limits{}, Limits{})
 		if _, err := i.Start(); err != nil {
 			t.Fatal(err)
@@ -99,8 +99,8 @@ func TestClaimsAllocateNothing(t *testing.T) {
 
 func TestReaderAllocatesNothing(t *testing.T) {
 	w := newWriter()
-	split(w, vector(t, numbered(0, 1000)), 0, 1000, infinity)
-	split(w, vector(t, numbered(0, 31)), 0, 31, infinity)
+	splitRange(w, vector(t, numbered(0, 1000)), 0, 1000, infinity)
+	splitRange(w, vector(t, numbered(0, 31)), 0, 31, infinity)
 	got := testing.AllocsPerRun(10, func() {
 		r := reader{frame: w.frame, limits: Limits{}.withDefaults()}
 		if _, err := r.version(); err != nil {
@@ -150,11 +150,11 @@ func TestBounds(t *testing.T) {
 	bounds := []bound{
 		{},
 		{Item: Item{Timestamp: 1}},
-		{Item: Item{Timestamp: 1, ID: id}, n: 3},
-		{Item: Item{Timestamp: 1, ID: id}, n: idSize},
+		{Item: Item{Timestamp: 1, ID: id}, prefixLen: 3},
+		{Item: Item{Timestamp: 1, ID: id}, prefixLen: idSize},
 		{Item: Item{Timestamp: 1 << 63}},
 		{Item: Item{Timestamp: Infinity - 1}},
-		{Item: Item{Timestamp: Infinity - 1, ID: id}, n: 3},
+		{Item: Item{Timestamp: Infinity - 1, ID: id}, prefixLen: 3},
 		infinity,
 		infinity,
 	}
@@ -196,7 +196,7 @@ func TestMinimalBound(t *testing.T) {
 		{item(1, append(slices.Clone(whole[1:]), 6)...), item(1, whole...), item(1, whole...), idSize},
 	} {
 		got := minimalBound(c.a, c.b)
-		if got.Item != c.want || got.n != c.n {
+		if got.Item != c.want || got.prefixLen != c.n {
 			t.Errorf("%v %v: got %v, want %v of %d", c.a, c.b, got, c.want, c.n)
 		}
 		if got.Compare(c.a) <= 0 || got.Compare(c.b) > 0 {
