@@ -9,13 +9,13 @@ import (
 	"os"
 )
 
-// copyBytes is how much is copied between two looks at the context.
-const copyBytes = 8 << 20
+// copyChunkBytes is how much Copy copies between two checks of its context.
+const copyChunkBytes = 8 << 20
 
-// Copy copies the first end bytes of a segment into a new file of another folder, which exists, and
-// fsyncs it. It returns false if the segment does not exist. copied is called with the bytes of each part.
-func (d *Dir) Copy(ctx context.Context, to *Dir, segment, end int64, copied func(bytes int64)) (found bool, err error) {
-	in, err := openFile(d.name(segment), os.O_RDONLY)
+// Copy copies the first end bytes of a segment into a new file in the folder to, which must exist, and fsyncs the file.
+// It returns false if the segment does not exist. progress is called with the size of each chunk that was copied.
+func (d *Dir) Copy(ctx context.Context, to *Dir, segment, end int64, progress func(bytes int64)) (found bool, err error) {
+	in, err := openFile(d.segmentPath(segment), os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -23,20 +23,20 @@ func (d *Dir) Copy(ctx context.Context, to *Dir, segment, end int64, copied func
 		return false, fmt.Errorf("segments: copy: %w", err)
 	}
 	defer func() { _ = in.Close() }() // read only: nothing to lose
-	out, err := openFile(to.name(segment), os.O_WRONLY|os.O_CREATE|os.O_EXCL)
+	out, err := openFile(to.segmentPath(segment), os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return true, fmt.Errorf("segments: copy: %w", err)
 	}
 	for left := end; left > 0 && err == nil; {
 		var n int64
-		n, err = io.CopyN(out, in, min(left, copyBytes))
+		n, err = io.CopyN(out, in, min(left, copyChunkBytes))
 		left -= n
-		copied(n)
+		progress(n)
 		if err == nil {
 			err = ctx.Err()
 		}
 	}
-	if errors.Is(err, io.EOF) { // a payload that is not there is damaged in the copy too
+	if errors.Is(err, io.EOF) { // the segment is too short: pad the copy, where the missing payloads read as damaged too
 		err = truncate(out.Name(), end)
 	}
 	if err == nil {
@@ -56,7 +56,7 @@ func (d *Dir) Sizes() (map[int64]int64, error) {
 	}
 	sizes := make(map[int64]int64, len(numbers))
 	for _, n := range numbers {
-		info, err := os.Stat(d.name(n))
+		info, err := os.Stat(d.segmentPath(n))
 		if err != nil {
 			return nil, fmt.Errorf("segments: list sizes: %w", err)
 		}

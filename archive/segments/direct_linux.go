@@ -24,15 +24,14 @@ func init() {
 	}
 }
 
-// mapBuffer returns a buffer in one huge page if the system has any. Its memory is
-// contiguous, so that a write is one request with one address and not one for each 4 KiB
-// page.
+// mapBuffer returns a buffer in one huge page if the system has any. A huge page is physically
+// contiguous, so a direct write is one request with one address, instead of one address for each 4 KiB page.
 func mapBuffer() ([]byte, func() error) {
 	mapped, err := unix.Mmap(-1, 0, 2*bufferBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
-		return heapBuffer() // slower
+		return heapBuffer() // slower, but it works
 	}
 	b := aligned(mapped, bufferBytes)
-	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // an older kernel gives small pages
+	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // if this fails, as on an older kernel, the buffer gets small pages
 	return b, func() error { return unix.Munmap(mapped) }
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/internal/crashpoint"
 )
 
-// The functions below call package os. In builds with the tag crashpoints, the crash lab is asked before
-// each call and may return an error in its place.
+// The functions below wrap file operations. In builds with the tag crashpoints, each first calls crashpoint.File, with
+// which the crash lab can inject an error instead of the operation.
 
 func openFile(name string, flag int) (*os.File, error) {
 	if crashpoint.Enabled {
@@ -52,7 +52,7 @@ func punch(f *os.File, offset, length int64) error {
 	return punchHole(f, offset, length)
 }
 
-// fsync returns an error that wraps ErrUnsynced unless f was closed meanwhile.
+// fsync fsyncs f. An error wraps ErrUnsynced, unless the cause is that f was closed meanwhile.
 func fsync(f *os.File) error {
 	var err error
 	if crashpoint.Enabled {

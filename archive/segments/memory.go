@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// Memory has segments in memory. It keeps the payloads that it is given, not copies.
+// Memory keeps segments in memory. It retains the payloads that it is given, without copying them.
 type Memory struct {
 	mu       sync.RWMutex
 	segments map[int64]map[int64][]byte // payloads by segment and offset
@@ -15,8 +15,8 @@ type Memory struct {
 // NewMemory returns an empty Memory.
 func NewMemory() *Memory { return &Memory{segments: make(map[int64]map[int64][]byte)} }
 
-// Append keeps payloads, the first at p and each behind the one before it, as
-// [Dir.Append] does. Nobody may change them from then on.
+// Append stores payloads back to back, starting at p, as [Dir.Append] does. The payloads must not be
+// modified afterwards.
 func (m *Memory) Append(p Place, payloads ...[]byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -35,8 +35,8 @@ func (m *Memory) Append(p Place, payloads ...[]byte) error {
 	return nil
 }
 
-// Read returns the payload at p, which is shared: nobody may change it. The error
-// wraps ErrDamaged where there is none of this length.
+// Read returns the payload at p, which is shared and must not be modified. The error
+// wraps ErrDamaged if there is no payload of p.Length bytes at p.
 func (m *Memory) Read(p Place) ([]byte, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

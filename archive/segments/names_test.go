@@ -189,7 +189,7 @@ func TestPaddingIsZeros(t *testing.T) {
 	if d.direct == nil {
 		t.Skip("the file system has no direct writes")
 	}
-	data, err := os.ReadFile(d.name(1))
+	data, err := os.ReadFile(d.segmentPath(1))
 	if err != nil {
 		t.Fatal(err)
 	}

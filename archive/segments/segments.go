@@ -31,33 +31,37 @@ type Place struct {
 	Checksum uint32
 }
 
-// End returns the offset behind the payload.
+// End returns the offset just past the payload.
 func (p Place) End() int64 { return p.Offset + p.Length }
 
 const (
 	// Block is the unit of direct writes (O_DIRECT), in bytes.
 	Block = 4096
-	// DirectBytes is the least size of an append that is written directly. A smaller one
-	// would cost more in waiting for the disk than it saves in the page cache.
+	// DirectBytes is the minimum size of an append that is written directly. For a smaller one,
+	// waiting for the disk would cost more than bypassing the page cache saves.
 	DirectBytes = 256 << 10
 
-	bufferBytes = 2 << 20 // most bytes of a direct write: a huge page of the usual systems
+	bufferBytes = 2 << 20 // limits one direct write; the size of a huge page on common systems
 )
 
-// What depends on the system.
+// These depend on the operating system. direct_linux.go sets them for Linux.
 var (
-	directFlag    int                                                       // O_DIRECT; 0: the system has none
-	punchHole     func(f *os.File, offset, length int64) error              // frees the blocks of a range, which then reads as zeros; nil: the system cannot
-	dropPageCache func(*os.File) error                                      // drops the file's clean pages; nil: the system cannot
-	newBuffer     func() ([]byte, func() error)                = heapBuffer // returns bufferBytes, aligned to Block, and how to free them
+	// directFlag is O_DIRECT, or 0 if the system has none.
+	directFlag int
+	// punchHole frees the blocks of a range, which then reads as zeros. It is nil if the system cannot do that.
+	punchHole func(f *os.File, offset, length int64) error
+	// dropPageCache drops a file's clean pages. It is nil if the system cannot do that.
+	dropPageCache func(*os.File) error
+	// newBuffer returns a buffer of bufferBytes, aligned to Block, and a function that frees the buffer.
+	newBuffer func() ([]byte, func() error) = heapBuffer
 )
 
 func heapBuffer() (b []byte, free func() error) {
 	return aligned(make([]byte, bufferBytes+Block), Block), func() error { return nil }
 }
 
-// aligned returns bufferBytes of memory that begin at a multiple of align. The memory must
-// be longer by align.
+// aligned returns a slice of memory that has bufferBytes and begins at an address that is a multiple of align. memory
+// must have at least bufferBytes+align bytes.
 func aligned(memory []byte, align int) []byte {
 	skip := align - int(uintptr(unsafe.Pointer(unsafe.SliceData(memory)))%uintptr(align))
 	return memory[skip : skip+bufferBytes : skip+bufferBytes]
@@ -71,36 +75,35 @@ func Checksum(payload []byte) uint32 { return crc32.Checksum(payload, castagnoli
 // Dir is a folder of segments.
 type Dir struct {
 	path string
-	sync func(name string) error // SyncFile, but in tests
+	sync func(name string) error // SyncFile, except in tests
 
-	mu     sync.Mutex
-	closed bool
-	number int64              // segment of the last append
-	files  map[int64]*os.File // open for writing: that segment, and earlier ones that Sync has not closed yet
-	direct *os.File           // the last segment for direct writes; nil: the file system has none
-	buffer []byte             // for direct writes; nil before the first
-	free   func() error       // frees buffer
+	mu          sync.Mutex
+	closed      bool
+	lastSegment int64              // segment of the last append
+	files       map[int64]*os.File // open for writing: lastSegment, and earlier ones that Sync has not closed yet
+	direct      *os.File           // lastSegment, opened with O_DIRECT; nil if the file system does not support that
+	buffer      []byte             // nil until the first direct write
+	freeBuffer  func() error
 
-	naming sync.Mutex
-	named  map[int64]bool // segments whose directory entries were fsynced
+	entriesMu   sync.Mutex
+	entrySynced map[int64]bool // segments whose directory entries were fsynced
 }
 
-// New returns the folder at path, which the first append creates. Its parent must exist.
+// New returns a Dir for the folder at path, which the first append creates. The folder's parent must exist.
 func New(path string) *Dir {
-	return &Dir{path: path, sync: SyncFile, files: make(map[int64]*os.File), named: make(map[int64]bool)}
+	return &Dir{path: path, sync: SyncFile, files: make(map[int64]*os.File), entrySynced: make(map[int64]bool)}
 }
 
-func (d *Dir) name(segment int64) string {
+func (d *Dir) segmentPath(segment int64) string {
 	return filepath.Join(d.path, fmt.Sprintf("%08d", segment))
 }
 
-// Append writes payloads, the first at p and each behind the one before it. The caller
+// Append writes payloads back to back, starting at p. The caller
 // chooses the places and keeps the checksums. Nothing else may append to the segment
 // meanwhile.
 //
-// If p begins a [Block] and the payloads have [DirectBytes] or more, they are written
-// around the page cache, where the file system can do that, and the rest of their last
-// block is zeros.
+// If p.Offset is a multiple of [Block] and the payloads have [DirectBytes] or more, the write
+// bypasses the page cache, where the file system can do that, and pads the last block with zeros.
 func (d *Dir) Append(p Place, payloads ...[]byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -119,11 +122,11 @@ func (d *Dir) open(segment int64) error {
 	if d.closed {
 		return fs.ErrClosed
 	}
-	if d.number == segment && d.files[segment] != nil {
+	if d.lastSegment == segment && d.files[segment] != nil {
 		return nil
 	}
 	if d.files[segment] == nil {
-		// The folder's name is fsynced at once, so a missing folder was not lost with the power.
+		// Fsync a new folder's directory entry at once, so that a power loss cannot explain a missing folder.
 		err := mkdir(d.path)
 		if err == nil {
 			if err = d.sync(filepath.Dir(d.path)); err != nil {
@@ -133,16 +136,16 @@ func (d *Dir) open(segment int64) error {
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		f, err := openFile(d.name(segment), os.O_WRONLY|os.O_CREATE)
+		f, err := openFile(d.segmentPath(segment), os.O_WRONLY|os.O_CREATE)
 		if err != nil {
 			return err
 		}
 		d.files[segment] = f
 	}
-	d.number = segment
+	d.lastSegment = segment
 	err := d.closeDirect()
 	if directFlag != 0 {
-		d.direct, _ = openFile(d.name(segment), os.O_WRONLY|directFlag) // nil where the file system cannot
+		d.direct, _ = openFile(d.segmentPath(segment), os.O_WRONLY|directFlag) // nil if the file system does not support direct writes
 	}
 	return err
 }
@@ -157,7 +160,7 @@ func (d *Dir) closeDirect() (err error) {
 
 // closeFile closes a segment that was open for writing.
 func (d *Dir) closeFile(segment int64) (err error) {
-	if segment == d.number {
+	if segment == d.lastSegment {
 		err = d.closeDirect()
 	}
 	if f := d.files[segment]; f != nil {
@@ -182,7 +185,7 @@ func (d *Dir) write(offset int64, payloads [][]byte) error {
 		}
 	}
 	for _, payload := range payloads {
-		if _, err := writeAt(d.files[d.number], payload, offset); err != nil {
+		if _, err := writeAt(d.files[d.lastSegment], payload, offset); err != nil {
 			return err
 		}
 		offset += int64(len(payload))
@@ -190,17 +193,17 @@ func (d *Dir) write(offset int64, payloads [][]byte) error {
 	return nil
 }
 
-// writeDirect copies payloads into the buffer and writes that. To copy into memory that is
-// used again costs less than fresh pages of the cache.
+// writeDirect copies payloads into d.buffer and writes the buffer with O_DIRECT. Copying into reused memory costs less
+// than copying into fresh pages of the page cache.
 func (d *Dir) writeDirect(offset int64, payloads [][]byte) error {
 	if d.buffer == nil {
-		d.buffer, d.free = newBuffer()
+		d.buffer, d.freeBuffer = newBuffer()
 	}
 	filled := 0
 	flush := func() error {
-		whole := (filled + Block - 1) / Block * Block
-		clear(d.buffer[filled:whole])
-		n, err := writeAt(d.direct, d.buffer[:whole], offset)
+		padded := (filled + Block - 1) / Block * Block
+		clear(d.buffer[filled:padded])
+		n, err := writeAt(d.direct, d.buffer[:padded], offset)
 		offset, filled = offset+int64(n), 0
 		return err
 	}
@@ -222,8 +225,8 @@ func (d *Dir) writeDirect(offset int64, payloads [][]byte) error {
 	return flush()
 }
 
-// Sync fsyncs segments and their directory entries. Appends go on meanwhile. A segment that this
-// Dir has written is fsynced through the same descriptor, so that Sync needs no free one and
+// Sync fsyncs segments and their directory entries. Appends can continue meanwhile. A segment that this
+// Dir has written is fsynced through the same file descriptor, so that Sync needs no new descriptor and
 // sees every error of the writes. An error that does not wrap [ErrUnsynced] leaves everything
 // as it was, and Sync may be called again.
 func (d *Dir) Sync(numbers ...int64) error {
@@ -233,17 +236,17 @@ func (d *Dir) Sync(numbers ...int64) error {
 		}
 	}
 	// Another Dir or another process may have created the segments, so each Dir fsyncs their
-	// entries once. The lock makes others wait until that is done.
-	d.naming.Lock()
-	defer d.naming.Unlock()
-	if !slices.ContainsFunc(numbers, func(n int64) bool { return !d.named[n] }) {
+	// entries once. The lock makes concurrent calls of Sync wait until that is done.
+	d.entriesMu.Lock()
+	defer d.entriesMu.Unlock()
+	if !slices.ContainsFunc(numbers, func(n int64) bool { return !d.entrySynced[n] }) {
 		return nil
 	}
 	if err := errors.Join(d.sync(d.path), d.sync(filepath.Dir(d.path))); err != nil {
 		return fmt.Errorf("segments: sync: %w", err)
 	}
 	for _, n := range numbers {
-		d.named[n] = true
+		d.entrySynced[n] = true
 	}
 	return nil
 }
@@ -253,17 +256,17 @@ func (d *Dir) syncSegment(n int64) error {
 	f := d.files[n]
 	d.mu.Unlock()
 	if f == nil {
-		return d.sync(d.name(n))
+		return d.sync(d.segmentPath(n))
 	}
 	if err := fsync(f); err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if n == d.number || d.files[n] != f {
+	if n == d.lastSegment || d.files[n] != f {
 		return nil
 	}
-	return d.closeFile(n) // later segments get the appends
+	return d.closeFile(n) // appends have moved on to a later segment
 }
 
 // SyncFile fsyncs a file, or a folder with its entries.
@@ -280,7 +283,7 @@ func SyncFile(name string) error {
 func (d *Dir) Check(segment int64) error {
 	name := d.path
 	if segment > 0 {
-		name = d.name(segment)
+		name = d.segmentPath(segment)
 	}
 	if _, err := os.Stat(name); err != nil {
 		return fmt.Errorf("segments: check: %w", err)
@@ -289,7 +292,7 @@ func (d *Dir) Check(segment int64) error {
 }
 
 // Uncache drops the segment's clean pages from the page cache.
-func (d *Dir) Uncache(segment int64) error { return Uncache(d.name(segment)) }
+func (d *Dir) Uncache(segment int64) error { return Uncache(d.segmentPath(segment)) }
 
 // Uncache drops a file's clean pages from the page cache, where the system can do that (Linux),
 // so that the next reads see the disk: after a failed write the cache may hold data that the disk
@@ -311,10 +314,9 @@ func Uncache(name string) error {
 	return nil
 }
 
-// Read returns the payload at p. The error wraps ErrDamaged if its checksum is wrong or
-// if it is not there.
+// Read returns the payload at p. The error wraps ErrDamaged if the payload is missing or its checksum is wrong.
 func (d *Dir) Read(p Place) ([]byte, error) {
-	f, err := openFile(d.name(p.Segment), os.O_RDONLY)
+	f, err := openFile(d.segmentPath(p.Segment), os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("segments: read: %w: %w", ErrDamaged, err)
 	}
@@ -342,12 +344,12 @@ func (d *Dir) Read(p Place) ([]byte, error) {
 // Cut truncates a segment to end bytes. A shorter one, or one that does not exist, stays as
 // it is.
 func (d *Dir) Cut(segment, end int64) error {
-	info, err := os.Stat(d.name(segment))
+	info, err := os.Stat(d.segmentPath(segment))
 	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() <= end {
 		return nil
 	}
 	if err == nil {
-		err = truncate(d.name(segment), end)
+		err = truncate(d.segmentPath(segment), end)
 	}
 	if err != nil {
 		return fmt.Errorf("segments: cut: %w", err)
@@ -365,7 +367,7 @@ func (d *Dir) Segments() (numbers []int64, err error) {
 		return nil, fmt.Errorf("segments: list: %w", err)
 	}
 	for _, e := range entries {
-		if n, err := strconv.ParseInt(e.Name(), 10, 64); err == nil && n > 0 && d.name(n) == filepath.Join(d.path, e.Name()) {
+		if n, err := strconv.ParseInt(e.Name(), 10, 64); err == nil && n > 0 && d.segmentPath(n) == filepath.Join(d.path, e.Name()) {
 			numbers = append(numbers, n)
 		}
 	}
@@ -373,19 +375,19 @@ func (d *Dir) Segments() (numbers []int64, err error) {
 	return numbers, nil
 }
 
-// Remove deletes segments, to which nobody may append any more. One that does not exist is
-// no error.
+// Remove deletes segments, to which nobody may append any more. A segment that does not exist is
+// not an error.
 func (d *Dir) Remove(numbers ...int64) error {
 	for _, n := range numbers {
 		d.mu.Lock()
 		err := d.closeFile(n) // an open file would keep its space
 		d.mu.Unlock()
-		if removeErr := remove(d.name(n)); !errors.Is(removeErr, fs.ErrNotExist) {
+		if removeErr := remove(d.segmentPath(n)); !errors.Is(removeErr, fs.ErrNotExist) {
 			err = errors.Join(err, removeErr)
 		}
-		d.naming.Lock()
-		delete(d.named, n)
-		d.naming.Unlock()
+		d.entriesMu.Lock()
+		delete(d.entrySynced, n)
+		d.entriesMu.Unlock()
 		if err != nil {
 			return fmt.Errorf("segments: remove: %w", err)
 		}
@@ -400,8 +402,8 @@ func (d *Dir) Free(places ...Place) error {
 		if punchHole == nil {
 			return nil
 		}
-		f, err := openFile(d.name(p.Segment), os.O_WRONLY)
-		if errors.Is(err, fs.ErrNotExist) { // removed
+		f, err := openFile(d.segmentPath(p.Segment), os.O_WRONLY)
+		if errors.Is(err, fs.ErrNotExist) { // the segment was removed
 			continue
 		}
 		if err == nil {
@@ -428,8 +430,8 @@ func (d *Dir) Close() error {
 		err = errors.Join(err, d.closeFile(n))
 	}
 	if d.buffer != nil {
-		err = errors.Join(err, d.free())
-		d.buffer, d.free = nil, nil
+		err = errors.Join(err, d.freeBuffer())
+		d.buffer, d.freeBuffer = nil, nil
 	}
 	if err != nil {
 		return fmt.Errorf("segments: close: %w", err)

@@ -14,23 +14,25 @@ import (
 func TestArrivals(t *testing.T) {
 	const second = time.Second
 	for name, c := range map[string]struct {
-		session func(a *arrivals) result
+		session func(a *arrivals) sessionResult
 		want    []time.Duration // from the connection to each session in the first 5 minutes
 	}{
 		"again when the last missed messages have settled": {
-			func(*arrivals) result { return result{synced: time.Now().Add(-defaults.Settle).UnixNano()} },
+			func(*arrivals) sessionResult {
+				return sessionResult{syncedTo: time.Now().Add(-defaults.Settle).UnixNano()}
+			},
 			[]time.Duration{second, 21 * second},
 		},
 		"failures end": {
-			func(*arrivals) result { return result{} },
+			func(*arrivals) sessionResult { return sessionResult{} },
 			[]time.Duration{second, 2 * second, 4 * second, 8 * second, 16 * second, 32 * second},
 		},
 		"always more": {
-			func(*arrivals) result { return result{more: true} },
+			func(*arrivals) sessionResult { return sessionResult{more: true} },
 			append(slices.Repeat([]time.Duration{second}, 10), 61*second, 121*second, 181*second, 241*second),
 		},
 		"connects again and again": {
-			func(a *arrivals) result { a.add("peer"); return result{more: true} },
+			func(a *arrivals) sessionResult { a.add("peer"); return sessionResult{more: true} },
 			append(slices.Repeat([]time.Duration{second}, 10), 61*second, 121*second, 181*second, 241*second),
 		},
 	} {
@@ -42,7 +44,7 @@ func TestArrivals(t *testing.T) {
 				for p, due, ok := a.next(); ok && due.Sub(began) < 5*time.Minute && len(got) < 100; p, due, ok = a.next() {
 					time.Sleep(time.Until(due))
 					got = append(got, time.Since(began).Round(second))
-					a.attempted(p, c.session(a))
+					a.recordAttempt(p, c.session(a))
 				}
 				if !slices.Equal(got, c.want) {
 					t.Errorf("sessions after %v, want %v", got, c.want)
@@ -59,7 +61,7 @@ func TestPeersTakeTurns(t *testing.T) {
 	for range 3 {
 		var chosen []peer.ID
 		for range peers {
-			p, _ := s.choose("", nil)
+			p, _ := s.choosePeer("", nil)
 			chosen = append(chosen, p)
 		}
 		if slices.Sort(chosen); !slices.Equal(chosen, peers) {
@@ -80,7 +82,7 @@ func TestRoundFillsPeer(t *testing.T) {
 		peers = append(peers, other.host.ID())
 	}
 	a.opts.Peers = func() []peer.ID { return peers }
-	a.waiting = map[peer.ID]bool{peers[1]: true}
-	a.syncAny(p2ptest.Deadline(t))
+	a.awaitingTurn = map[peer.ID]bool{peers[1]: true}
+	a.runRound(p2ptest.Deadline(t))
 	same(t, a.shelf, empty.shelf)
 }

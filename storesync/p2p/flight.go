@@ -5,52 +5,55 @@ import (
 	"time"
 )
 
-// A session asks for further messages while earlier ones are under way, or each batch would cost a round trip.
+// A message is in flight if a session has asked for it and not received it yet. A session asks for further messages
+// while earlier ones are in flight, or each batch would cost a round trip.
 const (
-	// maxFlight is how many messages a session has asked for and not received, at most. It writes wants
-	// without reading, so their ids must fit into the window of a stream, of which 128 KiB are sure.
-	maxFlight = 2048
-	// They are at most one part in flightShare of Options.Pending, which other sessions need too, and of
-	// Options.Refusals, which they may all exceed. They are asked for in flightBatches or more.
-	flightShare   = 4
-	flightBatches = 4
+	// maxInFlight limits the messages that a session has in flight. A session writes wants without reading, so their
+	// ids must fit into the stream's flow-control window, of which 128 KiB can be relied on.
+	maxInFlight = 2048
+	// The limit is also at most Options.Pending/inFlightDivisor, because other sessions need room too, and at most
+	// Options.Refusals/inFlightDivisor, because all messages in flight may be refused after Refusals is reached.
+	inFlightDivisor = 4
+	// batchesPerLimit is the least number of batches into which a session divides its limit.
+	batchesPerLimit = 4
 )
 
-// A flightLimit is how many messages a session may have asked for and not received. It follows the pace of the
-// store, and is shared by all sessions: otherwise each session and each offer would discard a full flight to learn it.
-type flightLimit struct {
-	highest int
-	quick   time.Duration // a batch that the store takes in less time is far from being discarded
+// An inFlightLimit is how many messages a session may have in flight. It adapts to the speed of the store. All sessions
+// share it: otherwise each session and each offer would discard the messages in flight to learn that speed again.
+type inFlightLimit struct {
+	ceiling           int
+	maxFastAcceptTime time.Duration // the limit grows only if the store accepts a batch in less time
 
 	mu      sync.Mutex
 	current int
 }
 
-func newFlightLimit(o Options) *flightLimit {
-	highest := min(maxFlight, o.Pending/flightShare, o.Refusals/flightShare)
-	return &flightLimit{highest: highest, quick: o.StepTime / 30, current: highest}
+func newInFlightLimit(o Options) *inFlightLimit {
+	ceiling := min(maxInFlight, o.Pending/inFlightDivisor, o.Refusals/inFlightDivisor)
+	return &inFlightLimit{ceiling: ceiling, maxFastAcceptTime: o.StepTime / 30, current: ceiling}
 }
 
-func (l *flightLimit) get() int {
+func (l *inFlightLimit) get() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.current
 }
 
-// shrink notes that the store was too slow for a session whose limit was tried.
-func (l *flightLimit) shrink(tried int) {
+// shrink lowers the limit, because the store was too slow for a session that ran with usedLimit.
+func (l *inFlightLimit) shrink(usedLimit int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.current = min(l.current, tried/flightBatches)
+	l.current = min(l.current, usedLimit/batchesPerLimit)
 }
 
-// grow notes how long the store took for a batch. As in TCP's slow start, the limit doubles with each quick flight. So a
-// store that is quick only until its queue is full does not bring the highest limit back.
-func (l *flightLimit) grow(messages int, took time.Duration) {
-	if took >= l.quick {
+// grow raises the limit by the messages of a batch if the store took them fast. As in TCP's slow start, the limit
+// doubles only after a full limit's worth of fast batches. So a store that is fast only until its queue is full does
+// not bring the limit back to the ceiling.
+func (l *inFlightLimit) grow(messages int, took time.Duration) {
+	if took >= l.maxFastAcceptTime {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.current = min(l.current+messages, l.highest)
+	l.current = min(l.current+messages, l.ceiling)
 }

@@ -24,8 +24,8 @@ func TestTerms(t *testing.T) {
 			t.Errorf("%+v, %v, want %+v", got, err, want)
 		}
 	}
-	if n := kindSize + len(wide().encode()); n > maxHello {
-		t.Errorf("a hello of %d bytes, limit %d", n, maxHello)
+	if n := kindSize + len(wide().encode()); n > maxHelloBytes {
+		t.Errorf("a hello of %d bytes, limit %d", n, maxHelloBytes)
 	}
 	good := wide().encode()
 	for what, body := range map[string][]byte{
@@ -47,7 +47,7 @@ func TestMessageFrame(t *testing.T) {
 	if err != nil || name != topic || !bytes.Equal(data, body[1+len(topic):]) {
 		t.Errorf("%q, %x, %v", name, data, err)
 	}
-	long := append(binary.AppendUvarint(nil, maxTopic+1), make([]byte, maxTopic+1)...)
+	long := append(binary.AppendUvarint(nil, maxTopicBytes+1), make([]byte, maxTopicBytes+1)...)
 	if _, _, err := parseMessage(long); !errors.Is(err, ErrFault) || !strings.Contains(err.Error(), "limit 1024") {
 		t.Errorf("long topic: %v", err)
 	}
@@ -77,7 +77,7 @@ func FuzzFrame(f *testing.F) {
 		if s, err := parseScope(body); err == nil && !bytes.Equal(s.encode(), body) {
 			t.Errorf("%x reads as %+v", body, s)
 		}
-		if a, err := parseAbsence(body); err == nil && a >= absences {
+		if a, err := parseAbsentReason(body); err == nil && a >= numAbsentReasons {
 			t.Errorf("%x is absence %d", body, a)
 		}
 	})

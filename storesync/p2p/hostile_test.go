@@ -66,29 +66,29 @@ func TestHostileAnswers(t *testing.T) {
 			}
 		}, "unasked message"},
 		"huge frame": {func(w *wire) {
-			_, _ = w.expect(kindHello, maxHello)
+			_, _ = w.expect(kindHello, maxHelloBytes)
 			_, _ = w.out.Write(binary.AppendUvarint(nil, math.MaxInt64))
 		}, "want 1 to"},
 		"length without an end": {func(w *wire) {
-			_, _ = w.expect(kindHello, maxHello)
+			_, _ = w.expect(kindHello, maxHelloBytes)
 			_, _ = w.out.Write(bytes.Repeat([]byte{0x80}, 20))
 		}, "length of a frame"},
 		"empty frame": {func(w *wire) {
-			_, _ = w.expect(kindHello, maxHello)
+			_, _ = w.expect(kindHello, maxHelloBytes)
 			_, _ = w.out.Write([]byte{0})
 		}, "frame of 0 bytes"},
 		"malformed hello": {func(w *wire) {
-			_, _ = w.expect(kindHello, maxHello)
+			_, _ = w.expect(kindHello, maxHelloBytes)
 			_ = w.write(kindHello, []byte{version, 200})
 		}, "hello"},
 		"wider range": {func(w *wire) {
-			_, _ = w.expect(kindHello, maxHello)
+			_, _ = w.expect(kindHello, maxHelloBytes)
 			mine := wide()
 			mine.to = math.MaxInt64
 			_ = w.write(kindHello, mine.encode())
 		}, "range"},
 		"another hash": {func(w *wire) {
-			_, _ = w.expect(kindHello, maxHello)
+			_, _ = w.expect(kindHello, maxHelloBytes)
 			mine := wide()
 			mine.hash = "md5"
 			_ = w.write(kindHello, mine.encode())
@@ -123,7 +123,7 @@ func TestHostileAnswers(t *testing.T) {
 			if s.Sessions[Began][Faulted] != 1 || s.Pending != 0 || len(a.ledger.slots) != 0 {
 				t.Errorf("stats %+v, %d claims left", s, len(a.ledger.slots))
 			}
-			if (s.Unwanted > 0) != (unwanted[name] || errors.Is(err, errUnasked) || errors.Is(err, errOther)) {
+			if (s.Unwanted > 0) != (unwanted[name] || errors.Is(err, errUnasked) || errors.Is(err, errWrongMessage)) {
 				t.Errorf("%d unwanted", s.Unwanted)
 			}
 			for _, id := range a.accepted() {
@@ -143,7 +143,7 @@ func TestHostileAnswers(t *testing.T) {
 
 // reconciledGreeting plays an honest answerer up to its hello and the first frame.
 func reconciledGreeting(t *testing.T, w *wire) {
-	body, err := w.expect(kindHello, maxHello)
+	body, err := w.expect(kindHello, maxHelloBytes)
 	if err != nil {
 		return
 	}
@@ -327,22 +327,22 @@ func TestSlowPeers(t *testing.T) {
 		o    Options
 		took time.Duration
 	}{
-		"says nothing": {func(*wire, duplexPipe) {}, Options{}, patience},
+		"says nothing": {func(*wire, duplexPipe) {}, Options{}, idleTimeout},
 		"drips": {func(_ *wire, far duplexPipe) {
 			for {
 				if _, err := far.Write([]byte{0x81}); err != nil {
 					return
 				}
-				time.Sleep(patience / 4)
+				time.Sleep(idleTimeout / 4)
 			}
-		}, Options{}, patience},
+		}, Options{}, idleTimeout},
 		"is silent after its hello": {func(w *wire, _ duplexPipe) {
 			_ = w.write(kindHello, wide().encode())
-			_, _ = w.expect(kindHello, maxHello)
+			_, _ = w.expect(kindHello, maxHelloBytes)
 		}, Options{}, defaults.StepTime},
 		"does not read": {func(w *wire, _ duplexPipe) {
 			_ = w.write(kindHello, wide().encode())
-			_, _ = w.expect(kindHello, maxHello)
+			_, _ = w.expect(kindHello, maxHelloBytes)
 			var ids []message.Hash
 			for _, k := range large.keys() {
 				ids = append(ids, k.Hash)
@@ -352,7 +352,7 @@ func TestSlowPeers(t *testing.T) {
 		}, Options{}, defaults.StepTime},
 		"takes for ever": {func(w *wire, _ duplexPipe) {
 			_ = w.write(kindHello, wide().encode())
-			_, _ = w.expect(kindHello, maxHello)
+			_, _ = w.expect(kindHello, maxHelloBytes)
 			for {
 				time.Sleep(defaults.StepTime / 2)
 				if w.write(kindWant) != nil || w.flush() != nil {
@@ -364,14 +364,14 @@ func TestSlowPeers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				syncer := offline(t, large, c.o)
-				syncer.helloTime = 0
+				syncer.helloTimeout = 0
 				near, far := pipe()
 				var playing sync.WaitGroup
 				playing.Go(func() { c.play(newWire(far, time.Hour, time.Now().Add(time.Hour)), far) })
 				began := time.Now()
 				ctx, cancel := context.WithTimeout(t.Context(), syncer.opts.SessionTime)
 				defer cancel()
-				err := (&session{Syncer: syncer, peer: "far"}).talk(ctx, near, Answered)
+				err := (&session{Syncer: syncer, peer: "far"}).runProtocol(ctx, near, Answered)
 				if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took != c.took {
 					t.Errorf("ended after %v with %v, want %v", took, err, c.took)
 				}
@@ -407,9 +407,9 @@ func TestSilentSessions(t *testing.T) {
 		if since := time.Now().Add(-idle); idle > 0 {
 			s.idleSince.Store(&since)
 		}
-		return r.takePlace(s)
+		return r.takeSlot(s)
 	}
-	if err := errors.Join(begin("busy", 0), begin("silent", patience)); err != nil {
+	if err := errors.Join(begin("busy", 0), begin("silent", idleTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	if err := begin("new", 0); err != nil || len(evicted) != 1 || !errors.Is(evicted["silent"], errReplaced) {
@@ -447,7 +447,7 @@ func TestSessionsAreShared(t *testing.T) {
 		{from: "crowd"},
 		{from: "crowd"},
 		{from: "crowd", declined: true},
-		{from: "other", idle: patience, replaces: "crowd"},
+		{from: "other", idle: idleTimeout, replaces: "crowd"},
 		{from: "crowd", declined: true}, // although the other peer is silent
 		{from: "third", replaces: "other"},
 		{from: "third", declined: true}, // the crowd has only one place more
@@ -461,7 +461,7 @@ func TestSessionsAreShared(t *testing.T) {
 		s := &session{wire: new(wire), peer: peer.ID(rune('a' + i)), address: c.from}
 		since := time.Now().Add(-c.idle)
 		s.idleSince.Store(&since)
-		if err := r.takePlace(s); (err != nil) != c.declined || replaced != c.replaces {
+		if err := r.takeSlot(s); (err != nil) != c.declined || replaced != c.replaces {
 			t.Errorf("peer %d, from %s: %v, replaced %q; want declined %v, replaced %q", i, c.from, err, replaced, c.declined, c.replaces)
 		}
 	}
@@ -469,7 +469,7 @@ func TestSessionsAreShared(t *testing.T) {
 
 // A session counts as silent if its peer sends just enough to keep it alive.
 func TestDrippingSessions(t *testing.T) {
-	for bytes, want := range map[int]bool{2: true, 2 * slowest: false} { // each second
+	for bytes, want := range map[int]bool{2: true, 2 * minBytesPerSecond: false} { // each second
 		synctest.Test(t, func(t *testing.T) {
 			near, far := pipe()
 			w := newWire(near, time.Hour, time.Now().Add(time.Hour))
@@ -479,7 +479,7 @@ func TestDrippingSessions(t *testing.T) {
 				_, _ = far.Write(make([]byte, bytes))
 			}
 			synctest.Wait()
-			if got := w.idle() >= patience; got != want {
+			if got := w.idle() >= idleTimeout; got != want {
 				t.Errorf("%d bytes a second: idle for %v", bytes, w.idle())
 			}
 			far.Close()
@@ -503,7 +503,9 @@ func TestWarningsAreSummedUp(t *testing.T) {
 	}
 	near, far := pipe()
 	ended := make(chan error, 1)
-	go func() { ended <- (&session{Syncer: n.Syncer, peer: "far"}).talk(p2ptest.Deadline(t), near, Answered) }()
+	go func() {
+		ended <- (&session{Syncer: n.Syncer, peer: "far"}).runProtocol(p2ptest.Deadline(t), near, Answered)
+	}()
 	w := newWire(far, 20*time.Second, time.Now().Add(20*time.Second))
 	greetAs(t, w)
 	for range 10 {
@@ -513,7 +515,7 @@ func TestWarningsAreSummedUp(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		n.syncAny(p2ptest.Deadline(t))
+		n.runRound(p2ptest.Deadline(t))
 	}
 	far.Close()
 	<-ended
@@ -533,7 +535,7 @@ func TestServesNoLargerThanAsked(t *testing.T) {
 	mine := wide()
 	mine.message = 1000
 	_ = w.write(kindHello, mine.encode())
-	if _, err := w.expect(kindHello, maxHello); err != nil {
+	if _, err := w.expect(kindHello, maxHelloBytes); err != nil {
 		t.Fatal(err)
 	}
 	large, small, none := hashOf(m), hashOf(numbered(1)), hashOf(numbered(2))
@@ -559,9 +561,9 @@ func TestLooksForNoMoreThanServed(t *testing.T) {
 	for batch := range 10 {
 		_ = w.write(kindWant, make([]byte, idSize*defaults.Batch))
 		for i := range defaults.Batch {
-			want := absentHere
+			want := absentUnavailable
 			if batch*defaults.Batch+i >= 100 {
-				want = absentLater
+				want = absentLimitReached
 			}
 			k, body, err := w.read(10)
 			if err != nil || k != kindAbsent || body[0] != byte(want) {

@@ -25,7 +25,7 @@ func TestClaims(t *testing.T) {
 			t.Fatal("nothing can be claimed")
 		}
 	}
-	if l.settle(first) != nil { // the same message came by gossip, and was stored
+	if l.resolve(first) != nil { // the same message came by gossip, and was stored
 		t.Error("a claim was settled before the message came")
 	}
 	l.markAccepted(first)
@@ -35,7 +35,7 @@ func TestClaims(t *testing.T) {
 	l.release(asked, []message.Hash{first, second})
 	expectStatus(t, l, "b", first, pending)
 	expectStatus(t, l, "b", second, wanted)
-	if l.settle(first) == nil {
+	if l.resolve(first) == nil {
 		t.Error("an accepted message was not settled")
 	}
 	expectStatus(t, l, "b", first, wanted)
@@ -48,7 +48,7 @@ func TestClaims(t *testing.T) {
 func TestRefusalsAreBounded(t *testing.T) {
 	l := newLedger(Options{Refusals: 2}.withDefaults())
 	for i := range byte(4) {
-		l.note(peerCopy{"a", message.Hash{i}}, refusal{final: i == 0})
+		l.record(peerCopy{"a", message.Hash{i}}, refusal{permanent: i == 0})
 	}
 	if n := len(l.refusalsOf("a").copies); n != 2 {
 		t.Errorf("%d refusals are remembered, want 2", n)
@@ -56,7 +56,7 @@ func TestRefusalsAreBounded(t *testing.T) {
 	expectStatus(t, l, "a", message.Hash{0}, refused)
 	expectStatus(t, l, "a", message.Hash{1}, wanted)
 	for range maxFailures {
-		l.postpone(peerCopy{"a", message.Hash{1}})
+		l.recordFailure(peerCopy{"a", message.Hash{1}})
 	}
 	expectStatus(t, l, "a", message.Hash{1}, failing)
 	expectStatus(t, l, "a", message.Hash{9}, failing)

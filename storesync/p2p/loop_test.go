@@ -33,8 +33,8 @@ func TestLoop(t *testing.T) {
 		})
 		different := make(map[time.Duration]bool)
 		for i, wait := range waits {
-			if i < 3 && wait != startInterval {
-				t.Errorf("wait %d: %v, want %v until a session has worked", i, wait, startInterval)
+			if i < 3 && wait != maxStartupInterval {
+				t.Errorf("wait %d: %v, want %v until a session has worked", i, wait, maxStartupInterval)
 			}
 			if i >= 3 && (wait < 48*time.Second || wait >= 72*time.Second) {
 				t.Errorf("wait %d: %v, want a minute, give or take a fifth", i, wait)
@@ -108,13 +108,13 @@ func TestRowOfSessions(t *testing.T) {
 		endSession(t, other)
 		return peers
 	}
-	if !a.syncAny(p2ptest.Deadline(t)) || missing(a.shelf, other.shelf) != 0 || len(a.accepted()) < inRow-1 {
+	if !a.runRound(p2ptest.Deadline(t)) || missing(a.shelf, other.shelf) != 0 || len(a.accepted()) < maxSessionsPerRound-1 {
 		t.Errorf("in one row %d came, and %d of the other peer did not", len(a.accepted()), missing(a.shelf, other.shelf))
 	}
 	before := a.Stats().Sessions[Began]
 	a.accept = func(*message.Envelope) (bool, error) { return false, ErrRefused }
 	peers = []peer.ID{spoiled.host.ID()}
-	a.syncAny(p2ptest.Deadline(t))
+	a.runRound(p2ptest.Deadline(t))
 	if got := a.Stats().Sessions[Began]; got[Partial] != before[Partial]+1 {
 		t.Errorf("sessions %v after %v, want one more: nothing was taken", got, before)
 	}

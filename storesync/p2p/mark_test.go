@@ -170,7 +170,7 @@ func TestStoreRecovers(t *testing.T) {
 			p.sync()
 		}
 		p.shelves[failing].accept = nil
-		p.now = p.now.Add(storePause)
+		p.now = p.now.Add(minRetryBackoff)
 		p.sync()
 		same(t, p.shelves[Began], p.shelves[Answered])
 	}
@@ -185,7 +185,7 @@ func TestPeerStoreRecovers(t *testing.T) {
 			p.sync()
 		}
 		p.shelves[failing].away = nil
-		p.now = p.now.Add(storePause)
+		p.now = p.now.Add(minRetryBackoff)
 		p.sync()
 		same(t, p.shelves[Began], p.shelves[Answered])
 	}

@@ -30,8 +30,8 @@ func offline(t testing.TB, s *shelf, o Options) *Syncer {
 		o.Range = 100 * 365 * 24 * time.Hour
 	}
 	o = o.withDefaults()
-	syncer := &Syncer{store: s.store(), opts: o, ledger: newLedger(o), flightLimit: newFlightLimit(o), roster: newRoster(o), arrivals: newArrivals(o)}
-	syncer.helloTime = defaults.StepTime // a busy machine can pause for longer than patience
+	syncer := &Syncer{store: s.store(), opts: o, ledger: newLedger(o), inFlightLimit: newInFlightLimit(o), roster: newRoster(o), arrivals: newArrivals(o)}
+	syncer.helloTimeout = defaults.StepTime // a busy machine can pause for longer than idleTimeout
 	s.syncer = syncer
 	return syncer
 }

@@ -79,14 +79,14 @@ func TestChoosingLeavesTheCallersPeers(t *testing.T) {
 	for round := range 3 {
 		var chosen []peer.ID
 		for range want {
-			p, _ := s.choose("", nil)
+			p, _ := s.choosePeer("", nil)
 			chosen = append(chosen, p)
 		}
 		if slices.Sort(chosen); !slices.Equal(chosen, want) {
 			t.Errorf("round %d has chosen %q", round, chosen)
 		}
 	}
-	if s.choose("a", nil); !slices.Equal(peers, want) {
+	if s.choosePeer("a", nil); !slices.Equal(peers, want) {
 		t.Errorf("the caller's peers have become %q", peers)
 	}
 }

@@ -10,30 +10,30 @@ import (
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
-// topicID stands for a pubsub topic on the wire, so that the length of names does not count.
+// topicID stands for a pubsub topic on the wire, so that a frame's size does not depend on the length of names.
 type topicID [8]byte
 
 const (
-	maxTopics = 1 << 14                                                                // in a scope
-	maxScope  = kindSize + 3*maxVarint + len(mark{}.digest) + maxTopics*len(topicID{}) // bytes of its frame
+	maxTopics     = 1 << 14 // per scope
+	maxScopeBytes = kindSize + 3*maxVarintBytes + len(mark{}.digest) + maxTopics*len(topicID{})
 )
 
-func idOf(topic string) topicID {
+func topicIDOf(topic string) topicID {
 	sum := sha256.Sum256([]byte(topic)) //msgpath:uncounted hashes the name of a topic, no message
 	return topicID(sum[:])
 }
 
-// scope is the frame behind a hello of [TopicsID]: what is compared.
+// scope is the frame that follows a hello of [TopicsID]. It says what the session compares.
 type scope struct {
-	cut    int64     // of the mark that the question asks for; 0 in the answer
-	mark   mark      // of the side that answers: an earlier one in the question, a new one in the answer
-	topics []topicID // of the side that began in the question, of both in the answer
+	cut    int64     // the cut for the responder's new mark; 0 in the responder's scope
+	mark   mark      // the responder's mark: an earlier one from the initiator, a new one from the responder
+	topics []topicID // the initiator sends its own topics, the responder the shared ones
 }
 
 func newScope(cut int64, m mark, topics []string) scope {
 	s := scope{cut: cut, mark: m}
 	for _, topic := range topics {
-		s.topics = append(s.topics, idOf(topic))
+		s.topics = append(s.topics, topicIDOf(topic))
 	}
 	return s
 }
@@ -70,11 +70,11 @@ func (s scope) shared(topics []string) []string {
 	for _, id := range s.topics {
 		named[id] = true
 	}
-	return slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !named[idOf(topic)] })
+	return slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !named[topicIDOf(topic)] })
 }
 
 func (s *session) readScope() (scope, error) {
-	body, err := s.expect(kindScope, maxScope)
+	body, err := s.expect(kindScope, maxScopeBytes)
 	if err != nil {
 		return scope{}, err
 	}
@@ -97,31 +97,32 @@ func (s *Syncer) refresh(ctx context.Context) {
 	}
 }
 
-// viewStore asks the store for its topics, and for those to show a peer that names none.
-func (s *session) viewStore() {
+// initView sets s.storeTopics and s.view. For a peer that names no topics, Store.Shown may restrict the view.
+func (s *session) initView() {
 	s.view = view{all: true}
 	if s.store.Topics == nil {
 		return
 	}
-	s.taken = slices.Sorted(slices.Values(s.store.Topics()))
+	s.storeTopics = slices.Sorted(slices.Values(s.store.Topics()))
 	if s.scoped {
-		s.view = view{topics: s.taken}
+		s.view = view{topics: s.storeTopics}
 	} else if s.store.Shown != nil && !s.roster.isShownAll(s.peer) {
 		s.view = view{topics: slices.Sorted(slices.Values(s.store.Shown(s.peer)))}
 	}
 }
 
-// noteStored counts a message that the peer says this side lacks, and that the store has. As many as a
-// session asks for would stall each one. They mean that the peer holds a topic which it is not shown.
-func (s *session) noteStored() {
-	if s.stored++; s.stored == s.opts.Ask && !s.scoped {
+// countAlreadyStored counts a message that seemed to be missing on this side, but that the store has. Options.Ask such
+// messages would stall every session. They mean that the peer holds a topic that Store.Shown leaves out of the view,
+// so later sessions with the peer compare all messages.
+func (s *session) countAlreadyStored() {
+	if s.alreadyStored++; s.alreadyStored == s.opts.Ask && !s.scoped {
 		s.roster.showAll(s.peer)
 	}
 }
 
-// takes reports whether the session may bring messages on a topic.
-func (s *session) takes(topic string) bool {
-	topics := s.taken
+// acceptsTopic reports whether messages on topic may go to the store in this session.
+func (s *session) acceptsTopic(topic string) bool {
+	topics := s.storeTopics
 	if s.scoped {
 		topics = s.view.topics
 	}

@@ -81,7 +81,7 @@ func TestHostileScopes(t *testing.T) {
 		"half a topic":       {named(topic)[:len(named(topic))-1], "topic: 8 bytes wanted", false},
 		"half a mark":        {[]byte{0, 0, 0, 1}, "digest", false},
 		"one topic too many": {named(make([]string, maxTopics+1)...), "limit 16384", false},
-		"huge":               {make([]byte, maxScope), "want 1 to", false},
+		"huge":               {make([]byte, maxScopeBytes), "want 1 to", false},
 		"a topic not named":  {named(topic, "other"), "2 topics, of which 1", true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestHostileScopes(t *testing.T) {
 			h.host.SetStreamHandler(TopicsID, func(s network.Stream) {
 				defer s.Close()
 				w := newWire(s, 20*time.Second, time.Now().Add(20*time.Second))
-				hello, _ := w.expect(kindHello, maxHello)
+				hello, _ := w.expect(kindHello, maxHelloBytes)
 				_ = w.write(kindHello, hello)
 				_ = w.write(kindScope, c.scope)
 				_ = w.flush()

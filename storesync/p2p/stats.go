@@ -9,8 +9,8 @@ import (
 type Side uint8
 
 const (
-	Began    Side = iota // this node
-	Answered             // the peer
+	Began    Side = iota // this node began the session
+	Answered             // the peer began the session
 	sides
 )
 
@@ -27,8 +27,8 @@ type Outcome uint8
 
 const (
 	Completed Outcome = iota // both sides have the same messages in the range, except for refused ones
-	Partial                  // a limit was reached; another session is to go on
-	Declined                 // one side did not want it
+	Partial                  // a limit was reached; another session must continue
+	Declined                 // one side declined the session
 	Faulted                  // the peer broke the protocol
 	Failed                   // the stream or this side's store failed, or time was up
 	outcomes
@@ -46,15 +46,15 @@ func (o Outcome) String() string {
 
 // Report counts the messages, ids and bytes of one session.
 type Report struct {
-	Rounds            int // of Negentropy
+	Rounds            int // Negentropy round trips
 	BytesIn, BytesOut uint64
 	Have, Need        int  // ids that only this side, or only the peer, had; 0 on the side that answered
-	Received          int  // arrived and had the id that was asked for
-	Pending           int  // of Received, neither stored nor refused when the session ended
-	Refused           int  // of Received
-	Failed            int  // of Received, not stored because of another error
-	Absent            int  // asked for, and not sent
-	Served            int  // sent
+	Received          int  // messages that arrived and had the id that was asked for
+	Pending           int  // received messages that were neither stored nor refused when the session ended
+	Refused           int  // received messages that were refused
+	Failed            int  // received messages that were not stored because of another error
+	Absent            int  // messages that were asked for, and that the peer did not send
+	Served            int  // messages sent to the peer
 	More              bool // a limit was reached: the next session goes on
 }
 
@@ -62,20 +62,20 @@ type Report struct {
 //
 //	Received = Synced + Refused + Failed + Pending
 type Stats struct {
-	Sessions [sides][outcomes]uint64 // ended, by who began them and how they ended
+	Sessions [sides][outcomes]uint64 // ended sessions, by Side and Outcome
 	Running  int                     // running sessions
 
-	Rounds            uint64 // of Negentropy, in sessions that this side began
-	BytesIn, BytesOut uint64 // of the protocol's streams
+	Rounds            uint64 // Negentropy round trips in sessions that this side began
+	BytesIn, BytesOut uint64 // traffic on the protocol's streams
 
 	Received uint64 // messages that arrived and had the id that was asked for
-	Synced   uint64 // of Received, that are stored now
-	Refused  uint64 // of Received, that were refused
-	Failed   uint64 // of Received, that were not stored for another reason
-	Pending  int    // of Received, that are accepted and not yet any of these
-	Absent   uint64 // asked for, and not sent
-	Served   uint64 // sent
-	Unwanted uint64 // arrived without being asked for; each ended its session
+	Synced   uint64 // received messages that were stored
+	Refused  uint64 // received messages that were refused
+	Failed   uint64 // received messages that were not stored for another reason
+	Pending  int    // received messages that were given to Store.Accept and have no outcome yet
+	Absent   uint64 // messages that were asked for, and that the peer did not send
+	Served   uint64 // messages sent to peers
+	Unwanted uint64 // messages that arrived without being asked for; each ended its session
 }
 
 type tallies struct {
@@ -88,7 +88,7 @@ type tallies struct {
 func (s *Syncer) Stats() Stats {
 	t := &s.tallies
 	stats := Stats{
-		Running: s.roster.running(), Pending: s.ledger.accepted(nil),
+		Running: s.roster.running(), Pending: s.ledger.countAccepted(nil),
 		Rounds: t.rounds.Load(), BytesIn: t.bytesIn.Load(), BytesOut: t.bytesOut.Load(),
 		Received: t.received.Load(), Synced: t.synced.Load(), Refused: t.refused.Load(), Failed: t.failed.Load(),
 		Absent: t.absent.Load(), Served: t.served.Load(), Unwanted: t.unwanted.Load(),

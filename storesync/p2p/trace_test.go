@@ -106,8 +106,8 @@ func converse(ctx context.Context, a, b *Syncer, change func([]byte) []byte, cha
 	scoped := a.store.Topics != nil && b.store.Topics != nil
 	sa, sb := &session{Syncer: a, peer: "b", scoped: scoped}, &session{Syncer: b, peer: "a", scoped: scoped}
 	var talking sync.WaitGroup
-	talking.Go(func() { began.err = sa.talk(ctx, ends[Began], Began); near.Close() })
-	talking.Go(func() { answered.err = sb.talk(ctx, ends[Answered], Answered); far.Close() })
+	talking.Go(func() { began.err = sa.runProtocol(ctx, ends[Began], Began); near.Close() })
+	talking.Go(func() { answered.err = sb.runProtocol(ctx, ends[Answered], Answered); far.Close() })
 	talking.Wait()
 	a.countSession(sa, Began, began.err)
 	b.countSession(sb, Answered, answered.err)

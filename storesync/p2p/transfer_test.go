@@ -125,12 +125,12 @@ func TestSlowAcceptIsRemembered(t *testing.T) {
 						t.Errorf("in the last session the peer sent %d messages for %d", sent, perRound)
 					}
 				}
-				shrunk := slow.flightLimit.get()
+				shrunk := slow.inFlightLimit.get()
 				delay = 0
 				source.fill(topic, rounds*perRound, (rounds+1)*perRound)
 				a.sync(t, b)
 				same(t, a.shelf, b.shelf)
-				if got := slow.flightLimit.get(); got != shrunk+perRound {
+				if got := slow.inFlightLimit.get(); got != shrunk+perRound {
 					t.Errorf("%d quick messages raised the limit from %d to %d", perRound, shrunk, got)
 				}
 			})
