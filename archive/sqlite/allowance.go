@@ -8,16 +8,16 @@ import (
 	"github.com/msgpath/msgpath/archive"
 )
 
-// An allowance is the growth of the archive's size in one migration, such as that for a new index. Size
-// leaves it out for good. Otherwise a retention by size would delete messages that the earlier release
-// had room for.
+// An allowance is the growth of the archive's size in one migration, for example through a new index.
+// Database.Size leaves it out permanently. Otherwise a retention by size would delete messages that the earlier
+// release had room for.
 type allowance struct {
-	before, after int64 // bytes that the same messages counted as
+	before, after int64 // size in bytes of the same messages before and after the migration
 }
 
-// deduct returns a size in bytes without the allowance. The allowance shrinks in proportion with an archive
-// that becomes smaller than it was, so that a lower limit takes effect. It does not depend on the number of
-// messages: a deletion that frees no page would then raise the size.
+// deduct returns bytes minus the allowance. If the archive has become smaller than it was after the migration, the
+// allowance shrinks in proportion, so that a lower limit takes effect. The proportion is not based on the number
+// of messages, because a deletion that frees no page would then raise the size.
 func (a allowance) deduct(bytes int64) int64 {
 	if bytes >= a.after {
 		return bytes - (a.after - a.before)
@@ -25,8 +25,8 @@ func (a allowance) deduct(bytes int64) int64 {
 	return int64(float64(bytes) / float64(a.after) * float64(a.before))
 }
 
-// grantAllowance is the last step in the transaction of a migration to version. before is the size in
-// bytes at its beginning, without any allowance deducted.
+// grantAllowance stores the allowance for a migration to version, as the last step in its transaction.
+// before is the archive's size in bytes when the transaction began, without any allowance deducted.
 func grantAllowance(ctx context.Context, tx *sql.Tx, version, before int64) error {
 	if err := applyMigration(ctx, tx, "00007_allowances.sql"); err != nil {
 		return err
@@ -44,10 +44,10 @@ func grantAllowance(ctx context.Context, tx *sql.Tx, version, before int64) erro
 
 // readAllowances returns the allowances of a file in the order in which they are deducted: the latest first.
 func readAllowances(ctx context.Context, db *sql.DB) ([]allowance, error) {
-	ctx = context.WithoutCancel(ctx) // see statements
+	ctx = context.WithoutCancel(ctx) // ctx must not close the connection, see type statements
 	var exists bool
 	err := db.QueryRowContext(ctx, "SELECT count(*) FROM sqlite_schema WHERE name = 'allowances'").Scan(&exists)
-	if err != nil || !exists { // Options.ReadOnly does not migrate
+	if err != nil || !exists { // Options.ReadOnly does not migrate, so the table may be missing
 		return nil, err
 	}
 	rows, err := db.QueryContext(ctx, "SELECT bytes_before, bytes_after FROM allowances ORDER BY version DESC")

@@ -75,7 +75,7 @@ func requireHolds(t testing.TB, d *Database, rows []archive.Row) {
 // there.
 func held(t testing.TB, d *Database) (known, files []int64) {
 	t.Helper()
-	known, err := integers(t.Context(), d.reader, "SELECT number FROM segments WHERE number > 0 ORDER BY number")
+	known, err := queryInts(t.Context(), d.reader, "SELECT number FROM segments WHERE number > 0 ORDER BY number")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,8 +208,8 @@ func TestLogThatIsNotSynchronisedKeepsSegments(t *testing.T) {
 	d := openFile(t, tiny, name)
 	rows := placed(8)
 	mustInsert(t, d, rows)
-	log := d.log
-	d.log = filepath.Join(name, "no folder")
+	log := d.logPath
+	d.logPath = filepath.Join(name, "no folder")
 	mustDelete(t, d, rows[:5])
 	if known, files := held(t, d); len(known) != 2 || len(files) != 4 {
 		t.Errorf("segments %v, files %v", known, files)
@@ -218,7 +218,7 @@ func TestLogThatIsNotSynchronisedKeepsSegments(t *testing.T) {
 		t.Errorf("delete: %v, want %v", err, syscall.ENOTDIR)
 	}
 	requireHolds(t, d, rows[5:])
-	d.log = log
+	d.logPath = log
 	mustDelete(t, d, rows[5:6])
 	requireSegments(t, d, 3, 4)
 	requireHolds(t, d, rows[6:])
@@ -245,13 +245,13 @@ func TestDeletedPayloadsAreFreed(t *testing.T) {
 	if freed() {
 		t.Error("17 bytes were freed, less than a segment")
 	}
-	log := d.log
-	d.log = filepath.Join(name, "no folder")
+	log := d.logPath
+	d.logPath = filepath.Join(name, "no folder")
 	mustDelete(t, d, rows[3:4])
 	if freed() {
 		t.Error("payloads were freed before the log was synchronised")
 	}
-	d.log = log
+	d.logPath = log
 	mustDelete(t, d, nil)
 	if !freed() {
 		t.Error("28 bytes were not freed")
@@ -434,7 +434,7 @@ func TestTwoHandlesDelete(t *testing.T) {
 	if known, _ := held(t, handles[0]); len(known) > 2 {
 		t.Errorf("segments %v", known)
 	}
-	if partitions, err := integers(t.Context(), handles[0].reader, "SELECT number FROM partitions"); err != nil || len(partitions) > 2 {
+	if partitions, err := queryInts(t.Context(), handles[0].reader, "SELECT number FROM partitions"); err != nil || len(partitions) > 2 {
 		t.Errorf("partitions %v, %v", partitions, err)
 	}
 }

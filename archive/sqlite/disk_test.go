@@ -65,7 +65,7 @@ func fillTwice(t *testing.T, limit int64, size int, mixed bool) (used, logged fl
 	a, err := archive.New(d, archive.Options{
 		Retention: archive.Retention{Bytes: limit, Interval: time.Hour},
 		Observe: func(int, time.Duration, error) { // after each insert
-			log = max(log, onDisk(t, d.log))
+			log = max(log, onDisk(t, d.logPath))
 			if used := onDisk(t, dir); used > most {
 				most, file = used, onDisk(t, d.file)
 			}

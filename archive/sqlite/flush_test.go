@@ -26,8 +26,8 @@ import (
 func (f *flusher) wait() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.idle()
-	return f.err
+	f.waitIdle()
+	return f.jobErr
 }
 
 // pipe makes a segment that Append waits for until it is read.
@@ -110,7 +110,7 @@ func TestCancelledInsertKeepsTheLock(t *testing.T) {
 // lock takes the write lock as another process would that waits for 100 ms.
 func lock(t *testing.T, name string) error {
 	t.Helper()
-	other, err := pool(fileURI(name), 1, url.Values{"_txlock": {"immediate"}, "_busy_timeout": {"100"}})
+	other, err := openPool(fileURI(name), 1, url.Values{"_txlock": {"immediate"}, "_busy_timeout": {"100"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -249,8 +249,8 @@ func TestFlushInParts(t *testing.T) {
 	if err := f.wait(); err == nil || err.Error() != "for a while" {
 		t.Errorf("got %v, want the error of the flush", err)
 	}
-	if f.waiting != [3]int64{56, 85, 85} {
-		t.Errorf("%d bytes are due", f.waiting)
+	if f.pendingBytes != [3]int64{56, 85, 85} {
+		t.Errorf("%d bytes are due", f.pendingBytes)
 	}
 	f.start(checkpoint)
 	f.finish(nil)
@@ -278,8 +278,8 @@ func TestWhatIsSynchronisedInParts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := openFile(t, c.o, filepath.Join(t.TempDir(), "archive.db"))
 			mustInsert(t, d, placed(1))
-			if err := d.flusher.wait(); err != nil || d.flusher.waiting[syncLast] > 0 != c.want {
-				t.Errorf("%d bytes are pending, want some: %v (%v)", d.flusher.waiting[syncLast], c.want, err)
+			if err := d.flusher.wait(); err != nil || d.flusher.pendingBytes[syncLastSegment] > 0 != c.want {
+				t.Errorf("%d bytes are pending, want some: %v (%v)", d.flusher.pendingBytes[syncLastSegment], c.want, err)
 			}
 		})
 	}
@@ -296,7 +296,7 @@ func TestCheckpointAfterAFailedFlush(t *testing.T) {
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Errorf("checkpoint: %v", err)
 	}
-	if p, err := synced(t.Context(), d.reader); err != nil || p.Offset != 8 {
+	if p, err := readSyncedPlace(t.Context(), d.reader); err != nil || p.Offset != 8 {
 		t.Errorf("synchronised to %+v, %v", p, err)
 	}
 	mustInsert(t, d, rows[1:])

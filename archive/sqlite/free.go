@@ -7,13 +7,14 @@ import (
 	"github.com/msgpath/msgpath/archive/segments"
 )
 
-// extraHoles is how many more holes a Delete may punch than it has deleted payloads. Each hole
+// maxExtraHoles is how many more holes a Delete may punch than it has deleted payloads. Each hole
 // is a system call with disk I/O, and inserts wait meanwhile.
-const extraHoles = 256
+const maxExtraHoles = 256
 
-// freeDeleted frees the space of deleted payloads once they take more than a segment. Messages that came
-// in the order of time go before that, with their segments. Others, as those that store-sync fetches,
-// lie between messages that stay.
+// freeDeleted records the places of deleted payloads as gaps, and forgets the gaps of the emptied segments. Once
+// the unfreed gaps exceed the size of a segment, it punches holes for the largest ones. Messages that arrived in
+// timestamp order need no holes, because their whole segments are removed first. Other messages, such as those
+// that store-sync fetches, lie between messages that stay.
 func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 	for _, p := range places {
 		d.gaps.add(p)
@@ -22,25 +23,25 @@ func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 		d.gaps.forget(segment)
 	}
 	limit := d.limits().segment
-	// The log first: otherwise a loss of power could bring back rows without their payloads.
+	// Fsync the log first: otherwise a loss of power could bring back rows without their payloads.
 	if d.gaps.unfreed <= limit || d.syncLog() != nil {
 		return
 	}
-	// Going down to half of the limit spares the next Deletes that fsync. The bound on the holes cannot
-	// let the unfreed bytes grow: the len(places) largest gaps have at least what this Delete has added.
-	holes := d.gaps.takeLargest(limit/2, len(places)+extraHoles)
-	_ = d.dir.Free(holes...) // what is not freed goes with its segment
+	// Freeing down to half of the limit spares the next Deletes that fsync. Limiting the number of holes cannot
+	// let the unfreed bytes grow: the len(places) largest gaps have at least as many as this Delete has added.
+	holes := d.gaps.takeLargest(limit/2, len(places)+maxExtraHoles)
+	_ = d.dir.Free(holes...) // space that is not freed here is freed when its segment is removed
 }
 
 // gaps records the deleted ranges of the segments. The zero value has none.
 //
 // Payloads are deleted by timestamp, which is only roughly their order in a segment, and a file system frees
 // only whole blocks. So adjacent ranges are merged, in whatever order they come. A gap also stays after its
-// space was freed: when its neighbour is deleted, one hole covers both, and the block that they share.
-// There is at most one gap for each stored payload, direct write and segment.
+// space was freed: when its neighbour is deleted, one hole covers both, including the block that they share.
+// The number of gaps is at most the sum of the numbers of stored payloads, direct writes and segments.
 type gaps struct {
 	bySegment map[int64][]gap // sorted by offset; no two touch
-	unfreed   int64           // sum of all gaps
+	unfreed   int64           // sum of gap.unfreed over all gaps
 }
 
 // A gap is a range of a segment in which all payloads are deleted.
@@ -80,9 +81,9 @@ func (g *gaps) forget(segment int64) {
 	delete(g.bySegment, segment)
 }
 
-// takeLargest returns the gaps with most unfreed bytes and counts them as freed, until no more than
-// leave bytes are unfreed or it has taken limit gaps. The small ones are likely to grow or to go with their segment.
-func (g *gaps) takeLargest(leave int64, limit int) (holes []segments.Place) {
+// takeLargest returns the gaps with the most unfreed bytes and counts them as freed. It stops when at most maxUnfreed
+// bytes are unfreed, or after maxHoles gaps. Small gaps are likely to grow or to be removed with their segment.
+func (g *gaps) takeLargest(maxUnfreed int64, maxHoles int) (holes []segments.Place) {
 	type candidate struct {
 		segment int64
 		*gap
@@ -99,7 +100,7 @@ func (g *gaps) takeLargest(leave int64, limit int) (holes []segments.Place) {
 		return cmp.Or(cmp.Compare(b.unfreed, a.unfreed), cmp.Compare(a.segment, b.segment), cmp.Compare(a.offset, b.offset))
 	})
 	for _, c := range candidates {
-		if g.unfreed <= leave || len(holes) == limit {
+		if g.unfreed <= maxUnfreed || len(holes) == maxHoles {
 			break
 		}
 		holes = append(holes, segments.Place{Segment: c.segment, Offset: c.offset, Length: c.end - c.offset})

@@ -43,7 +43,7 @@ func TestTwoClocksNeedOneHole(t *testing.T) {
 	for _, i := range oldestFirst(2*perSegment, func(i int) int64 { return twoClocks(i, 200) })[:perSegment+1] {
 		g.add(segments.Place{Segment: int64(1 + i/perSegment), Offset: int64(i % perSegment * size), Length: size})
 	}
-	holes := g.takeLargest(perSegment*size/2, extraHoles)
+	holes := g.takeLargest(perSegment*size/2, maxExtraHoles)
 	if len(holes) != 1 || holes[0].Length < 0.9*perSegment*size {
 		t.Errorf("%d holes, the first %+v, want one for most of a segment", len(holes), holes[0])
 	}
@@ -129,7 +129,7 @@ func TestOneDeletePunchesFewHoles(t *testing.T) {
 		mustDelete(t, d, some)
 		deleted += len(some)
 		after := countHoles()
-		if after-before > batch+extraHoles {
+		if after-before > batch+maxExtraHoles {
 			t.Errorf("a Delete of %d rows punched %d holes", batch, after-before)
 		}
 		if deleted-after > perSegment {

@@ -16,8 +16,8 @@ var _ interface {
 	archive.Checker
 } = (*Database)(nil)
 
-// Fsync returns when all messages that were inserted before are on the disk. Unlike Checkpoint it
-// holds up no insert, and concurrent calls share the work. It does nothing for a database in memory.
+// Fsync returns when all messages that were inserted before the call are on the disk. Unlike Checkpoint it
+// blocks no insert, and concurrent calls share the work. It does nothing for a database in memory.
 func (d *Database) Fsync(ctx context.Context) error {
 	if err := d.fsync(ctx); err != nil {
 		return fmt.Errorf("sqlite: fsync: %w", err)
@@ -28,12 +28,12 @@ func (d *Database) Fsync(ctx context.Context) error {
 func (d *Database) fsync(ctx context.Context) error {
 	f := &d.flusher
 	f.mu.Lock()
-	f.idle()
-	err := cmp.Or(f.broken, f.err, ctx.Err()) // the timer repeats a failed job
+	f.waitIdle()
+	err := cmp.Or(f.fsyncErr, f.jobErr, ctx.Err()) // the timer retries a failed job
 	if f.stopped {
 		err = errors.New("the file is closed")
 	}
-	if err != nil || f.waiting[syncAll] == 0 || d.options.Sync == SyncEach {
+	if err != nil || f.pendingBytes[syncAll] == 0 || d.options.Sync == SyncEach {
 		f.mu.Unlock()
 		return err
 	}

@@ -15,7 +15,7 @@ var (
 	chownLike func(name string, like fs.FileInfo) error // gives a file the owner of another
 )
 
-// inUseError says which process holds the lock of an archive.
+// inUseError says which process holds the lock of an archive. process is the PID from the lock file.
 type inUseError struct{ process string }
 
 func (e inUseError) Error() string {
@@ -35,7 +35,8 @@ func tryLock(f *os.File, shared bool) error {
 	return err
 }
 
-// lockShared makes lockFile fail until unlock is called, if the file exists. It writes nothing.
+// lockShared takes a shared lock on the file called name, so that lockFile fails until unlock is called.
+// If the file does not exist, nothing is locked. lockShared writes nothing.
 func lockShared(name string) (unlock func(), err error) {
 	f, err := os.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -50,9 +51,9 @@ func lockShared(name string) (unlock func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// lockFile locks a file, which it creates if need be, until the returned one is closed or the
-// process ends. The file names the process for others. (SQLite's own file would not do: when a
-// process closes it, SQLite loses its locks.)
+// lockFile takes an exclusive lock on the file called name, which it creates if need be, and writes the PID into
+// it for other processes to read. The lock lasts until the returned file is closed or the process ends. The
+// database file itself cannot be used for this: when a process closes that file, SQLite loses its locks on it.
 func lockFile(name string) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {

@@ -15,12 +15,13 @@ import (
 	"github.com/msgpath/msgpath/archive/segments"
 )
 
-// SQLite applies any write-ahead log that lies beside a file, and a log of another file destroys it.
-// To tell them apart, a file gets a new random mark in its header whenever it is opened for writing,
-// and in the first transaction after each checkpoint. Only that transaction can restart the log. So a
-// log begins with page 1, which names the mark of the state that it builds on, and no older copy has that mark.
+// SQLite applies any write-ahead log that lies beside a file, and the log of another file destroys it.
+// To detect such a log, a file gets a new mark, a random number in its header, whenever it is opened for writing,
+// and in the first transaction after each checkpoint. Only that transaction can restart the log. So a log begins
+// with page 1, whose header names the mark of the state that the log builds on, and no older copy has that mark.
 
-// mark is the header field user_version. It is 0 in the files of earlier releases.
+// A mark identifies a state of a file. It is stored in the header field user_version, and is 0 in the files of
+// earlier releases.
 type mark int32
 
 func newMark() mark       { return 1 + rand.N[mark](math.MaxInt32) }
@@ -29,36 +30,39 @@ func newBackupMark() mark { return -newMark() }
 // isBackup reports whether Backup wrote the file, and nobody has given it a mark since.
 func (m mark) isBackup() bool { return m < 0 }
 
-// usedCookie is the least schema_version of a file that was opened for writing. A copy by SQLite's backup
-// API may have the mark of a log and yet lack a part of it. Its schema_version counts from 1.
-const usedCookie = 1 << 20
+// minWrittenCookie is the least schema cookie (schema_version) of a file that was opened for writing. It tells such
+// a file from a copy by SQLite's backup API, whose cookie counts from 1. Such a copy may have the mark of a log
+// and yet lack a part of that log.
+const minWrittenCookie = 1 << 20
 
 // header is what page 1 says about the origin of a file.
 type header struct {
-	mark     mark
-	previous mark   // application_id: the mark before the last change, or the same as mark
-	cookie   uint32 // schema_version: it never falls within one file, and VACUUM INTO adds 1 in the copy
-	pages    uint32 // size of the database; a transaction that changes it writes page 1
-	migrated bool   // Open would not change the tables before it sets a mark; known of a file only
+	mark         mark
+	previousMark mark   // application_id: the mark before the last change, or the same as mark
+	cookie       uint32 // schema_version: it never falls within one file, and VACUUM INTO adds 1 in the copy
+	pages        uint32 // size of the database; a transaction that changes it writes page 1
+	migrated     bool   // Open would not change the tables before it sets a mark; only fileHeader sets this
 }
 
-// kinship is how well a log fits a file.
-type kinship int
+// logFit is how well a log fits a file.
+type logFit int
 
 const (
-	foreignLog kinship = iota
+	foreignLog logFit = iota
 	doubtfulLog
 	ownLog
 )
 
-// kinship tells whether a log with the header h belongs to a file with the header of.
-func (h header) kinship(of header) kinship {
+// fitTo reports how well a log with the header h fits a file with the header file.
+func (h header) fitTo(file header) logFit {
 	switch {
-	case h.mark != of.mark && h.previous != of.mark, h.cookie < of.cookie:
+	case h.mark != file.mark && h.previousMark != file.mark, h.cookie < file.cookie:
 		return foreignLog
-	case of.mark == 0 && of.cookie == 1 && h.cookie > 1 && of.migrated: // a backup by an earlier release, and the log of its original
+	case file.mark == 0 && file.cookie == 1 && h.cookie > 1 && file.migrated:
+		// The file is a backup by an earlier release, and the log belongs to its original.
 		return foreignLog
-	case of.mark == 0, h.cookie > of.cookie: // the log changes the tables, or the file is a copy by the backup API
+	case file.mark == 0, h.cookie > file.cookie:
+		// A higher cookie means that the log changes the tables, or that the file is a copy by the backup API.
 		return doubtfulLog
 	}
 	return ownLog
@@ -66,11 +70,14 @@ func (h header) kinship(of header) kinship {
 
 func parseHeader(page []byte) header {
 	word := binary.BigEndian.Uint32
-	return header{mark: mark(word(page[60:])), previous: mark(word(page[68:])), cookie: word(page[40:]), pages: word(page[28:])}
+	return header{
+		mark: mark(word(page[60:])), previousMark: mark(word(page[68:])),
+		cookie: word(page[40:]), pages: word(page[28:]),
+	}
 }
 
-func readMark(ctx context.Context, from querier) (m mark, err error) {
-	err = from.QueryRowContext(ctx, "PRAGMA user_version").Scan(&m)
+func readMark(ctx context.Context, db querier) (m mark, err error) {
+	err = db.QueryRowContext(ctx, "PRAGMA user_version").Scan(&m)
 	return m, err
 }
 
@@ -78,9 +85,9 @@ func setMarkSQL(previous, m mark) string {
 	return fmt.Sprintf("PRAGMA application_id = %d; PRAGMA user_version = %d", previous, m)
 }
 
-// changeMark stores the mark that next returns for the present one.
+// changeMark replaces the file's mark m by next(m), and stores m as the previous mark.
 func (d *Database) changeMark(ctx context.Context, next func(mark) mark) error {
-	ctx = context.WithoutCancel(ctx) // see statements
+	ctx = context.WithoutCancel(ctx) // ctx must not close the connection, see type statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -99,8 +106,8 @@ func (d *Database) changeMark(ctx context.Context, next func(mark) mark) error {
 	return err
 }
 
-// renewMark gives the file a new mark. It must be the first write to a backup: until the file has
-// the new mark, this transaction is what shows that the log is its own.
+// renewMark gives the file a new mark. It must be the first write to a backup: until a checkpoint moves the new
+// mark into the file, this transaction is what shows that the log belongs to the file.
 func (d *Database) renewMark(ctx context.Context) error {
 	if err := d.changeMark(ctx, func(mark) mark { return newMark() }); err != nil {
 		return err
@@ -108,27 +115,27 @@ func (d *Database) renewMark(ctx context.Context) error {
 	if err := d.raiseCookie(ctx); err != nil {
 		return err
 	}
-	// The next write restarts the log, without the former mark, so that the log does not fit copies
-	// made before. Beside a reader or on a full disk, a later checkpoint has that effect.
+	// Checkpoint, so that the write below restarts the log without the former mark. The log then does not fit
+	// earlier copies of the file. If a reader or a full disk prevents this, a later checkpoint has the same effect.
 	if _, _, _, err := d.checkpointWAL(context.WithoutCancel(ctx), d.checkpointer, "PASSIVE"); errors.Is(err, segments.ErrUnsynced) {
 		return err
 	}
 	return d.changeMark(ctx, func(m mark) mark { return m })
 }
 
-// raiseCookie gives the file at least usedCookie.
+// raiseCookie raises the file's schema_version to minWrittenCookie if it is lower.
 func (d *Database) raiseCookie(ctx context.Context) error {
-	ctx = context.WithoutCancel(ctx) // see statements
+	ctx = context.WithoutCancel(ctx) // ctx must not close the connection, see type statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = tx.Rollback() }() // does nothing after the commit
 	var cookie int64
-	if err := tx.QueryRowContext(ctx, "PRAGMA schema_version").Scan(&cookie); err != nil || cookie >= usedCookie {
+	if err := tx.QueryRowContext(ctx, "PRAGMA schema_version").Scan(&cookie); err != nil || cookie >= minWrittenCookie {
 		return err
 	}
-	if _, err = tx.ExecContext(ctx, fmt.Sprintf("PRAGMA schema_version = %d", usedCookie)); err == nil {
+	if _, err = tx.ExecContext(ctx, fmt.Sprintf("PRAGMA schema_version = %d", minWrittenCookie)); err == nil {
 		err = tx.Commit()
 	}
 	if isFull(err) { // the archive can still be read
@@ -151,7 +158,7 @@ func (s *statements) advanceMark() error {
 	return err
 }
 
-// checkLog refuses a file beside the log of another one.
+// checkLog returns an error if the log beside file was written for another file.
 func checkLog(ctx context.Context, file string, logger *slog.Logger) error {
 	foreign, err := hasForeignLog(ctx, file, logger)
 	if err == nil && foreign {
@@ -173,40 +180,40 @@ func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool,
 	}
 	base, ok := fileHeader(ctx, file)
 	if !ok {
-		return false, ctx.Err() // a new file, or none that SQLite can read without its log
+		return false, ctx.Err() // the file is new, or SQLite cannot read it without its log
 	}
-	var frames, newHeader bool
-	best := foreignLog
+	var hasFrames, changesHeader bool
+	bestFit := foreignLog
 	err := readLog(file+"-wal", func(f frame) bool {
-		frames = true
-		newHeader = newHeader || f.number == 1 || f.pages != 0 && f.pages != base.pages
+		hasFrames = true
+		changesHeader = changesHeader || f.number == 1 || f.pages != 0 && f.pages != base.pages
 		if f.number == 1 {
-			best = max(best, parseHeader(f.page).kinship(base))
+			bestFit = max(bestFit, parseHeader(f.page).fitTo(base))
 		}
-		return best != ownLog
+		return bestFit != ownLog
 	})
-	if err != nil || !frames || best == ownLog {
+	if err != nil || !hasFrames || bestFit == ownLog {
 		return false, err
 	}
 	if now, _ := fileHeader(ctx, file); now != base || logSalts(file+"-wal") != salts {
-		return false, ctx.Err() // a process is using both
+		return false, ctx.Err() // a process is using the file with this log
 	}
-	if best == foreignLog && newHeader {
+	if bestFit == foreignLog && changesHeader {
 		return true, nil
 	}
 
-	// Marks do not tell, as in a log without page 1 that an earlier release wrote. The log is foreign
-	// if it breaks a file that is intact without it.
+	// The marks are inconclusive, for example in a log without page 1 that an earlier release wrote. The log is
+	// foreign if it breaks a file that is intact without it.
 	logger.Info("archive reads its whole file to check that the log beside it is its own", "file", file)
-	with, err := isIntact(ctx, file, readOnlyPool)
-	if with || err != nil {
+	intactWithLog, err := isIntact(ctx, file, readOnlyPool)
+	if intactWithLog || err != nil {
 		return false, err
 	}
 	return isIntact(ctx, file, poolWithoutLog)
 }
 
-// fileHeader returns the header that a file has without its log, except for previous. It asks SQLite,
-// since closing the file here would release the locks of all connections of this process.
+// fileHeader returns the header that a file has without its log, leaving previousMark zero. It asks SQLite,
+// since opening and closing the file here would release the locks of all connections of this process.
 func fileHeader(ctx context.Context, file string) (h header, ok bool) {
 	db, err := poolWithoutLog(file)
 	if err != nil {
@@ -216,7 +223,7 @@ func fileHeader(ctx context.Context, file string) (h header, ok bool) {
 	err = db.QueryRowContext(ctx, `SELECT user_version, schema_version, page_count FROM pragma_user_version, pragma_schema_version, pragma_page_count
 		WHERE EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'messages')`).Scan(&h.mark, &h.cookie, &h.pages)
 	var version int64
-	h.migrated = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= readSchema
+	h.migrated = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= oldestReadOnlySchema
 	return h, err == nil
 }
 
@@ -237,10 +244,11 @@ func isIntact(ctx context.Context, file string, open func(string) (*sql.DB, erro
 
 // readOnlyPool returns a connection that never moves the log into the file.
 func readOnlyPool(file string) (*sql.DB, error) {
-	return pool(fileURI(file), 1, url.Values{"mode": {"ro"}, "_busy_timeout": {fmt.Sprint(busyTimeout.Milliseconds())}})
+	return openPool(fileURI(file), 1,
+		url.Values{"mode": {"ro"}, "_busy_timeout": {fmt.Sprint(busyTimeout.Milliseconds())}})
 }
 
 // poolWithoutLog returns a connection that ignores the log and takes no locks.
 func poolWithoutLog(file string) (*sql.DB, error) {
-	return pool(fileURI(file), 1, url.Values{"mode": {"ro"}, "immutable": {"1"}})
+	return openPool(fileURI(file), 1, url.Values{"mode": {"ro"}, "immutable": {"1"}})
 }

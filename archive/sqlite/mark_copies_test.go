@@ -16,7 +16,7 @@ var copiers = map[string]func(t *testing.T, d *Database, to string){
 	"backup API": func(t *testing.T, d *Database, to string) {
 		conn, err := d.reader.Conn(t.Context())
 		must(t, err)
-		must(t, (&copying{progress: noProgress}).pages(t.Context(), conn, to))
+		must(t, (&copier{progress: noProgress}).copyPages(t.Context(), conn, to))
 		must(t, conn.Close())
 	},
 }

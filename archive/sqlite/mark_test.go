@@ -134,7 +134,7 @@ func unmark(t *testing.T, d *Database) {
 func checkpointKeepingMark(t *testing.T, d *Database) {
 	t.Helper()
 	must(t, d.Checkpoint(t.Context()))
-	d.markedAt = d.checkpoints.Load()
+	d.markedAtEvent = d.checkpointEvents.Load()
 }
 
 func logHasHeader(t *testing.T, name string) (found bool) {
@@ -291,12 +291,12 @@ func TestBackupUsedByAnEarlierRelease(t *testing.T) {
 	db, err := poolWithoutLog(name)
 	must(t, err)
 	var h header
-	must(t, db.QueryRow("SELECT * FROM pragma_application_id, pragma_user_version").Scan(&h.previous, &h.mark))
+	must(t, db.QueryRow("SELECT * FROM pragma_application_id, pragma_user_version").Scan(&h.previousMark, &h.mark))
 	must(t, db.Close())
 	d := openFile(t, Options{}, name)
 	mustInsert(t, d, mixed(20, 20))
 	must(t, d.Close())
-	asEarlierRelease(t, name, setMarkSQL(h.previous, h.mark))()
+	asEarlierRelease(t, name, setMarkSQL(h.previousMark, h.mark))()
 	must(t, os.Truncate(filepath.Join(PayloadDir(name), "00000001"), 1<<20))
 	requireRows(t, name, mixed(0, 40))
 }

@@ -15,10 +15,10 @@ import (
 
 // The schema versions that Open accepts.
 const (
-	oldestSchema = 4
-	readSchema   = 5 // the oldest that ReadOnly accepts; later ones leave the rows as they are
-	indexSchema  = 6 // the first with the index by content topic
-	latestSchema = 7
+	oldestSchema         = 4
+	oldestReadOnlySchema = 5 // the oldest that ReadOnly accepts; later migrations do not change rows
+	topicIndexSchema     = 6 // the first with the index by content topic
+	latestSchema         = 7
 )
 
 const versionSQL = "SELECT max(version_id) FROM goose_db_version"
@@ -36,7 +36,7 @@ func checkVersion(version int64, readOnly bool) error {
 		remedy = "use the newer release that wrote the file"
 	case version < oldestSchema:
 		remedy = "move the file away, or use the program that made it"
-	case readOnly && version < readSchema:
+	case readOnly && version < oldestReadOnlySchema:
 		remedy = "start a node on the file once to migrate it"
 	default:
 		return nil
@@ -60,7 +60,7 @@ func probeVersion(ctx context.Context, file string, readOnly bool) error {
 }
 
 // migrate creates the tables of a new database, or upgrades those of an earlier release to at least
-// readSchema, and returns their version. With Options.ReadOnly it only checks the version.
+// oldestReadOnlySchema, and returns their version. With Options.ReadOnly it only checks the version.
 func (d *Database) migrate(ctx context.Context) (version int64, err error) {
 	files, err := fs.Sub(migrations, "migrations")
 	if err != nil {
@@ -71,7 +71,7 @@ func (d *Database) migrate(ctx context.Context) (version int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	for range 5 { // a step fails if another process has just done it
+	for range 5 { // retry, because a step fails if another process has just done it
 		if version, _, err = p.GetVersions(ctx); err != nil {
 			continue
 		}
@@ -79,13 +79,13 @@ func (d *Database) migrate(ctx context.Context) (version int64, err error) {
 			return version, err
 		}
 		switch {
-		case version >= readSchema:
+		case version >= oldestReadOnlySchema:
 			return version, nil
 		case version == 4:
 			if err := d.withTempDir(func() error { return d.migrateV4(ctx) }); err != nil {
 				return 0, fmt.Errorf("migrate from version 4: %w", withRemedy(err))
 			}
-			return readSchema, nil
+			return oldestReadOnlySchema, nil
 		}
 		if _, err = p.Up(ctx); err == nil {
 			return latestSchema, nil
@@ -97,11 +97,11 @@ func (d *Database) migrate(ctx context.Context) (version int64, err error) {
 	return 0, fmt.Errorf("create tables: %w", err)
 }
 
-// finishMigration migrates a file from readSchema on. It follows takeOver, which may refuse the file and
-// must be the first to write to a backup.
+// finishMigration migrates a file from oldestReadOnlySchema or later to latestSchema. It runs after
+// prepareForWriting, which may refuse the file and must be the first to write to a backup.
 func (d *Database) finishMigration(ctx context.Context, from int64) error {
 	start := time.Now()
-	if from < indexSchema {
+	if from < topicIndexSchema {
 		d.options.Logger.Info("archive builds its index by content topic", "from", from, "to", latestSchema)
 	}
 	migrate := func() error { return d.migrateToLatest(ctx) }
@@ -117,16 +117,17 @@ func (d *Database) finishMigration(ctx context.Context, from int64) error {
 	if err != nil {
 		return fmt.Errorf("migrate from version %d: %w", from, withRemedy(err))
 	}
-	if from < indexSchema {
+	if from < topicIndexSchema {
 		d.options.Logger.Info("archive has built its index by content topic", "took", time.Since(start))
 	}
 	return nil
 }
 
-// migrateToLatest applies the migrations after readSchema. Unlike goose it uses one transaction, so that no
-// crash leaves an index without its allowance.
+// migrateToLatest applies the migrations after oldestReadOnlySchema. Unlike goose it uses one transaction, so that
+// no crash leaves an index without its allowance.
 func (d *Database) migrateToLatest(ctx context.Context) error {
-	tx, err := d.writer.BeginTx(context.WithoutCancel(ctx), nil) // see statements
+	// ctx must not close the connection, see type statements.
+	tx, err := d.writer.BeginTx(context.WithoutCancel(ctx), nil)
 	if err != nil {
 		return err
 	}
@@ -142,7 +143,7 @@ func (d *Database) migrateToLatest(ctx context.Context) error {
 	if err := tx.QueryRow(sizeSQL).Scan(&before.Messages, &before.Bytes); err != nil {
 		return err
 	}
-	if version < indexSchema {
+	if version < topicIndexSchema {
 		if err := applyMigration(ctx, tx, "00006_topics.sql"); err != nil {
 			return err
 		}

@@ -140,7 +140,7 @@ func (m *model) requireDropped() {
 		return
 	}
 	known, files := held(m, m.d)
-	empty, err := integers(m.Context(), m.d.reader, `SELECT number FROM segments s WHERE number > 0
+	empty, err := queryInts(m.Context(), m.d.reader, `SELECT number FROM segments s WHERE number > 0
 		AND NOT EXISTS (SELECT 1 FROM messages WHERE segment = s.number)
 		UNION SELECT number FROM partitions e WHERE NOT EXISTS (SELECT 1 FROM messages WHERE partition = e.number) AND number > 0`)
 	if err != nil || len(empty) > 2 || !slices.Equal(known, files) {

@@ -21,7 +21,7 @@ type gate struct {
 }
 
 func newGate(connections int) *gate {
-	return &gate{turns: make(chan struct{}, connections), running: semaphore.NewWeighted(readers)}
+	return &gate{turns: make(chan struct{}, connections), running: semaphore.NewWeighted(queryReaders)}
 }
 
 // enter waits until a statement may run. The caller calls leave unless it fails.
@@ -45,22 +45,22 @@ func (g *gate) leave() {
 
 // exclude keeps new statements out until admit, and waits for the running ones.
 func (g *gate) exclude() {
-	_ = g.running.Acquire(context.Background(), readers) // fails only with its context
+	_ = g.running.Acquire(context.Background(), queryReaders) // fails only with its context
 	g.excluded.Store(true)
 }
 
 func (g *gate) admit() {
 	g.excluded.Store(false)
-	g.running.Release(readers)
+	g.running.Release(queryReaders)
 }
 
 // ifIdle calls work with all statements kept out, unless one is running. It reports whether it did.
 func (g *gate) ifIdle(work func()) bool {
 	if !g.excluded.Load() {
-		if !g.running.TryAcquire(readers) {
+		if !g.running.TryAcquire(queryReaders) {
 			return false
 		}
-		defer g.running.Release(readers)
+		defer g.running.Release(queryReaders)
 	}
 	work()
 	return true
@@ -74,7 +74,7 @@ func (d *Database) useForQuery(ctx context.Context, query func(context.Context) 
 			return false, err
 		}
 		defer d.mu.RUnlock()
-		// An interrupted connection is closed, and release needs one of upkeep.
+		// An interrupted connection is closed, and closeAll needs one of upkeep.
 		if d.dir == nil || upkeep.Marked(ctx) {
 			return false, query(ctx)
 		}
@@ -115,7 +115,7 @@ func (d *Database) checkpointAfterQueries() {
 		d.queries.exclude()
 		defer d.queries.admit()
 		if done := d.flusher.startNext(checkpoint); done != nil {
-			go d.run(checkpoint, 0) // after done it may open the file again, which waits for the queries
+			go d.runJob(checkpoint, 0) // after done it may open the file again, which waits for the queries
 			<-done
 		}
 	}()

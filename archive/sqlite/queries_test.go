@@ -54,7 +54,7 @@ func TestQueriesForRareTopics(t *testing.T) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer cancel()
-	for range readers {
+	for range queryReaders {
 		defer holdQuery(t, d)()
 	}
 	all.Go(func() { _ = a.Run(ctx) })
@@ -67,7 +67,7 @@ func TestQueriesForRareTopics(t *testing.T) {
 		})
 	}
 
-	before := d.checkpoints.Load()
+	before := d.checkpointEvents.Load()
 	for i := range int64(messages) {
 		m := &pb.WakuMessage{Payload: make([]byte, size), ContentTopic: "/common", Timestamp: &i}
 		env, err := message.Seal(counters.Set{}, message.Format{}, archivetest.Topic, m, counters.Site{})
@@ -76,8 +76,8 @@ func TestQueriesForRareTopics(t *testing.T) {
 	}
 	must(t, a.Flush(ctx))
 	must(t, d.Fsync(ctx))
-	if s := a.Stats(); s.Stored != messages || s.Pruned == 0 || d.checkpoints.Load() == before {
-		t.Errorf("%+v and %d checkpoints, want all stored, room made for them, and checkpoints", s, (d.checkpoints.Load()-before)/2)
+	if s := a.Stats(); s.Stored != messages || s.Pruned == 0 || d.checkpointEvents.Load() == before {
+		t.Errorf("%+v and %d checkpoints, want all stored, room made for them, and checkpoints", s, (d.checkpointEvents.Load()-before)/2)
 	}
 	must(t, a.Prune(ctx))
 	if kept, err := d.Size(ctx); err != nil || kept.Bytes > retained {
@@ -126,7 +126,7 @@ func TestLogBesideOverlappingQueries(t *testing.T) {
 	for i := range 200 { // about 20 times the limit
 		mustInsert(t, d, []archive.Row{archivetest.Numbered(uint64(i), int64(i), 100)})
 		must(t, d.flusher.wait())
-		most = max(most, onDisk(t, d.log))
+		most = max(most, onDisk(t, d.logPath))
 		if d.queries.wanted.Load() { // the next query would wait
 			for end(); d.queries.wanted.Load(); {
 				runtime.Gosched()
@@ -185,8 +185,8 @@ func TestFilesOfAPrunedArchive(t *testing.T) {
 	}
 	stored, err := d.Size(t.Context())
 	must(t, err)
-	if again := openFile(t, Options{}, name); d.stored.Load() != stored.Bytes || again.stored.Load() != stored.Bytes {
-		t.Errorf("the limits are for %d bytes, and %d after Open, want %d", d.stored.Load(), again.stored.Load(), stored.Bytes)
+	if again := openFile(t, Options{}, name); d.storedBytes.Load() != stored.Bytes || again.storedBytes.Load() != stored.Bytes {
+		t.Errorf("the limits are for %d bytes, and %d after Open, want %d", d.storedBytes.Load(), again.storedBytes.Load(), stored.Bytes)
 	}
 	if got, want := d.options.limits(10<<30), (limits{segmentBytes, logBytes, checkpointBytes}); got != want {
 		t.Errorf("limits of a large archive: %+v, want %+v", got, want)

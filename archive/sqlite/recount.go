@@ -63,7 +63,7 @@ func (d *Database) findCorrections(ctx context.Context) (all []change, err error
 
 // correct adds the corrections to the totals, unless somebody else has done so since they were found.
 func (d *Database) correct(ctx context.Context, corrections []change) error {
-	if err := d.useSynced(ctx); err != nil {
+	if err := d.useForWrite(ctx); err != nil {
 		return err
 	}
 	defer d.mu.RUnlock()
@@ -84,9 +84,9 @@ func (d *Database) correct(ctx context.Context, corrections []change) error {
 		bytes += c.bytes
 	}
 	if err := tx.Commit(); err != nil {
-		return d.flusher.note(err)
+		return d.flusher.recordFsyncError(err)
 	}
-	d.stored.Add(bytes)
+	d.storedBytes.Add(bytes)
 	d.options.Logger.Info("archive corrected its size, because another program has changed its rows", "messages", drift, "bytes", bytes)
 	return nil
 }

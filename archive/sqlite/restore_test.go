@@ -167,7 +167,7 @@ func TestRestoreCancelled(t *testing.T) {
 const moves = 7
 
 func restoreWith(ctx context.Context, backup, file string, progress func(int64, int64), rename func(from, to string) error) error {
-	r := restoration{options: Options{}.withDefaults(), copying: copying{progress: progress}, rename: rename}
+	r := restoration{options: Options{}.withDefaults(), copier: copier{progress: progress}, rename: rename}
 	_, err := r.run(ctx, backup, file)
 	return err
 }

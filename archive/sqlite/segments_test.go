@@ -76,8 +76,8 @@ func TestPayloadsInMemory(t *testing.T) {
 		t.Fatalf("insert: %v, %v", fresh, err)
 	}
 	requireGets(t, d, slices.Concat(rows[:10], rows[20:]))
-	if want := (segments.Place{Segment: 8, Offset: 64}); d.next != want { // 4 a segment
-		t.Errorf("the next payload goes to %+v, want %+v", d.next, want)
+	if want := (segments.Place{Segment: 8, Offset: 64}); d.nextPlace != want { // 4 a segment
+		t.Errorf("the next payload goes to %+v, want %+v", d.nextPlace, want)
 	}
 }
 
@@ -341,7 +341,7 @@ func TestRowsStayInTheOrderOfPlaces(t *testing.T) {
 	}
 	slices.Reverse(rows[10:]) // by time, not by place
 	mustInsert(t, d, rows[10:])
-	places, err := integers(t.Context(), d.reader, `SELECT segment * 1000 + "offset" FROM messages ORDER BY rowid`)
+	places, err := queryInts(t.Context(), d.reader, `SELECT segment * 1000 + "offset" FROM messages ORDER BY rowid`)
 	if err != nil || len(places) != 16 || !slices.IsSorted(places) {
 		t.Errorf("places %v, %v", places, err)
 	}
@@ -357,7 +357,7 @@ func TestCheckpointLeavesNothingToDo(t *testing.T) {
 	if info, err := os.Stat(name + "-wal"); err != nil || info.Size() != 0 {
 		t.Errorf("log: %v, %v, want it empty", info, err)
 	}
-	got, err := synced(t.Context(), d.reader)
+	got, err := readSyncedPlace(t.Context(), d.reader)
 	if want := (segments.Place{Segment: 1, Offset: 8 + 9 + 10}); err != nil || got != want {
 		t.Errorf("synchronised to %+v, %v, want %+v", got, err, want)
 	}
@@ -372,7 +372,7 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inline: 1, checkpoint: 1, Interval: time.Hour}, name)
 	keeper := d.checkpointer
-	closed, err := pool("file:"+name, 1, Options{}.connection(name))
+	closed, err := openPool("file:"+name, 1, Options{}.connectionSettings(name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -391,11 +391,11 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 	d.options.checkpoint = 1 << 20 // room for more
 	mustInsert(t, d, rows[1:2])
 	d.checkpointer, d.options.checkpoint = keeper, 1
-	d.flushOnTime()
+	d.flushOnTimer()
 	if err := d.Ready(); err != nil {
 		t.Errorf("ready: %v", err)
 	}
-	if p, err := synced(t.Context(), d.reader); err != nil || p.Offset != 8+9 {
+	if p, err := readSyncedPlace(t.Context(), d.reader); err != nil || p.Offset != 8+9 {
 		t.Errorf("synchronised to %+v, %v", p, err)
 	}
 	mustInsert(t, d, rows[2:])
@@ -430,8 +430,8 @@ func TestInsertsWaitForAFlush(t *testing.T) {
 		if err := <-admitted; err != nil {
 			t.Fatal(err)
 		}
-		if f.waiting[checkpoint] != 40 || !begin(0) {
-			t.Fatalf("%d bytes are pending, want the 40 inserted meanwhile", f.waiting[checkpoint])
+		if f.pendingBytes[checkpoint] != 40 || !begin(0) {
+			t.Fatalf("%d bytes are pending, want the 40 inserted meanwhile", f.pendingBytes[checkpoint])
 		}
 		refusal := errors.New("no room")
 		f.finish(refusal)

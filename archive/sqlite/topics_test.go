@@ -100,7 +100,7 @@ func TestUnreadableTopics(t *testing.T) {
 				mustDelete(t, d, rows[2:])
 			}
 			requireHolds(t, d, rows[:2])
-			indexes, err := integers(t.Context(), d.reader, "SELECT 1 FROM sqlite_schema WHERE name = 'messages_by_topics'")
+			indexes, err := queryInts(t.Context(), d.reader, "SELECT 1 FROM sqlite_schema WHERE name = 'messages_by_topics'")
 			must(t, err)
 			if findings, err := d.Check(t.Context()); err != nil || len(findings) > 0 || len(indexes) != 1 {
 				t.Errorf("findings %q, %v, and %d indexes by topics", findings, err, len(indexes))
