@@ -12,7 +12,7 @@ import (
 	"github.com/msgpath/msgpath/internal/option"
 )
 
-// announce makes a host tell its peers these addresses and no others.
+// announce returns the option that makes a host advertise the given addresses and no others.
 func announce(addresses []string) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		var announced []multiaddr.Multiaddr
@@ -27,20 +27,22 @@ func announce(addresses []string) libp2p.Option {
 	}
 }
 
-// parseAnnounced refuses an address that no peer could dial.
+// parseAnnounced parses an address of Options.Announce. It refuses an address that no peer could dial.
 func parseAnnounced(address string) (multiaddr.Multiaddr, error) {
 	a, err := multiaddr.NewMultiaddr(address)
 	if err != nil {
 		return nil, fmt.Errorf("want a multiaddr such as /dns4/node.example.org/tcp/443/wss: %w", err)
 	}
-	port := slices.IndexFunc(a, func(c multiaddr.Component) bool { return c.Code() == multiaddr.P_TCP || c.Code() == multiaddr.P_UDP })
+	portIndex := slices.IndexFunc(a, func(c multiaddr.Component) bool {
+		return c.Code() == multiaddr.P_TCP || c.Code() == multiaddr.P_UDP
+	})
 	switch {
 	case hasProtocol(a, multiaddr.P_P2P):
 		return nil, errors.New("leave out /p2p/ID: the node adds its own")
 	case manet.IsIPUnspecified(a):
 		return nil, errors.New("want the IP address or name by which peers reach the node")
-	case a[0].Code() == multiaddr.P_DNSADDR: // its records have the ports
-	case port < 1 || a[port].Value() == "0":
+	case a[0].Code() == multiaddr.P_DNSADDR: // needs no port: the DNS records have the ports
+	case portIndex < 1 || a[portIndex].Value() == "0":
 		return nil, errors.New("want a host and the port at which peers reach the node")
 	}
 	return a, nil
@@ -67,15 +69,15 @@ func (o Options) validateAddresses() error {
 	if len(o.Announce) > 0 && len(o.Listen) == 0 {
 		bad("Announce", "requires %s", option.Field("Listen"))
 	}
-	secure := slices.IndexFunc(o.Listen, isSecureWebSocket)
+	wssIndex := slices.IndexFunc(o.Listen, isSecureWebSocket)
 	switch {
-	case o.TLS == nil && secure >= 0:
-		bad(option.At("Listen", secure), "%q: secure WebSocket requires %s", o.Listen[secure], option.Field("TLS"))
+	case o.TLS == nil && wssIndex >= 0:
+		bad(option.At("Listen", wssIndex), "%q: secure WebSocket requires %s", o.Listen[wssIndex], option.Field("TLS"))
 	case o.TLS == nil:
-	case secure < 0:
+	case wssIndex < 0:
 		bad("TLS", "requires a %s address that ends in /wss", option.Field("Listen"))
 	case len(o.TLS.Certificates) == 0 && o.TLS.GetCertificate == nil && o.TLS.GetConfigForClient == nil:
-		bad("TLS", "has no certificate") // the listener would fail without a word
+		bad("TLS", "has no certificate") // the listener would fail silently
 	}
 	return errors.Join(errs...)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// coalesceWrites returns the option that gives a host on path zerocopy one system call for each
-// frame. It follows the options that name the security protocols.
+// coalesceWrites returns the option that makes a host on relay.PathZerocopy write each muxer frame in one system
+// call. The option must come after those that add the security protocols.
 func coalesceWrites(o Options) libp2p.Option {
 	return func(cfg *libp2p.Config) error {
 		if o.Relay.Path < relay.PathZerocopy {
@@ -23,9 +23,9 @@ func coalesceWrites(o Options) libp2p.Option {
 		for i, s := range cfg.SecurityTransports {
 			switch s.ID {
 			case libp2ptls.ID:
-				cfg.SecurityTransports[i].Constructor = coalescing(libp2ptls.New)
+				cfg.SecurityTransports[i].Constructor = withCoalescing(libp2ptls.New)
 			case noise.ID:
-				cfg.SecurityTransports[i].Constructor = coalescing(noise.New)
+				cfg.SecurityTransports[i].Constructor = withCoalescing(noise.New)
 			}
 		}
 		return nil
@@ -35,7 +35,7 @@ func coalesceWrites(o Options) libp2p.Option {
 // A securityConstructor has the arguments that libp2p provides to a security transport.
 type securityConstructor[T sec.SecureTransport] = func(protocol.ID, crypto.PrivKey, []upgrader.StreamMuxer) (T, error)
 
-func coalescing[T sec.SecureTransport](construct securityConstructor[T]) securityConstructor[coalesce.Transport] {
+func withCoalescing[T sec.SecureTransport](construct securityConstructor[T]) securityConstructor[coalesce.Transport] {
 	return func(id protocol.ID, key crypto.PrivKey, muxers []upgrader.StreamMuxer) (coalesce.Transport, error) {
 		t, err := construct(id, key, muxers)
 		return coalesce.Transport{SecureTransport: t}, err

@@ -18,13 +18,13 @@ func handOver(t *testing.T, b *running, r archive.Row) (stored, held bool, err e
 	t.Helper()
 	a := run(t, withArchive(newShop(t), b))
 	join(t, a, b, shard0)
-	p2ptest.Poll(t, "the peer is known to confirm", func() bool { return a.confirmers.Reachable(shard0) == nil })
+	p2ptest.Poll(t, "the peer is known to confirm", func() bool { return a.confirmClient.Reachable(shard0) == nil })
 	env, err := message.Seal(a.options.Relay.Counts, a.relay.Format(), r.Topic, r.Message, siteTest)
 	if err != nil {
 		t.Fatal(err)
 	}
-	answers, err := a.confirmers.Resend(t.Context(), []*message.Envelope{env})
-	again, _ := a.confirmers.Held(t.Context(), []message.Key{r.Key})
+	answers, err := a.confirmClient.Resend(t.Context(), []*message.Envelope{env})
+	again, _ := a.confirmClient.Held(t.Context(), []message.Key{r.Key})
 	return answers[0], again[0], err
 }
 

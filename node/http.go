@@ -12,15 +12,15 @@ import (
 )
 
 // Handler serves GET /metrics for Prometheus, /healthz (200 while Run runs) and
-// /readyz (200 while the node has joined its topics, its archive stores, its clock
-// is not known to be wrong, and its messages do not arrive too late).
-// Otherwise the latter two answer 503 and the reason. Handler may be served before,
+// /readyz (200 while the node has joined its topics, its archive can store, its clock
+// is not known to be wrong, and messages do not reach it too late for its archive).
+// Otherwise /healthz and /readyz answer 503 and the reason. Handler may be served before,
 // during and after Run. It has no authentication: serve it on a loopback address.
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(n.metrics.registry, promhttp.HandlerOpts{}))
-	mux.HandleFunc("GET /healthz", answer(n.healthy))
-	mux.HandleFunc("GET /readyz", answer(n.prepared))
+	mux.HandleFunc("GET /healthz", checkHandler(n.checkHealthy))
+	mux.HandleFunc("GET /readyz", checkHandler(n.checkReady))
 	return mux
 }
 
@@ -29,9 +29,10 @@ func (n *Node) RegisterMetrics(c prometheus.Collector) error { return n.metrics.
 
 // Readiness returns nil while /readyz answers 200, and otherwise the reason. It may be called before,
 // during and after Run.
-func (n *Node) Readiness() error { return n.prepared() }
+func (n *Node) Readiness() error { return n.checkReady() }
 
-func answer(check func() error) http.HandlerFunc {
+// checkHandler returns a handler that answers "ok" if check returns nil, and otherwise 503 with the error.
+func checkHandler(check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		if err := check(); err != nil {
@@ -51,8 +52,8 @@ var (
 	errStopped  = errors.New("node: stopped")
 )
 
-// healthy returns an error unless Run runs.
-func (n *Node) healthy() error {
+// checkHealthy returns an error unless Run is running.
+func (n *Node) checkHealthy() error {
 	switch n.life.State() {
 	case lifecycle.Idle:
 		return errIdle
@@ -62,8 +63,8 @@ func (n *Node) healthy() error {
 	return nil
 }
 
-// prepared returns an error unless the node has joined its topics and can store.
-func (n *Node) prepared() error {
+// checkReady returns why the node is not ready, or nil. Handler lists the conditions.
+func (n *Node) checkReady() error {
 	switch n.life.State() {
 	case lifecycle.Starting:
 		return errStarting
@@ -74,10 +75,10 @@ func (n *Node) prepared() error {
 			return errors.Join(n.archive.Ready(), n.waku.archive.ready(), n.clock.Ready())
 		}
 	}
-	return n.healthy()
+	return n.checkHealthy()
 }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true

@@ -120,7 +120,7 @@ func TestPostponedMessageDoesNotWaitForALongPoll(t *testing.T) {
 				peer := newSubscriber(t, options(shard0))
 				p2ptest.Poll(t, "the try", func() bool { return s.tries.Load() >= tries })
 				peer.connect(t, n)
-				expectAfter(t, publishAgain+atOnce, &peer.received, 1)
+				expectAfter(t, publishRetryDelay+atOnce, &peer.received, 1)
 			})
 		})
 	}

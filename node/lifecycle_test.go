@@ -64,7 +64,7 @@ func TestStartFailures(t *testing.T) {
 					t.Errorf("error %q does not tell of %q", err, want)
 				}
 			}
-			if closed(n.Ready()) {
+			if isClosed(n.Ready()) {
 				t.Error("ready, though it did not start")
 			}
 			expect(t, n, "/healthz", http.StatusServiceUnavailable, errStopped.Error())

@@ -183,7 +183,7 @@ func faultyNode(t *testing.T, o Options) (*Node, faulty) {
 		t.Fatal(err)
 	}
 	backend := faulty{Backend: archive.NewMemory(), fault: make(chan func() error, 1)}
-	n.open = func(context.Context) (archive.Backend, error) { return backend, nil }
+	n.openBackend = func(context.Context) (archive.Backend, error) { return backend, nil }
 	return n, backend
 }
 

@@ -199,7 +199,7 @@ func TestLostMessagesLeaveTheSyncSet(t *testing.T) {
 	if err := errors.Join(other.Delete(p2ptest.Deadline(t), want[1:3]), other.Close()); err != nil {
 		t.Fatal(err)
 	}
-	n.forgetLost()
+	n.dropLostKeys()
 	if diff := cmp.Diff(slices.Delete(want, 1, 3), slices.Collect(n.SyncSet().Keys())); diff != "" {
 		t.Errorf("sync set (-want +got):\n%s", diff)
 	}

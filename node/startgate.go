@@ -7,12 +7,12 @@ import (
 	"github.com/multiformats/go-multiaddr"
 )
 
-// startGate closes inbound connections until the channel is closed. A node listens before it opens
-// its archive, which can take long. A Waku client that connected meanwhile would identify a node
-// without services.
+// startGate is a connection gater that refuses inbound connections until the channel is closed. A node listens
+// before it opens its archive, which can take long. A Waku client that connected meanwhile would learn
+// from the identify protocol that the node offers no services.
 type startGate <-chan struct{}
 
-func (g startGate) InterceptAccept(network.ConnMultiaddrs) bool { return closed(g) }
+func (g startGate) InterceptAccept(network.ConnMultiaddrs) bool { return isClosed(g) }
 
 func (startGate) InterceptPeerDial(peer.ID) bool                      { return true }
 func (startGate) InterceptAddrDial(peer.ID, multiaddr.Multiaddr) bool { return true }

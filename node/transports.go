@@ -12,8 +12,9 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/websocket"
 )
 
-// transports returns TCP, QUIC and WebSocket. The constructors carry their own options: for those that are
-// passed to libp2p.Transport, each host makes types with a random tag, which package reflect keeps for ever.
+// transports returns the option that adds the TCP, QUIC and WebSocket transports. The constructors apply their own
+// options. For options passed to libp2p.Transport, each host would create types with a random tag, which package
+// reflect never frees.
 func transports(listenTLS *tls.Config) libp2p.Option {
 	newTCP := func(u transport.Upgrader, r network.ResourceManager, shared *tcpreuse.ConnMgr) (*tcp.TcpTransport, error) {
 		// With port reuse two processes could listen on one port, and each would get

@@ -19,7 +19,7 @@ type wakuParts struct {
 	store        *store.Server
 	lightPush    *lightpush.Server
 	archive      *sideArchive
-	record       nodeRecord
+	lastENR      signedENR
 }
 
 // Waku returns Options.Waku with its defaults filled in, nil if the node is in no Waku network. Its
@@ -43,8 +43,8 @@ func (n *Node) LightPush() *lightpush.Server { return n.waku.lightPush }
 // network. Its messages go to WakuOptions.Pushed.
 func (n *Node) FilterClient() *filter.Client { return n.waku.filterClient }
 
-// PeerShards returns the shards that a connected peer has named, in ascending order. A light client
-// names none, and neither does a peer without Waku's metadata protocol.
+// PeerShards returns the shards that a connected peer has announced, in ascending order. A light client
+// announces none, and neither does a peer without Waku's metadata protocol.
 func (n *Node) PeerShards(p peer.ID) []uint16 {
 	if n.waku.metadata == nil {
 		return nil
@@ -53,22 +53,24 @@ func (n *Node) PeerShards(p peer.ID) []uint16 {
 	return shards
 }
 
-// lightClient reports whether the node runs without a relay.
-func (n *Node) lightClient() bool { return n.options.Waku != nil && n.options.Waku.NoRelay }
+// isLightClient reports whether the node runs without a relay.
+func (n *Node) isLightClient() bool { return n.options.Waku != nil && n.options.Waku.NoRelay }
 
-// shards returns the shards that the node relays now. The metadata service starts before the relay
-// has joined the configured ones.
-func (n *Node) shards() []uint16 {
-	if n.relay == nil || !closed(n.relay.Ready()) {
+// relayedShards returns the shards that the node currently relays. Until the relay is ready it returns the
+// configured shards, because the metadata service starts before the relay has joined them.
+func (n *Node) relayedShards() []uint16 {
+	if n.relay == nil || !isClosed(n.relay.Ready()) {
 		return n.options.Waku.Shards
 	}
 	return n.options.Waku.shardsOf(n.relay.Topics())
 }
 
-// openWakuClient makes the parts that every node in a Waku network has, with or without a relay.
-func (n *Node) openWakuClient() (parts []part, err error) {
+// openWakuCommonParts makes the parts that every node in a Waku network has, with or without a relay.
+func (n *Node) openWakuCommonParts() (parts []part, err error) {
 	w := n.options.Waku
-	n.waku.metadata, err = metadata.New(n.host, metadata.Options{Cluster: w.Cluster, Shards: n.shards, Logger: n.logger})
+	n.waku.metadata, err = metadata.New(n.host, metadata.Options{
+		Cluster: w.Cluster, Shards: n.relayedShards, Logger: n.logger,
+	})
 	if err != nil {
 		return nil, err
 	}
