@@ -33,7 +33,9 @@ type Snapshot struct {
 
 func newSnapshot() *Snapshot {
 	s := new(Snapshot)
-	s.trees, s.first.ranks, s.last.ranks = s.backing.trees[:0], s.backing.first[:0], s.backing.last[:0]
+	s.trees = s.backing.trees[:0]
+	s.first.ranks = s.backing.first[:0]
+	s.last.ranks = s.backing.last[:0]
 	return s
 }
 
@@ -106,7 +108,10 @@ func (s *Snapshot) Keys() iter.Seq[message.Key] {
 		for low := s.first; low.itemsBelow < s.Len(); keys = keys[:0] {
 			high := s.cutAt(min(low.itemsBelow+maxKeysPerSort, s.Len()))
 			for t := range s.trees {
-				s.trees[t].each(low.ranks[t], high.ranks[t], func(k message.Key) bool { keys = append(keys, k); return true })
+				s.trees[t].each(low.ranks[t], high.ranks[t], func(k message.Key) bool {
+					keys = append(keys, k)
+					return true
+				})
 			}
 			slices.SortFunc(keys, message.Key.Compare)
 			for _, k := range keys {

@@ -183,7 +183,8 @@ func insertAt[T any](s []T, i int, v T, maxLen int, isRightmost bool) (left, rig
 	}
 	right = append(make([]T, 0, maxLen), s[splitAt:]...)
 	clear(s[splitAt:])
-	if left = s[:splitAt]; i < splitAt {
+	left = s[:splitAt]
+	if i < splitAt {
 		return slices.Insert(left, i, v), right
 	}
 	return left, slices.Insert(right, i-splitAt, v)

@@ -100,7 +100,8 @@ func (r *reader) next() (frameRange, error) {
 	if err != nil {
 		return frameRange{}, err
 	}
-	s, modeOff := frameRange{end: end}, r.off
+	s := frameRange{end: end}
+	modeOff := r.off
 	m, err := r.varint("mode")
 	if err != nil {
 		return frameRange{}, err
