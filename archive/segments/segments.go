@@ -145,7 +145,7 @@ func (d *Dir) open(segment int64) error {
 	d.lastSegment = segment
 	err := d.closeDirect()
 	if directFlag != 0 {
-		d.direct, _ = openFile(d.segmentPath(segment), os.O_WRONLY|directFlag) // nil if the file system does not support direct writes
+		d.direct, _ = openFile(d.segmentPath(segment), os.O_WRONLY|directFlag) // nil if the file system lacks O_DIRECT
 	}
 	return err
 }
