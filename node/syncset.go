@@ -116,7 +116,8 @@ func (k *setKeeper) scan(ctx context.Context, topics []string) error {
 		for i, topic := range found {
 			k.set.SetTopic(topic, page[i])
 		}
-		page, topicErr = page[:0], cmp.Or(topicErr, err)
+		page = page[:0]
+		topicErr = cmp.Or(topicErr, err)
 	}
 	k.scannedTopics = nil
 	keysRead := 0
@@ -128,14 +129,16 @@ func (k *setKeeper) scan(ctx context.Context, topics []string) error {
 		if !known || hasNewTopic && topic == "" {
 			page = append(page, key)
 		}
-		if keysRead++; keysRead%scanPageSize == 0 {
+		keysRead++
+		if keysRead%scanPageSize == 0 {
 			setTopics()
 		}
 	})
 	if err != nil {
 		return err
 	}
-	if setTopics(); topicErr != nil {
+	setTopics()
+	if topicErr != nil {
 		k.logger.Warn("some archived messages are left out of store-sync, since their topic cannot be read",
 			"error", topicErr)
 		return ctx.Err()
