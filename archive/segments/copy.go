@@ -14,7 +14,9 @@ const copyChunkBytes = 8 << 20
 
 // Copy copies the first end bytes of a segment into a new file in the folder to, which must exist, and fsyncs the file.
 // It returns false if the segment does not exist. progress is called with the size of each chunk that was copied.
-func (d *Dir) Copy(ctx context.Context, to *Dir, segment, end int64, progress func(bytes int64)) (found bool, err error) {
+func (d *Dir) Copy(
+	ctx context.Context, to *Dir, segment, end int64, progress func(bytes int64),
+) (found bool, err error) {
 	in, err := openFile(d.segmentPath(segment), os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

@@ -204,13 +204,15 @@ func (d *Dir) writeDirect(offset int64, payloads [][]byte) error {
 		padded := (filled + Block - 1) / Block * Block
 		clear(d.buffer[filled:padded])
 		n, err := writeAt(d.direct, d.buffer[:padded], offset)
-		offset, filled = offset+int64(n), 0
+		offset += int64(n)
+		filled = 0
 		return err
 	}
 	for _, payload := range payloads {
 		for len(payload) > 0 {
 			n := copy(d.buffer[filled:], payload)
-			payload, filled = payload[n:], filled+n
+			payload = payload[n:]
+			filled += n
 			if filled < len(d.buffer) {
 				continue
 			}
@@ -367,7 +369,8 @@ func (d *Dir) Segments() (numbers []int64, err error) {
 		return nil, fmt.Errorf("segments: list: %w", err)
 	}
 	for _, e := range entries {
-		if n, err := strconv.ParseInt(e.Name(), 10, 64); err == nil && n > 0 && d.segmentPath(n) == filepath.Join(d.path, e.Name()) {
+		n, err := strconv.ParseInt(e.Name(), 10, 64)
+		if err == nil && n > 0 && d.segmentPath(n) == filepath.Join(d.path, e.Name()) {
 			numbers = append(numbers, n)
 		}
 	}

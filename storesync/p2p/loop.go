@@ -39,7 +39,8 @@ func (s *Syncer) loop(ctx context.Context, round func(context.Context) bool) {
 		if !succeeded {
 			wait = min(wait, maxStartupInterval)
 		}
-		if s.serveArrivals(ctx, time.Now().Add(wait)); ctx.Err() != nil {
+		s.serveArrivals(ctx, time.Now().Add(wait))
+		if ctx.Err() != nil {
 			return
 		}
 	}
@@ -89,8 +90,11 @@ func (s *Syncer) runRound(ctx context.Context) (succeeded bool) {
 			break
 		}
 		r := s.trySync(ctx, p)
-		succeeded, compared, hasMore[p] = succeeded || r.succeeded, compared || r.compared, r.more
-		if last = p; compared && !slices.Contains(slices.Collect(maps.Values(hasMore)), true) {
+		succeeded = succeeded || r.succeeded
+		compared = compared || r.compared
+		hasMore[p] = r.more
+		last = p
+		if compared && !slices.Contains(slices.Collect(maps.Values(hasMore)), true) {
 			break
 		}
 	}
@@ -115,8 +119,10 @@ func (s *Syncer) trySync(ctx context.Context, p peer.ID) (r sessionResult) {
 		return r
 	}
 	report := se.report
-	r.succeeded, r.compared = true, !se.scoped || len(se.view.topics) > 0
-	r.more = report.More && (report.Received > report.Refused+report.Failed || se.hasUnserved && report.Served > 0 || se.sweepAdvanced)
+	r.succeeded = true
+	r.compared = !se.scoped || len(se.view.topics) > 0
+	r.more = report.More &&
+		(report.Received > report.Refused+report.Failed || se.hasUnserved && report.Served > 0 || se.sweepAdvanced)
 	if outcome(report, nil) == Completed {
 		r.syncedTo = se.to
 	}
@@ -139,7 +145,8 @@ func (s *Syncer) choosePeer(last peer.ID, hasMore map[peer.ID]bool) (p peer.ID, 
 	}
 	eligible := slices.DeleteFunc(slices.Clone(peers), func(p peer.ID) bool { return !s.awaitingTurn[p] && !hasMore[p] })
 	if len(eligible) == 0 {
-		s.awaitingTurn, eligible = make(map[peer.ID]bool), peers
+		s.awaitingTurn = make(map[peer.ID]bool)
+		eligible = peers
 		for _, p := range peers {
 			s.awaitingTurn[p] = true
 		}

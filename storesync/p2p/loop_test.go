@@ -108,7 +108,8 @@ func TestRowOfSessions(t *testing.T) {
 		endSession(t, other)
 		return peers
 	}
-	if !a.runRound(p2ptest.Deadline(t)) || missing(a.shelf, other.shelf) != 0 || len(a.accepted()) < maxSessionsPerRound-1 {
+	if !a.runRound(p2ptest.Deadline(t)) || missing(a.shelf, other.shelf) != 0 ||
+		len(a.accepted()) < maxSessionsPerRound-1 {
 		t.Errorf("in one row %d came, and %d of the other peer did not", len(a.accepted()), missing(a.shelf, other.shelf))
 	}
 	before := a.Stats().Sessions[Began]

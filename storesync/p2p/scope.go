@@ -115,7 +115,8 @@ func (s *session) initView() {
 // messages would stall every session. They mean that the peer holds a topic that Store.Shown leaves out of the view,
 // so later sessions with the peer compare all messages.
 func (s *session) countAlreadyStored() {
-	if s.alreadyStored++; s.alreadyStored == s.opts.Ask && !s.scoped {
+	s.alreadyStored++
+	if s.alreadyStored == s.opts.Ask && !s.scoped {
 		s.roster.showAll(s.peer)
 	}
 }
