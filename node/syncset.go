@@ -30,7 +30,7 @@ type setKeeper struct {
 	backend         archive.Backend
 	shared          bool // other nodes write to the archive
 	logger          *slog.Logger
-	refreshRequests chan chan struct{} // each has a channel that run closes when the set is up to date
+	refreshRequests chan chan struct{} // run closes each channel that it receives when the set is up to date
 
 	scannedTopics map[string]bool // the topics whose keys have their topic in the set; nil if the last scan failed
 	pauseUntil    time.Time       // until then, only a new topic is a reason to scan
