@@ -15,65 +15,66 @@ const (
 	// smallPerLarge is how many small messages the default queue holds in place of one of the largest size.
 	// That covers the longest burst of a publisher.
 	smallPerLarge = 16
-	// envelopeBytes is at least what a waiting message takes besides its encoding.
-	envelopeBytes = 1024
+	// envelopeOverhead is an upper bound on the bytes that a queued message takes besides its encoding.
+	envelopeOverhead = 1024
 )
 
-// An applicationQueue holds the messages for Options.Application. It never makes the store wait, and refuses a
-// message instead. Sources that can wait call waitWhile before they send.
+// An applicationQueue holds the messages for Options.Application. When it is full, it refuses a message rather than
+// make the store wait. Publish and Receive, which can wait, call waitWhile before they send. The queue is bounded by
+// weight: a message's size in memory, clamped between minWeight and maxWeight.
 type applicationQueue struct {
-	room               int64         // the most that the queued messages weigh together
-	lightest, heaviest int64         // bounds of one message's weight
-	added              chan struct{} // holds a token when there may be a new message
+	maxTotalWeight       int64
+	minWeight, maxWeight int64         // of one message
+	added                chan struct{} // holds a token when there may be a new message
 
-	mu       sync.Mutex
-	messages fifo.List[staged]
-	used     int64         // the weight of messages
-	storing  int           // messages that the store has, and may add at any moment
-	tooSlow  bool          // nobody waits for the application until its queue is empty again
-	moved    time.Time     // when the application last took a message, or got work after it had none
-	changed  chan struct{} // closed when the load has fallen; nil: nobody waits
+	mu           sync.Mutex
+	messages     fifo.List[staged]
+	totalWeight  int64         // sum of the queued messages' weights
+	storing      int           // messages in the store, which may add them to the queue at any moment
+	tooSlow      bool          // nobody waits for the application until its queue is empty again
+	lastProgress time.Time     // when the application last took a message, or got work while it had none
+	loadFell     chan struct{} // closed when the load falls; nil if nobody waits
 }
 
 // applicationLoad is how full an applicationQueue is at one moment.
 type applicationLoad struct {
 	queued  int   // messages in the queue
-	weight  int64 // of these
-	storing int   // messages that the store has
+	weight  int64 // total weight of the queued messages
+	storing int   // messages in the store
 }
 
-// newApplicationQueue returns the queue for options without their defaults. A Subscription that the caller
-// has chosen counts messages of any size.
+// newApplicationQueue returns the queue for o, whose defaults must not be filled in yet. If the caller has set
+// o.Subscription, the queue holds that many messages, whatever their size.
 func newApplicationQueue(o Options) *applicationQueue {
 	largest := min(cmp.Or(o.Limits.MaxSize, message.DefaultMaxSize), math.MaxInt32) // protobuf's limit
-	q := &applicationQueue{heaviest: int64(largest) + envelopeBytes, added: make(chan struct{}, 1)}
-	q.room = int64(cmp.Or(o.Subscription, DefaultSubscription)) * q.heaviest
-	q.lightest = q.heaviest
+	q := &applicationQueue{maxWeight: int64(largest) + envelopeOverhead, added: make(chan struct{}, 1)}
+	q.maxTotalWeight = int64(cmp.Or(o.Subscription, DefaultSubscription)) * q.maxWeight
+	q.minWeight = q.maxWeight
 	if o.Subscription == 0 {
-		q.lightest /= smallPerLarge
+		q.minWeight /= smallPerLarge
 	}
 	return q
 }
 
-// weight returns the room that a message of size bytes takes.
+// weight returns the weight of a message of size bytes.
 func (q *applicationQueue) weight(size int) int64 {
-	return min(max(int64(size)+envelopeBytes, q.lightest), q.heaviest)
+	return min(max(int64(size)+envelopeOverhead, q.minWeight), q.maxWeight)
 }
 
-// add reports whether there was room for m.
+// add queues m if there is room, and reports whether there was.
 func (q *applicationQueue) add(m staged) bool {
 	weight := q.weight(len(m.env.Bytes()))
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.used+weight > q.room {
+	if q.totalWeight+weight > q.maxTotalWeight {
 		q.tooSlow = true
 		return false
 	}
 	if q.messages.Len() == 0 {
-		q.moved = time.Now()
+		q.lastProgress = time.Now()
 	}
 	q.messages.Push(m)
-	q.used += weight
+	q.totalWeight += weight
 	select {
 	case q.added <- struct{}{}:
 	default:
@@ -102,16 +103,16 @@ func (q *applicationQueue) tryTake() (staged, bool) {
 		return staged{}, false
 	}
 	m := q.messages.Pop()
-	q.used -= q.weight(len(m.env.Bytes()))
+	q.totalWeight -= q.weight(len(m.env.Bytes()))
 	if q.messages.Len() == 0 {
 		q.tooSlow = false
 	}
-	q.moved = time.Now()
+	q.lastProgress = time.Now()
 	q.wake()
 	return m, true
 }
 
-// enterStore counts a message that the store gets. q may be nil.
+// enterStore counts a message that is being handed to the store. q may be nil.
 func (q *applicationQueue) enterStore() {
 	if q == nil {
 		return
@@ -119,12 +120,12 @@ func (q *applicationQueue) enterStore() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.messages.Len() == 0 {
-		q.moved = time.Now()
+		q.lastProgress = time.Now()
 	}
 	q.storing++
 }
 
-// exitStore counts a message for which the store has answered. q may be nil.
+// exitStore undoes enterStore when the store has reported the message's result. q may be nil.
 func (q *applicationQueue) exitStore() {
 	if q == nil {
 		return
@@ -135,49 +136,49 @@ func (q *applicationQueue) exitStore() {
 	q.wake()
 }
 
-// wake makes waitWhile look again. The caller holds q.mu.
+// wake makes waitWhile check the load again. The caller holds q.mu.
 func (q *applicationQueue) wake() {
-	if q.changed != nil {
-		close(q.changed)
-		q.changed = nil
+	if q.loadFell != nil {
+		close(q.loadFell)
+		q.loadFell = nil
 	}
 }
 
-// load also reports whether the application is worth waiting for: it is not too slow, and has not stalled.
+// load returns the current load, and whether the application is worth waiting for: neither too slow nor stalled.
 func (q *applicationQueue) load(stallTimeout time.Duration) (_ applicationLoad, healthy bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.loadLocked(), !q.tooSlow && time.Since(q.moved) < stallTimeout
+	return q.loadLocked(), !q.tooSlow && time.Since(q.lastProgress) < stallTimeout
 }
 
 func (q *applicationQueue) loadLocked() applicationLoad {
-	return applicationLoad{queued: q.messages.Len(), weight: q.used, storing: q.storing}
+	return applicationLoad{queued: q.messages.Len(), weight: q.totalWeight, storing: q.storing}
 }
 
-// giveUp treats the application like one that has missed a message.
-func (q *applicationQueue) giveUp() {
+// markTooSlow stops callers from waiting for the application until its queue is empty, as a refused message does.
+func (q *applicationQueue) markTooSlow() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.tooSlow = q.messages.Len() > 0
 }
 
-// waitWhile blocks while the queue is crowded, and reports whether it still was after limit. It does not wait
-// for an application that is too slow or has stalled, or after ctx has ended.
-func (q *applicationQueue) waitWhile(ctx context.Context, limit, stallTimeout time.Duration, crowded func(applicationLoad) bool) (expired bool) {
-	deadline := time.Now().Add(limit)
+// waitWhile blocks while crowded returns true, and reports whether the timeout expired first. It does not wait for an
+// application that is too slow or has stalled, or after ctx has ended.
+func (q *applicationQueue) waitWhile(ctx context.Context, timeout, stallTimeout time.Duration, crowded func(applicationLoad) bool) (expired bool) {
+	deadline := time.Now().Add(timeout)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for crowded(q.loadLocked()) && !q.tooSlow && ctx.Err() == nil {
-		untilStalled, left := stallTimeout-time.Since(q.moved), time.Until(deadline)
+		untilStalled, left := stallTimeout-time.Since(q.lastProgress), time.Until(deadline)
 		if untilStalled <= 0 || left <= 0 {
 			return untilStalled > 0
 		}
-		if q.changed == nil {
-			q.changed = make(chan struct{})
+		if q.loadFell == nil {
+			q.loadFell = make(chan struct{})
 		}
-		changed := q.changed
+		loadFell := q.loadFell
 		q.mu.Unlock()
-		_ = pause(ctx, min(untilStalled, left), changed) // the loop looks at ctx
+		_ = pause(ctx, min(untilStalled, left), loadFell) // the loop condition checks ctx
 		q.mu.Lock()
 	}
 	return false

@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// backlog counts the messages at one step of validation. gossipsub drops what exceeds its
-// bounds there, so the peers' streams wait while the step is crowded, unless it has stalled.
+// A backlog counts the messages queued at one step of validation. gossipsub drops messages that exceed its limit for
+// the step. To prevent that, the peers' streams wait while the queue is crowded, unless its consumer has stalled.
 type backlog struct {
-	high         int           // crowded from this length on, until it is down to half
+	highWater    int           // the queue is crowded from this length on, until it is down to half
 	stallTimeout time.Duration // time without progress after which the consumer has stalled
 
-	mu        sync.Mutex
-	length    int
-	moved     time.Time     // when a message last left, or entered the empty queue
-	roomFreed chan struct{} // closed when the queue is no longer crowded; nil: it is not
+	mu           sync.Mutex
+	length       int
+	lastProgress time.Time     // when a message last left, or entered the empty queue
+	roomFreed    chan struct{} // closed when the queue stops being crowded; nil while it is not crowded
 }
 
-func newBacklog(high int, stallTimeout time.Duration) *backlog {
-	return &backlog{high: max(high, 1), stallTimeout: stallTimeout}
+func newBacklog(highWater int, stallTimeout time.Duration) *backlog {
+	return &backlog{highWater: max(highWater, 1), stallTimeout: stallTimeout}
 }
 
 // add counts a message that enters the queue.
@@ -27,9 +27,9 @@ func (b *backlog) add() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.length++; b.length == 1 {
-		b.moved = time.Now()
+		b.lastProgress = time.Now()
 	}
-	if b.length >= b.high && b.roomFreed == nil {
+	if b.length >= b.highWater && b.roomFreed == nil {
 		b.roomFreed = make(chan struct{})
 	}
 }
@@ -38,18 +38,18 @@ func (b *backlog) add() {
 func (b *backlog) done() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.moved = time.Now()
+	b.lastProgress = time.Now()
 	b.shrink()
 }
 
-// progress notes that what the consumer waits for has moved.
-func (b *backlog) progress() {
+// noteProgress restarts the stall timeout. It is called when the handler, for which validation waits, makes progress.
+func (b *backlog) noteProgress() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.moved = time.Now()
+	b.lastProgress = time.Now()
 }
 
-// withdraw counts a message that the consumer will not see. That is no progress.
+// withdraw removes a message that the consumer will not see. Unlike done, it does not count as progress.
 func (b *backlog) withdraw() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -57,28 +57,28 @@ func (b *backlog) withdraw() {
 }
 
 func (b *backlog) shrink() {
-	if b.length--; b.length <= b.high/2 && b.roomFreed != nil {
+	if b.length--; b.length <= b.highWater/2 && b.roomFreed != nil {
 		close(b.roomFreed)
 		b.roomFreed = nil
 	}
 }
 
-// wait blocks while the queue is crowded and moves, or until ctx ends.
+// wait blocks while the queue is crowded and has not stalled, or until ctx ends.
 func (b *backlog) wait(ctx context.Context) {
 	for {
 		b.mu.Lock()
-		roomFreed, moved := b.roomFreed, b.moved
+		roomFreed, lastProgress := b.roomFreed, b.lastProgress
 		b.mu.Unlock()
 		if roomFreed == nil {
 			return
 		}
-		if left := b.stallTimeout - time.Since(moved); left <= 0 || pause(ctx, left, roomFreed) != nil {
+		if left := b.stallTimeout - time.Since(lastProgress); left <= 0 || pause(ctx, left, roomFreed) != nil {
 			return
 		}
 	}
 }
 
-// pause blocks for d, or until early is closed. If ctx ends first it returns the cause.
+// pause blocks for d, or until it can receive from early. If ctx ends first, it returns the context's cause.
 func pause(ctx context.Context, d time.Duration, early <-chan struct{}) error {
 	if d <= 0 {
 		return nil

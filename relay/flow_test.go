@@ -433,7 +433,7 @@ func TestRecoveryIsProgress(t *testing.T) {
 	n.passed.wait(t, "deliveries", 2)
 	n.unvalidated.mu.Lock()
 	defer n.unvalidated.mu.Unlock()
-	if n.unvalidated.moved.Before(resumed) {
+	if n.unvalidated.lastProgress.Before(resumed) {
 		t.Error("validation looks stalled while the handler makes progress")
 	}
 }

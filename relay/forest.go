@@ -16,12 +16,12 @@ import (
 	"github.com/msgpath/msgpath/relay/internal/trees"
 )
 
-// protocolTrees is gossipsub as package trees describes it.
+// protocolTrees is the protocol id of gossipsub with the changes that package trees describes.
 const protocolTrees protocol.ID = "/msgpath/trees/1.0.0"
 
-// speakTrees returns the option that prefers protocolTrees to a network's protocols. To gossipsub it is v1.1,
-// for which it sends no IDONTWANT of its own.
-func speakTrees(network *rules) pubsub.Option {
+// withTreesProtocol returns the option that prefers protocolTrees to a network's protocols. gossipsub treats
+// protocolTrees as v1.1, so that it sends no IDONTWANT of its own.
+func withTreesProtocol(network *rules) pubsub.Option {
 	return pubsub.WithGossipSubProtocols(slices.Concat([]protocol.ID{protocolTrees}, network.protocols), func(f pubsub.GossipSubFeature, p protocol.ID) bool {
 		if p == protocolTrees {
 			p = pubsub.GossipSubID_v11
@@ -30,31 +30,33 @@ func speakTrees(network *rules) pubsub.Option {
 	})
 }
 
-// keepWithheld returns the option that has gossipsub answer for a withheld copy for as long as a queue would have
-// kept it. A message may enter the cache just before a heartbeat, so the first does not count.
-func keepWithheld(o Options) pubsub.Option {
+// withLongerHistory returns the option that lengthens gossipsub's message cache. A peer can then request a withheld
+// copy for as long as a queue would have kept it. A message may enter the cache just before a heartbeat, so the first
+// heartbeat does not count.
+func withLongerHistory(o Options) pubsub.Option {
 	params := o.Network.rules().mesh(o)
 	beats := (o.maxWait() + trees.MaxRepair + params.HeartbeatInterval - 1) / params.HeartbeatInterval
 	params.HistoryLength = max(params.HistoryLength, 1+int(beats))
 	return pubsub.WithGossipSubParams(params)
 }
 
-// lingerTime is how long a node that stops waits for the request of a withheld copy. It allows a second for the
+// lingerTimeout is how long a stopping node waits for peers to request a withheld copy. It allows a second for the
 // round trip of announcement and request.
-const lingerTime = trees.MaxRepair + time.Second
+const lingerTimeout = trees.MaxRepair + time.Second
 
-// A forest steps a trees.Router with the tracer's events and the time, and sends its control. gossipsub still
-// keeps the mesh, validates, and answers requests; the forest only holds copies and requests back.
+// A forest connects a trees.Router to the relay, for RoutingTrees. It gives the Router the tracer's events and the
+// time, and sends the control messages that the Router returns. gossipsub still keeps the mesh, validates, and answers
+// requests. The forest only delays requests and withholds copies: it announces such a copy instead of sending it.
 type forest struct {
 	streams *peerio.Host
 	began   time.Time
 
-	mu       sync.Mutex // also keeps the control in order
-	router   *trees.Router
-	timer    *time.Timer
-	due      time.Duration // of the timer
-	owing    time.Duration // until when peers may ask for a copy that was withheld
-	stopping bool          // nothing is withheld any more
+	mu          sync.Mutex // also keeps the control messages in order
+	router      *trees.Router
+	timer       *time.Timer
+	due         time.Duration // when timer fires, as a time since began
+	lingerUntil time.Duration // until when peers may request a withheld copy, as a time since began
+	stopping    bool          // nothing is withheld any more
 }
 
 func newForest(streams *peerio.Host, o Options) *forest {
@@ -64,7 +66,8 @@ func newForest(streams *peerio.Host, o Options) *forest {
 	return f
 }
 
-// step calls the Router, sends what it returns, and has it ticked in time.
+// step runs call under the lock, sends the control messages that it returns, and sets the timer for the Router's
+// next Tick.
 func (f *forest) step(call func(now time.Duration) []trees.Control) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -81,7 +84,7 @@ func (f *forest) step(call func(now time.Duration) []trees.Control) {
 	}
 }
 
-// controlMessage returns the Router's control for one peer in gossipsub's form.
+// controlMessage converts the Router's control messages for one peer to gossipsub's form.
 func controlMessage(all ...trees.Control) *pubsubpb.ControlMessage {
 	m := new(pubsubpb.ControlMessage)
 	for _, c := range all {
@@ -104,8 +107,10 @@ func (f *forest) tick() {
 	})
 }
 
-// takeLabel removes the label from a peer's message, which gossipsub would refuse with it. It does so for any
-// peer, because the stream on which the message came may have ended. A nil forest leaves it.
+// takeLabel removes the label, which identifies the publisher's tree, from the Seqno of a peer's message and returns
+// it. gossipsub would refuse a message with a Seqno. The label is removed even if the peer does not route by trees
+// at present, because the stream on which the message came may have ended; the result is then 0. A nil forest
+// leaves the message unchanged.
 func (f *forest) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees.Label) {
 	if f == nil || len(m.Seqno) != peerio.LabelBytes {
 		return 0
@@ -117,7 +122,8 @@ func (f *forest) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees.Label
 	return label
 }
 
-// copyOf describes a peer's copy that the topic's intake still expects.
+// copyOf describes a peer's copy for the Router. The topic's intake must still expect the copy, because it holds
+// the label.
 func (t *topic) copyOf(m *pubsub.Message) trees.Copy {
 	return trees.Copy{ID: m.ID, Topic: t.name, From: trees.Peer(m.ReceivedFrom), Label: t.intake.label(m.Message)}
 }
@@ -134,11 +140,12 @@ func (f *forest) duplicate(c trees.Copy) {
 	f.step(func(now time.Duration) []trees.Control { return f.router.Duplicate(now, c) })
 }
 
-// accepted gives a valid message its label, which stays with it in gossipsub's cache.
+// accepted tells the Router of a valid message, and sets the message's label. The label stays with the message in
+// gossipsub's cache.
 func (f *forest) accepted(t *topic, m *pubsub.Message) {
 	var label trees.Label
 	f.step(func(now time.Duration) (out []trees.Control) {
-		if m.ReceivedFrom == f.streams.ID() { // the tracer is not told of it
+		if m.ReceivedFrom == f.streams.ID() { // the tracer does not report this node's own messages
 			f.router.Arrived(now, trees.Copy{ID: m.ID, Topic: t.name, Label: t.label})
 		}
 		label, out = f.router.Accepted(now, m.ID)
@@ -153,7 +160,7 @@ func (f *forest) accepted(t *topic, m *pubsub.Message) {
 func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 	f.step(func(now time.Duration) []trees.Control {
 		if !f.stopping && f.router.Withhold(now, id, trees.Peer(to)) {
-			f.owing, linked = now+lingerTime, true
+			f.lingerUntil, linked = now+lingerTimeout, true
 			return nil
 		}
 		if haves := f.router.Along(now, trees.Peer(to)); haves != nil {
@@ -165,12 +172,13 @@ func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 	return linked
 }
 
-// read takes the Router's part out of an RPC's field of control, and returns the rest, or nil. It runs in the reader of
-// the peer's stream, so that most control costs no turn of gossipsub's event loop.
-func (f *forest) read(from peer.ID, field []byte, joined func(topic string) bool) []byte {
+// readControl handles the encoded control field of a peer's RPC. It gives the Router its part, and returns the rest,
+// or nil. It runs in the reader of the peer's stream, so that most control messages never reach gossipsub's event loop.
+func (f *forest) readControl(from peer.ID, field []byte, joined func(topic string) bool) []byte {
 	return editControl(field, func(c *pubsubpb.ControlMessage) {
 		f.step(func(now time.Duration) []trees.Control {
-			if f.streams.Labelled(from) { // under the lock, or a peer that has just been removed could close a link
+			// Check under the lock. Otherwise a peer that has just been removed could close a link of a tree.
+			if f.streams.Labelled(from) {
 				takeControl(f.router, now, trees.Peer(from), c, joined)
 			}
 			return nil
@@ -178,13 +186,14 @@ func (f *forest) read(from peer.ID, field []byte, joined func(topic string) bool
 	})
 }
 
-// editControl returns an RPC's field of control as edit has left it, in the same memory, or nil if it is empty.
+// editControl decodes an RPC's control field, calls edit, and encodes the result into the same memory. It returns nil
+// if the result is empty.
 //
 //msgpath:uncounted decodes and encodes control, no message
 func editControl(field []byte, edit func(*pubsubpb.ControlMessage)) []byte {
 	var rpc pubsubpb.RPC
 	if len(field) > pubsub.DefaultMaxControlMessageSize || proto.Unmarshal(field, &rpc) != nil {
-		return field // gossipsub ends the stream for what is too large or malformed
+		return field // gossipsub ends the stream when it reads an oversized or malformed field
 	}
 	if edit(rpc.Control); proto.Size(rpc.Control) == 0 {
 		return nil
@@ -193,8 +202,9 @@ func editControl(field []byte, edit func(*pubsubpb.ControlMessage)) []byte {
 	return field
 }
 
-// takeControl gives a peer's control to the Router. It removes the announcements that the Router takes, for which
-// gossipsub would ask at once and from every announcer, and the duplicates, which gossipsub has sent already.
+// takeControl gives a peer's control messages to the Router. It removes from c the announced ids that the Router
+// takes over, because gossipsub would request them at once and from every announcer. It also removes the IDONTWANTs,
+// which report duplicates that gossipsub has already sent.
 func takeControl(r *trees.Router, now time.Duration, from trees.Peer, c *pubsubpb.ControlMessage, joined func(topic string) bool) {
 	c.Ihave = slices.DeleteFunc(c.Ihave, func(have *pubsubpb.ControlIHave) bool {
 		if !joined(have.GetTopicID()) {
@@ -220,11 +230,11 @@ func (f *forest) remove(p peer.ID) {
 	f.step(func(time.Duration) []trees.Control { f.router.Remove(trees.Peer(p)); return nil })
 }
 
-// linger has all further copies sent, and gives the peers time to ask for the last that were withheld.
+// linger stops withholding copies, and waits while peers may still request the last withheld ones.
 func (f *forest) linger() {
 	f.mu.Lock()
 	f.stopping = true
-	left := f.owing - time.Since(f.began)
+	left := f.lingerUntil - time.Since(f.began)
 	f.mu.Unlock()
 	time.Sleep(left)
 }

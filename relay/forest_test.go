@@ -161,7 +161,7 @@ func TestTreesBannedPeer(t *testing.T) {
 		banned, honest := treePeer(t, n), treePeer(t, n)
 		account := n.guard.account(banned.host.ID())
 		account.mu.Lock()
-		account.bannedUntil = time.Now().Add(banTime)
+		account.bannedUntil = time.Now().Add(banDuration)
 		account.mu.Unlock()
 		for l, want := range map[*listener]string{banned: "", honest: "want, want"} {
 			l.control(&pubsubpb.ControlMessage{Ihave: []*pubsubpb.ControlIHave{{TopicID: new(topicA), MessageIDs: []string{"id"}}}})

@@ -9,15 +9,16 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// forward sends a valid message to the peers that gossipsub chooses. Left to itself, gossipsub would also wake a
-// writer for each peer and encode an RPC in vain, which is a quarter of the cost of a small message. forward must
-// be called by the subscription's filter.
+// forward sends a valid message to the peers that gossipsub chooses. gossipsub's own forwarding would also wake a
+// writer for each peer and encode an RPC that is then discarded, which is a quarter of the cost of a small message.
+// forward must be called by the subscription's filter, topic.route.
 func (r *Relay) forward(m *pubsub.Message) {
 	r.router.PublishBatch([]*pubsub.Message{m}, &pubsub.BatchPublishOptions{Strategy: &fanOut{relay: r}})
 	m.Local = true // gossipsub must not send it again
 }
 
-// A fanOut withholds or queues the copies of one message. It leaves those to gossipsub whose peers have no link yet.
+// A fanOut receives the RPCs that gossipsub makes for one message. It queues each on its peer's link, unless the forest
+// withholds it. The RPCs for peers that have no link yet go back to gossipsub, through All.
 type fanOut struct {
 	relay    *Relay
 	unlinked map[peer.ID]*pubsub.RPC

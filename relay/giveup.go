@@ -9,14 +9,14 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// failureTime is how long a stage may hold up a stop with nothing but errors. It is several times stageTime, so that
+// failureTimeout is how long a stage that returns only errors may delay a stop. It is several times stageTime, so that
 // a slow stage survives a few bad messages.
-const failureTime = 20 * time.Second
+const failureTimeout = 20 * time.Second
 
 var errGivenUp = errors.New("a stage was given up, because it has only failed while the relay was stopping")
 
-// giveUpOnFailing wraps stages. Once stopping returns true, one that has spent failureTime on errors in a row is not
-// called again. Otherwise a stage whose service is down would time out on each queued message.
+// giveUpOnFailing wraps stages. Once stopping returns true, a stage that has spent failureTimeout on consecutive errors
+// is not called again. Otherwise a stage whose service is down would time out on each queued message.
 func giveUpOnFailing(stages []Stage, stopping func() bool) []Stage {
 	return wrapEach(stages, func(stage Stage) Stage {
 		var failures failureStreak
@@ -24,12 +24,12 @@ func giveUpOnFailing(stages []Stage, stopping func() bool) []Stage {
 			if !stopping() {
 				return stage(ctx, env)
 			}
-			if failures.length() >= failureTime {
+			if failures.duration() >= failureTimeout {
 				return errGivenUp
 			}
 			began := time.Now()
 			err := stage(ctx, env)
-			failures.note(began, err)
+			failures.record(began, err)
 			return err
 		}
 	})
@@ -37,24 +37,24 @@ func giveUpOnFailing(stages []Stage, stopping func() bool) []Stage {
 
 // A failureStreak measures the time that a stage has spent since its last success.
 type failureStreak struct {
-	mu    sync.Mutex
-	spent time.Duration
-	until time.Time // the end of the last call; the topics' handlers call at once, and such time counts once
+	mu          sync.Mutex
+	spent       time.Duration
+	lastCallEnd time.Time // the topics' handlers call the stage concurrently, and overlapping time counts once
 }
 
-func (f *failureStreak) length() time.Duration {
+func (f *failureStreak) duration() time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.spent
 }
 
-// note takes the result of a call that has just ended.
-func (f *failureStreak) note(began time.Time, err error) {
+// record adds a call that has just ended to the streak, or ends the streak if the call succeeded.
+func (f *failureStreak) record(began time.Time, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.spent += min(time.Since(began), time.Since(f.until))
-	f.until = time.Now()
-	// Publish and Join fail during a stop, also for a stage that has done its work.
+	f.spent += min(time.Since(began), time.Since(f.lastCallEnd))
+	f.lastCallEnd = time.Now()
+	// Publish and Join fail during a stop, so a stage that has done its work may still return these errors.
 	if err == nil || errors.Is(err, ErrNotJoined) || errors.Is(err, ErrClosed) {
 		f.spent = 0
 	}

@@ -67,7 +67,7 @@ func TestStopGivesUpOnlyTheFailingStage(t *testing.T) {
 		const messages = 100
 		down, healthy := &service{takes: 2 * time.Second, answer: always(errService)}, &service{answer: always(nil)}
 		s, took := drainThrough(t, asApplication, messages, down.stage, healthy.stage)
-		if took > failureTime+down.takes || healthy.calls != messages {
+		if took > failureTimeout+down.takes || healthy.calls != messages {
 			t.Errorf("the stop took %v, and the healthy stage got %d of %d", took, healthy.calls, messages)
 		}
 		if s.Causes[DropStage] != messages {
@@ -119,9 +119,9 @@ func TestConcurrentFailuresCountOnce(t *testing.T) {
 		began := time.Now()
 		time.Sleep(time.Second)
 		for range 30 {
-			failures.note(began, errService)
+			failures.record(began, errService)
 		}
-		if got := failures.length(); got != time.Second {
+		if got := failures.duration(); got != time.Second {
 			t.Errorf("got %v, want 1s", got)
 		}
 	})

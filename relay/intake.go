@@ -10,33 +10,33 @@ import (
 	"github.com/msgpath/msgpath/relay/internal/trees"
 )
 
-// intake knows which messages a topic has begun to work on and not yet handed to its
-// handler. gossipsub silently drops accepted messages of a topic that is left at the
-// same time; the handler then gets them from takeAccepted.
+// intake tracks the messages that a topic has started to process and has not yet queued for its handler. gossipsub
+// silently drops accepted messages if their topic is left at the same time; the handler then gets them from
+// takeAccepted. A copy is one message as received from one peer.
 type intake struct {
 	mu       sync.Mutex
 	idle     sync.Cond
 	opened   bool
 	closed   bool
 	underway int                               // validations of peers' copies, and calls of Publish, Receive and Inject
-	waiting  map[*pubsubpb.Message]trees.Label // peers' copies that gossipsub has neither refused nor given to the validator
+	expected map[*pubsubpb.Message]trees.Label // peers' copies that gossipsub has yet to refuse or give to the validator
 	accepted map[*pubsub.Message]struct{}      // accepted and not yet queued in the subscription
 }
 
 func newIntake() *intake {
-	in := &intake{waiting: make(map[*pubsubpb.Message]trees.Label), accepted: make(map[*pubsub.Message]struct{})}
+	in := &intake{expected: make(map[*pubsubpb.Message]trees.Label), accepted: make(map[*pubsub.Message]struct{})}
 	in.idle.L = &in.mu
 	return in
 }
 
-// open permits calls of Publish, Receive and Inject. The topic is subscribed.
+// open permits calls of Publish, Receive and Inject. It is called once the topic is subscribed.
 func (in *intake) open() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.opened = true
 }
 
-// close refuses all messages that are not accepted yet.
+// close makes the intake refuse all messages that are not accepted yet.
 func (in *intake) close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -49,8 +49,8 @@ func (in *intake) isClosed() bool {
 	return in.closed
 }
 
-// begin begins a call of Publish, Receive, Inject or skipCopy, and end ends it. A topic that is
-// not open returns false, and end is not called.
+// begin registers a call of Publish, Receive, Inject or skipCopy, which must call end when it finishes. If the intake
+// is not open, begin returns false, and end must not be called.
 func (in *intake) begin() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -61,40 +61,41 @@ func (in *intake) begin() bool {
 	return true
 }
 
-// expect notes a peer's copy that gossipsub has received.
+// expect records a peer's copy that gossipsub has received, until beginValidation or endRefused is called for it.
 func (in *intake) expect(m *pubsubpb.Message, label trees.Label) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.waiting[m] = label
+	in.expected[m] = label
 }
 
-// label returns the label with which an expected copy has come.
+// label returns the label that an expected copy arrived with.
 func (in *intake) label(m *pubsubpb.Message) trees.Label {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.waiting[m]
+	return in.expected[m]
 }
 
-// claim begins the validation of an expected copy, and end ends it. It returns false, and end is not called, if
-// takeAccepted has given the copy up.
-func (in *intake) claim(m *pubsubpb.Message) bool {
+// beginValidation registers the validation of an expected copy, which must call end when it finishes. If takeAccepted
+// has abandoned the copy, beginValidation returns false, and end must not be called.
+func (in *intake) beginValidation(m *pubsubpb.Message) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	_, found := in.waiting[m]
+	_, found := in.expected[m]
 	if !found && in.closed {
 		return false
 	}
-	delete(in.waiting, m)
+	delete(in.expected, m)
 	in.underway++
 	return true
 }
 
-// settle ends an expected copy that gossipsub has refused, and calls count unless it was claimed or given up.
-func (in *intake) settle(m *pubsubpb.Message, count func()) {
+// endRefused forgets an expected copy that gossipsub has refused, and calls count. It does nothing if the copy's
+// validation has begun or takeAccepted has abandoned the copy.
+func (in *intake) endRefused(m *pubsubpb.Message, count func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if _, found := in.waiting[m]; found {
-		delete(in.waiting, m)
+	if _, found := in.expected[m]; found {
+		delete(in.expected, m)
 		count()
 	}
 }
@@ -107,8 +108,8 @@ func (in *intake) end() {
 	}
 }
 
-// accept adds m to the accepted set. It returns false if the topic is being left. The
-// copy or call that m belongs to has not ended.
+// accept adds m to the accepted set. It returns false if the topic is being left. It must be called between begin or
+// beginValidation and the matching end.
 func (in *intake) accept(m *pubsub.Message) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -132,9 +133,8 @@ func (in *intake) markQueued(m *pubsub.Message) bool {
 	return found
 }
 
-// waitQueued waits until gossipsub has taken all accepted messages, or until ctx ends. The
-// intake is closed. A message is sent to the peers in the turn of the event loop that queues it in
-// the subscription.
+// waitQueued waits until gossipsub has queued all accepted messages in the subscription, or until ctx ends. The intake
+// must be closed. gossipsub sends a message to the peers in the same iteration of its event loop that queues it.
 func (in *intake) waitQueued(ctx context.Context) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -148,10 +148,11 @@ func (in *intake) waitQueued(ctx context.Context) {
 	}
 }
 
-// takeAccepted waits until nothing is under way, and empties the accepted set. The
-// intake is closed and the topic unsubscribed: gossipsub will queue none of the
-// returned messages. It gives up the copies that still wait in gossipsub, and returns their number: to
-// wait for them would be to rely on a report of each.
+// takeAccepted waits until no validation or call is under way, and then empties the accepted set and returns its
+// messages. The intake must be closed and the topic unsubscribed, so gossipsub will queue none of them.
+//
+// It also abandons the copies that still wait in gossipsub, and returns their number. Waiting for them would rely on
+// gossipsub to report the outcome of each.
 func (in *intake) takeAccepted() (all []*pubsub.Message, givenUp int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -161,8 +162,8 @@ func (in *intake) takeAccepted() (all []*pubsub.Message, givenUp int) {
 	for m := range in.accepted {
 		all = append(all, m)
 	}
-	givenUp = len(in.waiting)
-	clear(in.waiting)
+	givenUp = len(in.expected)
+	clear(in.expected)
 	clear(in.accepted)
 	return all, givenUp
 }

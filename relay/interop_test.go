@@ -103,11 +103,12 @@ func TestFeature(t *testing.T) {
 		t.Error("gossipsub grants the mesh by itself")
 	}
 	for _, p := range protocols {
-		if !feature(pubsub.GossipSubFeatureMesh, p) {
+		if !hasFeature(pubsub.GossipSubFeatureMesh, p) {
 			t.Errorf("%s has no mesh", p)
 		}
 	}
-	if feature(pubsub.GossipSubFeatureMesh, pubsub.FloodSubID) || feature(pubsub.GossipSubFeatureIdontwant, ProtocolWaku) {
+	if hasFeature(pubsub.GossipSubFeatureMesh, pubsub.FloodSubID) ||
+		hasFeature(pubsub.GossipSubFeatureIdontwant, ProtocolWaku) {
 		t.Error("a feature is granted to a protocol without it")
 	}
 	if want := []protocol.ID{"/meshsub/1.2.0", "/meshsub/1.1.0", "/vac/waku/relay/2.0.0"}; !slices.Equal(protocols, want) {

@@ -9,10 +9,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// lateGrafts postpones the GRAFTs of a greeting on an old connection, in a network with scores.
+// lateGrafts postpones the GRAFTs of a greeting (see Relay.greeting) that is not the first on its connection, in a
+// network with peer scores.
 //
 // A peer that replaces its stream takes this node out of its meshes without a PRUNE, and may never graft it
-// again. So the GRAFTs must be repeated. But nwaku also begins a backoff then, and would penalise each of them.
+// again. So the GRAFTs must be repeated. But nwaku also starts a backoff then, and would penalise each GRAFT in it.
 type lateGrafts struct {
 	send func(peer.ID) // called without the lock
 
@@ -24,7 +25,7 @@ func newLateGrafts(send func(peer.ID)) *lateGrafts {
 	return &lateGrafts{send: send, timers: make(map[peer.ID]*time.Timer)}
 }
 
-// postpone has a peer's GRAFTs sent once, one backoff after the last call for that peer.
+// postpone schedules p's GRAFTs to be sent once, one backoff after the last call for p.
 func (g *lateGrafts) postpone(p peer.ID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -49,7 +50,7 @@ func (g *lateGrafts) postpone(p peer.ID) {
 	g.timers[p] = timer
 }
 
-// stop ends all timers, and lets no other begin.
+// stop stops all timers. Later calls of postpone do nothing.
 func (g *lateGrafts) stop() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -23,17 +23,17 @@ func (m *mesh) add(p peer.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.peers[p] = struct{}{}
-	m.announce()
+	m.notifyChanged()
 }
 
 func (m *mesh) remove(p peer.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.peers, p)
-	m.announce()
+	m.notifyChanged()
 }
 
-func (m *mesh) announce() {
+func (m *mesh) notifyChanged() {
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
@@ -57,12 +57,12 @@ func (m *mesh) members() []peer.ID {
 	return slices.Collect(maps.Keys(m.peers))
 }
 
-// has reports whether such is true of a grafted peer.
-func (m *mesh) has(such func(peer.ID) bool) bool {
+// containsFunc reports whether match is true of any grafted peer.
+func (m *mesh) containsFunc(match func(peer.ID) bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for p := range m.peers {
-		if such(p) {
+		if match(p) {
 			return true
 		}
 	}
@@ -88,8 +88,8 @@ func (m *mesh) wait(ctx context.Context, n int, left <-chan struct{}) error {
 	}
 }
 
-// sweepMeshes takes peers out of the meshes that have no stream in either direction. gossipsub
-// does so only for a peer to which it had one. It must be called in gossipsub's event loop.
+// sweepMeshes removes from all meshes the peers that have no stream in either direction. gossipsub does so only for a
+// peer to which it had an outbound stream. sweepMeshes must be called in gossipsub's event loop.
 func (r *Relay) sweepMeshes() {
 	if !r.streams.Departures.Load() || !r.streams.Departures.Swap(false) {
 		return
@@ -105,8 +105,8 @@ func (r *Relay) sweepMeshes() {
 
 // WaitMesh blocks until at least n peers are grafted to a joined topic: only then do they
 // forward messages to this node at once. A peer that merely joined the topic does not
-// count. An error wraps ErrNotJoined, also when the topic is left
-// meanwhile, or the context's.
+// count. An error wraps the context's error or ErrNotJoined, which includes the case that the topic is left
+// during the wait.
 func (r *Relay) WaitMesh(ctx context.Context, topic string, n int) error {
 	t := r.joined(topic)
 	if t == nil {
@@ -130,9 +130,8 @@ func (r *Relay) MeshPeers(topic string) []peer.ID {
 	return peers
 }
 
-// Peers returns the connected peers that have joined a topic, grafted or not;
-// nil if the topic is not joined here. It is answered by gossipsub's event loop,
-// and so after everything that the loop has begun before.
+// Peers returns the connected peers that have joined a topic, grafted or not; nil if this node has not joined the
+// topic. gossipsub's event loop answers the call, so Peers returns only after the work that the loop had already begun.
 func (r *Relay) Peers(topic string) []peer.ID {
 	if t := r.joined(topic); t != nil {
 		return t.gossip.ListPeers()

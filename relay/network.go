@@ -21,48 +21,50 @@ const (
 	NetworkWaku
 )
 
-// rules are all that a Relay does differently from one network to another.
+// rules holds everything that a Relay does differently from one network to another.
 type rules struct {
-	name       string
-	protocols  []protocol.ID // in order of preference
-	feature    pubsub.GossipSubFeatureTest
-	mesh       func(Options) pubsub.GossipSubParams
-	seenFrom   timecache.Strategy // the copy of a message from which SeenTTL counts
-	peerTopics int                // that a peer may announce
-	recentTime time.Duration      // how far back a peer that enters the mesh is told of messages; 0: see catchUpSpan
+	name             string
+	protocols        []protocol.ID // in order of preference
+	feature          pubsub.GossipSubFeatureTest
+	mesh             func(Options) pubsub.GossipSubParams
+	seenStrategy     timecache.Strategy // whether SeenTTL counts from a message's first or last copy
+	maxTopicsPerPeer int                // topics that one peer may announce
+	catchUpWindow    time.Duration      // age of the oldest message announced to a new mesh peer; if 0, see catchUpSpan
 
-	idOmitsTopic bool // the gossip id is the SHA-256 of a message's bytes
-	scored       bool // peers keep scores, and penalise broken promises and ignored backoffs
-	dropsBursts  bool // peers drop what they cannot queue, so answers are paced and announcements repeated
-	limitsRPCs   bool // the message limit applies to whole RPCs
-	wakuMessages bool // messages have Waku's hash, a payload, and at most the default of meta
-	anonymous    bool // users expect that one publisher's messages cannot be linked
-	sendsOutside bool // Submit takes a topic that is not joined
+	idOmitsTopic     bool // the gossip id is the SHA-256 of a message's bytes
+	scored           bool // peers keep scores, and penalise unanswered IWANTs and ignored backoffs
+	dropsBursts      bool // peers drop what they cannot queue, so answers are paced and announcements repeated
+	limitsRPCs       bool // the message limit applies to whole RPCs
+	usesWakuMessages bool // messages use Waku's hash, need a payload, and have at most message.DefaultMaxMeta of meta
+	anonymous        bool // users expect that one publisher's messages cannot be linked
+	submitsUnjoined  bool // Submit accepts a topic that is not joined
 }
 
 var networks = [...]rules{
 	NetworkMsgpath: {
-		name:       "msgpath",
-		protocols:  protocols,
-		feature:    feature,
-		mesh:       meshParams,
-		seenFrom:   timecache.Strategy_LastSeen,
-		peerTopics: maxPeerTopics,
+		name:             "msgpath",
+		protocols:        protocols,
+		feature:          hasFeature,
+		mesh:             meshParams,
+		seenStrategy:     timecache.Strategy_LastSeen,
+		maxTopicsPerPeer: maxPeerTopics,
 	},
 	NetworkWaku: {
-		name:       "waku",
-		protocols:  []protocol.ID{ProtocolWaku, pubsub.GossipSubID_v12, pubsub.GossipSubID_v11},
-		feature:    wakuFeature,
-		mesh:       wakuMeshParams,
-		seenFrom:   timecache.Strategy_FirstSeen, // else attempts to publish the same bytes on another topic would keep them known for ever
-		peerTopics: maxPeerTopics + 1024,         // with room for all shards of a cluster
-		recentTime: 3 * time.Second,              // as long as gossip is repeated
+		name:      "waku",
+		protocols: []protocol.ID{ProtocolWaku, pubsub.GossipSubID_v12, pubsub.GossipSubID_v11},
+		feature:   wakuHasFeature,
+		mesh:      wakuMeshParams,
+		// With LastSeen, attempts to publish the same bytes on another topic would keep them known for ever.
+		seenStrategy:     timecache.Strategy_FirstSeen,
+		maxTopicsPerPeer: maxPeerTopics + 1024, // with room for all shards of a cluster
+		catchUpWindow:    3 * time.Second,      // as long as gossipsub repeats an announcement
 
-		idOmitsTopic: true, scored: true, dropsBursts: true, limitsRPCs: true, wakuMessages: true, anonymous: true, sendsOutside: true,
+		idOmitsTopic: true, scored: true, dropsBursts: true, limitsRPCs: true,
+		usesWakuMessages: true, anonymous: true, submitsUnjoined: true,
 	},
 }
 
-// rules returns those of NetworkMsgpath for an unknown network, which Options.Validate refuses.
+// rules returns the rules of n. An unknown network, which Options.Validate refuses, gets those of NetworkMsgpath.
 func (n Network) rules() *rules {
 	if int(n) >= len(networks) {
 		n = NetworkMsgpath

@@ -73,7 +73,7 @@ func TestOverloadKeepsThroughput(t *testing.T) {
 // An application that lags slows Publish to a quarter of PeerRate, and not to nothing.
 func TestOverloadWithLaggingApplication(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		const lagging = overloadRate / slowdown
+		const lagging = overloadRate / maxSlowdown
 		slow := func(ctx context.Context, _ *message.Envelope) error { return pause(ctx, time.Second/lagging, nil) }
 		n := start(t, Options{AllowNoPeers: true, PeerRate: overloadRate, Subscription: 128, Application: []Stage{slow}})
 		ctx, cancel := context.WithCancel(t.Context())

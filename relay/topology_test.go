@@ -123,7 +123,7 @@ func TestCatchUpReach(t *testing.T) {
 					joined.recent.add(age.String(), time.Now().Add(-age).UnixNano())
 				}
 				var ids []string
-				for _, have := range joined.haves(period{from: time.Unix(0, 0)}) {
+				for _, have := range joined.ihaves(period{from: time.Unix(0, 0)}) {
 					ids = append(ids, have.GetMessageIDs()...)
 				}
 				if len(ids) != c.want {
