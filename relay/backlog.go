@@ -26,7 +26,8 @@ func newBacklog(highWater int, stallTimeout time.Duration) *backlog {
 func (b *backlog) add() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.length++; b.length == 1 {
+	b.length++
+	if b.length == 1 {
 		b.lastProgress = time.Now()
 	}
 	if b.length >= b.highWater && b.roomFreed == nil {
@@ -57,7 +58,8 @@ func (b *backlog) withdraw() {
 }
 
 func (b *backlog) shrink() {
-	if b.length--; b.length <= b.highWater/2 && b.roomFreed != nil {
+	b.length--
+	if b.length <= b.highWater/2 && b.roomFreed != nil {
 		close(b.roomFreed)
 		b.roomFreed = nil
 	}

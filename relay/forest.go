@@ -76,7 +76,8 @@ func (f *forest) step(call func(now time.Duration) []trees.Control) {
 		f.streams.Send(peer.ID(c.To), &pubsubpb.RPC{Control: controlMessage(c)})
 	}
 	if due := f.router.Due(); due != f.due {
-		if f.due = due; due == trees.Never {
+		f.due = due
+		if due == trees.Never {
 			f.timer.Stop()
 		} else {
 			f.timer.Reset(due - now)
@@ -160,7 +161,8 @@ func (f *forest) accepted(t *topic, m *pubsub.Message) {
 func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 	f.step(func(now time.Duration) []trees.Control {
 		if !f.stopping && f.router.Withhold(now, id, trees.Peer(to)) {
-			f.lingerUntil, linked = now+lingerTimeout, true
+			f.lingerUntil = now + lingerTimeout
+			linked = true
 			return nil
 		}
 		if haves := f.router.Along(now, trees.Peer(to)); haves != nil {
@@ -195,7 +197,8 @@ func editControl(field []byte, edit func(*pubsubpb.ControlMessage)) []byte {
 	if len(field) > pubsub.DefaultMaxControlMessageSize || proto.Unmarshal(field, &rpc) != nil {
 		return field // gossipsub ends the stream when it reads an oversized or malformed field
 	}
-	if edit(rpc.Control); proto.Size(rpc.Control) == 0 {
+	edit(rpc.Control)
+	if proto.Size(rpc.Control) == 0 {
 		return nil
 	}
 	field, _ = proto.MarshalOptions{}.MarshalAppend(field[:0], &rpc) // what was decoded can be encoded

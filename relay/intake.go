@@ -103,7 +103,8 @@ func (in *intake) endRefused(m *pubsubpb.Message, count func()) {
 func (in *intake) end() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.underway--; in.underway == 0 {
+	in.underway--
+	if in.underway == 0 {
 		in.idle.Broadcast()
 	}
 }
