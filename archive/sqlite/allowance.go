@@ -44,7 +44,7 @@ func grantAllowance(ctx context.Context, tx *sql.Tx, version, before int64) erro
 
 // readAllowances returns the allowances of a file in the order in which they are deducted: the latest first.
 func readAllowances(ctx context.Context, db *sql.DB) ([]allowance, error) {
-	ctx = context.WithoutCancel(ctx) // ctx must not close the connection, see type statements
+	ctx = context.WithoutCancel(ctx) // keeps the connection, see type statements
 	var exists bool
 	err := db.QueryRowContext(ctx, "SELECT count(*) FROM sqlite_schema WHERE name = 'allowances'").Scan(&exists)
 	if err != nil || !exists { // Options.ReadOnly does not migrate, so the table may be missing

@@ -249,8 +249,8 @@ func TestFlushInParts(t *testing.T) {
 	if err := f.wait(); err == nil || err.Error() != "for a while" {
 		t.Errorf("got %v, want the error of the flush", err)
 	}
-	if f.pendingBytes != [3]int64{56, 85, 85} {
-		t.Errorf("%d bytes are due", f.pendingBytes)
+	if f.pending != [3]int64{56, 85, 85} {
+		t.Errorf("%d bytes are due", f.pending)
 	}
 	f.start(checkpoint)
 	f.finish(nil)
@@ -278,8 +278,8 @@ func TestWhatIsSynchronisedInParts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := openFile(t, c.o, filepath.Join(t.TempDir(), "archive.db"))
 			mustInsert(t, d, placed(1))
-			if err := d.flusher.wait(); err != nil || d.flusher.pendingBytes[syncLastSegment] > 0 != c.want {
-				t.Errorf("%d bytes are pending, want some: %v (%v)", d.flusher.pendingBytes[syncLastSegment], c.want, err)
+			if err := d.flusher.wait(); err != nil || d.flusher.pending[syncLastSegment] > 0 != c.want {
+				t.Errorf("%d bytes are pending, want some: %v (%v)", d.flusher.pending[syncLastSegment], c.want, err)
 			}
 		})
 	}

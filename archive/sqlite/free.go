@@ -11,9 +11,8 @@ import (
 // is a system call with disk I/O, and inserts wait meanwhile.
 const maxExtraHoles = 256
 
-// freeDeleted records the places of deleted payloads as gaps, and forgets the gaps of the emptied segments. Once
-// the unfreed gaps exceed the size of a segment, it punches holes for the largest ones. Messages that arrived in
-// timestamp order need no holes, because their whole segments are removed first. Other messages, such as those
+// freeDeleted punches holes for deleted payloads once they take more space than a segment. Messages that arrived
+// in timestamp order need no holes, because their whole segments are removed first. Other messages, such as those
 // that store-sync fetches, lie between messages that stay.
 func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 	for _, p := range places {
@@ -30,7 +29,7 @@ func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 	// Freeing down to half of the limit spares the next Deletes that fsync. Limiting the number of holes cannot
 	// let the unfreed bytes grow: the len(places) largest gaps have at least as many as this Delete has added.
 	holes := d.gaps.takeLargest(limit/2, len(places)+maxExtraHoles)
-	_ = d.dir.Free(holes...) // space that is not freed here is freed when its segment is removed
+	_ = d.dir.Free(holes...) // the rest is freed when its segment is removed
 }
 
 // gaps records the deleted ranges of the segments. The zero value has none.

@@ -33,7 +33,7 @@ func (d *Database) fsync(ctx context.Context) error {
 	if f.stopped {
 		err = errors.New("the file is closed")
 	}
-	if err != nil || f.pendingBytes[syncAll] == 0 || d.options.Sync == SyncEach {
+	if err != nil || f.pending[syncAll] == 0 || d.options.Sync == SyncEach {
 		f.mu.Unlock()
 		return err
 	}

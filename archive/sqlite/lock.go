@@ -15,7 +15,7 @@ var (
 	chownLike func(name string, like fs.FileInfo) error // gives a file the owner of another
 )
 
-// inUseError says which process holds the lock of an archive. process is the PID from the lock file.
+// inUseError says which process holds the lock of an archive.
 type inUseError struct{ process string }
 
 func (e inUseError) Error() string {
@@ -35,8 +35,7 @@ func tryLock(f *os.File, shared bool) error {
 	return err
 }
 
-// lockShared takes a shared lock on the file called name, so that lockFile fails until unlock is called.
-// If the file does not exist, nothing is locked. lockShared writes nothing.
+// lockShared makes lockFile(name) fail until unlock is called, if that file exists. It writes nothing.
 func lockShared(name string) (unlock func(), err error) {
 	f, err := os.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -51,8 +50,8 @@ func lockShared(name string) (unlock func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// lockFile takes an exclusive lock on the file called name, which it creates if need be, and writes the PID into
-// it for other processes to read. The lock lasts until the returned file is closed or the process ends. The
+// lockFile locks the file called name, which it creates if need be, and writes the PID into it for others.
+// The lock lasts until the returned file is closed or the process ends. The
 // database file itself cannot be used for this: when a process closes that file, SQLite loses its locks on it.
 func lockFile(name string) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)

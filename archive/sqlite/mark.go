@@ -20,8 +20,7 @@ import (
 // and in the first transaction after each checkpoint. Only that transaction can restart the log. So a log begins
 // with page 1, whose header names the mark of the state that the log builds on, and no older copy has that mark.
 
-// A mark identifies a state of a file. It is stored in the header field user_version, and is 0 in the files of
-// earlier releases.
+// mark is stored in the header field user_version. It is 0 in the files of earlier releases.
 type mark int32
 
 func newMark() mark       { return 1 + rand.N[mark](math.MaxInt32) }
@@ -87,7 +86,7 @@ func setMarkSQL(previous, m mark) string {
 
 // changeMark replaces the file's mark m by next(m), and stores m as the previous mark.
 func (d *Database) changeMark(ctx context.Context, next func(mark) mark) error {
-	ctx = context.WithoutCancel(ctx) // ctx must not close the connection, see type statements
+	ctx = context.WithoutCancel(ctx) // keeps the connection, see type statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -123,9 +122,9 @@ func (d *Database) renewMark(ctx context.Context) error {
 	return d.changeMark(ctx, func(m mark) mark { return m })
 }
 
-// raiseCookie raises the file's schema_version to minWrittenCookie if it is lower.
+// raiseCookie raises schema_version to at least minWrittenCookie.
 func (d *Database) raiseCookie(ctx context.Context) error {
-	ctx = context.WithoutCancel(ctx) // ctx must not close the connection, see type statements
+	ctx = context.WithoutCancel(ctx) // keeps the connection, see type statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -223,7 +222,7 @@ func fileHeader(ctx context.Context, file string) (h header, ok bool) {
 	err = db.QueryRowContext(ctx, `SELECT user_version, schema_version, page_count FROM pragma_user_version, pragma_schema_version, pragma_page_count
 		WHERE EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'messages')`).Scan(&h.mark, &h.cookie, &h.pages)
 	var version int64
-	h.migrated = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= oldestReadOnlySchema
+	h.migrated = db.QueryRowContext(ctx, versionSQL).Scan(&version) == nil && version >= minReadOnlySchema
 	return h, err == nil
 }
 

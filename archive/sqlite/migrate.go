@@ -15,10 +15,10 @@ import (
 
 // The schema versions that Open accepts.
 const (
-	oldestSchema         = 4
-	oldestReadOnlySchema = 5 // the oldest that ReadOnly accepts; later migrations do not change rows
-	topicIndexSchema     = 6 // the first with the index by content topic
-	latestSchema         = 7
+	oldestSchema      = 4
+	minReadOnlySchema = 5 // the oldest that ReadOnly accepts; later migrations do not change rows
+	topicIndexSchema  = 6 // the first with the index by content topic
+	latestSchema      = 7
 )
 
 const versionSQL = "SELECT max(version_id) FROM goose_db_version"
@@ -36,7 +36,7 @@ func checkVersion(version int64, readOnly bool) error {
 		remedy = "use the newer release that wrote the file"
 	case version < oldestSchema:
 		remedy = "move the file away, or use the program that made it"
-	case readOnly && version < oldestReadOnlySchema:
+	case readOnly && version < minReadOnlySchema:
 		remedy = "start a node on the file once to migrate it"
 	default:
 		return nil
@@ -60,7 +60,7 @@ func probeVersion(ctx context.Context, file string, readOnly bool) error {
 }
 
 // migrate creates the tables of a new database, or upgrades those of an earlier release to at least
-// oldestReadOnlySchema, and returns their version. With Options.ReadOnly it only checks the version.
+// minReadOnlySchema, and returns their version. With Options.ReadOnly it only checks the version.
 func (d *Database) migrate(ctx context.Context) (version int64, err error) {
 	files, err := fs.Sub(migrations, "migrations")
 	if err != nil {
@@ -79,13 +79,13 @@ func (d *Database) migrate(ctx context.Context) (version int64, err error) {
 			return version, err
 		}
 		switch {
-		case version >= oldestReadOnlySchema:
+		case version >= minReadOnlySchema:
 			return version, nil
 		case version == 4:
 			if err := d.withTempDir(func() error { return d.migrateV4(ctx) }); err != nil {
 				return 0, fmt.Errorf("migrate from version 4: %w", withRemedy(err))
 			}
-			return oldestReadOnlySchema, nil
+			return minReadOnlySchema, nil
 		}
 		if _, err = p.Up(ctx); err == nil {
 			return latestSchema, nil
@@ -97,7 +97,7 @@ func (d *Database) migrate(ctx context.Context) (version int64, err error) {
 	return 0, fmt.Errorf("create tables: %w", err)
 }
 
-// finishMigration migrates a file from oldestReadOnlySchema or later to latestSchema. It runs after
+// finishMigration migrates a file from minReadOnlySchema or later to latestSchema. It runs after
 // prepareForWriting, which may refuse the file and must be the first to write to a backup.
 func (d *Database) finishMigration(ctx context.Context, from int64) error {
 	start := time.Now()
@@ -123,7 +123,7 @@ func (d *Database) finishMigration(ctx context.Context, from int64) error {
 	return nil
 }
 
-// migrateToLatest applies the migrations after oldestReadOnlySchema. Unlike goose it uses one transaction, so that
+// migrateToLatest applies the migrations after minReadOnlySchema. Unlike goose it uses one transaction, so that
 // no crash leaves an index without its allowance.
 func (d *Database) migrateToLatest(ctx context.Context) error {
 	// ctx must not close the connection, see type statements.

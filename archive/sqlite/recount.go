@@ -84,7 +84,7 @@ func (d *Database) correct(ctx context.Context, corrections []change) error {
 		bytes += c.bytes
 	}
 	if err := tx.Commit(); err != nil {
-		return d.flusher.recordFsyncError(err)
+		return d.flusher.noteFsyncErr(err)
 	}
 	d.storedBytes.Add(bytes)
 	d.options.Logger.Info("archive corrected its size, because another program has changed its rows", "messages", drift, "bytes", bytes)

@@ -372,7 +372,7 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	d := openFile(t, Options{inline: 1, checkpoint: 1, Interval: time.Hour}, name)
 	keeper := d.checkpointer
-	closed, err := openPool("file:"+name, 1, Options{}.connectionSettings(name))
+	closed, err := openPool("file:"+name, 1, Options{}.connSettings(name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -430,8 +430,8 @@ func TestInsertsWaitForAFlush(t *testing.T) {
 		if err := <-admitted; err != nil {
 			t.Fatal(err)
 		}
-		if f.pendingBytes[checkpoint] != 40 || !begin(0) {
-			t.Fatalf("%d bytes are pending, want the 40 inserted meanwhile", f.pendingBytes[checkpoint])
+		if f.pending[checkpoint] != 40 || !begin(0) {
+			t.Fatalf("%d bytes are pending, want the 40 inserted meanwhile", f.pending[checkpoint])
 		}
 		refusal := errors.New("no room")
 		f.finish(refusal)
