@@ -16,14 +16,14 @@ import (
 	"github.com/pressly/goose/v3/lock"
 )
 
-// minVersion is the first version of PostgreSQL that has what an insert asks for.
-const minVersion = 13
+// minServerVersion is the first version of PostgreSQL that has the functions that an insert calls.
+const minServerVersion = 13
 
 // The schema versions that Open accepts.
 const (
-	oldestSchema = 2
-	readSchema   = 3 // the oldest that ReadOnly accepts
-	latestSchema = 5
+	oldestSchema         = 2
+	oldestReadOnlySchema = 3
+	latestSchema         = 5
 )
 
 //go:embed migrations/*.sql
@@ -34,12 +34,12 @@ var migrations embed.FS
 func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 	db := stdlib.OpenDB(*c)
 	defer func() { err = errors.Join(err, db.Close()) }()
-	var server int
-	if err := db.QueryRowContext(ctx, "SELECT current_setting('server_version_num')::int / 10000").Scan(&server); err != nil {
+	var serverVersion int
+	if err := db.QueryRowContext(ctx, "SELECT current_setting('server_version_num')::int / 10000").Scan(&serverVersion); err != nil {
 		return err
 	}
-	if server < minVersion {
-		return fmt.Errorf("server is PostgreSQL %d: want %d or later", server, minVersion)
+	if serverVersion < minServerVersion {
+		return fmt.Errorf("server is PostgreSQL %d: want %d or later", serverVersion, minServerVersion)
 	}
 	if o.ReadOnly { // goose would create its table
 		var found bool
@@ -56,7 +56,8 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 	if err != nil {
 		return err
 	}
-	locker, err := lock.NewPostgresSessionLocker(lock.WithLockTimeout(1, 86400), lock.WithUnlockTimeout(1, 60)) // s, times
+	// Retry every second: 86,400 times to lock, and 60 times to unlock.
+	locker, err := lock.NewPostgresSessionLocker(lock.WithLockTimeout(1, 86400), lock.WithUnlockTimeout(1, 60))
 	if err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 		}
 	}
 	if version == 0 {
-		plainIndex := goose.NewGoMigration(5, &goose.GoFunc{RunTx: buildIndexPlainly}, nil)
+		plainIndex := goose.NewGoMigration(5, &goose.GoFunc{RunTx: buildIndexNonConcurrently}, nil)
 		if p, err = newProvider(goose.WithExcludeNames([]string{indexMigration}), goose.WithGoMigrations(plainIndex)); err != nil {
 			return err
 		}
@@ -89,8 +90,8 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 		o.Logger.Info("archive builds its index by content topic, once the server's older transactions have ended", "to", latestSchema)
 	}
 	applied, err := p.Up(ctx)
-	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == "42501" && version > 0 {
-		return fmt.Errorf("%w: start a node once with the role that owns the tables", refusal)
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == "42501" && version > 0 {
+		return fmt.Errorf("%w: start a node once with the role that owns the tables", pgErr)
 	}
 	if version == 3 && len(applied) > 0 {
 		o.Logger.Warn("archive migrated; running nodes of the earlier release go on, but their hash and retention are not checked", "from", 3, "to", latestSchema)
@@ -100,9 +101,9 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 
 const indexMigration = "00005_topics.sql"
 
-// buildIndexPlainly is indexMigration for a new archive. A concurrent build would wait for every older
+// buildIndexNonConcurrently runs indexMigration for a new archive. A concurrent build would wait for every older
 // transaction in the database, also for those that have nothing to do with the archive.
-func buildIndexPlainly(ctx context.Context, tx *sql.Tx) error {
+func buildIndexNonConcurrently(ctx context.Context, tx *sql.Tx) error {
 	statements, err := migrations.ReadFile("migrations/" + indexMigration)
 	if err != nil {
 		return err
@@ -119,7 +120,7 @@ func checkVersion(version int64, readOnly bool) error {
 		remedy = "use the newer release that wrote them"
 	case version != 0 && version < oldestSchema:
 		remedy = "use another database or schema, or the program that made them"
-	case version < readSchema && readOnly:
+	case version < oldestReadOnlySchema && readOnly:
 		remedy = "start a node on the database once to migrate it"
 	default:
 		return nil

@@ -28,7 +28,7 @@ func TestOneAttemptAfterPatience(t *testing.T) {
 	if err := server.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	d.outage.why, d.outage.since = io.EOF, time.Now().Add(-DefaultPatience)
+	d.outage.lastErr, d.outage.since = io.EOF, time.Now().Add(-DefaultPatience)
 	ctx, cancel := context.WithTimeout(t.Context(), DefaultPatience/2)
 	defer cancel()
 	_, err = d.Insert(ctx, []archive.Row{archivetest.Numbered(1, 1, 8)})
@@ -43,7 +43,7 @@ func TestEndedInsertTellsNothing(t *testing.T) {
 	d := filled(t, 0)
 	d.options.Logger = slog.New(slog.DiscardHandler)
 	for _, why := range []error{nil, io.EOF} {
-		d.outage.why = why
+		d.outage.lastErr = why
 		holder, err := d.reader.Begin(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -88,7 +88,7 @@ func TestTransientErrors(t *testing.T) {
 		}
 	}
 	for err, want := range map[error]bool{
-		io.EOF: true, io.ErrUnexpectedEOF: true, errUndecided: true, context.DeadlineExceeded: true, pgconn.ErrConnClosed: true,
+		io.EOF: true, io.ErrUnexpectedEOF: true, errCommitPending: true, context.DeadlineExceeded: true, pgconn.ErrConnClosed: true,
 		context.Canceled: false, errors.New("connection refused"): false,
 	} {
 		if isTransient(err) != want {

@@ -102,7 +102,7 @@ func TestQueryCostsItsPage(t *testing.T) {
 						Read int `json:"Shared Read Blocks"`
 					}
 				}
-				query, args := statement(s)
+				query, args := buildSelect(s)
 				noError(t, d.reader.QueryRow(t.Context(), "EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) "+query, args...).Scan(&plans))
 				return plans[0].Plan.Hit + plans[0].Plan.Read
 			})

@@ -6,9 +6,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// recountSQL corrects messages_size if the number of rows differs from it. It adds the difference within one
-// snapshot, so nodes may write meanwhile. The lock keeps two nodes from both adding it. Like deleteSQL, it does not
-// trust the column size.
+// recountSQL corrects messages_size if its count differs from the number of rows in messages. It computes and adds the
+// difference within one snapshot, so nodes may write meanwhile. The lock keeps two nodes from both adding the
+// difference. Like deleteSQL, it computes each row's size instead of trusting the size column.
 const recountSQL = beginSQL + `; SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on;
 	SELECT pg_advisory_xact_lock('messages_size'::regclass::oid::int, 0);
 	WITH noted AS (SELECT sum(messages) AS n, sum(bytes) AS size FROM messages_size WHERE shard >= 0),
@@ -18,10 +18,10 @@ const recountSQL = beginSQL + `; SET LOCAL statement_timeout = 0; SET LOCAL enab
 	FROM noted, held WHERE shard = 0 AND held.n <> noted.n;
 	COMMIT`
 
-// recount corrects the archive's size if another program has deleted or added rows. It takes as long as the
-// table needs. So it uses a connection of its own, beside inserts and queries, and Close interrupts it.
+// recount corrects the archive's size if another program has deleted or added rows. The count has no time limit,
+// so it runs on a connection of its own, concurrently with inserts and queries, and Close interrupts it.
 func (d *Database) recount(ctx context.Context) error {
-	if err := d.use(); err != nil {
+	if err := d.rlockIfOpen(); err != nil {
 		return err
 	}
 	defer d.mu.RUnlock()

@@ -16,22 +16,22 @@ var ErrRetention = errors.New("retention conflict")
 
 // rival is the claim of a node with another retention.
 type rival struct {
-	node      string
-	retention archive.Retention
-	lease     time.Duration
-	running   bool
-	first     bool // its claim is older than this node's
-	awaited   bool // the server has just started, and the node has not connected yet
+	node         string
+	retention    archive.Retention
+	lease        time.Duration
+	running      bool
+	isOlder      bool // the rival's claim is older than this node's
+	mayReconnect bool // the server has just started, and the rival has not reconnected yet
 }
 
 // scanRival scans a row of rivalsSQL.
 func scanRival(row pgx.CollectableRow) (r rival, err error) {
-	err = row.Scan(&r.node, (*int64)(&r.retention.Age), &r.retention.Count, &r.retention.Bytes, &r.lease, &r.running, &r.first, &r.awaited)
+	err = row.Scan(&r.node, (*int64)(&r.retention.Age), &r.retention.Count, &r.retention.Bytes, &r.lease, &r.running, &r.isOlder, &r.mayReconnect)
 	return r, err
 }
 
-// running returns the first of rivals that is running, or nil.
-func running(rivals []rival) *rival {
+// firstRunning returns the first of rivals that is running, or nil.
+func firstRunning(rivals []rival) *rival {
 	for i := range rivals {
 		if rivals[i].running {
 			return &rivals[i]
@@ -40,7 +40,7 @@ func running(rivals []rival) *rival {
 	return nil
 }
 
-func (r *rival) conflict(own archive.Retention) error {
+func (r *rival) conflictError(own archive.Retention) error {
 	return fmt.Errorf("%w: this node has %s, but %s runs on the same database with %s: give all nodes the same flags; "+
 		"to change them, stop all nodes and then start each with the new ones; a node whose machine has vanished counts as running for %v",
 		ErrRetention, retentionFlags(own), r.node, retentionFlags(r.retention), r.lease)

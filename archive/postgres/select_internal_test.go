@@ -49,7 +49,7 @@ func TestPlans(t *testing.T) {
 		"one hash":       {archive.Selection{Hashes: make([]message.Hash, 1), Data: true, Limit: 1}, "Index Scan using messages_hash"},
 		"hashes":         {archive.Selection{Hashes: make([]message.Hash, 50), Data: true, Limit: 50}, "messages_hash"},
 	} {
-		query, args := statement(c.s)
+		query, args := buildSelect(c.s)
 		requirePlan(t, d, name, c.want, query, args...)
 	}
 	text := plan(t, d, deleteSQL, []int64{1}, [][]byte{make([]byte, 32)})

@@ -5,14 +5,18 @@
 // fast as the [Reader] admits them. What gossipsub writes is discarded: the caller passes each RPC to
 // [Host.Send] instead, so that a slow peer blocks nothing and all peers share the bytes of a message.
 //
-// Each peer has a link, which lasts while the peer is connected and replaces its stream when that fails.
-// The link owns a queue with two lanes. Control goes first. A message that has waited for Options.MaxWait,
-// or for less on a link that stays overloaded, is dropped, and so is one that finds the queue full. Nobody
-// waits for a queue, unless it asks for the [Backlog] and chooses to.
+// Each peer has a link, which is the sending side of this node's connection to it. A link lasts while the peer is
+// connected, and replaces its stream when the stream fails. It owns a queue, in which control (subscriptions and
+// gossipsub's control messages) goes before messages. A message is dropped if it finds the queue full or has waited
+// for Options.MaxWait, or for less on a link that stays overloaded. Sending never blocks, but a caller may ask for the
+// [Backlog] and choose to wait.
 //
 // A link outlives its streams because gossipsub would write to a dead connection until it times out,
-// and then forget the peer's subscriptions. A link that has been behind writes small pieces, so that
+// and then forget the peer's subscriptions. A link that has fallen behind makes small writes, so that
 // yamux's buffer does not become a second queue.
 //
-// [New] starts nothing. [Host.Run] expires the queues until [Host.Close]; [Host.Drain] comes before that.
+// A copy is one message on its way to one peer. An announcement is an IHAVE. A greeting is the RPC with which each
+// stream begins, see Options.Greeting. A label is the seqno by which package trees routes a message.
+//
+// [New] starts nothing. [Host.Run] drops expired messages until [Host.Close]. Call [Host.Drain] before Close.
 package peerio

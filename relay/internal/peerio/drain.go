@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// How long a Host that drains waits for its peers.
+// These durations limit how long Drain waits for the peers.
 const (
-	DrainTime = 13 * time.Second // in all
+	DrainTime = 13 * time.Second // for all peers together
 
-	// A peer that reads slowly looks like one that is dead. After its last write, a link gets
-	// time for the messages that the peer may not have read.
-	LeastReadTime   = 3 * time.Second
-	messageReadTime = 5 * time.Millisecond
+	// A peer that reads slowly looks like one that is dead. So after a link's last write, Drain waits for
+	// LeastReadTime, plus readTimePerMessage for each message that the peer may not have read.
+	LeastReadTime      = 3 * time.Second
+	readTimePerMessage = 5 * time.Millisecond
 )
 
-// Drain writes what is queued for the peers, ends the streams to them, and waits until they have read these
-// to the end: closing a connection loses what it still has to send. Nothing is sent afterwards.
+// Drain writes what is queued for the peers, closes the streams to them, and waits until the peers have read to the
+// end, because closing a connection loses what it still has to send. Nothing is sent afterwards.
 func (h *Host) Drain() {
 	ctx, cancel := context.WithTimeout(h.ctx, DrainTime)
 	defer cancel()
@@ -25,26 +25,26 @@ func (h *Host) Drain() {
 	h.mu.Unlock()
 	links := h.allLinks()
 	for _, l := range links {
-		h.endUnclaimed(l)
+		h.retireIfUnclaimed(l)
 		l.finish()
 	}
 	for _, l := range links {
-		if unread := l.await(ctx); unread > 0 {
+		if unread := l.waitUntilRead(ctx); unread > 0 {
 			h.opts.Logger.Warn("peer may miss the last messages: it has not read to the end", "peer", l.peer)
 		}
-		l.stopped.Store(true)
-		l.end()
+		l.drained.Store(true)
+		l.cancel()
 	}
 	h.writers.Wait()
 }
 
-// await waits for the end of a link that is finishing. If it gives up, it returns how many messages the peer
-// may not have read.
-func (l *link) await(ctx context.Context) (unread int) {
+// waitUntilRead waits for the link to end after a call of finish. If it gives up, it returns how many messages the
+// peer may not have read.
+func (l *link) waitUntilRead(ctx context.Context) (unread int) {
 	for l.ctx.Err() == nil {
 		l.mu.Lock()
 		unread = l.unreadAt(time.Now())
-		left := time.Until(l.moved) + LeastReadTime + time.Duration(unread)*messageReadTime
+		left := time.Until(l.lastProgress) + LeastReadTime + time.Duration(unread)*readTimePerMessage
 		l.mu.Unlock()
 		if left <= 0 || ctx.Err() != nil {
 			return unread

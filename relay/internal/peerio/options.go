@@ -12,17 +12,17 @@ import (
 
 // Options are the limits of a Host and what it needs of its node. Only Paced and Labelled may be zero.
 type Options struct {
-	ReadLimit  int // bytes of an RPC from a peer
-	WriteLimit int // bytes of an RPC to a peer; messages are the caller's to check
+	ReadLimit  int // maximum size of an RPC from a peer, in bytes
+	WriteLimit int // maximum size of an RPC to a peer; the caller must check RPCs with messages itself
 
 	QueueMessages, QueueBytes int // bounds of the messages that wait for one peer
 
-	// MaxWait is how long a message may wait for a peer. The other times of a queue are fractions of it.
+	// MaxWait is how long a message may wait for a peer. A queue's other thresholds are fractions of it.
 	MaxWait time.Duration
-	// MaxStall is how long a stream may take no bytes. It is then reset, or a peer that wakes up later would read
-	// messages that everybody has forgotten, and forward them as new.
+	// MaxStall is how long a stream may accept no bytes before it is reset. Otherwise a peer that wakes up later would
+	// read messages that everybody has forgotten, and forward them as new.
 	MaxStall time.Duration
-	// Promise is how long a link may be behind and still announce messages.
+	// Promise is how far a link may be behind and still announce messages with IHAVE.
 	Promise time.Duration
 	// Paced spreads the answer to a request for many messages over time.
 	Paced bool
@@ -32,21 +32,22 @@ type Options struct {
 
 	// Accept is called for each stream from a peer, and may refuse it.
 	Accept func(network.Conn) (r Reader, ok bool)
-	// Greeting returns what a peer must know of this node. It begins each stream, and so makes up for the
-	// control that was lost with an earlier one. It also answers each stream of the peer.
+	// Greeting returns the RPC that tells a peer what it must know of this node. A greeting begins each stream to the
+	// peer, and so makes up for control that was lost with an earlier stream. One also answers each stream from the peer.
 	Greeting func(to peer.ID, o Occasion) *pb.RPC
-	// Count is told of each step of a copy. It must not block or call the Host.
+	// Count is called for each [Step] that a message takes on its way to a peer. It must not block or call the Host.
 	Count func(to peer.ID, m *pb.Message, s Step)
 
 	Logger *slog.Logger
 }
 
-// An Occasion says what a peer that is greeted may have missed.
+// An Occasion tells Options.Greeting what the peer may have missed.
 type Occasion struct {
 	Since   time.Time // the messages from this time on are to be announced; never zero
 	NewConn bool      // the greeting is the first on a new connection, so the peer may have restarted
 }
 
+// isDue reports whether o asks for a greeting. The zero Occasion does not.
 func (o Occasion) isDue() bool { return !o.Since.IsZero() }
 
 // A Step is what has happened to the copy of a message for one peer. A copy is Refused, or it is Queued
@@ -58,5 +59,5 @@ const (
 	Queued
 	Written // to the peer's stream
 	Lost    // it has waited too long, its write has failed twice, its peer is unreachable, or the Host has stopped
-	Left    // the peer has left in good health
+	Left    // the peer disconnected, and its link had not stalled
 )

@@ -209,7 +209,7 @@ func TestBounds(t *testing.T) {
 	q := newTestQueue()
 	want := &pb.RPC{Control: &pb.ControlMessage{Iwant: []*pb.ControlIWant{{MessageIDs: []string{strings.Repeat("x", 200_000)}}}}}
 	for pushed := 0; q.push(want); pushed += 200_000 {
-		if pushed > maxControlBytes {
+		if pushed > maxQueuedControlBytes {
 			t.Fatal("control waits without a bound")
 		}
 	}

@@ -24,15 +24,15 @@ func trickle(t *testing.T, backlog int, roundTrip time.Duration) (lastAsked time
 		r.Announced(0, "honest", strconv.Itoa(i))
 	}
 	answers := make(map[time.Duration][]string) // by their arrival
-	for now := time.Duration(0); len(missing) > 0; now += tickTime {
+	for now := time.Duration(0); len(missing) > 0; now += minTickInterval {
 		if now > 2*maxDelay {
 			t.Fatalf("%d messages are still missing", len(missing))
 		}
 		for _, id := range answers[now] {
 			arrive(now, id, "honest")
 		}
-		if now%(2*tickTime) == 0 {
-			arrive(now, strconv.Itoa(backlog-1-int(now/(2*tickTime))), "parent")
+		if now%(2*minTickInterval) == 0 {
+			arrive(now, strconv.Itoa(backlog-1-int(now/(2*minTickInterval))), "parent")
 		}
 		for _, request := range r.Tick(now) {
 			answers[now+roundTrip] = append(answers[now+roundTrip], request.IDs...)
@@ -49,9 +49,9 @@ func TestTricklingParent(t *testing.T) {
 		backlog           int
 		roundTrip, latest time.Duration
 	}{
-		{1000, 100 * time.Millisecond, retryTime},
-		{10_000, 100 * time.Millisecond, retryTime},
-		{100, 300 * time.Millisecond, retryTime + 3*300*time.Millisecond},
+		{1000, 100 * time.Millisecond, retryDelay},
+		{10_000, 100 * time.Millisecond, retryDelay},
+		{100, 300 * time.Millisecond, retryDelay + 3*300*time.Millisecond},
 		{1000, time.Second, maxDelay},
 	} {
 		if got := trickle(t, c.backlog, c.roundTrip); got > c.latest {

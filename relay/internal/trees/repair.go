@@ -6,81 +6,84 @@ import (
 	"time"
 )
 
-// tickTime is the least time between two calls of Tick that a Router asks for.
-const tickTime = 50 * time.Millisecond
+// minTickInterval is the shortest time between two calls of Tick that Due asks for.
+const minTickInterval = 50 * time.Millisecond
 
 const (
-	// announceTime is how long an id may wait for its batch. A small frame costs as much CPU time as a small
-	// message, so a shorter time would trade the saving for faster repairs.
-	announceTime = 400 * time.Millisecond
+	// maxAnnounceDelay is how long an id may wait to be announced in a batch. A small frame costs as much CPU time as a
+	// small message, so a shorter delay would give up the saving in exchange for faster repairs.
+	maxAnnounceDelay = 400 * time.Millisecond
 
-	// From shareTime on, a batch goes along with the next copy for its peer, and so costs no frame.
-	shareTime = 200 * time.Millisecond
+	// A batch that has waited for piggybackDelay is sent with the next copy for its peer, and so costs no frame.
+	piggybackDelay = 200 * time.Millisecond
 
-	// firstAskTime is how long after an announcement the parent may still bring the message. At retryTime all
-	// announcers are asked together: one after another, a few that withhold could outlast gossipsub's cache. That
-	// includes the first, whose answer may have met a full queue. On a congested link both are later: see Router.ask.
-	firstAskTime = 50 * time.Millisecond
-	retryTime    = 500 * time.Millisecond
+	// firstAskDelay is how long after an announcement the parent may still bring the message, before the first
+	// announcer is asked. After retryDelay all announcers are asked together: if they were asked one after another, a
+	// few that withhold the message could outlast gossipsub's cache. The first announcer is asked again too, because its
+	// answer may have met a full queue. On a congested link both requests come later: see Router.ask.
+	firstAskDelay = 50 * time.Millisecond
+	retryDelay    = 500 * time.Millisecond
 
 	// MaxRepair is the longest time from withholding a message to being asked for it, without the link's delays.
-	MaxRepair = announceTime + tickTime + retryTime + tickTime
+	MaxRepair = maxAnnounceDelay + minTickInterval + retryDelay + minTickInterval
 )
 
 // A want is a message that was announced and has not arrived.
 type want struct {
-	id      string
-	at      time.Duration // of the first announcement
-	waiting []Peer        // announcers that were not asked since retryTime
-	asked   Peer          // the announcer that was asked before retryTime
-	askedAt time.Duration
+	id          string
+	announcedAt time.Duration // time of the first announcement
+	announcers  []Peer        // those that have yet to get the request that is due after retryDelay
+	firstAsked  Peer          // the announcer that was asked before retryDelay, if any
+	askedAt     time.Duration
 }
 
-// Withhold reports whether the copy of an accepted message for a peer is not to be sent. It is then announced.
+// Withhold reports whether the copy of an accepted message for a peer is not to be sent. If so, the Router will
+// announce the message to the peer instead.
 func (r *Router) Withhold(now time.Duration, id string, to Peer) bool {
 	m, l := r.messages[id], r.links[to]
 	// This node's own messages exist nowhere else, and only links that carry them can slow Publish.
-	if m == nil || m.From == "" || l == nil || len(l.pending) >= maxPending || !l.closed.has(m.route) {
+	if m == nil || m.From == "" || l == nil || len(l.pending) >= maxPending || !l.closedByPeer.has(m.route) {
 		return false
 	}
 	if len(l.pending) == 0 {
-		l.since, r.announcing = now, append(r.announcing, l)
+		l.pendingSince, r.announcing = now, append(r.announcing, l)
 	}
 	l.pending = append(l.pending, m)
 	return true
 }
 
-// Along returns the announcements that are to share the frame of a copy for a peer.
+// Along returns the announcements for a peer that the caller is to send in the same frame as a copy.
 func (r *Router) Along(now time.Duration, to Peer) []Control {
 	l := r.links[to]
-	if l == nil || len(l.pending) == 0 || now-l.since < shareTime {
+	if l == nil || len(l.pending) == 0 || now-l.pendingSince < piggybackDelay {
 		return nil
 	}
 	r.announcing = slices.DeleteFunc(r.announcing, func(other *link) bool { return other == l })
 	return r.announce(now, l, nil)
 }
 
-// Announced notes one id of a peer's Have. If it returns false, the caller must ask for the message or know it.
+// Announced notes that a peer has announced id in a Have. It returns false if the Router cannot track the
+// announcement. The caller must then ask for the message itself, unless it already knows the message.
 func (r *Router) Announced(now time.Duration, by Peer, id string) (taken bool) {
-	if m := r.messages[id]; m != nil && now-m.at <= messageTime { // only arrivals remove older ones
+	if m := r.messages[id]; m != nil && now-m.arrivedAt <= messageTTL { // older ones stay until Arrived runs
 		if free := slices.Index(m.holders[:], nil); free >= 0 {
 			m.holders[free] = r.links[by]
 		}
 		return true
 	}
 	switch w := r.wanted[id]; {
-	case w == nil && len(r.wants) < maxWanted && len(id) <= maxID:
-		w = &want{id: id, at: now, waiting: []Peer{by}}
+	case w == nil && len(r.wants) < maxWanted && len(id) <= maxIDBytes:
+		w = &want{id: id, announcedAt: now, announcers: []Peer{by}}
 		r.wanted[id], r.wants = w, append(r.wants, w)
-	case w == nil || len(w.waiting) >= maxAnnouncers:
+	case w == nil || len(w.announcers) >= maxAnnouncers:
 		return false
-	case !slices.Contains(w.waiting, by):
-		w.waiting = append(w.waiting, by)
+	case !slices.Contains(w.announcers, by):
+		w.announcers = append(w.announcers, by)
 	}
 	return true
 }
 
-// Never is the time of the next Tick of a Router that has no work.
+// Never is what Due returns if the Router has no work.
 const Never time.Duration = math.MaxInt64
 
 // Due returns when Tick is to be called next. Any other call may change that. A fixed period would be simpler, but
@@ -88,24 +91,25 @@ const Never time.Duration = math.MaxInt64
 func (r *Router) Due() time.Duration {
 	due := Never
 	if len(r.announcing) > 0 {
-		since := r.announcing[0].since
-		due = min(max(r.quiet, since+tickTime), since+announceTime)
+		since := r.announcing[0].pendingSince
+		due = min(max(r.quietUntil, since+minTickInterval), since+maxAnnounceDelay)
 	}
 	if len(r.wants) > 0 {
-		due = min(due, r.wants[0].at+firstAskTime)
+		due = min(due, r.wants[0].announcedAt+firstAskDelay)
 	}
-	return max(due, r.ticked+tickTime)
+	return max(due, r.tickedAt+minTickInterval)
 }
 
 // Tick returns the requests and announcements that are due.
 func (r *Router) Tick(now time.Duration) []Control {
-	r.ticked = now
+	r.tickedAt = now
 	out := r.ask(now)
-	// The links that are overdue, and one early if the node has been quiet. A node that misses a message needs to hear
-	// of it from only one neighbour, and of two neighbours that both have it only the first need speak.
+	// Announce on the links that are overdue, and early on one link if the node has announced nothing lately. One is
+	// enough: a node that misses a message needs to hear of it from only one neighbour, and if two neighbours both have
+	// the message, only the first needs to announce it to the other.
 	for ; len(r.announcing) > 0; r.announcing = r.announcing[1:] {
 		l := r.announcing[0]
-		if now < r.quiet && now-l.since < announceTime {
+		if now < r.quietUntil && now-l.pendingSince < maxAnnounceDelay {
 			break
 		}
 		out = r.announce(now, l, out)
@@ -113,7 +117,7 @@ func (r *Router) Tick(now time.Duration) []Control {
 	return out
 }
 
-// announce appends a Have for each topic with pending ids.
+// announce appends to out a Have for each topic of l's pending messages, and clears l.pending.
 func (r *Router) announce(now time.Duration, l *link, out []Control) []Control {
 	first := len(out)
 	for _, m := range l.pending {
@@ -127,7 +131,7 @@ func (r *Router) announce(now time.Duration, l *link, out []Control) []Control {
 		out[first+i].IDs = append(out[first+i].IDs, m.ID)
 	}
 	if len(out) > first {
-		r.quiet = now + announceTime
+		r.quietUntil = now + maxAnnounceDelay
 	}
 	clear(l.pending)
 	l.pending = l.pending[:0]
@@ -136,43 +140,43 @@ func (r *Router) announce(now time.Duration, l *link, out []Control) []Control {
 
 // ask returns one Want for each peer that is to be asked now.
 //
-// Announcements overtake the copies that wait for a narrow link, and answers would add to that wait. So while
+// Announcements overtake the copies that are queued for a slow link, and answers would lengthen that queue. So while
 // the link seems congested, requests keep to each peer's pace. To ask nobody then would be simpler, but
-// a hostile parent could make messages trickle, and a parent behind a narrow link of its own would never be replaced.
+// a hostile parent could make messages trickle, and a parent behind a slow link of its own would never be replaced.
 func (r *Router) ask(now time.Duration) (out []Control) {
 	congested := r.congested(now)
-	place := make(map[Peer]int)
+	indexByPeer := make(map[Peer]int)
 	request := func(p Peer, id string, paced bool) (sent bool) {
-		i, begun := place[p]
+		i, exists := indexByPeer[p]
 		ids := 0
-		if begun {
+		if exists {
 			ids = len(out[i].IDs)
 		}
-		if paced && ids >= r.allowance(now, p) {
+		if paced && ids >= r.maxRequestIDs(now, p) {
 			return false
 		}
-		if !begun {
+		if !exists {
 			i = len(out)
-			place[p], out = i, append(out, Control{Kind: Want, To: p})
+			indexByPeer[p], out = i, append(out, Control{Kind: Want, To: p})
 		}
 		out[i].IDs = append(out[i].IDs, id)
 		return true
 	}
 	r.wants = slices.DeleteFunc(r.wants, func(w *want) bool {
-		age := now - w.at
+		age := now - w.announcedAt
 		switch {
 		case r.wanted[w.id] != w:
 			return true
-		case age >= retryTime:
+		case age >= retryDelay:
 			paced := congested && age < r.maxDelay
-			w.waiting = slices.DeleteFunc(w.waiting, func(p Peer) bool { return request(p, w.id, paced) })
-			if len(w.waiting) == 0 { // a later announcement starts a new request
+			w.announcers = slices.DeleteFunc(w.announcers, func(p Peer) bool { return request(p, w.id, paced) })
+			if len(w.announcers) == 0 { // a later announcement starts a new request
 				delete(r.wanted, w.id)
 				return true
 			}
-		case age >= firstAskTime && w.asked == "":
-			if first := w.waiting[0]; request(first, w.id, true) {
-				w.asked, w.askedAt = first, now
+		case age >= firstAskDelay && w.firstAsked == "":
+			if first := w.announcers[0]; request(first, w.id, true) {
+				w.firstAsked, w.askedAt = first, now
 			}
 		}
 		return false

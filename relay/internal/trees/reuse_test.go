@@ -13,7 +13,7 @@ func TestAnnouncedMessageIsFreed(t *testing.T) {
 	for _, step := range []string{
 		"first old A 7", "close old B", "forward old B",
 		"first second A 7", "first third A 7", // their array now has room for one more
-		"wait " + (2 * messageTime).String(),
+		"wait " + (2 * messageTTL).String(),
 	} {
 		s.step(t, step)
 	}

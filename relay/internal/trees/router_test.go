@@ -399,7 +399,7 @@ func FuzzRouter(f *testing.F) {
 				r.Remove(c.From)
 				maps.DeleteFunc(owed, func(d debt, _ bool) bool { return d.to == c.From })
 			case 8:
-				pay(r.wait(time.Duration(arg) * tickTime))
+				pay(r.wait(time.Duration(arg) * minTickInterval))
 			}
 		}
 		pay(r.wait(MaxRepair))
@@ -424,7 +424,7 @@ func TestBounds(t *testing.T) {
 		if accept(0, id, Label(1+i%(2*maxRoutes))) != 0 {
 			labelled++
 		}
-		if l := r.links["B"]; l != nil && l.closed.has(r.messages[id].route) {
+		if l := r.links["B"]; l != nil && l.closedByPeer.has(r.messages[id].route) {
 			t.Fatalf("the new route of message %d has the mark of a forgotten one", i)
 		}
 		if r.Closed("B", id); r.Withhold(0, id, "B") {
@@ -434,7 +434,7 @@ func TestBounds(t *testing.T) {
 			taken++
 		}
 	}
-	if len(r.messages) != maxMessages || len(r.routes) != maxRoutes || slices.Min(r.links["B"].closed[:]) != math.MaxUint64 ||
+	if len(r.messages) != maxMessages || len(r.routes) != maxRoutes || slices.Min(r.links["B"].closedByPeer[:]) != math.MaxUint64 ||
 		labelled != maxMessages+10 || withheld != maxPending || taken != maxWanted {
 		t.Errorf("%d messages, %d routes; %d labelled, %d withheld, %d wanted", len(r.messages), len(r.routes), labelled, withheld, taken)
 	}
@@ -446,12 +446,12 @@ func TestBounds(t *testing.T) {
 			t.Errorf("announcer %d: taken is %v", i, got)
 		}
 	}
-	if _, out := r.Accepted(0, "slow"); len(out) != maxEarly {
+	if _, out := r.Accepted(0, "slow"); len(out) != maxEarlyDuplicates {
 		t.Errorf("%d duplicates were remembered", len(out))
 	}
 
 	r.Tick(time.Second)
-	if r.Announced(time.Second, "C", strings.Repeat("x", maxID+1)) {
+	if r.Announced(time.Second, "C", strings.Repeat("x", maxIDBytes+1)) {
 		t.Error("an overlong id is kept")
 	}
 	if label := accept(time.Hour, "later", 1<<40); label == 0 || r.Due() != Never || len(r.messages)+len(r.routes) != 2 || len(r.links)+len(r.wanted) > 0 {
