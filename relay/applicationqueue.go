@@ -20,16 +20,16 @@ const (
 )
 
 // An applicationQueue holds the messages for Options.Application. When it is full, it refuses a message rather than
-// make the store wait. Publish and Receive, which can wait, call waitWhile before they send. The queue is bounded by
-// weight: a message's size in memory, clamped between minWeight and maxWeight.
+// make the store wait. Sources that can wait call waitWhile before they send. The queue is bounded by weight: a
+// message's size in memory, clamped between minWeight and maxWeight.
 type applicationQueue struct {
 	maxTotalWeight       int64
-	minWeight, maxWeight int64         // of one message
+	minWeight, maxWeight int64
 	added                chan struct{} // holds a token when there may be a new message
 
 	mu           sync.Mutex
 	messages     fifo.List[staged]
-	totalWeight  int64         // sum of the queued messages' weights
+	totalWeight  int64
 	storing      int           // messages in the store, which may add them to the queue at any moment
 	tooSlow      bool          // nobody waits for the application until its queue is empty again
 	lastProgress time.Time     // when the application last took a message, or got work while it had none
@@ -56,7 +56,6 @@ func newApplicationQueue(o Options) *applicationQueue {
 	return q
 }
 
-// weight returns the weight of a message of size bytes.
 func (q *applicationQueue) weight(size int) int64 {
 	return min(max(int64(size)+envelopeOverhead, q.minWeight), q.maxWeight)
 }

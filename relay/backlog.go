@@ -43,7 +43,7 @@ func (b *backlog) done() {
 	b.shrink()
 }
 
-// noteProgress restarts the stall timeout. It is called when the handler, for which validation waits, makes progress.
+// noteProgress restarts the stall timeout. Call it when the handler, which validation waits for, makes progress.
 func (b *backlog) noteProgress() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

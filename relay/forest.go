@@ -108,10 +108,8 @@ func (f *forest) tick() {
 	})
 }
 
-// takeLabel removes the label, which identifies the publisher's tree, from the Seqno of a peer's message and returns
-// it. gossipsub would refuse a message with a Seqno. The label is removed even if the peer does not route by trees
-// at present, because the stream on which the message came may have ended; the result is then 0. A nil forest
-// leaves the message unchanged.
+// takeLabel removes the tree's label from the Seqno of a peer's message, because gossipsub would refuse a Seqno. It
+// does so for any peer, because the stream on which the message came may have ended. A nil forest leaves m unchanged.
 func (f *forest) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees.Label) {
 	if f == nil || len(m.Seqno) != peerio.LabelBytes {
 		return 0
@@ -123,8 +121,7 @@ func (f *forest) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees.Label
 	return label
 }
 
-// copyOf describes a peer's copy for the Router. The topic's intake must still expect the copy, because it holds
-// the label.
+// copyOf describes a peer's copy for the Router. The topic's intake must still expect the copy.
 func (t *topic) copyOf(m *pubsub.Message) trees.Copy {
 	return trees.Copy{ID: m.ID, Topic: t.name, From: trees.Peer(m.ReceivedFrom), Label: t.intake.label(m.Message)}
 }
@@ -141,8 +138,7 @@ func (f *forest) duplicate(c trees.Copy) {
 	f.step(func(now time.Duration) []trees.Control { return f.router.Duplicate(now, c) })
 }
 
-// accepted tells the Router of a valid message, and sets the message's label. The label stays with the message in
-// gossipsub's cache.
+// accepted tells the Router of a valid message, and sets its label, which stays with it in gossipsub's cache.
 func (f *forest) accepted(t *topic, m *pubsub.Message) {
 	var label trees.Label
 	f.step(func(now time.Duration) (out []trees.Control) {

@@ -17,8 +17,7 @@ func (r *Relay) forward(m *pubsub.Message) {
 	m.Local = true // gossipsub must not send it again
 }
 
-// A fanOut receives the RPCs that gossipsub makes for one message. It queues each on its peer's link, unless the forest
-// withholds it. The RPCs for peers that have no link yet go back to gossipsub, through All.
+// A fanOut queues or withholds the copies of one message. Copies for peers without a link yet are left to gossipsub.
 type fanOut struct {
 	relay    *Relay
 	unlinked map[peer.ID]*pubsub.RPC

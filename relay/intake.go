@@ -12,7 +12,7 @@ import (
 
 // intake tracks the messages that a topic has started to process and has not yet queued for its handler. gossipsub
 // silently drops accepted messages if their topic is left at the same time; the handler then gets them from
-// takeAccepted. A copy is one message as received from one peer.
+// takeAccepted.
 type intake struct {
 	mu       sync.Mutex
 	idle     sync.Cond
@@ -49,8 +49,8 @@ func (in *intake) isClosed() bool {
 	return in.closed
 }
 
-// begin registers a call of Publish, Receive, Inject or skipCopy, which must call end when it finishes. If the intake
-// is not open, begin returns false, and end must not be called.
+// begin registers a call of Publish, Receive, Inject or skipCopy if the intake is open. If it returns true, the caller
+// must call end.
 func (in *intake) begin() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -61,7 +61,7 @@ func (in *intake) begin() bool {
 	return true
 }
 
-// expect records a peer's copy that gossipsub has received, until beginValidation or endRefused is called for it.
+// expect records a peer's copy that gossipsub has received.
 func (in *intake) expect(m *pubsubpb.Message, label trees.Label) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -75,8 +75,8 @@ func (in *intake) label(m *pubsubpb.Message) trees.Label {
 	return in.expected[m]
 }
 
-// beginValidation registers the validation of an expected copy, which must call end when it finishes. If takeAccepted
-// has abandoned the copy, beginValidation returns false, and end must not be called.
+// beginValidation registers the validation of an expected copy, unless takeAccepted has abandoned the copy. If it
+// returns true, the caller must call end.
 func (in *intake) beginValidation(m *pubsubpb.Message) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -89,8 +89,8 @@ func (in *intake) beginValidation(m *pubsubpb.Message) bool {
 	return true
 }
 
-// endRefused forgets an expected copy that gossipsub has refused, and calls count. It does nothing if the copy's
-// validation has begun or takeAccepted has abandoned the copy.
+// endRefused forgets an expected copy that gossipsub has refused, and calls count. It does nothing if the copy is no
+// longer expected.
 func (in *intake) endRefused(m *pubsubpb.Message, count func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -109,8 +109,7 @@ func (in *intake) end() {
 	}
 }
 
-// accept adds m to the accepted set. It returns false if the topic is being left. It must be called between begin or
-// beginValidation and the matching end.
+// accept adds m to the accepted set. It returns false if the topic is being left. Call it before end.
 func (in *intake) accept(m *pubsub.Message) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -57,7 +57,6 @@ func (m *mesh) members() []peer.ID {
 	return slices.Collect(maps.Keys(m.peers))
 }
 
-// containsFunc reports whether match is true of any grafted peer.
 func (m *mesh) containsFunc(match func(peer.ID) bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
