@@ -86,8 +86,8 @@ func newClaim(config *pgx.ConnConfig, o Options, r archive.Retention) *claim {
 func (c *claim) start(ctx context.Context) error {
 	rivals, err := c.writeAndListRivals(ctx, true)
 	// The server takes a moment to notice that a process was killed.
-	for deadline := time.Now().Add(c.options.renewInterval()); err == nil && firstRunning(rivals) != nil &&
-		time.Now().Before(deadline); {
+	deadline := time.Now().Add(c.options.renewInterval())
+	for err == nil && firstRunning(rivals) != nil && time.Now().Before(deadline) {
 		select {
 		case <-time.After(c.options.renewInterval() / 10):
 		case <-ctx.Done():
@@ -225,7 +225,8 @@ func (c *claim) disconnect() {
 		defer cancel()
 		_ = c.conn.Close(ctx) // closes the socket even if it fails
 	}
-	c.conn, c.rivalsEndedSince = nil, time.Time{}
+	c.conn = nil
+	c.rivalsEndedSince = time.Time{}
 }
 
 // release ends the claim. renew must not be called afterwards. If the server does not answer soon, the row

@@ -88,7 +88,9 @@ func (r *rate) loadIn(d time.Duration) Load {
 
 func (r *rate) decay(now time.Time) {
 	kept := math.Exp(-now.Sub(r.updatedAt).Seconds() / rateTimeConstant.Seconds())
-	r.messages, r.bytes, r.updatedAt = r.messages*kept, r.bytes*kept, now
+	r.messages *= kept
+	r.bytes *= kept
+	r.updatedAt = now
 }
 
 func (r *rate) add(now time.Time, l Load) {

@@ -46,7 +46,8 @@ func (r *Router) Withhold(now time.Duration, id string, to Peer) bool {
 		return false
 	}
 	if len(l.pending) == 0 {
-		l.pendingSince, r.announcing = now, append(r.announcing, l)
+		l.pendingSince = now
+		r.announcing = append(r.announcing, l)
 	}
 	l.pending = append(l.pending, m)
 	return true
@@ -74,7 +75,8 @@ func (r *Router) Announced(now time.Duration, by Peer, id string) (taken bool) {
 	switch w := r.wanted[id]; {
 	case w == nil && len(r.wants) < maxWanted && len(id) <= maxIDBytes:
 		w = &want{id: id, announcedAt: now, announcers: []Peer{by}}
-		r.wanted[id], r.wants = w, append(r.wants, w)
+		r.wanted[id] = w
+		r.wants = append(r.wants, w)
 	case w == nil || len(w.announcers) >= maxAnnouncers:
 		return false
 	case !slices.Contains(w.announcers, by):
@@ -126,7 +128,8 @@ func (r *Router) announce(now time.Duration, l *link, out []Control) []Control {
 		}
 		i := slices.IndexFunc(out[first:], func(c Control) bool { return c.Topic == m.Topic })
 		if i < 0 {
-			i, out = len(out)-first, append(out, Control{Kind: Have, To: l.peer, Topic: m.Topic})
+			i = len(out) - first
+			out = append(out, Control{Kind: Have, To: l.peer, Topic: m.Topic})
 		}
 		out[first+i].IDs = append(out[first+i].IDs, m.ID)
 	}
@@ -157,7 +160,8 @@ func (r *Router) ask(now time.Duration) (out []Control) {
 		}
 		if !exists {
 			i = len(out)
-			indexByPeer[p], out = i, append(out, Control{Kind: Want, To: p})
+			indexByPeer[p] = i
+			out = append(out, Control{Kind: Want, To: p})
 		}
 		out[i].IDs = append(out[i].IDs, id)
 		return true

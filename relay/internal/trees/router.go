@@ -169,7 +169,8 @@ func (r *Router) Arrived(now time.Duration, c Copy) {
 		r.noteLateCopy(now, c.From)
 	}
 	r.noteAnswer(now, c)
-	r.messages[c.ID], r.arrivals = m, append(r.arrivals, m)
+	r.messages[c.ID] = m
+	r.arrivals = append(r.arrivals, m)
 }
 
 // Accepted notes that a message is valid. It returns the label with which the message is forwarded.
@@ -183,7 +184,8 @@ func (r *Router) Accepted(now time.Duration, id string) (label Label, out []Cont
 	// link was closed may still come first, and with that link as the parent the open links would be closed too. And a
 	// copy from a backlog does not replace a parent: its link may be closed, or the link that overtook it may stay open.
 	if m.route.parent != m.From && (!m.isBacklog || m.route.parent == "") {
-		if closedAt, closed := r.closeSentAt(m.From, m.route); !closed || m.isAnswer || now-closedAt > closeGracePeriod {
+		closedAt, closed := r.closeSentAt(m.From, m.route)
+		if !closed || m.isAnswer || now-closedAt > closeGracePeriod {
 			m.route.parent = m.From
 		}
 	}
@@ -207,7 +209,8 @@ func (r *Router) useRoute(now time.Duration, key routeKey) *route {
 		if last := len(r.freeNumbers) - 1; last >= 0 {
 			rt.number, r.freeNumbers = r.freeNumbers[last], r.freeNumbers[:last]
 		}
-		r.routes[key], rt.element = rt, r.byUse.PushBack(rt)
+		r.routes[key] = rt
+		rt.element = r.byUse.PushBack(rt)
 	}
 	rt.usedAt = now
 	r.byUse.MoveToBack(rt.element)
@@ -219,7 +222,8 @@ func (r *Router) longestUnused() *route { return r.byUse.Front().Value.(*route) 
 func (r *Router) forgetRoute(rt *route) {
 	delete(r.routes, rt.key)
 	r.byUse.Remove(rt.element)
-	rt.element, r.freeNumbers = nil, append(r.freeNumbers, rt.number)
+	rt.element = nil
+	r.freeNumbers = append(r.freeNumbers, rt.number)
 	for _, l := range r.links {
 		l.closedByPeer.remove(rt)
 		delete(l.closeSentAt, rt)
@@ -276,7 +280,8 @@ func (r *Router) Asked(by Peer, id string) {
 func (r *Router) expire(now time.Duration) {
 	for len(r.arrivals) >= maxMessages || len(r.arrivals) > 0 && now-r.arrivals[0].arrivedAt > messageTTL {
 		m := r.arrivals[0]
-		r.arrivals[0], r.arrivals = nil, r.arrivals[1:]
+		r.arrivals[0] = nil
+		r.arrivals = r.arrivals[1:]
 		if r.messages[m.ID] == m { // differs if m was refused and its id was published later
 			delete(r.messages, m.ID)
 		}
