@@ -76,6 +76,25 @@ func (p Page) leavesTimeUnjudged() bool {
 	return p.Diff != nil && slices.ContainsFunc(p.Diff.Times, func(t diff.Time) bool { return t.Answer == diff.NotJudged })
 }
 
+// failsOnlyFor reports whether the comparison fails for problems of the given kinds, and not for a count that rose
+// or for any other problem.
+func (p Page) failsOnlyFor(kinds ...outcome.Problem) bool {
+	if p.Diff == nil || slices.ContainsFunc(p.Diff.Causes, func(c diff.Cause) bool { return !c.Better }) {
+		return false
+	}
+	fails := false
+	for _, problem := range p.Diff.Problems {
+		if problem.Exit != verdict.ExitFailed {
+			continue
+		}
+		if !slices.Contains(kinds, outcome.Problem(problem.Kind)) {
+			return false
+		}
+		fails = true
+	}
+	return fails
+}
+
 // newAnswer puts together what a comparison, budgets and goals say.
 func newAnswer(p Page) answer {
 	a := answer{causeAt: make(map[string]int), Work: work(&p.Run)}
@@ -210,6 +229,10 @@ func (a *answer) setHeading(p Page, isCostlier, isBetter bool) {
 	switch exit := p.ExitCode(); {
 	case exit == verdict.ExitUnusable:
 		a.Class, a.Sign, a.Word = "fail", "✕", "No verdict"
+	case p.failsOnlyFor(outcome.MissingSite):
+		a.Class, a.Sign, a.Word = "fail", "✕", "A call site is gone"
+	case p.failsOnlyFor(outcome.MissingSite, outcome.MissingRows, outcome.MissingMetric, outcome.AmbiguousName):
+		a.Class, a.Sign, a.Word = "fail", "✕", "Measurements are missing"
 	case p.Diff != nil && p.Diff.Exit == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "Worse "+than
 	case p.Gate != nil && p.Gate.ExitCode() == verdict.ExitFailed:
