@@ -19,15 +19,15 @@ import (
 // and removed after it.
 const Disk = "disk"
 
-// claimArchive returns the name of the archive that one run may use, and removes its files
-// afterwards. None of them may exist before.
+// claimArchive returns the name of the archive that one run may use, and a function that removes the
+// archive's files afterwards. It returns an error if one of these files exists already.
 func (o Options) claimArchive() (name string, clean func() error, err error) {
 	if o.Archive == Disk {
 		folder, err := os.MkdirTemp("", "msgpath-bench-*")
 		return "sqlite:" + folder + "/archive.db", func() error { return os.RemoveAll(folder) }, err
 	}
-	file, named := o.archiveFile()
-	if !named {
+	file, hasFile := o.archiveFile()
+	if !hasFile {
 		return o.Archive, func() error { return nil }, nil
 	}
 	files := []string{file, file + "-wal", file + "-shm", file + "-journal", file + ".lock", sqlite.PayloadDir(file)}
@@ -45,13 +45,13 @@ func (o Options) claimArchive() (name string, clean func() error, err error) {
 }
 
 // archiveFile returns the FILE of an archive "sqlite:FILE".
-func (o Options) archiveFile() (file string, named bool) {
+func (o Options) archiveFile() (file string, hasFile bool) {
 	file, _ = node.ArchiveFile(o.Archive) // Validate reports its error
 	return file, file != ""
 }
 
 // Discard names an archive that keeps the key of each message and forgets the message.
-// Consumers of a message ask the Envelope for the same as with any archive; only the
+// The consumers of a message request the same work from its Envelope as with any other archive; only the
 // database is missing.
 const Discard = "discard"
 
@@ -69,15 +69,15 @@ func openDiscard(context.Context) (archive.Backend, error) {
 func (d *discard) Insert(_ context.Context, rows []archive.Row) ([]bool, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	fresh := make([]bool, len(rows))
+	isNew := make([]bool, len(rows))
 	for i := range rows {
 		_, known := d.keys[rows[i].Key.Hash]
-		fresh[i], d.keys[rows[i].Key.Hash] = !known, rows[i].Key
+		isNew[i], d.keys[rows[i].Key.Hash] = !known, rows[i].Key
 	}
-	return fresh, nil
+	return isNew, nil
 }
 
-// Select knows keys alone: it finds nothing with data and looks at no topic.
+// Select returns rows that have only a key. It finds nothing if s asks for data, and ignores the topics in s.
 func (d *discard) Select(_ context.Context, s archive.Selection) (found []archive.Row, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -26,22 +26,22 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// byHand is a relay as people would write it instead of this project: go-libp2p-pubsub
+// byHand is the reference relay: what people would write instead of using this project. It is go-libp2p-pubsub
 // with the read loop of its chat example, a validator, a log line, and SQLite with the
-// settings that most introductions end with. It counts nothing.
+// settings that most tutorials recommend. It has no counters.
 //
-// Where habits differ, it has the cheaper one: the insert is prepared, one hash names the
-// message in log and database, and a node does not decode what it sent itself. It differs
-// from the library's defaults in three points. A relay of RFC 11/WAKU2-RELAY signs nothing,
-// so that an id has to be given. The queues for peers and for the read loop hold 1024
-// messages, since the defaults of 32 lose some without a word.
+// Where common practice varies, byHand takes the cheaper choice: the insert is prepared, one hash identifies the
+// message in both log and database, and a node does not decode what it sent itself. It differs from the
+// library's defaults in three ways. It signs nothing, as RFC 11/WAKU2-RELAY demands, and therefore needs a message
+// id function of its own. Its queues for peers, validation and the read loop hold at least 1024 messages,
+// since the defaults of 32 drop some silently.
 type byHand struct {
 	gossipPair
-	options NodeOptions
-	sent    map[[sha256.Size]byte]bool // hashes of the encoded messages
-	db      *sql.DB
-	insert  *sql.Stmt
-	failed  atomic.Pointer[error] // the first
+	options  NodeOptions
+	sent     map[[sha256.Size]byte]bool // hashes of the encoded messages
+	db       *sql.DB
+	insert   *sql.Stmt
+	firstErr atomic.Pointer[error] // first error from handle
 }
 
 func newByHand(o NodeOptions) Target { return &byHand{options: o} }
@@ -77,7 +77,7 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 	if t.db, err = sql.Open("sqlite", source); err != nil {
 		return fmt.Errorf("bench: open database of the reference relay: %w", err)
 	}
-	t.db.SetMaxOpenConns(1) // SQLite has one writer, and a database in memory one connection
+	t.db.SetMaxOpenConns(1) // SQLite allows one writer, and an in-memory database belongs to one connection
 	if _, err = t.db.ExecContext(ctx, `CREATE TABLE messages (
 		id BLOB PRIMARY KEY, topic TEXT NOT NULL, content_topic TEXT NOT NULL,
 		version INTEGER, timestamp INTEGER, meta BLOB, payload BLOB NOT NULL)`); err == nil {
@@ -97,7 +97,7 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 			return []pubsub.Option{
 				pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign), pubsub.WithNoAuthor(),
 				pubsub.WithPeerOutboundQueueSize(pairQueue),
-				pubsub.WithValidateQueueSize(relay.DefaultSubscription), // the largest window
+				pubsub.WithValidateQueueSize(relay.DefaultSubscription), // the largest valid Options.Window
 				pubsub.WithMessageIdFn(func(m *pubsubpb.Message) string {
 					sum := sha256.Sum256(m.GetData())
 					return string(sum[:])
@@ -112,7 +112,7 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 		Subscription: relay.DefaultSubscription,
 	}, func(ctx context.Context, received *pubsub.Message) {
 		if err := t.handle(ctx, received); err != nil {
-			t.failed.CompareAndSwap(nil, &err)
+			t.firstErr.CompareAndSwap(nil, &err)
 		}
 	})
 }
@@ -151,13 +151,13 @@ func (t *byHand) Publish(ctx context.Context, i int) error {
 
 func (t *byHand) Losses() []string {
 	lines := t.gossipPair.Losses()
-	if err := t.failed.Load(); err != nil {
+	if err := t.firstErr.Load(); err != nil {
 		lines = append(lines, "node B: "+(*err).Error())
 	}
 	return lines
 }
 
-// Verify checks that the database has each message once and whole, under the hash of the
+// Verify checks that the database has each message once and unaltered, under the hash of the
 // bytes that were sent.
 //
 //msgpath:uncounted verifies, after the run

@@ -6,41 +6,43 @@ import (
 	"time"
 )
 
-// commits gives each delivery of a node the time of its commit. The archive and the application
-// get the messages in the same order.
+// commits matches a node's deliveries with its archive's transactions, to set Delivery.Committed. It relies on
+// the archive and the application getting the messages in the same order.
 type commits struct {
-	report func(Delivery)
-	late   bool // the archive commits after the application, and a delivery is reported only then
+	report                func(Delivery) // called for each delivery, once Committed is known
+	commitFollowsDelivery bool           // the application gets a message first, so its report waits for the commit
 
 	mu         sync.Mutex
 	batches    []commit   // committed and not yet delivered
 	deliveries []Delivery // delivered and not yet committed
 }
 
+// A commit is one transaction of the archive.
 type commit struct {
-	messages int
+	messages int // not yet matched with a delivery
 	at       time.Time
 }
 
-func (c *commits) committed(messages int, at time.Time) {
+func (c *commits) onCommit(messages int, at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.batches = append(c.batches, commit{messages, at})
-	c.pair()
+	c.reportCommitted()
 }
 
-func (c *commits) delivered(d Delivery) {
+func (c *commits) onDelivery(d Delivery) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.batches) == 0 && !c.late { // the archive does not store it
+	if len(c.batches) == 0 && !c.commitFollowsDelivery { // no commit came first: the archive does not store the message
 		c.report(d)
 		return
 	}
 	c.deliveries = append(c.deliveries, d)
-	c.pair()
+	c.reportCommitted()
 }
 
-func (c *commits) pair() {
+// reportCommitted reports the waiting deliveries whose commit is known, oldest first. The caller holds c.mu.
+func (c *commits) reportCommitted() {
 	for len(c.batches) > 0 && len(c.deliveries) > 0 {
 		d, first := c.deliveries[0], &c.batches[0]
 		d.Committed, c.deliveries = first.at, slices.Delete(c.deliveries, 0, 1)

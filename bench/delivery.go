@@ -18,7 +18,7 @@ import (
 // PostgreSQL server. Each scenario gets a new database, which is removed afterwards.
 const (
 	PostgresDisk   = runner.PostgresDisk   // a private server, on disk and with fsync
-	PostgresMemory = runner.PostgresMemory // the same on tmpfs
+	PostgresMemory = runner.PostgresMemory // a private server on tmpfs
 )
 
 // Defaults of [BaselineOptions].
@@ -30,10 +30,10 @@ const (
 // BaselineOptions configure the inbox's throughput benchmark.
 type BaselineOptions struct {
 	Database   string    // [Disk], sqlite:FILE, [PostgresDisk], [PostgresMemory] or the URL of a server
-	Runs       int       // of all scenarios
+	Runs       int       // how often all scenarios are run
 	Iterations int       // messages accepted in a scenario
-	Retained   []int     // receipts loaded beforehand, for two scenarios each
-	Progress   io.Writer // nil: none
+	Retained   []int     // numbers of completed messages to preload; each adds two scenarios
+	Progress   io.Writer // nil: progress is not shown
 }
 
 // Validate reports everything wrong with o.
@@ -72,10 +72,10 @@ const (
 // SustainedOptions configure the inbox's overload and retention benchmark.
 type SustainedOptions struct {
 	Database        string    // as in [BaselineOptions]
-	Seconds         int       // of the schedule; each burst takes a quarter of it
+	Seconds         int       // length of the load schedule; each burst lasts a quarter as long
 	RecoverySeconds int       // time limit for draining the backlog
 	Retained        int       // completed messages loaded beforehand
-	Progress        io.Writer // nil: none
+	Progress        io.Writer // nil: progress is not shown
 }
 
 // Validate reports everything wrong with o.
@@ -92,8 +92,8 @@ func (o SustainedOptions) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Run accepts and handles messages concurrently: first by the published schedule, then in bursts
-// that exceed the rate at which messages are handled.
+// Run accepts and handles messages concurrently: first at the rates of the published results (see
+// docs/benchmarks/sustained.md), then in bursts that exceed the rate at which messages are handled.
 func (o SustainedOptions) Run(ctx context.Context) (inbox.Sustained, error) {
 	if err := o.Validate(); err != nil {
 		return inbox.Sustained{}, err
@@ -101,14 +101,14 @@ func (o SustainedOptions) Run(ctx context.Context) (inbox.Sustained, error) {
 	return runner.Sustained{Harness: inboxHarness(o.Database, o.Progress), Seconds: o.Seconds, RecoverySeconds: o.RecoverySeconds, Retained: o.Retained}.Run(ctx)
 }
 
-func validateDatabase(place string) error {
-	file, isFile := strings.CutPrefix(place, "sqlite:")
+func validateDatabase(name string) error {
+	file, isFile := strings.CutPrefix(name, "sqlite:")
 	switch {
-	case place == Disk, place == PostgresDisk, place == PostgresMemory, isFile && file != "" && file[0] != ':',
-		strings.HasPrefix(place, "postgres://"), strings.HasPrefix(place, "postgresql://"):
+	case name == Disk, name == PostgresDisk, name == PostgresMemory, isFile && file != "" && file[0] != ':',
+		strings.HasPrefix(name, "postgres://"), strings.HasPrefix(name, "postgresql://"):
 		return nil
 	}
-	return fmt.Errorf("bench: --database must be %s, sqlite:FILE, %s, %s or postgres://USER@HOST/DATABASE, got %q", Disk, PostgresDisk, PostgresMemory, place)
+	return fmt.Errorf("bench: --database must be %s, sqlite:FILE, %s, %s or postgres://USER@HOST/DATABASE, got %q", Disk, PostgresDisk, PostgresMemory, name)
 }
 
 func inboxHarness(database string, progress io.Writer) runner.Harness {

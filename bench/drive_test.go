@@ -85,15 +85,16 @@ func TestDriveDeliversEverythingWithinTheWindow(t *testing.T) {
 		s.takes = func(int) time.Duration { return time.Millisecond }
 		d := newDriver(s, 20, 4)
 		var told []int
-		d.delivered = func(n int) { told = append(told, n) }
+		d.onDelivery = func(n int) { told = append(told, n) }
 		if err := d.drive(t.Context(), 0, 20); err != nil {
 			t.Fatal(err)
 		}
 		if len(told) != 20 || told[19] != 20 || s.most > 4 {
 			t.Errorf("deliveries %v, %d in flight, window 4", told, s.most)
 		}
-		if d.toApp.Count() != 20 || d.toCommit.Count() != 20 || d.toApp.At(50) < 3*time.Millisecond {
-			t.Errorf("%d and %d times, want 20; median %v, want 4 ms", d.toApp.Count(), d.toCommit.Count(), d.toApp.At(50))
+		if d.sentToApp.Count() != 20 || d.sentToCommit.Count() != 20 || d.sentToApp.At(50) < 3*time.Millisecond {
+			t.Errorf("%d and %d times, want 20; median %v, want 4 ms",
+				d.sentToApp.Count(), d.sentToCommit.Count(), d.sentToApp.At(50))
 		}
 	})
 }
@@ -152,16 +153,16 @@ func TestStallShows(t *testing.T) {
 				t.Fatal(err)
 			}
 			if rate == 0 {
-				if d.toApp.At(99) > 10*time.Millisecond || len(d.distributions(verdict.Series{})) > 0 {
-					t.Errorf("closed loop: p99 %v: this test shows nothing", d.toApp.At(99))
+				if d.sentToApp.At(99) > 10*time.Millisecond || len(d.distributions(verdict.Series{})) > 0 {
+					t.Errorf("closed loop: p99 %v: this test shows nothing", d.sentToApp.At(99))
 				}
 				return
 			}
-			if d.dueApp.At(99) < 500*time.Millisecond || d.dueApp.At(100) < time.Second || d.dueCommit.At(99) < d.dueApp.At(99) || len(d.distributions(verdict.Series{})) != 4 {
-				t.Errorf("open loop: p99 %v: a stall of 1 s does not show", d.dueApp.At(99))
+			if d.dueToApp.At(99) < 500*time.Millisecond || d.dueToApp.At(100) < time.Second || d.dueToCommit.At(99) < d.dueToApp.At(99) || len(d.distributions(verdict.Series{})) != 4 {
+				t.Errorf("open loop: p99 %v: a stall of 1 s does not show", d.dueToApp.At(99))
 			}
-			if d.late != 0 {
-				t.Errorf("%d messages were sent late, and publishing never blocks", d.late)
+			if d.numLate != 0 {
+				t.Errorf("%d messages were sent late, and publishing never blocks", d.numLate)
 			}
 		})
 	}
@@ -178,12 +179,12 @@ func TestBlockedPublishShows(t *testing.T) {
 		if err := d.drive(t.Context(), 0, messages); err != nil {
 			t.Fatal(err)
 		}
-		if d.dueApp.At(99) < 500*time.Millisecond || d.toApp.At(99) >= 500*time.Millisecond {
-			t.Errorf("p99 from the intended time %v, from the send %v", d.dueApp.At(99), d.toApp.At(99))
+		if d.dueToApp.At(99) < 500*time.Millisecond || d.sentToApp.At(99) >= 500*time.Millisecond {
+			t.Errorf("p99 from the intended time %v, from the send %v", d.dueToApp.At(99), d.sentToApp.At(99))
 		}
 		// Of the messages due within the stall, the last is an interval late at most.
-		if d.late < 990 || d.late > 999 {
-			t.Errorf("%d messages were late, want those of one second but the last", d.late)
+		if d.numLate < 990 || d.numLate > 999 {
+			t.Errorf("%d messages were late, want those of one second but the last", d.numLate)
 		}
 	})
 }
@@ -196,8 +197,8 @@ func TestOpenLoopWaitsForWhatIsNotDue(t *testing.T) {
 		if err := d.drive(t.Context(), 0, 3); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(start); took != 200*time.Second || d.dueApp.At(100) != 0 {
-			t.Errorf("took %v, latency %v", took, d.dueApp.At(100))
+		if took := time.Since(start); took != 200*time.Second || d.dueToApp.At(100) != 0 {
+			t.Errorf("took %v, latency %v", took, d.dueToApp.At(100))
 		}
 	})
 }

@@ -10,10 +10,10 @@ import (
 
 // Parts of the estimate of a run's memory, in bytes.
 const (
-	processBytes = 96 << 20 // the program, its nodes and the garbage that the ballast allows
+	processBytes = 96 << 20 // the program, its nodes, and the garbage that piles up thanks to ballastBytes
 	nodeBytes    = 2 << 20  // per node of a mesh: its host, connections and queues
 	keyBytes     = 400      // per message: its key in the archive, the sync set and the verification
-	cacheBytes   = 2 << 30  // per node: what loopback carries while gossipsub caches a message, 5 s
+	cacheBytes   = 2 << 30  // per node: what loopback can carry in the 5 s for which gossipsub caches a message
 )
 
 // payloadTotal returns the payload bytes of a run, with its warm-up. It extrapolates, so that
@@ -23,8 +23,8 @@ func (a Arm) payloadTotal(o Options) float64 {
 	return float64(payloadBytes(o.payloads(sample))) / float64(sample) * (float64(o.Messages) + float64(a.warmup(o)))
 }
 
-// retained estimates the bytes that the nodes hold at the end of a run.
-func (a Arm) retained(o Options) float64 {
+// retainedBytes estimates the bytes that the nodes hold at the end of a run.
+func (a Arm) retainedBytes(o Options) float64 {
 	payloads, bytes := a.payloadTotal(o), keyBytes*(float64(o.Messages)+float64(a.warmup(o)))
 	if o.Archive == DefaultArchive || o.Archive == "memory" {
 		bytes += payloads
@@ -41,11 +41,11 @@ func (a Arm) retained(o Options) float64 {
 // footprint estimates the peak memory of a process that runs the arm. The garbage collector
 // lets the heap grow to twice what is live.
 func (a Arm) footprint(o Options) float64 {
-	live := a.retained(o)
+	live := a.retainedBytes(o)
 	if o.unsliced() {
 		live += a.payloadTotal(o)
 		if a.Scenario == Micro {
-			live += a.payloadTotal(o) // encoded
+			live += a.payloadTotal(o) // micro also holds each message encoded
 		}
 	}
 	if o.Corpus != nil {
@@ -54,8 +54,8 @@ func (a Arm) footprint(o Options) float64 {
 	return processBytes + 2*live
 }
 
-// fits refuses a run that would exhaust memory.
-func (a Arm) fits(o Options, available float64) error {
+// checkMemory returns an error if a run of the arm needs more than the available bytes.
+func (a Arm) checkMemory(o Options, available float64) error {
 	if need := a.footprint(o); need > available {
 		return fmt.Errorf("bench: %d messages of %s need about %.1f GB of memory, and %.1f GB are available: use fewer --messages or a smaller --profile",
 			o.Messages, a.Name(), need/1e9, available/1e9)
@@ -63,16 +63,16 @@ func (a Arm) fits(o Options, available float64) error {
 	return nil
 }
 
-// archivePages returns how many pages of an archive in memory have messages with such
-// payloads. Large payloads lie beside the pages.
+// archivePages estimates how many SQLite pages an in-memory archive needs for messages with the given
+// payload sizes. Payloads of sqlite.InlineBytes or more are stored outside the pages.
 func archivePages(payloads iter.Seq2[int, int]) int {
-	const fixed, row = 256, 1024 // pages, and bytes of a row beside its payload
+	const fixedPages, rowOverheadBytes = 256, 1024
 	bytes := 0
 	for size, messages := range payloads {
-		bytes += row * messages
+		bytes += rowOverheadBytes * messages
 		if size < sqlite.InlineBytes {
 			bytes += messages * size * 3 / 2
 		}
 	}
-	return bytes/sqlitepage.MemoryBytes + fixed
+	return bytes/sqlitepage.MemoryBytes + fixedPages
 }

@@ -8,42 +8,43 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// A hang stops the last nodes of a mesh for the measured messages, after they have taken part in the warm-up. Their
-// validators block, so they stay connected and neither forward nor announce. They catch up at the end.
+// A hang simulates hung nodes: the last nodes of a mesh take part in the warm-up, and stop for the measured messages.
+// Their validators block, so they stay connected but neither forward nor announce. They catch up after release.
 type hang struct {
-	first    int // node
-	measured int // messages, which have the numbers below
+	firstNode        int // the nodes from this index on hang
+	measuredMessages int // messages with a lower number are measured; the others are the warm-up
 
-	gate sync.RWMutex
-	shut bool
-	owed atomic.Int64 // deliveries
+	gate       sync.RWMutex // validate blocks while gate is write-locked
+	gateLocked bool
+	pending    atomic.Int64 // deliveries that the hung nodes have yet to make
 }
 
-// strikes reports whether a node gets a message only at the end. A nil hang strikes none.
-func (h *hang) strikes(node, number int) bool {
-	return h != nil && node >= h.first && number < h.measured
+// delays reports whether node gets the message with this number only after release. A nil hang delays nothing.
+func (h *hang) delays(node, number int) bool {
+	return h != nil && node >= h.firstNode && number < h.measuredMessages
 }
 
+// validate is the hung nodes' validator. It accepts every message, once the gate is unlocked.
 func (h *hang) validate(context.Context, *message.Envelope) error {
 	h.gate.RLock()
 	defer h.gate.RUnlock()
 	return nil
 }
 
-// owe notes a delivery that must wait.
-func (h *hang) owe() {
-	if h.owed.Add(1); !h.shut {
+// addPending counts a delivery that must wait for release, and locks the gate if it is not locked yet.
+func (h *hang) addPending() {
+	if h.pending.Add(1); !h.gateLocked {
 		h.gate.Lock()
-		h.shut = true
+		h.gateLocked = true
 	}
 }
 
-// release lets the nodes go on.
+// release unblocks the hung nodes.
 func (h *hang) release() {
-	if h != nil && h.shut {
+	if h != nil && h.gateLocked {
 		h.gate.Unlock()
-		h.shut = false
+		h.gateLocked = false
 	}
 }
 
-func (h *hang) over() bool { return h == nil || h.owed.Load() == 0 }
+func (h *hang) hasCaughtUp() bool { return h == nil || h.pending.Load() == 0 }

@@ -8,14 +8,14 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// hashAlone hashes each message and does nothing else with it. No path of micro can be
+// hashAlone is a target that hashes each message and does nothing else with it. No path of micro can be
 // faster.
 type hashAlone struct {
-	*gathering
+	*deliveryTracker
 	options NodeOptions
 
-	// newBuffers has each message hashed in a new buffer, in which a node of micro gets it too. The cache
-	// misses and garbage collections that this causes are the benchmark's cost, and not the node's.
+	// newBuffers makes the target hash each message in a newly allocated buffer, which is how a node of micro gets
+	// it. The cache misses and garbage collections that this causes are the benchmark's cost, and not the node's.
 	newBuffers bool
 
 	batch *batch
@@ -28,7 +28,7 @@ func (h *hashAlone) Start(ctx context.Context, messages []*pb.WakuMessage) error
 }
 
 func (h *hashAlone) open(_ context.Context, messages int, _ []string) error {
-	h.gathering = newGathering(messages, 0)
+	h.deliveryTracker = newDeliveryTracker(messages, 0)
 	return nil
 }
 
@@ -48,7 +48,7 @@ func (h *hashAlone) load(b *batch) error {
 	return nil
 }
 
-// inNewBuffer returns a copy of m whose payload lies in its encoded bytes.
+// inNewBuffer encodes m into a new buffer and returns a copy of m whose payload aliases that buffer.
 //
 //msgpath:uncounted outside the measurement
 func inNewBuffer(m *pb.WakuMessage) (*pb.WakuMessage, error) {
@@ -61,7 +61,7 @@ func inNewBuffer(m *pb.WakuMessage) (*pb.WakuMessage, error) {
 
 func (h *hashAlone) Publish(_ context.Context, i int) error {
 	_ = h.options.Hash.Sum(PubsubTopic, h.batch.message(i)) //msgpath:uncounted of a target that has no node
-	return h.arrive(0, Delivery{Index: i, At: time.Now()})
+	return h.checkAndRecordArrival(0, Delivery{Index: i, At: time.Now()})
 }
 
 func (*hashAlone) keepsMessages() bool                      { return false }

@@ -18,12 +18,12 @@ const (
 	latencyDigits = 3
 )
 
-// latencies is the distribution of a time per message, from 0 to 1 h in whole nanoseconds.
-// A percentile is exact below 2048 ns and at most 0.1 % too high above, which is the width
-// of a bucket. A negative time is kept as 0 and a longer one as 1 h.
+// latencies is a histogram of durations, one per message, from 0 to 1 h in whole nanoseconds. A percentile is
+// exact below 2048 ns. Above that it is at most 0.1 % too high, which is the width of a bucket. A negative
+// duration is recorded as 0, and one over 1 h as 1 h.
 //
-// One goroutine records; percentiles are read when it has ended. The memory, about 270 kB,
-// is allocated by newLatencies.
+// One goroutine records, and percentiles are read after it has ended. newLatencies allocates all the
+// memory, about 270 kB.
 type latencies struct{ histogram *hdrhistogram.Histogram }
 
 // newLatencies returns an empty distribution.
@@ -54,28 +54,28 @@ const ticksPerHalf = 5
 // HdrHistogram (hdrhistogram.org) read.
 func (l *latencies) text() []byte {
 	var b bytes.Buffer
-	_, _ = l.histogram.PercentilesPrint(&b, ticksPerHalf, float64(time.Millisecond)) // a buffer takes everything
+	_, _ = l.histogram.PercentilesPrint(&b, ticksPerHalf, float64(time.Millisecond)) // writes to a Buffer cannot fail
 	return b.Bytes()
 }
 
 // HistogramSuffix is how names of histogram files end.
 const HistogramSuffix = ".hgrm"
 
-// distribution is one latency of an open loop: "commit from sent" of macro zerocopy is in
-// the file "macro-zerocopy-sent-commit.hgrm".
+// A distribution holds one latency metric of an open loop. fileSuffix names its histogram file: the metric
+// "commit from sent" of macro zerocopy has the suffix "sent-commit" and the file "macro-zerocopy-sent-commit.hgrm".
 type distribution struct {
-	of           verdict.Series
-	metric, file string
-	times        *latencies
+	series             verdict.Series
+	metric, fileSuffix string
+	times              *latencies
 }
 
-// distributions returns the latencies that d measured of an open loop.
-func (d *driver) distributions(of verdict.Series) (all []distribution) {
+// distributions returns the latencies that d has measured, or nil if d is a closed loop.
+func (d *driver) distributions(series verdict.Series) (all []distribution) {
 	for _, one := range []distribution{
-		{of, verdict.IntendedTime, "intended", d.dueApp},
-		{of, verdict.IntendedCommit, "intended-commit", d.dueCommit},
-		{of, verdict.SentTime, "sent", d.toApp},
-		{of, verdict.SentCommit, "sent-commit", d.toCommit},
+		{series, verdict.IntendedTime, "intended", d.dueToApp},
+		{series, verdict.IntendedCommit, "intended-commit", d.dueToCommit},
+		{series, verdict.SentTime, "sent", d.sentToApp},
+		{series, verdict.SentCommit, "sent-commit", d.sentToCommit},
 	} {
 		if d.rate > 0 && one.times.Count() > 0 {
 			all = append(all, one)
@@ -84,42 +84,44 @@ func (d *driver) distributions(of verdict.Series) (all []distribution) {
 	return all
 }
 
-// mergeRun adds the latencies of a usable run to the latencies of its series. Only the text
+// mergeRun adds the latencies of a valid run to the latencies of its series. Only the text
 // of the run's histograms is kept, so that later runs do not have more live heap than earlier
 // ones.
 func (s *session) mergeRun(run int) {
-	for _, one := range s.latest {
-		i := slices.IndexFunc(s.merged, func(m distribution) bool { return m.of == one.of && m.metric == one.metric })
+	for _, one := range s.runLatencies {
+		i := slices.IndexFunc(s.seriesLatencies, func(m distribution) bool {
+			return m.series == one.series && m.metric == one.metric
+		})
 		if i < 0 {
-			i = len(s.merged)
-			s.merged = append(s.merged, distribution{one.of, one.metric, one.file, newLatencies()})
+			i = len(s.seriesLatencies)
+			s.seriesLatencies = append(s.seriesLatencies, distribution{one.series, one.metric, one.fileSuffix, newLatencies()})
 		}
-		s.merged[i].times.histogram.Merge(one.times.histogram)
-		one.file += fmt.Sprintf("-run%d", run)
-		s.print(one)
+		s.seriesLatencies[i].times.histogram.Merge(one.times.histogram)
+		one.fileSuffix += fmt.Sprintf("-run%d", run)
+		s.addHistogram(one)
 	}
 }
 
-// print adds a latency to the histograms, if they are wanted.
-func (s *session) print(one distribution) {
+// addHistogram adds the text of a distribution to Options.Histograms, unless that is nil.
+func (s *session) addHistogram(one distribution) {
 	if s.options.Histograms != nil {
-		s.options.Histograms[one.of.Scenario+"-"+url.PathEscape(one.of.Path)+"-"+one.file+HistogramSuffix] = one.times.text()
+		s.options.Histograms[one.series.Scenario+"-"+url.PathEscape(one.series.Path)+"-"+one.fileSuffix+HistogramSuffix] = one.times.text()
 	}
 }
 
-// recordMerged puts the latencies of all runs of each series into the record, as the
-// steps of their percentiles.
+// recordMerged adds the merged latencies of each series to the record, with one sample per percentile
+// step, and to Options.Histograms.
 func (s *session) recordMerged() {
-	for _, one := range s.merged {
+	for _, one := range s.seriesLatencies {
 		for _, step := range one.times.histogram.CumulativeDistributionWithTicks(ticksPerHalf) {
 			value := time.Duration(min(step.ValueAt, one.times.histogram.Max()))
-			s.record.Samples = append(s.record.Samples, verdict.Sample{Series: one.of, Metric: one.metric, At: step.Quantile, Value: value.Seconds()})
+			s.record.Samples = append(s.record.Samples, verdict.Sample{Series: one.series, Metric: one.metric, At: step.Quantile, Value: value.Seconds()})
 		}
-		s.print(one)
+		s.addHistogram(one)
 	}
 }
 
-// percentiles returns samples of a latency, none if nothing was recorded.
+// percentiles returns one sample of l for each percentile in at, or nil if l is empty.
 func percentiles(metric string, l *latencies, at ...float64) (samples []verdict.Sample) {
 	for _, percentile := range at {
 		if l.Count() > 0 {

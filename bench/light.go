@@ -25,37 +25,37 @@ import (
 	"github.com/msgpath/msgpath/node"
 )
 
-// MaxLightPeers is the most light peers of a run.
+// MaxLightPeers is the maximum number of light peers in a run.
 const MaxLightPeers = 100
 
-// light is a light peer: a host of its own that is subscribed at the receiver. It counts
-// nothing, and is the same on every path.
-type light struct {
-	host    host.Host
-	client  *filter.Client
-	stop    func() error // may be called again
-	pushed  atomic.Int64
-	strange atomic.Pointer[error] // why the first message that was not published is none of the run's
+// A lightPeer is a filter client with a host of its own, subscribed at the receiver. It has no
+// counters, and is the same on every path.
+type lightPeer struct {
+	host     host.Host
+	client   *filter.Client
+	stop     func() error // may be called more than once
+	pushed   atomic.Int64
+	firstErr atomic.Pointer[error] // first error from reading or checking a push
 }
 
-// startLight starts a light peer, subscribed to each content topic. place is its number in
-// the target's gathering.
-func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err error) {
+// startLight starts a light peer and subscribes it to each content topic. trackerIndex is the peer's node
+// index in the target's deliveryTracker.
+func (t *nodesTarget) startLight(ctx context.Context, trackerIndex int) (l *lightPeer, err error) {
 	base := t.options.node(nil)
 	base.Listen = nil
-	l = new(light)
+	l = new(lightPeer)
 	if l.host, err = libp2p.New(node.HostOptions(base)...); err != nil {
 		return nil, fmt.Errorf("bench: start light client: %w", err)
 	}
 	format := message.Format{Decoder: message.Aliasing, Limits: base.Relay.Limits}
 	handle := func(_ peer.ID, env *message.Envelope) {
-		number, err := t.batch.Load().unaltered(env)
+		number, err := t.batch.Load().identifyUnaltered(env)
 		if err != nil {
 			l.fail(err)
 			return
 		}
 		l.pushed.Add(1)
-		t.note(place, Delivery{Index: number, At: time.Now()})
+		t.recordArrival(trackerIndex, Delivery{Index: number, At: time.Now()})
 	}
 	l.client, err = filter.NewClient(l.host, filter.ClientOptions{Format: format, Handle: handle})
 	if err != nil {
@@ -77,11 +77,11 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 		})
 	}
 
-	at := t.receiver.AddrInfo()
-	err = l.host.Connect(ctx, at)
-	for some := range slices.Chunk(t.contentTopics, filter.MaxContentTopics) {
+	server := t.receiver.AddrInfo()
+	err = l.host.Connect(ctx, server)
+	for topics := range slices.Chunk(t.contentTopics, filter.MaxContentTopics) {
 		if err == nil {
-			err = l.client.Subscribe(ctx, at.ID, PubsubTopic, some...)
+			err = l.client.Subscribe(ctx, server.ID, PubsubTopic, topics...)
 		}
 	}
 	if err != nil {
@@ -90,19 +90,19 @@ func (t *nodesTarget) startLight(ctx context.Context, place int) (l *light, err 
 	return l, nil
 }
 
-func (l *light) fail(err error) { l.strange.CompareAndSwap(nil, &err) }
+func (l *lightPeer) fail(err error) { l.firstErr.CompareAndSwap(nil, &err) }
 
 // readInPlace reads pushes into one buffer until the stream ends. A real client cannot do so,
 // because its application keeps the messages.
 func readInPlace(s io.Reader, handle func(topic string, data []byte)) error {
-	const fieldMessage, fieldTopic, largest = 1, 2, 2 * message.DefaultMaxSize
+	const fieldMessage, fieldTopic, maxPushBytes = 1, 2, 2 * message.DefaultMaxSize
 	var frame []byte
 	for r := bufio.NewReader(s); ; {
 		size, err := binary.ReadUvarint(r)
 		if err != nil {
-			return nil // whether a message is missing shows in the count
+			return nil // lightPeer.verify notices a missing message by the count
 		}
-		if size > largest {
+		if size > maxPushBytes {
 			return fmt.Errorf("bench: a push has %d bytes", size)
 		}
 		frame = slices.Grow(frame[:0], int(size))[:size]
@@ -124,10 +124,10 @@ func readInPlace(s io.Reader, handle func(topic string, data []byte)) error {
 	}
 }
 
-// unaltered returns the number of a message, and an error where anything that the message
-// hash covers differs from what was published. A comparison takes less time than a hash,
-// which would be charged to what is measured.
-func (b *batch) unaltered(env *message.Envelope) (int, error) {
+// identifyUnaltered returns the number of a message, or an error if any field that the message hash covers
+// differs from what was published. It compares the fields because its own time is measured too, and a
+// comparison is faster than a hash.
+func (b *batch) identifyUnaltered(env *message.Envelope) (int, error) {
 	number, err := b.identify(env)
 	if err != nil {
 		return 0, err
@@ -144,9 +144,9 @@ func (b *batch) unaltered(env *message.Envelope) (int, error) {
 	return number, nil
 }
 
-// verify checks that the peer was pushed n messages, each one of those published.
-func (l *light) verify(n int) error {
-	if err := l.strange.Load(); err != nil {
+// verify checks that the peer received exactly n pushes, each with a published message.
+func (l *lightPeer) verify(n int) error {
+	if err := l.firstErr.Load(); err != nil {
 		return fmt.Errorf("%w", *err)
 	}
 	stats := l.client.Stats()

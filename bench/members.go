@@ -16,7 +16,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// nodeMember is this project's node in a mesh. It has the consumers of macro's receiver.
+// nodeMember is this project's node in a mesh. Like macro's receiver, it archives, syncs and delivers.
 type nodeMember struct {
 	*running
 	mesh    *meshTarget
@@ -26,9 +26,9 @@ type nodeMember struct {
 
 func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error) {
 	m := &nodeMember{mesh: t}
-	m.commits.report = func(d Delivery) { t.note(i, d) }
+	m.commits.report = func(d Delivery) { t.recordArrival(i, d) }
 	o := t.options.archiving(t.options.node([]string{lobbyTopic}), &m.commits)
-	if t.hang.strikes(i, 0) {
+	if t.hang.delays(i, 0) {
 		o.Relay.Validators = []relay.Validator{t.hang.validate}
 	}
 	m.running, err = startNode(ctx, memberName(i), verdict.RoleAll, o, t.options.Extra, func(_ context.Context, env *message.Envelope) error {
@@ -39,13 +39,13 @@ func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error)
 		if m.shared == nil {
 			m.shared = env
 		}
-		m.commits.delivered(Delivery{Index: number, At: time.Now()})
+		m.commits.onDelivery(Delivery{Index: number, At: time.Now()})
 		return nil
 	})
 	return m, err
 }
 
-func (m *nodeMember) inLobby() []peer.ID { return m.Relay().Peers(lobbyTopic) }
+func (m *nodeMember) lobbyPeers() []peer.ID { return m.Relay().Peers(lobbyTopic) }
 
 func (m *nodeMember) join() error {
 	return errors.Join(m.Relay().Join(PubsubTopic), m.Relay().Leave(lobbyTopic))
@@ -57,7 +57,7 @@ func (m *nodeMember) publish(ctx context.Context, msg *pb.WakuMessage) error {
 }
 
 func (m *nodeMember) traffic() traffic {
-	m.Relay().Peers(PubsubTopic)
+	m.Relay().Peers(PubsubTopic) // waits for gossipsub's event loop
 	for _, s := range m.Relay().Stats() {
 		if s.Topic == PubsubTopic {
 			return traffic{grafted: s.Mesh, sent: int(s.Sent), received: int(s.Received), duplicates: int(s.Duplicates)}
@@ -66,7 +66,7 @@ func (m *nodeMember) traffic() traffic {
 	return traffic{}
 }
 
-func (m *nodeMember) settled(ctx context.Context) (Account, error) {
+func (m *nodeMember) awaitAccount(ctx context.Context) (Account, error) {
 	err := m.waitForStages(ctx)
 	return m.account(), err
 }
@@ -93,7 +93,7 @@ type rawMember struct {
 func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
 	o := t.options.bare()
 	o.Scores = t.mixed
-	if t.hang.strikes(i, 0) {
+	if t.hang.delays(i, 0) {
 		o.Validator = func(ctx context.Context, _ peer.ID, _ *pubsub.Message) bool { return t.hang.validate(ctx, nil) == nil }
 	}
 	n, err := bare.New(ctx, memberName(i), verdict.RoleAll, o)
@@ -102,7 +102,7 @@ func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
 	}
 	m := &rawMember{Node: n, ids: &t.ids, deliver: func(_ context.Context, msg *pubsub.Message) {
 		if number, ok := t.ids.number(msg.ID); ok {
-			t.note(i, Delivery{Index: number, At: time.Now()})
+			t.recordArrival(i, Delivery{Index: number, At: time.Now()})
 		}
 	}}
 	lobby, err := n.Router.Join(lobbyTopic)
@@ -115,7 +115,7 @@ func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
 	return m, nil
 }
 
-func (m *rawMember) inLobby() []peer.ID { return m.Router.ListPeers(lobbyTopic) }
+func (m *rawMember) lobbyPeers() []peer.ID { return m.Router.ListPeers(lobbyTopic) }
 
 func (m *rawMember) join() error {
 	defer m.lobby.Cancel()
@@ -127,13 +127,15 @@ func (m *rawMember) publish(ctx context.Context, msg *pb.WakuMessage) error {
 }
 
 func (m *rawMember) traffic() traffic {
-	m.Router.ListPeers(PubsubTopic)
+	m.Router.ListPeers(PubsubTopic) // waits for gossipsub's event loop
 	grafted, sent, received, duplicates := m.Traffic()
 	return traffic{grafted: grafted, sent: sent, received: received, duplicates: duplicates}
 }
 
-func (m *rawMember) settled(context.Context) (Account, error) { return bareAccount(m.Node, true), nil }
-func (m *rawMember) losses() []string                         { return m.Losses() }
-func (m *rawMember) flush(context.Context) error              { return nil }
-func (m *rawMember) verify(context.Context) (int, error)      { return 0, m.ids.verify() }
-func (m *rawMember) close() error                             { return m.Stop() }
+func (m *rawMember) awaitAccount(context.Context) (Account, error) {
+	return bareAccount(m.Node, true), nil
+}
+func (m *rawMember) losses() []string                    { return m.Losses() }
+func (m *rawMember) flush(context.Context) error         { return nil }
+func (m *rawMember) verify(context.Context) (int, error) { return 0, m.ids.verify() }
+func (m *rawMember) close() error                        { return m.Stop() }

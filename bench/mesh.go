@@ -18,56 +18,54 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// MaxNodes is the most nodes of a mesh.
+// MaxNodes is the maximum number of nodes in a mesh.
 const MaxNodes = 128
 
-// lobbyTopic is what the nodes of a mesh are subscribed to until they join PubsubTopic.
+// lobbyTopic, the lobby, is the topic to which the nodes of a mesh subscribe until they join PubsubTopic; see graft.
 const lobbyTopic = "/waku/2/rs/0/1"
 
-// How many neighbours gossipsub grafts when it joins a topic, and how many it keeps at least on
-// every network.
 const (
-	graftedAtJoin = 6
-	graftedAlways = 4
+	graftedAtJoin = 6 // neighbours that gossipsub grafts when it joins a topic
+	minGrafted    = 4 // fewest neighbours that gossipsub keeps grafted, on any relay.Network
 )
 
 // A member is one node of a mesh. It starts in the lobby.
 type member interface {
 	AddrInfo() peer.AddrInfo
 	Connect(context.Context, peer.AddrInfo) error
-	inLobby() []peer.ID
+	lobbyPeers() []peer.ID
 	// join joins PubsubTopic and then leaves the lobby.
 	join() error
 	publish(context.Context, *pb.WakuMessage) error
-	// traffic returns the node's figures, once its event loop has finished what it has begun.
+	// traffic returns the node's traffic, once gossipsub's event loop has finished its current work.
 	traffic() traffic
-	// settled returns the node's account, once its consumers are done with what it has delivered.
-	settled(context.Context) (Account, error)
+	// awaitAccount returns the node's account, once its consumers have finished with the delivered messages.
+	awaitAccount(context.Context) (Account, error)
 	losses() []string
 	flush(context.Context) error
 	verify(context.Context) (sharedRead int, err error)
 	close() error
 }
 
-// traffic is what a node has done on PubsubTopic: its grafted peers, and copies of messages.
+// traffic counts a node's grafted peers on PubsubTopic, and the copies of messages that it sent and received there.
 type traffic struct{ grafted, sent, received, duplicates int }
 
 // meshTarget is a network of this project's nodes, or of bare gossipsub. A message is delivered
 // when the application of every node has it, the publisher's included.
 type meshTarget struct {
-	*gathering
+	*deliveryTracker
 	options    NodeOptions
-	raw        bool
+	raw        bool  // every node is bare gossipsub
 	mixed      bool  // every second node is bare gossipsub that scores its peers
 	hang       *hang // nil: no node hangs
 	topology   topology.Graph
-	publishers int // the first so many nodes publish round-robin
+	publishers int // number of nodes, from the first on, that publish round-robin
 
 	members   []member
 	published int
 	batch     atomic.Pointer[batch]
-	ids       gossipIDs            // for bare gossipsub
-	want      map[message.Key]bool // for this project's nodes
+	ids       gossipIDs            // identifies the messages that bare gossipsub delivers
+	want      map[message.Key]bool // keys that this project's nodes must hold at the end
 }
 
 func (t *meshTarget) Start(ctx context.Context, messages []*pb.WakuMessage) error {
@@ -90,7 +88,7 @@ func (t *meshTarget) load(b *batch) error {
 }
 
 func (t *meshTarget) open(ctx context.Context, messages int, _ []string) error {
-	t.gathering, t.want = newGathering(messages, len(t.topology)-1), make(map[message.Key]bool, messages)
+	t.deliveryTracker, t.want = newDeliveryTracker(messages, len(t.topology)-1), make(map[message.Key]bool, messages)
 	for i := range t.topology {
 		start := t.startNode
 		if t.raw || t.mixed && i%2 == 1 {
@@ -110,7 +108,7 @@ func (t *meshTarget) open(ctx context.Context, messages int, _ []string) error {
 
 func memberName(i int) string { return fmt.Sprintf("N%d", i+1) }
 
-// connect returns when each node sees all its neighbours in the lobby.
+// connect connects the nodes as the topology says, and waits until each sees all its neighbours in the lobby.
 func (t *meshTarget) connect(ctx context.Context) error {
 	for i, m := range t.members {
 		for _, n := range t.topology[i] {
@@ -124,21 +122,22 @@ func (t *meshTarget) connect(ctx context.Context) error {
 		}
 	}
 	for i, m := range t.members {
-		if err := until(ctx, func() bool { return len(m.inLobby()) == len(t.topology[i]) }); err != nil {
+		if err := pollUntil(ctx, func() bool { return len(m.lobbyPeers()) == len(t.topology[i]) }); err != nil {
 			return fmt.Errorf("bench: wait for the neighbours of node %s: %w", memberName(i), err)
 		}
 	}
 	return nil
 }
 
-// graft makes the connections gossipsub's mesh. Heartbeats would leave some out, depending on
-// timing, and the paths would not receive the same number of copies. But a node that joins a
-// topic grafts the subscribers that it knows. So the nodes join in order, each when its earlier
-// neighbours have left the lobby, which they announce after their subscription.
+// graft joins every node to PubsubTopic, so that the connections become gossipsub's mesh. Grafting by
+// heartbeats would leave some connections out, depending on timing, and the paths would not receive the same
+// number of copies. But a node that joins a topic grafts the subscribers that it knows. So the nodes join in
+// order. Each waits until its earlier neighbours have left the lobby: a neighbour announces that after its
+// subscription to PubsubTopic, so the subscription is known by then.
 func (t *meshTarget) graft(ctx context.Context) error {
 	for i, m := range t.members {
 		earlier, _ := slices.BinarySearch(t.topology[i], i)
-		err := until(ctx, func() bool { return len(m.inLobby()) == len(t.topology[i])-earlier })
+		err := pollUntil(ctx, func() bool { return len(m.lobbyPeers()) == len(t.topology[i])-earlier })
 		if err == nil {
 			err = m.join()
 		}
@@ -149,17 +148,17 @@ func (t *meshTarget) graft(ctx context.Context) error {
 	for i, m := range t.members {
 		want := len(t.topology[i])
 		if want > graftedAtJoin {
-			want = graftedAlways
+			want = minGrafted
 		}
-		if err := until(ctx, func() bool { return m.traffic().grafted >= want }); err != nil {
+		if err := pollUntil(ctx, func() bool { return m.traffic().grafted >= want }); err != nil {
 			return fmt.Errorf("bench: wait for %d grafted peers of node %s: %w", want, memberName(i), err)
 		}
 	}
 	return nil
 }
 
-// until polls for a state that gossipsub does not signal.
-func until(ctx context.Context, reached func() bool) error {
+// pollUntil polls until reached returns true or ctx ends. It is for states that gossipsub does not signal.
+func pollUntil(ctx context.Context, reached func() bool) error {
 	for !reached() {
 		if err := lifecycle.Sleep(ctx, time.Millisecond); err != nil {
 			return err
@@ -169,9 +168,9 @@ func until(ctx context.Context, reached func() bool) error {
 }
 
 func (t *meshTarget) Publish(ctx context.Context, i int) error {
-	for node := len(t.members) - 1; t.hang.strikes(node, i); node-- {
-		t.hang.owe()
-		t.gathering.note(node, Delivery{Index: i}) // nobody waits for it
+	for node := len(t.members) - 1; t.hang.delays(node, i); node-- {
+		t.hang.addPending()
+		t.deliveryTracker.recordArrival(node, Delivery{Index: i}) // the driver must not wait for a hung node
 	}
 	err := t.members[i%t.publishers].publish(ctx, t.batch.Load().message(i))
 	if err == nil {
@@ -180,30 +179,30 @@ func (t *meshTarget) Publish(ctx context.Context, i int) error {
 	return err
 }
 
-// note notes a delivery at a node.
-func (t *meshTarget) note(node int, d Delivery) {
-	if t.hang.strikes(node, d.Index) {
-		t.hang.owed.Add(-1)
+// recordArrival records a delivery at a node. A delivery that t.hang delayed was already recorded by Publish.
+func (t *meshTarget) recordArrival(node int, d Delivery) {
+	if t.hang.delays(node, d.Index) {
+		t.hang.pending.Add(-1)
 	} else {
-		t.gathering.note(node, d)
+		t.deliveryTracker.recordArrival(node, d)
 	}
 }
 
-// drain waits for the duplicates that are still under way when all messages are delivered.
+// drain releases any hung nodes, and waits for the copies that are still in flight after all messages are delivered.
 func (t *meshTarget) drain(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, stall)
+	stallCtx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	var sum traffic
 	var lost []string
 	t.hang.release()
-	err := until(limited, func() bool {
-		over := t.hang.over()
+	err := pollUntil(stallCtx, func() bool {
+		caughtUp := t.hang.hasCaughtUp()
 		sum = traffic{}
 		for _, m := range t.members {
 			one := m.traffic()
 			sum.sent, sum.received, sum.duplicates = sum.sent+one.sent, sum.received+one.received, sum.duplicates+one.duplicates
 		}
-		if over && sum.received == sum.sent && sum.received == sum.duplicates+t.published*(len(t.members)-1) {
+		if caughtUp && sum.received == sum.sent && sum.received == sum.duplicates+t.published*(len(t.members)-1) {
 			return true
 		}
 		lost = t.Losses()
@@ -218,18 +217,19 @@ func (t *meshTarget) drain(ctx context.Context) error {
 	return err
 }
 
-// announceTime is how long a node with trees may take to announce a message that it has withheld.
-const announceTime = 450 * time.Millisecond
+// maxAnnounceDelay is how long a node with relay.RoutingTrees may take to announce a message that it has withheld.
+const maxAnnounceDelay = 450 * time.Millisecond
 
-// awaitAnnouncements waits for the part of the last messages' cost that trees defer.
+// awaitAnnouncements waits until nodes with relay.RoutingTrees have announced the last messages. The
+// announcements are deferred, but belong to the cost of those messages.
 func (t *meshTarget) awaitAnnouncements(ctx context.Context) error {
 	if t.raw || t.options.Base.Relay.Routing != relay.RoutingTrees {
 		return nil
 	}
-	return lifecycle.Sleep(ctx, announceTime)
+	return lifecycle.Sleep(ctx, maxAnnounceDelay)
 }
 
-// awaitScores waits until a penalty for the last message would be among the Losses.
+// awaitScores waits, in a mixed mesh, until Losses would show a score penalty caused by the last message.
 func (t *meshTarget) awaitScores(ctx context.Context) error {
 	if !t.mixed {
 		return nil
@@ -247,13 +247,13 @@ func (t *meshTarget) Flush(ctx context.Context) error {
 
 func (t *meshTarget) Nodes(ctx context.Context) (all []Account, err error) {
 	if w := t.options.wires; w != nil && t.options.Base.Relay.Routing == relay.RoutingTrees {
-		_ = lifecycle.Sleep(ctx, 2*w.most) // a needless request may be under way, and will bring a duplicate
+		_ = lifecycle.Sleep(ctx, 2*w.most) // a redundant request may be in flight, and will bring a duplicate
 	}
 	if err := t.drain(ctx); err != nil {
 		return nil, err
 	}
 	for _, m := range t.members {
-		a, err := m.settled(ctx)
+		a, err := m.awaitAccount(ctx)
 		if err != nil {
 			return nil, err
 		}

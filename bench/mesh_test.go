@@ -79,7 +79,7 @@ func TestMesh(t *testing.T) {
 func TestPublishersRotate(t *testing.T) {
 	t.Parallel()
 	o := smallMesh("zerocopy")
-	target := o.arms()[0].target(o, NodeOptions{Archive: Discard}).(*meshTarget)
+	target := o.arms()[0].newTarget(o, NodeOptions{Archive: Discard}).(*meshTarget)
 	defer target.Close()
 	if err := target.Start(t.Context(), newWorkload(1, o.Profile, o.Messages, time.Now(), 0)); err != nil {
 		t.Fatal(err)
@@ -98,9 +98,9 @@ func TestMeshRunIsInvalidIfOneNodeMissesOneMessage(t *testing.T) {
 	t.Parallel()
 	o := smallMesh("zerocopy")
 	arm := o.arms()[0]
-	build := arm.mesh
+	build := arm.newMesh
 	var validated atomic.Int64
-	arm.mesh = func(o Options, nodes NodeOptions) Target {
+	arm.newMesh = func(o Options, nodes NodeOptions) Target {
 		nodes.Base.Relay.Validators = []relay.Validator{func(context.Context, *message.Envelope) error {
 			if validated.Add(1) == int64(o.Nodes*(o.WarmupMacro+3)) { // the last node to get the third measured message
 				return relay.ErrIgnore
@@ -131,7 +131,7 @@ func TestHungNodes(t *testing.T) {
 func runHung(t *testing.T, arm Arm) {
 	o := smallMesh()
 	o.Nodes, o.Degree = 4, 3
-	target := arm.target(o, NodeOptions{Archive: Discard}).(*meshTarget)
+	target := arm.newTarget(o, NodeOptions{Archive: Discard}).(*meshTarget)
 	defer target.Close()
 	if err := target.Start(t.Context(), newWorkload(1, o.Profile, o.Messages, time.Now(), 0)); err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func runHung(t *testing.T, arm Arm) {
 	if err := newDriver(target, o.Messages, 1).drive(t.Context(), 0, o.Messages); err != nil {
 		t.Fatal(err)
 	}
-	if hung, err := target.members[3].settled(t.Context()); err != nil || hung.Delivered > 0 {
+	if hung, err := target.members[3].awaitAccount(t.Context()); err != nil || hung.Delivered > 0 {
 		t.Errorf("the hung node has delivered %d messages: %v", hung.Delivered, err)
 	}
 	nodes, err := target.Nodes(t.Context())
@@ -196,16 +196,16 @@ func TestGoalsApplyToTheDefaultMeshOnly(t *testing.T) {
 func TestDeliveryWaitsForALateCommit(t *testing.T) {
 	t.Parallel()
 	var got []Delivery
-	c := commits{late: true, report: func(d Delivery) { got = append(got, d) }}
+	c := commits{commitFollowsDelivery: true, report: func(d Delivery) { got = append(got, d) }}
 	first, second := time.Unix(1, 0), time.Unix(2, 0)
-	c.delivered(Delivery{Index: 7})
+	c.onDelivery(Delivery{Index: 7})
 	if len(got) > 0 {
 		t.Fatalf("reported before its commit: %v", got)
 	}
-	c.committed(2, first)
-	c.delivered(Delivery{Index: 8})
-	c.delivered(Delivery{Index: 9})
-	c.committed(1, second)
+	c.onCommit(2, first)
+	c.onDelivery(Delivery{Index: 8})
+	c.onDelivery(Delivery{Index: 9})
+	c.onCommit(1, second)
 	if want := []Delivery{{Index: 7, Committed: first}, {Index: 8, Committed: first}, {Index: 9, Committed: second}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

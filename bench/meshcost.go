@@ -8,20 +8,22 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// perDelivery divides what the process has spent on each message by the nodes that deliver it.
-func perDelivery(samples []verdict.Sample, nodes int, payload float64) []verdict.Sample {
+// perDelivery converts the samples of CPU time, allocations and wire bytes from per message to per delivery, by
+// dividing them by the number of nodes. It adds a sample of the allocated bytes as a multiple of the payload.
+func perDelivery(samples []verdict.Sample, nodes int, meanPayloadBytes float64) []verdict.Sample {
 	for i, s := range samples {
 		if s.Metric == verdict.CPUTime || s.Metric == verdict.Allocated || s.Metric == verdict.Allocations || s.Metric == verdict.WireBytes {
 			samples[i].Value /= float64(nodes)
 		}
-		if s.Metric == verdict.Allocated && payload > 0 {
-			samples = append(samples, verdict.Sample{Metric: verdict.AllocatedPayloads, Value: samples[i].Value / payload})
+		if s.Metric == verdict.Allocated && meanPayloadBytes > 0 {
+			samples = append(samples,
+				verdict.Sample{Metric: verdict.AllocatedPayloads, Value: samples[i].Value / meanPayloadBytes})
 		}
 	}
 	return samples
 }
 
-// sumSites returns the counts of nodes together, ordered by site. It is nil if they do not count.
+// sumSites returns the counts of all nodes, summed and ordered by site, or nil if the nodes have no counts.
 func sumSites(nodes []Account) (sites []counters.SiteCounts) {
 	sums := make(map[string]counters.Counts)
 	for _, n := range nodes {
@@ -65,9 +67,9 @@ func sampleCounts(nodes []Account, messages int) []verdict.Sample {
 	return samples
 }
 
-// countMesh adds the nodes of a mesh to the record. Only a line has facts: those of its inner nodes,
-// each of which receives a message once and forwards it once, however long the line is.
-func (s *session) countMesh(run *verdict.Run, nodes []Account) {
+// recordMeshCounts adds the nodes of a mesh to the record. Only a line (a chain of nodes) has exact counts. They
+// come from its inner nodes, each of which receives a message once and forwards it once, however long the line is.
+func (s *session) recordMeshCounts(run *verdict.Run, nodes []Account) {
 	if !run.IsLine() {
 		for _, n := range nodes {
 			run.Nodes = append(run.Nodes, n.Node)

@@ -18,46 +18,47 @@ const lastNodeP99 = verdict.MessageTime + " p99"
 // smallProfile is the workload of the goal for small messages.
 func smallProfile() Profile { return Profile{Sizes: []int{1000}, Mix: []int{100}} }
 
-// meshGoals returns the goals of zerocopy in the default mesh. The suffix names the two series.
+// meshGoals returns the goals of zerocopy in the default mesh. suffix is added to the paths zerocopy and raw.
 func meshGoals(suffix string, network relay.Network, p Profile) []verdict.Ratio {
 	ours := verdict.Series{Scenario: Mesh, Path: relay.PathZerocopy.String() + suffix}
 	raw := verdict.Series{Scenario: Mesh, Path: PathRaw + suffix}
-	toRaw := func(metric string, most float64) verdict.Ratio {
-		return verdict.Ratio{Name: ours.Path + " / " + raw.Path, Metric: metric, Of: ours, By: raw, AtMost: most}
+	toRaw := func(metric string, atMost float64) verdict.Ratio {
+		return verdict.Ratio{Name: ours.Path + " / " + raw.Path, Metric: metric, Of: ours, By: raw, AtMost: atMost}
 	}
-	own := func(of verdict.Series, metric string, most float64) verdict.Ratio {
-		return verdict.Ratio{Name: of.Path, Metric: metric, Of: of, AtMost: most}
+	absolute := func(of verdict.Series, metric string, atMost float64) verdict.Ratio {
+		return verdict.Ratio{Name: of.Path, Metric: metric, Of: of, AtMost: atMost}
 	}
-	cpu := 0.70
+	maxCPURatio := 0.70
 	if network == relay.NetworkWaku {
-		cpu = 0.80
+		maxCPURatio = 0.80
 	}
 	switch p.String() {
 	case smallProfile().String():
-		return []verdict.Ratio{toRaw(verdict.CPUTime, cpu)}
+		return []verdict.Ratio{toRaw(verdict.CPUTime, maxCPURatio)}
 	case DefaultProfile().String():
 		return []verdict.Ratio{
-			toRaw(verdict.CPUTime, cpu), toRaw(lastNodeP99, 1),
-			own(raw, verdict.DeliveryIDHashes, 0), own(ours, verdict.DeliveryIDHashes, 1.1),
-			own(raw, verdict.AllocatedPayloads, 0), own(ours, verdict.AllocatedPayloads, 1.5),
+			toRaw(verdict.CPUTime, maxCPURatio), toRaw(lastNodeP99, 1),
+			absolute(raw, verdict.DeliveryIDHashes, 0), absolute(ours, verdict.DeliveryIDHashes, 1.1),
+			absolute(raw, verdict.AllocatedPayloads, 0), absolute(ours, verdict.AllocatedPayloads, 1.5),
 		}
 	}
 	return nil
 }
 
-// The links and the messages a second with which latency is measured.
+// The Options.Link and Options.Rate with which treesOnLinks measures latency.
 const (
 	goalLink = "20-50ms"
 	goalRate = 20
 )
 
-// treesRatio returns a figure of trees, as a ratio to another series unless that is zero.
-func treesRatio(of, by verdict.Series, metric string, most float64) verdict.Ratio {
+// treesRatio returns the ratio of a metric between the series of and by, named for the goals of trees
+// (relay.RoutingTrees). If by is zero, the metric itself is checked. An atMost of 0 sets no goal.
+func treesRatio(of, by verdict.Series, metric string, atMost float64) verdict.Ratio {
 	name := strings.TrimPrefix(of.Path, relay.PathZerocopy.String()+"+")
 	if by.Path != "" {
 		name += " / " + by.Path
 	}
-	return verdict.Ratio{Name: name, Metric: metric, Of: of, By: by, AtMost: most}
+	return verdict.Ratio{Name: name, Metric: metric, Of: of, By: by, AtMost: atMost}
 }
 
 // treesGoals returns the goals of trees on zerocopy in the default mesh on loopback. Small messages have
@@ -72,7 +73,7 @@ func treesGoals(ours, raw verdict.Series, p Profile) []verdict.Ratio {
 	}
 }
 
-// MeshRatios returns the ratio of each path's mesh to that of bare gossipsub, and the goals that
+// MeshRatios returns the ratios of each path's mesh to the mesh of bare gossipsub, and the goals that
 // apply to the options. There are goals only for the default mesh on loopback, without an archive.
 func (o Options) MeshRatios() []verdict.Ratio {
 	suffix := networkSuffix(o.Network)
@@ -89,17 +90,19 @@ func (o Options) MeshRatios() []verdict.Ratio {
 	if o.Link != "" {
 		return append(ratios, against(meshes[raw], others, verdict.WireBytes)...)
 	}
-	standard := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard && o.Window == 1 && o.Rate == 0 && o.Corpus == nil
-	if trees := find(relay.PathZerocopy.String() + treesSuffix); standard && o.Hash == message.Blake3 && trees >= 0 && o.WarmupMacro >= o.Nodes {
+	isDefaultMesh := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard &&
+		o.Window == 1 && o.Rate == 0 && o.Corpus == nil
+	if trees := find(relay.PathZerocopy.String() + treesSuffix); isDefaultMesh && o.Hash == message.Blake3 && trees >= 0 && o.WarmupMacro >= o.Nodes {
 		return append(ratios, treesGoals(meshes[trees].Series, meshes[raw].Series, o.Profile)...)
 	}
-	if standard && (o.Network == relay.NetworkWaku || o.Hash == message.Blake3) && find(relay.PathZerocopy.String()) >= 0 {
+	if isDefaultMesh && (o.Network == relay.NetworkWaku || o.Hash == message.Blake3) &&
+		find(relay.PathZerocopy.String()) >= 0 {
 		return append(ratios, meshGoals(suffix, o.Network, o.Profile)...)
 	}
 	return ratios
 }
 
-// meshGoalsPlan measures all goals of the mesh in one session.
+// meshGoalsPlan returns the plan that measures all goals of the mesh in one session.
 func meshGoalsPlan() Plan {
 	p := Plan{Name: MeshGoals, Help: "Check zerocopy and trees against their goals in a mesh: on both networks, with 1 kB messages and on slow links.", Options: DefaultMeshOptions()}
 	p.Options.Runs, p.Options.Messages, p.Options.WarmupMacro = 10, 200, 2*DefaultNodes
@@ -119,17 +122,18 @@ func meshGoalsPlan() Plan {
 		p.Ratios = slices.Concat(p.Ratios, meshGoals(c.suffix, c.network, c.profile),
 			against(arms[1], arms[2:], verdict.CPUTime), against(arms[2], arms[:1], verdict.CPUTime))
 		if c.network != relay.NetworkWaku {
-			trees, limit := treesArm(relay.PathZerocopy.String(), c.suffix, nil), oneCopyArm(c.suffix)
+			trees, lowerBound := treesArm(relay.PathZerocopy.String(), c.suffix, nil), oneCopyArm(c.suffix)
 			toRaw := treesGoals(trees.Series, arms[1].Series, c.profile)
 			if toRaw == nil {
 				toRaw = []verdict.Ratio{treesRatio(trees.Series, arms[1].Series, verdict.CPUTime, 0)}
 			}
 			p.Ratios = slices.Concat(p.Ratios, toRaw,
-				against(arms[1], []Arm{limit}, verdict.CPUTime), []verdict.Ratio{treesRatio(trees.Series, limit.Series, verdict.CPUTime, 0)})
-			arms = append(arms, trees, limit)
+				against(arms[1], []Arm{lowerBound}, verdict.CPUTime),
+				[]verdict.Ratio{treesRatio(trees.Series, lowerBound.Series, verdict.CPUTime, 0)})
+			arms = append(arms, trees, lowerBound)
 		}
 		for _, a := range arms {
-			a.waku, a.Profile, a.group = c.network == relay.NetworkWaku, c.profile, c.suffix
+			a.onWaku, a.Profile, a.group = c.network == relay.NetworkWaku, c.profile, c.suffix
 			p.Options.Arms = append(p.Options.Arms, a)
 		}
 	}
@@ -139,25 +143,26 @@ func meshGoalsPlan() Plan {
 }
 
 func oneCopyArm(suffix string) Arm {
-	return Arm{Series: verdict.Series{Scenario: Mesh, Path: "one-copy" + suffix}, mesh: func(o Options, nodes NodeOptions) Target {
+	return Arm{Series: verdict.Series{Scenario: Mesh, Path: "one-copy" + suffix}, newMesh: func(o Options, nodes NodeOptions) Target {
 		return &oneCopy{options: nodes, topology: topology.Regular(o.Nodes, o.Degree, o.Seed)}
 	}}
 }
 
-// treesOnLinks returns the meshes with delays, and their goals. That no message is lost and no peer penalised has no
-// row: the run would be invalid.
+// treesOnLinks returns the mesh arms with delayed links, and their goals. No goal checks for lost messages or
+// penalised peers, because either makes the run invalid.
 func treesOnLinks() ([]Arm, []verdict.Ratio) {
 	var arms []Arm
 	pair := func(suffix string, set func(Options, *meshTarget)) (raw, trees Arm) {
 		raw, trees = meshArm(PathRaw, suffix), treesArm(relay.PathZerocopy.String(), suffix, set)
-		raw.mesh = treesArm(PathRaw, "", set).mesh // of the routing, bare gossipsub takes only the streams' larger window
+		// For bare gossipsub, RoutingTrees only enlarges the stream window, which keeps the latencies comparable.
+		raw.newMesh = treesArm(PathRaw, "", set).newMesh
 		arms = append(arms, raw, trees)
 		return raw, trees
 	}
 	raw, trees := pair("+link", nil)
 	rawHung, hung := pair("+hung", func(o Options, t *meshTarget) {
 		t.publishers -= min(2, o.Nodes/4)
-		t.hang = &hang{first: t.publishers, measured: o.Messages}
+		t.hang = &hang{firstNode: t.publishers, measuredMessages: o.Messages}
 	})
 	rawMixed, mixed := pair("+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
 	for i := range arms {

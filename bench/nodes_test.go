@@ -84,13 +84,13 @@ func TestRawTellsWhyItDidNotStart(t *testing.T) {
 // whatever order it arrives, with the time of the last.
 func TestGathering(t *testing.T) {
 	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}, {1, 0, 2}} {
-		g := newGathering(2, 2)
+		g := newDeliveryTracker(2, 2)
 		arrive := func(step, node int) {
 			d := Delivery{Index: 1, At: time.Unix(int64(step), 0)}
 			if node == 0 {
 				d.Committed = time.Unix(9, 0)
 			}
-			if err := g.arrive(node, d); err != nil {
+			if err := g.checkAndRecordArrival(node, d); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -109,7 +109,7 @@ func TestGathering(t *testing.T) {
 				t.Errorf("%v: what comes again is not reported", order)
 			}
 		}
-		if g.arrive(0, Delivery{Index: 2}) == nil || g.arrive(1, Delivery{Index: -1}) == nil {
+		if g.checkAndRecordArrival(0, Delivery{Index: 2}) == nil || g.checkAndRecordArrival(1, Delivery{Index: -1}) == nil {
 			t.Error("a message that was not published has no error")
 		}
 		for range 10 { // nobody is held up by messages that come again and again
@@ -235,7 +235,7 @@ func TestAlteredPushIsFound(t *testing.T) {
 		}
 		return env
 	}
-	if i, err := target.unaltered(wrap(PubsubTopic, func(*pb.WakuMessage) {})); i != 1 || err != nil {
+	if i, err := target.identifyUnaltered(wrap(PubsubTopic, func(*pb.WakuMessage) {})); i != 1 || err != nil {
 		t.Errorf("unaltered: %d, %v", i, err)
 	}
 	for name, env := range map[string]*message.Envelope{
@@ -247,7 +247,7 @@ func TestAlteredPushIsFound(t *testing.T) {
 		"number":    wrap(PubsubTopic, func(m *pb.WakuMessage) { m.Payload[7] = 9 }),
 		"no number": wrap(PubsubTopic, func(m *pb.WakuMessage) { m.Payload = nil }),
 	} {
-		if _, err := target.unaltered(env); err == nil {
+		if _, err := target.identifyUnaltered(env); err == nil {
 			t.Errorf("another %s: not found", name)
 		}
 	}

@@ -25,7 +25,7 @@ import (
 // oneCopy is the least that a mesh can cost: each node gets one copy of a message over TLS and computes its
 // gossip id. The routes are known beforehand, only the id is allocated, and there is no libp2p.
 type oneCopy struct {
-	*gathering
+	*deliveryTracker
 	options  NodeOptions
 	topology topology.Graph
 
@@ -54,7 +54,7 @@ func (t *oneCopy) load(b *batch) error {
 
 func (t *oneCopy) open(ctx context.Context, messages int, _ []string) error {
 	nodes := len(t.topology)
-	t.gathering, t.delivered = newGathering(messages, nodes-1), make([]atomic.Int64, nodes)
+	t.deliveryTracker, t.delivered = newDeliveryTracker(messages, nodes-1), make([]atomic.Int64, nodes)
 	config, err := selfSigned()
 	if err != nil {
 		return fmt.Errorf("bench: make a certificate: %w", err)
@@ -152,7 +152,7 @@ func (t *oneCopy) take(node int, frame []byte) error {
 		return t.ids.verify()
 	}
 	t.delivered[node].Add(1)
-	t.note(node, Delivery{Index: number, At: time.Now()})
+	t.recordArrival(node, Delivery{Index: number, At: time.Now()})
 	for _, l := range t.children[number%len(t.topology)][node] {
 		if err := l.send(frame); err != nil {
 			return err
@@ -223,7 +223,7 @@ func (l *secureLink) send(frame []byte) error {
 	if _, err := l.secure.Write(frame); err != nil {
 		return err
 	}
-	_ = l.SetWriteDeadline(time.Now().Add(stall)) // in an open loop, nodes may wait for each other
+	_ = l.SetWriteDeadline(time.Now().Add(stallTimeout)) // in an open loop, nodes may wait for each other
 	_, err := l.Conn.Write(l.records)
 	return err
 }

@@ -81,7 +81,7 @@ func TestCountersAreReadAfterTheStagesOfTheApplication(t *testing.T) {
 		stage := new(slowStage)
 		target := startMicro(t, NodeOptions{})
 		target.commits.report = func(d Delivery) {
-			target.note(0, d)
+			target.recordArrival(0, d)
 			stage.run()
 		}
 		expectNodesWaitsFor(t, target, stage)
@@ -92,7 +92,7 @@ func TestHungStageIsAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		target := startMicro(t, NodeOptions{})
 		target.commits.report = func(d Delivery) {
-			target.note(0, d)
+			target.recordArrival(0, d)
 			<-t.Context().Done()
 		}
 		if err := newDriver(target, 1, 1).drive(t.Context(), 0, 1); err != nil {

@@ -13,7 +13,7 @@ func TestSeedDecidesTopology(t *testing.T) {
 	of := func(seed uint64) topology.Graph {
 		o := DefaultMeshOptions()
 		o.Seed = seed
-		return o.arms()[0].target(o, NodeOptions{}).(*meshTarget).topology
+		return o.arms()[0].newTarget(o, NodeOptions{}).(*meshTarget).topology
 	}
 	if first := of(1); !reflect.DeepEqual(first, of(1)) || reflect.DeepEqual(first, of(2)) {
 		t.Errorf("seed 1 gives %v and %v, seed 2 %v", first, of(1), of(2))

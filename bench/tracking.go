@@ -9,51 +9,54 @@ import (
 )
 
 const (
-	stall            = 30 * time.Second // how long a run may go without a delivery before it is given up
-	lossPollInterval = time.Second      // how often the target is asked meanwhile whether anything was lost
+	stallTimeout     = 30 * time.Second // how long a run may go without a delivery before it fails
+	lossPollInterval = time.Second      // how often a waiting driver checks Target.Losses
 )
 
-// settling waits until a publisher has delivered to itself what it published. The
-// receiver's deliveries do not wait for that.
-type settling struct {
-	handled            chan struct{} // one for each message that the publisher delivered to itself
-	published, settled int
+// selfDeliveries tracks the messages that a publisher delivers to its own application. The
+// receiver may deliver a message before the publisher does.
+type selfDeliveries struct {
+	handled            chan struct{} // gets one value for each message that the publisher delivered to itself
+	published, drained int           // drained counts the values received from handled
 }
 
-func newSettling(room int) settling { return settling{handled: make(chan struct{}, room)} }
+func newSelfDeliveries(messages int) selfDeliveries {
+	return selfDeliveries{handled: make(chan struct{}, messages)}
+}
 
-func (s *settling) drain(ctx context.Context) error {
-	if s.settled == s.published { // always in micro, where a timer would count as the node's allocation
+// drain waits until the publisher has delivered every published message to itself.
+func (s *selfDeliveries) drain(ctx context.Context) error {
+	if s.drained == s.published { // always true in micro, where a timer would count as the node's allocation
 		return nil
 	}
-	timer := time.NewTimer(stall)
+	timer := time.NewTimer(stallTimeout)
 	defer timer.Stop()
-	for ; s.settled < s.published; s.settled++ {
+	for ; s.drained < s.published; s.drained++ {
 		select {
 		case <-s.handled:
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timer.C:
-			return fmt.Errorf("the publisher delivered %d of its own %d messages to itself", s.settled, s.published)
+			return fmt.Errorf("the publisher delivered %d of its own %d messages to itself", s.drained, s.published)
 		}
 	}
 	return nil
 }
 
-// gathering reports a message as delivered when the receiver and all peers behind it have
-// the message, so that what is measured contains what the peers cost. A message that
-// comes to one of them again is reported again, which the driver refuses.
-type gathering struct {
+// deliveryTracker reports a message as delivered when the receiver and all peers that it forwards to have
+// the message, so that the measurement includes the cost of the peers. A message that reaches one of these
+// nodes twice is reported again, which makes the driver fail the run.
+type deliveryTracker struct {
 	delivered chan Delivery
 
 	mu      sync.Mutex
-	arrived [][]bool   // by node, the receiver first, and by number
-	missing []int      // nodes that lack a message, by number
-	latest  []Delivery // by number
+	arrived [][]bool   // indexed by node (0 is the receiver), then by message number
+	missing []int      // by message number: how many nodes still lack the message
+	latest  []Delivery // by message number: the latest times at any node so far
 }
 
-func newGathering(messages, peers int) *gathering {
-	g := &gathering{
+func newDeliveryTracker(messages, peers int) *deliveryTracker {
+	g := &deliveryTracker{
 		delivered: make(chan Delivery, messages+1), arrived: make([][]bool, 1+peers),
 		missing: slices.Repeat([]int{1 + peers}, messages), latest: make([]Delivery, messages),
 	}
@@ -63,20 +66,20 @@ func newGathering(messages, peers int) *gathering {
 	return g
 }
 
-func (g *gathering) Delivered() <-chan Delivery { return g.delivered }
+func (g *deliveryTracker) Delivered() <-chan Delivery { return g.delivered }
 
-// arrive is note for a number that may be none of the run's.
-func (g *gathering) arrive(node int, d Delivery) error {
+// checkAndRecordArrival is like recordArrival, but returns an error if d.Index is out of range.
+func (g *deliveryTracker) checkAndRecordArrival(node int, d Delivery) error {
 	if d.Index < 0 || d.Index >= len(g.missing) {
 		return fmt.Errorf("bench: message %d was not published", d.Index)
 	}
-	g.note(node, d)
+	g.recordArrival(node, d)
 	return nil
 }
 
-// note notes that a node has message d.Index: 0 is the receiver, 1 its first peer. The
+// recordArrival records that a node has message d.Index. Node 0 is the receiver, and node 1 its first peer. The
 // delivery that is reported has the latest times of all nodes.
-func (g *gathering) note(node int, d Delivery) {
+func (g *deliveryTracker) recordArrival(node int, d Delivery) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	later := func(a, b time.Time) time.Time {
@@ -86,15 +89,15 @@ func (g *gathering) note(node int, d Delivery) {
 		return b
 	}
 	d.At, d.Committed = later(d.At, g.latest[d.Index].At), later(d.Committed, g.latest[d.Index].Committed)
-	again := g.arrived[node][d.Index]
+	isRepeat := g.arrived[node][d.Index]
 	g.arrived[node][d.Index], g.latest[d.Index] = true, d
-	if !again {
+	if !isRepeat {
 		g.missing[d.Index]--
 	}
-	if again || g.missing[d.Index] == 0 {
+	if isRepeat || g.missing[d.Index] == 0 {
 		select {
 		case g.delivered <- d:
-		default: // there are more reports than messages, which is enough to tell
+		default: // the channel already holds more reports than there are messages, so the driver will see a repeat
 		}
 	}
 }
