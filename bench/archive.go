@@ -72,7 +72,8 @@ func (d *discard) Insert(_ context.Context, rows []archive.Row) ([]bool, error) 
 	isNew := make([]bool, len(rows))
 	for i := range rows {
 		_, known := d.keys[rows[i].Key.Hash]
-		isNew[i], d.keys[rows[i].Key.Hash] = !known, rows[i].Key
+		isNew[i] = !known
+		d.keys[rows[i].Key.Hash] = rows[i].Key
 	}
 	return isNew, nil
 }

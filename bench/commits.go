@@ -45,8 +45,10 @@ func (c *commits) onDelivery(d Delivery) {
 func (c *commits) reportCommitted() {
 	for len(c.batches) > 0 && len(c.deliveries) > 0 {
 		d, first := c.deliveries[0], &c.batches[0]
-		d.Committed, c.deliveries = first.at, slices.Delete(c.deliveries, 0, 1)
-		if first.messages--; first.messages == 0 {
+		d.Committed = first.at
+		c.deliveries = slices.Delete(c.deliveries, 0, 1)
+		first.messages--
+		if first.messages == 0 {
 			c.batches = slices.Delete(c.batches, 0, 1)
 		}
 		c.report(d)

@@ -25,7 +25,8 @@ func (a Arm) payloadTotal(o Options) float64 {
 
 // retainedBytes estimates the bytes that the nodes hold at the end of a run.
 func (a Arm) retainedBytes(o Options) float64 {
-	payloads, bytes := a.payloadTotal(o), keyBytes*(float64(o.Messages)+float64(a.warmup(o)))
+	payloads := a.payloadTotal(o)
+	bytes := keyBytes * (float64(o.Messages) + float64(a.warmup(o)))
 	if o.Archive == DefaultArchive || o.Archive == "memory" {
 		bytes += payloads
 	}

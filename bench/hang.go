@@ -33,7 +33,8 @@ func (h *hang) validate(context.Context, *message.Envelope) error {
 
 // addPending counts a delivery that must wait for release, and locks the gate if it is not locked yet.
 func (h *hang) addPending() {
-	if h.pending.Add(1); !h.gateLocked {
+	h.pending.Add(1)
+	if !h.gateLocked {
 		h.gate.Lock()
 		h.gateLocked = true
 	}

@@ -105,7 +105,8 @@ func (s *session) mergeRun(run int) {
 // addHistogram adds the text of a distribution to Options.Histograms, unless that is nil.
 func (s *session) addHistogram(one distribution) {
 	if s.options.Histograms != nil {
-		s.options.Histograms[one.series.Scenario+"-"+url.PathEscape(one.series.Path)+"-"+one.fileSuffix+HistogramSuffix] = one.times.text()
+		file := one.series.Scenario + "-" + url.PathEscape(one.series.Path) + "-" + one.fileSuffix + HistogramSuffix
+		s.options.Histograms[file] = one.times.text()
 	}
 }
 

@@ -88,7 +88,8 @@ func (t *meshTarget) load(b *batch) error {
 }
 
 func (t *meshTarget) open(ctx context.Context, messages int, _ []string) error {
-	t.deliveryTracker, t.want = newDeliveryTracker(messages, len(t.topology)-1), make(map[message.Key]bool, messages)
+	t.deliveryTracker = newDeliveryTracker(messages, len(t.topology)-1)
+	t.want = make(map[message.Key]bool, messages)
 	for i := range t.topology {
 		start := t.startNode
 		if t.raw || t.mixed && i%2 == 1 {
@@ -200,7 +201,9 @@ func (t *meshTarget) drain(ctx context.Context) error {
 		sum = traffic{}
 		for _, m := range t.members {
 			one := m.traffic()
-			sum.sent, sum.received, sum.duplicates = sum.sent+one.sent, sum.received+one.received, sum.duplicates+one.duplicates
+			sum.sent += one.sent
+			sum.received += one.received
+			sum.duplicates += one.duplicates
 		}
 		if caughtUp && sum.received == sum.sent && sum.received == sum.duplicates+t.published*(len(t.members)-1) {
 			return true

@@ -40,7 +40,8 @@ func sumSites(nodes []Account) (sites []counters.SiteCounts) {
 // sampleCounts returns the counts of a mesh per delivery. They include the work on duplicates,
 // whose number depends on timing, and so are samples.
 func sampleCounts(nodes []Account, messages int) []verdict.Sample {
-	deliveries, copies := float64(len(nodes)*messages), (len(nodes)-1)*messages
+	deliveries := float64(len(nodes) * messages)
+	copies := (len(nodes) - 1) * messages
 	for _, n := range nodes {
 		copies += n.Duplicates
 	}

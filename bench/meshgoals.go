@@ -92,7 +92,8 @@ func (o Options) MeshRatios() []verdict.Ratio {
 	}
 	isDefaultMesh := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard &&
 		o.Window == 1 && o.Rate == 0 && o.Corpus == nil
-	if trees := find(relay.PathZerocopy.String() + treesSuffix); isDefaultMesh && o.Hash == message.Blake3 && trees >= 0 && o.WarmupMacro >= o.Nodes {
+	trees := find(relay.PathZerocopy.String() + treesSuffix)
+	if isDefaultMesh && o.Hash == message.Blake3 && trees >= 0 && o.WarmupMacro >= o.Nodes {
 		return append(ratios, treesGoals(meshes[trees].Series, meshes[raw].Series, o.Profile)...)
 	}
 	if isDefaultMesh && (o.Network == relay.NetworkWaku || o.Hash == message.Blake3) &&
@@ -105,7 +106,9 @@ func (o Options) MeshRatios() []verdict.Ratio {
 // meshGoalsPlan returns the plan that measures all goals of the mesh in one session.
 func meshGoalsPlan() Plan {
 	p := Plan{Name: MeshGoals, Help: "Check zerocopy and trees against their goals in a mesh: on both networks, with 1 kB messages and on slow links.", Options: DefaultMeshOptions()}
-	p.Options.Runs, p.Options.Messages, p.Options.WarmupMacro = 10, 200, 2*DefaultNodes
+	p.Options.Runs = 10
+	p.Options.Messages = 200
+	p.Options.WarmupMacro = 2 * DefaultNodes
 	for _, c := range []struct {
 		suffix  string
 		network relay.Network
@@ -133,12 +136,15 @@ func meshGoalsPlan() Plan {
 			arms = append(arms, trees, lowerBound)
 		}
 		for _, a := range arms {
-			a.onWaku, a.Profile, a.group = c.network == relay.NetworkWaku, c.profile, c.suffix
+			a.onWaku = c.network == relay.NetworkWaku
+			a.Profile = c.profile
+			a.group = c.suffix
 			p.Options.Arms = append(p.Options.Arms, a)
 		}
 	}
 	arms, ratios := treesOnLinks()
-	p.Options.Arms, p.Ratios = append(p.Options.Arms, arms...), append(p.Ratios, ratios...)
+	p.Options.Arms = append(p.Options.Arms, arms...)
+	p.Ratios = append(p.Ratios, ratios...)
 	return p
 }
 
@@ -166,7 +172,9 @@ func treesOnLinks() ([]Arm, []verdict.Ratio) {
 	})
 	rawMixed, mixed := pair("+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
 	for i := range arms {
-		arms[i].link, arms[i].rate, arms[i].Messages, arms[i].group = goalLink, goalRate, 5*goalRate, goalLink
+		arms[i].link, arms[i].rate = goalLink, goalRate
+		arms[i].Messages = 5 * goalRate
+		arms[i].group = goalLink
 	}
 	return arms, []verdict.Ratio{
 		treesRatio(trees.Series, raw.Series, verdict.CPUTime, 0),

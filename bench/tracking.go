@@ -90,7 +90,8 @@ func (g *deliveryTracker) recordArrival(node int, d Delivery) {
 	}
 	d.At, d.Committed = later(d.At, g.latest[d.Index].At), later(d.Committed, g.latest[d.Index].Committed)
 	isRepeat := g.arrived[node][d.Index]
-	g.arrived[node][d.Index], g.latest[d.Index] = true, d
+	g.arrived[node][d.Index] = true
+	g.latest[d.Index] = d
 	if !isRepeat {
 		g.missing[d.Index]--
 	}
