@@ -33,7 +33,7 @@
 //
 // The nodes of a mesh join the topic one after another. gossipsub then grafts every connection at once,
 // whereas heartbeats would leave out some, depending on timing. Above degree 6 gossipsub chooses at random, so
-// the paths may receive different numbers of copies. A line has 8 messages in flight, to keep the CPUs
+// the paths may receive different numbers of copies. A line has at least 8 messages in flight, to keep the CPUs
 // as busy as a mesh does, so its latency is not comparable with the mesh's.
 //
 // Recorded messages are identified by their fields, since a recorded payload has no room for a sequence
