@@ -9,15 +9,14 @@ import (
 // commits matches a node's deliveries with its archive's transactions, to set Delivery.Committed. It relies on
 // the archive and the application getting the messages in the same order.
 type commits struct {
-	report                func(Delivery) // called for each delivery, once Committed is known
-	commitFollowsDelivery bool           // the application gets a message first, so its report waits for the commit
+	report                func(Delivery)
+	commitFollowsDelivery bool // a delivery is reported only after its commit
 
 	mu         sync.Mutex
 	batches    []commit   // committed and not yet delivered
 	deliveries []Delivery // delivered and not yet committed
 }
 
-// A commit is one transaction of the archive.
 type commit struct {
 	messages int // not yet matched with a delivery
 	at       time.Time
@@ -41,7 +40,6 @@ func (c *commits) onDelivery(d Delivery) {
 	c.reportCommitted()
 }
 
-// reportCommitted reports the waiting deliveries whose commit is known, oldest first. The caller holds c.mu.
 func (c *commits) reportCommitted() {
 	for len(c.batches) > 0 && len(c.deliveries) > 0 {
 		d, first := c.deliveries[0], &c.batches[0]

@@ -33,7 +33,7 @@ type BaselineOptions struct {
 	Runs       int       // how often all scenarios are run
 	Iterations int       // messages accepted in a scenario
 	Retained   []int     // numbers of completed messages to preload; each adds two scenarios
-	Progress   io.Writer // nil: progress is not shown
+	Progress   io.Writer // may be nil
 }
 
 // Validate reports everything wrong with o.
@@ -75,7 +75,7 @@ type SustainedOptions struct {
 	Seconds         int       // length of the load schedule; each burst lasts a quarter as long
 	RecoverySeconds int       // time limit for draining the backlog
 	Retained        int       // completed messages loaded beforehand
-	Progress        io.Writer // nil: progress is not shown
+	Progress        io.Writer // may be nil
 }
 
 // Validate reports everything wrong with o.

@@ -55,7 +55,6 @@ func (a Arm) footprint(o Options) float64 {
 	return processBytes + 2*live
 }
 
-// checkMemory returns an error if a run of the arm needs more than the available bytes.
 func (a Arm) checkMemory(o Options, available float64) error {
 	if need := a.footprint(o); need > available {
 		return fmt.Errorf("bench: %d messages of %s need about %.1f GB of memory, and %.1f GB are available: use fewer --messages or a smaller --profile",

@@ -12,7 +12,7 @@ import (
 // Their validators block, so they stay connected but neither forward nor announce. They catch up after release.
 type hang struct {
 	firstNode        int // the nodes from this index on hang
-	measuredMessages int // messages with a lower number are measured; the others are the warm-up
+	measuredMessages int // the warm-up has the numbers from this on
 
 	gate       sync.RWMutex // validate blocks while gate is write-locked
 	gateLocked bool
@@ -24,14 +24,13 @@ func (h *hang) delays(node, number int) bool {
 	return h != nil && node >= h.firstNode && number < h.measuredMessages
 }
 
-// validate is the hung nodes' validator. It accepts every message, once the gate is unlocked.
 func (h *hang) validate(context.Context, *message.Envelope) error {
 	h.gate.RLock()
 	defer h.gate.RUnlock()
 	return nil
 }
 
-// addPending counts a delivery that must wait for release, and locks the gate if it is not locked yet.
+// addPending counts a delivery that must wait for release, and blocks the hung nodes.
 func (h *hang) addPending() {
 	h.pending.Add(1)
 	if !h.gateLocked {

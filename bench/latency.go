@@ -61,8 +61,8 @@ func (l *latencies) text() []byte {
 // HistogramSuffix is how names of histogram files end.
 const HistogramSuffix = ".hgrm"
 
-// A distribution holds one latency metric of an open loop. fileSuffix names its histogram file: the metric
-// "commit from sent" of macro zerocopy has the suffix "sent-commit" and the file "macro-zerocopy-sent-commit.hgrm".
+// A distribution holds one latency metric of an open loop. For example, "commit from sent" of macro zerocopy
+// has the fileSuffix "sent-commit" and the file "macro-zerocopy-sent-commit.hgrm".
 type distribution struct {
 	series             verdict.Series
 	metric, fileSuffix string
@@ -102,7 +102,6 @@ func (s *session) mergeRun(run int) {
 	}
 }
 
-// addHistogram adds the text of a distribution to Options.Histograms, unless that is nil.
 func (s *session) addHistogram(one distribution) {
 	if s.options.Histograms != nil {
 		file := one.series.Scenario + "-" + url.PathEscape(one.series.Path) + "-" + one.fileSuffix + HistogramSuffix
@@ -110,8 +109,7 @@ func (s *session) addHistogram(one distribution) {
 	}
 }
 
-// recordMerged adds the merged latencies of each series to the record, with one sample per percentile
-// step, and to Options.Histograms.
+// recordMerged adds the merged latencies of each series to the record, with one sample per percentile step.
 func (s *session) recordMerged() {
 	for _, one := range s.seriesLatencies {
 		for _, step := range one.times.histogram.CumulativeDistributionWithTicks(ticksPerHalf) {

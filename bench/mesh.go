@@ -21,7 +21,7 @@ import (
 // MaxNodes is the maximum number of nodes in a mesh.
 const MaxNodes = 128
 
-// lobbyTopic, the lobby, is the topic to which the nodes of a mesh subscribe until they join PubsubTopic; see graft.
+// lobbyTopic is the lobby: the nodes of a mesh subscribe to it until they join PubsubTopic.
 const lobbyTopic = "/waku/2/rs/0/1"
 
 const (
@@ -64,7 +64,7 @@ type meshTarget struct {
 	members   []member
 	published int
 	batch     atomic.Pointer[batch]
-	ids       gossipIDs            // identifies the messages that bare gossipsub delivers
+	ids       gossipIDs            // used by bare gossipsub
 	want      map[message.Key]bool // keys that this project's nodes must hold at the end
 }
 
@@ -109,7 +109,7 @@ func (t *meshTarget) open(ctx context.Context, messages int, _ []string) error {
 
 func memberName(i int) string { return fmt.Sprintf("N%d", i+1) }
 
-// connect connects the nodes as the topology says, and waits until each sees all its neighbours in the lobby.
+// connect connects the nodes, and waits until each sees all its neighbours in the lobby.
 func (t *meshTarget) connect(ctx context.Context) error {
 	for i, m := range t.members {
 		for _, n := range t.topology[i] {
@@ -134,7 +134,7 @@ func (t *meshTarget) connect(ctx context.Context) error {
 // heartbeats would leave some connections out, depending on timing, and the paths would not receive the same
 // number of copies. But a node that joins a topic grafts the subscribers that it knows. So the nodes join in
 // order. Each waits until its earlier neighbours have left the lobby: a neighbour announces that after its
-// subscription to PubsubTopic, so the subscription is known by then.
+// subscription to PubsubTopic.
 func (t *meshTarget) graft(ctx context.Context) error {
 	for i, m := range t.members {
 		earlier, _ := slices.BinarySearch(t.topology[i], i)
@@ -158,7 +158,7 @@ func (t *meshTarget) graft(ctx context.Context) error {
 	return nil
 }
 
-// pollUntil polls until reached returns true or ctx ends. It is for states that gossipsub does not signal.
+// pollUntil polls for a state that gossipsub does not signal.
 func pollUntil(ctx context.Context, reached func() bool) error {
 	for !reached() {
 		if err := lifecycle.Sleep(ctx, time.Millisecond); err != nil {
@@ -223,8 +223,7 @@ func (t *meshTarget) drain(ctx context.Context) error {
 // maxAnnounceDelay is how long a node with relay.RoutingTrees may take to announce a message that it has withheld.
 const maxAnnounceDelay = 450 * time.Millisecond
 
-// awaitAnnouncements waits until nodes with relay.RoutingTrees have announced the last messages. The
-// announcements are deferred, but belong to the cost of those messages.
+// awaitAnnouncements waits for the announcements that relay.RoutingTrees defers, a part of the messages' cost.
 func (t *meshTarget) awaitAnnouncements(ctx context.Context) error {
 	if t.raw || t.options.Base.Relay.Routing != relay.RoutingTrees {
 		return nil

@@ -8,8 +8,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// perDelivery converts the samples of CPU time, allocations and wire bytes from per message to per delivery, by
-// dividing them by the number of nodes. It adds a sample of the allocated bytes as a multiple of the payload.
+// perDelivery divides the process's costs per message by the number of nodes, each of which delivers it.
 func perDelivery(samples []verdict.Sample, nodes int, meanPayloadBytes float64) []verdict.Sample {
 	for i, s := range samples {
 		if s.Metric == verdict.CPUTime || s.Metric == verdict.Allocated || s.Metric == verdict.Allocations || s.Metric == verdict.WireBytes {

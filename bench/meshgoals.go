@@ -51,8 +51,7 @@ const (
 	goalRate = 20
 )
 
-// treesRatio returns the ratio of a metric between the series of and by, named for the goals of trees
-// (relay.RoutingTrees). If by is zero, the metric itself is checked. An atMost of 0 sets no goal.
+// treesRatio returns a verdict.Ratio for the goals of trees (relay.RoutingTrees). A zero by means no denominator.
 func treesRatio(of, by verdict.Series, metric string, atMost float64) verdict.Ratio {
 	name := strings.TrimPrefix(of.Path, relay.PathZerocopy.String()+"+")
 	if by.Path != "" {

@@ -24,7 +24,6 @@ func newSelfDeliveries(messages int) selfDeliveries {
 	return selfDeliveries{handled: make(chan struct{}, messages)}
 }
 
-// drain waits until the publisher has delivered every published message to itself.
 func (s *selfDeliveries) drain(ctx context.Context) error {
 	if s.drained == s.published { // always true in micro, where a timer would count as the node's allocation
 		return nil
@@ -98,7 +97,7 @@ func (g *deliveryTracker) recordArrival(node int, d Delivery) {
 	if isRepeat || g.missing[d.Index] == 0 {
 		select {
 		case g.delivered <- d:
-		default: // the channel already holds more reports than there are messages, so the driver will see a repeat
+		default: // the channel is full, so it already holds a repeat for the driver to see
 		}
 	}
 }
