@@ -45,7 +45,7 @@ func TestHowToTime(t *testing.T) {
 		{CSV, Bench, "one format"},
 		{Bench, CSV, "one format"},
 	} {
-		if got := tt.after.HowToTime(tt.before); !strings.Contains(got, tt.want) {
+		if got := tt.after.HowToTime(tt.before, true); !strings.Contains(got, tt.want) {
 			t.Errorf("the advice for %s against %s is %q, want %s", tt.after, tt.before, got, tt.want)
 		}
 	}
