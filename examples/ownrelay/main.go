@@ -57,7 +57,9 @@ func measure(ctx context.Context, out io.Writer) error {
 			return fmt.Errorf("run %d is invalid: %s", run.Number, run.Unusable)
 		}
 	}
-	return verdict.WriteSites(out, record) // WriteJSON also has times and source lines
+	// For msgpath report, call verdict.WriteJSON, which also writes times and source lines. The settings in that file
+	// say "hash blake3" and "archive sqlite::memory:" for any relay; they configure only msgpath's own.
+	return verdict.WriteSites(out, record)
 }
 
 // Sites need a prefix of their own, because importing bench declares msgpath's, such as relay.publish.
