@@ -360,7 +360,7 @@ func TestSelectGoesOnBehindDeletedRows(t *testing.T) {
 					next++
 				}
 			}}
-			want := []archive.Row{order[0], order[selections+2]}
+			want := []archive.Row{order[0], order[maxSelectAttempts+2]}
 			if got, err := d.Select(t.Context(), s); err != nil || !slices.Equal(keysOf(got), keysOf(want)) {
 				t.Errorf("%s, descending %v: %v, %v, want %v", name, descending, keysOf(got), err, keysOf(want))
 			}

@@ -128,7 +128,7 @@ func TestCancelledInsertWritesNothing(t *testing.T) {
 	d := openFile(t, Options{inline: 1}, name)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	b := batch{Database: d, runs: []run{{at: segments.Place{Segment: 1}, payloads: [][]byte{{1}}}}}
+	b := batch{Database: d, runs: []payloadRun{{at: segments.Place{Segment: 1}, payloads: [][]byte{{1}}}}}
 	if err := b.writePayloads(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("write: %v, want %v", err, context.Canceled)
 	}

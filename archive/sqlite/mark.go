@@ -185,8 +185,8 @@ func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool,
 	bestFit := foreignLog
 	err := readLog(file+"-wal", func(f frame) bool {
 		hasFrames = true
-		changesHeader = changesHeader || f.number == 1 || f.pages != 0 && f.pages != base.pages
-		if f.number == 1 {
+		changesHeader = changesHeader || f.pageNumber == 1 || f.databasePages != 0 && f.databasePages != base.pages
+		if f.pageNumber == 1 {
 			bestFit = max(bestFit, parseHeader(f.page).fitTo(base))
 		}
 		return bestFit != ownLog

@@ -139,7 +139,7 @@ func checkpointKeepingMark(t *testing.T, d *Database) {
 
 func logHasHeader(t *testing.T, name string) (found bool) {
 	t.Helper()
-	must(t, readLog(name+"-wal", func(f frame) bool { found = f.number == 1; return !found }))
+	must(t, readLog(name+"-wal", func(f frame) bool { found = f.pageNumber == 1; return !found }))
 	return found
 }
 

@@ -10,53 +10,55 @@ import (
 	"github.com/msgpath/msgpath/internal/upkeep"
 )
 
-// gate admits the statements of queries, and can keep them out. SQLite restarts the log only at a
-// moment when nobody reads it, and queries that overlap would never leave such a moment.
+// gate admits the statements of queries, and can pause them. SQLite restarts the write-ahead log only at a
+// moment when nobody reads the log, and queries that overlap would never leave such a moment.
 type gate struct {
-	turns   chan struct{}       // one for each connection; the queue is here, so that exclude does not stand in it
-	running *semaphore.Weighted // a statement holds 1, exclude holds all
+	// slots has room for one statement per connection. Statements queue here rather than on running, so that
+	// pause does not wait behind the queued ones.
+	slots   chan struct{}
+	running *semaphore.Weighted // a statement holds 1, pause holds all
 
-	excluded atomic.Bool // no statement runs, and none can start
-	wanted   atomic.Bool // checkpointAfterQueries is under way
+	paused            atomic.Bool // no statement runs, and none can start
+	checkpointPending atomic.Bool // checkpointAfterQueries is under way
 }
 
 func newGate(connections int) *gate {
-	return &gate{turns: make(chan struct{}, connections), running: semaphore.NewWeighted(queryReaders)}
+	return &gate{slots: make(chan struct{}, connections), running: semaphore.NewWeighted(queryReaders)}
 }
 
-// enter waits until a statement may run. The caller calls leave unless it fails.
+// enter waits until a statement may run. After a nil error the caller must call leave.
 func (g *gate) enter(ctx context.Context) error {
 	select {
-	case g.turns <- struct{}{}:
+	case g.slots <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	err := g.running.Acquire(ctx, 1)
 	if err != nil {
-		<-g.turns
+		<-g.slots
 	}
 	return err
 }
 
 func (g *gate) leave() {
 	g.running.Release(1)
-	<-g.turns
+	<-g.slots
 }
 
-// exclude keeps new statements out until admit, and waits for the running ones.
-func (g *gate) exclude() {
+// pause keeps new statements out until resume is called, and waits for the running ones.
+func (g *gate) pause() {
 	_ = g.running.Acquire(context.Background(), queryReaders) // fails only with its context
-	g.excluded.Store(true)
+	g.paused.Store(true)
 }
 
-func (g *gate) admit() {
-	g.excluded.Store(false)
+func (g *gate) resume() {
+	g.paused.Store(false)
 	g.running.Release(queryReaders)
 }
 
-// ifIdle calls work with all statements kept out, unless one is running. It reports whether it did.
-func (g *gate) ifIdle(work func()) bool {
-	if !g.excluded.Load() {
+// runIfIdle calls work with all statements kept out, unless one is running. It reports whether it called work.
+func (g *gate) runIfIdle(work func()) bool {
+	if !g.paused.Load() {
 		if !g.running.TryAcquire(queryReaders) {
 			return false
 		}
@@ -66,33 +68,34 @@ func (g *gate) ifIdle(work func()) bool {
 	return true
 }
 
-// useForQuery is use for a query. If the file has to be opened again, it interrupts query and
-// repeats it afterwards.
+// useForQuery calls query with d.mu read-locked (see Database.use). If the file has to be reopened, it
+// interrupts query and repeats it afterwards.
 func (d *Database) useForQuery(ctx context.Context, query func(context.Context) error) error {
-	once := func() (interrupted bool, err error) {
+	attempt := func() (interrupted bool, err error) {
 		if err := d.use(); err != nil {
 			return false, err
 		}
 		defer d.mu.RUnlock()
-		// An interrupted connection is closed, and closeAll needs one of upkeep.
+		// Upkeep reads are not interrupted. An interrupted connection is closed, and closeAll needs an open
+		// connection in d.upkeep to close last.
 		if d.dir == nil || upkeep.Marked(ctx) {
 			return false, query(ctx)
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(d.reopening.due, cancel)()
+		defer context.AfterFunc(d.reopening.queryCtx, cancel)()
 		err = query(ctx)
-		return err != nil && d.reopening.due.Err() != nil, err
+		return err != nil && d.reopening.queryCtx.Err() != nil, err
 	}
 	for {
-		if interrupted, err := once(); !interrupted || ctx.Err() != nil {
+		if interrupted, err := attempt(); !interrupted || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// read calls statement with the connections for the caller: a query waits for its turn, and the archive's
-// own upkeep does not.
+// read calls statement with the connection pool that suits ctx. A query first waits at the gate d.queries.
+// An upkeep read, such as one for the retention (see package upkeep), does not.
 func (d *Database) read(ctx context.Context, statement func(*sql.DB) error) error {
 	if upkeep.Marked(ctx) {
 		return statement(d.upkeep)
@@ -107,15 +110,16 @@ func (d *Database) read(ctx context.Context, statement func(*sql.DB) error) erro
 // checkpointAfterQueries makes new queries wait until the running statements have ended and a checkpoint
 // has been made without them. It returns at once: inserts, fsyncs and other checkpoints go on meanwhile.
 func (d *Database) checkpointAfterQueries() {
-	if d.queries.wanted.Swap(true) {
+	if d.queries.checkpointPending.Swap(true) {
 		return
 	}
 	go func() {
-		defer d.queries.wanted.Store(false)
-		d.queries.exclude()
-		defer d.queries.admit()
+		defer d.queries.checkpointPending.Store(false)
+		d.queries.pause()
+		defer d.queries.resume()
 		if done := d.flusher.startNext(checkpoint); done != nil {
-			go d.runJob(checkpoint, 0) // after done it may open the file again, which waits for the queries
+			// runJob needs its own goroutine: after closing done it may reopen the file, which waits for the queries.
+			go d.runJob(checkpoint, 0)
 			<-done
 		}
 	}()

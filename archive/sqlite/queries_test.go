@@ -127,8 +127,8 @@ func TestLogBesideOverlappingQueries(t *testing.T) {
 		mustInsert(t, d, []archive.Row{archivetest.Numbered(uint64(i), int64(i), 100)})
 		must(t, d.flusher.wait())
 		most = max(most, onDisk(t, d.logPath))
-		if d.queries.wanted.Load() { // the next query would wait
-			for end(); d.queries.wanted.Load(); {
+		if d.queries.checkpointPending.Load() { // the next query would wait
+			for end(); d.queries.checkpointPending.Load(); {
 				runtime.Gosched()
 			}
 		}
@@ -150,7 +150,7 @@ func TestCheckpointBesideQuery(t *testing.T) {
 	mustInsert(t, d, []archive.Row{archivetest.Numbered(1, 1, InlineBytes-1)}) // needs a new page
 	must(t, d.Checkpoint(t.Context()))
 	must(t, d.Fsync(t.Context()))
-	for end(); d.queries.wanted.Load(); {
+	for end(); d.queries.checkpointPending.Load(); {
 		runtime.Gosched()
 	}
 	if size := onDisk(t, d.file); size <= empty {

@@ -12,7 +12,7 @@ import (
 )
 
 // freezeIfUnwritable sets d.frozen if SQLite cannot create its files beside d.file, as in a read-only
-// directory. It reads a file in WAL mode there only if it is told that the file never changes.
+// directory. There, SQLite reads a file in WAL mode only if the file is opened as immutable, and so without locks.
 func (d *Database) freezeIfUnwritable(ctx context.Context) error {
 	before, err := os.Stat(d.file)
 	if err != nil {
@@ -24,8 +24,8 @@ func (d *Database) freezeIfUnwritable(ctx context.Context) error {
 	}
 	defer func() { _ = db.Close() }() // read-only
 	_, err = readMark(ctx, db)
-	refusal, ok := errors.AsType[*sqlite.Error](err)
-	if !ok || refusal.Code() != sqlite3.SQLITE_READONLY_DIRECTORY && refusal.Code()&0xff != sqlite3.SQLITE_CANTOPEN {
+	sqliteErr, ok := errors.AsType[*sqlite.Error](err)
+	if !ok || sqliteErr.Code() != sqlite3.SQLITE_READONLY_DIRECTORY && sqliteErr.Code()&0xff != sqlite3.SQLITE_CANTOPEN {
 		return nil // other errors are left to migrate
 	}
 	if hasLog(d.file) {
@@ -35,6 +35,7 @@ func (d *Database) freezeIfUnwritable(ctx context.Context) error {
 	return nil
 }
 
+// hasLog reports whether file has a write-ahead log that is not empty, or whose size cannot be read.
 func hasLog(file string) bool {
 	info, err := os.Stat(file + "-wal")
 	return !errors.Is(err, fs.ErrNotExist) && (err != nil || info.Size() > 0)

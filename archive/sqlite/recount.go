@@ -5,17 +5,17 @@ import (
 	"errors"
 )
 
-// driftSQL finds how many more rows there are than the segments' totals say. It reads only the smallest index.
-// The inserts and deletions of this package leave the result as it is.
+// driftSQL returns the number of rows minus the number of messages recorded in the table segments. It reads only
+// the smallest index. The inserts and deletions of this package leave the result as it is.
 const driftSQL = `SELECT (SELECT count(*) FROM messages) - (SELECT ifnull(sum(messages), 0) FROM segments)`
 
-// correctionsSQL finds what the totals of each segment lack. It reads all rows.
+// correctionsSQL returns the messages and bytes to add to each segment's totals to match the rows. It reads all rows.
 const correctionsSQL = `SELECT number, sum(n), sum(size) FROM (
 	SELECT ifnull(segment, 0) AS number, 1 AS n, ` + sizeColumn + ` AS size FROM messages
 	UNION ALL SELECT number, -messages, -bytes FROM segments) GROUP BY number`
 
-// correctSQL adds one of these corrections. A segment that only a damaged row names is not created.
-const correctSQL = `INSERT INTO segments SELECT ?1, ?2, ?3, 0 WHERE ?1 = 0 OR ?1 IN (SELECT number FROM segments)
+// addCorrectionSQL adds one row of correctionsSQL. It does not create a segment that only a damaged row names.
+const addCorrectionSQL = `INSERT INTO segments SELECT ?1, ?2, ?3, 0 WHERE ?1 = 0 OR ?1 IN (SELECT number FROM segments)
 	ON CONFLICT (number) DO UPDATE SET messages = messages + ?2, bytes = bytes + ?3`
 
 // recount corrects the segments' totals if another program has deleted or added rows. It reads the rows without
@@ -24,22 +24,23 @@ func (d *Database) recount(ctx context.Context) error {
 	if d.file == Memory {
 		return nil
 	}
-	var corrections []change
+	var corrections []segmentChange
 	err := d.useForQuery(ctx, func(ctx context.Context) (err error) {
 		corrections, err = d.findCorrections(ctx)
 		return err
 	})
-	if isCorrupt(err) { // the retention must go on, and deleteDamaged counts again
+	if isCorrupt(err) { // the retention must go on, and deleteDamaged recounts the segments
 		return nil
 	}
 	if err != nil || len(corrections) == 0 {
 		return err
 	}
-	return d.correct(ctx, corrections)
+	return d.applyCorrections(ctx, corrections)
 }
 
-// findCorrections uses a connection of its own, for which neither queries nor fsyncs wait.
-func (d *Database) findCorrections(ctx context.Context) (all []change, err error) {
+// findCorrections returns what to add to the segments' totals, or nil if the number of messages is right. It uses
+// a connection of its own, so that neither queries nor fsyncs wait for it.
+func (d *Database) findCorrections(ctx context.Context) (all []segmentChange, err error) {
 	db, err := readOnlyPool(d.file)
 	if err != nil {
 		return nil, err
@@ -54,20 +55,20 @@ func (d *Database) findCorrections(ctx context.Context) (all []change, err error
 		return nil, err
 	}
 	for err == nil && rows.Next() {
-		var c change
+		var c segmentChange
 		err = rows.Scan(&c.segment, &c.messages, &c.bytes)
 		all = append(all, c)
 	}
 	return all, errors.Join(err, rows.Err(), rows.Close())
 }
 
-// correct adds the corrections to the totals, unless somebody else has done so since they were found.
-func (d *Database) correct(ctx context.Context, corrections []change) error {
+// applyCorrections adds the corrections to the totals, unless somebody else has done so since they were found.
+func (d *Database) applyCorrections(ctx context.Context, corrections []segmentChange) error {
 	if err := d.useForWrite(ctx); err != nil {
 		return err
 	}
 	defer d.mu.RUnlock()
-	ctx = context.WithoutCancel(ctx) // see statements
+	ctx = context.WithoutCancel(ctx) // keeps the connection, see type statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -78,7 +79,7 @@ func (d *Database) correct(ctx context.Context, corrections []change) error {
 		return err
 	}
 	for _, c := range corrections {
-		if _, err := tx.ExecContext(ctx, correctSQL, c.segment, c.messages, c.bytes); err != nil {
+		if _, err := tx.ExecContext(ctx, addCorrectionSQL, c.segment, c.messages, c.bytes); err != nil {
 			return err
 		}
 		bytes += c.bytes

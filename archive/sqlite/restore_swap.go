@@ -11,7 +11,7 @@ import (
 )
 
 // An archive is several files, which no system call replaces together. So a restore moves the former
-// ones into the folder FILE.restoring, and Open refuses the archive while that exists. Renaming the
+// files into the folder FILE.restoring, and Open refuses the archive while that folder exists. Renaming the
 // folder to FILE.replaced-N commits the restore.
 
 func restoringDir(file string) string { return file + ".restoring" }
@@ -47,22 +47,22 @@ func (r *restoration) swap() (replaced string, err error) {
 			return
 		}
 		if undo(done, r.rename) == nil && !resumed {
-			_ = os.Remove(aside) // reported below
+			_ = os.Remove(aside) // if the folder stays, checkNotRestoring reports it below
 		}
 		err = errors.Join(err, checkNotRestoring(r.file))
 	}()
-	out, err := r.movesAside()
+	movesOut, err := r.movesAside()
 	if err != nil {
 		return "", err
 	}
-	in := []move{{PayloadDir(r.staged), PayloadDir(r.file)}, {r.staged, r.file}}
+	movesIn := []move{{PayloadDir(r.staged), PayloadDir(r.file)}, {r.staged, r.file}}
 	for n := 1; replaced == "" || exists(replaced); n++ {
 		replaced = fmt.Sprintf("%s.replaced-%d", r.file, n)
 	}
 	if err := segments.SyncFile(dir); err != nil {
 		return "", err
 	}
-	for _, m := range slices.Concat(out, in, []move{{aside, replaced}}) {
+	for _, m := range slices.Concat(movesOut, movesIn, []move{{aside, replaced}}) {
 		if err := r.rename(m.from, m.to); err != nil {
 			return "", err
 		}
@@ -71,7 +71,7 @@ func (r *restoration) swap() (replaced string, err error) {
 			return "", err
 		}
 	}
-	if os.Remove(replaced) == nil { // it was empty
+	if os.Remove(replaced) == nil { // succeeds only if the folder is empty
 		return "", nil
 	}
 	return replaced, nil
@@ -82,8 +82,8 @@ func (m move) sync() error {
 	return errors.Join(segments.SyncFile(filepath.Dir(m.to)), segments.SyncFile(filepath.Dir(m.from)))
 }
 
-// movesAside returns the moves that take the files of the archive out of the way. If an interrupted
-// restore has moved files of the same names, the present ones get a folder of their own.
+// movesAside returns the moves that take the files of the archive into FILE.restoring. If an interrupted
+// restore has left files of the same names there, the moves go to a new subfolder.
 func (r *restoration) movesAside() (moves []move, err error) {
 	present := slices.DeleteFunc([]string{PayloadDir(r.file), r.file, r.file + "-wal", r.file + "-shm", r.file + "-journal"},
 		func(name string) bool { return !exists(name) })

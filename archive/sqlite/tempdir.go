@@ -13,12 +13,12 @@ import (
 // tempDirMu serialises the changes of SQLite's temporary directory, which is one setting for the whole process.
 var tempDirMu sync.Mutex
 
-// withTempDir runs a transaction that sorts all rows, for which SQLite needs temporary files. If it finds no
+// withTempDir runs a transaction that sorts all rows, for which SQLite needs temporary files. If SQLite finds no
 // directory for them, as in a container with a read-only root, the transaction is repeated with the directory
-// of the archive. The setting is changed only then, when no other database of the process has one to lose.
+// of the archive. Only then is the process-wide setting changed, so no other database loses a directory that works.
 func (d *Database) withTempDir(transaction func() error) error {
 	err := transaction()
-	if refusal, ok := errors.AsType[*sqlite.Error](err); !ok || refusal.Code() != sqlite3.SQLITE_IOERR_GETTEMPPATH {
+	if sqliteErr, ok := errors.AsType[*sqlite.Error](err); !ok || sqliteErr.Code() != sqlite3.SQLITE_IOERR_GETTEMPPATH {
 		return err
 	}
 	tempDirMu.Lock()
@@ -30,7 +30,7 @@ func (d *Database) withTempDir(transaction func() error) error {
 	return errors.Join(err, d.setTempDir(""))
 }
 
-// setTempDir sets SQLite's temporary directory; "" restores its own search for one.
+// setTempDir sets SQLite's temporary directory. With "", SQLite searches for one itself again.
 func (d *Database) setTempDir(dir string) error {
 	_, err := d.writer.Exec("PRAGMA temp_store_directory = '" + strings.ReplaceAll(dir, "'", "''") + "'")
 	return err

@@ -56,12 +56,12 @@ func BenchmarkTopics(b *testing.B) {
 func TestSearchInSteps(t *testing.T) {
 	t.Parallel()
 	file, memory, model := openFile(t, Options{}, newName(t)), openFile(t, Options{}, Memory), archive.NewMemory()
-	topictest.Fill(t, 0, 3*stepRows, file, memory, model)
+	topictest.Fill(t, 0, 3*rowsPerStep, file, memory, model)
 	for _, topic := range []string{"/waku/2/rs/0/0", "/waku/2/rs/0/2", "/absent"} {
 		for _, s := range []archive.Selection{
-			{Limit: 3 * stepRows},
-			{Limit: stepRows},
-			{Limit: 3 * stepRows, After: &message.Key{Timestamp: 1, Hash: message.Hash{0x80}}, Before: &message.Key{Timestamp: 900, Hash: message.Hash{0x80}}},
+			{Limit: 3 * rowsPerStep},
+			{Limit: rowsPerStep},
+			{Limit: 3 * rowsPerStep, After: &message.Key{Timestamp: 1, Hash: message.Hash{0x80}}, Before: &message.Key{Timestamp: 900, Hash: message.Hash{0x80}}},
 		} {
 			for _, s.Descending = range []bool{false, true} {
 				s.Topic = topic

@@ -19,16 +19,16 @@ const (
 
 // frame is one page in a log.
 type frame struct {
-	number uint32 // of the page
-	pages  uint32 // of the database, if the frame commits a transaction; else 0
-	page   []byte
+	pageNumber    uint32
+	databasePages uint32 // size of the database if the frame commits a transaction, and otherwise 0
+	page          []byte
 }
 
-// readLog calls visit with each frame of a write-ahead log, until it returns false. Like
+// readLog calls visit with each frame of a write-ahead log, until visit returns false. Like
 // SQLite it ends at the first frame that is torn or left from an earlier use of the file. A log that
 // does not exist has no frames.
 func readLog(name string, visit func(frame) (more bool)) error {
-	f, err := os.Open(name) // SQLite holds no lock on it that closing it would release
+	f, err := os.Open(name) // SQLite holds no lock on the log that closing it here would release
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -39,31 +39,32 @@ func readLog(name string, visit func(frame) (more bool)) error {
 	in, word := bufio.NewReader(f), binary.BigEndian.Uint32
 	var header [logHeaderBytes]byte
 	if _, err := io.ReadFull(in, header[:]); err != nil {
-		return unlessEOF(err)
+		return ignoreEOF(err)
 	}
 	magic, pageSize, salts := word(header[0:]), word(header[8:]), header[16:24]
 	sum := logChecksum{order: binary.LittleEndian}
 	if magic&1 != 0 {
 		sum.order = binary.BigEndian
 	}
-	if sum.add(header[:24]); magic&^1 != logMagic || pageSize < 512 || pageSize > 65536 || !sum.is(header[24:]) {
+	if sum.add(header[:24]); magic&^1 != logMagic || pageSize < 512 || pageSize > 65536 || !sum.matches(header[24:]) {
 		return nil
 	}
 	data := make([]byte, frameHeaderBytes+pageSize)
 	for {
 		if _, err := io.ReadFull(in, data); err != nil {
-			return unlessEOF(err)
+			return ignoreEOF(err)
 		}
-		next := frame{number: word(data), pages: word(data[4:]), page: data[frameHeaderBytes:]}
+		next := frame{pageNumber: word(data), databasePages: word(data[4:]), page: data[frameHeaderBytes:]}
 		sum.add(data[:8])
 		sum.add(next.page)
-		if !bytes.Equal(data[8:16], salts) || !sum.is(data[16:]) || !visit(next) {
+		if !bytes.Equal(data[8:16], salts) || !sum.matches(data[16:]) || !visit(next) {
 			return nil
 		}
 	}
 }
 
-// logSalts returns the salts of a log, which change whenever it restarts. They are zero if it has none.
+// logSalts returns the salts of a log, which change whenever the log restarts. They are zero for a missing or
+// empty log.
 func logSalts(name string) (salts [8]byte) {
 	if f, err := os.Open(name); err == nil {
 		_, _ = f.ReadAt(salts[:], 16)
@@ -72,7 +73,7 @@ func logSalts(name string) (salts [8]byte) {
 	return salts
 }
 
-func unlessEOF(err error) error {
+func ignoreEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil
 	}
@@ -92,6 +93,6 @@ func (c *logChecksum) add(data []byte) {
 	}
 }
 
-func (c *logChecksum) is(stored []byte) bool {
+func (c *logChecksum) matches(stored []byte) bool {
 	return c.s0 == binary.BigEndian.Uint32(stored) && c.s1 == binary.BigEndian.Uint32(stored[4:])
 }
