@@ -36,7 +36,8 @@ type move struct{ from, to string }
 // swap puts the staged copy in the place of the archive, and returns the folder with the former
 // files. After an error it moves everything back.
 func (r *restoration) swap() (replaced string, err error) {
-	dir, aside := filepath.Dir(r.file), restoringDir(r.file)
+	dir := filepath.Dir(r.file)
+	aside := restoringDir(r.file)
 	resumed := exists(aside)
 	if err := os.MkdirAll(aside, 0o755); err != nil {
 		return "", err

@@ -36,17 +36,21 @@ func readLog(name string, visit func(frame) (more bool)) error {
 		return err
 	}
 	defer func() { _ = f.Close() }() // read-only
-	in, word := bufio.NewReader(f), binary.BigEndian.Uint32
+	in := bufio.NewReader(f)
+	word := binary.BigEndian.Uint32
 	var header [logHeaderBytes]byte
 	if _, err := io.ReadFull(in, header[:]); err != nil {
 		return ignoreEOF(err)
 	}
-	magic, pageSize, salts := word(header[0:]), word(header[8:]), header[16:24]
+	magic := word(header[0:])
+	pageSize := word(header[8:])
+	salts := header[16:24]
 	sum := logChecksum{order: binary.LittleEndian}
 	if magic&1 != 0 {
 		sum.order = binary.BigEndian
 	}
-	if sum.add(header[:24]); magic&^1 != logMagic || pageSize < 512 || pageSize > 65536 || !sum.matches(header[24:]) {
+	sum.add(header[:24])
+	if magic&^1 != logMagic || pageSize < 512 || pageSize > 65536 || !sum.matches(header[24:]) {
 		return nil
 	}
 	data := make([]byte, frameHeaderBytes+pageSize)
