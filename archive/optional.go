@@ -9,18 +9,18 @@ import (
 )
 
 // The interfaces below are the optional methods of a [Backend]. An Archive and a node look for them with
-// [As], so a wrapper that embeds Backend keeps those of the backend inside it.
+// [As], so they also find the methods of a backend that is wrapped in a struct that embeds Backend.
 
 // An Fsyncer can wait until its rows would survive a loss of power. A node calls Fsync before it confirms a
 // message to its sender. For a backend without Fsync the node logs a warning, and confirms as soon as Insert has
 // returned.
 type Fsyncer interface {
-	// Fsync returns when all rows that were inserted before are as durable as the backend can make them.
-	// It returns nil at once if Insert leaves nothing to do.
+	// Fsync returns when all rows that were inserted before the call are as durable as the backend can make them.
+	// It returns nil at once if Insert has already made them so.
 	Fsync(context.Context) error
 }
 
-// A Checkpointer can do early the work that it would otherwise leave to Close. See [Archive.Checkpoint].
+// A Checkpointer is a backend that puts off some work until Close, unless asked earlier. See [Archive.Checkpoint].
 type Checkpointer interface {
 	// Checkpoint does that work now. Inserts may run meanwhile.
 	Checkpoint(context.Context) error
@@ -34,20 +34,20 @@ type ReadyReporter interface {
 
 // A Checker can check the structure of its database. node.VerifyArchive reports the findings.
 type Checker interface {
-	// Check returns what is wrong with the database, apart from single rows. It changes nothing.
+	// Check returns the faults in the database's structure, and changes nothing. [Verify] checks the single rows.
 	Check(context.Context) (findings []string, err error)
 }
 
-// A Sharer may be written to by several nodes. A node then delivers a message even if another node has stored it
-// first, and regularly looks for messages that other nodes have stored. Without the method, a node treats
-// such messages as duplicates.
+// A Sharer is a backend that several nodes may write to. If Shared returns true, a node delivers a message even if
+// another node has stored it first, and regularly looks for messages that other nodes have stored. Otherwise a node
+// treats a message that is already stored as a duplicate.
 type Sharer interface {
 	// Shared reports whether other nodes insert and delete too.
 	Shared() bool
 }
 
-// A Joiner ensures that all nodes that share it use the same hash algorithm and retention. Without the method a
-// node calls [CheckHash].
+// A Joiner is a backend that ensures that all nodes that share it use the same hash algorithm and retention. For a
+// backend that is not a Joiner, a node calls [CheckHash] instead.
 type Joiner interface {
 	// Join is called once, before the first insert. An error keeps the node from starting.
 	Join(context.Context, message.Algorithm, Retention) error
@@ -55,15 +55,18 @@ type Joiner interface {
 
 // A PruneGate is a shared backend that decides when this node's retention may delete.
 type PruneGate interface {
-	// MayPrune is called before each batch of deletions. If wait is positive, MayPrune is called again after
-	// that time. An error ends the pass of the retention.
+	// MayPrune is called before each batch of deletions, and returns 0 to allow the batch. If wait is positive,
+	// MayPrune is called again after that time. An error makes [Archive.Prune] stop and return it.
 	MayPrune(context.Context) (wait time.Duration, err error)
 }
 
-// As returns b as a T, such as one of the optional interfaces. If b is not a T and is a struct, or a pointer
-// to one, that embeds Backend or another exported interface with its methods, As looks at the embedded
-// value in the same way: Go promotes only the five methods of Backend from it. A wrapper that holds its
-// backend in a named field has to forward the optional methods itself.
+// As returns b as a T, such as one of the optional interfaces. If b is not a T but wraps another backend, As tries
+// that backend in the same way. It recognizes as a wrapper a struct, or a pointer to one, that embeds Backend or
+// another exported interface with Backend's methods:
+//
+//	type logging struct{ archive.Backend } // has no Fsync method, even if the embedded backend has one
+//
+// A wrapper that holds its backend in a named field has to forward the optional methods itself.
 func As[T any](b Backend) (t T, ok bool) {
 	for ; b != nil; b = embeddedBackend(b) {
 		if t, ok = b.(T); ok {

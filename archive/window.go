@@ -7,19 +7,19 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// checkTimestamp returns an error that wraps ErrTimestamp if the message is outside the window,
-// or is restored and older than what the retention keeps.
-func (a *Archive) checkTimestamp(r Row, arrival message.Arrival, restored bool) error {
+// checkTimestamp returns an error that wraps ErrTimestamp if r's timestamp is further than Options.Window from its
+// arrival. If isRestore is set, the window limits only timestamps in the future, and r's key must not be below Oldest.
+func (a *Archive) checkTimestamp(r Row, arrival message.Arrival, isRestore bool) error {
 	if window := a.options.Window; window > 0 {
 		ahead := time.Unix(0, r.Key.Timestamp).Sub(a.arrivedAt(arrival)) // Sub saturates instead of overflowing
 		switch {
-		case !restored && r.Message.Timestamp == nil:
+		case !isRestore && r.Message.Timestamp == nil:
 			return fmt.Errorf("%w: the message has none", ErrTimestamp)
-		case ahead > window, !restored && ahead < -window:
+		case ahead > window, !isRestore && ahead < -window:
 			return fmt.Errorf("%w: %v from its arrival, want at most %v", ErrTimestamp, ahead, window)
 		}
 	}
-	if !restored {
+	if !isRestore {
 		return nil
 	}
 	if oldest := a.Oldest(); r.Key.Compare(oldest) < 0 {
@@ -28,8 +28,8 @@ func (a *Archive) checkTimestamp(r Row, arrival message.Arrival, restored bool) 
 	return nil
 }
 
-// arrivedAt returns the time of an arrival by the archive's clock. The window is measured from the arrival, because
-// during an outage of the backend a message may wait for Store for longer than the window.
+// arrivedAt converts the time of an arrival to the clock Options.Now. Options.Window is measured from the arrival,
+// because during an outage of the backend a message may wait longer than the window before Store is called for it.
 func (a *Archive) arrivedAt(arrival message.Arrival) time.Time {
 	at := time.Unix(0, arrival.At)
 	switch {

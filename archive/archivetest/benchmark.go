@@ -10,9 +10,9 @@ import (
 	"github.com/msgpath/msgpath/archive"
 )
 
-// Benchmark measures inserts of the benchmark workload's messages, payloads of
-// 10, 50 and 150 kB at 25, 50 and 25 %, in batches of 1 and 32. One operation is
-// one message. The database grows by 65 kB a message: set -benchtime=2000x or so.
+// Benchmark measures inserts in batches of 1 and 32. The payloads follow the project's benchmark workload: 25 % have
+// 10 kB, 50 % have 50 kB and 25 % have 150 kB. One operation is one message. The database grows by 65 kB per
+// message, so limit the run, for example with -benchtime=2000x.
 func Benchmark(b *testing.B, open func(b *testing.B) archive.Backend) {
 	for _, batchSize := range []int{1, 32} {
 		b.Run(fmt.Sprintf("batch=%d", batchSize), func(b *testing.B) {

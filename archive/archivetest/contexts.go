@@ -10,14 +10,14 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// exerciseCancelledInsert cancels contexts before and during inserts. Each insert stores all
-// of its rows or, with an error, none.
+// exerciseCancelledInsert cancels contexts before and during inserts. Each insert must either store all
+// of its rows, or return an error and store none.
 func exerciseCancelledInsert(t *testing.T, b archive.Backend) {
 	const size, rounds = 40, 30
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := b.Insert(cancelled, batchRows(0, size))
-	requireIs(t, "insert", err, context.Canceled)
+	requireErrorIs(t, "insert", err, context.Canceled)
 	requireKeys(t, b, nil)
 
 	var want []message.Key
@@ -26,7 +26,7 @@ func exerciseCancelledInsert(t *testing.T, b archive.Backend) {
 		ctx := &countdownContext{Context: t.Context(), callsLeft: round, done: make(chan struct{})}
 		fresh, err := b.Insert(ctx, rows)
 		if err != nil {
-			requireIs(t, "insert", err, context.Canceled)
+			requireErrorIs(t, "insert", err, context.Canceled)
 			continue
 		}
 		if len(fresh) != size {
@@ -38,9 +38,10 @@ func exerciseCancelledInsert(t *testing.T, b archive.Backend) {
 	mustInsert(t, b, batchRows(rounds+1, size)...) // the backend still works
 }
 
-func batchRows(number, size int) (rows []archive.Row) {
+// batchRows returns size rows. Batches of the same size with different numbers have no row in common.
+func batchRows(batchNumber, size int) (rows []archive.Row) {
 	for i := range size {
-		rows = append(rows, Numbered(uint64(number*size+i), int64(number), 2048))
+		rows = append(rows, Numbered(uint64(batchNumber*size+i), int64(batchNumber), 2048))
 	}
 	return rows
 }
@@ -82,13 +83,13 @@ func exerciseCancelledReads(t *testing.T, b archive.Backend) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := archive.Get(ctx, b, row.Key.Hash)
-	requireIs(t, "get", err, context.Canceled)
-	requireIs(t, "keys", keysError(ctx, b), context.Canceled)
-	requireSame(t, mustGet(t, b, row.Key.Hash), row)
+	requireErrorIs(t, "get", err, context.Canceled)
+	requireErrorIs(t, "keys", lastKeysError(ctx, b), context.Canceled)
+	requireSameRow(t, mustGet(t, b, row.Key.Hash), row)
 }
 
-// exerciseConcurrent reads while inserts run: inserted rows are found at once, and a reader sees
-// all rows of a batch or none.
+// exerciseConcurrent reads while inserts run. A row must be found as soon as its insert has returned, and a reader
+// must see all rows of a batch or none.
 func exerciseConcurrent(t *testing.T, b archive.Backend) {
 	const batches, size, readers = 40, 8, 3
 	committed := make(chan []archive.Row, batches*readers)
@@ -129,8 +130,8 @@ func readBack(t *testing.T, b archive.Backend, rows []archive.Row) {
 	}
 }
 
-// requireWholeBatches lists the keys again and again, and fails if a list has only a part of a
-// batch. All batches fit into one page of archive.Keys.
+// requireWholeBatches lists the keys repeatedly, and fails if a list has only part of a batch of size rows. The check
+// is valid because all batches together are few enough for archive.Keys to read them with one Select.
 func requireWholeBatches(t *testing.T, b archive.Backend, size, batches int) {
 	for range batches {
 		n := 0
@@ -147,13 +148,13 @@ func requireWholeBatches(t *testing.T, b archive.Backend, size, batches int) {
 	}
 }
 
-// exerciseCloseBesideUse closes b while other goroutines insert and read. Their calls must succeed
+// exerciseCloseDuringUse closes b while other goroutines insert and read. Their calls must succeed
 // or fail with ErrClosed.
-func exerciseCloseBesideUse(t *testing.T, b archive.Backend) {
+func exerciseCloseDuringUse(t *testing.T, b archive.Backend) {
 	row := Numbered(0, 0, 8)
 	mustInsert(t, b, row)
 	started := make(chan struct{}, 3)
-	loop := func(use func(i int) error) func() {
+	repeatUntilError := func(use func(i int) error) func() {
 		return func() {
 			var err error
 			for i := 0; err == nil; i++ {
@@ -168,12 +169,12 @@ func exerciseCloseBesideUse(t *testing.T, b archive.Backend) {
 		}
 	}
 	var wg sync.WaitGroup
-	wg.Go(loop(func(i int) error {
+	wg.Go(repeatUntilError(func(i int) error {
 		_, err := b.Insert(t.Context(), []archive.Row{Numbered(uint64(i+1), 0, 8)})
 		return err
 	}))
-	wg.Go(loop(func(int) error { _, err := archive.Get(t.Context(), b, row.Key.Hash); return err }))
-	wg.Go(loop(func(int) error { return keysError(t.Context(), b) }))
+	wg.Go(repeatUntilError(func(int) error { _, err := archive.Get(t.Context(), b, row.Key.Hash); return err }))
+	wg.Go(repeatUntilError(func(int) error { return lastKeysError(t.Context(), b) }))
 	for range cap(started) {
 		<-started
 	}

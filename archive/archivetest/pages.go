@@ -25,7 +25,7 @@ func newArchive(t testing.TB, b archive.Backend, o archive.Options) *archive.Arc
 	return a
 }
 
-// numberedRows returns a Numbered row with number and timestamp i for each i in [from, to).
+// numberedRows returns the row Numbered(i, i, 8) for each i in [from, to), so row i has the timestamp i.
 func numberedRows(from, to int) (rows []archive.Row) {
 	for i := from; i < to; i++ {
 		rows = append(rows, Numbered(uint64(i), int64(i), 8))
@@ -55,7 +55,7 @@ func allPages(t rapid.TB, a *archive.Archive, q archive.Query) (keys []message.K
 }
 
 // exercisePages runs random queries in both directions, and compares the keys of all their pages
-// with those that the model selects.
+// with the keys that an in-memory model of the backend selects.
 func exercisePages(t *testing.T, b archive.Backend) {
 	a := newArchive(t, b, archive.Options{})
 	rapid.Check(t, func(rt *rapid.T) {
@@ -74,12 +74,12 @@ func exercisePages(t *testing.T, b archive.Backend) {
 			if rapid.Bool().Draw(rt, "byContentTopics") {
 				q.ContentTopics = rapid.SliceOfNDistinct(rapid.SampledFrom(fewContentTopics), 1, 3, rapid.ID).Draw(rt, "contentTopics")
 			}
-			if stored := m.selected(archive.Selection{Limit: len(m)}); len(stored) > 0 && rapid.Bool().Draw(rt, "byHashes") {
+			if stored := m.selectKeys(archive.Selection{Limit: len(m)}); len(stored) > 0 && rapid.Bool().Draw(rt, "byHashes") {
 				for _, k := range rapid.SliceOfN(rapid.SampledFrom(stored), 1, 15).Draw(rt, "hashes") {
 					q.Hashes = append(q.Hashes, k.Hash)
 				}
 			}
-			want := m.selected(archive.Selection{Topic: q.Topic, ContentTopics: q.ContentTopics, Hashes: q.Hashes, Limit: len(m)})
+			want := m.selectKeys(archive.Selection{Topic: q.Topic, ContentTopics: q.ContentTopics, Hashes: q.Hashes, Limit: len(m)})
 			want = slices.DeleteFunc(want, func(k message.Key) bool {
 				return q.Start != nil && k.Timestamp < *q.Start || q.End != nil && k.Timestamp >= *q.End
 			})
@@ -90,16 +90,16 @@ func exercisePages(t *testing.T, b archive.Backend) {
 	})
 }
 
-// exercisePagination has the pagination cases of nwaku's archive, from
-// tests/waku_archive/test_driver_queue_pagination.nim of logos-messaging/logos-delivery,
-// for both directions, and nwaku#471: one message, and fewer than a page.
+// exercisePagination runs the pagination cases of nwaku's archive in both directions. They come from
+// tests/waku_archive/test_driver_queue_pagination.nim in logos-messaging/logos-delivery. It also covers the cases of
+// nwaku#471: an archive with one message, and one with fewer messages than a page.
 func exercisePagination(t *testing.T, b archive.Backend) {
 	a := newArchive(t, b, archive.Options{})
 	stored := 0
 	for _, c := range []struct {
-		items, cursor int // rows stored, and the index of the cursor's row or -1 for no cursor
-		limit         int
-		first, n      int // the expected page of a forward query: the index of its first row, and its length
+		numRows, cursorIndex int // rows stored, and the index of the cursor's row or -1 for no cursor
+		limit                int
+		wantFirst, wantLen   int // the expected page of a forward query: the index of its first row, and its length
 	}{
 		{0, -1, 2, 0, 0},
 		{1, -1, 10, 0, 1},
@@ -114,33 +114,33 @@ func exercisePagination(t *testing.T, b archive.Backend) {
 		{250, -1, archive.MaxPage + 1, 0, archive.MaxPage},
 		{250, -1, 0, 0, archive.DefaultPage},
 	} {
-		mustInsert(t, b, numberedRows(stored, c.items)...)
-		stored = c.items
-		all := numberedRows(0, c.items)
+		mustInsert(t, b, numberedRows(stored, c.numRows)...)
+		stored = c.numRows
+		all := numberedRows(0, c.numRows)
 		for _, forward := range []bool{true, false} {
 			q := archive.Query{Forward: forward, Limit: c.limit}
-			want := keysOf(all[c.first : c.first+c.n])
-			at := c.cursor
-			if !forward { // mirror the case
-				want = keysOf(all[c.items-c.first-c.n : c.items-c.first])
-				at = c.items - 1 - c.cursor
+			want := keysOf(all[c.wantFirst : c.wantFirst+c.wantLen])
+			cursorIndex := c.cursorIndex
+			if !forward { // count the case's indexes from the newest row instead of the oldest
+				want = keysOf(all[c.numRows-c.wantFirst-c.wantLen : c.numRows-c.wantFirst])
+				cursorIndex = c.numRows - 1 - c.cursorIndex
 			}
-			if c.cursor >= 0 {
-				q.Cursor = all[at].Key.Hash[:]
+			if c.cursorIndex >= 0 {
+				q.Cursor = all[cursorIndex].Key.Hash[:]
 			}
 			p, err := a.Query(t.Context(), q)
 			if err != nil || !slices.Equal(keysOf(p.Rows), want) {
-				t.Fatalf("%d items, %+v: got %v, error %v, want %v", c.items, q, keysOf(p.Rows), err, want)
+				t.Fatalf("%d items, %+v: got %v, error %v, want %v", c.numRows, q, keysOf(p.Rows), err, want)
 			}
-			more := c.n > 0 && c.first+c.n < c.items
+			more := c.wantLen > 0 && c.wantFirst+c.wantLen < c.numRows
 			if (p.Cursor != nil) != more {
-				t.Fatalf("%d items, %+v: cursor %x, more rows: %v", c.items, q, p.Cursor, more)
+				t.Fatalf("%d items, %+v: cursor %x, more rows: %v", c.numRows, q, p.Cursor, more)
 			}
 		}
 	}
 }
 
-// exerciseBackwardPages checks that, paging backward, the second page adjoins the first
+// exerciseBackwardPages pages backward. It checks that there is no gap between the first and second page
 // (nwaku#1371), and that 20 messages with a limit of 5 make 4 pages without repeats (nwaku#1502).
 func exerciseBackwardPages(t *testing.T, b archive.Backend) {
 	rows := numberedRows(0, 20)
@@ -204,9 +204,8 @@ func exerciseEqualTimestamps(t *testing.T, b archive.Backend) {
 	}
 }
 
-// exerciseInsertsBetweenPages inserts on both sides of the cursor between two pages
-// (OpenWA#1479). The later pages must repeat no row, and must have the new rows that the cursor
-// has not yet passed, but not the others.
+// exerciseInsertsBetweenPages reads one page and then inserts rows on both sides of the cursor (OpenWA#1479). The
+// later pages must repeat no row. They must have the new rows ahead of the cursor, and not those behind it.
 func exerciseInsertsBetweenPages(t *testing.T, b archive.Backend) {
 	a := newArchive(t, b, archive.Options{})
 	rows := numberedRows(0, 40)
@@ -238,7 +237,7 @@ func exerciseQueryErrors(t *testing.T, b archive.Backend) {
 	a := newArchive(t, b, archive.Options{})
 	low, high := int64(1), int64(2)
 	_, err := a.Query(t.Context(), archive.Query{Cursor: make([]byte, 32)})
-	requireIs(t, "unknown cursor", err, archive.ErrCursor)
+	requireErrorIs(t, "unknown cursor", err, archive.ErrCursor)
 	for want, q := range map[string]archive.Query{
 		"cursor of 31 bytes":         {Cursor: make([]byte, 31)},
 		"cursor of 0 bytes":          {Cursor: []byte{}},
@@ -262,7 +261,7 @@ func exerciseQueryErrors(t *testing.T, b archive.Backend) {
 	if err != nil || len(p.Rows) != 1 {
 		t.Fatalf("by hash: got %v, %v", p, err)
 	}
-	requireSame(t, p.Rows[0], row)
+	requireSameRow(t, p.Rows[0], row)
 	p, err = a.Query(t.Context(), archive.Query{Sizes: true})
 	if want := archive.SizeOf(row.Topic, row.Message); err != nil || len(p.Rows) != 1 || p.Rows[0].Size != want {
 		t.Errorf("with sizes: got %v, %v, want a row of %d bytes", p, err, want)

@@ -16,8 +16,8 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// exerciseRetentionCount checks that a Count of 5 keeps exactly the 5 newest of 7 messages (nwaku's capacity
-// policy, nwaku#1885), and that with Bytes below the size of one message Prune deletes everything and returns.
+// exerciseRetentionCount checks that a Count of 5 keeps exactly the 5 newest of 7 messages, as nwaku's capacity policy
+// does (nwaku#1885). It also checks that with Bytes below the size of one message, Prune deletes everything and ends.
 func exerciseRetentionCount(t *testing.T, b archive.Backend) {
 	rows := numberedRows(0, 7)
 	keepFive := newArchive(t, b, archive.Options{Retention: archive.Retention{Count: 5}})
@@ -37,10 +37,10 @@ func mustPrune(t rapid.TB, a *archive.Archive) {
 	}
 }
 
-// exerciseRetentionOfSize stores ten times as much as there is room for, between two passes of the
-// retention. After each insert the size may exceed Bytes by at most a 64th, one batch and one row.
-// No message may be refused.
-func exerciseRetentionOfSize(t *testing.T, b archive.Backend) {
+// exerciseRetentionBytes stores ten times Retention.Bytes with a prune interval of an hour, so that the inserts
+// themselves have to make room. After each insert the size may exceed Bytes by at most the sum of Bytes/64, one batch
+// and one row. No message may be refused.
+func exerciseRetentionBytes(t *testing.T, b archive.Backend) {
 	const n, kept, batch = 400, 40, 4
 	rowSize := archive.SizeOf(Topic, messageAt(0))
 	limit := kept * rowSize
@@ -80,8 +80,8 @@ func exerciseRetentionOfSize(t *testing.T, b archive.Backend) {
 	}
 }
 
-// exerciseRetentionModel compares what random retentions keep with a model. Options.Pruned must
-// report exactly the deleted keys.
+// exerciseRetentionModel prunes with random Retention settings, and compares the remaining rows with those that a
+// model keeps. Options.Pruned must report exactly the deleted keys.
 func exerciseRetentionModel(t *testing.T, b archive.Backend) {
 	now := time.Unix(0, 12)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -120,13 +120,12 @@ func exerciseRetentionModel(t *testing.T, b archive.Backend) {
 	})
 }
 
-// exerciseRetentionBesideInserts stores while the retention runs. In the end the backend has
-// exactly the messages that were reported as stored and not as pruned (nwaku#2666: rows older
-// than the limit are gone).
-func exerciseRetentionBesideInserts(t *testing.T, b archive.Backend) {
+// exerciseRetentionDuringInserts stores messages while the archive prunes. In the end the backend must have exactly
+// the messages that were reported as stored and not as pruned. Rows older than Retention.Age must be gone (nwaku#2666).
+func exerciseRetentionDuringInserts(t *testing.T, b archive.Backend) {
 	const n = 300
 	var mu sync.Mutex
-	live := make(map[message.Key]bool)
+	storedNotPruned := make(map[message.Key]bool)
 	var clock int64
 	var reported sync.WaitGroup
 	reported.Add(n)
@@ -145,17 +144,17 @@ func exerciseRetentionBesideInserts(t *testing.T, b archive.Backend) {
 			if err != nil {
 				t.Errorf("stored: %v", err)
 			}
-			live[k] = true
+			storedNotPruned[k] = true
 			clock = max(clock, k.Timestamp)
 		},
 		Pruned: func(keys []message.Key) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, k := range keys {
-				if !live[k] {
+				if !storedNotPruned[k] {
 					t.Errorf("pruned %v before it was told as stored", k)
 				}
-				delete(live, k)
+				delete(storedNotPruned, k)
 			}
 		},
 	})
@@ -169,7 +168,7 @@ func exerciseRetentionBesideInserts(t *testing.T, b archive.Backend) {
 	mustPrune(t, a)
 	var want []message.Key
 	mu.Lock()
-	for k := range live {
+	for k := range storedNotPruned {
 		want = append(want, k)
 	}
 	mu.Unlock()
@@ -192,7 +191,7 @@ func messageAt(timestamp int64) *pb.WakuMessage {
 	return &pb.WakuMessage{Payload: make([]byte, 5000), ContentTopic: "/archivetest/1/stored/proto", Timestamp: proto.Int64(timestamp)}
 }
 
-// mustStore stores a message as a node does.
+// mustStore seals messageAt(timestamp) into an envelope and passes it to a.Store.
 func mustStore(t *testing.T, a *archive.Archive, timestamp int64) {
 	t.Helper()
 	env, err := message.Seal(counters.Set{}, message.Format{}, Topic, messageAt(timestamp), counters.Site{})

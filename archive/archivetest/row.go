@@ -11,7 +11,7 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// Topic is the pubsub topic of the rows made here.
+// Topic is the pubsub topic of the rows that Numbered returns.
 const Topic = "/waku/2/rs/0/0"
 
 // NewRow returns the row for m on the pubsub topic, with the key computed from m's timestamp and Blake3 hash.
@@ -20,8 +20,8 @@ func NewRow(topic string, m *pb.WakuMessage) archive.Row {
 	return archive.Row{Key: key, Topic: topic, Message: m}
 }
 
-// Numbered returns a row with a payload of size bytes (at least 8) that begins
-// with the number n, at the timestamp in nanoseconds.
+// Numbered returns a row whose payload has size bytes (at least 8) and begins with the number n.
+// timestamp is in Unix nanoseconds.
 func Numbered(n uint64, timestamp int64, size int) archive.Row {
 	payload := make([]byte, max(size, 8))
 	binary.BigEndian.PutUint64(payload, n)
@@ -30,7 +30,7 @@ func Numbered(n uint64, timestamp int64, size int) archive.Row {
 	})
 }
 
-// drawRow draws a row with any combination of fields, present, absent and empty.
+// drawRow draws a random row in which each optional field may be absent, empty or set.
 func drawRow(t *rapid.T) archive.Row {
 	m := &pb.WakuMessage{
 		Payload:        drawBytes(t, "payload", 300),
@@ -52,9 +52,9 @@ func drawBytes(t *rapid.T, label string, limit int) []byte {
 	return rapid.SliceOfN(rapid.Byte(), 0, limit).Draw(t, label)
 }
 
-// requireSame fails unless got equals want in every field, including which fields are absent or empty,
+// requireSameRow fails unless got equals want in every field, including which fields are absent or empty,
 // and got's message hashes to its key.
-func requireSame(t rapid.TB, got, want archive.Row) {
+func requireSameRow(t rapid.TB, got, want archive.Row) {
 	t.Helper()
 	if got.Key != want.Key || got.Topic != want.Topic {
 		t.Fatalf("got row %v on %q, want %v on %q", got.Key, got.Topic, want.Key, want.Topic)

@@ -1,3 +1,3 @@
-// Package topictest fills an archive with rare and common topics, for the tests and benchmarks of
-// queries by topic that the backends share.
+// Package topictest has the tests and benchmarks of queries by topic that the archive backends share. They fill a
+// backend with messages on rare and common topics.
 package topictest

@@ -27,8 +27,8 @@ var longContentTopic = func() string {
 	return text.String()
 }()
 
-// Fill inserts the rows with the numbers [from, to) into each backend. The rows are spread over 10 content topics
-// ("rooms") on two shards, and each timestamp has three rows. Only rows 0 to 6 have rare topics.
+// Fill inserts the test rows with the numbers [from, to) into each backend. The rows are spread over 10 content topics
+// ("rooms") and two pubsub topics ("shards"), and three rows share each timestamp. Only rows 0 to 6 have rare topics.
 func Fill(t testing.TB, from, to int, backends ...archive.Backend) {
 	t.Helper()
 	for ; from < to; from += 5000 {
@@ -56,8 +56,8 @@ func Fill(t testing.TB, from, to int, backends ...archive.Backend) {
 	}
 }
 
-// Selections returns named selections by content topic. Each selects the same number of rows from every
-// archive that Fill has given 2,000 rows or more.
+// Selections returns selections that filter by content topic, keyed by a name for the test case. Once Fill has
+// inserted 2,000 rows, further rows do not change how many rows a selection returns.
 func Selections() map[string]archive.Selection {
 	base := map[string]archive.Selection{
 		"absent":       {Topic: shard0, ContentTopics: []string{"/absent"}},
@@ -79,7 +79,7 @@ func Selections() map[string]archive.Selection {
 	return bothDirections
 }
 
-// RequireSame fails unless b selects the same keys as model.
+// RequireSame fails the test unless b and model return the same keys for s, and none of b's rows is damaged.
 func RequireSame(t *testing.T, b, model archive.Backend, s archive.Selection) {
 	t.Helper()
 	got, err := b.Select(t.Context(), s)
@@ -89,8 +89,9 @@ func RequireSame(t *testing.T, b, model archive.Backend, s archive.Selection) {
 	}
 }
 
-// RequireCostOfPage fills b, and fails if a selection returns wrong rows, or reads more than twice as many database
-// pages once b has ten times as many rows. pagesRead runs a selection and returns how many pages it has read.
+// RequireCostOfPage checks that the cost of a query does not grow with the archive. It fills b, and fails if one of
+// Selections returns wrong rows, or reads more than twice as many database pages once b has ten times as many rows.
+// pagesRead runs a selection and returns how many database pages it has read.
 func RequireCostOfPage(t *testing.T, b archive.Backend, pagesRead func(archive.Selection) int) {
 	const initialRows = 2000
 	model := archive.NewMemory()
@@ -109,8 +110,8 @@ func RequireCostOfPage(t *testing.T, b archive.Backend, pagesRead func(archive.S
 	}
 }
 
-// Benchmark fills one backend with 100,000 rows and one with 1,000,000. Each selection alternates between
-// them, so that drift in machine load cancels out of the ratio of their times.
+// Benchmark times each of Selections on a backend with 100,000 rows and on one with 1,000,000. It alternates between
+// the two backends, so that drift in machine load cancels out of the ratio of their times.
 func Benchmark(b *testing.B, open func() archive.Backend) {
 	backends := [...]archive.Backend{open(), open()}
 	Fill(b, 0, 100_000, backends[:]...)
