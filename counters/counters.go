@@ -1,13 +1,13 @@
 // Package counters counts decodes, hashes, encodes and copies, in builds with the
 // tag msgpathcounters. Package counterstest reports them in tests and benchmarks.
 //
-// Make a Set for each node with [New], and declare each call site with [NewSite]. Call a hook, which is a
-// counting function such as [Decode], next to the work that it counts. Read the counts with [Load].
+// Make a [Set] for each node with [New]. Declare a [Site], which is a named place in the code, with [NewSite].
+// Next to the work that you want to count, call a counting function such as [Decode]. Read the counts with [Load].
 //
-// Five events are counted, each at a named site and with a number of bytes:
-// decode, message hash, gossip id hash, encode and copy. Under the build tag
-// msgpathcounters a [Set] points at the counts of one node. In every other
-// build a Set and a [Site] are empty structs and the functions do nothing: a
+// Five kinds of events are counted, each at a Site and with a number of bytes: decode, message hash,
+// gossip id hash (computing a gossipsub message id), encode and copy. Under the build tag
+// msgpathcounters a Set points at the counts of one node. In every other
+// build a Set and a Site are empty structs and the functions do nothing: a
 // field of type Set takes no space, a call compiles to no instruction, and the
 // names of the sites are not in the binary.
 //
@@ -15,7 +15,7 @@
 // process have two Sets. The zero Set counts nothing, in both builds. A Set is safe for
 // concurrent use.
 //
-// Rules for a caller, each found by reading the compiled machine code:
+// Follow these rules when you add counting to a package. Each comes from reading the compiled machine code:
 //
 //   - put a field of type Set or Site first in a struct, never last: Go pads a
 //     trailing field of no size so that its address stays inside the object;
@@ -36,9 +36,9 @@ type Counts struct {
 	Decodes       uint64 `json:"decodes"`       // decodes of a wire message
 	DecodedBytes  uint64 `json:"decodedBytes"`  // encoded size of the decoded messages
 	Hashes        uint64 `json:"hashes"`        // message hashes
-	HashedBytes   uint64 `json:"hashedBytes"`   // payload and meta fed to message hashes
-	IDHashes      uint64 `json:"idHashes"`      // gossip message ids
-	IDHashedBytes uint64 `json:"idHashedBytes"` // bytes fed only to gossip ids; see IDHashShared
+	HashedBytes   uint64 `json:"hashedBytes"`   // bytes of the payload and meta fields that were hashed
+	IDHashes      uint64 `json:"idHashes"`      // computations of a gossipsub message id
+	IDHashedBytes uint64 `json:"idHashedBytes"` // bytes hashed for those ids, minus those of IDHashShared
 	Encodes       uint64 `json:"encodes"`       // encodes to a wire message
 	EncodedBytes  uint64 `json:"encodedBytes"`
 	Copies        uint64 `json:"copies"` // copies of a payload made by the project's own code
@@ -76,7 +76,7 @@ func (c Counts) Sub(d Counts) Counts {
 	return c
 }
 
-// SiteCounts has the counts of one site.
+// SiteCounts holds the counts of one site.
 type SiteCounts struct {
 	Site string `json:"site"` // "package.site"
 	Counts

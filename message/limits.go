@@ -23,8 +23,8 @@ var (
 	ErrInvalidTopic   = errors.New("topic is not valid UTF-8") // content topic or pubsub topic
 )
 
-// ErrNoPayload is the error for a message with an empty payload, on a network that refuses
-// such messages. [Limits] allow an empty payload.
+// ErrNoPayload is the error with which other packages refuse a message with an empty payload, on a network
+// that forbids such messages. This package never returns it: [Limits] allow an empty payload.
 var ErrNoPayload = errors.New("payload is empty")
 
 // Limits are the limits of the messages that a node accepts and publishes. The zero

@@ -7,9 +7,9 @@ import (
 
 // The left half of a split branch keeps its array. Stale trees in it would keep deleted keys in memory.
 func TestSplitLeavesNothingInTheSpareCapacity(t *testing.T) {
-	full := slices.Repeat([]tree{{n: 1}}, maxChildren)
-	left, _ := insertAt(full, 0, tree{n: 1}, maxChildren, false)
-	if slices.ContainsFunc(left[len(left):cap(left)], func(stale tree) bool { return stale.n > 0 }) {
+	full := slices.Repeat([]tree{{numKeys: 1}}, maxChildren)
+	left, _ := insertAt(full, 0, tree{numKeys: 1}, maxChildren, false)
+	if slices.ContainsFunc(left[len(left):cap(left)], func(stale tree) bool { return stale.numKeys > 0 }) {
 		t.Error("a tree that has moved to the right half is still in the left one's array")
 	}
 }

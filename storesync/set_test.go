@@ -73,8 +73,8 @@ func checkTree(t rapid.TB, tr *tree) (keys []message.Key, height int) {
 	for i := range keys {
 		sum.Add(&keys[i].Hash)
 	}
-	if tr.n != len(keys) || tr.sum != sum {
-		t.Fatalf("a tree of %d keys says %d, or another sum", len(keys), tr.n)
+	if tr.numKeys != len(keys) || tr.sum != sum {
+		t.Fatalf("a tree of %d keys says %d, or another sum", len(keys), tr.numKeys)
 	}
 	return keys, height
 }

@@ -13,29 +13,29 @@ import (
 
 var _ negentropy.Set = (*Snapshot)(nil)
 
-// Snapshot is a [negentropy.Set] of the keys that a [Set] had at one moment in a time range.
+// Snapshot is a view of a [Set] at one moment, limited to a time range. It implements [negentropy.Set].
 // It never changes and is safe for concurrent use. Each method but Keys takes O(log n) time for
 // keys of one topic, and at most O(t log² n) for t topics, where n is the size of the whole set.
 // Deleted keys take memory while a snapshot with them is in use.
 type Snapshot struct {
-	trees       []tree // one for each topic that has a key in the range
-	first, last cut    // the bounds of the range
+	trees      []tree // one for each topic that has a key in the time range
+	start, end cut    // the positions in the trees at which the time range starts and ends
 
 	mu         sync.Mutex
-	recentCuts []cut // ring buffer that remember fills
+	recentCuts []cut // ring buffer that cacheCut fills
 	oldestCut  int   // index of the entry of recentCuts to overwrite next
 
 	backing struct { // initial storage, so that a snapshot of one tree allocates no slices
-		trees       [1]tree
-		first, last [1]int
+		trees                [1]tree
+		startRanks, endRanks [1]int
 	}
 }
 
 func newSnapshot() *Snapshot {
 	s := new(Snapshot)
 	s.trees = s.backing.trees[:0]
-	s.first.ranks = s.backing.first[:0]
-	s.last.ranks = s.backing.last[:0]
+	s.start.ranks = s.backing.startRanks[:0]
+	s.end.ranks = s.backing.endRanks[:0]
 	return s
 }
 
@@ -43,13 +43,13 @@ func newSnapshot() *Snapshot {
 func (s *Snapshot) addTree(t tree, from, to int) {
 	if from < to {
 		s.trees = append(s.trees, t)
-		s.first.ranks = append(s.first.ranks, from)
-		s.last = cut{itemsBelow: s.last.itemsBelow + to - from, ranks: append(s.last.ranks, to)}
+		s.start.ranks = append(s.start.ranks, from)
+		s.end = cut{itemsBelow: s.end.itemsBelow + to - from, ranks: append(s.end.ranks, to)}
 	}
 }
 
 // Len returns the number of items.
-func (s *Snapshot) Len() int { return s.last.itemsBelow }
+func (s *Snapshot) Len() int { return s.end.itemsBelow }
 
 // At returns the i-th item, from 0.
 func (s *Snapshot) At(i int) negentropy.Item {
@@ -58,23 +58,23 @@ func (s *Snapshot) At(i int) negentropy.Item {
 	}
 	var k *message.Key
 	if len(s.trees) == 1 {
-		k = s.trees[0].at(s.first.ranks[0] + i)
+		k = s.trees[0].at(s.start.ranks[0] + i)
 	} else {
 		k = s.keyAbove(s.cutAt(i))
 	}
 	return negentropy.Item{Timestamp: uint64(k.Timestamp), ID: k.Hash}
 }
 
-// Find returns the number of items below b, which need not be an item.
+// Find returns the number of items that sort before b. b need not be in the snapshot.
 func (s *Snapshot) Find(b negentropy.Item) int {
 	if b.Timestamp > math.MaxInt64 {
 		return s.Len()
 	}
 	k := message.Key{Timestamp: int64(b.Timestamp), Hash: b.ID}
 	if len(s.trees) == 1 {
-		return min(max(s.trees[0].rank(&k)-s.first.ranks[0], 0), s.Len())
+		return min(max(s.trees[0].rank(&k)-s.start.ranks[0], 0), s.Len())
 	}
-	return s.remember(s.cutBelow(&k, s.first, s.last)).itemsBelow
+	return s.cacheCut(s.cutBelow(&k, s.start, s.end)).itemsBelow
 }
 
 // Fingerprint returns the fingerprint of the items with indexes from <= i < to.
@@ -84,7 +84,7 @@ func (s *Snapshot) Fingerprint(from, to int) negentropy.Fingerprint {
 	}
 	var sum negentropy.Sum
 	if len(s.trees) == 1 {
-		s.trees[0].addHashesTo(&sum, s.first.ranks[0]+from, s.first.ranks[0]+to)
+		s.trees[0].addHashesTo(&sum, s.start.ranks[0]+from, s.start.ranks[0]+to)
 		return sum.Fingerprint(to - from)
 	}
 	low, high := s.cutAt(from), s.cutAt(to)
@@ -94,18 +94,18 @@ func (s *Snapshot) Fingerprint(from, to int) negentropy.Fingerprint {
 	return sum.Fingerprint(to - from)
 }
 
-// maxKeysPerSort is how many keys Keys collects from the trees and sorts at a time.
+// maxKeysPerSort is the size of the batches in which Snapshot.Keys collects and sorts the keys of several trees.
 const maxKeysPerSort = 4096
 
 // Keys yields the keys of the items in ascending order.
 func (s *Snapshot) Keys() iter.Seq[message.Key] {
 	return func(yield func(message.Key) bool) {
 		if len(s.trees) == 1 {
-			s.trees[0].each(s.first.ranks[0], s.last.ranks[0], yield)
+			s.trees[0].each(s.start.ranks[0], s.end.ranks[0], yield)
 			return
 		}
 		var keys []message.Key
-		for low := s.first; low.itemsBelow < s.Len(); keys = keys[:0] {
+		for low := s.start; low.itemsBelow < s.Len(); keys = keys[:0] {
 			high := s.cutAt(min(low.itemsBelow+maxKeysPerSort, s.Len()))
 			for t := range s.trees {
 				s.trees[t].each(low.ranks[t], high.ranks[t], func(k message.Key) bool {

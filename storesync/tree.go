@@ -9,22 +9,24 @@ import (
 	"github.com/msgpath/msgpath/storesync/negentropy"
 )
 
-// Capacities of a node's slices. Each slice takes just under 4,864 bytes, a size class of Go's allocator.
+// Capacities of a tree node's slices. Each slice takes just under 4,864 bytes, a size class of Go's allocator.
 const (
 	maxLeafKeys = 121
 	maxChildren = 35
 )
 
 // tree is a node of a copy-on-write B+tree of keys. It is either a leaf, with a slice of keys in ascending
-// order, or a branch, with a slice of children of equal height. A copy of a tree shares that slice with the
-// original. Each snapshot begins a new version of the set, and a slice is changed only in the version that
-// allocated it. So a snapshot never changes, and a slice is copied once after a snapshot, before its next change.
+// order, or a branch, with a slice of children of equal height.
+//
+// A snapshot copies only the root, so it shares all slices with the Set. Taking a snapshot increments the Set's
+// version, and a slice from an earlier version is copied before it is changed. So a snapshot never changes,
+// and each slice is copied at most once between two snapshots.
 type tree struct {
-	// low separates a child from its left sibling: low is above all keys of the sibling, and not above
-	// the child's first key. The first child of a branch has no left sibling, and its low is ignored.
+	// low is the separator key between this node and its left sibling: it is greater than all keys of the sibling,
+	// and at most this node's first key. The first child of a branch has no left sibling, and its low is ignored.
 	low message.Key
 
-	n        int            // number of keys in the whole subtree
+	numKeys  int            // number of keys in the whole subtree
 	sum      negentropy.Sum // sum of the hashes of those keys
 	version  uint64         // version of the set that allocated the slice; 0 if there is no slice yet
 	keys     []message.Key  // only in a leaf
@@ -52,8 +54,8 @@ func less(a, b *message.Key) bool {
 	return bytes.Compare(a.Hash[:], b.Hash[:]) < 0
 }
 
-// search returns the number of a leaf's keys below k.
-func (t *tree) search(k *message.Key) int {
+// rankInLeaf returns the number of keys below k. t must be a leaf.
+func (t *tree) rankInLeaf(k *message.Key) int {
 	return sort.Search(len(t.keys), func(i int) bool { return !less(&t.keys[i], k) })
 }
 
@@ -67,7 +69,7 @@ func (t *tree) has(k *message.Key) bool {
 	for t.children != nil {
 		t = &t.children[t.childIndex(k)]
 	}
-	i := t.search(k)
+	i := t.rankInLeaf(k)
 	return i < len(t.keys) && t.keys[i] == *k
 }
 
@@ -77,19 +79,19 @@ func (t *tree) rank(k *message.Key) int {
 	for t.children != nil {
 		c := t.childIndex(k)
 		for i := range c {
-			below += t.children[i].n
+			below += t.children[i].numKeys
 		}
 		t = &t.children[c]
 	}
-	return below + t.search(k)
+	return below + t.rankInLeaf(k)
 }
 
 // at returns the i-th key.
 func (t *tree) at(i int) *message.Key {
 	for t.children != nil {
 		c := 0
-		for ; i >= t.children[c].n; c++ {
-			i -= t.children[c].n
+		for ; i >= t.children[c].numKeys; c++ {
+			i -= t.children[c].numKeys
 		}
 		t = &t.children[c]
 	}
@@ -98,10 +100,10 @@ func (t *tree) at(i int) *message.Key {
 
 // addHashesTo adds to sum the hashes of the keys with indexes from <= i < to.
 func (t *tree) addHashesTo(sum *negentropy.Sum, from, to int) {
-	from, to = max(from, 0), min(to, t.n)
+	from, to = max(from, 0), min(to, t.numKeys)
 	switch {
 	case from >= to:
-	case to-from == t.n:
+	case to-from == t.numKeys:
 		sum.Merge(t.sum)
 	case t.children == nil:
 		for i := from; i < to; i++ {
@@ -111,14 +113,14 @@ func (t *tree) addHashesTo(sum *negentropy.Sum, from, to int) {
 		for i := 0; to > 0; i++ {
 			c := &t.children[i]
 			c.addHashesTo(sum, from, to)
-			from, to = from-c.n, to-c.n
+			from, to = from-c.numKeys, to-c.numKeys
 		}
 	}
 }
 
 // each yields the keys with indexes from <= i < to, and returns false if yield did.
 func (t *tree) each(from, to int, yield func(message.Key) bool) bool {
-	from, to = max(from, 0), min(to, t.n)
+	from, to = max(from, 0), min(to, t.numKeys)
 	if from >= to {
 		return true
 	}
@@ -135,7 +137,7 @@ func (t *tree) each(from, to int, yield func(message.Key) bool) bool {
 		if !c.each(from, to, yield) {
 			return false
 		}
-		from, to = from-c.n, to-c.n
+		from, to = from-c.numKeys, to-c.numKeys
 	}
 	return true
 }
@@ -144,21 +146,21 @@ func (t *tree) each(from, to int, yield func(message.Key) bool) bool {
 // Otherwise it returns an empty tree. isRightmost says that t is the rightmost node of its level.
 func (t *tree) insert(k *message.Key, version uint64, isRightmost bool) (right tree) {
 	t.copyForWrite(version)
-	t.n++
+	t.numKeys++
 	t.sum.Add(&k.Hash)
 	if t.children == nil {
-		t.keys, right.keys = insertAt(t.keys, t.search(k), *k, maxLeafKeys, isRightmost)
+		t.keys, right.keys = insertAt(t.keys, t.rankInLeaf(k), *k, maxLeafKeys, isRightmost)
 		if right.keys == nil {
 			return tree{}
 		}
 		right.low = right.keys[0]
 	} else {
 		i := t.childIndex(k)
-		split := t.children[i].insert(k, version, isRightmost && i == len(t.children)-1)
-		if split.n == 0 {
+		newChild := t.children[i].insert(k, version, isRightmost && i == len(t.children)-1)
+		if newChild.numKeys == 0 {
 			return tree{}
 		}
-		t.children, right.children = insertAt(t.children, i+1, split, maxChildren, isRightmost)
+		t.children, right.children = insertAt(t.children, i+1, newChild, maxChildren, isRightmost)
 		if right.children == nil {
 			return tree{}
 		}
@@ -193,16 +195,16 @@ func insertAt[T any](s []T, i int, v T, maxLen int, isRightmost bool) (left, rig
 // remove deletes k, which is in t.
 func (t *tree) remove(k *message.Key, version uint64) {
 	t.copyForWrite(version)
-	t.n--
+	t.numKeys--
 	t.sum.Remove(&k.Hash)
 	if t.children == nil {
-		i := t.search(k)
+		i := t.rankInLeaf(k)
 		t.keys = slices.Delete(t.keys, i, i+1)
 		return
 	}
 	i := t.childIndex(k)
 	t.children[i].remove(k, version)
-	if t.children[i].n == 0 {
+	if t.children[i].numKeys == 0 {
 		t.children = slices.Delete(t.children, i, i+1)
 		return
 	}
@@ -223,11 +225,13 @@ func (t *tree) mergeChildren(i int, version uint64) {
 	if left.children == nil {
 		left.keys = append(left.keys, right.keys...)
 	} else {
-		first := len(left.children)
+		firstMoved := len(left.children)
 		left.children = append(left.children, right.children...)
-		left.children[first].low = right.low // as a first child, its own low may be above its first key
+		// The first child of right gains a left sibling, so it needs a valid low. Its own low was ignored
+		// and may be greater than its first key.
+		left.children[firstMoved].low = right.low
 	}
-	left.n += right.n
+	left.numKeys += right.numKeys
 	left.sum.Merge(right.sum)
 	t.children = slices.Delete(t.children, i+1, i+2)
 }
@@ -243,14 +247,14 @@ func (t *tree) capacity() int {
 	return maxChildren
 }
 
-// recount recomputes t.n and t.sum from t's keys or children.
+// recount recomputes t.numKeys and t.sum from t's keys or children.
 func (t *tree) recount() {
-	t.n, t.sum = len(t.keys), negentropy.Sum{}
+	t.numKeys, t.sum = len(t.keys), negentropy.Sum{}
 	for i := range t.keys {
 		t.sum.Add(&t.keys[i].Hash)
 	}
 	for i := range t.children {
-		t.n += t.children[i].n
+		t.numKeys += t.children[i].numKeys
 		t.sum.Merge(t.children[i].sum)
 	}
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/msgpath/msgpath/counters"
 )
 
-// Tag is the build tag of a build that counts.
+// Tag is the build tag that enables counting in package counters.
 const Tag = "msgpathcounters"
 
 // Exact marks t as failed, but lets it continue, unless set has exactly the counts in want.
 //
-// The keys of want are site names, "package.site". The numbers of events must be equal. A number of
-// bytes is compared only if it is not 0 in want. Sites that are not in want must have counted
-// nothing. Every site in want must be declared, even with zero counts. The failure message
-// names the sites whose counts differ, and the source lines that counted there.
+// The keys of want are site names, "package.site". The numbers of events must be equal. A byte count, such as
+// HashedBytes, is compared only if it is not 0 in want. Sites that are not in want must have counted nothing.
+// Every site in want must have been declared with [counters.NewSite], even if its wanted counts are zero. The
+// failure message names the sites whose counts differ, and the source lines that caused their events.
 //
-// A build that does not count skips the test: see [Require].
+// In a build without [Tag], Exact skips the test. To fail the test instead, call [Require].
 func Exact(t testing.TB, set counters.Set, want map[string]counters.Counts) {
 	t.Helper()
 	if !counters.Enabled {
@@ -38,8 +38,8 @@ func Exact(t testing.TB, set counters.Set, want map[string]counters.Counts) {
 	}
 }
 
-// Require calls t.Fatalf in a build that does not count. One test that calls Require keeps a CI
-// job from passing without the build tag.
+// Require calls t.Fatalf in a build without [Tag]. Call it in at least one test, so that a CI job that
+// forgets the tag fails instead of skipping the tests of counts.
 func Require(t testing.TB) {
 	t.Helper()
 	if !counters.Enabled {
@@ -47,14 +47,14 @@ func Require(t testing.TB) {
 	}
 }
 
-// event describes one of the five kinds of events that are counted.
-type event struct {
+// eventKind describes one of the five kinds of events that are counted.
+type eventKind struct {
 	countUnit, bytesUnit string // such as "decodes" and "decoded-B"
-	kind                 string // the value of counters.SiteLines.Event
+	name                 string // the value of counters.SiteLines.Event
 	selectCounts         func(counters.Counts) (events, bytes uint64)
 }
 
-var events = []event{
+var eventKinds = []eventKind{
 	{"decodes", "decoded-B", "decode", func(c counters.Counts) (uint64, uint64) { return c.Decodes, c.DecodedBytes }},
 	{"hashes", "hashed-B", "hash", func(c counters.Counts) (uint64, uint64) { return c.Hashes, c.HashedBytes }},
 	{"id-hashes", "id-hashed-B", "id_hash", func(c counters.Counts) (uint64, uint64) { return c.IDHashes, c.IDHashedBytes }},
@@ -64,7 +64,7 @@ var events = []event{
 
 // Diff compares counts by the rules of [Exact]. It returns one line for each difference, by site
 // and event in ascending order, and "" if there is none. If lines is not nil, a difference also
-// names the source lines that counted the event.
+// names the source lines that caused the events.
 func Diff(got []counters.SiteCounts, want map[string]counters.Counts, lines []counters.SiteLines) string {
 	counted := make(map[string]counters.Counts, len(got))
 	for _, s := range got {
@@ -74,13 +74,13 @@ func Diff(got []counters.SiteCounts, want map[string]counters.Counts, lines []co
 	maps.Copy(sites, want)
 	var text strings.Builder
 	for _, site := range slices.Sorted(maps.Keys(sites)) {
-		for _, e := range events {
+		for _, e := range eventKinds {
 			difference := e.difference(counted[site], want[site])
 			if difference == "" {
 				continue
 			}
 			for _, l := range lines {
-				if l.Site == site && l.Event == e.kind {
+				if l.Site == site && l.Event == e.name {
 					difference += ", at " + strings.Join(l.At, ", ")
 				}
 			}
@@ -90,8 +90,8 @@ func Diff(got []counters.SiteCounts, want map[string]counters.Counts, lines []co
 	return text.String()
 }
 
-// difference describes how one site's counts of event e differ from want. It returns "" if they match.
-func (e event) difference(got, want counters.Counts) string {
+// difference describes how got differs from want for events of kind e. It returns "" if they match.
+func (e eventKind) difference(got, want counters.Counts) string {
 	n, bytes := e.selectCounts(got)
 	wantN, wantBytes := e.selectCounts(want)
 	switch {

@@ -1,4 +1,4 @@
-// Package counterstest checks counts in plain Go tests, and reports them in benchmarks.
+// Package counterstest checks the counts of package counters in Go tests, and reports them in benchmarks.
 //
 //	func TestCounts(t *testing.T) {
 //		set := counters.New()
@@ -17,13 +17,13 @@
 //		}
 //	}
 //
-// With a Set for each node, call [PerOp] for each: their counts add up.
+// If each node has its own Set, call [PerOp] for each Set. The benchmark reports the sum of their counts.
 //
-// # A build that does not count
+// # Builds without counting
 //
 // Without the build tag msgpathcounters there are no counts, so a test of counts cannot pass:
 // [Exact] skips the test and names the tag, and [PerOp] reports no metric. A test that calls
-// [Require] fails instead, as CI may want.
+// [Require] fails instead, which lets CI detect a missing tag.
 //
 // # Limits
 //

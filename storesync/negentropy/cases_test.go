@@ -81,16 +81,16 @@ func TestEmptyRanges(t *testing.T) {
 	items := numbered(0, 100)
 	for _, at := range []bound{{}, {Item: Item{Timestamp: 50}}, {Item: items[50], prefixLen: idSize}, infinity} {
 		w := newWriter()
-		w.skip(at)
-		w.fingerprint(at, Sum{}.Fingerprint(0)) // equal
-		w.idList(at, nil, 0, 0)                 // answered by none
-		w.fingerprint(at, Fingerprint{1})       // differs, answered by none
+		w.writeSkip(at)
+		w.writeFingerprint(at, Sum{}.Fingerprint(0)) // equal
+		w.writeIDList(at, nil, 0, 0)                 // answered by none
+		w.writeFingerprint(at, Fingerprint{1})       // differs, answered by none
 		_, r := sides(t, vector(t, nil), vector(t, items), Limits{}, Limits{})
 		got, err := r.Step(w.frame)
 		want := newWriter()
-		want.skip(at)
-		want.idList(at, nil, 0, 0)
-		want.idList(at, nil, 0, 0)
+		want.writeSkip(at)
+		want.writeIDList(at, nil, 0, 0)
+		want.writeIDList(at, nil, 0, 0)
 		if err != nil || !bytes.Equal(got, want.frame) {
 			t.Errorf("at %v: got %x, %v, want %x", at, got, err, want.frame)
 		}

@@ -61,7 +61,7 @@ func FuzzFrame(f *testing.F) {
 // checkRanges reads a frame to its end or first error.
 func checkRanges(t *testing.T, frame []byte) {
 	r := reader{frame: frame, limits: Limits{}.withDefaults()}
-	v, err := r.version()
+	v, err := r.readVersion()
 	if err != nil {
 		return
 	}
@@ -69,7 +69,7 @@ func checkRanges(t *testing.T, frame []byte) {
 	w.frame[0] = v
 	for r.more() {
 		from, last := r.off, r.prevEnd
-		s, err := r.next()
+		s, err := r.readRange()
 		if err != nil {
 			wantMalformed(t, err)
 			return

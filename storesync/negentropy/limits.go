@@ -20,12 +20,12 @@ const MinFrameBytes = 4096
 // Limits bound one session. The zero value means the defaults. If two sets have more differences
 // than the limits allow, reconcile them in several time ranges.
 type Limits struct {
-	FrameBytes     int // largest frame to make; 0: no limit, else at least MinFrameBytes
-	PeerFrameBytes int // largest frame to read; 0: 16 MiB
-	PeerRanges     int // most ranges in a frame to read; 0: 262,144
-	PeerIDs        int // most ids in a frame to read, all its lists together; 0: 262,144
-	Need           int // most ids that an Initiator reports as needed; 0: 1,048,576
-	Rounds         int // most frames to read; 0: 65,536
+	FrameBytes     int // largest frame that this side makes; 0: no limit, else at least MinFrameBytes
+	PeerFrameBytes int // largest frame accepted from the peer; 0: 16 MiB
+	PeerRanges     int // most ranges in one frame from the peer; 0: 262,144
+	PeerIDs        int // most ids in one frame from the peer, summed over its ranges; 0: 262,144
+	Need           int // most ids that an Initiator reports in Diff.Need over all steps; 0: 1,048,576
+	Rounds         int // most frames accepted from the peer; 0: 65,536
 }
 
 // Validate reports everything wrong with l.

@@ -32,14 +32,14 @@ func TestLimits(t *testing.T) {
 	ids := func(lists ...int) []byte { // lists of foreign ids
 		w := newWriter()
 		for i, n := range lists {
-			w.idList(bound{Item: Item{Timestamp: uint64(100 + i)}}, vector(t, numbered(1000*(i+1), n)), 0, n)
+			w.writeIDList(bound{Item: Item{Timestamp: uint64(100 + i)}}, vector(t, numbered(1000*(i+1), n)), 0, n)
 		}
 		return w.frame
 	}
 	ranges := func(n int) []byte {
 		w := newWriter()
 		for range n {
-			w.skip(infinity)
+			w.writeSkip(infinity)
 		}
 		return w.frame
 	}
@@ -77,7 +77,7 @@ func TestRounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := newWriter()
-	w.fingerprint(infinity, Fingerprint{1}) // differs each time
+	w.writeFingerprint(infinity, Fingerprint{1}) // differs each time
 	for round := 1; round <= limit+1; round++ {
 		out, errR := r.Step(w.frame)
 		_, diff, errI := i.Step(w.frame)
@@ -101,9 +101,9 @@ func TestReportedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := newWriter()
-	w.idList(bound{Item: Item{Timestamp: 10}}, vector(t, slices.Concat(own[:1], foreign)), 0, 3)
-	w.idList(infinity, vector(t, foreign), 0, 2)
-	w.fingerprint(infinity, Fingerprint{1}) // so that there is a next step
+	w.writeIDList(bound{Item: Item{Timestamp: 10}}, vector(t, slices.Concat(own[:1], foreign)), 0, 3)
+	w.writeIDList(infinity, vector(t, foreign), 0, 2)
+	w.writeFingerprint(infinity, Fingerprint{1}) // so that there is a next step
 	_, diff, err := i.Step(w.frame)
 	if err != nil {
 		t.Fatal(err)
@@ -122,7 +122,7 @@ func TestNoDiffWithAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := newWriter()
-	w.idList(infinity, vector(t, numbered(50, 2)), 0, 2)
+	w.writeIDList(infinity, vector(t, numbered(50, 2)), 0, 2)
 	if _, diff, err := i.Step(append(w.frame, 0)); err == nil || diff.Have != nil || diff.Need != nil {
 		t.Errorf("got %v, %v", diff, err)
 	}
@@ -149,9 +149,9 @@ func TestFullFrameKeepsWhatThePeerLacks(t *testing.T) {
 	} {
 		w := newWriter()
 		for g := 1; g < groups; g++ {
-			w.fingerprint(bound{Item: Item{Timestamp: uint64(g)}}, Fingerprint{1})
+			w.writeFingerprint(bound{Item: Item{Timestamp: uint64(g)}}, Fingerprint{1})
 		}
-		w.fingerprint(infinity, theirs.of)
+		w.writeFingerprint(infinity, theirs.of)
 		_, r := sides(t, set, set, Limits{}, Limits{FrameBytes: MinFrameBytes})
 		out, err := r.Step(w.frame)
 		if err != nil {
@@ -161,7 +161,7 @@ func TestFullFrameKeepsWhatThePeerLacks(t *testing.T) {
 		var before, last frameRange
 		for in.more() {
 			before = last
-			if last, err = in.next(); err != nil {
+			if last, err = in.readRange(); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// Infinity is the timestamp above all others. No item has it.
+// Infinity is the largest timestamp. It marks a range that has no upper bound, and no item may have it.
 const Infinity uint64 = math.MaxUint64
 
 // Item is one element of a set.
@@ -36,25 +36,25 @@ func (a Item) Compare(b Item) int {
 	return cmp.Or(cmp.Compare(a.Timestamp, b.Timestamp), bytes.Compare(a.ID[:], b.ID[:]))
 }
 
-// Set is a set of items in ascending order. It does not change while a session
+// Set is a set of items in ascending order. It must not change while an [Initiator] or a [Responder]
 // uses it.
 type Set interface {
 	// Len returns the number of items.
 	Len() int
 	// At returns the i-th item, from 0.
 	At(i int) Item
-	// Find returns the number of items below b, which need not be an item.
+	// Find returns the number of items that sort before b. b need not be in the set.
 	Find(b Item) int
 	// Fingerprint returns the fingerprint of the items with indexes from <= i < to.
 	Fingerprint(from, to int) Fingerprint
 }
 
-// Fingerprint is a digest of the ids of some items.
+// Fingerprint is a digest of the ids in a range of items. Peers compare fingerprints to find ranges that differ.
 type Fingerprint [16]byte
 
 // Sum is the sum of ids, as little-endian numbers, modulo 2^256. The zero Sum is the sum of
 // no ids. Sums can be added up in any order.
-type Sum [4]uint64 // least significant first
+type Sum [4]uint64 // least significant word first
 
 // Add adds an id.
 func (s *Sum) Add(id *message.Hash) {
@@ -82,7 +82,7 @@ func (s *Sum) Merge(o Sum) {
 	}
 }
 
-// Fingerprint returns the fingerprint of n ids of which s is the sum.
+// Fingerprint returns the fingerprint of a range that has n ids whose sum is s.
 func (s Sum) Fingerprint(n int) Fingerprint {
 	var buf [4*8 + maxVarintBytes]byte
 	b := buf[:0]
@@ -94,7 +94,7 @@ func (s Sum) Fingerprint(n int) Fingerprint {
 	return Fingerprint(digest[:])
 }
 
-// Vector is a [Set] in memory, of 40 bytes for each item. It is safe for
+// Vector is a [Set] stored in a sorted slice, which takes 40 bytes for each item. It is safe for
 // concurrent use.
 type Vector struct {
 	items []Item

@@ -43,7 +43,7 @@ func trace(t *testing.T, s transcript) []byte {
 		fmt.Fprintf(&out, "%s %d bytes\n", []string{"initiator", "responder"}[i%2], len(frame))
 		r := reader{frame: frame, off: 1, limits: Limits{}.withDefaults()}
 		for r.more() {
-			in, err := r.next()
+			in, err := r.readRange()
 			if err != nil {
 				t.Fatal(err)
 			}

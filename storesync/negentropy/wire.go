@@ -8,7 +8,7 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// The first byte of a frame is its version, from 0x60 to 0x6f.
+// The first byte of a frame is 0x60 plus its protocol version, from 0 to 15. This package implements version 1.
 const (
 	versionByte    = 0x61
 	minVersionByte = 0x60
@@ -24,18 +24,18 @@ const (
 type mode uint64
 
 const (
-	modeSkip        mode = iota // the items are not described
+	modeSkip        mode = iota // the range needs no comparison, so nothing describes its items
 	modeFingerprint             // a fingerprint of the sender's items
 	modeIDList                  // the ids of the sender's items
 )
 
-// bound is the end of a range: the range has the items below it.
+// A bound is the exclusive upper end of a range. It consists of a timestamp and a prefix of an id.
 type bound struct {
 	Item          // the id's bytes after the first prefixLen are 0
 	prefixLen int // length of the id's prefix on the wire
 }
 
-// minimalBound returns the shortest bound with a < bound <= b.
+// minimalBound returns the bound with the shortest id prefix that separates two items: a < bound <= b.
 func minimalBound(a, b Item) bound {
 	if a.Timestamp != b.Timestamp {
 		return bound{Item: Item{Timestamp: b.Timestamp}}
@@ -67,17 +67,17 @@ type reader struct {
 	numIDs    int
 }
 
-// malformed returns an error about the bytes at an offset.
+// malformed returns an ErrMalformed about the bytes at offset off of a frame.
 func malformed(off int, format string, args ...any) error {
 	return fmt.Errorf("%w: offset %d: %s", ErrMalformed, off, fmt.Sprintf(format, args...))
 }
 
-// version reads the first byte, and checks the frame's size.
-func (r *reader) version() (byte, error) {
+// readVersion checks the frame's size, and returns its version byte.
+func (r *reader) readVersion() (byte, error) {
 	if err := checkLimit("bytes", len(r.frame), r.limits.PeerFrameBytes); err != nil {
 		return 0, err
 	}
-	b, err := r.bytes("version", 1)
+	b, err := r.readBytes("version", 1)
 	if err != nil {
 		return 0, err
 	}
@@ -90,61 +90,63 @@ func (r *reader) version() (byte, error) {
 // more reports whether there is another range.
 func (r *reader) more() bool { return r.off < len(r.frame) }
 
-// next reads a range.
-func (r *reader) next() (frameRange, error) {
+// readRange reads the next range.
+func (r *reader) readRange() (frameRange, error) {
 	r.numRanges++
 	if err := checkLimit("ranges", r.numRanges, r.limits.PeerRanges); err != nil {
 		return frameRange{}, err
 	}
-	end, err := r.bound()
+	end, err := r.readBound()
 	if err != nil {
 		return frameRange{}, err
 	}
-	s := frameRange{end: end}
+	rng := frameRange{end: end}
 	modeOff := r.off
-	m, err := r.varint("mode")
+	m, err := r.readVarint("mode")
 	if err != nil {
 		return frameRange{}, err
 	}
-	s.mode = mode(m)
-	switch s.mode {
+	rng.mode = mode(m)
+	switch rng.mode {
 	case modeSkip:
 	case modeFingerprint:
-		b, err := r.bytes("fingerprint", uint64(len(s.fingerprint)))
+		b, err := r.readBytes("fingerprint", uint64(len(rng.fingerprint)))
 		if err != nil {
 			return frameRange{}, err
 		}
-		s.fingerprint = Fingerprint(b)
+		rng.fingerprint = Fingerprint(b)
 	case modeIDList:
-		if s.ids, err = r.idList(); err != nil {
+		if rng.ids, err = r.readIDList(); err != nil {
 			return frameRange{}, err
 		}
 	default:
 		return frameRange{}, malformed(modeOff, "mode is %d", m)
 	}
-	return s, nil
+	return rng, nil
 }
 
-// bound reads the end of a range.
-func (r *reader) bound() (bound, error) {
+// readBound reads the end of a range.
+func (r *reader) readBound() (bound, error) {
 	boundOff := r.off
-	delta, err := r.varint("timestamp")
+	delta, err := r.readVarint("timestamp")
 	if err != nil {
 		return bound{}, err
 	}
+	// A delta of 0 means infinity. Any other delta is 1 plus the difference from the previous timestamp.
+	// An overflow means infinity too, as in the reference implementation.
 	b := bound{Item: Item{Timestamp: Infinity}}
-	if delta > 0 && delta-1 <= Infinity-r.prevEnd.Timestamp { // an overflow means infinity, as in the reference
+	if delta > 0 && delta-1 <= Infinity-r.prevEnd.Timestamp {
 		b.Timestamp = r.prevEnd.Timestamp + delta - 1
 	}
 	lengthOff := r.off
-	n, err := r.varint("length of an id's prefix")
+	n, err := r.readVarint("length of an id's prefix")
 	if err != nil {
 		return bound{}, err
 	}
 	if n > uint64(idSize) {
 		return bound{}, malformed(lengthOff, "an id's prefix is %d bytes long", n)
 	}
-	prefix, err := r.bytes("an id's prefix", n)
+	prefix, err := r.readBytes("an id's prefix", n)
 	if err != nil {
 		return bound{}, err
 	}
@@ -156,10 +158,10 @@ func (r *reader) bound() (bound, error) {
 	return b, nil
 }
 
-// idList reads a count, and then that many ids.
-func (r *reader) idList() ([]byte, error) {
+// readIDList reads a count, and then that many ids.
+func (r *reader) readIDList() ([]byte, error) {
 	countOff := r.off
-	n, err := r.varint("number of ids")
+	n, err := r.readVarint("number of ids")
 	if err != nil {
 		return nil, err
 	}
@@ -170,11 +172,11 @@ func (r *reader) idList() ([]byte, error) {
 	if err := checkLimit("ids", r.numIDs, r.limits.PeerIDs); err != nil {
 		return nil, err
 	}
-	return r.bytes("ids", n*uint64(idSize))
+	return r.readBytes("ids", n*uint64(idSize))
 }
 
-// bytes returns the next n bytes as a slice of the frame.
-func (r *reader) bytes(what string, n uint64) ([]byte, error) {
+// readBytes returns the next n bytes as a slice of the frame. what names them in an error.
+func (r *reader) readBytes(what string, n uint64) ([]byte, error) {
 	if n > uint64(len(r.frame)-r.off) {
 		return nil, malformed(r.off, "%s: %d bytes wanted, %d left", what, n, len(r.frame)-r.off)
 	}
@@ -183,8 +185,8 @@ func (r *reader) bytes(what string, n uint64) ([]byte, error) {
 	return b, nil
 }
 
-// varint reads a number, most significant digit first.
-func (r *reader) varint(what string) (uint64, error) {
+// readVarint reads a number in the format of appendVarint. what names the number in an error.
+func (r *reader) readVarint(what string) (uint64, error) {
 	var n uint64
 	for i, c := range r.frame[r.off:] {
 		if i == 0 && c == 0x80 {
@@ -223,15 +225,15 @@ func (w *writer) beginRange(end bound, m mode) {
 	w.frame = appendVarint(w.frame, uint64(m))
 }
 
-func (w *writer) skip(end bound) { w.beginRange(end, modeSkip) }
+func (w *writer) writeSkip(end bound) { w.beginRange(end, modeSkip) }
 
-func (w *writer) fingerprint(end bound, f Fingerprint) {
+func (w *writer) writeFingerprint(end bound, f Fingerprint) {
 	w.beginRange(end, modeFingerprint)
 	w.frame = append(w.frame, f[:]...)
 }
 
-// idList writes a range with the ids of set's items with indexes from <= i < to.
-func (w *writer) idList(end bound, set Set, from, to int) {
+// writeIDList writes a range with the ids of set's items with indexes from <= i < to.
+func (w *writer) writeIDList(end bound, set Set, from, to int) {
 	w.beginRange(end, modeIDList)
 	w.frame = appendVarint(w.frame, uint64(to-from))
 	for i := from; i < to; i++ {
@@ -240,8 +242,8 @@ func (w *writer) idList(end bound, set Set, from, to int) {
 	}
 }
 
-// appendVarint appends n in as few digits of 7 bits as possible, most significant
-// first. Every byte but the last has its high bit set.
+// appendVarint appends n in base 128, one digit per byte and in as few bytes as possible. Unlike in protobuf,
+// the most significant digit comes first. Every byte but the last has its high bit set.
 func appendVarint(b []byte, n uint64) []byte {
 	for i := (bits.Len64(n|1) - 1) / 7; i > 0; i-- {
 		b = append(b, byte(n>>(7*i))|0x80)

@@ -103,11 +103,11 @@ func TestReaderAllocatesNothing(t *testing.T) {
 	splitRange(w, vector(t, numbered(0, 31)), 0, 31, infinity)
 	got := testing.AllocsPerRun(10, func() {
 		r := reader{frame: w.frame, limits: Limits{}.withDefaults()}
-		if _, err := r.version(); err != nil {
+		if _, err := r.readVersion(); err != nil {
 			t.Fatal(err)
 		}
 		for r.more() {
-			if _, err := r.next(); err != nil {
+			if _, err := r.readRange(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -138,7 +138,7 @@ func TestVarint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.Uint64().Draw(t, "n")
 		r := reader{frame: appendVarint(nil, n)}
-		if got, err := r.varint("number"); got != n || err != nil || r.more() {
+		if got, err := r.readVarint("number"); got != n || err != nil || r.more() {
 			t.Fatalf("got %d, %v, want %d", got, err, n)
 		}
 	})
@@ -161,11 +161,11 @@ func TestBounds(t *testing.T) {
 	for from := range bounds {
 		w := newWriter()
 		for _, b := range bounds[from:] {
-			w.skip(b)
+			w.writeSkip(b)
 		}
 		r := reader{frame: w.frame, off: 1, limits: Limits{}.withDefaults()}
 		for _, want := range bounds[from:] {
-			if got, err := r.next(); err != nil || got.end != want {
+			if got, err := r.readRange(); err != nil || got.end != want {
 				t.Fatalf("got %+v, %v, want %+v", got.end, err, want)
 			}
 		}
@@ -173,7 +173,7 @@ func TestBounds(t *testing.T) {
 	// A sum past the last timestamp is infinity.
 	r := reader{frame: []byte("\x61\x02\x00\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff\x7f\x00\x00"), off: 1, limits: Limits{}.withDefaults()}
 	for _, want := range []uint64{1, Infinity} {
-		if got, err := r.next(); err != nil || got.end.Timestamp != want {
+		if got, err := r.readRange(); err != nil || got.end.Timestamp != want {
 			t.Fatalf("got %d, %v, want %d", got.end.Timestamp, err, want)
 		}
 	}
