@@ -105,7 +105,7 @@ func (s *Snapshot) Keys() iter.Seq[message.Key] {
 			return
 		}
 		var keys []message.Key
-		for low := s.start; low.itemsBelow < s.Len(); keys = keys[:0] {
+		for low := s.start; low.itemsBelow < s.Len(); {
 			high := s.cutAt(min(low.itemsBelow+maxKeysPerSort, s.Len()))
 			for t := range s.trees {
 				s.trees[t].each(low.ranks[t], high.ranks[t], func(k message.Key) bool {
@@ -120,6 +120,7 @@ func (s *Snapshot) Keys() iter.Seq[message.Key] {
 				}
 			}
 			low = high
+			keys = keys[:0]
 		}
 	}
 }
