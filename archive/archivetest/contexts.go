@@ -91,7 +91,8 @@ func exerciseCancelledReads(t *testing.T, b archive.Backend) {
 // exerciseConcurrent reads while inserts run. A row must be found as soon as its insert has returned, and a reader
 // must see all rows of a batch or none.
 func exerciseConcurrent(t *testing.T, b archive.Backend) {
-	const batches, size, readers = 40, 8, 3
+	const batches, size = 40, 8
+	const readers = 3
 	committed := make(chan []archive.Row, batches*readers)
 	var wg sync.WaitGroup
 	for range readers {
@@ -173,7 +174,10 @@ func exerciseCloseDuringUse(t *testing.T, b archive.Backend) {
 		_, err := b.Insert(t.Context(), []archive.Row{Numbered(uint64(i+1), 0, 8)})
 		return err
 	}))
-	wg.Go(repeatUntilError(func(int) error { _, err := archive.Get(t.Context(), b, row.Key.Hash); return err }))
+	wg.Go(repeatUntilError(func(int) error {
+		_, err := archive.Get(t.Context(), b, row.Key.Hash)
+		return err
+	}))
 	wg.Go(repeatUntilError(func(int) error { return lastKeysError(t.Context(), b) }))
 	for range cap(started) {
 		<-started

@@ -74,12 +74,15 @@ func exercisePages(t *testing.T, b archive.Backend) {
 			if rapid.Bool().Draw(rt, "byContentTopics") {
 				q.ContentTopics = rapid.SliceOfNDistinct(rapid.SampledFrom(fewContentTopics), 1, 3, rapid.ID).Draw(rt, "contentTopics")
 			}
-			if stored := m.selectKeys(archive.Selection{Limit: len(m)}); len(stored) > 0 && rapid.Bool().Draw(rt, "byHashes") {
+			stored := m.selectKeys(archive.Selection{Limit: len(m)})
+			if len(stored) > 0 && rapid.Bool().Draw(rt, "byHashes") {
 				for _, k := range rapid.SliceOfN(rapid.SampledFrom(stored), 1, 15).Draw(rt, "hashes") {
 					q.Hashes = append(q.Hashes, k.Hash)
 				}
 			}
-			want := m.selectKeys(archive.Selection{Topic: q.Topic, ContentTopics: q.ContentTopics, Hashes: q.Hashes, Limit: len(m)})
+			want := m.selectKeys(archive.Selection{
+				Topic: q.Topic, ContentTopics: q.ContentTopics, Hashes: q.Hashes, Limit: len(m),
+			})
 			want = slices.DeleteFunc(want, func(k message.Key) bool {
 				return q.Start != nil && k.Timestamp < *q.Start || q.End != nil && k.Timestamp >= *q.End
 			})
@@ -168,7 +171,8 @@ func exerciseBackwardPages(t *testing.T, b archive.Backend) {
 // exerciseTimeRangePages pages through a time range that holds 510 messages (nwaku#2745).
 // Messages at the edges of the range check that Start is inclusive and End is exclusive.
 func exerciseTimeRangePages(t *testing.T, b archive.Backend) {
-	const n, start, end = 510, 1717038870472334766, 1717038999574854537
+	const n = 510
+	const start, end = 1717038870472334766, 1717038999574854537
 	var want, rows []archive.Row
 	for i := range n {
 		want = append(want, Numbered(uint64(i), start+int64(i)*((end-start-1)/(n-1)), 8))

@@ -41,7 +41,8 @@ func mustPrune(t rapid.TB, a *archive.Archive) {
 // themselves have to make room. After each insert the size may exceed Bytes by at most the sum of Bytes/64, one batch
 // and one row. No message may be refused.
 func exerciseRetentionBytes(t *testing.T, b archive.Backend) {
-	const n, kept, batch = 400, 40, 4
+	const n, kept = 400, 40
+	const batch = 4
 	rowSize := archive.SizeOf(Topic, messageAt(0))
 	limit := kept * rowSize
 	var reported sync.WaitGroup

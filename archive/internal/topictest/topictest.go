@@ -71,7 +71,8 @@ func Selections() map[string]archive.Selection {
 	}
 	bothDirections := make(map[string]archive.Selection)
 	for name, s := range base {
-		s.Data, s.Limit = true, archive.DefaultPage+1
+		s.Data = true
+		s.Limit = archive.DefaultPage + 1
 		bothDirections[name+"/forward"] = s
 		s.Descending = true
 		bothDirections[name+"/backward"] = s
