@@ -132,7 +132,7 @@ func TestPeerThatForgetsBackoffs(t *testing.T) {
 			l = listenOn(t, h, n)
 			l.graft(topicA)
 		}
-		time.Sleep(2 * scorePeriod)
+		time.Sleep(2 * scoreReportInterval)
 		if score, ok := n.Score(h.ID()); !ok || score < 0 {
 			t.Errorf("score %v, %v after four restarts", score, ok)
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// failureTimeout is how long a stage that returns only errors may delay a stop. It is several times stageTime, so that
-// a slow stage survives a few bad messages.
+// failureTimeout is how long a stage that returns only errors may delay a stop. It is several times hungStageTimeout,
+// so that a slow stage survives a few bad messages.
 const failureTimeout = 20 * time.Second
 
 var errGivenUp = errors.New("a stage was given up, because it has only failed while the relay was stopping")

@@ -74,7 +74,7 @@ func TestRedialBeforeThePeerNotices(t *testing.T) {
 					pubsub.WithGossipSubProtocols(protocols, hasFeature),
 					pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign), pubsub.WithNoAuthor(),
 					pubsub.WithMessageIdFn(func(m *pubsubpb.Message) string { return network.GossipID(m.GetTopic(), m.GetData()) }),
-					wakuScoring([]string{topicA}, graylistThreshold), pubsub.WithPeerScoreInspect(inspect, scorePeriod))
+					wakuScoring([]string{topicA}, graylistThreshold), pubsub.WithPeerScoreInspect(inspect, scoreReportInterval))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -103,7 +103,7 @@ func TestRedialBeforeThePeerNotices(t *testing.T) {
 						}
 					}
 				}
-				time.Sleep(2 * scorePeriod)
+				time.Sleep(2 * scoreReportInterval)
 				score, scored := n.Score(h.ID())
 				if penalised.Load() || score < 0 || scored != (network == NetworkWaku) {
 					t.Errorf("the node was penalised: %v; the peer's score is %v, %v", penalised.Load(), score, scored)

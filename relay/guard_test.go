@@ -36,7 +36,7 @@ func TestGuardPaces(t *testing.T) {
 		o := Options{PeerRate: 1000}.withDefaults()
 		r := &Relay{opts: o, unvalidated: newBacklog(1, 0), validating: newBacklog(1, 0)}
 		w := &wire{t: t, stream: recorded{bytes: new(bytes.Buffer)}}
-		in := bufio.NewReader(peerio.Frames(t.Context(), w.stream, o.MaxRPCSize, r.reader("peer", newGuard(nil, o).account("peer"))))
+		in := bufio.NewReader(peerio.Frames(t.Context(), w.stream, o.MaxRPCSize, r.newReader("peer", newGuard(nil, o).account("peer"))))
 		read := func(messages, size int) time.Duration {
 			t.Helper()
 			w.send(topicA, slices.Repeat([][]byte{make([]byte, size)}, messages)...)

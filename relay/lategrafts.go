@@ -63,7 +63,7 @@ func (g *lateGrafts) stop() {
 // repeatGrafts sends a peer a GRAFT for each mesh that it is in now.
 func (r *Relay) repeatGrafts(p peer.ID) {
 	control := new(pubsubpb.ControlMessage)
-	for _, t := range r.joinedAll() {
+	for _, t := range r.joinedTopics() {
 		if t.mesh.contains(p) {
 			control.Graft = append(control.Graft, &pubsubpb.ControlGraft{TopicID: &t.name})
 		}

@@ -103,7 +103,7 @@ func TestRunCannotJoin(t *testing.T) {
 		t.Error("ready after a failed run")
 	default:
 	}
-	if len(n.joinedAll()) != 0 {
+	if len(n.joinedTopics()) != 0 {
 		t.Error("a topic is still joined")
 	}
 }

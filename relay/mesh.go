@@ -93,7 +93,7 @@ func (r *Relay) sweepMeshes() {
 	if !r.streams.Departures.Load() || !r.streams.Departures.Swap(false) {
 		return
 	}
-	for _, t := range r.joinedAll() {
+	for _, t := range r.joinedTopics() {
 		for _, p := range t.mesh.members() {
 			if !r.streams.Hears(p) && !r.streams.Serves(p) {
 				r.router.OnClosedOutboundStream(p)

@@ -24,7 +24,7 @@ func flipped(data []byte, at int) []byte {
 func TestOriginalsCompare(t *testing.T) {
 	t.Parallel()
 	data := encode(t, sample(0, 4*sampleBytes))
-	id := newOriginals().identify(func(m *pubsubpb.Message) string { return GossipID(m.GetTopic(), m.GetData()) })
+	id := newOriginals().memoizeID(func(m *pubsubpb.Message) string { return GossipID(m.GetTopic(), m.GetData()) })
 	check := func(topic string, data []byte) {
 		t.Helper()
 		if id(&pubsubpb.Message{Topic: &topic, Data: data}) != GossipID(topic, data) {
@@ -37,7 +37,7 @@ func TestOriginalsCompare(t *testing.T) {
 		check(topicA, data[:at])
 		check(topicB, data)
 	}
-	if o := (&original{topic: topicA, data: data}); o.is(topicB, data) { // their places differ, except by chance
+	if o := (&original{topic: topicA, data: data}); o.equals(topicB, data) { // their places differ, except by chance
 		t.Error("a message is taken for one on another topic")
 	}
 }
@@ -48,7 +48,7 @@ func TestOriginalsIdentifyOnce(t *testing.T) {
 	const copies = 8
 	var calls atomic.Int64
 	c, data := newOriginals(), encode(t, sample(0, 1000))
-	id := c.identify(func(*pubsubpb.Message) string { calls.Add(1); return "id" })
+	id := c.memoizeID(func(*pubsubpb.Message) string { calls.Add(1); return "id" })
 	var missed, done sync.WaitGroup
 	missed.Add(copies)
 	for range copies {
@@ -83,18 +83,18 @@ func (c *originals) held() (size int) {
 
 func TestOriginalsBound(t *testing.T) {
 	t.Parallel()
-	memory := make([]byte, originalsBytes+1)
-	for _, size := range []int{4 << 10, 150 << 10, originalsBytes / 3, originalsBytes} {
+	memory := make([]byte, maxOriginalsBytes+1)
+	for _, size := range []int{4 << 10, 150 << 10, maxOriginalsBytes / 3, maxOriginalsBytes} {
 		c, most := newOriginals(), 0
-		for i := range 2 * originalsBytes / size {
+		for i := range 2 * maxOriginalsBytes / size {
 			data := binary.LittleEndian.AppendUint64(memory[:0:size], uint64(i)) // a short message in a long buffer
 			c.intern(string(data), data, func(data []byte) []byte { return data })
 			if i%max(1, (1<<20)/size) == 0 {
 				most = max(most, c.held())
 			}
 		}
-		if most > originalsBytes || size < originalsBytes/2 && most < originalsBytes/2 {
-			t.Errorf("buffers of %d bytes: the cache held up to %d, with a bound of %d", size, most, originalsBytes)
+		if most > maxOriginalsBytes || size < maxOriginalsBytes/2 && most < maxOriginalsBytes/2 {
+			t.Errorf("buffers of %d bytes: the cache held up to %d, with a bound of %d", size, most, maxOriginalsBytes)
 		}
 	}
 }
@@ -105,11 +105,11 @@ func TestOriginalsExpire(t *testing.T) {
 		c, data := newOriginals(), []byte("message")
 		for range 2 {
 			first := c.intern(topicA, data, bytes.Clone)
-			time.Sleep(generationTime + time.Millisecond)
+			time.Sleep(rotationInterval + time.Millisecond)
 			if c.intern(topicA, data, bytes.Clone) != first {
 				t.Error("forgotten after one generation")
 			}
-			time.Sleep(generationTime)
+			time.Sleep(rotationInterval)
 			if size := c.held(); size != 0 {
 				t.Errorf("%d bytes are held after two generations", size)
 			}
@@ -121,5 +121,5 @@ func TestOriginalsExpire(t *testing.T) {
 func (c *originals) freeze() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.aging = new(time.Timer)
+	c.rotationTimer = new(time.Timer)
 }

@@ -6,10 +6,10 @@ import "fmt"
 type Routing uint8
 
 const (
-	// RoutingGossipsub sends it to all of them.
+	// RoutingGossipsub sends the message to all peers in the mesh.
 	RoutingGossipsub Routing = iota
-	// RoutingTrees sends it along a tree for each publisher, so that a node receives about one copy and not
-	// five. See Trees in the package comment for the cost. NetworkWaku refuses it.
+	// RoutingTrees sends the message along a tree for each publisher, so that a node receives about one copy and not
+	// five. See Trees in the package comment for the cost. It cannot be used with NetworkWaku.
 	RoutingTrees
 )
 

@@ -14,15 +14,15 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// Waku's thresholds. A peer with a score below one of them
+// Waku's score thresholds.
 const (
-	gossipThreshold   = -100    // exchanges no announcements with this node,
-	publishThreshold  = -1000   // is not sent what this node publishes,
-	graylistThreshold = -10_000 // is not listened to, and is disconnected.
+	gossipThreshold   = -100    // a peer below this score exchanges no announcements with this node
+	publishThreshold  = -1000   // a peer below this score is not sent what this node publishes
+	graylistThreshold = -10_000 // a peer below this score is ignored and disconnected
 )
 
-// scorePeriod is how often gossipsub reports the scores. It cannot be asked for one.
-const scorePeriod = time.Second
+// scoreReportInterval is how often gossipsub reports the scores. gossipsub has no call that returns a score.
+const scoreReportInterval = time.Second
 
 var errGraylisted = errors.New("peer's score is below the graylist threshold")
 
@@ -65,30 +65,31 @@ func wakuTopicScore() *pubsub.TopicScoreParams {
 type scores struct {
 	latest atomic.Pointer[map[peer.ID]float64]
 
-	mu          sync.Mutex // gossipsub makes each report in a goroutine of its own
-	disconnects lifecycle.Warning
-	ignored     lifecycle.Warning // of peers that fall below gossipThreshold
+	mu                sync.Mutex // gossipsub makes each report in a goroutine of its own
+	disconnectWarning lifecycle.Warning
+	lowScoreWarning   lifecycle.Warning // for peers that fall below gossipThreshold
 }
 
 // gossipOptions returns the options of the Relay's own router.
 func (r *Relay) gossipOptions() []pubsub.Option {
-	options := unscoredOptions(r.opts.Counts, r.opts, r.announced)
+	options := unscoredOptions(r.opts.Counts, r.opts, r.subscriptionFilter)
 	if !r.rules.scored {
 		return options
 	}
 	if r.backoffs != nil {
 		options = append(options, pubsub.WithPeerFilter(r.backoffs.allows))
 	}
-	// gossipsub's graylist drops an RPC after the tracer has begun its messages, which would
-	// never end. checkScore drops it before.
-	return append(options, wakuScoring(nil, -math.MaxFloat64), pubsub.WithPeerScoreInspect(r.scored, scorePeriod))
+	// gossipsub's own graylist is turned off. It would drop an RPC after the tracer has counted the RPC's messages,
+	// whose outcome would then never be counted. checkScore drops the RPC before the tracer sees it.
+	return append(options, wakuScoring(nil, -math.MaxFloat64),
+		pubsub.WithPeerScoreInspect(r.handleScoreReport, scoreReportInterval))
 }
 
 // checkScore returns an error for the RPCs of a peer on the graylist.
 func (r *Relay) checkScore(p peer.ID, rpc *pubsub.RPC) error {
-	// A peer announces its topics only once, and its score may recover.
-	announces := len(rpc.GetSubscriptions()) > 0 && len(rpc.GetPublish()) == 0
-	if score, _ := r.Score(p); score < graylistThreshold && !announces {
+	// Let subscriptions through: a peer sends them only once, and its score may recover.
+	isSubscriptionRPC := len(rpc.GetSubscriptions()) > 0 && len(rpc.GetPublish()) == 0
+	if score, _ := r.Score(p); score < graylistThreshold && !isSubscriptionRPC {
 		return errGraylisted
 	}
 	return nil
@@ -100,13 +101,13 @@ func (r *Relay) publishesTo(p peer.ID) bool {
 	return score >= publishThreshold
 }
 
-// scored takes a report of gossipsub, and disconnects the peers on the graylist. It is also the
-// occasion to save the backoffs, so that they outlast a crash.
-func (r *Relay) scored(all map[peer.ID]float64) {
+// handleScoreReport records the scores that gossipsub reports, and disconnects the peers on the graylist. It also
+// saves the backoffs, so that they survive a crash.
+func (r *Relay) handleScoreReport(all map[peer.ID]float64) {
 	defer r.backoffs.save(false)
 	r.scores.mu.Lock()
 	defer r.scores.mu.Unlock()
-	if r.ctx.Err() != nil { // the host is no longer the Relay's business
+	if r.ctx.Err() != nil { // the Relay has stopped, and must leave the host's connections alone
 		return
 	}
 	r.warnOfLowScores(all)
@@ -115,7 +116,7 @@ func (r *Relay) scored(all map[peer.ID]float64) {
 		if score >= graylistThreshold || r.host.Network().Connectedness(p) != network.Connected {
 			continue
 		}
-		if n := r.scores.disconnects.Due(); n > 0 {
+		if n := r.scores.disconnectWarning.Due(); n > 0 {
 			r.opts.Logger.Warn("peer disconnected for its score", "peer", p, "score", score, "disconnects", n)
 		}
 		go func() { _ = r.host.Network().ClosePeer(p) }()
@@ -128,7 +129,7 @@ func (r *Relay) warnOfLowScores(all map[peer.ID]float64) {
 		if before, _ := r.Score(p); score >= gossipThreshold || before < gossipThreshold {
 			continue
 		}
-		if n := r.scores.ignored.Due(); n > 0 {
+		if n := r.scores.lowScoreWarning.Due(); n > 0 {
 			r.opts.Logger.Warn("peer's gossip is ignored for its score: its messages may be missed", "peer", p, "score", score, "peers", n)
 		}
 	}

@@ -90,7 +90,7 @@ func TestRepeatedInvalid(t *testing.T) {
 		g.open()
 		synctest.Wait()
 		late.send(topicA, data, data, data)
-		time.Sleep(2 * scorePeriod)
+		time.Sleep(2 * scoreReportInterval)
 		for w, copies := range map[*wire]float64{first: 1, early: 1, late: 3} {
 			if got, want := n.scoreOf(w), wakuTopicScore().InvalidMessageDeliveriesWeight*copies*copies; got < want || got > want+1 {
 				t.Errorf("score %v for %v copies, want %v", got, copies, want)
@@ -132,7 +132,7 @@ type plainNode struct {
 
 func startPlain(t *testing.T) *plainNode {
 	p, ctx := &plainNode{host: p2ptest.Host(t)}, t.Context()
-	inspect := pubsub.WithPeerScoreInspect(func(all map[peer.ID]float64) { p.scores.Store(&all) }, scorePeriod)
+	inspect := pubsub.WithPeerScoreInspect(func(all map[peer.ID]float64) { p.scores.Store(&all) }, scoreReportInterval)
 	router, err := pubsub.NewGossipSub(ctx, p.host, append(GossipOptions(counters.Set{}, Options{Network: NetworkWaku, Topics: []string{topicA}}), inspect)...)
 	if err == nil {
 		p.topic, err = router.Join(topicA)

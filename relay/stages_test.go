@@ -179,8 +179,8 @@ func TestStageThatHangsIsCancelled(t *testing.T) {
 				n.publish(topicA, sample(1, 8))
 				began := time.Now()
 				n.settle()
-				if took := time.Since(began); took != stageTime {
-					t.Errorf("Close took %v, want %v", took, stageTime)
+				if took := time.Since(began); took != hungStageTimeout {
+					t.Errorf("Close took %v, want %v", took, hungStageTimeout)
 				}
 			})
 		})
@@ -198,7 +198,7 @@ func TestStageThatIsSlowFinishes(t *testing.T) {
 
 func TestStageWaitsForStalledStoreAtClose(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
-		n, stop := startBehindStore(t, Options{AllowNoPeers: true}, 1, 4*stageTime)
+		n, stop := startBehindStore(t, Options{AllowNoPeers: true}, 1, 4*hungStageTimeout)
 		n.burst(0, 10, 8)
 		stop()
 		n.expectDelivered(10)

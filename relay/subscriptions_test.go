@@ -22,7 +22,7 @@ func announcement(subscribe bool, topics ...string) (subs []*pubsubpb.RPC_SubOpt
 }
 
 func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
-	a := newAnnounced(maxPeerTopics, slog.New(slog.DiscardHandler))
+	a := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler))
 	pass := func(p peer.ID, subs []*pubsubpb.RPC_SubOpts) int {
 		t.Helper()
 		within, err := a.FilterIncomingSubscriptions(p, subs)
@@ -50,11 +50,11 @@ func TestPeersAnnounceABoundedNumberOfTopics(t *testing.T) {
 	if n := pass("modest", announcement(true, "t0", strings.Repeat("x", maxTopicLength+1))); n != 1 {
 		t.Errorf("%d of a short and an overlong topic passed, want 1", n)
 	}
-	for i := range 3 * rememberedPeers {
+	for i := range 3 * maxTrackedPeers {
 		pass(peer.ID(fmt.Sprint(i)), announcement(true, "t"))
 	}
-	if n := a.topics.Len(); n != rememberedPeers {
-		t.Errorf("%d peers are remembered, want %d", n, rememberedPeers)
+	if n := a.topics.Len(); n != maxTrackedPeers {
+		t.Errorf("%d peers are remembered, want %d", n, maxTrackedPeers)
 	}
 }
 
@@ -67,7 +67,7 @@ func TestDepartedPeersTakeLittleMemory(t *testing.T) {
 		return m.HeapAlloc
 	}
 	const peers = 100
-	a := newAnnounced(maxPeerTopics, slog.New(slog.DiscardHandler))
+	a := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler))
 	before := heap()
 	for p := range peers {
 		var long []string

@@ -15,13 +15,13 @@ import (
 // TestValidateTuning: what would let gossipsub fail at its start, or make it send
 // more than it receives, is refused before.
 func TestValidateTuning(t *testing.T) {
-	err := Options{ValidateWorkers: -1, IDontWantThreshold: minIDontWant() - 1, ValidateInline: InlineNever + 1}.Validate()
+	err := Options{ValidateWorkers: -1, IDontWantThreshold: minIDontWantThreshold() - 1, ValidateInline: InlineNever + 1}.Validate()
 	for _, want := range []string{"ValidateWorkers -1", "IDontWantThreshold 767", "768 or more", "ValidateInline 3"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no word of %q in: %v", want, err)
 		}
 	}
-	for _, threshold := range []int{0, minIDontWant(), 1 << 20, IDontWantOff} {
+	for _, threshold := range []int{0, minIDontWantThreshold(), 1 << 20, IDontWantOff} {
 		if err := (Options{IDontWantThreshold: threshold}).Validate(); err != nil {
 			t.Errorf("threshold %d: %v", threshold, err)
 		}
@@ -30,8 +30,8 @@ func TestValidateTuning(t *testing.T) {
 
 // TestGossipIDFitsThreshold: an id that grows makes telling a mesh of it dearer.
 func TestGossipIDFitsThreshold(t *testing.T) {
-	if id := GossipID(topicA, encode(t, sample(0, 100))); len(id)*pubsub.GossipSubDhi > minIDontWant() {
-		t.Errorf("a full mesh is told %d bytes, the least threshold is %d", len(id)*pubsub.GossipSubDhi, minIDontWant())
+	if id := GossipID(topicA, encode(t, sample(0, 100))); len(id)*pubsub.GossipSubDhi > minIDontWantThreshold() {
+		t.Errorf("a full mesh is told %d bytes, the least threshold is %d", len(id)*pubsub.GossipSubDhi, minIDontWantThreshold())
 	}
 }
 
@@ -116,7 +116,7 @@ func TestInlineAuto(t *testing.T) {
 		if err := n.Join(topicB, tt.join...); err != nil {
 			t.Fatal(err)
 		}
-		if got := n.joined(topicB).inline(); got != tt.want {
+		if got := n.joined(topicB).validatesInline(); got != tt.want {
 			t.Errorf("%s: inline %t, want %t", name, got, tt.want)
 		}
 	}
