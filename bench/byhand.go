@@ -47,7 +47,7 @@ type byHand struct {
 func newByHand(o NodeOptions) Target { return &byHand{options: o} }
 
 func (t *byHand) Start(ctx context.Context, messages []*pb.WakuMessage) error {
-	return startWhole(ctx, t, messages)
+	return openAndLoadAll(ctx, t, messages)
 }
 
 //msgpath:uncounted for Verify, outside the measurement
@@ -91,12 +91,12 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 	return t.start(ctx, messages, bare.Options{
 		Topic: PubsubTopic,
 		Host: func() []libp2p.Option {
-			return []libp2p.Option{libp2p.ListenAddrStrings(t.options.node(nil).Listen...)}
+			return []libp2p.Option{libp2p.ListenAddrStrings(t.options.commonOptions(nil).Listen...)}
 		},
 		Gossip: func(counters.Set) []pubsub.Option {
 			return []pubsub.Option{
 				pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign), pubsub.WithNoAuthor(),
-				pubsub.WithPeerOutboundQueueSize(pairQueue),
+				pubsub.WithPeerOutboundQueueSize(pairQueueLen),
 				pubsub.WithValidateQueueSize(relay.DefaultSubscription), // the largest valid Options.Window
 				pubsub.WithMessageIdFn(func(m *pubsubpb.Message) string {
 					sum := sha256.Sum256(m.GetData())

@@ -95,7 +95,7 @@ func NewWorkload(seed uint64, p Profile, topic string, n int, base time.Time, fi
 	if n < 0 || firstIndex < 0 {
 		panic(fmt.Sprintf("bench: build workload: %d messages from index %d: negative", n, firstIndex))
 	}
-	return Workload{topic, firstIndex, newWorkload(seed, p, n, base, firstIndex)}
+	return Workload{topic, firstIndex, generateAll(seed, p, n, base, firstIndex)}
 }
 
 // PayloadBytes returns the sum of the payload sizes.

@@ -24,7 +24,7 @@ type hashAlone struct {
 func newHashAlone(o NodeOptions) Target { return &hashAlone{options: o} }
 
 func (h *hashAlone) Start(ctx context.Context, messages []*pb.WakuMessage) error {
-	return startWhole(ctx, h, messages)
+	return openAndLoadAll(ctx, h, messages)
 }
 
 func (h *hashAlone) open(_ context.Context, messages int, _ []string) error {

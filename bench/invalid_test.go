@@ -96,7 +96,7 @@ func (s *scripted) Close() error {
 }
 
 func (s *scripted) Start(ctx context.Context, all []*pb.WakuMessage) error {
-	return startWhole(ctx, s, all)
+	return openAndLoadAll(ctx, s, all)
 }
 
 func (s *scripted) load(*batch) error                   { return s.call("load") }

@@ -41,7 +41,7 @@ type lightPeer struct {
 // startLight starts a light peer and subscribes it to each content topic. trackerIndex is the peer's node
 // index in the target's deliveryTracker.
 func (t *nodesTarget) startLight(ctx context.Context, trackerIndex int) (l *lightPeer, err error) {
-	base := t.options.node(nil)
+	base := t.options.commonOptions(nil)
 	base.Listen = nil
 	l = new(lightPeer)
 	if l.host, err = libp2p.New(node.HostOptions(base)...); err != nil {
@@ -68,7 +68,7 @@ func (t *nodesTarget) startLight(ctx context.Context, trackerIndex int) (l *ligh
 		return errors.Join(<-ended, l.host.Close())
 	})
 	<-l.client.Ready()
-	if t.options.serverShare {
+	if t.options.lightPeersReuseBuffer {
 		l.host.SetStreamHandler(filter.PushProtocol, func(s network.Stream) {
 			defer s.Close()
 			if err := readInPlace(s, func(topic string, data []byte) { handle("", message.Wrap(counters.Set{}, format, topic, data)) }); err != nil {

@@ -50,7 +50,7 @@ func TestCountingRunNamesAWriter(t *testing.T) {
 
 func TestRecycledWorkloadIsTheSame(t *testing.T) {
 	w := DefaultOptions().workload(20, 4)
-	recycled := w.recycling(4)
+	recycled := w.withRecycledPayloads(4)
 	for first := 0; first < 24; first += 4 {
 		if digest(recycled.messages(first, first+4)) != digest(w.messages(first, first+4)) {
 			t.Errorf("messages from %d on differ", first)

@@ -18,7 +18,7 @@ import (
 
 // nodeMember is this project's node in a mesh. Like macro's receiver, it archives, syncs and delivers.
 type nodeMember struct {
-	*running
+	*runningNode
 	mesh    *meshTarget
 	commits commits
 	shared  *message.Envelope // the first message, kept to be hashed again
@@ -27,11 +27,11 @@ type nodeMember struct {
 func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error) {
 	m := &nodeMember{mesh: t}
 	m.commits.report = func(d Delivery) { t.recordArrival(i, d) }
-	o := t.options.archiving(t.options.node([]string{lobbyTopic}), &m.commits)
+	o := t.options.withArchive(t.options.commonOptions([]string{lobbyTopic}), &m.commits)
 	if t.hang.delays(i, 0) {
 		o.Relay.Validators = []relay.Validator{t.hang.validate}
 	}
-	m.running, err = startNode(ctx, memberName(i), verdict.RoleAll, o, t.options.Extra, func(_ context.Context, env *message.Envelope) error {
+	m.runningNode, err = startNode(ctx, memberName(i), verdict.RoleAll, o, t.options.Extra, func(_ context.Context, env *message.Envelope) error {
 		number, err := t.batch.Load().identify(env)
 		if err != nil {
 			return err
@@ -77,7 +77,7 @@ func (m *nodeMember) verify(ctx context.Context) (int, error) {
 	if err := m.Relay().SharingError(); err != nil {
 		return 0, err
 	}
-	return m.running.verify(ctx, m.mesh.options, m.mesh.want, []*message.Envelope{m.shared})
+	return m.runningNode.verify(ctx, m.mesh.options, m.mesh.want, []*message.Envelope{m.shared})
 }
 
 func (m *nodeMember) close() error { return m.stop() }
@@ -91,7 +91,7 @@ type rawMember struct {
 }
 
 func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
-	o := t.options.bare()
+	o := t.options.bareOptions()
 	o.Scores = t.mixed
 	if t.hang.delays(i, 0) {
 		o.Validator = func(ctx context.Context, _ peer.ID, _ *pubsub.Message) bool { return t.hang.validate(ctx, nil) == nil }

@@ -69,7 +69,7 @@ type meshTarget struct {
 }
 
 func (t *meshTarget) Start(ctx context.Context, messages []*pb.WakuMessage) error {
-	return startWhole(ctx, t, messages)
+	return openAndLoadAll(ctx, t, messages)
 }
 
 func (t *meshTarget) keepsMessages() bool { return true }
@@ -117,7 +117,7 @@ func (t *meshTarget) connect(ctx context.Context) error {
 			if dials := (i < n) == ((i+n)%2 == 0); !dials {
 				continue
 			}
-			if err := t.options.wires.connect(ctx, m, t.members[n].AddrInfo()); err != nil {
+			if err := t.options.links.connect(ctx, m, t.members[n].AddrInfo()); err != nil {
 				return fmt.Errorf("bench: connect node %s to %s: %w", memberName(i), memberName(n), err)
 			}
 		}
@@ -248,8 +248,8 @@ func (t *meshTarget) Flush(ctx context.Context) error {
 }
 
 func (t *meshTarget) Nodes(ctx context.Context) (all []Account, err error) {
-	if w := t.options.wires; w != nil && t.options.Base.Relay.Routing == relay.RoutingTrees {
-		_ = lifecycle.Sleep(ctx, 2*w.most) // a redundant request may be in flight, and will bring a duplicate
+	if w := t.options.links; w != nil && t.options.Base.Relay.Routing == relay.RoutingTrees {
+		_ = lifecycle.Sleep(ctx, 2*w.maxDelay) // a redundant request may be in flight, and will bring a duplicate
 	}
 	if err := t.drain(ctx); err != nil {
 		return nil, err

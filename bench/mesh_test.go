@@ -81,7 +81,7 @@ func TestPublishersRotate(t *testing.T) {
 	o := smallMesh("zerocopy")
 	target := o.arms()[0].newTarget(o, NodeOptions{Archive: Discard}).(*meshTarget)
 	defer target.Close()
-	if err := target.Start(t.Context(), newWorkload(1, o.Profile, o.Messages, time.Now(), 0)); err != nil {
+	if err := target.Start(t.Context(), generateAll(1, o.Profile, o.Messages, time.Now(), 0)); err != nil {
 		t.Fatal(err)
 	}
 	if err := newDriver(target, o.Messages, 1).drive(t.Context(), 0, o.Messages); err != nil {
@@ -133,7 +133,7 @@ func runHung(t *testing.T, arm Arm) {
 	o.Nodes, o.Degree = 4, 3
 	target := arm.newTarget(o, NodeOptions{Archive: Discard}).(*meshTarget)
 	defer target.Close()
-	if err := target.Start(t.Context(), newWorkload(1, o.Profile, o.Messages, time.Now(), 0)); err != nil {
+	if err := target.Start(t.Context(), generateAll(1, o.Profile, o.Messages, time.Now(), 0)); err != nil {
 		t.Fatal(err)
 	}
 	if err := newDriver(target, o.Messages, 1).drive(t.Context(), 0, o.Messages); err != nil {

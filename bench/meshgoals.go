@@ -85,9 +85,9 @@ func (o Options) MeshRatios() []verdict.Ratio {
 		return nil
 	}
 	others := slices.Concat(meshes[:raw], meshes[raw+1:])
-	ratios := against(meshes[raw], others, verdict.CPUTime, verdict.Allocated, verdict.MessageTime+" p50", lastNodeP99)
+	ratios := ratiosTo(meshes[raw], others, verdict.CPUTime, verdict.Allocated, verdict.MessageTime+" p50", lastNodeP99)
 	if o.Link != "" {
-		return append(ratios, against(meshes[raw], others, verdict.WireBytes)...)
+		return append(ratios, ratiosTo(meshes[raw], others, verdict.WireBytes)...)
 	}
 	isDefaultMesh := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard &&
 		o.Window == 1 && o.Rate == 0 && o.Corpus == nil
@@ -122,7 +122,7 @@ func meshGoalsPlan() Plan {
 			arms = append(arms, meshArm(path, c.suffix))
 		}
 		p.Ratios = slices.Concat(p.Ratios, meshGoals(c.suffix, c.network, c.profile),
-			against(arms[1], arms[2:], verdict.CPUTime), against(arms[2], arms[:1], verdict.CPUTime))
+			ratiosTo(arms[1], arms[2:], verdict.CPUTime), ratiosTo(arms[2], arms[:1], verdict.CPUTime))
 		if c.network != relay.NetworkWaku {
 			trees, lowerBound := treesArm(relay.PathZerocopy.String(), c.suffix, nil), oneCopyArm(c.suffix)
 			toRaw := treesGoals(trees.Series, arms[1].Series, c.profile)
@@ -130,7 +130,7 @@ func meshGoalsPlan() Plan {
 				toRaw = []verdict.Ratio{treesRatio(trees.Series, arms[1].Series, verdict.CPUTime, 0)}
 			}
 			p.Ratios = slices.Concat(p.Ratios, toRaw,
-				against(arms[1], []Arm{lowerBound}, verdict.CPUTime),
+				ratiosTo(arms[1], []Arm{lowerBound}, verdict.CPUTime),
 				[]verdict.Ratio{treesRatio(trees.Series, lowerBound.Series, verdict.CPUTime, 0)})
 			arms = append(arms, trees, lowerBound)
 		}

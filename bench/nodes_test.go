@@ -144,12 +144,12 @@ func archiveOf(t *testing.T, ms ...*pb.WakuMessage) *archive.Archive {
 }
 
 func TestVerifyFindsWhatIsMissingAddedOrAltered(t *testing.T) {
-	messages := newWorkload(1, DefaultProfile(), 3, time.Now(), 0)
+	messages := generateAll(1, DefaultProfile(), 3, time.Now(), 0)
 	want := make(map[message.Key]bool)
 	for _, m := range messages {
 		want[message.Key{Timestamp: m.GetTimestamp(), Hash: message.Blake3.Sum(PubsubTopic, m)}] = true
 	}
-	other := newWorkload(2, DefaultProfile(), 1, time.Unix(0, messages[2].GetTimestamp()), 0)[0]
+	other := generateAll(2, DefaultProfile(), 1, time.Unix(0, messages[2].GetTimestamp()), 0)[0]
 	whole := archiveOf(t, messages...)
 	stored, err := whole.Get(t.Context(), message.Blake3.Sum(PubsubTopic, messages[1]))
 	if err != nil {
@@ -195,18 +195,18 @@ func TestLostPushIsTold(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	m := NewMacro(NodeOptions{Path: relay.PathZerocopy, Archive: "memory", LightPeers: 2, Logger: slog.New(slog.DiscardHandler)}).(*nodesTarget)
 	defer m.Close()
-	messages := newWorkload(1, Profile{Sizes: []int{100}, Mix: []int{100}}, 500, time.Now(), 0)
+	messages := generateAll(1, Profile{Sizes: []int{100}, Mix: []int{100}}, 500, time.Now(), 0)
 	if err := m.Start(t.Context(), messages); err != nil {
 		t.Fatal(err)
 	}
-	if err := m.lights[1].host.Close(); err != nil {
+	if err := m.lightPeers[1].host.Close(); err != nil {
 		t.Fatal(err)
 	}
 	for i := 0; len(m.Losses()) == 0 && i < len(messages); i++ {
 		if err := m.Publish(t.Context(), i); err != nil {
 			t.Fatal(err)
 		}
-		for m.lights[0].client.Stats().Delivered <= uint64(i) {
+		for m.lightPeers[0].client.Stats().Delivered <= uint64(i) {
 			runtime.Gosched()
 		}
 	}
@@ -224,7 +224,7 @@ func TestLostPushIsTold(t *testing.T) {
 
 // What reaches a light peer is compared with what was published.
 func TestAlteredPushIsFound(t *testing.T) {
-	sent := newWorkload(1, DefaultProfile(), 2, time.Unix(1, 0), 0)
+	sent := generateAll(1, DefaultProfile(), 2, time.Unix(1, 0), 0)
 	target := newBatch(0, sent)
 	wrap := func(topic string, alter func(*pb.WakuMessage)) *message.Envelope {
 		m := proto.CloneOf(sent[1])

@@ -22,27 +22,27 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// oneCopy is the least that a mesh can cost: each node gets one copy of a message over TLS and computes its
-// gossip id. The routes are known beforehand, only the id is allocated, and there is no libp2p.
+// oneCopy is a Target that gives a lower bound for the cost of a mesh: each node gets one copy of a message over TLS
+// and computes its gossip id. The routes are known beforehand, only the id is allocated, and there is no libp2p.
 type oneCopy struct {
 	*deliveryTracker
 	options  NodeOptions
 	topology topology.Graph
 
-	children  [][][]*secureLink // by publisher and node
+	children  [][][]*secureLink // children[p][n] are the links on which node n sends the messages of publisher p
 	conns     []net.Conn
-	delivered []atomic.Int64 // by node
-	reading   sync.WaitGroup
+	delivered []atomic.Int64 // number of messages delivered at each node
+	readers   sync.WaitGroup
 	batch     atomic.Pointer[batch]
 	ids       gossipIDs
-	frame     []byte // of Publish
+	frame     []byte // buffer that Publish reuses
 }
 
-// frameHeader has the length of the message that follows.
-const frameHeader = 4
+// frameHeaderBytes is the size of a frame's header, which holds the length of the message that follows.
+const frameHeaderBytes = 4
 
 func (t *oneCopy) Start(ctx context.Context, messages []*pb.WakuMessage) error {
-	return startWhole(ctx, t, messages)
+	return openAndLoadAll(ctx, t, messages)
 }
 
 func (t *oneCopy) keepsMessages() bool { return false }
@@ -55,7 +55,7 @@ func (t *oneCopy) load(b *batch) error {
 func (t *oneCopy) open(ctx context.Context, messages int, _ []string) error {
 	nodes := len(t.topology)
 	t.deliveryTracker, t.delivered = newDeliveryTracker(messages, nodes-1), make([]atomic.Int64, nodes)
-	config, err := selfSigned()
+	config, err := selfSignedConfig()
 	if err != nil {
 		return fmt.Errorf("bench: make a certificate: %w", err)
 	}
@@ -69,7 +69,7 @@ func (t *oneCopy) open(ctx context.Context, messages int, _ []string) error {
 			}
 		}
 	}
-	for publisher := range nodes { // breadth first
+	for publisher := range nodes { // build each publisher's spanning tree, breadth first
 		children := make([][]*secureLink, nodes)
 		for reached, i := []int{publisher}, 0; i < len(reached); i++ {
 			for _, n := range t.topology[reached[i]] {
@@ -81,19 +81,19 @@ func (t *oneCopy) open(ctx context.Context, messages int, _ []string) error {
 		t.children = append(t.children, children)
 	}
 	for ends, l := range links {
-		t.reading.Go(func() { t.read(ends[0], l) })
+		t.readers.Go(func() { t.read(ends[0], l) })
 	}
 	return nil
 }
 
-// selfSigned returns the configuration of both ends of a link.
-func selfSigned() (*tls.Config, error) {
+// selfSignedConfig returns a TLS configuration with a new self-signed certificate, for both ends of a link.
+func selfSignedConfig() (*tls.Config, error) {
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return nil, err
 	}
 	const name = "mesh"
-	cert := &x509.Certificate{DNSNames: []string{name}, NotAfter: time.Now().Add(longest)}
+	cert := &x509.Certificate{DNSNames: []string{name}, NotAfter: time.Now().Add(maxRunDuration)}
 	der, err := x509.CreateCertificate(rand.Reader, cert, cert, public, private)
 	if err == nil {
 		cert, err = x509.ParseCertificate(der)
@@ -125,29 +125,30 @@ func (t *oneCopy) connect(ctx context.Context, config *tls.Config) (near, far *s
 	}
 	t.conns = append(t.conns, accepted)
 	near, far = newSecureLink(dialed, config, tls.Client), newSecureLink(accepted, config, tls.Server)
-	served := make(chan error, 1)
-	go func() { served <- far.secure.HandshakeContext(ctx) }()
-	return near, far, errors.Join(near.secure.HandshakeContext(ctx), <-served)
+	serverErr := make(chan error, 1)
+	go func() { serverErr <- far.tlsConn.HandshakeContext(ctx) }()
+	return near, far, errors.Join(near.tlsConn.HandshakeContext(ctx), <-serverErr)
 }
 
-// read takes the messages of one link until it is closed.
+// read delivers and forwards the messages that node receives on l, until l is closed.
 func (t *oneCopy) read(node int, l *secureLink) {
-	frame := make([]byte, frameHeader)
+	frame := make([]byte, frameHeaderBytes)
 	for {
-		if _, err := io.ReadFull(l.secure, frame[:frameHeader]); err != nil {
+		if _, err := io.ReadFull(l.tlsConn, frame[:frameHeaderBytes]); err != nil {
 			return
 		}
 		size := int(binary.BigEndian.Uint32(frame))
-		frame = slices.Grow(frame[:frameHeader], size)[:frameHeader+size]
-		if _, err := io.ReadFull(l.secure, frame[frameHeader:]); err != nil || t.take(node, frame) != nil {
-			return // the driver misses the message
+		frame = slices.Grow(frame[:frameHeaderBytes], size)[:frameHeaderBytes+size]
+		if _, err := io.ReadFull(l.tlsConn, frame[frameHeaderBytes:]); err != nil ||
+			t.deliverAndForward(node, frame) != nil {
+			return // the driver notices that the message is missing
 		}
 	}
 }
 
-// take delivers a message at a node and sends it on.
-func (t *oneCopy) take(node int, frame []byte) error {
-	number, ok := t.ids.number(t.options.gossipID(frame[frameHeader:]))
+// deliverAndForward delivers the message in frame at node, and sends it to the node's children.
+func (t *oneCopy) deliverAndForward(node int, frame []byte) error {
+	number, ok := t.ids.number(t.options.gossipID(frame[frameHeaderBytes:]))
 	if !ok {
 		return t.ids.verify()
 	}
@@ -163,11 +164,11 @@ func (t *oneCopy) take(node int, frame []byte) error {
 
 //msgpath:uncounted this lower bound has no counters
 func (t *oneCopy) Publish(_ context.Context, i int) (err error) {
-	if t.frame, err = deterministic.MarshalAppend(append(t.frame[:0], make([]byte, frameHeader)...), t.batch.Load().message(i)); err != nil {
+	if t.frame, err = deterministic.MarshalAppend(append(t.frame[:0], make([]byte, frameHeaderBytes)...), t.batch.Load().message(i)); err != nil {
 		return err
 	}
-	binary.BigEndian.PutUint32(t.frame, uint32(len(t.frame)-frameHeader))
-	return t.take(i%len(t.topology), t.frame)
+	binary.BigEndian.PutUint32(t.frame, uint32(len(t.frame)-frameHeaderBytes))
+	return t.deliverAndForward(i%len(t.topology), t.frame)
 }
 
 func (t *oneCopy) Nodes(context.Context) (all []Account, _ error) {
@@ -185,24 +186,24 @@ func (t *oneCopy) Close() error {
 	for _, c := range t.conns {
 		_ = c.Close()
 	}
-	t.reading.Wait()
+	t.readers.Wait()
 	return nil
 }
 
-// A secureLink is one end of a TLS connection, and the net.Conn below it, with one system call for all
-// records of a message.
+// A secureLink is one end of a TLS connection. It is also the net.Conn below tlsConn, so that it can collect all
+// TLS records of a message and write them in one system call.
 type secureLink struct {
 	net.Conn
-	secure *tls.Conn
-	in     *bufio.Reader
+	tlsConn *tls.Conn
+	in      *bufio.Reader
 
-	sending sync.Mutex
-	records []byte // not nil after the handshake
+	sendMu  sync.Mutex
+	records []byte // TLS records that send is collecting; nil until the first send, so the handshake is not buffered
 }
 
 func newSecureLink(c net.Conn, config *tls.Config, side func(net.Conn, *tls.Config) *tls.Conn) *secureLink {
 	l := &secureLink{Conn: c, in: bufio.NewReaderSize(c, 64<<10)}
-	l.secure = side(l, config)
+	l.tlsConn = side(l, config)
 	return l
 }
 
@@ -217,13 +218,14 @@ func (l *secureLink) Write(b []byte) (int, error) {
 }
 
 func (l *secureLink) send(frame []byte) error {
-	l.sending.Lock()
-	defer l.sending.Unlock()
+	l.sendMu.Lock()
+	defer l.sendMu.Unlock()
 	l.records = slices.Grow(l.records[:0], len(frame))
-	if _, err := l.secure.Write(frame); err != nil {
+	if _, err := l.tlsConn.Write(frame); err != nil {
 		return err
 	}
-	_ = l.SetWriteDeadline(time.Now().Add(stallTimeout)) // in an open loop, nodes may wait for each other
+	// In an open loop, nodes may block on writes to each other.
+	_ = l.SetWriteDeadline(time.Now().Add(stallTimeout))
 	_, err := l.Conn.Write(l.records)
 	return err
 }

@@ -10,42 +10,44 @@ import (
 )
 
 // Progress shows which of a number of steps is running and how long the rest will take. On
-// a terminal it is one line, which goes in the end. Anything else gets a line at the first
-// step of every ten seconds, so that a log shows what goes on and a short job leaves nothing
-// in it.
+// a terminal it rewrites one line, which Done erases. Any other writer gets a new line at most
+// every ten seconds, so that a log shows the progress of a long job and nothing of a short one.
 //
-// Progress writes when a step begins and at no other time, so that nothing of it runs while
-// a step is being measured. One goroutine at a time may use it.
+// Progress writes only when a step begins, so it does no work while a step is being measured.
+// One goroutine at a time may use it.
 type Progress struct {
-	w              io.Writer // nil: nothing is written
-	terminal       bool
-	total, started int
-	began, logged  time.Time
+	w                io.Writer // if nil, nothing is written
+	isTerminal       bool
+	total, started   int
+	began, lastWrite time.Time
 }
 
-// logEvery is the time between two lines in a log.
-const logEvery = 10 * time.Second
+// logInterval is the minimum time between two lines on a writer that is not a terminal.
+const logInterval = 10 * time.Second
 
-// NewProgress returns the progress of total steps. Close it with Done.
+// NewProgress returns a Progress for total steps that writes to w. Call Done after the last step.
 func NewProgress(w io.Writer, total int) *Progress {
 	f, ok := w.(*os.File)
-	return &Progress{w: w, terminal: ok && isatty.IsTerminal(f.Fd()), total: total, began: time.Now(), logged: time.Now()}
+	return &Progress{
+		w: w, isTerminal: ok && isatty.IsTerminal(f.Fd()), total: total,
+		began: time.Now(), lastWrite: time.Now(),
+	}
 }
 
 // Step announces that the next step begins, which ends the one before.
 func (p *Progress) Step(label string) {
 	done := p.started
 	p.started++
-	if p.w == nil || !p.terminal && time.Since(p.logged) < logEvery {
+	if p.w == nil || !p.isTerminal && time.Since(p.lastWrite) < logInterval {
 		return
 	}
-	p.logged = time.Now()
+	p.lastWrite = time.Now()
 	left := "?"
 	if done > 0 {
 		left = (time.Since(p.began) / time.Duration(done) * time.Duration(max(0, p.total-done))).Round(time.Second).String()
 	}
 	text := fmt.Sprintf("%d of %d, %s left: %s", p.started, max(p.total, p.started), left, label)
-	if p.terminal {
+	if p.isTerminal {
 		fmt.Fprintf(p.w, "\r\x1b[K%.99s", text) // \x1b[K clears the rest of the line
 	} else {
 		fmt.Fprintln(p.w, "msgpath: "+text)
@@ -54,7 +56,7 @@ func (p *Progress) Step(label string) {
 
 // Done ends the display.
 func (p *Progress) Done() {
-	if p.terminal && p.started > 0 {
+	if p.isTerminal && p.started > 0 {
 		fmt.Fprint(p.w, "\r\x1b[K")
 	}
 }

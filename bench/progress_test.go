@@ -13,7 +13,7 @@ func TestProgressInALog(t *testing.T) {
 		var log bytes.Buffer
 		p := NewProgress(&log, 3)
 		p.Step("one")
-		time.Sleep(logEvery)
+		time.Sleep(logInterval)
 		p.Step("two")
 		p.Step("three")
 		p.Done()
@@ -28,7 +28,7 @@ func TestProgressOnATerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var screen bytes.Buffer
 		p := NewProgress(&screen, 2)
-		p.terminal = true
+		p.isTerminal = true
 		p.Step("one")
 		time.Sleep(time.Second)
 		p.Step("two")
@@ -45,11 +45,11 @@ func TestProgressOnATerminal(t *testing.T) {
 func TestNoProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewProgress(nil, 0)
-		time.Sleep(logEvery)
+		time.Sleep(logInterval)
 		p.Step("one")
 		p.Done()
-		if p.started != 1 || !p.logged.Equal(p.began) {
-			t.Errorf("%d steps and a line after %v, want 1 and none", p.started, p.logged.Sub(p.began))
+		if p.started != 1 || !p.lastWrite.Equal(p.began) {
+			t.Errorf("%d steps and a line after %v, want 1 and none", p.started, p.lastWrite.Sub(p.began))
 		}
 	})
 }

@@ -7,8 +7,8 @@ import (
 
 func init() { preciseSleep = nanosleep }
 
-// nanosleep leaves a sleep to the kernel, which wakes the thread some 0.1 ms late.
-// A signal ends it early.
+// nanosleep sleeps in a system call instead of on a Go timer. The kernel wakes the thread about 0.1 ms late.
+// A signal ends the sleep early.
 func nanosleep(d time.Duration) {
 	duration := syscall.NsecToTimespec(d.Nanoseconds())
 	_ = syscall.Nanosleep(&duration, nil)

@@ -20,12 +20,12 @@ import (
 
 // linkRange is a parsed Options.Link.
 type linkRange struct {
-	least, most   time.Duration // delay one way
-	bitsPerSecond int           // 0: no limit
+	minDelay, maxDelay time.Duration // range of the one-way delay
+	bitsPerSecond      int           // 0 means no limit
 }
 
-// longestDelay leaves a run the time for its handshakes before it counts as stalled.
-const longestDelay = time.Second
+// maxLinkDelay is low enough that a run can finish its handshakes within stallTimeout.
+const maxLinkDelay = time.Second
 
 var (
 	linkSyntax = regexp.MustCompile(`^(?:([0-9.]+)([a-zµ]*)-)?([0-9.]+)([a-zµ]*)(?:,([0-9.]+)([kMG])bit)?$`)
@@ -40,9 +40,9 @@ func parseLink(text string) (l linkRange, err error) {
 		return l, bad(syntax)
 	}
 	var errs [3]error
-	l.most, errs[0] = time.ParseDuration(m[3] + m[4])
-	if l.least = l.most; m[1] != "" {
-		l.least, errs[1] = time.ParseDuration(m[1] + cmp.Or(m[2], m[4]))
+	l.maxDelay, errs[0] = time.ParseDuration(m[3] + m[4])
+	if l.minDelay = l.maxDelay; m[1] != "" {
+		l.minDelay, errs[1] = time.ParseDuration(m[1] + cmp.Or(m[2], m[4]))
 	}
 	var rate float64
 	if m[5] != "" {
@@ -52,8 +52,8 @@ func parseLink(text string) (l linkRange, err error) {
 	switch {
 	case errors.Join(errs[:]...) != nil:
 		return l, bad(syntax)
-	case l.least > l.most || l.most > longestDelay:
-		return l, bad(fmt.Sprintf("want the lower delay first, and none above %v", longestDelay))
+	case l.minDelay > l.maxDelay || l.maxDelay > maxLinkDelay:
+		return l, bad(fmt.Sprintf("want the lower delay first, and none above %v", maxLinkDelay))
 	case m[5] != "" && (rate < 1e5 || rate > 1e12):
 		return l, bad("want a rate from 100kbit to 1000Gbit, or none")
 	}
@@ -61,27 +61,28 @@ func parseLink(text string) (l linkRange, err error) {
 	return l, nil
 }
 
-// wires puts a slow link into each connection between the nodes of a run. A nil *wires leaves them direct.
-type wires struct {
+// slowLinks puts a simulated link into each connection between the nodes of a run. With a nil *slowLinks, the
+// nodes connect directly.
+type slowLinks struct {
 	linkRange
-	random *rand.Rand // the same delays for all runs of a seed
+	random *rand.Rand // picks each link's delay; runs with the same seed get the same delays
 
 	lines     []*slowlink.Line
 	listeners []manet.Listener
 	splicing  sync.WaitGroup
 }
 
-// wires returns those of one run. Validate has passed o.
-func (o Options) wires() *wires {
+// newSlowLinks returns the links of one run, or nil if o.Link is empty. o must be valid.
+func (o Options) newSlowLinks() *slowLinks {
 	if o.Link == "" {
 		return nil
 	}
 	l, _ := parseLink(o.Link)
-	return &wires{linkRange: l, random: rand.New(rand.NewPCG(o.Seed, 0))}
+	return &slowLinks{linkRange: l, random: rand.New(rand.NewPCG(o.Seed, 0))}
 }
 
-// to returns the address under which one connection reaches a peer.
-func (w *wires) to(p peer.AddrInfo) (peer.AddrInfo, error) {
+// openLinkTo opens a link to p for one connection, and returns the address to dial in place of p's.
+func (w *slowLinks) openLinkTo(p peer.AddrInfo) (peer.AddrInfo, error) {
 	if w == nil {
 		return p, nil
 	}
@@ -89,7 +90,7 @@ func (w *wires) to(p peer.AddrInfo) (peer.AddrInfo, error) {
 	if err != nil {
 		return p, fmt.Errorf("bench: open a link: %w", err)
 	}
-	link := slowlink.Link{Delay: w.least + time.Duration(w.random.Int64N(int64(w.most-w.least)+1)), BitsPerSecond: w.bitsPerSecond}
+	link := slowlink.Link{Delay: w.minDelay + time.Duration(w.random.Int64N(int64(w.maxDelay-w.minDelay)+1)), BitsPerSecond: w.bitsPerSecond}
 	forth, back := slowlink.NewLine(link), slowlink.NewLine(link)
 	w.lines, w.listeners = append(w.lines, forth, back), append(w.listeners, l)
 	w.splicing.Go(func() {
@@ -98,7 +99,7 @@ func (w *wires) to(p peer.AddrInfo) (peer.AddrInfo, error) {
 			return
 		}
 		far, err := manet.Dial(p.Addrs[0])
-		if err != nil { // the node that dials reports it
+		if err != nil { // the dialing node reports the failure
 			_ = near.Close()
 			return
 		}
@@ -112,17 +113,17 @@ type dialer interface {
 	Connect(context.Context, peer.AddrInfo) error
 }
 
-// connect has one node dial another.
-func (w *wires) connect(ctx context.Context, from dialer, to peer.AddrInfo) error {
-	to, err := w.to(to)
+// connect makes from dial to, through a new link unless w is nil.
+func (w *slowLinks) connect(ctx context.Context, from dialer, to peer.AddrInfo) error {
+	to, err := w.openLinkTo(to)
 	if err != nil {
 		return err
 	}
 	return from.Connect(ctx, to)
 }
 
-// bytes returns what all links have carried, in both directions.
-func (w *wires) bytes() (sum uint64) {
+// bytesCarried returns how many bytes all links have carried, in both directions.
+func (w *slowLinks) bytesCarried() (sum uint64) {
 	if w != nil {
 		for _, l := range w.lines {
 			sum += l.Bytes()
@@ -131,8 +132,8 @@ func (w *wires) bytes() (sum uint64) {
 	return sum
 }
 
-// close waits for the ends of the connections. The nodes have stopped.
-func (w *wires) close() {
+// close closes the listeners and waits for the connections to end. The nodes must have stopped.
+func (w *slowLinks) close() {
 	if w != nil {
 		for _, l := range w.listeners {
 			_ = l.Close()

@@ -81,7 +81,7 @@ func TestWorkerWithOtherSettingsIsRefused(t *testing.T) {
 
 func TestInvalidTwinInvalidatesTheRun(t *testing.T) {
 	valid, invalid := verdict.Record{Runs: []verdict.Run{{}}}, verdict.Record{Runs: []verdict.Run{{Unusable: "lost"}}}
-	for _, got := range []verdict.Record{withTwin(valid, invalid), withTwin(invalid, valid)} {
+	for _, got := range []verdict.Record{withTwinTime(valid, invalid), withTwinTime(invalid, valid)} {
 		if got.Runs[0].Unusable != "lost" || len(got.Samples) > 0 {
 			t.Errorf("got %+v", got)
 		}
@@ -113,7 +113,7 @@ func TestLaterPathIsInterleavedWithZerocopy(t *testing.T) {
 
 func TestGroupsAreSplitToFitMemory(t *testing.T) {
 	s := &session{options: DefaultOptions()}
-	arms, _ := lightPeers()
+	arms, _ := lightArms()
 	groups := s.groups(arms[:4], 2.5*arms[0].footprint(s.options))
 	if len(groups) != 2 || len(groups[0]) != 2 || len(groups[1]) != 2 || len(s.record.Limitations) != 1 {
 		t.Errorf("groups %v, limitations %q", groups, s.record.Limitations)

@@ -23,25 +23,26 @@ const (
 // that is being sent.
 type workload struct {
 	contentTopics []string
-	message       source
+	message       messageSource
 }
 
-// A source makes one message, which is the caller's own. It may build the payload in spare.
-type source func(number int, spare []byte) *pb.WakuMessage
+// A messageSource returns a new message with the given number. The caller owns the message. The payload may
+// reuse the memory of spare.
+type messageSource func(number int, spare []byte) *pb.WakuMessage
 
-// workload returns n measured messages, followed by the warm-up messages. Generated messages
-// have the time of the call.
+// workload returns a workload of n measured messages, followed by the warm-up messages. The timestamps of
+// generated messages start at the time of the call.
 func (o Options) workload(n, warmup int) workload {
 	if o.Corpus != nil {
 		return workload{contentTopics(o.Corpus.messages[:min(n+warmup, o.Corpus.Len())]), o.Corpus.replay(n + warmup)}
 	}
 	now := time.Now()
-	measured, warming := generate(o.Seed, o.Profile, n, now, 0), generate(o.Seed, o.Profile, warmup, now, n)
+	measuredSource, warmupSource := generate(o.Seed, o.Profile, n, now, 0), generate(o.Seed, o.Profile, warmup, now, n)
 	return workload{[]string{ContentTopic}, func(number int, spare []byte) *pb.WakuMessage {
 		if number < n {
-			return measured(number, spare)
+			return measuredSource(number, spare)
 		}
-		return warming(number, spare)
+		return warmupSource(number, spare)
 	}}
 }
 
@@ -54,9 +55,9 @@ func (w workload) messages(first, end int) []*pb.WakuMessage {
 	return messages
 }
 
-// recycling returns a workload whose message i overwrites the payload of message i-n, and so
-// leaves no garbage. It is for targets that keep nothing of the messages themselves.
-func (w workload) recycling(n int) workload {
+// withRecycledPayloads returns a workload whose message i overwrites the payload of message i-n, and so
+// leaves no garbage. It is for targets whose keepsMessages is false.
+func (w workload) withRecycledPayloads(n int) workload {
 	buffers := make([][]byte, n)
 	return workload{w.contentTopics, func(number int, _ []byte) *pb.WakuMessage {
 		m := w.message(number, buffers[number%n])
@@ -73,20 +74,20 @@ func contentTopics(messages []*pb.WakuMessage) (topics []string) {
 	return slices.Compact(topics)
 }
 
-// newWorkload returns all messages of generate at once.
-func newWorkload(seed uint64, p Profile, n int, base time.Time, first int) []*pb.WakuMessage {
+// generateAll is like generate, but returns all messages at once.
+func generateAll(seed uint64, p Profile, n int, base time.Time, first int) []*pb.WakuMessage {
 	return workload{message: generate(seed, p, n, base, first)}.messages(first, first+n)
 }
 
-// generate defines n messages of p's sizes, numbered from first on. It depends on its
-// arguments alone. Two workloads of the same seed and base with other numbers share no
-// message, payload or timestamp: warm-up messages have the numbers from n on.
+// generate returns a source of n messages with the sizes of p, numbered from first. The messages depend only on
+// the arguments. Two sources with the same seed and base but disjoint numbers share no message, payload or
+// timestamp, which is why warm-up messages are numbered after the measured ones.
 //
-// The number of messages of each size is exact, by largest remainder; their order is
+// The number of messages of each size is exact (see Profile.counts), and their order is
 // shuffled with the seed. A payload is the number, 8 bytes big-endian, followed by bytes that
 // do not compress and depend on seed and number only. The timestamp is base plus number
 // nanoseconds. There is no meta.
-func generate(seed uint64, p Profile, n int, base time.Time, first int) source {
+func generate(seed uint64, p Profile, n int, base time.Time, first int) messageSource {
 	sizes := shuffledSizes(seed, p, n, first)
 	return func(number int, spare []byte) *pb.WakuMessage {
 		size := sizes[number-first]
@@ -111,8 +112,8 @@ func shuffledSizes(seed uint64, p Profile, n, firstIndex int) []int {
 	return sizes
 }
 
-// fillPayload gives each message a stream of its own, so that its bytes do not
-// depend on the sizes of those before it.
+// fillPayload fills payload with index and random bytes, and returns it. Each message has its own random stream,
+// so that its bytes do not depend on the sizes of earlier messages.
 func fillPayload(seed uint64, index int, payload []byte) []byte {
 	var key [32]byte
 	binary.BigEndian.PutUint64(key[:], seed)

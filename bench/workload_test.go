@@ -34,7 +34,7 @@ func digest(messages []*pb.WakuMessage) string {
 // TestWorkloadGolden fixes the workload for good: results of two versions of
 // the program compare only if it is the same.
 func TestWorkloadGolden(t *testing.T) {
-	w := newWorkload(42, DefaultProfile(), 1000, testBase, 0)
+	w := generateAll(42, DefaultProfile(), 1000, testBase, 0)
 	const want = "5b9005c291a15ad8f00782865fef4bc75d3c3b9defa4f5b1ddc3384d16eea175"
 	if got := digest(w); got != want {
 		t.Errorf("digest of the workload of seed 42 is %s, want %s", got, want)
@@ -50,7 +50,7 @@ func TestWorkloadGolden(t *testing.T) {
 
 func TestWorkloadDependsOnSeed(t *testing.T) {
 	build := func(seed uint64) []*pb.WakuMessage {
-		return newWorkload(seed, DefaultProfile(), 40, testBase, 0)
+		return generateAll(seed, DefaultProfile(), 40, testBase, 0)
 	}
 	first, again, other := build(1), build(1), build(2)
 	if digest(first) != digest(again) {
@@ -72,7 +72,7 @@ func sizesOf(messages []*pb.WakuMessage) (sizes []int) {
 }
 
 func TestWorkloadMixIsExactAndShuffled(t *testing.T) {
-	sizes := sizesOf(newWorkload(42, DefaultProfile(), 100, testBase, 0))
+	sizes := sizesOf(generateAll(42, DefaultProfile(), 100, testBase, 0))
 	if slices.IsSorted(sizes) {
 		t.Error("sizes are in order")
 	}
@@ -89,8 +89,8 @@ func TestWorkloadMixIsExactAndShuffled(t *testing.T) {
 func TestWorkloadMessages(t *testing.T) {
 	const n, warmup = 60, 20
 	p := Profile{Sizes: []int{8, 200}, Mix: []int{50, 50}}
-	measured := newWorkload(7, p, n, testBase, 0)
-	warm := newWorkload(7, p, warmup, testBase, n)
+	measured := generateAll(7, p, n, testBase, 0)
+	warm := generateAll(7, p, warmup, testBase, n)
 	payloads, stamps, hashes := map[string]bool{}, map[int64]bool{}, map[message.Hash]bool{}
 	for i, m := range append(measured, warm...) {
 		if index := binary.BigEndian.Uint64(m.GetPayload()); index != uint64(i) {
@@ -115,8 +115,8 @@ func TestWorkloadMessages(t *testing.T) {
 // message of the same size: its payload stays.
 func TestWorkloadPayloadIgnoresNeighbours(t *testing.T) {
 	p := Profile{Sizes: []int{100}, Mix: []int{100}}
-	long := newWorkload(3, p, 10, testBase, 0)
-	short := newWorkload(3, p, 1, testBase.Add(time.Hour), 9)
+	long := generateAll(3, p, 10, testBase, 0)
+	short := generateAll(3, p, 1, testBase.Add(time.Hour), 9)
 	if !bytes.Equal(long[9].GetPayload(), short[0].GetPayload()) {
 		t.Error("the payload of index 9 depends on where the workload begins")
 	}
@@ -125,7 +125,7 @@ func TestWorkloadPayloadIgnoresNeighbours(t *testing.T) {
 // TestWorkloadDoesNotCompress compresses messages singly and together.
 func TestWorkloadDoesNotCompress(t *testing.T) {
 	var all []byte
-	for _, m := range newWorkload(42, DefaultProfile(), 8, testBase, 0) {
+	for _, m := range generateAll(42, DefaultProfile(), 8, testBase, 0) {
 		// 8 bytes of index compress, the rest must not.
 		if got := compressed(t, m.GetPayload()); got < len(m.GetPayload())-indexSize {
 			t.Errorf("a payload of %d bytes compresses to %d", len(m.GetPayload()), got)
@@ -157,7 +157,7 @@ func compressed(t *testing.T, data []byte) int {
 // the limits of a node and back.
 func TestWorkloadIsPublishable(t *testing.T) {
 	p := Profile{Sizes: []int{indexSize, MaxPayload}, Mix: []int{50, 50}}
-	for _, m := range newWorkload(42, p, 2, time.Now(), 0) {
+	for _, m := range generateAll(42, p, 2, time.Now(), 0) {
 		e, err := message.Seal(counters.Set{}, message.Format{}, PubsubTopic, proto.CloneOf(m), counters.Site{})
 		if err != nil {
 			t.Fatal(err)
@@ -172,6 +172,6 @@ func TestWorkloadIsPublishable(t *testing.T) {
 func BenchmarkNewWorkload(b *testing.B) {
 	b.SetBytes(65_000_000)
 	for b.Loop() {
-		newWorkload(42, DefaultProfile(), 1000, testBase, 0)
+		generateAll(42, DefaultProfile(), 1000, testBase, 0)
 	}
 }
