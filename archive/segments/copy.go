@@ -12,8 +12,8 @@ import (
 // copyChunkBytes is how much Copy copies between two checks of its context.
 const copyChunkBytes = 8 << 20
 
-// Copy copies the first end bytes of a segment into a new file in the folder to, which must exist, and fsyncs the file.
-// It returns false if the segment does not exist. progress is called with the size of each chunk that was copied.
+// Copy copies the first end bytes of a segment to a new file in another Dir, to, whose folder must exist. It fsyncs the
+// copy. It returns false if the segment does not exist. progress is called with the size of each copied chunk.
 func (d *Dir) Copy(
 	ctx context.Context, to *Dir, segment, end int64, progress func(bytes int64),
 ) (found bool, err error) {
@@ -38,7 +38,8 @@ func (d *Dir) Copy(
 			err = ctx.Err()
 		}
 	}
-	if errors.Is(err, io.EOF) { // the segment is too short: pad the copy, where the missing payloads read as damaged too
+	if errors.Is(err, io.EOF) {
+		// The segment is shorter than end. Pad the copy with zeros: the missing payloads read as damaged there too.
 		err = truncate(out.Name(), end)
 	}
 	if err == nil {

@@ -24,8 +24,8 @@ func init() {
 	}
 }
 
-// mapBuffer returns a buffer in one huge page if the system has any. A huge page is physically
-// contiguous, so a direct write is one request with one address, instead of one address for each 4 KiB page.
+// mapBuffer returns a buffer that lies in one huge page, if the system has huge pages. A huge page is physically
+// contiguous, so a direct write passes the disk one memory address, instead of one for each 4 KiB page.
 func mapBuffer() ([]byte, func() error) {
 	mapped, err := unix.Mmap(-1, 0, 2*bufferBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {

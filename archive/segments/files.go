@@ -9,8 +9,8 @@ import (
 	"github.com/msgpath/msgpath/internal/crashpoint"
 )
 
-// The functions below wrap file operations. In builds with the tag crashpoints, each first calls crashpoint.File, with
-// which the crash lab can inject an error instead of the operation.
+// The functions below wrap file operations. In builds with the tag crashpoints, each first calls crashpoint.File.
+// Crash tests use that hook to observe the operation, or to skip it and return an error.
 
 func openFile(name string, flag int) (*os.File, error) {
 	if crashpoint.Enabled {

@@ -15,7 +15,7 @@ import (
 func names(t *testing.T, path string, refuse *error) (d *Dir, folder *int) {
 	t.Helper()
 	d, folder = New(path), new(int)
-	d.sync = func(name string) error {
+	d.syncFile = func(name string) error {
 		if name == path {
 			*folder++
 			return *refuse
@@ -78,7 +78,7 @@ func TestNamesAreWaitedFor(t *testing.T) {
 		}
 	}()
 	mustAppend(t, d, 1)
-	d.sync = func(name string) error {
+	d.syncFile = func(name string) error {
 		if name != path {
 			return nil
 		}
@@ -107,7 +107,7 @@ func TestFolderIsNamedAtOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "payloads")
 	d := New(path)
 	synced := ""
-	d.sync = func(name string) error { synced = name; return fs.ErrInvalid }
+	d.syncFile = func(name string) error { synced = name; return fs.ErrInvalid }
 	if err := d.Append(Place{Segment: 1}, []byte{1}); !errors.Is(err, fs.ErrInvalid) || synced != filepath.Dir(path) {
 		t.Fatalf("append: %v, after %q was synchronised", err, synced)
 	}
@@ -121,7 +121,7 @@ func TestFolderOfAnotherIsNamed(t *testing.T) {
 	}
 	d := New(path)
 	var synced []string
-	d.sync = func(name string) error { synced = append(synced, name); return nil }
+	d.syncFile = func(name string) error { synced = append(synced, name); return nil }
 	mustAppend(t, d, 1)
 	if err := errors.Join(d.Sync(1), d.Close()); err != nil {
 		t.Fatal(err)
@@ -186,7 +186,7 @@ func TestPaddingIsZeros(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if d.direct == nil {
+	if d.directFile == nil {
 		t.Skip("the file system has no direct writes")
 	}
 	data, err := os.ReadFile(d.segmentPath(1))

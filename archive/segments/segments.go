@@ -23,7 +23,7 @@ var (
 	ErrUnsynced = errors.New("fsync failed")
 )
 
-// Place says where a payload is, and has its checksum.
+// Place holds the location and the checksum of a payload.
 type Place struct {
 	Segment  int64 // number of the file, from 1
 	Offset   int64 // bytes
@@ -41,7 +41,7 @@ const (
 	// waiting for the disk would cost more than bypassing the page cache saves.
 	DirectBytes = 256 << 10
 
-	bufferBytes = 2 << 20 // limits one direct write; the size of a huge page on common systems
+	bufferBytes = 2 << 20 // size of the buffer for direct writes, and of a huge page on common systems
 )
 
 // These depend on the operating system. direct_linux.go sets them for Linux.
@@ -60,8 +60,8 @@ func heapBuffer() (b []byte, free func() error) {
 	return aligned(make([]byte, bufferBytes+Block), Block), func() error { return nil }
 }
 
-// aligned returns a slice of memory that has bufferBytes and begins at an address that is a multiple of align. memory
-// must have at least bufferBytes+align bytes.
+// aligned returns bufferBytes bytes of memory, starting at an address that is a multiple of align. len(memory) must be
+// at least bufferBytes+align.
 func aligned(memory []byte, align int) []byte {
 	skip := align - int(uintptr(unsafe.Pointer(unsafe.SliceData(memory)))%uintptr(align))
 	return memory[skip : skip+bufferBytes : skip+bufferBytes]
@@ -74,24 +74,24 @@ func Checksum(payload []byte) uint32 { return crc32.Checksum(payload, castagnoli
 
 // Dir is a folder of segments.
 type Dir struct {
-	path string
-	sync func(name string) error // SyncFile, except in tests
+	path     string
+	syncFile func(name string) error // SyncFile, except in tests
 
 	mu          sync.Mutex
 	closed      bool
 	lastSegment int64              // segment of the last append
 	files       map[int64]*os.File // open for writing: lastSegment, and earlier ones that Sync has not closed yet
-	direct      *os.File           // lastSegment, opened with O_DIRECT; nil if the file system does not support that
+	directFile  *os.File           // lastSegment, opened with O_DIRECT; nil if the file system does not support that
 	buffer      []byte             // nil until the first direct write
 	freeBuffer  func() error
 
-	entriesMu   sync.Mutex
-	entrySynced map[int64]bool // segments whose directory entries were fsynced
+	dirEntryMu     sync.Mutex
+	dirEntrySynced map[int64]bool // segments whose directory entries were fsynced
 }
 
 // New returns a Dir for the folder at path, which the first append creates. The folder's parent must exist.
 func New(path string) *Dir {
-	return &Dir{path: path, sync: SyncFile, files: make(map[int64]*os.File), entrySynced: make(map[int64]bool)}
+	return &Dir{path: path, syncFile: SyncFile, files: make(map[int64]*os.File), dirEntrySynced: make(map[int64]bool)}
 }
 
 func (d *Dir) segmentPath(segment int64) string {
@@ -126,10 +126,11 @@ func (d *Dir) open(segment int64) error {
 		return nil
 	}
 	if d.files[segment] == nil {
-		// Fsync a new folder's directory entry at once, so that a power loss cannot explain a missing folder.
+		// If this call creates the folder, fsync its parent at once. The folder then survives a power loss, so a
+		// caller that finds it missing can rule out a power loss as the cause.
 		err := mkdir(d.path)
 		if err == nil {
-			if err = d.sync(filepath.Dir(d.path)); err != nil {
+			if err = d.syncFile(filepath.Dir(d.path)); err != nil {
 				_ = remove(d.path) // the next append tries again
 			}
 		}
@@ -145,15 +146,15 @@ func (d *Dir) open(segment int64) error {
 	d.lastSegment = segment
 	err := d.closeDirect()
 	if directFlag != 0 {
-		d.direct, _ = openFile(d.segmentPath(segment), os.O_WRONLY|directFlag) // nil if the file system lacks O_DIRECT
+		d.directFile, _ = openFile(d.segmentPath(segment), os.O_WRONLY|directFlag) // nil if O_DIRECT is unsupported
 	}
 	return err
 }
 
 func (d *Dir) closeDirect() (err error) {
-	if d.direct != nil {
-		err = d.direct.Close()
-		d.direct = nil
+	if d.directFile != nil {
+		err = d.directFile.Close()
+		d.directFile = nil
 	}
 	return err
 }
@@ -175,12 +176,12 @@ func (d *Dir) write(offset int64, payloads [][]byte) error {
 	for _, payload := range payloads {
 		size += len(payload)
 	}
-	if d.direct != nil && offset%Block == 0 && size >= DirectBytes {
+	if d.directFile != nil && offset%Block == 0 && size >= DirectBytes {
 		err := d.writeDirect(offset, payloads)
 		if !errors.Is(err, syscall.EINVAL) {
 			return err
 		}
-		if err := d.closeDirect(); err != nil { // the file system wants larger blocks
+		if err := d.closeDirect(); err != nil { // EINVAL: the file system needs blocks larger than Block
 			return err
 		}
 	}
@@ -203,7 +204,7 @@ func (d *Dir) writeDirect(offset int64, payloads [][]byte) error {
 	flush := func() error {
 		padded := (filled + Block - 1) / Block * Block
 		clear(d.buffer[filled:padded])
-		n, err := writeAt(d.direct, d.buffer[:padded], offset)
+		n, err := writeAt(d.directFile, d.buffer[:padded], offset)
 		offset += int64(n)
 		filled = 0
 		return err
@@ -227,28 +228,27 @@ func (d *Dir) writeDirect(offset int64, payloads [][]byte) error {
 	return flush()
 }
 
-// Sync fsyncs segments and their directory entries. Appends can continue meanwhile. A segment that this
-// Dir has written is fsynced through the same file descriptor, so that Sync needs no new descriptor and
-// sees every error of the writes. An error that does not wrap [ErrUnsynced] leaves everything
-// as it was, and Sync may be called again.
+// Sync fsyncs the given segments and their directory entries. Appends can continue meanwhile. A segment that this Dir
+// has written is fsynced through the descriptor that wrote it, so that Sync needs no new descriptor and sees every
+// write error. After an error that does not wrap [ErrUnsynced], all is as it was, and Sync may be called again.
 func (d *Dir) Sync(numbers ...int64) error {
 	for _, n := range numbers {
 		if err := d.syncSegment(n); err != nil {
 			return fmt.Errorf("segments: sync: %w", err)
 		}
 	}
-	// Another Dir or another process may have created the segments, so each Dir fsyncs their
-	// entries once. The lock makes concurrent calls of Sync wait until that is done.
-	d.entriesMu.Lock()
-	defer d.entriesMu.Unlock()
-	if !slices.ContainsFunc(numbers, func(n int64) bool { return !d.entrySynced[n] }) {
+	// Each Dir fsyncs a segment's directory entry once, even if another Dir or process created the segment.
+	// The lock makes concurrent calls of Sync wait until that is done.
+	d.dirEntryMu.Lock()
+	defer d.dirEntryMu.Unlock()
+	if !slices.ContainsFunc(numbers, func(n int64) bool { return !d.dirEntrySynced[n] }) {
 		return nil
 	}
-	if err := errors.Join(d.sync(d.path), d.sync(filepath.Dir(d.path))); err != nil {
+	if err := errors.Join(d.syncFile(d.path), d.syncFile(filepath.Dir(d.path))); err != nil {
 		return fmt.Errorf("segments: sync: %w", err)
 	}
 	for _, n := range numbers {
-		d.entrySynced[n] = true
+		d.dirEntrySynced[n] = true
 	}
 	return nil
 }
@@ -258,7 +258,7 @@ func (d *Dir) syncSegment(n int64) error {
 	f := d.files[n]
 	d.mu.Unlock()
 	if f == nil {
-		return d.sync(d.segmentPath(n))
+		return d.syncFile(d.segmentPath(n))
 	}
 	if err := fsync(f); err != nil {
 		return err
@@ -280,8 +280,8 @@ func SyncFile(name string) error {
 	return errors.Join(fsync(f), f.Close())
 }
 
-// Check returns an error that wraps fs.ErrNotExist if the segment does not exist. Segment 0
-// stands for the folder.
+// Check returns an error that wraps fs.ErrNotExist if the segment does not exist. If segment is 0,
+// it checks the folder itself.
 func (d *Dir) Check(segment int64) error {
 	name := d.path
 	if segment > 0 {
@@ -388,9 +388,9 @@ func (d *Dir) Remove(numbers ...int64) error {
 		if removeErr := remove(d.segmentPath(n)); !errors.Is(removeErr, fs.ErrNotExist) {
 			err = errors.Join(err, removeErr)
 		}
-		d.entriesMu.Lock()
-		delete(d.entrySynced, n)
-		d.entriesMu.Unlock()
+		d.dirEntryMu.Lock()
+		delete(d.dirEntrySynced, n)
+		d.dirEntryMu.Unlock()
 		if err != nil {
 			return fmt.Errorf("segments: remove: %w", err)
 		}
@@ -398,8 +398,8 @@ func (d *Dir) Remove(numbers ...int64) error {
 	return nil
 }
 
-// Free gives the blocks of payloads that nobody needs any more back to the file system, where that
-// is possible (Linux). Elsewhere, their space is free when their segment is removed.
+// Free releases the disk blocks of payloads that are no longer needed, by punching holes in their segments. That
+// needs Linux and a file system that supports it. Otherwise the space is released when the segment is removed.
 func (d *Dir) Free(places ...Place) error {
 	for _, p := range places {
 		if punchHole == nil {

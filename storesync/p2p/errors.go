@@ -7,14 +7,14 @@ import (
 
 // Errors on which a caller may branch.
 var (
-	// ErrRefused is wrapped by an error of Store.Accept or an argument of Stored. It means that
-	// the store would refuse the message again, so the peer is not asked for the message for
-	// Options.RefusalTTL. After any other error the peer is asked again.
+	// ErrRefused marks a message that the store will not take, however often it is fetched. Wrap it in the error
+	// that Store.Accept returns or that is passed to [Syncer.Stored]. The peer is then not asked for the message
+	// for Options.RefusalTTL. After any other error the peer is asked again.
 	ErrRefused = errors.New("message refused")
 
 	ErrDeclined = errors.New("peer declined the session")     // the error includes the peer's reason
-	ErrFault    = errors.New("peer broke the protocol")       // the peer is kept out for Options.ShunTime
-	ErrBusy     = errors.New("a session with the peer is on") // this side has begun one that has not ended
+	ErrFault    = errors.New("peer broke the protocol")       // its sessions are then declined for Options.ShunTime
+	ErrBusy     = errors.New("a session with the peer is on") // a session that this node began is still running
 	ErrClosed   = errors.New("closed")                        // Run has ended, or Close was called
 )
 
@@ -26,8 +26,8 @@ var (
 	errWrongMessage   = fmt.Errorf("%w: another message than was asked for", ErrFault)
 )
 
-// declinedError means that this side declines a session. The reason is sent to the peer. For a shunned peer it is
-// empty, and nothing is sent.
+// declinedError means that this side declines a session. The reason is sent to the peer. It is empty if the peer is
+// shunned for breaking the protocol, and then nothing is sent.
 type declinedError struct{ reason string }
 
 func (d declinedError) Error() string {

@@ -8,18 +8,21 @@ import (
 // A message is in flight if a session has asked for it and not received it yet. A session asks for further messages
 // while earlier ones are in flight, or each batch would cost a round trip.
 const (
-	// maxInFlight limits the messages that a session has in flight. A session writes wants without reading, so their
-	// ids must fit into the stream's flow-control window, of which 128 KiB can be relied on.
+	// maxInFlight limits the messages that a session has in flight. A session writes several want frames without
+	// reading in between, so all their ids must fit into the stream's flow-control window. We can rely on a window of
+	// 128 KiB.
 	maxInFlight = 2048
-	// The limit is also at most Options.Pending/inFlightDivisor, because other sessions need room too, and at most
-	// Options.Refusals/inFlightDivisor, because all messages in flight may be refused after Refusals is reached.
+	// A session has at most Options.Pending/inFlightDivisor messages in flight, to leave room for other sessions. It
+	// also has at most Options.Refusals/inFlightDivisor, because the messages that are in flight when a peer reaches
+	// Options.Refusals still arrive, and may all be refused too.
 	inFlightDivisor = 4
-	// batchesPerLimit is the least number of batches into which a session divides its limit.
+	// batchesPerLimit sets the batch size: one want frame asks for at most 1/batchesPerLimit of the inFlightLimit.
 	batchesPerLimit = 4
 )
 
-// An inFlightLimit is how many messages a session may have in flight. It adapts to the speed of the store. All sessions
-// share it: otherwise each session and each offer would discard the messages in flight to learn that speed again.
+// An inFlightLimit is how many messages a session may have in flight. It adapts to the speed of the store: if the
+// store is too slow, session.fetch discards the messages in flight and lowers the limit. All sessions share one limit,
+// so that a slow store does not cause such discards again in each session and for each offer frame.
 type inFlightLimit struct {
 	ceiling           int
 	maxFastAcceptTime time.Duration // the limit grows only if the store accepts a batch in less time
@@ -46,11 +49,11 @@ func (l *inFlightLimit) shrink(usedLimit int) {
 	l.current = min(l.current, usedLimit/batchesPerLimit)
 }
 
-// grow raises the limit by the messages of a batch if the store took them fast. As in TCP's slow start, the limit
-// doubles only after a full limit's worth of fast batches. So a store that is fast only until its queue is full does
-// not bring the limit back to the ceiling.
-func (l *inFlightLimit) grow(messages int, took time.Duration) {
-	if took >= l.maxFastAcceptTime {
+// grow raises the limit by the number of messages in a batch, if the store accepted the batch quickly. As in TCP's
+// slow start, a limit of n doubles only after n messages in fast batches. So a store that is fast only until its queue
+// fills up does not bring the limit back to the ceiling.
+func (l *inFlightLimit) grow(messages int, acceptTime time.Duration) {
+	if acceptTime >= l.maxFastAcceptTime {
 		return
 	}
 	l.mu.Lock()

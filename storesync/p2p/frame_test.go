@@ -113,8 +113,8 @@ func fuzzSession(t *testing.T, script []byte, changed Side, topics []string) {
 	began, answered, _ := converse(ctx, a, b, change, changed)
 	for _, s := range []*Syncer{a, b} {
 		stats := s.Stats()
-		if len(s.ledger.slots) != 0 || stats.Received != stats.Synced+stats.Refused+stats.Failed {
-			t.Errorf("%d claims left, %+v", len(s.ledger.slots), stats)
+		if len(s.ledger.pendingSlots) != 0 || stats.Received != stats.Synced+stats.Refused+stats.Failed {
+			t.Errorf("%d claims left, %+v", len(s.ledger.pendingSlots), stats)
 		}
 	}
 	all := shelfOf(0, 60)

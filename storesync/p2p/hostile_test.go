@@ -120,8 +120,8 @@ func TestHostileAnswers(t *testing.T) {
 				t.Fatalf("sync: %v, want a fault that tells of %q", err, c.want)
 			}
 			s := a.Stats()
-			if s.Sessions[Began][Faulted] != 1 || s.Pending != 0 || len(a.ledger.slots) != 0 {
-				t.Errorf("stats %+v, %d claims left", s, len(a.ledger.slots))
+			if s.Sessions[Began][Faulted] != 1 || s.Pending != 0 || len(a.ledger.pendingSlots) != 0 {
+				t.Errorf("stats %+v, %d claims left", s, len(a.ledger.pendingSlots))
 			}
 			if (s.Unwanted > 0) != (unwanted[name] || errors.Is(err, errUnasked) || errors.Is(err, errWrongMessage)) {
 				t.Errorf("%d unwanted", s.Unwanted)
@@ -201,8 +201,8 @@ func TestHostileBegins(t *testing.T) {
 				if got := s.Sessions[Answered][Faulted] == 1; got != c.fault {
 					t.Errorf("fault %v, want %v: %+v", got, c.fault, s)
 				}
-				if len(b.accepted()) != 0 || len(b.ledger.slots) != 0 {
-					t.Errorf("accepted %d, %d claims left", len(b.accepted()), len(b.ledger.slots))
+				if len(b.accepted()) != 0 || len(b.ledger.pendingSlots) != 0 {
+					t.Errorf("accepted %d, %d claims left", len(b.accepted()), len(b.ledger.pendingSlots))
 				}
 				if c.fault && !b.roster.shunned(h.host.ID()) {
 					t.Error("the peer is not shunned")
@@ -248,8 +248,8 @@ func TestDroppedStream(t *testing.T) {
 	if !errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, ErrFault) || r.Received != 10 {
 		t.Errorf("%+v, %v, want 10 received and the end of the stream", r, err)
 	}
-	if s := a.Stats(); s.Sessions[Began][Failed] != 1 || s.Pending != 0 || len(a.ledger.slots) != 0 || a.roster.shunned(h.host.ID()) {
-		t.Errorf("stats %+v, %d claims left", s, len(a.ledger.slots))
+	if s := a.Stats(); s.Sessions[Began][Failed] != 1 || s.Pending != 0 || len(a.ledger.pendingSlots) != 0 || a.roster.shunned(h.host.ID()) {
+		t.Errorf("stats %+v, %d claims left", s, len(a.ledger.pendingSlots))
 	}
 	a.sync(t, b)
 	same(t, a.shelf, b.shelf)

@@ -28,7 +28,7 @@ func TestClaims(t *testing.T) {
 	if l.resolve(first) != nil { // the same message came by gossip, and was stored
 		t.Error("a claim was settled before the message came")
 	}
-	l.markAccepted(first)
+	l.markReceived(first)
 	l.release(other, []message.Hash{first, second})
 	expectStatus(t, l, "b", first, pending)
 	expectStatus(t, l, "b", second, pending)
@@ -39,8 +39,8 @@ func TestClaims(t *testing.T) {
 		t.Error("an accepted message was not settled")
 	}
 	expectStatus(t, l, "b", first, wanted)
-	if len(l.slots) != 0 {
-		t.Errorf("%d claims are left", len(l.slots))
+	if len(l.pendingSlots) != 0 {
+		t.Errorf("%d claims are left", len(l.pendingSlots))
 	}
 }
 
@@ -58,7 +58,7 @@ func TestRefusalsAreBounded(t *testing.T) {
 	for range maxFailures {
 		l.recordFailure(peerCopy{"a", message.Hash{1}})
 	}
-	expectStatus(t, l, "a", message.Hash{1}, failing)
-	expectStatus(t, l, "a", message.Hash{9}, failing)
+	expectStatus(t, l, "a", message.Hash{1}, suspended)
+	expectStatus(t, l, "a", message.Hash{9}, suspended)
 	expectStatus(t, l, "b", message.Hash{0}, wanted)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// maxStartupInterval caps the interval until the first session has succeeded, so that a node
-// that was away does not wait for a whole Options.Interval.
+// maxStartupInterval caps the time between rounds until a round has had a successful session, so that a node that
+// was offline does not wait a whole Options.Interval for the messages that it missed.
 const maxStartupInterval = 10 * time.Second
 
 // watchConnections adds the connected peers to s.arrivals, and each peer that connects until stop is called.
@@ -24,8 +24,8 @@ func (s *Syncer) watchConnections() (stop func()) {
 	return func() { s.host.Network().StopNotify(watcher) }
 }
 
-// loop calls round at each Interval until ctx ends, and runs catch-up sessions in between. round reports whether a
-// session succeeded.
+// loop calls round at each Options.Interval until ctx ends. Between rounds it runs catch-up sessions with peers that
+// have just connected. round reports whether a session succeeded.
 func (s *Syncer) loop(ctx context.Context, round func(context.Context) bool) {
 	if s.opts.Interval == 0 {
 		<-ctx.Done()
@@ -39,16 +39,16 @@ func (s *Syncer) loop(ctx context.Context, round func(context.Context) bool) {
 		if !succeeded {
 			wait = min(wait, maxStartupInterval)
 		}
-		s.serveArrivals(ctx, time.Now().Add(wait))
+		s.runCatchUps(ctx, time.Now().Add(wait))
 		if ctx.Err() != nil {
 			return
 		}
 	}
 }
 
-// serveArrivals runs the catch-up sessions that become due before deadline. It begins none afterwards, so that
+// runCatchUps runs the catch-up sessions that become due before deadline. It begins none afterwards, so that
 // peers that keep connecting cannot starve the regular rounds.
-func (s *Syncer) serveArrivals(ctx context.Context, deadline time.Time) {
+func (s *Syncer) runCatchUps(ctx context.Context, deadline time.Time) {
 	for ctx.Err() == nil && time.Now().Before(deadline) {
 		p, due, ok := s.arrivals.next()
 		if ok && !time.Now().Before(due) {
@@ -77,13 +77,13 @@ func (s *Syncer) catchUp(ctx context.Context, p peer.ID) {
 
 const maxSessionsPerRound = 16
 
-// runRound runs sessions until one has compared a shared topic, and continues while messages are left that a store
-// takes. It changes peers, so that a slow one does not take all the time. runRound reports whether a
-// session succeeded.
+// runRound runs one round of up to maxSessionsPerRound sessions, and reports whether any succeeded. The round ends
+// once a session has succeeded with a peer that shares a topic, and no peer is worth another session (see
+// sessionResult.more). It alternates between peers, so that a slow peer does not take all the time.
 func (s *Syncer) runRound(ctx context.Context) (succeeded bool) {
 	hasMore := make(map[peer.ID]bool) // sessionResult.more of each peer's last session in this round
 	var last peer.ID
-	compared := false
+	foundSharedTopic := false
 	for range maxSessionsPerRound {
 		p, ok := s.choosePeer(last, hasMore)
 		if !ok || ctx.Err() != nil {
@@ -91,10 +91,10 @@ func (s *Syncer) runRound(ctx context.Context) (succeeded bool) {
 		}
 		r := s.trySync(ctx, p)
 		succeeded = succeeded || r.succeeded
-		compared = compared || r.compared
+		foundSharedTopic = foundSharedTopic || r.sharesTopic
 		hasMore[p] = r.more
 		last = p
-		if compared && !slices.Contains(slices.Collect(maps.Values(hasMore)), true) {
+		if foundSharedTopic && !slices.Contains(slices.Collect(maps.Values(hasMore)), true) {
 			break
 		}
 	}
@@ -103,10 +103,10 @@ func (s *Syncer) runRound(ctx context.Context) (succeeded bool) {
 
 // sessionResult is what Run needs to know of a session that it began.
 type sessionResult struct {
-	succeeded bool
-	compared  bool  // the session succeeded, and the peers share a topic
-	more      bool  // the session was incomplete, and another one would get further
-	syncedTo  int64 // the end of the session's range if the session was complete, else 0
+	succeeded   bool
+	sharesTopic bool  // the session succeeded, and the peers share a topic
+	more        bool  // the session made progress and left messages, so another one is worthwhile
+	syncedTo    int64 // the end of the session's range if the session was complete, else 0
 }
 
 // trySync runs a session with p, and logs a failure.
@@ -120,18 +120,20 @@ func (s *Syncer) trySync(ctx context.Context, p peer.ID) (r sessionResult) {
 	}
 	report := se.report
 	r.succeeded = true
-	r.compared = !se.scoped || len(se.view.topics) > 0
+	r.sharesTopic = !se.peerNamesTopics || len(se.view.topics) > 0
 	r.more = report.More &&
-		(report.Received > report.Refused+report.Failed || se.hasUnserved && report.Served > 0 || se.sweepAdvanced)
+		(report.Received > report.Refused+report.Failed || se.moreToServe && report.Served > 0 || se.sweepAdvanced)
 	if outcome(report, nil) == Completed {
 		r.syncedTo = se.to
 	}
 	return r
 }
 
-// choosePeer returns the peer for the next session of a round: one that has messages left according to hasMore, or
-// that the round has not tried. It returns last only if there is no other. Peers take turns in a random order, so each
-// gets a session before any gets a second one, except for peers with messages left.
+// choosePeer returns the peer for the next session of a round. It chooses among the peers that the round has not tried
+// and those for which hasMore is true, and returns the previous peer, last, only if there is no other.
+//
+// Across rounds, peers take turns in random order: each gets a session before any gets a second one. A peer for which
+// hasMore is true need not wait for its turn.
 func (s *Syncer) choosePeer(last peer.ID, hasMore map[peer.ID]bool) (p peer.ID, ok bool) {
 	peers := slices.DeleteFunc(s.candidates(), func(p peer.ID) bool {
 		more, tried := hasMore[p]

@@ -23,10 +23,12 @@ func topicIDOf(topic string) topicID {
 	return topicID(sum[:])
 }
 
-// scope is the frame that follows a hello of [TopicsID]. It says what the session compares.
+// scope is the frame that follows a hello in protocol [TopicsID]. It says which topics the session compares. It also
+// carries a mark: a digest of the responder's messages below a timestamp, the cut. The initiator sends the mark back
+// in a later session, so that the responder can skip those messages if they have not changed.
 type scope struct {
-	cut    int64     // the cut for the responder's new mark; 0 in the responder's scope
-	mark   mark      // the responder's mark: an earlier one from the initiator, a new one from the responder
+	cut    int64     // where the initiator wants the responder's new mark to end; 0 in the responder's scope
+	mark   mark      // the initiator sends back an earlier mark, and the responder sends a new one
 	topics []topicID // the initiator sends its own topics, the responder the shared ones
 }
 
@@ -64,7 +66,7 @@ func parseScope(body []byte) (s scope, err error) {
 	return s, r.err
 }
 
-// shared returns those of the topics that s names.
+// shared returns the elements of topics whose ids are in s.topics.
 func (s scope) shared(topics []string) []string {
 	named := make(map[topicID]bool, len(s.topics))
 	for _, id := range s.topics {
@@ -87,44 +89,45 @@ func (s *session) readScope() (scope, error) {
 
 // view is the part of the store that a session compares.
 type view struct {
-	all    bool
+	all    bool     // the whole store; topics is unused
 	topics []string // sorted
 }
 
-func (s *Syncer) refresh(ctx context.Context) {
+func (s *Syncer) refreshStore(ctx context.Context) {
 	if s.store.Refresh != nil {
 		s.store.Refresh(ctx)
 	}
 }
 
-// initView sets s.storeTopics and s.view. For a peer that names no topics, Store.Shown may restrict the view.
+// initView sets s.storeTopics and s.view. If the peer does not send its topics, Store.Shown may restrict the view.
 func (s *session) initView() {
 	s.view = view{all: true}
 	if s.store.Topics == nil {
 		return
 	}
 	s.storeTopics = slices.Sorted(slices.Values(s.store.Topics()))
-	if s.scoped {
+	if s.peerNamesTopics {
 		s.view = view{topics: s.storeTopics}
-	} else if s.store.Shown != nil && !s.roster.isShownAll(s.peer) {
+	} else if s.store.Shown != nil && !s.roster.shouldCompareAll(s.peer) {
 		s.view = view{topics: slices.Sorted(slices.Values(s.store.Shown(s.peer)))}
 	}
 }
 
-// countAlreadyStored counts a message that seemed to be missing on this side, but that the store has. Options.Ask such
-// messages would stall every session. They mean that the peer holds a topic that Store.Shown leaves out of the view,
-// so later sessions with the peer compare all messages.
+// countAlreadyStored counts a message that seemed to be missing on this side, but that the store has. This happens if
+// the peer holds messages on a topic that Store.Shown leaves out of the view. reconcile stops after Options.Ask missing
+// messages, so that many false ones would stall every session. At that count, later sessions with the peer therefore
+// compare the whole store.
 func (s *session) countAlreadyStored() {
 	s.alreadyStored++
-	if s.alreadyStored == s.opts.Ask && !s.scoped {
-		s.roster.showAll(s.peer)
+	if s.alreadyStored == s.opts.Ask && !s.peerNamesTopics {
+		s.roster.setCompareAll(s.peer)
 	}
 }
 
 // acceptsTopic reports whether messages on topic may go to the store in this session.
 func (s *session) acceptsTopic(topic string) bool {
 	topics := s.storeTopics
-	if s.scoped {
+	if s.peerNamesTopics {
 		topics = s.view.topics
 	}
 	_, ok := slices.BinarySearch(topics, topic)

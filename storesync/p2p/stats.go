@@ -55,10 +55,10 @@ type Report struct {
 	Failed            int  // received messages that were not stored because of another error
 	Absent            int  // messages that were asked for, and that the peer did not send
 	Served            int  // messages sent to the peer
-	More              bool // a limit was reached: the next session goes on
+	More              bool // a limit was reached, and another session must continue
 }
 
-// Stats counts the sessions of a Syncer. While none is running,
+// Stats holds the counts of all sessions of a Syncer. While no session is running,
 //
 //	Received = Synced + Refused + Failed + Pending
 type Stats struct {
@@ -88,7 +88,7 @@ type tallies struct {
 func (s *Syncer) Stats() Stats {
 	t := &s.tallies
 	stats := Stats{
-		Running: s.roster.running(), Pending: s.ledger.countAccepted(nil),
+		Running: s.roster.running(), Pending: s.ledger.countAwaitingStore(nil),
 		Rounds: t.rounds.Load(), BytesIn: t.bytesIn.Load(), BytesOut: t.bytesOut.Load(),
 		Received: t.received.Load(), Synced: t.synced.Load(), Refused: t.refused.Load(), Failed: t.failed.Load(),
 		Absent: t.absent.Load(), Served: t.served.Load(), Unwanted: t.unwanted.Load(),
