@@ -326,9 +326,11 @@ func (d *Dir) Read(p Place) ([]byte, error) {
 		return nil, fmt.Errorf("segments: read: %w", err)
 	}
 	defer func() { _ = f.Close() }() // read only: nothing to lose
-	if info, err := f.Stat(); err != nil {
+	info, err := f.Stat()
+	if err != nil {
 		return nil, fmt.Errorf("segments: read: %w", err)
-	} else if p.Offset < 0 || p.Length < 0 || p.Length > info.Size() || p.Offset > info.Size()-p.Length {
+	}
+	if p.Offset < 0 || p.Length < 0 || p.Length > info.Size() || p.Offset > info.Size()-p.Length {
 		return nil, fmt.Errorf("segments: read %s: %w: %d bytes at %d are not in its %d",
 			f.Name(), ErrDamaged, p.Length, p.Offset, info.Size())
 	}

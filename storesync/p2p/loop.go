@@ -31,7 +31,8 @@ func (s *Syncer) loop(ctx context.Context, round func(context.Context) bool) {
 		<-ctx.Done()
 		return
 	}
-	for succeeded := false; ; succeeded = round(ctx) || succeeded {
+	succeeded := false
+	for {
 		wait := s.opts.Interval - s.opts.Jitter
 		if s.opts.Jitter > 0 {
 			wait += time.Duration(s.opts.Rand.Int64N(2 * int64(s.opts.Jitter)))
@@ -42,6 +43,9 @@ func (s *Syncer) loop(ctx context.Context, round func(context.Context) bool) {
 		s.runCatchUps(ctx, time.Now().Add(wait))
 		if ctx.Err() != nil {
 			return
+		}
+		if round(ctx) {
+			succeeded = true
 		}
 	}
 }
@@ -121,8 +125,9 @@ func (s *Syncer) trySync(ctx context.Context, p peer.ID) (r sessionResult) {
 	report := se.report
 	r.succeeded = true
 	r.sharesTopic = !se.peerNamesTopics || len(se.view.topics) > 0
-	r.more = report.More &&
-		(report.Received > report.Refused+report.Failed || se.moreToServe && report.Served > 0 || se.sweepAdvanced)
+	acceptedSome := report.Received > report.Refused+report.Failed
+	servedSomeAndHasMore := se.moreToServe && report.Served > 0
+	r.more = report.More && (acceptedSome || servedSomeAndHasMore || se.sweepAdvanced)
 	if outcome(report, nil) == Completed {
 		r.syncedTo = se.to
 	}

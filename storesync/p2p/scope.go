@@ -53,7 +53,9 @@ func (s scope) encode() (b []byte) {
 
 func parseScope(body []byte) (s scope, err error) {
 	r := reader{body: body}
-	s.cut, s.mark.floor, s.mark.cut = r.number("cut"), r.number("floor of the mark"), r.number("cut of the mark")
+	s.cut = r.number("cut")
+	s.mark.floor = r.number("floor of the mark")
+	s.mark.cut = r.number("cut of the mark")
 	copy(s.mark.digest[:], r.bytes("digest of the mark", int64(len(s.mark.digest))))
 	for r.err == nil && r.off < len(body) {
 		var id topicID
