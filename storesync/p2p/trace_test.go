@@ -104,7 +104,8 @@ func converse(ctx context.Context, a, b *Syncer, change func([]byte) []byte, cha
 	ends := [sides]tapped{{near, Began, rec, nil}, {far, Answered, rec, nil}}
 	ends[changed].change = change
 	scoped := a.store.Topics != nil && b.store.Topics != nil
-	sa, sb := &session{Syncer: a, peer: "b", peerNamesTopics: scoped}, &session{Syncer: b, peer: "a", peerNamesTopics: scoped}
+	sa := &session{Syncer: a, peer: "b", peerNamesTopics: scoped}
+	sb := &session{Syncer: b, peer: "a", peerNamesTopics: scoped}
 	var talking sync.WaitGroup
 	talking.Go(func() { began.err = sa.runProtocol(ctx, ends[Began], Began); near.Close() })
 	talking.Go(func() { answered.err = sb.runProtocol(ctx, ends[Answered], Answered); far.Close() })
