@@ -123,7 +123,8 @@ func TestCheckSharingLeavesTheCallersOptions(t *testing.T) {
 func TestSubscriptionFilterLeavesItsInput(t *testing.T) {
 	subs := announcement(true, strings.Repeat("x", maxTopicLength+1), topicA)
 	want := slices.Clone(subs)
-	within, err := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler)).FilterIncomingSubscriptions("peer", subs)
+	within, err := newSubscriptionFilter(maxPeerTopics, slog.New(slog.DiscardHandler)).
+		FilterIncomingSubscriptions("peer", subs)
 	if err != nil || len(within) != 1 {
 		t.Fatalf("%d topics passed, want 1: %v", len(within), err)
 	}

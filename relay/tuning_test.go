@@ -15,7 +15,10 @@ import (
 // TestValidateTuning: what would let gossipsub fail at its start, or make it send
 // more than it receives, is refused before.
 func TestValidateTuning(t *testing.T) {
-	err := Options{ValidateWorkers: -1, IDontWantThreshold: minIDontWantThreshold() - 1, ValidateInline: InlineNever + 1}.Validate()
+	err := Options{
+		ValidateWorkers: -1, IDontWantThreshold: minIDontWantThreshold() - 1,
+		ValidateInline: InlineNever + 1,
+	}.Validate()
 	for _, want := range []string{"ValidateWorkers -1", "IDontWantThreshold 767", "768 or more", "ValidateInline 3"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no word of %q in: %v", want, err)
@@ -31,7 +34,8 @@ func TestValidateTuning(t *testing.T) {
 // TestGossipIDFitsThreshold: an id that grows makes telling a mesh of it dearer.
 func TestGossipIDFitsThreshold(t *testing.T) {
 	if id := GossipID(topicA, encode(t, sample(0, 100))); len(id)*pubsub.GossipSubDhi > minIDontWantThreshold() {
-		t.Errorf("a full mesh is told %d bytes, the least threshold is %d", len(id)*pubsub.GossipSubDhi, minIDontWantThreshold())
+		t.Errorf("a full mesh is told %d bytes, the least threshold is %d",
+			len(id)*pubsub.GossipSubDhi, minIDontWantThreshold())
 	}
 }
 
