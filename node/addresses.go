@@ -77,7 +77,7 @@ func (o Options) validateAddresses() error {
 	case wssIndex < 0:
 		bad("TLS", "requires a %s address that ends in /wss", option.Field("Listen"))
 	case len(o.TLS.Certificates) == 0 && o.TLS.GetCertificate == nil && o.TLS.GetConfigForClient == nil:
-		bad("TLS", "has no certificate") // the listener would fail silently
+		bad("TLS", "has no certificate") // without this check, the listener would fail silently
 	}
 	return errors.Join(errs...)
 }

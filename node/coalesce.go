@@ -13,8 +13,8 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// coalesceWrites returns the option that makes a host on relay.PathZerocopy write each muxer frame in one system
-// call. The option must come after those that add the security protocols.
+// coalesceWrites returns the option that makes a host write each muxer frame in one system call, if o.Relay.Path is
+// relay.PathZerocopy. The option must come after those that add the security protocols.
 func coalesceWrites(o Options) libp2p.Option {
 	return func(cfg *libp2p.Config) error {
 		if o.Relay.Path < relay.PathZerocopy {
@@ -32,7 +32,7 @@ func coalesceWrites(o Options) libp2p.Option {
 	}
 }
 
-// A securityConstructor has the arguments that libp2p provides to a security transport.
+// A securityConstructor creates a security transport, like noise.New. libp2p supplies the arguments.
 type securityConstructor[T sec.SecureTransport] = func(protocol.ID, crypto.PrivKey, []upgrader.StreamMuxer) (T, error)
 
 func withCoalescing[T sec.SecureTransport](construct securityConstructor[T]) securityConstructor[coalesce.Transport] {

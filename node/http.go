@@ -11,11 +11,13 @@ import (
 	"github.com/msgpath/msgpath/internal/lifecycle"
 )
 
-// Handler serves GET /metrics for Prometheus, /healthz (200 while Run runs) and
-// /readyz (200 while the node has joined its topics, its archive can store, its clock
-// is not known to be wrong, and messages do not reach it too late for its archive).
-// Otherwise /healthz and /readyz answer 503 and the reason. Handler may be served before,
-// during and after Run. It has no authentication: serve it on a loopback address.
+// Handler serves GET /metrics for Prometheus, and two checks that answer 200, or 503 with the reason:
+//
+//   - /healthz answers 200 while Run runs.
+//   - /readyz answers 200 while the node has joined its topics, its archive can store, its clock is not known to be
+//     wrong, and messages do not arrive too late for Options.ArchiveWindow.
+//
+// Handler may be served before, during and after Run. It has no authentication: serve it on a loopback address.
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(n.metrics.registry, promhttp.HandlerOpts{}))
@@ -72,7 +74,7 @@ func (n *Node) checkReady() error {
 		return errStopping
 	case lifecycle.Running:
 		if n.archive != nil {
-			return errors.Join(n.archive.Ready(), n.waku.archive.ready(), n.clock.Ready())
+			return errors.Join(n.archive.Ready(), n.waku.archiver.ready(), n.clock.Ready())
 		}
 	}
 	return n.checkHealthy()

@@ -11,15 +11,15 @@ import (
 )
 
 // resourceManager wraps go-libp2p's resource manager to report refused connections. That manager's own reports lack
-// the remote address, and leave out refusals by the limits per address. The wrapped manager is started on first use,
-// because it has a goroutine and libp2p.New does not close it after a bad option.
+// the remote address, and omit the connections that a per-IP limit refuses. The wrapped manager is started on first
+// use, because its goroutine would leak if libp2p.New failed on a bad option: libp2p.New does not close it then.
 type resourceManager struct {
 	delegate func() network.ResourceManager // returns the wrapped manager, which the first call starts
-	refused  *refusals                      // nil: nothing is reported
+	reporter *refusalReporter               // nil: nothing is reported
 }
 
-func newResourceManager(start func() (network.ResourceManager, error), refused *refusals) *resourceManager {
-	return &resourceManager{refused: refused, delegate: sync.OnceValue(func() network.ResourceManager {
+func newResourceManager(start func() (network.ResourceManager, error), reporter *refusalReporter) *resourceManager {
+	return &resourceManager{reporter: reporter, delegate: sync.OnceValue(func() network.ResourceManager {
 		m, err := start()
 		if err != nil { // only a trace file or an allowlist can cause an error, and neither is used
 			panic("node: start resource manager: " + err.Error())
@@ -30,8 +30,8 @@ func newResourceManager(start func() (network.ResourceManager, error), refused *
 
 func (m *resourceManager) OpenConnection(dir network.Direction, usefd bool, remote multiaddr.Multiaddr) (network.ConnManagementScope, error) {
 	scope, err := m.delegate().OpenConnection(dir, usefd, remote)
-	if err != nil && m.refused != nil {
-		m.refused.recordConn(dir, remote, err)
+	if err != nil && m.reporter != nil {
+		m.reporter.recordConn(dir, remote, err)
 	}
 	return scope, err
 }

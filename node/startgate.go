@@ -7,8 +7,8 @@ import (
 	"github.com/multiformats/go-multiaddr"
 )
 
-// startGate is a connection gater that refuses inbound connections until the channel is closed. A node listens
-// before it opens its archive, which can take long. A Waku client that connected meanwhile would learn
+// startGate is a connection gater that refuses inbound connections until the channel, Node.Ready, is closed. A node
+// listens before it opens its archive, which can take a long time. A Waku client that connected meanwhile would learn
 // from the identify protocol that the node offers no services.
 type startGate <-chan struct{}
 

@@ -16,31 +16,34 @@ import (
 )
 
 const (
-	scanPageSize    = 2048            // keys that a scan reads between two look-ups of their topics
+	scanPageSize    = 2048            // a scan looks up the topics of keys in batches, after reading this many keys
 	scanPauseFactor = 30              // the pause after a scan is this many times as long as the scan took
 	refreshTimeout  = 5 * time.Second // how long a sync session waits for a scan
 )
 
-// setKeeper updates the sync set, the keys of the archived messages, for changes that no passing message reports.
-// It finds the archived messages of a topic that was joined later, and what others have done to a shared archive:
-// they insert messages, prune it, and restore it from a backup.
-type setKeeper struct {
+// syncSetUpdater keeps the sync set, which has the key and topic of each archived message, equal to the archive. A
+// message that this node stores is added to the set at once; the updater scans the archive for the other changes. It
+// finds the archived messages of a topic that was joined after the start. In a shared archive, it also finds what
+// others have changed by inserting messages, pruning, or restoring a backup.
+type syncSetUpdater struct {
 	set             *storesync.Set
 	archive         *archive.Archive
 	backend         archive.Backend
 	shared          bool // other nodes write to the archive
 	logger          *slog.Logger
-	refreshRequests chan chan struct{} // run closes each channel that it receives when the set is up to date
+	refreshRequests chan chan struct{} // from refresh; run closes each received channel once the set is up to date
 
-	scannedTopics map[string]bool // the topics whose keys have their topic in the set; nil if the last scan failed
-	pauseUntil    time.Time       // until then, only a new topic is a reason to scan
+	// scannedTopics has the topics that the last scan looked for, or is nil if that scan failed. The keys of
+	// other topics may be in the set with the topic "".
+	scannedTopics map[string]bool
+	pauseUntil    time.Time // before this time, update scans only for a newly joined topic
 }
 
 // fillSyncSet creates the sync set and fills it with the keys in the archive.
 func (n *Node) fillSyncSet(ctx context.Context) error {
-	n.setKeeper.set = new(storesync.Set)
-	n.syncSet = n.setKeeper.set
-	if err := n.setKeeper.scan(ctx, n.options.Relay.Topics); err != nil {
+	n.syncSetUpdater.set = new(storesync.Set)
+	n.syncSet = n.syncSetUpdater.set
+	if err := n.syncSetUpdater.scan(ctx, n.options.Relay.Topics); err != nil {
 		return fmt.Errorf("node: fill sync set: %w", err)
 	}
 	return nil
@@ -48,12 +51,12 @@ func (n *Node) fillSyncSet(ctx context.Context) error {
 
 // refresh waits until the set is up to date. It is called before each sync session. After refreshTimeout
 // the session goes on with the set as it is, and a later session finds the rest.
-func (k *setKeeper) refresh(ctx context.Context) {
+func (u *syncSetUpdater) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	done := make(chan struct{})
 	select {
-	case k.refreshRequests <- done:
+	case u.refreshRequests <- done:
 	case <-ctx.Done():
 	}
 	select {
@@ -63,12 +66,12 @@ func (k *setKeeper) refresh(ctx context.Context) {
 }
 
 // run serves the requests of refresh until ctx ends. joined returns the topics that the node has joined.
-func (k *setKeeper) run(ctx context.Context, joined func() []string) {
+func (u *syncSetUpdater) run(ctx context.Context, joined func() []string) {
 	for {
 		select {
-		case done := <-k.refreshRequests:
-			if err := k.update(ctx, joined()); err != nil && ctx.Err() == nil {
-				k.logger.Warn("archive cannot be compared with the sync set", "error", err)
+		case done := <-u.refreshRequests:
+			if err := u.update(ctx, joined()); err != nil && ctx.Err() == nil {
+				u.logger.Warn("archive cannot be compared with the sync set", "error", err)
 			}
 			close(done)
 		case <-ctx.Done():
@@ -77,54 +80,55 @@ func (k *setKeeper) run(ctx context.Context, joined func() []string) {
 	}
 }
 
-// update scans the archive if keys without a topic may belong to a newly joined topic, or if a shared
-// archive has a different number of messages than the set. See also pauseUntil.
-func (k *setKeeper) update(ctx context.Context, joined []string) error {
-	pauseIsOver := time.Now().After(k.pauseUntil)
-	due := k.hasUnscannedTopic(joined) && slices.Contains(k.set.Topics(), "") && (pauseIsOver || k.scannedTopics != nil)
-	if k.shared && pauseIsOver && !due {
-		size, err := k.backend.Size(ctx)
+// update scans the archive in two cases: a topic was newly joined and the set has keys without a topic, which may
+// belong to it; or a shared archive has a different number of messages than the set. Before u.pauseUntil, update
+// scans only in the first case, and only if the last scan succeeded.
+func (u *syncSetUpdater) update(ctx context.Context, joined []string) error {
+	pauseIsOver := time.Now().After(u.pauseUntil)
+	needsScan := u.hasUnscannedTopic(joined) && slices.Contains(u.set.Topics(), "") && (pauseIsOver || u.scannedTopics != nil)
+	if u.shared && pauseIsOver && !needsScan {
+		size, err := u.backend.Size(ctx)
 		if err != nil {
 			return err
 		}
-		due = size.Messages != int64(k.set.Len())
+		needsScan = size.Messages != int64(u.set.Len())
 	}
-	if !due {
+	if !needsScan {
 		return nil
 	}
 	began := time.Now()
-	err := k.scan(ctx, joined)
-	if err == nil { // the timeout of an unavailable server says nothing about the cost of a scan
-		k.pauseUntil = time.Now().Add(scanPauseFactor * time.Since(began))
+	err := u.scan(ctx, joined)
+	// A failed scan may have waited for an unavailable server, so its duration says nothing about the cost of a scan.
+	if err == nil {
+		u.pauseUntil = time.Now().Add(scanPauseFactor * time.Since(began))
 	}
 	return err
 }
 
-// hasUnscannedTopic reports whether one of topics is not in k.scannedTopics. The keys of such a topic
-// may be in the set without their topic.
-func (k *setKeeper) hasUnscannedTopic(topics []string) bool {
-	return slices.ContainsFunc(topics, func(topic string) bool { return !k.scannedTopics[topic] })
+// hasUnscannedTopic reports whether one of topics is not in u.scannedTopics.
+func (u *syncSetUpdater) hasUnscannedTopic(topics []string) bool {
+	return slices.ContainsFunc(topics, func(topic string) bool { return !u.scannedTopics[topic] })
 }
 
 // scan makes the set equal to the archive, and sets the topic of each key whose message is on one of topics.
-func (k *setKeeper) scan(ctx context.Context, topics []string) error {
-	hasNewTopic := k.hasUnscannedTopic(topics)
+func (u *syncSetUpdater) scan(ctx context.Context, topics []string) error {
+	hasNewTopic := u.hasUnscannedTopic(topics)
 	var page []message.Key // keys whose topic is still to be looked up
-	var topicErr error     // only logged: a damaged database page must not keep the node from starting
+	var topicErr error     // logged, not returned: a damaged database page must not keep the node from starting
 	setTopics := func() {
-		found, err := k.archive.TopicsOf(ctx, page, topics)
+		found, err := u.archive.TopicsOf(ctx, page, topics)
 		for i, topic := range found {
-			k.set.SetTopic(topic, page[i])
+			u.set.SetTopic(topic, page[i])
 		}
 		page = page[:0]
 		topicErr = cmp.Or(topicErr, err)
 	}
-	k.scannedTopics = nil
+	u.scannedTopics = nil
 	keysRead := 0
-	err := k.readKeysAndDropLost(ctx, func(key message.Key) {
-		topic, known := k.set.Topic(key)
+	err := u.readKeysAndDropLost(ctx, func(key message.Key) {
+		topic, known := u.set.Topic(key)
 		if !known {
-			k.set.Insert(key)
+			u.set.Insert(key)
 		}
 		if !known || hasNewTopic && topic == "" {
 			page = append(page, key)
@@ -139,43 +143,45 @@ func (k *setKeeper) scan(ctx context.Context, topics []string) error {
 	}
 	setTopics()
 	if topicErr != nil {
-		k.logger.Warn("some archived messages are left out of store-sync, since their topic cannot be read",
+		u.logger.Warn("some archived messages are left out of store-sync, since their topic cannot be read",
 			"error", topicErr)
 		return ctx.Err()
 	}
-	k.scannedTopics = make(map[string]bool)
+	u.scannedTopics = make(map[string]bool)
 	for _, topic := range topics {
-		k.scannedTopics[topic] = true
+		u.scannedTopics[topic] = true
 	}
 	return nil
 }
 
-// readKeysAndDropLost calls visit with each key in the archive, and then deletes from the sync set the keys that the
-// archive has lost. The next comparison with a peer fetches their messages again. The application does not get
-// those messages twice.
-func (k *setKeeper) readKeysAndDropLost(ctx context.Context, visit func(message.Key)) error {
-	next, stop := iter.Pull(k.set.Keys())
+// readKeysAndDropLost calls visit with each key in the archive, and then deletes from the sync set the keys that are no
+// longer in the archive. The next sync session fetches their messages again. Archive.Lost marks them, so that the
+// application does not get them a second time.
+func (u *syncSetUpdater) readKeysAndDropLost(ctx context.Context, visit func(message.Key)) error {
+	next, stop := iter.Pull(u.set.Keys())
 	defer stop()
 	// The first call of next takes a snapshot of the set, and must come before the archive is read. A key enters the
 	// set only after its commit, so the archive has each key of the snapshot unless it has lost it.
 	setKey, more := next()
 	lost := make(map[message.Key]bool)
-	for key, err := range k.archive.Keys(ctx) {
+	for key, err := range u.archive.Keys(ctx) {
 		if err != nil {
 			return err
 		}
 		for ; more && setKey.Compare(key) <= 0; setKey, more = next() {
 			lost[setKey] = true
 		}
-		delete(lost, key) // also if key comes out of order, after a damaged key
+		// The archive has key, so it is not lost. A damaged key can break the archive's order, so key may also have
+		// been marked in an earlier iteration.
+		delete(lost, key)
 		visit(key)
 	}
 	for ; more; setKey, more = next() {
 		lost[setKey] = true
 	}
 	for key := range lost {
-		if k.set.Delete(key) {
-			k.archive.Lost(key.Hash)
+		if u.set.Delete(key) {
+			u.archive.Lost(key.Hash)
 		}
 	}
 	return nil
@@ -186,8 +192,9 @@ func (n *Node) dropLostKeys() {
 	if n.syncSet == nil {
 		return
 	}
-	ctx := upkeep.Mark(context.Background()) // the next commit waits for these reads
-	if err := n.setKeeper.readKeysAndDropLost(ctx, func(message.Key) {}); err != nil {
+	// The archive's next commit waits for these reads. upkeep.Mark keeps them from queuing behind client queries.
+	ctx := upkeep.Mark(context.Background())
+	if err := n.syncSetUpdater.readKeysAndDropLost(ctx, func(message.Key) {}); err != nil {
 		n.logger.Error("archive cannot be compared with the sync set", "error", err)
 	}
 }

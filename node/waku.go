@@ -12,18 +12,18 @@ import (
 	"github.com/msgpath/msgpath/waku/store"
 )
 
-// wakuParts are the parts that only a node in a Waku network has. Each is nil if it is off.
+// wakuParts are the components that only a node in a Waku network has. Each pointer is nil if its component is off.
 type wakuParts struct {
 	metadata     *metadata.Service
 	filterClient *filter.Client
 	store        *store.Server
 	lightPush    *lightpush.Server
-	archive      *sideArchive
+	archiver     *wakuArchiver
 	lastENR      signedENR
 }
 
-// Waku returns Options.Waku with its defaults filled in, nil if the node is in no Waku network. Its
-// Shards are those at the start, in ascending order. It may be called before Run.
+// Waku returns Options.Waku with its defaults filled in, nil if the node is in no Waku network. The result's Shards
+// are the ones that the node joins at its start, in ascending order. Waku may be called before Run.
 func (n *Node) Waku() *WakuOptions {
 	if n.options.Waku == nil {
 		return nil
@@ -39,8 +39,8 @@ func (n *Node) Store() *store.Server { return n.waku.store }
 // LightPush returns the server that publishes for light clients, nil if the node has none.
 func (n *Node) LightPush() *lightpush.Server { return n.waku.lightPush }
 
-// FilterClient returns the client that subscribes at other nodes, nil if the node is in no Waku
-// network. Its messages go to WakuOptions.Pushed.
+// FilterClient returns the client with which this node subscribes to other nodes' filter servers, or nil if the node is
+// in no Waku network. The messages that those servers push go to WakuOptions.Pushed.
 func (n *Node) FilterClient() *filter.Client { return n.waku.filterClient }
 
 // PeerShards returns the shards that a connected peer has announced, in ascending order. A light client

@@ -22,7 +22,7 @@ var (
 	descFilterReceived = desc("filter_client_pushes_total", "Pushes of servers to the node's filter client, by outcome: delivered, or why not.", "outcome")
 )
 
-func (s sink) waku(w *wakuParts) {
+func (s metricSink) waku(w *wakuParts) {
 	if w.metadata == nil {
 		return
 	}
@@ -34,20 +34,20 @@ func (s sink) waku(w *wakuParts) {
 	if w.lightPush != nil {
 		s.statuses(descLightPushRequests, w.lightPush.Stats().Requests)
 	}
-	if a := w.archive; a != nil {
-		s.counter(descUnarchived, a.untimely.count.Load(), "timestamp")
-		s.counter(descUnarchived, a.behind.count.Load(), "behind")
-		s.counter(descUnarchived, a.failed.count.Load(), "failed")
+	if a := w.archiver; a != nil {
+		s.counter(descUnarchived, a.timestampSkips.count.Load(), "timestamp")
+		s.counter(descUnarchived, a.stuckSkips.count.Load(), "behind")
+		s.counter(descUnarchived, a.otherSkips.count.Load(), "failed")
 	}
 }
 
-func (s sink) statuses(d *prometheus.Desc, requests map[uint32]uint64) {
+func (s metricSink) statuses(d *prometheus.Desc, requests map[uint32]uint64) {
 	for status, v := range requests {
 		s.counter(d, v, strconv.Itoa(int(status)))
 	}
 }
 
-func (s sink) metadata(m metadata.Stats) {
+func (s metricSink) metadata(m metadata.Stats) {
 	s.counter(descMetadataRequests, m.Served, "in", "answered")
 	s.counter(descMetadataRequests, m.Refused, "in", "refused")
 	s.counter(descMetadataRequests, m.Answered, "out", "answered")
@@ -56,7 +56,7 @@ func (s sink) metadata(m metadata.Stats) {
 	s.counter(descMetadataDropped, m.Dropped)
 }
 
-func (s sink) filterClient(c filter.ClientStats) {
+func (s metricSink) filterClient(c filter.ClientStats) {
 	s.counter(descFilterReceived, c.Delivered, "delivered")
 	s.counter(descFilterReceived, c.Unwanted, "unwanted")
 	s.counter(descFilterReceived, c.Invalid, "invalid")

@@ -24,7 +24,7 @@ func (n *Node) ENR() string {
 	if n.options.Waku == nil {
 		return ""
 	}
-	text, _ := n.currentENR() // logENR has logged the error at the start
+	text, _ := n.currentENR() // logENR logged any error when the node started
 	return text
 }
 
@@ -40,7 +40,8 @@ func (n *Node) currentENR() (string, error) {
 		slices.EqualFunc(current.Addrs, r.content.Addrs, multiaddr.Multiaddr.Equal) {
 		return r.text, nil
 	}
-	current.Seq = max(r.content.Seq+1, uint64(time.Now().UnixMilli())) // the clock keeps Seq growing across restarts
+	// Seq is at least the current time, so that it keeps growing across restarts.
+	current.Seq = max(r.content.Seq+1, uint64(time.Now().UnixMilli()))
 	text, omitted, err := enr.Sign(n.options.Identity, current)
 	if err != nil {
 		return "", err
