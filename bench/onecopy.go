@@ -54,7 +54,8 @@ func (t *oneCopy) load(b *batch) error {
 
 func (t *oneCopy) open(ctx context.Context, messages int, _ []string) error {
 	nodes := len(t.topology)
-	t.deliveryTracker, t.delivered = newDeliveryTracker(messages, nodes-1), make([]atomic.Int64, nodes)
+	t.deliveryTracker = newDeliveryTracker(messages, nodes-1)
+	t.delivered = make([]atomic.Int64, nodes)
 	config, err := selfSignedConfig()
 	if err != nil {
 		return fmt.Errorf("bench: make a certificate: %w", err)
@@ -74,7 +75,8 @@ func (t *oneCopy) open(ctx context.Context, messages int, _ []string) error {
 		for reached, i := []int{publisher}, 0; i < len(reached); i++ {
 			for _, n := range t.topology[reached[i]] {
 				if !slices.Contains(reached, n) {
-					reached, children[reached[i]] = append(reached, n), append(children[reached[i]], links[[2]int{reached[i], n}])
+					reached = append(reached, n)
+					children[reached[i]] = append(children[reached[i]], links[[2]int{reached[i], n}])
 				}
 			}
 		}
@@ -164,7 +166,8 @@ func (t *oneCopy) deliverAndForward(node int, frame []byte) error {
 
 //msgpath:uncounted this lower bound has no counters
 func (t *oneCopy) Publish(_ context.Context, i int) (err error) {
-	if t.frame, err = deterministic.MarshalAppend(append(t.frame[:0], make([]byte, frameHeaderBytes)...), t.batch.Load().message(i)); err != nil {
+	header := append(t.frame[:0], make([]byte, frameHeaderBytes)...)
+	if t.frame, err = deterministic.MarshalAppend(header, t.batch.Load().message(i)); err != nil {
 		return err
 	}
 	binary.BigEndian.PutUint32(t.frame, uint32(len(t.frame)-frameHeaderBytes))

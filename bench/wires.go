@@ -41,7 +41,8 @@ func parseLink(text string) (l linkRange, err error) {
 	}
 	var errs [3]error
 	l.maxDelay, errs[0] = time.ParseDuration(m[3] + m[4])
-	if l.minDelay = l.maxDelay; m[1] != "" {
+	l.minDelay = l.maxDelay
+	if m[1] != "" {
 		l.minDelay, errs[1] = time.ParseDuration(m[1] + cmp.Or(m[2], m[4]))
 	}
 	var rate float64
@@ -92,7 +93,8 @@ func (w *slowLinks) openLinkTo(p peer.AddrInfo) (peer.AddrInfo, error) {
 	}
 	link := slowlink.Link{Delay: w.minDelay + time.Duration(w.random.Int64N(int64(w.maxDelay-w.minDelay)+1)), BitsPerSecond: w.bitsPerSecond}
 	forth, back := slowlink.NewLine(link), slowlink.NewLine(link)
-	w.lines, w.listeners = append(w.lines, forth, back), append(w.listeners, l)
+	w.lines = append(w.lines, forth, back)
+	w.listeners = append(w.listeners, l)
 	w.splicing.Go(func() {
 		near, err := l.Accept()
 		if err != nil {
