@@ -85,7 +85,9 @@ func (u *syncSetUpdater) run(ctx context.Context, joined func() []string) {
 // scans only in the first case, and only if the last scan succeeded.
 func (u *syncSetUpdater) update(ctx context.Context, joined []string) error {
 	pauseIsOver := time.Now().After(u.pauseUntil)
-	needsScan := u.hasUnscannedTopic(joined) && slices.Contains(u.set.Topics(), "") && (pauseIsOver || u.scannedTopics != nil)
+	mayHaveKeysOfNewTopic := u.hasUnscannedTopic(joined) && slices.Contains(u.set.Topics(), "")
+	lastScanSucceeded := u.scannedTopics != nil
+	needsScan := mayHaveKeysOfNewTopic && (pauseIsOver || lastScanSucceeded)
 	if u.shared && pauseIsOver && !needsScan {
 		size, err := u.backend.Size(ctx)
 		if err != nil {
