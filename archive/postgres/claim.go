@@ -17,23 +17,26 @@ import (
 	"github.com/msgpath/msgpath/archive"
 )
 
-// A claim tells other nodes the retention of this one. It is a row in messages_claims and an advisory
-// lock. A node counts as running while its row's lease has not expired and it holds the lock. Both are needed: a
-// killed process loses the lock at once, whereas the session of a vanished machine may keep it for hours, and only
-// the renewals stop.
+// A claim tells the other nodes on the database which retention this node uses. It consists of a row in
+// messages_claims and an advisory lock. A rival is the claim of a node with a different retention.
 //
-// A node that is still alive also loses its lock when its connection breaks. So the row of a node that seems to have
-// ended does not keep a node with another retention from starting, but delays that node's deletions.
+// A node counts as running while its row's lease has not expired and it holds the lock. Both tests are needed. A killed
+// process loses the lock at once. The session of a machine that has vanished may keep the lock for hours, but the
+// lease expires.
+//
+// A rival that is not running counts as ended, although its node may only have lost its connection, and with it the
+// lock. So an ended rival does not keep this node from starting, but it delays this node's deletions.
 type claim struct {
 	id        int64
-	node      string
+	nodeName  string
 	retention archive.Retention
 	config    *pgx.ConnConfig
 	options   Options
 
-	sem  chan struct{} // locks the next two fields; a channel, so that a waiter can give up when its context ends
+	sem  chan struct{} // guards the next two fields; a channel, so that a waiter can give up when its context ends
 	conn *pgx.Conn     // holds the advisory lock; nil while disconnected
-	// rivalsEndedSince is since when conn has found rivals, but none that is running. Otherwise it is zero.
+	// rivalsEndedSince is when renew first found that all rivals have ended. It is zero while there is no rival or one
+	// is running, and disconnect resets it.
 	rivalsEndedSince time.Time
 
 	conflictErr  atomic.Pointer[error] // set while a running rival has an older claim
@@ -41,12 +44,14 @@ type claim struct {
 	renewing     sync.WaitGroup
 }
 
-// The durations of a claim derive from Timeout. The comments give their default values.
+// The durations of a claim derive from Timeout. The comments give their values with DefaultTimeout.
 func (o Options) renewInterval() time.Duration { return o.Timeout / 10 } // 1 s
-func (o Options) gracePeriod() time.Duration   { return o.Timeout / 2 }  // 5 s, for an ended rival to return
+func (o Options) gracePeriod() time.Duration   { return o.Timeout / 2 }  // 5 s, for an ended rival to reconnect
 func (o Options) leaseDuration() time.Duration { return 3 * o.Timeout }  // 30 s
 
 const (
+	// runningSQL and differsSQL are conditions on a row of messages_claims: its node is running, and its retention
+	// differs from this node's.
 	runningSQL = `(renewed + lease > now() AND id IN (SELECT classid::bigint << 32 | objid::bigint FROM pg_locks
 		WHERE locktype = 'advisory' AND objsubid = 1 AND granted))`
 	differsSQL = `(retain_age, retain_count, retain_bytes) <> (@age, @count, @bytes)`
@@ -54,12 +59,14 @@ const (
 	// Starts are serialized, so that exactly one of two starting nodes with different retentions is refused.
 	serializeStartsSQL = `SELECT pg_advisory_xact_lock('messages_claims'::regclass::oid::int, 0)`
 
-	// A node that has already started writes its claim even if a rival is running, so that the rival stops deleting.
-	claimSQL = `INSERT INTO messages_claims SELECT @id, @node, @age, @count, @bytes, now(), now(), @lease
+	// writeClaimSQL inserts or renews this node's row. A starting node writes nothing if a rival is running. A node
+	// that has already started writes its row even then, so that the rival stops deleting.
+	writeClaimSQL = `INSERT INTO messages_claims SELECT @id, @node, @age, @count, @bytes, now(), now(), @lease
 	WHERE NOT @starting OR NOT EXISTS (SELECT FROM messages_claims WHERE ` + differsSQL + ` AND ` + runningSQL + `)
 	ON CONFLICT (id) DO UPDATE SET renewed = now()`
 
-	// After a start of the server, its nodes get a whole lease to connect again.
+	// rivalsSQL lists the rivals. Its last column is rival.mayReconnect: after the database server has restarted, a
+	// rival has the duration of its lease to reconnect.
 	rivalsSQL = `SELECT node, retain_age, retain_count, retain_bytes, lease, ` + runningSQL + `,
 		coalesce(since < (SELECT since FROM messages_claims WHERE id = @id), TRUE) AS first,
 		renewed < pg_postmaster_start_time() AND now() < pg_postmaster_start_time() + lease
@@ -77,15 +84,15 @@ func newClaim(config *pgx.ConnConfig, o Options, r archive.Retention) *claim {
 		node += " on " + host
 	}
 	return &claim{
-		id: rand.Int64N(math.MaxInt64), node: node, retention: r, config: config, options: o,
+		id: rand.Int64N(math.MaxInt64), nodeName: node, retention: r, config: config, options: o,
 		sem: make(chan struct{}, 1),
 	}
 }
 
-// start makes the claim unless a running node has another retention, and renews it until release.
+// start writes the claim and keeps renewing it until release is called. It fails if a rival is running.
 func (c *claim) start(ctx context.Context) error {
 	rivals, err := c.writeAndListRivals(ctx, true)
-	// The server takes a moment to notice that a process was killed.
+	// Retry briefly: a rival that was just killed counts as running until the server notices.
 	deadline := time.Now().Add(c.options.renewInterval())
 	for err == nil && firstRunning(rivals) != nil && time.Now().Before(deadline) {
 		select {
@@ -103,15 +110,15 @@ func (c *claim) start(ctx context.Context) error {
 	}
 	if len(rivals) > 0 {
 		c.options.Logger.Info("archive retention waits a moment for a node with another retention, which did not stop in order",
-			"node", rivals[0].node, "retention", retentionFlags(rivals[0].retention))
+			"node", rivals[0].nodeName, "retention", retentionFlags(rivals[0].retention))
 	}
 	ctx, c.stopRenewing = context.WithCancel(context.WithoutCancel(ctx))
-	c.renewing.Go(func() { c.renewRegularly(ctx) })
+	c.renewing.Go(func() { c.renewLoop(ctx) })
 	return nil
 }
 
-// renewRegularly renews the claim until ctx ends, and logs when it is lost and regained.
-func (c *claim) renewRegularly(ctx context.Context) {
+// renewLoop renews the claim until ctx ends. It logs when renewals begin to fail and when they succeed again.
+func (c *claim) renewLoop(ctx context.Context) {
 	tick := time.NewTicker(c.options.renewInterval())
 	defer tick.Stop()
 	var lastErr error
@@ -136,7 +143,7 @@ func (c *claim) renewRegularly(ctx context.Context) {
 	}
 }
 
-// renew renews the claim. For its results see Database.MayPrune.
+// renew renews the claim and checks for rivals. Its results are those of Database.MayPrune.
 func (c *claim) renew(ctx context.Context) (wait time.Duration, err error) {
 	select {
 	case c.sem <- struct{}{}:
@@ -146,14 +153,14 @@ func (c *claim) renew(ctx context.Context) (wait time.Duration, err error) {
 	}
 	wasConnected := c.conn != nil
 	rivals, err := c.writeAndListRivals(ctx, false)
-	if err != nil && wasConnected && ctx.Err() == nil { // a restart of the server has ended the connection
+	if err != nil && wasConnected && ctx.Err() == nil { // the connection may be stale, as after a server restart
 		rivals, err = c.writeAndListRivals(ctx, false)
 	}
 	if err != nil {
 		return 0, err
 	}
 
-	// 1. While a rival is running, neither node deletes. The one with the newer claim is not ready.
+	// 1. While a rival is running, neither node deletes, and Database.Ready fails on the node with the newer claim.
 	r := firstRunning(rivals)
 	if r != nil {
 		err = r.conflictError(c.retention)
@@ -168,7 +175,7 @@ func (c *claim) renew(ctx context.Context) (wait time.Duration, err error) {
 		return 0, err
 	}
 
-	// 2. All rivals seem to have ended. Give them time to return, and then delete their claims.
+	// 2. All rivals seem to have ended. Give them time to reconnect, and then delete their claims.
 	if c.rivalsEndedSince.IsZero() {
 		c.rivalsEndedSince = time.Now()
 	}
@@ -178,12 +185,13 @@ func (c *claim) renew(ctx context.Context) (wait time.Duration, err error) {
 		defer cancel()
 		_, err = c.conn.Exec(ctx, deleteEndedRivalsSQL, c.arguments(false))
 	}
-	return c.options.renewInterval() / 4, err // the next renewal sees whether a rival has just returned
+	// The caller must ask again even after the delete, because a rival may have reconnected just before it.
+	return c.options.renewInterval() / 4, err
 }
 
 func (c *claim) arguments(starting bool) pgx.NamedArgs {
 	return pgx.NamedArgs{
-		"id": c.id, "node": c.node, "lease": c.options.leaseDuration(), "starting": starting,
+		"id": c.id, "node": c.nodeName, "lease": c.options.leaseDuration(), "starting": starting,
 		"age": int64(c.retention.Age), "count": c.retention.Count, "bytes": c.retention.Bytes,
 	}
 }
@@ -199,14 +207,15 @@ func (c *claim) writeAndListRivals(ctx context.Context, starting bool) (rivals [
 		if c.conn, err = pgx.ConnectConfig(ctx, c.config); err != nil {
 			return nil, err
 		}
-		batch.Queue("SELECT pg_advisory_lock_shared($1)", c.id) // shared, because an earlier session may still hold it
+		// The lock is shared, because this node's previous session may still hold it.
+		batch.Queue("SELECT pg_advisory_lock_shared($1)", c.id)
 	}
 	arguments := c.arguments(starting)
 	if starting {
 		batch.Queue(serializeStartsSQL)
 		batch.Queue(deleteExpiredSQL, arguments)
 	}
-	batch.Queue(claimSQL, arguments)
+	batch.Queue(writeClaimSQL, arguments)
 	batch.Queue(rivalsSQL, arguments).Query(func(rows pgx.Rows) (err error) {
 		rivals, err = pgx.CollectRows(rows, scanRival)
 		return err
@@ -229,8 +238,8 @@ func (c *claim) disconnect() {
 	c.rivalsEndedSince = time.Time{}
 }
 
-// release ends the claim. renew must not be called afterwards. If the server does not answer soon, the row
-// stays, as after a crash.
+// release stops the renewals, deletes the claim's row and disconnects. renew must not be called afterwards. If the
+// server does not answer soon, the row stays, as after a crash.
 func (c *claim) release() {
 	c.stopRenewing()
 	c.renewing.Wait()

@@ -16,7 +16,7 @@ import (
 	"github.com/pressly/goose/v3/lock"
 )
 
-// minServerVersion is the first version of PostgreSQL that has the functions that an insert calls.
+// minServerVersion is the first version of PostgreSQL with all the SQL functions that Insert uses.
 const minServerVersion = 13
 
 // The schema versions that Open accepts.
@@ -41,7 +41,7 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 	if serverVersion < minServerVersion {
 		return fmt.Errorf("server is PostgreSQL %d: want %d or later", serverVersion, minServerVersion)
 	}
-	if o.ReadOnly { // goose would create its table
+	if o.ReadOnly { // check first, because goose would create messages_version if it is missing
 		var found bool
 		err := db.QueryRowContext(ctx, `SELECT EXISTS (SELECT FROM pg_tables
 			WHERE schemaname = current_schema() AND tablename = 'messages_version')`).Scan(&found)
@@ -82,14 +82,16 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 		}
 	}
 	if version == 0 {
-		plainIndex := goose.NewGoMigration(5, &goose.GoFunc{RunTx: buildIndexNonConcurrently}, nil)
-		if p, err = newProvider(goose.WithExcludeNames([]string{indexMigration}), goose.WithGoMigrations(plainIndex)); err != nil {
+		nonConcurrentIndex := goose.NewGoMigration(5, &goose.GoFunc{RunTx: buildIndexNonConcurrently}, nil)
+		if p, err = newProvider(goose.WithExcludeNames([]string{indexMigration}),
+			goose.WithGoMigrations(nonConcurrentIndex)); err != nil {
 			return err
 		}
 	} else if version < latestSchema {
 		o.Logger.Info("archive builds its index by content topic, once the server's older transactions have ended", "to", latestSchema)
 	}
 	applied, err := p.Up(ctx)
+	// 42501 is insufficient_privilege.
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == "42501" && version > 0 {
 		return fmt.Errorf("%w: start a node once with the role that owns the tables", pgErr)
 	}
@@ -101,8 +103,8 @@ func (o Options) migrate(ctx context.Context, c *pgx.ConnConfig) (err error) {
 
 const indexMigration = "00005_topics.sql"
 
-// buildIndexNonConcurrently runs indexMigration for a new archive. A concurrent build would wait for every older
-// transaction in the database, also for those that have nothing to do with the archive.
+// buildIndexNonConcurrently runs indexMigration without CONCURRENTLY, for a new archive. A concurrent build would wait
+// for every older transaction in the database, even those that have nothing to do with the archive.
 func buildIndexNonConcurrently(ctx context.Context, tx *sql.Tx) error {
 	statements, err := migrations.ReadFile("migrations/" + indexMigration)
 	if err != nil {

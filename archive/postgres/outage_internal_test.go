@@ -44,7 +44,7 @@ func TestEndedInsertTellsNothing(t *testing.T) {
 	d.options.Logger = slog.New(slog.DiscardHandler)
 	for _, why := range []error{nil, io.EOF} {
 		d.outage.lastErr = why
-		holder, err := d.reader.Begin(t.Context())
+		holder, err := d.queryPool.Begin(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,7 +55,7 @@ func TestEndedInsertTellsNothing(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { _, err := d.Insert(ctx, []archive.Row{archivetest.Numbered(1, 1, 8)}); done <- err }()
 		for waiting := false; !waiting; {
-			if err := d.reader.QueryRow(t.Context(), "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)").Scan(&waiting); err != nil {
+			if err := d.queryPool.QueryRow(t.Context(), "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)").Scan(&waiting); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -45,7 +45,7 @@ func TestQueriesForRareTopics(t *testing.T) {
 	defer all.Wait()
 	defer cancel()
 	for range DefaultReaders {
-		query, err := d.reader.Begin(ctx)
+		query, err := d.queryPool.Begin(ctx)
 		noError(t, err)
 		defer func() { _ = query.Rollback(t.Context()) }()
 		_, err = query.Exec(ctx, "SELECT FROM messages")
@@ -85,14 +85,14 @@ func TestQueryCostsItsPage(t *testing.T) {
 				testutil.Slow(t)
 			}
 			d := opened(t, Options{Timeout: time.Hour}, postgrestest.Database(t))
-			_, err := d.writer.Exec(t.Context(), "ALTER TABLE messages SET (autovacuum_enabled = FALSE)")
+			_, err := d.writePool.Exec(t.Context(), "ALTER TABLE messages SET (autovacuum_enabled = FALSE)")
 			noError(t, err)
 			analyzed := archive.Size{}
 			topictest.RequireCostOfPage(t, d, func(s archive.Selection) int {
 				size, err := d.Size(t.Context())
 				noError(t, err)
 				if size != analyzed {
-					_, err = d.writer.Exec(t.Context(), prepare)
+					_, err = d.writePool.Exec(t.Context(), prepare)
 					noError(t, err)
 					analyzed = size
 				}
@@ -103,7 +103,7 @@ func TestQueryCostsItsPage(t *testing.T) {
 					}
 				}
 				query, args := buildSelect(s)
-				noError(t, d.reader.QueryRow(t.Context(), "EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) "+query, args...).Scan(&plans))
+				noError(t, d.queryPool.QueryRow(t.Context(), "EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) "+query, args...).Scan(&plans))
 				return plans[0].Plan.Hit + plans[0].Plan.Read
 			})
 		})
@@ -118,7 +118,7 @@ func BenchmarkTopics(b *testing.B) {
 // PgBouncer, with its default settings but for the mode, refuses most startup parameters.
 func TestSessionPooler(t *testing.T) {
 	direct := postgrestest.Database(t)
-	_, err := opened(t, Options{}, direct).writer.Exec(t.Context(), "CREATE SCHEMA other")
+	_, err := opened(t, Options{}, direct).writePool.Exec(t.Context(), "CREATE SCHEMA other")
 	noError(t, err)
 	url := postgrestest.Pooled(t, direct, "pool_mode = session") + "&search_path=other"
 	for range 2 { // the second node gets the server connections of the first
@@ -130,7 +130,7 @@ func TestSessionPooler(t *testing.T) {
 			t.Errorf("may prune after %v, %v", wait, err)
 		}
 		var settings string
-		noError(t, d.writer.QueryRow(t.Context(), `SELECT concat_ws(' ', current_schema(), current_setting('statement_timeout'),
+		noError(t, d.writePool.QueryRow(t.Context(), `SELECT concat_ws(' ', current_schema(), current_setting('statement_timeout'),
 			current_setting('idle_in_transaction_session_timeout'))`).Scan(&settings))
 		if want := "other 10s 10s"; settings != want {
 			t.Errorf("settings %q, want %q", settings, want)
@@ -143,9 +143,9 @@ func TestSessionPooler(t *testing.T) {
 func TestRestartedIndexBuildBlocksNoNode(t *testing.T) {
 	url := postgrestest.Database(t)
 	running := opened(t, Options{}, url)
-	_, err := running.writer.Exec(t.Context(), "DELETE FROM messages_version WHERE version_id = 5")
+	_, err := running.writePool.Exec(t.Context(), "DELETE FROM messages_version WHERE version_id = 5")
 	noError(t, err)
-	dump, err := running.reader.Begin(t.Context())
+	dump, err := running.queryPool.Begin(t.Context())
 	noError(t, err)
 	defer func() { _ = dump.Rollback(t.Context()) }()
 	_, err = dump.Exec(t.Context(), "LOCK messages IN ACCESS SHARE MODE")
@@ -159,23 +159,23 @@ func TestRestartedIndexBuildBlocksNoNode(t *testing.T) {
 		migrated <- err
 	}()
 	for waiting := false; !waiting; {
-		noError(t, running.writer.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_stat_activity
+		noError(t, running.writePool.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_stat_activity
 			WHERE datname = current_database() AND wait_event_type = 'Lock') FROM pg_sleep(0.01)`).Scan(&waiting))
 		if len(migrated) > 0 {
 			t.Fatalf("the migration did not wait: %v", <-migrated)
 		}
 	}
-	_, err = running.writer.Exec(t.Context(), "DO $$ BEGIN LOCK messages IN ROW EXCLUSIVE MODE NOWAIT; END $$") // as an insert does
+	_, err = running.writePool.Exec(t.Context(), "DO $$ BEGIN LOCK messages IN ROW EXCLUSIVE MODE NOWAIT; END $$") // as an insert does
 	noError(t, err)
 	noError(t, dump.Rollback(t.Context()))
 	noError(t, <-migrated)
 
 	// A new archive earlier on the search path leaves this one's index alone.
-	_, err = running.writer.Exec(t.Context(), "CREATE SCHEMA other")
+	_, err = running.writePool.Exec(t.Context(), "CREATE SCHEMA other")
 	noError(t, err)
 	opened(t, Options{}, url+"&search_path=other,public")
 	var indexes int
-	noError(t, running.writer.QueryRow(t.Context(), "SELECT count(*) FROM pg_index JOIN pg_class ON oid = indexrelid WHERE relname = 'messages_by_topics' AND indisvalid").Scan(&indexes))
+	noError(t, running.writePool.QueryRow(t.Context(), "SELECT count(*) FROM pg_index JOIN pg_class ON oid = indexrelid WHERE relname = 'messages_by_topics' AND indisvalid").Scan(&indexes))
 	if indexes != 2 {
 		t.Errorf("%d valid indexes, want one in each schema", indexes)
 	}

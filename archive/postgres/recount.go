@@ -8,7 +8,7 @@ import (
 
 // recountSQL corrects messages_size if its count differs from the number of rows in messages. It computes and adds the
 // difference within one snapshot, so nodes may write meanwhile. The lock keeps two nodes from both adding the
-// difference. Like deleteSQL, it computes each row's size instead of trusting the size column.
+// difference. It computes each row's size, because the value in the size column may be damaged on disk.
 const recountSQL = beginSQL + `; SET LOCAL statement_timeout = 0; SET LOCAL enable_seqscan = on;
 	SELECT pg_advisory_xact_lock('messages_size'::regclass::oid::int, 0);
 	WITH noted AS (SELECT sum(messages) AS n, sum(bytes) AS size FROM messages_size WHERE shard >= 0),
@@ -19,7 +19,7 @@ const recountSQL = beginSQL + `; SET LOCAL statement_timeout = 0; SET LOCAL enab
 	COMMIT`
 
 // recount corrects the archive's size if another program has deleted or added rows. The count has no time limit,
-// so it runs on a connection of its own, concurrently with inserts and queries, and Close interrupts it.
+// so it runs on a connection of its own, concurrently with inserts and queries. Close interrupts the count.
 func (d *Database) recount(ctx context.Context) error {
 	if err := d.rlockIfOpen(); err != nil {
 		return err
@@ -34,7 +34,7 @@ func (d *Database) recount(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
-	conn, err := pgx.ConnectConfig(ctx, d.writer.Config().ConnConfig)
+	conn, err := pgx.ConnectConfig(ctx, d.writePool.Config().ConnConfig)
 	if err != nil {
 		return err
 	}

@@ -14,19 +14,20 @@ import (
 // ErrRetention means that another node runs on the database with another retention.
 var ErrRetention = errors.New("retention conflict")
 
-// rival is the claim of a node with another retention.
+// A rival is a row of messages_claims that belongs to a node with a different retention. See claim.
 type rival struct {
-	node         string
+	nodeName     string
 	retention    archive.Retention
 	lease        time.Duration
 	running      bool
 	isOlder      bool // the rival's claim is older than this node's
-	mayReconnect bool // the server has just started, and the rival has not reconnected yet
+	mayReconnect bool // the database server has just restarted, and the rival may still reconnect
 }
 
 // scanRival scans a row of rivalsSQL.
 func scanRival(row pgx.CollectableRow) (r rival, err error) {
-	err = row.Scan(&r.node, (*int64)(&r.retention.Age), &r.retention.Count, &r.retention.Bytes, &r.lease, &r.running, &r.isOlder, &r.mayReconnect)
+	err = row.Scan(&r.nodeName, (*int64)(&r.retention.Age), &r.retention.Count, &r.retention.Bytes,
+		&r.lease, &r.running, &r.isOlder, &r.mayReconnect)
 	return r, err
 }
 
@@ -43,10 +44,10 @@ func firstRunning(rivals []rival) *rival {
 func (r *rival) conflictError(own archive.Retention) error {
 	return fmt.Errorf("%w: this node has %s, but %s runs on the same database with %s: give all nodes the same flags; "+
 		"to change them, stop all nodes and then start each with the new ones; a node whose machine has vanished counts as running for %v",
-		ErrRetention, retentionFlags(own), r.node, retentionFlags(r.retention), r.lease)
+		ErrRetention, retentionFlags(own), r.nodeName, retentionFlags(r.retention), r.lease)
 }
 
-// retentionFlags returns a retention as the flags of relaynode.
+// retentionFlags formats r as the command-line flags of relaynode.
 func retentionFlags(r archive.Retention) string {
 	var flags []string
 	if r.Age > 0 {

@@ -27,7 +27,7 @@ func filled(t *testing.T, n int) *Database {
 	if _, err := d.Insert(t.Context(), rows); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.writer.Exec(t.Context(), "VACUUM ANALYZE messages"); err != nil {
+	if _, err := d.writePool.Exec(t.Context(), "VACUUM ANALYZE messages"); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -70,7 +70,7 @@ func requirePlan(t *testing.T, d *Database, name, want, query string, args ...an
 
 func plan(t *testing.T, d *Database, query string, args ...any) string {
 	t.Helper()
-	rows, err := d.writer.Query(t.Context(), "EXPLAIN "+query, args...)
+	rows, err := d.writePool.Query(t.Context(), "EXPLAIN "+query, args...)
 	if err != nil {
 		t.Fatalf("%s: %v", query, err)
 	}
@@ -84,14 +84,14 @@ func plan(t *testing.T, d *Database, query string, args ...any) string {
 // The bounds of connections, and what the server is told of each.
 func TestConnections(t *testing.T) {
 	d := filled(t, 1)
-	if w, r := d.writer.Config().MaxConns, d.reader.Config().MaxConns; w != 1 || r != DefaultReaders {
+	if w, r := d.writePool.Config().MaxConns, d.queryPool.Config().MaxConns; w != 1 || r != DefaultReaders {
 		t.Errorf("%d and %d connections, want 1 and %d", w, r, DefaultReaders)
 	}
 	for name, want := range map[string]string{
 		"application_name": "msgpath", "statement_timeout": "10s", "idle_in_transaction_session_timeout": "10s",
 	} {
 		var got string
-		if err := d.reader.QueryRow(t.Context(), "SELECT current_setting($1)", name).Scan(&got); err != nil || got != want {
+		if err := d.queryPool.QueryRow(t.Context(), "SELECT current_setting($1)", name).Scan(&got); err != nil || got != want {
 			t.Errorf("%s = %q, %v, want %q", name, got, err, want)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 const (
 	DrainTime = 13 * time.Second // for all peers together
 
-	// A peer that reads slowly looks like one that is dead. So after a link's last write, Drain waits for
+	// Drain cannot tell a peer that reads slowly from a dead one. So after its last write to a peer, it waits for up to
 	// LeastReadTime, plus readTimePerMessage for each message that the peer may not have read.
 	LeastReadTime      = 3 * time.Second
 	readTimePerMessage = 5 * time.Millisecond
@@ -25,7 +25,7 @@ func (h *Host) Drain() {
 	h.mu.Unlock()
 	links := h.allLinks()
 	for _, l := range links {
-		h.retireIfUnclaimed(l)
+		h.endLinkIfUnclaimed(l)
 		l.finish()
 	}
 	for _, l := range links {
@@ -38,8 +38,8 @@ func (h *Host) Drain() {
 	h.writers.Wait()
 }
 
-// waitUntilRead waits for the link to end after a call of finish. If it gives up, it returns how many messages the
-// peer may not have read.
+// waitUntilRead waits for the link to end, which after a call of finish means that the peer has read everything or is
+// gone. If it gives up, it returns how many messages the peer may not have read.
 func (l *link) waitUntilRead(ctx context.Context) (unread int) {
 	for l.ctx.Err() == nil {
 		l.mu.Lock()

@@ -33,7 +33,7 @@ func TestWhichConnectionIsNew(t *testing.T) {
 		{"another in the same tick of the clock", openedAt(3), true},
 	} {
 		l.greetOn(step.conn)
-		l.greet(Occasion{Since: noMessages}) // the peer's stream comes before the greeting is written
+		l.greet(Occasion{Since: farFuture}) // the peer's stream comes before the greeting is written
 		want := Occasion{Since: step.conn.opened, NewConn: step.isNew}
 		if b, _, _ := l.take(); b.greeting != want {
 			t.Errorf("%s: %+v, want %+v", step.name, b.greeting, want)

@@ -3,19 +3,20 @@ package trees
 import "time"
 
 const (
-	firstRequestIDs  = 1           // only one, because one message may fill a link for seconds
-	slowPeerDuration = time.Minute // how long a peer counts as slow after an answer that took over retryDelay
+	initialRequestIDs = 1           // only one, because one message may fill a link for seconds
+	slowPeerDuration  = time.Minute // how long a peer counts as slow after an answer that took over retryDelay
 )
 
-// A pace limits the requests to one peer, as TCP's slow start does. One request is outstanding at a time, and the
-// next may have as many ids as the peer would answer in twice retryDelay. So an idle link takes any backlog within a
-// few round trips, and a congested one shows a slow answer after about a second of extra traffic.
+// A pace limits the requests (IWANTs) to one peer, as TCP's slow start does. One request is outstanding at a time. The
+// next may have as many ids as the peer can answer in 2*retryDelay, judging by its last answer. So on an idle link any
+// number of missing messages is fetched within a few round trips. On a congested link, the requests add about a second
+// of traffic before a slow answer reveals the congestion.
 type pace struct {
 	unanswered map[string]bool // ids of the latest request; gossipsub answers them in any order
 	askedAt    time.Duration   // when the latest request was sent
-	askedIDs   int             // number of ids in the latest request
+	askedCount int             // number of ids in the latest request
 
-	maxNextIDs int           // limit for the next request, if that follows soon
+	maxNextIDs int           // limit for the next request, if it follows within 2*retryDelay of askedAt
 	slowUntil  time.Duration // until when the peer's link counts as congested
 }
 
@@ -26,17 +27,18 @@ func (r *Router) maxRequestIDs(now time.Duration, p Peer) int {
 	case r.isOutstanding(now, pace), now < pace.slowUntil:
 		return 0
 	case now-pace.askedAt > 2*retryDelay: // the measurement is stale: other messages may have another size
-		return firstRequestIDs
+		return initialRequestIDs
 	}
-	return max(pace.maxNextIDs, firstRequestIDs)
+	return max(pace.maxNextIDs, initialRequestIDs)
 }
 
-// isOutstanding reports whether the latest request is not fully answered yet. After maxDelay it counts as lost.
+// isOutstanding reports whether the latest request in pace is not fully answered yet. A request that is older than
+// maxDelay counts as lost.
 func (r *Router) isOutstanding(now time.Duration, pace pace) bool {
 	return len(pace.unanswered) > 0 && now-pace.askedAt <= r.maxDelay
 }
 
-// noteRequest starts to time a request, unless an earlier one is outstanding.
+// noteRequest starts to time the request c, unless an earlier request to the same peer is outstanding.
 func (r *Router) noteRequest(now time.Duration, c Control) {
 	pace := r.paces[c.To]
 	if r.isOutstanding(now, pace) {
@@ -47,12 +49,12 @@ func (r *Router) noteRequest(now time.Duration, c Control) {
 		pace.unanswered[id] = true
 	}
 	pace.askedAt = now
-	pace.askedIDs = len(c.IDs)
+	pace.askedCount = len(c.IDs)
 	r.paces[c.To] = pace
 }
 
-// noteLateCopy notes the arrival of a duplicate, or of a message that was announced first. Unless the copy is a prompt
-// answer to a request, more copies may be queued behind it, so the node counts as congested for retryDelay.
+// noteLateCopy notes the arrival of a duplicate, or of a message whose announcement came before it. Unless the copy is
+// a prompt answer to a request, more copies may be queued behind it, so the node counts as congested for retryDelay.
 func (r *Router) noteLateCopy(now time.Duration, from Peer) {
 	pace := r.paces[from]
 	if prompt := len(pace.unanswered) > 0 && now-pace.askedAt <= retryDelay; !prompt {
@@ -60,9 +62,9 @@ func (r *Router) noteLateCopy(now time.Duration, from Peer) {
 	}
 }
 
-// Reading notes that a message from a peer has begun to arrive, or that it has ended. After the end, the node counts
-// as congested for as long as the message took: a multiplexer passes on only whole frames, so the beginning of the
-// next message may take that long to appear. On a fast link that time is negligible.
+// Reading notes that a message from a peer has begun to arrive or, if begun is false, has been read completely. From
+// then on, the node counts as congested for as long as reading the message took. The reason is that yamux delivers only
+// whole frames, so the next message may take that long to appear. On a fast link that time is negligible.
 func (r *Router) Reading(now time.Duration, from Peer, begun bool) {
 	if begun {
 		r.readingSince[from] = now
@@ -75,9 +77,9 @@ func (r *Router) Reading(now time.Duration, from Peer, begun bool) {
 	}
 }
 
-// congested reports whether copies seem to be queued for this node: one is arriving now, or a late or slow one has
-// just arrived. A message that is unfinished after maxDelay counts as lost with its stream.
-func (r *Router) congested(now time.Duration) bool {
+// isCongested reports whether peers seem to have copies queued for this node: a copy is being read, or noteLateCopy or
+// Reading has just set congestedUntil. A read that began over maxDelay ago is ignored, as if its stream had failed.
+func (r *Router) isCongested(now time.Duration) bool {
 	for _, began := range r.readingSince {
 		if now-began < r.maxDelay {
 			return true
@@ -86,8 +88,8 @@ func (r *Router) congested(now time.Duration) bool {
 	return now < r.congestedUntil
 }
 
-// noteAnswer notes that c may answer the outstanding request to its sender. If c completes the answer, the time that
-// the answer took sets the peer's pace.
+// noteAnswer marks c.ID as answered if it is in the latest request to c.From. If c completes the answer, the
+// time that the answer took sets the size of the next request, and whether the peer counts as slow.
 func (r *Router) noteAnswer(now time.Duration, c Copy) {
 	pace := r.paces[c.From]
 	if !pace.unanswered[c.ID] {
@@ -98,7 +100,7 @@ func (r *Router) noteAnswer(now time.Duration, c Copy) {
 		return
 	}
 	took := max(now-pace.askedAt, time.Millisecond)
-	pace.maxNextIDs = pace.askedIDs * int(2*retryDelay/took)
+	pace.maxNextIDs = pace.askedCount * int(2*retryDelay/took)
 	if took > retryDelay {
 		pace.slowUntil = now + slowPeerDuration
 	}

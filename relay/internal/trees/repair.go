@@ -6,76 +6,81 @@ import (
 	"time"
 )
 
-// minTickInterval is the shortest time between two calls of Tick that Due asks for.
+// minTickInterval is the least time that Due leaves between two calls of Tick.
 const minTickInterval = 50 * time.Millisecond
 
 const (
-	// maxAnnounceDelay is how long an id may wait to be announced in a batch. A small frame costs as much CPU time as a
-	// small message, so a shorter delay would give up the saving in exchange for faster repairs.
+	// maxAnnounceDelay is how long an id may wait to be announced (by IHAVE) in a batch. Sending a small batch costs as
+	// much CPU time as sending a small message. A shorter delay would speed up repairs, but lose the CPU time that
+	// withholding copies saves.
 	maxAnnounceDelay = 400 * time.Millisecond
 
-	// A batch that has waited for piggybackDelay is sent with the next copy for its peer, and so costs no frame.
+	// A batch that has waited for piggybackDelay is sent along with the next message to its peer, which saves a frame.
 	piggybackDelay = 200 * time.Millisecond
 
-	// firstAskDelay is how long after an announcement the parent may still bring the message, before the first
-	// announcer is asked. After retryDelay all announcers are asked together: if they were asked one after another, a
-	// few that withhold the message could outlast gossipsub's cache. The first announcer is asked again too, because its
-	// answer may have met a full queue. On a congested link both requests come later: see Router.ask.
+	// Both delays count from the first announcement of a missing message. For firstAskDelay the node waits, because its
+	// parent in the tree may still deliver the message. Then it asks the first announcer. After retryDelay it asks all
+	// announcers at once: if it asked them in turn, a few that do not answer could stall it until the message has left
+	// gossipsub's cache. The first announcer is asked again too, because a full queue may have dropped its answer. On a
+	// congested link both requests come later: see Router.dueRequests.
 	firstAskDelay = 50 * time.Millisecond
 	retryDelay    = 500 * time.Millisecond
 
-	// MaxRepair is the longest time from withholding a message to being asked for it, without the link's delays.
+	// MaxRepair is the longest time from withholding a message from a peer until that peer requests it, not counting
+	// the delays of their link.
 	MaxRepair = maxAnnounceDelay + minTickInterval + retryDelay + minTickInterval
 )
 
 // A want is a message that was announced and has not arrived.
 type want struct {
-	id          string
-	announcedAt time.Duration // time of the first announcement
-	announcers  []Peer        // those that have yet to get the request that is due after retryDelay
-	firstAsked  Peer          // the announcer that was asked before retryDelay, if any
-	askedAt     time.Duration
+	id           string
+	announcedAt  time.Duration // time of the first announcement
+	announcers   []Peer        // the announcers that have not been sent the request that is due after retryDelay
+	firstAsked   Peer          // the announcer that was asked before retryDelay, if any
+	firstAskedAt time.Duration
 }
 
 // Withhold reports whether the copy of an accepted message for a peer is not to be sent. If so, the Router will
 // announce the message to the peer instead.
 func (r *Router) Withhold(now time.Duration, id string, to Peer) bool {
 	m, l := r.messages[id], r.links[to]
-	// This node's own messages exist nowhere else, and only links that carry them can slow Publish.
-	if m == nil || m.From == "" || l == nil || len(l.pending) >= maxPending || !l.closedByPeer.has(m.route) {
+	// This node's own messages (m.From == "") are never withheld. No other node has them yet, and Publish gets
+	// backpressure only from the links on which they are queued.
+	if m == nil || m.From == "" || l == nil || len(l.pending) >= maxPendingIDs || !l.closedByPeer.has(m.route) {
 		return false
 	}
 	if len(l.pending) == 0 {
 		l.pendingSince = now
-		r.announcing = append(r.announcing, l)
+		r.pendingLinks = append(r.pendingLinks, l)
 	}
 	l.pending = append(l.pending, m)
 	return true
 }
 
-// Along returns the announcements for a peer that the caller is to send in the same frame as a copy.
+// Along returns the announcements to piggyback on a message that the caller is about to send to a peer.
 func (r *Router) Along(now time.Duration, to Peer) []Control {
 	l := r.links[to]
 	if l == nil || len(l.pending) == 0 || now-l.pendingSince < piggybackDelay {
 		return nil
 	}
-	r.announcing = slices.DeleteFunc(r.announcing, func(other *link) bool { return other == l })
-	return r.announce(now, l, nil)
+	r.pendingLinks = slices.DeleteFunc(r.pendingLinks, func(other *link) bool { return other == l })
+	return r.appendHaves(now, l, nil)
 }
 
 // Announced notes that a peer has announced id in a Have. It returns false if the Router cannot track the
 // announcement. The caller must then ask for the message itself, unless it already knows the message.
-func (r *Router) Announced(now time.Duration, by Peer, id string) (taken bool) {
-	if m := r.messages[id]; m != nil && now-m.arrivedAt <= messageTTL { // older ones stay until Arrived runs
-		if free := slices.Index(m.holders[:], nil); free >= 0 {
-			m.holders[free] = r.links[by]
+func (r *Router) Announced(now time.Duration, by Peer, id string) (tracked bool) {
+	// The age must be checked, because an expired record stays until the next call of Arrived.
+	if m := r.messages[id]; m != nil && now-m.arrivedAt <= messageTTL {
+		if free := slices.Index(m.announcedBy[:], nil); free >= 0 {
+			m.announcedBy[free] = r.links[by]
 		}
 		return true
 	}
-	switch w := r.wanted[id]; {
+	switch w := r.wantByID[id]; {
 	case w == nil && len(r.wants) < maxWanted && len(id) <= maxIDBytes:
 		w = &want{id: id, announcedAt: now, announcers: []Peer{by}}
-		r.wanted[id] = w
+		r.wantByID[id] = w
 		r.wants = append(r.wants, w)
 	case w == nil || len(w.announcers) >= maxAnnouncers:
 		return false
@@ -88,13 +93,13 @@ func (r *Router) Announced(now time.Duration, by Peer, id string) (taken bool) {
 // Never is what Due returns if the Router has no work.
 const Never time.Duration = math.MaxInt64
 
-// Due returns when Tick is to be called next. Any other call may change that. A fixed period would be simpler, but
-// waking an idle process costs almost as much as a small message.
+// Due returns when Tick is to be called next. A call of any other method may change that time. Ticking at a fixed
+// interval would be simpler, but waking an idle process costs almost as much CPU time as a small message.
 func (r *Router) Due() time.Duration {
 	due := Never
-	if len(r.announcing) > 0 {
-		since := r.announcing[0].pendingSince
-		due = min(max(r.quietUntil, since+minTickInterval), since+maxAnnounceDelay)
+	if len(r.pendingLinks) > 0 {
+		since := r.pendingLinks[0].pendingSince
+		due = min(max(r.nextEarlyAnnounceAt, since+minTickInterval), since+maxAnnounceDelay)
 	}
 	if len(r.wants) > 0 {
 		due = min(due, r.wants[0].announcedAt+firstAskDelay)
@@ -105,25 +110,27 @@ func (r *Router) Due() time.Duration {
 // Tick returns the requests and announcements that are due.
 func (r *Router) Tick(now time.Duration) []Control {
 	r.tickedAt = now
-	out := r.ask(now)
-	// Announce on the links that are overdue, and early on one link if the node has announced nothing lately. One is
-	// enough: a node that misses a message needs to hear of it from only one neighbour, and if two neighbours both have
-	// the message, only the first needs to announce it to the other.
-	for ; len(r.announcing) > 0; r.announcing = r.announcing[1:] {
-		l := r.announcing[0]
-		if now < r.quietUntil && now-l.pendingSince < maxAnnounceDelay {
+	out := r.dueRequests(now)
+	// Announce on each link whose ids have waited for maxAnnounceDelay. If the node has announced nothing for that
+	// long, also announce early, on the link that has waited longest. One link is enough: a node that misses a message
+	// needs to hear of it from only one neighbour. And if two neighbours both have the message, an announcement by one
+	// saves the other from announcing it back.
+	for ; len(r.pendingLinks) > 0; r.pendingLinks = r.pendingLinks[1:] {
+		l := r.pendingLinks[0]
+		if now < r.nextEarlyAnnounceAt && now-l.pendingSince < maxAnnounceDelay {
 			break
 		}
-		out = r.announce(now, l, out)
+		out = r.appendHaves(now, l, out)
 	}
 	return out
 }
 
-// announce appends to out a Have for each topic of l's pending messages, and clears l.pending.
-func (r *Router) announce(now time.Duration, l *link, out []Control) []Control {
+// appendHaves appends to out a Have for each topic of l's pending messages, and clears l.pending. It skips the
+// messages that l's peer has announced itself.
+func (r *Router) appendHaves(now time.Duration, l *link, out []Control) []Control {
 	first := len(out)
 	for _, m := range l.pending {
-		if slices.Contains(m.holders[:], l) {
+		if slices.Contains(m.announcedBy[:], l) {
 			continue
 		}
 		i := slices.IndexFunc(out[first:], func(c Control) bool { return c.Topic == m.Topic })
@@ -134,28 +141,29 @@ func (r *Router) announce(now time.Duration, l *link, out []Control) []Control {
 		out[first+i].IDs = append(out[first+i].IDs, m.ID)
 	}
 	if len(out) > first {
-		r.quietUntil = now + maxAnnounceDelay
+		r.nextEarlyAnnounceAt = now + maxAnnounceDelay
 	}
 	clear(l.pending)
 	l.pending = l.pending[:0]
 	return out
 }
 
-// ask returns one Want for each peer that is to be asked now.
+// dueRequests returns one Want for each peer that is to be asked now.
 //
-// Announcements overtake the copies that are queued for a slow link, and answers would lengthen that queue. So while
-// the link seems congested, requests keep to each peer's pace. To ask nobody then would be simpler, but
-// a hostile parent could make messages trickle, and a parent behind a slow link of its own would never be replaced.
-func (r *Router) ask(now time.Duration) (out []Control) {
-	congested := r.congested(now)
+// On a slow link, an announcement can arrive while the message itself is still queued, and an answer to a request
+// would lengthen that queue. So while this node seems congested, maxRequestIDs limits the requests to each peer.
+// Sending no requests at all would be simpler. But then a hostile parent could keep the node congested by sending
+// slowly, and a parent with a slow link of its own would never be replaced.
+func (r *Router) dueRequests(now time.Duration) (out []Control) {
+	congested := r.isCongested(now)
 	indexByPeer := make(map[Peer]int)
-	request := func(p Peer, id string, paced bool) (sent bool) {
+	addRequest := func(p Peer, id string, paced bool) (added bool) {
 		i, exists := indexByPeer[p]
-		ids := 0
+		idCount := 0
 		if exists {
-			ids = len(out[i].IDs)
+			idCount = len(out[i].IDs)
 		}
-		if paced && ids >= r.maxRequestIDs(now, p) {
+		if paced && idCount >= r.maxRequestIDs(now, p) {
 			return false
 		}
 		if !exists {
@@ -169,18 +177,18 @@ func (r *Router) ask(now time.Duration) (out []Control) {
 	r.wants = slices.DeleteFunc(r.wants, func(w *want) bool {
 		age := now - w.announcedAt
 		switch {
-		case r.wanted[w.id] != w:
+		case r.wantByID[w.id] != w: // the message has arrived
 			return true
 		case age >= retryDelay:
 			paced := congested && age < r.maxDelay
-			w.announcers = slices.DeleteFunc(w.announcers, func(p Peer) bool { return request(p, w.id, paced) })
+			w.announcers = slices.DeleteFunc(w.announcers, func(p Peer) bool { return addRequest(p, w.id, paced) })
 			if len(w.announcers) == 0 { // a later announcement starts a new request
-				delete(r.wanted, w.id)
+				delete(r.wantByID, w.id)
 				return true
 			}
 		case age >= firstAskDelay && w.firstAsked == "":
-			if first := w.announcers[0]; request(first, w.id, true) {
-				w.firstAsked, w.askedAt = first, now
+			if first := w.announcers[0]; addRequest(first, w.id, true) {
+				w.firstAsked, w.firstAskedAt = first, now
 			}
 		}
 		return false

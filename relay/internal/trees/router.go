@@ -12,9 +12,9 @@ const (
 	maxMessages        = 1 << 16
 	maxRoutes          = 1 << 12
 	maxWanted          = 1 << 14
-	maxPending         = 1 << 12 // ids to announce to one peer
+	maxPendingIDs      = 1 << 12 // ids to announce to one peer
 	maxAnnouncers      = 8       // per wanted message
-	maxEarlyDuplicates = 16      // per message, during its validation
+	maxEarlyDuplicates = 16      // duplicates of one message that arrive during its validation
 	maxIDBytes         = 64
 
 	messageTTL    = 10 * time.Second
@@ -22,13 +22,13 @@ const (
 	sweepInterval = time.Minute
 )
 
-// closeGracePeriod is how long copies may still arrive on a link that this node has closed.
+// closeGracePeriod is how long after sending a Close this node expects copies that were already under way.
 const closeGracePeriod = time.Second
 
-// A Peer is a neighbour that routes by trees. The empty Peer is this node.
+// A Peer is a neighbour that uses this package's protocol. The empty Peer is this node.
 type Peer string
 
-// A Label names the messages of one publisher on one topic. The zero Label is none.
+// A Label identifies the messages of one publisher on one topic. The zero Label means that a message has no label.
 type Label uint64
 
 // A Copy is a message as it came from one peer.
@@ -38,56 +38,56 @@ type Copy struct {
 	Label     Label
 }
 
-// A Kind is what a Control says of its messages.
+// A Kind is the type of a Control. In gossipsub's terms the kinds are IHAVE, IWANT and IDONTWANT.
 type Kind uint8
 
 const (
-	Have  Kind = iota // this node has them
-	Want              // send them, and open the link for their labels
-	Close             // they were duplicates: close the link for their labels
+	Have  Kind = iota // this node has the messages
+	Want              // the peer should send the messages, and open the link for their labels
+	Close             // the messages were duplicates: the peer should close the link for their labels
 )
 
-// A Control is what the caller must send to a peer. The Controls for one peer must keep their order.
+// A Control is a control message that the caller must send to a peer. The Controls for one peer must keep their order.
 type Control struct {
 	Kind  Kind
 	To    Peer
-	Topic string // with Have
+	Topic string // set only for Have
 	IDs   []string
 }
 
-// A Router has the routes of one node. The argument now of its methods may have any origin, but must never
-// decrease. A Router is not safe for concurrent use.
+// A Router holds the routing state of one node. Its methods take the current time as now, a duration since any fixed
+// instant, which must never decrease. A Router is not safe for concurrent use.
 type Router struct {
-	messages    map[string]*message
-	arrivals    []*message // oldest first
-	routes      map[routeKey]*route
-	byUse       list.List // holds each *route, the least recently used first
-	freeNumbers []int     // route.number of forgotten routes, for reuse
-	sweptAt     time.Duration
-	links       map[Peer]*link
+	messages         map[string]*message
+	arrivals         []*message // oldest first
+	routes           map[routeKey]*route
+	routeLRU         list.List // holds each *route, the least recently used first
+	freeRouteNumbers []int     // route.number of forgotten routes, for reuse
+	sweptAt          time.Duration
+	links            map[Peer]*link
 
-	announcing []*link       // the links with pending ids, the longest waiting first
-	quietUntil time.Duration // until then, only overdue links get a frame for their announcements
-	wanted     map[string]*want
-	wants      []*want // oldest first, with some that are no longer wanted
-	tickedAt   time.Duration
+	pendingLinks        []*link       // the links with pending ids, the longest waiting first
+	nextEarlyAnnounceAt time.Duration // until then, Tick announces only ids that have waited for maxAnnounceDelay
+	wantByID            map[string]*want
+	wants               []*want // oldest first; may include some that were removed from wantByID
+	tickedAt            time.Duration
 
 	paces          map[Peer]pace          // for the peers that were asked lately
-	readingSince   map[Peer]time.Duration // when the message that is arriving from a peer began
-	congestedUntil time.Duration          // until when copies seem to be queued for this node: see congested
+	readingSince   map[Peer]time.Duration // for each peer, when the message that is being read began to arrive
+	congestedUntil time.Duration          // see isCongested
 	maxDelay       time.Duration          // longest time from an announcement to the request
 }
 
 // A message is the Router's record of a message that has arrived lately.
 type message struct {
-	Copy             // the first copy
-	arrivedAt        time.Duration
-	isAnswer         bool   // the first copy answers a request, and its link was not closed again since the request
-	isBacklog        bool   // the first copy came after an announcement, but answers no request
-	earlyDuplicators []Peer // the peers that sent duplicates during validation
-	route            *route // nil if the message is not known to be valid, or has no label
+	Copy                // the first copy
+	arrivedAt           time.Duration
+	isAnswer            bool   // the first copy answers a request, and its sender got no Close since the request
+	isFromBacklog       bool   // the first copy came after an announcement but answers no request: it was delayed
+	earlyDuplicatesFrom []Peer // the peers that sent duplicates during validation
+	route               *route // nil if the message is not known to be valid, or has no label
 
-	holders [4]*link // the first peers that have announced the message, and so need no announcement
+	announcedBy [4]*link // the first peers that have announced the message, and so need no announcement
 }
 
 type routeKey struct {
@@ -95,13 +95,13 @@ type routeKey struct {
 	label Label
 }
 
-// A route is this node's place in one tree.
+// A route is this node's state for one tree, which carries the messages with one topic and label.
 type route struct {
 	key     routeKey
-	number  int  // below maxRoutes; another route gets it when this one is forgotten
-	parent  Peer // the link from the parent is open, and this node never closes it
+	number  int  // the route's bit in a routeSet; reused when the route is forgotten
+	parent  Peer // the peer that delivers the tree's messages first; this node never closes the link from it
 	usedAt  time.Duration
-	element *list.Element // in Router.byUse; nil once the route is forgotten and only messages refer to it
+	element *list.Element // in Router.routeLRU; nil once the route is forgotten and only messages refer to it
 }
 
 // isInTable reports whether rt is not nil and has not been forgotten.
@@ -116,7 +116,8 @@ func (s *routeSet) has(rt *route) bool {
 func (s *routeSet) add(rt *route)    { s[rt.number/64] |= 1 << (rt.number % 64) }
 func (s *routeSet) remove(rt *route) { s[rt.number/64] &^= 1 << (rt.number % 64) }
 
-// A link is the state of both directions to a peer.
+// A link is the Router's state for one peer. For each route, each direction of the link is either open or closed. An
+// open direction carries messages, and a closed one only announces their ids.
 type link struct {
 	peer         Peer
 	pending      []*message    // to be announced
@@ -126,12 +127,12 @@ type link struct {
 	closedByPeer routeSet                 // on these routes this node only announces messages
 }
 
-// New returns a Router whose links are all open. On a congested link it postpones a request for at most maxDelay,
-// during which its peers must keep the message.
+// New returns a Router whose links are all open. While the node is congested, the Router postpones the request for an
+// announced message by at most maxDelay. The peers must keep their messages for that long.
 func New(maxDelay time.Duration) *Router {
 	return &Router{
 		messages: make(map[string]*message), routes: make(map[routeKey]*route),
-		links: make(map[Peer]*link), wanted: make(map[string]*want),
+		links: make(map[Peer]*link), wantByID: make(map[string]*want),
 		paces: make(map[Peer]pace), readingSince: make(map[Peer]time.Duration),
 		maxDelay: max(maxDelay, retryDelay),
 	}
@@ -149,23 +150,23 @@ func (r *Router) linkTo(p Peer) *link {
 // Remove forgets a peer that has left. If the peer comes back, its links are open.
 func (r *Router) Remove(p Peer) {
 	if l := r.links[p]; l != nil {
-		l.pending, l.closeSentAt = nil, nil // free these, because message.holders may still refer to l
+		l.pending, l.closeSentAt = nil, nil // free these, because message.announcedBy may still refer to l
 	}
 	delete(r.links, p)
 	delete(r.paces, p)
 	delete(r.readingSince, p)
-	r.announcing = slices.DeleteFunc(r.announcing, func(l *link) bool { return l.peer == p })
+	r.pendingLinks = slices.DeleteFunc(r.pendingLinks, func(l *link) bool { return l.peer == p })
 }
 
 // Arrived notes the first copy of a message, or a message that this node publishes, before its validation.
 func (r *Router) Arrived(now time.Duration, c Copy) {
 	r.expire(now)
 	m := &message{Copy: c, arrivedAt: now}
-	if w := r.wanted[c.ID]; w != nil {
+	if w := r.wantByID[c.ID]; w != nil {
 		closedAt, closed := r.closeSentAt(c.From, r.routes[routeKey{c.Topic, c.Label}])
-		m.isAnswer = w.firstAsked == c.From && (!closed || closedAt < w.askedAt)
-		m.isBacklog = w.firstAsked != c.From && !r.isOutstanding(now, r.paces[c.From])
-		delete(r.wanted, c.ID)
+		m.isAnswer = w.firstAsked == c.From && (!closed || closedAt < w.firstAskedAt)
+		m.isFromBacklog = w.firstAsked != c.From && !r.isOutstanding(now, r.paces[c.From])
+		delete(r.wantByID, c.ID)
 		r.noteLateCopy(now, c.From)
 	}
 	r.noteAnswer(now, c)
@@ -180,50 +181,53 @@ func (r *Router) Accepted(now time.Duration, id string) (label Label, out []Cont
 		return 0, nil
 	}
 	m.route = r.useRoute(now, routeKey{m.Topic, m.Label})
-	// The sender of the first copy becomes the parent, with two exceptions. A copy that was already under way when its
-	// link was closed may still come first, and with that link as the parent the open links would be closed too. And a
-	// copy from a backlog does not replace a parent: its link may be closed, or the link that overtook it may stay open.
-	if m.route.parent != m.From && (!m.isBacklog || m.route.parent == "") {
+	// The sender of the first copy becomes the parent, with two exceptions:
+	//
+	//   - The copy was already under way when this node closed the sender's link. With a closed link as the parent,
+	//     the node would go on to close the open links too.
+	//   - The copy was stuck in the sender's queue, and the route has a parent. The sender's link may be closed by now.
+	//     Or a faster peer has become the parent, and changing back could leave both links open.
+	if m.route.parent != m.From && (!m.isFromBacklog || m.route.parent == "") {
 		closedAt, closed := r.closeSentAt(m.From, m.route)
 		if !closed || m.isAnswer || now-closedAt > closeGracePeriod {
 			m.route.parent = m.From
 		}
 	}
-	for _, p := range m.earlyDuplicators {
+	for _, p := range m.earlyDuplicatesFrom {
 		out = append(out, r.closeLink(now, m, p)...)
 	}
-	m.earlyDuplicators = nil
+	m.earlyDuplicatesFrom = nil
 	return m.Label, out
 }
 
 // useRoute marks the route for key as used and returns it, creating it if necessary. In a full table it evicts the
-// least recently used route. If new routes were refused instead, a peer could deny all later publishers their trees
-// with a few fresh labels a second.
+// least recently used route. If new routes were refused instead, a peer could keep the table full with a few fresh
+// labels a second, and no later publisher would get a tree.
 func (r *Router) useRoute(now time.Duration, key routeKey) *route {
 	rt := r.routes[key]
 	if rt == nil {
 		if len(r.routes) >= maxRoutes {
-			r.forgetRoute(r.longestUnused())
+			r.forgetRoute(r.leastRecentlyUsed())
 		}
 		rt = &route{key: key, number: len(r.routes)}
-		if last := len(r.freeNumbers) - 1; last >= 0 {
-			rt.number, r.freeNumbers = r.freeNumbers[last], r.freeNumbers[:last]
+		if last := len(r.freeRouteNumbers) - 1; last >= 0 {
+			rt.number, r.freeRouteNumbers = r.freeRouteNumbers[last], r.freeRouteNumbers[:last]
 		}
 		r.routes[key] = rt
-		rt.element = r.byUse.PushBack(rt)
+		rt.element = r.routeLRU.PushBack(rt)
 	}
 	rt.usedAt = now
-	r.byUse.MoveToBack(rt.element)
+	r.routeLRU.MoveToBack(rt.element)
 	return rt
 }
 
-func (r *Router) longestUnused() *route { return r.byUse.Front().Value.(*route) }
+func (r *Router) leastRecentlyUsed() *route { return r.routeLRU.Front().Value.(*route) }
 
 func (r *Router) forgetRoute(rt *route) {
 	delete(r.routes, rt.key)
-	r.byUse.Remove(rt.element)
+	r.routeLRU.Remove(rt.element)
 	rt.element = nil
-	r.freeNumbers = append(r.freeNumbers, rt.number)
+	r.freeRouteNumbers = append(r.freeRouteNumbers, rt.number)
 	for _, l := range r.links {
 		l.closedByPeer.remove(rt)
 		delete(l.closeSentAt, rt)
@@ -241,19 +245,20 @@ func (r *Router) closeSentAt(p Peer, rt *route) (at time.Duration, ok bool) {
 func (r *Router) Duplicate(now time.Duration, c Copy) []Control {
 	r.noteLateCopy(now, c.From)
 	r.noteAnswer(now, c)
-	delete(r.wanted, c.ID)
+	delete(r.wantByID, c.ID)
 	m := r.messages[c.ID]
 	switch {
 	case m == nil || c.Label == 0 || c.Label != m.Label: // c says nothing about the tree of the first copy
 	case m.route != nil:
 		return r.closeLink(now, m, c.From)
-	case len(m.earlyDuplicators) < maxEarlyDuplicates:
-		m.earlyDuplicators = append(m.earlyDuplicators, c.From)
+	case len(m.earlyDuplicatesFrom) < maxEarlyDuplicates:
+		m.earlyDuplicatesFrom = append(m.earlyDuplicatesFrom, c.From)
 	}
 	return nil
 }
 
-// closeLink closes the link on which a duplicate of a valid message has come, unless it is the parent's.
+// closeLink returns a Close for the peer from, which has sent a duplicate of the valid message m. It returns nil if
+// that peer is the parent, or the route has been forgotten.
 func (r *Router) closeLink(now time.Duration, m *message, from Peer) []Control {
 	if from == m.route.parent || !m.route.isInTable() {
 		return nil
@@ -282,7 +287,7 @@ func (r *Router) expire(now time.Duration) {
 		m := r.arrivals[0]
 		r.arrivals[0] = nil
 		r.arrivals = r.arrivals[1:]
-		if r.messages[m.ID] == m { // differs if m was refused and its id was published later
+		if r.messages[m.ID] == m { // differs if m failed validation and a message with the same id came later
 			delete(r.messages, m.ID)
 		}
 	}
@@ -290,8 +295,8 @@ func (r *Router) expire(now time.Duration) {
 		return
 	}
 	r.sweptAt = now
-	for len(r.routes) > 0 && now-r.longestUnused().usedAt > routeTTL {
-		r.forgetRoute(r.longestUnused())
+	for len(r.routes) > 0 && now-r.leastRecentlyUsed().usedAt > routeTTL {
+		r.forgetRoute(r.leastRecentlyUsed())
 	}
 	maps.DeleteFunc(r.paces, func(_ Peer, p pace) bool { return now > max(p.askedAt+slowPeerDuration, p.slowUntil) })
 	maps.DeleteFunc(r.readingSince, func(_ Peer, began time.Duration) bool { return now-began > r.maxDelay })

@@ -392,7 +392,7 @@ func FuzzRouter(f *testing.F) {
 				}
 			case 6:
 				holds[have] = true
-				if known := r.wanted[c.ID] != nil || r.messages[c.ID] != nil; r.Announced(now, c.From, c.ID) && !known {
+				if known := r.wantByID[c.ID] != nil || r.messages[c.ID] != nil; r.Announced(now, c.From, c.ID) && !known {
 					owed[want] = true
 				}
 			case 7:
@@ -435,7 +435,7 @@ func TestBounds(t *testing.T) {
 		}
 	}
 	if len(r.messages) != maxMessages || len(r.routes) != maxRoutes || slices.Min(r.links["B"].closedByPeer[:]) != math.MaxUint64 ||
-		labelled != maxMessages+10 || withheld != maxPending || taken != maxWanted {
+		labelled != maxMessages+10 || withheld != maxPendingIDs || taken != maxWanted {
 		t.Errorf("%d messages, %d routes; %d labelled, %d withheld, %d wanted", len(r.messages), len(r.routes), labelled, withheld, taken)
 	}
 	r.Arrived(0, Copy{ID: "slow", From: "A", Label: 1})
@@ -454,7 +454,7 @@ func TestBounds(t *testing.T) {
 	if r.Announced(time.Second, "C", strings.Repeat("x", maxIDBytes+1)) {
 		t.Error("an overlong id is kept")
 	}
-	if label := accept(time.Hour, "later", 1<<40); label == 0 || r.Due() != Never || len(r.messages)+len(r.routes) != 2 || len(r.links)+len(r.wanted) > 0 {
-		t.Errorf("an hour later: label %d, %d messages, %d routes, %d links, %d wanted", label, len(r.messages), len(r.routes), len(r.links), len(r.wanted))
+	if label := accept(time.Hour, "later", 1<<40); label == 0 || r.Due() != Never || len(r.messages)+len(r.routes) != 2 || len(r.links)+len(r.wantByID) > 0 {
+		t.Errorf("an hour later: label %d, %d messages, %d routes, %d links, %d wanted", label, len(r.messages), len(r.routes), len(r.links), len(r.wantByID))
 	}
 }
