@@ -13,8 +13,8 @@
 //	      ──── frame ───────────▶ Step …
 //
 // A set consists of items, which are (timestamp, id) pairs. Each frame divides the items into ranges.
-// A range of fewer than 32 items is sent as a list of ids. A larger range is split into 16 buckets
-// of equal size, and a fingerprint (a short digest) of each is sent. So the number of rounds grows with the
+// A range of fewer than 32 items is sent as a list of ids. A larger range is split into 16 buckets with
+// equally many items, and a fingerprint (a short digest) of each is sent. So the number of rounds grows with the
 // logarithm of the number of items, whatever their timestamps are. Frames match those of
 // the reference implementation byte for byte, with one exception that is described below.
 //
