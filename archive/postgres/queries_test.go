@@ -103,7 +103,8 @@ func TestQueryCostsItsPage(t *testing.T) {
 					}
 				}
 				query, args := buildSelect(s)
-				noError(t, d.queryPool.QueryRow(t.Context(), "EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) "+query, args...).Scan(&plans))
+				noError(t, d.queryPool.QueryRow(t.Context(),
+					"EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) "+query, args...).Scan(&plans))
 				return plans[0].Plan.Hit + plans[0].Plan.Read
 			})
 		})

@@ -91,7 +91,8 @@ func TestConnections(t *testing.T) {
 		"application_name": "msgpath", "statement_timeout": "10s", "idle_in_transaction_session_timeout": "10s",
 	} {
 		var got string
-		if err := d.queryPool.QueryRow(t.Context(), "SELECT current_setting($1)", name).Scan(&got); err != nil || got != want {
+		if err := d.queryPool.QueryRow(t.Context(),
+			"SELECT current_setting($1)", name).Scan(&got); err != nil || got != want {
 			t.Errorf("%s = %q, %v, want %q", name, got, err, want)
 		}
 	}

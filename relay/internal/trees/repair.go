@@ -43,7 +43,8 @@ type want struct {
 // Withhold reports whether the copy of an accepted message for a peer is not to be sent. If so, the Router will
 // announce the message to the peer instead.
 func (r *Router) Withhold(now time.Duration, id string, to Peer) bool {
-	m, l := r.messages[id], r.links[to]
+	m := r.messages[id]
+	l := r.links[to]
 	// This node's own messages (m.From == "") are never withheld. No other node has them yet, and Publish gets
 	// backpressure only from the links on which they are queued.
 	if m == nil || m.From == "" || l == nil || len(l.pending) >= maxPendingIDs || !l.closedByPeer.has(m.route) {

@@ -211,7 +211,8 @@ func (r *Router) useRoute(now time.Duration, key routeKey) *route {
 		}
 		rt = &route{key: key, number: len(r.routes)}
 		if last := len(r.freeRouteNumbers) - 1; last >= 0 {
-			rt.number, r.freeRouteNumbers = r.freeRouteNumbers[last], r.freeRouteNumbers[:last]
+			rt.number = r.freeRouteNumbers[last]
+			r.freeRouteNumbers = r.freeRouteNumbers[:last]
 		}
 		r.routes[key] = rt
 		rt.element = r.routeLRU.PushBack(rt)
