@@ -1,3 +1,2 @@
-// Package bare runs go-libp2p-pubsub without a node of this project, for the benchmarks that the node
-// is compared with.
+// Package bare runs plain go-libp2p-pubsub, without msgpath's node. The benchmarks compare msgpath's node with it.
 package bare

@@ -20,37 +20,40 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Options say how a Node is made.
+// Options configure a Node.
 type Options struct {
 	Topic        string
-	Host         func() []libp2p.Option
-	Gossip       func(counters.Set) []pubsub.Option
-	Validator    any                                                 // as pubsub takes it; nil: none
-	Subscription int                                                 // room for messages; 0: relay.DefaultSubscription
-	Extra        func(node string, counts counters.Set, wire []byte) // called for each message; may be nil
-	Scores       bool                                                // score the peers, and count a penalty as a loss
+	Host         func() []libp2p.Option             // returns the options of the libp2p host
+	Gossip       func(counters.Set) []pubsub.Option // returns the gossipsub options, given the node's counters
+	Validator    any                                // passed to RegisterTopicValidator, unless it is nil
+	Subscription int                                // the subscription's buffer size; 0: relay.DefaultSubscription
+
+	// Extra, unless it is nil, is called for each delivered message before the handler.
+	Extra func(node string, counts counters.Set, wire []byte)
+	// Scores turns on peer scoring. Losses then also reports a peer with a negative score.
+	Scores bool
 }
 
-// Node is a host with go-libp2p-pubsub on one topic.
+// Node is a libp2p host that runs gossipsub on one topic.
 type Node struct {
 	Counts counters.Set
 	Router *pubsub.PubSub
 	Topic  *pubsub.Topic // nil until Subscribe
 
-	name, role string
-	options    Options
-	host       host.Host
-	tracer     *gossipTracer
-	life       context.Context
-	cancel     context.CancelFunc
-	receiving  sync.WaitGroup
-	stopped    sync.Once
-	err        error
-	delivered  atomic.Int64
-	penalised  atomic.Pointer[string] // the latest finding
+	name, role  string
+	options     Options
+	host        host.Host
+	tracer      *gossipTracer
+	ctx         context.Context // canceled by Stop
+	cancel      context.CancelFunc
+	receiving   sync.WaitGroup
+	stopOnce    sync.Once
+	stopErr     error
+	delivered   atomic.Int64
+	lastPenalty atomic.Pointer[string] // describes the last negative peer score seen; nil if there was none
 }
 
-// Start joins the topic and calls handle for each message until the node is stopped.
+// Start starts a node, subscribes it to o.Topic, and calls handle for each message until the node is stopped.
 func Start(ctx context.Context, name, role string, o Options, handle func(context.Context, *pubsub.Message)) (*Node, error) {
 	n, err := New(ctx, name, role, o)
 	if err != nil {
@@ -64,19 +67,19 @@ func Start(ctx context.Context, name, role string, o Options, handle func(contex
 
 // New starts a node that has joined no topic.
 func New(ctx context.Context, name, role string, o Options) (n *Node, err error) {
-	n = &Node{name: name, role: role, options: o, Counts: counters.New(), tracer: &gossipTracer{topic: o.Topic, graft: make(chan struct{})}}
+	n = &Node{name: name, role: role, options: o, Counts: counters.New(), tracer: &gossipTracer{topic: o.Topic, firstGraft: make(chan struct{})}}
 	if counters.Enabled {
 		counters.Name(n.Counts, name)
 	}
 	if n.host, err = libp2p.New(o.Host()...); err != nil {
 		return nil, fmt.Errorf("bench: start bare host: %w", err)
 	}
-	n.life, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	n.ctx, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	options := append(o.Gossip(n.Counts), pubsub.WithRawTracer(n.tracer))
 	if o.Scores {
-		options = append(options, n.scoring()...)
+		options = append(options, n.scoreOptions()...)
 	}
-	if n.Router, err = pubsub.NewGossipSub(n.life, n.host, options...); err != nil {
+	if n.Router, err = pubsub.NewGossipSub(n.ctx, n.host, options...); err != nil {
 		return nil, errors.Join(fmt.Errorf("bench: start bare gossipsub: %w", err), n.Stop())
 	}
 	return n, nil
@@ -110,7 +113,7 @@ func (n *Node) Subscribe(handle func(context.Context, *pubsub.Message)) (err err
 	}
 	n.receiving.Go(func() {
 		for {
-			m, err := sub.Next(n.life)
+			m, err := sub.Next(n.ctx)
 			if err != nil {
 				return
 			}
@@ -118,13 +121,13 @@ func (n *Node) Subscribe(handle func(context.Context, *pubsub.Message)) (err err
 			if o.Extra != nil {
 				o.Extra(n.name, n.Counts, m.Data)
 			}
-			handle(n.life, m)
+			handle(n.ctx, m)
 		}
 	})
 	return nil
 }
 
-// Account returns what became of the messages that have reached the node.
+// Account returns how many messages the node has delivered, rejected, dropped, and received as duplicates.
 func (n *Node) Account() verdict.Node {
 	return verdict.Node{
 		Name: n.name, Role: n.role, Delivered: int(n.delivered.Load()), Rejected: int(n.tracer.rejected.Load()),
@@ -133,43 +136,45 @@ func (n *Node) Account() verdict.Node {
 }
 
 // Grafted returns a channel that is closed when the topic's mesh has its first peer.
-func (n *Node) Grafted() <-chan struct{} { return n.tracer.graft }
+func (n *Node) Grafted() <-chan struct{} { return n.tracer.firstGraft }
 
-// Traffic returns how many peers have entered the topic's mesh, and counts of copies of messages.
+// Traffic returns how many peers have entered the topic's mesh, and how many copies of messages the node has sent,
+// has received, and has recognised as duplicates.
 func (n *Node) Traffic() (grafted, sent, received, duplicates int) {
 	t := n.tracer
 	return int(t.grafted.Load()), int(t.sent.Load()), int(t.received.Load()), int(t.duplicates.Load())
 }
 
-// Losses describes the messages that were rejected or dropped, or a peer that was penalised, if any.
+// Losses describes the messages that the node has rejected or dropped or, if there are none, the last peer that it
+// has penalised. It returns nil if there is nothing to report.
 func (n *Node) Losses() []string {
 	if rejected, dropped := n.tracer.rejected.Load(), n.tracer.dropped.Load(); rejected+dropped > 0 {
 		return []string{fmt.Sprintf("node %s: %d rejected, %d dropped", n.name, rejected, dropped)}
 	}
-	if finding := n.penalised.Load(); finding != nil {
-		return []string{*finding}
+	if penalty := n.lastPenalty.Load(); penalty != nil {
+		return []string{*penalty}
 	}
 	return nil
 }
 
-// Stop stops the node; nil is stopped already.
+// Stop stops the node. It does nothing if n is nil.
 func (n *Node) Stop() error {
 	if n == nil {
 		return nil
 	}
-	n.stopped.Do(func() {
+	n.stopOnce.Do(func() {
 		n.cancel()
 		n.receiving.Wait()
-		n.err = n.host.Close()
+		n.stopErr = n.host.Close()
 	})
-	return n.err
+	return n.stopErr
 }
 
-// gossipTracer notes when the mesh is there, and what became of the copies of messages.
+// gossipTracer signals when the topic's mesh gets its first peer, and counts what happens to copies of messages.
 type gossipTracer struct {
 	topic                         string
-	once                          sync.Once
-	graft                         chan struct{}
+	firstGraftOnce                sync.Once
+	firstGraft                    chan struct{}
 	dropped, rejected, duplicates atomic.Int64
 	grafted, sent, received       atomic.Int64
 }
@@ -179,7 +184,7 @@ var _ pubsub.RawTracer = (*gossipTracer)(nil)
 func (t *gossipTracer) Graft(_ peer.ID, topic string) {
 	if topic == t.topic {
 		t.grafted.Add(1)
-		t.once.Do(func() { close(t.graft) })
+		t.firstGraftOnce.Do(func() { close(t.firstGraft) })
 	}
 }
 
@@ -191,8 +196,7 @@ func (t *gossipTracer) DropRPC(rpc *pubsub.RPC, _ peer.ID) {
 	t.dropped.Add(int64(len(rpc.GetPublish())))
 }
 
-// RejectMessage separates a full queue, where the message is dropped, from a verdict on
-// the message.
+// RejectMessage counts a message as dropped if validation had no capacity for it, and otherwise as rejected.
 func (t *gossipTracer) RejectMessage(_ *pubsub.Message, reason string) {
 	switch reason {
 	case pubsub.RejectValidationQueueFull, pubsub.RejectValidationThrottled:

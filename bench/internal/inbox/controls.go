@@ -14,36 +14,36 @@ const (
 	controlConnections = 8
 )
 
-// Rates that the inbox is to reach, as multiples of the control.
+// The inbox's goals, as multiples of the control's rate.
 const (
-	acceptGainPostgres = 3.0
-	acceptGainSQLite   = 8.0
-	handleGain         = 1.8
+	minAcceptSpeedupPostgres = 3.0 // with 64 callers
+	minAcceptSpeedupSQLite   = 8.0 // with 64 callers
+	minHandleSpeedup         = 1.8 // with Options.Batch set
 )
 
-// measureControls measures the inbox and simpler ways to do the same by turns, each with so many
-// messages in a round.
-func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages int) (all []result.Control, err error) {
-	if err := db.exec(ctx, "CREATE TABLE control (id "+db.sequence+", identity BYTEA NOT NULL UNIQUE, fingerprint BYTEA NOT NULL, data BYTEA NOT NULL)"); err != nil {
+// measureControls compares the inbox with controls, which are simpler implementations of the same work. The two
+// alternate, and each processes the given number of messages per round.
+func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages int) (controls []result.Control, err error) {
+	if err := db.exec(ctx, "CREATE TABLE control (id "+db.serialType+", identity BYTEA NOT NULL UNIQUE, fingerprint BYTEA NOT NULL, data BYTEA NOT NULL)"); err != nil {
 		return nil, err
 	}
 	sent := 0
-	fresh := func() []delivery.Message { // that were not sent before
+	newMessages := func() []delivery.Message { // returns messages that have not been sent before
 		all := make([]delivery.Message, messages)
 		for i := range all {
 			sent++
-			all[i] = newMessage(int64(sent), newPayload(sent, baselinePayload))
+			all[i] = newMessage(int64(sent), newPayload(sent, baselinePayloadBytes))
 		}
 		return all
 	}
-	accept := func(d *delivery.Delivery[Tx], callers int) calls {
-		all := fresh()
+	accept := func(d *delivery.Delivery[Tx], callers int) callStats {
+		all := newMessages()
 		return timeCalls(ctx, callers, messages, func(i int) error {
 			_, err := d.Accept(ctx, all[i])
 			return err
 		})
 	}
-	var unexpected handler
+	var worker handler
 
 	// 1. Accept.
 	for _, callers := range []int{64, 8} {
@@ -52,20 +52,20 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 			Control: fmt.Sprintf("one autocommitted INSERT for each message, on %d connections", controlConnections),
 		}
 		switch {
-		case callers == 8:
+		case callers == 8: // the inbox only has to match the control
 		case db.pool == nil:
-			c.LeastGain = acceptGainSQLite
+			c.LeastGain = minAcceptSpeedupSQLite
 		default:
-			c.LeastGain = acceptGainPostgres
+			c.LeastGain = minAcceptSpeedupPostgres
 		}
-		d, err := db.consumer(ctx, delivery.Options{Consumer: c.Name}, &unexpected)
+		d, err := db.newConsumer(ctx, delivery.Options{Consumer: c.Name}, &worker)
 		if err != nil {
 			return nil, err
 		}
-		c.Measured, c.Simpler, err = byTurns(
-			func() calls { return accept(d, callers) },
-			func() calls {
-				all := fresh()
+		c.Measured, c.Simpler, err = measureAlternately(
+			func() callStats { return accept(d, callers) },
+			func() callStats {
+				all := newMessages()
 				return timeCalls(ctx, callers, messages, func(i int) error {
 					m := all[i]
 					return db.exec(ctx, "INSERT INTO control (identity, fingerprint, data) VALUES ($1, $2, $3)", m.Meta, m.Meta, m.Payload)
@@ -74,62 +74,65 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, c)
+		controls = append(controls, c)
 	}
 
-	// 2. Handle, with the default options and in shared transactions.
+	// 2. Handle, first with the default options and then with a batch of messages per transaction.
 	round := 0
-	filled := func(batch int, handle func(d *delivery.Delivery[Tx], queue int64) (time.Duration, error)) func() calls {
-		return func() calls {
+	acceptThenHandle := func(batch int, handle func(d *delivery.Delivery[Tx], queue int64) (time.Duration, error)) func() callStats {
+		return func() callStats {
 			round++
 			consumer := fmt.Sprintf("round %d", round)
-			d, err := db.consumer(ctx, delivery.Options{Consumer: consumer, Batch: batch}, &unexpected)
+			d, err := db.newConsumer(ctx, delivery.Options{Consumer: consumer, Batch: batch}, &worker)
 			if err != nil {
-				return calls{err: err}
+				return callStats{err: err}
 			}
 			if accepted := accept(d, 64); accepted.err != nil {
 				return accepted
 			}
 			queue, err := db.Queue(ctx, consumer, false)
 			if err != nil {
-				return calls{err: err}
+				return callStats{err: err}
 			}
 			took, err := handle(d, queue.ID)
-			return calls{n: messages, elapsed: took, err: err}
+			return callStats{n: messages, elapsed: took, err: err}
 		}
 	}
 	for _, mode := range []struct {
-		name  string
-		batch int
-		gain  float64
+		name       string
+		batch      int
+		minSpeedup float64
 	}{
 		{"handle with one INSERT, default options", 0, 0},
-		{fmt.Sprintf("handle with one INSERT, Batch %d", delivery.DefaultBatch), delivery.DefaultBatch, handleGain},
+		{fmt.Sprintf("handle with one INSERT, Batch %d", delivery.DefaultBatch), delivery.DefaultBatch, minHandleSpeedup},
 	} {
-		c := result.Control{Name: mode.name, Control: "a plain loop with one transaction for each message", LeastGain: mode.gain}
-		c.Measured, c.Simpler, err = byTurns(
-			filled(mode.batch, func(d *delivery.Delivery[Tx], _ int64) (time.Duration, error) { return db.handle(ctx, d, messages) }),
-			filled(0, func(_ *delivery.Delivery[Tx], queue int64) (time.Duration, error) { return db.handleSingly(ctx, queue) }),
+		c := result.Control{Name: mode.name, Control: "a plain loop with one transaction for each message", LeastGain: mode.minSpeedup}
+		c.Measured, c.Simpler, err = measureAlternately(
+			acceptThenHandle(mode.batch, func(d *delivery.Delivery[Tx], _ int64) (time.Duration, error) { return db.drain(ctx, d, messages) }),
+			acceptThenHandle(0, func(_ *delivery.Delivery[Tx], queue int64) (time.Duration, error) {
+				return db.drainOneByOne(ctx, queue)
+			}),
 		)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, c)
+		controls = append(controls, c)
 	}
-	if unexpected.codes != nil {
-		return nil, fmt.Errorf("unexpected errors: %v", unexpected.codes)
+	if worker.codes != nil {
+		return nil, fmt.Errorf("unexpected errors: %v", worker.codes)
 	}
-	return all, nil
+	return controls, nil
 }
 
-// byTurns measures two ways to do the same in rounds, of which every second begins with the other.
-func byTurns(ours, simpler func() calls) (a, b result.Measured, err error) {
-	sums, sides := [2]calls{}, [2]func() calls{ours, simpler}
+// measureAlternately runs inbox and control controlRounds times each, and returns the totals of each. The one that
+// goes first changes from round to round.
+func measureAlternately(inbox, control func() callStats) (inboxResult, controlResult result.Measured, err error) {
+	sums, sides := [2]callStats{}, [2]func() callStats{inbox, control}
 	for turn := range 2 * controlRounds {
 		side := (turn + turn/2) % 2
 		if err := sums[side].add(sides[side]()); err != nil {
-			return a, b, err
+			return inboxResult, controlResult, err
 		}
 	}
-	return sums[0].measured(), sums[1].measured(), nil
+	return sums[0].measuredResult(), sums[1].measuredResult(), nil
 }

@@ -9,13 +9,13 @@ import (
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// Harness is what these benchmarks share with the message-path runner.
+// Harness holds the settings and helpers that package bench supplies to both benchmarks.
 type Harness struct {
 	// Database is [PostgresDisk], [PostgresMemory] or a server's URL. Anything else is SQLite.
 	Database    string
 	Commit, CPU string
 
-	// SQLiteFile returns a path that does not exist, and how to remove the database there.
+	// SQLiteFile returns a path that does not exist yet, and a function that removes the database at that path.
 	SQLiteFile func() (path string, remove func() error, err error)
 	Progress   func(steps int) Progress
 }
@@ -28,8 +28,8 @@ type Progress interface {
 
 func (h Harness) onPostgres() bool { return strings.HasPrefix(h.Database, "postgres") }
 
-// describe returns the machine, the build, and the version of a driver.
-func (h Harness) describe(driver string) result.Environment {
+// environment describes the machine, the build, and the database driver with the given module path.
+func (h Harness) environment(driver string) result.Environment {
 	e := result.Environment{
 		Go: runtime.Version(), Platform: runtime.GOOS, Arch: runtime.GOARCH,
 		CPUModel: h.CPU, HostLogicalCPUs: runtime.NumCPU(), Driver: driver,

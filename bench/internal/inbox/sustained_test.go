@@ -43,7 +43,7 @@ func TestTenantsAndFailures(t *testing.T) {
 		if loadMessage(number).ContentTopic == coldTopic {
 			cold++
 		}
-		if failsFirst(number) {
+		if failsFirstAttempt(number) {
 			failures++
 		}
 	}
@@ -72,7 +72,7 @@ func TestSustained(t *testing.T) {
 			t.Errorf("%s: %+v", l.Name, l)
 		}
 		s := r.Storage
-		if s.CompletedReceipts != o.Retained+l.Accepted || s.Redelivered != redeliveries || *s.Before.PayloadBytes == 0 || *s.After.PayloadBytes != 0 {
+		if s.CompletedReceipts != o.Retained+l.Accepted || s.Redelivered != maxRedeliveries || *s.Before.PayloadBytes == 0 || *s.After.PayloadBytes != 0 {
 			t.Errorf("storage: %+v", s)
 		}
 		var text bytes.Buffer

@@ -11,20 +11,20 @@ import (
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// calls are the times of a number of equal calls.
-type calls struct {
+// callStats holds the number, total elapsed time and latencies of a series of calls of one operation.
+type callStats struct {
 	n       int
 	elapsed time.Duration
-	times   *timings // nil: not measured
+	times   *timings // nil if the single calls were not timed
 	err     error
 }
 
-// timeCalls makes n calls from a number of callers, and returns after the last one. After an error
-// it makes no more.
-func timeCalls(ctx context.Context, callers, n int, call func(i int) error) calls {
+// timeCalls calls call(0) to call(n-1) from callers goroutines, and returns when all calls have returned. After an
+// error it starts no more calls.
+func timeCalls(ctx context.Context, callers, n int, call func(i int) error) callStats {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	c, next := calls{times: newTimings()}, make(chan int, n)
+	c, next := callStats{times: newTimings()}, make(chan int, n)
 	for i := range n {
 		next <- i
 	}
@@ -37,11 +37,11 @@ func timeCalls(ctx context.Context, callers, n int, call func(i int) error) call
 				if ctx.Err() != nil {
 					return
 				}
-				at := time.Now()
+				callBegan := time.Now()
 				if err := call(i); err != nil {
 					fail(err)
 				}
-				c.times.Record(time.Since(at))
+				c.times.Record(time.Since(callBegan))
 			}
 		})
 	}
@@ -50,8 +50,8 @@ func timeCalls(ctx context.Context, callers, n int, call func(i int) error) call
 	return c
 }
 
-// add adds other calls, and returns their error.
-func (c *calls) add(other calls) error {
+// add merges other into c, and returns other.err.
+func (c *callStats) add(other callStats) error {
 	c.n, c.elapsed = c.n+other.n, c.elapsed+other.elapsed
 	if c.times == nil {
 		c.times = other.times
@@ -61,12 +61,12 @@ func (c *calls) add(other calls) error {
 	return other.err
 }
 
-func (c calls) measured() result.Measured {
+func (c callStats) measuredResult() result.Measured {
 	return result.Measured{PerSecond: result.PerSecond(c.n, c.elapsed), LatencyMs: c.times.percentiles()}
 }
 
-// accept returns the calls as a result has them.
-func (c calls) accept() result.Accept {
+// acceptResult converts c to a result.Accept.
+func (c callStats) acceptResult() result.Accept {
 	return result.Accept{
 		ElapsedMs: result.Milliseconds(c.elapsed), RequestsPerSecond: result.PerSecond(c.n, c.elapsed),
 		LatencyMs: c.times.percentiles(),
@@ -86,13 +86,13 @@ func newTimings() *timings { return &timings{histogram: hdrhistogram.New(1, int6
 func (t *timings) Record(d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	_ = t.histogram.RecordValue(int64(min(max(d, 0), maxLatency))) // fails only out of bounds
+	_ = t.histogram.RecordValue(int64(min(max(d, 0), maxLatency))) // fails only for a value out of range
 }
 
-// Count may be called once recording has ended.
+// Count returns the number of recorded times. It takes no lock, so it must not run concurrently with Record.
 func (t *timings) Count() int { return int(t.histogram.TotalCount()) }
 
-// percentiles returns nil if there are no times.
+// percentiles returns p50, p95 and p99 in milliseconds, or nil if t is nil or empty.
 func (t *timings) percentiles() result.Latency {
 	if t == nil {
 		return nil

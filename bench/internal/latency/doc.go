@@ -1,2 +1,2 @@
-// Package latency reads percentiles from histograms of nanoseconds, in one way for all benchmarks.
+// Package latency reads percentiles from histograms of nanoseconds, so that all benchmarks compute them the same way.
 package latency

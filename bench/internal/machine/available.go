@@ -11,11 +11,11 @@ import (
 	"github.com/shirou/gopsutil/v4/mem"
 )
 
-// AvailableMemory returns the bytes that the machine and this process's container can give.
+// AvailableMemory returns the machine's available memory in bytes, or this process's cgroup limit if that is lower.
 func AvailableMemory() float64 {
 	available := cgroupLimit(os.DirFS("/"))
-	if machine, err := mem.VirtualMemory(); err == nil {
-		available = min(available, float64(machine.Available))
+	if stats, err := mem.VirtualMemory(); err == nil {
+		available = min(available, float64(stats.Available))
 	}
 	return available
 }
@@ -23,17 +23,18 @@ func AvailableMemory() float64 {
 // cgroupLimit returns the tightest memory limit of this process's control group and its
 // parents, or infinity.
 func cgroupLimit(root fs.FS) float64 {
-	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"} // of a container: v2, v1
-	groups, _ := fs.ReadFile(root, "proc/self/cgroup")                                          // only Linux has it
+	// A container sees its own limit in one of these files: the first with cgroup v2, the second with v1.
+	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"}
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // only Linux has this file
 	for line := range strings.Lines(string(groups)) {
-		group, v2 := strings.CutPrefix(strings.TrimSpace(line), "0::")
-		for ; v2 && len(group) > 1; group = path.Dir(group) {
+		group, isV2 := strings.CutPrefix(strings.TrimSpace(line), "0::")
+		for ; isV2 && len(group) > 1; group = path.Dir(group) {
 			files = append(files, path.Join("sys/fs/cgroup", group, "memory.max"))
 		}
 	}
 	limit := math.Inf(1)
 	for _, file := range files {
-		text, _ := fs.ReadFile(root, file) // missing or "max": no limit
+		text, _ := fs.ReadFile(root, file) // a file that is missing or says "max" sets no limit
 		if bytes, err := strconv.ParseFloat(strings.TrimSpace(string(text)), 64); err == nil {
 			limit = min(limit, bytes)
 		}

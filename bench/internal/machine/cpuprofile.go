@@ -17,11 +17,11 @@ import (
 
 // Profile collects a CPU profile of the measured part of each run.
 type Profile struct {
-	To    io.Writer // nil: no profile is taken
+	To    io.Writer // receives the merged profile; if nil, no profile is taken
 	parts []*profile.Profile
 }
 
-// During profiles measure, without the work that it passes to Meter.Exclude.
+// During calls measure and profiles the call, leaving out the work that measure passes to Meter.Exclude.
 func (p *Profile) During(measure func() error) error {
 	if p.To == nil {
 		return measure()
@@ -31,25 +31,25 @@ func (p *Profile) During(measure func() error) error {
 		return fmt.Errorf("bench: start CPU profile: %w", err)
 	}
 	counters.Labelling(true)
-	measured := measure()
+	measureErr := measure()
 	counters.Labelling(false)
 	pprof.StopCPUProfile()
 	part, err := profile.Parse(&data)
 	if err != nil {
-		return errors.Join(measured, fmt.Errorf("bench: read CPU profile: %w", err))
+		return errors.Join(measureErr, fmt.Errorf("bench: read CPU profile: %w", err))
 	}
 	excluded := runtime.FuncForPC(reflect.ValueOf((*Meter).Exclude).Pointer()).Name()
 	part.FilterSamplesByName(nil, regexp.MustCompile(regexp.QuoteMeta(excluded)), nil, nil)
 	p.parts = append(p.parts, part)
-	return measured
+	return measureErr
 }
 
-// Write merges the profiles of all runs.
+// Write merges the profiles of all runs and writes the result to p.To.
 func (p *Profile) Write() error {
 	if p.To == nil {
 		return nil
 	}
-	if len(p.parts) == 0 { // no run got that far: pprof still reads a profile without samples
+	if len(p.parts) == 0 { // no run was profiled, so write a profile without samples, which pprof can read
 		if err := p.During(func() error { return nil }); err != nil {
 			return err
 		}

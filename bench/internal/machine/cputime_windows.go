@@ -20,10 +20,11 @@ func processCPU() time.Duration { return readTimes(getProcessTimes, windows.Curr
 // threadCPU returns the user and system time of the calling thread so far.
 func threadCPU() time.Duration { return readTimes(getThreadTimes, windows.CurrentThread()) }
 
-// readTimes has the resolution of the scheduler's tick, so short runs are noisy.
-func readTimes(get *windows.LazyProc, of windows.Handle) time.Duration {
+// readTimes returns the user and system time of a process or thread. The times have the resolution of the
+// scheduler's tick, so short runs are noisy.
+func readTimes(get *windows.LazyProc, handle windows.Handle) time.Duration {
 	var created, exited, kernel, user int64 // in units of 100 ns
-	ok, _, err := get.Call(uintptr(of), uintptr(unsafe.Pointer(&created)), uintptr(unsafe.Pointer(&exited)),
+	ok, _, err := get.Call(uintptr(handle), uintptr(unsafe.Pointer(&created)), uintptr(unsafe.Pointer(&exited)),
 		uintptr(unsafe.Pointer(&kernel)), uintptr(unsafe.Pointer(&user)))
 	if ok == 0 {
 		panic(fmt.Sprintf("bench: read CPU times: %v", err)) // only a wrong argument makes the call fail

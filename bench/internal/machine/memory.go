@@ -13,21 +13,22 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 )
 
-// The first touch of a page of memory costs a fault, and on a virtual machine a fault costs
-// more than most of what a message path does with the page. The first run would pay for
-// all. So every run starts from one of two states. Warm: the Go heap and the pages of
-// databases in memory come out of memory that is mapped already. Cold: all that a run
-// allocates beyond what is live at its start is mapped on first touch.
+// The first touch of a page of memory causes a page fault. On a virtual machine, the fault costs more than most of
+// what a message path does with the page, and the first run would pay for the faults on behalf of all later runs.
+// So every run starts from one of two states:
+//   - Warm: the Go heap and the pages of in-memory databases use memory that is already mapped.
+//   - Cold: whatever a run allocates beyond what is live at its start is mapped on first touch.
 
 // Warm maps n bytes of Go heap beyond what is live, by touching each page, and frees them.
-// Call it immediately before the measured part: the runtime returns free pages beyond about
-// 1.1 times its heap goal in the background. In a worker of package interleave, they stay mapped.
+// Call it immediately before the measured part, because the runtime releases free pages beyond about 1.1 times its
+// heap goal in the background. In a worker process of package interleave, which runs with GODEBUG=madvdontneed=0,
+// the released pages stay mapped.
 func Warm(n int) {
 	touchHeap(n)
-	collect()
+	collectGarbage()
 }
 
-// HeapState is the Go heap after a collection.
+// HeapState holds the live bytes and the cumulative allocated bytes of the Go heap after a garbage collection.
 type HeapState struct{ live, allocated int64 }
 
 // ReadHeap collects garbage and returns the state of the heap.
@@ -38,10 +39,11 @@ func ReadHeap() HeapState {
 	return HeapState{int64(m.HeapAlloc), int64(m.TotalAlloc)}
 }
 
-// HeapGrowth predicts how far n messages grow the heap, from its states around the warm-up:
-// by all that they allocate, but no further than the collector lets it. Garbage peaks at
-// the size of what was live in the previous cycle, about half of what the nodes retain in
-// the end.
+// HeapGrowth predicts by how many bytes n messages grow the heap. before and after are the heap's states around a
+// warm-up of warmup messages, and retained estimates the bytes that the nodes hold at the end of the run.
+//
+// The heap grows by all that the messages allocate, but no further than the garbage collector lets it. Garbage peaks
+// at the size of the live heap in the previous GC cycle, which is about half of retained.
 func HeapGrowth(before, after HeapState, warmup, n int, retained int64) int {
 	if warmup == 0 {
 		return int(after.live + retained*3/2)
@@ -57,8 +59,8 @@ func Cold() {
 	debug.FreeOSMemory()
 }
 
-// collect frees what nothing refers to. A sync.Pool is emptied by the second collection only.
-func collect() {
+// collectGarbage frees all unreachable memory. It collects twice, because only the second GC empties a sync.Pool.
+func collectGarbage() {
 	runtime.GC()
 	runtime.GC()
 }
@@ -77,17 +79,17 @@ func touchHeap(n int) {
 	runtime.KeepAlive(chunks)
 }
 
+// reserved records how many pages ReservePages has given to SQLite.
 var reserved struct {
 	sync.Mutex
-	pages int // 0: none yet
+	pages int
 }
 
-// ReservePages maps memory for n database pages of pageSize bytes and gives it to SQLite,
-// for the life of the process, as the place of its page caches. Databases in memory then
-// touch no fresh memory until they have more than n pages between them, however often they
-// are closed and opened again.
+// ReservePages maps memory for n database pages of pageSize bytes, and makes SQLite use it for its page caches for
+// the life of the process. In-memory databases then touch no fresh memory until they have more than n pages
+// between them, however often they are closed and opened again.
 //
-// SQLite accepts this only before the process opens its first database, and once.
+// SQLite accepts the memory only once, and only before the process opens its first database.
 func ReservePages(pageSize, n int) error {
 	reserved.Lock()
 	defer reserved.Unlock()
@@ -114,21 +116,21 @@ func ReservePages(pageSize, n int) error {
 			return fmt.Errorf("sqlite3_config(%d) returned %d", option, rc)
 		}
 	}
-	header := libc.Xcalloc(tls, 1, 4) // how many bytes SQLite keeps beside each cached page
-	if header == 0 {
+	headerSizePtr := libc.Xcalloc(tls, 1, 4) // receives the number of bytes that SQLite keeps beside each cached page
+	if headerSizePtr == 0 {
 		return errors.New("allocate 4 bytes: out of memory")
 	}
-	defer libc.Xfree(tls, header)
-	if err := configure(sqlite3.SQLITE_CONFIG_PCACHE_HDRSZ, header); err != nil {
+	defer libc.Xfree(tls, headerSizePtr)
+	if err := configure(sqlite3.SQLITE_CONFIG_PCACHE_HDRSZ, headerSizePtr); err != nil {
 		return err
 	}
-	slot := (pageSize + int(binary.NativeEndian.Uint32(libc.GoBytes(header, 4))) + 7) &^ 7
-	memory := libc.Xmalloc(tls, libc.Tsize_t(slot*n))
+	slotSize := (pageSize + int(binary.NativeEndian.Uint32(libc.GoBytes(headerSizePtr, 4))) + 7) &^ 7
+	memory := libc.Xmalloc(tls, libc.Tsize_t(slotSize*n))
 	if memory == 0 {
-		return fmt.Errorf("allocate %d bytes: out of memory", slot*n)
+		return fmt.Errorf("allocate %d bytes: out of memory", slotSize*n)
 	}
-	libc.Xmemset(tls, memory, 0, libc.Tsize_t(slot*n))
-	if err := configure(sqlite3.SQLITE_CONFIG_PAGECACHE, memory, int32(slot), int32(n)); err != nil {
+	libc.Xmemset(tls, memory, 0, libc.Tsize_t(slotSize*n))
+	if err := configure(sqlite3.SQLITE_CONFIG_PAGECACHE, memory, int32(slotSize), int32(n)); err != nil {
 		libc.Xfree(tls, memory)
 		return err
 	}

@@ -31,21 +31,22 @@ func newLinuxPinner() (Pinner, error) {
 	}, nil
 }
 
-// setAffinity covers threads that start meanwhile; later ones inherit it.
+// setAffinity sets the CPU affinity of every thread of the process. It lists the threads again until it finds no new
+// one, to cover threads that start during the call. Threads that start later inherit the affinity.
 func setAffinity(cpus *unix.CPUSet) error {
 	done := make(map[int]bool)
-	for more := true; more; {
+	for foundNew := true; foundNew; {
 		threads, err := os.ReadDir("/proc/self/task")
 		if err != nil {
 			return err
 		}
-		more = false
+		foundNew = false
 		for _, thread := range threads {
 			id, err := strconv.Atoi(thread.Name())
 			if err == nil && !done[id] {
-				done[id], more, err = true, true, unix.SchedSetaffinity(id, cpus)
+				done[id], foundNew, err = true, true, unix.SchedSetaffinity(id, cpus)
 			}
-			if err != nil && !errors.Is(err, unix.ESRCH) { // ESRCH: it has exited
+			if err != nil && !errors.Is(err, unix.ESRCH) { // ESRCH means that the thread has exited
 				return err
 			}
 		}

@@ -9,12 +9,12 @@ import (
 // A Graph lists the neighbours of each node, in ascending order.
 type Graph [][]int
 
-// Check reports why no connected network has so many nodes with so many neighbours each, or
-// why they are more than most.
-func Check(nodes, degree, most int) error {
+// Check returns an error unless nodes is between 3 and maxNodes, and a connected graph of that size exists in which
+// each node has degree neighbours.
+func Check(nodes, degree, maxNodes int) error {
 	switch {
-	case nodes < 3 || nodes > most:
-		return fmt.Errorf("--nodes %d: want 3 to %d", nodes, most)
+	case nodes < 3 || nodes > maxNodes:
+		return fmt.Errorf("--nodes %d: want 3 to %d", nodes, maxNodes)
 	case degree < 2:
 		return fmt.Errorf("--degree %d: want at least 2, or the nodes do not form one network", degree)
 	case degree >= nodes:
@@ -25,23 +25,23 @@ func Check(nodes, degree, most int) error {
 	return nil
 }
 
-// Line returns nodes in a line, in which no node can receive a message twice.
+// Line returns a graph that connects the nodes in a line, so that no node can receive a message twice.
 func Line(nodes int) Graph {
-	t := make(Graph, nodes)
+	g := make(Graph, nodes)
 	for i := 1; i < nodes; i++ {
-		t.link(i-1, i)
+		g.link(i-1, i)
 	}
-	return t
+	return g
 }
 
-// Regular returns a connected random graph in which each node has degree neighbours. It
-// depends on its arguments alone, which Check has passed.
+// Regular returns a connected random graph in which each node has degree neighbours. The same arguments give the
+// same graph. nodes and degree must have passed Check.
 //
-// It starts with a ring and regular chords, and then exchanges the ends of random pairs of
-// chords. That keeps every degree, and the ring keeps the graph connected.
+// Regular starts with a ring and a regular pattern of chords (edges across the ring), and then exchanges the ends of
+// random pairs of chords. An exchange keeps every degree, and the ring keeps the graph connected.
 func Regular(nodes, degree int, seed uint64) Graph {
-	t := Line(nodes)
-	t.link(0, nodes-1)
+	g := Line(nodes)
+	g.link(0, nodes-1)
 	var chords [][2]int
 	for i := range nodes {
 		for step := 2; step <= degree/2; step++ {
@@ -52,32 +52,32 @@ func Regular(nodes, degree int, seed uint64) Graph {
 		}
 	}
 	for _, c := range chords {
-		t.link(c[0], c[1])
+		g.link(c[0], c[1])
 	}
 	const exchangesPerChord = 20
 	random := rand.New(rand.NewPCG(seed, uint64(nodes)))
 	for range exchangesPerChord * len(chords) {
 		x, y := &chords[random.IntN(len(chords))], &chords[random.IntN(len(chords))]
-		side := random.IntN(2)
-		a, b, c, d := x[0], x[1], y[side], y[1-side]
-		if a == d || c == b || slices.Contains(t[a], d) || slices.Contains(t[c], b) {
+		end := random.IntN(2)
+		a, b, c, d := x[0], x[1], y[end], y[1-end]
+		if a == d || c == b || slices.Contains(g[a], d) || slices.Contains(g[c], b) {
 			continue
 		}
-		t.unlink(a, b)
-		t.unlink(c, d)
-		t.link(a, d)
-		t.link(c, b)
+		g.unlink(a, b)
+		g.unlink(c, d)
+		g.link(a, d)
+		g.link(c, b)
 		*x, *y = [2]int{a, d}, [2]int{c, b}
 	}
-	for _, neighbours := range t {
+	for _, neighbours := range g {
 		slices.Sort(neighbours)
 	}
-	return t
+	return g
 }
 
-func (t Graph) link(a, b int) { t[a], t[b] = append(t[a], b), append(t[b], a) }
+func (g Graph) link(a, b int) { g[a], g[b] = append(g[a], b), append(g[b], a) }
 
-func (t Graph) unlink(a, b int) {
-	t[a] = slices.DeleteFunc(t[a], func(n int) bool { return n == b })
-	t[b] = slices.DeleteFunc(t[b], func(n int) bool { return n == a })
+func (g Graph) unlink(a, b int) {
+	g[a] = slices.DeleteFunc(g[a], func(n int) bool { return n == b })
+	g[b] = slices.DeleteFunc(g[b], func(n int) bool { return n == a })
 }
