@@ -26,22 +26,25 @@ import (
 	"github.com/msgpath/msgpath/relay"
 )
 
-// byHand is the reference relay: what people would write instead of using this project. It is go-libp2p-pubsub
-// with the read loop of its chat example, a validator, a log line, and SQLite with the
+// byHand is the Target of the reference relay: a relay as people would write it by hand, without this project. It is
+// go-libp2p-pubsub with the read loop of that library's chat example, a validator, a log line, and SQLite with the
 // settings that most tutorials recommend. It has no counters.
 //
 // Where common practice varies, byHand takes the cheaper choice: the insert is prepared, one hash identifies the
-// message in both log and database, and a node does not decode what it sent itself. It differs from the
-// library's defaults in three ways. It signs nothing, as RFC 11/WAKU2-RELAY demands, and therefore needs a message
-// id function of its own. Its queues for peers, validation and the read loop hold at least 1024 messages,
-// since the defaults of 32 drop some silently.
+// message in both log and database, and a node does not decode what it sent itself.
+//
+// byHand differs from the library's defaults in three ways:
+//   - It signs nothing, as RFC 11/WAKU2-RELAY demands.
+//   - It has its own message id function, which unsigned messages need.
+//   - Its queues for peers, validation and the read loop hold at least 1024 messages. With the default of 32, they
+//     drop messages silently.
 type byHand struct {
 	gossipPair
-	options  NodeOptions
-	sent     map[[sha256.Size]byte]bool // hashes of the encoded messages
-	db       *sql.DB
-	insert   *sql.Stmt
-	firstErr atomic.Pointer[error] // first error from handle
+	options    NodeOptions
+	sentHashes map[[sha256.Size]byte]bool // SHA-256 of each encoded message
+	db         *sql.DB
+	insert     *sql.Stmt
+	firstErr   atomic.Pointer[error] // first error from handle
 }
 
 func newByHand(o NodeOptions) Target { return &byHand{options: o} }
@@ -57,7 +60,7 @@ func (t *byHand) load(b *batch) (err error) {
 		if wire, err = deterministic.MarshalAppend(wire[:0], m); err != nil {
 			return fmt.Errorf("bench: encode message: %w", err)
 		}
-		t.sent[sha256.Sum256(wire)] = true
+		t.sentHashes[sha256.Sum256(wire)] = true
 	}
 	t.batch.Store(b)
 	return nil
@@ -87,7 +90,7 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 	if err != nil {
 		return fmt.Errorf("bench: prepare database of the reference relay: %w", err)
 	}
-	t.sent = make(map[[sha256.Size]byte]bool, messages)
+	t.sentHashes = make(map[[sha256.Size]byte]bool, messages)
 	return t.start(ctx, messages, bare.Options{
 		Topic: PubsubTopic,
 		Host: func() []libp2p.Option {
@@ -117,7 +120,7 @@ func (t *byHand) open(ctx context.Context, messages int, _ []string) error {
 	})
 }
 
-// handle is the body of the read loop.
+// handle is the body of the receiver's read loop: it decodes, logs and stores a message, and reports its delivery.
 //
 //msgpath:uncounted the reference relay counts nothing
 func (t *byHand) handle(ctx context.Context, received *pubsub.Message) error {
@@ -167,7 +170,7 @@ func (t *byHand) Verify(ctx context.Context) (_ int, err error) {
 		return 0, fmt.Errorf("bench: read database of the reference relay: %w", err)
 	}
 	defer func() { err = errors.Join(err, rows.Close()) }()
-	seen := make(map[[sha256.Size]byte]bool, len(t.sent))
+	seen := make(map[[sha256.Size]byte]bool, len(t.sentHashes))
 	for rows.Next() {
 		var id []byte
 		var topic string
@@ -180,7 +183,7 @@ func (t *byHand) Verify(ctx context.Context) (_ int, err error) {
 			return 0, err
 		}
 		sum := sha256.Sum256(data)
-		if !t.sent[sum] || topic != PubsubTopic {
+		if !t.sentHashes[sum] || topic != PubsubTopic {
 			return 0, fmt.Errorf("database: a row is of no message of the run: altered")
 		}
 		if seen[sum] || !bytes.Equal(id, sum[:]) {
@@ -188,8 +191,8 @@ func (t *byHand) Verify(ctx context.Context) (_ int, err error) {
 		}
 		seen[sum] = true
 	}
-	if rows.Err() == nil && len(seen) != len(t.sent) {
-		return 0, fmt.Errorf("database: %d of %d messages are missing", len(t.sent)-len(seen), len(t.sent))
+	if rows.Err() == nil && len(seen) != len(t.sentHashes) {
+		return 0, fmt.Errorf("database: %d of %d messages are missing", len(t.sentHashes)-len(seen), len(t.sentHashes))
 	}
 	return 0, rows.Err()
 }

@@ -27,10 +27,10 @@ const (
 	DefaultRetained   = 10_000
 )
 
-// BaselineOptions configure the inbox's throughput benchmark.
+// BaselineOptions configure the throughput benchmark of the inbox in package delivery.
 type BaselineOptions struct {
 	Database   string    // [Disk], sqlite:FILE, [PostgresDisk], [PostgresMemory] or the URL of a server
-	Runs       int       // how often all scenarios are run
+	Runs       int       // number of times that each scenario is run
 	Iterations int       // messages accepted in a scenario
 	Retained   []int     // numbers of completed messages to preload; each adds two scenarios
 	Progress   io.Writer // may be nil
@@ -53,8 +53,8 @@ func (o BaselineOptions) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Run accepts messages and then handles them, in scenarios that differ in what the inbox has seen
-// before.
+// Run measures how fast the inbox accepts messages and then handles them. The scenarios differ in how many completed
+// messages the inbox holds at the start, and in whether the messages include duplicates.
 func (o BaselineOptions) Run(ctx context.Context) ([]inbox.Baseline, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -66,13 +66,13 @@ func (o BaselineOptions) Run(ctx context.Context) ([]inbox.Baseline, error) {
 const (
 	DefaultSeconds         = 120
 	DefaultRecoverySeconds = 180
-	DefaultHistory         = 5000
+	DefaultHistory         = 5000 // default of Retained
 )
 
 // SustainedOptions configure the inbox's overload and retention benchmark.
 type SustainedOptions struct {
 	Database        string    // as in [BaselineOptions]
-	Seconds         int       // length of the load schedule; each burst lasts a quarter as long
+	Seconds         int       // length of the phase with fixed rates; each burst after it lasts a quarter as long
 	RecoverySeconds int       // time limit for draining the backlog
 	Retained        int       // completed messages loaded beforehand
 	Progress        io.Writer // may be nil
@@ -92,8 +92,8 @@ func (o SustainedOptions) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Run accepts and handles messages concurrently: first at the rates of the published results (see
-// docs/benchmarks/sustained.md), then in bursts that exceed the rate at which messages are handled.
+// Run accepts and handles messages concurrently. Messages first arrive at the fixed rates of another inbox's published
+// benchmark (see docs/benchmarks/sustained.md), and then in bursts, faster than they can be handled.
 func (o SustainedOptions) Run(ctx context.Context) (inbox.Sustained, error) {
 	if err := o.Validate(); err != nil {
 		return inbox.Sustained{}, err

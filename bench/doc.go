@@ -1,6 +1,6 @@
-// Package bench drives relays with a fixed workload and records what each message
-// cost: counts by node and site, time, CPU, memory, and proof that every message arrived
-// once and unaltered. Counts need the build tag msgpathcounters.
+// Package bench drives relays with a fixed workload and records what each message cost in time, CPU and memory. It
+// also records counts: how often each node decoded, hashed, encoded or copied a message, by call site. Counts need the
+// build tag msgpathcounters. Every run checks that each message arrived once and unaltered.
 //
 // Call [Run] with [DefaultOptions], and write its record with package verdict. To measure your own relay,
 // implement [Target] and put an [Arm] for it in Options.Arms. [Plans] returns the built-in comparisons.
@@ -15,29 +15,29 @@
 // nodes of package node, put together as in production. A path is the variant of the code that the nodes run.
 // The path "raw" is bare gossipsub with the same options.
 //
-// The number of duplicates depends on timing, so the figures of a mesh are noisy samples, per delivery (one
-// message at one node). Exact counts, and the cost of a message's first copy, come from a line
-// ("zerocopy+line"): the same number of nodes, connected in a chain.
+// In a mesh the number of duplicates depends on timing, so its figures are noisy. They are given per delivery, which is
+// one message at one node. The scenario also runs a line, such as "zerocopy+line": the same number of nodes in a
+// chain. A line has no duplicates, so it gives exact counts, and what the first copy of a message costs a node.
 //
 // Messages are generated, or come from a [Corpus] that a node has recorded.
 //
-// Counts are exact and may be compared anywhere. Times may be compared within one session:
-// with Options.Worker its runs are processes that alternate in slices of milliseconds. Messages
-// are generated between slices, so memory grows only by what the nodes retain.
+// Counts are exact, and may be compared across sessions and machines. Times may be compared within one session. With
+// Options.Worker, the runs that are compared are processes that take turns, one slice of a few milliseconds at a time.
+// Messages are generated between slices, so memory grows only by what the nodes retain.
 //
-// A slice ends when its last message has been committed and delivered. CPU time runs from the first
-// slice to the last, so it includes garbage collection and heartbeats in between. Micro's workers share
-// one CPU and move to the next together every four slices, because the CPUs of a shared host differ in speed for
-// seconds. To limit memory, macro interleaves baseline with envelope, and zerocopy with raw. The heap
-// that a run needs is mapped beforehand, unless Options.Cold is set.
+// A slice ends when its last message has been committed and delivered. CPU time is measured from the first slice to
+// the last, so it includes garbage collection and heartbeats between slices. The CPUs of a shared host can differ in
+// speed for seconds at a time, so the workers of micro all run on one CPU, and move to the next CPU together every four
+// slices. To limit memory, macro interleaves only two paths at a time: baseline with envelope, and zerocopy with raw.
+// The heap that a run needs is mapped beforehand, unless Options.Cold is set.
 //
 // The nodes of a mesh join the topic one after another. gossipsub then grafts every connection at once,
 // whereas heartbeats would leave out some, depending on timing. Above degree 6 gossipsub chooses at random, so
 // the paths may receive different numbers of copies. A line has at least 8 messages in flight, to keep the CPUs
 // as busy as a mesh does, so its latency is not comparable with the mesh's.
 //
-// Recorded messages are identified by their fields, since a recorded payload has no room for a sequence
-// number. They are encoded again, and repeated with later timestamps if a run needs more.
+// The messages of a Corpus are identified by their fields, since a recorded payload has no room for a sequence
+// number. They are encoded again for each run, and repeated with later timestamps if a run needs more of them.
 //
 // A run in which a message was lost, duplicated or altered is invalid. It is recorded with
 // the reason, and has neither counts nor times.

@@ -10,14 +10,14 @@ import (
 
 // Parts of the estimate of a run's memory, in bytes.
 const (
-	processBytes = 96 << 20 // the program, its nodes, and the garbage that piles up thanks to ballastBytes
-	nodeBytes    = 2 << 20  // per node of a mesh: its host, connections and queues
-	keyBytes     = 400      // per message: its key in the archive, the sync set and the verification
-	cacheBytes   = 2 << 30  // per node: what loopback can carry in the 5 s for which gossipsub caches a message
+	processBytes  = 96 << 20 // the program, its nodes, and the extra garbage that the ballast allows; see ballastBytes
+	nodeBytes     = 2 << 20  // per node of a mesh: its host, connections and queues
+	keyBytes      = 400      // per message: its key in the archive, in the sync set and in the map of expected keys
+	maxCacheBytes = 2 << 30  // per node: gossipsub caches a message for 5 s, and loopback carries at most this in 5 s
 )
 
-// payloadTotal returns the payload bytes of a run, with its warm-up. It extrapolates, so that
-// an absurd number of messages takes no time and cannot overflow.
+// payloadTotal returns the payload bytes of a run, including its warm-up. It extrapolates from at most 2^20 messages,
+// so that an absurdly large o.Messages neither takes long nor overflows.
 func (a Arm) payloadTotal(o Options) float64 {
 	sample := min(o.Messages, 1<<20)
 	return float64(payloadBytes(o.payloads(sample))) / float64(sample) * (float64(o.Messages) + float64(a.warmup(o)))
@@ -32,9 +32,9 @@ func (a Arm) retainedBytes(o Options) float64 {
 	}
 	switch a.Scenario {
 	case Macro:
-		bytes += float64(2+a.peers) * min(payloads, cacheBytes)
+		bytes += float64(2+a.peers) * min(payloads, maxCacheBytes)
 	case Mesh:
-		bytes = float64(o.Nodes) * (nodeBytes + bytes + min(payloads, cacheBytes/float64(o.Nodes)))
+		bytes = float64(o.Nodes) * (nodeBytes + bytes + min(payloads, maxCacheBytes/float64(o.Nodes)))
 	}
 	return bytes
 }
@@ -43,7 +43,7 @@ func (a Arm) retainedBytes(o Options) float64 {
 // lets the heap grow to twice what is live.
 func (a Arm) footprint(o Options) float64 {
 	live := a.retainedBytes(o)
-	if o.unsliced() {
+	if o.unsliced() { // the run generates all its messages beforehand
 		live += a.payloadTotal(o)
 		if a.Scenario == Micro {
 			live += a.payloadTotal(o) // micro also holds each message encoded

@@ -34,7 +34,7 @@ func TestHarnessKeepsNoPayloads(t *testing.T) {
 		return
 	}
 	o := DefaultOptions()
-	o.Scenarios, o.Paths, o.Archive, o.Runs, o.Cold, o.WarmupMicro = []string{Micro}, []string{"zerocopy"}, Discard, 1, true, minSlice
+	o.Scenarios, o.Paths, o.Archive, o.Runs, o.Cold, o.WarmupMicro = []string{Micro}, []string{"zerocopy"}, Discard, 1, true, minSliceLen
 	const halfPayload = 65_000 / 2
 	held := func(messages int) float64 {
 		o.Messages = messages

@@ -8,11 +8,12 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// A hang simulates hung nodes: the last nodes of a mesh take part in the warm-up, and stop for the measured messages.
-// Their validators block, so they stay connected but neither forward nor announce. They catch up after release.
+// A hang simulates hung nodes in a mesh. The nodes from firstNode on work normally during the warm-up. While the
+// measured messages are sent, their validators block, so they stay connected but neither forward nor announce
+// messages. They catch up once release is called.
 type hang struct {
-	firstNode        int // the nodes from this index on hang
-	measuredMessages int // the warm-up has the numbers from this on
+	firstNode        int // index of the first node that hangs
+	measuredMessages int // messages with a lower number are measured; the others are the warm-up
 
 	gate       sync.RWMutex // validate blocks while gate is write-locked
 	gateLocked bool
@@ -24,6 +25,7 @@ func (h *hang) delays(node, number int) bool {
 	return h != nil && node >= h.firstNode && number < h.measuredMessages
 }
 
+// validate is the validator of the hung nodes. It accepts every message, but blocks from addPending until release.
 func (h *hang) validate(context.Context, *message.Envelope) error {
 	h.gate.RLock()
 	defer h.gate.RUnlock()

@@ -8,14 +8,14 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// hashAlone is a target that hashes each message and does nothing else with it. No path of micro can be
-// faster.
+// hashAlone is a target that hashes each message and does nothing else with it. Its time is a lower bound for every
+// path in the scenario micro.
 type hashAlone struct {
 	*deliveryTracker
 	options NodeOptions
 
-	// newBuffers makes the target hash each message in a newly allocated buffer, which is how a node of micro gets
-	// it. The cache misses and garbage collections that this causes are the benchmark's cost, and not the node's.
+	// newBuffers makes the target hash each message in a newly allocated buffer, as a node in micro has to. This
+	// measures the cache misses and garbage collections that the benchmark's own buffers add to a node's cost.
 	newBuffers bool
 
 	batch *batch

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	maxLatency    = time.Hour
-	latencyDigits = 3
+	maxLatency               = time.Hour
+	latencySignificantDigits = 3
 )
 
 // latencies is a histogram of durations, one per message, from 0 to 1 h in whole nanoseconds. A percentile is
@@ -28,20 +28,20 @@ type latencies struct{ histogram *hdrhistogram.Histogram }
 
 // newLatencies returns an empty distribution.
 func newLatencies() *latencies {
-	return &latencies{hdrhistogram.New(1, maxLatency.Nanoseconds(), latencyDigits)}
+	return &latencies{hdrhistogram.New(1, maxLatency.Nanoseconds(), latencySignificantDigits)}
 }
 
-// Record adds one time.
+// Record adds one duration.
 func (l *latencies) Record(d time.Duration) {
 	if err := l.histogram.RecordValue(min(max(d, 0), maxLatency).Nanoseconds()); err != nil {
 		panic(fmt.Sprintf("bench: record latency %v: %v", d, err)) // every value within the bounds has a bucket
 	}
 }
 
-// Count returns how many times were recorded.
+// Count returns how many durations were recorded.
 func (l *latencies) Count() int { return int(l.histogram.TotalCount()) }
 
-// At returns a percentile, 0 if nothing was recorded.
+// At returns the duration at a percentile, such as 99.9, or 0 if nothing was recorded.
 func (l *latencies) At(percentile float64) time.Duration {
 	return latency.Percentile(l.histogram, percentile)
 }
@@ -58,65 +58,66 @@ func (l *latencies) text() []byte {
 	return b.Bytes()
 }
 
-// HistogramSuffix is how names of histogram files end.
+// HistogramSuffix is the file name extension of histogram files.
 const HistogramSuffix = ".hgrm"
 
-// A distribution holds one latency metric of an open loop. For example, "commit from sent" of macro zerocopy
-// has the fileSuffix "sent-commit" and the file "macro-zerocopy-sent-commit.hgrm".
+// A distribution holds one latency metric of an open loop, which is a run that sends at the fixed Options.Rate.
+// For example, the metric "commit from sent" has the fileSuffix "sent-commit". For the series "macro zerocopy", its
+// histogram file is "macro-zerocopy-sent-commit.hgrm".
 type distribution struct {
 	series             verdict.Series
 	metric, fileSuffix string
 	times              *latencies
 }
 
-// distributions returns the latencies that d has measured, or nil if d is a closed loop.
+// distributions returns the latencies that d has measured, or nil if d is not an open loop.
 func (d *driver) distributions(series verdict.Series) (all []distribution) {
-	for _, one := range []distribution{
+	for _, dist := range []distribution{
 		{series, verdict.IntendedTime, "intended", d.dueToApp},
 		{series, verdict.IntendedCommit, "intended-commit", d.dueToCommit},
 		{series, verdict.SentTime, "sent", d.sentToApp},
 		{series, verdict.SentCommit, "sent-commit", d.sentToCommit},
 	} {
-		if d.rate > 0 && one.times.Count() > 0 {
-			all = append(all, one)
+		if d.rate > 0 && dist.times.Count() > 0 {
+			all = append(all, dist)
 		}
 	}
 	return all
 }
 
-// mergeRun adds the latencies of a valid run to the latencies of its series. Only the text
-// of the run's histograms is kept, so that later runs do not have more live heap than earlier
-// ones.
-func (s *session) mergeRun(run int) {
-	for _, one := range s.runLatencies {
+// mergeRunLatencies adds s.runLatencies, which come from the valid run with the given number, to s.seriesLatencies.
+// The run's own histograms are kept only as text, so that later runs do not have more live heap than earlier ones.
+func (s *session) mergeRunLatencies(run int) {
+	for _, dist := range s.runLatencies {
 		i := slices.IndexFunc(s.seriesLatencies, func(m distribution) bool {
-			return m.series == one.series && m.metric == one.metric
+			return m.series == dist.series && m.metric == dist.metric
 		})
 		if i < 0 {
 			i = len(s.seriesLatencies)
-			s.seriesLatencies = append(s.seriesLatencies, distribution{one.series, one.metric, one.fileSuffix, newLatencies()})
+			s.seriesLatencies = append(s.seriesLatencies, distribution{dist.series, dist.metric, dist.fileSuffix, newLatencies()})
 		}
-		s.seriesLatencies[i].times.histogram.Merge(one.times.histogram)
-		one.fileSuffix += fmt.Sprintf("-run%d", run)
-		s.addHistogram(one)
+		s.seriesLatencies[i].times.histogram.Merge(dist.times.histogram)
+		dist.fileSuffix += fmt.Sprintf("-run%d", run)
+		s.addHistogram(dist)
 	}
 }
 
-func (s *session) addHistogram(one distribution) {
+// addHistogram stores dist as text in Options.Histograms, unless that map is nil.
+func (s *session) addHistogram(dist distribution) {
 	if s.options.Histograms != nil {
-		file := one.series.Scenario + "-" + url.PathEscape(one.series.Path) + "-" + one.fileSuffix + HistogramSuffix
-		s.options.Histograms[file] = one.times.text()
+		file := dist.series.Scenario + "-" + url.PathEscape(dist.series.Path) + "-" + dist.fileSuffix + HistogramSuffix
+		s.options.Histograms[file] = dist.times.text()
 	}
 }
 
-// recordMerged adds the merged latencies of each series to the record, with one sample per percentile step.
-func (s *session) recordMerged() {
-	for _, one := range s.seriesLatencies {
-		for _, step := range one.times.histogram.CumulativeDistributionWithTicks(ticksPerHalf) {
-			value := time.Duration(min(step.ValueAt, one.times.histogram.Max()))
-			s.record.Samples = append(s.record.Samples, verdict.Sample{Series: one.series, Metric: one.metric, At: step.Quantile, Value: value.Seconds()})
+// recordSeriesLatencies adds s.seriesLatencies to s.record, with one sample for each percentile that text prints.
+func (s *session) recordSeriesLatencies() {
+	for _, dist := range s.seriesLatencies {
+		for _, step := range dist.times.histogram.CumulativeDistributionWithTicks(ticksPerHalf) {
+			value := time.Duration(min(step.ValueAt, dist.times.histogram.Max()))
+			s.record.Samples = append(s.record.Samples, verdict.Sample{Series: dist.series, Metric: dist.metric, At: step.Quantile, Value: value.Seconds()})
 		}
-		s.addHistogram(one)
+		s.addHistogram(dist)
 	}
 }
 

@@ -28,19 +28,19 @@ import (
 // MaxLightPeers is the maximum number of light peers in a run.
 const MaxLightPeers = 100
 
-// A lightPeer is a filter client with a host of its own, subscribed at the receiver. It has no
-// counters, and is the same on every path.
+// A lightPeer is a filter client with a libp2p host of its own. It subscribes to the target's receiver, which pushes
+// each message to it. It has no counters, and runs the same code whichever relay.Path the receiver runs.
 type lightPeer struct {
 	host     host.Host
 	client   *filter.Client
-	stop     func() error // may be called more than once
-	pushed   atomic.Int64
+	stop     func() error          // may be called more than once
+	pushed   atomic.Int64          // number of unaltered messages received
 	firstErr atomic.Pointer[error] // first error from reading or checking a push
 }
 
-// startLight starts a light peer and subscribes it to each content topic. trackerIndex is the peer's node
+// startLightPeer starts a light peer and subscribes it to each content topic. trackerIndex is the peer's node
 // index in the target's deliveryTracker.
-func (t *nodesTarget) startLight(ctx context.Context, trackerIndex int) (l *lightPeer, err error) {
+func (t *nodesTarget) startLightPeer(ctx context.Context, trackerIndex int) (l *lightPeer, err error) {
 	base := t.options.commonOptions(nil)
 	base.Listen = nil
 	l = new(lightPeer)
@@ -92,15 +92,15 @@ func (t *nodesTarget) startLight(ctx context.Context, trackerIndex int) (l *ligh
 
 func (l *lightPeer) fail(err error) { l.firstErr.CompareAndSwap(nil, &err) }
 
-// readInPlace reads pushes into one buffer until the stream ends. A real client cannot do so,
-// because its application keeps the messages.
+// readInPlace reads filter pushes from s until the stream ends, and calls handle for each. It reuses one buffer for all
+// pushes. A real client cannot do that, because its application keeps the messages.
 func readInPlace(s io.Reader, handle func(topic string, data []byte)) error {
 	const fieldMessage, fieldTopic, maxPushBytes = 1, 2, 2 * message.DefaultMaxSize
 	var frame []byte
 	for r := bufio.NewReader(s); ; {
 		size, err := binary.ReadUvarint(r)
 		if err != nil {
-			return nil // lightPeer.verify notices a missing message by the count
+			return nil // if a push was lost, lightPeer.verify finds that the count is too low
 		}
 		if size > maxPushBytes {
 			return fmt.Errorf("bench: a push has %d bytes", size)
@@ -124,9 +124,9 @@ func readInPlace(s io.Reader, handle func(topic string, data []byte)) error {
 	}
 }
 
-// identifyUnaltered returns the number of a message, or an error if any field that the message hash covers
-// differs from what was published. It compares the fields because its own time is measured too, and a
-// comparison is faster than a hash.
+// identifyUnaltered returns the number of the message in env, or an error if any field that the message hash covers
+// differs from what was published. It compares the fields instead of hashing them, because it runs during the
+// measurement and comparing is faster.
 func (b *batch) identifyUnaltered(env *message.Envelope) (int, error) {
 	number, err := b.identify(env)
 	if err != nil {

@@ -16,19 +16,20 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// nodeMember is this project's node in a mesh. Like macro's receiver, it archives, syncs and delivers.
+// nodeMember is a mesh member that runs this project's node. It archives each message, adds it to its sync set
+// and delivers it to the application, as the receiver in the scenario macro does.
 type nodeMember struct {
 	*runningNode
-	mesh    *meshTarget
-	commits commits
-	shared  *message.Envelope // the first message, kept to be hashed again
+	mesh         *meshTarget
+	commits      commitMatcher
+	firstMessage *message.Envelope // verify hashes it again, to detect a write to its bytes
 }
 
 func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error) {
 	m := &nodeMember{mesh: t}
 	m.commits.report = func(d Delivery) { t.recordArrival(i, d) }
 	o := t.options.withArchive(t.options.commonOptions([]string{lobbyTopic}), &m.commits)
-	if t.hang.delays(i, 0) {
+	if t.hang.delays(i, 0) { // node i is one of those that hang
 		o.Relay.Validators = []relay.Validator{t.hang.validate}
 	}
 	m.runningNode, err = startNode(ctx, memberName(i), verdict.RoleAll, o, t.options.Extra, func(_ context.Context, env *message.Envelope) error {
@@ -36,8 +37,8 @@ func (t *meshTarget) startNode(ctx context.Context, i int) (_ member, err error)
 		if err != nil {
 			return err
 		}
-		if m.shared == nil {
-			m.shared = env
+		if m.firstMessage == nil {
+			m.firstMessage = env
 		}
 		m.commits.onDelivery(Delivery{Index: number, At: time.Now()})
 		return nil
@@ -77,23 +78,23 @@ func (m *nodeMember) verify(ctx context.Context) (int, error) {
 	if err := m.Relay().SharingError(); err != nil {
 		return 0, err
 	}
-	return m.runningNode.verify(ctx, m.mesh.options, m.mesh.want, []*message.Envelope{m.shared})
+	return m.runningNode.verify(ctx, m.mesh.options, m.mesh.wantKeys, []*message.Envelope{m.firstMessage})
 }
 
 func (m *nodeMember) close() error { return m.stop() }
 
-// rawMember is bare gossipsub in a mesh.
+// rawMember is a mesh member that runs bare gossipsub.
 type rawMember struct {
 	*bare.Node
 	ids     *gossipIDs
-	lobby   *pubsub.Subscription
+	lobby   *pubsub.Subscription // subscription to lobbyTopic; join cancels it
 	deliver func(context.Context, *pubsub.Message)
 }
 
 func (t *meshTarget) startRaw(ctx context.Context, i int) (member, error) {
 	o := t.options.bareOptions()
 	o.Scores = t.mixed
-	if t.hang.delays(i, 0) {
+	if t.hang.delays(i, 0) { // node i is one of those that hang
 		o.Validator = func(ctx context.Context, _ peer.ID, _ *pubsub.Message) bool { return t.hang.validate(ctx, nil) == nil }
 	}
 	n, err := bare.New(ctx, memberName(i), verdict.RoleAll, o)

@@ -21,11 +21,12 @@ import (
 // MaxNodes is the maximum number of nodes in a mesh.
 const MaxNodes = 128
 
-// lobbyTopic is the lobby: the nodes of a mesh subscribe to it until they join PubsubTopic.
+// lobbyTopic is "the lobby": a topic to which the nodes of a mesh subscribe until they join PubsubTopic. A node can
+// tell from its peers in the lobby which neighbours have not joined yet; see meshTarget.graft.
 const lobbyTopic = "/waku/2/rs/0/1"
 
 const (
-	graftedAtJoin = 6 // neighbours that gossipsub grafts when it joins a topic
+	graftedAtJoin = 6 // the most neighbours that gossipsub grafts (adds to its mesh) when it joins a topic
 	minGrafted    = 4 // fewest neighbours that gossipsub keeps grafted, on any relay.Network
 )
 
@@ -39,7 +40,7 @@ type member interface {
 	publish(context.Context, *pb.WakuMessage) error
 	// traffic returns the node's traffic, once gossipsub's event loop has finished its current work.
 	traffic() traffic
-	// awaitAccount returns the node's account, once its consumers have finished with the delivered messages.
+	// awaitAccount returns the node's Account, once the node has finished all work on the messages that it delivered.
 	awaitAccount(context.Context) (Account, error)
 	losses() []string
 	flush(context.Context) error
@@ -50,8 +51,8 @@ type member interface {
 // traffic counts a node's grafted peers on PubsubTopic, and the copies of messages that it sent and received there.
 type traffic struct{ grafted, sent, received, duplicates int }
 
-// meshTarget is a network of this project's nodes, or of bare gossipsub. A message is delivered
-// when the application of every node has it, the publisher's included.
+// meshTarget is the Target of the scenario mesh: a network of this project's nodes, of bare gossipsub nodes, or of
+// both. A message counts as delivered when the application of every node has it, including that of the publisher.
 type meshTarget struct {
 	*deliveryTracker
 	options    NodeOptions
@@ -59,13 +60,13 @@ type meshTarget struct {
 	mixed      bool  // every second node is bare gossipsub that scores its peers
 	hang       *hang // nil: no node hangs
 	topology   topology.Graph
-	publishers int // number of nodes, from the first on, that publish round-robin
+	publishers int // nodes 0 to publishers-1 publish, round-robin
 
 	members   []member
 	published int
 	batch     atomic.Pointer[batch]
 	ids       gossipIDs            // used by bare gossipsub
-	want      map[message.Key]bool // keys that this project's nodes must hold at the end
+	wantKeys  map[message.Key]bool // keys that this project's nodes must hold at the end
 }
 
 func (t *meshTarget) Start(ctx context.Context, messages []*pb.WakuMessage) error {
@@ -78,7 +79,7 @@ func (t *meshTarget) load(b *batch) error {
 	t.batch.Store(b)
 	if !t.raw {
 		for _, m := range b.messages {
-			t.want[t.options.keyOf(PubsubTopic, m)] = true
+			t.wantKeys[t.options.keyOf(PubsubTopic, m)] = true
 		}
 	}
 	if t.raw || t.mixed {
@@ -89,7 +90,7 @@ func (t *meshTarget) load(b *batch) error {
 
 func (t *meshTarget) open(ctx context.Context, messages int, _ []string) error {
 	t.deliveryTracker = newDeliveryTracker(messages, len(t.topology)-1)
-	t.want = make(map[message.Key]bool, messages)
+	t.wantKeys = make(map[message.Key]bool, messages)
 	for i := range t.topology {
 		start := t.startNode
 		if t.raw || t.mixed && i%2 == 1 {
@@ -113,8 +114,8 @@ func memberName(i int) string { return fmt.Sprintf("N%d", i+1) }
 func (t *meshTarget) connect(ctx context.Context) error {
 	for i, m := range t.members {
 		for _, n := range t.topology[i] {
-			// Each node dials about half of its neighbours: gossipsub wants some outbound ones.
-			if dials := (i < n) == ((i+n)%2 == 0); !dials {
+			// Each node dials about half of its neighbours, because gossipsub wants some outbound connections.
+			if shouldDial := (i < n) == ((i+n)%2 == 0); !shouldDial {
 				continue
 			}
 			if err := t.options.links.connect(ctx, m, t.members[n].AddrInfo()); err != nil {
@@ -130,15 +131,17 @@ func (t *meshTarget) connect(ctx context.Context) error {
 	return nil
 }
 
-// graft joins every node to PubsubTopic, so that the connections become gossipsub's mesh. Grafting by
-// heartbeats would leave some connections out, depending on timing, and the paths would not receive the same
-// number of copies. But a node that joins a topic grafts the subscribers that it knows. So the nodes join in
-// order. Each waits until its earlier neighbours have left the lobby: a neighbour announces that after its
-// subscription to PubsubTopic.
+// graft joins every node to PubsubTopic in such a way that the connections become gossipsub's mesh.
+//
+// If grafting were left to gossipsub's heartbeats, they would leave out some connections, depending on timing, and
+// the variants being compared would receive different numbers of copies. But a node that joins a topic immediately
+// grafts the subscribers that it knows of. So the nodes join in the order of their indexes, and each first waits until
+// its neighbours with a lower index have left the lobby. A neighbour leaves the lobby after it has subscribed to
+// PubsubTopic, so by then the node knows of that subscription.
 func (t *meshTarget) graft(ctx context.Context) error {
 	for i, m := range t.members {
-		earlier, _ := slices.BinarySearch(t.topology[i], i)
-		err := pollUntil(ctx, func() bool { return len(m.lobbyPeers()) == len(t.topology[i])-earlier })
+		numEarlier, _ := slices.BinarySearch(t.topology[i], i)
+		err := pollUntil(ctx, func() bool { return len(m.lobbyPeers()) == len(t.topology[i])-numEarlier })
 		if err == nil {
 			err = m.join()
 		}
@@ -180,7 +183,8 @@ func (t *meshTarget) Publish(ctx context.Context, i int) error {
 	return err
 }
 
-// recordArrival records a delivery at a node. A delivery that t.hang delayed was already recorded by Publish.
+// recordArrival records a delivery at a node. If the delivery is late because the node hung, recordArrival only
+// decrements t.hang.pending: Publish has recorded that delivery in advance.
 func (t *meshTarget) recordArrival(node int, d Delivery) {
 	if t.hang.delays(node, d.Index) {
 		t.hang.pending.Add(-1)
@@ -200,11 +204,12 @@ func (t *meshTarget) drain(ctx context.Context) error {
 		caughtUp := t.hang.hasCaughtUp()
 		sum = traffic{}
 		for _, m := range t.members {
-			one := m.traffic()
-			sum.sent += one.sent
-			sum.received += one.received
-			sum.duplicates += one.duplicates
+			nodeTraffic := m.traffic()
+			sum.sent += nodeTraffic.sent
+			sum.received += nodeTraffic.received
+			sum.duplicates += nodeTraffic.duplicates
 		}
+		// Every copy that was sent has arrived, and each node but the publisher has a first copy of each message.
 		if caughtUp && sum.received == sum.sent && sum.received == sum.duplicates+t.published*(len(t.members)-1) {
 			return true
 		}
@@ -220,10 +225,12 @@ func (t *meshTarget) drain(ctx context.Context) error {
 	return err
 }
 
-// maxAnnounceDelay is how long a node with relay.RoutingTrees may take to announce a message that it has withheld.
+// maxAnnounceDelay is how long a node with relay.RoutingTrees may wait before it announces a message to the peers to
+// which it did not forward the message.
 const maxAnnounceDelay = 450 * time.Millisecond
 
-// awaitAnnouncements waits for the announcements that relay.RoutingTrees defers, a part of the messages' cost.
+// awaitAnnouncements waits until nodes with relay.RoutingTrees have sent their delayed announcements, so that the
+// measured cost of the messages includes them.
 func (t *meshTarget) awaitAnnouncements(ctx context.Context) error {
 	if t.raw || t.options.Base.Relay.Routing != relay.RoutingTrees {
 		return nil
@@ -231,7 +238,7 @@ func (t *meshTarget) awaitAnnouncements(ctx context.Context) error {
 	return lifecycle.Sleep(ctx, maxAnnounceDelay)
 }
 
-// awaitScores waits, in a mixed mesh, until Losses would show a score penalty caused by the last message.
+// awaitScores waits, if t.mixed is set, until Losses would show a score penalty caused by the last message.
 func (t *meshTarget) awaitScores(ctx context.Context) error {
 	if !t.mixed {
 		return nil
@@ -248,8 +255,9 @@ func (t *meshTarget) Flush(ctx context.Context) error {
 }
 
 func (t *meshTarget) Nodes(ctx context.Context) (all []Account, err error) {
-	if w := t.options.links; w != nil && t.options.Base.Relay.Routing == relay.RoutingTrees {
-		_ = lifecycle.Sleep(ctx, 2*w.maxDelay) // a redundant request may be in flight, and will bring a duplicate
+	if links := t.options.links; links != nil && t.options.Base.Relay.Routing == relay.RoutingTrees {
+		// A redundant request for a message may still be in flight. Wait for the duplicate that answers it.
+		_ = lifecycle.Sleep(ctx, 2*links.maxDelay)
 	}
 	if err := t.drain(ctx); err != nil {
 		return nil, err

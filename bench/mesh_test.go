@@ -122,7 +122,7 @@ func TestMeshRunIsInvalidIfOneNodeMissesOneMessage(t *testing.T) {
 // TestHungNodes: the run neither waits for hung nodes nor forgets them.
 func TestHungNodes(t *testing.T) {
 	t.Parallel()
-	arms, _ := treesOnLinks()
+	arms, _ := delayedLinkArms()
 	for _, arm := range arms[2:4] {
 		t.Run(arm.Path, func(t *testing.T) { runHung(t, arm) })
 	}
@@ -196,7 +196,7 @@ func TestGoalsApplyToTheDefaultMeshOnly(t *testing.T) {
 func TestDeliveryWaitsForALateCommit(t *testing.T) {
 	t.Parallel()
 	var got []Delivery
-	c := commits{commitFollowsDelivery: true, report: func(d Delivery) { got = append(got, d) }}
+	c := commitMatcher{commitFollowsDelivery: true, report: func(d Delivery) { got = append(got, d) }}
 	first, second := time.Unix(1, 0), time.Unix(2, 0)
 	c.onDelivery(Delivery{Index: 7})
 	if len(got) > 0 {

@@ -8,7 +8,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// perDelivery divides the process's costs per message by the number of nodes, each of which delivers it.
+// perDelivery converts the samples of CPU time, allocations and wire bytes from per message to per delivery, in place.
+// A delivery is one message at one node. It also appends a sample of verdict.AllocatedPayloads.
 func perDelivery(samples []verdict.Sample, nodes int, meanPayloadBytes float64) []verdict.Sample {
 	for i, s := range samples {
 		if s.Metric == verdict.CPUTime || s.Metric == verdict.Allocated || s.Metric == verdict.Allocations || s.Metric == verdict.WireBytes {
@@ -26,8 +27,8 @@ func perDelivery(samples []verdict.Sample, nodes int, meanPayloadBytes float64) 
 func sumSites(nodes []Account) (sites []counters.SiteCounts) {
 	sums := make(map[string]counters.Counts)
 	for _, n := range nodes {
-		for _, at := range n.Sites {
-			sums[at.Site] = sums[at.Site].Add(at.Counts)
+		for _, site := range n.Sites {
+			sums[site.Site] = sums[site.Site].Add(site.Counts)
 		}
 	}
 	for _, site := range slices.Sorted(maps.Keys(sums)) {
@@ -36,9 +37,9 @@ func sumSites(nodes []Account) (sites []counters.SiteCounts) {
 	return sites
 }
 
-// sampleCounts returns the counts of a mesh per delivery. They include the work on duplicates,
-// whose number depends on timing, and so are samples.
-func sampleCounts(nodes []Account, messages int) []verdict.Sample {
+// countsAsSamples returns the counts of a mesh per delivery. They are samples and not exact counts, because they
+// include the work on duplicates, whose number depends on timing.
+func countsAsSamples(nodes []Account, messages int) []verdict.Sample {
 	deliveries := float64(len(nodes) * messages)
 	copies := (len(nodes) - 1) * messages
 	for _, n := range nodes {
@@ -58,17 +59,18 @@ func sampleCounts(nodes []Account, messages int) []verdict.Sample {
 		{verdict.DeliveryIDHashes, func(c counters.Counts) uint64 { return c.IDHashes }},
 	} {
 		samples = append(samples, verdict.Sample{Metric: event.metric, Value: float64(event.count(counters.Total(sites))) / deliveries})
-		for _, at := range sites {
-			if n := event.count(at.Counts); n > 0 {
-				samples = append(samples, verdict.Sample{Metric: verdict.AtSite(event.metric, at.Site), Value: float64(n) / deliveries})
+		for _, site := range sites {
+			if n := event.count(site.Counts); n > 0 {
+				samples = append(samples, verdict.Sample{Metric: verdict.AtSite(event.metric, site.Site), Value: float64(n) / deliveries})
 			}
 		}
 	}
 	return samples
 }
 
-// recordMeshCounts adds the nodes of a mesh to the record. Only a line (a chain of nodes) has exact counts. They
-// come from its inner nodes, each of which receives a message once and forwards it once, however long the line is.
+// recordMeshCounts adds the nodes of a mesh to run. If the nodes form a line (a chain), it instead records one node
+// with the mean counts of all nodes but the two ends. These counts are exact, because each such node receives a
+// message once and forwards it once, however long the line is. Other meshes have no exact counts.
 func (s *session) recordMeshCounts(run *verdict.Run, nodes []Account) {
 	if !run.IsLine() {
 		for _, n := range nodes {
@@ -77,6 +79,6 @@ func (s *session) recordMeshCounts(run *verdict.Run, nodes []Account) {
 		return
 	}
 	inner := nodes[1 : len(nodes)-1]
-	one := Account{Node: verdict.Node{Name: "node", Role: verdict.RoleAll, Delivered: run.Messages}, Sites: sumSites(inner), Lines: inner[0].Lines}
-	s.recordCounts(run, []Account{one}, len(inner)*run.Messages)
+	combined := Account{Node: verdict.Node{Name: "node", Role: verdict.RoleAll, Delivered: run.Messages}, Sites: sumSites(inner), Lines: inner[0].Lines}
+	s.recordCounts(run, []Account{combined}, len(inner)*run.Messages)
 }

@@ -10,20 +10,23 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// MeshGoals names the plan that checks all goals of the mesh.
+// MeshGoals names the [Plan] that checks all performance goals of the scenario mesh. A goal is a verdict.Ratio with a
+// bound, such as "zerocopy takes at most 0.70 times the CPU time of bare gossipsub".
 const MeshGoals = "mesh-goals"
 
+// lastNodeP99 is the metric for the 99th percentile of the time that a message takes to reach the last node.
 const lastNodeP99 = verdict.MessageTime + " p99"
 
 // smallProfile is the workload of the goal for small messages.
 func smallProfile() Profile { return Profile{Sizes: []int{1000}, Mix: []int{100}} }
 
-// meshGoals returns the goals of zerocopy in the default mesh. suffix is added to the paths zerocopy and raw.
+// meshGoals returns the goals of zerocopy in the default mesh, or nil if the profile p has none. suffix is added to the
+// paths zerocopy and raw. A ratio whose atMost is 0 is reported, but has no bound.
 func meshGoals(suffix string, network relay.Network, p Profile) []verdict.Ratio {
-	ours := verdict.Series{Scenario: Mesh, Path: relay.PathZerocopy.String() + suffix}
+	zerocopy := verdict.Series{Scenario: Mesh, Path: relay.PathZerocopy.String() + suffix}
 	raw := verdict.Series{Scenario: Mesh, Path: PathRaw + suffix}
 	toRaw := func(metric string, atMost float64) verdict.Ratio {
-		return verdict.Ratio{Name: ours.Path + " / " + raw.Path, Metric: metric, Of: ours, By: raw, AtMost: atMost}
+		return verdict.Ratio{Name: zerocopy.Path + " / " + raw.Path, Metric: metric, Of: zerocopy, By: raw, AtMost: atMost}
 	}
 	absolute := func(of verdict.Series, metric string, atMost float64) verdict.Ratio {
 		return verdict.Ratio{Name: of.Path, Metric: metric, Of: of, AtMost: atMost}
@@ -38,20 +41,21 @@ func meshGoals(suffix string, network relay.Network, p Profile) []verdict.Ratio 
 	case DefaultProfile().String():
 		return []verdict.Ratio{
 			toRaw(verdict.CPUTime, maxCPURatio), toRaw(lastNodeP99, 1),
-			absolute(raw, verdict.DeliveryIDHashes, 0), absolute(ours, verdict.DeliveryIDHashes, 1.1),
-			absolute(raw, verdict.AllocatedPayloads, 0), absolute(ours, verdict.AllocatedPayloads, 1.5),
+			absolute(raw, verdict.DeliveryIDHashes, 0), absolute(zerocopy, verdict.DeliveryIDHashes, 1.1),
+			absolute(raw, verdict.AllocatedPayloads, 0), absolute(zerocopy, verdict.AllocatedPayloads, 1.5),
 		}
 	}
 	return nil
 }
 
-// The Options.Link and Options.Rate with which treesOnLinks measures latency.
+// The Options.Link and Options.Rate with which delayedLinkArms measures latency.
 const (
 	goalLink = "20-50ms"
 	goalRate = 20
 )
 
-// treesRatio returns a verdict.Ratio for the goals of trees (relay.RoutingTrees). A zero by means no denominator.
+// treesRatio returns the ratio of the series "of" to the series "by" for a goal of trees, that is, of routing with
+// relay.RoutingTrees. If by is the zero Series, atMost bounds the metric itself.
 func treesRatio(of, by verdict.Series, metric string, atMost float64) verdict.Ratio {
 	name := strings.TrimPrefix(of.Path, relay.PathZerocopy.String()+"+")
 	if by.Path != "" {
@@ -60,40 +64,42 @@ func treesRatio(of, by verdict.Series, metric string, atMost float64) verdict.Ra
 	return verdict.Ratio{Name: name, Metric: metric, Of: of, By: by, AtMost: atMost}
 }
 
-// treesGoals returns the goals of trees on zerocopy in the default mesh on loopback. Small messages have
-// none, because gossipsub and the transport take half of their time.
-func treesGoals(ours, raw verdict.Series, p Profile) []verdict.Ratio {
+// treesGoals returns the goals of zerocopy with trees in the default mesh on loopback, or nil unless p is the default
+// profile. Small messages have no goals, because half of the time for such a message is spent in gossipsub and the
+// transport.
+func treesGoals(trees, raw verdict.Series, p Profile) []verdict.Ratio {
 	if p.String() != DefaultProfile().String() {
 		return nil
 	}
 	return []verdict.Ratio{
-		treesRatio(ours, raw, verdict.CPUTime, 0.30),
-		treesRatio(raw, verdict.Series{}, verdict.CopiesReceived, 0), treesRatio(ours, verdict.Series{}, verdict.CopiesReceived, 1.2),
+		treesRatio(trees, raw, verdict.CPUTime, 0.30),
+		treesRatio(raw, verdict.Series{}, verdict.CopiesReceived, 0), treesRatio(trees, verdict.Series{}, verdict.CopiesReceived, 1.2),
 	}
 }
 
-// MeshRatios returns the ratios of each path's mesh to the mesh of bare gossipsub, and the goals that
-// apply to the options. There are goals only for the default mesh on loopback, without an archive.
+// MeshRatios returns the ratios of each mesh arm to the mesh arm of bare gossipsub, and the goals that apply to o.
+// There are goals only for the default mesh on loopback, with the archive [Discard].
 func (o Options) MeshRatios() []verdict.Ratio {
 	suffix := networkSuffix(o.Network)
 	meshes := slices.DeleteFunc(slices.Clone(o.arms()), func(a Arm) bool { return a.Scenario != Mesh || a.IsLine() })
 	find := func(path string) int {
 		return slices.IndexFunc(meshes, func(a Arm) bool { return a.Path == path+suffix })
 	}
-	raw := find(PathRaw)
-	if raw < 0 {
+	rawIndex := find(PathRaw)
+	if rawIndex < 0 {
 		return nil
 	}
-	others := slices.Concat(meshes[:raw], meshes[raw+1:])
-	ratios := ratiosTo(meshes[raw], others, verdict.CPUTime, verdict.Allocated, verdict.MessageTime+" p50", lastNodeP99)
+	others := slices.Concat(meshes[:rawIndex], meshes[rawIndex+1:])
+	ratios := ratiosTo(meshes[rawIndex], others, verdict.CPUTime, verdict.Allocated, verdict.MessageTime+" p50", lastNodeP99)
 	if o.Link != "" {
-		return append(ratios, ratiosTo(meshes[raw], others, verdict.WireBytes)...)
+		return append(ratios, ratiosTo(meshes[rawIndex], others, verdict.WireBytes)...)
 	}
 	isDefaultMesh := o.Nodes == DefaultNodes && o.Degree == DefaultDegree && o.Archive == Discard &&
 		o.Window == 1 && o.Rate == 0 && o.Corpus == nil
-	trees := find(relay.PathZerocopy.String() + treesSuffix)
-	if isDefaultMesh && o.Hash == message.Blake3 && trees >= 0 && o.WarmupMacro >= o.Nodes {
-		return append(ratios, treesGoals(meshes[trees].Series, meshes[raw].Series, o.Profile)...)
+	treesIndex := find(relay.PathZerocopy.String() + treesSuffix)
+	// With fewer warm-up messages than nodes, some trees would be learned during the measurement.
+	if isDefaultMesh && o.Hash == message.Blake3 && treesIndex >= 0 && o.WarmupMacro >= o.Nodes {
+		return append(ratios, treesGoals(meshes[treesIndex].Series, meshes[rawIndex].Series, o.Profile)...)
 	}
 	if isDefaultMesh && (o.Network == relay.NetworkWaku || o.Hash == message.Blake3) &&
 		find(relay.PathZerocopy.String()) >= 0 {
@@ -102,7 +108,7 @@ func (o Options) MeshRatios() []verdict.Ratio {
 	return ratios
 }
 
-// meshGoalsPlan returns the plan that measures all goals of the mesh in one session.
+// meshGoalsPlan returns the plan that measures all goals of the mesh in one call of Run.
 func meshGoalsPlan() Plan {
 	p := Plan{Name: MeshGoals, Help: "Check zerocopy and trees against their goals in a mesh: on both networks, with 1 kB messages and on slow links.", Options: DefaultMeshOptions()}
 	p.Options.Runs = 10
@@ -121,15 +127,16 @@ func meshGoalsPlan() Plan {
 		for _, path := range []string{relay.PathZerocopy.String(), PathRaw, rawTuned} {
 			arms = append(arms, meshArm(path, c.suffix))
 		}
+		// arms[0] is zerocopy, arms[1] is raw and arms[2] is rawTuned.
 		p.Ratios = slices.Concat(p.Ratios, meshGoals(c.suffix, c.network, c.profile),
 			ratiosTo(arms[1], arms[2:], verdict.CPUTime), ratiosTo(arms[2], arms[:1], verdict.CPUTime))
 		if c.network != relay.NetworkWaku {
 			trees, lowerBound := treesArm(relay.PathZerocopy.String(), c.suffix, nil), oneCopyArm(c.suffix)
-			toRaw := treesGoals(trees.Series, arms[1].Series, c.profile)
-			if toRaw == nil {
-				toRaw = []verdict.Ratio{treesRatio(trees.Series, arms[1].Series, verdict.CPUTime, 0)}
+			treesToRaw := treesGoals(trees.Series, arms[1].Series, c.profile)
+			if treesToRaw == nil {
+				treesToRaw = []verdict.Ratio{treesRatio(trees.Series, arms[1].Series, verdict.CPUTime, 0)}
 			}
-			p.Ratios = slices.Concat(p.Ratios, toRaw,
+			p.Ratios = slices.Concat(p.Ratios, treesToRaw,
 				ratiosTo(arms[1], []Arm{lowerBound}, verdict.CPUTime),
 				[]verdict.Ratio{treesRatio(trees.Series, lowerBound.Series, verdict.CPUTime, 0)})
 			arms = append(arms, trees, lowerBound)
@@ -141,35 +148,37 @@ func meshGoalsPlan() Plan {
 			p.Options.Arms = append(p.Options.Arms, a)
 		}
 	}
-	arms, ratios := treesOnLinks()
+	arms, ratios := delayedLinkArms()
 	p.Options.Arms = append(p.Options.Arms, arms...)
 	p.Ratios = append(p.Ratios, ratios...)
 	return p
 }
 
+// oneCopyArm returns the arm that gives a lower bound for the cost of a mesh; see oneCopy.
 func oneCopyArm(suffix string) Arm {
 	return Arm{Series: verdict.Series{Scenario: Mesh, Path: "one-copy" + suffix}, newMesh: func(o Options, nodes NodeOptions) Target {
 		return &oneCopy{options: nodes, topology: topology.Regular(o.Nodes, o.Degree, o.Seed)}
 	}}
 }
 
-// treesOnLinks returns the mesh arms with delayed links, and their goals. No goal checks for lost messages or
+// delayedLinkArms returns the mesh arms with delayed links, and their goals. No goal checks for lost messages or
 // penalised peers, because either makes the run invalid.
-func treesOnLinks() ([]Arm, []verdict.Ratio) {
+func delayedLinkArms() ([]Arm, []verdict.Ratio) {
 	var arms []Arm
-	pair := func(suffix string, set func(Options, *meshTarget)) (raw, trees Arm) {
+	addPair := func(suffix string, set func(Options, *meshTarget)) (raw, trees Arm) {
 		raw, trees = meshArm(PathRaw, suffix), treesArm(relay.PathZerocopy.String(), suffix, set)
-		// For bare gossipsub, RoutingTrees only enlarges the stream window, which keeps the latencies comparable.
+		// Give bare gossipsub the options of a trees arm too. For it, RoutingTrees only enlarges the muxer's stream
+		// window, and the two arms need the same window for their latencies to be comparable.
 		raw.newMesh = treesArm(PathRaw, "", set).newMesh
 		arms = append(arms, raw, trees)
 		return raw, trees
 	}
-	raw, trees := pair("+link", nil)
-	rawHung, hung := pair("+hung", func(o Options, t *meshTarget) {
+	raw, trees := addPair("+link", nil)
+	rawHung, hung := addPair("+hung", func(o Options, t *meshTarget) {
 		t.publishers -= min(2, o.Nodes/4)
 		t.hang = &hang{firstNode: t.publishers, measuredMessages: o.Messages}
 	})
-	rawMixed, mixed := pair("+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
+	rawMixed, mixed := addPair("+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
 	for i := range arms {
 		arms[i].link, arms[i].rate = goalLink, goalRate
 		arms[i].Messages = 5 * goalRate
