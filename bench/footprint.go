@@ -66,7 +66,8 @@ func (a Arm) checkMemory(o Options, available float64) error {
 // archivePages estimates how many SQLite pages an in-memory archive needs for messages with the given
 // payload sizes. Payloads of sqlite.InlineBytes or more are stored outside the pages.
 func archivePages(payloads iter.Seq2[int, int]) int {
-	const fixedPages, rowOverheadBytes = 256, 1024
+	const fixedPages = 256
+	const rowOverheadBytes = 1024
 	bytes := 0
 	for size, messages := range payloads {
 		bytes += rowOverheadBytes * messages

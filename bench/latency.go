@@ -94,7 +94,8 @@ func (s *session) mergeRunLatencies(run int) {
 		})
 		if i < 0 {
 			i = len(s.seriesLatencies)
-			s.seriesLatencies = append(s.seriesLatencies, distribution{dist.series, dist.metric, dist.fileSuffix, newLatencies()})
+			s.seriesLatencies = append(s.seriesLatencies,
+				distribution{dist.series, dist.metric, dist.fileSuffix, newLatencies()})
 		}
 		s.seriesLatencies[i].times.histogram.Merge(dist.times.histogram)
 		dist.fileSuffix += fmt.Sprintf("-run%d", run)

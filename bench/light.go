@@ -95,7 +95,8 @@ func (l *lightPeer) fail(err error) { l.firstErr.CompareAndSwap(nil, &err) }
 // readInPlace reads filter pushes from s until the stream ends, and calls handle for each. It reuses one buffer for all
 // pushes. A real client cannot do that, because its application keeps the messages.
 func readInPlace(s io.Reader, handle func(topic string, data []byte)) error {
-	const fieldMessage, fieldTopic, maxPushBytes = 1, 2, 2 * message.DefaultMaxSize
+	const fieldMessage, fieldTopic = 1, 2
+	const maxPushBytes = 2 * message.DefaultMaxSize
 	var frame []byte
 	for r := bufio.NewReader(s); ; {
 		size, err := binary.ReadUvarint(r)

@@ -90,7 +90,8 @@ func (o Options) MeshRatios() []verdict.Ratio {
 		return nil
 	}
 	others := slices.Concat(meshes[:rawIndex], meshes[rawIndex+1:])
-	ratios := ratiosTo(meshes[rawIndex], others, verdict.CPUTime, verdict.Allocated, verdict.MessageTime+" p50", lastNodeP99)
+	ratios := ratiosTo(meshes[rawIndex], others,
+		verdict.CPUTime, verdict.Allocated, verdict.MessageTime+" p50", lastNodeP99)
 	if o.Link != "" {
 		return append(ratios, ratiosTo(meshes[rawIndex], others, verdict.WireBytes)...)
 	}
@@ -131,7 +132,8 @@ func meshGoalsPlan() Plan {
 		p.Ratios = slices.Concat(p.Ratios, meshGoals(c.suffix, c.network, c.profile),
 			ratiosTo(arms[1], arms[2:], verdict.CPUTime), ratiosTo(arms[2], arms[:1], verdict.CPUTime))
 		if c.network != relay.NetworkWaku {
-			trees, lowerBound := treesArm(relay.PathZerocopy.String(), c.suffix, nil), oneCopyArm(c.suffix)
+			trees := treesArm(relay.PathZerocopy.String(), c.suffix, nil)
+			lowerBound := oneCopyArm(c.suffix)
 			treesToRaw := treesGoals(trees.Series, arms[1].Series, c.profile)
 			if treesToRaw == nil {
 				treesToRaw = []verdict.Ratio{treesRatio(trees.Series, arms[1].Series, verdict.CPUTime, 0)}
@@ -166,7 +168,8 @@ func oneCopyArm(suffix string) Arm {
 func delayedLinkArms() ([]Arm, []verdict.Ratio) {
 	var arms []Arm
 	addPair := func(suffix string, set func(Options, *meshTarget)) (raw, trees Arm) {
-		raw, trees = meshArm(PathRaw, suffix), treesArm(relay.PathZerocopy.String(), suffix, set)
+		raw = meshArm(PathRaw, suffix)
+		trees = treesArm(relay.PathZerocopy.String(), suffix, set)
 		// Give bare gossipsub the options of a trees arm too. For it, RoutingTrees only enlarges the muxer's stream
 		// window, and the two arms need the same window for their latencies to be comparable.
 		raw.newMesh = treesArm(PathRaw, "", set).newMesh
@@ -180,7 +183,8 @@ func delayedLinkArms() ([]Arm, []verdict.Ratio) {
 	})
 	rawMixed, mixed := addPair("+mixed", func(_ Options, t *meshTarget) { t.mixed = true })
 	for i := range arms {
-		arms[i].link, arms[i].rate = goalLink, goalRate
+		arms[i].link = goalLink
+		arms[i].rate = goalRate
 		arms[i].Messages = 5 * goalRate
 		arms[i].group = goalLink
 	}
