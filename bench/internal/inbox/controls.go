@@ -79,7 +79,9 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 
 	// 2. Handle, first with the default options and then with a batch of messages per transaction.
 	round := 0
-	acceptThenHandle := func(batch int, handle func(d *delivery.Delivery[Tx], queue int64) (time.Duration, error)) func() callStats {
+	acceptThenHandle := func(
+		batch int, handle func(d *delivery.Delivery[Tx], queue int64) (time.Duration, error),
+	) func() callStats {
 		return func() callStats {
 			round++
 			consumer := fmt.Sprintf("round %d", round)

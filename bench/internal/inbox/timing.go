@@ -24,7 +24,8 @@ type callStats struct {
 func timeCalls(ctx context.Context, callers, n int, call func(i int) error) callStats {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	c, next := callStats{times: newTimings()}, make(chan int, n)
+	c := callStats{times: newTimings()}
+	next := make(chan int, n)
 	for i := range n {
 		next <- i
 	}
@@ -46,7 +47,9 @@ func timeCalls(ctx context.Context, callers, n int, call func(i int) error) call
 		})
 	}
 	running.Wait()
-	c.n, c.elapsed, c.err = c.times.Count(), time.Since(began), context.Cause(ctx)
+	c.n = c.times.Count()
+	c.elapsed = time.Since(began)
+	c.err = context.Cause(ctx)
 	return c
 }
 

@@ -35,7 +35,11 @@ type usage struct {
 // NewMeter returns a meter with room for the given number of heap samples. It subtracts ballastBytes, the size of
 // the benchmark's GC ballast, from each of them.
 func NewMeter(samples, ballastBytes int) *Meter {
-	m := &Meter{ballastBytes: ballastBytes, heapMetric: []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}, heapSamples: make([]verdict.Sample, 0, samples+1)}
+	m := &Meter{
+		ballastBytes: ballastBytes,
+		heapMetric:   []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}},
+		heapSamples:  make([]verdict.Sample, 0, samples+1),
+	}
 	metrics.Read(m.heapMetric) // the first reading sets up the runtime's own tables
 	return m
 }
@@ -90,13 +94,17 @@ func (m *Meter) Exclude(work func() error) error {
 // the world.
 func (m *Meter) Sample(delivered int) {
 	metrics.Read(m.heapMetric)
-	m.heapSamples = append(m.heapSamples, verdict.Sample{Metric: verdict.HeapBytes, At: float64(delivered), Value: float64(m.heapMetric[0].Value.Uint64()) - float64(m.ballastBytes)})
+	m.heapSamples = append(m.heapSamples, verdict.Sample{
+		Metric: verdict.HeapBytes, At: float64(delivered),
+		Value: float64(m.heapMetric[0].Value.Uint64()) - float64(m.ballastBytes),
+	})
 }
 
 // Samples returns the run's metrics, followed by its heap samples. Times and allocations are divided by messages.
 // Call Samples after Stop.
 func (m *Meter) Samples(messages int) []verdict.Sample {
-	n, peak := float64(messages), 0.0
+	n := float64(messages)
+	peak := 0.0
 	for _, h := range m.heapSamples {
 		peak = max(peak, h.Value)
 	}

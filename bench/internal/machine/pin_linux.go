@@ -44,7 +44,9 @@ func setAffinity(cpus *unix.CPUSet) error {
 		for _, thread := range threads {
 			id, err := strconv.Atoi(thread.Name())
 			if err == nil && !done[id] {
-				done[id], foundNew, err = true, true, unix.SchedSetaffinity(id, cpus)
+				done[id] = true
+				foundNew = true
+				err = unix.SchedSetaffinity(id, cpus)
 			}
 			if err != nil && !errors.Is(err, unix.ESRCH) { // ESRCH means that the thread has exited
 				return err
