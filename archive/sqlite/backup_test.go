@@ -42,7 +42,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	const copies, batch, kept = 8, 8, 400
 	dir := t.TempDir()
 	o := small
-	o.inline, o.segment = 2000, 50_000
+	o.inlineBytes, o.segmentBytes = 2000, 50_000
 	d := openFile(t, o, filepath.Join(dir, "archive.db"))
 
 	var mu sync.Mutex
@@ -155,7 +155,7 @@ func TestBackupBesideDeletions(t *testing.T) {
 // A backup that is cancelled or fails leaves nothing, wherever it ends. None writes over a file.
 func TestBackupLeavesNoHalfCopy(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inline: 1, segment: 500}, name)
+	d := openFile(t, Options{inlineBytes: 1, segmentBytes: 500}, name)
 	mustInsert(t, d, placed(100))
 	for steps := 1; ; steps++ {
 		dir := t.TempDir()

@@ -23,7 +23,7 @@ import (
 )
 
 // tiny makes segments of one to three of the rows of placed.
-var tiny = Options{inline: 1, segment: 20, partition: 3}
+var tiny = Options{inlineBytes: 1, segmentBytes: 20, partitionRows: 3}
 
 func mustDelete(t *testing.T, d *Database, rows []archive.Row) {
 	t.Helper()
@@ -79,7 +79,7 @@ func held(t testing.TB, d *Database) (known, files []int64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if files, err = d.dir.Segments(); err != nil {
+	if files, err = d.segmentDir.Segments(); err != nil {
 		t.Fatal(err)
 	}
 	return known, files
@@ -121,14 +121,14 @@ func TestSegmentsAreDropped(t *testing.T) {
 // not speak of payloads that came later: a loss of power is seen in each of them.
 func TestTheEndOfPayloadsStays(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inline: 1}, name)
+	d := openFile(t, Options{inlineBytes: 1}, name)
 	rows := placed(6)
 	mustInsert(t, d, rows[:3])
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	mustDelete(t, d, rows[:3])
-	d = openFile(t, Options{inline: 1}, name)
+	d = openFile(t, Options{inlineBytes: 1}, name)
 	mustInsert(t, d, rows[3:])
 	payloads, err := os.ReadFile(filepath.Join(PayloadDir(name), "00000001"))
 	if want := 8 + 9 + 10 + 11 + 12 + 13; err != nil || len(payloads) != want {
@@ -467,7 +467,7 @@ func TestDeletedPayloadIsFree(t *testing.T) {
 func TestFileStaysBounded(t *testing.T) {
 	single(t)
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{partition: 300, segment: 40_000}, name)
+	d := openFile(t, Options{partitionRows: 300, segmentBytes: 40_000}, name)
 	const kept, round = 800, 200
 	var rows []archive.Row
 	var sizes []int64

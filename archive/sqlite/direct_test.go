@@ -14,7 +14,7 @@ import (
 // A connection that database/sql gives up takes its statements along, and inserts
 // go on with another.
 func TestInsertsOnANewConnection(t *testing.T) {
-	d := openFile(t, Options{inline: 1}, filepath.Join(t.TempDir(), "archive.db"))
+	d := openFile(t, Options{inlineBytes: 1}, filepath.Join(t.TempDir(), "archive.db"))
 	rows := placed(2)
 	mustInsert(t, d, rows[:1])
 	before := d.statements.conn
@@ -46,7 +46,7 @@ func TestDirectRefusesOtherDrivers(t *testing.T) {
 // no lock.
 func TestPanicInInsert(t *testing.T) {
 	for _, name := range []string{Memory, filepath.Join(t.TempDir(), "archive.db")} {
-		d := openFile(t, Options{inline: 1}, name)
+		d := openFile(t, Options{inlineBytes: 1}, name)
 		rows := placed(3)
 		mustInsert(t, d, rows[:1])
 		whole := d.payloads

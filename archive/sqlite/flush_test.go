@@ -70,7 +70,7 @@ func mustRead(t *testing.T, name string, end chan error) {
 // so its place, to the end, which is that of an insert that worked.
 func TestCancelledInsertKeepsTheLock(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inline: -1, segment: -1}, name) // a segment for each payload, from 2 on
+	d := openFile(t, Options{inlineBytes: -1, segmentBytes: -1}, name) // a segment for each payload, from 2 on
 	folder := PayloadDir(name)
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		t.Fatal(err)
@@ -97,7 +97,7 @@ func TestCancelledInsertKeepsTheLock(t *testing.T) {
 	if err := lock(t, name); err != nil {
 		t.Errorf("the lock afterwards: %v", err)
 	}
-	if err := d.dir.Remove(2, 3); err != nil { // also closes the pipes
+	if err := d.segmentDir.Remove(2, 3); err != nil { // also closes the pipes
 		t.Fatal(err)
 	}
 	for _, n := range []string{filepath.Join(folder, "00000001"), first, second} { // Close synchronises them
@@ -125,7 +125,7 @@ func lock(t *testing.T, name string) error {
 // A context that ended before anything was written ends the insert.
 func TestCancelledInsertWritesNothing(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inline: 1}, name)
+	d := openFile(t, Options{inlineBytes: 1}, name)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	b := batch{Database: d, runs: []payloadRun{{at: segments.Place{Segment: 1}, payloads: [][]byte{{1}}}}}
@@ -141,7 +141,7 @@ func TestCancelledInsertWritesNothing(t *testing.T) {
 // inserts what can be moved is enough.
 func TestCheckpointOfALogInUse(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inline: 1, pragmas: []string{"busy_timeout(1)"}}, name)
+	d := openFile(t, Options{inlineBytes: 1, pragmas: []string{"busy_timeout(1)"}}, name)
 	rows := placed(2)
 	mustInsert(t, d, rows[:1])
 	reader := beginReader(t, d)
@@ -177,7 +177,7 @@ func beginReader(t *testing.T, d *Database) *sql.Tx {
 // while somebody reads, and is cut off afterwards.
 func TestLogIsBounded(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{checkpoint: 50 * pageBytes, log: 100 * pageBytes}, name)
+	d := openFile(t, Options{checkpointBytes: 50 * pageBytes, logBytes: 100 * pageBytes}, name)
 	rows := uint64(0)
 	insert := func(n int) (pages int64) {
 		for range n {
@@ -209,7 +209,7 @@ func TestLogIsBounded(t *testing.T) {
 // does not wait.
 func TestCheckpointBesideAnother(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d, other := openFile(t, Options{inline: 1}, name), openFile(t, Options{inline: 1}, name)
+	d, other := openFile(t, Options{inlineBytes: 1}, name), openFile(t, Options{inlineBytes: 1}, name)
 	mustInsert(t, d, placed(1))
 	reader := beginReader(t, d)
 	end := make(chan error, 1)
@@ -231,7 +231,7 @@ func TestFlushInParts(t *testing.T) {
 	var f flusher
 	var did []string
 	step := func(n int64, end error) {
-		next, begun := f.add(n, 10, 30)
+		next, begun := f.addWritten(n, 10, 30)
 		did = append(did, fmt.Sprint(begun, next == checkpoint))
 		if begun {
 			f.finish(end)
@@ -240,7 +240,7 @@ func TestFlushInParts(t *testing.T) {
 	step(9, nil)
 	step(1, nil)  // 10: a part
 	step(19, nil) // 29: a part
-	if next, begun := f.add(30, 10, 30); !begun || next != checkpoint {
+	if next, begun := f.addWritten(30, 10, 30); !begun || next != checkpoint {
 		t.Fatal("no flush began after 59 bytes")
 	}
 	step(25, nil) // beside it
@@ -249,13 +249,13 @@ func TestFlushInParts(t *testing.T) {
 	if err := f.wait(); err == nil || err.Error() != "for a while" {
 		t.Errorf("got %v, want the error of the flush", err)
 	}
-	if f.pending != [3]int64{56, 85, 85} {
-		t.Errorf("%d bytes are due", f.pending)
+	if f.pendingBytes != [3]int64{56, 85, 85} {
+		t.Errorf("%d bytes are due", f.pendingBytes)
 	}
 	f.start(checkpoint)
 	f.finish(nil)
 	step(29, nil) // a part
-	if next, begun := f.add(1, 30, 30); !begun || next != checkpoint {
+	if next, begun := f.addWritten(1, 30, 30); !begun || next != checkpoint {
 		t.Error("small rows behind 29 bytes of large ones began no flush at 30")
 	}
 	f.finish(nil)
@@ -271,15 +271,15 @@ func TestWhatIsSynchronisedInParts(t *testing.T) {
 		o    Options
 		want bool // bytes are pending
 	}{
-		"large":                   {Options{inline: 1, fsync: 8}, false},
-		"small":                   {Options{inline: 100, fsync: 8}, true},
-		"synchronised at inserts": {Options{inline: 1, fsync: 8, Sync: SyncEach}, true},
+		"large":                   {Options{inlineBytes: 1, partBytes: 8}, false},
+		"small":                   {Options{inlineBytes: 100, partBytes: 8}, true},
+		"synchronised at inserts": {Options{inlineBytes: 1, partBytes: 8, Sync: SyncEach}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := openFile(t, c.o, filepath.Join(t.TempDir(), "archive.db"))
 			mustInsert(t, d, placed(1))
-			if err := d.flusher.wait(); err != nil || d.flusher.pending[syncLastSegment] > 0 != c.want {
-				t.Errorf("%d bytes are pending, want some: %v (%v)", d.flusher.pending[syncLastSegment], c.want, err)
+			if err := d.flusher.wait(); err != nil || d.flusher.pendingBytes[syncLastSegment] > 0 != c.want {
+				t.Errorf("%d bytes are pending, want some: %v (%v)", d.flusher.pendingBytes[syncLastSegment], c.want, err)
 			}
 		})
 	}
@@ -288,7 +288,7 @@ func TestWhatIsSynchronisedInParts(t *testing.T) {
 // A flush that failed for a while does not keep Checkpoint and Close from flushing.
 func TestCheckpointAfterAFailedFlush(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inline: 1}, name)
+	d := openFile(t, Options{inlineBytes: 1}, name)
 	rows := placed(2)
 	mustInsert(t, d, rows[:1])
 	d.flusher.start(checkpoint)

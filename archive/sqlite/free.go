@@ -11,9 +11,10 @@ import (
 // is a system call with disk I/O, and inserts wait meanwhile.
 const maxExtraHoles = 256
 
-// freeDeleted punches holes for deleted payloads once they take more space than a segment. Messages that arrived
-// in timestamp order need no holes, because their whole segments are removed first. Other messages, such as those
-// that store-sync fetches, lie between messages that stay.
+// freeDeleted records the places of deleted payloads, and punches holes in the segments (payload files) once the
+// unfreed bytes exceed the size of a segment. emptied lists the segments that have no payloads left.
+// Messages that arrived in timestamp order need no holes, because their whole segments are removed before that.
+// Other messages, such as those that store-sync fetches, lie between messages that stay.
 func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 	for _, p := range places {
 		d.gaps.add(p)
@@ -21,15 +22,15 @@ func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 	for _, segment := range emptied {
 		d.gaps.forget(segment)
 	}
-	limit := d.limits().segment
-	// Fsync the log first: otherwise a loss of power could bring back rows without their payloads.
+	limit := d.limits().segmentBytes
+	// Fsync the WAL first: otherwise a loss of power could bring back rows without their payloads.
 	if d.gaps.unfreed <= limit || d.syncLog() != nil {
 		return
 	}
-	// Freeing down to half of the limit spares the next Deletes that fsync. Limiting the number of holes cannot
-	// let the unfreed bytes grow: the len(places) largest gaps have at least as many as this Delete has added.
+	// Free down to half of the limit, so that the next Deletes need no fsync. The cap on the number of holes cannot
+	// make the unfreed bytes grow: the len(places) largest gaps hold at least as many bytes as this Delete has added.
 	holes := d.gaps.takeLargest(limit/2, len(places)+maxExtraHoles)
-	_ = d.dir.Free(holes...) // the rest is freed when its segment is removed
+	_ = d.segmentDir.Free(holes...) // whatever fails here is freed when its segment is removed
 }
 
 // gaps records the deleted ranges of the segments. The zero value has none.
@@ -37,7 +38,7 @@ func (d *Database) freeDeleted(places []segments.Place, emptied []int64) {
 // Payloads are deleted by timestamp, which is only roughly their order in a segment, and a file system frees
 // only whole blocks. So adjacent ranges are merged, in whatever order they come. A gap also stays after its
 // space was freed: when its neighbour is deleted, one hole covers both, including the block that they share.
-// The number of gaps is at most the sum of the numbers of stored payloads, direct writes and segments.
+// There is at most one gap for each stored payload, each direct write (see segments.DirectBytes) and each segment.
 type gaps struct {
 	bySegment map[int64][]gap // sorted by offset; no two touch
 	unfreed   int64           // sum of gap.unfreed over all gaps
@@ -81,7 +82,8 @@ func (g *gaps) forget(segment int64) {
 }
 
 // takeLargest returns the gaps with the most unfreed bytes and counts them as freed. It stops when at most maxUnfreed
-// bytes are unfreed, or after maxHoles gaps. Small gaps are likely to grow or to be removed with their segment.
+// bytes are unfreed, or after maxHoles gaps. Small gaps can wait: they are likely to grow, or to be removed with
+// their segment.
 func (g *gaps) takeLargest(maxUnfreed int64, maxHoles int) (holes []segments.Place) {
 	type candidate struct {
 		segment int64

@@ -100,7 +100,7 @@ func TestOneDeletePunchesFewHoles(t *testing.T) {
 	needHoles(t)
 	const size, perSegment, n, batch = 8, 1000, 2400, 50
 	name := newName(t)
-	d := openFile(t, Options{inline: 1, segment: perSegment * size}, name)
+	d := openFile(t, Options{inlineBytes: 1, segmentBytes: perSegment * size}, name)
 	var rows, doomed, kept []archive.Row
 	for i := range n {
 		row := archivetest.Numbered(uint64(i+1), int64(i), size) // no payload is all zeros
@@ -151,7 +151,7 @@ func TestBlocksAreFreedWithTwoClocks(t *testing.T) {
 	for name, skew := range map[string]int{"small skew": 10, "skew of several segments": 200} {
 		t.Run(name, func(t *testing.T) {
 			file := newName(t)
-			d := openFile(t, Options{segment: perSegment * size}, file)
+			d := openFile(t, Options{segmentBytes: perSegment * size}, file)
 			timestamp := func(i int) int64 {
 				if i%20 == 0 {
 					return twoClocks(2*n+i, skew)

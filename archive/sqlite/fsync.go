@@ -29,17 +29,18 @@ func (d *Database) fsync(ctx context.Context) error {
 	f := &d.flusher
 	f.mu.Lock()
 	f.waitIdle()
-	err := cmp.Or(f.fsyncErr, f.jobErr, ctx.Err()) // the timer retries a failed job
+	err := cmp.Or(f.fsyncErr, f.jobErr, ctx.Err()) // the timer, not Fsync, retries a failed background job
 	if f.stopped {
 		err = errors.New("the file is closed")
 	}
-	if err != nil || f.pending[syncAll] == 0 || d.options.Sync == SyncEach {
+	if err != nil || f.pendingBytes[syncAll] == 0 || d.options.Sync == SyncEach {
 		f.mu.Unlock()
 		return err
 	}
 	f.start(syncAll)
 	f.mu.Unlock()
-	if _, _, err = d.syncPayloads(context.WithoutCancel(ctx)); err == nil { // a cancelled job would count as a failed one
+	// Ignore the end of ctx, because the flusher would treat a cancelled job as a failed one.
+	if _, _, err = d.syncPayloads(context.WithoutCancel(ctx)); err == nil {
 		err = d.syncLog()
 	}
 	f.finish(err)

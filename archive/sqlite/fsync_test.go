@@ -19,9 +19,9 @@ func TestFsyncLeavesNothingDue(t *testing.T) {
 	if _, err := d.Insert(t.Context(), []archive.Row{{Key: message.Key{Hash: message.Blake3.Sum("t", m)}, Topic: "t", Message: m}}); err != nil {
 		t.Error(err)
 	}
-	before := d.flusher.pending[syncAll]
-	if err := d.Fsync(t.Context()); err != nil || before == 0 || d.flusher.pending[syncAll] != 0 {
-		t.Errorf("%d bytes were due, and %d still are (%v)", before, d.flusher.pending[syncAll], err)
+	before := d.flusher.pendingBytes[syncAll]
+	if err := d.Fsync(t.Context()); err != nil || before == 0 || d.flusher.pendingBytes[syncAll] != 0 {
+		t.Errorf("%d bytes were due, and %d still are (%v)", before, d.flusher.pendingBytes[syncAll], err)
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)

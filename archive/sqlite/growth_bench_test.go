@@ -29,7 +29,7 @@ func BenchmarkGrowth(b *testing.B) {
 	testutil.Slow(b)
 	files := make([]grown, len(growthVariants))
 	for i, v := range growthVariants {
-		d, err := Options{partition: v.partition}.Open(b.Context(), filepath.Join(b.TempDir(), "archive.db"))
+		d, err := Options{partitionRows: v.partition}.Open(b.Context(), filepath.Join(b.TempDir(), "archive.db"))
 		if err != nil {
 			b.Fatal(err)
 		}

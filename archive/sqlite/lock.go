@@ -12,7 +12,7 @@ import (
 // System calls that are nil where the system lacks them.
 var (
 	flock     func(f *os.File, shared bool) error       // locks f, or returns EWOULDBLOCK
-	chownLike func(name string, like fs.FileInfo) error // gives a file the owner of another
+	chownLike func(name string, like fs.FileInfo) error // gives the file name the owner and group of like
 )
 
 // inUseError says which process holds the lock of an archive.
@@ -50,9 +50,9 @@ func lockShared(name string) (unlock func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// lockFile locks the file called name, which it creates if need be, and writes the PID into it for others.
-// The lock lasts until the returned file is closed or the process ends. The
-// database file itself cannot be used for this: when a process closes that file, SQLite loses its locks on it.
+// lockFile locks the file called name, which it creates if need be, and writes the PID into it for inUseError.
+// The lock lasts until the returned file is closed or the process ends. The lock needs a file of its own: closing a
+// descriptor of the database file would release SQLite's locks on that file.
 func lockFile(name string) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {

@@ -15,10 +15,13 @@ import (
 	"github.com/msgpath/msgpath/archive/segments"
 )
 
-// SQLite applies any write-ahead log that lies beside a file, and the log of another file destroys it.
-// To detect such a log, a file gets a new mark, a random number in its header, whenever it is opened for writing,
-// and in the first transaction after each checkpoint. Only that transaction can restart the log. So a log begins
-// with page 1, whose header names the mark of the state that the log builds on, and no older copy has that mark.
+// SQLite applies any write-ahead log ("log") that lies beside a database file, and a log that was written for another
+// file corrupts the database. Marks detect such a foreign log.
+//
+// A mark is a random number in the file's header, which is on page 1. The header also keeps the previous mark. A file
+// gets a new mark whenever it is opened for writing, and in the first transaction after each checkpoint. Only that
+// transaction can restart the log. So a log begins with a version of page 1 whose previous mark is the mark that the
+// file had when the log began. No older copy of the file has this mark.
 
 // mark is stored in the header field user_version. It is 0 in the files of earlier releases.
 type mark int32
@@ -26,39 +29,40 @@ type mark int32
 func newMark() mark       { return 1 + rand.N[mark](math.MaxInt32) }
 func newBackupMark() mark { return -newMark() }
 
-// isBackup reports whether Backup wrote the file, and nobody has given it a mark since.
+// isBackup reports whether m is the mark of an unused backup: Backup gives its copy a negative mark, and the next
+// mark is positive.
 func (m mark) isBackup() bool { return m < 0 }
 
-// minWrittenCookie is the least schema cookie (schema_version) of a file that was opened for writing. It tells such
-// a file from a copy by SQLite's backup API, whose cookie counts from 1. Such a copy may have the mark of a log
-// and yet lack a part of that log.
+// minWrittenCookie is the lowest schema cookie (schema_version) of a file that was opened for writing. It tells such
+// a file apart from a copy made by SQLite's backup API, whose cookie starts at 1. The mark alone cannot do that: such
+// a copy may have the right mark for a log, and yet lack the changes made between the copying and the log's start.
 const minWrittenCookie = 1 << 20
 
-// header is what page 1 says about the origin of a file.
+// header holds the fields of page 1 that show whether a log and a file belong together.
 type header struct {
 	mark         mark
-	previousMark mark   // application_id: the mark before the last change, or the same as mark
+	previousMark mark   // application_id: the value of mark before its last change, or the same as mark
 	cookie       uint32 // schema_version: it never falls within one file, and VACUUM INTO adds 1 in the copy
 	pages        uint32 // size of the database; a transaction that changes it writes page 1
-	migrated     bool   // Open would not change the tables before it sets a mark; only fileHeader sets this
+	migrated     bool   // schema version >= minReadOnlySchema, so Open marks before it migrates; set only by fileHeader
 }
 
-// logFit is how well a log fits a file.
+// logFit says how likely it is that a log was written for a file.
 type logFit int
 
 const (
-	foreignLog logFit = iota
-	doubtfulLog
-	ownLog
+	foreignLog  logFit = iota // written for another file, or for a later state of this one
+	doubtfulLog               // the headers do not tell
+	ownLog                    // written for this file
 )
 
-// fitTo reports how well a log with the header h fits a file with the header file.
+// fitTo compares h, a header found in a log, with the header of the database file.
 func (h header) fitTo(file header) logFit {
 	switch {
 	case h.mark != file.mark && h.previousMark != file.mark, h.cookie < file.cookie:
 		return foreignLog
 	case file.mark == 0 && file.cookie == 1 && h.cookie > 1 && file.migrated:
-		// The file is a backup by an earlier release, and the log belongs to its original.
+		// The file is a backup made by an earlier release, and the log belongs to the file that was backed up.
 		return foreignLog
 	case file.mark == 0, h.cookie > file.cookie:
 		// A higher cookie means that the log changes the tables, or that the file is a copy by the backup API.
@@ -86,7 +90,7 @@ func setMarkSQL(previous, m mark) string {
 
 // changeMark replaces the file's mark m by next(m), and stores m as the previous mark.
 func (d *Database) changeMark(ctx context.Context, next func(mark) mark) error {
-	ctx = context.WithoutCancel(ctx) // keeps the connection, see type statements
+	ctx = context.WithoutCancel(ctx) // cancellation could close the connection; see type statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -99,14 +103,14 @@ func (d *Database) changeMark(ctx context.Context, next func(mark) mark) error {
 	if _, err = tx.ExecContext(ctx, setMarkSQL(m, next(m))); err == nil {
 		err = tx.Commit()
 	}
-	if isFull(err) && !m.isBackup() { // the archive can still be read, and its log fits the present mark
+	if isDiskFull(err) && !m.isBackup() { // go on: the archive can still be read, and its log fits the old mark
 		return nil
 	}
 	return err
 }
 
-// renewMark gives the file a new mark. It must be the first write to a backup: until a checkpoint moves the new
-// mark into the file, this transaction is what shows that the log belongs to the file.
+// renewMark gives the file a new mark. If the file is a backup, this must be the first write to it: until a checkpoint
+// moves the new mark into the file, the previous mark in this transaction shows that the log belongs to the file.
 func (d *Database) renewMark(ctx context.Context) error {
 	if err := d.changeMark(ctx, func(mark) mark { return newMark() }); err != nil {
 		return err
@@ -114,8 +118,8 @@ func (d *Database) renewMark(ctx context.Context) error {
 	if err := d.raiseCookie(ctx); err != nil {
 		return err
 	}
-	// Checkpoint, so that the write below restarts the log without the former mark. The log then does not fit
-	// earlier copies of the file. If a reader or a full disk prevents this, a later checkpoint has the same effect.
+	// Checkpoint, so that the write below restarts the log, which then no longer contains the former mark and does not
+	// fit earlier copies of the file. If a reader or a full disk prevents this, a later checkpoint has the same effect.
 	if _, _, _, err := d.checkpointWAL(context.WithoutCancel(ctx), d.checkpointer, "PASSIVE"); errors.Is(err, segments.ErrUnsynced) {
 		return err
 	}
@@ -124,7 +128,7 @@ func (d *Database) renewMark(ctx context.Context) error {
 
 // raiseCookie raises schema_version to at least minWrittenCookie.
 func (d *Database) raiseCookie(ctx context.Context) error {
-	ctx = context.WithoutCancel(ctx) // keeps the connection, see type statements
+	ctx = context.WithoutCancel(ctx) // cancellation could close the connection; see type statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -137,7 +141,7 @@ func (d *Database) raiseCookie(ctx context.Context) error {
 	if _, err = tx.ExecContext(ctx, fmt.Sprintf("PRAGMA schema_version = %d", minWrittenCookie)); err == nil {
 		err = tx.Commit()
 	}
-	if isFull(err) { // the archive can still be read
+	if isDiskFull(err) { // the archive can still be read
 		return nil
 	}
 	return err
@@ -150,7 +154,7 @@ func (s *statements) advanceMark() error {
 		return fmt.Errorf("%T has no ExecContext", s.conn)
 	}
 	var m mark // read each time, since another process may have changed it
-	if err := s.query(findMark, func(row []int64) { m = mark(row[0]) }); err != nil {
+	if err := s.query(selectMark, func(row []int64) { m = mark(row[0]) }); err != nil {
 		return err
 	}
 	_, err := conn.ExecContext(context.Background(), setMarkSQL(m, newMark()), nil)
@@ -171,13 +175,13 @@ func foreignLogError(file string) error {
 		"nothing was changed; move that WAL away if the file is a backup", file)
 }
 
-// hasForeignLog reports whether the log beside a file was written for another file. It changes neither.
+// hasForeignLog reports whether the log beside a file was written for another file. It changes neither file nor log.
 func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool, error) {
 	salts := logSalts(file + "-wal")
 	if salts == [8]byte{} {
 		return false, nil // no log, as after Close
 	}
-	base, ok := fileHeader(ctx, file)
+	fileHdr, ok := fileHeader(ctx, file)
 	if !ok {
 		return false, ctx.Err() // the file is new, or SQLite cannot read it without its log
 	}
@@ -185,24 +189,24 @@ func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool,
 	bestFit := foreignLog
 	err := readLog(file+"-wal", func(f frame) bool {
 		hasFrames = true
-		changesHeader = changesHeader || f.pageNumber == 1 || f.databasePages != 0 && f.databasePages != base.pages
+		changesHeader = changesHeader || f.pageNumber == 1 || f.databasePages != 0 && f.databasePages != fileHdr.pages
 		if f.pageNumber == 1 {
-			bestFit = max(bestFit, parseHeader(f.page).fitTo(base))
+			bestFit = max(bestFit, parseHeader(f.page).fitTo(fileHdr))
 		}
 		return bestFit != ownLog
 	})
 	if err != nil || !hasFrames || bestFit == ownLog {
 		return false, err
 	}
-	if now, _ := fileHeader(ctx, file); now != base || logSalts(file+"-wal") != salts {
+	if now, _ := fileHeader(ctx, file); now != fileHdr || logSalts(file+"-wal") != salts {
 		return false, ctx.Err() // a process is using the file with this log
 	}
 	if bestFit == foreignLog && changesHeader {
 		return true, nil
 	}
 
-	// The marks are inconclusive, for example in a log without page 1 that an earlier release wrote. The log is
-	// foreign if it breaks a file that is intact without it.
+	// The marks are inconclusive, for example in a log without page 1 that an earlier release wrote. So treat the
+	// log as foreign if the file fails an integrity check with the log, and passes it without the log.
 	logger.Info("archive reads its whole file to check that the log beside it is its own", "file", file)
 	intactWithLog, err := isIntact(ctx, file, readOnlyPool)
 	if intactWithLog || err != nil {
@@ -211,8 +215,8 @@ func hasForeignLog(ctx context.Context, file string, logger *slog.Logger) (bool,
 	return isIntact(ctx, file, poolWithoutLog)
 }
 
-// fileHeader returns the header that a file has without its log, leaving previousMark zero. It asks SQLite,
-// since opening and closing the file here would release the locks of all connections of this process.
+// fileHeader returns the header that a file has without its log, leaving previousMark zero. It reads through SQLite,
+// because closing a descriptor of the file here would release the POSIX locks of all connections of this process.
 func fileHeader(ctx context.Context, file string) (h header, ok bool) {
 	db, err := poolWithoutLog(file)
 	if err != nil {

@@ -134,7 +134,7 @@ func unmark(t *testing.T, d *Database) {
 func checkpointKeepingMark(t *testing.T, d *Database) {
 	t.Helper()
 	must(t, d.Checkpoint(t.Context()))
-	d.markedAtEvent = d.checkpointEvents.Load()
+	d.eventsAtLastMark = d.checkpointEvents.Load()
 }
 
 func logHasHeader(t *testing.T, name string) (found bool) {
@@ -325,7 +325,7 @@ func TestForeignPayloads(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			live := newName(t)
-			d := openFile(t, Options{segment: 2 * InlineBytes}, live)
+			d := openFile(t, Options{segmentBytes: 2 * InlineBytes}, live)
 			mustInsert(t, d, mixed(0, 30))
 			backup := backupOf(t, live)
 			goOn(t, d)

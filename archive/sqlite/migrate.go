@@ -13,9 +13,9 @@ import (
 	"github.com/msgpath/msgpath/archive"
 )
 
-// The schema versions that Open accepts.
+// Schema versions. Open accepts minSchema to latestSchema.
 const (
-	oldestSchema      = 4
+	minSchema         = 4
 	minReadOnlySchema = 5 // the oldest that ReadOnly accepts; later migrations do not change rows
 	topicIndexSchema  = 6 // the first with the index by content topic
 	latestSchema      = 7
@@ -34,7 +34,7 @@ func checkVersion(version int64, readOnly bool) error {
 		return nil
 	case version > latestSchema:
 		remedy = "use the newer release that wrote the file"
-	case version < oldestSchema:
+	case version < minSchema:
 		remedy = "move the file away, or use the program that made it"
 	case readOnly && version < minReadOnlySchema:
 		remedy = "start a node on the file once to migrate it"
@@ -44,8 +44,8 @@ func checkVersion(version int64, readOnly bool) error {
 	return fmt.Errorf("its tables have version %d, this program has version %d: %s", version, latestSchema, remedy)
 }
 
-// probeVersion calls checkVersion before any connection can write: even an idle writer sets the
-// journal mode and checkpoints the WAL when it closes. A version that cannot be read is left to migrate.
+// probeVersion calls checkVersion before any connection can write: even an idle writer sets the journal mode, and
+// checkpoints the WAL when it closes. If the version cannot be read, it returns nil; Database.migrate reads it again.
 func probeVersion(ctx context.Context, file string, readOnly bool) error {
 	db, err := readOnlyPool(file)
 	if err != nil {
@@ -124,9 +124,9 @@ func (d *Database) finishMigration(ctx context.Context, from int64) error {
 }
 
 // migrateToLatest applies the migrations after minReadOnlySchema. Unlike goose it uses one transaction, so that
-// no crash leaves an index without its allowance.
+// no crash leaves a new index without the record of its size (see type allowance).
 func (d *Database) migrateToLatest(ctx context.Context) error {
-	// ctx must not close the connection, see type statements.
+	// Cancellation could close the connection; see type statements.
 	tx, err := d.writer.BeginTx(context.WithoutCancel(ctx), nil)
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func (c *v4Copy) requireWholeSegment(p segments.Place) error {
 		return nil // the row is corrupt, not the file
 	}
 	if err == nil {
-		err = c.dir.Check(0)
+		err = c.segmentDir.Check(0)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("payloads are missing: %w: put the directory back", err)
@@ -29,7 +29,7 @@ func (c *v4Copy) requireWholeSegment(p segments.Place) error {
 	if err != nil || !synced {
 		return err
 	}
-	_, err = c.dir.Read(segments.Place{Segment: p.Segment, Offset: p.End()}) // no bytes: only the file's length matters
+	_, err = c.segmentDir.Read(segments.Place{Segment: p.Segment, Offset: p.End()}) // no bytes: only the file's length matters
 	if errors.Is(err, segments.ErrDamaged) {
 		return fmt.Errorf("payloads are missing: %w: put the whole file back, or give up its missing messages with truncate -s %d on that path", err, end)
 	}

@@ -31,7 +31,7 @@ type model struct {
 // lie in rows and in segments of a few.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	o := Options{inline: 12, segment: 60, checkpoint: 100, partition: 4, pragmas: []string{"synchronous(OFF)"}} // no power is lost
+	o := Options{inlineBytes: 12, segmentBytes: 60, checkpointBytes: 100, partitionRows: 4, pragmas: []string{"synchronous(OFF)"}} // no power is lost
 	rapid.Check(t, func(rt *rapid.T) {
 		file := rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(rt, "file") // which takes ten times as long
 		m := &model{T: t, o: o, dir: testutil.MemoryDir(t), file: file}

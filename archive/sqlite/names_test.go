@@ -74,7 +74,7 @@ func TestNamesThatLeadNowhere(t *testing.T) {
 func TestMissingSegmentIsRefused(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	rows := placed(3)
-	d := openFile(t, Options{inline: 1}, name)
+	d := openFile(t, Options{inlineBytes: 1}, name)
 	mustInsert(t, d, rows[:2])
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)

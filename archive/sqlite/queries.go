@@ -10,20 +10,20 @@ import (
 	"github.com/msgpath/msgpath/internal/upkeep"
 )
 
-// gate admits the statements of queries, and can pause them. SQLite restarts the write-ahead log only at a
-// moment when nobody reads the log, and queries that overlap would never leave such a moment.
+// gate limits how many SQL statements of queries run at once, and can pause them. SQLite restarts the write-ahead log
+// only when nobody reads the log, and with overlapping queries that would never happen.
 type gate struct {
 	// slots has room for one statement per connection. Statements queue here rather than on running, so that
 	// pause does not wait behind the queued ones.
 	slots   chan struct{}
-	running *semaphore.Weighted // a statement holds 1, pause holds all
+	running *semaphore.Weighted // a statement holds 1 unit, pause holds all units
 
 	paused            atomic.Bool // no statement runs, and none can start
 	checkpointPending atomic.Bool // checkpointAfterQueries is under way
 }
 
 func newGate(connections int) *gate {
-	return &gate{slots: make(chan struct{}, connections), running: semaphore.NewWeighted(queryReaders)}
+	return &gate{slots: make(chan struct{}, connections), running: semaphore.NewWeighted(maxQueryConns)}
 }
 
 // enter waits until a statement may run. After a nil error the caller must call leave.
@@ -47,38 +47,38 @@ func (g *gate) leave() {
 
 // pause keeps new statements out until resume is called, and waits for the running ones.
 func (g *gate) pause() {
-	_ = g.running.Acquire(context.Background(), queryReaders) // fails only with its context
+	_ = g.running.Acquire(context.Background(), maxQueryConns) // fails only with its context
 	g.paused.Store(true)
 }
 
 func (g *gate) resume() {
 	g.paused.Store(false)
-	g.running.Release(queryReaders)
+	g.running.Release(maxQueryConns)
 }
 
-// runIfIdle calls work with all statements kept out, unless one is running. It reports whether it called work.
+// runIfIdle calls work if no statement is running, and lets none start meanwhile. It reports whether it called work.
 func (g *gate) runIfIdle(work func()) bool {
 	if !g.paused.Load() {
-		if !g.running.TryAcquire(queryReaders) {
+		if !g.running.TryAcquire(maxQueryConns) {
 			return false
 		}
-		defer g.running.Release(queryReaders)
+		defer g.running.Release(maxQueryConns)
 	}
 	work()
 	return true
 }
 
-// useForQuery calls query with d.mu read-locked (see Database.use). If the file has to be reopened, it
+// runInterruptible calls query with d.mu read-locked (see rlockIfOpen). If the file has to be reopened, it
 // interrupts query and repeats it afterwards.
-func (d *Database) useForQuery(ctx context.Context, query func(context.Context) error) error {
+func (d *Database) runInterruptible(ctx context.Context, query func(context.Context) error) error {
 	attempt := func() (interrupted bool, err error) {
-		if err := d.use(); err != nil {
+		if err := d.rlockIfOpen(); err != nil {
 			return false, err
 		}
 		defer d.mu.RUnlock()
-		// Upkeep reads are not interrupted. An interrupted connection is closed, and closeAll needs an open
-		// connection in d.upkeep to close last.
-		if d.dir == nil || upkeep.Marked(ctx) {
+		// Upkeep reads, such as the retention's, are not interrupted. An interrupted connection is closed, and
+		// closeAll needs an open connection in d.upkeepReader to close last.
+		if d.segmentDir == nil || upkeep.Marked(ctx) {
 			return false, query(ctx)
 		}
 		ctx, cancel := context.WithCancel(ctx)
@@ -94,30 +94,30 @@ func (d *Database) useForQuery(ctx context.Context, query func(context.Context) 
 	}
 }
 
-// read calls statement with the connection pool that suits ctx. A query first waits at the gate d.queries.
-// An upkeep read, such as one for the retention (see package upkeep), does not.
-func (d *Database) read(ctx context.Context, statement func(*sql.DB) error) error {
+// withReadPool calls statement with d.upkeepReader if ctx marks an upkeep read, such as one for the retention (see
+// package upkeep). Otherwise it waits at d.queryGate, and calls statement with d.reader.
+func (d *Database) withReadPool(ctx context.Context, statement func(*sql.DB) error) error {
 	if upkeep.Marked(ctx) {
-		return statement(d.upkeep)
+		return statement(d.upkeepReader)
 	}
-	if err := d.queries.enter(ctx); err != nil {
+	if err := d.queryGate.enter(ctx); err != nil {
 		return err
 	}
-	defer d.queries.leave()
+	defer d.queryGate.leave()
 	return statement(d.reader)
 }
 
-// checkpointAfterQueries makes new queries wait until the running statements have ended and a checkpoint
-// has been made without them. It returns at once: inserts, fsyncs and other checkpoints go on meanwhile.
+// checkpointAfterQueries holds new queries back, waits for the running statements, makes a checkpoint, and then
+// lets queries run again. It does this in the background: inserts, fsyncs and other checkpoints go on meanwhile.
 func (d *Database) checkpointAfterQueries() {
-	if d.queries.checkpointPending.Swap(true) {
+	if d.queryGate.checkpointPending.Swap(true) {
 		return
 	}
 	go func() {
-		defer d.queries.checkpointPending.Store(false)
-		d.queries.pause()
-		defer d.queries.resume()
-		if done := d.flusher.startNext(checkpoint); done != nil {
+		defer d.queryGate.checkpointPending.Store(false)
+		d.queryGate.pause()
+		defer d.queryGate.resume()
+		if done := d.flusher.startWhenIdle(checkpoint); done != nil {
 			// runJob needs its own goroutine: after closing done it may reopen the file, which waits for the queries.
 			go d.runJob(checkpoint, 0)
 			<-done

@@ -25,7 +25,7 @@ func holdQuery(t *testing.T, d *Database) (end func()) {
 	began, ending, ended := make(chan error, 1), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		began <- d.read(t.Context(), func(db *sql.DB) error {
+		began <- d.withReadPool(t.Context(), func(db *sql.DB) error {
 			rows, err := db.Query("SELECT number FROM partitions")
 			if err != nil {
 				return err
@@ -46,7 +46,7 @@ func holdQuery(t *testing.T, d *Database) (end func()) {
 func TestQueriesForRareTopics(t *testing.T) {
 	t.Parallel()
 	const messages, size, retained = 200, 5000, 50 * 5000
-	d := openFile(t, Options{checkpoint: 64 << 10, log: 64 << 10}, newName(t))
+	d := openFile(t, Options{checkpointBytes: 64 << 10, logBytes: 64 << 10}, newName(t))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only ends a test that has failed
 	defer cancel()
 	a, err := archive.New(d, archive.Options{Retention: archive.Retention{Bytes: retained, Age: time.Hour}, PruneAfter: make(chan struct{})})
@@ -54,7 +54,7 @@ func TestQueriesForRareTopics(t *testing.T) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer cancel()
-	for range queryReaders {
+	for range maxQueryConns {
 		defer holdQuery(t, d)()
 	}
 	all.Go(func() { _ = a.Run(ctx) })
@@ -121,14 +121,14 @@ func TestCancelAmidRows(t *testing.T) {
 func TestLogBesideOverlappingQueries(t *testing.T) {
 	t.Parallel()
 	const limit = 256 << 10
-	d := openFile(t, Options{log: limit, checkpoint: limit / 2, Interval: time.Hour}, newName(t))
+	d := openFile(t, Options{logBytes: limit, checkpointBytes: limit / 2, Interval: time.Hour}, newName(t))
 	end, most := holdQuery(t, d), int64(0)
 	for i := range 200 { // about 20 times the limit
 		mustInsert(t, d, []archive.Row{archivetest.Numbered(uint64(i), int64(i), 100)})
 		must(t, d.flusher.wait())
 		most = max(most, onDisk(t, d.logPath))
-		if d.queries.checkpointPending.Load() { // the next query would wait
-			for end(); d.queries.checkpointPending.Load(); {
+		if d.queryGate.checkpointPending.Load() { // the next query would wait
+			for end(); d.queryGate.checkpointPending.Load(); {
 				runtime.Gosched()
 			}
 		}
@@ -150,7 +150,7 @@ func TestCheckpointBesideQuery(t *testing.T) {
 	mustInsert(t, d, []archive.Row{archivetest.Numbered(1, 1, InlineBytes-1)}) // needs a new page
 	must(t, d.Checkpoint(t.Context()))
 	must(t, d.Fsync(t.Context()))
-	for end(); d.queries.checkpointPending.Load(); {
+	for end(); d.queryGate.checkpointPending.Load(); {
 		runtime.Gosched()
 	}
 	if size := onDisk(t, d.file); size <= empty {

@@ -11,9 +11,9 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 )
 
-// freezeIfUnwritable sets d.frozen if SQLite cannot create its files beside d.file, as in a read-only
-// directory. There, SQLite reads a file in WAL mode only if the file is opened as immutable, and so without locks.
-func (d *Database) freezeIfUnwritable(ctx context.Context) error {
+// setImmutableIfUnwritable sets d.immutableStat if SQLite cannot create its -wal and -shm files beside d.file, as in a
+// read-only directory. There, SQLite can read a file in WAL mode only as "immutable", that is, without locks.
+func (d *Database) setImmutableIfUnwritable(ctx context.Context) error {
 	before, err := os.Stat(d.file)
 	if err != nil {
 		return err
@@ -26,12 +26,12 @@ func (d *Database) freezeIfUnwritable(ctx context.Context) error {
 	_, err = readMark(ctx, db)
 	sqliteErr, ok := errors.AsType[*sqlite.Error](err)
 	if !ok || sqliteErr.Code() != sqlite3.SQLITE_READONLY_DIRECTORY && sqliteErr.Code()&0xff != sqlite3.SQLITE_CANTOPEN {
-		return nil // other errors are left to migrate
+		return nil // other errors are left to Database.migrate
 	}
 	if hasLog(d.file) {
 		return fmt.Errorf("%w: to read the WAL %s-wal, SQLite must be able to write its directory: copy the archive to a writable one", err, d.file)
 	}
-	d.frozen = before
+	d.immutableStat = before
 	return nil
 }
 
@@ -41,14 +41,15 @@ func hasLog(file string) bool {
 	return !errors.Is(err, fs.ErrNotExist) && (err != nil || info.Size() > 0)
 }
 
-// checkFrozen returns an error if a file that was read without locks has changed: another user may be
-// able to write it.
-func (d *Database) checkFrozen() error {
-	if d.frozen == nil {
+// checkUnchanged returns an error if the file was opened as immutable and has changed since. That can happen because
+// another user may have permission to write it.
+func (d *Database) checkUnchanged() error {
+	if d.immutableStat == nil {
 		return nil
 	}
 	now, err := os.Stat(d.file)
-	if err == nil && (hasLog(d.file) || now.Size() != d.frozen.Size() || !now.ModTime().Equal(d.frozen.ModTime())) {
+	if err == nil && (hasLog(d.file) ||
+		now.Size() != d.immutableStat.Size() || !now.ModTime().Equal(d.immutableStat.ModTime())) {
 		err = errors.New("the archive was changed while it was read from a read-only directory, so the result is void: try again")
 	}
 	return err

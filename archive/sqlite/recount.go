@@ -14,22 +14,23 @@ const correctionsSQL = `SELECT number, sum(n), sum(size) FROM (
 	SELECT ifnull(segment, 0) AS number, 1 AS n, ` + sizeColumn + ` AS size FROM messages
 	UNION ALL SELECT number, -messages, -bytes FROM segments) GROUP BY number`
 
-// addCorrectionSQL adds one row of correctionsSQL. It does not create a segment that only a damaged row names.
+// addCorrectionSQL adds one result row of correctionsSQL to a segment's totals. It skips a segment that is not in the
+// table, which a damaged row may refer to. Segment 0, which stands for the payloads in rows, is never skipped.
 const addCorrectionSQL = `INSERT INTO segments SELECT ?1, ?2, ?3, 0 WHERE ?1 = 0 OR ?1 IN (SELECT number FROM segments)
 	ON CONFLICT (number) DO UPDATE SET messages = messages + ?2, bytes = bytes + ?3`
 
-// recount corrects the segments' totals if another program has deleted or added rows. It reads the rows without
-// the write lock, so inserts go on. The next Delete or Open removes the files of segments that are empty now.
+// recount corrects the totals in the table segments if another program has deleted or added rows. It reads the rows
+// without the write lock, so inserts go on. The next Delete or Open removes the files of segments that became empty.
 func (d *Database) recount(ctx context.Context) error {
 	if d.file == Memory {
 		return nil
 	}
 	var corrections []segmentChange
-	err := d.useForQuery(ctx, func(ctx context.Context) (err error) {
+	err := d.runInterruptible(ctx, func(ctx context.Context) (err error) {
 		corrections, err = d.findCorrections(ctx)
 		return err
 	})
-	if isCorrupt(err) { // the retention must go on, and deleteDamaged recounts the segments
+	if isCorrupt(err) { // do not stop the retention; deleteDamaged will recount the segments
 		return nil
 	}
 	if err != nil || len(corrections) == 0 {
@@ -64,11 +65,11 @@ func (d *Database) findCorrections(ctx context.Context) (all []segmentChange, er
 
 // applyCorrections adds the corrections to the totals, unless somebody else has done so since they were found.
 func (d *Database) applyCorrections(ctx context.Context, corrections []segmentChange) error {
-	if err := d.useForWrite(ctx); err != nil {
+	if err := d.rlockForWrite(ctx); err != nil {
 		return err
 	}
 	defer d.mu.RUnlock()
-	ctx = context.WithoutCancel(ctx) // keeps the connection, see type statements
+	ctx = context.WithoutCancel(ctx) // cancellation could close the connection; see type statements
 	tx, err := d.writer.BeginTx(ctx, nil)
 	if err != nil {
 		return err

@@ -48,7 +48,7 @@ func TestBegunSegmentThatIsGone(t *testing.T) {
 
 // segmented keeps payloads under 12 bytes in rows, and two or three larger ones in
 // a segment.
-var segmented = Options{inline: 12, segment: 20}
+var segmented = Options{inlineBytes: 12, segmentBytes: 20}
 
 // requireGoesOn opens a file twice that holds rows, and inserts more of each kind.
 func requireGoesOn(t *testing.T, name string, rows []archive.Row) {

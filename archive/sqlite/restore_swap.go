@@ -10,7 +10,7 @@ import (
 	"github.com/msgpath/msgpath/archive/segments"
 )
 
-// An archive is several files, which no system call replaces together. So a restore moves the former
+// An archive consists of several files, which cannot be replaced atomically. So a restore moves the former
 // files into the folder FILE.restoring, and Open refuses the archive while that folder exists. Renaming the
 // folder to FILE.replaced-N commits the restore.
 
@@ -33,12 +33,12 @@ func exists(name string) bool {
 // move is one rename.
 type move struct{ from, to string }
 
-// swap puts the staged copy in the place of the archive, and returns the folder with the former
+// swap replaces the archive with the backup's copy in r.stagedFile, and returns the folder with the former
 // files. After an error it moves everything back.
 func (r *restoration) swap() (replaced string, err error) {
 	dir := filepath.Dir(r.file)
 	aside := restoringDir(r.file)
-	resumed := exists(aside)
+	wasInterrupted := exists(aside)
 	if err := os.MkdirAll(aside, 0o755); err != nil {
 		return "", err
 	}
@@ -47,16 +47,16 @@ func (r *restoration) swap() (replaced string, err error) {
 		if err == nil {
 			return
 		}
-		if undo(done, r.rename) == nil && !resumed {
+		if undo(done, r.rename) == nil && !wasInterrupted {
 			_ = os.Remove(aside) // if the folder stays, checkNotRestoring reports it below
 		}
 		err = errors.Join(err, checkNotRestoring(r.file))
 	}()
-	movesOut, err := r.movesAside()
+	movesOut, err := r.planMovesAside()
 	if err != nil {
 		return "", err
 	}
-	movesIn := []move{{PayloadDir(r.staged), PayloadDir(r.file)}, {r.staged, r.file}}
+	movesIn := []move{{PayloadDir(r.stagedFile), PayloadDir(r.file)}, {r.stagedFile, r.file}}
 	for n := 1; replaced == "" || exists(replaced); n++ {
 		replaced = fmt.Sprintf("%s.replaced-%d", r.file, n)
 	}
@@ -83,9 +83,9 @@ func (m move) sync() error {
 	return errors.Join(segments.SyncFile(filepath.Dir(m.to)), segments.SyncFile(filepath.Dir(m.from)))
 }
 
-// movesAside returns the moves that take the files of the archive into FILE.restoring. If an interrupted
+// planMovesAside returns the moves that take the files of the archive into FILE.restoring. If an interrupted
 // restore has left files of the same names there, the moves go to a new subfolder.
-func (r *restoration) movesAside() (moves []move, err error) {
+func (r *restoration) planMovesAside() (moves []move, err error) {
 	present := slices.DeleteFunc([]string{PayloadDir(r.file), r.file, r.file + "-wal", r.file + "-shm", r.file + "-journal"},
 		func(name string) bool { return !exists(name) })
 	to := restoringDir(r.file)

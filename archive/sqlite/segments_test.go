@@ -20,7 +20,7 @@ import (
 
 // small makes much happen with little: each payload goes to a segment, segments
 // are short, and every few inserts something is flushed.
-var small = Options{inline: 1, segment: 5000, checkpoint: 100_000}
+var small = Options{inlineBytes: 1, segmentBytes: 5000, checkpointBytes: 100_000}
 
 func openFile(t *testing.T, o Options, name string) *Database {
 	t.Helper()
@@ -61,7 +61,7 @@ func TestSmallSegmentsInMemory(t *testing.T) {
 // Payloads of one length, of several batches and segments: each row has its own,
 // after a batch that was refused and with rows that were there before.
 func TestPayloadsInMemory(t *testing.T) {
-	d := openFile(t, Options{inline: 1, segment: 100}, Memory)
+	d := openFile(t, Options{inlineBytes: 1, segmentBytes: 100}, Memory)
 	refuse(t, d, 13)
 	var rows []archive.Row
 	for i := range uint64(40) {
@@ -144,7 +144,7 @@ func crash(t *testing.T, from string, payloads []byte) (to string) {
 // be inserted again.
 func requireRecovered(t *testing.T, name string, rows []archive.Row, intact func(i int) bool) {
 	t.Helper()
-	d, err := Options{inline: 1}.Open(t.Context(), name)
+	d, err := Options{inlineBytes: 1}.Open(t.Context(), name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +201,7 @@ func unsyncedFile(t *testing.T) (name string, rows []archive.Row, payloads []byt
 	t.Helper()
 	name = filepath.Join(t.TempDir(), "archive.db")
 	rows = placed(4)
-	d := openFile(t, Options{inline: 1}, name)
+	d := openFile(t, Options{inlineBytes: 1}, name)
 	for at := 0; at < len(rows); at += 2 {
 		mustInsert(t, d, rows[at:at+2])
 	}
@@ -279,7 +279,7 @@ func TestTornTailsAreCutOff(t *testing.T) {
 func TestDamageOfTheDiskIsTold(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
 	rows := placed(2)
-	d := openFile(t, Options{inline: 1}, name)
+	d := openFile(t, Options{inlineBytes: 1}, name)
 	mustInsert(t, d, rows)
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
@@ -287,7 +287,7 @@ func TestDamageOfTheDiskIsTold(t *testing.T) {
 	if err := os.Truncate(filepath.Join(PayloadDir(name), "00000001"), 8); err != nil {
 		t.Fatal(err)
 	}
-	d = openFile(t, Options{inline: 1}, name)
+	d = openFile(t, Options{inlineBytes: 1}, name)
 	if _, err := archive.Get(t.Context(), d, rows[0].Key.Hash); err != nil || d.Lost() != 0 {
 		t.Fatalf("the whole payload: %v; %d lost", err, d.Lost())
 	}
@@ -316,7 +316,7 @@ func TestRolledBackPayloadsAreWrittenOver(t *testing.T) {
 
 func TestSegmentsEnd(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inline: 1, segment: 30}, name)
+	d := openFile(t, Options{inlineBytes: 1, segmentBytes: 30}, name)
 	rows := placed(8) // of 8 to 15 bytes: 8+9+10+11, 12+13+14, 15
 	mustInsert(t, d, rows[:6])
 	mustInsert(t, d, rows[6:])
@@ -349,7 +349,7 @@ func TestRowsStayInTheOrderOfPlaces(t *testing.T) {
 
 func TestCheckpointLeavesNothingToDo(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inline: 1}, name)
+	d := openFile(t, Options{inlineBytes: 1}, name)
 	mustInsert(t, d, placed(3))
 	if err := d.Checkpoint(t.Context()); err != nil {
 		t.Fatal(err)
@@ -370,7 +370,7 @@ func TestCheckpointLeavesNothingToDo(t *testing.T) {
 // is not ready.
 func TestFailedCheckpointIsRepeated(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "archive.db")
-	d := openFile(t, Options{inline: 1, checkpoint: 1, Interval: time.Hour}, name)
+	d := openFile(t, Options{inlineBytes: 1, checkpointBytes: 1, Interval: time.Hour}, name)
 	keeper := d.checkpointer
 	closed, err := openPool("file:"+name, 1, Options{}.connSettings(name))
 	if err != nil {
@@ -388,9 +388,9 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 	if err := d.Ready(); err == nil || !strings.Contains(err.Error(), "checkpoint") {
 		t.Fatalf("ready: %v, want the checkpoint's error", err)
 	}
-	d.options.checkpoint = 1 << 20 // room for more
+	d.options.checkpointBytes = 1 << 20 // room for more
 	mustInsert(t, d, rows[1:2])
-	d.checkpointer, d.options.checkpoint = keeper, 1
+	d.checkpointer, d.options.checkpointBytes = keeper, 1
 	d.flushOnTimer()
 	if err := d.Ready(); err != nil {
 		t.Errorf("ready: %v", err)
@@ -405,7 +405,7 @@ func TestFailedCheckpointIsRepeated(t *testing.T) {
 func TestInsertsWaitForAFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f flusher
-		begin := func(n int64) bool { next, begun := f.add(n, 10, 10); return begun && next == checkpoint }
+		begin := func(n int64) bool { next, begun := f.addWritten(n, 10, 10); return begun && next == checkpoint }
 		if begin(9) || !begin(1) {
 			t.Fatal("a flush begins at 10 bytes")
 		}
@@ -430,8 +430,8 @@ func TestInsertsWaitForAFlush(t *testing.T) {
 		if err := <-admitted; err != nil {
 			t.Fatal(err)
 		}
-		if f.pending[checkpoint] != 40 || !begin(0) {
-			t.Fatalf("%d bytes are pending, want the 40 inserted meanwhile", f.pending[checkpoint])
+		if f.pendingBytes[checkpoint] != 40 || !begin(0) {
+			t.Fatalf("%d bytes are pending, want the 40 inserted meanwhile", f.pendingBytes[checkpoint])
 		}
 		refusal := errors.New("no room")
 		f.finish(refusal)

@@ -15,7 +15,8 @@ var tempDirMu sync.Mutex
 
 // withTempDir runs a transaction that sorts all rows, for which SQLite needs temporary files. If SQLite finds no
 // directory for them, as in a container with a read-only root, the transaction is repeated with the directory
-// of the archive. Only then is the process-wide setting changed, so no other database loses a directory that works.
+// of the archive. The process-wide setting is changed only in that case, so as not to override a temporary directory
+// that works for other databases.
 func (d *Database) withTempDir(transaction func() error) error {
 	err := transaction()
 	if sqliteErr, ok := errors.AsType[*sqlite.Error](err); !ok || sqliteErr.Code() != sqlite3.SQLITE_IOERR_GETTEMPPATH {

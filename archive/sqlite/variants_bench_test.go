@@ -26,12 +26,12 @@ var fileVariants = []struct {
 }{
 	{"segments", Options{}},
 	{"segments,each", Options{Sync: SyncEach}},
-	{"segments,inline=16K", Options{inline: 16384}},
-	{"segments,fsync=1M", Options{fsync: 1 << 20}},
-	{"segments,fsync=32M", Options{fsync: checkpointBytes}},
-	{"segments,checkpoint=8M", Options{checkpoint: 8 << 20}},
-	{"segments,checkpoint=128M", Options{checkpoint: 128 << 20}},
-	{"rows", Options{inline: inline}},
+	{"segments,inline=16K", Options{inlineBytes: 16384}},
+	{"segments,fsync=1M", Options{partBytes: 1 << 20}},
+	{"segments,fsync=32M", Options{partBytes: checkpointBytes}},
+	{"segments,checkpoint=8M", Options{checkpointBytes: 8 << 20}},
+	{"segments,checkpoint=128M", Options{checkpointBytes: 128 << 20}},
+	{"rows", Options{inlineBytes: inline}},
 }
 
 // BenchmarkFileVariants inserts the workload's messages (size=mean65k) or

@@ -28,7 +28,7 @@ type frame struct {
 // SQLite it ends at the first frame that is torn or left from an earlier use of the file. A log that
 // does not exist has no frames.
 func readLog(name string, visit func(frame) (more bool)) error {
-	f, err := os.Open(name) // SQLite holds no lock on the log that closing it here would release
+	f, err := os.Open(name) // safe: SQLite holds no POSIX lock on the log that Close would release
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
