@@ -72,7 +72,7 @@ func TestApplicationIsWaitedFor(t *testing.T) {
 func TestApplicationQueueIsBoundedByMemory(t *testing.T) {
 	for size, want := range map[int]int{100: 16384, message.DefaultMaxSize / 2: 2034, message.DefaultMaxSize: 1024} {
 		q := newApplicationQueue(Options{})
-		m := staged{env: message.Wrap(counters.Set{}, message.Format{}, topicA, make([]byte, size))}
+		m := stagedMessage{env: message.Wrap(counters.Set{}, message.Format{}, topicA, make([]byte, size))}
 		held := 0
 		for q.add(m) {
 			held++

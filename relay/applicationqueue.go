@@ -12,26 +12,27 @@ import (
 )
 
 const (
-	// smallPerLarge is how many small messages the default queue holds in place of one of the largest size.
-	// That covers the longest burst of a publisher.
+	// smallPerLarge is how many small messages take the same room in the default queue as one message of the largest
+	// size. With this factor, the queue holds the longest burst that a publisher may send.
 	smallPerLarge = 16
 	// envelopeOverhead is an upper bound on the bytes that a queued message takes besides its encoding.
 	envelopeOverhead = 1024
 )
 
-// An applicationQueue holds the messages for Options.Application. When it is full, it refuses a message rather than
-// make the store wait. Sources that can wait call waitWhile before they send. The queue is bounded by weight: a
-// message's size in memory, clamped between minWeight and maxWeight.
+// An applicationQueue holds the messages for the application, that is, for the stages of Options.Application. When the
+// queue is full, it refuses a message rather than make the store wait. Publish and Receive, which can wait, first call
+// waitWhile. The limit is on the messages' total weight. A message's weight is its size in memory, clamped between
+// minWeight and maxWeight.
 type applicationQueue struct {
 	maxTotalWeight       int64
 	minWeight, maxWeight int64
 	added                chan struct{} // holds a token when there may be a new message
 
 	mu           sync.Mutex
-	messages     fifo.List[staged]
+	messages     fifo.List[stagedMessage]
 	totalWeight  int64
-	storing      int           // messages in the store, which may add them to the queue at any moment
-	tooSlow      bool          // nobody waits for the application until its queue is empty again
+	storing      int           // messages that the store is working on, and may add to the queue at any moment
+	tooSlow      bool          // if set, nobody waits for the application; cleared when the queue is empty
 	lastProgress time.Time     // when the application last took a message, or got work while it had none
 	loadFell     chan struct{} // closed when the load falls; nil if nobody waits
 }
@@ -40,7 +41,7 @@ type applicationQueue struct {
 type applicationLoad struct {
 	queued  int   // messages in the queue
 	weight  int64 // total weight of the queued messages
-	storing int   // messages in the store
+	storing int   // messages that the store is working on
 }
 
 // newApplicationQueue returns the queue for o, whose defaults must not be filled in yet. If the caller has set
@@ -61,7 +62,7 @@ func (q *applicationQueue) weight(size int) int64 {
 }
 
 // add queues m if there is room, and reports whether there was.
-func (q *applicationQueue) add(m staged) bool {
+func (q *applicationQueue) add(m stagedMessage) bool {
 	weight := q.weight(len(m.env.Bytes()))
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -82,7 +83,7 @@ func (q *applicationQueue) add(m staged) bool {
 }
 
 // take waits for the next message. It returns false if there is none and ctx has ended.
-func (q *applicationQueue) take(ctx context.Context) (staged, bool) {
+func (q *applicationQueue) take(ctx context.Context) (stagedMessage, bool) {
 	for {
 		if m, ok := q.tryTake(); ok {
 			return m, true
@@ -95,11 +96,11 @@ func (q *applicationQueue) take(ctx context.Context) (staged, bool) {
 	}
 }
 
-func (q *applicationQueue) tryTake() (staged, bool) {
+func (q *applicationQueue) tryTake() (stagedMessage, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.messages.Len() == 0 {
-		return staged{}, false
+		return stagedMessage{}, false
 	}
 	m := q.messages.Pop()
 	q.totalWeight -= q.weight(len(m.env.Bytes()))
@@ -131,7 +132,7 @@ func (q *applicationQueue) exitStore() {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.storing = max(q.storing-1, 0) // a program may give messages to the store itself
+	q.storing = max(q.storing-1, 0) // Stored is also called for messages that never passed enterStore
 	q.wake()
 }
 
@@ -154,7 +155,8 @@ func (q *applicationQueue) loadLocked() applicationLoad {
 	return applicationLoad{queued: q.messages.Len(), weight: q.totalWeight, storing: q.storing}
 }
 
-// markTooSlow stops callers from waiting for the application until its queue is empty, as a refused message does.
+// markTooSlow stops callers from waiting for the application until its queue is empty. add does the same when it
+// refuses a message.
 func (q *applicationQueue) markTooSlow() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// A backlog counts the messages queued at one step of validation. gossipsub drops messages that exceed its limit for
-// the step. To prevent that, the peers' streams wait while the queue is crowded, unless its consumer has stalled.
+// A backlog counts the messages in one of gossipsub's validation queues. gossipsub drops messages when such a queue is
+// full. To prevent that, the readers of the peers' streams call wait, which blocks while the queue is crowded (see
+// highWater), unless the queue's consumer has stalled.
 type backlog struct {
-	highWater    int           // the queue is crowded from this length on, until it is down to half
+	highWater    int           // the queue becomes crowded at this length, and stays so until it is half as long
 	stallTimeout time.Duration // time without progress after which the consumer has stalled
 
 	mu           sync.Mutex
@@ -43,7 +44,8 @@ func (b *backlog) done() {
 	b.shrink()
 }
 
-// noteProgress restarts the stall timeout. Call it when the handler, which validation waits for, makes progress.
+// noteProgress restarts the stall timeout. Call it when a topic's handler takes a message: validation may be waiting
+// for that handler, and has then not stalled.
 func (b *backlog) noteProgress() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

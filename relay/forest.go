@@ -26,41 +26,45 @@ func withTreesProtocol(network *rules) pubsub.Option {
 		if p == protocolTrees {
 			p = pubsub.GossipSubID_v11
 		}
-		return network.feature(f, p)
+		return network.hasFeature(f, p)
 	})
 }
 
-// withLongerHistory returns the option that lengthens gossipsub's message cache. A peer can then request a withheld
-// copy for as long as a queue would have kept it. A message may enter the cache just before a heartbeat, so the first
-// heartbeat does not count.
+// withLongerHistory returns the option that lengthens gossipsub's message cache. A peer that got only an IHAVE of a
+// message can then request it for as long as the peer's outbound queue would have kept it. The cache gets one extra
+// heartbeat, because a message may enter it just before a heartbeat.
 func withLongerHistory(o Options) pubsub.Option {
-	params := o.Network.rules().mesh(o)
+	params := o.Network.rules().meshParams(o)
 	beats := (o.maxWait() + trees.MaxRepair + params.HeartbeatInterval - 1) / params.HeartbeatInterval
 	params.HistoryLength = max(params.HistoryLength, 1+int(beats))
 	return pubsub.WithGossipSubParams(params)
 }
 
-// lingerTimeout is how long a stopping node waits for peers to request a withheld copy. It allows a second for the
-// round trip of announcement and request.
+// lingerTimeout is how long a stopping node waits for peers to request a message of which they got only an IHAVE. It
+// allows a second for the round trip of IHAVE and IWANT.
 const lingerTimeout = trees.MaxRepair + time.Second
 
-// A forest connects a trees.Router to the relay, for RoutingTrees. It gives the Router the tracer's events and the
-// time, and sends the control messages that the Router returns. gossipsub still keeps the mesh, validates, and answers
-// requests. The forest only delays requests and withholds copies: it announces such a copy instead of sending it.
+// A forest connects a trees.Router to the relay, for RoutingTrees. The Router keeps one forwarding tree for each
+// publisher, and a label in each message names its tree. The forest gives the Router the tracer's events and the time,
+// and sends the control messages that the Router returns.
+//
+// gossipsub still keeps the mesh, validates, and answers IWANTs. The forest only delays this node's IWANTs and
+// withholds copies. A copy is a message as sent to or received from one peer. To withhold it is to send an IHAVE
+// instead.
 type forest struct {
-	streams *peerio.Host
-	began   time.Time
+	streams   *peerio.Host
+	createdAt time.Time
 
 	mu          sync.Mutex // also keeps the control messages in order
 	router      *trees.Router
 	timer       *time.Timer
-	due         time.Duration // when timer fires, as a time since began
-	lingerUntil time.Duration // until when peers may request a withheld copy, as a time since began
+	timerDue    time.Duration // when timer fires, as a time since createdAt
+	lingerUntil time.Duration // until when peers may request a withheld copy, as a time since createdAt
 	stopping    bool          // nothing is withheld any more
 }
 
 func newForest(streams *peerio.Host, o Options) *forest {
-	f := &forest{streams: streams, began: time.Now(), router: trees.New(o.maxWait() / 2), due: trees.Never}
+	f := &forest{streams: streams, createdAt: time.Now(), router: trees.New(o.maxWait() / 2), timerDue: trees.Never}
 	f.timer = time.AfterFunc(trees.Never, f.tick)
 	f.timer.Stop()
 	return f
@@ -71,12 +75,12 @@ func newForest(streams *peerio.Host, o Options) *forest {
 func (f *forest) step(call func(now time.Duration) []trees.Control) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	now := time.Since(f.began)
+	now := time.Since(f.createdAt)
 	for _, c := range call(now) {
 		f.streams.Send(peer.ID(c.To), &pubsubpb.RPC{Control: controlMessage(c)})
 	}
-	if due := f.router.Due(); due != f.due {
-		f.due = due
+	if due := f.router.Due(); due != f.timerDue {
+		f.timerDue = due
 		if due == trees.Never {
 			f.timer.Stop()
 		} else {
@@ -103,13 +107,14 @@ func controlMessage(all ...trees.Control) *pubsubpb.ControlMessage {
 
 func (f *forest) tick() {
 	f.step(func(now time.Duration) []trees.Control {
-		f.due = trees.Never
+		f.timerDue = trees.Never
 		return f.router.Tick(now)
 	})
 }
 
 // takeLabel removes the tree's label from the Seqno of a peer's message, because gossipsub would refuse a Seqno. It
-// does so for any peer, because the stream on which the message came may have ended. A nil forest leaves m unchanged.
+// returns the label if the peer uses protocolTrees, and otherwise 0. It removes the label in either case, because the
+// message may have come on a stream of that protocol that has since ended. A nil forest leaves m unchanged.
 func (f *forest) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees.Label) {
 	if f == nil || len(m.Seqno) != peerio.LabelBytes {
 		return 0
@@ -121,25 +126,25 @@ func (f *forest) takeLabel(from peer.ID, m *pubsubpb.Message) (label trees.Label
 	return label
 }
 
-// copyOf describes a peer's copy for the Router. The topic's intake must still expect the copy.
+// copyOf describes a peer's copy for the Router. The copy must still be in t.intake.expected, which has its label.
 func (t *topic) copyOf(m *pubsub.Message) trees.Copy {
 	return trees.Copy{ID: m.ID, Topic: t.name, From: trees.Peer(m.ReceivedFrom), Label: t.intake.label(m.Message)}
 }
 
-func (f *forest) reading(from peer.ID, begun bool) {
+func (f *forest) noteReading(from peer.ID, begun bool) {
 	f.step(func(now time.Duration) []trees.Control { f.router.Reading(now, trees.Peer(from), begun); return nil })
 }
 
-func (f *forest) arrived(c trees.Copy) {
+func (f *forest) noteFirstCopy(c trees.Copy) {
 	f.step(func(now time.Duration) []trees.Control { f.router.Arrived(now, c); return nil })
 }
 
-func (f *forest) duplicate(c trees.Copy) {
+func (f *forest) noteDuplicate(c trees.Copy) {
 	f.step(func(now time.Duration) []trees.Control { return f.router.Duplicate(now, c) })
 }
 
-// accepted tells the Router of a valid message, and sets its label, which stays with it in gossipsub's cache.
-func (f *forest) accepted(t *topic, m *pubsub.Message) {
+// noteAccepted tells the Router of a valid message, and sets its label, which stays with it in gossipsub's cache.
+func (f *forest) noteAccepted(t *topic, m *pubsub.Message) {
 	var label trees.Label
 	f.step(func(now time.Duration) (out []trees.Control) {
 		if m.ReceivedFrom == f.streams.ID() { // the tracer does not report this node's own messages
@@ -170,12 +175,14 @@ func (f *forest) send(to peer.ID, id string, rpc *pubsubpb.RPC) (linked bool) {
 	return linked
 }
 
-// readControl handles the encoded control field of a peer's RPC. It gives the Router its part, and returns the rest,
-// or nil. It runs in the reader of the peer's stream, so that most control messages never reach gossipsub's event loop.
+// readControl handles the encoded control field of a peer's RPC. It gives the Router the control messages that concern
+// the trees, and returns the rest for gossipsub, or nil if nothing is left. It runs in the reader of the peer's stream,
+// so that most control messages never reach gossipsub's event loop.
 func (f *forest) readControl(from peer.ID, field []byte, joined func(topic string) bool) []byte {
 	return editControl(field, func(c *pubsubpb.ControlMessage) {
 		f.step(func(now time.Duration) []trees.Control {
-			// Check under the lock. Otherwise a peer that has just been removed could close a link of a tree.
+			// Check under the lock. Otherwise an IDONTWANT from a peer that has just been removed could still
+			// change a tree.
 			if f.streams.Labelled(from) {
 				takeControl(f.router, now, trees.Peer(from), c, joined)
 			}
@@ -201,9 +208,10 @@ func editControl(field []byte, edit func(*pubsubpb.ControlMessage)) []byte {
 	return field
 }
 
-// takeControl gives a peer's control messages to the Router. It removes from c the announced ids that the Router
-// takes over, because gossipsub would request them at once and from every announcer. It also removes the IDONTWANTs,
-// which report duplicates that gossipsub has already sent.
+// takeControl gives a peer's control messages to the Router, and removes from c what gossipsub must not see. It removes
+// the IHAVE ids that the Router will request itself, because gossipsub would request them at once and from every peer
+// that announces them. It also removes the IDONTWANTs: with trees they report duplicates, which gossipsub has already
+// sent, and so has no use for.
 func takeControl(r *trees.Router, now time.Duration, from trees.Peer, c *pubsubpb.ControlMessage, joined func(topic string) bool) {
 	c.Ihave = slices.DeleteFunc(c.Ihave, func(have *pubsubpb.ControlIHave) bool {
 		if !joined(have.GetTopicID()) {
@@ -233,7 +241,7 @@ func (f *forest) remove(p peer.ID) {
 func (f *forest) linger() {
 	f.mu.Lock()
 	f.stopping = true
-	left := f.lingerUntil - time.Since(f.began)
+	left := f.lingerUntil - time.Since(f.createdAt)
 	f.mu.Unlock()
 	time.Sleep(left)
 }

@@ -9,15 +9,18 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// forward sends a valid message to the peers that gossipsub chooses. gossipsub's own forwarding would also wake a
-// writer for each peer and encode an RPC that is then discarded, which is a quarter of the cost of a small message.
-// forward must be called by the subscription's filter, topic.route.
+// forward sends a valid message to the peers that gossipsub chooses, by putting it directly into their links (the
+// outbound queues of package peerio). If gossipsub forwarded the message itself, it would also wake a writer for each
+// peer and encode an RPC that peerio discards. That work is a quarter of the cost of a small message.
+// forward must be called from topic.route, the subscription's filter.
 func (r *Relay) forward(m *pubsub.Message) {
 	r.router.PublishBatch([]*pubsub.Message{m}, &pubsub.BatchPublishOptions{Strategy: &fanOut{relay: r}})
 	m.Local = true // gossipsub must not send it again
 }
 
-// A fanOut queues or withholds the copies of one message. Copies for peers without a link yet are left to gossipsub.
+// A fanOut is the publish strategy that forward gives to gossipsub. gossipsub calls AddRPC for each recipient of the
+// message, and the fanOut queues the RPC on that peer's link, unless RoutingTrees withholds it. All returns the RPCs
+// for the peers that have no link yet, which gossipsub then sends itself.
 type fanOut struct {
 	relay    *Relay
 	unlinked map[peer.ID]*pubsub.RPC

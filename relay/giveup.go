@@ -35,7 +35,7 @@ func giveUpOnFailing(stages []Stage, stopping func() bool) []Stage {
 	})
 }
 
-// A failureStreak measures the time that a stage has spent since its last success.
+// A failureStreak measures the time spent in calls of a stage since its last successful call.
 type failureStreak struct {
 	mu          sync.Mutex
 	spent       time.Duration
@@ -54,7 +54,7 @@ func (f *failureStreak) record(began time.Time, err error) {
 	defer f.mu.Unlock()
 	f.spent += min(time.Since(began), time.Since(f.lastCallEnd))
 	f.lastCallEnd = time.Now()
-	// Publish and Join fail during a stop, so a stage that has done its work may still return these errors.
+	// Publish and Join return these errors while the relay stops. A stage that has done its work may pass them on.
 	if err == nil || errors.Is(err, ErrNotJoined) || errors.Is(err, ErrClosed) {
 		f.spent = 0
 	}

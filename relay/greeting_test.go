@@ -71,7 +71,7 @@ func TestRedialBeforeThePeerNotices(t *testing.T) {
 					}
 				}
 				plain, err := pubsub.NewGossipSub(t.Context(), unawareHost{h},
-					pubsub.WithGossipSubProtocols(protocols, hasFeature),
+					pubsub.WithGossipSubProtocols(msgpathProtocols, hasFeature),
 					pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign), pubsub.WithNoAuthor(),
 					pubsub.WithMessageIdFn(func(m *pubsubpb.Message) string { return network.GossipID(m.GetTopic(), m.GetData()) }),
 					wakuScoring([]string{topicA}, graylistThreshold), pubsub.WithPeerScoreInspect(inspect, scoreReportInterval))

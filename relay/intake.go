@@ -10,16 +10,19 @@ import (
 	"github.com/msgpath/msgpath/relay/internal/trees"
 )
 
-// intake tracks the messages that a topic has started to process and has not yet queued for its handler. gossipsub
-// silently drops accepted messages if their topic is left at the same time; the handler then gets them from
-// takeAccepted.
+// intake tracks the messages that a topic has started to process and has not yet queued for its handler. It is needed
+// because gossipsub silently drops accepted messages if their topic is left at the same time. The handler then gets
+// those messages from takeAccepted.
+//
+// A copy is a message as received from one peer. A copy is expected from when gossipsub receives it until gossipsub
+// refuses it or gives it to the validator.
 type intake struct {
 	mu       sync.Mutex
 	idle     sync.Cond
 	opened   bool
 	closed   bool
 	underway int                               // validations of peers' copies, and calls of Publish, Receive and Inject
-	expected map[*pubsubpb.Message]trees.Label // peers' copies that gossipsub has yet to refuse or give to the validator
+	expected map[*pubsubpb.Message]trees.Label // the expected copies, each with its label for RoutingTrees
 	accepted map[*pubsub.Message]struct{}      // accepted and not yet queued in the subscription
 }
 
@@ -49,8 +52,8 @@ func (in *intake) isClosed() bool {
 	return in.closed
 }
 
-// begin registers a call of Publish, Receive, Inject or skipCopy if the intake is open. If it returns true, the caller
-// must call end.
+// begin registers a call that brings in a message, such as Publish, Receive, Inject or skipCopy. It returns false if
+// the intake is not open. If it returns true, the caller must call end.
 func (in *intake) begin() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -89,9 +92,9 @@ func (in *intake) beginValidation(m *pubsubpb.Message) bool {
 	return true
 }
 
-// endRefused forgets an expected copy that gossipsub has refused, and calls count. It does nothing if the copy is no
-// longer expected.
-func (in *intake) endRefused(m *pubsubpb.Message, count func()) {
+// forgetRefused forgets an expected copy that gossipsub has refused, and calls count so that the caller can count the
+// refusal. It does nothing if the copy is no longer expected.
+func (in *intake) forgetRefused(m *pubsubpb.Message, count func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if _, found := in.expected[m]; found {
@@ -134,7 +137,8 @@ func (in *intake) markQueued(m *pubsub.Message) bool {
 }
 
 // waitQueued waits until gossipsub has queued all accepted messages in the subscription, or until ctx ends. The intake
-// must be closed. gossipsub sends a message to the peers in the same iteration of its event loop that queues it.
+// must be closed. gossipsub sends a message to the peers in the same iteration of its event loop in which it queues the
+// message in the subscription.
 func (in *intake) waitQueued(ctx context.Context) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -151,9 +155,9 @@ func (in *intake) waitQueued(ctx context.Context) {
 // takeAccepted waits until no validation or call is under way, and then empties the accepted set and returns its
 // messages. The intake must be closed and the topic unsubscribed, so gossipsub will queue none of them.
 //
-// It also abandons the copies that still wait in gossipsub, and returns their number. Waiting for them would rely on
-// gossipsub to report the outcome of each.
-func (in *intake) takeAccepted() (all []*pubsub.Message, givenUp int) {
+// It also forgets the expected copies, which still wait in gossipsub, and returns their number. It does not wait for
+// them, because that wait would never end if gossipsub failed to report the outcome of one.
+func (in *intake) takeAccepted() (all []*pubsub.Message, abandoned int) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for in.underway > 0 {
@@ -162,8 +166,8 @@ func (in *intake) takeAccepted() (all []*pubsub.Message, givenUp int) {
 	for m := range in.accepted {
 		all = append(all, m)
 	}
-	givenUp = len(in.expected)
+	abandoned = len(in.expected)
 	clear(in.expected)
 	clear(in.accepted)
-	return all, givenUp
+	return all, abandoned
 }

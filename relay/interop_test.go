@@ -102,7 +102,7 @@ func TestFeature(t *testing.T) {
 	if pubsub.GossipSubDefaultFeatures(pubsub.GossipSubFeatureMesh, ProtocolWaku) {
 		t.Error("gossipsub grants the mesh by itself")
 	}
-	for _, p := range protocols {
+	for _, p := range msgpathProtocols {
 		if !hasFeature(pubsub.GossipSubFeatureMesh, p) {
 			t.Errorf("%s has no mesh", p)
 		}
@@ -111,7 +111,7 @@ func TestFeature(t *testing.T) {
 		hasFeature(pubsub.GossipSubFeatureIdontwant, ProtocolWaku) {
 		t.Error("a feature is granted to a protocol without it")
 	}
-	if want := []protocol.ID{"/meshsub/1.2.0", "/meshsub/1.1.0", "/vac/waku/relay/2.0.0"}; !slices.Equal(protocols, want) {
-		t.Errorf("protocols %v, want %v", protocols, want)
+	if want := []protocol.ID{"/meshsub/1.2.0", "/meshsub/1.1.0", "/vac/waku/relay/2.0.0"}; !slices.Equal(msgpathProtocols, want) {
+		t.Errorf("protocols %v, want %v", msgpathProtocols, want)
 	}
 }

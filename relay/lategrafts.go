@@ -9,11 +9,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// lateGrafts postpones the GRAFTs of a greeting (see Relay.greeting) that is not the first on its connection, in a
-// network with peer scores.
+// lateGrafts postpones GRAFTs in a network with peer scores. It applies when this node sends its subscriptions and
+// GRAFTs (see Relay.greeting) again on the same connection, as it does after a peer has replaced its stream.
 //
-// A peer that replaces its stream takes this node out of its meshes without a PRUNE, and may never graft it
-// again. So the GRAFTs must be repeated. But nwaku also starts a backoff then, and would penalise each GRAFT in it.
+// Such a peer takes this node out of its meshes without a PRUNE, and may never graft it again. So this node must repeat
+// its GRAFTs. But nwaku also starts a backoff when it replaces its stream, and penalises each GRAFT during the backoff.
 type lateGrafts struct {
 	send func(peer.ID) // called without the lock
 
@@ -25,7 +25,7 @@ func newLateGrafts(send func(peer.ID)) *lateGrafts {
 	return &lateGrafts{send: send, timers: make(map[peer.ID]*time.Timer)}
 }
 
-// postpone schedules p's GRAFTs to be sent once, one backoff after the last call for p.
+// postpone schedules p's GRAFTs to be sent when GossipSubPruneBackoff has passed. Another call for p restarts the wait.
 func (g *lateGrafts) postpone(p peer.ID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

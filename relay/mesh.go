@@ -102,10 +102,9 @@ func (r *Relay) sweepMeshes() {
 	}
 }
 
-// WaitMesh blocks until at least n peers are grafted to a joined topic: only then do they
-// forward messages to this node at once. A peer that merely joined the topic does not
-// count. An error wraps the context's error or ErrNotJoined, which includes the case that the topic is left
-// during the wait.
+// WaitMesh blocks until at least n peers are grafted to a joined topic. Only grafted peers forward messages to this
+// node at once, so a peer that has merely joined the topic does not count. An error wraps the context's error, or
+// ErrNotJoined if the topic is not joined or is left during the wait.
 func (r *Relay) WaitMesh(ctx context.Context, topic string, n int) error {
 	t := r.joined(topic)
 	if t == nil {

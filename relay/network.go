@@ -25,41 +25,42 @@ const (
 type rules struct {
 	name             string
 	protocols        []protocol.ID // in order of preference
-	feature          pubsub.GossipSubFeatureTest
-	mesh             func(Options) pubsub.GossipSubParams
-	seenStrategy     timecache.Strategy // whether SeenTTL counts from a message's first or last copy
-	maxTopicsPerPeer int                // topics that one peer may announce
+	hasFeature       pubsub.GossipSubFeatureTest
+	meshParams       func(Options) pubsub.GossipSubParams
+	seenStrategy     timecache.Strategy // whether SeenTTL counts from the first or the last receipt of a message
+	maxTopicsPerPeer int                // how many topics one peer may subscribe to
 	catchUpWindow    time.Duration      // age of the oldest message announced to a new mesh peer; if 0, see catchUpSpan
 
 	idOmitsTopic     bool // the gossip id is the SHA-256 of a message's bytes
-	scored           bool // peers keep scores, and penalise unanswered IWANTs and ignored backoffs
-	dropsBursts      bool // peers drop what they cannot queue, so answers are paced and announcements repeated
-	limitsRPCs       bool // the message limit applies to whole RPCs
-	usesWakuMessages bool // messages use Waku's hash, need a payload, and have at most message.DefaultMaxMeta of meta
-	anonymous        bool // users expect that one publisher's messages cannot be linked
+	scoresPeers      bool // peers keep scores, and penalise unanswered IWANTs and ignored backoffs
+	peersDropBursts  bool // peers drop what they cannot queue, so IWANTs are answered slowly and IHAVEs are repeated
+	limitsRPCs       bool // the limit on a message's size applies to the whole RPC
+	usesWakuMessages bool // messages use Waku's hash and need a payload; Meta is at most message.DefaultMaxMeta bytes
+	anonymous        bool // users expect that nobody can tell which messages have the same publisher
 	submitsUnjoined  bool // Submit accepts a topic that is not joined
 }
 
 var networks = [...]rules{
 	NetworkMsgpath: {
 		name:             "msgpath",
-		protocols:        protocols,
-		feature:          hasFeature,
-		mesh:             meshParams,
+		protocols:        msgpathProtocols,
+		hasFeature:       hasFeature,
+		meshParams:       meshParams,
 		seenStrategy:     timecache.Strategy_LastSeen,
 		maxTopicsPerPeer: maxPeerTopics,
 	},
 	NetworkWaku: {
-		name:      "waku",
-		protocols: []protocol.ID{ProtocolWaku, pubsub.GossipSubID_v12, pubsub.GossipSubID_v11},
-		feature:   wakuHasFeature,
-		mesh:      wakuMeshParams,
-		// With LastSeen, attempts to publish the same bytes on another topic would keep them known for ever.
+		name:       "waku",
+		protocols:  []protocol.ID{ProtocolWaku, pubsub.GossipSubID_v12, pubsub.GossipSubID_v11},
+		hasFeature: wakuHasFeature,
+		meshParams: wakuMeshParams,
+		// With LastSeen, repeated attempts to publish the same bytes on another topic would keep their id in the seen
+		// cache for ever.
 		seenStrategy:     timecache.Strategy_FirstSeen,
 		maxTopicsPerPeer: maxPeerTopics + 1024, // with room for all shards of a cluster
 		catchUpWindow:    3 * time.Second,      // as long as gossipsub repeats an announcement
 
-		idOmitsTopic: true, scored: true, dropsBursts: true, limitsRPCs: true,
+		idOmitsTopic: true, scoresPeers: true, peersDropBursts: true, limitsRPCs: true,
 		usesWakuMessages: true, anonymous: true, submitsUnjoined: true,
 	},
 }

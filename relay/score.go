@@ -73,7 +73,7 @@ type scores struct {
 // gossipOptions returns the options of the Relay's own router.
 func (r *Relay) gossipOptions() []pubsub.Option {
 	options := unscoredOptions(r.opts.Counts, r.opts, r.subscriptionFilter)
-	if !r.rules.scored {
+	if !r.rules.scoresPeers {
 		return options
 	}
 	if r.backoffs != nil {

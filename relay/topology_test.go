@@ -135,7 +135,7 @@ func TestCatchUpReach(t *testing.T) {
 }
 
 func TestRecent(t *testing.T) {
-	r, now := new(recent), time.Now()
+	r, now := new(recentIDs), time.Now()
 	for range 50_000 {
 		r.add("many", now.UnixNano())
 	}
