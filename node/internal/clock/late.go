@@ -7,102 +7,106 @@ import (
 	"time"
 )
 
-// Messages that wait in a queue and those of a publisher whose clock is behind both look old. But a queue takes
-// time to fill, so the age of its messages passes through the whole window, and it holds many bytes.
+// A message looks old both if it has waited in a queue and if its publisher's clock is behind. Two things tell a queue
+// apart: it holds many bytes, and it takes time to fill, so the age of messages rises through the whole window.
 const (
-	latePeriod = 10 * time.Second // messages are judged together for this long
-	staleTime  = 3 * latePeriod   // a period that no message has ended by then is not judged
-	lateBytes  = 64 << 10         // of a period, at least
-	riseTime   = time.Hour        // longest time in which a queue fills; a clock drifts for days
-	quarters   = 4                // of the window
+	periodDuration   = 10 * time.Second   // the messages of one period are evaluated together
+	periodTimeout    = 3 * periodDuration // a period is discarded if no message has ended it this long after its start
+	minLateBytes     = 64 << 10           // a period with fewer bytes of late messages does not count as late
+	maxQueueFillTime = time.Hour          // a slower rise in age is taken for a clock's drift, which takes days
+	quarters         = 4                  // ages are counted by quarters of the window
 )
 
-// lateness tells whether most messages of peers reach the node too late for its archive.
+// lateness detects whether most messages from peers reach the node too late, that is, older than the archive's window.
 type lateness struct {
 	window time.Duration
 	logger *slog.Logger
 
-	mu     sync.Mutex
-	began  time.Time         // the period
-	counts [quarters + 1]int // its messages, by their age in quarters of the window; the last are too old
-	bytes  int               // of those that are too old
-	passed [quarters]bool    // the quarters that had a message since fresh
-	fresh  time.Time         // the end of the last period in which most messages were in the first quarter
-	late   time.Duration     // the age of the last message of the last period, if that was late
+	mu           sync.Mutex
+	periodStart  time.Time
+	countsByAge  [quarters + 1]int // the period's messages by quarter of the window; the last element counts late ones
+	lateBytes    int               // total size of the period's late messages
+	seenQuarters [quarters]bool    // the quarters that have had a message in or after the last fresh period
+	lastFreshAt  time.Time         // end of the last fresh period: one with most messages in the first quarter
+	delay        time.Duration     // age of the last period's last message, at least window; 0 unless messages are late
 }
 
-// note takes a message of a peer.
-func (l *lateness) note(age time.Duration, size int) {
+// observe records the age and size of a message from a peer. The first message after periodDuration ends the period.
+func (l *lateness) observe(age time.Duration, size int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	if l.began.IsZero() {
-		l.began, l.fresh = now, now
+	if l.periodStart.IsZero() {
+		l.periodStart, l.lastFreshAt = now, now
 	}
-	if now.Sub(l.began) > staleTime {
-		l.begin(now)
-		l.clear()
+	if now.Sub(l.periodStart) > periodTimeout {
+		l.startPeriod(now)
+		l.clearDelay()
 	}
 	quarter := quarters
 	if age <= l.window {
 		quarter = min(int(quarters*max(age, 0).Seconds()/l.window.Seconds()), quarters-1)
-		l.passed[quarter] = true
+		l.seenQuarters[quarter] = true
 	} else {
-		l.bytes += size
+		l.lateBytes += size
 	}
-	if l.counts[quarter]++; now.Sub(l.began) >= latePeriod {
-		l.judge(now, age)
-		l.begin(now)
+	if l.countsByAge[quarter]++; now.Sub(l.periodStart) >= periodDuration {
+		l.evaluatePeriod(now, age)
+		l.startPeriod(now)
 	}
 }
 
-// begin begins a period.
-func (l *lateness) begin(now time.Time) { l.began, l.counts, l.bytes = now, [quarters + 1]int{}, 0 }
+func (l *lateness) startPeriod(now time.Time) {
+	l.periodStart, l.countsByAge, l.lateBytes = now, [quarters + 1]int{}, 0
+}
 
-// clear notes that messages are not late.
-func (l *lateness) clear() {
-	if l.late > 0 {
+// clearDelay records that messages are not late.
+func (l *lateness) clearDelay() {
+	if l.delay > 0 {
 		l.logger.Info("messages no longer arrive too late")
 	}
-	l.late = 0
+	l.delay = 0
 }
 
-// judge ends a period, whose last message had an age.
-func (l *lateness) judge(now time.Time, age time.Duration) {
-	all := 0
-	for _, n := range l.counts {
-		all += n
+// evaluatePeriod decides from the current period whether messages arrive too late, and sets l.delay accordingly.
+// lastAge is the age of the period's last message.
+func (l *lateness) evaluatePeriod(now time.Time, lastAge time.Duration) {
+	total := 0
+	for _, n := range l.countsByAge {
+		total += n
 	}
-	if 2*l.counts[0] > all {
-		l.fresh = now
-		for i := range l.passed {
-			l.passed[i] = l.counts[i] > 0
+	if 2*l.countsByAge[0] > total {
+		l.lastFreshAt = now
+		for i := range l.seenQuarters {
+			l.seenQuarters[i] = l.countsByAge[i] > 0
 		}
 	}
-	risen := l.passed[1] && l.passed[2] && l.passed[3] && now.Sub(l.fresh) < riseTime
-	was := l.late > 0
-	if 2*l.counts[quarters] <= all || l.bytes < lateBytes || !risen && !was {
-		l.clear()
+	roseGradually := l.seenQuarters[1] && l.seenQuarters[2] && l.seenQuarters[3] &&
+		now.Sub(l.lastFreshAt) < maxQueueFillTime
+	wasLate := l.delay > 0
+	if 2*l.countsByAge[quarters] <= total || l.lateBytes < minLateBytes || !roseGradually && !wasLate {
+		l.clearDelay()
 		return
 	}
-	if l.late = max(age, l.window); !was {
-		l.logger.Error("messages arrive too late for the archive", "delay", l.late.Round(time.Second), "window", l.window,
-			"late", l.counts[quarters], "messages", all)
+	if l.delay = max(lastAge, l.window); !wasLate {
+		l.logger.Error("messages arrive too late for the archive", "delay", l.delay.Round(time.Second),
+			"window", l.window, "late", l.countsByAge[quarters], "messages", total)
 	}
 }
 
-// Late returns how old messages are when they arrive, while that keeps the node from being ready, and otherwise 0.
+// Late returns how old messages are on arrival if they arrive too late for the archive, and otherwise 0.
+// The node is not ready while the result is positive.
 func (w *Watch) Late() time.Duration {
 	l := &w.lateness
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.began) > staleTime { // none arrive any more
+	if time.Since(l.periodStart) > periodTimeout { // messages have stopped arriving
 		return 0
 	}
-	return l.late
+	return l.delay
 }
 
-func (w *Watch) readyInTime() error {
+func (w *Watch) checkNotLate() error {
 	if late := w.Late(); late > 0 {
 		return fmt.Errorf("node: not ready: messages arrive %v late, and the archive refuses them as outside --archive-window %v: the node or its links are too slow for the traffic",
 			late.Round(time.Second), w.window)

@@ -29,7 +29,7 @@ func TestLate(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := New(window, slog.New(slog.DiscardHandler))
 				for began := time.Now(); time.Since(began) < c.span; time.Sleep(time.Second) {
-					w.lateness.note(c.age(time.Since(began)), c.size)
+					w.lateness.observe(c.age(time.Since(began)), c.size)
 				}
 				if err := w.Ready(); (err != nil) != c.late {
 					t.Errorf("ready: %v", err)
@@ -37,7 +37,7 @@ func TestLate(t *testing.T) {
 				if time.Sleep(time.Minute); w.Ready() != nil {
 					t.Error("not ready after a minute without messages")
 				}
-				if w.lateness.note(0, c.size); w.Ready() != nil {
+				if w.lateness.observe(0, c.size); w.Ready() != nil {
 					t.Error("not ready after the next message, which is in time")
 				}
 			})

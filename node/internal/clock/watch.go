@@ -15,62 +15,62 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// memory is for how long a refused or published message is evidence.
-const memory = time.Minute
+// evidenceTTL is how long a refused message keeps a suspicion alive, and how long a published message affects PeerTime.
+const evidenceTTL = time.Minute
 
-// A Watch follows the timestamps of a node's messages. Its exported fields may be changed before its
-// first use.
+// A Watch observes the timestamps of a node's messages to detect that the node's clock is wrong. Its exported fields
+// may be changed before its first use.
 type Watch struct {
-	Patience time.Duration    // for how long all messages are refused before peers are asked
-	Repeat   time.Duration    // how often they are asked again
-	Now      func() time.Time // the clock that is told to peers and compared with theirs
+	Patience time.Duration    // how long all messages must have been refused before peers are asked for their time
+	Repeat   time.Duration    // the interval at which peers are asked again
+	Now      func() time.Time // the clock that is reported to peers and compared with theirs
 
-	// Forwards is set if the node publishes for light clients. The timestamps of what it publishes are
-	// then no evidence of its own time, and count as those of peers.
+	// Forwards is set if the node publishes for light clients. The timestamps of the messages that it publishes
+	// then say nothing about its own time, and are treated like timestamps from peers.
 	Forwards bool
 
-	window time.Duration
+	window time.Duration // the archive refuses a timestamp that differs from the clock by more than this
 	logger *slog.Logger
 
 	lateness lateness
 
-	past, future atomic.Uint64 // messages of peers outside the window
-	suspects     atomic.Bool   // suspicion is not nil; saves the lock for messages inside the window
+	tooOld, tooNew atomic.Uint64 // count the messages from peers that are outside the window
+	hasSuspicion   atomic.Bool   // mirrors suspicion != nil, so that messages inside the window need no lock
 
-	mu        sync.Mutex
-	suspicion *suspicion    // nil: the last message of a peer was inside the window, or is long ago
-	published time.Time     // when the node last published a message with a timestamp
-	ownAhead  time.Duration // how far that timestamp was ahead of the clock
+	mu              sync.Mutex
+	suspicion       *suspicion    // nil if the last message from a peer was inside the window, or came long ago
+	lastPublishedAt time.Time     // when the node last published a message with a timestamp
+	publishedAhead  time.Duration // how far that timestamp was ahead of the clock
 }
 
-// A suspicion lasts while all messages of peers are outside the window.
+// A suspicion is a span of time in which all messages from peers are outside the window, so the clock may be wrong.
 type suspicion struct {
-	first, last time.Time // of these messages
-	asked       time.Time // when peers last told their time; zero: not yet
-	skew        Skew      // by their answers
+	firstMessageAt, lastMessageAt time.Time
+	askedAt                       time.Time // when peers were last asked for their time; zero if not yet
+	skew                          Skew      // the result of asking them
 }
 
 // A Skew is the outcome of asking peers for their time.
 type Skew struct {
-	Answers   int
-	Witnesses int           // peers whose time is outside the window, on the side that has more of them
-	Ahead     time.Duration // of the node's clock from the median witness's
+	Answers   int           // peers that answered
+	Witnesses int           // peers whose time is outside the window, in the direction that has more such peers
+	Ahead     time.Duration // how far the node's clock is ahead of the median witness's; negative if behind
 }
 
-// skewOf evaluates how far the node's clock is ahead of each peer's.
+// skewOf returns the Skew for the peers' answers. ahead holds how far the node's clock is ahead of each peer's.
 func skewOf(ahead []time.Duration, window time.Duration) Skew {
-	var before, after []time.Duration
+	var behindBy, aheadBy []time.Duration
 	for _, d := range slices.Sorted(slices.Values(ahead)) {
 		switch {
 		case d > window:
-			after = append(after, d)
+			aheadBy = append(aheadBy, d)
 		case d < -window:
-			before = append(before, d)
+			behindBy = append(behindBy, d)
 		}
 	}
-	witnesses := after
-	if len(before) > len(after) {
-		witnesses = before
+	witnesses := aheadBy
+	if len(behindBy) > len(aheadBy) {
+		witnesses = behindBy
 	}
 	s := Skew{Answers: len(ahead), Witnesses: len(witnesses)}
 	if len(witnesses) > 0 {
@@ -82,78 +82,80 @@ func skewOf(ahead []time.Duration, window time.Duration) Skew {
 // Wrong reports whether the node's clock is outvoted. One peer against the node is a tie.
 func (s Skew) Wrong() bool { return s.Witnesses >= 2 && 2*s.Witnesses > s.Answers }
 
-// New returns a Watch for an archive with a window. With a window of 0 nothing is refused, and the
-// Watch only tells the time.
+// New returns a Watch for an archive that refuses timestamps more than window away from the clock. With a window
+// of 0 nothing is refused, and the Watch only reports the time to peers.
 func New(window time.Duration, logger *slog.Logger) *Watch {
 	return &Watch{Patience: 10 * time.Second, Repeat: 5 * time.Second, Now: time.Now, window: window, logger: logger, lateness: lateness{window: window, logger: logger}}
 }
 
-// Observe notes the timestamp of a message that came by gossip or was published. The relay has
-// decoded it: nothing is counted here.
+// Observe records the timestamp of a message that came by gossip or was published. The relay has already
+// decoded the message, so Observe adds no decode to the counters.
 func (w *Watch) Observe(env *message.Envelope) {
 	if m, err := env.Message(counters.Site{}); err == nil && m.Timestamp != nil && !m.GetEphemeral() {
 		arrival := env.Arrival()
-		if w.note(m.GetTimestamp(), arrival); arrival.From != "" && w.window > 0 {
-			w.lateness.note(time.Unix(0, arrival.At).Sub(time.Unix(0, m.GetTimestamp())), len(env.Bytes()))
+		if w.observeTimestamp(m.GetTimestamp(), arrival); arrival.From != "" && w.window > 0 {
+			w.lateness.observe(time.Unix(0, arrival.At).Sub(time.Unix(0, m.GetTimestamp())), len(env.Bytes()))
 		}
 	}
 }
 
-// note compares a message's timestamp with its arrival.
-func (w *Watch) note(timestamp int64, arrival message.Arrival) {
-	own := arrival.From == "" && !w.Forwards
-	if arrival.At == 0 || !own && w.window == 0 {
+// observeTimestamp compares a message's timestamp with its time of arrival. For the node's own message it records the
+// difference for PeerTime. Any other message starts, extends or ends the suspicion.
+func (w *Watch) observeTimestamp(timestamp int64, arrival message.Arrival) {
+	isOwn := arrival.From == "" && !w.Forwards
+	if arrival.At == 0 || !isOwn && w.window == 0 {
 		return
 	}
 	switch ahead := time.Unix(0, timestamp).Sub(time.Unix(0, arrival.At)); {
-	case own:
+	case isOwn:
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.published, w.ownAhead = time.Now(), ahead
+		w.lastPublishedAt, w.publishedAhead = time.Now(), ahead
 	case ahead > w.window:
-		w.future.Add(1)
-		w.suspect()
+		w.tooNew.Add(1)
+		w.startOrExtendSuspicion()
 	case ahead < -w.window:
-		w.past.Add(1)
-		w.suspect()
-	case w.suspects.Load():
+		w.tooOld.Add(1)
+		w.startOrExtendSuspicion()
+	case w.hasSuspicion.Load():
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.endSuspicion("a message is inside the window")
 	}
 }
 
-func (w *Watch) suspect() {
+func (w *Watch) startOrExtendSuspicion() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.suspicion == nil {
-		w.suspicion = &suspicion{first: time.Now()}
-		w.suspects.Store(true)
+		w.suspicion = &suspicion{firstMessageAt: time.Now()}
+		w.hasSuspicion.Store(true)
 	}
-	w.suspicion.last = time.Now()
+	w.suspicion.lastMessageAt = time.Now()
 }
 
 // endSuspicion is called with w.mu held.
-func (w *Watch) endSuspicion(why string) {
+func (w *Watch) endSuspicion(reason string) {
 	if w.suspicion != nil && w.suspicion.skew.Wrong() {
-		w.logger.Info("clock no longer keeps the node from being ready", "reason", why)
+		w.logger.Info("clock no longer keeps the node from being ready", "reason", reason)
 	}
 	w.suspicion = nil
-	w.suspects.Store(false)
+	w.hasSuspicion.Store(false)
 }
 
-// PeerTime returns the time that the node tells its peers: what the timestamp of a message of
-// its own would be. An application may stamp messages by another clock than the host's.
+// PeerTime returns the time that the node reports to its peers: the timestamp that a message would get if the node
+// published it now. That may differ from Now, since an application may take timestamps from another clock.
 func (w *Watch) PeerTime() time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if time.Since(w.published) < memory {
-		return w.Now().Add(w.ownAhead)
+	if time.Since(w.lastPublishedAt) < evidenceTTL {
+		return w.Now().Add(w.publishedAhead)
 	}
 	return w.Now()
 }
 
-// Run asks the peers of h while there is a suspicion, until ctx ends.
+// Run asks the peers of h for their time whenever all messages have been refused for Patience. It returns when
+// ctx ends.
 func (w *Watch) Run(ctx context.Context, h host.Host) {
 	w.run(ctx, func(ctx context.Context) Skew { return w.Ask(ctx, h) })
 }
@@ -167,51 +169,52 @@ func (w *Watch) run(ctx context.Context, ask func(context.Context) Skew) {
 		case <-ctx.Done():
 			return
 		}
-		if s := w.due(); s != nil {
+		if s := w.dueSuspicion(); s != nil {
 			if skew := ask(ctx); ctx.Err() == nil {
-				w.decide(s, skew)
+				w.recordAnswers(s, skew)
 			}
 		}
 	}
 }
 
-// due returns the suspicion if peers are to be asked about it now, and ends one that is stale.
-func (w *Watch) due() *suspicion {
+// dueSuspicion returns the suspicion if it is time to ask peers, and otherwise nil. It ends a suspicion that has
+// had no message for evidenceTTL.
+func (w *Watch) dueSuspicion() *suspicion {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.suspicion
 	switch {
 	case s == nil:
-	case time.Since(s.last) >= memory:
+	case time.Since(s.lastMessageAt) >= evidenceTTL:
 		w.endSuspicion("no messages arrive")
-	case time.Since(s.first) >= w.Patience && time.Since(s.asked) >= w.Repeat:
+	case time.Since(s.firstMessageAt) >= w.Patience && time.Since(s.askedAt) >= w.Repeat:
 		return s
 	}
 	return nil
 }
 
-// decide records the peers' answers, unless the suspicion has ended meanwhile.
-func (w *Watch) decide(s *suspicion, now Skew) {
+// recordAnswers stores the peers' answers in s, unless that suspicion has ended meanwhile.
+func (w *Watch) recordAnswers(s *suspicion, skew Skew) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.suspicion != s {
 		return
 	}
-	first, before := s.asked.IsZero(), s.skew
-	s.asked, s.skew = time.Now(), now
+	isFirst, previous := s.askedAt.IsZero(), s.skew
+	s.askedAt, s.skew = time.Now(), skew
 	switch {
-	case now.Wrong() && !before.Wrong():
-		w.logger.Error("clock is wrong, the archive refuses all messages", "ahead", now.Ahead.Round(time.Second),
-			"window", w.window, "peers", now.Answers, "disagreeing", now.Witnesses)
-	case !now.Wrong() && before.Wrong():
+	case skew.Wrong() && !previous.Wrong():
+		w.logger.Error("clock is wrong, the archive refuses all messages", "ahead", skew.Ahead.Round(time.Second),
+			"window", w.window, "peers", skew.Answers, "disagreeing", skew.Witnesses)
+	case !skew.Wrong() && previous.Wrong():
 		w.logger.Info("clock no longer keeps the node from being ready", "reason", "too few peers disagree with it")
-	case !now.Wrong() && first:
+	case !skew.Wrong() && isFirst:
 		w.logger.Warn("archive refuses all messages for their timestamps; check the clocks of this node and the publishers",
-			"window", w.window, "peers", now.Answers, "disagreeing", now.Witnesses)
+			"window", w.window, "peers", skew.Answers, "disagreeing", skew.Witnesses)
 	}
 }
 
-// Skew returns the peers' last answers, or none if there is no suspicion.
+// Skew returns the result of the last time that peers were asked, or the zero Skew if the clock is not suspected.
 func (w *Watch) Skew() Skew {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -221,12 +224,12 @@ func (w *Watch) Skew() Skew {
 	return w.suspicion.skew
 }
 
-// Ready returns an error with the offset while the node's clock is known to be wrong, and with the delay
-// while its messages arrive too late.
+// Ready returns an error while the node's clock is known to be wrong or its messages arrive too late. The error
+// gives the clock's offset or the messages' delay.
 func (w *Watch) Ready() error {
 	s := w.Skew()
 	if !s.Wrong() {
-		return w.readyInTime()
+		return w.checkNotLate()
 	}
 	side := "ahead of"
 	if s.Ahead < 0 {
@@ -236,5 +239,5 @@ func (w *Watch) Ready() error {
 		s.Ahead.Abs().Round(time.Second), side, s.Witnesses, s.Answers, w.window)
 }
 
-// Untimely returns how many messages of peers were outside the window, on each side.
-func (w *Watch) Untimely() (past, future uint64) { return w.past.Load(), w.future.Load() }
+// Untimely returns how many messages from peers had a timestamp before the window, and how many after it.
+func (w *Watch) Untimely() (past, future uint64) { return w.tooOld.Load(), w.tooNew.Load() }

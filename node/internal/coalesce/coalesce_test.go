@@ -66,7 +66,7 @@ func eachProtocol(t *testing.T, test func(t *testing.T, ours, theirs net.Conn, b
 
 func TestOneWriteForEachFrame(t *testing.T) {
 	eachProtocol(t, func(t *testing.T, ours, theirs net.Conn, below *counted) {
-		for _, size := range []int{frame, frame, frame, 1, oneRecord, oneRecord + 1, 3 * maxBatch, frame} {
+		for _, size := range []int{frame, frame, frame, 1, singleRecordBytes, singleRecordBytes + 1, 3 * maxBatchBytes, frame} {
 			sent, received := make([]byte, size), make(chan []byte)
 			_, _ = rand.Read(sent)
 			go func() { received <- must(io.ReadAll(io.LimitReader(theirs, int64(size)))) }()
@@ -74,7 +74,7 @@ func TestOneWriteForEachFrame(t *testing.T) {
 			if n, err := ours.Write(sent); n != size || err != nil || !bytes.Equal(<-received, sent) {
 				t.Fatalf("wrote %d of %d bytes, %v, or others arrived", n, size, err)
 			}
-			if writes, most := below.writes.Load()-before, int64(1+size/maxBatch); writes > most {
+			if writes, most := below.writes.Load()-before, int64(1+size/maxBatchBytes); writes > most {
 				t.Errorf("%d writes for %d bytes, want at most %d", writes, size, most)
 			}
 		}

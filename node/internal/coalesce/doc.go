@@ -1,8 +1,8 @@
 // Package coalesce sends the records of one write to a secured libp2p connection in one system
 // call.
 //
-// TLS splits a muxer's frame of 64 KiB into four records and Noise into two, and each record is
-// a write to the socket that may wake the peer. [Transport] collects them. Nothing is delayed:
-// the records are sent before the Write that made them returns, and the bytes on the wire are
+// TLS splits a muxer's frame of 64 KiB into four encrypted records and Noise into two, and each record is
+// a write to the socket that may wake the peer. [Transport] collects the records in a buffer, the batch. Nothing
+// is delayed: the records are sent before the Write that made them returns, and the bytes on the wire are
 // the same. An idle connection holds no buffer.
 package coalesce

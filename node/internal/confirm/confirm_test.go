@@ -118,7 +118,7 @@ func TestHandOver(t *testing.T) {
 		refused bool   // the error concerns this message alone
 	}{
 		"stored":              {new(hub), seal(t, topic, &pb.WakuMessage{}), "", false},
-		"future":              {new(hub), seal(t, topic, &pb.WakuMessage{Timestamp: future}), errAhead.Error(), true},
+		"future":              {new(hub), seal(t, topic, &pb.WakuMessage{Timestamp: future}), errFutureTimestamp.Error(), true},
 		"future and accepted": {&hub{accepted: true}, seal(t, topic, &pb.WakuMessage{Timestamp: future}), "", false},
 		"ephemeral":           {new(hub), seal(t, topic, &pb.WakuMessage{Ephemeral: new(true)}), "it is ephemeral", true},
 		"topic not joined":    {new(hub), seal(t, "other", &pb.WakuMessage{}), "has not kept it", true},
@@ -161,7 +161,7 @@ func TestBytes(t *testing.T) {
 		{"\x01\xff\xff\x7f", ""},
 		{"\x02\x01\x05a", ""},
 	} {
-		stream, err := c.host.NewStream(p2ptest.Deadline(t), c.ids[0], "/msgpath/confirm/1.0.0/blake3")
+		stream, err := c.host.NewStream(p2ptest.Deadline(t), c.peers[0], "/msgpath/confirm/1.0.0/blake3")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -186,9 +186,9 @@ func TestOversizedMessageIsRefusedAlone(t *testing.T) {
 
 func TestRequestsAtOnce(t *testing.T) {
 	s := NewServer(nil, Archive{}, Options{})
-	got := []bool{s.enter("a"), s.enter("a"), s.enter("a"), s.enter("b")}
-	s.leave("a")
-	if got = append(got, s.enter("a")); !slices.Equal(got, []bool{true, true, false, true, true}) {
+	got := []bool{s.tryStartRequest("a"), s.tryStartRequest("a"), s.tryStartRequest("a"), s.tryStartRequest("b")}
+	s.finishRequest("a")
+	if got = append(got, s.tryStartRequest("a")); !slices.Equal(got, []bool{true, true, false, true, true}) {
 		t.Errorf("got %v, want only the third request of one peer refused", got)
 	}
 }

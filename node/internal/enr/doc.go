@@ -11,15 +11,15 @@
 //	rs             cluster, number of shards and shards, for 1 to 63 shards
 //	rsv            cluster and a bit for each shard, for 64 or more
 //
-// There is no udp key: it would name a discv5 port.
+// There is no udp key, because that key would announce a discv5 port.
 //
 // # Size
 //
-// A record has at most 300 bytes. Identity, services and shards always fit, and leave some
-// 150 bytes for addresses with one shard and 30 with 63 or more. Addresses are added in
-// this order, and [Sign] returns those for which there was no room: public ones and DNS
-// names, then private ones, then loopback; within each group plain TCP, then WebSocket,
-// then the rest; otherwise as given.
+// A record has at most 300 bytes. Identity, services and shards always fit. They leave about
+// 150 bytes for addresses if the node has one shard, and 30 if it has 63 or more. [Sign] adds public
+// addresses and DNS names first, then private addresses, then loopback. Within each group it adds
+// plain TCP, then WebSocket, then the rest, and otherwise keeps the given order. It returns the
+// addresses for which there was no room.
 //
 //msgpath:uncounted encodes and hashes a node's record, no message
 package enr

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	maxSize       = 300
-	signatureSize = 64
-	shardsPerNet  = 1024
-	bitmapFrom    = 64 // so many shards are written as a bitmap
+	maxRecordSize    = 300
+	signatureSize    = 64
+	shardsPerCluster = 1024
+	minBitmapShards  = 64 // this many shards or more are written as a bitmap
 )
 
 // ErrKeyType is the error of Sign for a key that is not secp256k1.
@@ -30,7 +30,7 @@ var ErrKeyType = errors.New("enr: a node record needs a secp256k1 key")
 // Services is a set of the Waku protocols that a node serves.
 type Services uint8
 
-// The bits of the key waku2.
+// The services, as bits in the value of the record's key "waku2".
 const (
 	Relay Services = 1 << iota
 	Store
@@ -40,11 +40,11 @@ const (
 
 // A Record is what a node says about itself.
 type Record struct {
-	Seq      uint64                // of two records of a node, readers keep the one with the higher Seq
+	Seq      uint64                // sequence number; readers keep a node's record with the highest Seq
 	Addrs    []multiaddr.Multiaddr // where peers reach the node, without its peer id
 	Services Services
 	Cluster  uint16
-	Shards   []uint16 // none: the record names no cluster either
+	Shards   []uint16 // if empty, the record leaves out Cluster too
 }
 
 // Sign returns r in its text form, "enr:…", and the addresses that did not fit into it.
@@ -54,19 +54,19 @@ func Sign(key crypto.PrivKey, r Record) (text string, omitted []multiaddr.Multia
 		return "", nil, ErrKeyType
 	}
 	private := (*secp256k1.PrivateKey)(k)
-	p := identity(private)
+	p := identityPairs(private)
 	p["waku2"] = []byte{byte(r.Services)}
 	if err := p.setShards(r.Cluster, r.Shards); err != nil {
 		return "", nil, err
 	}
-	for _, a := range byReach(r.Addrs) {
-		with := maps.Clone(p)
-		with.addAddr(a)
-		if len(assemble(make([]byte, signatureSize), with.content(r.Seq))) > maxSize {
+	for _, a := range sortedByReachability(r.Addrs) {
+		withAddr := maps.Clone(p)
+		withAddr.addAddr(a)
+		if len(encodeRecord(make([]byte, signatureSize), withAddr.content(r.Seq))) > maxRecordSize {
 			omitted = append(omitted, a)
 			continue
 		}
-		p = with
+		p = withAddr
 	}
 	return p.sign(private, r.Seq), omitted, nil
 }
@@ -74,7 +74,7 @@ func Sign(key crypto.PrivKey, r Record) (text string, omitted []multiaddr.Multia
 // pairs are a record's keys and values.
 type pairs map[string][]byte
 
-func identity(key *secp256k1.PrivateKey) pairs {
+func identityPairs(key *secp256k1.PrivateKey) pairs {
 	return pairs{"id": []byte("v4"), "secp256k1": key.PubKey().SerializeCompressed()}
 }
 
@@ -83,12 +83,12 @@ func (p pairs) setShards(cluster uint16, shards []uint16) error {
 		return nil
 	}
 	shards = slices.Compact(slices.Sorted(slices.Values(shards)))
-	if last := shards[len(shards)-1]; last >= shardsPerNet {
-		return fmt.Errorf("enr: shard %d: want 0 to %d", last, shardsPerNet-1)
+	if last := shards[len(shards)-1]; last >= shardsPerCluster {
+		return fmt.Errorf("enr: shard %d: want 0 to %d", last, shardsPerCluster-1)
 	}
 	value := binary.BigEndian.AppendUint16(nil, cluster)
-	if len(shards) >= bitmapFrom {
-		var bitmap [shardsPerNet / 8]byte
+	if len(shards) >= minBitmapShards {
+		var bitmap [shardsPerCluster / 8]byte
 		for _, s := range shards {
 			bitmap[s/8] |= 1 << (s % 8)
 		}
@@ -103,7 +103,7 @@ func (p pairs) setShards(cluster uint16, shards []uint16) error {
 	return nil
 }
 
-// addAddr replaces values and never changes one, so it leaves a clone of p as it is.
+// addAddr adds a to p. It replaces values and never modifies one in place, so a shallow clone of p is not affected.
 func (p pairs) addAddr(a multiaddr.Multiaddr) {
 	if IsPlainTCP(a) {
 		ip, port := "ip", "tcp"
@@ -111,7 +111,7 @@ func (p pairs) addAddr(a multiaddr.Multiaddr) {
 			ip, port = "ip6", "tcp6"
 		}
 		if p[ip] == nil {
-			p[ip], p[port] = a[0].RawValue(), integer(uint64(binary.BigEndian.Uint16(a[1].RawValue())))
+			p[ip], p[port] = a[0].RawValue(), uintBytes(uint64(binary.BigEndian.Uint16(a[1].RawValue())))
 			return
 		}
 	}
@@ -121,28 +121,29 @@ func (p pairs) addAddr(a multiaddr.Multiaddr) {
 
 // content returns the encoded items that the signature covers.
 func (p pairs) content(seq uint64) []byte {
-	b := appendString(nil, integer(seq))
+	b := appendString(nil, uintBytes(seq))
 	for _, key := range slices.Sorted(maps.Keys(p)) {
 		b = appendString(appendString(b, []byte(key)), p[key])
 	}
 	return b
 }
 
-// sign cannot use libp2p's signer, which hashes with SHA-256 and encodes in DER.
+// sign returns the signed record in its text form. It cannot use libp2p's signer, which hashes with SHA-256 and
+// encodes in DER.
 func (p pairs) sign(key *secp256k1.PrivateKey, seq uint64) string {
 	content := p.content(seq)
 	h := sha3.NewLegacyKeccak256()
-	h.Write(list(content))
+	h.Write(encodeList(content))
 	signature := ecdsa.SignCompact(key, h.Sum(nil), true)[1:] // r and s, without the recovery code
-	return "enr:" + base64.RawURLEncoding.EncodeToString(assemble(signature, content))
+	return "enr:" + base64.RawURLEncoding.EncodeToString(encodeRecord(signature, content))
 }
 
-func assemble(signature, content []byte) []byte {
-	return list(append(appendString(nil, signature), content...))
+func encodeRecord(signature, content []byte) []byte {
+	return encodeList(append(appendString(nil, signature), content...))
 }
 
-// byReach returns each address once, those that most peers can dial first.
-func byReach(addrs []multiaddr.Multiaddr) []multiaddr.Multiaddr {
+// sortedByReachability returns each address once, starting with those that most peers can dial.
+func sortedByReachability(addrs []multiaddr.Multiaddr) []multiaddr.Multiaddr {
 	var sorted []multiaddr.Multiaddr
 	for _, a := range addrs {
 		if len(a) > 0 && !slices.ContainsFunc(sorted, a.Equal) {
@@ -175,7 +176,8 @@ func transportRank(a multiaddr.Multiaddr) int {
 	return 2
 }
 
-// IsPlainTCP reports whether a is of the kind that the keys ip and tcp hold, which every client reads.
+// IsPlainTCP reports whether a is just an IP address and a TCP port. Such an address fits the record's keys ip and
+// tcp, or ip6 and tcp6, which every client reads.
 func IsPlainTCP(a multiaddr.Multiaddr) bool {
 	return len(a) == 2 && (a[0].Code() == multiaddr.P_IP4 || a[0].Code() == multiaddr.P_IP6) && a[1].Code() == multiaddr.P_TCP
 }

@@ -113,8 +113,8 @@ func decode(t rapid.TB, text string) (values map[string]string, size int) {
 }
 
 func TestPublishedExample(t *testing.T) {
-	p := identity(key())
-	p["ip"], p["udp"] = []byte{127, 0, 0, 1}, integer(30303)
+	p := identityPairs(key())
+	p["ip"], p["udp"] = []byte{127, 0, 0, 1}, uintBytes(30303)
 	if got := p.sign(key(), 1); got != exampleRecord {
 		t.Errorf("got  %s\nwant %s", got, exampleRecord)
 	}

@@ -5,14 +5,14 @@ import (
 	"encoding/binary"
 )
 
-// The first bytes of RLP's two kinds of item when they are empty.
+// RLP has two kinds of item, strings and lists. These bytes encode an empty one, and are the base of other headers.
 const (
 	emptyString = 0x80
 	emptyList   = 0xc0
 )
 
-// integer returns n as RLP has it in a string: big-endian, without leading zeros.
-func integer(n uint64) []byte {
+// uintBytes returns the content of the RLP string for n: big-endian, without leading zeros.
+func uintBytes(n uint64) []byte {
 	return bytes.TrimLeft(binary.BigEndian.AppendUint64(nil, n), "\x00")
 }
 
@@ -23,16 +23,16 @@ func appendString(b, s []byte) []byte {
 	return append(appendHeader(b, emptyString, len(s)), s...)
 }
 
-// list returns the list of items that are encoded already.
-func list(items []byte) []byte {
+// encodeList returns the RLP list of items, which are already encoded and concatenated.
+func encodeList(items []byte) []byte {
 	return append(appendHeader(nil, emptyList, len(items)), items...)
 }
 
 func appendHeader(b []byte, kind byte, size int) []byte {
-	const longestShort = 55
-	if size <= longestShort {
+	const maxShortSize = 55
+	if size <= maxShortSize {
 		return append(b, kind+byte(size))
 	}
-	length := integer(uint64(size))
-	return append(append(b, kind+longestShort+byte(len(length))), length...)
+	length := uintBytes(uint64(size))
+	return append(append(b, kind+maxShortSize+byte(len(length))), length...)
 }

@@ -15,12 +15,13 @@ import (
 const ID = "/mplex/6.7.0"
 
 const (
-	maxStreams = 1024 // that one side has open
+	maxStreams = 1024 // open streams that each side may have opened
 
-	// maxSenders bounds conn.senders, where streams that have ended wait with their last frame.
+	// maxSenders bounds conn.senders. maxStreams does not, because a stream that has ended stays in that queue until
+	// its last frame is sent.
 	maxSenders = 4 * maxStreams
 
-	flushTimeout = 100 * time.Millisecond // of Close
+	flushTimeout = 100 * time.Millisecond // how long Close waits for pending frames to be written
 )
 
 var errTooManyStreams = errors.New("mplex: open stream: too many streams")
@@ -37,12 +38,12 @@ func (Transport) NewConn(nc net.Conn, _ bool, scope network.PeerScope) (network.
 	if err != nil {
 		return nil, fmt.Errorf("mplex: begin resource span: %w", err)
 	}
-	if err := span.ReserveMemory(readBuffer+writeBuffer, network.ReservationPriorityAlways); err != nil {
+	if err := span.ReserveMemory(readBufferSize+writeBufferSize, network.ReservationPriorityAlways); err != nil {
 		span.Done()
 		return nil, fmt.Errorf("mplex: reserve buffers: %w", err)
 	}
 	c := &conn{raw: nc, span: span, streams: make(map[streamID]*stream)}
-	c.acceptable.L, c.sendable.L, c.progress.L = &c.mu, &c.mu, &c.mu
+	c.incomingGrew.L, c.sendersGrew.L, c.progress.L = &c.mu, &c.mu, &c.mu
 	c.loops.Go(func() { c.end(c.receive()) })
 	c.loops.Go(func() { c.end(c.send()) })
 	return c, nil
@@ -53,23 +54,23 @@ type conn struct {
 	closeRaw sync.Once
 	loops    sync.WaitGroup
 
-	mu         sync.Mutex // guards the streams too; never held during I/O
-	acceptable sync.Cond  // incoming has grown
-	sendable   sync.Cond  // senders has grown
-	progress   sync.Cond  // buffers were read, or frames written
+	mu           sync.Mutex // guards the streams too; never held during I/O
+	incomingGrew sync.Cond
+	sendersGrew  sync.Cond
+	progress     sync.Cond // signalled when buffer memory is released or frames are written
 
-	span       network.ResourceScopeSpan
-	memory     int // of the streams' buffers, reserved in span
-	streams    map[streamID]*stream
-	local      int // how many of streams this side opened
-	nextNumber uint64
-	incoming   []*stream // not yet accepted
-	senders    []*stream // with something to send, in turn
-	sending    bool      // the write buffer is being written
-	err        error     // why the connection ended
+	span         network.ResourceScopeSpan
+	memory       int // bytes in the streams' receive buffers, reserved in span
+	streams      map[streamID]*stream
+	localStreams int // how many entries of streams this side opened
+	nextNumber   uint64
+	incoming     []*stream // streams that the peer opened and AcceptStream has not yet returned
+	senders      []*stream // streams with something to send, in the order of their turns
+	sending      bool      // the write buffer is being written
+	err          error     // why the connection ended
 }
 
-// OpenStream does not wait for the peer: the protocol has no acknowledgement.
+// OpenStream opens a stream. It does not wait for the peer, because the protocol has no acknowledgement.
 func (c *conn) OpenStream(ctx context.Context) (network.MuxedStream, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -79,12 +80,12 @@ func (c *conn) OpenStream(ctx context.Context) (network.MuxedStream, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	if c.local >= maxStreams || len(c.senders) >= maxSenders {
+	if c.localStreams >= maxStreams || len(c.senders) >= maxSenders {
 		return nil, errTooManyStreams
 	}
 	s := c.newStream(streamID{number: c.nextNumber, local: true})
 	c.nextNumber++
-	s.owesOpen = true
+	s.openPending = true
 	s.schedule()
 	return s, nil
 }
@@ -93,18 +94,19 @@ func (c *conn) AcceptStream() (network.MuxedStream, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.err == nil && len(c.incoming) == 0 {
-		c.acceptable.Wait()
+		c.incomingGrew.Wait()
 	}
 	if c.err != nil {
 		return nil, c.err
 	}
-	return shift(&c.incoming), nil
+	return popFront(&c.incoming), nil
 }
 
-// Close gives what was written a moment to leave, so that an answer can precede a disconnect.
+// Close ends the connection. It first waits up to flushTimeout for pending frames to be written, so that an answer
+// can precede a disconnect.
 func (c *conn) Close() error {
 	c.mu.Lock()
-	c.await(flushTimeout, func() bool { return len(c.senders) == 0 && !c.sending })
+	c.awaitProgress(flushTimeout, func() bool { return len(c.senders) == 0 && !c.sending })
 	c.mu.Unlock()
 	c.end(net.ErrClosed)
 	c.loops.Wait()
@@ -132,18 +134,18 @@ func (c *conn) end(cause error) {
 		}
 		c.incoming, c.senders = nil, nil
 		c.span.Done()
-		c.acceptable.Broadcast()
-		c.sendable.Broadcast()
+		c.incomingGrew.Broadcast()
+		c.sendersGrew.Broadcast()
 		c.progress.Broadcast()
 	}
 	c.mu.Unlock()
-	// This fails whenever a WebSocket peer has left first, which the swarm would log as an error.
+	// Close's error is dropped. It occurs whenever a WebSocket peer has left first, and the swarm would log it.
 	c.closeRaw.Do(func() { _ = c.raw.Close() })
 }
 
-// await waits for progress until done holds or the connection ends, and reports whether
-// that took less than the timeout. c.mu is held.
-func (c *conn) await(timeout time.Duration, done func() bool) bool {
+// awaitProgress waits on c.progress until done returns true or the connection ends. It returns false if
+// the timeout passes first. c.mu is held.
+func (c *conn) awaitProgress(timeout time.Duration, done func() bool) bool {
 	var d deadline
 	d.set(time.Now().Add(timeout), &c.progress)
 	defer d.stop()
@@ -156,8 +158,8 @@ func (c *conn) await(timeout time.Duration, done func() bool) bool {
 	return true
 }
 
-// shift removes the first stream of a queue.
-func shift(queue *[]*stream) *stream {
+// popFront removes and returns the first stream of a queue.
+func popFront(queue *[]*stream) *stream {
 	s := (*queue)[0]
 	(*queue)[0], *queue = nil, (*queue)[1:]
 	return s

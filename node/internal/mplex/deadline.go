@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// A deadline wakes those who wait on a condition, whose lock guards it.
+// A deadline wakes the goroutines that wait on a sync.Cond at a set time. The Cond's lock guards the deadline.
 type deadline struct {
-	at    time.Time // zero: none
+	at    time.Time // zero if there is no deadline
 	timer *time.Timer
 }
 
@@ -18,7 +18,7 @@ func (d *deadline) set(at time.Time, waiters *sync.Cond) {
 		return
 	}
 	d.timer = time.AfterFunc(time.Until(at), func() {
-		waiters.L.Lock() // or a waiter between its check and its Wait would miss this
+		waiters.L.Lock() // without the lock, a waiter between its check and its Wait would miss the Broadcast
 		defer waiters.L.Unlock()
 		waiters.Broadcast()
 	})

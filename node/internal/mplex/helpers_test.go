@@ -56,7 +56,7 @@ func (l *ledger) Done() {
 	l.used = 0
 }
 
-const fixedMemory = readBuffer + writeBuffer
+const fixedMemory = readBufferSize + writeBufferSize
 
 // buffered returns the memory that streams hold now, and the most they have held.
 func (l *ledger) buffered() (now, peak int) {
