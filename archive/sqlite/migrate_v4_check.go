@@ -29,7 +29,8 @@ func (c *v4Copy) requireWholeSegment(p segments.Place) error {
 	if err != nil || !synced {
 		return err
 	}
-	_, err = c.segmentDir.Read(segments.Place{Segment: p.Segment, Offset: p.End()}) // no bytes: only the file's length matters
+	// no bytes: only the file's length matters
+	_, err = c.segmentDir.Read(segments.Place{Segment: p.Segment, Offset: p.End()})
 	if errors.Is(err, segments.ErrDamaged) {
 		return fmt.Errorf("payloads are missing: %w: put the whole file back, or give up its missing messages with truncate -s %d on that path", err, end)
 	}
