@@ -50,14 +50,17 @@ func (l *lateness) observe(age time.Duration, size int) {
 	} else {
 		l.lateBytes += size
 	}
-	if l.countsByAge[quarter]++; now.Sub(l.periodStart) >= periodDuration {
+	l.countsByAge[quarter]++
+	if now.Sub(l.periodStart) >= periodDuration {
 		l.evaluatePeriod(now, age)
 		l.startPeriod(now)
 	}
 }
 
 func (l *lateness) startPeriod(now time.Time) {
-	l.periodStart, l.countsByAge, l.lateBytes = now, [quarters + 1]int{}, 0
+	l.periodStart = now
+	l.countsByAge = [quarters + 1]int{}
+	l.lateBytes = 0
 }
 
 // clearDelay records that messages are not late.
@@ -88,7 +91,8 @@ func (l *lateness) evaluatePeriod(now time.Time, lastAge time.Duration) {
 		l.clearDelay()
 		return
 	}
-	if l.delay = max(lastAge, l.window); !wasLate {
+	l.delay = max(lastAge, l.window)
+	if !wasLate {
 		l.logger.Error("messages arrive too late for the archive", "delay", l.delay.Round(time.Second),
 			"window", l.window, "late", l.countsByAge[quarters], "messages", total)
 	}

@@ -93,7 +93,8 @@ func New(window time.Duration, logger *slog.Logger) *Watch {
 func (w *Watch) Observe(env *message.Envelope) {
 	if m, err := env.Message(counters.Site{}); err == nil && m.Timestamp != nil && !m.GetEphemeral() {
 		arrival := env.Arrival()
-		if w.observeTimestamp(m.GetTimestamp(), arrival); arrival.From != "" && w.window > 0 {
+		w.observeTimestamp(m.GetTimestamp(), arrival)
+		if arrival.From != "" && w.window > 0 {
 			w.lateness.observe(time.Unix(0, arrival.At).Sub(time.Unix(0, m.GetTimestamp())), len(env.Bytes()))
 		}
 	}
@@ -200,7 +201,8 @@ func (w *Watch) recordAnswers(s *suspicion, skew Skew) {
 	if w.suspicion != s {
 		return
 	}
-	isFirst, previous := s.askedAt.IsZero(), s.skew
+	isFirst := s.askedAt.IsZero()
+	previous := s.skew
 	s.askedAt, s.skew = time.Now(), skew
 	switch {
 	case skew.Wrong() && !previous.Wrong():

@@ -66,7 +66,9 @@ func eachProtocol(t *testing.T, test func(t *testing.T, ours, theirs net.Conn, b
 
 func TestOneWriteForEachFrame(t *testing.T) {
 	eachProtocol(t, func(t *testing.T, ours, theirs net.Conn, below *counted) {
-		for _, size := range []int{frame, frame, frame, 1, singleRecordBytes, singleRecordBytes + 1, 3 * maxBatchBytes, frame} {
+		for _, size := range []int{
+			frame, frame, frame, 1, singleRecordBytes, singleRecordBytes + 1, 3 * maxBatchBytes, frame,
+		} {
 			sent, received := make([]byte, size), make(chan []byte)
 			_, _ = rand.Read(sent)
 			go func() { received <- must(io.ReadAll(io.LimitReader(theirs, int64(size)))) }()

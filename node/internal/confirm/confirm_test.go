@@ -117,8 +117,10 @@ func TestHandOver(t *testing.T) {
 		want    string // in the error; "": confirmed
 		refused bool   // the error concerns this message alone
 	}{
-		"stored":              {new(hub), seal(t, topic, &pb.WakuMessage{}), "", false},
-		"future":              {new(hub), seal(t, topic, &pb.WakuMessage{Timestamp: future}), errFutureTimestamp.Error(), true},
+		"stored": {new(hub), seal(t, topic, &pb.WakuMessage{}), "", false},
+		"future": {
+			new(hub), seal(t, topic, &pb.WakuMessage{Timestamp: future}), errFutureTimestamp.Error(), true,
+		},
 		"future and accepted": {&hub{accepted: true}, seal(t, topic, &pb.WakuMessage{Timestamp: future}), "", false},
 		"ephemeral":           {new(hub), seal(t, topic, &pb.WakuMessage{Ephemeral: new(true)}), "it is ephemeral", true},
 		"topic not joined":    {new(hub), seal(t, "other", &pb.WakuMessage{}), "has not kept it", true},

@@ -38,10 +38,14 @@ func (b *buffer) write(p []byte) {
 func (b *buffer) read(p []byte) (total int) {
 	for total < len(p) && b.unread > 0 {
 		n := copy(p[total:], b.blocks[0][b.start:min(blockSize, b.start+b.unread)])
-		total, b.start, b.unread = total+n, b.start+n, b.unread-n
+		total += n
+		b.start += n
+		b.unread -= n
 		if b.start == blockSize || b.unread == 0 {
 			blockPool.Put(b.blocks[0])
-			b.blocks[0], b.blocks, b.start = nil, b.blocks[1:], 0
+			b.blocks[0] = nil
+			b.blocks = b.blocks[1:]
+			b.start = 0
 		}
 	}
 	return total

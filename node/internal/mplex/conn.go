@@ -161,6 +161,7 @@ func (c *conn) awaitProgress(timeout time.Duration, done func() bool) bool {
 // popFront removes and returns the first stream of a queue.
 func popFront(queue *[]*stream) *stream {
 	s := (*queue)[0]
-	(*queue)[0], *queue = nil, (*queue)[1:]
+	(*queue)[0] = nil
+	*queue = (*queue)[1:]
 	return s
 }
