@@ -76,7 +76,11 @@ func (b *backlog) wait(ctx context.Context) {
 		if roomFreed == nil {
 			return
 		}
-		if left := b.stallTimeout - time.Since(lastProgress); left <= 0 || pause(ctx, left, roomFreed) != nil {
+		left := b.stallTimeout - time.Since(lastProgress)
+		if left <= 0 {
+			return
+		}
+		if pause(ctx, left, roomFreed) != nil {
 			return
 		}
 	}

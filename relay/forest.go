@@ -132,11 +132,17 @@ func (t *topic) copyOf(m *pubsub.Message) trees.Copy {
 }
 
 func (f *forest) noteReading(from peer.ID, begun bool) {
-	f.step(func(now time.Duration) []trees.Control { f.router.Reading(now, trees.Peer(from), begun); return nil })
+	f.step(func(now time.Duration) []trees.Control {
+		f.router.Reading(now, trees.Peer(from), begun)
+		return nil
+	})
 }
 
 func (f *forest) noteFirstCopy(c trees.Copy) {
-	f.step(func(now time.Duration) []trees.Control { f.router.Arrived(now, c); return nil })
+	f.step(func(now time.Duration) []trees.Control {
+		f.router.Arrived(now, c)
+		return nil
+	})
 }
 
 func (f *forest) noteDuplicate(c trees.Copy) {
@@ -234,7 +240,10 @@ func takeControl(r *trees.Router, now time.Duration, from trees.Peer, c *pubsubp
 }
 
 func (f *forest) remove(p peer.ID) {
-	f.step(func(time.Duration) []trees.Control { f.router.Remove(trees.Peer(p)); return nil })
+	f.step(func(time.Duration) []trees.Control {
+		f.router.Remove(trees.Peer(p))
+		return nil
+	})
 }
 
 // linger stops withholding copies, and waits while peers may still request the last withheld ones.

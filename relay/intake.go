@@ -142,11 +142,12 @@ func (in *intake) markQueued(m *pubsub.Message) bool {
 func (in *intake) waitQueued(ctx context.Context) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	defer context.AfterFunc(ctx, func() {
+	stop := context.AfterFunc(ctx, func() {
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		in.idle.Broadcast()
-	})()
+	})
+	defer stop()
 	for len(in.accepted) > 0 && ctx.Err() == nil {
 		in.idle.Wait()
 	}

@@ -111,7 +111,8 @@ func TestFeature(t *testing.T) {
 		hasFeature(pubsub.GossipSubFeatureIdontwant, ProtocolWaku) {
 		t.Error("a feature is granted to a protocol without it")
 	}
-	if want := []protocol.ID{"/meshsub/1.2.0", "/meshsub/1.1.0", "/vac/waku/relay/2.0.0"}; !slices.Equal(msgpathProtocols, want) {
+	want := []protocol.ID{"/meshsub/1.2.0", "/meshsub/1.1.0", "/vac/waku/relay/2.0.0"}
+	if !slices.Equal(msgpathProtocols, want) {
 		t.Errorf("protocols %v, want %v", msgpathProtocols, want)
 	}
 }
