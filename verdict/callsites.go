@@ -13,7 +13,9 @@ type CallSite struct {
 	Call         // function and line, from the last trace that has the site
 	Event, Codec string
 	Library      bool
-	Caller       Call // the call that tells this site from others of its line; set only if that is in a helper with several callers
+	// Caller is the call that distinguishes this site from other sites on the same line. It is set only if the line
+	// is in a helper with several callers.
+	Caller Call
 
 	// Means per message over each trace's runs. They are totals if the trace does not declare what a message is.
 	Count, Bytes, Seconds []float64
@@ -24,47 +26,51 @@ type CallSite struct {
 // CallSites returns the call sites of the series that have the given path, in descending order of bytes. The
 // same call in two versions of the code is one site, even if its line has moved.
 func CallSites(traces []Record, path string) []CallSite {
-	type work struct {
+	// A siteIdentity has no line numbers, so it is the same in every version of the code.
+	type siteIdentity struct {
 		event, codec, function, caller string
 		library                        bool
 	}
-	shared := sharedHelpers(traces, path)
+	isSharedHelper := sharedHelpers(traces, path)
 	forks := forksOf(traces, path)
 	var all []*CallSite
-	known := make(map[work][]*CallSite)
+	byIdentity := make(map[siteIdentity][]*CallSite)
 	for i, r := range traces {
-		runs := float64(len(r.runsWith(path)))
-		type lines struct {
-			work
+		runCount := float64(len(r.validRunsWithPath(path)))
+		// Within one trace, line numbers distinguish sites that have the same identity.
+		type siteLines struct {
+			siteIdentity
 			site, caller string
 		}
-		at := make(map[lines]*CallSite)
-		chains := slices.DeleteFunc(slices.Clone(r.Chains), func(c Chain) bool { return c.Path != path || runs == 0 })
+		byLines := make(map[siteLines]*CallSite)
+		chains := slices.DeleteFunc(slices.Clone(r.Chains), func(c Chain) bool { return c.Path != path || runCount == 0 })
 		for j, c := range chains {
-			if !shared[[2]string{c.Event, c.Site}] {
+			if !isSharedHelper[[2]string{c.Event, c.Site}] {
 				chains[j].Caller = Call{}
 			}
 		}
-		forks.nameStages(r.runsWith(path), chains)
+		forks.nameStages(r.validRunsWithPath(path), chains)
 		slices.SortStableFunc(chains, func(a, b Chain) int {
 			return cmp.Or(compareLines(a.Line, b.Line), compareLines(a.Caller.Line, b.Caller.Line))
 		})
 		for _, c := range chains {
-			key := lines{work{c.Event, c.Codec, c.Site, c.Caller.Function, c.Library}, c.Line, c.Caller.Line}
-			site := at[key]
+			key := siteLines{siteIdentity{c.Event, c.Codec, c.Site, c.Caller.Function, c.Library}, c.Line, c.Caller.Line}
+			site := byLines[key]
 			if site == nil {
-				if free := slices.IndexFunc(known[key.work], func(s *CallSite) bool { return s.Count[i] == 0 }); free >= 0 {
-					site = known[key.work][free]
+				// Match the first site with this identity that has no events of trace i yet. The chains are sorted by
+				// line, so such sites are matched in source order.
+				if unmatched := slices.IndexFunc(byIdentity[key.siteIdentity], func(s *CallSite) bool { return s.Count[i] == 0 }); unmatched >= 0 {
+					site = byIdentity[key.siteIdentity][unmatched]
 				} else {
 					n := len(traces)
 					site = &CallSite{Event: c.Event, Codec: c.Codec, Library: c.Library, Count: make([]float64, n), Bytes: make([]float64, n), Seconds: make([]float64, n), Chains: make([][]Chain, n)}
-					all, known[key.work] = append(all, site), append(known[key.work], site)
+					all, byIdentity[key.siteIdentity] = append(all, site), append(byIdentity[key.siteIdentity], site)
 				}
-				at[key], site.Call, site.Caller = site, Call{c.Site, c.Line}, c.Caller
+				byLines[key], site.Call, site.Caller = site, Call{c.Site, c.Line}, c.Caller
 			}
-			site.Count[i] += c.Count / runs
-			site.Bytes[i] += c.Bytes / runs
-			site.Seconds[i] += c.Seconds / runs
+			site.Count[i] += c.Count / runCount
+			site.Bytes[i] += c.Bytes / runCount
+			site.Seconds[i] += c.Seconds / runCount
 			site.Chains[i] = append(site.Chains[i], c)
 		}
 	}
@@ -80,19 +86,19 @@ func CallSites(traces []Record, path string) []CallSite {
 
 // SplitByPackage groups traces for display. If one trace has the given path in several packages, it returns a
 // group for each package, with every trace narrowed to that package. Otherwise it returns the traces as a
-// single group, so that different programs are shown side by side.
+// single group, so that different programs are shown side by side. In a trace, the scenario is the package.
 func SplitByPackage(traces []Record, path string) (parts [][]Record) {
 	var scenarios []string
-	several := false
+	hasSeveralPackages := false
 	for _, r := range traces {
-		runs := r.runsWith(path)
+		runs := r.validRunsWithPath(path)
 		for _, run := range runs {
-			if several = several || run.Scenario != runs[0].Scenario; !slices.Contains(scenarios, run.Scenario) {
+			if hasSeveralPackages = hasSeveralPackages || run.Scenario != runs[0].Scenario; !slices.Contains(scenarios, run.Scenario) {
 				scenarios = append(scenarios, run.Scenario)
 			}
 		}
 	}
-	if !several {
+	if !hasSeveralPackages {
 		return [][]Record{traces}
 	}
 	for _, scenario := range scenarios {
@@ -105,7 +111,7 @@ func SplitByPackage(traces []Record, path string) (parts [][]Record) {
 	return parts
 }
 
-// sharedHelpers returns the events and functions that have a line with several callers.
+// sharedHelpers returns the set of {event, function} pairs in which a line of the function has several callers.
 func sharedHelpers(traces []Record, path string) map[[2]string]bool {
 	shared := make(map[[2]string]bool)
 	for _, r := range traces {
@@ -123,12 +129,12 @@ func sharedHelpers(traces []Record, path string) map[[2]string]bool {
 	return shared
 }
 
-// runsWith returns the valid runs with a path.
-func (r *Record) runsWith(path string) []Run {
+// validRunsWithPath returns the valid runs of all series that have the given path.
+func (r *Record) validRunsWithPath(path string) []Run {
 	return slices.DeleteFunc(slices.Clone(r.Runs), func(run Run) bool { return run.Path != path || run.Unusable != "" })
 }
 
-// compareLines orders source lines as they stand in a file.
+// compareLines orders positions such as "file.go:12" by file, and then by line number.
 func compareLines(a, b string) int {
 	fileA, lineA, _ := strings.Cut(a, ":")
 	fileB, lineB, _ := strings.Cut(b, ":")

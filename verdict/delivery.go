@@ -11,8 +11,8 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// Effects is a sample of bench inbox and bench sustained that is exact: the committed effects
-// per distinct accepted message. Any value other than 1 is a lost or duplicated effect.
+// Effects is a metric of bench inbox and bench sustained: the committed effects per distinct accepted message. It
+// is stored as a sample, but is exact. Any value other than 1 means a lost or duplicated effect.
 const Effects = "effects/msg"
 
 // readDelivery reads results of bench inbox or bench sustained. Each scenario becomes two
@@ -22,7 +22,7 @@ func readDelivery(text []byte) (r Record, err error) {
 	if err != nil {
 		return r, err
 	}
-	d := deliveryRecord{numbers: make(map[Series]int)}
+	d := deliveryBuilder{lastRunNumber: make(map[Series]int)}
 	for _, run := range results.Baseline {
 		d.addBaseline(run)
 	}
@@ -32,69 +32,70 @@ func readDelivery(text []byte) (r Record, err error) {
 	return d.Record, d.err
 }
 
-// deliveryRecord builds a Record. Samples go to the run that was started last.
-type deliveryRecord struct {
+// deliveryBuilder builds a Record from delivery results. Samples go to the run that startRun added last.
+type deliveryBuilder struct {
 	Record
-	numbers  map[Series]int
-	problems string // of the document being added: one failed check invalidates all of it
-	err      error
+	lastRunNumber map[Series]int
+	problems      string // failed checks of the result being added; a single one invalidates all its runs
+	err           error
 }
 
-func (d *deliveryRecord) addBaseline(b inbox.Baseline) {
+func (d *deliveryBuilder) addBaseline(b inbox.Baseline) {
 	m := b.Metadata
 	d.MeasuredAt, d.Limitations, d.problems = b.MeasuredAt, b.Limitations, strings.Join(b.Problems(), "; ")
-	d.describe(m.Environment, b.PackageVersion, fmt.Sprintf("%d messages of %d bytes, %d callers, %d workers",
+	d.setConditions(m.Environment, b.PackageVersion, fmt.Sprintf("%d messages of %d bytes, %d callers, %d workers",
 		m.IterationsPerScenario, m.PayloadBytes, m.AcceptConcurrency, m.WorkerConcurrency))
 	if len(b.Scenarios) == 0 {
-		d.start("inbox", "")
+		d.startRun("inbox", "")
 	}
 	for _, s := range b.Scenarios {
-		d.start(s.Name, "accept")
-		d.ratio(WallTime, 1, s.Accept.RequestsPerSecond)
-		d.latency(Latency, s.Accept.LatencyMs)
-		d.start(s.Name, "worker")
-		d.ratio(WallTime, 1, s.Worker.CompletedPerSecond)
-		d.ratio(Effects, float64(s.Worker.CommittedEffects), float64(s.Accepted))
+		d.startRun(s.Name, "accept")
+		d.addRatio(WallTime, 1, s.Accept.RequestsPerSecond)
+		d.addLatency(Latency, s.Accept.LatencyMs)
+		d.startRun(s.Name, "worker")
+		d.addRatio(WallTime, 1, s.Worker.CompletedPerSecond)
+		d.addRatio(Effects, float64(s.Worker.CommittedEffects), float64(s.Accepted))
 	}
 	for _, c := range b.Controls {
-		d.start(c.Name, "inbox")
-		d.ratio(WallTime, 1, c.Measured.PerSecond)
-		d.latency(Latency, c.Measured.LatencyMs)
-		d.ratio("speedup", c.Measured.PerSecond, c.Simpler.PerSecond)
+		d.startRun(c.Name, "inbox")
+		d.addRatio(WallTime, 1, c.Measured.PerSecond)
+		d.addLatency(Latency, c.Measured.LatencyMs)
+		d.addRatio("speedup", c.Measured.PerSecond, c.Simpler.PerSecond)
 	}
 }
 
-func (d *deliveryRecord) addSustained(s inbox.Sustained) {
-	m, target := s.Metadata, 0
+func (d *deliveryBuilder) addSustained(s inbox.Sustained) {
+	m, scheduledMessages := s.Metadata, 0
 	if len(s.Scenarios) > 0 {
-		target = s.Scenarios[0].Target // later schedules depend on the measured drain rate
+		scheduledMessages = s.Scenarios[0].Target // the schedules of later scenarios depend on the measured drain rate
 	}
 	d.MeasuredAt, d.Limitations, d.problems = s.MeasuredAt, s.Limitations, strings.Join(s.Problems(), "; ")
-	d.describe(m.Environment, s.PackageVersion, fmt.Sprintf("%d scheduled messages of %d bytes, %d retained, %d workers",
-		target, m.PayloadBytes, m.RetainedReceipts, m.WorkerConcurrency))
-	for _, l := range s.Scenarios {
-		d.start(l.Name, "accept")
-		d.ratio(WallTime, 1, l.Accept.RequestsPerSecond)
-		d.latency(Latency, l.Accept.LatencyMs)
-		d.latency("pool wait time", l.PoolWaitMs)
-		d.sample("unsent messages", 0, float64(l.Unsent))
-		d.start(l.Name, "worker")
-		d.ratio(WallTime, (l.Accept.ElapsedMs+l.RecoveryMs)/1e3, float64(l.Completed))
-		d.ratio(Effects, float64(l.Effects), float64(l.Accepted))
-		d.latency("cold tenant latency", l.Cold.CompletionMs)
-		d.latency("hot tenant latency", l.Hot.CompletionMs)
-		d.sample("recovery time", 0, l.RecoveryMs/1e3)
-		d.sample("peak backlog", 0, float64(l.Peaks.Backlog))
+	d.setConditions(m.Environment, s.PackageVersion, fmt.Sprintf("%d scheduled messages of %d bytes, %d retained, %d workers",
+		scheduledMessages, m.PayloadBytes, m.RetainedReceipts, m.WorkerConcurrency))
+	for _, scenario := range s.Scenarios {
+		d.startRun(scenario.Name, "accept")
+		d.addRatio(WallTime, 1, scenario.Accept.RequestsPerSecond)
+		d.addLatency(Latency, scenario.Accept.LatencyMs)
+		d.addLatency("pool wait time", scenario.PoolWaitMs)
+		d.addSample("unsent messages", 0, float64(scenario.Unsent))
+		d.startRun(scenario.Name, "worker")
+		d.addRatio(WallTime, (scenario.Accept.ElapsedMs+scenario.RecoveryMs)/1e3, float64(scenario.Completed))
+		d.addRatio(Effects, float64(scenario.Effects), float64(scenario.Accepted))
+		d.addLatency("cold tenant latency", scenario.Cold.CompletionMs)
+		d.addLatency("hot tenant latency", scenario.Hot.CompletionMs)
+		d.addSample("recovery time", 0, scenario.RecoveryMs/1e3)
+		d.addSample("peak backlog", 0, float64(scenario.Peaks.Backlog))
 	}
-	d.start("storage", "")
-	d.sample("purge time", 0, s.Storage.PurgeMs/1e3)
+	d.startRun("storage", "")
+	d.addSample("purge time", 0, s.Storage.PurgeMs/1e3)
 	if size := s.Storage.After.TotalBytes; size != nil {
-		d.sample("total bytes", 0, float64(*size))
+		d.addSample("total bytes", 0, float64(*size))
 	}
 }
 
-// describe sets the conditions, which all runs of a file must share.
-func (d *deliveryRecord) describe(e inbox.Environment, version, workload string) {
+// setConditions sets the record's settings and environment. All runs of a file must share them, so it sets d.err
+// if they make the new runs incomparable with those already added.
+func (d *deliveryBuilder) setConditions(e inbox.Environment, version, workload string) {
 	database := "SQLite"
 	if e.Postgres != "" {
 		database = "PostgreSQL"
@@ -109,27 +110,27 @@ func (d *deliveryRecord) describe(e inbox.Environment, version, workload string)
 	}
 }
 
-func (d *deliveryRecord) start(scenario, path string) {
+func (d *deliveryBuilder) startRun(scenario, path string) {
 	series := Series{strings.Join(strings.Fields(scenario), "_"), path}
-	d.numbers[series]++
-	d.Runs = append(d.Runs, Run{Series: series, Number: d.numbers[series], Format: string(format.Inbox), Unusable: d.problems})
+	d.lastRunNumber[series]++
+	d.Runs = append(d.Runs, Run{Series: series, Number: d.lastRunNumber[series], Format: string(format.Inbox), Unusable: d.problems})
 }
 
-func (d *deliveryRecord) sample(metric string, at, value float64) {
+func (d *deliveryBuilder) addSample(metric string, at, value float64) {
 	run := d.Runs[len(d.Runs)-1]
 	d.Samples = append(d.Samples, Sample{Series: run.Series, Metric: metric, Run: run.Number, At: at, Value: value})
 }
 
-// ratio adds a/b, which is n/a if b is 0.
-func (d *deliveryRecord) ratio(metric string, a, b float64) {
+// addRatio adds the sample a/b. If b is 0 it adds nothing, so the metric is n/a.
+func (d *deliveryBuilder) addRatio(metric string, a, b float64) {
 	if b != 0 {
-		d.sample(metric, 0, a/b)
+		d.addSample(metric, 0, a/b)
 	}
 }
 
-func (d *deliveryRecord) latency(metric string, milliseconds inbox.Latency) {
+func (d *deliveryBuilder) addLatency(metric string, milliseconds inbox.Latency) {
 	for _, key := range slices.Sorted(maps.Keys(milliseconds)) {
 		name, at := cutPercentile(metric + " " + key)
-		d.sample(name, at, milliseconds[key]/1e3)
+		d.addSample(name, at, milliseconds[key]/1e3)
 	}
 }

@@ -7,40 +7,41 @@ import (
 	"unicode/utf8"
 )
 
-// groupedTable is a table for a terminal with a line above each group of rows.
+// groupedTable is a table for a terminal with a heading above each group of rows.
 type groupedTable struct {
-	head   []string
-	words  int // columns that are aligned left; the first has the name of a function
-	rows   [][]string
-	groups []string // of each row
+	head        []string
+	textColumns int // number of leading columns that are aligned left; the first two are a function and its position
+	rows        [][]string
+	groups      []string // groups[i] is the heading of the group of rows[i]
 }
 
 func (t *groupedTable) add(group string, row []string) {
 	t.rows, t.groups = append(t.rows, row), append(t.groups, group)
 }
 
-// String shortens the lines and the names of functions until the table fits 100 columns.
+// String renders the table. It shortens function names and source positions step by step, until the table fits 100
+// columns. Steps 0 to 7 only shorten names. Steps 8 to 15 also drop the directories from the positions.
 func (t *groupedTable) String() string {
 	var lines []string
 	for step := range 16 {
-		longest, rows := 60-4*(step%8), [][]string{t.head}
+		maxNameWidth, rows := 60-4*(step%8), [][]string{t.head}
 		if step >= 8 {
-			longest -= 12
+			maxNameWidth -= 12
 		}
 		for _, row := range t.rows {
 			row = slices.Clone(row)
-			if _, local, ok := strings.Cut(row[0], "."); ok && utf8.RuneCountInString(row[0]) > longest {
-				row[0] = "…" + local // without its package
+			if _, local, ok := strings.Cut(row[0], "."); ok && utf8.RuneCountInString(row[0]) > maxNameWidth {
+				row[0] = "…" + local // drop the package
 			}
-			if name := []rune(row[0]); len(name) > longest {
-				row[0] = "…" + string(name[len(name)-longest+1:])
+			if name := []rune(row[0]); len(name) > maxNameWidth {
+				row[0] = "…" + string(name[len(name)-maxNameWidth+1:])
 			}
 			if row[0] = "  " + row[0]; step >= 8 && row[1] != "" {
 				row[1] = path.Base(row[1])
 			}
 			rows = append(rows, row)
 		}
-		lines = strings.SplitAfter(strings.TrimSuffix(Table(rows, t.words, false), "\n"), "\n")
+		lines = strings.SplitAfter(strings.TrimSuffix(Table(rows, t.textColumns, false), "\n"), "\n")
 		if !slices.ContainsFunc(lines, func(line string) bool { return utf8.RuneCountInString(line) > 101 }) {
 			break
 		}

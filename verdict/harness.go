@@ -14,15 +14,16 @@ const (
 	harnessEnd   = "=== done ==="
 )
 
-// Lines of the harness, after any prefix of a CI log. It prints the header
-// once, and then for each scenario some text and a row that begins with "CSV,".
+// Patterns for the lines of the harness, which may follow a prefix that a CI log has added. The harness prints the
+// header once, and then for each scenario some text and a row that begins with "CSV,".
 var (
 	harnessRow    = regexp.MustCompile(`(?m)(?:^|[ \t])CSV,(.*,\d+,.*)$`)
 	harnessHeader = regexp.MustCompile(`(?:^|[ \t])(?:CSV,)?(scenario,msgs,.*)`)
 	harnessLoss   = regexp.MustCompile(`WARNING (\S+): only (\d+)/(\d+) messages received`)
 )
 
-// harnessTable returns the CSV in the output of the harness, with every row on its original line.
+// harnessTable returns the CSV in the output of the harness, with every row at its original line number. If text is
+// not such output, harnessTable returns it unchanged and false.
 func harnessTable(text string) (table string, found bool) {
 	if !strings.Contains(text, "CSV,") || !harnessRow.MatchString(text) {
 		return text, false
@@ -39,37 +40,37 @@ func harnessTable(text string) (table string, found bool) {
 	return out.String(), true
 }
 
-// applyHarnessLog completes the rows of a log with what only the text around them says. A log may have
-// several executions of the harness, each of which numbers its runs from 1. And a row does not show that its
-// run is invalid: after a timeout, msgs is the number of messages that arrived.
+// applyHarnessLog corrects the run numbers and the validity of rows from the text around them in log. A log may
+// have several executions of the harness, each of which numbers its runs from 1. And a row alone does not show that
+// its run is invalid: after a timeout, the column msgs is the number of messages that arrived.
 func applyHarnessLog(log string, rows []row) error {
 	lastRun := make(map[Series]int)
-	firstLines := make(map[string]int) // of the executions, by their tables
+	firstLineByTable := make(map[string]int) // the line at which each execution begins, by the execution's CSV
 	remaining := rows
 	firstLine := 1
-	finished := true
+	allFinished := true
 	for i, execution := range strings.Split(log, harnessBegin) {
 		lastLine := firstLine + strings.Count(execution, "\n")
 		count := sort.Search(len(remaining), func(j int) bool { return remaining[j].fileLine > lastLine })
-		own := remaining[:count]
+		executionRows := remaining[:count]
 		remaining = remaining[count:]
 
 		if table, hasRows := harnessTable(execution); hasRows {
 			table = strings.TrimSpace(table)
-			if original, isCopy := firstLines[table]; isCopy {
+			if original, isCopy := firstLineByTable[table]; isCopy {
 				return fmt.Errorf("lines %d and %d begin the same output of the harness: remove one copy", original, firstLine)
 			}
-			firstLines[table] = firstLine
+			firstLineByTable[table] = firstLine
 		}
 		firstLine = lastLine
 
-		continueNumbers(own, lastRun)
-		markLosses(own, execution)
+		renumberRuns(executionRows, lastRun)
+		markLosses(executionRows, execution)
 		if i > 0 && !strings.Contains(execution, harnessEnd) {
-			finished = false
+			allFinished = false
 		}
 	}
-	if !finished { // that execution may have no row of its own
+	if !allFinished { // mark all rows, because the unfinished execution may have printed none
 		for i := range rows {
 			rows[i].unusable = cmp.Or(rows[i].unusable, `a run of the harness ends without "`+harnessEnd+`"`)
 		}
@@ -77,8 +78,8 @@ func applyHarnessLog(log string, rows []row) error {
 	return nil
 }
 
-// continueNumbers numbers the runs of rows after the last run of their series, and updates that.
-func continueNumbers(rows []row, lastRun map[Series]int) {
+// renumberRuns shifts the run numbers of rows so that they follow lastRun of their series, and updates lastRun.
+func renumberRuns(rows []row, lastRun map[Series]int) {
 	for i := range rows {
 		rows[i].run += lastRun[rows[i].Series]
 	}
@@ -87,13 +88,13 @@ func continueNumbers(rows []row, lastRun map[Series]int) {
 	}
 }
 
-// markLosses marks the rows of one execution that the harness has warned about.
+// markLosses marks as invalid the rows of one execution for which the harness has warned of lost messages.
 func markLosses(rows []row, execution string) {
-	lost := make(map[string]string)
+	lossByScenario := make(map[string]string)
 	for _, m := range harnessLoss.FindAllStringSubmatch(execution, -1) {
-		lost[m[1]] = "only " + m[2] + " of " + m[3] + " messages arrived"
+		lossByScenario[m[1]] = "only " + m[2] + " of " + m[3] + " messages arrived"
 	}
 	for i, r := range rows {
-		rows[i].unusable = cmp.Or(lost[r.Scenario], r.unusable)
+		rows[i].unusable = cmp.Or(lossByScenario[r.Scenario], r.unusable)
 	}
 }

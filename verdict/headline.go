@@ -11,67 +11,68 @@ import (
 // Headline summarises the work per message of a traced series: "relay: 2,050 messages of 65.0 kB, each decoded
 // 6 times, hashed 5 times and encoded once." It returns "" if no run is valid.
 func (r *Record) Headline(path string) string {
-	runs := r.runsWith(path)
+	runs := r.validRunsWithPath(path)
 	if len(runs) == 0 {
 		return ""
 	}
 	x, run := r.Index(), runs[0]
-	name, what := run.Scenario, "messages"
+	name, subject := run.Scenario, "messages"
 	switch {
 	case run.Unit == UnitIteration:
-		name, what = run.Name(), "iterations"
+		name, subject = run.Name(), "iterations"
 	case run.Unit == UnitEstimate && run.Estimated == 0 && len(r.Chains)+len(r.Facts) == 0:
 		return name + ": no event was recorded."
 	case path != Messages:
-		what = "other buffers"
+		subject = "other buffers"
 	}
 	if run.Messages+run.Estimated > 0 {
-		what = FormatValue("", float64(run.Messages+run.Estimated)) + " " + what
+		subject = FormatValue("", float64(run.Messages+run.Estimated)) + " " + subject
 	}
 	if size := x.Values(run.Series, MessageSize, Where{}); len(size) > 0 && run.SizeFrom != SizeFromCopies {
-		what += " of " + FormatValue(MessageSize, Median(size))
+		subject += " of " + FormatValue(MessageSize, Median(size))
 	}
 	switch {
 	case run.Unit == UnitCall && r.Settings["per"] != "":
-		what += " (calls of " + r.Settings["per"] + ")"
+		subject += " (calls of " + r.Settings["per"] + ")"
 	case !r.formatOf(run).HasSteadyCounts() && path != Messages:
-		what += " at " + path
+		subject += " at " + path
 	}
 	if run.Unit != UnitEstimate || len(r.Chains) == 0 {
-		return name + ": " + what + x.workOnEach(run) + "." + x.costsOfEach(run)
+		return name + ": " + subject + x.describeWorkPerMessage(run) + "." + x.describeCostsPerMessage(run)
 	}
-	text := name + ": in total " + r.totals(run) + "."
+	text := name + ": in total " + r.describeTotals(run) + "."
 	if run.Estimated > 0 {
-		text += " Estimate: " + what + x.workOnEach(run) + "."
+		text += " Estimate: " + subject + x.describeWorkPerMessage(run) + "."
 	}
 	return text
 }
 
-// workOnEach returns ", each decoded twice and hashed once".
-func (x *Index) workOnEach(run Run) string {
-	var done []string
+// describeWorkPerMessage returns a clause such as ", each decoded twice and hashed once". It leaves out costs, which
+// are allocations and system calls.
+func (x *Index) describeWorkPerMessage(run Run) string {
+	var phrases []string
 	copies := ""
 	isSteady := x.formatOf(run).HasSteadyCounts()
 	for _, kind := range event.All() {
 		count := unit.RoundEvents(Median(x.Values(run.Series, kind.CountMetric(), Where{})))
 		switch {
 		case !(count > 0) || kind.IsCost():
-		case kind == event.Copy && isSteady: // most copies are of a part of a message
+		case kind == event.Copy && isSteady: // give the bytes too, because most copies are of only a part of a message
 			bytes := Median(x.Values(run.Series, kind.BytesMetric(), Where{}))
-			copies = fmt.Sprintf(" with %s in %s", FormatValue("bytes", bytes), counted(count, "copy", "copies"))
+			copies = fmt.Sprintf(" with %s in %s", FormatValue("bytes", bytes), formatCount(count, "copy", "copies"))
 		case count == 1:
-			done = append(done, kind.Participle()+" once")
+			phrases = append(phrases, kind.Participle()+" once")
 		case count == 2:
-			done = append(done, kind.Participle()+" twice")
+			phrases = append(phrases, kind.Participle()+" twice")
 		default:
-			done = append(done, kind.Participle()+" "+FormatValue(kind.CountMetric(), count)+" times")
+			phrases = append(phrases, kind.Participle()+" "+FormatValue(kind.CountMetric(), count)+" times")
 		}
 	}
 	switch {
-	case len(done) > 0 && copies != "":
-		return ", each " + sentenceList(done) + "," + copies
-	case len(done) > 0:
-		return ", each " + sentenceList(done)
+	case len(phrases) > 0 && copies != "":
+		return ", each " + sentenceList(phrases) + "," + copies
+	case len(phrases) > 0:
+		return ", each " + sentenceList(phrases)
 	case copies != "":
 		return ", each" + copies
 	case isSteady:
@@ -80,8 +81,9 @@ func (x *Index) workOnEach(run Run) string {
 	return ""
 }
 
-// costsOfEach returns " Each takes 7 allocations (4.32 kB) and 1 write.", or "" if there are none.
-func (x *Index) costsOfEach(run Run) string {
+// describeCostsPerMessage returns a sentence such as " Each takes 7 allocations (4.32 kB) and 1 write.", or "" if the
+// series of run has no allocations or system calls.
+func (x *Index) describeCostsPerMessage(run Run) string {
 	var costs []string
 	for _, kind := range event.All() {
 		count := unit.RoundEvents(Median(x.Values(run.Series, kind.CountMetric(), Where{})))
@@ -89,9 +91,9 @@ func (x *Index) costsOfEach(run Run) string {
 		case !(count > 0) || !kind.IsCost():
 		case kind == event.Alloc:
 			bytes := Median(x.Values(run.Series, kind.BytesMetric(), Where{}))
-			costs = append(costs, counted(count, "allocation", "allocations")+" ("+FormatValue("bytes", bytes)+")")
+			costs = append(costs, formatCount(count, "allocation", "allocations")+" ("+FormatValue("bytes", bytes)+")")
 		default:
-			costs = append(costs, counted(count, kind.String(), kind.String()+"s"))
+			costs = append(costs, formatCount(count, kind.String(), kind.String()+"s"))
 		}
 	}
 	if len(costs) == 0 {
@@ -100,8 +102,9 @@ func (x *Index) costsOfEach(run Run) string {
 	return " Each takes " + sentenceList(costs) + "."
 }
 
-// totals returns "1.00 MB decoded (500 events) and 300 B copied (2 events)" for a run without messages.
-func (r *Record) totals(run Run) string {
+// describeTotals returns a phrase such as "1.00 MB decoded (500 events) and 300 B copied (2 events)", for a run that
+// does not declare what a message is.
+func (r *Record) describeTotals(run Run) string {
 	count, bytes := make(map[string]float64), make(map[string]float64)
 	for _, c := range r.Chains {
 		if c.Series == run.Series && c.Run == run.Number {
@@ -112,20 +115,21 @@ func (r *Record) totals(run Run) string {
 	var parts []string
 	for _, event := range Events {
 		if count[event] > 0 {
-			parts = append(parts, fmt.Sprintf("%s %s (%s)", FormatValue("bytes", bytes[event]), Verbs[event][1], counted(count[event], "event", "events")))
+			parts = append(parts, fmt.Sprintf("%s %s (%s)", FormatValue("bytes", bytes[event]), Verbs[event][1], formatCount(count[event], "event", "events")))
 		}
 	}
 	return sentenceList(parts)
 }
 
-func counted(n float64, one, many string) string {
+// formatCount returns n followed by the singular or plural noun, such as "1 copy" or "3 copies".
+func formatCount(n float64, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}
 	return FormatValue("copies/msg", n) + " " + many
 }
 
-// sentenceList returns "a, b and c".
+// sentenceList joins words as in "a, b and c".
 func sentenceList(words []string) string {
 	if n := len(words); n > 1 {
 		return strings.Join(words[:n-1], ", ") + " and " + words[n-1]

@@ -10,11 +10,11 @@ import (
 // slices that an Index returns must not be modified.
 type Index struct {
 	*Record
-	parts   map[Series]*Record
-	ofRun   map[runKey]runRows
-	facts   map[siteKey][]Fact    // of runs with more than fewRows
-	samples map[sampleKey]float64 // likewise
-	lines   map[Place][]string
+	bySeries map[Series]*Record
+	byRun    map[runKey]runRows
+	facts    map[siteKey][]Fact    // only for runs with more than maxScannedRows facts
+	samples  map[sampleKey]float64 // only for runs with more than maxScannedRows samples
+	lines    map[Place][]string
 }
 
 // runRows are the facts and samples of one run.
@@ -23,11 +23,11 @@ type runRows struct {
 	samples []Sample
 }
 
-// fewRows are scanned instead of indexed. A file of thousands of benchmarks has only such runs,
-// and an entry for each row would take more memory than the record.
-const fewRows = 32
+// maxScannedRows is the most facts or samples of one run that are scanned instead of indexed. A file of thousands
+// of benchmarks has only such short runs, and a map entry for each row would take more memory than the record.
+const maxScannedRows = 32
 
-// siteKey selects the facts of an event in a run: at one site, or at all if site is "".
+// siteKey selects the facts of an event in a run: those at one site, or those at all sites if site is "".
 type siteKey struct {
 	Series
 	run         int
@@ -41,7 +41,7 @@ type sampleKey struct {
 	at     float64
 }
 
-// lookup is what metrics are computed from: a Record, which scans, or an Index.
+// lookup is the source from which metrics are computed: a Record, which scans its lists, or an Index.
 type lookup interface {
 	RunsOf(of Series) []Run
 	Sample(run Run, metric string, at float64) float64
@@ -51,31 +51,31 @@ type lookup interface {
 // Index builds an index of r in linear time.
 func (r *Record) Index() *Index {
 	x := &Index{
-		Record: r, parts: make(map[Series]*Record), ofRun: make(map[runKey]runRows, len(r.Runs)),
+		Record: r, bySeries: make(map[Series]*Record), byRun: make(map[runKey]runRows, len(r.Runs)),
 		facts: make(map[siteKey][]Fact), samples: make(map[sampleKey]float64), lines: make(map[Place][]string, len(r.Lines)),
 	}
 	part := func(s Series) *Record {
-		if x.parts[s] == nil {
-			x.parts[s] = r.header()
+		if x.bySeries[s] == nil {
+			x.bySeries[s] = r.withoutRows()
 		}
-		return x.parts[s]
+		return x.bySeries[s]
 	}
 	for i, run := range r.Runs {
 		p := part(run.Series)
-		p.Runs = extend(p.Runs, r.Runs, i)
+		p.Runs = appendSharing(p.Runs, r.Runs, i)
 	}
 	for i, f := range r.Facts {
-		p, rows := part(f.Series), x.ofRun[runKey{f.Series, f.Run}]
-		p.Facts, rows.facts = extend(p.Facts, r.Facts, i), extend(rows.facts, r.Facts, i)
-		x.ofRun[runKey{f.Series, f.Run}] = rows
+		p, rows := part(f.Series), x.byRun[runKey{f.Series, f.Run}]
+		p.Facts, rows.facts = appendSharing(p.Facts, r.Facts, i), appendSharing(rows.facts, r.Facts, i)
+		x.byRun[runKey{f.Series, f.Run}] = rows
 	}
 	for i, s := range r.Samples {
-		p, rows := part(s.Series), x.ofRun[runKey{s.Series, s.Run}]
-		p.Samples, rows.samples = extend(p.Samples, r.Samples, i), extend(rows.samples, r.Samples, i)
-		x.ofRun[runKey{s.Series, s.Run}] = rows
+		p, rows := part(s.Series), x.byRun[runKey{s.Series, s.Run}]
+		p.Samples, rows.samples = appendSharing(p.Samples, r.Samples, i), appendSharing(rows.samples, r.Samples, i)
+		x.byRun[runKey{s.Series, s.Run}] = rows
 	}
-	for _, rows := range x.ofRun {
-		x.indexLong(rows)
+	for _, rows := range x.byRun {
+		x.indexLongRun(rows)
 	}
 	for _, l := range slices.Backward(r.Lines) {
 		x.lines[l.Place] = l.At
@@ -83,17 +83,18 @@ func (r *Record) Index() *Index {
 	return x
 }
 
-// extend appends all[i] to part, without a copy as long as part is a stretch of all.
-func extend[T any](part, all []T, i int) []T {
+// appendSharing appends all[i] to part. As long as the elements of part are contiguous in all, the result is a
+// subslice of all, and nothing is copied.
+func appendSharing[T any](part, all []T, i int) []T {
 	if n := len(part); n == 0 || &part[n-1] == &all[i-1] {
 		return all[i-n : i+1 : i+1]
 	}
 	return append(part, all[i])
 }
 
-// indexLong indexes the rows of a run that are too many to scan.
-func (x *Index) indexLong(rows runRows) {
-	if len(rows.facts) > fewRows {
+// indexLongRun indexes the facts and the samples of a run, each only if there are too many to scan.
+func (x *Index) indexLongRun(rows runRows) {
+	if len(rows.facts) > maxScannedRows {
 		for _, f := range rows.facts {
 			key := siteKey{f.Series, f.Run, f.Event, ""}
 			x.facts[key] = append(x.facts[key], f)
@@ -102,7 +103,7 @@ func (x *Index) indexLong(rows runRows) {
 			}
 		}
 	}
-	if len(rows.samples) > fewRows {
+	if len(rows.samples) > maxScannedRows {
 		// Backwards, so that the first of duplicates wins, as it does in a scan.
 		for _, s := range slices.Backward(rows.samples) {
 			x.samples[sampleKey{s.Series, s.Run, s.Metric, s.At}] = s.Value
@@ -110,22 +111,22 @@ func (x *Index) indexLong(rows runRows) {
 	}
 }
 
-// header returns r without anything that belongs to a series.
-func (r *Record) header() *Record {
+// withoutRows returns a shallow copy of r without the lists whose rows belong to a series.
+func (r *Record) withoutRows() *Record {
 	h := *r
 	h.Runs, h.Facts, h.Samples, h.Lines, h.Findings, h.Chains, h.Startup = nil, nil, nil, nil, nil, nil, nil
 	return &h
 }
 
 // Has reports whether a series has a run, valid or not.
-func (x *Index) Has(s Series) bool { return x.parts[s] != nil && len(x.parts[s].Runs) > 0 }
+func (x *Index) Has(s Series) bool { return x.bySeries[s] != nil && len(x.bySeries[s].Runs) > 0 }
 
 // Of returns the runs, facts and samples of one series, with the settings of the whole record.
 func (x *Index) Of(s Series) *Record {
-	if p := x.parts[s]; p != nil {
+	if p := x.bySeries[s]; p != nil {
 		return p
 	}
-	return x.header()
+	return x.withoutRows()
 }
 
 // RunsOf is [Record.RunsOf].
@@ -148,8 +149,8 @@ func (x *Index) value(run Run, metric string, where Where) float64 {
 
 // Sample is [Record.Sample].
 func (x *Index) Sample(run Run, metric string, at float64) float64 {
-	if few := x.ofRun[runKey{run.Series, run.Number}].samples; len(few) <= fewRows {
-		return (&Record{Samples: few}).Sample(run, metric, at)
+	if samples := x.byRun[runKey{run.Series, run.Number}].samples; len(samples) <= maxScannedRows {
+		return (&Record{Samples: samples}).Sample(run, metric, at)
 	}
 	if v, ok := x.samples[sampleKey{run.Series, run.Number, metric, at}]; ok {
 		return v
@@ -159,13 +160,13 @@ func (x *Index) Sample(run Run, metric string, at float64) float64 {
 
 // FactsBehind is [Record.FactsBehind].
 func (x *Index) FactsBehind(run Run, metric string, where Where) (facts []Fact, known bool) {
-	if few := x.ofRun[runKey{run.Series, run.Number}].facts; len(few) <= fewRows {
-		return selectFacts(few, run, metric, where)
+	if runFacts := x.byRun[runKey{run.Series, run.Number}].facts; len(runFacts) <= maxScannedRows {
+		return selectFacts(runFacts, run, metric, where)
 	}
 	key := siteKey{run.Series, run.Number, eventOf(metric).String(), where.Site}
 	candidates := x.facts[key]
 	if where.Site != "" && where.Site != "-" {
-		key.site = "-" // a total makes the count at a site unknown
+		key.site = "-" // include totals (site "-"): if there is one, the count at a single site is unknown
 		candidates = slices.Concat(candidates, x.facts[key])
 	}
 	return selectFacts(candidates, run, metric, where)

@@ -8,6 +8,6 @@ const TwinTime = "A/A time/msg"
 // Times that were measured in different ways cannot be compared.
 const Timing = "timing"
 
-// Pairing is the key in Record.Environment of a session ID. If two records have the same ID, their runs with
-// equal numbers were interleaved, and can be compared as pairs.
+// Pairing is the key in Record.Environment whose value is a session ID. If two records have the same ID, their runs
+// with equal numbers were interleaved, and can be compared as pairs.
 const Pairing = "pairing"

@@ -146,7 +146,7 @@ func (l *ledger) writeFindings(path string) {
 	var found []row
 	accepted := make(map[string]bool)
 	for i, r := range l.traces {
-		runs := r.runsWith(path)
+		runs := r.validRunsWithPath(path)
 		for _, f := range r.Findings {
 			if f.Path != path || len(runs) == 0 || f.Run != runs[0].Number { // other runs have the same
 				continue
@@ -168,7 +168,7 @@ func (l *ledger) writeFindings(path string) {
 		found = found[:len(found)-more]
 	}
 
-	t := groupedTable{head: append([]string{"redundant work, " + l.unit(path), "", ""}, l.names...), words: 3}
+	t := groupedTable{head: append([]string{"redundant work, " + l.unit(path), "", ""}, l.names...), textColumns: 3}
 	if len(l.traces) == 1 {
 		t.head = []string{"redundant work, " + l.unit(path), "", "", "bytes", "time"}
 	}
@@ -243,7 +243,7 @@ func (f Finding) Often() string {
 
 // writeSeries writes what happens to the messages, or to other buffers, and where.
 func (l *ledger) writeSeries(series string) {
-	t := groupedTable{head: append([]string{"call site, " + l.unit(series), "", "via"}, l.names...), words: 3}
+	t := groupedTable{head: append([]string{"call site, " + l.unit(series), "", "via"}, l.names...), textColumns: 3}
 	if len(l.traces) == 1 {
 		t.head = []string{"call site, " + l.unit(series), "", "via", "events", "bytes", "time"}
 	} else {
@@ -299,7 +299,7 @@ func (l *ledger) writeSeries(series string) {
 
 // unit says what the figures of a series are.
 func (l *ledger) unit(path string) string {
-	if runs := l.traces[0].runsWith(path); len(runs) > 0 && runs[0].Unit == UnitEstimate {
+	if runs := l.traces[0].validRunsWithPath(path); len(runs) > 0 && runs[0].Unit == UnitEstimate {
 		return "in total"
 	}
 	return "per message"
@@ -312,7 +312,7 @@ func (l *ledger) addTotals(t *groupedTable, path string) {
 		row := []string{kind.CountMetric(), "", ""}
 		happened := false
 		for _, r := range l.traces {
-			runs := r.runsWith(path)
+			runs := r.validRunsWithPath(path)
 			if len(runs) == 0 || !kind.In(runs[0].Counted) || runs[0].Unit == UnitEstimate && runs[0].Estimated == 0 {
 				row = append(row, notAvailable)
 				continue
@@ -337,7 +337,7 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 	sites = CallSites(l.traces, path)
 	if !l.all {
 		least, shown := rare, make(map[[2]bool]int)
-		if runs := l.traces[0].runsWith(path); len(runs) > 0 {
+		if runs := l.traces[0].validRunsWithPath(path); len(runs) > 0 {
 			least *= float64(max(runs[0].Estimated, 1))
 		}
 		all := sites
@@ -369,7 +369,7 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 // writeChains writes call stacks with their counts times a factor.
 func (l *ledger) writeChains(chains []Chain, factor float64, when string) {
 	for _, c := range chains {
-		fmt.Fprintf(&l.out, "%s, %s, %s%s:\n", strings.TrimSpace(c.Event+" "+c.Codec), counted(math.Round(1000*factor*c.Count)/1000, "event", "events"), FormatValue("bytes", factor*c.shownBytes()), when)
+		fmt.Fprintf(&l.out, "%s, %s, %s%s:\n", strings.TrimSpace(c.Event+" "+c.Codec), formatCount(math.Round(1000*factor*c.Count)/1000, "event", "events"), FormatValue("bytes", factor*c.shownBytes()), when)
 		for _, frame := range c.Frames {
 			function, line, _ := strings.Cut(frame, " ")
 			fmt.Fprintf(&l.out, "    %s  %s\n", function, line)
@@ -379,7 +379,7 @@ func (l *ledger) writeChains(chains []Chain, factor float64, when string) {
 
 // writeStartup says how much work of a single trace is in no figure per message.
 func (l *ledger) writeStartup(path string) {
-	run := l.traces[0].runsWith(path)[0]
+	run := l.traces[0].validRunsWithPath(path)[0]
 	chains := slices.DeleteFunc(slices.Clone(l.traces[0].Startup), func(c Chain) bool {
 		return c.Series != run.Series || c.Run != run.Number || event.Of(c.Event).IsCost() && !l.all
 	})
@@ -390,7 +390,7 @@ func (l *ledger) writeStartup(path string) {
 	if count == 0 {
 		return
 	}
-	fmt.Fprintf(&l.out, "Start-up work, not counted above: %s of %s in total.\n", counted(math.Round(count), "event", "events"), FormatValue("bytes", bytes))
+	fmt.Fprintf(&l.out, "Start-up work, not counted above: %s of %s in total.\n", formatCount(math.Round(count), "event", "events"), FormatValue("bytes", bytes))
 	if l.all {
 		l.writeChains(chains, messages, " at start-up")
 	}

@@ -22,7 +22,7 @@ func forksOf(traces []Record, path string) forks {
 	found := make(forks)
 	for _, r := range traces {
 		counts := make(map[point]map[Call]float64)
-		runs := r.runsWith(path)
+		runs := r.validRunsWithPath(path)
 		for _, c := range r.Chains {
 			if c.Path != path {
 				continue
