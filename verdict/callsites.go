@@ -43,7 +43,9 @@ func CallSites(traces []Record, path string) []CallSite {
 			site, caller string
 		}
 		byLines := make(map[siteLines]*CallSite)
-		chains := slices.DeleteFunc(slices.Clone(r.Chains), func(c Chain) bool { return c.Path != path || runCount == 0 })
+		chains := slices.DeleteFunc(slices.Clone(r.Chains), func(c Chain) bool {
+			return c.Path != path || runCount == 0
+		})
 		for j, c := range chains {
 			if !isSharedHelper[[2]string{c.Event, c.Site}] {
 				chains[j].Caller = Call{}
@@ -59,14 +61,19 @@ func CallSites(traces []Record, path string) []CallSite {
 			if site == nil {
 				// Match the first site with this identity that has no events of trace i yet. The chains are sorted by
 				// line, so such sites are matched in source order.
-				if unmatched := slices.IndexFunc(byIdentity[key.siteIdentity], func(s *CallSite) bool { return s.Count[i] == 0 }); unmatched >= 0 {
+				unmatched := slices.IndexFunc(byIdentity[key.siteIdentity], func(s *CallSite) bool {
+					return s.Count[i] == 0
+				})
+				if unmatched >= 0 {
 					site = byIdentity[key.siteIdentity][unmatched]
 				} else {
 					n := len(traces)
 					site = &CallSite{Event: c.Event, Codec: c.Codec, Library: c.Library, Count: make([]float64, n), Bytes: make([]float64, n), Seconds: make([]float64, n), Chains: make([][]Chain, n)}
-					all, byIdentity[key.siteIdentity] = append(all, site), append(byIdentity[key.siteIdentity], site)
+					all = append(all, site)
+					byIdentity[key.siteIdentity] = append(byIdentity[key.siteIdentity], site)
 				}
-				byLines[key], site.Call, site.Caller = site, Call{c.Site, c.Line}, c.Caller
+				byLines[key] = site
+				site.Call, site.Caller = Call{c.Site, c.Line}, c.Caller
 			}
 			site.Count[i] += c.Count / runCount
 			site.Bytes[i] += c.Bytes / runCount
@@ -93,7 +100,8 @@ func SplitByPackage(traces []Record, path string) (parts [][]Record) {
 	for _, r := range traces {
 		runs := r.validRunsWithPath(path)
 		for _, run := range runs {
-			if hasSeveralPackages = hasSeveralPackages || run.Scenario != runs[0].Scenario; !slices.Contains(scenarios, run.Scenario) {
+			hasSeveralPackages = hasSeveralPackages || run.Scenario != runs[0].Scenario
+			if !slices.Contains(scenarios, run.Scenario) {
 				scenarios = append(scenarios, run.Scenario)
 			}
 		}

@@ -42,7 +42,9 @@ type deliveryBuilder struct {
 
 func (d *deliveryBuilder) addBaseline(b inbox.Baseline) {
 	m := b.Metadata
-	d.MeasuredAt, d.Limitations, d.problems = b.MeasuredAt, b.Limitations, strings.Join(b.Problems(), "; ")
+	d.MeasuredAt = b.MeasuredAt
+	d.Limitations = b.Limitations
+	d.problems = strings.Join(b.Problems(), "; ")
 	d.setConditions(m.Environment, b.PackageVersion, fmt.Sprintf("%d messages of %d bytes, %d callers, %d workers",
 		m.IterationsPerScenario, m.PayloadBytes, m.AcceptConcurrency, m.WorkerConcurrency))
 	if len(b.Scenarios) == 0 {
@@ -65,12 +67,16 @@ func (d *deliveryBuilder) addBaseline(b inbox.Baseline) {
 }
 
 func (d *deliveryBuilder) addSustained(s inbox.Sustained) {
-	m, scheduledMessages := s.Metadata, 0
+	m := s.Metadata
+	scheduledMessages := 0
 	if len(s.Scenarios) > 0 {
 		scheduledMessages = s.Scenarios[0].Target // the schedules of later scenarios depend on the measured drain rate
 	}
-	d.MeasuredAt, d.Limitations, d.problems = s.MeasuredAt, s.Limitations, strings.Join(s.Problems(), "; ")
-	d.setConditions(m.Environment, s.PackageVersion, fmt.Sprintf("%d scheduled messages of %d bytes, %d retained, %d workers",
+	d.MeasuredAt = s.MeasuredAt
+	d.Limitations = s.Limitations
+	d.problems = strings.Join(s.Problems(), "; ")
+	d.setConditions(m.Environment, s.PackageVersion, fmt.Sprintf(
+		"%d scheduled messages of %d bytes, %d retained, %d workers",
 		scheduledMessages, m.PayloadBytes, m.RetainedReceipts, m.WorkerConcurrency))
 	for _, scenario := range s.Scenarios {
 		d.startRun(scenario.Name, "accept")
@@ -113,7 +119,9 @@ func (d *deliveryBuilder) setConditions(e inbox.Environment, version, workload s
 func (d *deliveryBuilder) startRun(scenario, path string) {
 	series := Series{strings.Join(strings.Fields(scenario), "_"), path}
 	d.lastRunNumber[series]++
-	d.Runs = append(d.Runs, Run{Series: series, Number: d.lastRunNumber[series], Format: string(format.Inbox), Unusable: d.problems})
+	d.Runs = append(d.Runs, Run{
+		Series: series, Number: d.lastRunNumber[series], Format: string(format.Inbox), Unusable: d.problems,
+	})
 }
 
 func (d *deliveryBuilder) addSample(metric string, at, value float64) {

@@ -24,7 +24,8 @@ func (t *groupedTable) add(group string, row []string) {
 func (t *groupedTable) String() string {
 	var lines []string
 	for step := range 16 {
-		maxNameWidth, rows := 60-4*(step%8), [][]string{t.head}
+		maxNameWidth := 60 - 4*(step%8)
+		rows := [][]string{t.head}
 		if step >= 8 {
 			maxNameWidth -= 12
 		}
@@ -36,7 +37,8 @@ func (t *groupedTable) String() string {
 			if name := []rune(row[0]); len(name) > maxNameWidth {
 				row[0] = "…" + string(name[len(name)-maxNameWidth+1:])
 			}
-			if row[0] = "  " + row[0]; step >= 8 && row[1] != "" {
+			row[0] = "  " + row[0]
+			if step >= 8 && row[1] != "" {
 				row[1] = path.Base(row[1])
 			}
 			rows = append(rows, row)

@@ -15,7 +15,8 @@ func (r *Record) Headline(path string) string {
 	if len(runs) == 0 {
 		return ""
 	}
-	x, run := r.Index(), runs[0]
+	x := r.Index()
+	run := runs[0]
 	name, subject := run.Scenario, "messages"
 	switch {
 	case run.Unit == UnitIteration:

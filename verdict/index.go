@@ -65,13 +65,17 @@ func (r *Record) Index() *Index {
 		p.Runs = appendSharing(p.Runs, r.Runs, i)
 	}
 	for i, f := range r.Facts {
-		p, rows := part(f.Series), x.byRun[runKey{f.Series, f.Run}]
-		p.Facts, rows.facts = appendSharing(p.Facts, r.Facts, i), appendSharing(rows.facts, r.Facts, i)
+		p := part(f.Series)
+		rows := x.byRun[runKey{f.Series, f.Run}]
+		p.Facts = appendSharing(p.Facts, r.Facts, i)
+		rows.facts = appendSharing(rows.facts, r.Facts, i)
 		x.byRun[runKey{f.Series, f.Run}] = rows
 	}
 	for i, s := range r.Samples {
-		p, rows := part(s.Series), x.byRun[runKey{s.Series, s.Run}]
-		p.Samples, rows.samples = appendSharing(p.Samples, r.Samples, i), appendSharing(rows.samples, r.Samples, i)
+		p := part(s.Series)
+		rows := x.byRun[runKey{s.Series, s.Run}]
+		p.Samples = appendSharing(p.Samples, r.Samples, i)
+		rows.samples = appendSharing(rows.samples, r.Samples, i)
 		x.byRun[runKey{s.Series, s.Run}] = rows
 	}
 	for _, rows := range x.byRun {
@@ -98,7 +102,8 @@ func (x *Index) indexLongRun(rows runRows) {
 		for _, f := range rows.facts {
 			key := siteKey{f.Series, f.Run, f.Event, ""}
 			x.facts[key] = append(x.facts[key], f)
-			if key.site = f.Site; f.Site != "" {
+			key.site = f.Site
+			if f.Site != "" {
 				x.facts[key] = append(x.facts[key], f)
 			}
 		}
