@@ -16,8 +16,9 @@ import (
 	"github.com/msgpath/msgpath/message/pb"
 )
 
-// exerciseRetentionCount checks that a Count of 5 keeps exactly the 5 newest of 7 messages, as nwaku's capacity policy
-// does (nwaku#1885). It also checks that with Bytes below the size of one message, Prune deletes everything and ends.
+// exerciseRetentionCount checks that a Count of 5 keeps exactly the 5 newest of 7 messages. Count corresponds to
+// nwaku's capacity policy (nwaku#1885). The test also checks that with Bytes below the size of one message, Prune
+// deletes everything and ends.
 func exerciseRetentionCount(t *testing.T, b archive.Backend) {
 	rows := numberedRows(0, 7)
 	keepFive := newArchive(t, b, archive.Options{Retention: archive.Retention{Count: 5}})
@@ -192,7 +193,7 @@ func messageAt(timestamp int64) *pb.WakuMessage {
 	return &pb.WakuMessage{Payload: make([]byte, 5000), ContentTopic: "/archivetest/1/stored/proto", Timestamp: proto.Int64(timestamp)}
 }
 
-// mustStore seals messageAt(timestamp) into an envelope and passes it to a.Store.
+// mustStore stores messageAt(timestamp) as a node does: it passes the message to a.Store in an envelope.
 func mustStore(t *testing.T, a *archive.Archive, timestamp int64) {
 	t.Helper()
 	env, err := message.Seal(counters.Set{}, message.Format{}, Topic, messageAt(timestamp), counters.Site{})
