@@ -7,14 +7,16 @@ import (
 	"time"
 )
 
-// A message looks old both if it has waited in a queue and if its publisher's clock is behind. Two things tell a queue
-// apart: it holds many bytes, and it takes time to fill, so the age of messages rises through the whole window.
+// The archive refuses a message whose age (time of arrival minus timestamp) exceeds a duration called the window.
+// A message looks old if it has waited in a queue, but also if its publisher's clock is behind. Only the first case
+// counts as late, and it has two signs. A queue holds many bytes. A queue also takes time to fill, so with a window
+// of 20 s the ages pass through 5, 10 and 15 s before they exceed 20 s.
 const (
-	periodDuration   = 10 * time.Second   // the messages of one period are evaluated together
-	periodTimeout    = 3 * periodDuration // a period is discarded if no message has ended it this long after its start
+	periodDuration   = 10 * time.Second   // messages are counted for this long, and then the counts are evaluated
+	periodTimeout    = 3 * periodDuration // a period's counts are discarded if it lasts longer, for lack of messages
 	minLateBytes     = 64 << 10           // a period with fewer bytes of late messages does not count as late
-	maxQueueFillTime = time.Hour          // a slower rise in age is taken for a clock's drift, which takes days
-	quarters         = 4                  // ages are counted by quarters of the window
+	maxQueueFillTime = time.Hour          // if ages rise more slowly, the cause is taken to be clock drift
+	numQuarters      = 4                  // ages are counted by quarters of the window
 )
 
 // lateness detects whether most messages from peers reach the node too late, that is, older than the archive's window.
@@ -22,13 +24,19 @@ type lateness struct {
 	window time.Duration
 	logger *slog.Logger
 
-	mu           sync.Mutex
-	periodStart  time.Time
-	countsByAge  [quarters + 1]int // the period's messages by quarter of the window; the last element counts late ones
-	lateBytes    int               // total size of the period's late messages
-	seenQuarters [quarters]bool    // the quarters that have had a message in or after the last fresh period
-	lastFreshAt  time.Time         // end of the last fresh period: one with most messages in the first quarter
-	delay        time.Duration     // age of the last period's last message, at least window; 0 unless messages are late
+	mu          sync.Mutex
+	periodStart time.Time
+	// countsByAge[i] counts the period's messages whose age is in quarter i of the window. The last element counts
+	// those that are older than the window, and lateBytes is their total size.
+	countsByAge [numQuarters + 1]int
+	lateBytes   int
+
+	// A period is fresh if most of its messages have an age in the first quarter of the window.
+	seenQuarters [numQuarters]bool // the quarters that have had a message since the last fresh period began
+	lastFreshAt  time.Time         // when the last fresh period ended
+
+	// delay is 0 unless messages are late. Then it is the age of the previous period's last message, at least window.
+	delay time.Duration
 }
 
 // observe records the age and size of a message from a peer. The first message after periodDuration ends the period.
@@ -43,9 +51,9 @@ func (l *lateness) observe(age time.Duration, size int) {
 		l.startPeriod(now)
 		l.clearDelay()
 	}
-	quarter := quarters
+	quarter := numQuarters
 	if age <= l.window {
-		quarter = min(int(quarters*max(age, 0).Seconds()/l.window.Seconds()), quarters-1)
+		quarter = min(int(numQuarters*max(age, 0).Seconds()/l.window.Seconds()), numQuarters-1)
 		l.seenQuarters[quarter] = true
 	} else {
 		l.lateBytes += size
@@ -59,7 +67,7 @@ func (l *lateness) observe(age time.Duration, size int) {
 
 func (l *lateness) startPeriod(now time.Time) {
 	l.periodStart = now
-	l.countsByAge = [quarters + 1]int{}
+	l.countsByAge = [numQuarters + 1]int{}
 	l.lateBytes = 0
 }
 
@@ -87,14 +95,14 @@ func (l *lateness) evaluatePeriod(now time.Time, lastAge time.Duration) {
 	roseGradually := l.seenQuarters[1] && l.seenQuarters[2] && l.seenQuarters[3] &&
 		now.Sub(l.lastFreshAt) < maxQueueFillTime
 	wasLate := l.delay > 0
-	if 2*l.countsByAge[quarters] <= total || l.lateBytes < minLateBytes || !roseGradually && !wasLate {
+	if 2*l.countsByAge[numQuarters] <= total || l.lateBytes < minLateBytes || !roseGradually && !wasLate {
 		l.clearDelay()
 		return
 	}
 	l.delay = max(lastAge, l.window)
 	if !wasLate {
 		l.logger.Error("messages arrive too late for the archive", "delay", l.delay.Round(time.Second),
-			"window", l.window, "late", l.countsByAge[quarters], "messages", total)
+			"window", l.window, "late", l.countsByAge[numQuarters], "messages", total)
 	}
 }
 

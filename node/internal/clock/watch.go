@@ -15,7 +15,8 @@ import (
 	"github.com/msgpath/msgpath/message"
 )
 
-// evidenceTTL is how long a refused message keeps a suspicion alive, and how long a published message affects PeerTime.
+// evidenceTTL is how long after the last refused message the clock is still suspected of being wrong. It is also how
+// long PeerTime follows the timestamp of the last message that the node published.
 const evidenceTTL = time.Minute
 
 // A Watch observes the timestamps of a node's messages to detect that the node's clock is wrong. Its exported fields
@@ -25,8 +26,8 @@ type Watch struct {
 	Repeat   time.Duration    // the interval at which peers are asked again
 	Now      func() time.Time // the clock that is reported to peers and compared with theirs
 
-	// Forwards is set if the node publishes for light clients. The timestamps of the messages that it publishes
-	// then say nothing about its own time, and are treated like timestamps from peers.
+	// Forwards is set if the node publishes messages on behalf of light clients. A published message may then carry a
+	// client's timestamp, so the Watch treats it like a message from a peer.
 	Forwards bool
 
 	window time.Duration // the archive refuses a timestamp that differs from the clock by more than this
@@ -38,7 +39,7 @@ type Watch struct {
 	hasSuspicion   atomic.Bool   // mirrors suspicion != nil, so that messages inside the window need no lock
 
 	mu              sync.Mutex
-	suspicion       *suspicion    // nil if the last message from a peer was inside the window, or came long ago
+	suspicion       *suspicion    // nil if the last message from a peer was inside the window, or is past evidenceTTL
 	lastPublishedAt time.Time     // when the node last published a message with a timestamp
 	publishedAhead  time.Duration // how far that timestamp was ahead of the clock
 }
@@ -50,11 +51,12 @@ type suspicion struct {
 	skew                          Skew      // the result of asking them
 }
 
-// A Skew is the outcome of asking peers for their time.
+// A Skew is the outcome of asking peers for their time. A peer disagrees with the node if their clocks differ by more
+// than the archive's window, the limit for the timestamps of messages.
 type Skew struct {
 	Answers   int           // peers that answered
-	Witnesses int           // peers whose time is outside the window, in the direction that has more such peers
-	Ahead     time.Duration // how far the node's clock is ahead of the median witness's; negative if behind
+	Witnesses int           // disagreeing peers: those ahead of the node or those behind it, whichever are more
+	Ahead     time.Duration // median of how far the node's clock is ahead of those peers' clocks; negative if behind
 }
 
 // skewOf returns the Skew for the peers' answers. ahead holds how far the node's clock is ahead of each peer's.
@@ -79,17 +81,21 @@ func skewOf(ahead []time.Duration, window time.Duration) Skew {
 	return s
 }
 
-// Wrong reports whether the node's clock is outvoted. One peer against the node is a tie.
+// Wrong reports whether the node's clock counts as wrong: at least two peers, and most of those that answered,
+// disagree with it. If only one peer disagrees, either clock could be the wrong one.
 func (s Skew) Wrong() bool { return s.Witnesses >= 2 && 2*s.Witnesses > s.Answers }
 
 // New returns a Watch for an archive that refuses timestamps more than window away from the clock. With a window
 // of 0 nothing is refused, and the Watch only reports the time to peers.
 func New(window time.Duration, logger *slog.Logger) *Watch {
-	return &Watch{Patience: 10 * time.Second, Repeat: 5 * time.Second, Now: time.Now, window: window, logger: logger, lateness: lateness{window: window, logger: logger}}
+	return &Watch{
+		Patience: 10 * time.Second, Repeat: 5 * time.Second, Now: time.Now,
+		window: window, logger: logger, lateness: lateness{window: window, logger: logger},
+	}
 }
 
-// Observe records the timestamp of a message that came by gossip or was published. The relay has already
-// decoded the message, so Observe adds no decode to the counters.
+// Observe records the timestamp of a message that came by gossip or that the node published. The relay has already
+// decoded the message, so Observe causes no further decode that package counters would have to count.
 func (w *Watch) Observe(env *message.Envelope) {
 	if m, err := env.Message(counters.Site{}); err == nil && m.Timestamp != nil && !m.GetEphemeral() {
 		arrival := env.Arrival()
@@ -233,13 +239,13 @@ func (w *Watch) Ready() error {
 	if !s.Wrong() {
 		return w.checkNotLate()
 	}
-	side := "ahead of"
+	direction := "ahead of"
 	if s.Ahead < 0 {
-		side = "behind"
+		direction = "behind"
 	}
 	return fmt.Errorf("node: not ready: the clock is %v %s %d of %d peers, and the archive refuses all messages as outside --archive-window %v: set the clock",
-		s.Ahead.Abs().Round(time.Second), side, s.Witnesses, s.Answers, w.window)
+		s.Ahead.Abs().Round(time.Second), direction, s.Witnesses, s.Answers, w.window)
 }
 
-// Untimely returns how many messages from peers had a timestamp before the window, and how many after it.
+// Untimely returns how many messages from peers had a timestamp too far in the past, and too far in the future.
 func (w *Watch) Untimely() (past, future uint64) { return w.tooOld.Load(), w.tooNew.Load() }

@@ -15,8 +15,8 @@
 //
 // # Size
 //
-// A record has at most 300 bytes. Identity, services and shards always fit. They leave about
-// 150 bytes for addresses if the node has one shard, and 30 if it has 63 or more. [Sign] adds public
+// A record has at most 300 bytes. Identity, services and shards always fit. They leave about 150 bytes for
+// addresses if the node has one shard, and 30 bytes if it has 63 shards or more. [Sign] adds public
 // addresses and DNS names first, then private addresses, then loopback. Within each group it adds
 // plain TCP, then WebSocket, then the rest, and otherwise keeps the given order. It returns the
 // addresses for which there was no room.

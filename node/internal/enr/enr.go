@@ -38,9 +38,9 @@ const (
 	LightPush
 )
 
-// A Record is what a node says about itself.
+// A Record is the content of an Ethereum Node Record (EIP-778): a node's addresses, Waku services and shards.
 type Record struct {
-	Seq      uint64                // sequence number; readers keep a node's record with the highest Seq
+	Seq      uint64                // sequence number; of two records of a node, the higher Seq is the valid one
 	Addrs    []multiaddr.Multiaddr // where peers reach the node, without its peer id
 	Services Services
 	Cluster  uint16
@@ -62,7 +62,7 @@ func Sign(key crypto.PrivKey, r Record) (text string, omitted []multiaddr.Multia
 	for _, a := range sortedByReachability(r.Addrs) {
 		withAddr := maps.Clone(p)
 		withAddr.addAddr(a)
-		if len(encodeRecord(make([]byte, signatureSize), withAddr.content(r.Seq))) > maxRecordSize {
+		if len(encodeRecord(make([]byte, signatureSize), withAddr.signedContent(r.Seq))) > maxRecordSize {
 			omitted = append(omitted, a)
 			continue
 		}
@@ -106,12 +106,12 @@ func (p pairs) setShards(cluster uint16, shards []uint16) error {
 // addAddr adds a to p. It replaces values and never modifies one in place, so a shallow clone of p is not affected.
 func (p pairs) addAddr(a multiaddr.Multiaddr) {
 	if IsPlainTCP(a) {
-		ip, port := "ip", "tcp"
+		ipKey, portKey := "ip", "tcp"
 		if a[0].Code() == multiaddr.P_IP6 {
-			ip, port = "ip6", "tcp6"
+			ipKey, portKey = "ip6", "tcp6"
 		}
-		if p[ip] == nil {
-			p[ip], p[port] = a[0].RawValue(), uintBytes(uint64(binary.BigEndian.Uint16(a[1].RawValue())))
+		if p[ipKey] == nil {
+			p[ipKey], p[portKey] = a[0].RawValue(), uintBytes(uint64(binary.BigEndian.Uint16(a[1].RawValue())))
 			return
 		}
 	}
@@ -119,8 +119,8 @@ func (p pairs) addAddr(a multiaddr.Multiaddr) {
 	p["multiaddrs"] = slices.Concat(p["multiaddrs"], binary.BigEndian.AppendUint16(nil, uint16(len(b))), b)
 }
 
-// content returns the encoded items that the signature covers.
-func (p pairs) content(seq uint64) []byte {
+// signedContent returns what a record's signature covers: seq and then the sorted keys with their values, in RLP.
+func (p pairs) signedContent(seq uint64) []byte {
 	b := appendString(nil, uintBytes(seq))
 	for _, key := range slices.Sorted(maps.Keys(p)) {
 		b = appendString(appendString(b, []byte(key)), p[key])
@@ -131,7 +131,7 @@ func (p pairs) content(seq uint64) []byte {
 // sign returns the signed record in its text form. It cannot use libp2p's signer, which hashes with SHA-256 and
 // encodes in DER.
 func (p pairs) sign(key *secp256k1.PrivateKey, seq uint64) string {
-	content := p.content(seq)
+	content := p.signedContent(seq)
 	h := sha3.NewLegacyKeccak256()
 	h.Write(encodeList(content))
 	signature := ecdsa.SignCompact(key, h.Sum(nil), true)[1:] // r and s, without the recovery code
@@ -142,7 +142,8 @@ func encodeRecord(signature, content []byte) []byte {
 	return encodeList(append(appendString(nil, signature), content...))
 }
 
-// sortedByReachability returns each address once, starting with those that most peers can dial.
+// sortedByReachability returns addrs without empty addresses and duplicates. Addresses that more peers can dial
+// come first.
 func sortedByReachability(addrs []multiaddr.Multiaddr) []multiaddr.Multiaddr {
 	var sorted []multiaddr.Multiaddr
 	for _, a := range addrs {

@@ -5,7 +5,8 @@ import (
 	"encoding/binary"
 )
 
-// RLP has two kinds of item, strings and lists. These bytes encode an empty one, and are the base of other headers.
+// RLP, Ethereum's serialization format, has two kinds of item: strings and lists. Each of these bytes encodes an empty
+// item. The header of a longer item starts with the same byte plus an offset: see appendHeader.
 const (
 	emptyString = 0x80
 	emptyList   = 0xc0
@@ -28,11 +29,12 @@ func encodeList(items []byte) []byte {
 	return append(appendHeader(nil, emptyList, len(items)), items...)
 }
 
-func appendHeader(b []byte, kind byte, size int) []byte {
+// appendHeader appends the header of an item with size bytes of content. base is emptyString or emptyList.
+func appendHeader(b []byte, base byte, size int) []byte {
 	const maxShortSize = 55
 	if size <= maxShortSize {
-		return append(b, kind+byte(size))
+		return append(b, base+byte(size))
 	}
 	length := uintBytes(uint64(size))
-	return append(append(b, kind+maxShortSize+byte(len(length))), length...)
+	return append(append(b, base+maxShortSize+byte(len(length))), length...)
 }

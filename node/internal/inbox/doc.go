@@ -1,5 +1,5 @@
-// Package inbox feeds a node's messages to the application's inbox, in the order in which the archive
-// has committed them.
+// Package inbox feeds a node's messages to the inbox, the application's durable queue of incoming messages, in the
+// order in which the archive has committed them.
 //
 // No stage of the relay waits for the application's database. [Feed.Add] queues a message in memory, and [Feed.Run]
 // passes it to the [Delivery]. The Delivery accepts the message by committing it to that database with a receipt,

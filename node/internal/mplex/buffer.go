@@ -13,7 +13,7 @@ var blockPool = sync.Pool{New: func() any { return new(block) }}
 type buffer struct {
 	blocks []*block
 	start  int // offset of the first unread byte in blocks[0]
-	unread int
+	unread int // number of unread bytes
 }
 
 func (b *buffer) memory() int { return len(b.blocks) * blockSize }

@@ -15,11 +15,11 @@ import (
 const ID = "/mplex/6.7.0"
 
 const (
-	maxStreams = 1024 // open streams that each side may have opened
+	maxStreams = 1024 // how many of the open streams one side may have opened
 
-	// maxSenders bounds conn.senders. maxStreams does not, because a stream that has ended stays in that queue until
-	// its last frame is sent.
-	maxSenders = 4 * maxStreams
+	// maxSendQueueLen bounds conn.sendQueue. maxStreams does not, because a stream that has ended stays in that queue
+	// until its last frame is sent.
+	maxSendQueueLen = 4 * maxStreams
 
 	flushTimeout = 100 * time.Millisecond // how long Close waits for pending frames to be written
 )
@@ -29,7 +29,8 @@ var errTooManyStreams = errors.New("mplex: open stream: too many streams")
 // Transport is a network.Multiplexer.
 type Transport struct{}
 
-// NewConn multiplexes streams over nc. With a nil scope, memory is bounded but not accounted.
+// NewConn multiplexes streams over nc. With a nil scope, the connection's own memory limits still apply, but its
+// memory is not reserved with a resource manager.
 func (Transport) NewConn(nc net.Conn, _ bool, scope network.PeerScope) (network.MuxedConn, error) {
 	if scope == nil {
 		scope = &network.NullScope{}
@@ -43,31 +44,31 @@ func (Transport) NewConn(nc net.Conn, _ bool, scope network.PeerScope) (network.
 		return nil, fmt.Errorf("mplex: reserve buffers: %w", err)
 	}
 	c := &conn{raw: nc, span: span, streams: make(map[streamID]*stream)}
-	c.incomingGrew.L, c.sendersGrew.L, c.progress.L = &c.mu, &c.mu, &c.mu
+	c.acceptQueueGrew.L, c.sendQueueGrew.L, c.progress.L = &c.mu, &c.mu, &c.mu
 	c.loops.Go(func() { c.end(c.receive()) })
 	c.loops.Go(func() { c.end(c.send()) })
 	return c, nil
 }
 
 type conn struct {
-	raw      net.Conn
-	closeRaw sync.Once
-	loops    sync.WaitGroup
+	raw          net.Conn
+	closeRawOnce sync.Once
+	loops        sync.WaitGroup // the goroutines that run receive and send
 
-	mu           sync.Mutex // guards the streams too; never held during I/O
-	incomingGrew sync.Cond
-	sendersGrew  sync.Cond
-	progress     sync.Cond // signalled when buffer memory is released or frames are written
+	mu              sync.Mutex // guards the fields below and those of every stream; never held during I/O
+	acceptQueueGrew sync.Cond
+	sendQueueGrew   sync.Cond
+	progress        sync.Cond // signalled when buffer memory is released or frames are written
 
-	span         network.ResourceScopeSpan
-	memory       int // bytes in the streams' receive buffers, reserved in span
-	streams      map[streamID]*stream
-	localStreams int // how many entries of streams this side opened
-	nextNumber   uint64
-	incoming     []*stream // streams that the peer opened and AcceptStream has not yet returned
-	senders      []*stream // streams with something to send, in the order of their turns
-	sending      bool      // the write buffer is being written
-	err          error     // why the connection ended
+	span             network.ResourceScopeSpan
+	reservedMemory   int // bytes in the streams' receive buffers, reserved in span
+	streams          map[streamID]*stream
+	numLocalStreams  int // how many entries of streams this side opened
+	nextStreamNumber uint64
+	acceptQueue      []*stream // streams that the peer opened and AcceptStream has not yet returned
+	sendQueue        []*stream // streams with something to send, in the order of their turns
+	sending          bool      // send is writing frames to raw
+	err              error     // why the connection ended
 }
 
 // OpenStream opens a stream. It does not wait for the peer, because the protocol has no acknowledgement.
@@ -80,11 +81,11 @@ func (c *conn) OpenStream(ctx context.Context) (network.MuxedStream, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
-	if c.localStreams >= maxStreams || len(c.senders) >= maxSenders {
+	if c.numLocalStreams >= maxStreams || len(c.sendQueue) >= maxSendQueueLen {
 		return nil, errTooManyStreams
 	}
-	s := c.newStream(streamID{number: c.nextNumber, local: true})
-	c.nextNumber++
+	s := c.newStream(streamID{number: c.nextStreamNumber, local: true})
+	c.nextStreamNumber++
 	s.openPending = true
 	s.schedule()
 	return s, nil
@@ -93,20 +94,20 @@ func (c *conn) OpenStream(ctx context.Context) (network.MuxedStream, error) {
 func (c *conn) AcceptStream() (network.MuxedStream, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.err == nil && len(c.incoming) == 0 {
-		c.incomingGrew.Wait()
+	for c.err == nil && len(c.acceptQueue) == 0 {
+		c.acceptQueueGrew.Wait()
 	}
 	if c.err != nil {
 		return nil, c.err
 	}
-	return popFront(&c.incoming), nil
+	return popFront(&c.acceptQueue), nil
 }
 
-// Close ends the connection. It first waits up to flushTimeout for pending frames to be written, so that an answer
-// can precede a disconnect.
+// Close ends the connection. It first waits up to flushTimeout for pending frames to be written, so that a response
+// written just before Close is still sent.
 func (c *conn) Close() error {
 	c.mu.Lock()
-	c.awaitProgress(flushTimeout, func() bool { return len(c.senders) == 0 && !c.sending })
+	c.awaitProgress(flushTimeout, func() bool { return len(c.sendQueue) == 0 && !c.sending })
 	c.mu.Unlock()
 	c.end(net.ErrClosed)
 	c.loops.Wait()
@@ -127,20 +128,20 @@ func (c *conn) As(any) bool { return false }
 func (c *conn) end(cause error) {
 	c.mu.Lock()
 	if c.err == nil {
-		// The cause is not wrapped: an io.EOF would pass for the orderly end of a stream.
+		// The cause is not wrapped, because a caller could mistake an io.EOF for the normal end of a stream.
 		c.err = fmt.Errorf("mplex: %w: connection ended: %v", network.ErrReset, cause)
 		for _, s := range c.streams {
 			s.interrupt(c.err)
 		}
-		c.incoming, c.senders = nil, nil
+		c.acceptQueue, c.sendQueue = nil, nil
 		c.span.Done()
-		c.incomingGrew.Broadcast()
-		c.sendersGrew.Broadcast()
+		c.acceptQueueGrew.Broadcast()
+		c.sendQueueGrew.Broadcast()
 		c.progress.Broadcast()
 	}
 	c.mu.Unlock()
-	// Close's error is dropped. It occurs whenever a WebSocket peer has left first, and the swarm would log it.
-	c.closeRaw.Do(func() { _ = c.raw.Close() })
+	// The error is dropped: Close fails whenever a WebSocket peer has left first, and libp2p's swarm would log that.
+	c.closeRawOnce.Do(func() { _ = c.raw.Close() })
 }
 
 // awaitProgress waits on c.progress until done returns true or the connection ends. It returns false if

@@ -17,7 +17,7 @@
 //
 // # Writing
 //
-// Streams take turns, and send up to 16 KiB in each. Write returns when its bytes are in the connection's single
+// Streams take turns, sending up to 16 KiB per turn. Write returns when its bytes are in the connection's single
 // write buffer of 32 KiB. If that buffer cannot be written to the peer within 30 s, the connection ends.
 //
 // js-libp2p hangs up on a peer that sends more than five frames a second for streams that
