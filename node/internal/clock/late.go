@@ -95,7 +95,8 @@ func (l *lateness) evaluatePeriod(now time.Time, lastAge time.Duration) {
 	roseGradually := l.seenQuarters[1] && l.seenQuarters[2] && l.seenQuarters[3] &&
 		now.Sub(l.lastFreshAt) < maxQueueFillTime
 	wasLate := l.delay > 0
-	if 2*l.countsByAge[numQuarters] <= total || l.lateBytes < minLateBytes || !roseGradually && !wasLate {
+	mostAreTooOld := 2*l.countsByAge[numQuarters] > total
+	if !mostAreTooOld || l.lateBytes < minLateBytes || !roseGradually && !wasLate {
 		l.clearDelay()
 		return
 	}

@@ -111,7 +111,8 @@ func (p pairs) addAddr(a multiaddr.Multiaddr) {
 			ipKey, portKey = "ip6", "tcp6"
 		}
 		if p[ipKey] == nil {
-			p[ipKey], p[portKey] = a[0].RawValue(), uintBytes(uint64(binary.BigEndian.Uint16(a[1].RawValue())))
+			p[ipKey] = a[0].RawValue()
+			p[portKey] = uintBytes(uint64(binary.BigEndian.Uint16(a[1].RawValue())))
 			return
 		}
 	}
@@ -180,5 +181,6 @@ func transportRank(a multiaddr.Multiaddr) int {
 // IsPlainTCP reports whether a is just an IP address and a TCP port. Such an address fits the record's keys ip and
 // tcp, or ip6 and tcp6, which every client reads.
 func IsPlainTCP(a multiaddr.Multiaddr) bool {
-	return len(a) == 2 && (a[0].Code() == multiaddr.P_IP4 || a[0].Code() == multiaddr.P_IP6) && a[1].Code() == multiaddr.P_TCP
+	return len(a) == 2 && (a[0].Code() == multiaddr.P_IP4 || a[0].Code() == multiaddr.P_IP6) &&
+		a[1].Code() == multiaddr.P_TCP
 }

@@ -44,7 +44,9 @@ func (Transport) NewConn(nc net.Conn, _ bool, scope network.PeerScope) (network.
 		return nil, fmt.Errorf("mplex: reserve buffers: %w", err)
 	}
 	c := &conn{raw: nc, span: span, streams: make(map[streamID]*stream)}
-	c.acceptQueueGrew.L, c.sendQueueGrew.L, c.progress.L = &c.mu, &c.mu, &c.mu
+	c.acceptQueueGrew.L = &c.mu
+	c.sendQueueGrew.L = &c.mu
+	c.progress.L = &c.mu
 	c.loops.Go(func() { c.end(c.receive()) })
 	c.loops.Go(func() { c.end(c.send()) })
 	return c, nil
