@@ -16,7 +16,7 @@ import (
 
 // Waku's score thresholds.
 const (
-	gossipThreshold   = -100    // a peer below this score exchanges no announcements with this node
+	gossipThreshold   = -100    // a peer below this score exchanges no IHAVE or IWANT with this node
 	publishThreshold  = -1000   // a peer below this score is not sent what this node publishes
 	graylistThreshold = -10_000 // a peer below this score is ignored and disconnected
 )
@@ -26,7 +26,8 @@ const scoreReportInterval = time.Second
 
 var errGraylisted = errors.New("peer's score is below the graylist threshold")
 
-// wakuScoring returns Waku's peer scoring for a router that joins the topics.
+// wakuScoring returns the gossipsub option that turns on Waku's peer scoring, with score parameters for each of topics.
+// gossipsub ignores a peer whose score is below graylist.
 func wakuScoring(topics []string, graylist float64) pubsub.Option {
 	params := &pubsub.PeerScoreParams{
 		Topics:                      make(map[string]*pubsub.TopicScoreParams),
@@ -70,7 +71,7 @@ type scores struct {
 	lowScoreWarning   lifecycle.Warning // for peers that fall below gossipThreshold
 }
 
-// gossipOptions returns the options of the Relay's own router.
+// gossipOptions returns the gossipsub options that the Relay uses itself. Compare GossipOptions, for bare gossipsub.
 func (r *Relay) gossipOptions() []pubsub.Option {
 	options := unscoredOptions(r.opts.Counts, r.opts, r.subscriptionFilter)
 	if !r.rules.scoresPeers {
@@ -79,13 +80,14 @@ func (r *Relay) gossipOptions() []pubsub.Option {
 	if r.backoffs != nil {
 		options = append(options, pubsub.WithPeerFilter(r.backoffs.allows))
 	}
-	// gossipsub's own graylist is turned off. It would drop an RPC after the tracer has counted the RPC's messages,
-	// whose outcome would then never be counted. checkScore drops the RPC before the tracer sees it.
+	// Turn gossipsub's own graylist off. gossipsub would drop an RPC after the tracer has counted its messages as
+	// received, and they would never be counted as delivered or dropped. checkScore drops the RPC before the tracer
+	// sees it.
 	return append(options, wakuScoring(nil, -math.MaxFloat64),
 		pubsub.WithPeerScoreInspect(r.handleScoreReport, scoreReportInterval))
 }
 
-// checkScore returns an error for the RPCs of a peer on the graylist.
+// checkScore returns an error, which drops rpc, if p's score is below graylistThreshold.
 func (r *Relay) checkScore(p peer.ID, rpc *pubsub.RPC) error {
 	// Let subscriptions through: a peer sends them only once, and its score may recover.
 	isSubscriptionRPC := len(rpc.GetSubscriptions()) > 0 && len(rpc.GetPublish()) == 0
@@ -95,24 +97,24 @@ func (r *Relay) checkScore(p peer.ID, rpc *pubsub.RPC) error {
 	return nil
 }
 
-// publishesTo reports whether gossipsub sends this node's own messages to a subscriber.
+// publishesTo reports whether p's score is high enough for gossipsub to send it this node's own messages.
 func (r *Relay) publishesTo(p peer.ID) bool {
 	score, _ := r.Score(p)
 	return score >= publishThreshold
 }
 
-// handleScoreReport records the scores that gossipsub reports, and disconnects the peers on the graylist. It also
-// saves the backoffs, so that they survive a crash.
-func (r *Relay) handleScoreReport(all map[peer.ID]float64) {
+// handleScoreReport records the scores that gossipsub reports, and disconnects the peers below graylistThreshold.
+// Because it runs periodically, it also saves Options.BackoffFile, so that the backoffs survive a crash.
+func (r *Relay) handleScoreReport(reported map[peer.ID]float64) {
 	defer r.backoffs.save(false)
 	r.scores.mu.Lock()
 	defer r.scores.mu.Unlock()
 	if r.ctx.Err() != nil { // the Relay has stopped, and must leave the host's connections alone
 		return
 	}
-	r.warnOfLowScores(all)
-	r.scores.latest.Store(&all)
-	for p, score := range all {
+	r.warnOfLowScores(reported)
+	r.scores.latest.Store(&reported)
+	for p, score := range reported {
 		if score >= graylistThreshold || r.host.Network().Connectedness(p) != network.Connected {
 			continue
 		}
@@ -124,8 +126,8 @@ func (r *Relay) handleScoreReport(all map[peer.ID]float64) {
 }
 
 // warnOfLowScores logs the peers that have fallen below gossipThreshold since the last report.
-func (r *Relay) warnOfLowScores(all map[peer.ID]float64) {
-	for p, score := range all {
+func (r *Relay) warnOfLowScores(reported map[peer.ID]float64) {
+	for p, score := range reported {
 		if before, _ := r.Score(p); score >= gossipThreshold || before < gossipThreshold {
 			continue
 		}

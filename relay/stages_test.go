@@ -103,7 +103,7 @@ func TestStageBehindStoreBridges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p2ptest.Simulate(t, func(t *testing.T) {
-				// The burst takes longer than blockedTimeout, although the handler makes progress.
+				// The burst takes longer than deadlockTimeout, although the handler makes progress.
 				to := start(t, Options{AllowNoPeers: true, Subscription: queue, Stages: []Stage{takes(30 * time.Millisecond)}})
 				send := func(ctx context.Context, env *message.Envelope) {
 					if c.submit {
