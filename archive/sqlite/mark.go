@@ -44,7 +44,7 @@ type header struct {
 	previousMark mark   // application_id: the value of mark before its last change, or the same as mark
 	cookie       uint32 // schema_version: it never falls within one file, and VACUUM INTO adds 1 in the copy
 	pages        uint32 // size of the database; a transaction that changes it writes page 1
-	migrated     bool   // schema version >= minReadOnlySchema, so Open marks before it migrates; set only by fileHeader
+	migrated     bool   // versionSQL >= minReadOnlySchema, so Open marks before it migrates; set only by fileHeader
 }
 
 // logFit says how likely it is that a log was written for a file.
