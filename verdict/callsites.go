@@ -51,7 +51,7 @@ func CallSites(traces []Record, path string) []CallSite {
 				chains[j].Caller = Call{}
 			}
 		}
-		forks.nameStages(r.validRunsWithPath(path), chains)
+		forks.setCallersToStages(r.validRunsWithPath(path), chains)
 		slices.SortStableFunc(chains, func(a, b Chain) int {
 			return cmp.Or(compareLines(a.Line, b.Line), compareLines(a.Caller.Line, b.Caller.Line))
 		})

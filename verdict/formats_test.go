@@ -47,7 +47,7 @@ func TestWorkloadOfSchema2(t *testing.T) {
 }
 
 func TestTruncatedLock(t *testing.T) {
-	if _, err := Read([]byte(lockHead + "macro zerocopy B relay.handler decode 1.000 65")); err == nil || !strings.Contains(err.Error(), "line 2") {
+	if _, err := Read([]byte(lockHeader + "macro zerocopy B relay.handler decode 1.000 65")); err == nil || !strings.Contains(err.Error(), "line 2") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -51,22 +51,23 @@ func (f Finding) Reason() string {
 	return fmt.Sprintf("%s again, after %s", done, f.Other)
 }
 
-// hasCodecs reports whether the ledger groups an event by codec. The Codec of any other says how it came about.
-func hasCodecs(kind event.Kind) bool { return kind != event.Copy && !kind.IsCost() }
+// isGroupedByCodec reports whether the ledger groups the call sites of an event by codec. For a copy, an allocation or
+// a system call, Codec names no codec but says how the event came about, such as "growth".
+func isGroupedByCodec(kind event.Kind) bool { return kind != event.Copy && !kind.IsCost() }
 
-// ledger writes traces that stand side by side.
+// ledger builds the text report of one trace, or of several side by side. See [WriteLedger].
 type ledger struct {
-	names  []string
-	traces []Record
-	all    bool // also what is long: every finding, every library, every call chain
-	out    strings.Builder
+	names   []string // names[i] labels traces[i]
+	traces  []Record
+	showAll bool // show every finding, call site and call stack, however long the report becomes
+	out     strings.Builder
 }
 
 // WriteLedger writes the text report of traces: the redundant work, the events per message by call site, and
 // what the traces do not cover. Several traces are shown side by side under their names. If all is true, no
 // call site is left out, and the call stacks follow.
 func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
-	l := ledger{names: names, traces: slices.Clone(traces), all: all}
+	l := ledger{names: names, traces: slices.Clone(traces), showAll: all}
 	for i := range l.traces {
 		for j := range l.traces {
 			if i != j {
@@ -74,7 +75,7 @@ func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 			}
 		}
 	}
-	var paths []string // of the series, the messages first
+	var paths []string // the distinct paths of the valid runs; in a trace of format 1, Messages is the first
 	for i, r := range traces {
 		for _, run := range r.Runs {
 			if run.Unusable != "" {
@@ -84,27 +85,28 @@ func WriteLedger(w io.Writer, names []string, traces []Record, all bool) error {
 			}
 		}
 	}
-	hidden := 0
+	hiddenPaths := 0
 	for i, path := range paths {
-		if i > 0 && !all && !l.tells(path) {
-			hidden++
+		if i > 0 && !all && !l.isWorthShowing(path) {
+			hiddenPaths++
 			continue
 		}
 		for _, part := range SplitByPackage(l.traces, path) {
-			one := ledger{names: names, traces: part, all: all}
-			one.writePath(path)
-			l.out.WriteString(one.out.String())
+			partLedger := ledger{names: names, traces: part, showAll: all}
+			partLedger.writePath(path)
+			l.out.WriteString(partLedger.out.String())
 		}
 	}
-	if hidden > 0 {
-		fmt.Fprintf(&l.out, "Other kinds of buffers on which no work is repeated: %d. --chains shows them.\n\n", hidden)
+	if hiddenPaths > 0 {
+		fmt.Fprintf(&l.out, "Other kinds of buffers on which no work is repeated: %d. --chains shows them.\n\n", hiddenPaths)
 	}
-	l.writeLimits()
+	l.writeLimitations()
 	_, err := io.WriteString(w, l.out.String())
 	return err
 }
 
-// writePath writes everything about one series.
+// writePath writes the headline, findings and call sites of the series with the given path. For a single trace it
+// also writes the start-up work.
 func (l *ledger) writePath(path string) {
 	for i, r := range l.traces {
 		if headline := r.Headline(path); len(l.traces) == 1 {
@@ -117,60 +119,62 @@ func (l *ledger) writePath(path string) {
 		l.out.WriteString("\n")
 	}
 	l.writeFindings(path)
-	l.writeSeries(path)
+	l.writeCallSites(path)
 	if len(l.traces) == 1 {
 		l.writeStartup(path)
 	}
 }
 
-// tells reports whether a series is worth showing. The other buffers of format 1 need a finding.
-func (l *ledger) tells(path string) bool {
+// isWorthShowing reports whether to show the series with the given path without showAll. In format 1, the series
+// after the first describe buffers other than the messages, and are shown only if they have a finding.
+func (l *ledger) isWorthShowing(path string) bool {
 	return slices.ContainsFunc(l.traces, func(r Record) bool {
 		return r.HasUnits() || slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Path == path })
 	})
 }
 
-// shownFindings and shownMinor are how many lines fit a screen with the rest: of findings, and
-// each of own copies, of own allocations, and of allocations and other events in libraries.
-const shownFindings, shownMinor = 12, 10
+// These limits make a report fit on one screen. maxShownMinorSites applies separately to four groups of call sites:
+// the program's own copies, its own allocations, allocations in libraries, and other events in libraries.
+const maxShownFindings, maxShownMinorSites = 12, 10
 
-// rare is the number of events per message below which a call site is hidden.
-const rare = 0.1
+// minCountPerMessage is the number of events per message below which a call site or a caller is rare. The ledger
+// hides a rare call site if it also has few bytes, and forksOf ignores a rare caller.
+const minCountPerMessage = 0.1
 
 // writeFindings writes the redundant work of a series, the most expensive first.
 func (l *ledger) writeFindings(path string) {
 	type row struct {
 		Finding
-		bytes, seconds []float64 // of each trace
+		bytes, seconds []float64 // one element for each trace
 	}
 	var found []row
-	accepted := make(map[string]bool)
+	acceptedIDs := make(map[string]bool)
 	for i, r := range l.traces {
 		runs := r.validRunsWithPath(path)
 		for _, f := range r.Findings {
-			if f.Path != path || len(runs) == 0 || f.Run != runs[0].Number { // other runs have the same
+			if f.Path != path || len(runs) == 0 || f.Run != runs[0].Number { // the other runs have the same findings
 				continue
 			}
-			if f.Accepted && !l.all {
-				accepted[f.ID] = true
+			if f.Accepted && !l.showAll {
+				acceptedIDs[f.ID] = true
 				continue
 			}
-			at := slices.IndexFunc(found, func(old row) bool { return f.like(old.Finding) && old.bytes[i] == 0 })
+			at := slices.IndexFunc(found, func(old row) bool { return f.matches(old.Finding) && old.bytes[i] == 0 })
 			if at < 0 {
 				at, found = len(found), append(found, row{f, make([]float64, len(l.traces)), make([]float64, len(l.traces))})
 			}
 			found[at].bytes[i], found[at].seconds[i] = f.Bytes, f.Seconds
 		}
 	}
-	more := 0
-	if !l.all {
-		more = max(0, len(found)-shownFindings)
-		found = found[:len(found)-more]
+	omitted := 0
+	if !l.showAll {
+		omitted = max(0, len(found)-maxShownFindings)
+		found = found[:len(found)-omitted]
 	}
 
-	t := groupedTable{head: append([]string{"redundant work, " + l.unit(path), "", ""}, l.names...), textColumns: 3}
+	t := groupedTable{head: append([]string{"redundant work, " + l.unitLabel(path), "", ""}, l.names...), textColumns: 3}
 	if len(l.traces) == 1 {
-		t.head = []string{"redundant work, " + l.unit(path), "", "", "bytes", "time"}
+		t.head = []string{"redundant work, " + l.unitLabel(path), "", "", "bytes", "time"}
 	}
 	var reasons, ids []string
 	for _, f := range found {
@@ -199,8 +203,8 @@ func (l *ledger) writeFindings(path string) {
 	if len(found) > 0 {
 		l.out.WriteString(t.String())
 	}
-	if more > 0 {
-		fmt.Fprintf(&l.out, "  and %d more: --chains shows all\n", more)
+	if omitted > 0 {
+		fmt.Fprintf(&l.out, "  and %d more: --chains shows all\n", omitted)
 	}
 	if len(ids) > 0 {
 		l.out.WriteString("If that is intended, list it under accept in msgpath-trace.yaml:\n")
@@ -208,16 +212,16 @@ func (l *ledger) writeFindings(path string) {
 	for _, id := range ids {
 		fmt.Fprintf(&l.out, "  - finding: %s\n", escape.Line(id))
 	}
-	if len(accepted) > 0 {
-		fmt.Fprintf(&l.out, "Accepted findings: %d. --chains shows them.\n", len(accepted))
+	if len(acceptedIDs) > 0 {
+		fmt.Fprintf(&l.out, "Accepted findings: %d. --chains shows them.\n", len(acceptedIDs))
 	}
-	if len(found)+len(accepted) > 0 {
+	if len(found)+len(acceptedIDs) > 0 {
 		l.out.WriteString("\n")
 	}
 }
 
-// like reports whether two traces found the same, though lines may have moved.
-func (f Finding) like(g Finding) bool {
+// matches reports whether f and g, from two traces, are the same finding. It ignores lines, which may have moved.
+func (f Finding) matches(g Finding) bool {
 	return f.Kind == g.Kind && f.Event == g.Event && f.Codec == g.Codec && f.Field == g.Field &&
 		f.At.Function == g.At.Function && f.Other.Function == g.Other.Function
 }
@@ -241,18 +245,19 @@ func (f Finding) Often() string {
 	return strings.Join(notes, ", ")
 }
 
-// writeSeries writes what happens to the messages, or to other buffers, and where.
-func (l *ledger) writeSeries(series string) {
-	t := groupedTable{head: append([]string{"call site, " + l.unit(series), "", "via"}, l.names...), textColumns: 3}
+// writeCallSites writes the table of events by call site. series is a Series.Path. With showAll, the call stacks
+// follow the table.
+func (l *ledger) writeCallSites(series string) {
+	t := groupedTable{head: append([]string{"call site, " + l.unitLabel(series), "", "via"}, l.names...), textColumns: 3}
 	if len(l.traces) == 1 {
-		t.head = []string{"call site, " + l.unit(series), "", "via", "events", "bytes", "time"}
+		t.head = []string{"call site, " + l.unitLabel(series), "", "via", "events", "bytes", "time"}
 	} else {
 		l.addTotals(&t, series)
 	}
 	sites, hidden := l.shownSites(series)
 	for _, c := range sites {
 		group, note := strings.TrimSpace(c.Event+" "+c.Codec), ""
-		if !hasCodecs(event.Of(c.Event)) {
+		if !isGroupedByCodec(event.Of(c.Event)) {
 			group, note = c.Event, c.Codec
 		}
 		if c.Library {
@@ -287,7 +292,7 @@ func (l *ledger) writeSeries(series string) {
 		fmt.Fprintf(&l.out, "  and %d more: --chains shows all\n", hidden)
 	}
 	l.out.WriteString("\n")
-	if l.all {
+	if l.showAll {
 		for _, c := range sites {
 			for i, chains := range c.Chains {
 				l.writeChains(chains, 1, map[bool]string{true: " in " + l.names[i]}[len(l.traces) > 1])
@@ -297,17 +302,17 @@ func (l *ledger) writeSeries(series string) {
 	}
 }
 
-// unit says what the figures of a series are.
-func (l *ledger) unit(path string) string {
+// unitLabel returns the words for a table header that say whether the figures of a series are totals or per message.
+func (l *ledger) unitLabel(path string) string {
 	if runs := l.traces[0].validRunsWithPath(path); len(runs) > 0 && runs[0].Unit == UnitEstimate {
 		return "in total"
 	}
 	return "per message"
 }
 
-// addTotals adds the sums over all call sites of each trace.
+// addTotals adds a row to t for each event that happened, with each trace's sum over all call sites.
 func (l *ledger) addTotals(t *groupedTable, path string) {
-	const leastShown = 0.005 // anything less is printed as 0
+	const minShownCount = 0.005 // anything less is printed as 0
 	for _, kind := range event.All() {
 		row := []string{kind.CountMetric(), "", ""}
 		happened := false
@@ -324,7 +329,7 @@ func (l *ledger) addTotals(t *groupedTable, path string) {
 				cell = "estimate: " + cell
 			}
 			row = append(row, cell)
-			happened = happened || count >= leastShown
+			happened = happened || count >= minShownCount
 		}
 		if happened {
 			t.add("in all", row)
@@ -332,44 +337,45 @@ func (l *ledger) addTotals(t *groupedTable, path string) {
 	}
 }
 
-// shownSites returns the call sites that fit a screen, by event, and the number of the others.
+// shownSites returns the call sites to show, sorted into the table's groups, and the number of hidden sites.
 func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 	sites = CallSites(l.traces, path)
-	if !l.all {
-		least, shown := rare, make(map[[2]bool]int)
+	if !l.showAll {
+		minCount, minorShown := minCountPerMessage, make(map[[2]bool]int)
 		if runs := l.traces[0].validRunsWithPath(path); len(runs) > 0 {
-			least *= float64(max(runs[0].Estimated, 1))
+			minCount *= float64(max(runs[0].Estimated, 1))
 		}
 		all := sites
 		sites = nil
 		for _, c := range all {
-			small := slices.Max(c.Count) < least && slices.Max(c.Bytes) < slices.Max(all[0].Bytes)/100
+			isSmall := slices.Max(c.Count) < minCount && slices.Max(c.Bytes) < slices.Max(all[0].Bytes)/100
 			kind := event.Of(c.Event)
-			minor := c.Library || kind == event.Copy || kind == event.Alloc
+			isMinor := c.Library || kind == event.Copy || kind == event.Alloc
 			group := [2]bool{c.Library, kind == event.Alloc}
-			if small || minor && shown[group] >= shownMinor {
+			if isSmall || isMinor && minorShown[group] >= maxShownMinorSites {
 				hidden++
 				continue
 			}
-			if sites = append(sites, c); minor {
-				shown[group]++
+			if sites = append(sites, c); isMinor {
+				minorShown[group]++
 			}
 		}
 	}
-	order := func(c CallSite) string {
-		if !hasCodecs(event.Of(c.Event)) {
+	sortKey := func(c CallSite) string {
+		if !isGroupedByCodec(event.Of(c.Event)) {
 			c.Codec = ""
 		}
 		return fmt.Sprintf("%t %t %02d %s", event.Of(c.Event).IsCost(), c.Library, slices.Index(Events, c.Event), c.Codec)
 	}
-	slices.SortStableFunc(sites, func(a, b CallSite) int { return cmp.Compare(order(a), order(b)) })
+	slices.SortStableFunc(sites, func(a, b CallSite) int { return cmp.Compare(sortKey(a), sortKey(b)) })
 	return sites, hidden
 }
 
-// writeChains writes call stacks with their counts times a factor.
-func (l *ledger) writeChains(chains []Chain, factor float64, when string) {
+// writeChains writes each call stack under a heading with its count and bytes, both multiplied by factor. suffix is
+// appended to the heading.
+func (l *ledger) writeChains(chains []Chain, factor float64, suffix string) {
 	for _, c := range chains {
-		fmt.Fprintf(&l.out, "%s, %s, %s%s:\n", strings.TrimSpace(c.Event+" "+c.Codec), formatCount(math.Round(1000*factor*c.Count)/1000, "event", "events"), FormatValue("bytes", factor*c.shownBytes()), when)
+		fmt.Fprintf(&l.out, "%s, %s, %s%s:\n", strings.TrimSpace(c.Event+" "+c.Codec), formatCount(math.Round(1000*factor*c.Count)/1000, "event", "events"), FormatValue("bytes", factor*c.shownBytes()), suffix)
 		for _, frame := range c.Frames {
 			function, line, _ := strings.Cut(frame, " ")
 			fmt.Fprintf(&l.out, "    %s  %s\n", function, line)
@@ -377,11 +383,11 @@ func (l *ledger) writeChains(chains []Chain, factor float64, when string) {
 	}
 }
 
-// writeStartup says how much work of a single trace is in no figure per message.
+// writeStartup writes the total start-up work of the only trace. The figures per message do not include that work.
 func (l *ledger) writeStartup(path string) {
 	run := l.traces[0].validRunsWithPath(path)[0]
 	chains := slices.DeleteFunc(slices.Clone(l.traces[0].Startup), func(c Chain) bool {
-		return c.Series != run.Series || c.Run != run.Number || event.Of(c.Event).IsCost() && !l.all
+		return c.Series != run.Series || c.Run != run.Number || event.Of(c.Event).IsCost() && !l.showAll
 	})
 	count, bytes, messages := 0.0, 0.0, float64(run.Messages)
 	for _, c := range chains {
@@ -391,33 +397,33 @@ func (l *ledger) writeStartup(path string) {
 		return
 	}
 	fmt.Fprintf(&l.out, "Start-up work, not counted above: %s of %s in total.\n", formatCount(math.Round(count), "event", "events"), FormatValue("bytes", bytes))
-	if l.all {
+	if l.showAll {
 		l.writeChains(chains, messages, " at start-up")
 	}
 	l.out.WriteString("\n")
 }
 
-// writeLimits writes what the traces lack, and what recording cost where that is known.
-func (l *ledger) writeLimits() {
+// writeLimitations writes what the traces do not cover, and the CPU time that recording took, if that is known.
+func (l *ledger) writeLimitations() {
 	var notes []string
 	for i, r := range l.traces {
 		for _, run := range r.Runs {
-			if time, recording := r.Sample(run, CPUTime, 0), r.Sample(run, TraceTime, 0); time > 0 && recording > 0 {
-				note := fmt.Sprintf("A message took %s of CPU time, %.1f %% of it for recording.", FormatValue(CPUTime, time), 100*recording/time)
+			if cpuTime, recording := r.Sample(run, CPUTime, 0), r.Sample(run, TraceTime, 0); cpuTime > 0 && recording > 0 {
+				note := fmt.Sprintf("A message took %s of CPU time, %.1f %% of it for recording.", FormatValue(CPUTime, cpuTime), 100*recording/cpuTime)
 				if len(l.traces) > 1 {
 					note = l.names[i] + ": " + note
 				}
 				notes = append(notes, note)
 			}
 		}
-		for _, limit := range r.Limitations {
-			if !slices.Contains(notes, limit) {
-				notes = append(notes, limit)
+		for _, limitation := range r.Limitations {
+			if !slices.Contains(notes, limitation) {
+				notes = append(notes, limitation)
 			}
 		}
 	}
 	for _, note := range notes {
-		// A flag to copy stays on one line.
+		// Print each --event flag unwrapped on a line of its own, so that the user can copy it.
 		text, flags, _ := strings.Cut(note, " --event ")
 		l.out.WriteString(Wrap("", "  ", text))
 		for flag := range strings.SplitSeq(flags, " --event ") {

@@ -10,15 +10,15 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/format"
 )
 
-// Names that a lock writes after a backslash, because they would otherwise read as a comment, an
-// unreached site or an empty path. So does a name that looks like such an escaped one.
+// These patterns match the names that a lock file escapes with a leading backslash. Unescaped, they would be read as
+// a comment, an unreached site or an empty path. A name that already looks escaped gets one more backslash.
 var (
 	reservedScenario = regexp.MustCompile(`^\\*(#|unreached$)`)
 	reservedPath     = regexp.MustCompile(`^\\*-$`)
 )
 
-// lockName returns the two words that name a series in a lock.
-func lockName(s Series) string {
+// formatLockSeries returns the scenario and path of s as the two words that a lock file has for them.
+func formatLockSeries(s Series) string {
 	if reservedScenario.MatchString(s.Scenario) {
 		s.Scenario = `\` + s.Scenario
 	}
@@ -31,8 +31,8 @@ func lockName(s Series) string {
 	return s.Scenario + " " + s.Path
 }
 
-// lockSeries is the inverse of lockName.
-func lockSeries(scenario, path string) Series {
+// parseLockSeries is the inverse of formatLockSeries.
+func parseLockSeries(scenario, path string) Series {
 	if reservedScenario.MatchString(scenario) {
 		scenario = strings.TrimPrefix(scenario, `\`)
 	}
@@ -45,40 +45,40 @@ func lockSeries(scenario, path string) Series {
 	return Series{scenario, path}
 }
 
-// formatHead begins the line of a lock that names the format in which its counts were measured. If
-// some series have another, each of them has a further line, with its scenario and path after the format.
-const formatHead = "# format: "
+// formatPrefix begins the line of a lock file that names the format in which the counts were measured. Each series
+// with a different format has a line of its own, with its scenario and path after the format.
+const formatPrefix = "# format: "
 
-// formatLines returns the lines that begin with formatHead. The record must have a run.
+// formatLines returns a lock file's lines that begin with formatPrefix. The indexed record must have a run.
 func formatLines(index *Index) string {
 	formatOf := func(s Series) format.Format {
-		of := index.Of(s)
-		return of.formatOf(of.Runs[0]).Source()
+		part := index.Of(s)
+		return part.formatOf(part.Runs[0]).Source()
 	}
 	all := index.Series()
 	slices.SortFunc(all, func(a, b Series) int { return ComparePlaces(Place{Series: a}, Place{Series: b}) })
-	usual := formatOf(all[0])
-	lines := formatHead + string(usual) + "\n"
+	defaultFormat := formatOf(all[0])
+	lines := formatPrefix + string(defaultFormat) + "\n"
 	for _, s := range all {
-		if f := formatOf(s); f != usual {
-			lines += fmt.Sprintf("%s%s %s\n", formatHead, f, lockName(s))
+		if f := formatOf(s); f != defaultFormat {
+			lines += fmt.Sprintf("%s%s %s\n", formatPrefix, f, formatLockSeries(s))
 		}
 	}
 	return lines
 }
 
-// lockFormats are the formats that a lock names. The lock of an earlier release names none.
+// lockFormats holds the formats that a lock file names. The lock of an earlier release names none.
 type lockFormats struct {
-	usual  format.Format
-	others map[Series]format.Format
+	defaultFormat format.Format
+	overrides     map[Series]format.Format
 }
 
 func readFormatLines(text string) (lockFormats, error) {
-	formats := lockFormats{others: make(map[Series]format.Format)}
-	number := 0
+	formats := lockFormats{overrides: make(map[Series]format.Format)}
+	lineNumber := 0
 	for line := range strings.Lines(text) {
-		number++
-		rest, isFormat := strings.CutPrefix(strings.TrimSpace(line), formatHead)
+		lineNumber++
+		rest, isFormat := strings.CutPrefix(strings.TrimSpace(line), formatPrefix)
 		if !isFormat {
 			continue
 		}
@@ -86,13 +86,13 @@ func readFormatLines(text string) (lockFormats, error) {
 		f, err := format.Parse(words[0])
 		switch {
 		case err != nil:
-			return formats, fmt.Errorf("line %d: %w", number, err)
+			return formats, fmt.Errorf("line %d: %w", lineNumber, err)
 		case len(words) == 1:
-			formats.usual = f
+			formats.defaultFormat = f
 		case len(words) == 3:
-			formats.others[lockSeries(words[1], words[2])] = f
+			formats.overrides[parseLockSeries(words[1], words[2])] = f
 		default:
-			return formats, fmt.Errorf("line %d: want a format, and optionally a scenario and a path, after %q", number, formatHead)
+			return formats, fmt.Errorf("line %d: want a format, and optionally a scenario and a path, after %q", lineNumber, formatPrefix)
 		}
 	}
 	return formats, nil
@@ -101,7 +101,7 @@ func readFormatLines(text string) (lockFormats, error) {
 // apply sets the format of each run for which the lock names one.
 func (l lockFormats) apply(runs []Run) {
 	for i, run := range runs {
-		if f := cmp.Or(l.others[run.Series], l.usual); f != "" {
+		if f := cmp.Or(l.overrides[run.Series], l.defaultFormat); f != "" {
 			runs[i].Format = string(f.Lock())
 		}
 	}

@@ -25,20 +25,20 @@ const (
 	AllocatedPayloads = "payloads allocated/delivery" // Allocated, divided by the mean payload size
 )
 
-// WireBytes is the metric of the bytes that simulated links have carried, in both directions. In macro a
-// delivery is a message.
+// WireBytes is the metric of the bytes that simulated links have carried, in both directions. In the scenario macro,
+// it is per message.
 const WireBytes = "wire bytes/delivery"
 
-const atSite, perDelivery = " at ", "/delivery"
+const siteSeparator, perDeliverySuffix = " at ", "/delivery"
 
 // AtSite returns the name of the metric for one call site's share of a sampled count, such as
 // decodes/delivery. A site without such events has no sample.
-func AtSite(metric, site string) string { return metric + atSite + site }
+func AtSite(metric, site string) string { return metric + siteSeparator + site }
 
 // CutSite is the inverse of [AtSite]. ok is false for any other metric.
 func CutSite(name string) (metric, site string, ok bool) {
-	metric, site, ok = strings.Cut(name, atSite)
-	return metric, site, ok && strings.HasSuffix(metric, perDelivery)
+	metric, site, ok = strings.Cut(name, siteSeparator)
+	return metric, site, ok && strings.HasSuffix(metric, perDeliverySuffix)
 }
 
 // IsLine reports whether the nodes of s are connected in a line, so that none receives duplicates.
@@ -67,9 +67,9 @@ var meshSummary = summary{", per delivery", [][2]string{
 
 const meshNote = "A delivery is one message at one node, and received counts its copies. p50 and p99 are the latency to the last node."
 
-// deliverySites returns a table of the sampled counts at each call site, with the series side
-// by side. Its first row is the head. Lines are left out: they have facts.
-func (x *Index) deliverySites(all []Series) [][]string {
+// deliverySiteTable returns a table of the sampled counts at each call site, with the mesh series side by side. Its
+// first row is the header. Series whose nodes are connected in a line are left out, because their counts are facts.
+func (x *Index) deliverySiteTable(all []Series) [][]string {
 	series := slices.DeleteFunc(slices.Clone(all), func(s Series) bool { return s.IsLine() || !x.IsMesh(s) })
 	rows, sampled := [][]string{{"site", "per delivery"}}, make(map[[2]string]bool)
 	for _, s := range series {
@@ -80,12 +80,12 @@ func (x *Index) deliverySites(all []Series) [][]string {
 			}
 		}
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(sampled), func(a, b [2]string) int { return cmp.Or(cmp.Compare(a[0], b[0]), cmp.Compare(a[1], b[1])) }) {
-		row := []string{at[0], strings.TrimSuffix(at[1], perDelivery)}
+	for _, key := range slices.SortedFunc(maps.Keys(sampled), func(a, b [2]string) int { return cmp.Or(cmp.Compare(a[0], b[0]), cmp.Compare(a[1], b[1])) }) {
+		row := []string{key[0], strings.TrimSuffix(key[1], perDeliverySuffix)}
 		for _, s := range series {
-			values, cell := x.Values(s, AtSite(at[1], at[0]), Where{}), "·"
-			if len(values) > 0 { // the other runs had no such event
-				cell = FormatValue(at[1], Median(append(values, make([]float64, len(x.RunsOf(s))-len(values))...)))
+			values, cell := x.Values(s, AtSite(key[1], key[0]), Where{}), "·"
+			if len(values) > 0 { // a run without a sample had no such event, so it counts as 0
+				cell = FormatValue(key[1], Median(append(values, make([]float64, len(x.RunsOf(s))-len(values))...)))
 			}
 			row = append(row, cell)
 		}

@@ -18,8 +18,8 @@ type Ratio struct {
 	Name    string  // label, such as "raw gossipsub / zerocopy"
 	Metric  string  // a sampled or exact metric, such as CPUTime
 	Of, By  Series  // numerator and denominator; with a zero By, the metric of Of is checked as it is
-	AtLeast float64 // lower bound of the goal; 0: none
-	AtMost  float64 // upper bound of the goal; 0: none
+	AtLeast float64 // lower bound of the goal; 0 means no lower bound
+	AtMost  float64 // upper bound of the goal; 0 means no upper bound
 }
 
 // HasGoal reports whether the ratio has a goal.
@@ -34,7 +34,8 @@ const (
 	RatioMissing      = notAvailable   // no run has both values
 )
 
-// A JudgedRatio is the measured value of a [Ratio], and whether it meets its goal.
+// A JudgedRatio is the measured value of a [Ratio], and whether it meets its goal. For an exact metric, Low and High
+// are not a confidence interval, but the smallest and the largest ratio of the runs.
 type JudgedRatio struct {
 	Ratio
 	Runs      int     // number of runs that have both values
@@ -54,17 +55,17 @@ func JudgeRatios(r Record, ratios []Ratio) []JudgedRatio {
 
 func (r *Record) judgeRatio(ratio Ratio) JudgedRatio {
 	j := JudgedRatio{Ratio: ratio, Median: math.NaN(), Low: math.Inf(-1), High: math.Inf(1), Outcome: RatioMissing}
-	by := r.RunsOf(ratio.By)
+	denominatorRuns := r.RunsOf(ratio.By)
 	var values []float64
 	for _, run := range r.RunsOf(ratio.Of) {
-		v, base := r.value(run, ratio.Metric, Where{}), math.NaN()
-		if other := slices.IndexFunc(by, func(b Run) bool { return b.Number == run.Number }); other >= 0 {
-			base = r.value(by[other], ratio.Metric, Where{})
+		numerator, denominator := r.value(run, ratio.Metric, Where{}), math.NaN()
+		if other := slices.IndexFunc(denominatorRuns, func(b Run) bool { return b.Number == run.Number }); other >= 0 {
+			denominator = r.value(denominatorRuns[other], ratio.Metric, Where{})
 		} else if ratio.By == (Series{}) {
-			base = 1
+			denominator = 1
 		}
-		if v >= 0 && base > 0 { // else not measured, or a heap that shrank
-			values = append(values, v/base)
+		if numerator >= 0 && denominator > 0 { // skip NaN (not measured) and negative values (the heap shrank)
+			values = append(values, numerator/denominator)
 		}
 	}
 	if len(values) == 0 {
@@ -76,16 +77,16 @@ func (r *Record) judgeRatio(ratio Ratio) JudgedRatio {
 	if IsExact(ratio.Metric) { // counts do not scatter: one run is enough
 		j.Low, j.High = slices.Min(values), slices.Max(values)
 	}
-	least, most := ratio.AtLeast, ratio.AtMost
-	if most == 0 {
-		most = math.Inf(1)
+	lowerBound, upperBound := ratio.AtLeast, ratio.AtMost
+	if upperBound == 0 {
+		upperBound = math.Inf(1)
 	}
 	switch {
 	case !ratio.HasGoal():
 		j.Outcome = ""
-	case j.Low >= least && j.High <= most:
+	case j.Low >= lowerBound && j.High <= upperBound:
 		j.Outcome = RatioPass
-	case j.High < least || j.Low > most:
+	case j.High < lowerBound || j.Low > upperBound:
 		j.Outcome = RatioFail
 	default:
 		j.Outcome = RatioInconclusive
@@ -110,22 +111,22 @@ func WriteRatios(w io.Writer, ratios []JudgedRatio, markdown bool) error {
 }
 
 // RatioTables returns two tables, each with its header as the first row. compared has the ratios without a
-// goal, with a row for each name and a column for each metric. goals has a row for each ratio with a goal and,
-// if there is any, for each figure of a single series.
+// goal, with a row for each name and a column for each metric. goals has a row for each ratio with a goal. If any
+// ratio has a goal, the ratios with a zero By are also in goals, and not in compared.
 func RatioTables(ratios []JudgedRatio) (compared, goals [][]string) {
 	compared, goals = [][]string{{"ratio, median (95 %)", "runs"}}, [][]string{{"ratio", "metric", "goal", "outcome", "median (95 %)", "runs"}}
-	var others []JudgedRatio
-	judged := slices.ContainsFunc(ratios, JudgedRatio.HasGoal)
+	var withoutGoal []JudgedRatio
+	anyHasGoal := slices.ContainsFunc(ratios, JudgedRatio.HasGoal)
 	for _, j := range ratios {
-		if j.HasGoal() || judged && j.By == (Series{}) {
+		if j.HasGoal() || anyHasGoal && j.By == (Series{}) {
 			goals = append(goals, []string{j.Name, j.Metric, j.Goal(), j.Outcome, j.Interval(), fmt.Sprint(j.Runs)})
 			continue
 		}
-		if others = append(others, j); !slices.Contains(compared[0], j.Metric) {
+		if withoutGoal = append(withoutGoal, j); !slices.Contains(compared[0], j.Metric) {
 			compared[0] = append(compared[0], j.Metric)
 		}
 	}
-	for _, j := range others {
+	for _, j := range withoutGoal {
 		i := slices.IndexFunc(compared, func(row []string) bool { return row[0] == j.Name })
 		if i < 0 {
 			i = len(compared)
@@ -158,9 +159,8 @@ func (j JudgedRatio) Interval() string {
 	return fmt.Sprintf("%.2f (%.2f-%.2f)", j.Median, j.Low, j.High)
 }
 
-// RatioExitCode returns ExitUnusable for a record with an unusable run, else ExitFailed if
-// a ratio missed its goal, ExitUnexamined if one could not be measured or there is none,
-// and ExitOK.
+// RatioExitCode returns the first exit code that applies: ExitUnusable if r has an invalid run, ExitFailed if a ratio
+// missed its goal, ExitUnexamined if a ratio could not be measured or ratios is empty, and otherwise ExitOK.
 func RatioExitCode(r Record, ratios []JudgedRatio) int {
 	var outcomes []int
 	if slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Unusable != "" }) {

@@ -7,16 +7,20 @@ import (
 	"github.com/msgpath/msgpath/internal/evidence/event"
 )
 
-// forks are the points at which the call stacks of one line part, each named by its event and the functions
-// from that line outwards. The callers behind a fork are the stages that share a helper:
+// forks is the set of points at which the call stacks that lead to one source line diverge. In this example, where
+// "<" means "is called by", the stacks of a hash in the function sum have a fork after ID:
 //
 //	sum < ID < Publish
 //	sum < ID < Archive
 //
-// Functions name a fork, and not lines, so that it applies to all versions of the code.
+// The callers just beyond a fork, here Publish and Archive, are called stages. They share a helper, here ID.
+//
+// A key is the event followed by the functions from the call site to the fork, here "hash sum ID". It has no line
+// numbers, so that it applies to all versions of the code.
 type forks map[string]bool
 
-// forksOf returns the forks of the series with a path. A rare caller makes none.
+// forksOf returns the forks of the series with the given path. A fork needs two callers that each cause at least
+// minCountPerMessage events.
 func forksOf(traces []Record, path string) forks {
 	type point struct{ lines, functions string }
 	found := make(forks)
@@ -37,13 +41,13 @@ func forksOf(traces []Record, path string) forks {
 			}
 		}
 		for at, callers := range counts {
-			frequent := 0
+			frequentCallers := 0
 			for _, count := range callers {
-				if count >= rare {
-					frequent++
+				if count >= minCountPerMessage {
+					frequentCallers++
 				}
 			}
-			if frequent > 1 {
+			if frequentCallers > 1 {
 				found[at.functions] = true
 			}
 		}
@@ -51,15 +55,16 @@ func forksOf(traces []Record, path string) forks {
 	return found
 }
 
-// nameStages sets the Caller of each chain to the call behind its outermost fork. It leaves the chains alone
-// for which that would join what their nearest callers tell apart.
-func (f forks) nameStages(runs []Run, chains []Chain) {
+// setCallersToStages sets the Caller of each chain to the stage just beyond the chain's outermost fork. Chains with
+// the same event and line but different Callers are left unchanged if they would get the same stage, because the
+// report could then no longer tell them apart.
+func (f forks) setCallersToStages(runs []Run, chains []Chain) {
 	type stage struct {
 		event, line string
 		Call
 	}
 	stages := make([]stage, len(chains))
-	nearest := make(map[stage]map[Call]bool)
+	nearestCallers := make(map[stage]map[Call]bool)
 	for i, c := range chains {
 		s := stage{c.Event, c.Line, c.Caller}
 		functions := c.Event + " " + c.Site
@@ -69,28 +74,28 @@ func (f forks) nameStages(runs []Run, chains []Chain) {
 			}
 			functions += " " + call.Function
 		}
-		if nearest[s] == nil {
-			nearest[s] = make(map[Call]bool)
+		if nearestCallers[s] == nil {
+			nearestCallers[s] = make(map[Call]bool)
 		}
-		stages[i], nearest[s][c.Caller] = s, true
+		stages[i], nearestCallers[s][c.Caller] = s, true
 	}
 	for i, s := range stages {
-		if len(nearest[s]) == 1 {
+		if len(nearestCallers[s]) == 1 {
 			chains[i].Caller = s.Call
 		}
 	}
 }
 
-// ownCallers returns the calls in own code that lead to the function of a chain's call site, from there
-// outwards. It returns none for a cost, which has too many stacks, and for a run without its source.
+// ownCallers returns the calls in the program's own code that lead to the function of c's call site, innermost first.
+// It returns none for allocations and system calls, which have too many stacks, and none if c's run has no Source.
 func ownCallers(c Chain, runs []Run) (calls []Call) {
-	run := slices.IndexFunc(runs, func(run Run) bool { return run.Series == c.Series && run.Number == c.Run })
-	if run < 0 || event.Of(c.Event).IsCost() {
+	runIndex := slices.IndexFunc(runs, func(run Run) bool { return run.Series == c.Series && run.Number == c.Run })
+	if runIndex < 0 || event.Of(c.Event).IsCost() {
 		return nil
 	}
 	for _, frame := range c.Frames[slices.Index(c.Frames, c.Site+" "+c.Line)+1:] {
 		function, line, _ := strings.Cut(frame, " ")
-		if _, own := runs[run].Source.Texts[line]; own && function != c.Site {
+		if _, isOwn := runs[runIndex].Source.Texts[line]; isOwn && function != c.Site {
 			calls = append(calls, Call{function, line})
 		}
 	}

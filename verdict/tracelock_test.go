@@ -22,7 +22,7 @@ func readTexts(t *testing.T, texts ...string) Record {
 
 // traceLock returns the lock of a program that decodes each message once.
 func traceLock(scenario, unit string) string {
-	return lockHead + traceLockHead + traceRunHead + scenario + " messages " + unit + " 500 0.00 decode\n" +
+	return lockHeader + traceLockHeader + traceRunPrefix + scenario + " messages " + unit + " 500 0.00 decode\n" +
 		scenario + " messages - main.handle decode 1.000 500.000 1.000\n"
 }
 
