@@ -135,7 +135,10 @@ func (l *ledger) isWorthShowing(path string) bool {
 
 // These limits make a report fit on one screen. maxShownMinorSites applies separately to four groups of call sites:
 // the program's own copies, its own allocations, allocations in libraries, and other events in libraries.
-const maxShownFindings, maxShownMinorSites = 12, 10
+const (
+	maxShownFindings   = 12
+	maxShownMinorSites = 10
+)
 
 // minCountPerMessage is the number of events per message below which a call site or a caller is rare. The ledger
 // hides a rare call site if it also has few bytes, and forksOf ignores a rare caller.
@@ -161,7 +164,8 @@ func (l *ledger) writeFindings(path string) {
 			}
 			at := slices.IndexFunc(found, func(old row) bool { return f.matches(old.Finding) && old.bytes[i] == 0 })
 			if at < 0 {
-				at, found = len(found), append(found, row{f, make([]float64, len(l.traces)), make([]float64, len(l.traces))})
+				at = len(found)
+				found = append(found, row{f, make([]float64, len(l.traces)), make([]float64, len(l.traces))})
 			}
 			found[at].bytes[i], found[at].seconds[i] = f.Bytes, f.Seconds
 		}
@@ -268,7 +272,8 @@ func (l *ledger) writeCallSites(series string) {
 		}
 		row := []string{c.Function, ShortLine(c.Line), note}
 		for i := range l.traces {
-			count, bytes := FormatValue("decodes/msg", math.Round(100*c.Count[i])/100), FormatValue("bytes", c.Bytes[i])
+			count := FormatValue("decodes/msg", math.Round(100*c.Count[i])/100)
+			bytes := FormatValue("bytes", c.Bytes[i])
 			if slices.ContainsFunc(c.Chains[i], Chain.isUnsized) {
 				bytes = notAvailable
 			}
@@ -341,7 +346,8 @@ func (l *ledger) addTotals(t *groupedTable, path string) {
 func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 	sites = CallSites(l.traces, path)
 	if !l.showAll {
-		minCount, minorShown := minCountPerMessage, make(map[[2]bool]int)
+		minCount := minCountPerMessage
+		minorShown := make(map[[2]bool]int)
 		if runs := l.traces[0].validRunsWithPath(path); len(runs) > 0 {
 			minCount *= float64(max(runs[0].Estimated, 1))
 		}
@@ -356,7 +362,8 @@ func (l *ledger) shownSites(path string) (sites []CallSite, hidden int) {
 				hidden++
 				continue
 			}
-			if sites = append(sites, c); isMinor {
+			sites = append(sites, c)
+			if isMinor {
 				minorShown[group]++
 			}
 		}
@@ -389,9 +396,11 @@ func (l *ledger) writeStartup(path string) {
 	chains := slices.DeleteFunc(slices.Clone(l.traces[0].Startup), func(c Chain) bool {
 		return c.Series != run.Series || c.Run != run.Number || event.Of(c.Event).IsCost() && !l.showAll
 	})
-	count, bytes, messages := 0.0, 0.0, float64(run.Messages)
+	count, bytes := 0.0, 0.0
+	messages := float64(run.Messages)
 	for _, c := range chains {
-		count, bytes = count+c.Count*messages, bytes+c.shownBytes()*messages
+		count += c.Count * messages
+		bytes += c.shownBytes() * messages
 	}
 	if count == 0 {
 		return

@@ -29,7 +29,10 @@ const (
 // it is per message.
 const WireBytes = "wire bytes/delivery"
 
-const siteSeparator, perDeliverySuffix = " at ", "/delivery"
+const (
+	siteSeparator     = " at "
+	perDeliverySuffix = "/delivery"
+)
 
 // AtSite returns the name of the metric for one call site's share of a sampled count, such as
 // decodes/delivery. A site without such events has no sample.
@@ -71,7 +74,8 @@ const meshNote = "A delivery is one message at one node, and received counts its
 // first row is the header. Series whose nodes are connected in a line are left out, because their counts are facts.
 func (x *Index) deliverySiteTable(all []Series) [][]string {
 	series := slices.DeleteFunc(slices.Clone(all), func(s Series) bool { return s.IsLine() || !x.IsMesh(s) })
-	rows, sampled := [][]string{{"site", "per delivery"}}, make(map[[2]string]bool)
+	rows := [][]string{{"site", "per delivery"}}
+	sampled := make(map[[2]string]bool)
 	for _, s := range series {
 		rows[0] = append(rows[0], s.Label())
 		for _, sample := range x.Of(s).Samples {
@@ -83,7 +87,8 @@ func (x *Index) deliverySiteTable(all []Series) [][]string {
 	for _, key := range slices.SortedFunc(maps.Keys(sampled), func(a, b [2]string) int { return cmp.Or(cmp.Compare(a[0], b[0]), cmp.Compare(a[1], b[1])) }) {
 		row := []string{key[0], strings.TrimSuffix(key[1], perDeliverySuffix)}
 		for _, s := range series {
-			values, cell := x.Values(s, AtSite(key[1], key[0]), Where{}), "·"
+			values := x.Values(s, AtSite(key[1], key[0]), Where{})
+			cell := "·"
 			if len(values) > 0 { // a run without a sample had no such event, so it counts as 0
 				cell = FormatValue(key[1], Median(append(values, make([]float64, len(x.RunsOf(s))-len(values))...)))
 			}

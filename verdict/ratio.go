@@ -58,7 +58,8 @@ func (r *Record) judgeRatio(ratio Ratio) JudgedRatio {
 	denominatorRuns := r.RunsOf(ratio.By)
 	var values []float64
 	for _, run := range r.RunsOf(ratio.Of) {
-		numerator, denominator := r.value(run, ratio.Metric, Where{}), math.NaN()
+		numerator := r.value(run, ratio.Metric, Where{})
+		denominator := math.NaN()
 		if other := slices.IndexFunc(denominatorRuns, func(b Run) bool { return b.Number == run.Number }); other >= 0 {
 			denominator = r.value(denominatorRuns[other], ratio.Metric, Where{})
 		} else if ratio.By == (Series{}) {
@@ -73,7 +74,9 @@ func (r *Record) judgeRatio(ratio Ratio) JudgedRatio {
 	}
 	const confidence = 0.95
 	s := benchmath.AssumeNothing.Summary(benchmath.NewSample(values, &benchmath.DefaultThresholds), confidence)
-	j.Runs, j.Median, j.Low, j.High = len(values), s.Center, s.Lo, s.Hi
+	j.Runs = len(values)
+	j.Median = s.Center
+	j.Low, j.High = s.Lo, s.Hi
 	if IsExact(ratio.Metric) { // counts do not scatter: one run is enough
 		j.Low, j.High = slices.Min(values), slices.Max(values)
 	}
@@ -114,7 +117,8 @@ func WriteRatios(w io.Writer, ratios []JudgedRatio, markdown bool) error {
 // goal, with a row for each name and a column for each metric. goals has a row for each ratio with a goal. If any
 // ratio has a goal, the ratios with a zero By are also in goals, and not in compared.
 func RatioTables(ratios []JudgedRatio) (compared, goals [][]string) {
-	compared, goals = [][]string{{"ratio, median (95 %)", "runs"}}, [][]string{{"ratio", "metric", "goal", "outcome", "median (95 %)", "runs"}}
+	compared = [][]string{{"ratio, median (95 %)", "runs"}}
+	goals = [][]string{{"ratio", "metric", "goal", "outcome", "median (95 %)", "runs"}}
 	var withoutGoal []JudgedRatio
 	anyHasGoal := slices.ContainsFunc(ratios, JudgedRatio.HasGoal)
 	for _, j := range ratios {
@@ -122,7 +126,8 @@ func RatioTables(ratios []JudgedRatio) (compared, goals [][]string) {
 			goals = append(goals, []string{j.Name, j.Metric, j.Goal(), j.Outcome, j.Interval(), fmt.Sprint(j.Runs)})
 			continue
 		}
-		if withoutGoal = append(withoutGoal, j); !slices.Contains(compared[0], j.Metric) {
+		withoutGoal = append(withoutGoal, j)
+		if !slices.Contains(compared[0], j.Metric) {
 			compared[0] = append(compared[0], j.Metric)
 		}
 	}
@@ -132,7 +137,9 @@ func RatioTables(ratios []JudgedRatio) (compared, goals [][]string) {
 			i = len(compared)
 			compared = append(compared, make([]string, len(compared[0])))
 		}
-		compared[i][0], compared[i][1], compared[i][slices.Index(compared[0], j.Metric)] = j.Name, fmt.Sprint(j.Runs), j.Interval()
+		column := slices.Index(compared[0], j.Metric)
+		compared[i][0], compared[i][1] = j.Name, fmt.Sprint(j.Runs)
+		compared[i][column] = j.Interval()
 	}
 	return compared, goals
 }

@@ -77,7 +77,8 @@ func (f forks) setCallersToStages(runs []Run, chains []Chain) {
 		if nearestCallers[s] == nil {
 			nearestCallers[s] = make(map[Call]bool)
 		}
-		stages[i], nearestCallers[s][c.Caller] = s, true
+		stages[i] = s
+		nearestCallers[s][c.Caller] = true
 	}
 	for i, s := range stages {
 		if len(nearestCallers[s]) == 1 {
