@@ -28,9 +28,10 @@ type Options struct {
 	Validator    any                                // passed to RegisterTopicValidator, unless it is nil
 	Subscription int                                // the subscription's buffer size; 0: relay.DefaultSubscription
 
-	// Extra, unless it is nil, is called for each delivered message before the handler.
+	// Extra, unless it is nil, is called for each delivered message, before the handle function of Start or Subscribe.
+	// It gets the node's name and counters, and the message's data.
 	Extra func(node string, counts counters.Set, wire []byte)
-	// Scores turns on peer scoring. Losses then also reports a peer with a negative score.
+	// Scores turns on gossipsub's peer scoring. Node.Losses then also reports a peer with a negative score.
 	Scores bool
 }
 
@@ -46,7 +47,7 @@ type Node struct {
 	tracer      *gossipTracer
 	ctx         context.Context // canceled by Stop
 	cancel      context.CancelFunc
-	receiving   sync.WaitGroup
+	receiving   sync.WaitGroup // waits for the goroutine that reads the subscription
 	stopOnce    sync.Once
 	stopErr     error
 	delivered   atomic.Int64
@@ -65,7 +66,7 @@ func Start(ctx context.Context, name, role string, o Options, handle func(contex
 	return n, nil
 }
 
-// New starts a node that has joined no topic.
+// New starts a node that has joined no topic. name and role identify the node in the result of Account.
 func New(ctx context.Context, name, role string, o Options) (n *Node, err error) {
 	n = &Node{name: name, role: role, options: o, Counts: counters.New(), tracer: &gossipTracer{topic: o.Topic, firstGraft: make(chan struct{})}}
 	if counters.Enabled {
@@ -138,15 +139,15 @@ func (n *Node) Account() verdict.Node {
 // Grafted returns a channel that is closed when the topic's mesh has its first peer.
 func (n *Node) Grafted() <-chan struct{} { return n.tracer.firstGraft }
 
-// Traffic returns how many peers have entered the topic's mesh, and how many copies of messages the node has sent,
-// has received, and has recognised as duplicates.
+// Traffic returns how many times a peer has joined the topic's mesh, and how many messages the node has sent, received,
+// and recognised as duplicates. A message that is sent to three peers counts three times.
 func (n *Node) Traffic() (grafted, sent, received, duplicates int) {
 	t := n.tracer
 	return int(t.grafted.Load()), int(t.sent.Load()), int(t.received.Load()), int(t.duplicates.Load())
 }
 
-// Losses describes the messages that the node has rejected or dropped or, if there are none, the last peer that it
-// has penalised. It returns nil if there is nothing to report.
+// Losses reports how many messages the node has rejected or dropped. If there are none, it reports the last peer that
+// was seen with a negative score. It returns nil if there is nothing to report.
 func (n *Node) Losses() []string {
 	if rejected, dropped := n.tracer.rejected.Load(), n.tracer.dropped.Load(); rejected+dropped > 0 {
 		return []string{fmt.Sprintf("node %s: %d rejected, %d dropped", n.name, rejected, dropped)}
@@ -170,7 +171,7 @@ func (n *Node) Stop() error {
 	return n.stopErr
 }
 
-// gossipTracer signals when the topic's mesh gets its first peer, and counts what happens to copies of messages.
+// gossipTracer counts messages and grafts for a Node, and closes firstGraft when the topic's mesh gets its first peer.
 type gossipTracer struct {
 	topic                         string
 	firstGraftOnce                sync.Once
@@ -196,7 +197,8 @@ func (t *gossipTracer) DropRPC(rpc *pubsub.RPC, _ peer.ID) {
 	t.dropped.Add(int64(len(rpc.GetPublish())))
 }
 
-// RejectMessage counts a message as dropped if validation had no capacity for it, and otherwise as rejected.
+// RejectMessage counts a message as dropped if the validation queue was full or validation was throttled, and
+// otherwise as rejected.
 func (t *gossipTracer) RejectMessage(_ *pubsub.Message, reason string) {
 	switch reason {
 	case pubsub.RejectValidationQueueFull, pubsub.RejectValidationThrottled:

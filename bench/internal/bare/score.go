@@ -8,14 +8,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// PenaltyTime is how long a broken promise (a peer announces a message and does not send it) may take to show in
-// Losses. Gossipsub waits 3 s for the message, a heartbeat then applies the penalty, and the next inspection of the
-// scores finds it.
+// PenaltyTime is how long Node.Losses may take to report a broken promise, which is gossipsub's term for a message that
+// a peer announces and then does not send. Gossipsub waits 3 s for the message, a heartbeat then applies the penalty,
+// and the node's next periodic check of the scores finds it.
 const PenaltyTime = 4500 * time.Millisecond
 
 // scoreOptions returns peer scoring options with penalties and no rewards, so that one penalty makes a score negative.
-// A peer is penalised for an invalid message, for a broken promise, and for delivering nothing in time while it is in
-// the mesh.
+// A peer is penalised for an invalid message, for a broken promise, and for being in the mesh without delivering any
+// message in time.
 func (n *Node) scoreOptions() []pubsub.Option {
 	const slowDecay = 0.999
 	params := &pubsub.PeerScoreParams{

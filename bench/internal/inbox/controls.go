@@ -14,25 +14,25 @@ const (
 	controlConnections = 8
 )
 
-// The inbox's goals, as multiples of the control's rate.
+// The inbox's throughput goals, as multiples of the throughput of a control (see measureControls).
 const (
-	minAcceptSpeedupPostgres = 3.0 // with 64 callers
-	minAcceptSpeedupSQLite   = 8.0 // with 64 callers
-	minHandleSpeedup         = 1.8 // with Options.Batch set
+	minAcceptSpeedupPostgres = 3.0 // for 64 concurrent callers of Accept
+	minAcceptSpeedupSQLite   = 8.0 // for 64 concurrent callers of Accept
+	minHandleSpeedup         = 1.8 // for handlers that share a transaction (delivery.Options.Batch)
 )
 
-// measureControls compares the inbox with controls, which are simpler implementations of the same work. The two
-// alternate, and each processes the given number of messages per round.
+// measureControls compares the inbox with controls, which are simpler implementations of the same work. The inbox and
+// its control take turns, and each processes the given number of messages per turn.
 func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages int) (controls []result.Control, err error) {
 	if err := db.exec(ctx, "CREATE TABLE control (id "+db.serialType+", identity BYTEA NOT NULL UNIQUE, fingerprint BYTEA NOT NULL, data BYTEA NOT NULL)"); err != nil {
 		return nil, err
 	}
-	sent := 0
+	lastNumber := 0
 	newMessages := func() []delivery.Message { // returns messages that have not been sent before
 		all := make([]delivery.Message, messages)
 		for i := range all {
-			sent++
-			all[i] = newMessage(int64(sent), newPayload(sent, baselinePayloadBytes))
+			lastNumber++
+			all[i] = newMessage(int64(lastNumber), newPayload(lastNumber, baselinePayloadBytes))
 		}
 		return all
 	}
@@ -43,7 +43,7 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 			return err
 		})
 	}
-	var worker handler
+	var worker handlerConfig
 
 	// 1. Accept.
 	for _, callers := range []int{64, 8} {
@@ -52,8 +52,8 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 			Control: fmt.Sprintf("one autocommitted INSERT for each message, on %d connections", controlConnections),
 		}
 		switch {
-		case callers == 8: // the inbox only has to match the control
-		case db.pool == nil:
+		case callers == 8: // LeastGain stays 1: the inbox only has to be as fast as the control
+		case db.pool == nil: // SQLite
 			c.LeastGain = minAcceptSpeedupSQLite
 		default:
 			c.LeastGain = minAcceptSpeedupPostgres
@@ -77,7 +77,7 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 		controls = append(controls, c)
 	}
 
-	// 2. Handle, first with the default options and then with a batch of messages per transaction.
+	// 2. Handle messages, first with the default options and then with a batch of messages per transaction.
 	round := 0
 	acceptThenHandle := func(
 		batch int, handle func(d *delivery.Delivery[Tx], queue int64) (time.Duration, error),
@@ -120,8 +120,8 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 		}
 		controls = append(controls, c)
 	}
-	if worker.codes != nil {
-		return nil, fmt.Errorf("unexpected errors: %v", worker.codes)
+	if worker.byCode != nil {
+		return nil, fmt.Errorf("unexpected errors: %v", worker.byCode)
 	}
 	return controls, nil
 }

@@ -1,5 +1,5 @@
-// Package inbox benchmarks package delivery on SQLite and PostgreSQL. It implements
-// bench.BaselineOptions and bench.SustainedOptions, which validate the parameters.
+// Package inbox benchmarks the inbox of package delivery on SQLite and PostgreSQL. bench.BaselineOptions and
+// bench.SustainedOptions validate the parameters, and then run this package's Baseline and Sustained.
 //
 // Every scenario gets a new database and removes it afterwards. Results have the format of package verdict/inbox,
 // not verdict.Record.
@@ -9,5 +9,5 @@
 //     the message, so verification finds duplicated effects as well as missing ones.
 //   - A receipt is the inbox's record of an accepted message, by which it recognises duplicates.
 //   - A control is a simpler implementation of the same work, with which the inbox is compared.
-//   - The published benchmarks are those of @nestarc/inbox, an inbox for Node.js, whose parameters are used here.
+//   - The published benchmarks are those of @nestarc/inbox, an inbox for Node.js. This package uses their parameters.
 package inbox

@@ -9,18 +9,19 @@ import (
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// Harness holds the settings and helpers that package bench supplies to both benchmarks.
+// Harness holds the settings and helpers that package bench supplies to Baseline and Sustained.
 type Harness struct {
-	// Database is [PostgresDisk], [PostgresMemory] or a server's URL. Anything else is SQLite.
+	// Database is [PostgresDisk], [PostgresMemory] or a PostgreSQL server's URL. Anything else selects SQLite.
 	Database    string
-	Commit, CPU string
+	Commit, CPU string // the commit that was built and the CPU model, which are copied into the results
 
 	// SQLiteFile returns a path that does not exist yet, and a function that removes the database at that path.
 	SQLiteFile func() (path string, remove func() error, err error)
-	Progress   func(steps int) Progress
+	// Progress starts a progress display with the given number of steps.
+	Progress func(steps int) Progress
 }
 
-// Progress displays the running step.
+// Progress shows the user which step of a benchmark is running.
 type Progress interface {
 	Step(label string)
 	Done()
@@ -28,7 +29,7 @@ type Progress interface {
 
 func (h Harness) onPostgres() bool { return strings.HasPrefix(h.Database, "postgres") }
 
-// environment describes the machine, the build, and the database driver with the given module path.
+// environment describes the machine, the build and the database driver. driver is the driver's module path.
 func (h Harness) environment(driver string) result.Environment {
 	e := result.Environment{
 		Go: runtime.Version(), Platform: runtime.GOOS, Arch: runtime.GOARCH,

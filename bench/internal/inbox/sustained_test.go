@@ -22,14 +22,14 @@ func TestSchedule(t *testing.T) {
 		{"shorter", publishedSchedule(10), 1600, map[int]time.Duration{199: 2500 * time.Millisecond, 1599: 10 * time.Second}},
 		{"burst", schedule{{Seconds: 2.5, PerSecond: 301}}, 752, map[int]time.Duration{300: time.Second}},
 	} {
-		if got := tt.plan.count(tt.plan.length()); got != tt.target {
+		if got := tt.plan.countDue(tt.plan.length()); got != tt.target {
 			t.Errorf("%s: %d messages, want %d", tt.name, got, tt.target)
 		}
 		for number, want := range tt.due {
-			if got := tt.plan.due(number); (got - want).Abs() > time.Microsecond {
+			if got := tt.plan.dueTime(number); (got - want).Abs() > time.Microsecond {
 				t.Errorf("%s: message %d is due at %v, want %v", tt.name, number, got, want)
 			}
-			if got := tt.plan.count(want + time.Microsecond); got != number+1 {
+			if got := tt.plan.countDue(want + time.Microsecond); got != number+1 {
 				t.Errorf("%s: %d messages until %v, want %d", tt.name, got, want, number+1)
 			}
 		}

@@ -11,12 +11,12 @@ import (
 	result "github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// callStats holds the number, total elapsed time and latencies of a series of calls of one operation.
+// callStats describes a series of calls: how many there were, how long the series took, and how long each call took.
 type callStats struct {
-	n       int
-	elapsed time.Duration
-	times   *timings // nil if the single calls were not timed
-	err     error
+	n         int
+	elapsed   time.Duration
+	latencies *timings // nil if the individual calls were not timed
+	err       error
 }
 
 // timeCalls calls call(0) to call(n-1) from callers goroutines, and returns when all calls have returned. After an
@@ -24,16 +24,16 @@ type callStats struct {
 func timeCalls(ctx context.Context, callers, n int, call func(i int) error) callStats {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	c := callStats{times: newTimings()}
+	c := callStats{latencies: newTimings()}
 	next := make(chan int, n)
 	for i := range n {
 		next <- i
 	}
 	close(next)
 	began := time.Now()
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for range callers {
-		running.Go(func() {
+		wg.Go(func() {
 			for i := range next {
 				if ctx.Err() != nil {
 					return
@@ -42,12 +42,12 @@ func timeCalls(ctx context.Context, callers, n int, call func(i int) error) call
 				if err := call(i); err != nil {
 					fail(err)
 				}
-				c.times.Record(time.Since(callBegan))
+				c.latencies.Record(time.Since(callBegan))
 			}
 		})
 	}
-	running.Wait()
-	c.n = c.times.Count()
+	wg.Wait()
+	c.n = c.latencies.Count()
 	c.elapsed = time.Since(began)
 	c.err = context.Cause(ctx)
 	return c
@@ -56,33 +56,33 @@ func timeCalls(ctx context.Context, callers, n int, call func(i int) error) call
 // add merges other into c, and returns other.err.
 func (c *callStats) add(other callStats) error {
 	c.n, c.elapsed = c.n+other.n, c.elapsed+other.elapsed
-	if c.times == nil {
-		c.times = other.times
-	} else if other.times != nil {
-		c.times.histogram.Merge(other.times.histogram)
+	if c.latencies == nil {
+		c.latencies = other.latencies
+	} else if other.latencies != nil {
+		c.latencies.histogram.Merge(other.latencies.histogram)
 	}
 	return other.err
 }
 
 func (c callStats) measuredResult() result.Measured {
-	return result.Measured{PerSecond: result.PerSecond(c.n, c.elapsed), LatencyMs: c.times.percentiles()}
+	return result.Measured{PerSecond: result.PerSecond(c.n, c.elapsed), LatencyMs: c.latencies.percentiles()}
 }
 
 // acceptResult converts c to a result.Accept.
 func (c callStats) acceptResult() result.Accept {
 	return result.Accept{
 		ElapsedMs: result.Milliseconds(c.elapsed), RequestsPerSecond: result.PerSecond(c.n, c.elapsed),
-		LatencyMs: c.times.percentiles(),
+		LatencyMs: c.latencies.percentiles(),
 	}
 }
 
-// timings is a latency histogram that several goroutines record to, with three significant digits.
+// timings is a latency histogram with three significant digits. Several goroutines may call Record concurrently.
 type timings struct {
 	mu        sync.Mutex
 	histogram *hdrhistogram.Histogram
 }
 
-const maxLatency = time.Hour
+const maxLatency = time.Hour // longer times are recorded as maxLatency
 
 func newTimings() *timings { return &timings{histogram: hdrhistogram.New(1, int64(maxLatency), 3)} }
 

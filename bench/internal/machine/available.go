@@ -20,8 +20,8 @@ func AvailableMemory() float64 {
 	return available
 }
 
-// cgroupLimit returns the tightest memory limit of this process's control group and its
-// parents, or infinity.
+// cgroupLimit returns the lowest memory limit of this process's control group and its parents, in bytes. It returns
+// infinity if there is no limit.
 func cgroupLimit(root fs.FS) float64 {
 	// A container sees its own limit in one of these files: the first with cgroup v2, the second with v1.
 	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"}

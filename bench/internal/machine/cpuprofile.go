@@ -15,13 +15,14 @@ import (
 	"github.com/msgpath/msgpath/counters"
 )
 
-// Profile collects a CPU profile of the measured part of each run.
+// Profile collects one CPU profile for each run of a benchmark, and merges them.
 type Profile struct {
-	To    io.Writer // receives the merged profile; if nil, no profile is taken
-	parts []*profile.Profile
+	To          io.Writer // receives the merged profile; if nil, no profile is taken
+	runProfiles []*profile.Profile
 }
 
-// During calls measure and profiles the call, leaving out the work that measure passes to Meter.Exclude.
+// During calls measure and profiles the call. The profile leaves out the functions that measure passes to
+// Meter.Exclude.
 func (p *Profile) During(measure func() error) error {
 	if p.To == nil {
 		return measure()
@@ -34,13 +35,13 @@ func (p *Profile) During(measure func() error) error {
 	measureErr := measure()
 	counters.Labelling(false)
 	pprof.StopCPUProfile()
-	part, err := profile.Parse(&data)
+	runProfile, err := profile.Parse(&data)
 	if err != nil {
 		return errors.Join(measureErr, fmt.Errorf("bench: read CPU profile: %w", err))
 	}
-	excluded := runtime.FuncForPC(reflect.ValueOf((*Meter).Exclude).Pointer()).Name()
-	part.FilterSamplesByName(nil, regexp.MustCompile(regexp.QuoteMeta(excluded)), nil, nil)
-	p.parts = append(p.parts, part)
+	excludeFuncName := runtime.FuncForPC(reflect.ValueOf((*Meter).Exclude).Pointer()).Name()
+	runProfile.FilterSamplesByName(nil, regexp.MustCompile(regexp.QuoteMeta(excludeFuncName)), nil, nil)
+	p.runProfiles = append(p.runProfiles, runProfile)
 	return measureErr
 }
 
@@ -49,12 +50,12 @@ func (p *Profile) Write() error {
 	if p.To == nil {
 		return nil
 	}
-	if len(p.parts) == 0 { // no run was profiled, so write a profile without samples, which pprof can read
+	if len(p.runProfiles) == 0 { // no run was profiled, so write a profile without samples, which pprof can read
 		if err := p.During(func() error { return nil }); err != nil {
 			return err
 		}
 	}
-	merged, err := profile.Merge(p.parts)
+	merged, err := profile.Merge(p.runProfiles)
 	if err == nil {
 		err = merged.Write(p.To)
 	}

@@ -13,16 +13,18 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 )
 
-// The first touch of a page of memory causes a page fault. On a virtual machine, the fault costs more than most of
-// what a message path does with the page, and the first run would pay for the faults on behalf of all later runs.
-// So every run starts from one of two states:
-//   - Warm: the Go heap and the pages of in-memory databases use memory that is already mapped.
-//   - Cold: whatever a run allocates beyond what is live at its start is mapped on first touch.
+// The first access to a page of memory causes a page fault. On a virtual machine, the fault takes longer than most of
+// the work that the benchmarked code does on the page. The first run of a benchmark would take these faults, and later
+// runs would reuse the mapped pages. To make runs comparable, every run starts from one of two states:
+//   - Warm: the memory for the Go heap and for the pages of in-memory databases is already mapped.
+//   - Cold: free memory has been returned to the kernel, so a run takes page faults for all that it allocates beyond
+//     the heap that is live at its start.
 
-// Warm maps n bytes of Go heap beyond what is live, by touching each page, and frees them.
-// Call it immediately before the measured part, because the runtime releases free pages beyond about 1.1 times its
-// heap goal in the background. In a worker process of package interleave, which runs with GODEBUG=madvdontneed=0,
-// the released pages stay mapped.
+// Warm makes the kernel map n more bytes of Go heap: it allocates them, writes to each page, and frees them again.
+//
+// Call Warm immediately before the measurement. In the background, the runtime returns free pages to the kernel while
+// the heap is larger than about 1.1 times the heap goal. A worker process of package interleave can wait for its turn,
+// because it runs with GODEBUG=madvdontneed=0, which leaves the returned pages mapped.
 func Warm(n int) {
 	touchHeap(n)
 	collectGarbage()
@@ -39,11 +41,13 @@ func ReadHeap() HeapState {
 	return HeapState{int64(m.HeapAlloc), int64(m.TotalAlloc)}
 }
 
-// HeapGrowth predicts by how many bytes n messages grow the heap. before and after are the heap's states around a
-// warm-up of warmup messages, and retained estimates the bytes that the nodes hold at the end of the run.
+// HeapGrowth predicts by how many bytes a run of n messages grows the heap. before and after are the heap's states
+// before and after the warm-up, and warmup is the number of warm-up messages. retained estimates how many bytes the
+// benchmark's nodes still hold at the end of the run.
 //
-// The heap grows by all that the messages allocate, but no further than the garbage collector lets it. Garbage peaks
-// at the size of the live heap in the previous GC cycle, which is about half of retained.
+// The prediction is the smaller of two amounts. One is all that the messages allocate. The other is the growth that
+// the garbage collector allows: retained, plus garbage up to the size of the live heap in the previous GC cycle.
+// That size is about after.live + retained/2.
 func HeapGrowth(before, after HeapState, warmup, n int, retained int64) int {
 	if warmup == 0 {
 		return int(after.live + retained*3/2)
@@ -65,7 +69,7 @@ func collectGarbage() {
 	runtime.GC()
 }
 
-// touchHeap allocates n bytes at once and writes to each of their pages.
+// touchHeap allocates n bytes in chunks that are all live at the same time, and writes to each of their pages.
 func touchHeap(n int) {
 	const chunk = 1 << 20
 	chunks := make([][]byte, 0, n/chunk+1)
@@ -85,11 +89,11 @@ var reserved struct {
 	pages int
 }
 
-// ReservePages maps memory for n database pages of pageSize bytes, and makes SQLite use it for its page caches for
-// the life of the process. In-memory databases then touch no fresh memory until they have more than n pages
-// between them, however often they are closed and opened again.
+// ReservePages maps memory for n database pages of pageSize bytes, and makes SQLite use that memory for its page caches
+// for the life of the process. In-memory databases then need no newly mapped memory for their pages until they have
+// more than n pages in total, however often they are closed and opened again.
 //
-// SQLite accepts the memory only once, and only before the process opens its first database.
+// The memory can be given to SQLite only once, and only before the process opens its first database.
 func ReservePages(pageSize, n int) error {
 	reserved.Lock()
 	defer reserved.Unlock()
@@ -102,12 +106,12 @@ func ReservePages(pageSize, n int) error {
 	tls := libc.NewTLS()
 	defer tls.Close()
 	configure := func(option int32, args ...any) error {
-		list := libc.NewVaList(args...)
-		if list == 0 {
+		vaList := libc.NewVaList(args...)
+		if vaList == 0 {
 			return errors.New("allocate arguments: out of memory")
 		}
-		defer libc.Xfree(tls, list)
-		switch rc := sqlite3.Xsqlite3_config(tls, option, list); rc {
+		defer libc.Xfree(tls, vaList)
+		switch rc := sqlite3.Xsqlite3_config(tls, option, vaList); rc {
 		case sqlite3.SQLITE_OK:
 			return nil
 		case sqlite3.SQLITE_MISUSE:

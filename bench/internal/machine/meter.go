@@ -10,30 +10,30 @@ import (
 
 // A Meter measures the time and memory that the whole process uses between Start and Stop.
 //
-// A run consists of slices, which are the calls of Time, and pauses between them. Wall time is the sum of the slices.
-// CPU time and allocations also include the pauses, in which the garbage collector and heartbeats keep running.
-// The meter stops the world only between slices, and allocates nothing unless it takes more heap samples than
-// NewMeter made room for.
+// A run is timed in slices, each of which is one call of Time. The reported wall time is the sum of the slices. CPU
+// time and allocations also include the pauses between slices, in which the garbage collector and gossipsub's
+// heartbeats keep running. The meter stops the world only between slices. It allocates nothing unless it takes more
+// heap samples than NewMeter made room for.
 type Meter struct {
-	wall         time.Duration
-	began        usage // the reading at Start, plus what Exclude has deducted
-	ended        usage
-	liveBefore   uint64 // live heap bytes before the run
-	ballastBytes int
-	stats        runtime.MemStats
-	heapMetric   []metrics.Sample
-	heapSamples  []verdict.Sample // samples of verdict.HeapBytes, which include dead objects that are not yet swept
+	wallTime       time.Duration
+	startUsage     usage // the reading at Start; Exclude adds to it, and so deducts from the run's usage
+	stopUsage      usage
+	liveHeapBefore uint64 // live heap bytes before the run
+	ballastBytes   int
+	memStats       runtime.MemStats
+	heapMetric     []metrics.Sample
+	heapSamples    []verdict.Sample // heap sizes, including dead objects that are not yet swept
 }
 
 // usage is a reading of the process's cumulative CPU time, allocations and GC cycles.
 type usage struct {
 	cpu            time.Duration
 	bytes, objects uint64
-	collections    uint32
+	gcCycles       uint32
 }
 
-// NewMeter returns a meter with room for the given number of heap samples. It subtracts ballastBytes, the size of
-// the benchmark's GC ballast, from each of them.
+// NewMeter returns a meter with room for the given number of heap samples. It subtracts ballastBytes from each sample.
+// The ballast is memory that the benchmark keeps allocated so that the garbage collector runs less often.
 func NewMeter(samples, ballastBytes int) *Meter {
 	m := &Meter{
 		ballastBytes: ballastBytes,
@@ -45,53 +45,53 @@ func NewMeter(samples, ballastBytes int) *Meter {
 }
 
 func (m *Meter) readUsage() usage {
-	runtime.ReadMemStats(&m.stats)
-	return usage{processCPU(), m.stats.TotalAlloc, m.stats.Mallocs, m.stats.NumGC}
+	runtime.ReadMemStats(&m.memStats)
+	return usage{processCPU(), m.memStats.TotalAlloc, m.memStats.Mallocs, m.memStats.NumGC}
 }
 
 func (m *Meter) liveHeap() uint64 {
 	collectGarbage()
-	runtime.ReadMemStats(&m.stats)
-	return m.stats.HeapAlloc
+	runtime.ReadMemStats(&m.memStats)
+	return m.memStats.HeapAlloc
 }
 
-// Settle collects the garbage of the set-up, notes the size of the live heap, and takes the first heap sample.
+// Settle collects the garbage left by the benchmark's set-up, records the live heap's size, and takes the first sample.
 func (m *Meter) Settle() {
-	m.liveBefore = m.liveHeap()
+	m.liveHeapBefore = m.liveHeap()
 	m.Sample(0)
 }
 
 // Start begins the measurement.
-func (m *Meter) Start() { m.began = m.readUsage() }
+func (m *Meter) Start() { m.startUsage = m.readUsage() }
 
 // Stop ends the measurement.
-func (m *Meter) Stop() { m.ended = m.readUsage() }
+func (m *Meter) Stop() { m.stopUsage = m.readUsage() }
 
 // Time calls slice, and adds the duration of the call to the wall time.
 func (m *Meter) Time(slice func() error) error {
 	began := time.Now()
 	err := slice()
-	m.wall += time.Since(began)
+	m.wallTime += time.Since(began)
 	return err
 }
 
-// Exclude calls work, which belongs to the harness, and deducts its cost from the run. Only the calling thread's CPU
-// time is deducted, because other threads are meanwhile finishing the previous slice's work.
-// Allocations can be read only for the whole process, so the nodes must be idle.
+// Exclude calls work, such as the preparation of the next messages, and deducts its CPU time and allocations from the
+// run. Only the calling thread's CPU time is deducted, because other threads may still be finishing the work of the
+// previous slice. Allocations can be read only for the whole process, so the benchmark's nodes must be idle.
 func (m *Meter) Exclude(work func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cpu, before := threadCPU(), m.readUsage()
 	err := work()
 	after := m.readUsage()
-	m.began.cpu += threadCPU() - cpu
-	m.began.bytes += after.bytes - before.bytes
-	m.began.objects += after.objects - before.objects
+	m.startUsage.cpu += threadCPU() - cpu
+	m.startUsage.bytes += after.bytes - before.bytes
+	m.startUsage.objects += after.objects - before.objects
 	return err
 }
 
-// Sample records the heap size after the given number of deliveries. It takes a few microseconds and does not stop
-// the world.
+// Sample records the current heap size, labelled with the number of messages delivered so far. It takes a few
+// microseconds and does not stop the world.
 func (m *Meter) Sample(delivered int) {
 	metrics.Read(m.heapMetric)
 	m.heapSamples = append(m.heapSamples, verdict.Sample{
@@ -100,8 +100,8 @@ func (m *Meter) Sample(delivered int) {
 	})
 }
 
-// Samples returns the run's metrics, followed by its heap samples. Times and allocations are divided by messages.
-// Call Samples after Stop.
+// Samples returns the run's metrics, followed by its heap samples. Times and allocations are per message, and messages
+// is the number of messages in the run. Call Samples after Stop.
 func (m *Meter) Samples(messages int) []verdict.Sample {
 	n := float64(messages)
 	peak := 0.0
@@ -109,12 +109,12 @@ func (m *Meter) Samples(messages int) []verdict.Sample {
 		peak = max(peak, h.Value)
 	}
 	return append([]verdict.Sample{
-		{Metric: verdict.CPUTime, Value: max(0, m.ended.cpu-m.began.cpu).Seconds() / n},
-		{Metric: verdict.WallTime, Value: m.wall.Seconds() / n},
-		{Metric: verdict.Allocated, Value: float64(m.ended.bytes-m.began.bytes) / n},
-		{Metric: verdict.Allocations, Value: float64(m.ended.objects-m.began.objects) / n},
+		{Metric: verdict.CPUTime, Value: max(0, m.stopUsage.cpu-m.startUsage.cpu).Seconds() / n},
+		{Metric: verdict.WallTime, Value: m.wallTime.Seconds() / n},
+		{Metric: verdict.Allocated, Value: float64(m.stopUsage.bytes-m.startUsage.bytes) / n},
+		{Metric: verdict.Allocations, Value: float64(m.stopUsage.objects-m.startUsage.objects) / n},
 		{Metric: verdict.PeakHeap, Value: peak},
-		{Metric: verdict.LiveHeap, Value: float64(m.liveHeap()) - float64(m.liveBefore)},
-		{Metric: verdict.Collections, Value: float64(m.ended.collections - m.began.collections)},
+		{Metric: verdict.LiveHeap, Value: float64(m.liveHeap()) - float64(m.liveHeapBefore)},
+		{Metric: verdict.Collections, Value: float64(m.stopUsage.gcCycles - m.startUsage.gcCycles)},
 	}, m.heapSamples...)
 }

@@ -34,7 +34,7 @@ func newLinuxPinner() (Pinner, error) {
 // setAffinity sets the CPU affinity of every thread of the process. It lists the threads again until it finds no new
 // one, to cover threads that start during the call. Threads that start later inherit the affinity.
 func setAffinity(cpus *unix.CPUSet) error {
-	done := make(map[int]bool)
+	seen := make(map[int]bool)
 	for foundNew := true; foundNew; {
 		threads, err := os.ReadDir("/proc/self/task")
 		if err != nil {
@@ -43,8 +43,8 @@ func setAffinity(cpus *unix.CPUSet) error {
 		foundNew = false
 		for _, thread := range threads {
 			id, err := strconv.Atoi(thread.Name())
-			if err == nil && !done[id] {
-				done[id] = true
+			if err == nil && !seen[id] {
+				seen[id] = true
 				foundNew = true
 				err = unix.SchedSetaffinity(id, cpus)
 			}

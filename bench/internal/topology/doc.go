@@ -1,2 +1,2 @@
-// Package topology makes the graphs in which the nodes of a mesh benchmark are connected.
+// Package topology builds the graphs that say which nodes of a mesh benchmark are connected to each other.
 package topology

@@ -57,6 +57,7 @@ func Regular(nodes, degree int, seed uint64) Graph {
 	const exchangesPerChord = 20
 	random := rand.New(rand.NewPCG(seed, uint64(nodes)))
 	for range exchangesPerChord * len(chords) {
+		// Replace the chords a-b and c-d with a-d and c-b, unless that would link a node to itself or repeat an edge.
 		x, y := &chords[random.IntN(len(chords))], &chords[random.IntN(len(chords))]
 		end := random.IntN(2)
 		a, b, c, d := x[0], x[1], y[end], y[1-end]
