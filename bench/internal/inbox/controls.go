@@ -129,9 +129,10 @@ func measureControls[Tx any](ctx context.Context, db *inboxStore[Tx], messages i
 // measureAlternately runs inbox and control controlRounds times each, and returns the totals of each. The one that
 // goes first changes from round to round.
 func measureAlternately(inbox, control func() callStats) (inboxResult, controlResult result.Measured, err error) {
-	sums, sides := [2]callStats{}, [2]func() callStats{inbox, control}
+	sums := [2]callStats{}
+	sides := [2]func() callStats{inbox, control}
 	for turn := range 2 * controlRounds {
-		side := (turn + turn/2) % 2
+		side := (turn + turn/2) % 2 // 0, 1, 1, 0, 0, 1, ...
 		if err := sums[side].add(sides[side]()); err != nil {
 			return inboxResult, controlResult, err
 		}

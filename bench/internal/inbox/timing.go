@@ -55,7 +55,8 @@ func timeCalls(ctx context.Context, callers, n int, call func(i int) error) call
 
 // add merges other into c, and returns other.err.
 func (c *callStats) add(other callStats) error {
-	c.n, c.elapsed = c.n+other.n, c.elapsed+other.elapsed
+	c.n += other.n
+	c.elapsed += other.elapsed
 	if c.latencies == nil {
 		c.latencies = other.latencies
 	} else if other.latencies != nil {

@@ -81,7 +81,8 @@ func (m *Meter) Time(slice func() error) error {
 func (m *Meter) Exclude(work func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	cpu, before := threadCPU(), m.readUsage()
+	cpu := threadCPU()
+	before := m.readUsage()
 	err := work()
 	after := m.readUsage()
 	m.startUsage.cpu += threadCPU() - cpu

@@ -60,7 +60,8 @@ func Regular(nodes, degree int, seed uint64) Graph {
 		// Replace the chords a-b and c-d with a-d and c-b, unless that would link a node to itself or repeat an edge.
 		x, y := &chords[random.IntN(len(chords))], &chords[random.IntN(len(chords))]
 		end := random.IntN(2)
-		a, b, c, d := x[0], x[1], y[end], y[1-end]
+		a, b := x[0], x[1]
+		c, d := y[end], y[1-end]
 		if a == d || c == b || slices.Contains(g[a], d) || slices.Contains(g[c], b) {
 			continue
 		}
