@@ -92,7 +92,8 @@ func TestMeterChargesBackgroundWorkAndNotTheHarness(t *testing.T) {
 	})
 	burn(20 * time.Millisecond) // between slices
 	m.Stop()
-	if cpu := m.stopUsage.cpu - m.startUsage.cpu; cpu < 35*time.Millisecond || cpu > 300*time.Millisecond || m.wallTime != 0 {
+	cpu := m.stopUsage.cpu - m.startUsage.cpu
+	if cpu < 35*time.Millisecond || cpu > 300*time.Millisecond || m.wallTime != 0 {
 		t.Errorf("CPU time %v, wall time %v, want about 40 ms and none", cpu, m.wallTime)
 	}
 }
