@@ -57,7 +57,7 @@ func (t *byHand) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 func (t *byHand) load(b *batch) (err error) {
 	var wire []byte
 	for _, m := range b.messages {
-		if wire, err = deterministic.MarshalAppend(wire[:0], m); err != nil {
+		if wire, err = deterministicEncoder.MarshalAppend(wire[:0], m); err != nil {
 			return fmt.Errorf("bench: encode message: %w", err)
 		}
 		t.sentHashes[sha256.Sum256(wire)] = true

@@ -130,7 +130,7 @@ func TestEachStepCanInvalidateARun(t *testing.T) {
 		"twice":       {scripted{deliveries: map[int][]int{3: {3, 3}}}, "message 3 was delivered twice"},
 		"unpublished": {scripted{deliveries: map[int][]int{3: {4}}}, "message 4 was delivered and not published"},
 		"publisher-hung": {
-			scripted{draining: (&selfDeliveries{published: 1}).drain}, "the publisher delivered 0 of its own 1",
+			scripted{draining: (&selfDeliveries{numPublished: 1}).drain}, "the publisher delivered 0 of its own 1",
 		},
 		"copies-missing": {scripted{draining: (&meshTarget{published: 1}).drain}, "the nodes sent 0 copies of 1 messages"},
 		"flush":          {scripted{fails: "Flush 2"}, "Flush 2"},

@@ -156,10 +156,10 @@ func meshGoalsPlan() Plan {
 	return p
 }
 
-// oneCopyArm returns the arm that gives a lower bound for the cost of a mesh; see oneCopy.
+// oneCopyArm returns the arm that gives a lower bound for the cost of a mesh; see oneCopyTarget.
 func oneCopyArm(suffix string) Arm {
 	return Arm{Series: verdict.Series{Scenario: Mesh, Path: "one-copy" + suffix}, newMesh: func(o Options, nodes NodeOptions) Target {
-		return &oneCopy{options: nodes, topology: topology.Regular(o.Nodes, o.Degree, o.Seed)}
+		return &oneCopyTarget{options: nodes, topology: topology.Regular(o.Nodes, o.Degree, o.Seed)}
 	}}
 }
 

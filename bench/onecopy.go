@@ -22,9 +22,10 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// oneCopy is a Target that gives a lower bound for the cost of a mesh: each node gets one copy of a message over TLS
-// and computes its gossip id. The routes are known beforehand, only the id is allocated, and there is no libp2p.
-type oneCopy struct {
+// oneCopyTarget is a Target that gives a lower bound for the cost of the scenario mesh. Each node receives a message
+// exactly once, over TLS, and computes its gossipsub message id. Messages follow spanning trees that open computes in
+// advance. Only the id is allocated for a message, and libp2p is not used.
+type oneCopyTarget struct {
 	*deliveryTracker
 	options  NodeOptions
 	topology topology.Graph
@@ -41,18 +42,18 @@ type oneCopy struct {
 // frameHeaderBytes is the size of a frame's header, which holds the length of the message that follows.
 const frameHeaderBytes = 4
 
-func (t *oneCopy) Start(ctx context.Context, messages []*pb.WakuMessage) error {
+func (t *oneCopyTarget) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 	return openAndLoadAll(ctx, t, messages)
 }
 
-func (t *oneCopy) keepsMessages() bool { return false }
+func (t *oneCopyTarget) keepsMessages() bool { return false }
 
-func (t *oneCopy) load(b *batch) error {
+func (t *oneCopyTarget) load(b *batch) error {
 	t.batch.Store(b)
 	return t.ids.load(b, t.options.gossipID)
 }
 
-func (t *oneCopy) open(ctx context.Context, messages int, _ []string) error {
+func (t *oneCopyTarget) open(ctx context.Context, messages int, _ []string) error {
 	nodes := len(t.topology)
 	t.deliveryTracker = newDeliveryTracker(messages, nodes-1)
 	t.delivered = make([]atomic.Int64, nodes)
@@ -109,8 +110,8 @@ func selfSignedConfig() (*tls.Config, error) {
 	return c, nil
 }
 
-// connect returns the ends of a new link on loopback.
-func (t *oneCopy) connect(ctx context.Context, config *tls.Config) (near, far *secureLink, err error) {
+// connect opens a TLS connection over loopback TCP, and returns its two ends.
+func (t *oneCopyTarget) connect(ctx context.Context, config *tls.Config) (client, server *secureLink, err error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, nil, err
@@ -126,14 +127,14 @@ func (t *oneCopy) connect(ctx context.Context, config *tls.Config) (near, far *s
 		return nil, nil, err
 	}
 	t.conns = append(t.conns, accepted)
-	near, far = newSecureLink(dialed, config, tls.Client), newSecureLink(accepted, config, tls.Server)
+	client, server = newSecureLink(dialed, config, tls.Client), newSecureLink(accepted, config, tls.Server)
 	serverErr := make(chan error, 1)
-	go func() { serverErr <- far.tlsConn.HandshakeContext(ctx) }()
-	return near, far, errors.Join(near.tlsConn.HandshakeContext(ctx), <-serverErr)
+	go func() { serverErr <- server.tlsConn.HandshakeContext(ctx) }()
+	return client, server, errors.Join(client.tlsConn.HandshakeContext(ctx), <-serverErr)
 }
 
 // read delivers and forwards the messages that node receives on l, until l is closed.
-func (t *oneCopy) read(node int, l *secureLink) {
+func (t *oneCopyTarget) read(node int, l *secureLink) {
 	frame := make([]byte, frameHeaderBytes)
 	for {
 		if _, err := io.ReadFull(l.tlsConn, frame[:frameHeaderBytes]); err != nil {
@@ -143,13 +144,13 @@ func (t *oneCopy) read(node int, l *secureLink) {
 		frame = slices.Grow(frame[:frameHeaderBytes], size)[:frameHeaderBytes+size]
 		if _, err := io.ReadFull(l.tlsConn, frame[frameHeaderBytes:]); err != nil ||
 			t.deliverAndForward(node, frame) != nil {
-			return // the driver notices that the message is missing
+			return // the driver fails the run when the message does not arrive
 		}
 	}
 }
 
 // deliverAndForward delivers the message in frame at node, and sends it to the node's children.
-func (t *oneCopy) deliverAndForward(node int, frame []byte) error {
+func (t *oneCopyTarget) deliverAndForward(node int, frame []byte) error {
 	number, ok := t.ids.number(t.options.gossipID(frame[frameHeaderBytes:]))
 	if !ok {
 		return t.ids.verify()
@@ -164,28 +165,30 @@ func (t *oneCopy) deliverAndForward(node int, frame []byte) error {
 	return nil
 }
 
+// Publish encodes message i, and delivers and forwards it at its publisher. The nodes publish round-robin.
+//
 //msgpath:uncounted this lower bound has no counters
-func (t *oneCopy) Publish(_ context.Context, i int) (err error) {
+func (t *oneCopyTarget) Publish(_ context.Context, i int) (err error) {
 	header := append(t.frame[:0], make([]byte, frameHeaderBytes)...)
-	if t.frame, err = deterministic.MarshalAppend(header, t.batch.Load().message(i)); err != nil {
+	if t.frame, err = deterministicEncoder.MarshalAppend(header, t.batch.Load().message(i)); err != nil {
 		return err
 	}
 	binary.BigEndian.PutUint32(t.frame, uint32(len(t.frame)-frameHeaderBytes))
 	return t.deliverAndForward(i%len(t.topology), t.frame)
 }
 
-func (t *oneCopy) Nodes(context.Context) (all []Account, _ error) {
+func (t *oneCopyTarget) Nodes(context.Context) (all []Account, _ error) {
 	for i := range t.delivered {
 		all = append(all, Account{Node: verdict.Node{Name: memberName(i), Role: verdict.RoleAll, Delivered: int(t.delivered[i].Load())}})
 	}
 	return all, nil
 }
 
-func (t *oneCopy) Flush(context.Context) error         { return nil }
-func (t *oneCopy) Losses() []string                    { return nil }
-func (t *oneCopy) Verify(context.Context) (int, error) { return 0, t.ids.verify() }
+func (t *oneCopyTarget) Flush(context.Context) error         { return nil }
+func (t *oneCopyTarget) Losses() []string                    { return nil }
+func (t *oneCopyTarget) Verify(context.Context) (int, error) { return 0, t.ids.verify() }
 
-func (t *oneCopy) Close() error {
+func (t *oneCopyTarget) Close() error {
 	for _, c := range t.conns {
 		_ = c.Close()
 	}
@@ -193,8 +196,8 @@ func (t *oneCopy) Close() error {
 	return nil
 }
 
-// A secureLink is one end of a TLS connection. It is also the net.Conn below tlsConn, so that it can collect all
-// TLS records of a message and write them in one system call.
+// A secureLink is one end of a TLS connection. tlsConn reads and writes through the secureLink itself, which lets send
+// collect all TLS records of a message and write them in one system call.
 type secureLink struct {
 	net.Conn
 	tlsConn *tls.Conn
@@ -204,9 +207,9 @@ type secureLink struct {
 	records []byte // TLS records that send is collecting; nil until the first send, so the handshake is not buffered
 }
 
-func newSecureLink(c net.Conn, config *tls.Config, side func(net.Conn, *tls.Config) *tls.Conn) *secureLink {
+func newSecureLink(c net.Conn, config *tls.Config, newTLSConn func(net.Conn, *tls.Config) *tls.Conn) *secureLink {
 	l := &secureLink{Conn: c, in: bufio.NewReaderSize(c, 64<<10)}
-	l.tlsConn = side(l, config)
+	l.tlsConn = newTLSConn(l, config)
 	return l
 }
 
@@ -227,7 +230,7 @@ func (l *secureLink) send(frame []byte) error {
 	if _, err := l.tlsConn.Write(frame); err != nil {
 		return err
 	}
-	// In an open loop, nodes may block on writes to each other.
+	// With Options.Rate set, nothing limits the messages in flight, so nodes may block on writes to each other.
 	_ = l.SetWriteDeadline(time.Now().Add(stallTimeout))
 	_, err := l.Conn.Write(l.records)
 	return err

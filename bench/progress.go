@@ -16,10 +16,10 @@ import (
 // Progress writes only when a step begins, so it does no work while a step is being measured.
 // One goroutine at a time may use it.
 type Progress struct {
-	w                io.Writer // if nil, nothing is written
-	isTerminal       bool
-	total, started   int
-	began, lastWrite time.Time
+	w                    io.Writer // if nil, nothing is written
+	isTerminal           bool
+	total, numStarted    int
+	startTime, lastWrite time.Time
 }
 
 // logInterval is the minimum time between two lines on a writer that is not a terminal.
@@ -30,23 +30,24 @@ func NewProgress(w io.Writer, total int) *Progress {
 	f, ok := w.(*os.File)
 	return &Progress{
 		w: w, isTerminal: ok && isatty.IsTerminal(f.Fd()), total: total,
-		began: time.Now(), lastWrite: time.Now(),
+		startTime: time.Now(), lastWrite: time.Now(),
 	}
 }
 
 // Step announces that the next step begins, which ends the one before.
 func (p *Progress) Step(label string) {
-	done := p.started
-	p.started++
+	done := p.numStarted
+	p.numStarted++
 	if p.w == nil || !p.isTerminal && time.Since(p.lastWrite) < logInterval {
 		return
 	}
 	p.lastWrite = time.Now()
 	left := "?"
 	if done > 0 {
-		left = (time.Since(p.began) / time.Duration(done) * time.Duration(max(0, p.total-done))).Round(time.Second).String()
+		left = (time.Since(p.startTime) / time.Duration(done) * time.Duration(max(0, p.total-done))).
+			Round(time.Second).String()
 	}
-	text := fmt.Sprintf("%d of %d, %s left: %s", p.started, max(p.total, p.started), left, label)
+	text := fmt.Sprintf("%d of %d, %s left: %s", p.numStarted, max(p.total, p.numStarted), left, label)
 	if p.isTerminal {
 		fmt.Fprintf(p.w, "\r\x1b[K%.99s", text) // \x1b[K clears the rest of the line
 	} else {
@@ -56,7 +57,7 @@ func (p *Progress) Step(label string) {
 
 // Done ends the display.
 func (p *Progress) Done() {
-	if p.isTerminal && p.started > 0 {
+	if p.isTerminal && p.numStarted > 0 {
 		fmt.Fprint(p.w, "\r\x1b[K")
 	}
 }

@@ -48,8 +48,8 @@ func TestNoProgress(t *testing.T) {
 		time.Sleep(logInterval)
 		p.Step("one")
 		p.Done()
-		if p.started != 1 || !p.lastWrite.Equal(p.began) {
-			t.Errorf("%d steps and a line after %v, want 1 and none", p.started, p.lastWrite.Sub(p.began))
+		if p.numStarted != 1 || !p.lastWrite.Equal(p.startTime) {
+			t.Errorf("%d steps and a line after %v, want 1 and none", p.numStarted, p.lastWrite.Sub(p.startTime))
 		}
 	})
 }

@@ -10,94 +10,95 @@ import (
 
 const (
 	stallTimeout     = 30 * time.Second // how long a run may go without a delivery before it fails
-	lossPollInterval = time.Second      // how often a waiting driver checks Target.Losses
+	lossPollInterval = time.Second      // how often the driver checks Target.Losses while it waits for a delivery
 )
 
 // selfDeliveries tracks the messages that a publisher delivers to its own application. The
 // receiver may deliver a message before the publisher does.
 type selfDeliveries struct {
-	handled            chan struct{} // gets one value for each message that the publisher delivered to itself
-	published, drained int           // drained counts the values received from handled
+	selfDelivered            chan struct{} // gets one value for each message that the publisher delivered to itself
+	numPublished, numDrained int           // numDrained counts the values that drain has received from selfDelivered
 }
 
 func newSelfDeliveries(messages int) selfDeliveries {
-	return selfDeliveries{handled: make(chan struct{}, messages)}
+	return selfDeliveries{selfDelivered: make(chan struct{}, messages)}
 }
 
+// drain waits until the publisher has delivered to itself every message that it published.
 func (s *selfDeliveries) drain(ctx context.Context) error {
-	if s.drained == s.published { // always true in micro, where a timer would count as the node's allocation
+	if s.numDrained == s.numPublished { // always true in micro; allocating the timer would distort the results
 		return nil
 	}
 	timer := time.NewTimer(stallTimeout)
 	defer timer.Stop()
-	for ; s.drained < s.published; s.drained++ {
+	for ; s.numDrained < s.numPublished; s.numDrained++ {
 		select {
-		case <-s.handled:
+		case <-s.selfDelivered:
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timer.C:
-			return fmt.Errorf("the publisher delivered %d of its own %d messages to itself", s.drained, s.published)
+			return fmt.Errorf("the publisher delivered %d of its own %d messages to itself", s.numDrained, s.numPublished)
 		}
 	}
 	return nil
 }
 
-// deliveryTracker reports a message as delivered when the receiver and all peers that it forwards to have
-// the message, so that the measurement includes the cost of the peers. A message that reaches one of these
-// nodes twice is reported again, which makes the driver fail the run.
+// deliveryTracker reports a message as delivered when the receiver and all peers that it forwards to have the message,
+// so that the measurement includes the cost of the peers. If a message reaches one of these nodes twice, the tracker
+// reports it again. The driver, which reads these reports, then fails the run.
 type deliveryTracker struct {
 	delivered chan Delivery
 
 	mu      sync.Mutex
 	arrived [][]bool   // indexed by node (0 is the receiver), then by message number
 	missing []int      // by message number: how many nodes still lack the message
-	latest  []Delivery // by message number: the latest times at any node so far
+	latest  []Delivery // by message number: the latest At and the latest Committed of all nodes so far
 }
 
 func newDeliveryTracker(messages, peers int) *deliveryTracker {
-	g := &deliveryTracker{
+	t := &deliveryTracker{
 		delivered: make(chan Delivery, messages+1), arrived: make([][]bool, 1+peers),
 		missing: slices.Repeat([]int{1 + peers}, messages), latest: make([]Delivery, messages),
 	}
-	for i := range g.arrived {
-		g.arrived[i] = make([]bool, messages)
+	for i := range t.arrived {
+		t.arrived[i] = make([]bool, messages)
 	}
-	return g
+	return t
 }
 
-func (g *deliveryTracker) Delivered() <-chan Delivery { return g.delivered }
+func (t *deliveryTracker) Delivered() <-chan Delivery { return t.delivered }
 
 // checkAndRecordArrival is like recordArrival, but returns an error if d.Index is out of range.
-func (g *deliveryTracker) checkAndRecordArrival(node int, d Delivery) error {
-	if d.Index < 0 || d.Index >= len(g.missing) {
+func (t *deliveryTracker) checkAndRecordArrival(node int, d Delivery) error {
+	if d.Index < 0 || d.Index >= len(t.missing) {
 		return fmt.Errorf("bench: message %d was not published", d.Index)
 	}
-	g.recordArrival(node, d)
+	t.recordArrival(node, d)
 	return nil
 }
 
 // recordArrival records that a node has message d.Index. Node 0 is the receiver, and node 1 its first peer. The
-// delivery that is reported has the latest times of all nodes.
-func (g *deliveryTracker) recordArrival(node int, d Delivery) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// Delivery that is reported has the latest At and the latest Committed of all nodes.
+func (t *deliveryTracker) recordArrival(node int, d Delivery) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	later := func(a, b time.Time) time.Time {
 		if a.After(b) {
 			return a
 		}
 		return b
 	}
-	d.At, d.Committed = later(d.At, g.latest[d.Index].At), later(d.Committed, g.latest[d.Index].Committed)
-	isRepeat := g.arrived[node][d.Index]
-	g.arrived[node][d.Index] = true
-	g.latest[d.Index] = d
+	d.At, d.Committed = later(d.At, t.latest[d.Index].At), later(d.Committed, t.latest[d.Index].Committed)
+	isRepeat := t.arrived[node][d.Index]
+	t.arrived[node][d.Index] = true
+	t.latest[d.Index] = d
 	if !isRepeat {
-		g.missing[d.Index]--
+		t.missing[d.Index]--
 	}
-	if isRepeat || g.missing[d.Index] == 0 {
+	if isRepeat || t.missing[d.Index] == 0 {
 		select {
-		case g.delivered <- d:
-		default: // the channel is full, so it already holds a repeat for the driver to see
+		case t.delivered <- d:
+		default: // the channel has more room than there are messages, so it already holds a repeat for the driver to see
 		}
 	}
 }

@@ -68,9 +68,9 @@ type slowLinks struct {
 	linkRange
 	random *rand.Rand // picks each link's delay; runs with the same seed get the same delays
 
-	lines     []*slowlink.Line
+	lines     []*slowlink.Line // two for each link, one for each direction
 	listeners []manet.Listener
-	splicing  sync.WaitGroup
+	splicing  sync.WaitGroup // goroutines that carry a connection's bytes over its link
 }
 
 // newSlowLinks returns the links of one run, or nil if o.Link is empty. o must be valid.
@@ -82,42 +82,46 @@ func (o Options) newSlowLinks() *slowLinks {
 	return &slowLinks{linkRange: l, random: rand.New(rand.NewPCG(o.Seed, 0))}
 }
 
-// openLinkTo opens a link to p for one connection, and returns the address to dial in place of p's.
-func (w *slowLinks) openLinkTo(p peer.AddrInfo) (peer.AddrInfo, error) {
-	if w == nil {
-		return p, nil
+// openLinkTo starts a proxy that forwards one connection to target over a simulated link, and returns the proxy's
+// address. If s is nil, it returns target.
+func (s *slowLinks) openLinkTo(target peer.AddrInfo) (peer.AddrInfo, error) {
+	if s == nil {
+		return target, nil
 	}
 	l, err := manet.Listen(multiaddr.StringCast("/ip4/127.0.0.1/tcp/0"))
 	if err != nil {
-		return p, fmt.Errorf("bench: open a link: %w", err)
+		return target, fmt.Errorf("bench: open a link: %w", err)
 	}
-	link := slowlink.Link{Delay: w.minDelay + time.Duration(w.random.Int64N(int64(w.maxDelay-w.minDelay)+1)), BitsPerSecond: w.bitsPerSecond}
+	link := slowlink.Link{
+		Delay:         s.minDelay + time.Duration(s.random.Int64N(int64(s.maxDelay-s.minDelay)+1)),
+		BitsPerSecond: s.bitsPerSecond,
+	}
 	forth, back := slowlink.NewLine(link), slowlink.NewLine(link)
-	w.lines = append(w.lines, forth, back)
-	w.listeners = append(w.listeners, l)
-	w.splicing.Go(func() {
-		near, err := l.Accept()
+	s.lines = append(s.lines, forth, back)
+	s.listeners = append(s.listeners, l)
+	s.splicing.Go(func() {
+		accepted, err := l.Accept()
 		if err != nil {
 			return
 		}
-		far, err := manet.Dial(p.Addrs[0])
+		dialed, err := manet.Dial(target.Addrs[0])
 		if err != nil { // the dialing node reports the failure
-			_ = near.Close()
+			_ = accepted.Close()
 			return
 		}
-		slowlink.Splice(near, far, forth, back)
+		slowlink.Splice(accepted, dialed, forth, back)
 	})
-	return peer.AddrInfo{ID: p.ID, Addrs: []multiaddr.Multiaddr{l.Multiaddr()}}, nil
+	return peer.AddrInfo{ID: target.ID, Addrs: []multiaddr.Multiaddr{l.Multiaddr()}}, nil
 }
 
-// A dialer is a node or bare gossipsub.
+// A dialer can connect to a peer. Both this project's nodes and bare gossipsub nodes are dialers.
 type dialer interface {
 	Connect(context.Context, peer.AddrInfo) error
 }
 
-// connect makes from dial to, through a new link unless w is nil.
-func (w *slowLinks) connect(ctx context.Context, from dialer, to peer.AddrInfo) error {
-	to, err := w.openLinkTo(to)
+// connect connects the node from to the peer to, over a new simulated link unless s is nil.
+func (s *slowLinks) connect(ctx context.Context, from dialer, to peer.AddrInfo) error {
+	to, err := s.openLinkTo(to)
 	if err != nil {
 		return err
 	}
@@ -125,9 +129,9 @@ func (w *slowLinks) connect(ctx context.Context, from dialer, to peer.AddrInfo) 
 }
 
 // bytesCarried returns how many bytes all links have carried, in both directions.
-func (w *slowLinks) bytesCarried() (sum uint64) {
-	if w != nil {
-		for _, l := range w.lines {
+func (s *slowLinks) bytesCarried() (sum uint64) {
+	if s != nil {
+		for _, l := range s.lines {
 			sum += l.Bytes()
 		}
 	}
@@ -135,11 +139,11 @@ func (w *slowLinks) bytesCarried() (sum uint64) {
 }
 
 // close closes the listeners and waits for the connections to end. The nodes must have stopped.
-func (w *slowLinks) close() {
-	if w != nil {
-		for _, l := range w.listeners {
+func (s *slowLinks) close() {
+	if s != nil {
+		for _, l := range s.listeners {
 			_ = l.Close()
 		}
-		w.splicing.Wait()
+		s.splicing.Wait()
 	}
 }

@@ -91,7 +91,7 @@ func TestInvalidTwinInvalidatesTheRun(t *testing.T) {
 func TestEveryRatioIsInterleaved(t *testing.T) {
 	for _, p := range Plans() {
 		s, group := &session{options: p.Options}, make(map[verdict.Series]int)
-		for i, arms := range s.groups(p.Options.Arms, math.Inf(1)) {
+		for i, arms := range s.groupArms(p.Options.Arms, math.Inf(1)) {
 			for _, a := range arms {
 				group[a.Series] = i + 1
 			}
@@ -114,7 +114,7 @@ func TestLaterPathIsInterleavedWithZerocopy(t *testing.T) {
 func TestGroupsAreSplitToFitMemory(t *testing.T) {
 	s := &session{options: DefaultOptions()}
 	arms, _ := lightArms()
-	groups := s.groups(arms[:4], 2.5*arms[0].footprint(s.options))
+	groups := s.groupArms(arms[:4], 2.5*arms[0].footprint(s.options))
 	if len(groups) != 2 || len(groups[0]) != 2 || len(groups[1]) != 2 || len(s.record.Limitations) != 1 {
 		t.Errorf("groups %v, limitations %q", groups, s.record.Limitations)
 	}

@@ -19,16 +19,15 @@ const (
 	workloadVersion = 2
 )
 
-// A workload makes the messages of one run on demand, so that memory holds only the slice
-// that is being sent.
+// A workload creates the messages of one run on demand, so that memory holds only those that are about to be sent.
 type workload struct {
 	contentTopics []string
-	message       messageSource
+	newMessage    messageSource
 }
 
-// A messageSource returns a new message with the given number. The caller owns the message. The payload may
-// reuse the memory of spare.
-type messageSource func(number int, spare []byte) *pb.WakuMessage
+// A messageSource returns a new message with the given number. The caller owns the message. The payload may reuse the
+// memory of buffer, which may be nil.
+type messageSource func(number int, buffer []byte) *pb.WakuMessage
 
 // workload returns a workload of n measured messages, followed by the warm-up messages. The timestamps of
 // generated messages start at the time of the call.
@@ -38,11 +37,11 @@ func (o Options) workload(n, warmup int) workload {
 	}
 	now := time.Now()
 	measuredSource, warmupSource := generate(o.Seed, o.Profile, n, now, 0), generate(o.Seed, o.Profile, warmup, now, n)
-	return workload{[]string{ContentTopic}, func(number int, spare []byte) *pb.WakuMessage {
+	return workload{[]string{ContentTopic}, func(number int, buffer []byte) *pb.WakuMessage {
 		if number < n {
-			return measuredSource(number, spare)
+			return measuredSource(number, buffer)
 		}
-		return warmupSource(number, spare)
+		return warmupSource(number, buffer)
 	}}
 }
 
@@ -50,7 +49,7 @@ func (o Options) workload(n, warmup int) workload {
 func (w workload) messages(first, end int) []*pb.WakuMessage {
 	messages := make([]*pb.WakuMessage, end-first)
 	for i := range messages {
-		messages[i] = w.message(first+i, nil)
+		messages[i] = w.newMessage(first+i, nil)
 	}
 	return messages
 }
@@ -60,7 +59,7 @@ func (w workload) messages(first, end int) []*pb.WakuMessage {
 func (w workload) withRecycledPayloads(n int) workload {
 	buffers := make([][]byte, n)
 	return workload{w.contentTopics, func(number int, _ []byte) *pb.WakuMessage {
-		m := w.message(number, buffers[number%n])
+		m := w.newMessage(number, buffers[number%n])
 		buffers[number%n] = m.GetPayload()
 		return m
 	}}
@@ -76,23 +75,22 @@ func contentTopics(messages []*pb.WakuMessage) (topics []string) {
 
 // generateAll is like generate, but returns all messages at once.
 func generateAll(seed uint64, p Profile, n int, base time.Time, first int) []*pb.WakuMessage {
-	return workload{message: generate(seed, p, n, base, first)}.messages(first, first+n)
+	return workload{newMessage: generate(seed, p, n, base, first)}.messages(first, first+n)
 }
 
 // generate returns a source of n messages with the sizes of p, numbered from first. The messages depend only on
-// the arguments. Two sources with the same seed and base but disjoint numbers share no message, payload or
-// timestamp, which is why warm-up messages are numbered after the measured ones.
+// the arguments. Two sources with the same seed and base share no message, payload or timestamp if their numbers do
+// not overlap. That is why warm-up messages are numbered after the measured ones.
 //
-// The number of messages of each size is exact (see Profile.counts), and their order is
-// shuffled with the seed. A payload is the number, 8 bytes big-endian, followed by bytes that
-// do not compress and depend on seed and number only. The timestamp is base plus number
-// nanoseconds. There is no meta.
+// Profile.counts decides how many messages have each size, and the seed shuffles their order. A payload is the
+// message's number, 8 bytes big-endian, followed by incompressible bytes that depend only on the seed and the number.
+// The timestamp is base + number nanoseconds. The field Meta is not set.
 func generate(seed uint64, p Profile, n int, base time.Time, first int) messageSource {
 	sizes := shuffledSizes(seed, p, n, first)
-	return func(number int, spare []byte) *pb.WakuMessage {
+	return func(number int, buffer []byte) *pb.WakuMessage {
 		size := sizes[number-first]
 		return &pb.WakuMessage{
-			Payload:      fillPayload(seed, number, slices.Grow(spare[:0], size)[:size]),
+			Payload:      fillPayload(seed, number, slices.Grow(buffer[:0], size)[:size]),
 			ContentTopic: ContentTopic,
 			Version:      proto.Uint32(workloadVersion),
 			Timestamp:    proto.Int64(base.UnixNano() + int64(number)),
@@ -100,25 +98,25 @@ func generate(seed uint64, p Profile, n int, base time.Time, first int) messageS
 	}
 }
 
-func shuffledSizes(seed uint64, p Profile, n, firstIndex int) []int {
+func shuffledSizes(seed uint64, p Profile, n, first int) []int {
 	sizes := make([]int, 0, n)
 	for i, count := range p.counts(n) {
 		for range count {
 			sizes = append(sizes, p.Sizes[i])
 		}
 	}
-	shuffle := rand.New(rand.NewPCG(seed, uint64(firstIndex)))
+	shuffle := rand.New(rand.NewPCG(seed, uint64(first)))
 	shuffle.Shuffle(n, func(i, j int) { sizes[i], sizes[j] = sizes[j], sizes[i] })
 	return sizes
 }
 
-// fillPayload fills payload with index and random bytes, and returns it. Each message has its own random stream,
-// so that its bytes do not depend on the sizes of earlier messages.
-func fillPayload(seed uint64, index int, payload []byte) []byte {
+// fillPayload fills payload with number, followed by random bytes, and returns it. Each message has its own random
+// stream, so that its bytes do not depend on the sizes of earlier messages.
+func fillPayload(seed uint64, number int, payload []byte) []byte {
 	var key [32]byte
 	binary.BigEndian.PutUint64(key[:], seed)
-	binary.BigEndian.PutUint64(key[8:], uint64(index))
-	binary.BigEndian.PutUint64(payload, uint64(index))
-	_, _ = rand.NewChaCha8(key).Read(payload[indexSize:])
+	binary.BigEndian.PutUint64(key[8:], uint64(number))
+	binary.BigEndian.PutUint64(payload, uint64(number))
+	_, _ = rand.NewChaCha8(key).Read(payload[payloadNumberBytes:])
 	return payload
 }

@@ -127,7 +127,7 @@ func TestWorkloadDoesNotCompress(t *testing.T) {
 	var all []byte
 	for _, m := range generateAll(42, DefaultProfile(), 8, testBase, 0) {
 		// 8 bytes of index compress, the rest must not.
-		if got := compressed(t, m.GetPayload()); got < len(m.GetPayload())-indexSize {
+		if got := compressed(t, m.GetPayload()); got < len(m.GetPayload())-payloadNumberBytes {
 			t.Errorf("a payload of %d bytes compresses to %d", len(m.GetPayload()), got)
 		}
 		all = append(all, m.GetPayload()...)
@@ -156,7 +156,7 @@ func compressed(t *testing.T, data []byte) int {
 // TestWorkloadIsPublishable puts the largest and the smallest message through
 // the limits of a node and back.
 func TestWorkloadIsPublishable(t *testing.T) {
-	p := Profile{Sizes: []int{indexSize, MaxPayload}, Mix: []int{50, 50}}
+	p := Profile{Sizes: []int{payloadNumberBytes, MaxPayload}, Mix: []int{50, 50}}
 	for _, m := range generateAll(42, p, 2, time.Now(), 0) {
 		e, err := message.Seal(counters.Set{}, message.Format{}, PubsubTopic, proto.CloneOf(m), counters.Site{})
 		if err != nil {
