@@ -73,7 +73,8 @@ func (t *oneCopyTarget) open(ctx context.Context, messages int, _ []string) erro
 	}
 	for publisher := range nodes { // build each publisher's spanning tree, breadth first
 		children := make([][]*secureLink, nodes)
-		for reached, i := []int{publisher}, 0; i < len(reached); i++ {
+		reached := []int{publisher}
+		for i := 0; i < len(reached); i++ {
 			for _, n := range t.topology[reached[i]] {
 				if !slices.Contains(reached, n) {
 					reached = append(reached, n)
@@ -142,8 +143,10 @@ func (t *oneCopyTarget) read(node int, l *secureLink) {
 		}
 		size := int(binary.BigEndian.Uint32(frame))
 		frame = slices.Grow(frame[:frameHeaderBytes], size)[:frameHeaderBytes+size]
-		if _, err := io.ReadFull(l.tlsConn, frame[frameHeaderBytes:]); err != nil ||
-			t.deliverAndForward(node, frame) != nil {
+		if _, err := io.ReadFull(l.tlsConn, frame[frameHeaderBytes:]); err != nil {
+			return
+		}
+		if err := t.deliverAndForward(node, frame); err != nil {
 			return // the driver fails the run when the message does not arrive
 		}
 	}

@@ -44,8 +44,8 @@ func (p *Progress) Step(label string) {
 	p.lastWrite = time.Now()
 	left := "?"
 	if done > 0 {
-		left = (time.Since(p.startTime) / time.Duration(done) * time.Duration(max(0, p.total-done))).
-			Round(time.Second).String()
+		perStep := time.Since(p.startTime) / time.Duration(done)
+		left = (perStep * time.Duration(max(0, p.total-done))).Round(time.Second).String()
 	}
 	text := fmt.Sprintf("%d of %d, %s left: %s", p.numStarted, max(p.total, p.numStarted), left, label)
 	if p.isTerminal {

@@ -88,7 +88,8 @@ func (t *deliveryTracker) recordArrival(node int, d Delivery) {
 		}
 		return b
 	}
-	d.At, d.Committed = later(d.At, t.latest[d.Index].At), later(d.Committed, t.latest[d.Index].Committed)
+	d.At = later(d.At, t.latest[d.Index].At)
+	d.Committed = later(d.Committed, t.latest[d.Index].Committed)
 	isRepeat := t.arrived[node][d.Index]
 	t.arrived[node][d.Index] = true
 	t.latest[d.Index] = d

@@ -36,7 +36,8 @@ func (o Options) workload(n, warmup int) workload {
 		return workload{contentTopics(o.Corpus.messages[:min(n+warmup, o.Corpus.Len())]), o.Corpus.replay(n + warmup)}
 	}
 	now := time.Now()
-	measuredSource, warmupSource := generate(o.Seed, o.Profile, n, now, 0), generate(o.Seed, o.Profile, warmup, now, n)
+	measuredSource := generate(o.Seed, o.Profile, n, now, 0)
+	warmupSource := generate(o.Seed, o.Profile, warmup, now, n)
 	return workload{[]string{ContentTopic}, func(number int, buffer []byte) *pb.WakuMessage {
 		if number < n {
 			return measuredSource(number, buffer)
