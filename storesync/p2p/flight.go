@@ -24,8 +24,11 @@ const (
 // store is too slow, session.fetch discards the messages in flight and lowers the limit. All sessions share one limit,
 // so that a slow store does not cause such discards again in each session and for each offer frame.
 type inFlightLimit struct {
-	ceiling           int
-	maxFastAcceptTime time.Duration // the limit grows only if the store accepts a batch in less time
+	ceiling int
+
+	// The limit grows only if the store accepts a batch in less than maxFastAcceptTime. That is far below the time at
+	// which session.receiveBatch starts to discard messages.
+	maxFastAcceptTime time.Duration
 
 	mu      sync.Mutex
 	current int

@@ -383,7 +383,7 @@ func TestSlowPeers(t *testing.T) {
 	}
 }
 
-// Peers that open a stream and send no frame take no place from others.
+// Peers that open a stream and send no frame take no slot from others.
 func TestSilentStreams(t *testing.T) {
 	a, b := start(t, newShelf(), Options{}), start(t, shelfOf(0, 3), Options{Sessions: 2})
 	for range 4 {
@@ -395,7 +395,7 @@ func TestSilentStreams(t *testing.T) {
 	same(t, a.shelf, b.shelf)
 }
 
-// A session that waits for its peer loses its place to another peer.
+// A session that waits for its peer loses its slot to another peer.
 func TestSilentSessions(t *testing.T) {
 	r := newRoster(Options{Sessions: 2}.withDefaults())
 	evicted := make(map[peer.ID]error)
@@ -425,7 +425,7 @@ func TestSilentSessions(t *testing.T) {
 	}
 }
 
-// One address cannot take all places, however many identities it has.
+// One address cannot take all slots, however many identities it has.
 func TestSessionsAreShared(t *testing.T) {
 	p2ptest.Simulate(t, func(t *testing.T) {
 		b := start(t, newShelf(), Options{Sessions: 2})
@@ -450,7 +450,7 @@ func TestSessionsAreShared(t *testing.T) {
 		{from: "other", idle: idleTimeout, replaces: "crowd"},
 		{from: "crowd", declined: true}, // although the other peer is silent
 		{from: "third", replaces: "other"},
-		{from: "third", declined: true}, // the crowd has only one place more
+		{from: "third", declined: true}, // the crowd has only one slot more
 	} {
 		var replaced string
 		for _, s := range r.sessions {

@@ -117,7 +117,7 @@ func (s *session) initView() {
 
 // countAlreadyStored counts a message that seemed to be missing on this side, but that the store has. This happens if
 // the peer holds messages on a topic that Store.Shown leaves out of the view. reconcile stops after Options.Ask missing
-// messages, so that many false ones would stall every session. At that count, later sessions with the peer therefore
+// messages, and if all of those are false, every session stalls. At that count, later sessions with the peer therefore
 // compare the whole store.
 func (s *session) countAlreadyStored() {
 	s.alreadyStored++
