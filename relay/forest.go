@@ -215,9 +215,9 @@ func editControl(field []byte, edit func(*pubsubpb.ControlMessage)) []byte {
 }
 
 // takeControl gives a peer's control messages to the Router, and removes from c what gossipsub must not see. It removes
-// the IHAVE ids that the Router will request itself, because gossipsub would request them at once and from every peer
-// that announces them. It also removes the IDONTWANTs: with trees they report duplicates, which gossipsub has already
-// sent, and so has no use for.
+// the IHAVE ids that the Router already knows or will request itself, because gossipsub would request a missing message
+// at once and from every peer that announces it. It also removes the IDONTWANTs: with trees they report duplicates,
+// which gossipsub has already sent, and so has no use for.
 func takeControl(r *trees.Router, now time.Duration, from trees.Peer, c *pubsubpb.ControlMessage, joined func(topic string) bool) {
 	c.Ihave = slices.DeleteFunc(c.Ihave, func(have *pubsubpb.ControlIHave) bool {
 		if !joined(have.GetTopicID()) {
