@@ -15,7 +15,7 @@ import (
 	"github.com/msgpath/msgpath/counters"
 )
 
-// Profile collects one CPU profile for each run of a benchmark, and merges them.
+// Profile collects a CPU profile of the measured part of each run, and merges the profiles.
 type Profile struct {
 	To          io.Writer // receives the merged profile; if nil, no profile is taken
 	runProfiles []*profile.Profile

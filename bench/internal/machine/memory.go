@@ -20,7 +20,8 @@ import (
 //   - Cold: free memory has been returned to the kernel, so a run takes page faults for all that it allocates beyond
 //     the heap that is live at its start.
 
-// Warm makes the kernel map n more bytes of Go heap: it allocates them, writes to each page, and frees them again.
+// Warm ensures that n bytes of Go heap are mapped in addition to the live heap. It allocates n bytes, writes to each
+// page, and frees them again.
 //
 // Call Warm immediately before the measurement. In the background, the runtime returns free pages to the kernel while
 // the heap is larger than about 1.1 times the heap goal. A worker process of package interleave can wait for its turn,
@@ -47,7 +48,8 @@ func ReadHeap() HeapState {
 //
 // The prediction is the smaller of two amounts. One is all that the messages allocate. The other is the growth that
 // the garbage collector allows: retained, plus garbage up to the size of the live heap in the previous GC cycle.
-// That size is about after.live + retained/2.
+// That size is about after.live + retained/2. retained is first limited to the growth of the live heap during the
+// warm-up, scaled to n messages. If warmup is 0, the prediction is the second amount, with retained as it is given.
 func HeapGrowth(before, after HeapState, warmup, n int, retained int64) int {
 	if warmup == 0 {
 		return int(after.live + retained*3/2)
