@@ -28,8 +28,8 @@
 // A slice ends when its last message has been committed and delivered. CPU time is measured from the first slice to
 // the last, so it includes garbage collection and heartbeats between slices. The CPUs of a shared host can differ in
 // speed for seconds at a time, so the workers of micro all run on one CPU, and move to the next CPU together every four
-// slices. To limit memory, macro interleaves only two paths at a time: baseline with envelope, and zerocopy with raw.
-// The heap that a run needs is mapped beforehand, unless Options.Cold is set.
+// slices. To limit memory, macro interleaves Options.Paths in two groups: baseline with envelope, and zerocopy with
+// raw. The heap that a run needs is mapped beforehand, unless Options.Cold is set.
 //
 // The nodes of a mesh join the topic one after another. gossipsub then grafts every connection at once,
 // whereas heartbeats would leave out some, depending on timing. Above degree 6 gossipsub chooses at random, so

@@ -226,7 +226,7 @@ func (t *meshTarget) drain(ctx context.Context) error {
 }
 
 // maxAnnounceDelay is how long a node with relay.RoutingTrees may wait before it announces a message to the peers to
-// which it did not forward the message.
+// which it did not forward the message. It is the constant of the same name in package trees (400 ms) plus one tick.
 const maxAnnounceDelay = 450 * time.Millisecond
 
 // awaitAnnouncements waits until nodes with relay.RoutingTrees have sent their delayed announcements, so that the

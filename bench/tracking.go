@@ -26,7 +26,7 @@ func newSelfDeliveries(messages int) selfDeliveries {
 
 // drain waits until the publisher has delivered to itself every message that it published.
 func (s *selfDeliveries) drain(ctx context.Context) error {
-	if s.numDrained == s.numPublished { // always true in micro; allocating the timer would distort the results
+	if s.numDrained == s.numPublished { // always true in micro, where the timer would count as the node's allocation
 		return nil
 	}
 	timer := time.NewTimer(stallTimeout)
