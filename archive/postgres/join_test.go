@@ -249,7 +249,7 @@ func TestClaimIsAwaitedAfterARestart(t *testing.T) {
 	cutClaims(t, url)
 	exec(t, connect(t, url), "UPDATE messages_claims SET renewed = pg_postmaster_start_time() - interval '1s'")
 	second := joined(t, brisk, url, keepTwo)
-	ctx, cancel := context.WithTimeout(t.Context(), brisk.Timeout) // twice the hold-off
+	ctx, cancel := context.WithTimeout(t.Context(), brisk.Timeout) // twice the grace period
 	defer cancel()
 	if err := second.archive.Prune(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("prune: %v, want that it waits", err)

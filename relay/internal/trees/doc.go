@@ -35,11 +35,11 @@
 // have the message when it is asked, so the caller keeps messages for MaxRepair longer than a copy may wait in a queue.
 //
 // A node cannot tell copies that are queued for a slow link from withheld ones, and requesting them would congest the
-// link further. So it limits its requests while a message is partly read or late copies keep arriving. The first
-// request to a neighbour then has one id, and later ones have more if the answers come fast. A neighbour whose answer
-// took over half a second is not asked for a minute. A peer that imitates a slow link can thereby delay the repair of
-// many messages by a few round trips. If every honest neighbour has answered that slowly, the delay is longer, but no
-// request is postponed for longer than the maxDelay given to [New].
+// link further. So it limits its requests while a message is partly read or late copies keep arriving. Under that
+// limit, the first request to a neighbour has one id, later ones have more if the answers come fast, and a neighbour
+// whose answer took over half a second is not asked for a minute. A peer that imitates a slow link can thereby delay
+// the repair of many messages by a few round trips. If every honest neighbour has answered that slowly, the delay is
+// longer, but no request is postponed for longer than the maxDelay given to [New].
 //
 // yamux delivers only whole frames, of up to 64 KiB. A link that takes half a second for one frame can therefore
 // look idle between two messages. Smaller frames would cost more system calls on every link.

@@ -99,7 +99,7 @@ type routeKey struct {
 type route struct {
 	key     routeKey
 	number  int  // the route's bit in a routeSet; reused when the route is forgotten
-	parent  Peer // the peer that delivers the tree's messages first; this node never closes the link from it
+	parent  Peer // the peer that delivers the tree's messages first; the link from it is open and is never closed
 	usedAt  time.Duration
 	element *list.Element // in Router.routeLRU; nil once the route is forgotten and only messages refer to it
 }
