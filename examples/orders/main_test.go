@@ -21,14 +21,14 @@ func TestMain(m *testing.M) {
 }
 
 func TestEachOrderHasOneInvoice(t *testing.T) {
-	if err := demonstrate(t.Context(), settings{orders: 50, every: time.Millisecond}); err != nil {
+	if err := demonstrate(t.Context(), settings{orders: 50, orderInterval: time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestKillsLoseAndDoubleNothing(t *testing.T) {
 	testutil.Slow(t)
-	if err := demonstrate(t.Context(), settings{kills: 10, gap: time.Second, every: 10 * time.Millisecond}); err != nil {
+	if err := demonstrate(t.Context(), settings{minKills: 10, killInterval: time.Second, orderInterval: 10 * time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -36,9 +36,9 @@ func TestKillsLoseAndDoubleNothing(t *testing.T) {
 func TestProgressIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		show := showProgress(&out)
+		show := newProgressPrinter(&out)
 		for billed := range 12 {
-			show(books{orders: 12, invoices: billed, invoiced: billed, waiting: 12 - billed})
+			show(books{orders: 12, invoices: billed, invoiced: billed, pending: 12 - billed})
 			time.Sleep(time.Second)
 		}
 		const want = "5 of 12 orders are billed, and 7 messages are pending.\n10 of 12 orders are billed, and 2 messages are pending.\n"

@@ -62,13 +62,13 @@ func measure(ctx context.Context, out io.Writer) error {
 	return verdict.WriteSites(out, record)
 }
 
-// Sites need a prefix of their own, because importing bench declares msgpath's, such as relay.publish.
+// Call-site names need a prefix of their own, because importing bench declares msgpath's names, such as relay.publish.
 var (
 	sitePublish = counters.NewSite("ownrelay.publish")
 	siteHandle  = counters.NewSite("ownrelay.handle")
 )
 
-// A node stands for your relay.
+// A node is the relay that is measured. Replace it with yours.
 type node struct {
 	counts       counters.Set
 	host         host.Host
@@ -115,7 +115,7 @@ func (n *node) handle(wire []byte) (*pb.WakuMessage, [32]byte, error) {
 	return m, hash, nil
 }
 
-// A pair is the bench.Target. A publishes, and both A and B handle each message.
+// A pair is the bench.Target: two nodes, A and B. A publishes, and both handle each message.
 type pair struct {
 	messages  []*pb.WakuMessage
 	numbers   *bench.Numbers
@@ -133,7 +133,7 @@ type member struct {
 	node
 	account verdict.Node
 	hashes  map[int][32]byte // by the number of the message
-	grafted atomic.Bool      // its mesh has a peer
+	grafted atomic.Bool      // set once the node's gossipsub mesh has a peer
 }
 
 // Trace implements pubsub.EventTracer.
@@ -149,7 +149,7 @@ func (p *pair) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 	p.delivered = make(chan bench.Delivery, len(messages))
 
 	// ctx ends when Start returns, so the nodes get a context that Close ends.
-	running, stop := context.WithCancel(context.Background())
+	runCtx, stop := context.WithCancel(context.Background())
 	p.stop = stop
 	for _, account := range []verdict.Node{
 		{Name: "A", Role: verdict.RolePublisher},
@@ -161,7 +161,7 @@ func (p *pair) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 		}
 		m := &member{node: node{counts: counters.New(), host: h}, account: account, hashes: make(map[int][32]byte)}
 		p.members = append(p.members, m)
-		if err := m.join(running, pubsub.WithEventTracer(m)); err != nil {
+		if err := m.join(runCtx, pubsub.WithEventTracer(m)); err != nil {
 			return err
 		}
 	}
@@ -169,13 +169,13 @@ func (p *pair) Start(ctx context.Context, messages []*pb.WakuMessage) error {
 		return fmt.Errorf("connect the nodes: %w", err)
 	}
 	for _, m := range p.members {
-		p.receiving.Go(func() { p.receive(running, m) })
+		p.receiving.Go(func() { p.receive(runCtx, m) })
 	}
 	return nil
 }
 
-// connect waits until A has B in its mesh and a queue for it. A message that is published earlier can be lost, even
-// with pubsub.WithReadiness.
+// connect connects A to B, and waits until A has B in its mesh and an outbound queue for B. A message that is published
+// earlier can be lost, even with pubsub.WithReadiness.
 func (p *pair) connect(ctx context.Context) error {
 	a, b := p.members[0], p.members[1]
 	if err := a.host.Connect(ctx, *host.InfoFromHost(b.host)); err != nil {
@@ -211,8 +211,8 @@ func (p *pair) receive(ctx context.Context, m *member) {
 	}
 }
 
-// record reports a delivery once both members have handled the message. The window then also limits the queue of
-// A's own subscription, and Nodes has nothing to wait for.
+// record notes that m has handled a message, and reports the delivery once both members have. That way Options.Window
+// also limits the queue of A's own subscription, and the Nodes method has nothing to wait for.
 func (p *pair) record(m *member, message *pb.WakuMessage, hash [32]byte) error {
 	number, ok := p.numbers.Of(message) // needs the timestamp too, so the relay must carry it
 	if !ok {
@@ -250,7 +250,8 @@ func (p *pair) Nodes(context.Context) ([]bench.Account, error) {
 	for _, m := range p.members {
 		account := bench.Account{Node: m.account}
 		if counters.Enabled {
-			account.Sites = append([]counters.SiteCounts{}, counters.Load(m.counts)...) // nil would excuse a node without counts
+			// Sites must not be nil, which would mean that the node has no counters and excuse its missing counts.
+			account.Sites = append([]counters.SiteCounts{}, counters.Load(m.counts)...)
 			account.Lines = counters.Lines(m.counts)
 		}
 		accounts = append(accounts, account)

@@ -17,22 +17,24 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-// answer is the top of the page: the verdict, what caused it, and what is fine.
+// answer is the top section of the page: the verdict, what caused it, and what passed.
 type answer struct {
-	Class, Sign, Word string    // Class is pass, fail or open
-	Lead              string    // a sentence where nothing changed or failed
-	Work              []finding // of a trace: redundant work
-	Causes            []finding // changes for the worse and, where nothing failed, for the better
-	Failures          []finding
-	Compared          []finding // the rest of a comparison's headline
-	Notes             []finding
-	Passed            string // how much, "" for nothing
-	Limits            grid   // that hold
+	// The heading: Word is its text, Sign the symbol before it, and Class its CSS class (pass, fail or open).
+	Class, Sign, Word string
 
-	causeAt map[string]int // index in Causes, by source line
+	Lead     string    // summary of the figures; set only if there are no Causes and no Failures
+	Work     []finding // redundant work that a trace found
+	Causes   []finding // changes for the worse and, if nothing failed, changes for the better
+	Failures []finding
+	Compared []finding // statements of diff.Result.Headline that are in no other list
+	Notes    []finding
+	Passed   string // such as "3 limits pass"; "" if none does
+	Limits   grid   // the limits that pass
+
+	causeIndexByLine map[string]int // index in Causes, by source line
 }
 
-// finding is a sentence with what belongs to it.
+// finding is a list item: a sentence, with details in a nested list.
 type finding struct {
 	Text  string
 	Lines []string
@@ -71,7 +73,7 @@ func (p Page) comparesWithLock() bool {
 	return p.Before != nil && len(p.Before.Runs) > 0 && format.Format(p.Before.FormatOf(p.Before.Runs[0])).IsLock()
 }
 
-// leavesTimeUnjudged reports whether both sides have a time on which the comparison has no verdict.
+// leavesTimeUnjudged reports whether Before and Run both measured a time on which the comparison has no verdict.
 func (p Page) leavesTimeUnjudged() bool {
 	return p.Diff != nil && slices.ContainsFunc(p.Diff.Times, func(t diff.Time) bool { return t.Answer == diff.NotJudged })
 }
@@ -95,9 +97,9 @@ func (p Page) failsOnlyFor(kinds ...outcome.Problem) bool {
 	return fails
 }
 
-// newAnswer puts together what a comparison, budgets and goals say.
+// newAnswer combines the results of the comparison, the budgets, the acceptance criteria and the ratios of p.
 func newAnswer(p Page) answer {
-	a := answer{causeAt: make(map[string]int), Work: work(&p.Run)}
+	a := answer{causeIndexByLine: make(map[string]int), Work: redundantWork(&p.Run)}
 	a.addInvalidRuns(p)
 	var better, rises []finding
 	if p.Diff != nil {
@@ -114,12 +116,12 @@ func newAnswer(p Page) answer {
 	}
 	a.setHeading(p, len(rises) > 0, len(better) > 0)
 	if len(a.Causes)+len(a.Failures) == 0 {
-		a.Lead = lead(p.Run.Index())
+		a.Lead = leadText(p.Run.Index())
 	}
 	return a
 }
 
-// addInvalidRuns lists them, unless a comparison or a budget does.
+// addInvalidRuns adds the invalid runs to Failures, unless p has a comparison or a budget check, which lists them.
 func (a *answer) addInvalidRuns(p Page) {
 	var invalid []string
 	for _, run := range p.Run.Runs {
@@ -132,8 +134,8 @@ func (a *answer) addInvalidRuns(p Page) {
 	}
 }
 
-// addComparison adds the statements of a comparison, except the changes that do not fail. It returns those,
-// because their place depends on whether anything else has failed.
+// addComparison adds the statements and notes of a comparison. It does not add improvements, or rises that do not fail
+// the comparison, but returns them, because the list in which they belong depends on whether anything has failed.
 func (a *answer) addComparison(r *diff.Result) (better, rises []finding) {
 	for _, s := range r.Headline() {
 		f := finding{Text: s.Sentence}
@@ -144,8 +146,8 @@ func (a *answer) addComparison(r *diff.Result) (better, rises []finding) {
 			rises = append(rises, f)
 		case s.Cause != nil && s.Verdict != outcome.VerdictCheaper:
 			for _, line := range s.Cause.Lines {
-				if _, taken := a.causeAt[line]; !taken {
-					a.causeAt[line] = len(a.Causes)
+				if _, taken := a.causeIndexByLine[line]; !taken {
+					a.causeIndexByLine[line] = len(a.Causes)
 				}
 			}
 			a.Causes = append(a.Causes, f)
@@ -161,8 +163,8 @@ func (a *answer) addComparison(r *diff.Result) (better, rises []finding) {
 	return better, rises
 }
 
-// addLimits adds what the budgets say. A limit that fails at a source line that caused a change is listed
-// with that cause: one cause is one entry.
+// addLimits adds the results of the budget check. If a limit fails at a source line that is already in Causes, the
+// limit is listed under that cause, so that one cause has one entry.
 func (a *answer) addLimits(p Page) {
 	shown := *p.Gate
 	if p.Diff != nil && p.Diff.Exit == verdict.ExitUnusable {
@@ -173,8 +175,8 @@ func (a *answer) addLimits(p Page) {
 			a.Notes = append(a.Notes, finding{Text: string(e.Status) + ": " + e.Title, Lines: e.Lines})
 			continue
 		}
-		if i := slices.IndexFunc(e.Sources, func(line string) bool { _, ok := a.causeAt[line]; return ok }); i >= 0 {
-			cause := a.causeAt[e.Sources[i]]
+		if i := slices.IndexFunc(e.Sources, func(line string) bool { _, ok := a.causeIndexByLine[line]; return ok }); i >= 0 {
+			cause := a.causeIndexByLine[e.Sources[i]]
 			a.Causes[cause].Lines = append(a.Causes[cause].Lines, "This breaks a limit: "+e.Title)
 		} else {
 			a.Failures = append(a.Failures, finding{Text: e.Title, Lines: e.Lines})
@@ -242,7 +244,7 @@ func (a *answer) setHeading(p Page, isCostlier, isBetter bool) {
 	case exit == verdict.ExitFailed:
 		a.Class, a.Sign, a.Word = "fail", "✕", "An acceptance criterion failed"
 	case exit == verdict.ExitUnexamined && (a.Passed != "" || p.Diff != nil && p.Diff.Equal > 0 || len(p.Run.Acceptance) > 0):
-		a.Class, a.Sign, a.Word = "open", "?", "Not examined: "+p.unexamined()
+		a.Class, a.Sign, a.Word = "open", "?", "Not examined: "+p.unexaminedParts()
 	case exit == verdict.ExitUnexamined:
 		a.Class, a.Sign, a.Word = "open", "?", "Nothing was examined"
 	case isCostlier:
@@ -266,8 +268,8 @@ func (a *answer) setHeading(p Page, isCostlier, isBetter bool) {
 	}
 }
 
-// unexamined names the parts of a page that have the exit code verdict.ExitUnexamined.
-func (p Page) unexamined() string {
+// unexaminedParts names the parts of a page that have the exit code verdict.ExitUnexamined.
+func (p Page) unexaminedParts() string {
 	var parts, numbers []string
 	requirement := ""
 	for i, c := range p.Run.Acceptance {
@@ -294,8 +296,8 @@ func (p Page) unexamined() string {
 	return strings.Join(parts, "; ")
 }
 
-// work lists the redundant work of a trace, by reason.
-func work(run *verdict.Record) (all []finding) {
+// redundantWork lists the findings of a trace, grouped by reason.
+func redundantWork(run *verdict.Record) (all []finding) {
 	byReason := make(map[string]int)
 	for _, f := range run.Findings {
 		i, ok := byReason[f.Reason()]
@@ -312,9 +314,10 @@ func work(run *verdict.Record) (all []finding) {
 	return all
 }
 
-// lead says what a message costs on the path that does most and on the path that does
-// least, "" where nothing was counted.
-func lead(run *verdict.Index) string {
+// leadText returns the text of answer.Lead. For a trace that is its headlines, and for a mesh the cost of duplicates.
+// Otherwise it says how often a message is decoded and hashed on the path that does so most, and on the path of the
+// same scenario that does so least. It is "" if nothing was counted.
+func leadText(run *verdict.Index) string {
 	if run.IsTrace() {
 		var headlines []string
 		for _, s := range run.Series() {
@@ -324,7 +327,7 @@ func lead(run *verdict.Index) string {
 		}
 		return strings.Join(slices.Compact(headlines), " ")
 	}
-	if s := newSplit(run); s != nil {
+	if s := newMeshSplit(run); s != nil {
 		return s.lead()
 	}
 	type work struct {
@@ -347,20 +350,20 @@ func lead(run *verdict.Index) string {
 	subject := "In " + most.Name() + ", the code"
 	switch {
 	case most.Path == "":
-	case most.Scenario == macroBaseline.Scenario && isOwn(run, most.Series):
+	case most.Scenario == macroBaseline.Scenario && isOwnRelay(run, most.Series):
 		subject = "Between two nodes, the " + most.Path + " path"
 	default:
 		subject = "In " + most.Scenario + ", the " + most.Path + " path"
 	}
-	text := fmt.Sprintf("%s decodes each message %s and hashes it %s.", subject, times(most.decodes), times(most.hashes))
+	text := fmt.Sprintf("%s decodes each message %s and hashes it %s.", subject, formatTimes(most.decodes), formatTimes(most.hashes))
 	if least.Path != most.Path {
-		text += fmt.Sprintf(" The %s path decodes it %s and hashes it %s.", cmp.Or(least.Path, "unnamed"), times(least.decodes), times(least.hashes))
+		text += fmt.Sprintf(" The %s path decodes it %s and hashes it %s.", cmp.Or(least.Path, "unnamed"), formatTimes(least.decodes), formatTimes(least.hashes))
 	}
 	return text
 }
 
-func times(n float64) string {
-	switch text := number(n); text {
+func formatTimes(n float64) string {
+	switch text := formatCount(n); text {
 	case "1":
 		return "once"
 	case "2":

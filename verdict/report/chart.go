@@ -11,31 +11,31 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// chart is how often one kind of event happens to each message of a scenario: a stack for
-// each path, a segment of it for each node and call site.
+// chart shows how often one kind of event happens to each message of a scenario. It has a stacked bar for each path,
+// and each stack has a segment for each node and call site.
 type chart struct {
-	Title  string // "Decodes"
-	Most   float64
+	Title  string  // such as "Decodes"
+	Most   float64 // height that the chart has room for: at least that of the tallest stack
 	Stacks []stack
 }
 
 type stack struct {
 	Path     string
 	Total    string // "6", or "n/a" where the event was not counted
-	Change   string // "+1" against the record before, "" without a change
+	Change   string // difference from Page.Before, such as "+1"; "" if there is none
 	Segments []segment
-	sum      float64 // of Total
+	sum      float64 // Total as a number
 }
 
-// PathParts splits the path where a narrow stack may break its name.
+// PathParts splits Path after each "+", where the label of a narrow stack may wrap.
 func (s stack) PathParts() []string { return strings.SplitAfter(s.Path, "+") }
 
 type segment struct {
 	Node, Site string
-	Number     int // of the node in its run, from 0
+	Number     int // index of the node in its run
 	Count      float64
-	Status     string // added, removed, or "" for what was there before
-	amount     string // as "×2" or "4.00 kB", if Count is only the height
+	Status     string // added, removed, or "" for unchanged
+	amount     string // amount for the label, such as "×2" or "4.00 kB"; set if Count has been scaled to a height
 }
 
 // Color returns which color of the style sheet the segment has.
@@ -47,50 +47,50 @@ const (
 	removed = "removed"
 )
 
-// Label returns the segment's text: the site without its package and, where there are more
-// nodes than one, the node.
+// Label returns the segment's text: the site without its package and, if there are several nodes, the node.
 func (s segment) Label() string {
 	if s.Site == "-" {
-		return "" // only the total is known, which stands above the stack
+		return "" // only the total is known, and that is shown above the stack
 	}
 	text := s.Site[strings.LastIndex(s.Site, ".")+1:]
 	if s.Node != "node" && s.Node != "-" {
 		text = s.Node + " " + text
 	}
-	if amount := cmp.Or(s.amount, "×"+number(s.Count)); amount != "×1" {
+	if amount := cmp.Or(s.amount, "×"+formatCount(s.Count)); amount != "×1" {
 		text += " " + amount
 	}
 	return map[string]string{added: "+ ", removed: "− "}[s.Status] + text
 }
 
-// newChart compares each path with the same path of before, if that is not nil.
-func newChart(run, before *verdict.Index, all []verdict.Series, title string) chart {
+// newChart returns the chart of the event that title names, such as "Decodes", with a stack for each series of group.
+// If before is not nil, each stack marks what was added or removed since before.
+func newChart(run, before *verdict.Index, group []verdict.Series, title string) chart {
 	metric := strings.ToLower(title) + "/msg"
 	c := chart{Title: title, Most: 1}
-	for _, series := range all {
+	for _, series := range group {
 		s := stack{Path: series.Label(), Total: notAvailable}
-		is, nodes, known := countsOf(run, series, metric, verdict.Where{})
-		was, _, compared := countsOf(before, series, metric, verdict.Where{})
-		if !known || !compared {
-			was = is
+		current, nodes, known := countsOf(run, series, metric, verdict.Where{})
+		previous, _, knownBefore := countsOf(before, series, metric, verdict.Where{})
+		if !known || !knownBefore {
+			previous = current
 		}
-		places := maps.Clone(was)
-		maps.Copy(places, is)
+		places := maps.Clone(previous)
+		maps.Copy(places, current)
 		var sum, change, height float64
 		for _, p := range slices.SortedFunc(maps.Keys(places), verdict.ComparePlaces) {
 			add := func(count float64, status string) {
-				if count > 0.0005 { // not from rounding
+				if count > 0.0005 { // anything smaller is a rounding error
 					s.Segments = append(s.Segments, segment{Node: p.Node, Site: p.Site, Number: max(0, slices.Index(nodes, p.Node)), Count: count, Status: status})
 					height += count
 				}
 			}
-			add(min(is[p], was[p]), "")
-			add(is[p]-was[p], added)
-			add(was[p]-is[p], removed)
-			sum, change = sum+is[p], change+is[p]-was[p]
+			add(min(current[p], previous[p]), "")
+			add(current[p]-previous[p], added)
+			add(previous[p]-current[p], removed)
+			sum, change = sum+current[p], change+current[p]-previous[p]
 		}
 		if known {
-			s.Total, s.sum = number(sum), sum
+			s.Total, s.sum = formatCount(sum), sum
 		}
 		if math.Abs(change) > 0.0005 {
 			s.Change = fmt.Sprintf("%+.4g", change)
@@ -101,9 +101,9 @@ func newChart(run, before *verdict.Index, all []verdict.Series, title string) ch
 	return c
 }
 
-// countsOf returns the summands of a count, as decodes/msg, by place, and the nodes. They come
-// from the run with the highest count, so that a single run that does more is seen. countsOf
-// returns false if no usable run counted such events.
+// countsOf breaks a count metric, such as decodes/msg, down by place, and also returns the names of the nodes. Both
+// come from the run with the highest total, so that a single run that does more work shows in the report. known is
+// false if r is nil or no valid run counted such events.
 func countsOf(r *verdict.Index, series verdict.Series, metric string, where verdict.Where) (worst map[verdict.Place]float64, nodes []string, known bool) {
 	if r == nil {
 		return nil, nil, false
@@ -129,5 +129,5 @@ func countsOf(r *verdict.Index, series verdict.Series, metric string, where verd
 	return worst, nodes, worst != nil
 }
 
-// number prints a count.
-func number(v float64) string { return verdict.FormatValue("decodes/msg", v) }
+// formatCount formats v like a count per message.
+func formatCount(v float64) string { return verdict.FormatValue("decodes/msg", v) }

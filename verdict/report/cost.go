@@ -14,17 +14,18 @@ import (
 
 const notAvailable = "n/a"
 
-// cost is one metric of a scenario: a bar for each path, and for each path before.
+// cost is the bar chart of one metric of a scenario. It has a bar for each path, followed by the path's bar in
+// Page.Before if there is one.
 type cost struct {
 	Metric, Hint string
 	Bars         []bar
 }
 
-// bar is the median of a path's runs with the range of all of them. Its lengths are
-// percentages of the longest range in its cost.
+// bar shows the median (Mid) of a path's runs and their range (Low to High). After scaleToPercent, these three are
+// percentages of the largest High in the chart.
 type bar struct {
-	Name           string // "before" for the record before
-	Light          bool   // for what the bar above it is compared with
+	Name           string // "before" for a bar of Page.Before
+	Light          bool   // the bar is drawn light, because it is what the preceding bar is compared with
 	Text, Range    string
 	Low, Mid, High float64
 }
@@ -32,19 +33,20 @@ type bar struct {
 // costMetrics are drawn where a scenario has them. A Go benchmark has metrics of its own.
 var costMetrics = []string{verdict.CPUTime, verdict.Rate, verdict.Allocated, verdict.PeakHeap}
 
-// newCosts returns the bars of some series. Below the bar of the run is the bar of before.
-func newCosts(run, before *verdict.Index, all []verdict.Series) (costs []cost) {
+// newCosts returns a chart for each cost metric of the series in group. If before is not nil, its bars follow those of
+// run, series by series.
+func newCosts(run, before *verdict.Index, group []verdict.Series) (costs []cost) {
 	var metrics []string
-	having := make(map[string][]verdict.Series)
-	for _, series := range all {
-		own := slices.Clone(costMetrics)
+	seriesByMetric := make(map[string][]verdict.Series)
+	for _, series := range group {
+		seriesMetrics := slices.Clone(costMetrics)
 		for _, s := range run.Of(series).Samples {
 			if s.At == 0 && strings.HasSuffix(s.Metric, "/op") {
-				own = append(own, s.Metric)
+				seriesMetrics = append(seriesMetrics, s.Metric)
 			}
 		}
-		for _, metric := range distinct(own) {
-			metrics, having[metric] = append(metrics, metric), append(having[metric], series)
+		for _, metric := range distinct(seriesMetrics) {
+			metrics, seriesByMetric[metric] = append(metrics, metric), append(seriesByMetric[metric], series)
 		}
 	}
 	for _, metric := range distinct(metrics) {
@@ -52,32 +54,32 @@ func newCosts(run, before *verdict.Index, all []verdict.Series) (costs []cost) {
 		if run.HigherIsBetter(metric) {
 			c.Hint = "higher is better"
 		}
-		for _, series := range having[metric] {
-			for _, side := range []*verdict.Index{run, before} {
-				if side == nil {
+		for _, series := range seriesByMetric[metric] {
+			for _, record := range []*verdict.Index{run, before} {
+				if record == nil {
 					continue
 				}
-				values := side.Values(series, metric, verdict.Where{})
+				values := record.Values(series, metric, verdict.Where{})
 				if len(values) == 0 {
 					continue
 				}
 				b := bar{Name: series.Label(), Low: slices.Min(values), Mid: verdict.Median(values), High: slices.Max(values)}
-				if side == before {
+				if record == before {
 					b.Name, b.Light = "before", true
 				}
 				b.Text, b.Range = verdict.FormatValue(metric, b.Mid), verdict.FormatRange(metric, values)
 				c.Bars = append(c.Bars, b)
 			}
 		}
-		if c.scale() {
+		if c.scaleToPercent() {
 			costs = append(costs, c)
 		}
 	}
 	return costs
 }
 
-// scale makes percentages of the values of all bars. It returns false if no bar has a length.
-func (c *cost) scale() bool {
+// scaleToPercent converts the values of all bars to percentages of the largest. It returns false if none is above 0.
+func (c *cost) scaleToPercent() bool {
 	longest := 0.0
 	for _, b := range c.Bars {
 		longest = max(longest, b.High)
@@ -93,22 +95,22 @@ func (c *cost) scale() bool {
 	return true
 }
 
-// curve is a metric over its position: the heap over delivered messages, or a latency over
-// percentiles.
+// curve is a line chart of a metric, such as the heap size over delivered messages or a latency over percentiles. A
+// position is a value on the horizontal axis, as in verdict.Sample.At.
 type curve struct {
-	Title, First, Last string // the ends of the horizontal axis
+	Title, First, Last string // First and Last label the ends of the horizontal axis
 	Lines              []curveLine
 
-	metric string  // of the vertical axis, which begins at 0
-	top    float64 // the largest value
+	metric   string // what the vertical axis shows; the axis begins at 0
+	maxValue float64
 }
 
-// Top returns the label of the vertical axis's end.
-func (c curve) Top() string { return verdict.FormatValue(c.metric, c.top) }
+// Top returns the label at the top of the vertical axis.
+func (c curve) Top() string { return verdict.FormatValue(c.metric, c.maxValue) }
 
 type curveLine struct {
-	Name   string      // of a path or a run
-	Number int         // of the path or run, from 0
+	Name   string      // name of the path or run
+	Number int         // index of the path or run; selects the color
 	End    string      // value at the last position, or another that sums up the line
 	Points plotter.XYs // from 0 to 100 on both axes
 }
@@ -125,13 +127,12 @@ func (l curveLine) Polyline() string {
 // Color returns which color of the style sheet the line has.
 func (l curveLine) Color() int { return l.Number % 4 }
 
-// newCurves draws each metric that was measured at three positions or more: of all runs
-// together where the record has that, else the median of the runs.
-func newCurves(run *verdict.Index, all []verdict.Series) (curves []curve) {
-	medians := make(map[string][]positions) // by metric
-	for i, series := range all {
+// newCurves returns a curve for each metric that was measured at three or more positions.
+func newCurves(run *verdict.Index, group []verdict.Series) (curves []curve) {
+	medians := make(map[string][]curveData) // by metric
+	for i, series := range group {
 		for metric, at := range mediansByPosition(run.Of(series)) {
-			medians[metric] = append(medians[metric], positions{series.Label(), i, at})
+			medians[metric] = append(medians[metric], curveData{series.Label(), i, at})
 		}
 	}
 	for _, metric := range slices.Sorted(maps.Keys(medians)) {
@@ -142,21 +143,22 @@ func newCurves(run *verdict.Index, all []verdict.Series) (curves []curve) {
 	return curves
 }
 
-// positions has one metric of one series at each position.
-type positions struct {
-	name   string
-	number int // of the series in its scenario
-	at     map[float64]float64
+// curveData has the values of one metric of one series, by position.
+type curveData struct {
+	name    string
+	number  int // index of the series in its scenario
+	valueAt map[float64]float64
 }
 
-// mediansByPosition returns the values of a record with one series, by metric and position.
+// mediansByPosition returns the values of a record with one series, by metric and position. If a metric has samples
+// for all runs combined (run number 0), it uses those. Otherwise it takes the median of the valid runs.
 func mediansByPosition(series *verdict.Record) map[string]map[float64]float64 {
-	valid, together := map[int]bool{0: true}, make(map[string]bool)
+	valid, hasCombined := map[int]bool{0: true}, make(map[string]bool)
 	for _, run := range series.Runs {
 		valid[run.Number] = run.Unusable == ""
 	}
 	for _, s := range series.Samples {
-		together[s.Metric] = together[s.Metric] || s.Run == 0
+		hasCombined[s.Metric] = hasCombined[s.Metric] || s.Run == 0
 	}
 	type point struct {
 		metric string
@@ -164,7 +166,7 @@ func mediansByPosition(series *verdict.Record) map[string]map[float64]float64 {
 	}
 	values := make(map[point][]float64)
 	for _, s := range series.Samples {
-		if p := (point{s.Metric, s.At}); valid[s.Run] && together[s.Metric] == (s.Run == 0) {
+		if p := (point{s.Metric, s.At}); valid[s.Run] && hasCombined[s.Metric] == (s.Run == 0) {
 			values[p] = append(values[p], s.Value)
 		}
 	}
@@ -178,33 +180,35 @@ func mediansByPosition(series *verdict.Record) map[string]map[float64]float64 {
 	return medians
 }
 
-// newCurve returns false for fewer than three positions, or no value above 0.
-func newCurve(metric string, all []positions) (curve, bool) {
-	var at []float64
+// newCurve returns a curve with a line for each series. It returns false if there are fewer than three positions, or
+// no value is above 0.
+func newCurve(metric string, all []curveData) (curve, bool) {
+	var positions []float64
 	top := 0.0
 	for _, series := range all {
-		for x, v := range series.at {
-			at, top = append(at, x), max(top, v)
+		for x, v := range series.valueAt {
+			positions, top = append(positions, x), max(top, v)
 		}
 	}
-	slices.Sort(at)
-	if at = slices.Compact(at); len(at) < 3 || top == 0 {
+	slices.Sort(positions)
+	if positions = slices.Compact(positions); len(positions) < 3 || top == 0 {
 		return curve{}, false
 	}
-	first, last := at[0], at[len(at)-1]
-	c := curve{Title: metric + " over delivered messages", First: number(first), Last: number(last), metric: metric, top: top}
-	across := func(at float64) float64 { return at }
+	first, last := positions[0], positions[len(positions)-1]
+	c := curve{Title: metric + " over delivered messages", First: formatCount(first), Last: formatCount(last), metric: metric, maxValue: top}
+	toAxis := func(at float64) float64 { return at }
 	if metric != verdict.HeapBytes {
 		c.Title, c.First, c.Last = metric+" by percentile", "p"+c.First, "p"+c.Last
-		across = func(at float64) float64 { return -math.Log10(1 - min(at, 99.999)/100) } // 90, 99 and 99.9 are equally far apart
+		// The scale is logarithmic, so that p90, p99 and p99.9 are equally far apart.
+		toAxis = func(at float64) float64 { return -math.Log10(1 - min(at, 99.999)/100) }
 	}
 	for _, series := range all {
 		l := curveLine{Name: series.name, Number: series.number, End: notAvailable}
-		if v, ok := series.at[last]; ok {
+		if v, ok := series.valueAt[last]; ok {
 			l.End = verdict.FormatValue(metric, v)
 		}
-		for _, x := range slices.Sorted(maps.Keys(series.at)) {
-			l.Points = append(l.Points, plotter.XY{X: 100 * (across(x) - across(first)) / (across(last) - across(first)), Y: 100 * series.at[x] / top})
+		for _, x := range slices.Sorted(maps.Keys(series.valueAt)) {
+			l.Points = append(l.Points, plotter.XY{X: 100 * (toAxis(x) - toAxis(first)) / (toAxis(last) - toAxis(first)), Y: 100 * series.valueAt[x] / top})
 		}
 		c.Lines = append(c.Lines, l)
 	}

@@ -24,26 +24,26 @@ type section struct {
 	Curves  []curve
 	Costs   []cost
 	Tables  []grid
-	Folded  bool     // tables are shown on demand
-	Method  bool     // it describes the method: its tables are text, and a terminal omits it
-	Files   []string // to link to
+	Folded  bool     // the HTML page shows the tables collapsed
+	Method  bool     // the section describes the method: its tables hold text, and WriteDelivery omits it
+	Files   []string // result files to link to
 	Picture string   // name of the SVG file with all curves and costs, "" for none
 }
 
-// column is one run, or a part of it, in a table with a row for each measurement.
+// column is a column of a table that compares runs. Of is the run, or the part of it that the table shows.
 type column[T any] struct {
 	Name string
 	Of   T
 }
 
-// measure is a row of such a table.
-type measure[T any] struct {
+// rowSpec describes a row of a table that compares runs. Cell formats the row's value for one column.
+type rowSpec[T any] struct {
 	Name string
 	Cell func(T) string
 }
 
-// compare puts runs side by side. It leaves out rows of which no run has a value.
-func compare[T any](caption string, columns []column[T], rows []measure[T]) grid {
+// sideBySide returns a table of the given columns and rows. It leaves out rows in which no column has a value.
+func sideBySide[T any](caption string, columns []column[T], rows []rowSpec[T]) grid {
 	g := grid{Caption: caption, Head: []string{""}}
 	for _, c := range columns {
 		g.Head = append(g.Head, c.Name)
@@ -60,16 +60,17 @@ func compare[T any](caption string, columns []column[T], rows []measure[T]) grid
 	return g
 }
 
-// newColumns puts the published runs behind ours, and names all by their database.
+// newColumns returns a column for each run, ours before the published ones. The columns are named by databaseName, and
+// numbered if several have the same name.
 func newColumns[Run any](ours, published []Run, environment func(Run) inbox.Environment) (columns []column[Run]) {
 	all := slices.Concat(ours, published)
-	names, numbers := make(map[string]int), make(map[string]int)
+	runsPerName, numbers := make(map[string]int), make(map[string]int)
 	for _, run := range all {
-		names[databaseName(environment(run))]++
+		runsPerName[databaseName(environment(run))]++
 	}
 	for _, run := range all {
 		name := databaseName(environment(run))
-		if numbers[name]++; names[name] > 1 {
+		if numbers[name]++; runsPerName[name] > 1 {
 			name += fmt.Sprintf(" %d", numbers[name])
 		}
 		columns = append(columns, column[Run]{name, run})
@@ -77,6 +78,7 @@ func newColumns[Run any](ours, published []Run, environment func(Run) inbox.Envi
 	return columns
 }
 
+// databaseName returns the name of a run's database, or "nestarc" for a published run, which ran on Node.js.
 func databaseName(e inbox.Environment) string {
 	switch {
 	case e.Node != "":
@@ -89,8 +91,7 @@ func databaseName(e inbox.Environment) string {
 	return "PostgreSQL"
 }
 
-// newDeliveryView shows the results of the delivery benchmarks, and the published ones for
-// comparison if there are any.
+// newDeliveryView returns the view of the delivery benchmarks' results, next to the published results if there are any.
 func newDeliveryView(p Page, published inbox.Results) (v view) {
 	r := p.Delivery
 	if published.Baseline != nil || published.Sustained != nil {
@@ -142,9 +143,9 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 	v.Class, v.Sign, v.Word = "fail", "✕", "No verdict"
 	if len(v.Failures) == 0 {
 		v.Class, v.Sign, v.Word = "pass", "✓", "Every message had one effect"
-		v.Lead = fmt.Sprintf("%s accepted %s messages. None was lost, and no effect was duplicated.", plural.Of(len(runs), "run", "runs"), count(messages))
+		v.Lead = fmt.Sprintf("%s accepted %s messages. None was lost, and no effect was duplicated.", plural.Of(len(runs), "run", "runs"), formatInt(messages))
 		if retried > 0 {
-			v.Lead += fmt.Sprintf(" %s attempts failed on purpose, were rolled back, and succeeded on retry.", count(retried))
+			v.Lead += fmt.Sprintf(" %s attempts failed on purpose, were rolled back, and succeeded on retry.", formatInt(retried))
 		}
 		if missed > 0 {
 			v.Lead += fmt.Sprintf(" %s missed.", plural.Of(missed, "speedup goal was", "speedup goals were"))
@@ -153,7 +154,7 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 	return v
 }
 
-// unique returns the first of equal texts.
+// unique returns a copy of all without repeated texts, in the same order.
 func unique(all []string) (texts []string) {
 	for _, text := range all {
 		if !slices.Contains(texts, text) {
@@ -163,12 +164,13 @@ func unique(all []string) (texts []string) {
 	return texts
 }
 
-// baselineSections has a section with a row for each scenario, and one for the controls.
+// baselineSections returns a section whose tables have a row for each scenario. If a run has controls (simpler
+// implementations that it was compared with), a section about those follows.
 func baselineSections(columns []column[inbox.Baseline]) []section {
 	type scenario = inbox.BaselineScenario
 	var names []string
 	controls := section{Title: "Speedup over controls", Text: []string{"A control is a simpler implementation of the same step. The two are interleaved in one run."}}
-	var rows []measure[inbox.Baseline]
+	var rows []rowSpec[inbox.Baseline]
 	for _, c := range columns {
 		for _, s := range c.Of.Scenarios {
 			if !slices.Contains(names, s.Name) {
@@ -182,7 +184,7 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 			}
 			controls.Text = append(controls.Text, text)
 			row := func(name string, cell func(of inbox.Control) string) {
-				rows = append(rows, measure[inbox.Baseline]{control.Name + ": " + name, func(b inbox.Baseline) string {
+				rows = append(rows, rowSpec[inbox.Baseline]{control.Name + ": " + name, func(b inbox.Baseline) string {
 					for _, c := range b.Controls {
 						if c.Name == control.Name {
 							return cell(c)
@@ -192,13 +194,13 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 				}})
 			}
 			row("messages/s / control", func(c inbox.Control) string {
-				return counts(int(c.Measured.PerSecond), int(c.Simpler.PerSecond))
+				return formatInts(int(c.Measured.PerSecond), int(c.Simpler.PerSecond))
 			})
 			row("p95 / control", func(c inbox.Control) string {
 				if c.Measured.LatencyMs == nil {
 					return notAvailable
 				}
-				return percentiles(c.Measured.LatencyMs, "p95") + " / " + percentiles(c.Simpler.LatencyMs, "p95")
+				return formatPercentiles(c.Measured.LatencyMs, "p95") + " / " + formatPercentiles(c.Simpler.LatencyMs, "p95")
 			})
 			row("speedup", func(c inbox.Control) string {
 				text := fmt.Sprintf("%.2f", c.Measured.PerSecond/c.Simpler.PerSecond)
@@ -213,9 +215,9 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 		}
 	}
 	table := func(caption string, cell func(scenario) string) grid {
-		var rows []measure[inbox.Baseline]
+		var rows []rowSpec[inbox.Baseline]
 		for _, name := range names {
-			rows = append(rows, measure[inbox.Baseline]{name, func(b inbox.Baseline) string {
+			rows = append(rows, rowSpec[inbox.Baseline]{name, func(b inbox.Baseline) string {
 				for _, s := range b.Scenarios {
 					if s.Name == name {
 						return cell(s)
@@ -224,26 +226,26 @@ func baselineSections(columns []column[inbox.Baseline]) []section {
 				return notAvailable
 			}})
 		}
-		return compare(caption, columns, rows)
+		return sideBySide(caption, columns, rows)
 	}
 	sections := []section{{
 		Title: "Accepting and handling messages",
 		Tables: []grid{
 			table("Accepted messages/s, and total time", func(s scenario) string {
-				return verdict.FormatValue("", s.Accept.RequestsPerSecond) + " in " + milliseconds(s.Accept.ElapsedMs)
+				return verdict.FormatValue("", s.Accept.RequestsPerSecond) + " in " + formatMillis(s.Accept.ElapsedMs)
 			}),
-			table("Accept latency, p50 / p95 / p99", func(s scenario) string { return percentiles(s.Accept.LatencyMs, "p50", "p95", "p99") }),
+			table("Accept latency, p50 / p95 / p99", func(s scenario) string { return formatPercentiles(s.Accept.LatencyMs, "p50", "p95", "p99") }),
 			table("Handled messages/s, total time, and batches", func(s scenario) string {
-				return fmt.Sprintf("%s in %s, %d", verdict.FormatValue("", s.Worker.CompletedPerSecond), milliseconds(s.Worker.DrainMs), s.Worker.Batches)
+				return fmt.Sprintf("%s in %s, %d", verdict.FormatValue("", s.Worker.CompletedPerSecond), formatMillis(s.Worker.DrainMs), s.Worker.Batches)
 			}),
 			table("New / duplicates / committed effects / unexpected errors", func(s scenario) string {
-				return counts(s.Accepted, s.Duplicates, s.Worker.CommittedEffects, errorCount(s.Errors))
+				return formatInts(s.Accepted, s.Duplicates, s.Worker.CommittedEffects, errorCount(s.Errors))
 			}),
 		},
 	}}
 	if rows != nil {
 		ours := slices.DeleteFunc(slices.Clone(columns), func(c column[inbox.Baseline]) bool { return c.Of.Controls == nil })
-		controls.Tables = []grid{compare("Rates and controls", ours, rows)}
+		controls.Tables = []grid{sideBySide("Rates and controls", ours, rows)}
 		sections = append(sections, controls)
 	}
 	return sections
@@ -258,7 +260,8 @@ var loadTitles = map[string][2]string{
 	inbox.BurstInOrder: {"The same burst, oldest message first", "Without round-robin scheduling, the cold tenant waits behind the backlog of the hot one."},
 }
 
-// sustainedSections has a section for each scenario, and one each for fairness and storage.
+// sustainedSections returns a section for each scenario, one for tenant fairness if both bursts ran, and one for
+// storage.
 func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 	type load = inbox.Load
 	var names []string
@@ -299,41 +302,41 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 				s.Curves = append(s.Curves, c)
 			}
 		}
-		s.Tables = []grid{compare("Results", runs, []measure[load]{
-			{"schedule: messages/s", func(l load) string { return phases(l, func(p inbox.Phase) float64 { return p.PerSecond }) }},
-			{"schedule: seconds", func(l load) string { return phases(l, func(p inbox.Phase) float64 { return p.Seconds }) }},
-			{"scheduled / sent / accepted / unsent", func(l load) string { return counts(l.Target, l.Attempted, l.Accepted, l.Unsent) }},
-			{"accepted / completed / effects", func(l load) string { return counts(l.Accepted, l.Completed, l.Effects) }},
-			{"missing / duplicated effects", func(l load) string { return counts(l.Missing, l.Duplicated) }},
-			{"injected failures, retried", func(l load) string { return count(l.Retried) }},
+		s.Tables = []grid{sideBySide("Results", runs, []rowSpec[load]{
+			{"schedule: messages/s", func(l load) string { return formatPhases(l, func(p inbox.Phase) float64 { return p.PerSecond }) }},
+			{"schedule: seconds", func(l load) string { return formatPhases(l, func(p inbox.Phase) float64 { return p.Seconds }) }},
+			{"scheduled / sent / accepted / unsent", func(l load) string { return formatInts(l.Target, l.Attempted, l.Accepted, l.Unsent) }},
+			{"accepted / completed / effects", func(l load) string { return formatInts(l.Accepted, l.Completed, l.Effects) }},
+			{"missing / duplicated effects", func(l load) string { return formatInts(l.Missing, l.Duplicated) }},
+			{"injected failures, retried", func(l load) string { return formatInt(l.Retried) }},
 			{"accepted messages/s", func(l load) string { return verdict.FormatValue("", l.Accept.RequestsPerSecond) }},
-			{"accept p50 / p95 / p99", func(l load) string { return percentiles(l.Accept.LatencyMs, "p50", "p95", "p99") }},
-			{"pool wait p95 / p99", func(l load) string { return percentiles(l.PoolWaitMs, "p95", "p99") }},
-			{"seconds with a pool queue", func(l load) string { return known(l.Peaks.PoolQueueSeconds) }},
-			{"peak pool queue", func(l load) string { return known(l.Peaks.PoolQueue) }},
-			{"peak backlog", func(l load) string { return count(l.Peaks.Backlog) }},
-			{"backlog at the end of the schedule", func(l load) string { return count(l.Peaks.BacklogAtEnd) }},
-			{"recovery time", func(l load) string { return milliseconds(l.RecoveryMs) }},
-			{"total time", func(l load) string { return milliseconds(l.Accept.ElapsedMs + l.RecoveryMs) }},
-			{"cold tenant: completed, latency p95", func(l load) string { return tenant(l.Cold) }},
-			{"hot tenant: completed, latency p95", func(l load) string { return tenant(l.Hot) }},
-			{"unexpected errors", func(l load) string { return count(errorCount(l.Errors)) }},
+			{"accept p50 / p95 / p99", func(l load) string { return formatPercentiles(l.Accept.LatencyMs, "p50", "p95", "p99") }},
+			{"pool wait p95 / p99", func(l load) string { return formatPercentiles(l.PoolWaitMs, "p95", "p99") }},
+			{"seconds with a pool queue", func(l load) string { return formatOptionalInt(l.Peaks.PoolQueueSeconds) }},
+			{"peak pool queue", func(l load) string { return formatOptionalInt(l.Peaks.PoolQueue) }},
+			{"peak backlog", func(l load) string { return formatInt(l.Peaks.Backlog) }},
+			{"backlog at the end of the schedule", func(l load) string { return formatInt(l.Peaks.BacklogAtEnd) }},
+			{"recovery time", func(l load) string { return formatMillis(l.RecoveryMs) }},
+			{"total time", func(l load) string { return formatMillis(l.Accept.ElapsedMs + l.RecoveryMs) }},
+			{"cold tenant: completed, latency p95", func(l load) string { return formatTenant(l.Cold) }},
+			{"hot tenant: completed, latency p95", func(l load) string { return formatTenant(l.Hot) }},
+			{"unexpected errors", func(l load) string { return formatInt(errorCount(l.Errors)) }},
 		})}
 		sections = append(sections, s)
 	}
-	if turns, order := scenario(inbox.Burst), scenario(inbox.BurstInOrder); turns != nil && order != nil {
-		cold := func(l load) float64 { return percentile(l.Cold.CompletionMs, "p95") / 1000 }
+	if roundRobin, oldestFirst := scenario(inbox.Burst), scenario(inbox.BurstInOrder); roundRobin != nil && oldestFirst != nil {
+		coldP95 := func(l load) float64 { return percentile(l.Cold.CompletionMs, "p95") / 1000 }
 		c := cost{Metric: "completion time of the cold tenant, p95", Hint: "lower is better"}
-		for _, run := range turns {
-			for _, other := range order {
+		for _, run := range roundRobin {
+			for _, other := range oldestFirst {
 				if other.Name == run.Name {
-					a, b := cold(run.Of), cold(other.Of)
+					a, b := coldP95(run.Of), coldP95(other.Of)
 					c.Bars = append(c.Bars, bar{Name: run.Name, Low: a, Mid: a, High: a, Text: verdict.FormatValue("time", a)},
 						bar{Name: "oldest first", Light: true, Low: b, Mid: b, High: b, Text: verdict.FormatValue("time", b)})
 				}
 			}
 		}
-		if c.scale() {
+		if c.scaleToPercent() {
 			sections = append(sections, section{
 				Title: "Tenant fairness", Picture: "tenants", Costs: []cost{c},
 				Text: []string{"Completion latency of the cold tenant in the two bursts, round-robin and oldest first."},
@@ -343,7 +346,7 @@ func sustainedSections(columns []column[inbox.Sustained]) (sections []section) {
 	return append(sections, storageSection(columns))
 }
 
-// pictureName makes the name of a file out of the name of a scenario.
+// pictureName converts the name of a scenario to a file name without an extension.
 func pictureName(scenario string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '_' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' {
@@ -353,10 +356,11 @@ func pictureName(scenario string) string {
 	}, scenario)
 }
 
-// storageSection shows what a purge gives back, and says how to plan for it.
+// storageSection returns the section that shows how much space a purge frees, and says how to plan disk space.
 func storageSection(columns []column[inbox.Sustained]) section {
 	sizes := cost{Metric: "MiB of tables and indexes after the purge", Hint: "light bars: before"}
-	label := func(bytes *int64) string { return strings.TrimSuffix(mebibytes(bytes), " MiB") } // neighbours would collide
+	// The labels have no unit, because those of neighbouring bars would overlap.
+	label := func(bytes *int64) string { return strings.TrimSuffix(formatMiB(bytes), " MiB") }
 	for _, c := range columns {
 		if before, after := c.Of.Storage.Before.TotalBytes, c.Of.Storage.After.TotalBytes; before != nil && after != nil {
 			a, b := float64(*after), float64(*before)
@@ -365,9 +369,9 @@ func storageSection(columns []column[inbox.Sustained]) section {
 		}
 	}
 	type run = inbox.Sustained
-	row := func(name string, size func(inbox.Size) *int64) measure[run] {
-		return measure[run]{name, func(r run) string {
-			before, after := mebibytes(size(r.Storage.Before)), mebibytes(size(r.Storage.After))
+	row := func(name string, size func(inbox.Size) *int64) rowSpec[run] {
+		return rowSpec[run]{name, func(r run) string {
+			before, after := formatMiB(size(r.Storage.Before)), formatMiB(size(r.Storage.After))
 			if after == notAvailable {
 				return strings.TrimSuffix(before+" before", notAvailable+" before")
 			}
@@ -383,30 +387,30 @@ func storageSection(columns []column[inbox.Sustained]) section {
 				"Purge often and in small batches, and monitor tables, indexes and the WAL under your own load. " +
 				"These sizes include retries and preloaded receipts, so they do not give a cost per message.",
 		},
-		Tables: []grid{compare("Storage before → after the purge", columns, []measure[run]{
-			{"preloaded receipts, total", func(r run) string { return mebibytes(r.Storage.Seeded.TotalBytes) }},
-			{"completed receipts", func(r run) string { return count(r.Storage.CompletedReceipts) }},
+		Tables: []grid{sideBySide("Storage before → after the purge", columns, []rowSpec[run]{
+			{"preloaded receipts, total", func(r run) string { return formatMiB(r.Storage.Seeded.TotalBytes) }},
+			{"completed receipts", func(r run) string { return formatInt(r.Storage.CompletedReceipts) }},
 			row("payloads", func(s inbox.Size) *int64 { return s.PayloadBytes }),
 			row("tables", func(s inbox.Size) *int64 { return s.HeapBytes }),
 			row("indexes", func(s inbox.Size) *int64 { return s.IndexBytes }),
 			row("total", func(s inbox.Size) *int64 { return s.TotalBytes }),
 			row("WAL written", func(s inbox.Size) *int64 { return s.LogBytes }),
-			{"purge time", func(r run) string { return milliseconds(r.Storage.PurgeMs) }},
-			{"vacuum time", func(r run) string { return milliseconds(r.Storage.VacuumMs) }},
-			{"identities and fingerprints kept", func(r run) string { return yes(r.Storage.ChecksumPreserved) }},
-			{"redelivered / recognised as duplicates", func(r run) string { return counts(r.Storage.Redelivered, r.Storage.Duplicates) }},
+			{"purge time", func(r run) string { return formatMillis(r.Storage.PurgeMs) }},
+			{"vacuum time", func(r run) string { return formatMillis(r.Storage.VacuumMs) }},
+			{"identities and fingerprints kept", func(r run) string { return formatYesNo(r.Storage.ChecksumPreserved) }},
+			{"redelivered / recognised as duplicates", func(r run) string { return formatInts(r.Storage.Redelivered, r.Storage.Duplicates) }},
 		})},
 	}
 	if slices.ContainsFunc(columns, func(c column[run]) bool { return c.Of.Metadata.SQLite != "" }) {
 		s.Text = append(s.Text, "Sizes on SQLite count the pages in use. Free pages remain in the file.")
 	}
-	if sizes.scale() {
+	if sizes.scaleToPercent() {
 		s.Costs = []cost{sizes}
 	}
 	return s
 }
 
-// newLoadCurve draws a value of the samples over time, a line for each run.
+// newLoadCurve returns a curve of value(sample) over time, with a line for each run.
 func newLoadCurve(title string, runs []column[inbox.Load], value func(inbox.Sample) float64) curve {
 	longest, top := 0.0, 0.0
 	for _, run := range runs {
@@ -417,7 +421,7 @@ func newLoadCurve(title string, runs []column[inbox.Load], value func(inbox.Samp
 			}
 		}
 	}
-	c := curve{Title: title, First: "0 s", Last: verdict.FormatValue("time", longest), metric: title, top: top}
+	c := curve{Title: title, First: "0 s", Last: verdict.FormatValue("time", longest), metric: title, maxValue: top}
 	for i, run := range runs {
 		line, most := curveLine{Name: run.Name, Number: i}, 0.0
 		for _, s := range run.Of.Samples {
@@ -434,25 +438,25 @@ func newLoadCurve(title string, runs []column[inbox.Load], value func(inbox.Samp
 	return c
 }
 
-// newConditions lists the machine, the database and the settings of all runs, in the words of
-// the JSON Schema. Neighbours with the same conditions share a column.
+// newConditions returns a table of the machine, the database and the settings of all runs. Each field of Metadata is a
+// row, named by the start of its jsonschema tag. Adjacent runs with equal metadata share a column.
 func newConditions[Run, Metadata any](caption string, runs []column[Run], metadata func(Run) Metadata) grid {
 	var columns []column[Metadata]
 	for _, run := range runs {
-		of := metadata(run.Of)
-		if last := len(columns) - 1; last >= 0 && reflect.DeepEqual(columns[last].Of, of) {
+		runMetadata := metadata(run.Of)
+		if last := len(columns) - 1; last >= 0 && reflect.DeepEqual(columns[last].Of, runMetadata) {
 			columns[last].Name += ", " + run.Name
 		} else {
-			columns = append(columns, column[Metadata]{run.Name, of})
+			columns = append(columns, column[Metadata]{run.Name, runMetadata})
 		}
 	}
-	var rows []measure[Metadata]
+	var rows []rowSpec[Metadata]
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Metadata]()) {
 		if field.Anonymous {
 			continue
 		}
 		name, _, _ := strings.Cut(strings.ReplaceAll(field.Tag.Get("jsonschema"), ";", ","), ",")
-		rows = append(rows, measure[Metadata]{name, func(m Metadata) string {
+		rows = append(rows, rowSpec[Metadata]{name, func(m Metadata) string {
 			value := reflect.ValueOf(m).FieldByIndex(field.Index)
 			if value.IsZero() && strings.Contains(field.Tag.Get("json"), "omitempty") {
 				return notAvailable
@@ -460,22 +464,22 @@ func newConditions[Run, Metadata any](caption string, runs []column[Run], metada
 			return strings.TrimSuffix(strings.TrimPrefix(fmt.Sprint(value), "map["), "]")
 		}})
 	}
-	return compare(caption, columns, rows)
+	return sideBySide(caption, columns, rows)
 }
 
-func count(n int) string { return verdict.FormatValue("", float64(n)) }
+func formatInt(n int) string { return verdict.FormatValue("", float64(n)) }
 
-// counts says "19,199 / 19,199".
-func counts(all ...int) string {
+// formatInts joins numbers with slashes, as in "19,199 / 19,199".
+func formatInts(all ...int) string {
 	var texts []string
 	for _, n := range all {
-		texts = append(texts, count(n))
+		texts = append(texts, formatInt(n))
 	}
 	return strings.Join(texts, " / ")
 }
 
-// phases says "80 / 240 / 80".
-func phases(l inbox.Load, value func(inbox.Phase) float64) string {
+// formatPhases joins one value of each phase of l with slashes, as in "80 / 240 / 80".
+func formatPhases(l inbox.Load, value func(inbox.Phase) float64) string {
 	var texts []string
 	for _, p := range l.Phases {
 		texts = append(texts, verdict.FormatValue("", value(p)))
@@ -483,14 +487,14 @@ func phases(l inbox.Load, value func(inbox.Phase) float64) string {
 	return strings.Join(texts, " / ")
 }
 
-func known(n *int) string {
+func formatOptionalInt(n *int) string {
 	if n == nil {
 		return notAvailable
 	}
-	return count(*n)
+	return formatInt(*n)
 }
 
-func yes(ok bool) string {
+func formatYesNo(ok bool) string {
 	if ok {
 		return "yes"
 	}
@@ -504,29 +508,29 @@ func errorCount(e inbox.Errors) (sum int) {
 	return sum
 }
 
-// milliseconds prints a time, and n/a for 0.
-func milliseconds(ms float64) string {
+// formatMillis formats a time that is given in milliseconds. It returns n/a for 0.
+func formatMillis(ms float64) string {
 	if ms == 0 {
 		return notAvailable
 	}
 	return verdict.FormatValue("time", ms/1000)
 }
 
-func percentile(of inbox.Latency, name string) float64 {
-	if ms, ok := of[name]; ok {
+func percentile(latency inbox.Latency, name string) float64 {
+	if ms, ok := latency[name]; ok {
 		return ms
 	}
 	return math.NaN()
 }
 
-// percentiles says "3.48 / 20.6 / 25.9 ms".
-func percentiles(of inbox.Latency, names ...string) string {
-	if len(of) == 0 {
+// formatPercentiles joins the named percentiles with slashes, as in "3.48 / 20.6 / 25.9 ms".
+func formatPercentiles(latency inbox.Latency, names ...string) string {
+	if len(latency) == 0 {
 		return notAvailable
 	}
 	var texts []string
 	for _, name := range names {
-		texts = append(texts, verdict.FormatValue("time", percentile(of, name)/1000))
+		texts = append(texts, verdict.FormatValue("time", percentile(latency, name)/1000))
 	}
 	for i := range len(texts) - 1 {
 		if value, unit, ok := strings.Cut(texts[i], " "); ok && strings.HasSuffix(texts[len(texts)-1], " "+unit) {
@@ -536,11 +540,11 @@ func percentiles(of inbox.Latency, names ...string) string {
 	return strings.Join(texts, " / ")
 }
 
-func tenant(t inbox.Tenant) string {
-	return count(t.Completed) + ", " + percentiles(t.CompletionMs, "p95")
+func formatTenant(t inbox.Tenant) string {
+	return formatInt(t.Completed) + ", " + formatPercentiles(t.CompletionMs, "p95")
 }
 
-func mebibytes(n *int64) string {
+func formatMiB(n *int64) string {
 	if n == nil {
 		return notAvailable
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/msgpath/msgpath/verdict/inbox"
 )
 
-const verification = "Each handler inserts one row, its effect, in the transaction that completes the message. " +
+const verificationText = "Each handler inserts one row, its effect, in the transaction that completes the message. " +
 	"The table's only unique column is its own sequence number, so no constraint can mask a duplicate. " +
 	"Afterwards the rows are counted per message: every accepted message must have exactly one, no other message may have any, and nothing may be pending or dead."
 
@@ -20,7 +20,7 @@ func baselineWorkload(columns []column[inbox.Baseline]) section {
 		Text: []string{
 			"Each scenario gets a new database, accepts all its messages and then handles them. " +
 				"The number in its name is how many completed receipts are preloaded. In duplicates_90pct, nine of ten messages are duplicates.",
-			verification,
+			verificationText,
 		},
 		Tables: []grid{newConditions("Environment and settings", columns, func(b inbox.Baseline) inbox.BaselineMetadata { return b.Metadata })},
 	}
@@ -35,13 +35,13 @@ func sustainedWorkload(columns []column[inbox.Sustained]) section {
 				"A handler sleeps, inside its transaction on PostgreSQL and before it on SQLite, where it would block every other writer. " +
 				"Some first attempts fail on purpose after their insert, and must be rolled back and retried.",
 			"Accepted messages/s is the offered load, not a maximum. Completion latency runs from the call of Accept to the commit, so it includes the time in the backlog.",
-			verification,
+			verificationText,
 		},
 		Tables: []grid{newConditions("Environment and settings", columns, func(s inbox.Sustained) inbox.SustainedMetadata { return s.Metadata })},
 	}
 }
 
-// A deliveryRun is where a column of a delivery report comes from.
+// A deliveryRun describes the run behind a column of a delivery report, and has the command that repeats the run.
 type deliveryRun struct {
 	name, version, command string
 	finished               time.Time
@@ -91,7 +91,7 @@ func reproduceSection(r inbox.Results, runs []deliveryRun, files []string) secti
 		if i < len(files) && files[i] != "" {
 			file = files[i]
 		}
-		g.Rows = append(g.Rows, []string{run.name, run.finished.UTC().Format(time.DateTime), fmt.Sprintf("%.12s", run.version) + dirty(run.version), run.command, file})
+		g.Rows = append(g.Rows, []string{run.name, run.finished.UTC().Format(time.DateTime), fmt.Sprintf("%.12s", run.version) + dirtySuffix(run.version), run.command, file})
 	}
 	s := section{Title: "Reproduce", Method: true, Tables: []grid{g}, Files: unique(files), Text: []string{
 		"A command writes JSON to stdout and progress to stderr; msgpath report FILE prints the tables. " +
@@ -109,8 +109,9 @@ func reproduceSection(r inbox.Results, runs []deliveryRun, files []string) secti
 	return s
 }
 
-// dirty returns the mark of a build with uncommitted changes, which shortening its commit cuts off.
-func dirty(version string) string {
+// dirtySuffix returns "+dirty", the mark of a build with uncommitted changes, if shortening version to 12 characters
+// cuts that mark off. Otherwise it returns "".
+func dirtySuffix(version string) string {
 	if len(version) > 12 && strings.HasSuffix(version, "+dirty") {
 		return "+dirty"
 	}

@@ -16,8 +16,9 @@ type document struct {
 	err  error
 }
 
-// plain escapes text that starts a line, where it could also open a heading, quote or list.
-func plain(text string) string {
+// escapeMarkdown trims and escapes text. The result may start a line: a leading character that would open a heading,
+// quote or list is escaped too.
+func escapeMarkdown(text string) string {
 	text = escape.Markdown(strings.TrimSpace(text))
 	if strings.IndexAny(text, "#>+-") == 0 {
 		return `\` + text
@@ -28,8 +29,8 @@ func plain(text string) string {
 // codeSpan puts text between backticks. Text with markup is escaped instead, because escapes do not work in
 // a code span and a backtick would end it.
 func codeSpan(text string) string {
-	if text == "" || plain(text) != text {
-		return plain(text)
+	if text == "" || escapeMarkdown(text) != text {
+		return escapeMarkdown(text)
 	}
 	return "`" + text + "`"
 }
@@ -50,18 +51,18 @@ func (d *document) include(write func(io.Writer) error) {
 	d.block(markdown.String())
 }
 
-func (d *document) heading(text string) { d.block("## " + plain(text)) }
+func (d *document) heading(text string) { d.block("## " + escapeMarkdown(text)) }
 
 func (d *document) paragraphs(texts ...string) {
 	for _, text := range texts {
-		d.block(plain(text))
+		d.block(escapeMarkdown(text))
 	}
 }
 
 func (d *document) list(items []string) {
 	var list strings.Builder
 	for _, item := range items {
-		list.WriteString("- " + plain(item) + "\n")
+		list.WriteString("- " + escapeMarkdown(item) + "\n")
 	}
 	d.block(list.String())
 }
@@ -69,40 +70,41 @@ func (d *document) list(items []string) {
 func (d *document) findings(all []finding) {
 	var list strings.Builder
 	for _, f := range all {
-		list.WriteString("- " + plain(f.Text) + "\n")
+		list.WriteString("- " + escapeMarkdown(f.Text) + "\n")
 		for _, line := range f.Lines {
-			list.WriteString("  - " + plain(line) + "\n")
+			list.WriteString("  - " + escapeMarkdown(line) + "\n")
 		}
 	}
 	d.block(list.String())
 }
 
-// links adds a paragraph of links to the files that have a name.
+// links adds a paragraph that begins with lead and links to each of the files. It skips empty names.
 func (d *document) links(lead string, files []string) {
 	var links []string
 	for _, file := range files {
 		if file != "" {
-			steps := strings.Split(file, "/")
-			for i, step := range steps {
-				steps[i] = strings.ReplaceAll(url.QueryEscape(step), "+", "%20") // PathEscape would keep the colon of a scheme
+			elements := strings.Split(file, "/")
+			for i, element := range elements {
+				// PathEscape would keep a colon, which could make the file name look like a URL with a scheme.
+				elements[i] = strings.ReplaceAll(url.QueryEscape(element), "+", "%20")
 			}
-			links = append(links, "["+plain(file)+"]("+strings.Join(steps, "/")+")")
+			links = append(links, "["+escapeMarkdown(file)+"]("+strings.Join(elements, "/")+")")
 		}
 	}
 	if links != nil {
-		d.block(plain(lead) + " " + strings.Join(links, ", "))
+		d.block(escapeMarkdown(lead) + " " + strings.Join(links, ", "))
 	}
 }
 
-// tables adds tables with their captions. The first words columns are aligned left.
-func (d *document) tables(words int, grids ...grid) {
+// tables adds tables with their captions. The first textColumns columns are aligned left.
+func (d *document) tables(textColumns int, grids ...grid) {
 	for _, g := range grids {
 		d.paragraphs(g.Caption + ":")
-		d.block(verdict.Table(append([][]string{g.Head}, g.Rows...), words, true))
+		d.block(verdict.Table(append([][]string{g.Head}, g.Rows...), textColumns, true))
 	}
 }
 
-// csv adds a code block that no cell can close.
+// csv adds text as a code block, with a fence so long that no cell can close it.
 func (d *document) csv(text string) {
 	fence := "```"
 	for strings.Contains(text, fence) {

@@ -22,17 +22,17 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// Colors of pictures, which have a white ground in every theme.
+// Colors of the SVG pictures, which have a white background in every theme.
 var (
-	ink       = color.RGBA{0x15, 0x19, 0x1e, 255}
-	nodeColor = []color.RGBA{{0xb9, 0xd7, 0xf2, 255}, {0x0a, 0x62, 0xa3, 255}, {0x0b, 0x6f, 0x62, 255}}
-	lineStyle = []draw.LineStyle{
+	foreground = color.RGBA{0x15, 0x19, 0x1e, 255}
+	nodeColor  = []color.RGBA{{0xb9, 0xd7, 0xf2, 255}, {0x0a, 0x62, 0xa3, 255}, {0x0b, 0x6f, 0x62, 255}}
+	lineStyle  = []draw.LineStyle{
 		{Color: color.RGBA{0x0a, 0x62, 0xa3, 255}, Width: 1.5},
 		{Color: color.RGBA{0xac, 0x4a, 0x00, 255}, Width: 1.5, Dashes: []vg.Length{6, 2}},
 		{Color: color.RGBA{0x0b, 0x6f, 0x62, 255}, Width: 1.5, Dashes: []vg.Length{2, 2}},
 		{Color: color.RGBA{0x71, 0x3c, 0x96, 255}, Width: 1.5, Dashes: []vg.Length{9, 2, 2, 2}},
 	}
-	nodeInk = []color.RGBA{ink, {255, 255, 255, 255}, {255, 255, 255, 255}}
+	nodeTextColor = []color.RGBA{foreground, {255, 255, 255, 255}, {255, 255, 255, 255}}
 )
 
 // WritePictures writes SVG charts into dir:
@@ -74,21 +74,21 @@ func WritePictures(dir string, p Page) error {
 		return errors.New("report: draw charts: no run was counted or timed")
 	}
 	var mesh []*plot.Plot
-	if s := newSplit(r); s != nil {
+	if s := newMeshSplit(r); s != nil {
 		mesh = append(mesh, s.draw())
 	}
-	across := len(counts)
-	if across > maxCharts {
-		across = 2
+	plotsPerRow := len(counts)
+	if plotsPerRow > maxCharts {
+		plotsPerRow = 2
 	}
-	return errors.Join(writePicture(dir, "counts.svg", across, counts), writePicture(dir, "throughput.svg", len(throughput), throughput),
+	return errors.Join(writePicture(dir, "counts.svg", plotsPerRow, counts), writePicture(dir, "throughput.svg", len(throughput), throughput),
 		writePicture(dir, splitPicture, 1, mesh))
 }
 
-// maxCharts is the number of events in counts.svg.
+// maxCharts is the most events that counts.svg shows. newTracedBlocks adds unchanged events only up to this number.
 const maxCharts = 3
 
-// drawCounts draws the first charts of a scenario, and a key if it has several nodes. It returns nil if no
+// drawCounts draws the first maxCharts charts of a scenario, and a legend if it has several nodes. It returns nil if no
 // event happened.
 func drawCounts(s scenario) (plots []*plot.Plot) {
 	happened := false
@@ -102,13 +102,13 @@ func drawCounts(s scenario) (plots []*plot.Plot) {
 		return nil
 	}
 	if len(s.Nodes) > 0 {
-		plots = append(plots, drawKey(s))
+		plots = append(plots, drawLegend(s))
 	}
 	return plots
 }
 
-// drawKey names the nodes that have a color of their own, and says what each does.
-func drawKey(s scenario) *plot.Plot {
+// drawLegend draws the names and roles of the nodes that have a color of their own.
+func drawLegend(s scenario) *plot.Plot {
 	verbs := map[string]string{verdict.RolePublisher: " publishes", verdict.RoleReceiver: " receives"}
 	p := plot.New()
 	p.HideAxes()
@@ -117,9 +117,9 @@ func drawKey(s scenario) *plot.Plot {
 	p.Legend.XOffs = panelWidth / 8
 	p.Legend.YOffs = -panelHeight / 3
 	for i, n := range s.Nodes[:min(len(s.Nodes), len(nodeColor))] {
-		p.Legend.Add(fit(n.Name, p.Legend.TextStyle, 3)+verbs[n.Role], &plotter.Polygon{Color: nodeColor[i]})
+		p.Legend.Add(truncateToBar(n.Name, p.Legend.TextStyle, 3)+verbs[n.Role], &plotter.Polygon{Color: nodeColor[i]})
 	}
-	if s.Meaning != "" { // the project's own relay
+	if s.Meaning != "" { // only scenarios of msgpath's own relay have a Meaning
 		p.Legend.Add("")
 		p.Legend.Add("Copies in the transport are not counted.")
 	}
@@ -130,7 +130,7 @@ func setLegendStyle(l *plot.Legend, size vg.Length) {
 	l.Top = true
 	l.ThumbnailWidth = 16
 	l.Padding = 3
-	l.TextStyle = textStyle(size, ink)
+	l.TextStyle = textStyle(size, foreground)
 	l.TextStyle.XAlign, l.TextStyle.YAlign = draw.XLeft, draw.YBottom // the legend moves the text itself
 }
 
@@ -166,15 +166,15 @@ func drawChart(c chart, scenario string) *plot.Plot {
 			for _, part := range s.Segments {
 				if part.Node == at.node && part.Site == at.site {
 					bars.Values[x] = part.Count
-					style := textStyle(8.5, nodeInk[at.color])
-					addText(p, x, heights[x]+part.Count/2, fit(part.Label(), style, len(paths)), style)
+					style := textStyle(8.5, nodeTextColor[at.color])
+					addText(p, x, heights[x]+part.Count/2, truncateToBar(part.Label(), style, len(paths)), style)
 					heights[x] += part.Count
 				}
 			}
 		}
 	}
 	for x, s := range c.Stacks {
-		addText(p, x, heights[x]+0.05*p.Y.Max, s.Total, textStyle(11, ink))
+		addText(p, x, heights[x]+0.05*p.Y.Max, s.Total, textStyle(11, foreground))
 	}
 	return p
 }
@@ -184,9 +184,9 @@ func drawChart(c chart, scenario string) *plot.Plot {
 func drawRates(r *verdict.Index, s scenario) *plot.Plot {
 	var paths []string
 	bars := &plotter.BarChart{Color: nodeColor[0]}
-	ranges := &plotter.YErrorBars{LineStyle: draw.LineStyle{Color: ink, Width: 1.25}, CapWidth: 5}
+	ranges := &plotter.YErrorBars{LineStyle: draw.LineStyle{Color: foreground, Width: 1.25}, CapWidth: 5}
 	most := 0.0
-	for _, series := range s.series {
+	for _, series := range s.timedSeries {
 		if values := r.Values(series, verdict.Rate, verdict.Where{}); len(values) > 0 {
 			median, low, high := verdict.Median(values), slices.Min(values), slices.Max(values)
 			ranges.XYs = append(ranges.XYs, plotter.XY{X: float64(len(paths)), Y: median})
@@ -201,12 +201,12 @@ func drawRates(r *verdict.Index, s scenario) *plot.Plot {
 	bars.Width = barWidth(len(paths))
 	p.Add(bars, ranges)
 	for x, median := range bars.Values {
-		addText(p, x, median+ranges.YErrors[x].High+0.06*p.Y.Max, verdict.FormatValue(verdict.Rate, median), textStyle(11, ink))
+		addText(p, x, median+ranges.YErrors[x].High+0.06*p.Y.Max, verdict.FormatValue(verdict.Rate, median), textStyle(11, foreground))
 	}
 	return p
 }
 
-// drawCurve draws lines over time. Their names stand at the right, where no line is.
+// drawCurve draws the lines of c. The horizontal axis is extended to the right, so that the legend covers no line.
 func drawCurve(c curve) *plot.Plot {
 	p := newPlot(c.Title, []string{""}, 100)
 	p.X.Min, p.X.Max, p.Y.Max = 0, 150, 105
@@ -223,20 +223,20 @@ func drawCurve(c curve) *plot.Plot {
 
 // addValueAxis gives the plot of a curve a vertical axis with round values, and a grid line at each.
 func addValueAxis(p *plot.Plot, c curve) {
-	const width = 44 // of every such axis, so that the curves of a picture line up
-	axisLine := draw.LineStyle{Color: ink, Width: 0.5}
+	const width = 44 // the same for every curve, so that the curves of a picture line up
+	axisLine := draw.LineStyle{Color: foreground, Width: 0.5}
 	gridLine := draw.LineStyle{Color: color.Gray{0xdd}, Width: 0.5}
 	p.Y.LineStyle = axisLine
 	p.Y.Tick.LineStyle = axisLine
 	p.Y.Tick.Length = 3
-	p.Y.Tick.Label = textStyle(10, ink)
+	p.Y.Tick.Label = textStyle(10, foreground)
 	p.Y.Tick.Label.XAlign = draw.XRight
 
 	var ticks plot.ConstantTicks
 	var widest vg.Length
-	step := roundStep(c.top)
-	for i := 0.0; step > 0 && i*step <= c.top; i++ {
-		tick := plot.Tick{Value: 100 * i * step / c.top, Label: verdict.FormatValue(c.metric, i*step)}
+	step := roundStep(c.maxValue)
+	for i := 0.0; step > 0 && i*step <= c.maxValue; i++ {
+		tick := plot.Tick{Value: 100 * i * step / c.maxValue, Label: verdict.FormatValue(c.metric, i*step)}
 		if i == 0 {
 			tick.Label = "0" // with a unit of time, it would look like the start of the other axis
 		}
@@ -246,7 +246,7 @@ func addValueAxis(p *plot.Plot, c curve) {
 	}
 	p.Y.Tick.Marker = ticks
 	p.Y.Label.Text = " " // an axis without a label has no padding
-	p.Y.Label.TextStyle = textStyle(1, ink)
+	p.Y.Label.TextStyle = textStyle(1, foreground)
 	p.Y.Label.Padding = max(0, width-widest)
 }
 
@@ -273,7 +273,7 @@ func drawCost(c cost) *plot.Plot {
 		}
 	}
 	p := newPlot(title, names, 100)
-	p.NominalX(names...) // whole: the picture is wide
+	p.NominalX(names...) // restore the names that newPlot truncated, because this picture is wide
 	p.Y.Padding = 0
 	x, shift := -1.0, 0.0
 	if len(names) < len(c.Bars) {
@@ -286,7 +286,7 @@ func drawCost(c cost) *plot.Plot {
 			fill, at = nodeColor[1], x+shift
 		}
 		p.Add(&plotter.BarChart{Values: plotter.Values{b.Mid}, XMin: at, Width: 30, Color: fill})
-		p.Add(&plotter.Labels{XYs: plotter.XYs{{X: at, Y: b.Mid + 8}}, Labels: []string{b.Text}, TextStyle: []draw.TextStyle{textStyle(8.5, ink)}})
+		p.Add(&plotter.Labels{XYs: plotter.XYs{{X: at, Y: b.Mid + 8}}, Labels: []string{b.Text}, TextStyle: []draw.TextStyle{textStyle(8.5, foreground)}})
 	}
 	return p
 }
@@ -300,8 +300,8 @@ const panelWidth, panelHeight, margin = 312, 216, 10
 
 func barWidth(bars int) vg.Length { return vg.Length(panelWidth-2*margin)/vg.Length(bars) - 5 }
 
-// fit shortens text that is wider than its bar.
-func fit(text string, style draw.TextStyle, bars int) string {
+// truncateToBar shortens text to the width of one bar in a plot with the given number of bars.
+func truncateToBar(text string, style draw.TextStyle, bars int) string {
 	short := []rune(text)
 	for len(short) > 0 && style.Width(text) > barWidth(bars) {
 		short = short[:len(short)-1]
@@ -320,14 +320,14 @@ func textStyle(size vg.Length, c color.Color) draw.TextStyle {
 // newPlot returns an empty plot without a vertical axis: each bar has its value as text.
 func newPlot(title string, paths []string, most float64) *plot.Plot {
 	p := plot.New()
-	p.Title.Text, p.Title.TextStyle, p.Title.Padding = fit(title, textStyle(11, ink), 1), textStyle(11, ink), 6
+	p.Title.Text, p.Title.TextStyle, p.Title.Padding = truncateToBar(title, textStyle(11, foreground), 1), textStyle(11, foreground), 6
 	p.Title.TextStyle.YAlign = draw.YTop
 	p.HideY()
-	p.X.Tick.Label = textStyle(10, ink)
+	p.X.Tick.Label = textStyle(10, foreground)
 	p.X.Tick.Label.YAlign = draw.YTop
 	names := make([]string, len(paths))
 	for i, path := range paths {
-		names[i] = fit(path, textStyle(10, ink), len(paths))
+		names[i] = truncateToBar(path, textStyle(10, foreground), len(paths))
 	}
 	p.NominalX(names...)
 	p.X.Min, p.X.Max = -0.5, float64(len(paths))-0.5
@@ -336,23 +336,23 @@ func newPlot(title string, paths []string, most float64) *plot.Plot {
 	return p
 }
 
-// writePicture writes plots in rows of so many. A plot alone in its row is wider and flatter.
-// It writes nothing for no plots.
-func writePicture(dir, name string, across int, plots []*plot.Plot) error {
+// writePicture writes the plots as one SVG file. If plotsPerRow is 1, each plot is wider and flatter. It writes no file
+// if there are no plots.
+func writePicture(dir, name string, plotsPerRow int, plots []*plot.Plot) error {
 	if len(plots) == 0 {
 		return nil
 	}
 	width, height := vg.Length(panelWidth), vg.Length(panelHeight)
-	if across == 1 {
+	if plotsPerRow == 1 {
 		width, height = 2*panelWidth, panelHeight*2/3
 	}
-	rows := (len(plots) + across - 1) / across
-	canvas := vgsvg.New(width*vg.Length(across), height*vg.Length(rows))
+	rows := (len(plots) + plotsPerRow - 1) / plotsPerRow
+	canvas := vgsvg.New(width*vg.Length(plotsPerRow), height*vg.Length(rows))
 	whole := draw.New(canvas)
 	whole.SetColor(color.White)
 	whole.Fill(whole.Rectangle.Path())
 	for i, p := range plots {
-		left, top := width*vg.Length(i%across), whole.Max.Y-height*vg.Length(i/across)
+		left, top := width*vg.Length(i%plotsPerRow), whole.Max.Y-height*vg.Length(i/plotsPerRow)
 		p.Draw(draw.Crop(whole, left+margin, left+width-margin-whole.Max.X, top-height+margin, top-margin-whole.Max.Y))
 	}
 	var out bytes.Buffer

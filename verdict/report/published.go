@@ -7,7 +7,7 @@ const publishedSource = "The published figures are the phase 1 message-path base
 	"github.com/logos-messaging/logos-delivery at commit 2a4da679f2 (harness cf8502eb49). Each run has 1,000 messages, " +
 	"after 100 of warm-up in micro and 50 in macro, with seed 42 and payloads of 10, 50 and 150 kB in shares of 25, 50 and 25 %."
 
-// publishedFigures are per message. Both runs of micro have the same.
+// publishedFigures are the published counts and bytes per message. The two published runs of micro agree on them.
 var publishedFigures = []struct {
 	metric       string
 	micro, macro float64
@@ -18,8 +18,8 @@ var publishedFigures = []struct {
 	{"hashed bytes/msg", 130e3, 325e3},
 }
 
-// publishedBreakdown is where that relay does this work. Its document omits the publisher's topic handler,
-// which a run of its harness shows, and which its total includes.
+// publishedBreakdown lists the steps in which each node of the Nim relay decodes and hashes. That relay's document
+// omits the publisher's topic handler, but a run of its harness shows that decode, and the published total includes it.
 var publishedBreakdown = []struct {
 	series              verdict.Series
 	role, metric, steps string

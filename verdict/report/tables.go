@@ -26,15 +26,15 @@ func newRatios(ratios []verdict.JudgedRatio) (grids []grid) {
 	return slices.DeleteFunc(grids, func(g grid) bool { return len(g.Rows) == 0 })
 }
 
-// conditions lists the environment and the settings, without what is empty.
+// conditions returns tables of the environment and the settings, without empty values.
 func conditions(run *verdict.Record) (grids []grid) {
-	for _, of := range []struct {
+	for _, source := range []struct {
 		caption string
 		values  map[string]string
 	}{{"Environment", run.Environment}, {"Settings", run.Settings}} {
-		g := grid{Caption: of.caption, Head: []string{"name", "value"}}
-		for _, name := range slices.Sorted(maps.Keys(of.values)) {
-			if value := of.values[name]; value != "" {
+		g := grid{Caption: source.caption, Head: []string{"name", "value"}}
+		for _, name := range slices.Sorted(maps.Keys(source.values)) {
+			if value := source.values[name]; value != "" {
 				g.Rows = append(g.Rows, []string{name, value})
 			}
 		}
@@ -45,13 +45,13 @@ func conditions(run *verdict.Record) (grids []grid) {
 	return grids
 }
 
-// newCounts lists each event at each call site, with the paths side by side and the source
-// lines of all of them.
-func newCounts(run *verdict.Index, scenario string, all []verdict.Series) grid {
-	rows := run.Counts(all)
+// newCounts returns a table with a row for each node, call site and event, and a column for each series of group. The
+// last column has the call site's source lines in any of the series.
+func newCounts(run *verdict.Index, scenario string, group []verdict.Series) grid {
+	rows := run.Counts(group)
 	for i, row := range rows[1:] {
 		var lines []string
-		for _, series := range all {
+		for _, series := range group {
 			lines = append(lines, run.LinesAt(verdict.Place{Series: series, Node: row[0], Site: row[1], Event: row[2]})...)
 		}
 		slices.Sort(lines)
@@ -60,18 +60,18 @@ func newCounts(run *verdict.Index, scenario string, all []verdict.Series) grid {
 	return grid{Caption: "Events per message in " + scenario + ", by node and call site", Head: append(rows[0], "source"), Rows: rows[1:]}
 }
 
-// newFigures lists each metric, with the paths side by side: the median, and in brackets
-// the range of all runs.
-func newFigures(run *verdict.Index, scenario string, all []verdict.Series) grid {
+// newFigures returns a table with a row for each metric and a column for each series of group. A cell has the median
+// and, in parentheses, the range of all runs.
+func newFigures(run *verdict.Index, scenario string, group []verdict.Series) grid {
 	g := grid{Caption: "Medians in " + scenario + ", with the range of all runs", Head: []string{"metric"}}
 	metrics := append(verdict.ExactMetrics(), verdict.Rate, verdict.Unexplained)
-	for _, series := range all {
+	for _, series := range group {
 		g.Head = append(g.Head, series.Label())
 		for _, s := range run.Of(series).Samples {
 			switch {
 			case s.Run == 0 || s.Metric == verdict.HeapBytes: // drawn as curves
 			case s.At != 0:
-				metrics = append(metrics, s.Metric+" p"+number(s.At))
+				metrics = append(metrics, s.Metric+" p"+formatCount(s.At))
 			default:
 				metrics = append(metrics, s.Metric)
 			}
@@ -79,11 +79,11 @@ func newFigures(run *verdict.Index, scenario string, all []verdict.Series) grid 
 	}
 	for _, metric := range distinct(metrics) {
 		row, known := []string{metric}, false
-		for _, series := range all {
+		for _, series := range group {
 			values := run.Values(series, metric, verdict.Where{})
 			cell := verdict.FormatValue(metric, verdict.Median(values))
-			if both := verdict.FormatRange(metric, values); both != "" {
-				cell += " (" + both + ")"
+			if valueRange := verdict.FormatRange(metric, values); valueRange != "" {
+				cell += " (" + valueRange + ")"
 			}
 			row, known = append(row, cell), known || len(values) > 0
 		}

@@ -14,21 +14,21 @@ import (
 	"github.com/msgpath/msgpath/verdict/internal/unit"
 )
 
-// shownSites is the number of call sites with a bar. The others go into a table.
-const shownSites = 20
+// maxSitesWithBar is the most call sites that are drawn with a bar. The others go into a table.
+const maxSitesWithBar = 20
 
 // tracedSeries is one benchmark, or the messages of a service, in each trace of a page.
 type tracedSeries struct {
-	Blocks    *blocks // nil if the page opens with them
+	Blocks    *blocks // nil if there are no charts, or if withOpening has moved them
 	Headlines []string
-	Title     string // of the call sites
+	Title     string // heading of the list of call sites
 	Totals    []eventTotal
 	Sites     []siteRow
-	Rest      grid
+	Rest      grid // the call sites that are not in Sites
 	Findings  []findingCard
 }
 
-// eventTotal is all work of one kind.
+// eventTotal is the work of one kind of event, summed over all call sites.
 type eventTotal struct {
 	Event string
 	Bars  []siteBar
@@ -46,13 +46,13 @@ type siteRow struct {
 	shift
 }
 
-// siteBar is the work of one trace. Width is in percent of the most.
+// siteBar is the work that one trace recorded. Width is a percentage of the bytes of the largest call site.
 type siteBar struct {
 	Trace, Bytes, Count, Width string
-	Earlier                    bool
+	Earlier                    bool // the trace is not the last one
 }
 
-// shift is the change of bytes from the first of two traces to the second.
+// shift is the change in bytes from the first of two traces to the second. Class is the CSS class, "more" or "less".
 type shift struct{ Change, Class string }
 
 type siteStack struct {
@@ -63,7 +63,7 @@ type siteStack struct {
 // findingCard is a finding with its source lines.
 type findingCard struct {
 	Title, Cost, State, ID string
-	Settled                bool // accepted, or gone in the last trace
+	Settled                bool // the finding is accepted, or is gone in the second of two traces
 	Lines                  []sourceLine
 }
 
@@ -73,7 +73,7 @@ type sourceLine struct {
 	Text string
 }
 
-// traces returns the traces that a page shows. A lock has no call stacks to show.
+// traces returns the traces that a page shows. It leaves out a lock file, which has no call stacks to show.
 func (p Page) traces() []Trace {
 	switch {
 	case len(p.Traces) > 0:
@@ -124,8 +124,8 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	}
 	bars := func(count, bytes []float64, most float64, event string) (all []siteBar) {
 		for i, t := range traces {
-			bar := siteBar{Bytes: formatBytes(event, count[i], bytes[i]), Count: events(count[i]), Width: fmt.Sprintf("%.1f", 100*bytes[i]/max(most, 1)), Earlier: i < len(traces)-1}
-			if !t.counts(run.Path, event) {
+			bar := siteBar{Bytes: formatBytes(event, count[i], bytes[i]), Count: formatEvents(count[i]), Width: fmt.Sprintf("%.1f", 100*bytes[i]/max(most, 1)), Earlier: i < len(traces)-1}
+			if !t.isCounted(run.Path, event) {
 				bar.Bytes, bar.Count = notAvailable, ""
 			}
 			if len(traces) > 1 {
@@ -163,15 +163,15 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	}
 	most := 0.0
 	for _, site := range sites {
-		processes := event.Of(site.Event).IsTraced() && !event.Of(site.Event).IsCost()
-		if processes {
-			most = max(most, slices.Max(site.Bytes)) // that of the first
+		processesBytes := event.Of(site.Event).IsTraced() && !event.Of(site.Event).IsCost()
+		if processesBytes {
+			most = max(most, slices.Max(site.Bytes)) // sites are sorted by bytes, so the first one sets the scale
 		} else {
 			s.Rest.Caption = "Smaller call sites, allocations and system calls"
 		}
 		row := siteRow{Event: site.Event, Codec: site.Codec, Call: site.Call, Library: site.Library, Bars: bars(site.Count, site.Bytes, most, site.Event)}
 		mayBeLarge := slices.Max(site.Bytes) >= most/1000 || rule.IsUnsized(event.Of(site.Event), slices.Max(site.Count), slices.Max(site.Bytes))
-		if processes && len(s.Sites) < shownSites && mayBeLarge {
+		if processesBytes && len(s.Sites) < maxSitesWithBar && mayBeLarge {
 			if site.Caller.Line != "" {
 				row.Caller = site.Caller.String()
 			}
@@ -189,7 +189,7 @@ func newTraced(traces []Trace, run verdict.Run, sites []verdict.CallSite) traced
 	return s
 }
 
-// formatBytes returns the bytes of some events, which may be n/a.
+// formatBytes formats the bytes of count events of one kind. It returns n/a if their size is unknown.
 func formatBytes(kind string, count, bytes float64) string {
 	if rule.IsUnsized(event.Of(kind), count, bytes) {
 		return notAvailable
@@ -197,14 +197,15 @@ func formatBytes(kind string, count, bytes float64) string {
 	return verdict.FormatValue("bytes", bytes)
 }
 
-func events(count float64) string {
-	if text := number(unit.RoundEvents(count)); text != "1" {
+func formatEvents(count float64) string {
+	if text := formatCount(unit.RoundEvents(count)); text != "1" {
 		return text + " events"
 	}
 	return "1 event"
 }
 
-// shiftOf describes the change between two traces, unless it is below a tenth. It is no verdict.
+// shiftOf describes the change in bytes between two traces. It returns the zero shift for a change of at most 10 %.
+// This threshold is only for display, and decides no verdict.
 func shiftOf(bytes []float64, bars []siteBar) shift {
 	switch {
 	case len(bytes) != 2 || bars[0].Bytes == notAvailable || bars[1].Bytes == notAvailable || math.Abs(bytes[1]-bytes[0]) <= max(bytes[0], bytes[1])/10:
@@ -219,14 +220,14 @@ func shiftOf(bytes []float64, bars []siteBar) shift {
 	return shift{"−" + verdict.FormatValue("bytes", bytes[0]-bytes[1]), "less"}
 }
 
-// stacksOf returns the three call stacks with most bytes in each trace, the last trace first.
-// It shows a stack that several traces have once.
+// stacksOf returns the three call stacks with the most bytes in each trace, the last trace first. A stack that several
+// traces have is returned only for the last of them.
 func stacksOf(traces []Trace, byTrace [][]verdict.Chain) (stacks []siteStack) {
-	shown := make(map[string]bool) // by functions: lines move
+	shown := make(map[string]bool) // keyed by function names, because line numbers change between traces
 	for i, chains := range slices.Backward(byTrace) {
 		chains = slices.SortedStableFunc(slices.Values(chains), func(a, b verdict.Chain) int { return cmp.Compare(b.Bytes, a.Bytes) })
 		for _, c := range chains[:min(3, len(chains))] {
-			stack, key := siteStack{Share: formatBytes(c.Event, c.Count, c.Bytes) + " in " + events(c.Count)}, ""
+			stack, key := siteStack{Share: formatBytes(c.Event, c.Count, c.Bytes) + " in " + formatEvents(c.Count)}, ""
 			for _, frame := range c.Frames {
 				function, line, _ := strings.Cut(frame, " ")
 				stack.Frames, key = append(stack.Frames, verdict.Call{Function: function, Line: verdict.ShortLine(line)}), key+" "+function
@@ -243,15 +244,15 @@ func stacksOf(traces []Trace, byTrace [][]verdict.Chain) (stacks []siteStack) {
 }
 
 // newFindingCards returns the findings of the last trace, then those that only earlier ones have.
-func newFindingCards(traces []Trace, of verdict.Run) (cards []findingCard) {
-	in := func(t Trace) []verdict.Finding {
-		return slices.DeleteFunc(slices.Clone(t.Record.Findings), func(f verdict.Finding) bool { return f.Path != of.Path || f.Run != of.Number })
+func newFindingCards(traces []Trace, run verdict.Run) (cards []findingCard) {
+	findingsOf := func(t Trace) []verdict.Finding {
+		return slices.DeleteFunc(slices.Clone(t.Record.Findings), func(f verdict.Finding) bool { return f.Path != run.Path || f.Run != run.Number })
 	}
 	has := func(t Trace, id string) bool {
-		return slices.ContainsFunc(in(t), func(f verdict.Finding) bool { return f.ID == id })
+		return slices.ContainsFunc(findingsOf(t), func(f verdict.Finding) bool { return f.ID == id })
 	}
 	for i, t := range slices.Backward(traces) {
-		for _, f := range in(t) {
+		for _, f := range findingsOf(t) {
 			if slices.ContainsFunc(traces[i+1:], func(later Trace) bool { return has(later, f.ID) }) {
 				continue
 			}
@@ -260,7 +261,7 @@ func newFindingCards(traces []Trace, of verdict.Run) (cards []findingCard) {
 				card.Lines = []sourceLine{{"first", f.Other, t.Source[f.Other.Line]}, {"again", f.At, t.Source[f.At.Line]}}
 			}
 			card.Cost = verdict.FormatValue("bytes", f.Bytes) + " and " + verdict.FormatValue(verdict.CPUTime, f.Seconds)
-			if of.Unit != verdict.UnitEstimate {
+			if run.Unit != verdict.UnitEstimate {
 				card.Cost += " per message"
 			}
 			card.Cost = strings.TrimSuffix(card.Cost+", "+f.Often(), ", ")
