@@ -15,7 +15,7 @@ const (
 	periodDuration   = 10 * time.Second   // messages are counted for this long, and then the counts are evaluated
 	periodTimeout    = 3 * periodDuration // a period's counts are discarded if it lasts longer, for lack of messages
 	minLateBytes     = 64 << 10           // a period with fewer bytes of late messages does not count as late
-	maxQueueFillTime = time.Hour          // if ages rise more slowly, the cause is taken to be clock drift
+	maxQueueFillTime = time.Hour          // a slower rise in age is taken for clock drift, which takes days
 	numQuarters      = 4                  // ages are counted by quarters of the window
 )
 

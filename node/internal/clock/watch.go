@@ -82,7 +82,7 @@ func skewOf(ahead []time.Duration, window time.Duration) Skew {
 }
 
 // Wrong reports whether the node's clock counts as wrong: at least two peers, and most of those that answered,
-// disagree with it. If only one peer disagrees, either clock could be the wrong one.
+// disagree with it in the same direction. If only one peer disagrees, either clock could be the wrong one.
 func (s Skew) Wrong() bool { return s.Witnesses >= 2 && 2*s.Witnesses > s.Answers }
 
 // New returns a Watch for an archive that refuses timestamps more than window away from the clock. With a window

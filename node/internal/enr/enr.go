@@ -179,7 +179,7 @@ func transportRank(a multiaddr.Multiaddr) int {
 }
 
 // IsPlainTCP reports whether a is just an IP address and a TCP port. Such an address fits the record's keys ip and
-// tcp, or ip6 and tcp6, which every client reads.
+// tcp, which every client reads, or ip6 and tcp6.
 func IsPlainTCP(a multiaddr.Multiaddr) bool {
 	return len(a) == 2 && (a[0].Code() == multiaddr.P_IP4 || a[0].Code() == multiaddr.P_IP6) &&
 		a[1].Code() == multiaddr.P_TCP
