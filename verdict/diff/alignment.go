@@ -9,42 +9,43 @@ import (
 
 // alignment pairs the lines of two sources as a diff of their files does.
 type alignment struct {
-	sources [2]verdict.Source
-	files   map[string][2]map[int]int // by side and line: the line in the first source
+	sources     [2]verdict.Source
+	lineNumbers map[string][2]map[int]int // for each file and side, maps a line's number to its number in sources[0]
 }
 
 func newAlignment(first, second verdict.Source) alignment {
 	return alignment{[2]verdict.Source{first, second}, make(map[string][2]map[int]int)}
 }
 
-// inFirst returns the name that a line of one side has in the first source, or "" if the other
-// side lacks the line.
-func (a alignment) inFirst(side int, line string) string {
+// positionInFirst takes a line of sources[side], such as "a.go:12", and returns its position in sources[0]. It
+// returns "" if the other source lacks the line.
+func (a alignment) positionInFirst(side int, line string) string {
 	colon := strings.LastIndexByte(line, ':')
 	file := line[:max(colon, 0)]
-	kept, known := a.files[file]
+	numbers, known := a.lineNumbers[file]
 	if !known {
-		kept = [2]map[int]int{{}, {}}
-		commonLines(fingerprints(a.sources[0], file), fingerprints(a.sources[1], file), func(i, j int) { kept[0][i+1], kept[1][j+1] = i+1, i+1 })
-		a.files[file] = kept
+		numbers = [2]map[int]int{{}, {}}
+		commonLines(fingerprints(a.sources[0], file), fingerprints(a.sources[1], file), func(i, j int) { numbers[0][i+1], numbers[1][j+1] = i+1, i+1 })
+		a.lineNumbers[file] = numbers
 	}
-	number, _ := strconv.Atoi(line[colon+1:]) // there is no line 0
-	if kept[side][number] == 0 {
+	number, _ := strconv.Atoi(line[colon+1:]) // 0 after an error, which matches no line
+	if numbers[side][number] == 0 {
 		return ""
 	}
-	return file + ":" + strconv.Itoa(kept[side][number])
+	return file + ":" + strconv.Itoa(numbers[side][number])
 }
 
+// fingerprints returns the hash of each line of file.
 func fingerprints(source verdict.Source, file string) (lines []string) {
-	const size = 4
-	for all := source.Fingerprints[file]; len(all) >= size; all = all[size:] {
-		lines = append(lines, all[:size])
+	const fingerprintLen = 4
+	for all := source.Fingerprints[file]; len(all) >= fingerprintLen; all = all[fingerprintLen:] {
+		lines = append(lines, all[:fingerprintLen])
 	}
 	return lines
 }
 
-// commonLines calls pair with the indexes of a longest common subsequence. Between the first and
-// the last difference of two very long files it pairs nothing.
+// commonLines calls pair with the indexes of each line in a longest common subsequence of a and b. In two very long
+// files it pairs only the lines before the first difference and after the last.
 func commonLines(a, b []string, pair func(i, j int)) {
 	start := 0
 	for ; start < min(len(a), len(b)) && a[start] == b[start]; start++ {
@@ -55,12 +56,12 @@ func commonLines(a, b []string, pair func(i, j int)) {
 		pair(len(a), len(b))
 	}
 	a, b = a[start:], b[start:]
-	const mostCells = 1 << 26
+	const maxCells = 1 << 26
 	width := len(b) + 1
-	if int64(len(a)+1)*int64(width) > mostCells {
+	if int64(len(a)+1)*int64(width) > maxCells {
 		return
 	}
-	longest := make([]uint16, (len(a)+1)*width) // of a[i:] and b[j:]
+	longest := make([]uint16, (len(a)+1)*width) // cell (i, j) is the subsequence's length for a[i:] and b[j:]
 	for i := len(a) - 1; i >= 0; i-- {
 		for j := len(b) - 1; j >= 0; j-- {
 			at := i*width + j

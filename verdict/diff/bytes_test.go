@@ -29,8 +29,8 @@ func TestBytesAndVanishedMetrics(t *testing.T) {
 		{"a shorter session", goBench("1 decodes/op", "1 decodes/op"), goBench("1 decodes/op"), "SAME", "only 1 of the baseline's 2 runs"},
 	} {
 		r := Compare(parse(t, tt.before), parse(t, tt.after), Options{})
-		if r.Verdict != tt.verdict || !slices.ContainsFunc(r.lines(), func(l Statement) bool { return strings.Contains(l.Sentence, tt.says) }) {
-			t.Errorf("%s: got %v, want %s and %q", tt.name, r.lines(), tt.verdict, tt.says)
+		if r.Verdict != tt.verdict || !slices.ContainsFunc(r.headlineAndNotes(), func(l Statement) bool { return strings.Contains(l.Sentence, tt.says) }) {
+			t.Errorf("%s: got %v, want %s and %q", tt.name, r.headlineAndNotes(), tt.verdict, tt.says)
 		}
 	}
 }
@@ -42,13 +42,13 @@ func TestPublishedRowsMeetBaseline(t *testing.T) {
 		baseline := ours.Only(func(s verdict.Series, _ int) bool { return s.Path == "baseline" })
 		for _, r := range []Result{Compare(published, ours, Options{}), Compare(baseline, published, Options{})} {
 			if r.Verdict != "SAME" || r.Equal != 4 || !strings.Contains(r.Notes[0], "rows without a path") {
-				t.Errorf("%s: %v", name, r.lines())
+				t.Errorf("%s: %v", name, r.headlineAndNotes())
 			}
 		}
 	}
 	larger := edit(bench(t), "macro baseline", func(f *verdict.Fact) { f.Bytes *= 1.002 })
 	if r := Compare(published, larger, Options{}); r.Verdict != "WORSE" {
-		t.Errorf("0.2 %% more bytes: %v", r.lines())
+		t.Errorf("0.2 %% more bytes: %v", r.headlineAndNotes())
 	}
 }
 
@@ -57,7 +57,7 @@ func TestOnlyTheTwinMayVanish(t *testing.T) {
 		before := bench(t)
 		before.Samples = append(before.Samples, verdict.Sample{Series: before.Runs[0].Series, Run: 1, Metric: metric, Value: 1})
 		if r := Compare(before, bench(t), Options{}); r.Exit != want {
-			t.Errorf("%s: %v, want exit code %d", metric, r.lines(), want)
+			t.Errorf("%s: %v, want exit code %d", metric, r.headlineAndNotes(), want)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func TestEffectsAreExact(t *testing.T) {
 	}
 	for effects, want := range map[float64]string{1: "SAME", 0.9999: "WORSE", 1.0001: "WORSE"} {
 		if r := Compare(with(1), with(effects), Options{}); r.Verdict != want {
-			t.Errorf("%v effects: %v, want %s", effects, r.lines(), want)
+			t.Errorf("%v effects: %v, want %s", effects, r.headlineAndNotes(), want)
 		}
 	}
 }

@@ -10,7 +10,7 @@
 //   - 4: nothing was compared
 //
 // If several apply, 3 takes precedence over 1, and 1 over 4. Work that moves between the call sites of one
-// node is no rise, and gets a note.
+// node is not a rise, and is reported in a note.
 //
 // Times and allocations are advisory unless [Options] say otherwise, but [Result.Headline] states
 // each significant rise. One time metric of each series is tested: by a paired t-test if the runs were
@@ -19,4 +19,15 @@
 // Either side may be a record with only counts, such as msgpath.lock. A series that only the
 // lock has is reported as missing, so narrow the lock with [verdict.Record.Only] to the series
 // that were run. The package reads no file and does not know which counts are right.
+//
+// # Terms
+//
+//   - A side is one of the two records: before or after the change. The baseline, or base, is the side before.
+//   - A series is one benchmark on one variant of the code, and a pair is a series with valid runs on both sides.
+//   - A place is one kind of event, such as a decode, at one call site of one node in one series.
+//   - A cost is an allocation or a system call. The other events are work on the bytes of a message.
+//   - A steady count is a trace's count without its dependence on sizes, buffer growth and scheduling.
+//   - A silent trace has no events other than costs.
+//   - Own code is the code of the traced program's modules, as opposed to its libraries.
+//   - An advisory change is reported but does not affect the exit code.
 package diff

@@ -10,42 +10,44 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// A statement is a line of a function. Own lines go by their text, because a change shifts their numbers.
+// A statement is a source line in a function. Lines of the program's own code are identified by their text, because
+// a change shifts their numbers.
 type statement struct{ function, text string }
 
-// edits has, for a statement that a change has written, the one that it replaces.
+// edits maps each statement that a change has added to the statement that it replaces.
 type edits map[statement]statement
 
-// editsOf pairs the statements that a change has removed from a function with those that it has
-// added. An edited line that races would otherwise be left out on one side and counted on the other.
+// editsOf pairs the statements that a change has removed from a function with those that it has added. Without the
+// pairing, an edited line whose work depends on a race would be left out as noise on one side and counted on the other.
 //
-// Similar texts are paired first, then those whose work may be the same. Of these, statements that
-// vary go before steady ones, so that in doubt a steady new line counts as new.
+// It prefers pairs with similar texts, then pairs whose work may be the same, and then pairs whose work varies
+// between runs. So in doubt, an added line with constant work counts as new.
 func editsOf(before, after []tracedRun) edits {
 	sourceBefore := sourceOf(before)
 	sourceAfter := sourceOf(after)
-	// The source must tell, because a race can also keep an unchanged line out of all runs of a side.
+	// Find the changed lines from the source and not from the call stacks, because a race can also keep an unchanged
+	// line out of all runs of a side.
 	aligned := newAlignment(sourceBefore, sourceAfter)
-	touched := func(side int, source verdict.Source) map[string]bool {
+	changedTexts := func(side int, source verdict.Source) map[string]bool {
 		texts := make(map[string]bool)
 		for line, text := range source.Texts {
-			texts[text] = texts[text] || aligned.inFirst(side, line) == ""
+			texts[text] = texts[text] || aligned.positionInFirst(side, line) == ""
 		}
 		return texts
 	}
-	removedTexts := touched(0, sourceBefore)
-	addedTexts := touched(1, sourceAfter)
+	removedTexts := changedTexts(0, sourceBefore)
+	addedTexts := changedTexts(1, sourceAfter)
 
 	spreads := spreadsOf(before, after, true, ownStatements)
-	works := func(a rule.Amount) bool { return a.Count > 0 }
+	hasWork := func(a rule.Amount) bool { return a.Count > 0 }
 	var removed, added []statement
 	for _, s := range slices.SortedFunc(maps.Keys(spreads), func(a, b statement) int {
 		return cmp.Or(cmp.Compare(a.function, b.function), cmp.Compare(a.text, b.text))
 	}) {
-		if removedTexts[s.text] && !slices.ContainsFunc(spreads[s].After, works) {
+		if removedTexts[s.text] && !slices.ContainsFunc(spreads[s].After, hasWork) {
 			removed = append(removed, s)
 		}
-		if addedTexts[s.text] && !slices.ContainsFunc(spreads[s].Before, works) {
+		if addedTexts[s.text] && !slices.ContainsFunc(spreads[s].Before, hasWork) {
 			added = append(added, s)
 		}
 	}
@@ -62,7 +64,7 @@ func editsOf(before, after []tracedRun) edits {
 			}
 			both := rule.Spread{Before: spreads[was].Before, After: spreads[is].After}
 			rank := 0
-			for _, likely := range []bool{similar(was.text, is.text), !both.IsClearlyApart(), both.Varies()} {
+			for _, likely := range []bool{areSimilar(was.text, is.text), !both.IsClearlyApart(), both.Varies()} {
 				rank *= 2
 				if likely {
 					rank++
@@ -81,7 +83,7 @@ func editsOf(before, after []tracedRun) edits {
 	return edited
 }
 
-// sourceOf joins what some runs know about their source.
+// sourceOf merges the source texts and fingerprints of runs.
 func sourceOf(runs []tracedRun) verdict.Source {
 	source := verdict.Source{Texts: make(map[string]string), Fingerprints: make(map[string]string)}
 	for _, run := range runs {
@@ -91,8 +93,8 @@ func sourceOf(runs []tracedRun) verdict.Source {
 	return source
 }
 
-// similar reports whether the common start and end of two texts make up most of both.
-func similar(a, b string) bool {
+// areSimilar reports whether the common prefix and suffix of a and b make up more than half of each.
+func areSimilar(a, b string) bool {
 	start, end, shorter := 0, 0, min(len(a), len(b))
 	for start < shorter && a[start] == b[start] {
 		start++
@@ -103,7 +105,7 @@ func similar(a, b string) bool {
 	return 2*(start+end) > max(len(a), len(b))
 }
 
-// ownStatements returns the route of a chain through own code.
+// ownStatements returns the frames of c that are in the program's own code, from the innermost outwards.
 func ownStatements(c verdict.Chain, source verdict.Source) (route []statement) {
 	for _, frame := range c.Frames {
 		function, at, _ := strings.Cut(frame, " ")
@@ -114,7 +116,8 @@ func ownStatements(c verdict.Chain, source verdict.Source) (route []statement) {
 	return route
 }
 
-// keysOf names the line of a chain and its route, as they read before the change.
+// keysOf returns two keys for c: one for its source line, and one for its whole call stack through own code. Edited
+// statements appear as they read before the change, so that both sides get the same keys.
 func (e edits) keysOf(c verdict.Chain, source verdict.Source) []string {
 	name := func(s statement) string {
 		s = cmp.Or(e[s], s)

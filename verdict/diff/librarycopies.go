@@ -9,40 +9,40 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// withoutMovedCopies prepares the explanation of a changed steady count of copies. A library's copies have no
-// steady count, so one that has only moved into own code, or out of it, would be named as a cause:
+// withoutMovedCopies prepares two runs for explaining a changed steady count of copies. A library's copies have no
+// steady count, so a copy that has only moved from a library into own code, or back, would be named as a cause:
 //
 //	buffered.ReadByte()  =>  r.Read(frame) // bufio called r.Read before
 //
-// It returns the runs without such copies, and the figure that shows the rest of the change. If there
-// is no rest, it returns the runs as they are, so it never alters a verdict.
-func withoutMovedCopies(before, after tracedRun, rose bool) (was, is tracedRun, by rule.Measure) {
+// It returns the runs without such copies, and the measure that shows the remaining change. If no change remains, it
+// returns the runs as they are, so it never alters a verdict.
+func withoutMovedCopies(before, after tracedRun, rose bool) (restBefore, restAfter tracedRun, measure rule.Measure) {
 	moved := make(map[string]bool)
 	copiersAfter := copiersOf(after.stacks)
 	for frame, old := range copiersOf(before.stacks) {
 		now := copiersAfter[frame]
 		hasSameBytes := math.Abs(now.bytes-old.bytes) < 1
-		moved[frame] = hasSameBytes && math.Abs(now.inLibraries-old.inLibraries) >= 1
+		moved[frame] = hasSameBytes && math.Abs(now.libraryBytes-old.libraryBytes) >= 1
 	}
-	was, is = before.withoutCopiers(moved), after.withoutCopiers(moved)
-	if len(was.stacks.chains) == len(before.stacks.chains) { // nothing has moved
+	restBefore, restAfter = before.withoutCopiers(moved), after.withoutCopiers(moved)
+	if len(restBefore.stacks.chains) == len(before.stacks.chains) { // nothing has moved
 		return before, after, rule.BySteady
 	}
-	less, more := was.work, is.work
+	less, more := restBefore.work, restAfter.work
 	if !rose {
 		less, more = more, less
 	}
-	if by = rule.Rise(event.Copy, less, more); by == rule.Unchanged {
+	if measure = rule.Rise(event.Copy, less, more); measure == rule.Unchanged {
 		return before, after, rule.BySteady
 	}
-	return was, is, by
+	return restBefore, restAfter, measure
 }
 
-// A copier is the innermost frame of copies, such as a line of bytes.(*Reader).Read. A copy that is really
-// added raises its bytes.
+// A copier sums the copies that have the same innermost frame, such as a line of bytes.(*Reader).Read. A copy that
+// was really added raises the copier's bytes, and one that only moved does not.
 type copier struct {
-	bytes       float64 // per message
-	inLibraries float64 // those of the bytes that have no steady count
+	bytes        float64 // per message
+	libraryBytes float64 // the part of bytes that has no steady count
 }
 
 func copiersOf(s stacks) map[string]copier {
@@ -52,22 +52,22 @@ func copiersOf(s stacks) map[string]copier {
 			continue
 		}
 		c := all[chain.Frames[0]]
-		c.bytes += chain.Bytes / s.messages
+		c.bytes += chain.Bytes / s.divisor
 		if chain.Steady == 0 {
-			c.inLibraries += chain.Bytes / s.messages
+			c.libraryBytes += chain.Bytes / s.divisor
 		}
 		all[chain.Frames[0]] = c
 	}
 	return all
 }
 
-// withoutCopiers returns the run without the stacks and the steady count of some copiers. It keeps
-// their bytes, on which tolerances depend.
+// withoutCopiers returns r without the call stacks whose innermost frame is in frames, and without their steady
+// count. It keeps their bytes in r.work, because tolerances depend on the bytes.
 func (r tracedRun) withoutCopiers(frames map[string]bool) tracedRun {
 	r.stacks.chains = slices.DeleteFunc(slices.Clone(r.stacks.chains), func(chain verdict.Chain) bool {
 		isLeftOut := len(chain.Frames) > 0 && frames[chain.Frames[0]]
 		if isLeftOut {
-			r.work.Steady -= chain.Steady / r.stacks.messages
+			r.work.Steady -= chain.Steady / r.stacks.divisor
 		}
 		return isLeftOut
 	})

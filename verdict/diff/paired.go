@@ -10,8 +10,8 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// interleaved reports whether runs of the two records with the same number form pairs.
-func interleaved(before, after *verdict.Record) bool {
+// areInterleaved reports whether the records were measured in alternation, so that runs with the same number are pairs.
+func areInterleaved(before, after *verdict.Record) bool {
 	id := before.Environment[verdict.Pairing]
 	return id != "" && id == after.Environment[verdict.Pairing]
 }
@@ -20,10 +20,10 @@ func interleaved(before, after *verdict.Record) bool {
 // McLaughlin). Trimming keeps one disturbed pair from hiding a change.
 type pairedTest struct {
 	mean, standardError float64
-	t                   stats.TDist
+	distribution        stats.TDist
 }
 
-// newPairedTest returns nil unless there are enough pairs, all of them positive.
+// newPairedTest returns nil unless there are enough pairs of values and all values are positive.
 func newPairedTest(values sides) *pairedTest {
 	n := len(values.before)
 	if n < rule.MinPairs || n != len(values.after) || min(slices.Min(values.before), slices.Min(values.after)) <= 0 {
@@ -42,19 +42,19 @@ func newPairedTest(values sides) *pairedTest {
 	return &pairedTest{
 		mean:          stats.Mean(kept),
 		standardError: math.Sqrt(stats.Variance(logs) * float64(n-1) / (h * (h - 1))),
-		t:             stats.TDist{V: h - 1},
+		distribution:  stats.TDist{V: h - 1},
 	}
 }
 
-// p returns how often identical builds differ this much or more.
-func (t *pairedTest) p() float64 {
+// pValue returns the probability that identical builds differ this much or more.
+func (t *pairedTest) pValue() float64 {
 	if t.mean == 0 {
 		return 1
 	}
-	return 2 * t.t.CDF(-math.Abs(t.mean)/t.standardError)
+	return 2 * t.distribution.CDF(-math.Abs(t.mean)/t.standardError)
 }
 
-// visibleRise returns the smallest slowdown, in percent, whose p would be below limit.
-func (t *pairedTest) visibleRise(limit float64) int {
-	return 1 + int(100*math.Expm1(stats.InvCDF(t.t)(1-limit/2)*t.standardError))
+// minDetectableRise returns the smallest slowdown, in percent, whose p-value would be below alpha.
+func (t *pairedTest) minDetectableRise(alpha float64) int {
+	return 1 + int(100*math.Expm1(stats.InvCDF(t.distribution)(1-alpha/2)*t.standardError))
 }

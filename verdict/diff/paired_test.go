@@ -53,7 +53,7 @@ func TestPairedTestIsStudentsWithoutTrimming(t *testing.T) {
 		values.before = append(values.before, 1)
 		values.after = append(values.after, math.Exp(d))
 	}
-	if p := newPairedTest(values).p(); math.Abs(p-0.000477) > 1e-5 {
+	if p := newPairedTest(values).pValue(); math.Abs(p-0.000477) > 1e-5 {
 		t.Errorf("p = %v, want 0.000477", p)
 	}
 }

@@ -5,25 +5,25 @@ import (
 	"strings"
 )
 
-// A poolMiss explains allocations that a sync.Pool makes because it is empty. Their line is in the pool's
-// New, which the change need not have touched:
+// A poolMiss explains allocations that a sync.Pool makes because it is empty. Their source line is in the pool's New
+// function, which the change need not have touched. Here it has only removed a Put:
 //
 //	f := frames.Get()    =>  f := frames.Get()
 //	defer frames.Put(f)
 type poolMiss struct {
-	taker string // the innermost edited function that leads to the Get, if any
+	editedCaller string // the innermost edited function that leads to the Get, if any
 }
 
 // poolMissOf returns nil unless empty pools account for most of a rise in allocations.
 func poolMissOf(rise Change, before, after stacks, scope *Scope) *poolMiss {
-	// The change may have shifted the lines, so all earlier misses count against the rise.
-	missed := 0.0 // bytes per message
+	// The change may have shifted line numbers, so subtract all misses before the change, at any line.
+	missedBytes := 0.0 // per message
 	for _, chain := range before.chains {
 		if slices.ContainsFunc(chain.Frames, isPoolGet) {
-			missed -= chain.Bytes / before.messages
+			missedBytes -= chain.Bytes / before.divisor
 		}
 	}
-	isNamed := func(frame string) bool {
+	isLineOfRise := func(frame string) bool {
 		_, line, _ := strings.Cut(frame, " ")
 		return slices.Contains(rise.lines, line)
 	}
@@ -31,16 +31,16 @@ func poolMissOf(rise Change, before, after stacks, scope *Scope) *poolMiss {
 	largest := 0.0
 	for _, chain := range after.chains {
 		get := slices.IndexFunc(chain.Frames, isPoolGet)
-		if get < 0 || !slices.ContainsFunc(chain.Frames, isNamed) {
+		if get < 0 || !slices.ContainsFunc(chain.Frames, isLineOfRise) {
 			continue
 		}
-		missed += chain.Bytes / after.messages
+		missedBytes += chain.Bytes / after.divisor
 		if chain.Bytes > largest {
 			largest = chain.Bytes
-			miss.taker = scope.firstEdited(chain.Frames[get+1:], after.source)
+			miss.editedCaller = scope.firstEdited(chain.Frames[get+1:], after.source)
 		}
 	}
-	if missed <= max(0, rise.BytesAfter-rise.BytesBefore)/2 {
+	if missedBytes <= max(0, rise.BytesAfter-rise.BytesBefore)/2 {
 		return nil
 	}
 	return &miss
@@ -52,11 +52,11 @@ func isPoolGet(frame string) bool { return strings.HasPrefix(frame, "sync.(*Pool
 func (c Cause) poolClause() string {
 	for _, p := range c.Places {
 		switch {
-		case p.miss == nil:
-		case p.miss.taker == "":
+		case p.poolMiss == nil:
+		case p.poolMiss.editedCaller == "":
 			return "; a sync.Pool does not recycle this memory"
 		default:
-			return "; a sync.Pool does not recycle what the edited " + p.miss.taker + " takes from it"
+			return "; a sync.Pool does not recycle what the edited " + p.poolMiss.editedCaller + " takes from it"
 		}
 	}
 	return ""

@@ -7,7 +7,7 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// whatRan is the first clause of the line "Aliasing".
+// whatRan returns the first clause of the output line "Aliasing", which says how many tests and benchmarks ran.
 func whatRan(a verdict.Aliasing) string {
 	switch {
 	case a.Unchecked != "":

@@ -14,7 +14,7 @@ import (
 // details of what is the same before and after the change. It never alters a verdict.
 type Scope struct {
 	Functions []string  // as "F", "T.M" or "(*T).M"
-	Upgrades  []Upgrade // a cause names those that are in its call stacks
+	Upgrades  []Upgrade // a cause's sentence names the upgrades that are in its call stacks
 }
 
 // An Upgrade is a dependency whose version a change has altered.
@@ -23,30 +23,30 @@ type Upgrade struct {
 	Before, After string // versions
 }
 
-// has reports whether a call site, such as relay.(*Topic).validate, may be an edited function. It
-// does not tell packages apart, which at worst makes a note longer. A nil Scope has every site.
-func (s *Scope) has(site string) bool {
+// includes reports whether a call site, such as relay.(*Topic).validate, may be an edited function. It does not tell
+// packages apart, which at worst makes a note longer. A nil Scope includes every site.
+func (s *Scope) includes(site string) bool {
 	site = strings.ReplaceAll(site, "[...]", "")
 	return s == nil || slices.ContainsFunc(s.Functions, func(name string) bool { return strings.HasSuffix(site, "."+name) })
 }
 
-// firstEdited returns the first own function among some frames that the change is known to have edited, or "".
+// firstEdited returns the first function in frames that is own code and that the change has edited, or "".
 func (s *Scope) firstEdited(frames []string, source verdict.Source) string {
 	if s == nil {
 		return ""
 	}
 	for _, frame := range frames {
 		function, line, _ := strings.Cut(frame, " ")
-		if _, isOwn := source.Texts[line]; isOwn && s.has(function) {
+		if _, isOwn := source.Texts[line]; isOwn && s.includes(function) {
 			return function
 		}
 	}
 	return ""
 }
 
-// reportCaveats notes what a verdict on the traces of either side does not establish. Within a scope,
-// code that was not traced before the change either is only named. The benchmarks' own packages are not even
-// named: their copies and allocations are traced, and the headline says if no decode was counted.
+// reportCaveats adds notes on what the traces of either side do not cover. With a scope, code that is untraced on both
+// sides is only named, without the reason. The benchmarks' own packages are then not even named: their copies and
+// allocations are traced, and the headline says if no decode was counted.
 func (c *comparison) reportCaveats(scope *Scope) {
 	before, after := *c.Before.Record, *c.After.Record
 	if scope != nil {
@@ -64,7 +64,8 @@ func (c *comparison) reportCaveats(scope *Scope) {
 	}
 }
 
-// packageOf returns the import path in the subject of a gap, which is a package or an event:
+// packageOf returns the import path in subject, the first word of an entry of Record.Untraced. That word names a
+// package, or an event and its function:
 //
 //	example.org/lz4
 //	compress=example.org/lz4.CompressBlock
@@ -97,7 +98,7 @@ func (c *comparison) addUpgrades(causes []Cause, scope *Scope) {
 			chains = c.Before.Chains
 		}
 		for _, u := range scope.Upgrades {
-			if slices.ContainsFunc(chains, func(chain verdict.Chain) bool { return cause.has(chain) && u.isIn(chain) }) {
+			if slices.ContainsFunc(chains, func(chain verdict.Chain) bool { return cause.includesChain(chain) && u.isIn(chain) }) {
 				cause.upgrades = append(cause.upgrades, u)
 				cause.compose()
 			}
@@ -105,8 +106,8 @@ func (c *comparison) addUpgrades(causes []Cause, scope *Scope) {
 	}
 }
 
-// has reports whether a call stack does the work of a cause.
-func (c Cause) has(chain verdict.Chain) bool {
+// includesChain reports whether the work of chain belongs to c.
+func (c Cause) includesChain(chain verdict.Chain) bool {
 	isAtLine := len(c.Lines) == 0 || slices.Contains(c.Lines, chain.Line)
 	return isAtLine && slices.ContainsFunc(c.Places, func(p Change) bool { return p.Series == chain.Series && p.Event == chain.Event })
 }

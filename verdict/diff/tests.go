@@ -13,11 +13,12 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// WithTests adds to Result.Advice a difference that the caller has established in unit tests, and names its
-// source lines. The records hold the repeated runs of each side, with the chains of that one event as totals. where
-// describes them, as "the 41 tests of ./wire".
+// WithTests adds to Result.Advice a difference in the count of one event that the caller has established in unit tests,
+// and names its source lines. before and after hold the repeated runs of each side. Their chains are those of that
+// event only, and count totals rather than events per message. where describes the tests, such as "the 41 tests of
+// ./wire".
 //
-// It leaves out the lines at which r already shows that difference, and never changes the exit code.
+// WithTests leaves out the lines at which r already shows the difference, and never changes the exit code.
 func WithTests(r Result, where string, before, after verdict.Record) Result {
 	was, is := testTotalOf(before), testTotalOf(after)
 	delta := is.mean - was.mean
@@ -36,7 +37,7 @@ func WithTests(r Result, where string, before, after verdict.Record) Result {
 	cause := Cause{Better: delta < 0, Places: []Change{total}, Source: make(map[string]string)}
 	for _, p := range largestParts(partsByLine(was.stacks, is.stacks, rule.ByCount, delta), delta) {
 		line := p.lines[0]
-		if r.shows(total.kind(), line, cause.Better) {
+		if r.hasChangeAt(total.kind(), line, cause.Better) {
 			continue
 		}
 		cause.Sites = unique(append(cause.Sites, p.site))
@@ -55,7 +56,7 @@ func WithTests(r Result, where string, before, after verdict.Record) Result {
 	}
 	cause.Sentence = fmt.Sprintf("%s %s %s often in %s: %s before, and %s now", cause.subject(), total.kind().Verb(), direction(cause.Better), where, times, now)
 	r.Advice = append(slices.Clip(r.Advice), cause)
-	r.coversDecodes = r.coversDecodes || total.kind() == event.Decode
+	r.mentionsDecodes = r.mentionsDecodes || total.kind() == event.Decode
 	r.Verdict = r.Headline()[0].Verdict
 	return r
 }
@@ -78,8 +79,8 @@ func testTotalOf(r verdict.Record) testTotal {
 	for _, run := range r.Runs {
 		runs = append(runs, tracedRun{Run: run})
 	}
-	t := testTotal{stacks: stacks{source: sourceOf(runs), chains: r.Chains, messages: float64(max(len(runs), 1))}}
-	t.mean = sum / t.messages
+	t := testTotal{stacks: stacks{source: sourceOf(runs), chains: r.Chains, divisor: float64(max(len(runs), 1))}}
+	t.mean = sum / t.divisor
 	t.varies = slices.ContainsFunc(r.Runs, func(run verdict.Run) bool { return byRun[run.Number] != t.mean })
 	return t
 }
@@ -93,11 +94,11 @@ func (t testTotal) String() string {
 
 // largestParts returns the largest parts of a change of delta events, as many as account for it.
 func largestParts(parts []part, delta float64) []part {
-	share := func(p part) float64 { return math.Abs((p.is.Count - p.was.Count) / delta) }
+	share := func(p part) float64 { return math.Abs((p.after.Count - p.before.Count) / delta) }
 	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(share(b), share(a)) })
 	explained := 0.0
 	for i, p := range parts {
-		if i == mostParts || explained >= 1-leastShare && share(p) < leastShare {
+		if i == maxParts || explained >= 1-minShare && share(p) < minShare {
 			return parts[:i]
 		}
 		explained += share(p)
@@ -105,10 +106,10 @@ func largestParts(parts []part, delta float64) []part {
 	return parts
 }
 
-// shows reports whether r has a rise, or a fall, of an event at a line.
-func (r Result) shows(kind event.Kind, line string, better bool) bool {
+// hasChangeAt reports whether r already has a rise of the event at line or, if better is true, a fall.
+func (r Result) hasChangeAt(kind event.Kind, line string, better bool) bool {
 	isOfKind := func(p Change) bool { return p.kind() == kind }
-	for _, c := range slices.Concat(r.Causes, r.Advice, slices.Collect(maps.Values(r.advisory))) {
+	for _, c := range slices.Concat(r.Causes, r.Advice, slices.Collect(maps.Values(r.advisoryCauses))) {
 		if c.Better == better && slices.Contains(c.Lines, line) && slices.ContainsFunc(c.Places, isOfKind) {
 			return true
 		}

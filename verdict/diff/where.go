@@ -9,51 +9,51 @@ import (
 	"github.com/msgpath/msgpath/verdict"
 )
 
-// where names places by path: "on envelope and zerocopy (macro B, micro node)".
-func where(places []Change) string {
+// describePlaces says where the changes show, such as "on envelope and zerocopy (macro B, micro node)".
+func describePlaces(places []Change) string {
 	var paths, groups []string
-	at := make(map[string][]string) // scenarios and nodes of each path
+	nodesByPath := make(map[string][]string) // each entry is a scenario and a node
 	for _, p := range places {
 		if p.benchmark != "" {
 			continue
 		}
 		paths = append(paths, p.Path)
-		at[p.Path] = append(at[p.Path], strings.TrimSuffix(p.Scenario+" "+p.Node, " -"))
+		nodesByPath[p.Path] = append(nodesByPath[p.Path], strings.TrimSuffix(p.Scenario+" "+p.Node, " -"))
 	}
 	if benchmarks := benchmarksOf(places); len(benchmarks) > 0 {
 		groups = append(groups, "in "+list(abridge(benchmarks)))
 	}
 	var order []string
-	alike := make(map[string][]string) // paths, by their scenarios and nodes
+	pathsByNodes := make(map[string][]string) // paths, by their scenarios and nodes
 	for _, path := range unique(paths) {
-		nodes := abridge(unique(at[path]))
+		nodes := abridge(unique(nodesByPath[path]))
 		if path == "" {
 			groups = append(groups, "in "+list(nodes))
 			continue
 		}
 		key := strings.Join(nodes, ", ")
-		order, alike[key] = append(order, key), append(alike[key], path)
+		order, pathsByNodes[key] = append(order, key), append(pathsByNodes[key], path)
 	}
 	for _, nodes := range unique(order) {
-		groups = append(groups, fmt.Sprintf("on %s (%s)", list(abridge(alike[nodes])), nodes))
+		groups = append(groups, fmt.Sprintf("on %s (%s)", list(abridge(pathsByNodes[nodes])), nodes))
 	}
 	return strings.Join(abridge(groups), " and ")
 }
 
-// benchmarksOf names the benchmarks of some changes. Several sub-benchmarks of one function share a
-// name, as "BenchmarkHandle (12 cases)".
+// benchmarksOf names the benchmarks in which the changes show. Several sub-benchmarks of one function share a
+// name, such as "BenchmarkHandle (12 cases)".
 func benchmarksOf(places []Change) (names []string) {
 	cases := make(map[string]int) // by function
 	seen := make(map[verdict.Series]bool)
 	for _, p := range places {
-		if p.caseOf != "" && !seen[p.Series] {
+		if p.parentBenchmark != "" && !seen[p.Series] {
 			seen[p.Series] = true
-			cases[p.caseOf]++
+			cases[p.parentBenchmark]++
 		}
 	}
 	for _, p := range places {
-		if n := cases[p.caseOf]; n > 1 {
-			names = append(names, fmt.Sprintf("%s (%d cases)", p.caseOf, n))
+		if n := cases[p.parentBenchmark]; n > 1 {
+			names = append(names, fmt.Sprintf("%s (%d cases)", p.parentBenchmark, n))
 		} else if p.benchmark != "" {
 			names = append(names, p.benchmark)
 		}
@@ -61,12 +61,12 @@ func benchmarksOf(places []Change) (names []string) {
 	return unique(names)
 }
 
-// benchmarkOf names the benchmark of a pair, with its package if another has the same. It returns
-// "" for any other program.
+// benchmarkOf returns the name of the benchmark of p, with its package if another package has a benchmark of that name.
+// It returns "" if p is not a benchmark.
 func (c *comparison) benchmarkOf(p evidence.Pair) string { return c.nameOf(p, p.Path) }
 
-// caseOf names the function of a sub-benchmark in the same way. It returns "" for any other pair.
-func (c *comparison) caseOf(p evidence.Pair) string {
+// parentBenchmarkOf is like benchmarkOf, but names the function of a sub-benchmark. It returns "" for any other pair.
+func (c *comparison) parentBenchmarkOf(p evidence.Pair) string {
 	function, _, isCase := strings.Cut(p.Path, "/")
 	if !isCase {
 		return ""
@@ -74,16 +74,16 @@ func (c *comparison) caseOf(p evidence.Pair) string {
 	return c.nameOf(p, function)
 }
 
-// nameOf names the benchmark at path, which is that of the pair or its parent.
+// nameOf names the benchmark at path, which is p.Path or the path of its parent benchmark.
 func (c *comparison) nameOf(p evidence.Pair, path string) string {
 	if p.After[0].Unit != verdict.UnitIteration {
 		return ""
 	}
 	name := "Benchmark" + strings.TrimPrefix(path, "Benchmark")
-	isNamesake := func(other evidence.Pair) bool {
+	hasSameName := func(other evidence.Pair) bool {
 		return other.Scenario != p.Scenario && (other.Path == path || strings.HasPrefix(other.Path, path+"/"))
 	}
-	if slices.ContainsFunc(c.Pairs, isNamesake) {
+	if slices.ContainsFunc(c.Pairs, hasSameName) {
 		name += " of " + p.Scenario
 	}
 	return name

@@ -14,13 +14,13 @@ import (
 
 // A move is work of one kind that has gone from some call sites of a node to others of the same node.
 type move struct {
-	total    Change // over those sites
+	total    Change // the sum over the call sites in from and to
 	from, to []Change
 }
 
-// settleMoves replaces the changes of one event on one node by the change of their total, if some rose, others
+// mergeMoves replaces the changes of one event on one node with the change of their total, if some rose, others
 // fell, and neither the total nor its bytes rose. It also returns the number of such totals that did not change.
-func (c *comparison) settleMoves(p evidence.Pair, changes []Change) (settled []Change, equal int) {
+func (c *comparison) mergeMoves(p evidence.Pair, changes []Change) (merged []Change, equal int) {
 	byNode := make(map[verdict.Place][]Change)
 	for _, change := range changes {
 		node := change.Place
@@ -35,7 +35,7 @@ func (c *comparison) settleMoves(p evidence.Pair, changes []Change) (settled []C
 		}
 		lacksSite := slices.ContainsFunc(group, func(change Change) bool { return change.Site == "-" })
 		if len(m.from) == 0 || len(m.to) == 0 || lacksSite {
-			settled = append(settled, group...)
+			merged = append(merged, group...)
 			continue
 		}
 		if amounts == nil {
@@ -43,7 +43,7 @@ func (c *comparison) settleMoves(p evidence.Pair, changes []Change) (settled []C
 		}
 		var isOffset bool
 		if m.total, isOffset = c.totalOver(p, node, group, amounts); !isOffset {
-			settled = append(settled, group...)
+			merged = append(merged, group...)
 			continue
 		}
 		c.moves = append(c.moves, m)
@@ -51,17 +51,17 @@ func (c *comparison) settleMoves(p evidence.Pair, changes []Change) (settled []C
 		case !m.total.fell():
 			equal++
 		case !slices.ContainsFunc(m.from, func(from Change) bool { return c.goneSites[from.Site] }):
-			// Only then is the fall a saving: the work of a site that is gone may go on uncounted.
-			settled = append(settled, m.total)
+			// The fall is a saving only if no call site has vanished, because such a site's work may go on uncounted.
+			merged = append(merged, m.total)
 		}
 	}
-	return settled, equal
+	return merged, equal
 }
 
-// settleFormatOneMoves is [comparison.settleMoves] for traces of format 1: it joins what rose and fell of the same
-// event. Their call sites are functions, which a change may rename or split, so only the sum tells whether
+// mergeFormatOneMoves is [comparison.mergeMoves] for traces of format 1: it merges the rises and falls of each event.
+// In those traces call sites are functions, which a change may rename or split, so only the sum tells whether
 // there is more work.
-func settleFormatOneMoves(changes []Change, tolerance float64) (settled []Change) {
+func mergeFormatOneMoves(changes []Change, tolerance float64) (merged []Change) {
 	for _, kind := range event.All() {
 		sum := Change{}
 		var rises, falls []Change
@@ -81,23 +81,23 @@ func settleFormatOneMoves(changes []Change, tolerance float64) (settled []Change
 			sum.Of = c.Of
 		}
 		if len(rises) == 0 || len(falls) == 0 {
-			settled = append(settled, append(rises, falls...)...)
+			merged = append(merged, append(rises, falls...)...)
 			continue
 		}
-		about := rises
+		prevailing := rises
 		if sum.After < sum.Before {
-			about = falls
+			prevailing = falls
 		}
-		for _, c := range about {
+		for _, c := range prevailing {
 			sum.lines = append(sum.lines, c.lines...)
 		}
 		slices.Sort(sum.lines)
 		sum.lines = slices.Compact(sum.lines)
 		if math.Abs(sum.After-sum.Before) > tolerance {
-			settled = append(settled, sum)
+			merged = append(merged, sum)
 		}
 	}
-	return settled
+	return merged
 }
 
 // totalOver sums the changed sites of a node in each run, and reports whether their falls offset their rises. It
@@ -106,15 +106,15 @@ func settleFormatOneMoves(changes []Change, tolerance float64) (settled []Change
 func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Change, at map[verdict.Place]amounts) (total Change, isOffset bool) {
 	total = Change{Place: node, Of: len(p.After)}
 	counts, bytes := zeroSides(p), zeroSides(p)
-	gained := 0.0 // bytes
+	gainedBytes := 0.0
 	lacksBytes := false
-	added := make(map[verdict.Place]bool) // rounded bytes are a second change of their site
+	added := make(map[verdict.Place]bool) // a site has a second change if its rounded bytes were compared separately
 	for _, change := range changes {
 		if site := at[change.Place]; !added[change.Place] {
 			added[change.Place] = true
 			counts.add(site.count)
 			bytes.add(site.bytes)
-			gained += max(0, slices.Max(site.bytes.after)-slices.Max(site.bytes.before))
+			gainedBytes += max(0, slices.Max(site.bytes.after)-slices.Max(site.bytes.before))
 			lacksBytes = lacksBytes || change.rose() && slices.Max(site.bytes.after) == 0
 		}
 		if change.fell() {
@@ -133,53 +133,54 @@ func (c *comparison) totalOver(p evidence.Pair, node verdict.Place, changes []Ch
 		return total, false
 	}
 
-	// The tolerance is that of the moved bytes. That of a large site would hide the rise of a small one.
-	tolerance, comparable := c.byteTolerance(p, total.kind(), gained)
-	if !comparable {
+	// Base the tolerance on the moved bytes only. The tolerance of a large site would hide the rise of a small one.
+	tolerance, isComparable := c.byteTolerance(p, total.kind(), gainedBytes)
+	if !isComparable {
 		return total, true
 	}
-	tolerance += amounts{count: counts, bytes: bytes}.rareBytes(p)
+	tolerance += amounts{count: counts, bytes: bytes}.rareEventTolerance(p)
 	shift := rule.ShiftOf(bytes.before, bytes.after, tolerance)
 	total.BytesBefore = shift.Before
 	total.BytesAfter = shift.After
 	total.Runs = max(count.Runs, shift.Runs)
-	hasLostBytes := lacksBytes && slices.Max(bytes.before) > 0 // they are unknown, and not 0
+	hasLostBytes := lacksBytes && slices.Max(bytes.before) > 0 // a site that rose has unknown bytes, which must not count as 0
 	return total, !hasLostBytes && !bytes.mayHaveRisen(tolerance)
 }
 
-// mayHaveRisen reports whether the highest run or the median is higher. A rise at a call site is already
-// established, so a baseline that varies gets no benefit of the doubt.
+// mayHaveRisen reports whether the maximum or the median of the runs rose by more than tolerance. A rise at a call
+// site is already established, so unlike rule.ShiftOf it allows no extra margin for a baseline that varies.
 func (s sides) mayHaveRisen(tolerance float64) bool {
 	isHigher := func(before, after float64) bool { return rule.Exceeds(after, after-before, tolerance) }
 	return isHigher(slices.Max(s.before), slices.Max(s.after)) || isHigher(verdict.Median(s.before), verdict.Median(s.after))
 }
 
-// byteTolerance returns by how much some bytes per message of an event may differ, and false if they cannot be compared.
-func (c *comparison) byteTolerance(p evidence.Pair, kind event.Kind, bytes float64) (tolerance float64, comparable bool) {
+// byteTolerance returns by how much an event with the given bytes per message may differ between the sides, and
+// whether its bytes can be compared at all.
+func (c *comparison) byteTolerance(p evidence.Pair, kind event.Kind, bytes float64) (tolerance float64, isComparable bool) {
 	if c.HasExactBytes(p) {
 		return p.Sides().CountTolerance(), true
 	}
-	comparable = c.OtherWorkload(p) == "" && c.values(p, kind.BytesMetric()).known()
-	return p.Sides().ByteTolerance(bytes, 0), comparable
+	isComparable = c.OtherWorkload(p) == "" && c.values(p, kind.BytesMetric()).known()
+	return p.Sides().ByteTolerance(bytes, 0), isComparable
 }
 
 // describeMoves returns a sentence for each set of sites between which work has moved.
 func (c *comparison) describeMoves() (sentences []string) {
 	slices.SortFunc(c.moves, func(a, b move) int { return verdict.ComparePlaces(a.total.Place, b.total.Place) })
-	var routes []string
+	var descriptions []string
 	places := make(map[string][]Change) // by route
 	for _, m := range c.moves {
-		route := fmt.Sprintf("%s moved from %s to %s", pluralOf(m.total.kind()), sitesOf(m.from, false), sitesOf(m.to, true))
-		routes = append(routes, route)
-		places[route] = append(places[route], m.total)
+		description := fmt.Sprintf("%s moved from %s to %s", pluralOf(m.total.kind()), sitesOf(m.from, false), sitesOf(m.to, true))
+		descriptions = append(descriptions, description)
+		places[description] = append(places[description], m.total)
 	}
-	for _, route := range unique(routes) {
-		sentences = append(sentences, route+", "+where(places[route]))
+	for _, description := range unique(descriptions) {
+		sentences = append(sentences, description+", "+describePlaces(places[description]))
 	}
 	return sentences
 }
 
-// sitesOf lists the call sites of some changes, as "archive.archive (archive/archive.go:251)".
+// sitesOf lists the call sites of changes, such as "archive.archive (archive/archive.go:251)".
 func sitesOf(changes []Change, withLines bool) string {
 	var names []string
 	for _, change := range changes {
