@@ -355,7 +355,8 @@ func leadText(run *verdict.Index) string {
 	default:
 		subject = "In " + most.Scenario + ", the " + most.Path + " path"
 	}
-	text := fmt.Sprintf("%s decodes each message %s and hashes it %s.", subject, formatTimes(most.decodes), formatTimes(most.hashes))
+	text := fmt.Sprintf("%s decodes each message %s and hashes it %s.",
+		subject, formatTimes(most.decodes), formatTimes(most.hashes))
 	if least.Path != most.Path {
 		text += fmt.Sprintf(" The %s path decodes it %s and hashes it %s.", cmp.Or(least.Path, "unnamed"), formatTimes(least.decodes), formatTimes(least.hashes))
 	}

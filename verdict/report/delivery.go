@@ -145,7 +145,8 @@ func newDeliveryView(p Page, published inbox.Results) (v view) {
 		v.Class, v.Sign, v.Word = "pass", "✓", "Every message had one effect"
 		v.Lead = fmt.Sprintf("%s accepted %s messages. None was lost, and no effect was duplicated.", plural.Of(len(runs), "run", "runs"), formatInt(messages))
 		if retried > 0 {
-			v.Lead += fmt.Sprintf(" %s attempts failed on purpose, were rolled back, and succeeded on retry.", formatInt(retried))
+			v.Lead += fmt.Sprintf(" %s attempts failed on purpose, were rolled back, and succeeded on retry.",
+				formatInt(retried))
 		}
 		if missed > 0 {
 			v.Lead += fmt.Sprintf(" %s missed.", plural.Of(missed, "speedup goal was", "speedup goals were"))
